@@ -7,18 +7,19 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// capacity is what a capsule's concurrency follows from. Declarations are kept also while they do not count, because a reload can change that.
+// capacity holds the inputs that determine a capsule's concurrency: the configured value, and the slots that sessions
+// have declared. Declarations are kept even while followsSessions is false, because a reload can turn it on.
 type capacity struct {
 	configured      int
-	followsSessions bool                            // configured is only the least
-	sessions        map[context.Context]declaration // a session is known by its context; a process may have several
-	declared        int                             // the sum of their slots
+	followsSessions bool                            // configured is only a minimum
+	sessions        map[context.Context]declaration // by session context; a process may have several sessions
+	declared        int                             // the sum of the sessions' slots
 }
 
-// declaration is what a live session has said of itself.
+// declaration records how many jobs a live session has said that it can run at once.
 type declaration struct {
 	slots   int
-	unwatch func() bool // stops waiting for the session's end
+	unwatch func() bool // cancels the callback for the session's end
 }
 
 func (k *capacity) concurrency() int {
@@ -28,7 +29,8 @@ func (k *capacity) concurrency() int {
 	return max(k.configured, min(k.declared, api.MaxSlots))
 }
 
-// declare notes the slots of a request's session.
+// declare records the number of slots that r declares for its session, and updates the capsule's concurrency. The
+// declaration is removed when the session ends.
 func (c *Capsule) declare(r *Request) {
 	k, session := &c.capacity, r.Session
 	d, known := k.sessions[session]
@@ -57,10 +59,11 @@ func (c *Capsule) undeclare(session context.Context) {
 	}
 }
 
-// SetConcurrency changes the number of slots. Slots in use stay in use.
+// SetConcurrency sets how many jobs the capsule may have in flight. Lowering it does not interrupt running jobs.
 func (c *Capsule) SetConcurrency(n int) { c.SetCapacity(n, false) }
 
-// SetCapacity is SetConcurrency. With follow, n is only the least, and the capsule has as many slots as its live sessions declare.
+// SetCapacity sets the capsule's concurrency to n. If follow is true, n is only a minimum, and the concurrency grows to
+// the total slots that live sessions declare.
 func (c *Capsule) SetCapacity(n int, follow bool) {
 	c.update(func(time.Time) {
 		c.capacity.configured, c.capacity.followsSessions = n, follow
@@ -68,7 +71,7 @@ func (c *Capsule) SetCapacity(n int, follow bool) {
 	})
 }
 
-// Concurrency returns the number of slots in force.
+// Concurrency returns the current limit on the capsule's jobs in flight.
 func (c *Capsule) Concurrency() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -16,132 +16,144 @@ import (
 )
 
 const (
-	// demandTimeout is how long an app counts as being there after its last pull.
+	// demandTimeout is how long an app still counts as present after its last pull or job.
 	demandTimeout = 5 * time.Second
-	// yieldAfter is how long an app may be busy with other queues before it gives up the lease of one that it does not work on.
+	// yieldAfter is how long an app may be busy with other queues before the capsule gives up the consumer lease of a
+	// queue that it is not serving.
 	yieldAfter = time.Second
-	// leaseClaimTimeout is how long a pull that does not wait stays open for a lease that is being claimed.
+	// leaseClaimTimeout is how long a pull that does not wait stays open while a consumer lease is being acquired.
 	leaseClaimTimeout = 500 * time.Millisecond
-	// leaderRetryDelay is the pause before a queue is asked again that has no leader.
+	// leaderRetryDelay is the delay before the capsule polls a queue without a leader again.
 	leaderRetryDelay = 20 * time.Millisecond
-	// noWaitTimeout is how long a pull that does not wait may take: a queue's first leader has to make its streams.
+	// noWaitTimeout is the longest that a pull without a wait may take. It allows time for a queue's first leader to
+	// create its streams.
 	noWaitTimeout = 5 * time.Second
-	// leaderlessTimeout is how long a queue that nobody leads holds up those behind it: by then another agent should lead.
+	// leaderlessTimeout is how long a queue without a leader blocks the later queues in the list. By then, another
+	// agent should have taken over.
 	leaderlessTimeout = 1500 * time.Millisecond
-	// settleTimeout is how long settlements that came with a pull hold up takes: JetStream may not hear for long that a delayed message is done.
+	// settleTimeout is how long the settlements that were sent with a pull may delay requests for jobs. The limit is
+	// needed because JetStream can take long to record that a delayed job is done.
 	settleTimeout = 5 * time.Second
-	// linger is how long a pull that has messages goes on asking for more, and how long it waits for one answer.
+	// linger is how long a pull that already has jobs keeps fetching more. It is also how long such a pull waits for
+	// one reply from a leader.
 	linger = 50 * time.Millisecond
-	// standbyPollFactor is how many poll intervals lie between two looks of a standby.
+	// standbyPollFactor is the number of poll intervals between two polls of a queue that a higher-priority consumer
+	// serves.
 	standbyPollFactor = 3
 )
 
-// Seat is where a queue's leader is asked.
+// Seat is the handle through which a capsule reaches one queue's leader. Take requests jobs, and Unpark recalls a
+// request that is waiting at the leader.
 type Seat interface {
 	Take(t leader.Take, done func(leader.TakeResult))
 	Unpark()
 }
 
-// Options configure a capsule. Its functions must not block, and must not call the capsule.
+// Options configure a Capsule. The callbacks must not block, and must not call the Capsule.
 type Options struct {
 	Name         string
-	Queues       []string // in strict order, unless SetTurns says otherwise; each is served from its first Define on
-	Concurrency  int      // the most messages in the app's hands; at least 1
+	Queues       []string // in strict order, unless SetTurns is on; each is served once Define is called for it
+	Concurrency  int      // the most jobs in flight; at least 1
 	PollInterval time.Duration
 	Seats        map[string]Seat
-	// Message makes of what a leader handed out a message for apps.
+	// Message converts the i-th job of a leader's reply into a message for apps. t is the queue's consumer lease, or
+	// nil.
 	Message func(queue string, r *leader.TakeResult, i int, t *broker.Tenure) *broker.Message
-	// Unused gives back a message that no app had.
+	// Unused returns a job to its queue if it was fetched but never delivered.
 	Unused func(*broker.Message)
 	Logger hclog.Logger
-	// Demand is told when an app comes (an open pull, or messages in its hands) or has gone; Failing when it begins to die again and
-	// again with what it gets, or does so no more; Want whether the capsule wants a queue's lease; Idle, after SetHandOver, that nothing
-	// of a queue is out.
+	// The next four callbacks report changes of state:
+	//
+	//   - Demand reports whether an app is present, with an open pull or running jobs.
+	//   - Failing reports whether the app keeps crashing with the jobs that it gets.
+	//   - Want reports whether the capsule wants a queue's consumer lease.
+	//   - Idle reports, after SetHandOver, that none of the queue's jobs is in flight.
 	Demand  func(bool)
 	Failing func(bool)
 	Want    func(queue string, want bool)
 	Idle    func(queue string)
-	Taken   func(queue string, n int) // what came of a take
+	Taken   func(queue string, n int) // reports how many jobs a request to the leader returned
 }
 
-// Capsule serves the pulls of one capsule. Its methods are safe for several goroutines; all but Pull return at once.
+// Capsule serves pull requests from a named list of queues. It is safe for concurrent use. Only Pull waits for jobs;
+// the other methods return at once.
 type Capsule struct {
 	o         Options
-	callbacks *loop.Loop // of the owner's functions
+	callbacks *loop.Loop // runs the callbacks of Options outside the lock
 
 	mu            sync.Mutex
 	sources       []*source
 	rotation      rotation
 	capacity      capacity
-	concurrency   int // in force; derived from capacity
+	concurrency   int // the current limit, derived from capacity
 	pulls         []*pull
-	working       bool             // jobs were in flight after the last change
-	lastWorking   time.Time        // when that was last so
-	fullSince     time.Time        // since when all slots are in use; zero: they are not
-	lastLimited   time.Time        // when the concurrency last kept free handlers idle
-	emptying      *inflight.Worker // gets no jobs until it holds none, so that a job can run alone
-	activeSource  *source          // whose leader is being asked
-	takeSentAt    time.Time        // when it was asked, or last answered one of several takes
-	pendingCredit int              // the credit of the takes under way
-	parkedCredit  int              // the credit of that take if it may be parked, else 0
+	working       bool             // jobs were in flight after the last update
+	lastWorking   time.Time        // when jobs were last in flight
+	fullSince     time.Time        // when all slots became occupied; zero if one is free
+	lastLimited   time.Time        // when the concurrency limit last kept handlers idle
+	emptying      *inflight.Worker // gets no jobs until it is idle, so that a job can run alone
+	activeSource  *source          // the queue with takes in flight; nil if there is none
+	takeSentAt    time.Time        // when the first of those takes was sent, or the last reply came
+	pendingCredit int              // jobs requested by the takes in flight
+	parkedCredit  int              // jobs requested by a take that may wait at the leader, or 0
 	delivered     uint64
 	takes         uint64
 	emptyTakes    uint64
 	draining      bool
 	stopped       bool
 	timer         *time.Timer
-	lastActive    time.Time // when an app was there last
-	lastOpenPull  time.Time // when there was an open pull last
+	lastActive    time.Time // when an app last had an open pull or a running job
+	lastOpenPull  time.Time // when a pull was last open
 	failing       failureTracker
-	// What the owner was told last.
+	// The values last passed to Options.Demand and Options.Failing.
 	reportedDemand, reportedFailing bool
 }
 
-// source is one queue of the capsule.
+// source is the capsule's state for one of its queues.
 type source struct {
 	name            string
 	seat            Seat
 	def             config.Queue
 	defined         bool
-	skipUntil       time.Time     // until then it has said that there is nothing, and it has not called since
-	latency         time.Duration // its last answer did
-	nextStandbyPoll time.Time     // when a standby looks next
+	skipUntil       time.Time     // do not poll before this time; a wake-up clears it
+	latency         time.Duration // how long the leader's last reply took
+	nextStandbyPoll time.Time     // the earliest next poll while standby is set
 	standby         bool
-	empty           bool // it had less last than was asked for
-	unconstrained   bool // its leader has said last that no settlement would make room for more
+	empty           bool // the last take got fewer jobs than it requested
+	unconstrained   bool // the last reply said that no settlement would make more jobs available
 	tenure          *broker.Tenure
-	canPark         bool // its leader would park a take
+	canPark         bool // the leader would hold a take until a job arrives
 	handOver        bool
-	deprioritized   bool // the lease is for others, whose apps are well
+	deprioritized   bool // the app is failing, so the lease is left to healthy consumers
 	load            inflight.Load
-	advice          queue.Advice  // of its leader
-	accepted        queue.Accepts // as its last take said
-	passedOverSince time.Time     // since when the app gets jobs of other queues, and this one has had no turn; zero: it has
-	wakeups         int           // how often it has called
-	quota           int           // how many jobs it may still be asked for in this round of turns
-	leaderless      bool          // nobody led it when it was asked last
-	leaderlessSince time.Time     // of silent
-	// What the owner was told last.
+	advice          queue.Advice  // the leader's advice about jobs that need isolation
+	accepted        queue.Accepts // which isolated jobs the last take accepted
+	passedOverSince time.Time     // since when only other queues have been served; zero after this one's turn
+	wakeups         int           // counts the announcements of new work
+	quota           int           // jobs that may still be requested in this round-robin round
+	leaderless      bool          // the last take found no leader
+	leaderlessSince time.Time     // when leaderless became true
+	// The states last reported through Options.Want and Options.Idle.
 	reportedWant, reportedIdle bool
 }
 
-// pull is a request that is being served.
+// pull is the state of one open call of Pull.
 type pull struct {
 	max            int
 	worker         *inflight.Worker // nil without a session
 	messages       []*broker.Message
 	arrived        time.Time
-	firstMessageAt time.Time // when it got its first message
+	firstMessageAt time.Time // when it got its first job
 	deadline       time.Time
-	noWait         bool // it does not wait
-	timedOut       bool // and its time was over before all queues had answered
-	mayAwaitLease  bool // and the capsule wanted no lease before it
-	settled        bool // the settlements that came with it are done
+	noWait         bool // the request's Wait is zero
+	timedOut       bool // noWait, and the deadline passed before all queues had replied
+	mayAwaitLease  bool // noWait, and the capsule was not asking for a lease when it arrived
+	settled        bool // the settlements sent with it are done, or have timed out
 	ended          bool
 	answer         chan<- []*broker.Message
 }
 
-// New makes a capsule that serves no queue yet: see Define.
+// New returns a Capsule. It serves each of its queues only after Define has been called for that queue.
 func New(o Options) *Capsule {
 	c := &Capsule{o: o, callbacks: loop.New(), concurrency: o.Concurrency, capacity: capacity{configured: o.Concurrency}}
 	for _, name := range o.Queues {
@@ -151,7 +163,8 @@ func New(o Options) *Capsule {
 	return c
 }
 
-// update changes the capsule's state, and then serves its pulls.
+// update runs change with the lock held. Unless the capsule has stopped, it then serves the open pulls, resets the
+// timer and reports changes of state through the callbacks.
 func (c *Capsule) update(change func(now time.Time)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -179,9 +192,11 @@ func (c *Capsule) update(change func(now time.Time)) {
 	c.notifyOwner(now)
 }
 
-// Pull serves one pull. It returns when there is at least one message and nothing else is about to arrive, with nothing when the
-// request's wait is over or the capsule drains, and with an error when ctx ended, the capsule stopped, or one that does not wait got no
-// answer from a queue. Messages that are returned are the caller's.
+// Pull fetches up to r.Max jobs. It returns as soon as it has at least one job and no further job is about to arrive.
+// The caller must deliver or return these jobs.
+//
+// If r.Wait elapses or the capsule is draining, Pull returns no jobs and no error. It returns an error if ctx ends, if
+// the capsule had stopped, or if a pull without a wait got no reply from a queue's leader.
 func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error) {
 	answer := make(chan []*broker.Message, 1)
 	p := &pull{max: max(r.Max, 1), worker: r.Worker, noWait: r.Wait <= 0, settled: r.After == nil, answer: answer}
@@ -194,7 +209,7 @@ func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error
 		if p.noWait {
 			p.deadline = now.Add(noWaitTimeout)
 			for _, s := range c.sources {
-				s.skipUntil = time.Time{} // it looks thoroughly
+				s.skipUntil = time.Time{} // poll even the queues that were just empty
 			}
 		}
 		c.lastActive = now
@@ -208,7 +223,7 @@ func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error
 	for {
 		select {
 		case got := <-answer:
-			if p.timedOut && len(got) == 0 && r.After == nil { // what became of settlements is told in any case
+			if p.timedOut && len(got) == 0 && r.After == nil { // an error would hide the results of the settlements
 				return nil, errNoAnswer
 			}
 			return got, nil
@@ -232,7 +247,8 @@ func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error
 	}
 }
 
-// finishPull answers a pull and takes it out of the line.
+// finishPull removes p from the open pulls, and sends its jobs to the waiting call of Pull. It does nothing if p has
+// already finished.
 func (c *Capsule) finishPull(p *pull) {
 	if p.ended {
 		return
@@ -247,7 +263,9 @@ func (c *Capsule) finishPull(p *pull) {
 	p.answer <- p.messages
 }
 
-// servePulls ends the pulls whose time is over, and asks the first queue that may have a message.
+// servePulls finishes the pulls that have timed out or lingered long enough, and requests jobs for the others from the
+// next eligible queue. If no request is in flight after that, it also finishes the pulls that have no reason to wait
+// longer.
 func (c *Capsule) servePulls(now time.Time) {
 	slow := c.draining || c.activeSource != nil && now.Sub(c.takeSentAt) >= linger
 	for i := 0; i < len(c.pulls); i++ {
@@ -259,7 +277,7 @@ func (c *Capsule) servePulls(now time.Time) {
 		lingered := slow || c.activeSource == nil && now.Sub(p.firstMessageAt) >= linger
 		if !now.Before(p.deadline) || lingered && len(p.messages) > 0 || c.draining && now.Sub(p.arrived) >= time.Second {
 			p.timedOut = p.noWait && !c.draining
-			c.finishPull(p) // which takes it out of the line
+			c.finishPull(p) // this removes p from c.pulls
 			i--
 		}
 	}
@@ -276,13 +294,13 @@ func (c *Capsule) servePulls(now time.Time) {
 	}
 	for i := 0; i < len(c.pulls); i++ {
 		if p := c.pulls[i]; len(p.messages) > 0 || p.noWait && c.allSettled() && !c.hasLeaderlessQueue() && !c.awaitsLease(p, now) {
-			c.finishPull(p) // nothing else is about to arrive
+			c.finishPull(p) // no further job is about to arrive
 			i--
 		}
 	}
 }
 
-// allSettled reports whether no settlements that came with a pull are being carried out.
+// allSettled reports whether the settlements that were sent with the open pulls are all done.
 func (c *Capsule) allSettled() bool {
 	for _, p := range c.pulls {
 		if !p.settled {
@@ -292,7 +310,8 @@ func (c *Capsule) allSettled() bool {
 	return true
 }
 
-// hasLeaderlessQueue reports whether one of the queues has no leader at the moment. Then nobody knows what it has.
+// hasLeaderlessQueue reports whether any queue had no leader when it was last polled. It is then unknown whether that
+// queue has jobs.
 func (c *Capsule) hasLeaderlessQueue() bool {
 	for _, s := range c.sources {
 		if s.leaderless {
@@ -302,8 +321,9 @@ func (c *Capsule) hasLeaderlessQueue() bool {
 	return false
 }
 
-// awaitsLease reports whether a lease may be about to come for a pull that does not wait. A lease is wanted only while an app is there, so
-// one that looks in now and then would never find it held.
+// awaitsLease reports whether the no-wait pull p should stay open because the capsule may be about to acquire a
+// consumer lease. The capsule asks for a lease only while an app is present. Without this grace period, an app that
+// polls occasionally would never find the lease held.
 func (c *Capsule) awaitsLease(p *pull, now time.Time) bool {
 	if !p.mayAwaitLease || now.Sub(p.arrived) >= leaseClaimTimeout {
 		return false
@@ -316,7 +336,8 @@ func (c *Capsule) awaitsLease(p *pull, now time.Time) bool {
 	return false
 }
 
-// resetTimer sets the timer for what happens by itself.
+// resetTimer sets the capsule's timer to the earliest upcoming deadline, such as a pull's timeout or a queue's next
+// poll.
 func (c *Capsule) resetTimer(now time.Time) {
 	next := now.Add(time.Hour)
 	wakeAt := func(t time.Time) {
@@ -324,7 +345,7 @@ func (c *Capsule) resetTimer(now time.Time) {
 			next = t
 		}
 	}
-	noneUnsettled := true // the pulls are in the order in which they came
+	noneUnsettled := true // pulls are in arrival order, so the first unsettled one times out first
 	for _, p := range c.pulls {
 		wakeAt(p.deadline)
 		if c.draining {
@@ -342,7 +363,8 @@ func (c *Capsule) resetTimer(now time.Time) {
 		wakeAt(c.takeSentAt.Add(linger))
 	} else if len(c.pulls) > 0 {
 		if c.isolating(now) {
-			wakeAt(now.Add(c.o.PollInterval)) // the job in the way may be another capsule's, whose end this one does not hear of
+			// Poll, because the blocking job may belong to another capsule, and this capsule is not told when it ends.
+			wakeAt(now.Add(c.o.PollInterval))
 		}
 		for _, s := range c.sources {
 			wakeAt(s.skipUntil)
@@ -363,24 +385,26 @@ func (c *Capsule) resetTimer(now time.Time) {
 	c.timer.Reset(next.Sub(now) + time.Microsecond)
 }
 
-// Work notes that a queue's leader has announced work.
+// Work tells the capsule that a queue's leader has announced new jobs, so that open pulls poll the queue at once.
 func (c *Capsule) Work(queue string) {
 	c.updateSource(queue, func(s *source, _ time.Time) { s.wakeups++; s.skipUntil = time.Time{} })
 }
 
-// Stored notes that this agent has stored a message in a queue: the next pull asks for it. Pulls that wait are woken by the queue's
-// leader.
+// Stored tells the capsule that this agent has just published a job to the queue, so that the next pull polls it. It
+// does not wake waiting pulls; the queue's leader does that.
 func (c *Capsule) Stored(queue string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range c.sources {
 		if s.name == queue {
-			s.wakeups++ // an answer that is under way may not know of it
+			s.wakeups++ // a reply that is in flight may predate the job
 			s.skipUntil = time.Time{}
 		}
 	}
 }
 
+// updateSource is like update, but passes change the state of the named queue. It skips change if the capsule has no
+// such queue.
 func (c *Capsule) updateSource(queue string, change func(*source, time.Time)) {
 	c.update(func(now time.Time) {
 		for _, s := range c.sources {

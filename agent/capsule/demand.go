@@ -10,10 +10,11 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// notifyOwner reports changes to the capsule's owner, who is called without the lock.
+// notifyOwner schedules the Failing, Demand, Want and Idle callbacks for each state that has changed since it was last
+// reported. The callbacks run later, without the lock.
 func (c *Capsule) notifyOwner(now time.Time) {
 	demand, failing := c.hasDemand(now), c.failing.suspended(now)
-	if failing != c.reportedFailing { // before the demand, so that others hear of both at once
+	if failing != c.reportedFailing { // before Demand, so that other agents learn of both at once
 		c.reportedFailing = failing
 		c.callbacks.Post(func() { c.o.Failing(failing) })
 	}
@@ -34,48 +35,52 @@ func (c *Capsule) notifyOwner(now time.Time) {
 	}
 }
 
-// hasDemand reports whether an app uses the capsule.
+// hasDemand reports whether an app is using the capsule: a pull is open or a job is in flight, or that was true within
+// demandTimeout.
 func (c *Capsule) hasDemand(now time.Time) bool {
 	return len(c.pulls) > 0 || c.working || !c.lastActive.IsZero() && now.Sub(c.lastActive) <= demandTimeout
 }
 
-// wantsLease reports whether the capsule wants a queue's lease: while an app is there that can work on it, and as long as a message of the queue
-// is out. One that is busy with other queues leaves it to others.
+// wantsLease reports whether the capsule wants the consumer lease of s. It wants the lease while a job or request of s
+// is in flight, and while an app is present (demand) that can serve s. If the app is busy with other queues, the lease
+// is left to other consumers.
 func (c *Capsule) wantsLease(s *source, demand bool, now time.Time) bool {
 	if !s.def.SingleActiveConsumer {
 		return false
 	}
 	busy := c.working && len(c.pulls) == 0 && now.Sub(c.lastOpenPull) > yieldAfter
-	// A flooded app pulls all the time, but other queues use up its credit.
+	// The app pulls constantly, but other queues use up all of its credit.
 	flooded := !c.isRoundRobin() && !s.passedOverSince.IsZero() && now.Sub(s.passedOverSince) > yieldAfter && (c.working || now.Sub(c.lastWorking) <= yieldAfter)
 	return s.load.Jobs() > 0 || c.activeSource == s || demand && !c.draining && !busy && !flooded
 }
 
-// hasYieldedLease reports whether the capsule has left a lease to others.
+// hasYieldedLease reports whether the capsule has stopped asking for the consumer lease of any queue, for a reason
+// other than a failing app.
 func (c *Capsule) hasYieldedLease() bool {
 	return slices.ContainsFunc(c.sources, func(s *source) bool { return s.def.SingleActiveConsumer && !s.reportedWant && !s.deprioritized })
 }
 
-// Define puts a queue's definition into effect.
+// Define applies a queue's current settings. The capsule serves a queue only after the first such call.
 func (c *Capsule) Define(def config.Queue) {
 	c.updateSource(def.Name, func(s *source, _ time.Time) { s.def, s.defined, s.skipUntil = def, true, time.Time{} })
 }
 
-// SetTenure begins the capsule's tenure of a queue with a single active consumer; nil ends it. A hand-over that was asked for is
-// over with it.
+// SetTenure tells the capsule that it holds the consumer lease t of a queue with a single active consumer. A nil t
+// means that the lease has ended. Either call also clears a pending SetHandOver.
 func (c *Capsule) SetTenure(queue string, t *broker.Tenure) {
 	c.updateSource(queue, func(s *source, _ time.Time) {
 		s.tenure, s.handOver, s.leaderless, s.skipUntil = t, false, false, time.Time{}
 	})
 }
 
-// SetHandOver asks to take nothing more of a queue and to say, by Options.Idle, when nothing of it is out; or takes that back.
+// SetHandOver starts or cancels the hand-over of a queue's consumer lease. While on is true, the capsule fetches no
+// more jobs from the queue, and calls Options.Idle once none of them is in flight.
 func (c *Capsule) SetHandOver(queue string, on bool) {
 	c.updateSource(queue, func(s *source, _ time.Time) { s.handOver = on })
 }
 
-// SetBackOff sets whether a live peer of higher consumer priority serves a queue. While one does, the queue is asked only every third
-// poll interval.
+// SetBackOff sets whether a live peer with a higher consumer priority serves the queue. While on is true, the capsule
+// polls the queue only every third poll interval.
 func (c *Capsule) SetBackOff(queue string, on bool) {
 	c.updateSource(queue, func(s *source, now time.Time) {
 		if on && !s.standby {
@@ -85,20 +90,22 @@ func (c *Capsule) SetBackOff(queue string, on bool) {
 	})
 }
 
-// SetBehind sets whether a queue's lease is for others, because this capsule's app is failing and theirs are well.
+// SetBehind sets whether the capsule should leave a queue's consumer lease to other consumers, because its own app
+// keeps crashing and theirs are healthy.
 func (c *Capsule) SetBehind(queue string, on bool) {
 	c.updateSource(queue, func(s *source, _ time.Time) { s.deprioritized = on })
 }
 
-// Released notes how the app's work on some messages ended, and uses the slots that they have freed.
+// Released implements delivery.Owner. It records how the deliveries ended, to detect a crashing app, and fetches jobs
+// for the freed slots.
 func (c *Capsule) Released(_ string, _ int, how queue.Result) {
 	c.update(func(now time.Time) { c.failing.record(how, now) })
 }
 
-// Drain stops taking. Open pulls are answered with nothing within a second.
+// Drain makes the capsule stop fetching jobs. Open pulls return within a second, without new jobs.
 func (c *Capsule) Drain() { c.update(func(time.Time) { c.draining = true }) }
 
-// Stop ends the capsule, and waits for that. Pulls are answered with nothing.
+// Stop shuts the capsule down, and waits for its pending callbacks. Open pulls return at once, without new jobs.
 func (c *Capsule) Stop() {
 	c.update(func(time.Time) {
 		for len(c.pulls) > 0 {
@@ -115,7 +122,8 @@ func (c *Capsule) Stop() {
 	c.callbacks.Close()
 }
 
-// UnusedSince returns when an app was there last. ok is false while a pull is open, or a job is out or on its way.
+// UnusedSince returns when an app last used the capsule. ok is false while a pull is open, or a job is in flight or
+// being fetched.
 func (c *Capsule) UnusedSince() (since time.Time, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -126,7 +134,8 @@ func (c *Capsule) unusedLocked() bool {
 	return len(c.pulls) == 0 && c.activeSource == nil && c.inFlight() == 0
 }
 
-// StopUnused is Stop for a capsule that nobody uses at this moment. It reports whether that was so.
+// StopUnused stops the capsule if it has no open pull, and no job in flight or being fetched. It reports whether the
+// capsule was unused.
 func (c *Capsule) StopUnused() bool {
 	c.mu.Lock()
 	unused := c.unusedLocked()
@@ -141,7 +150,7 @@ func (c *Capsule) StopUnused() bool {
 	return unused
 }
 
-// Status reports the capsule as it is now.
+// Status returns a snapshot of the capsule's state.
 func (c *Capsule) Status() Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()

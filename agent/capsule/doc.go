@@ -1,25 +1,32 @@
-// Package capsule serves the pulls of apps: it asks the leaders of the capsule's queues, in the order of the list or in turns, for as
-// many messages as apps want and have slots for.
+// Package capsule serves the pull requests of apps. A capsule is a named list of queues. It fetches jobs from the
+// leaders of these queues, in strict order or round-robin, up to the number that apps have requested and have slots
+// for.
 //
-//	pull ──credit──> Capsule ──take──> critical: dry ──take──> orders: 3 messages ──> pull
+// A take is one request for jobs to a queue's leader. Credit is the number of jobs that the open pulls can still
+// accept.
+//
+//	pull ──credit──> Capsule ──take──> critical: empty ──take──> orders: 3 jobs ──> pull
 //	                    ^                 │
-//	                    └── "there is work" (not what): asked again, from the top of the list
+//	                    └── wake-up ("there is work"): start again from the top of the list
 //
 // # Guarantees
 //
-//   - A strict list asks a queue only after those before it have said that they have nothing.
-//   - In turns, queues with a backlog get equally many jobs, to within the credit of one round.
-//   - No more is taken than apps have asked for and the capsule's concurrency allows. That can follow the slots of its live sessions.
-//   - A pull is answered as soon as there is a message for it and nothing else is about to arrive. One that does not wait is answered
-//     when each queue was asked once. However slowly more messages trickle in, the first one waits a tenth of a second at most.
-//   - A queue with a single active consumer is taken from in a tenure only, one message at a time. Its lease is left to others when
-//     other queues have used all credit for a second.
-//   - A process gets only its share of suspects, and nothing beside a job that must run alone. To make room for such a job, at most one
-//     session of the capsule is kept waiting.
-//   - Messages that nobody wants any more go back, and that is no attempt.
+//   - In strict order, a queue is polled only after all earlier queues have reported that they are empty.
+//   - In round-robin mode, queues with a backlog get equally many jobs, to within the credit of one round.
+//   - The capsule never takes more jobs than apps have requested and its concurrency allows. The concurrency can follow
+//     the slots that live sessions declare.
+//   - A pull returns as soon as it has a job and no further job is about to arrive. A pull that does not wait returns
+//     once each queue has been polled. However slowly further jobs arrive, the first job is held back for at most a
+//     tenth of a second.
+//   - A queue with a single active consumer is polled only while the capsule holds its consumer lease, and for one job
+//     at a time. The capsule gives up the lease if other queues have used all credit for a second.
+//   - A worker process gets only its share of jobs that are suspected of causing crashes, and no other job while it
+//     runs one that must run alone. To free a worker for such a job, at most one session of the capsule is kept
+//     waiting.
+//   - Jobs that no pull wants any more return to their queues, and no attempt is counted.
 //
 // # Non-guarantees
 //
-//   - A queue without a leader holds up those behind it in a strict list for a second and a half, in which another agent should lead. Then it counts as one that
-//     has nothing, until there is one.
+//   - In strict order, a queue without a leader blocks the later queues for a second and a half, in which another agent
+//     should take over. After that, it is treated as empty until it has a leader.
 package capsule

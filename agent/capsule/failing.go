@@ -7,27 +7,31 @@ import (
 )
 
 const (
-	// failingSpan is how far apart two losses are, at least, for the app to count as failing.
+	// failingSpan is the minimum time between the first and the latest loss of jobs for an app to count as failing.
 	failingSpan = 2 * time.Second
-	// lossMergeWindow is what counts as one loss: an app that dies loses all it has at once.
+	// lossMergeWindow is the time within which lost jobs count as a single loss, because a crashing app loses all of
+	// its jobs at once.
 	lossMergeWindow = 100 * time.Millisecond
-	// baseSuspension is for how long a failing app comes behind others. It doubles each time, up to maxSuspensionDoublings times.
+	// baseSuspension is how long a failing app is first ranked behind other consumers. The time doubles with each
+	// further suspension, at most maxSuspensionDoublings times.
 	baseSuspension         = 30 * time.Second
 	maxSuspensionDoublings = 5
 )
 
-// failureTracker watches an app that dies with what it gets, again and again, beside an agent that is well. While it finishes
-// nothing in between, it must not hold a lease, or hold others back: it counts as absent for a time, unless nobody else is
-// there. A message that kills every app is not the app's fault, but others do no worse with it.
+// failureTracker detects an app that crashes repeatedly without settling any job, while its agent stays healthy. Such
+// an app must not hold a consumer lease or make other consumers back off. It is therefore suspended: it counts as
+// absent for a while, unless there is no other consumer. If the cause is a job that crashes every app, the suspension
+// is unfair but harmless.
 type failureTracker struct {
-	losses      int       // since the app last settled something
-	first       time.Time // of them
+	losses      int       // losses since the last settlement or suspension
+	first       time.Time // when the first of these losses happened
 	last        time.Time
-	until       time.Time // suspended; zero is not
-	suspensions int       // suspensions since the app last settled something
+	until       time.Time // when the suspension ends; zero if there is none
+	suspensions int       // suspensions since the app last settled a job
 }
 
-// record takes in how a message left the app's hands.
+// record updates the tracker with the result of a delivery. Any settlement by the app resets the tracker. Repeated
+// losses that span at least failingSpan start a suspension.
 func (f *failureTracker) record(how queue.Result, now time.Time) {
 	switch how {
 	case queue.Ack, queue.Nack, queue.Reject, queue.Snooze:
@@ -51,7 +55,7 @@ func (f *failureTracker) record(how queue.Result, now time.Time) {
 
 func (f *failureTracker) suspended(now time.Time) bool { return now.Before(f.until) }
 
-// suspensionEnd is when the suspension ends; the zero time without one.
+// suspensionEnd returns a time just after the current suspension ends, or the zero time if the app is not suspended.
 func (f *failureTracker) suspensionEnd(now time.Time) time.Time {
 	if !f.suspended(now) {
 		return time.Time{}

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// SetQueues adds queues to the capsule and puts all in a new order. names must contain those that it has.
-// A new queue is passed over until it is defined.
+// SetQueues adds queues to the capsule, and orders all queues as in names. names must include every queue that the
+// capsule already has. A new queue is skipped until Define is called for it.
 func (c *Capsule) SetQueues(names []string, seat func(queue string) Seat) {
 	c.update(func(time.Time) {
 		sources := make([]*source, len(names))

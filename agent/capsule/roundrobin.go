@@ -7,22 +7,24 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// rotation is the state of a capsule that serves its queues in turns. It works in rounds. A round gives each queue the same quota, and
-// ends when no queue that may have work has any left. Rotating takes alone would not be fair, because their credits differ.
+// rotation is the state of a capsule that serves its queues round-robin. Each round gives every queue the same quota of
+// jobs, and ends when all queues that may have work have used theirs. Merely alternating requests would be unfair,
+// because requests differ in size.
 type rotation struct {
 	on   bool
-	next int // the index at which the search for a queue begins
+	next int // the index at which the search for the next queue begins
 }
 
-// SetTurns sets whether the queues are served in turns, instead of in strict order.
+// SetTurns sets whether the queues are served round-robin instead of in strict order.
 func (c *Capsule) SetTurns(on bool) { c.update(func(time.Time) { c.rotation.on = on }) }
 
 func (c *Capsule) isRoundRobin() bool { return c.rotation.on && len(c.sources) > 1 }
 
-// takeRoundRobin asks the next queue that may have a job for an open pull, and has quota left.
+// takeRoundRobin requests jobs from the next queue that may have any and has quota left. If no such queue has quota
+// left, it starts a new round.
 func (c *Capsule) takeRoundRobin(now time.Time) {
 	c.chooseEmptying(now)
-	offer := c.currentOffer(c.emptying, now) // no queue goes before a job that must run alone
+	offer := c.currentOffer(c.emptying, now) // no queue takes priority over a job that must run alone
 	credit := offer.credit - c.pendingCredit
 	if credit <= 0 {
 		return
@@ -32,7 +34,7 @@ func (c *Capsule) takeRoundRobin(now time.Time) {
 	for i := range c.sources {
 		s := c.sources[(c.rotation.next+i)%len(c.sources)]
 		if s.advice != queue.NoAdvice && offer.accepts < s.accepted {
-			s.skipUntil = time.Time{} // it was dry only for busier workers
+			s.skipUntil = time.Time{} // the queue was empty only for busier workers
 		}
 		if !c.shouldPoll(s, now) {
 			continue
@@ -58,7 +60,8 @@ func (c *Capsule) takeRoundRobin(now time.Time) {
 	}
 }
 
-// useQuota returns how much of a credit a queue is asked for, and passes the turn on.
+// useQuota returns how many jobs to request from s, which is credit capped at the queue's remaining quota. It deducts
+// that number from the quota, and advances the rotation past s.
 func (c *Capsule) useQuota(s *source, credit int) int {
 	credit = min(credit, s.quota)
 	s.quota -= credit

@@ -10,20 +10,22 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// limitedAfter is how long a pull must wait at a full capsule to prove that a handler is idle. A worker that fits the capsule exactly
-// also pulls a moment before its settlements are confirmed.
+// limitedAfter is how long a pull must wait at a full capsule before it counts as proof of an idle handler. A shorter
+// wait is normal: a worker whose size equals the concurrency pulls just before its settlements are confirmed.
 const limitedAfter = 500 * time.Millisecond
 
-// reservedPolls is for how many poll intervals an emptying worker stays reserved after the capsule has last looked at it.
+// reservedPolls is how many poll intervals a capsule's reservation of a worker lasts, unless it is renewed. A worker is
+// reserved so that it becomes idle for a job that must run alone.
 const reservedPolls = 4
 
-// offer is what the open pulls can take together.
+// offer describes what the open pulls can accept together: how many jobs (credit), and with which degree of crash
+// isolation.
 type offer struct {
 	credit  int
-	accepts queue.Accepts // the most that any of their workers does
+	accepts queue.Accepts // the most permissive value among the pulls' workers
 }
 
-// inFlight returns the number of slots in use. It can fall at any moment, but rises only in assign.
+// inFlight returns the number of occupied slots. It can decrease at any moment, but increases only in assign.
 func (c *Capsule) inFlight() (n int) {
 	for _, s := range c.sources {
 		n += s.load.Jobs()
@@ -31,8 +33,9 @@ func (c *Capsule) inFlight() (n int) {
 	return n
 }
 
-// currentOffer returns what may be taken now. It leaves out workers that run a job alone or that another capsule empties, and the emptying one
-// until it is empty.
+// currentOffer returns how many jobs the open pulls can accept now, within the capsule's free slots. It skips workers
+// that are running a job alone, or that another capsule has reserved. It also skips the worker passed as emptying until
+// that worker has no jobs.
 func (c *Capsule) currentOffer(emptying *inflight.Worker, now time.Time) offer {
 	o := offer{accepts: queue.AcceptsShared}
 	free := max(c.concurrency-c.inFlight(), 0)
@@ -42,7 +45,7 @@ func (c *Capsule) currentOffer(emptying *inflight.Worker, now time.Time) offer {
 			continue
 		}
 		if !p.settled && free-o.credit < want {
-			continue // its own settlements are about to free the slots that it lacks
+			continue // its own settlements are about to free the slots that it needs
 		}
 		if p.settled {
 			p.worker.HasRoom(want, c.concurrency)
@@ -54,8 +57,9 @@ func (c *Capsule) currentOffer(emptying *inflight.Worker, now time.Time) offer {
 	return o
 }
 
-// chooseEmptying picks the least busy worker that pulls, while a leader asks for an empty one. The choice holds until that worker is
-// empty: switching would let none get there.
+// chooseEmptying reserves a worker that gets no new jobs, as long as a leader needs an idle worker for a job that must
+// run alone. It picks the least busy worker with an open pull. It keeps that choice until the worker is idle, because
+// with constant switching no worker would become idle.
 func (c *Capsule) chooseEmptying(now time.Time) {
 	var chosen *inflight.Worker
 	switch {
@@ -76,17 +80,19 @@ func (c *Capsule) chooseEmptying(now time.Time) {
 	chosen.Reserve(c, now, now.Add(reservedPolls*c.o.PollInterval)) // its process may pull from other capsules too
 }
 
-// isolating reports whether a pull waits because its worker runs a job alone, or is about to.
+// isolating reports whether the capsule is withholding jobs from a worker that runs a job alone, or that is being
+// emptied to do so.
 func (c *Capsule) isolating(now time.Time) bool {
 	return c.emptying != nil || slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.worker.ClosedTo(c, now) })
 }
 
-// Advise notes a leader's advice about the isolated jobs that wait in its queue.
+// Advise records the latest advice from the named queue's leader about waiting jobs that need crash isolation.
 func (c *Capsule) Advise(name string, a queue.Advice) {
 	c.updateSource(name, func(s *source, _ time.Time) { s.advice = a })
 }
 
-// assign gives messages to pulls. One that no pull can take any more goes back.
+// assign distributes the jobs fetched from s among the open pulls. It finishes a pull that becomes full or gets a job
+// that must run alone. A job that no pull can accept any more is returned to its queue.
 func (c *Capsule) assign(s *source, messages []*broker.Message, now time.Time) {
 	for _, m := range messages {
 		p := c.claimSlot(s, m.Job)
@@ -107,15 +113,17 @@ func (c *Capsule) assign(s *source, messages []*broker.Message, now time.Time) {
 	}
 }
 
-// The ranks of pulls, from the first to be served to the last.
+// The ranks of pulls, in the order in which they get jobs.
 const (
-	rankSettled = iota // its slots are free already
+	rankSettled = iota // its slots are already free
 	rankSettling
 	rankEmptying
 	ranks
 )
 
-// claimSlot books a job's slot with the first pull, by rank and then by arrival, whose worker admits it. It returns that pull, or nil.
+// claimSlot assigns job j to the first pull whose worker can accept it, and returns that pull. It tries the pulls by
+// rank, and then in arrival order. It returns nil if no pull can accept the job, or if the capsule is draining or
+// stopped.
 func (c *Capsule) claimSlot(s *source, j *inflight.Job) *pull {
 	if c.stopped || c.draining {
 		return nil
@@ -140,7 +148,7 @@ func (c *Capsule) rank(p *pull) int {
 	return rankSettling
 }
 
-// updateFullSince notes since when all slots are in use.
+// updateFullSince records when all slots became occupied, and clears that time when a slot is free.
 func (c *Capsule) updateFullSince(now time.Time) {
 	if c.inFlight() < c.concurrency {
 		c.fullSince = time.Time{}
@@ -149,7 +157,8 @@ func (c *Capsule) updateFullSince(now time.Time) {
 	}
 }
 
-// updateLastLimited notes the time if all slots were in use after the last change, although workers have free handlers.
+// updateLastLimited sets lastLimited to now if all slots were occupied after the last update, and the open pulls show
+// that workers have idle handlers.
 func (c *Capsule) updateLastLimited(now time.Time) {
 	if c.fullSince.IsZero() {
 		return
@@ -164,7 +173,7 @@ func (c *Capsule) updateLastLimited(now time.Time) {
 	}
 }
 
-// Limited reports whether the capsule's concurrency has kept free handlers idle in the last few seconds.
+// Limited reports whether the capsule's concurrency limit has kept workers' handlers idle in the last few seconds.
 func (c *Capsule) Limited() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,37 +9,38 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/inflight"
 )
 
-// ErrStopped says that the capsule was stopped. Nothing was taken.
+// ErrStopped is returned by Pull after the capsule has stopped. No job was fetched.
 var ErrStopped = errors.New("capsule: the capsule has stopped")
 
-// errNoAnswer is the answer to a pull that did not wait, when nobody could say whether there is something for it.
+// errNoAnswer is returned for a pull without a wait if a queue's leader did not reply in time, so it is unknown whether
+// there are jobs.
 var errNoAnswer = &api.Error{Code: api.CodeBroker, Message: "NATS or a queue's leader is not answering. Try again in a moment. If this continues, run fairlead status to see why"}
 
-// Request is one pull of an app.
+// Request holds the parameters of an app's pull.
 type Request struct {
-	// Max is the credit: the most messages the answer may hold. At least 1.
+	// Max is the most jobs that the pull may return. It is at least 1.
 	Max int
-	// Wait is how long to wait for the first message. 0 asks each queue once.
+	// Wait is how long to wait for the first job. With 0, each queue is polled once.
 	Wait time.Duration
-	// After, unless nil, is closed when the settlements that came with the pull are done. Only a take that depends on them
-	// waits for it.
+	// After, if not nil, is closed when the settlements that were sent with the pull are done. The capsule waits for it
+	// only if those settlements could affect which jobs it gets.
 	After <-chan struct{}
-	// Worker is the load of the pull's session; nil without a session.
+	// Worker tracks the jobs that the pull's worker process is running. It is nil if the pull has no session.
 	Worker *inflight.Worker
-	// Slots is how many jobs the pull's session can run at once; 0 leaves that as it was. It counts until Session, that session's own
-	// context, ends.
+	// Slots is how many jobs the pull's session can run at once, or 0 to keep the previous value. It applies until the
+	// context in Session ends.
 	Slots   int
 	Session context.Context
 }
 
-// Status is a capsule as it is now.
+// Status is a snapshot of a capsule's state.
 type Status struct {
-	api.CapsuleStatus // but for its queues
-	// SuspendedUntil is until when the app comes behind others, because it died with what it got again and again; zero if it
-	// did not.
+	api.CapsuleStatus // its Queues field is not set
+	// SuspendedUntil is when the app stops being ranked behind other consumers for crashing repeatedly. It is zero if
+	// the app is not suspended.
 	SuspendedUntil time.Time
-	// Dry are queues that had nothing to give, or not enough, when they were asked last.
+	// Dry lists the queues that were empty, or had fewer jobs than requested, when they were last polled.
 	Dry []string
-	// Isolating is true while a worker gets no jobs, so that one which may crash it runs alone.
+	// Isolating is true while a worker gets no new jobs, so that a job that may crash it can run alone.
 	Isolating bool
 }

@@ -9,37 +9,43 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// minOverlapCredit is the least credit that is worth a take of its own while another one is under way. Less waits, and joins the next.
+// minOverlapCredit is the smallest number of jobs that justifies a second request to a leader while one is in flight.
+// Smaller demand waits for the next request.
 const minOverlapCredit = 64
 
-// takeInOrder asks the first queue that may have a job for an open pull.
+// takeInOrder requests jobs from the first queue in the capsule's list that may have any. It implements strict
+// ordering.
 func (c *Capsule) takeInOrder(now time.Time) {
 	c.chooseEmptying(now)
 	offer := c.currentOffer(nil, now)
 	for _, s := range c.sources {
 		if s.advice == queue.Drain {
-			offer = c.currentOffer(c.emptying, now) // earlier queues go first, also before a job that must run alone
+			offer = c.currentOffer(c.emptying, now) // earlier queues take priority even over a job that must run alone
 		}
 		if offer.credit <= c.pendingCredit {
 			break
 		}
 		s.passedOverSince = time.Time{}
 		if s.advice != queue.NoAdvice && offer.accepts < s.accepted {
-			s.skipUntil = time.Time{} // it was dry only for busier workers
+			s.skipUntil = time.Time{} // the queue was empty only for busier workers
 		}
 		if c.shouldPoll(s, now) {
-			if !c.awaitsSettlements(s) { // else later queues wait too: busy workers always have settlements under way
+			// If s must wait for settlements, later queues wait too. Busy workers always have settlements in flight, so
+			// skipping s would starve it.
+			if !c.awaitsSettlements(s) {
 				c.sendTake(s, offer, now)
 			}
 			return
 		}
 		if s == c.activeSource || s.leaderless && now.Sub(s.leaderlessSince) < leaderlessTimeout {
-			break // it may have something, and comes first
+			break // s may have jobs, and has priority over later queues
 		}
 	}
 }
 
-// shouldPoll reports whether a queue may have something for the capsule now.
+// shouldPoll reports whether the capsule should request jobs from s now. It is false if the queue is undefined, was
+// recently empty, or is on standby until its next poll. A queue with a single active consumer also needs a valid lease,
+// no pending hand-over and no job in flight.
 func (c *Capsule) shouldPoll(s *source, now time.Time) bool {
 	switch {
 	case !s.defined || now.Before(s.skipUntil) && !c.mayPark(s):
@@ -52,26 +58,29 @@ func (c *Capsule) shouldPoll(s *source, now time.Time) bool {
 	return true
 }
 
-// awaitsSettlements reports whether a queue cannot be asked yet: what is being settled may make room for a message that comes first.
+// awaitsSettlements reports whether polling s must wait for the settlements that were sent with the open pulls. They
+// may unblock a job that should be delivered first.
 func (c *Capsule) awaitsSettlements(s *source) bool {
 	return !s.unconstrained && !s.def.SingleActiveConsumer && !c.allSettled()
 }
 
-// mayOverlap reports whether a queue may be asked again before it has answered. A take costs several round trips, and handlers that became
-// free meanwhile should not wait for two of them. It needs a plain backlog: the last answer was full, and no rule depends on what the open
-// take brings.
+// mayOverlap reports whether another request for credit jobs may be sent to s before the previous one has returned. A
+// request takes several round trips, and handlers that became free in the meantime should not wait for two requests.
+// This is allowed only for a plain backlog: the last reply was full, and no rule depends on the result of the pending
+// request.
 func (c *Capsule) mayOverlap(s *source, credit int) bool {
 	return s == c.activeSource && credit >= minOverlapCredit && s.unconstrained && !s.empty && !s.standby && !s.def.SingleActiveConsumer && s.advice == queue.NoAdvice
 }
 
-// sendTake asks a queue's leader for the credit that no other take covers, unless it must wait for that one.
+// sendTake asks the leader of s for the jobs in o that pending requests do not already cover. It does nothing if a
+// request is in flight and may not be overlapped. The reply's callback assigns the jobs to the open pulls.
 func (c *Capsule) sendTake(s *source, o offer, now time.Time) {
 	o.credit -= c.pendingCredit
 	switch {
 	case c.activeSource == nil:
 		c.activeSource, c.takeSentAt = s, now
 	case c.mayOverlap(s, o.credit):
-		o.accepts = queue.AcceptsShared // the open take may fill any worker
+		o.accepts = queue.AcceptsShared // the pending take may give any worker a job
 	default:
 		return
 	}
@@ -107,9 +116,10 @@ func (c *Capsule) sendTake(s *source, o offer, now time.Time) {
 	})
 }
 
-// recordTakeResult handles a leader's answer. called is true if the leader has announced new work since the request.
+// recordTakeResult updates the counters and the state of s from a leader's reply, and decides when to poll s again.
+// woken is true if new work was announced after the request was sent.
 func (c *Capsule) recordTakeResult(s *source, r *leader.TakeResult, woken bool, now time.Time) {
-	if r.State != leader.Wait { // else nobody leads the queue yet
+	if r.State != leader.Wait { // Wait means that the queue has no leader yet
 		c.takes++
 		if len(r.Taken) == 0 {
 			c.emptyTakes++
@@ -127,7 +137,7 @@ func (c *Capsule) recordTakeResult(s *source, r *leader.TakeResult, woken bool, 
 	}
 	switch {
 	case r.State == leader.Dry && !woken:
-		others := -s.latency // it is not asked again before all of them were
+		others := -s.latency // leave time to poll all other queues before this one again
 		for _, one := range c.sources {
 			others += one.latency
 		}
@@ -135,8 +145,8 @@ func (c *Capsule) recordTakeResult(s *source, r *leader.TakeResult, woken bool, 
 	case r.State == leader.Wait || r.State == leader.LeaseLost:
 		s.skipUntil = now.Add(leaderRetryDelay)
 	default:
-		// The leader announces work only to members that it has just told "dry". A parked take is sent during the pause after such an
-		// answer, so that pause has to end here, or the capsule would wait for its next poll.
+		// The leader announces new work only to agents whose last reply was Dry. A parked take is sent during the pause
+		// after such a reply. That pause must end here, or the capsule would wait for its next poll.
 		s.skipUntil = time.Time{}
 	}
 }

@@ -12,26 +12,26 @@ import (
 )
 
 const (
-	// linkTTL is how long a link can be opened.
+	// linkTTL is how long a sign-in link stays valid.
 	linkTTL = 5 * time.Minute
-	// sessionTTL is how long the browser that opened it may act.
+	// sessionTTL is how long a browser may perform operator actions after it has signed in.
 	sessionTTL = 12 * time.Hour
-	// actionTimeout is for one act and its answer: it can put hundreds of dead letters back.
+	// actionTimeout limits one operator action, including its response. An action can retry hundreds of dead letters.
 	actionTimeout = time.Minute
-	// enterPath is where links lead to; the secret follows it.
+	// enterPath is the path prefix of sign-in links. The secret follows it.
 	enterPath = "/enter/"
-	// maxActionBody is how long the body of an act may be, in bytes.
+	// maxActionBody limits the request body of an operator action, in bytes.
 	maxActionBody = 64 << 10
 )
 
-// secrets are random texts, each good until its time. Who has one may do what it stands for. They are kept in memory only, so an agent that
-// was started again knows none. The zero value has none; it is safe for several goroutines.
+// secrets is a set of random bearer tokens, each with an expiry time. They are kept only in memory, so a restart of the
+// agent invalidates them. The zero value is an empty set. It is safe for concurrent use.
 type secrets struct {
 	mu     sync.Mutex
 	expiry map[string]time.Time
 }
 
-// issue returns a new secret, and removes expired ones.
+// issue returns a new secret that is valid for ttl. It also removes expired secrets.
 func (s *secrets) issue(ttl time.Duration) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -45,7 +45,7 @@ func (s *secrets) issue(ttl time.Duration) string {
 	return text
 }
 
-// valid reports whether a secret is good now.
+// valid reports whether text is an issued secret that has not expired.
 func (s *secrets) valid(text string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,21 +60,23 @@ func (s *secrets) redeem(text string) bool {
 	return time.Now().Before(s.expiry[text])
 }
 
-// cookieName names the cookie of a session. Browsers send a host's cookies to all its ports, and behind another port can be another agent.
+// cookieName returns the name of the session cookie. The name includes the port, because browsers send a host's cookies
+// to all of its ports, and another agent may listen on another port.
 func cookieName(r *http.Request) string {
 	_, port, _ := net.SplitHostPort(r.Host)
 	return "fairlead-" + port
 }
 
-// hasSession reports whether a request comes from a browser that has opened a link.
+// hasSession reports whether the request has a valid session cookie, which permits operator actions.
 func (h *handler) hasSession(r *http.Request) bool {
 	c, err := r.Cookie(cookieName(r))
 	return err == nil && h.sessions.valid(c.Value)
 }
 
-// signIn gives the browser that opens a link its session, and shows it the page.
+// signIn redeems the secret of a sign-in link, sets a session cookie, and redirects to the dashboard. It responds with
+// 403 if the link is invalid.
 func (h *handler) signIn(w http.ResponseWriter, r *http.Request, link string) {
-	if r.Method != http.MethodGet || !h.links.redeem(link) { // HEAD is for programs that look at links
+	if r.Method != http.MethodGet || !h.links.redeem(link) { // a HEAD from a link checker must not use up the link
 		http.Error(w, "this link has been used or has expired: run fairlead dashboard to get a new link", http.StatusForbidden)
 		return
 	}
@@ -83,7 +85,8 @@ func (h *handler) signIn(w http.ResponseWriter, r *http.Request, link string) {
 	http.Redirect(w, r, "/", http.StatusSeeOther)
 }
 
-// forwardAction passes a request on to the admin socket's handler, when it comes from the page itself, in a browser with a session.
+// forwardAction logs an operator action, and forwards it to the admin socket's handler. It responds with 403 unless the
+// request has a valid session and comes from the dashboard's own origin.
 func (h *handler) forwardAction(w http.ResponseWriter, r *http.Request) {
 	if !h.hasSession(r) {
 		http.Error(w, "this browser has read-only access: open the link that fairlead dashboard prints", http.StatusForbidden)
@@ -101,7 +104,7 @@ func (h *handler) forwardAction(w http.ResponseWriter, r *http.Request) {
 	h.Logger.Info("an action was requested on the dashboard", "address", r.RemoteAddr, "method", r.Method, "path", r.URL.EscapedPath(), "body", string(body))
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Time{}) // the request has been read; what it was given for that must not end it
+	_ = control.SetReadDeadline(time.Time{}) // the body has been read, so the read timeout must not cancel the action
 	_ = control.SetWriteDeadline(time.Now().Add(actionTimeout))
 	h.Admin.ServeHTTP(w, r)
 }

@@ -1,38 +1,41 @@
-// Package dashboard shows an agent in a browser: live, without anything from elsewhere.
+// Package dashboard serves a live web page about an agent. The page needs no external resources.
 //
 //	/                 the page, also at /queues/…, /search and /agent, with its scripts and styles
-//	/overview         what it shows, asked for once a second
+//	/overview         the page's data, which it fetches once a second
 //	/history          the last hour
 //	/tenant           the figures of one tenant
 //	/jobs             one job, or a page of jobs
-//	/enter/SECRET     the link that fairlead dashboard prints
-//	/v1/queues/…      the calls of the admin socket, for browsers that opened such a link
+//	/enter/SECRET     the sign-in link that fairlead dashboard prints
+//	/v1/queues/…      the admin socket's API, for browsers that have signed in
 //
-// The files are embedded as they were written; there is no build step. The address is reached without any sign-in, so
-// everything else is read-only and bounded, and the name that a browser asked for is looked at: a page from elsewhere whose name was made to
-// lead here (DNS rebinding) is refused.
+// The files are embedded unchanged; there is no build step. Viewing needs no sign-in, so all routes except the admin
+// API are read-only and bounded. The server also checks the Host header, to reject a foreign page whose domain name
+// resolves to this address (DNS rebinding).
 //
-// # Who may act
+// # Operator actions
 //
-// Who may use the admin socket can ask it for a link (see [Server.Link]). The link holds a secret that is good once and for minutes. The browser
-// that opens it gets a session: another secret, in a cookie that no script can read and that no other site's page can send along.
-// A request that changes something has to come from this page, by what the browser says of its origin. It is logged with the address that it
-// came from, and then handled as if it had come over the admin socket.
+// Any user of the admin socket can request a sign-in link (see [Server.Link]). The link contains a secret that is valid
+// once, for a few minutes. The browser that opens it gets a session. That is another secret, in a cookie that scripts
+// cannot read and that pages of other sites cannot send. A request that changes anything must come from the dashboard's
+// own page, according to the origin that the browser reports. It is logged with the client's address, and then handled
+// as if it had arrived on the admin socket.
 //
 // Retrying a dead letter creates a new job with the same id. The page then shows the new job.
 //
 // # Guarantees
 //
-//   - Without a session, nothing that is asked here changes anything or shows a payload, an output, a job's progress or its errors.
-//   - The page loads nothing from elsewhere and runs no code but its own: its Content-Security-Policy says so to the browser.
-//   - Keys, reasons and whatever else comes from messages and files reaches the page as text, never as HTML.
-//   - All who look are shown the same overviews. While nobody looks, none is taken.
-//   - A client beyond [MaxConnections] is hung up on.
-//   - After Stop no goroutine of the server is left.
+//   - Without a session, no request changes anything or reveals a job's payload, output, progress or errors.
+//   - The page loads nothing from other origins, and runs only its own code. Its Content-Security-Policy enforces this.
+//   - Tenant keys, reasons and all other content from jobs and configuration files reach the page as text, never as
+//     HTML.
+//   - All viewers share the same overviews. Without viewers, no overview is built.
+//   - Connections beyond [MaxConnections] are closed.
+//   - After Stop, none of the server's goroutines is left.
 //
 // # Non-guarantees
 //
-//   - There is no TLS and no sign-in: whoever reaches the address sees tenants' keys, job ids, and
-//     how much work there is. It is loopback unless the file says otherwise.
-//   - Browsers send a cookie to all ports of a host. Another server on the same host name that the operator visits could take the session over.
+//   - There is no TLS, and viewing needs no sign-in. Anyone who can reach the address sees tenant keys, job ids and the
+//     amount of work. The address is a loopback address unless it is configured otherwise.
+//   - Browsers send a cookie to all ports of a host. If the operator visits another server with the same host name,
+//     that server could steal the session.
 package dashboard

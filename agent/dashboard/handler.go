@@ -15,25 +15,29 @@ import (
 //go:embed page
 var files embed.FS
 
-// contentTypes are the content types of the page's files, which hosts do not agree on.
+// contentTypes maps the extensions of the embedded files to their content types. It is hard-coded, because the MIME
+// tables of hosts differ.
 var contentTypes = map[string]string{
 	".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8", ".svg": "image/svg+xml",
 	".txt": "text/plain; charset=utf-8",
 }
 
-// pagePaths matches the addresses that index.html answers. Its script picks the view: see page/routes.js.
+// pagePaths matches the URL paths that are served with index.html. The page's script chooses the view; see
+// page/routes.js.
 var pagePaths = regexp.MustCompile(`^/(agent|search|queues/[^/]+(/tenant|/delayed|/dead|/jobs(/[0-9]+)?)?)?$`)
 
-// contentSecurityPolicy lets the page load its own files and ask its own server, and nothing else; and nobody may put it into a frame.
+// contentSecurityPolicy allows the page to load files and make requests only from its own origin. It also forbids
+// embedding the page in a frame.
 const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// mayActHeader tells the page that its browser opened a link, and may act.
+// mayActHeader is the response header that tells the page that the browser has signed in, and may perform operator
+// actions.
 const mayActHeader = "Fairlead-May-Act"
 
 type handler struct {
 	Options
 	hosts   allowedHosts
-	lookups chan struct{} // holds one element for each job lookup under way
+	lookups chan struct{} // a semaphore that limits concurrent lookups
 
 	links, sessions secrets
 	origin          http.CrossOriginProtection
@@ -52,7 +56,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !h.hosts.allows(r.Host):
 		http.Error(w, "open the dashboard at the address in listen.dashboard_http, or at localhost through a port-forward", http.StatusMisdirectedRequest)
 		return
-	case strings.HasPrefix(r.URL.Path, "/v1/queues/"): // the page needs no other calls
+	case strings.HasPrefix(r.URL.Path, "/v1/queues/"): // the page needs no other admin routes
 		h.forwardAction(w, r)
 		return
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
@@ -92,7 +96,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	serveFile(w, r)
 }
 
-// serveFile answers with an embedded file of a known kind, and never lists a folder.
+// serveFile serves an embedded file of the page, if it has a known content type. It never lists a directory.
 func serveFile(w http.ResponseWriter, r *http.Request) {
 	file := "page" + r.URL.Path
 	if pagePaths.MatchString(r.URL.Path) {
@@ -107,7 +111,7 @@ func serveFile(w http.ResponseWriter, r *http.Request) {
 	http.ServeFileFS(w, r, files, file)
 }
 
-// writeJSON answers with v. A client that is gone is nobody to tell.
+// writeJSON writes v as a JSON response. It ignores write errors, which mean that the client is gone.
 func writeJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", api.TypeJSON)
 	_ = json.NewEncoder(w).Encode(v)

@@ -6,11 +6,12 @@ import (
 	"strings"
 )
 
-// allowedHosts are the names that a browser may have asked for. A page of somebody else can make its own name lead to a loopback
-// address, and would be of the same origin as what answers there; but the name stays its own, and browsers send it along.
+// allowedHosts decides which Host headers the dashboard accepts, to prevent DNS rebinding. A foreign page can point its
+// own domain name at a loopback address, and would then have the same origin as the dashboard. The browser still sends
+// that foreign name as the Host, so the request can be rejected.
 type allowedHosts struct {
-	configured string // of the address in the file, in lower case; "" is none
-	anyAddress bool   // the file says all addresses: then each one may be asked for, but no name
+	configured string // the host of the configured address, in lower case; may be empty
+	anyAddress bool   // the server listens on all interfaces, so any IP address is accepted
 }
 
 func newAllowedHosts(address string) allowedHosts {
@@ -25,7 +26,8 @@ func newAllowedHosts(address string) allowedHosts {
 	return allowedHosts{configured: normalizeHost(host)}
 }
 
-// allows reports whether a request's Host is one of them. It ignores the port, which differs behind a port-forward.
+// allows reports whether host, a request's Host header, is acceptable. Loopback addresses, localhost and the configured
+// host always are. It ignores the port, which differs behind a port-forward.
 func (h allowedHosts) allows(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name

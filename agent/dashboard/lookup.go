@@ -15,38 +15,39 @@ import (
 )
 
 const (
-	// maxConcurrentLookups keeps viewers, who need no sign-in, from crowding out the lookups of apps.
+	// maxConcurrentLookups limits the dashboard's lookups, so that viewers, who need no sign-in, cannot crowd out the
+	// lookups of apps.
 	maxConcurrentLookups = 2
 	lookupTimeout        = 15 * time.Second
 	jobsPerPage          = 25
 )
 
-// Tenants is where the figures of single tenants come from. It is safe for several goroutines.
+// Tenants provides the statistics of individual tenants. It is safe for concurrent use.
 type Tenants interface {
-	// Tenant returns nil if there are no figures.
+	// Tenant returns a tenant's statistics, or nil if there are none.
 	Tenant(ctx context.Context, queue, key string) (*api.TenantOverview, error)
 }
 
-// Jobs finds jobs, as the sockets do. It is safe for several goroutines.
+// Jobs looks up jobs for the dashboard, with the same methods that the socket API uses. It is safe for concurrent use.
 type Jobs interface {
 	Definition(queue string) (config.Queue, bool)
 	Job(ctx context.Context, queue string, seq uint64, wait time.Duration) (*api.Job, error)
 	Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error)
 }
 
-// deadLetters is an optional part of [Jobs].
+// deadLetters is an optional interface that a [Jobs] can implement to look up dead letters.
 type deadLetters interface {
 	DeadLetter(ctx context.Context, queue string, seq uint64) (*api.DeadLetter, error)
 }
 
-// jobPage answers /jobs.
+// jobPage is the JSON response of /jobs.
 type jobPage struct {
 	*api.JobList
-	Withheld   bool `json:"withheld,omitempty"`    // an output or a progress was left out
-	LetterGone bool `json:"letter_gone,omitempty"` // the one job is dead, and has no dead letter to retry
+	Withheld   bool `json:"withheld,omitempty"`    // an output or progress value was omitted
+	LetterGone bool `json:"letter_gone,omitempty"` // the requested job is dead, but has no dead letter to retry
 }
 
-// serveTenant answers /tenant?queue=&key=.
+// serveTenant handles /tenant?queue=&key=, and responds with the tenant's statistics.
 func (h *handler) serveTenant(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	row, err := h.Tenants.Tenant(r.Context(), query.Get("queue"), query.Get("key"))
@@ -57,8 +58,9 @@ func (h *handler) serveTenant(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, row)
 }
 
-// serveJobs answers /jobs?queue= with seq, or with any of id, key, kind, state and after. Errors, output and progress are the app's data, like a
-// payload: only a browser with a session gets them, and the last two only for one job at a time.
+// serveJobs handles /jobs?queue=. It responds with the job that seq names, or with a page of jobs filtered by id, key,
+// kind, state and after. Errors, output and progress are as sensitive as a payload, so only a browser with a session
+// gets them. Output and progress are included only in a lookup by seq.
 func (h *handler) serveJobs(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
 	defer cancel()
@@ -106,14 +108,15 @@ func (h *handler) findJobs(ctx context.Context, query url.Values) (*api.JobList,
 	}
 	if query.Has("key") {
 		q.Key = new(query.Get("key"))
-		if _, invalid := names.EncodeKey(*q.Key); invalid != nil { // a search for a long id tries it as a key too
+		if _, invalid := names.EncodeKey(*q.Key); invalid != nil { // not an error: a search tries a long id as a key too
 			return &api.JobList{Jobs: []api.Job{}}, nil
 		}
 	}
 	return h.Jobs.Jobs(ctx, queue, q)
 }
 
-// findOne returns a list of one job, or an empty one that says why the job may be gone.
+// findOne returns a list that contains the job with the given sequence number. If the job is unknown, the list is
+// empty, and its note explains why the job may be gone.
 func (h *handler) findOne(ctx context.Context, queue, number string) (*api.JobList, error) {
 	seq, err := parse.Sequence(number)
 	if err != nil {
@@ -129,7 +132,8 @@ func (h *handler) findOne(ctx context.Context, queue, number string) (*api.JobLi
 	return &api.JobList{Jobs: []api.Job{*job}}, nil
 }
 
-// letterGone reports whether a dead job is known to have no dead letter. The history keeps the job after its letter is retried or dropped.
+// letterGone reports whether a dead job is known to have no dead letter any more. That happens because the history
+// keeps the job after its dead letter is retried or dropped.
 func (h *handler) letterGone(ctx context.Context, queue string, job *api.Job) bool {
 	letters, ok := h.Jobs.(deadLetters)
 	if !ok || job.EndedAt.IsZero() || job.State != api.JobDead && job.Reason == "" {
@@ -150,7 +154,7 @@ func badRequest(format string, values ...any) error {
 	return &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf(format, values...)}
 }
 
-// writeError answers with a sentence that the page shows as it is.
+// writeError writes err as a plain-text error response, which the page displays unchanged.
 func writeError(w http.ResponseWriter, err error) {
 	refusal, ok := errors.AsType[*api.Error](err)
 	switch {

@@ -11,20 +11,21 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Profiles describes single tenants, as the admin socket does. It is safe for several goroutines.
+// Profiles provides the details of individual tenants, as the admin socket does. It is safe for concurrent use.
 type Profiles interface {
 	Definition(queue string) (config.Queue, bool)
 	Tenant(ctx context.Context, queue, key string) (*api.Tenant, error)
 }
 
-// profile answers /profile.
+// profile is the JSON response of /profile.
 type profile struct {
 	*api.Tenant
-	Plans []string `json:"plans,omitempty"` // that can be assigned
+	Plans []string `json:"plans,omitempty"` // the plans that can be assigned
 	tenantSchedules
 }
 
-// serveProfile answers /profile?queue=&key=.
+// serveProfile handles /profile?queue=&key=. It responds with the tenant's details and schedules, and the queue's
+// plans.
 func (h *handler) serveProfile(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
 	defer cancel()

@@ -6,7 +6,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// hiddenError stands for an app's error in a browser without a session. Errors quote payloads and source code.
+// hiddenError replaces an app's error text for browsers without a session, because errors can quote payloads and source
+// code.
 const hiddenError = "Hidden: open the link that fairlead dashboard prints"
 
 func hideError(text *string) {
@@ -15,7 +16,7 @@ func hideError(text *string) {
 	}
 }
 
-// hideErrors removes what the app said of a job's attempts.
+// hideErrors replaces the job's snooze reason and the error texts of its attempts with hiddenError.
 func hideErrors(job *api.Job) {
 	hideError(&job.SnoozeReason)
 	job.Attempts = slices.Clone(job.Attempts)
@@ -24,7 +25,8 @@ func hideErrors(job *api.Job) {
 	}
 }
 
-// withoutAppData returns a copy of an overview whose dead letters have neither errors nor headers. All viewers share the original.
+// withoutAppData returns a copy of an overview in which the error texts and content of dead letters are hidden. It does
+// not modify the original, which all viewers share.
 func withoutAppData(shared *api.Overview) *api.Overview {
 	o := *shared
 	o.Queues = slices.Clone(o.Queues)

@@ -8,15 +8,16 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// maxSchedulesShown bounds the schedules on a tenant's page.
+// maxSchedulesShown limits the number of schedules on a tenant's page.
 const maxSchedulesShown = 50
 
-// Schedules lists the schedules of a queue, as the admin socket does. It is safe for several goroutines.
+// Schedules lists the schedules of a queue, as the admin socket does. It is safe for concurrent use.
 type Schedules interface {
 	ListSchedules(ctx context.Context, def *config.Queue, q api.ScheduleQuery) (*api.ScheduleList, error)
 }
 
-// schedule is what anyone who reaches the dashboard may see of a schedule. That leaves out its payload and its headers.
+// schedule holds the fields of a schedule that every viewer of the dashboard may see. It omits the payload and the
+// headers.
 type schedule struct {
 	Name      string     `json:"name"`
 	From      string     `json:"from"`
@@ -28,11 +29,11 @@ type schedule struct {
 	LastError string     `json:"last_error,omitempty"`
 }
 
-// tenantSchedules is the part of a profile about schedules.
+// tenantSchedules holds the tenant's schedules in the response of /profile.
 type tenantSchedules struct {
 	List  []schedule `json:"schedules,omitempty"`
 	More  bool       `json:"more_schedules,omitempty"`
-	Error string     `json:"schedules_error,omitempty"` // why they cannot be listed; the rest of the page works without them
+	Error string     `json:"schedules_error,omitempty"` // why the listing failed; the rest of the page still works
 }
 
 func (h *handler) findSchedules(ctx context.Context, def *config.Queue, key string) (found tenantSchedules) {

@@ -14,57 +14,58 @@ import (
 )
 
 const (
-	// MaxConnections is how many connections are open at a time. A browser has up to six.
+	// MaxConnections limits the dashboard's open connections. A browser opens up to six.
 	MaxConnections = 128
-	// responseTimeout is for one answer, also when a queue can hardly be looked at.
+	// responseTimeout limits the time for one response. It allows for queues that are slow to query.
 	responseTimeout = 20 * time.Second
 )
 
 var bounds = tcp.Bounds{
 	Connections: MaxConnections,
-	HeaderBytes: 16 << 10, // cookies of other services on the same host come along
+	HeaderBytes: 16 << 10, // browsers also send the cookies of other services on this host
 	Request:     5 * time.Second, Answer: responseTimeout, Idle: 30 * time.Second,
 }
 
-// Overviews is where overviews come from. It is safe for several goroutines.
+// Overviews provides the snapshots of the agent that the dashboard shows. It is safe for concurrent use.
 type Overviews interface {
-	// Overview returns an overview of now.
+	// Overview returns a current snapshot of the agent and its queues.
 	Overview(ctx context.Context) (*api.Overview, error)
-	// History returns the last hour of all queues.
+	// History returns each queue's activity during the last hour, by queue name.
 	History() map[string][]api.Moment
 }
 
-// Options are what a server shows.
+// Options configure a Server, and provide its data sources.
 type Options struct {
-	// Address is the one of the file, host:port. Its host may be asked for, beside loopback.
+	// Address is the configured listen address, as host:port. Requests may name its host or a loopback host.
 	Address   string
 	Overviews Overviews
-	Tenants   Tenants      // nil: there is no /tenant
-	Profiles  Profiles     // nil: there is no /profile
-	Schedules Schedules    // nil: a profile has none
-	Jobs      Jobs         // nil: there is no /jobs
-	Admin     http.Handler // answers as the admin socket does: for browsers that came by a link
+	Tenants   Tenants      // if nil, /tenant is not served
+	Profiles  Profiles     // if nil, /profile is not served
+	Schedules Schedules    // if nil, profiles list no schedules
+	Jobs      Jobs         // if nil, /jobs is not served
+	Admin     http.Handler // the admin socket's handler, for browsers that have signed in
 	Logger    hclog.Logger
 }
 
-// Server shows the dashboard on one listener. Its methods are safe for several goroutines.
+// Server serves the dashboard on one listener. It is safe for concurrent use.
 type Server struct {
 	*tcp.Server
 	handler *handler
 }
 
-// Start begins to answer on l, which Stop closes.
+// Start starts serving the dashboard on l in the background. Stop closes l.
 func Start(l net.Listener, o Options) *Server {
 	h := &handler{Options: o, hosts: newAllowedHosts(o.Address), lookups: make(chan struct{}, maxConcurrentLookups)}
 	return &Server{tcp.Serve(l, h, bounds, o.Logger, "the dashboard has stopped"), h}
 }
 
-// Link returns a new address to open in a browser on this host, which may act from then on. It can be opened once, within 5 minutes.
+// Link returns a new sign-in URL for a browser on this host. The browser that opens it may then perform operator
+// actions. The URL works once, within 5 minutes.
 func (s *Server) Link() string {
 	return strings.TrimSuffix(s.URL(), "/") + enterPath + s.handler.links.issue(linkTTL)
 }
 
-// URL is what to open in a browser on this host.
+// URL returns the dashboard's address for a browser on this host.
 func (s *Server) URL() string {
 	host, port, _ := net.SplitHostPort(s.Address())
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {

@@ -12,60 +12,61 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Leaders settle deliveries: those of this book, and those that another run of an agent made. Of the latter a message says no more than
-// which one it is. All methods are safe for several goroutines and do not block; each calls done once, from any goroutine, with the
-// answers for the app.
+// Leaders sends settlements to the leaders of queues. For a delivery that another agent incarnation made, the Message
+// only identifies the delivery. The methods are safe for concurrent use and do not block. Each calls done once, from
+// any goroutine, with the statuses for the app.
 type Leaders interface {
-	// Finish ends messages of one queue, at most [leader.MaxSettle]. One that was delayed comes alone: more has to be done for it.
-	// So does one with an output. how has the cost and the output of each.
+	// Finish acks up to [leader.MaxSettle] jobs of one queue. how holds the cost and output of each job. A job with an
+	// output is passed in a call of its own, because it needs extra work.
 	Finish(list []*broker.Message, how []queue.Settlement, done func([]api.Status))
-	// Return ends a delivery whose message is not finished: it waits again, or, when its app rejected it, it is given up. Messages go back
-	// in the order of the calls.
+	// Return ends a delivery without acking it. The job goes back to its queue, or fails permanently if the app
+	// rejected it. Jobs are returned in the order of the calls.
 	Return(m *broker.Message, how queue.Settlement, done func(api.Status))
-	// Adopt lets this agent speak for a delivery from now on.
+	// Adopt asks the leader to make this agent responsible for a delivery that another agent incarnation made.
 	Adopt(m *broker.Message, done func(api.Status))
-	// Progress passes on how far a running job is. It has no answer.
+	// Progress forwards the progress report of a running job to the leader. There is no reply.
 	Progress(m *broker.Message, progress api.JSON)
 }
 
-// Owner is the capsule whose slots deliveries take. Its methods must not block for long, and may call
-// the book.
+// Owner is the capsule whose concurrency slots the deliveries occupy. Its methods must not block for long, and may call
+// the Book.
 type Owner interface {
-	// Released tells that the slots of n messages of a queue are free again, and how these left the app's hands.
+	// Released reports that n jobs of a queue have freed their slots. how says how their deliveries ended.
 	Released(queue string, n int, how queue.Result)
 }
 
-// Book is the record of all live deliveries of an agent. It is safe for several goroutines.
+// Book is the agent's delivery registry. It tracks each job from its delivery to an app until it is settled or
+// returned. It is safe for concurrent use.
 type Book struct {
 	leaders  Leaders
-	observer Observer // of deliveries; set before the first
+	observer Observer // set before the first delivery
 	tokens   tokenCodec
 	start    time.Time
 
 	stop       chan struct{} // closed by Close
 	loops      sync.WaitGroup
-	wakeExpiry chan struct{} // written by holders of mu, read by runExpiry
+	wakeExpiry chan struct{} // signalled under mu, received by runExpiry
 
-	outstanding atomic.Int64 // messages whose outcome, or the telling of it, is still due
+	outstanding atomic.Int64 // jobs whose outcome is pending, or not yet reported to their Owner
 
 	mu      sync.Mutex
 	closed  bool
-	byToken map[string]*entry // live, finishing and returning
-	// unconfirmed has the deliveries that this book has given back as expired, until the leader has answered. Their apps may have extended
-	// them at another agent. So their settlements wait here for that answer.
+	byToken map[string]*entry // deliveries that are live, finishing or returning
+	// unconfirmed has an entry for each expired delivery whose return the leader has not confirmed yet. The app may
+	// have extended the delivery at another agent, so its settlements wait here for the leader's reply.
 	unconfirmed map[uint64][]foreignSettlement
-	byMessage   map[jobKey]*entry // live and finishing
+	byMessage   map[jobKey]*entry // deliveries that are live or finishing
 	sessions    map[string]*Session
-	processes   map[string]*process // that have a name
+	processes   map[string]*process // the worker processes that have a name
 	outcomes    outcomeTable
 	idle        chan struct{}
-	leaving     bool // ReturnAll was called: what is handed out from now on is no attempt
+	leaving     bool // ReturnAll was called, so new deliveries do not count as attempts
 	counts      Stats
 
-	nextExpiryCheck instant // when runExpiry looks next, at the latest
+	nextExpiryCheck instant // when runExpiry wakes up next, at the latest
 }
 
-// New returns an empty book. Close ends its goroutines.
+// New returns an empty delivery registry, and starts its goroutine for lease expiry. Call Close to stop it.
 func New(l Leaders) *Book {
 	book := &Book{
 		leaders:         l,
@@ -85,8 +86,9 @@ func New(l Leaders) *Book {
 	return book
 }
 
-// Close ends the book's goroutines and waits for them; sessions end. What is still live is not given back: call ReturnAll
-// and WaitIdle before. Outcomes that arrive later still answer their settlements. Close can be called twice.
+// Close ends all sessions, stops the registry's goroutines and waits for them. It does not return live deliveries to
+// their queues; call ReturnAll and WaitIdle first for that. Replies that arrive from a leader later still answer their
+// settlements. Close can be called more than once.
 func (b *Book) Close() {
 	b.mu.Lock()
 	if !b.closed {
@@ -101,11 +103,11 @@ func (b *Book) Close() {
 	b.loops.Wait()
 }
 
-// InFlight returns the number of messages that are live or whose outcome is still due.
+// InFlight returns the number of jobs that apps are running, or whose outcome is still pending.
 func (b *Book) InFlight() int { return int(b.outstanding.Load()) }
 
-// WaitIdle blocks until there was a moment with nothing in flight, with all owners told, or until ctx ends; then its
-// error is wrapped.
+// WaitIdle blocks until no job is in flight and every Owner has been notified. New deliveries may have begun by the
+// time it returns. If ctx ends first, it returns ctx's error, wrapped.
 func (b *Book) WaitIdle(ctx context.Context) error {
 	b.mu.Lock()
 	if b.outstanding.Load() == 0 {
@@ -125,7 +127,8 @@ func (b *Book) WaitIdle(ctx context.Context) error {
 	}
 }
 
-// decrementInFlightLocked ends the accounting of n messages, after their owners were told.
+// decrementInFlightLocked subtracts n from the number of jobs in flight, and wakes WaitIdle at zero. Call it after
+// notifying the jobs' owners.
 func (b *Book) decrementInFlightLocked(n int) {
 	if b.outstanding.Add(int64(-n)) == 0 && b.idle != nil {
 		close(b.idle)

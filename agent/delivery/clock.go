@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// instant is a time of the book's own monotonic clock: nanoseconds since it was made. A jump of the wall clock moves no
-// deadline.
+// instant is a point on the registry's monotonic clock: the time since the Book was created. A jump of the wall clock
+// therefore moves no deadline.
 type instant = time.Duration
 
 // never is later than every deadline.
 const never instant = math.MaxInt64
 
-// now returns the present instant.
+// now returns the current time on the registry's monotonic clock.
 func (b *Book) now() instant { return time.Since(b.start) }

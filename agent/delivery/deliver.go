@@ -7,32 +7,32 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Delivery is one message as it is handed to an app.
+// Delivery is a job as it is delivered to an app, with the token that settles it.
 type Delivery struct {
 	Token     string
-	Message   *broker.Message // read-only; without its payload once that was written
+	Message   *broker.Message // read-only; Written clears its payload
 	Deadline  time.Time       // when the lease ends, by the wall clock
-	TimeoutAt time.Time       // when the attempt times out; zero is never
+	TimeoutAt time.Time       // when the attempt times out; zero means never
 
 	entry *entry
 }
 
-// Hand enters messages as live deliveries with this lease (MinLease to MaxLease; the caller has checked it). s may be
-// nil: then the lease alone decides. The answer is in the order of msgs.
+// Hand registers msgs as live deliveries, and returns them in the same order for the caller to write to the app. lease
+// must be between MinLease and MaxLease. s is the app's session; if it is nil, only the lease limits the deliveries.
 //
-// A message that is live here already was taken back by its queue's leader, which has not heard of this agent for a while: the earlier
-// delivery ends, and its app is told.
+// If a job is already live here, its leader has reclaimed it after not hearing from this agent for a while. Hand then
+// ends the earlier delivery, and notifies its app.
 //
-// A message of a queue with a single active consumer is not handed out when its tenure is not trusted any more: it is given
-// back, too. So is one that has expired since it was taken: whoever takes it next removes it.
+// Hand returns a job to its queue instead of delivering it if the consumer lease under which it was fetched is no
+// longer valid. It does the same for a job that has expired since it was fetched; the next fetch removes that job.
 //
-// Every message's slot is released and its fate told to the owner exactly once, also when Hand fails, with ErrSessionEnded
-// or ErrClosed.
+// The owner's Released method is called exactly once for every job, even if Hand fails with ErrSessionEnded or
+// ErrClosed.
 func (b *Book) Hand(owner Owner, msgs []*broker.Message, lease time.Duration, s *Session) ([]Delivery, error) {
 	if len(msgs) == 0 {
 		return nil, nil
 	}
-	entries := make([]entry, len(msgs)) // one piece of memory, for speed
+	entries := make([]entry, len(msgs)) // a single allocation, for speed
 	ds := make([]Delivery, 0, len(msgs))
 	wall := time.Now()
 	deadline := wall.Add(lease).Round(0)
@@ -81,7 +81,8 @@ func (b *Book) Hand(owner Owner, msgs []*broker.Message, lease time.Duration, s 
 	return ds, nil
 }
 
-// withholdReasonLocked returns why a message must not be handed out after all, or "".
+// withholdReasonLocked returns the reason why a fetched job must not be delivered after all, or "" if it can be
+// delivered.
 func (b *Book) withholdReasonLocked(m *broker.Message, s *Session, now time.Time) string {
 	switch {
 	case s != nil && s.ended:
@@ -98,10 +99,11 @@ func (b *Book) withholdReasonLocked(m *broker.Message, s *Session, now time.Time
 	return ""
 }
 
-// Written notes that the answer with these deliveries was written: from now on, losing one counts as an attempt. After
-// ReturnAll it does not: then it is this agent that goes away. What its session left behind meanwhile goes back at once.
+// Written records that the response with these deliveries was written to the app. From now on, losing one of them
+// counts as an attempt, except after ReturnAll, when it is this agent that is stopping. If a delivery's session ended
+// during the write, its job is returned at once.
 //
-// Each delivery is to be told of with Written or with Unwritten, as soon as it is known.
+// The caller of Hand must pass each delivery to Written or Unwritten as soon as the result of the write is known.
 func (b *Book) Written(ds []Delivery) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -109,7 +111,7 @@ func (b *Book) Written(ds []Delivery) {
 	for i := range ds {
 		e := ds[i].entry
 		e.writing, e.written = false, !b.leaving
-		ds[i].Message.Data = nil // its app has it, perhaps for hours
+		ds[i].Message.Data = nil // free the payload: the app may run the job for hours
 		if e.state == live && e.orphaned() {
 			returns = append(returns, b.markLostLocked(e, outcomeExpired, SessionLost, sessionEnded))
 		}
@@ -117,14 +119,14 @@ func (b *Book) Written(ds []Delivery) {
 	b.returnJobsLocked(returns)
 }
 
-// Unwritten notes that the answer could not be written. Its live deliveries go back at once, in ascending order; it
-// does not count as an attempt.
+// Unwritten records that the response with these deliveries could not be written. The jobs that are still live return
+// to their queues at once, in ascending order of sequence, and no attempt is counted.
 func (b *Book) Unwritten(ds []Delivery) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var returns []pendingReturn
 	for i := range ds {
-		// An app that knows a token from a torn answer may have settled it: then that is the outcome.
+		// The app may have read a token from the partial response and settled it. In that case its settlement stands.
 		e := ds[i].entry
 		e.writing = false
 		if e.state == live {

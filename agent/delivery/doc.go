@@ -1,12 +1,16 @@
-// Package delivery keeps the book of what apps have in their hands: every message that was handed to an app and is not
-// settled yet.
+// Package delivery tracks every job that this agent has delivered to an app and that is not settled yet. [Book] is the
+// registry of these deliveries.
 //
 // # Concepts
 //
-// A delivery is one hand-over of one message to one app. A token names it: the agent's run, a number in this book, and what the queue's
-// leader knows the delivery by, which is the take, the message's sequence and the queue. So any agent of the queue can settle it. A
-// delivery has a lease, the time the app has to settle or extend it, and may belong to a session, which lives as long as a connection of
-// the app. The queue's leader decides what becomes of a message that leaves an app's hands: the book passes on what the app has said.
+// A delivery is one hand-over of one job to one app. It is identified by a token, which contains the agent's
+// incarnation id, a number in this registry, and the values by which the queue's leader knows the delivery: the number
+// of the take (the request that fetched the job), the job's sequence and the queue. Any agent of the queue can
+// therefore settle it.
+//
+// A delivery has a lease, which is the time that the app has to settle or extend it. It may also belong to a session,
+// which lasts as long as one of the app's connections. The registry only forwards the app's settlement. The queue's
+// leader decides what happens to the job.
 //
 //	        ack
 //	live --------> finishing ------------------------> settled
@@ -14,38 +18,42 @@
 //	 | nack, reject, snooze; any settlement after the time limit
 //	 +-------------> returning ------------------------> settled
 //	 |
-//	 | lease over, session ended, answer not written, drained, gone to somebody else
-//	 +-------------> expired (and given back)
+//	 | lease expired, session ended, response not written, drained, job reassigned
+//	 +-------------> expired (the job returns to its queue)
 //	 |
-//	 | the tenure of a queue with a single active consumer is over
-//	 +-------------> lease lost (and left to the next holder)
+//	 | the consumer lease of a queue with a single active consumer is lost
+//	 +-------------> lease lost (the job is left to the next holder)
 //
-// Sessions with the same name belong to one process. When a delivery is lost, the book tells the leader whether that process crashed or
-// had announced its stop, and whether it had other jobs.
+// Sessions with the same process name belong to one worker process. When a delivery is lost, the registry tells the
+// leader whether that process crashed or had announced its stop, and whether it was running other jobs.
 //
-// A settlement whose token another book has made goes to the leader. An extend adopts the delivery: this book looks after it from then on.
+// A settlement with a token from another registry is forwarded to the leader. Extending such a delivery adopts it: this
+// registry tracks it from then on.
 //
-// The words of the socket API (settlements and their statuses) are those of package api. The book remembers settled and expired tokens,
-// two bits each, so that it can answer a second ack without asking.
+// Package api defines the settlements and their statuses. The registry remembers the outcome of each ended delivery in
+// two bits, so it can answer a repeated ack without asking the leader.
 //
 // # Guarantees
 //
-//   - Of any number of acks of one token, also at the same time, at most one is answered ok, and only after the leader has confirmed it.
-//   - A slot is released exactly once per message handed over, after the outcome is known.
-//   - A lease ends at its deadline, not sooner. A settlement that is being carried out is completed, whatever becomes of the lease, the
-//     session and the agent's drain.
-//   - A delivery that is cancelled or reaches its time limit stays live, and keeps its slot, until its app settles it, its session ends or
-//     its current lease does. Its app is told once, and cannot extend it.
-//   - Messages that are given back for one cause (one session, one instant of expiry, one settle call) go back in
-//     ascending order of their sequences, one call after the other.
-//   - A settled token is known for at least ten minutes. At 30,000 deliveries a second that takes less than 10 MiB. After that the leader
-//     answers. Only what never was a token is unknown.
-//   - The book does not settle what was handed out in a tenure that is over: its app is told, by a session event at once and by the
-//     status lease_lost when it asks. Nothing is handed out in a tenure that is not trusted at that moment.
-//   - No lock is held while Leaders, an Owner or an Observer are called.
+//   - However many acks a token gets, even concurrently, at most one gets the status ok, and only after the leader has
+//     confirmed it.
+//   - Each job's slot is released exactly once, after the outcome is known.
+//   - A lease never ends before its deadline. A settlement in progress is completed, even if the lease expires, the
+//     session ends or the agent drains.
+//   - A delivery that is cancelled or reaches its time limit stays live and keeps its slot, until its app settles it,
+//     its session ends or its current lease expires. The app is notified once, and cannot extend the lease.
+//   - Jobs that are returned for the same cause (one session, one expiry check or one settle call) are returned one
+//     after another, in ascending order of sequence.
+//   - A settled token is remembered for at least ten minutes. At 30,000 deliveries a second, that takes less than 10
+//     MiB. After that, the leader answers. Only a string that never was a token gets the status unknown.
+//   - The registry does not settle a job that was delivered under a consumer lease that has since been lost. The app
+//     gets a session event at once, and the status lease_lost if it tries to settle. No job is delivered unless its
+//     consumer lease is valid at that moment.
+//   - No lock is held while Leaders, an Owner or an Observer is called.
 //
 // # Non-guarantees
 //
-//   - Delivery is at least once: an app that was too slow may still work on a message whose lease has ended.
-//   - While a queue has no leader, settlements wait. Who cannot wait is answered unavailable, and can ask again.
+//   - Delivery is at least once: a slow app may still be working on a job whose lease has expired.
+//   - While a queue has no leader, settlements wait. A caller that stops waiting gets the status unavailable, and can
+//     retry.
 package delivery

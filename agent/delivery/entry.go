@@ -8,46 +8,46 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// state is where a delivery stands; see the picture in the package comment.
+// state is the stage of a delivery's life cycle; see the diagram in the package comment.
 type state int
 
 const (
-	live      state = iota // in the app's hands
+	live      state = iota // the app has the job
 	finishing              // acked; the leader has not confirmed it yet
-	returning              // nacked or rejected; not given back yet
+	returning              // nacked, rejected or snoozed; the leader has not confirmed it yet
 	gone                   // settled, expired, or never written
 )
 
-// entry is one delivery. The first four fields never change. The others are guarded by the book's lock; once its app has settled it, m and
-// settling stay as they are until there is an answer.
+// entry is the registry's record of one delivery. The first four fields never change, and Book.mu guards the others.
+// Once the app has settled the delivery, m and settledAt do not change until the leader replies.
 type entry struct {
-	id          uint64 // in the book's memory
-	token       string // of this book; or of another agent's, whose delivery was adopted
+	id          uint64 // the key in Book.outcomes
+	token       string // issued by this registry, or by another agent if adopted
 	owner       Owner
-	deliveredAt instant // when it was handed out
+	deliveredAt instant // when the job was delivered
 
-	m       *broker.Message // nil when it is gone
-	session *Session        // nil: the lease alone decides
+	m       *broker.Message // nil once the state is gone
+	session *Session        // nil if only the lease limits the delivery
 	state   state
-	// settledAt is when its app said last what became of it; 0: it has not.
+	// settledAt is when the app settled the delivery, or 0 if it has not.
 	settledAt instant
-	writing   bool // the answer with it is being written: nobody knows yet whether its app got it
-	written   bool // from here on, losing it counts as an attempt
-	// revoked is api.RevokedCancelled or api.RevokedTimeout once its app was told to stop. It stays live, and keeps its slot, until the app
-	// settles it, its session ends or its lease does.
+	writing   bool // the response is being written, so the app may or may not have the job
+	written   bool // the response was written, so a loss counts as an attempt
+	// revoked is api.RevokedCancelled or api.RevokedTimeout once the app has been told to stop. The delivery stays live
+	// and keeps its slot, until the app settles it, its session ends or its lease expires.
 	revoked       string
-	ranWithOthers bool    // its process had other jobs when it crashed or was blocked
-	stoppedAt     instant // when its app was told to stop
-	timeoutAt     instant // when the attempt times out; 0: never
-	renewedAt     instant // when it was handed out, or last extended
+	ranWithOthers bool    // the worker process had other jobs when it crashed or was blocked
+	stoppedAt     instant // when the app was told to stop
+	timeoutAt     instant // when the attempt times out; 0 means never
+	renewedAt     instant // when the job was delivered or last extended
 	lease         time.Duration
 	deadline      instant
 
-	settler    waiter   // who waits for finishing or returning
-	duplicates []waiter // who settled it again meanwhile
+	settler    waiter   // the settlement that waits for the leader's reply
+	duplicates []waiter // further settlements that arrived during that wait
 }
 
-// jobKey identifies a message: its queue's stream never reuses a sequence.
+// jobKey identifies a job. It is unique, because a queue's stream never reuses a sequence number.
 type jobKey struct {
 	queue string
 	seq   uint64
@@ -55,7 +55,8 @@ type jobKey struct {
 
 func (e *entry) jobKey() jobKey { return jobKey{e.m.Queue, e.m.Seq} }
 
-// lossResult returns how the delivery ends if it is lost: only what was written counts as an attempt.
+// lossResult returns the result to report to the leader if the delivery is lost. It is queue.Lost, which counts as an
+// attempt, only if the job was written to the app.
 func (e *entry) lossResult() queue.Result {
 	if e.written {
 		return queue.Lost
@@ -63,10 +64,11 @@ func (e *entry) lossResult() queue.Result {
 	return queue.Unused
 }
 
-// orphaned reports whether a live delivery's session ended while the answer was being written.
+// orphaned reports whether the delivery's session has ended. A live delivery is in that state only if the session ended
+// while the response was being written.
 func (e *entry) orphaned() bool { return e.session != nil && e.session.ended }
 
-// linkLocked puts e where live deliveries are found.
+// linkLocked marks e as live, and adds it to the indexes by token, by job and by session.
 func (b *Book) linkLocked(e *entry) {
 	e.state = live
 	b.byToken[e.token] = e
@@ -76,9 +78,9 @@ func (b *Book) linkLocked(e *entry) {
 	}
 }
 
-// unlinkLocked takes e out of everything but byToken.
+// unlinkLocked removes e from the indexes by job and by session. It stays in byToken.
 func (b *Book) unlinkLocked(e *entry) {
-	// While e was being given back, its message may have been handed out again: that entry stays.
+	// The job may have been delivered again while e was being returned. Keep that newer entry.
 	if b.byMessage[e.jobKey()] == e {
 		delete(b.byMessage, e.jobKey())
 	}
@@ -87,16 +89,17 @@ func (b *Book) unlinkLocked(e *entry) {
 	}
 }
 
-// decrementLocked ends e: its token is only remembered from now on.
+// closeLocked removes e from all indexes, and records f as the outcome of its token.
 func (b *Book) closeLocked(e *entry, f outcome, now instant) {
 	b.unlinkLocked(e)
 	delete(b.byToken, e.token)
 	b.outcomes.record(e.id, f, now)
-	// Entries of one Hand share memory: a message must not live as long as its slowest sibling.
+	// The entries of one Hand call share an allocation. Clear the pointers, so that the slowest job does not keep all
+	// the others in memory.
 	e.state, e.m, e.session = gone, nil, nil
 }
 
-// scheduleExpiryLocked wakes runExpiry if it would look too late for a deadline.
+// scheduleExpiryLocked makes sure that the expiry goroutine runs no later than deadline.
 func (b *Book) scheduleExpiryLocked(deadline instant) {
 	if deadline < b.nextExpiryCheck {
 		b.nextExpiryCheck = deadline

@@ -3,11 +3,11 @@ package delivery
 import "errors"
 
 var (
-	// ErrSessionEnded is returned by Hand when the session's connection has ended. The messages are being given back, not
-	// counted as an attempt.
+	// ErrSessionEnded is returned by Hand if the session has ended. The jobs are being returned to their queues, and no
+	// attempt is counted.
 	ErrSessionEnded = errors.New("delivery: the session has ended")
 
-	// ErrClosed is returned by Hand after Close. The messages were not given back: the queue's leader takes them back when
-	// nobody has heard this agent for the queue's ack_wait.
+	// ErrClosed is returned by Hand after Close. The jobs were not returned. The queue's leader reclaims them once it
+	// has not heard from this agent for the queue's ack_wait.
 	ErrClosed = errors.New("the agent has stopped delivering jobs")
 )

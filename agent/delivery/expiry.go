@@ -2,10 +2,11 @@ package delivery
 
 import "time"
 
-// sweepInterval is how often the book forgets old tokens, while it remembers any.
+// sweepInterval is how often the registry discards the outcomes of old tokens, as long as it has any.
 const sweepInterval = time.Minute
 
-// runExpiry ends leases at their deadlines, and forgets old tokens.
+// runExpiry is the goroutine that expires leases at their deadlines, and discards the outcomes of old tokens. It runs
+// until Close.
 func (b *Book) runExpiry() {
 	timer := time.NewTimer(never)
 	defer timer.Stop()
@@ -32,17 +33,17 @@ func (b *Book) runExpiry() {
 	}
 }
 
-// expireLocked ends the leases that are over, and returns when the next one is. It looks at all deliveries: that is rare, because hardly
-// any live as long as their lease.
+// expireLocked applies time limits and ends the deliveries whose lease has expired. It returns the time of the next
+// deadline. It scans all deliveries, which is acceptable because few last as long as their lease, so it rarely runs.
 func (b *Book) expireLocked(now instant) (next instant) {
 	next = never
 	var returns []pendingReturn
-	for _, e := range b.byMessage { // sorted below
+	for _, e := range b.byMessage { // returnJobsLocked sorts them
 		if e.state == live {
 			b.checkLimitLocked(e, now)
 		}
 		switch {
-		case e.state != live: // its settlement is being carried out
+		case e.state != live: // its settlement is in progress
 		case e.deadline > now:
 			next = min(next, e.nextCheck())
 		default:

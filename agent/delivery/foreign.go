@@ -8,18 +8,21 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Join sets the prefix of this book's tokens, which makes them good at every agent. Call it before the first Hand.
+// Join sets the agent's incarnation id, boot, as the prefix of all tokens. This lets any agent settle them. Call it
+// before the first Hand.
 func (b *Book) Join(boot string) { b.tokens = tokenCodec(boot + "-") }
 
-// foreignSettlement is a settlement of a delivery that this book does not know.
+// foreignSettlement is a settlement of a delivery that this registry does not know, usually because another agent made
+// it. It must be forwarded to the queue's leader.
 type foreignSettlement struct {
 	w waiter
 	s Settlement
 	m *broker.Message
 }
 
-// appendForeignLocked adds a settlement to those that are left to the queue's leader, because this book has not made its token, or
-// does not know what became of it. Anything that was never a token is answered as unknown.
+// appendForeignLocked appends s to the list of settlements to forward to the leader, and counts it as pending in w's
+// call. It is used when this registry did not issue the token, or does not know its outcome. A malformed token is not
+// appended, but answered as unknown.
 func appendForeignLocked(list []foreignSettlement, w waiter, s *Settlement) []foreignSettlement {
 	boot, reference, ok := splitToken(s.token)
 	if m, known := broker.Referred(boot, reference); ok && known {
@@ -30,11 +33,14 @@ func appendForeignLocked(list []foreignSettlement, w waiter, s *Settlement) []fo
 	return list
 }
 
+// settleForeign forwards a settlement to the queue's leader, and answers its waiter with the leader's status. A
+// successful extend also adopts the delivery.
 func (b *Book) settleForeign(o foreignSettlement) {
 	answer := func(st api.Status) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if e := b.byToken[o.s.token]; e != nil && e.state == live && o.s.result != api.Extend { // adopted meanwhile, and over
+		// If the delivery was adopted in the meantime, this settlement has ended it.
+		if e := b.byToken[o.s.token]; e != nil && e.state == live && o.s.result != api.Extend {
 			b.closeLocked(e, outcomeUnknown, b.now())
 			b.decrementInFlightLocked(1)
 		}
@@ -56,10 +62,11 @@ func (b *Book) settleForeign(o foreignSettlement) {
 	}
 }
 
-// adoptedLease is how long an adopted delivery lasts when its app does not say.
+// adoptedLease is the lease of an adopted delivery if the app's extend request gives no duration.
 const adoptedLease = time.Minute
 
-// adopt makes a live delivery of one that another run of an agent made.
+// adopt registers a delivery that another agent incarnation made as a live delivery of this registry. It does nothing
+// if the token is already registered, or after Close.
 func (b *Book) adopt(o *foreignSettlement) {
 	lease := o.s.lease
 	if lease == 0 {
@@ -77,14 +84,16 @@ func (b *Book) adopt(o *foreignSettlement) {
 	b.scheduleExpiryLocked(e.deadline)
 }
 
-// noOwner is the owner of adopted deliveries: they take no slot.
+// noOwner is the Owner of deliveries that were adopted from another agent. They occupy no capsule slot, so there is
+// nothing to release.
 type noOwner struct{}
 
 func (noOwner) Released(string, int, queue.Result) {}
 
-// Lose ends deliveries of which the leader of a queue says that they are not this agent's any more, and tells the apps that have them.
-// Apps that went to other agents with theirs, and extended or acked them there, are told nothing. A message that was cancelled or timed out
-// is its app's until that stops.
+// Lose handles the deliveries in list, which the leader of the named queue has revoked from this agent. It ends them
+// and notifies their apps, with two exceptions. An app that has extended or acked the job at another agent is not
+// notified. A cancelled or timed-out job stays live until its app stops, unless the leader has already ended the
+// timed-out attempt.
 func (b *Book) Lose(name string, list []queue.Holding) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -94,7 +103,7 @@ func (b *Book) Lose(name string, list []queue.Holding) {
 		switch {
 		case e == nil || e.state != live:
 		case h.Elsewhere:
-			e.written = false // another agent counts
+			e.written = false // the other agent counts the attempt
 			returns = append(returns, b.markLostLocked(e, outcomeUnknown, Revoked, "another agent has taken over the job"))
 		case h.Cancelled:
 			b.stopLocked(e, api.RevokedCancelled)
@@ -110,7 +119,8 @@ func (b *Book) Lose(name string, list []queue.Holding) {
 	b.returnJobsLocked(returns)
 }
 
-// markReassignedLocked ends a live delivery whose message another app has, or will get.
+// markReassignedLocked ends a live delivery whose job the leader has given, or will give, to another worker. It tells
+// the app that the delivery has expired.
 func (b *Book) markReassignedLocked(e *entry) pendingReturn {
 	b.notifyRevokedLocked(e, "expired")
 	return b.markLostLocked(e, outcomeExpired, Expired, "the job went to another worker")

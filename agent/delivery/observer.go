@@ -7,20 +7,21 @@ import (
 	"github.com/fairlead/fairlead/agent/broker"
 )
 
-// Observer counts deliveries. The book calls it once when a delivery begins, and once when its end is confirmed. Its methods
-// are called from several goroutines at a time, with no lock held, and on the way of every message: they must return at
-// once.
+// Observer is notified of deliveries, for metrics and tracing. The Book calls it once when a delivery begins, and once
+// when its end is confirmed. The methods are called concurrently, with no lock held. They are on the path of every job,
+// so they must return at once.
 type Observer interface {
-	// Handed tells of messages that were entered as live deliveries, before their app gets them.
+	// Handed reports new deliveries, before they are written to the app.
 	Handed(ds []Delivery)
-	// Ended tells how a delivery ended, and how long it took. A delivery of a book that was closed before may never be told of.
+	// Ended reports how a delivery ended, and how long it took. It may never be called for a delivery that was still
+	// open when the Book was closed.
 	Ended(m *broker.Message, how Result, took Took)
 }
 
-// Took is how long a delivery that has just ended took.
+// Took holds the durations of a delivery that has just ended.
 type Took struct {
-	Held     time.Duration // from when it was handed out
-	Settling time.Duration // from when its app said what became of it; 0 when the app never did
+	Held     time.Duration // since the job was delivered
+	Settling time.Duration // since the app settled the job; 0 if it never did
 }
 
 // Observers passes each event to several observers, in order.
@@ -45,31 +46,32 @@ type Result int
 
 // The ways in which a delivery ends.
 const (
-	undelivered     Result = iota // of messages that go back without ever having been handed out
-	Acked                         // finished by its app's ack
-	AlreadyFinished               // acked, but somebody else had finished the message before
+	undelivered     Result = iota // the job was returned without ever being delivered
+	Acked                         // the app acked the job
+	AlreadyFinished               // acked, but another delivery had already finished the job
 	Nacked
 	Rejected
-	Expired     // its lease was over
-	SessionLost // its session ended
-	Unwritten   // the answer with it could not be written
-	Drained     // given back because the agent ended
+	Expired     // the lease expired
+	SessionLost // the session ended
+	Unwritten   // the response could not be written
+	Drained     // returned because the agent stopped
 	Snoozed
-	TimedOut // it reached its time limit
-	Revoked  // the lease of its queue was lost; the last one
+	TimedOut // the attempt reached its time limit
+	Revoked  // cancelled, moved to another agent, or the consumer lease was lost; must stay last
 )
 
 var resultNames = [...]string{
 	"undelivered", "ack", "already_finished", "nack", "reject", "expired", "session_lost", "unwritten", "drained", "snooze", "timeout", "revoked",
 }
 
-// String is the result's name in metrics.
+// String returns the result's name, as used in metric labels.
 func (r Result) String() string { return resultNames[r] }
 
 // Observe sets the observer. Call it before the first Hand.
 func (b *Book) Observe(o Observer) { b.observer = o }
 
-// finalResult returns how a delivery ended, from its app's settlement and the leader's answer to it.
+// finalResult returns the Result to report for a settled delivery. That is the result that the app requested, unless
+// the leader's status st says that the delivery had already ended in another way.
 func finalResult(requested Result, st api.Status) Result {
 	switch st {
 	case api.StatusAlreadySettled:
@@ -82,7 +84,8 @@ func finalResult(requested Result, st api.Status) Result {
 	return requested
 }
 
-// observeEnd reports the end of a delivery to the observer. settling is when its app settled it, or 0 if it did not.
+// observeEnd reports the end of a delivery and its durations to the Observer. settledAt is when the app settled the
+// delivery, or 0 if it did not.
 func (b *Book) observeEnd(m *broker.Message, how Result, deliveredAt, settledAt instant) {
 	now := b.now()
 	took := Took{Held: now - deliveredAt}

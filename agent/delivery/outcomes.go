@@ -6,28 +6,29 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Remember is the least time for which the book remembers how a delivery ended. After that the token is unknown.
+// Remember is the minimum time for which a Book remembers how a delivery ended. After that, a settlement of its token
+// is forwarded to the leader.
 const Remember = 10 * time.Minute
 
 const (
-	// chunkIDs is how many tokens share one chunk of memory: 2 KiB.
+	// chunkIDs is how many deliveries share one chunk of the outcome table. A chunk takes 2 KiB.
 	chunkIDs = 8192
-	// chunkSpan is how long a chunk takes new tokens. It bounds how much longer than Remember a token of a quiet agent is
-	// known.
+	// chunkSpan is how long a chunk accepts new deliveries. It limits how far beyond Remember an agent with little
+	// traffic keeps an outcome.
 	chunkSpan = 15 * time.Second
 )
 
-// outcome says how a delivery ended. Two bits.
+// outcome says how a delivery ended. It fits in two bits.
 type outcome uint64
 
 const (
-	outcomeUnknown outcome = iota // not issued, or not over
+	outcomeUnknown outcome = iota // not issued, not ended yet, or known only to the leader
 	outcomeSettled
 	outcomeExpired
 	outcomeLeaseLost
 )
 
-// status returns how a settlement that comes too late is answered.
+// status returns the status for a settlement that arrives after its delivery has ended with outcome f.
 func (f outcome) status() api.Status {
 	switch f {
 	case outcomeSettled:
@@ -40,29 +41,30 @@ func (f outcome) status() api.Status {
 	return api.StatusUnknown
 }
 
-// outcomeTable issues the numbers of deliveries, and remembers how each ended. Not safe for several goroutines.
+// outcomeTable issues delivery ids, and remembers how each delivery ended. It is not safe for concurrent use.
 //
-// Numbers are cut into chunks of consecutive ones, so that a fate needs no key of its own. A chunk is forgotten as a
-// whole, Remember after the last of its deliveries was over: a chunk in which one delivery goes on for hours is kept,
-// and its 2 KiB with it.
+// It stores the outcomes in chunks of consecutive ids, so that an outcome needs no key of its own. A chunk is discarded
+// as a whole, once its last delivery has been over for the duration Remember. A delivery that runs for hours therefore
+// keeps its chunk of 2 KiB in memory.
 type outcomeTable struct {
-	chunks map[uint64]*chunk // by number / chunkIDs
-	next   uint64            // the next number to issue
-	opened instant           // when the chunk of next took its first number
+	chunks map[uint64]*chunk // by id / chunkIDs
+	next   uint64            // the next id to issue
+	opened instant           // when the current chunk issued its first id
 }
 
+// chunk stores the outcomes of chunkIDs consecutive deliveries, in two bits each.
 type chunk struct {
 	outcomes [chunkIDs / 32]uint64
-	open     int     // issued and not over
-	last     instant // when the latest of them was over
+	open     int     // deliveries that have not ended
+	last     instant // when the latest delivery ended
 }
 
 func newOutcomeTable() outcomeTable {
-	// The first number is the start of a chunk and not 0, so that no token's digits begin with 0.
+	// Start at a chunk boundary above 0, so that no token's digits begin with 0.
 	return outcomeTable{chunks: make(map[uint64]*chunk), next: chunkIDs}
 }
 
-// issue returns a number that was never issued before.
+// issue returns a new, unique delivery id. It starts a new chunk if the current one is full or older than chunkSpan.
 func (m *outcomeTable) issue(now instant) uint64 {
 	c := m.chunks[m.next/chunkIDs]
 	if c != nil && now-m.opened >= chunkSpan {
@@ -80,7 +82,7 @@ func (m *outcomeTable) issue(now instant) uint64 {
 	return id
 }
 
-// record notes how a delivery ended. It is called once per number.
+// record stores f as the outcome of delivery id. It must be called exactly once for each id.
 func (m *outcomeTable) record(id uint64, f outcome, now instant) {
 	c := m.chunks[id/chunkIDs]
 	n := id % chunkIDs
@@ -89,7 +91,7 @@ func (m *outcomeTable) record(id uint64, f outcome, now instant) {
 	c.last = now
 }
 
-// forget takes back how a delivery ended.
+// forget resets the outcome of delivery id to outcomeUnknown.
 func (m *outcomeTable) forget(id uint64) {
 	if c := m.chunks[id/chunkIDs]; c != nil {
 		n := id % chunkIDs
@@ -97,7 +99,8 @@ func (m *outcomeTable) forget(id uint64) {
 	}
 }
 
-// lookup returns how a delivery ended, as long as that is remembered.
+// lookup returns the outcome of delivery id. It returns outcomeUnknown if the delivery has not ended, or is no longer
+// remembered.
 func (m *outcomeTable) lookup(id uint64, now instant) outcome {
 	c := m.chunks[id/chunkIDs]
 	if c == nil || c.expired(now) {
@@ -109,7 +112,7 @@ func (m *outcomeTable) lookup(id uint64, now instant) outcome {
 
 func (c *chunk) expired(now instant) bool { return c.open == 0 && now-c.last >= Remember }
 
-// sweep frees the chunks whose time is over. Their order does not matter.
+// sweep deletes the chunks whose deliveries all ended at least Remember ago.
 func (m *outcomeTable) sweep(now instant) {
 	for k, c := range m.chunks {
 		if c.expired(now) {

@@ -7,19 +7,23 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// blockedReportTTL is how long a worker's report that it is blocked holds. Workers repeat it four times a second.
+// blockedReportTTL is how long a worker counts as blocked after it reports that it cannot run handlers. Workers repeat
+// the report four times a second.
 const blockedReportTTL = time.Second
 
-// process is the sessions whose jobs one crash takes down together. It is guarded by the book's lock.
+// process groups the sessions of one worker process, whose jobs would all be lost in the same crash. Book.mu guards it.
 type process struct {
-	name     string // "": it has one session
+	name     string // empty for an unnamed process, which has only one session
 	worker   inflight.Worker
 	sessions map[*Session]bool
-	// hadExpiredLease is true once a lease of it has run out. That job's handler may still run.
+	// hadExpiredLease is true once a lease of one of the process's jobs has expired. That job's handler may still be
+	// running.
 	hadExpiredLease bool
-	blockedUntil    instant // until when its handlers are known to be unable to run
+	blockedUntil    instant // its handlers are known to be unable to run until this time
 }
 
+// joinProcessLocked adds s to the worker process with the given name, and creates the process if necessary. An empty
+// name gives s a process of its own.
 func (b *Book) joinProcessLocked(s *Session, name string) {
 	p := b.processes[name]
 	if p == nil {
@@ -32,8 +36,9 @@ func (b *Book) joinProcessLocked(s *Session, name string) {
 	s.process, s.Worker = p, &p.worker
 }
 
-// leaveProcessLocked takes a session that ends out of its process. The sessions of a dead process end one by one, and the last one's job was
-// not alone.
+// leaveProcessLocked removes an ending session from its worker process. It first marks the process's jobs if there are
+// several. The sessions of a crashed process end one by one, so the last session's job would otherwise appear to have
+// run alone.
 func (b *Book) leaveProcessLocked(s *Session) {
 	p := s.process
 	b.markConcurrentJobsLocked(p)
@@ -42,10 +47,12 @@ func (b *Book) leaveProcessLocked(s *Session) {
 	}
 }
 
-// markConcurrentJobsLocked marks the jobs that a process runs, if they are several. An adopted delivery has no session, and may be any process's.
+// markConcurrentJobsLocked sets ranWithOthers on the live jobs of p, if p may be running more than one job. A single
+// job is marked too if the handler of an expired lease may still be running. The same applies if the agent has an
+// adopted delivery, which has no session and could belong to any process.
 func (b *Book) markConcurrentJobsLocked(p *process) {
 	var running []*entry
-	for s := range p.sessions { // in any order
+	for s := range p.sessions { // order does not matter
 		for _, e := range s.held {
 			if e.state == live {
 				running = append(running, e)
@@ -68,15 +75,16 @@ func (b *Book) hasAdoptedLocked() bool {
 	return false
 }
 
-// Stopping notes that a session's worker is about to stop on purpose: if the session ends with jobs, that is no crash.
+// Stopping records that the session's worker is about to stop on purpose. If the session then ends with running jobs,
+// that does not count as a crash.
 func (b *Book) Stopping(s *Session) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s.stopping = true
 }
 
-// Blocked notes that no handler of a session's process can run now. A job whose time limit or lease ends meanwhile is lost as in a
-// crash, because any other job may be the cause.
+// Blocked records that the session's worker process cannot run any handler at the moment. If a job's time limit or
+// lease ends during this time, the job is treated as lost in a crash, because any job of the process may be the cause.
 func (b *Book) Blocked(s *Session) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -84,12 +92,13 @@ func (b *Book) Blocked(s *Session) {
 	b.markConcurrentJobsLocked(s.process)
 }
 
-// blockedSince reports whether the process of a delivery was blocked at a time, or later.
+// blockedSince reports whether the delivery's worker process was blocked at the given time or later.
 func (e *entry) blockedSince(at instant) bool {
 	return e.session != nil && e.session.process.blockedUntil > at
 }
 
-// markCrashed marks a settlement as the result of a crash.
+// markCrashed marks the settlement how as caused by a worker crash, and records whether the worker was running other
+// jobs.
 func (e *entry) markCrashed(how *queue.Settlement) {
 	if how.Crashed, how.Witness = true, queue.SawNobody; e.ranWithOthers {
 		how.Witness = queue.SawOthers

@@ -9,17 +9,18 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// pendingReturn is one message on its way back to its queue.
+// pendingReturn describes a job that is about to be returned to its queue's leader without being acked.
 type pendingReturn struct {
 	m          *broker.Message
-	settlement queue.Settlement // but for which message it is
-	result     Result           // what the observer is told
-	fromApp    bool             // its app waits for the answer
-	entry      *entry           // nothing but an owner, if no app has had the message
+	settlement queue.Settlement // for the leader; it does not identify the job
+	result     Result           // for the Observer
+	fromApp    bool             // the app settled the job, and waits for the status
+	entry      *entry           // has only an owner if the job was never delivered
 }
 
-// markLostLocked ends a live delivery that its app has not settled, and returns the message to give back. It
-// counts as an attempt once the answer was written.
+// markLostLocked ends a live delivery that its app has not settled, and returns the value to pass to returnJobsLocked.
+// The loss counts as an attempt only if the job was written to the app. f is the outcome to remember for the token, and
+// result is reported to the Observer.
 func (b *Book) markLostLocked(e *entry, f outcome, result Result, reason string) pendingReturn {
 	ret := pendingReturn{m: e.m, entry: e, result: result, settlement: queue.Settlement{Result: e.lossResult(), Reason: reason}}
 	switch {
@@ -32,7 +33,8 @@ func (b *Book) markLostLocked(e *entry, f outcome, result Result, reason string)
 		ret.settlement.Stop, ret.settlement.Reason = queue.WorkerStop, "the worker stopped while the job was running"
 	case result == SessionLost, result == Expired && e.blockedSince(b.now()):
 		e.markCrashed(&ret.settlement)
-	case result == Expired && e.owner == (noOwner{}): // an adopted delivery has no session, so this is how its worker's crash shows
+	// An adopted delivery has no session, so an expired lease is the only sign that its worker crashed.
+	case result == Expired && e.owner == (noOwner{}):
 		ret.settlement.Crashed = true
 	}
 	if result == Expired && e.written && e.session != nil {
@@ -45,8 +47,9 @@ func (b *Book) markLostLocked(e *entry, f outcome, result Result, reason string)
 	return ret
 }
 
-// returnJobsLocked gives messages back, or up, that left their apps' hands for one cause: one after the other, in ascending order of
-// their sequences, because the first one back may be taken before the next. After Close nothing goes back.
+// returnJobsLocked sends returned or rejected jobs to their leaders, on a new goroutine. It sends them one by one in
+// ascending order of sequence, because the first job may be redelivered before the next arrives. After Close it does
+// nothing.
 func (b *Book) returnJobsLocked(returns []pendingReturn) {
 	if len(returns) == 0 || b.closed {
 		return
@@ -62,26 +65,29 @@ func (b *Book) returnJobsLocked(returns []pendingReturn) {
 	})
 }
 
-// finishReturn takes the outcome of a Return.
+// finishReturn handles the leader's status for a returned job. It notifies the Observer, releases the job's slot, and
+// answers the settlements that were waiting for this status.
 func (b *Book) finishReturn(ret pendingReturn, st api.Status) {
 	e, how := ret.entry, ret.result
-	fromApp := ret.fromApp // else it was lost: how is known, whatever became of the message
+	fromApp := ret.fromApp // otherwise the delivery was lost, and its result does not depend on st
 	notOurs := st == api.StatusExpired || how != TimedOut && (st == api.StatusCancelled || st == api.StatusAlreadySettled)
 	if how == TimedOut {
 		st = statusAfterTimeout(st)
 	} else if fromApp {
 		how = finalResult(how, st)
 	}
-	if how != undelivered { // messages that were never handed out were no delivery
+	if how != undelivered { // a job that never reached an app is not a delivery
 		b.observeEnd(ret.m, how, e.deliveredAt, e.settledAt)
 	}
 	e.owner.Released(ret.m.Queue, 1, ret.settlement.Result)
 	b.mu.Lock()
 	b.decrementInFlightLocked(1)
-	if fromApp { // as with an ack: a pull that brought the settlement may need the slot
+	if fromApp { // answer after releasing the slot, which a pull with this settlement may need
 		b.completeSettlementLocked(e, st, b.now())
 	} else if notOurs {
-		b.outcomes.forget(e.id) // its app has extended or acked it at another agent, or it was cancelled: the leader knows what became of it
+		// The app extended or acked the job at another agent, or the job was cancelled. Only the leader knows its
+		// outcome.
+		b.outcomes.forget(e.id)
 	}
 	forLeader := b.resolveUnconfirmedLocked(e.id, notOurs)
 	b.mu.Unlock()
@@ -90,8 +96,9 @@ func (b *Book) finishReturn(ret pendingReturn, st api.Status) {
 	}
 }
 
-// resolveUnconfirmedLocked ends the wait of the settlements that came while a delivery was being given back. If that delivery was no longer this
-// book's, it returns them for the leader to answer.
+// resolveUnconfirmedLocked handles the settlements that arrived while the expired delivery id was being returned to the
+// leader. Normally it answers them as expired. If notOurs is true, the delivery had already moved or ended elsewhere,
+// so it returns them for the caller to forward to the leader.
 func (b *Book) resolveUnconfirmedLocked(id uint64, notOurs bool) (forLeader []foreignSettlement) {
 	waiting := b.unconfirmed[id]
 	delete(b.unconfirmed, id)
@@ -104,14 +111,15 @@ func (b *Book) resolveUnconfirmedLocked(id uint64, notOurs bool) (forLeader []fo
 	return nil
 }
 
-// ReturnAll ends a drain: it tells apps to stop, and gives all messages that they still hold back to their queues. These are
-// excused attempts, because their handlers have run; messages that are handed out later are none. Settlements that have begun are completed.
+// ReturnAll is the last step of a drain. It tells apps to stop their running jobs, and returns those jobs to their
+// queues. Their handlers have run, so each counts as an attempt, but one that is exempt from max_attempts. Jobs that
+// are delivered after this call do not count as attempts. Settlements in progress are completed.
 func (b *Book) ReturnAll() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.leaving = true
 	var returns []pendingReturn
-	for _, e := range b.byToken { // sorted below
+	for _, e := range b.byToken { // returnJobsLocked sorts them
 		if e.state == live {
 			b.notifyRevokedLocked(e, api.RevokedExpired)
 			returns = append(returns, b.markLostLocked(e, outcomeExpired, Drained, "the agent stopped while the job was running"))

@@ -8,14 +8,15 @@ import (
 	"github.com/fairlead/fairlead/agent/broker"
 )
 
-// Revoke ends the deliveries of tenures that are over, and returns how many there were. Their apps are told at once, by
-// their sessions; settling one is answered lease_lost. Nothing goes back: the messages are the next holder's. A
-// settlement that is being carried out is completed first; if its outcome stays unknown, it is answered lease_lost too.
+// Revoke ends the live deliveries whose consumer lease (the exclusive right to a queue with a single active consumer)
+// has been lost, and returns their number. Their apps are notified at once through their sessions, and later
+// settlements get the status lease_lost. The jobs are left to the next holder of the lease. A settlement in progress is
+// completed first; if its outcome stays unknown, it gets lease_lost too.
 func (b *Book) Revoke() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var returns []pendingReturn
-	for _, e := range b.byToken { // sorted below
+	for _, e := range b.byToken { // returnJobsLocked sorts them
 		if e.state == live && !e.holdsConsumerLease() {
 			returns = append(returns, b.revokeLocked(e))
 		}
@@ -24,8 +25,9 @@ func (b *Book) Revoke() int {
 	return len(returns)
 }
 
-// TrustEnds returns a function that tells when, as things stand, the first of the tenures ends that deliveries were taken in: until
-// then they may be written to their app. Each renewal moves it. It is nil when there is no such time.
+// TrustEnds returns a function that gives the earliest expiry of the consumer leases under which ds were fetched. The
+// deliveries may be written to their app until that time, which moves with each renewal. TrustEnds returns nil if no
+// delivery depends on a consumer lease.
 func TrustEnds(ds []Delivery) func() time.Time {
 	var tenures []*broker.Tenure
 	for i := range ds {
@@ -47,17 +49,19 @@ func TrustEnds(ds []Delivery) func() time.Time {
 	}
 }
 
-// holdsConsumerLease reports whether e may be settled.
+// holdsConsumerLease reports whether the delivery's consumer lease is still held, which is required to settle it. It is
+// always true for queues without a single active consumer.
 func (e *entry) holdsConsumerLease() bool { return e.m.Tenure == nil || e.m.Tenure.Held(time.Now()) }
 
-// revokeLocked ends a delivery whose tenure is over.
+// revokeLocked ends a delivery whose consumer lease has been lost, and notifies its app.
 func (b *Book) revokeLocked(e *entry) pendingReturn {
 	b.notifyRevokedLocked(e, "lease_lost")
-	e.written = false // it is no attempt here: the next holder counts
+	e.written = false // the next lease holder counts the attempt
 	return b.markLostLocked(e, outcomeLeaseLost, Revoked, "the queue's lease was lost")
 }
 
-// notifyRevokedLocked tells the app of a delivery that has a session why the message is not its any more, unless it knows.
+// notifyRevokedLocked sends a "revoked" event with the given reason to the delivery's session. It does nothing if there
+// is no session, or if the app has already been told to stop.
 func (b *Book) notifyRevokedLocked(e *entry, reason string) {
 	if e.session != nil && e.revoked == "" {
 		e.session.addEventLocked(api.Event{Event: "revoked", Token: e.token, Reason: reason})

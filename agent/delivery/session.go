@@ -10,32 +10,34 @@ import (
 	"github.com/fairlead/fairlead/agent/loop"
 )
 
-// maxEvents bounds how many events a session keeps for a client that does not read. Beyond it the oldest events are dropped.
+// maxEvents limits how many unread events a session buffers. Beyond this limit, the oldest events are dropped.
 const maxEvents = 4096
 
-// writeGrace is how long the end of a session waits for an answer that is being written. It takes microseconds, unless
-// the app has stopped reading.
+// writeGrace is how long a delivery outlasts its session if its response is still being written. The write takes
+// microseconds, unless the app has stopped reading.
 const writeGrace = time.Second
 
 const sessionEnded = "the session ended"
 
-// Session is the time for which a connection of an app is held open. What it holds when it ends is given back at once.
+// Session represents an open connection that shows that an app is alive. When the session ends, its unsettled jobs
+// return to their queues at once.
 type Session struct {
-	ID      string           // its name, which cannot be guessed; "" for a connection's own
-	Context context.Context  // ends when the session does
-	Signal  chan struct{}    // receives when there are new events to take; written by holders of the book's lock
-	Worker  *inflight.Worker // the slots of its process's jobs, for crash isolation
+	ID      string           // random and unguessable; empty for a session from OpenConnection
+	Context context.Context  // ends when the session ends
+	Signal  chan struct{}    // signalled under Book.mu when there are new events
+	Worker  *inflight.Worker // the jobs of the session's process, for crash isolation
 	process *process
 	cancel  context.CancelFunc
 
-	// Guarded by the book's lock.
+	// Guarded by Book.mu.
 	ended    bool
-	stopping bool // its worker has announced that it stops
+	stopping bool // the worker has announced that it is stopping
 	held     map[uint64]*entry
 	events   []api.Event
 }
 
-// addEventLocked adds an event, unless the session belongs to a connection: nobody would read it.
+// addEventLocked buffers an event for the session's client, and signals s.Signal. It drops the event if the session has
+// no id, because such a session has no event stream.
 func (s *Session) addEventLocked(e api.Event) {
 	if s.ID == "" {
 		return
@@ -47,13 +49,15 @@ func (s *Session) addEventLocked(e api.Event) {
 	loop.Signal(s.Signal)
 }
 
-// OpenSession begins a session, which lasts until End. What pulls that name it have brought goes back to its queue then.
+// OpenSession starts a session with a random id. The session lasts until End, which returns its unsettled jobs to their
+// queues.
 func (b *Book) OpenSession() *Session { return b.OpenSessionOf("") }
 
-// OpenSessionOf is OpenSession for a process that may have other sessions. "" is one that has none.
+// OpenSessionOf is like OpenSession, but adds the session to the named worker process, which may have other sessions.
+// An empty name means that the process has only this session.
 func (b *Book) OpenSessionOf(process string) *Session { return b.open(rand.Text(), process) }
 
-// OpenConnection begins a session without a name, for the pulls of one connection. It lasts until End.
+// OpenConnection starts a session without an id or events, for the pulls made on one connection. It lasts until End.
 func (b *Book) OpenConnection() *Session { return b.open("", "") }
 
 func (b *Book) open(id, process string) *Session {
@@ -73,7 +77,7 @@ func (b *Book) open(id, process string) *Session {
 	return s
 }
 
-// Session returns the session with this name, as long as it lasts.
+// Session returns the open session with the given id, or false if there is none.
 func (b *Book) Session(id string) (*Session, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -81,7 +85,7 @@ func (b *Book) Session(id string) (*Session, bool) {
 	return s, ok
 }
 
-// Busy reports whether something that was delivered to the session is not settled yet.
+// Busy reports whether the session has any unsettled jobs.
 func (b *Book) Busy(s *Session) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -97,24 +101,25 @@ func (b *Book) Events(s *Session) []api.Event {
 	return events
 }
 
-// End ends s: everything it holds goes back at once, in ascending order, and is a lost attempt if it was written.
-// Settlements that are being carried out are completed. What is in an answer that is being written at this moment goes back
-// as soon as it is known whether the app got it, within a second. End can be called twice, and does not block.
+// End ends the session s, and at once returns its jobs to their queues in ascending order of sequence. Each job that
+// was written to the app counts as a lost attempt. Settlements in progress are completed. A job whose response is still
+// being written is returned when the write ends, or after a second at most. End does not block, and can be called more
+// than once.
 func (b *Book) End(s *Session) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if s.ended {
 		return
 	}
-	s.ended = true // before the context ends: who wakes up by it cannot hand out to the session any more
+	s.ended = true // set before cancel, so that a goroutine it wakes cannot deliver to the session
 	s.cancel()
 	delete(b.sessions, s.ID)
 	b.leaveProcessLocked(s)
 	returns := make([]pendingReturn, 0, len(s.held))
 	latest := b.now() + writeGrace
-	for _, e := range s.held { // sorted below
+	for _, e := range s.held { // returnJobsLocked sorts them
 		switch {
-		case e.state != live: // it is completed
+		case e.state != live: // its settlement is in progress
 		case e.writing:
 			e.deadline = min(e.deadline, latest)
 			b.scheduleExpiryLocked(e.deadline)

@@ -11,44 +11,44 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// settleCall is one Settle. All fields but done are guarded by the book's lock.
+// settleCall holds the state of one call of Settle or Begin. Book.mu guards all fields except done.
 type settleCall struct {
 	results  []api.SettleResult
-	pending  int           // results that are still due, and one for Settle itself while it starts them
-	done     chan struct{} // closed when open is 0
+	pending  int           // results still missing, plus one while Begin is starting the settlements
+	done     chan struct{} // closed when pending reaches 0
 	acks     []ack
 	progress []progress
 	returns  []pendingReturn
 	foreign  []foreignSettlement
 }
 
-// ack is a delivery with the settlement that finishes it.
+// ack pairs a delivery with the settlement that acks it.
 type ack struct {
 	*entry
 	settlement *Settlement
 }
 
-// progress is what an extension says of its job; "" is nothing.
+// progress is the progress report that came with a lease extension. An empty value means that there was none.
 type progress struct {
 	m     *broker.Message
 	value api.JSON
 }
 
-// waiter is a place in a call's answer.
+// waiter points to the result of one settlement within a settleCall.
 type waiter struct {
 	c *settleCall
 	i int
 }
 
-// Settle carries out settlements and answers them in order. It blocks until every outcome is known, or until ctx ends:
-// what is still due then is answered unavailable, and goes on.
+// Settle applies the settlements, and returns their results in the same order. It blocks until every result is known or
+// ctx ends. Settlements that are still pending then get the status unavailable, but continue in the background.
 func (b *Book) Settle(ctx context.Context, list []Settlement) []api.SettleResult {
 	_, results := b.Begin(list)
 	return results(ctx, never)
 }
 
-// RejectDamaged rejects a delivery whose payload nobody can read. The message goes to the dead letters, as if an app had rejected it. The
-// call blocks as Settle does.
+// RejectDamaged rejects a delivery whose payload cannot be read. The job becomes a dead letter, as if the app had
+// rejected it. The call blocks like Settle.
 func (b *Book) RejectDamaged(ctx context.Context, d *Delivery, reason string) {
 	b.mu.Lock()
 	b.counts.Damaged++
@@ -56,7 +56,8 @@ func (b *Book) RejectDamaged(ctx context.Context, d *Delivery, reason string) {
 	b.Settle(ctx, []Settlement{{token: d.Token, result: api.Reject, delay: queue.Backoff, reason: reason}})
 }
 
-// Begin is Settle in two steps: results is the one that blocks, at most for a time. done is closed when every outcome is known.
+// Begin starts applying the settlements, and returns without waiting. done is closed when every result is known. The
+// results function waits like Settle, but for at most the given duration.
 func (b *Book) Begin(list []Settlement) (done <-chan struct{}, results func(context.Context, time.Duration) []api.SettleResult) {
 	c := &settleCall{results: make([]api.SettleResult, len(list)), pending: 1, done: make(chan struct{})}
 	b.mu.Lock()
@@ -97,7 +98,8 @@ func (b *Book) Begin(list []Settlement) (done <-chan struct{}, results func(cont
 	}
 }
 
-// beginLocked starts one settlement, and answers it when the answer is known already.
+// beginLocked starts one settlement. If the status is already known, it sets it through w. Otherwise it counts the
+// settlement as pending, and queues any work for the leader in w's call.
 func (b *Book) beginLocked(w waiter, s *Settlement, now instant) {
 	e := b.byToken[s.token]
 	if e == nil {
@@ -114,7 +116,7 @@ func (b *Book) beginLocked(w waiter, s *Settlement, now instant) {
 		w.c.foreign = appendForeignLocked(w.c.foreign, w, s)
 		return
 	}
-	if e.state != live { // somebody was faster: the answer depends on what becomes of that
+	if e.state != live { // another settlement came first, and its result decides this one
 		w.c.pending++
 		e.duplicates = append(e.duplicates, w)
 		return
@@ -124,7 +126,7 @@ func (b *Book) beginLocked(w waiter, s *Settlement, now instant) {
 		w.c.returns = append(w.c.returns, b.revokeLocked(e))
 		return
 	}
-	if e.orphaned() { // whoever knows its token has got it
+	if e.orphaned() { // the app knows the token, so it did receive the job
 		e.written = !b.leaving
 		w.c.returns = append(w.c.returns, b.markLostLocked(e, outcomeExpired, SessionLost, sessionEnded))
 		w.setLocked(api.StatusExpired)
@@ -143,7 +145,8 @@ func (b *Book) beginLocked(w waiter, s *Settlement, now instant) {
 	}
 }
 
-// extendLocked moves the deadline of a live delivery, unless its app was told to stop.
+// extendLocked renews the lease of a live delivery, and queues its progress report. If the app has been told to stop,
+// it answers cancelled or expired instead.
 func (b *Book) extendLocked(w waiter, e *entry, s *Settlement, now instant) {
 	switch e.revoked {
 	case api.RevokedCancelled:
@@ -160,7 +163,7 @@ func (b *Book) extendLocked(w waiter, e *entry, s *Settlement, now instant) {
 	w.setLocked(api.StatusOK)
 }
 
-// reportProgress passes on the progress that came with extensions.
+// reportProgress forwards the non-empty progress reports to the leaders of their queues.
 func (b *Book) reportProgress(list ...progress) {
 	for _, p := range list {
 		if p.value != "" {
@@ -169,7 +172,8 @@ func (b *Book) reportProgress(list ...progress) {
 	}
 }
 
-// nackLocked gives a message back, or up, by its app's word.
+// nackLocked starts a nack, reject or snooze, and queues the job in w's call to be returned to the leader. If the
+// attempt has reached its time limit, any settlement is reported as a timeout.
 func (b *Book) nackLocked(w waiter, e *entry, s *Settlement, now instant) {
 	w.c.pending++
 	b.unlinkLocked(e)
@@ -187,14 +191,16 @@ func (b *Book) nackLocked(w waiter, e *entry, s *Settlement, now instant) {
 	w.c.returns = append(w.c.returns, ret)
 }
 
-// canBatchWith reports whether two acks can go to the leader together.
+// canBatchWith reports whether two acks can be sent to the leader in one request. They must have the same owner and
+// queue, and no output.
 func (a ack) canBatchWith(o ack) bool {
 	return a.owner == o.owner && a.m.Queue == o.m.Queue && !a.hasOutput() && !o.hasOutput()
 }
 
 func (a ack) hasOutput() bool { return a.settlement.output != "" }
 
-// sendAcks has the leader end deliveries of one queue and one owner.
+// sendAcks sends a batch of acks to the leader. When the leader replies, it releases the slots and answers the
+// settlements. All acks must have the same queue and owner.
 func (b *Book) sendAcks(acks []ack) {
 	messages := make([]*broker.Message, len(acks))
 	how := make([]queue.Settlement, len(acks))
@@ -202,7 +208,8 @@ func (b *Book) sendAcks(acks []ack) {
 		messages[i], how[i] = a.m, a.settlement.toQueueSettlement()
 	}
 	b.leaders.Finish(messages, how, func(answers []api.Status) {
-		// The owner hears of it first: a pull that brought the settlements goes on when it is answered, and may need the slots.
+		// Release the slots first. A pull that carried these acks continues once they are answered, and may need the
+		// slots.
 		acks[0].owner.Released(messages[0].Queue, len(acks), queue.Ack)
 		for i, e := range acks {
 			b.observeEnd(e.m, finalResult(Acked, answers[i]), e.deliveredAt, e.settledAt)
@@ -210,7 +217,7 @@ func (b *Book) sendAcks(acks []ack) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		now := b.now()
-		b.decrementInFlightLocked(len(acks)) // whoever gets the answer finds the messages not in flight any more
+		b.decrementInFlightLocked(len(acks)) // before answering, so that callers no longer see the jobs in flight
 		for i, e := range acks {
 			if answers[i] == api.StatusOK {
 				b.counts.Acked++
@@ -220,10 +227,10 @@ func (b *Book) sendAcks(acks []ack) {
 	})
 }
 
-// completeSettlementLocked ends a delivery after its leader's answer. It answers the settlement that the leader carried out, and those that came
-// meanwhile.
+// completeSettlementLocked ends a delivery after the leader has replied with status st. It answers the settlement that
+// was sent to the leader, and any duplicates that arrived in the meantime.
 func (b *Book) completeSettlementLocked(e *entry, st api.Status, now instant) {
-	others, f := st, outcomeUnknown // whoever asks again is answered by the leader
+	others, f := st, outcomeUnknown // with outcomeUnknown, a repeated settlement goes to the leader
 	switch st {
 	case api.StatusOK, api.StatusAlreadySettled:
 		others, f = api.StatusAlreadySettled, outcomeSettled
@@ -246,7 +253,7 @@ func (b *Book) completeSettlementLocked(e *entry, st api.Status, now instant) {
 
 func (w waiter) setLocked(s api.Status) { w.c.results[w.i].Status = s }
 
-// resolveLocked sets an answer that was still due.
+// resolveLocked sets the status of a pending settlement, and completes the call if no other settlement is pending.
 func (w waiter) resolveLocked(s api.Status) {
 	w.setLocked(s)
 	w.c.decrementLocked()
@@ -258,7 +265,8 @@ func (c *settleCall) decrementLocked() {
 	}
 }
 
-// partialResults returns the answers that are known by now. c lives on until the others are.
+// partialResults returns a copy of the call's results, in which pending settlements have the status unavailable. Those
+// settlements continue in the background.
 func (b *Book) partialResults(c *settleCall) []api.SettleResult {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -13,32 +13,33 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// Bounds of the values in an app's settlements.
+// Limits on the values in an app's settlements.
 const (
 	MinLease = 10 * time.Millisecond
 	MaxLease = 24 * time.Hour
 	MaxDelay = 365 * 24 * time.Hour
-	// MaxReason is how many bytes of a reason are kept; longer ones are cut at a character.
+	// MaxReason is how many bytes of a settlement's reason are kept. A longer reason is truncated at a character
+	// boundary.
 	MaxReason = 4096
 )
 
-// Settlement is an api.Settlement that was read.
+// Settlement is the parsed and validated form of an api.Settlement. Read creates it.
 type Settlement struct {
 	token  string
 	result api.Result
-	delay  time.Duration // nack; queue.Backoff: as the queue says
-	lease  time.Duration // extend; 0: the delivery's own
+	delay  time.Duration // nack or snooze; queue.Backoff means the queue's backoff
+	lease  time.Duration // extend; 0 means the delivery's original lease
 	reason string
 
-	wholeKey   bool     // snooze
-	wholeQueue bool     // snooze; with wholeKey, which is all that an older leader can do
-	cost       *int64   // nil: as declared
+	wholeKey   bool     // snooze all of the tenant's jobs
+	wholeQueue bool     // snooze all tenants; wholeKey is set too, as a fallback for older leaders
+	cost       *int64   // nil means the cost declared at publish
 	output     api.JSON // ack
 	dropped    bool     // ack: the app could not send its output
 	progress   api.JSON // extend
 }
 
-// toQueueSettlement returns the settlement in the leader's words, but for which message it is.
+// toQueueSettlement converts s to the type that the leader uses. It leaves the fields that identify the job unset.
 func (s *Settlement) toQueueSettlement() queue.Settlement {
 	return queue.Settlement{
 		Result: queue.Result(s.result), Delay: s.delay, Reason: s.reason, WholeKey: s.wholeKey, WholeQueue: s.wholeQueue,
@@ -46,7 +47,8 @@ func (s *Settlement) toQueueSettlement() queue.Settlement {
 	}
 }
 
-// Read reads a list of settlements. The error is an *api.Error that names the first bad one. Tokens are not looked up.
+// Read parses and validates a list of settlements, without looking up their tokens. On failure it returns an *api.Error
+// that names the first invalid settlement.
 func Read(list []api.Settlement) ([]Settlement, error) {
 	all := make([]Settlement, 0, len(list))
 	for i := range list {
@@ -116,7 +118,7 @@ func (s *Settlement) readSnooze(a *api.Settlement) error {
 	return nil
 }
 
-// readReport reads what a settlement says of the job's work: its cost, output and progress.
+// readReport validates the cost, output and progress of a, and copies them into s.
 func (s *Settlement) readReport(a *api.Settlement) (err error) {
 	switch {
 	case a.Cost == nil:
@@ -140,7 +142,8 @@ func (s *Settlement) readReport(a *api.Settlement) (err error) {
 	return err
 }
 
-// readJSON checks a member that holds any JSON value and goes with one result. With other results, null counts as absent.
+// readJSON validates the settlement field called name, which holds arbitrary JSON. The field is allowed only if result
+// equals allowedWith. With any other result, a JSON null counts as absent.
 func readJSON(name string, value api.JSON, result, allowedWith api.Result) (api.JSON, error) {
 	switch {
 	case value == "" || value == "null" && result != allowedWith:

@@ -2,22 +2,23 @@ package delivery
 
 import "time"
 
-// Stats are totals since the book was made, and the number of deliveries that it holds now. An [Observer] hears how each one ends.
+// Stats holds a Book's current numbers of deliveries and sessions, and its totals since it was created. Use an
+// [Observer] to learn how each delivery ends.
 type Stats struct {
-	InFlight int // live, or the outcome is still due
-	Live     int // in apps' hands
-	Sessions int // with a name
+	InFlight int // deliveries that are live, or whose outcome is pending
+	Live     int // jobs that apps hold
+	Sessions int // sessions that have an id
 
-	Handed      uint64 // deliveries
-	Acked       uint64 // finished by an app's ack
-	Damaged     uint64 // rejected here because their payload could not be read
+	Handed      uint64 // jobs delivered
+	Acked       uint64 // jobs finished by an app's ack
+	Damaged     uint64 // jobs that the agent rejected because their payload was unreadable
 	Extended    uint64
 	Unavailable uint64 // settlements without a known outcome
-	Late        uint64 // messages that were not handed out because their tenure was over, or about to be
-	TooLate     uint64 // messages that were not handed out because they had expired a moment before
+	Late        uint64 // jobs withheld because their consumer lease had expired, or was about to
+	TooLate     uint64 // jobs withheld because they had just expired
 }
 
-// Stats returns the book's numbers.
+// Stats returns a snapshot of the registry's counters.
 func (b *Book) Stats() Stats {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -28,13 +29,13 @@ func (b *Book) Stats() Stats {
 	return s
 }
 
-// Health tells hung apps from long jobs, for the deliveries of one queue.
+// Health summarises the live deliveries of one queue. It helps to distinguish hung apps from long-running jobs.
 type Health struct {
-	Overdue int           // cancelled or timed out, and their apps have not stopped
-	Silence time.Duration // the longest time that one has gone without an extension
+	Overdue int           // jobs that were cancelled or timed out, and whose apps have not stopped
+	Silence time.Duration // the longest time that a job has gone without a lease extension
 }
 
-// Health returns the health of the queues that have live deliveries.
+// Health returns a summary for each queue that has live deliveries, by queue name.
 func (b *Book) Health() map[string]Health {
 	b.mu.Lock()
 	defer b.mu.Unlock()

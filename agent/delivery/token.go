@@ -5,18 +5,18 @@ import (
 	"strings"
 )
 
-// tokenCodec makes tokens and reads them. It is what the tokens of this run of the agent begin with: its name and a dash. Then comes the delivery's
-// number in base 36; there is exactly one spelling of each.
+// tokenCodec formats and parses the tokens of this agent incarnation. Its value is their common prefix: the incarnation
+// id and a dash. The delivery id follows in base 36, and only its canonical spelling is valid.
 type tokenCodec string
 
-// append appends the token of the delivery with this number.
+// append appends the token prefix and the delivery id to dst.
 func (t tokenCodec) append(dst []byte, id uint64) []byte {
 	dst = append(dst, t...)
 	return strconv.AppendUint(dst, id, 36)
 }
 
-// parse returns the number in a token of this book. It is false for everything that append has not made. What follows the number is
-// not looked at: see split.
+// parse returns the delivery id in a token that this codec produced, or false for any other string. It ignores the job
+// reference that follows the id; see splitToken.
 func (t tokenCodec) parse(token string) (uint64, bool) {
 	token, _, _ = strings.Cut(token, ".")
 	digits, ok := strings.CutPrefix(token, string(t))
@@ -24,7 +24,8 @@ func (t tokenCodec) parse(token string) (uint64, bool) {
 	return id, ok && err == nil && id > 0 && strconv.FormatUint(id, 36) == digits
 }
 
-// splitToken separates a token of any agent into the agent's part and the message's reference.
+// splitToken splits a token from any agent into the agent's incarnation id (boot) and the reference to the job. ok is
+// false if the token is malformed.
 func splitToken(token string) (boot, reference string, ok bool) {
 	boot, rest, ok := strings.Cut(token, "-")
 	i := strings.IndexByte(rest, '.')

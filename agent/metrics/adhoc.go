@@ -7,13 +7,16 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/adhoc"
 )
 
-// adHocLabel stands for all ad hoc capsules. Apps choose their names, and must not be able to make series.
+// adHocLabel is the capsule label that all ad hoc capsules share. Apps choose the names of these capsules, and must not
+// be able to create new series.
 const adHocLabel = api.QueuesPrefix + "*"
 
-// leaseRoles orders the roles in a lease, from none to the one that says most.
+// leaseRoles lists the states of a consumer lease from the least to the most significant. Merged capsules report the
+// most significant state.
 var leaseRoles = []string{"", api.LeaseIdle, api.LeaseStandby, api.LeaseHandingOver, api.LeaseHolder}
 
-// foldAdHoc returns the file's capsules, and one for all ad hoc ones if there are any.
+// foldAdHoc merges the statuses of all ad hoc capsules into one, named adHocLabel. It returns the configured capsules
+// unchanged, followed by the merged status if there is one.
 func foldAdHoc(all []api.CapsuleStatus) (folded []api.CapsuleStatus) {
 	sum := api.CapsuleStatus{Name: adHocLabel}
 	for _, c := range all {

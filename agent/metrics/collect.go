@@ -13,7 +13,8 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// maxSampleAge is for how long a sample is shown: three times the longest pause between two.
+// maxSampleAge is the age after which a queue's sample is no longer exported. It is three times the longest pause
+// between two samples.
 const maxSampleAge = 30 * time.Second
 
 // Describe implements prometheus.Collector.
@@ -34,12 +35,12 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	m.collectSamples(out)
 }
 
-// sink takes single values.
+// sink sends individual metric values to Prometheus during a scrape.
 type sink struct{ ch chan<- prometheus.Metric }
 
 func (s sink) add(f *family, value float64, labels ...string) {
 	for i := range labels {
-		labels[i] = strings.ToValidUTF8(labels[i], "\uFFFD") // one bad name must not hide all others
+		labels[i] = strings.ToValidUTF8(labels[i], "\uFFFD") // one invalid label must not hide all other series
 	}
 	m, err := prometheus.NewConstMetric(f.desc, f.kind, value, labels...)
 	if err != nil {
@@ -126,7 +127,8 @@ func (m *Metrics) collectAgent(out sink) {
 	}
 }
 
-// collectHealth needs no leader, so it also covers queues that have none.
+// collectHealth exports each queue's problems, overdue jobs and unhealthy replicas. It needs no leader, so it also
+// covers queues that have none.
 func (m *Metrics) collectHealth(out sink, problems []api.Problem) {
 	troubled := map[string]bool{}
 	for _, p := range problems {
@@ -168,6 +170,8 @@ func collectCapsuleQueue(out sink, capsule string, q api.CapsuleQueue) {
 	}
 }
 
+// collectSamples exports the sampled statistics of each queue, except for samples older than maxSampleAge. It also
+// updates the set of noisy tenants.
 func (m *Metrics) collectSamples(out sink) {
 	list, noisy := m.o.Source.Samples(), noisyKeys{}
 	for _, s := range list {
@@ -175,7 +179,7 @@ func (m *Metrics) collectSamples(out sink) {
 			m.failures.Add(1)
 		}
 	}
-	m.noisy.Store(&noisy) // which of the deliveries to come are those of noisy tenants
+	m.noisy.Store(&noisy) // used to label the waiting times of later deliveries
 	out.count(sampleFailure, m.failures.Load())
 	for _, s := range list {
 		age := time.Since(s.At)
@@ -202,7 +206,7 @@ func (m *Metrics) collectSamples(out sink) {
 		out.count(tenantBacklog, s.NoisyWaiting, s.Name, "noisy")
 		out.count(tenantBacklog, s.Waiting-min(s.NoisyWaiting, s.Waiting), s.Name, "quiet")
 		held := map[string]int{api.HeldByInFlight: 0, api.HeldByRate: 0, api.HeldByCostRate: 0, api.HeldByHeadroom: 0, api.HeldBySnooze: 0, api.HeldByIsolation: 0}
-		for _, h := range s.HeldBack { // what a tenant's limit holds back, that of the queue may hold back as well
+		for _, h := range s.HeldBack { // cap the sum: a tenant's limit and the queue's can hold back the same job
 			held[h.Because] = min(held[h.Because]+h.Waiting, int(s.Waiting))
 		}
 		for reason, n := range held {
@@ -215,7 +219,8 @@ func (m *Metrics) collectSamples(out sink) {
 	}
 }
 
-// collectUsage shows worker time, which older leaders do not measure.
+// collectUsage exports the worker time of a queue, and the shares of its busiest tenants. It exports nothing under an
+// older leader, which does not measure worker time.
 func (m *Metrics) collectUsage(out sink, q *api.QueueStatus) {
 	if q.Usage == nil {
 		return

@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// deliveryMetrics counts the deliveries that the book reports.
+// deliveryMetrics is the delivery.Observer that updates the counters and histograms of deliveries.
 type deliveryMetrics struct {
 	counts          *prometheus.CounterVec
 	endings         *prometheus.CounterVec
@@ -21,18 +21,19 @@ type deliveryMetrics struct {
 	waits           *prometheus.HistogramVec
 	picks           *prometheus.HistogramVec
 	works           *prometheus.HistogramVec
-	noisy           atomic.Pointer[noisyKeys] // by the last sample
+	noisy           atomic.Pointer[noisyKeys] // according to the last sample
 
-	cache sync.Map // *series by place
+	cache sync.Map // maps queueLevel to *series
 }
 
-// queueLevel is one level of a queue.
+// queueLevel identifies one priority level of a queue.
 type queueLevel struct {
 	queue string
 	level int
 }
 
-// series are the numbers of one place. All but delivered are shared by the levels of a queue.
+// series caches the labelled counters and histograms for one priority level of a queue. All of them except delivered
+// are shared by the queue's levels.
 type series struct {
 	cost, suspect, alone prometheus.Counter
 	delivered            prometheus.Counter
@@ -41,7 +42,7 @@ type series struct {
 	pick, work           prometheus.Observer
 }
 
-// seriesFor finds the series of a place, and makes them the first time.
+// seriesFor returns the counters and histograms for a queue's priority level. It creates them on first use.
 func (d *deliveryMetrics) seriesFor(p queueLevel) *series {
 	if s, ok := d.cache.Load(p); ok {
 		return s.(*series)
@@ -87,7 +88,7 @@ func (d *deliveryMetrics) Handed(ds []delivery.Delivery) {
 			s.pick.Observe(now.Sub(m.Asked).Seconds())
 		}
 		if m.Attempt > 1 || m.Snoozes > 0 {
-			continue // it has waited for its backoff, too
+			continue // its wait would include a backoff or snooze
 		}
 		waited := max(now.Sub(m.EnqueuedAt), 0).Seconds()
 		if noisy.has(m.Queue, m.Key) {
@@ -105,7 +106,7 @@ func (d *deliveryMetrics) Ended(m *broker.Message, how delivery.Result, took del
 	s.work.Observe(took.Held.Seconds())
 }
 
-// noisyKeys are the keys of noisy tenants, by queue. It is never changed.
+// noisyKeys maps each queue name to the set of its noisy tenants' keys. It is immutable once stored.
 type noisyKeys map[string]map[string]bool
 
 func (n *noisyKeys) has(queue, key string) bool { return n != nil && (*n)[queue][key] }

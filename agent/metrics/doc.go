@@ -1,28 +1,29 @@
-// Package metrics shows an agent's numbers to Prometheus.
+// Package metrics exports an agent's metrics to Prometheus.
 //
-// There are three kinds, by where they come from:
+// The metrics have three sources:
 //
-//   - What happens is counted as it happens: a [Metrics] is the observer of the book of deliveries, and is told of publishes
-//     and reloads.
-//   - What is, such as credit, leases and peers, and what others count, is read at each scrape. That asks no server.
-//   - What has to be asked of the queues' leaders, such as how many messages wait and how old the oldest one is, package overview samples
-//     for each scrape, which shows how old the sample is.
+//   - Events are counted as they happen. [Metrics] observes the delivery registry, and is told of publishes and
+//     reloads.
+//   - Current state, such as credit, leases and peers, is read at each scrape, along with the counters of other
+//     packages. This queries no server.
+//   - Values that only a queue's leader knows, such as the backlog and the age of the oldest job, are sampled by
+//     package overview for each scrape. The scrape also reports the sample's age.
 //
 // # Labels
 //
-// All labels are bounded by the file, such as queues, levels and capsules, or by this code, such as results and reasons. The names of
-// tenants appear only when they are asked for, and then only those with the largest backlogs. Without them tenants show as
-// quiet and noisy, by the rule of package overview and the last sample.
+// All label values are bounded, either by the configuration (queues, levels and capsules) or by this code (results and
+// reasons). Tenant names appear only if that is enabled, and then only for the largest tenants. Otherwise tenants are
+// grouped as quiet or noisy, by the rule of package overview and the last sample.
 //
 // # Guarantees
 //
-//   - fairlead_delivered_total = the sum of fairlead_settled_total over all results + what is in flight, by queue, as soon as
-//     nothing is on its way.
-//   - A scrape waits for NATS for two seconds at most. Then it shows the sample before.
-//   - No key of a tenant appears anywhere unless TopKeys is above 0; no payload, header, id or secret ever does.
+//   - For each queue, fairlead_delivered_total equals the sum of fairlead_settled_total over all results plus the jobs
+//     in flight, whenever no delivery or settlement is in transit.
+//   - A scrape waits for NATS for at most two seconds. After that, it reports the previous sample.
+//   - No tenant key appears unless TopKeys is above 0. Payloads, headers, ids and secrets never appear.
 //
 // # Non-guarantees
 //
-//   - All but samples is of this agent alone, and starts at zero with it.
-//   - How long messages waited is told by two clocks, the server's and this host's.
+//   - All metrics except the sampled ones cover only this agent, and restart at zero with it.
+//   - Waiting times compare two clocks: the NATS server's and this host's.
 package metrics

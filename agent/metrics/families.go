@@ -2,16 +2,16 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// family is one metric: all series of a name.
+// family describes one Prometheus metric: its name, help text, type and labels.
 type family struct {
 	name, help string
 	kind       prometheus.ValueType
-	buckets    []float64 // of a histogram, in seconds
+	buckets    []float64 // only for histograms, in seconds
 	labels     []string
 	desc       *prometheus.Desc
 }
 
-// families are all that there are, in the order of the documentation, which a test compares with them.
+// families lists every declared metric, in the same order as the documentation. A test compares the two.
 var families []*family
 
 func declare(f *family) *family {
@@ -46,7 +46,7 @@ var (
 	waitBuckets  = []float64{.001, .005, .025, .1, .5, 1, 5, 15, 60, 300, 1800, 7200, 86400}
 )
 
-// Counted as it happens.
+// These metrics are updated when the event happens.
 var (
 	published = counter("fairlead_published_total", "Jobs published through this agent, by result: stored, duplicate, delayed, or the code of the error. Malformed requests do not count.", "queue", "result")
 	delivered = counter("fairlead_delivered_total", "Deliveries of jobs to apps.", "queue", "priority")
@@ -59,7 +59,7 @@ var (
 	reloads   = counter("fairlead_reloads_total", "Reloads of the configuration: applied or refused.", "result")
 )
 
-// Read at each scrape.
+// These metrics are read from the agent at each scrape.
 var (
 	refused            = counter("fairlead_refused_total", "Publishes that a limit refused.", "queue", "reason")
 	evicted            = counter("fairlead_evicted_total", "Jobs evicted from a full queue to make room.", "queue", "priority")
@@ -113,7 +113,7 @@ var (
 	info            = gauge("fairlead_info", "Always 1. The version label identifies the agent's release.", "version")
 )
 
-// Sampled.
+// These metrics come from samples of the queues, which their leaders provide.
 var (
 	waiting       = gauge("fairlead_waiting_messages", "Waiting jobs, including those held back by a pause or a limit.", "queue", "priority")
 	inFlight      = gauge("fairlead_in_flight_messages", "Running jobs.", "queue", "priority")

@@ -20,22 +20,22 @@ import (
 )
 
 const (
-	// maxConcurrentScrapes bounds the work that scrapers cause.
+	// maxConcurrentScrapes limits the load that scrapers can cause.
 	maxConcurrentScrapes = 4
 	scrapeTimeout        = 10 * time.Second
 )
 
-// Source is the agent whose numbers are shown. Its methods are called only when it has started, and are safe for several
-// goroutines. They answer without asking a server.
+// Source provides the agent's state for a scrape. Its methods are called only after the agent has started, and are safe
+// for concurrent use. Except for Samples, they query no server.
 type Source interface {
 	Status() *api.AgentStatus
-	// Ready is nil while the agent may be used.
+	// Ready returns nil if the agent is ready to serve, or else the reason why it is not.
 	Ready() error
-	// Book is what the book of deliveries counts.
+	// Book returns the counters of the delivery registry.
 	Book() delivery.Stats
-	// Definitions are those in force.
+	// Definitions returns the current settings of all queues.
 	Definitions() []config.Queue
-	// Samples counts the messages of all queues, and blocks for two seconds at most.
+	// Samples returns the job counts of all queues. It blocks for at most two seconds.
 	Samples() []overview.Sample
 }
 
@@ -44,24 +44,25 @@ type Options struct {
 	Source   Source
 	Health   func() map[string]delivery.Health // by queue; may be nil
 	Counters *counters.Counters
-	TopKeys  int // tenants of each queue that may be named; 0 is none
+	TopKeys  int // how many tenants of each queue may appear in labels; 0 means none
 	Version  string
-	Queues   []config.Queue // of the file, whose counters begin at 0 instead of being absent
+	Queues   []config.Queue // the configured queues, whose counters start at 0 instead of being absent
 	Logger   hclog.Logger
-	// Replicas counts a queue's unhealthy replicas without asking a server. It may be nil.
+	// Replicas returns the numbers of a queue's unhealthy replicas, without querying a server. It may be nil.
 	Replicas func(queue string) (down, behind int, known bool)
 }
 
-// Metrics are the numbers of one agent. It is the observer that counts deliveries, and safe for several goroutines.
+// Metrics collects the Prometheus metrics of one agent. It is also the delivery.Observer that counts deliveries. It is
+// safe for concurrent use.
 type Metrics struct {
 	o Options
 	deliveryMetrics
 	published *prometheus.CounterVec
 	reloads   *prometheus.CounterVec
-	failures  atomic.Uint64 // of samples
+	failures  atomic.Uint64 // failed samples
 }
 
-// New returns the metrics of an agent that is yet to be started. It counts from now on.
+// New returns the metrics for an agent that has not started yet. Events are counted from this call on.
 func New(o Options) *Metrics {
 	m := &Metrics{o: o, published: published.counters(), reloads: reloads.counters()}
 	m.counts, m.endings = delivered.counters(), settled.counters()
@@ -84,7 +85,8 @@ func (m *Metrics) AddQueue(q config.Queue) {
 	}
 }
 
-// Published counts a publish to a queue of the file: whoever publishes must not be able to make labels.
+// Published counts a publish by its result. queue must be a configured queue, because publishers must not be able to
+// create new label values.
 func (m *Metrics) Published(queue string, r broker.Receipt, err error) {
 	result := "stored"
 	switch refusal, refused := errors.AsType[*api.Error](err); {
@@ -100,7 +102,7 @@ func (m *Metrics) Published(queue string, r broker.Receipt, err error) {
 	m.published.WithLabelValues(queue, result).Inc()
 }
 
-// Reloaded counts a reload of the file that was applied, or refused with an error.
+// Reloaded counts a reload of the configuration: as applied if err is nil, and otherwise as refused.
 func (m *Metrics) Reloaded(err error) {
 	result := "applied"
 	if err != nil {
@@ -109,7 +111,7 @@ func (m *Metrics) Reloaded(err error) {
 	m.reloads.WithLabelValues(result).Inc()
 }
 
-// Handler answers scrapes, once the agent has started.
+// Handler returns the HTTP handler for Prometheus scrapes. Serve it only after the agent has started.
 func (m *Metrics) Handler() http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(m, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

@@ -14,37 +14,40 @@ import (
 const (
 	// MaxRows is how many tenants an overview lists, in all queues together.
 	MaxRows = 400
-	// MostRows and LeastRows are how many tenants of one queue it lists, by how many queues there are.
+	// MostRows and LeastRows are the upper and lower limits on the rows for tenants in one queue. Between them, MaxRows
+	// is divided by the number of queues.
 	MostRows, LeastRows = 24, 3
 
-	maxTenantsFetched   = 1000                   // tenants with the most waiting, which are looked at
-	maxAgeReads         = 120                    // reads for ages, in all queues together
-	ageReadBudget       = 500 * time.Millisecond // for those of one queue: a slow leader costs some ages, not the whole look
-	maxDeadLettersShown = 8                      // dead letters of a queue
-	deadRefresh         = 2 * time.Second        // at most so often, however fast messages die
-	deadRecheck         = 30 * time.Second       // at least so often
-	maxProblems         = 3                      // that are told; there can be one for each queue
+	maxTenantsFetched   = 1000                   // tenants fetched per queue, those with the largest backlogs
+	maxAgeReads         = 120                    // lookups of a tenant's oldest job, across all queues
+	ageReadBudget       = 500 * time.Millisecond // per queue, so that a slow leader costs only some of the ages
+	maxDeadLettersShown = 8                      // per queue
+	deadRefresh         = 2 * time.Second        // the shortest interval between reads of dead letters
+	deadRecheck         = 30 * time.Second       // the longest such interval
+	maxProblems         = 3                      // errors listed in an overview; each queue can have one
 )
 
-// collector takes overviews, and remembers what one needs of those before it.
+// collector builds overviews. It keeps the state of each queue between them, to compute rates and trends.
 type collector struct {
-	last   time.Time // zero before the first
+	last   time.Time // when the last overview was built; zero before the first
 	queues map[string]*queueState
 }
 
-// queueState is what is remembered of a queue.
+// queueState is the state that the collector keeps for one queue between overviews.
 type queueState struct {
 	trend        trend
 	counters     counters
-	shown        *api.QueueOverview // the last time that it could be looked at
-	sample       Sample             // the same
-	dead         uint64             // dead letters, the same
-	changed      bool               // their number has, since latest was read
-	latestReadAt time.Time          // when that was
+	shown        *api.QueueOverview // from the last successful refresh
+	sample       Sample             // from the last successful query
+	dead         uint64             // the number of dead letters at the last refresh
+	changed      bool               // that number has changed since latest was read
+	latestReadAt time.Time          // when latest was read
 	latest       []api.DeadLetter
 }
 
-// collect takes an overview, queue by queue. Without viewers it leaves out the figures that only people read.
+// collect builds an overview by querying each queue in turn. A queue that cannot be queried keeps its last known state.
+// If viewers is false, it skips the details that only people read: the ages of tenants' jobs and the latest dead
+// letters.
 func (c *collector) collect(ctx context.Context, source Source, ledger *Ledger, viewers bool) *api.Overview {
 	ctx, cancel := context.WithTimeout(ctx, overviewTimeout)
 	defer cancel()
@@ -59,7 +62,7 @@ func (c *collector) collect(ctx context.Context, source Source, ledger *Ledger, 
 			r = &queueState{}
 			c.queues[def.Name] = r
 		}
-		if disconnected { // each queue would wait for its time to be over
+		if disconnected { // do not query: each queue would wait for its timeout
 			r.markStale(def)
 		} else if err := r.refresh(ctx, source, def, notes[def.Name], len(defs), viewers); err != nil {
 			if errors.Is(err, context.DeadlineExceeded) {
@@ -81,7 +84,8 @@ func (c *collector) collect(ctx context.Context, source Source, ledger *Ledger, 
 	return o
 }
 
-// markStale shows a queue that cannot be looked at now as it was. What was delivered meanwhile is lost to the rates, which begin anew.
+// markStale handles a queue that cannot be queried now. It keeps the queue's last overview, or creates an empty one. It
+// also resets the trend, so the rates start over and omit the deliveries of this gap.
 func (r *queueState) markStale(def config.Queue) {
 	if r.trend, r.sample.Failed = (trend{}), true; r.shown != nil {
 		return
@@ -93,6 +97,8 @@ func (r *queueState) markStale(def config.Queue) {
 	}
 }
 
+// refresh queries one queue, and updates its overview and sample. p holds this agent's deliveries since the last
+// refresh, and may be nil. queues is the total number of queues, which share the limits on rows and lookups.
 func (r *queueState) refresh(ctx context.Context, source Source, def config.Queue, p *period, queues int, viewers bool) error {
 	ctx, cancel := context.WithTimeout(ctx, queueTimeout)
 	defer cancel()
@@ -105,7 +111,7 @@ func (r *queueState) refresh(ctx context.Context, source Source, def config.Queu
 	}
 	p.at = time.Now()
 	p = r.counters.advance(status, p)
-	for key, g := range p.tenants { // one by one
+	for key, g := range p.tenants { // order does not matter
 		if weight, set := source.FixedWeight(def, key); set {
 			g.weight = weight
 			p.tenants[key] = g
@@ -133,8 +139,8 @@ func (r *queueState) refresh(ctx context.Context, source Source, def config.Queu
 	return nil
 }
 
-// addAges looks at the oldest message of up to most listed tenants, from both ends of the list: those with the most waiting,
-// and those with the least.
+// addAges fills in the age of the oldest waiting job for the listed tenants, with at most the given number of lookups.
+// It alternates between both ends of the list, to cover both the largest and the smallest backlogs.
 func addAges(ctx context.Context, source Source, q *api.QueueOverview, most int) error {
 	began := time.Now()
 	for i, n := 0, len(q.Tenants); i < n && most > 0 && time.Since(began) < ageReadBudget; i++ {
@@ -162,8 +168,8 @@ func addAges(ctx context.Context, source Source, q *api.QueueOverview, most int)
 	return nil
 }
 
-// addDead adds the latest dead letters. They are read again when their number has changed, and now and then, because one can
-// replace another between two looks.
+// addDead adds the queue's latest dead letters to q, from a cache. It rereads them when their number has changed. It
+// also rereads them periodically, because one dead letter can replace another without changing the number.
 func (r *queueState) addDead(ctx context.Context, source Source, q *api.QueueOverview, at time.Time) error {
 	r.dead, r.changed = q.Dead, r.changed || q.Dead != r.dead
 	if age := at.Sub(r.latestReadAt); r.changed && age >= deadRefresh || q.Dead > 0 && age >= deadRecheck {

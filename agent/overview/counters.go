@@ -7,7 +7,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// counters are the leader's counters at the last look. The zero value has seen none.
+// counters holds the previous reading of a queue leader's usage counters. The zero value means that there has been no
+// reading.
 type counters struct {
 	at      time.Time
 	queue   *api.Usage
@@ -15,8 +16,8 @@ type counters struct {
 	tenants map[string]*api.Usage
 }
 
-// advance takes the next reading, and returns what all agents delivered since the last one. local is this agent's part of that, which
-// has to do if the leader has no counters.
+// advance stores the leader's counters from status, and returns the deliveries of all agents since the previous
+// reading. local holds this agent's own deliveries, and is returned instead if the leader has no counters.
 func (c *counters) advance(status *api.QueueStatus, local *period) *period {
 	last := *c
 	*c = counters{at: local.at, queue: status.Usage, levels: map[int]*api.Usage{}, tenants: map[string]*api.Usage{}}
@@ -37,8 +38,8 @@ func (c *counters) advance(status *api.QueueStatus, local *period) *period {
 		c.tenants[k.Key] = k.Usage
 		before := last.tenants[k.Key]
 		g := usageDelta(before, k.Usage)
-		// A tenant that was counted before, but not named, has no baseline: it stays in the rest this once. Clocks can differ, so the
-		// count is checked as well as the time.
+		// A tenant that the leader was already counting, but did not list last time, has no baseline. It is left in the
+		// rest for this reading. Clocks can differ, so check the count as well as the time.
 		unknown := before == nil && k.Usage.Since.Before(last.at) || g.deliveries > rest.deliveries
 		if unknown || g == (deliveryStats{}) {
 			continue
@@ -50,11 +51,12 @@ func (c *counters) advance(status *api.QueueStatus, local *period) *period {
 		rest.waited -= min(g.waited, rest.waited)
 		rest.aged -= min(g.aged, rest.aged)
 	}
-	p.others = rest.withPeaks(0, 0) // the queue's peaks may be those of a named tenant
+	p.others = rest.withPeaks(0, 0) // the queue's peaks may belong to a listed tenant
 	return p
 }
 
-// usageDelta returns the difference of two readings. Counters with another start, such as a new leader's, grew from zero.
+// usageDelta returns the increase between two readings of a leader's usage counters. If the counters restarted in
+// between, for example under a new leader, it measures from zero.
 func usageDelta(before, now *api.Usage) deliveryStats {
 	if now == nil {
 		return deliveryStats{}
@@ -71,7 +73,8 @@ func usageDelta(before, now *api.Usage) deliveryStats {
 	return g.withPeaks(duration(now.PeakWaitSeconds), duration(now.PeakAgeSeconds))
 }
 
-// withPeaks completes g. The leader's peaks cover another period than g, so each is kept between the mean and the sum.
+// withPeaks returns g with its longest wait and oldest age set from the leader's peak values. Those peaks cover a
+// different period than g, so each is clamped between g's mean and g's sum.
 func (g deliveryStats) withPeaks(wait, age time.Duration) deliveryStats {
 	if g.deliveries == 0 {
 		return deliveryStats{settled: g.settled}

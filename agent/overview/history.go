@@ -10,28 +10,31 @@ import (
 )
 
 const (
-	// HistoryStep is the time between two moments of a queue's history, and HistoryLength how far that goes back.
+	// HistoryStep is the time between two data points in a queue's history. HistoryLength is how far back the history
+	// goes.
 	HistoryStep   = 30 * time.Second
 	HistoryLength = time.Hour
-	// pulseInterval is the time between the readings whose peaks make a moment.
+	// pulseInterval is the time between readings of a queue's activity. Each data point holds the peaks of several
+	// readings.
 	pulseInterval = 2 * time.Second
 )
 
-// history is what each queue did, the oldest moment first.
+// history holds the recent activity of each queue, as a series of data points with the oldest first.
 type history struct {
 	mu     sync.Mutex
 	queues map[string]*timeline
 }
 
-// timeline is the history of one queue.
+// timeline holds the data points of one queue, and accumulates the next one.
 type timeline struct {
 	moments []api.Moment
-	last    queue.Pulse   // at the last moment
-	next    api.Moment    // the peaks since then
-	elapsed time.Duration // how much of the next moment has been read
+	last    queue.Pulse   // the reading at the last data point
+	next    api.Moment    // the peaks since the last data point
+	elapsed time.Duration // the time that next covers so far
 }
 
-// Remember notes what all queues do, also while nobody looks, until ctx ends. It asks no server.
+// Remember records the activity of all queues for History until ctx ends, even without viewers. It uses only local
+// data, and queries no server.
 func (w *Watcher) Remember(ctx context.Context) {
 	ticker := time.NewTicker(pulseInterval)
 	defer ticker.Stop()
@@ -45,7 +48,7 @@ func (w *Watcher) Remember(ctx context.Context) {
 	}
 }
 
-// History returns the last hour of all queues, as far as this agent has seen it.
+// History returns each queue's data points for the last hour, or for as long as this agent has recorded them.
 func (w *Watcher) History() map[string][]api.Moment {
 	w.past.mu.Lock()
 	defer w.past.mu.Unlock()
@@ -67,6 +70,8 @@ func (h *history) record(now time.Time, source Source) {
 	}
 }
 
+// record merges a reading into the next data point. Once that point covers HistoryStep, record computes its rates,
+// appends it, and drops the points beyond HistoryLength.
 func (t *timeline) record(now time.Time, p queue.Pulse) {
 	m := &t.next
 	m.Waiting = max(m.Waiting, p.Waiting)
@@ -76,7 +81,7 @@ func (t *timeline) record(now time.Time, p queue.Pulse) {
 		return
 	}
 	if p.Started < t.last.Started || p.Failed < t.last.Failed {
-		t.last = queue.Pulse{} // another agent leads the queue, and counts anew
+		t.last = queue.Pulse{} // a new leader has restarted the counters
 	}
 	m.At = now.UTC()
 	if n := len(t.moments); n > 0 {

@@ -10,12 +10,13 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// maxCountedTenants is how many tenants of a queue are told apart between two looks.
+// maxCountedTenants limits how many tenants of a queue the Ledger counts separately between two overviews. Further
+// tenants are counted together.
 const maxCountedTenants = 20_000
 
-// Ledger counts this agent's deliveries to each tenant, while somebody looks. It supplies the weights on messages, and stands in for the
-// counters that an older leader lacks. The zero value is ready, and
-// notes nothing. It is a [delivery.Observer], and safe for several goroutines.
+// Ledger counts this agent's deliveries for each tenant, while a Watcher is in use. It supplies the weights that jobs
+// carry, and substitutes for the counters that an older leader lacks. The zero value is ready for use, and counts
+// nothing until a Watcher enables it. It is a [delivery.Observer], and is safe for concurrent use.
 type Ledger struct {
 	on atomic.Bool
 
@@ -23,11 +24,11 @@ type Ledger struct {
 	queues map[string]*period
 }
 
-// period counts the deliveries of one queue since the last look.
+// period holds the delivery statistics of one queue between two overviews.
 type period struct {
-	at      time.Time // of the look that took it
+	at      time.Time // when the period ended
 	tenants map[string]deliveryStats
-	others  deliveryStats  // of tenants beyond the bound
+	others  deliveryStats  // the tenants that are not counted separately
 	levels  map[int]uint64 // deliveries by level
 }
 
@@ -36,7 +37,7 @@ func newPeriod() *period {
 }
 
 func (p *period) add(o *period) {
-	for key, g := range o.tenants { // sums do not depend on the order, and of a key there is one
+	for key, g := range o.tenants { // order does not matter: each key occurs once
 		sum := p.tenants[key]
 		sum.add(g)
 		p.tenants[key] = sum
@@ -47,21 +48,22 @@ func (p *period) add(o *period) {
 	}
 }
 
-// deliveryStats counts the deliveries of one tenant, or of several.
+// deliveryStats accumulates the number and the waiting times of deliveries, for one tenant or a group of tenants.
 type deliveryStats struct {
 	deliveries uint64
-	// waits is how many of them have a known wait, waited how long those had waited together, and longest how long the one that had
-	// waited longest. A backoff is no wait, so the ledger counts first attempts only.
+	// waits is the number of deliveries with a known waiting time, waited is the sum of those times, and longest is
+	// their maximum. A backoff is not waiting time, so the Ledger counts only first attempts here.
 	waits   uint64
 	waited  time.Duration
 	longest time.Duration
-	weight  float64 // with which it was delivered last; 0 is unknown
-	// aged and oldest are like waited and longest, for all deliveries and from the time of their publish.
+	weight  float64 // the weight of the last delivered job; 0 if unknown
+	// aged and oldest are the sum and the maximum of the times from publish to delivery, for all deliveries.
 	aged, oldest time.Duration
 	settled
 }
 
-// settled counts how deliveries ended. Only the leader's counters have it.
+// settled holds the total cost of deliveries, and how many were acked or snoozed. Only the leader's counters provide
+// these values.
 type settled struct{ cost, done, snoozed uint64 }
 
 func (s settled) plus(o settled) settled {
@@ -106,7 +108,7 @@ func (l *Ledger) recordLocked(m *broker.Message, now time.Time) {
 		l.queues[m.Queue] = p
 	}
 	p.levels[m.Level]++
-	one := deliveryStats{deliveries: 1, weight: float64(m.Weight) / 1000} // what is set for the tenant counts more
+	one := deliveryStats{deliveries: 1, weight: float64(m.Weight) / 1000} // a weight that is set for the tenant overrides this later
 	waited := max(now.Sub(m.EnqueuedAt), 0)
 	one.aged, one.oldest = waited, waited
 	if m.Attempt <= 1 {
@@ -121,13 +123,13 @@ func (l *Ledger) recordLocked(m *broker.Message, now time.Time) {
 	p.tenants[m.Key] = sum
 }
 
-// setEnabled begins or ends taking notes. What was noted is forgotten.
+// setEnabled turns the counting of deliveries on or off, and discards the current counts.
 func (l *Ledger) setEnabled(on bool) {
 	l.drain()
 	l.on.Store(on)
 }
 
-// drain returns the counts since the last call, by queue.
+// drain returns the counts since the last call, by queue name, and resets them.
 func (l *Ledger) drain() map[string]*period {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,22 +10,24 @@ import (
 )
 
 const (
-	// Window is the time over which rates, shares and waits are taken.
+	// Window is the length of the sliding window over which rates, shares and waiting times are computed.
 	Window = 5 * time.Second
-	// NoisyFrom is how many messages have to wait for a tenant to be noisy: one with two among others with one is not.
+	// NoisyFrom is the smallest backlog with which a tenant can count as noisy. It keeps a tenant with two jobs from
+	// being noisy among tenants with one.
 	NoisyFrom = 10
 )
 
-// trend remembers what a queue's tenants got lately, and which of them were noisy. The zero value remembers nothing.
+// trend holds a sliding window of a queue's deliveries by tenant, and tracks which tenants are noisy. The zero value is
+// an empty trend.
 type trend struct {
-	periods []*period                     // the oldest first; what is in the first one was delivered before the window
-	noisy   map[string]time.Time          // when each tenant was noisy last, up to a window ago
-	since   map[string]time.Time          // when each of those became noisy
-	rows    map[string]api.TenantOverview // of all tenants that the last look knew of, listed or not
-	flagged tally                         // the noisy and the outsized, at the last look
+	periods []*period                     // oldest first; the first one only marks the start of the window
+	noisy   map[string]time.Time          // when each tenant was last noisy, up to a window ago
+	since   map[string]time.Time          // when each of those tenants became noisy
+	rows    map[string]api.TenantOverview // for every tenant known at the last refresh, listed or not
+	flagged tally                         // the noisy and outsized tenants at the last refresh
 }
 
-// tally is what one tenant, or several together, have waiting and got within the window.
+// tally sums the backlog, the weight and the deliveries within the window, for one tenant or a group of tenants.
 type tally struct {
 	deliveryStats
 	tenants int
@@ -40,7 +42,8 @@ func (t *tally) add(o tally) {
 	t.tenants, t.waiting, t.weight = t.tenants+o.tenants, t.waiting+o.waiting, t.weight+o.weight
 }
 
-// overview describes a part of all tenants, over a window in seconds.
+// overview converts the tally of a group of tenants into rates and shares. all is the tally of the whole queue, and
+// window is the window's length in seconds.
 func (t tally) overview(all tally, window float64) api.TenantsOverview {
 	return api.TenantsOverview{
 		Tenants: t.tenants, Waiting: t.waiting, Deliveries: t.deliveries, PerSecond: ratio(float64(t.deliveries), window),
@@ -50,19 +53,21 @@ func (t tally) overview(all tally, window float64) api.TenantsOverview {
 	}
 }
 
-// sincePublish returns the tally with waits that include earlier attempts and backoffs, which is how a tenant experiences them.
+// sincePublish returns a copy of the tally whose waiting times are measured from the publish. They then include earlier
+// attempts and backoffs, as the tenant experiences them.
 func (t tally) sincePublish() tally {
 	t.waits, t.waited, t.longest = t.deliveries, t.aged, t.oldest
 	return t
 }
 
-// tenant is one that is active.
+// tenant combines the leader's statistics for an active tenant with its tally for the window.
 type tenant struct {
 	api.KeyStat
 	tally
 }
 
-// row describes the tenant as a part of all, over a window in seconds.
+// row returns the tenant's row for the overview. all is the tally of the whole queue, and window is the window's length
+// in seconds.
 func (t tenant) row(all tally, window float64) api.TenantOverview {
 	c := t.sincePublish().overview(all, window)
 	return api.TenantOverview{
@@ -72,7 +77,8 @@ func (t tenant) row(all tally, window float64) api.TenantOverview {
 	}
 }
 
-// slide adds a page, and returns the length of the window in seconds and the sum of its pages.
+// slide appends p to the sliding window, and drops the periods that have left it. It returns the window's actual length
+// in seconds, and the sum of its periods. After a long gap, it resets the trend first.
 func (t *trend) slide(p *period) (window float64, sum *period) {
 	if n := len(t.periods); n > 0 && p.at.Sub(t.periods[n-1].at) > 4*Window {
 		*t = trend{}
@@ -88,12 +94,14 @@ func (t *trend) slide(p *period) (window float64, sum *period) {
 	return p.at.Sub(t.periods[0].at).Seconds(), sum
 }
 
-// add takes what a queue holds now, and what was delivered since the last time. It completes the overview of the queue, with at most rows
-// tenants, and returns the keys of those that are noisy or outsized.
+// add updates the trend with the queue's current status and with p, the deliveries since the last call. It fills in the
+// rates and tenants of q, and lists at most rows tenants. It returns the keys of the tenants that are noisy or outsized
+// (see classify).
 func (t *trend) add(q *api.QueueOverview, status *api.QueueStatus, p *period, rows int) (isNoisy map[string]bool) {
 	window, sum := t.slide(p)
 	all := activeTenants(status, sum.tenants)
-	// Tenants without a line in held that got nothing here. Each is taken for one of weight 1.
+	// hidden sums the tenants that the leader did not list and that have no counted deliveries. Each is assumed to have
+	// weight 1.
 	hidden := tally{deliveryStats: sum.others, tenants: max(status.KeysTotal-len(all), 0), waiting: status.Waiting, recent: recentOf(status.Usage)}
 	hidden.weight = float64(hidden.tenants)
 	for _, one := range all {
@@ -116,9 +124,9 @@ func (t *trend) add(q *api.QueueOverview, status *api.QueueStatus, p *period, ro
 	for _, one := range all {
 		total.add(one.tally)
 	}
-	outsized := func(one tenant) bool { // an older leader has no counters, and this agent's deliveries say nothing of shares
+	outsized := func(one tenant) bool { // an older leader has no counters, and local deliveries do not show shares
 		large := isNoisy[one.Key] && status.Usage != nil && !slices.Contains(hogs, one.Key) && one.waiting >= NoisyFrom
-		judged := p.at.Sub(since[one.Key]) >= Window || one.snoozedRecently() // a flood that has just begun had no time to get its share
+		judged := p.at.Sub(since[one.Key]) >= Window || one.snoozedRecently() // a new flood has had no time to reach its share
 		return large && judged && one.belowShare(total, q.ShareBy)
 	}
 	quiet, noisy := t.classify(all, hidden, outsized)
@@ -149,9 +157,11 @@ func (t *trend) add(q *api.QueueOverview, status *api.QueueStatus, p *period, ro
 	return isNoisy
 }
 
-// classify sums up the quiet and the noisy. An outsized tenant is neither: it takes nothing from others, and waits behind its own backlog.
+// classify returns the totals of the quiet tenants and of the noisy tenants. An outsized tenant, which has a large
+// backlog but gets less than its fair share, is in neither group. It takes nothing from other tenants, and waits only
+// behind its own backlog.
 func (t *trend) classify(all []tenant, hidden tally, outsized func(tenant) bool) (quiet, noisy tally) {
-	quiet, t.flagged = hidden, tally{} // those with the most waiting are not hidden
+	quiet, t.flagged = hidden, tally{} // hidden tenants are quiet: the largest backlogs are always listed
 	for _, one := range all {
 		if _, marked := t.noisy[one.Key]; !marked {
 			quiet.add(one.tally)
@@ -165,7 +175,8 @@ func (t *trend) classify(all []tenant, hidden tally, outsized func(tenant) bool)
 	return quiet, noisy
 }
 
-// activeTenants returns those that have messages, or got some, by what waits and then by what they got.
+// activeTenants returns the tenants that have jobs or recent deliveries. They are sorted by backlog and then by
+// deliveries, the largest first.
 func activeTenants(status *api.QueueStatus, delivered map[string]deliveryStats) (all []tenant) {
 	seen := make(map[string]bool, len(status.Keys))
 	add := func(k api.KeyStat) {
@@ -191,16 +202,17 @@ func activeTenants(status *api.QueueStatus, delivered map[string]deliveryStats) 
 	return all
 }
 
-// markNoisy notes which tenants are noisy now: those with a quarter more waiting than the mean of all that have messages, or more than twice the
-// median of all that are active. The mean alone would call a tenant quiet as soon as another one is far noisier.
+// markNoisy records which tenants are noisy because of their backlog. The backlog must be at least NoisyFrom. It must
+// also be a quarter above the mean of the tenants with jobs, or more than twice the median of the active tenants. With
+// the mean alone, a tenant would count as quiet as soon as another one was far noisier.
 func (t *trend) markNoisy(all []tenant, status *api.QueueStatus, hidden tally, now time.Time) {
-	maps.DeleteFunc(t.noisy, func(_ string, last time.Time) bool { return last.Before(t.periods[0].at) }) // the window has passed its backlog
+	maps.DeleteFunc(t.noisy, func(_ string, last time.Time) bool { return last.Before(t.periods[0].at) }) // its backlog has left the window
 	if t.noisy == nil {
 		t.noisy = map[string]time.Time{}
 	}
 	active := len(all) + hidden.tenants
 	if active < 2 {
-		return // a lone tenant has nobody to disturb
+		return // a single tenant cannot disturb others
 	}
 	var median uint64
 	switch middle := active / 2; {
@@ -216,8 +228,9 @@ func (t *trend) markNoisy(all []tenant, status *api.QueueStatus, hidden tally, n
 	}
 }
 
-// pickRows chooses the tenants that get a row: half of them are those with the most waiting, and the others those that hog the workers
-// or got the most, so that a crowd with backlogs does not hide who works along without one.
+// pickRows chooses at most rows tenants to list, and returns the sum of the others as rest. Half of the rows go to the
+// largest backlogs. The other half go to the tenants in hogs, which monopolize workers, and to those with the most
+// deliveries. This way, many backlogged tenants cannot hide a busy tenant without a backlog.
 func pickRows(all []tenant, rows int, hogs []string) (shown []tenant, rest tally) {
 	if len(all) <= rows {
 		return all, rest
@@ -239,7 +252,7 @@ func pickRows(all []tenant, rows int, hogs []string) (shown []tenant, rest tally
 	return append(slices.Clone(all[:half]), others[:rows-half]...), rest
 }
 
-// ratio is a/b, and 0 when b is.
+// ratio returns a/b, or 0 if b is 0.
 func ratio(a, b float64) float64 {
 	if b == 0 {
 		return 0

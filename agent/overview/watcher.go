@@ -11,63 +11,65 @@ import (
 )
 
 const (
-	// Interval is how old an overview may be that is shown again. It grows with what one takes: that is a quarter of the time at most.
+	// Interval is how long a cached overview is reused. It is extended if overviews are slow to build, so that building
+	// them takes at most a quarter of the time.
 	Interval   = 500 * time.Millisecond
 	idleFactor = 3
-	// Linger is how long deliveries are counted after somebody has looked.
+	// Linger is how long the Ledger keeps counting deliveries after the last request to the Watcher.
 	Linger = 2 * time.Minute
 
-	overviewTimeout = 8 * time.Second // for all queues
-	queueTimeout    = 3 * time.Second // for one
-	// scrapeTimeout is how long a scrape waits for new samples.
+	overviewTimeout = 8 * time.Second // for all queues together
+	queueTimeout    = 3 * time.Second // for one queue
+	// scrapeTimeout is how long a metrics scrape waits for new samples.
 	scrapeTimeout = 2 * time.Second
 )
 
-// Source is the agent that is shown. Its methods are safe for several goroutines.
+// Source provides the agent's data to a Watcher. It is safe for concurrent use.
 type Source interface {
-	// Status answers without asking a server.
+	// Status returns the agent's status, without querying a server.
 	Status() *api.AgentStatus
-	// Definitions are those in force.
+	// Definitions returns the current settings of all queues.
 	Definitions() []config.Queue
-	// Pulse is what a queue does, as far as is known without asking a server.
+	// Pulse returns the last known summary of a queue's activity, without querying a server.
 	Pulse(queue string) queue.Pulse
-	// Queue asks what a queue holds, with at most keys tenants.
+	// Queue fetches a queue's status, with at most keys tenants.
 	Queue(ctx context.Context, name string, keys int) (*api.QueueStatus, error)
-	// FixedWeight is what is set for a tenant, and whether anything is.
+	// FixedWeight returns the weight that is set for a tenant. set is false if the tenant has none.
 	FixedWeight(def config.Queue, key string) (weight float64, set bool)
-	// Oldest asks how many seconds ago the oldest message that waits of a tenant was stored; -1 without one.
+	// Oldest fetches the age of a tenant's oldest waiting job, in seconds. It returns -1 if no job is waiting.
 	Oldest(ctx context.Context, queue, key string) (float64, error)
-	// Latest asks for the dead letters that died last, the last one first, at most most of them.
+	// Latest fetches at most the given number of a queue's most recent dead letters, the newest first.
 	Latest(ctx context.Context, queue string, most int) ([]api.DeadLetter, error)
 }
 
-// Sample counts the messages of a queue at a time, for the metrics.
+// Sample is a snapshot of one queue's job counts, for the metrics.
 type Sample struct {
 	*api.QueueStatus
 	At           time.Time
-	Failed       bool            // it could not be looked at again
-	NoisyTenants int             // that have messages
-	NoisyWaiting uint64          // messages of theirs
-	Noisy        map[string]bool // by key
+	Failed       bool            // the last refresh failed, so the values are stale
+	NoisyTenants int             // the number of noisy tenants
+	NoisyWaiting uint64          // the waiting jobs of the noisy tenants
+	Noisy        map[string]bool // by tenant key
 }
 
-// Watcher takes overviews for those who ask. It is safe for several goroutines.
+// Watcher builds overviews and samples on demand, and caches them. It is safe for concurrent use.
 type Watcher struct {
 	source Source
 	ledger *Ledger
 	ctx    context.Context // ends with Stop
 	cancel context.CancelFunc
 	past   history
-	idle   *time.Timer // ends the ledger's notes
-	// samples are the last ones, for a scrape that cannot wait for newer ones.
+	idle   *time.Timer // disables the ledger after Linger without requests
+	// samples caches the latest samples, for a scrape that cannot wait for newer ones.
 	samples atomic.Pointer[[]Sample]
 
-	sem       chan struct{} // has one place: who is in it owns the rest
+	sem       chan struct{} // a lock with capacity 1, which guards the fields below
 	collector collector
-	last      *api.Overview // for people; nil is none
+	last      *api.Overview // the cached overview for viewers, or nil
 }
 
-// NewWatcher returns one that nobody looks through. The ledger's notes are for it alone.
+// NewWatcher returns a Watcher that stays idle until its first request. The ledger must not be shared with another
+// Watcher.
 func NewWatcher(source Source, ledger *Ledger) *Watcher {
 	w := &Watcher{source: source, ledger: ledger, sem: make(chan struct{}, 1), idle: time.AfterFunc(Linger, func() { ledger.setEnabled(false) })}
 	w.past.queues = map[string]*timeline{}
@@ -75,7 +77,8 @@ func NewWatcher(source Source, ledger *Ledger) *Watcher {
 	return w
 }
 
-// Overview returns the last overview, or takes a new one when that is too old. It is the same for all who ask, who must not change it.
+// Overview returns the cached overview, or builds a new one if the cached one is too old. All callers share the result,
+// and must not modify it.
 func (w *Watcher) Overview(ctx context.Context) (*api.Overview, error) {
 	if err := w.acquire(ctx); err != nil {
 		return nil, err
@@ -87,8 +90,8 @@ func (w *Watcher) Overview(ctx context.Context) (*api.Overview, error) {
 	return w.last, nil
 }
 
-// Tenant returns a tenant's figures as of the last look, even if the overview has no row for it. It returns nil for a tenant that is
-// neither among the largest nor among the busiest of its queue.
+// Tenant returns a tenant's figures as of the last refresh, even if the overview has no row for it. It returns nil for
+// a tenant that is neither among the largest nor among the busiest of its queue.
 func (w *Watcher) Tenant(ctx context.Context, queue, key string) (*api.TenantOverview, error) {
 	if err := w.acquire(ctx); err != nil {
 		return nil, err
@@ -102,11 +105,11 @@ func (w *Watcher) Tenant(ctx context.Context, queue, key string) (*api.TenantOve
 	return nil, nil
 }
 
-// Samples counts the messages of all queues, for the metrics. When that takes too long, it returns what was counted before. It leaves out
-// queues that could never be looked at.
+// Samples returns the job counts of all queues, for the metrics. If refreshing them takes longer than two seconds, it
+// returns the previous samples. It omits queues that have never been queried successfully.
 func (w *Watcher) Samples() []Sample {
 	done := make(chan struct{})
-	go func() { // ends with ctx
+	go func() { // may outlive this call; ends with w.ctx at the latest
 		defer close(done)
 		if w.acquire(w.ctx) != nil {
 			return
@@ -116,7 +119,7 @@ func (w *Watcher) Samples() []Sample {
 			w.collector.collect(w.ctx, w.source, w.ledger, false)
 		}
 		var list []Sample
-		for _, r := range w.collector.queues { // each is shown by itself
+		for _, r := range w.collector.queues { // order does not matter
 			if r.sample.QueueStatus != nil {
 				list = append(list, r.sample)
 			}
@@ -133,7 +136,8 @@ func (w *Watcher) Samples() []Sample {
 	return nil
 }
 
-// acquire waits for the turn, and sees to it that deliveries are counted.
+// acquire takes the Watcher's lock, or returns an error if ctx ends or the Watcher has stopped. It also keeps the
+// ledger counting for another Linger. If the ledger was off, it discards the outdated state.
 func (w *Watcher) acquire(ctx context.Context) error {
 	select {
 	case w.sem <- struct{}{}:
@@ -153,7 +157,7 @@ func (w *Watcher) acquire(ctx context.Context) error {
 
 func (w *Watcher) release() { <-w.sem }
 
-// Stop ends it and waits. It can be called twice.
+// Stop cancels any refresh in progress, and waits for it to end. It can be called more than once.
 func (w *Watcher) Stop() {
 	w.cancel()
 	w.sem <- struct{}{}

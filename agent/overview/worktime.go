@@ -8,24 +8,29 @@ import (
 )
 
 const (
-	// minRecentCount is what remains of one attempt after three minutes. Less than that is no longer recent.
+	// minRecentCount is the value to which one attempt decays in the leader's counters after three minutes. Smaller
+	// values count as no recent activity.
 	minRecentCount = 1.0 / 64
 
-	// A tenant crowds another out if its jobs are hogFactor times as long, and it has hogFactor times the worker time per weight.
+	// hogFactor decides when one tenant crowds out another. Its jobs must be hogFactor times as long, and it must have
+	// hogFactor times the worker time per weight.
 	hogFactor = 4
-	// It needs at least hogSeconds of recent worker time and hogShare of the queue's, which also bounds the comparisons.
+	// To count as monopolizing workers, a tenant needs at least hogSeconds of recent worker time, and hogShare of the
+	// queue's total. This also limits how many tenants must be compared.
 	hogSeconds = 2
 	hogShare   = 0.05
-	// shareSlack is the part of its fair share that a tenant still counts as getting: equal tenants swing around theirs.
+	// shareSlack is the fraction of its fair share below which a tenant counts as underserved. It is less than 1,
+	// because the shares of equal tenants fluctuate.
 	shareSlack = 0.9
-	// assumedSeconds stands in for the job length of a tenant that has not been given a worker.
+	// assumedSeconds is the job duration that is assumed for a tenant with no recently started job.
 	assumedSeconds = 1
 )
 
-// recentUsage holds the leader's decaying counters for one tenant or several. They need no earlier reading, and are the same at every agent.
+// recentUsage holds the leader's decaying usage counters for one tenant or a group of tenants. They need no earlier
+// reading, and are the same at every agent.
 type recentUsage struct {
-	held, ran              float64 // seconds: of all slots, and of the attempts that ended
-	started, ended, failed float64 // without snoozes
+	held, ran              float64 // seconds: slot time of all attempts, and run time of the ended ones
+	started, ended, failed float64 // attempts, excluding snoozes
 }
 
 func recentOf(u *api.Usage) recentUsage {
@@ -43,7 +48,8 @@ func (r recentUsage) minus(o recentUsage) recentUsage {
 	return recentUsage{max(r.held-o.held, 0), max(r.ran-o.ran, 0), max(r.started-o.started, 0), max(r.ended-o.ended, 0), max(r.failed-o.failed, 0)}
 }
 
-// jobSeconds is the worker time per start. Unlike the running time, it includes jobs that hang.
+// jobSeconds returns the average worker time per started job. Unlike the run time of ended attempts, it includes jobs
+// that hang.
 func (r recentUsage) jobSeconds() float64 {
 	if r.started < minRecentCount {
 		return max(r.held, assumedSeconds)
@@ -51,7 +57,8 @@ func (r recentUsage) jobSeconds() float64 {
 	return r.held / r.started
 }
 
-// work describes the attempts of a part of all tenants, over a window in seconds.
+// work returns the cost, worker time, failure rate and run time of a group of tenants. all is the tally of the whole
+// queue, and window is the window's length in seconds.
 func (t tally) work(all tally, window float64) api.Work {
 	w := api.Work{
 		CostShare: ratio(float64(t.cost), float64(all.cost)), CostPerSecond: ratio(float64(t.cost), window),
@@ -62,22 +69,23 @@ func (t tally) work(all tally, window float64) api.Work {
 	}
 	if t.recent.ended >= minRecentCount {
 		w.Measured = true
-		w.FailureRate = min(t.recent.failed/t.recent.ended, 1) // a timeout counts before its slot is free
+		w.FailureRate = min(t.recent.failed/t.recent.ended, 1) // a timeout counts as failed before its attempt has ended
 		w.RunSeconds = t.recent.ran / t.recent.ended
 	}
 	return w
 }
 
-// unsnoozed is how many deliveries were not snoozed.
+// unsnoozed returns the number of deliveries that did not end in a snooze.
 func (g deliveryStats) unsnoozed() uint64 { return g.deliveries - min(g.snoozed, g.deliveries) }
 
-// snoozedRecently reports whether a job of the tenant was snoozed lately.
+// snoozedRecently reports whether any of the tenant's jobs was snoozed recently.
 func (t tenant) snoozedRecently() bool {
 	return t.snoozed > 0 || t.Usage != nil && t.Usage.RecentSnoozed >= minRecentCount
 }
 
-// belowShare reports whether a tenant gets clearly less than its fair share of what the queue shares. While nobody is served, that is
-// unknown, unless the reason is that the jobs are snoozed.
+// belowShare reports whether the tenant gets clearly less than its fair share. by selects the measure: worker time,
+// cost or, by default, deliveries. If the whole queue's total is zero, the share is unknown, and the result is true
+// only if the tenant's jobs are being snoozed.
 func (t tenant) belowShare(all tally, by string) bool {
 	has, total := float64(t.unsnoozed()), float64(all.unsnoozed())
 	switch by {
@@ -92,8 +100,9 @@ func (t tenant) belowShare(all tally, by string) bool {
 	return has/total < shareSlack*t.weight/all.weight
 }
 
-// noisyByTime returns the tenants whose long jobs hold more than their fair share of the workers while another tenant waits. Using
-// workers that nobody else wants is not noisy. hidden sums up the tenants that are not in all.
+// noisyByTime returns the keys of the tenants whose long jobs take more than their fair share of worker time while
+// another tenant waits. Using workers that no other tenant needs is not noisy. hidden is the sum of the tenants that
+// are missing from all.
 func noisyByTime(all []tenant, hidden tally) (keys []string) {
 	total := hidden
 	for _, one := range all {
@@ -108,6 +117,7 @@ func noisyByTime(all []tenant, hidden tally) (keys []string) {
 	return keys
 }
 
+// crowdsOut reports whether other is waiting while t runs far longer jobs and gets far more worker time per weight.
 func (t tenant) crowdsOut(other tenant) bool {
 	return other.waiting > 0 && !other.Paused &&
 		t.recent.jobSeconds() > hogFactor*other.recent.jobSeconds() &&

@@ -10,7 +10,8 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// handleDrain starts draining. It answers when the agent has drained, or after wait that it goes on.
+// handleDrain starts draining the agent, and responds with 200 when the drain is complete. If the "wait" parameter
+// elapses first, it responds with 202, and the drain continues.
 func (x *exchange) handleDrain() (any, error) {
 	timeout := x.query.duration("wait", 0, 24*time.Hour, math.MaxInt64)
 	if x.query.err != nil {
@@ -19,7 +20,8 @@ func (x *exchange) handleDrain() (any, error) {
 	type state struct {
 		State string `json:"state"` // draining | drained
 	}
-	// It goes on without the client, but not without the server, which ends with the agent.
+	// The drain continues if the client disconnects. This goroutine stops waiting for it when the server stops, along
+	// with the agent.
 	done := make(chan error, 1)
 	x.work.Go(func() { done <- x.Agent.Drain(x.stopping) })
 	select {
@@ -38,10 +40,11 @@ func (x *exchange) handleDrain() (any, error) {
 	return nil, nil
 }
 
-// handleDashboardLink answers with a link to the dashboard.
+// handleDashboardLink returns a new sign-in link for the dashboard.
 func (x *exchange) handleDashboardLink() (any, error) { return x.Agent.DashboardLink() }
 
-// requireFairShare refuses calls for a single key if the queue has no fair share, or does not tell its keys apart.
+// requireFairShare returns an error if the request targets one tenant and supported is false, which means that the
+// queue lacks the necessary fair share setting. consequence says in the error message what is impossible.
 func (x *exchange) requireFairShare(supported bool, consequence string) error {
 	if x.key == nil || supported {
 		return nil
@@ -50,7 +53,7 @@ func (x *exchange) requireFairShare(supported bool, consequence string) error {
 		"queue %s does not have fair_share, so %s: set fair_share: true on the queue, or apply the call to the whole queue", x.queue.Name, consequence)
 }
 
-// handlePause stops that anything is taken from a queue, or of a key.
+// handlePause stops the delivery of jobs from a queue, or from one of its tenants.
 func (x *exchange) handlePause() (any, error) {
 	if err := x.requireFairShare(x.queue.KeysApart(), "a single tenant cannot be paused"); err != nil {
 		return nil, err
@@ -58,17 +61,18 @@ func (x *exchange) handlePause() (any, error) {
 	return x.Agent.Pause(x.r.Context(), x.queue.Name, x.key)
 }
 
-// handleResume takes a pause back. It works without fair share too: the pause may be from before it was switched off.
+// handleResume lifts the pause of a queue or tenant. It does not require fair share, because a tenant may have been
+// paused before fair share was turned off.
 func (x *exchange) handleResume() (any, error) {
 	return x.Agent.Resume(x.r.Context(), x.queue.Name, x.key)
 }
 
-// handleGetWeight answers with the weight of a key.
+// handleGetWeight returns the tenant's current weight.
 func (x *exchange) handleGetWeight() (any, error) {
 	return x.Agent.Weight(x.r.Context(), x.queue.Name, *x.key)
 }
 
-// handleSetWeight overrides the weight of a key.
+// handleSetWeight overrides the tenant's weight with the value in the request body.
 func (x *exchange) handleSetWeight() (any, error) {
 	const hint = `send {"weight":3}`
 	var body struct {
@@ -90,12 +94,12 @@ func (x *exchange) handleSetWeight() (any, error) {
 	return x.Agent.SetWeight(x.r.Context(), x.queue.Name, *x.key, w)
 }
 
-// handleUnsetWeight takes an override back.
+// handleUnsetWeight removes the override of the tenant's weight.
 func (x *exchange) handleUnsetWeight() (any, error) {
 	return x.Agent.SetWeight(x.r.Context(), x.queue.Name, *x.key, 0)
 }
 
-// handlePurge removes waiting messages.
+// handlePurge removes the waiting jobs of a queue, or of one of its tenants.
 func (x *exchange) handlePurge() (any, error) {
 	most := x.query.integer("max", 1, math.MaxInt32, 0)
 	if x.query.err != nil {
@@ -113,7 +117,7 @@ func (x *exchange) handlePurge() (any, error) {
 	return x.Agent.Purge(x.r.Context(), x.queue.Name, x.key, most, until)
 }
 
-// handleCancel removes messages, also those that apps work on.
+// handleCancel cancels the jobs that the request body selects, including jobs that are running.
 func (x *exchange) handleCancel() (any, error) {
 	const hint = `send {"id":"order-17","key":"acme"}, {"seq":17} or {"key":"acme"}`
 	var r api.CancelRequest
@@ -134,7 +138,7 @@ func (x *exchange) handleCancel() (any, error) {
 	return x.Agent.Cancel(x.r.Context(), x.queue.Name, r)
 }
 
-// handleListDelayed answers with the delayed messages of a queue.
+// handleListDelayed returns the queue's delayed jobs.
 func (x *exchange) handleListDelayed() (any, error) {
 	most := x.query.integer("max", 1, maxPeek, 100)
 	if x.query.err != nil {
@@ -143,9 +147,9 @@ func (x *exchange) handleListDelayed() (any, error) {
 	return x.Agent.Delayed(x.r.Context(), x.queue.Name, most)
 }
 
-// handleCancelDelayed removes a delayed message.
+// handleCancelDelayed removes the delayed job whose handle is in the path.
 func (x *exchange) handleCancelDelayed() (any, error) {
-	// It is done whatever becomes of the client: half a cancel helps nobody.
+	// Continue even if the client disconnects, so that the job is not left half cancelled.
 	if err := x.Agent.CancelDelayed(x.workCtx, x.queue.Name, x.names[1]); err != nil {
 		return nil, err
 	}

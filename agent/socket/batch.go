@@ -20,32 +20,36 @@ import (
 )
 
 const (
-	// lineOverhead is how many bytes a line may have beyond its payload: metadata, and a payload whose bytes are escaped.
+	// lineOverhead is how many bytes a batch line may use in addition to its payload, for metadata and escapes.
 	lineOverhead = 128 << 10
-	// escapeExtra is how much longer a \u escape is than the two bytes that a line may use for each byte of payload.
+	// escapeExtra is the extra allowance for each \u escape. A line may use two bytes for each byte of payload, but
+	// such an escape takes six.
 	escapeExtra = 4
-	// maxBatchBytes is how much of a batch is under way. One line is always let through.
+	// maxBatchBytes limits the total size of a batch's lines that are being stored at one time. A single larger line is
+	// still admitted.
 	maxBatchBytes = 8 << 20
-	// maxUnansweredLines is how many lines are read ahead of a client that does not read their answers: many first write a whole batch.
+	// maxUnansweredLines is how many lines the server reads ahead of the results that the client has read. It is large
+	// because many clients send the whole batch before they read the response.
 	maxUnansweredLines = 1 << 16
 )
 
-// batch is one batch being stored.
+// batch holds the state of one batch publish request, whose body has one job on each line.
 type batch struct {
 	*exchange
-	inFlightBytes *semaphore.Weighted // for bytes under way
-	window        *window             // for lines under way
-	lines         chan *batchLine     // written by read, read by answer
+	inFlightBytes *semaphore.Weighted // limits the bytes being stored
+	window        *window             // limits the lines being stored
+	lines         chan *batchLine     // sent by readLines, received by writeResults
 
-	compressed bool // the body expands while it is read
-	sawLine    bool // a line was read
-	isArray    bool // the first one opened a JSON array
+	compressed bool // the body is decompressed while it is read
+	sawLine    bool // at least one line has been parsed
+	isArray    bool // the first line opened a JSON array
 }
 
-// handleBatch stores the lines of the body, and answers them in order, while it reads on.
+// handleBatch publishes one job for each line of the request body. It streams the results back in the same order, while
+// it is still reading.
 //
-//	read (this goroutine) --line--> answer
-//	                \--> the agent, in the order of the lines; it sets the line's outcome
+//	readLines (this goroutine) --batchLine--> writeResults
+//	                           \--> Agent.PublishAsync, in line order; its callback sets the line's result
 func (x *exchange) handleBatch() (any, error) {
 	if err := x.authorizePublish(); err != nil {
 		return nil, err
@@ -57,17 +61,18 @@ func (x *exchange) handleBatch() (any, error) {
 	if err := x.rc.EnableFullDuplex(); err != nil {
 		return nil, err
 	}
-	// The first byte before the head: a client that waits for "100 Continue" gets it when its body is read.
+	// Read the first byte before writing the response header. A client that waits for "100 Continue" gets it only when
+	// the body is read.
 	in := bufio.NewReaderSize(deadlineReader{x}, bodyChunk)
 	if first, err := in.Peek(1); err != nil && !errors.Is(err, io.EOF) {
 		return nil, x.bodyError(err)
-	} else if err == nil && textfile.MayBeUTF16(first[0]) { // UTF-8 is spared the decoder's copy
+	} else if err == nil && textfile.MayBeUTF16(first[0]) { // UTF-8 skips the decoder's copy
 		in = bufio.NewReaderSize(textfile.Reader(in), bodyChunk)
 	}
 	x.writeHeader(http.StatusOK, api.TypeNDJSON, -1)
 	ahead := int64(maxUnansweredLines)
 	if x.r.ContentLength >= 0 {
-		ahead = min(ahead, x.r.ContentLength/2) // a line has two bytes
+		ahead = min(ahead, x.r.ContentLength/2) // a line takes at least two bytes
 	}
 	b := &batch{exchange: x, compressed: packed, inFlightBytes: semaphore.NewWeighted(maxBatchBytes), window: newWindow(), lines: make(chan *batchLine, ahead)}
 	ctx, cancel := context.WithCancel(x.workCtx)
@@ -80,12 +85,13 @@ func (x *exchange) handleBatch() (any, error) {
 	writer.Wait()
 	if err = errors.Join(err, writeErr); err != nil {
 		x.Logger.Debug("a batch was interrupted", "queue", x.queue.Name, "error", err)
-		panic(http.ErrAbortHandler) // the client sees an answer without its end
+		panic(http.ErrAbortHandler) // the client sees a truncated response
 	}
 	return nil, nil
 }
 
-// readLines reads lines and starts their publishes, in their order. It returns the error that ended the body too early.
+// readLines reads the batch line by line, and starts each line's publish in order. It returns nil at the end of the
+// body, or the error that interrupted the batch.
 func (b *batch) readLines(ctx context.Context, in *bufio.Reader) error {
 	for {
 		l := &batchLine{done: make(chan struct{})}
@@ -104,7 +110,7 @@ func (b *batch) readLines(ctx context.Context, in *bufio.Reader) error {
 			b.lines <- l
 			b.publish(l, &p)
 		} else {
-			b.releaseLine(l) // nothing but white space
+			b.releaseLine(l) // the line is blank
 		}
 		if readErr != nil {
 			b.finishBody()
@@ -115,12 +121,13 @@ func (b *batch) readLines(ctx context.Context, in *bufio.Reader) error {
 
 // parse returns the publication that a line describes. If the line is invalid, it sets the line's error instead.
 func (b *batch) parse(l *batchLine) broker.Publication {
-	if q, ok := b.Agent.Definition(b.queue.Name); ok { // a batch can go on for days
+	if q, ok := b.Agent.Definition(b.queue.Name); ok { // refresh it: a batch can run for days
 		*b.queue = q
 	}
 	b.isArray = b.isArray || !b.sawLine && parse.OpensArray(l.text)
 	b.sawLine = true
-	if b.isArray { // else its last element, which has no comma, would be stored alone
+	// Reject every line of an array. Otherwise the last element, which has no trailing comma, would be stored alone.
+	if b.isArray {
 		l.err = badRequest("the batch cannot be read: %v", parse.ErrArray)
 	}
 	if l.err != nil {
@@ -135,7 +142,8 @@ func (b *batch) parse(l *batchLine) broker.Publication {
 	return p
 }
 
-// waitForCapacity waits until there is room for a line. After an error the batch is over.
+// waitForCapacity blocks until the batch's limits on bytes and lines in flight allow l to be published. An error ends
+// the batch.
 func (b *batch) waitForCapacity(ctx context.Context, l *batchLine, p *broker.Publication) (err error) {
 	l.size = min(int64(len(l.text)), maxBatchBytes)
 	if err = b.inFlightBytes.Acquire(ctx, l.size); err == nil {
@@ -145,7 +153,8 @@ func (b *batch) waitForCapacity(ctx context.Context, l *batchLine, p *broker.Pub
 	return err
 }
 
-// publish starts to store a line's publication. An invalid line gets its answer at once.
+// publish starts storing the line's job asynchronously. When the result arrives, it releases the line's resources and
+// closes l.done. An invalid line completes at once with its error.
 func (b *batch) publish(l *batchLine, p *broker.Publication) {
 	stored := func(receipt broker.Receipt, err error) {
 		if l.receipt = receipt; err != nil {
@@ -164,7 +173,8 @@ func (b *batch) publish(l *batchLine, p *broker.Publication) {
 	b.Agent.PublishAsync(b.queue.Name, *p, stored)
 }
 
-// writeResults writes the outcomes in order. After an error it calls gone, and goes on to take lines.
+// writeResults writes the result of each line to the response, in line order. After a write error it calls cancel, but
+// keeps draining b.lines so that the reader does not block.
 func (b *batch) writeResults(cancel func()) (err error) {
 	out := bufio.NewWriterSize(b.w, bodyChunk)
 	encoder := json.NewEncoder(out)
@@ -181,12 +191,12 @@ func (b *batch) writeResults(cancel func()) (err error) {
 		select {
 		case <-l.done:
 		default:
-			flush() // what is known is told before one waits
+			flush() // send the finished results before blocking
 			<-l.done
 		}
 		if l.err != nil {
 			err = encoder.Encode(api.ErrorBody{Error: l.err})
-		} else if l.receipt.Seq > 0 && !l.receipt.Duplicate { // the usual answer, without reflection
+		} else if l.receipt.Seq > 0 && !l.receipt.Duplicate { // the common case, without reflection
 			_, err = out.Write(append(strconv.AppendUint(append(out.AvailableBuffer(), `{"seq":`...), l.receipt.Seq, 10), `,"duplicate":false}`+"\n"...))
 		} else {
 			err = encoder.Encode(api.BatchResult{Seq: l.receipt.Seq, Delayed: l.receipt.Delayed, Duplicate: l.receipt.Duplicate})
@@ -198,21 +208,21 @@ func (b *batch) writeResults(cancel func()) (err error) {
 	return err
 }
 
-// batchLine is one line of a batch, and its place in the answer.
+// batchLine is one line of a batch request, together with its memory reservations and the result of its publish.
 type batchLine struct {
 	text          []byte
-	bodyBytes     int64 // of the memory for all bodies
-	expandedBytes int64 // of the memory for what compressed bodies expand to
-	size          int64 // of the room for bytes under way
+	bodyBytes     int64 // reserved from Server.bodies
+	expandedBytes int64 // reserved from Server.expanded
+	size          int64 // reserved from batch.inFlightBytes
 	ticket        ticket
 
-	done    chan struct{} // closed when the rest is set
+	done    chan struct{} // closed once receipt and err are set
 	receipt broker.Receipt
 	err     *api.Error
 }
 
-// readLine reads a line, without surrounding white space. The error is the input's, io.EOF with the last line. When something is wrong with
-// the line itself that is in l.err, and the next one can be read.
+// readLine reads the next line into l.text, and trims its white space. It returns only errors of the input, including
+// io.EOF with the last line. A problem with the line itself goes into l.err, and the next line can still be read.
 //
 // The line's size is checked while it arrives, before it is assembled or parsed.
 func (b *batch) readLine(ctx context.Context, l *batchLine, in *bufio.Reader) error {
@@ -220,15 +230,16 @@ func (b *batch) readLine(ctx context.Context, l *batchLine, in *bufio.Reader) er
 	size, escapes, most := 0, 0, int(2*b.payloadLimit())+lineOverhead
 	for {
 		piece, err := in.ReadSlice('\n')
-		partial := errors.Is(err, bufio.ErrBufferFull) // what fits into the buffer is not counted
+		partial := errors.Is(err, bufio.ErrBufferFull) // a line that fits the buffer reserves no memory
 		size += len(piece)
 		escapes += bytes.Count(piece, []byte(`\u`))
 		if partial && b.compressed && size == len(piece) {
-			// A few bytes on the wire can become the longest line. Reserving piece by piece would let two lines wait for each other.
+			// A few compressed bytes can expand to the longest line, so reserve the maximum at once. Reserving piece by
+			// piece could deadlock two lines.
 			l.expandedBytes, l.err = b.expanded.acquire(ctx, int64(most+escapeExtra*(most/2)))
 		}
 		switch {
-		case l.err != nil: // its rest
+		case l.err != nil: // discard the rest of the line
 		case size > most+escapeExtra*min(escapes, most/2):
 			l.err = newError(api.CodePayloadTooLarge, "the line has more than %d bytes: make the job smaller, or publish the job outside a batch", most)
 		case !partial:
@@ -248,7 +259,7 @@ func (b *batch) readLine(ctx context.Context, l *batchLine, in *bufio.Reader) er
 	}
 }
 
-// releaseLine gives back the memory that a line counts for.
+// releaseLine releases the memory that was reserved for a line.
 func (b *batch) releaseLine(l *batchLine) {
 	b.bodies.Release(l.bodyBytes)
 	b.expanded.Release(l.expandedBytes)

@@ -15,18 +15,19 @@ import (
 )
 
 const (
-	// bodyChunk is how much of a body is read before it is counted, and the most that is allocated before its bytes are there.
+	// bodyChunk is how many bytes of a body are read at a time, before they are charged to the memory limit. It is also
+	// the most that is allocated before the bytes arrive.
 	bodyChunk = 64 << 10
-	// maxAutoDiscard is up to how many unread bytes of a body the HTTP server reads by itself after an answer.
+	// maxAutoDiscard is the most unread bytes of a request body that net/http discards by itself after the response.
 	maxAutoDiscard = 256 << 10
-	// discardTimeout bounds how long the rest of a refused body is read.
+	// discardTimeout limits the time spent discarding the rest of a rejected request's body.
 	discardTimeout = 2 * time.Second
-	// maxCommandBytes is how long the body of an operator's call may be.
+	// maxCommandBytes limits the size of a JSON command body, such as that of an operator's call.
 	maxCommandBytes = 64 << 10
 )
 
-// readBody reads the whole body, if it has at most limit bytes; otherwise the error is tooLarge. What it takes of the memory for all
-// bodies is given back by release, at the latest when the request ends.
+// readBody reads the whole request body. If the body exceeds limit bytes, it returns the error from tooLarge. The bytes
+// count against the server's memory limit for bodies until releaseBody is called or the request ends.
 func (x *exchange) readBody(limit int64, tooLarge func() *api.Error) ([]byte, error) {
 	if x.r.Body == http.NoBody {
 		return nil, nil
@@ -55,14 +56,15 @@ func (x *exchange) readBody(limit int64, tooLarge func() *api.Error) ([]byte, er
 	}
 }
 
-// releaseBody returns the body's part of the memory for all bodies.
+// releaseBody stops counting the request's body against the server's memory limit for bodies.
 func (x *exchange) releaseBody() {
 	x.bodies.Release(x.bodyBytes)
 	x.bodyBytes = 0
 }
 
-// checkNoBody refuses the body of a call that takes none: a purge with {"key":"acme"} is not meant for the whole queue. An empty JSON object
-// says nothing, and some clients always send one.
+// checkNoBody returns an error if the request has a body, for routes that take none. Ignoring the body would be
+// dangerous: a purge with {"key":"acme"} is not meant for the whole queue. An empty JSON object is accepted, because
+// some clients always send one.
 func (x *exchange) checkNoBody() error {
 	refusal := func() *api.Error {
 		return badRequest("this call takes no body: pass the values in the path and the query parameters")
@@ -74,7 +76,8 @@ func (x *exchange) checkNoBody() error {
 	return err
 }
 
-// deadlineReader is a request's body in which every byte has its own time.
+// deadlineReader reads a request body, and renews the read deadline before each read. The timeout therefore limits
+// pauses, not the whole upload.
 type deadlineReader struct{ x *exchange }
 
 // Read implements io.Reader.
@@ -83,18 +86,19 @@ func (p deadlineReader) Read(b []byte) (int, error) {
 	return p.x.r.Body.Read(b)
 }
 
-// extendReadDeadline gives the next byte of the body its time.
+// extendReadDeadline gives the client another bodyTimeout to send more of the body.
 func (x *exchange) extendReadDeadline() {
 	_ = x.rc.SetReadDeadline(time.Now().Add(x.limits.bodyTimeout))
 }
 
-// finishBody lets the client be silent again. The HTTP server goes on to read, to notice when it leaves.
+// finishBody marks the body as fully read, and clears the read deadline so that the client may stay silent. net/http
+// keeps reading in the background to detect a disconnect.
 func (x *exchange) finishBody() {
 	x.bodyFinished = true
 	_ = x.rc.SetReadDeadline(time.Time{})
 }
 
-// bodyError translates an error of reading a body.
+// bodyError converts an error from reading the request body into an API error, and marks the body as finished.
 func (x *exchange) bodyError(err error) error {
 	x.bodyFinished = true
 	switch {
@@ -106,8 +110,9 @@ func (x *exchange) bodyError(err error) error {
 	return badRequest("the body cannot be read: %.200s", err.Error())
 }
 
-// prepareDiscard reports whether the client may be sending more of a body than the HTTP server reads by itself. If so, the connection is
-// not used again, and the body can be read after the answer was written.
+// prepareDiscard reports whether the client may still be sending more body than net/http would discard by itself. If
+// so, it marks the connection for closing and enables full duplex, so that discardBody can read the rest after the
+// response.
 func (x *exchange) prepareDiscard(status int) bool {
 	small := x.r.ContentLength >= 0 && x.r.ContentLength <= maxAutoDiscard && status != http.StatusRequestEntityTooLarge
 	if x.bodyFinished || x.r.Body == http.NoBody || small {
@@ -117,17 +122,17 @@ func (x *exchange) prepareDiscard(status int) bool {
 	return x.rc.EnableFullDuplex() == nil
 }
 
-// discardBody sends the answer, and then reads what else the client sends, for a while, and drops it. Many clients look for an
-// answer only when they have sent everything: if the connection were closed before, their own write would break, and they
-// would never see why they were refused.
+// discardBody flushes the response, and then reads and discards the rest of the request body for up to discardTimeout.
+// Many clients read the response only after sending the whole body. If the connection closed earlier, their write would
+// fail, and they would never see why the request was rejected.
 func (x *exchange) discardBody() {
 	if x.rc.Flush() == nil && x.rc.SetReadDeadline(time.Now().Add(discardTimeout)) == nil {
 		_, _ = io.CopyN(io.Discard, x.r.Body, x.limits.bodyBytes)
 	}
 }
 
-// decodeStrict reads a JSON text that is one value, without unknown members. The error is in the words of its sender: the decoder's
-// own name the types of this program.
+// decodeStrict decodes text into the value that into points to. The text must be exactly one JSON value, without
+// unknown fields. Errors are reworded for the client, because those of encoding/json name this program's Go types.
 func decodeStrict(text []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
@@ -150,7 +155,8 @@ func decodeStrict(text []byte, into any) error {
 	return fmt.Errorf("%.200s", strings.TrimPrefix(err.Error(), "json: "))
 }
 
-// readCommand reads the JSON body of an operator's call; hint says what it looks like.
+// readCommand reads a small JSON request body, and decodes it strictly into the value that into points to. hint shows a
+// valid body, and is added to the error messages.
 func (x *exchange) readCommand(into any, hint string) error {
 	text, err := x.readBody(maxCommandBytes, func() *api.Error { return badRequest("the body is limited to %d bytes: %s", maxCommandBytes, hint) })
 	if err != nil {

@@ -9,10 +9,11 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// budgetTimeout is how long a request waits for its part of a budget.
+// budgetTimeout is how long a request waits to reserve memory from a budget.
 const budgetTimeout = 25 * time.Second
 
-// budget is memory for which requests take turns. A request uses one budget at most.
+// budget is a fixed amount of memory that requests reserve from, waiting if necessary. A request uses at most one
+// budget.
 type budget struct {
 	*semaphore.Weighted
 	size int64
@@ -20,8 +21,8 @@ type budget struct {
 
 func newBudget(size int64) *budget { return &budget{semaphore.NewWeighted(size), size} }
 
-// reserve takes bytes of a budget until the request ends. It waits while other requests have them. What the request has reserved before is
-// given back first: two that wait while they hold a part could wait for each other.
+// reserve reserves bytes from b until the request ends, and waits while other requests hold them. It first releases the
+// request's previous reservation, because two requests that wait while they hold memory could deadlock.
 func (x *exchange) reserve(b *budget, bytes int64) error {
 	if x.releaseBudget != nil {
 		x.releaseBudget()
@@ -35,7 +36,8 @@ func (x *exchange) reserve(b *budget, bytes int64) error {
 	return nil
 }
 
-// acquire waits for so many bytes, or for the whole budget if that is less, and returns how many it took.
+// acquire reserves the given number of bytes, or the whole budget if that is smaller, and returns the amount reserved.
+// It returns an overloaded error if ctx ends or budgetTimeout passes first.
 func (b *budget) acquire(ctx context.Context, bytes int64) (int64, *api.Error) {
 	bytes = min(bytes, b.size)
 	ctx, cancel := context.WithTimeout(ctx, budgetTimeout)

@@ -9,7 +9,8 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// findCapsule returns the settings of the capsule that the path names, if the peer may pull from it.
+// findCapsule returns the settings of the capsule named in the request path. It returns an error if the capsule is
+// unknown, or if the client may not pull from it.
 func (x *exchange) findCapsule() (*config.Capsule, error) {
 	name, all := x.names[0], x.Agent.Capsules()
 	if adhoc.Is(name) {
@@ -28,7 +29,9 @@ func (x *exchange) findCapsule() (*config.Capsule, error) {
 	return &all[i], x.authorizePull(&all[i])
 }
 
-// findAdHocCapsule is findCapsule for a name that lists queues. The peer must be allowed to pull each of them from a capsule of the file.
+// findAdHocCapsule returns the settings for a capsule name that is a list of queues. It prefers an equivalent
+// configured capsule, and otherwise builds an ad hoc one. The client must be allowed to pull each queue through some
+// configured capsule.
 func (x *exchange) findAdHocCapsule(name string, configured []config.Capsule) (*config.Capsule, error) {
 	queues, err := adhoc.Queues(name)
 	if err != nil {
@@ -46,7 +49,8 @@ func (x *exchange) findAdHocCapsule(name string, configured []config.Capsule) (*
 		return nil, refusal
 	}
 	for _, queue := range queues {
-		if !slices.ContainsFunc(configured, func(c config.Capsule) bool { return slices.Contains(c.Queues, queue) }) { // each queue has a capsule
+		// Every existing queue is in at least one configured capsule.
+		if !slices.ContainsFunc(configured, func(c config.Capsule) bool { return slices.Contains(c.Queues, queue) }) {
 			return nil, unknownQueue(queue)
 		}
 		if err := x.authorizeRead(queue); err != nil {
@@ -60,7 +64,8 @@ func unknownQueue(name string) *api.Error {
 	return newError(api.CodeUnknownQueue, "there is no queue %.64q: fairlead queues lists this agent's queues", name)
 }
 
-// createQueuesInPath creates the queues that a publish or a pull is the first to name.
+// createQueuesInPath creates the queues named in the request path, if they do not exist yet. For a pull, the name can
+// be a list of queues.
 func (x *exchange) createQueuesInPath(isPull bool) error {
 	names := x.names[:1]
 	if isPull && adhoc.Is(names[0]) {
@@ -77,7 +82,7 @@ func (x *exchange) createQueuesInPath(isPull bool) error {
 	return nil
 }
 
-// readSlots reads how many jobs the pull's session can run.
+// readSlots parses the Fairlead-Slots header into t. The header says how many jobs the pull's session can run at once.
 func (x *exchange) readSlots(t *pullParams) error {
 	values := x.r.Header[api.HeaderSlots]
 	if len(values) == 0 {

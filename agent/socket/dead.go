@@ -7,10 +7,10 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// DeadLetters holds the calls for many dead letters that [Agent] lacks. It is safe for several goroutines. Errors that clients can act on
-// are *api.Error.
+// DeadLetters provides the bulk operations on dead letters that [Agent] lacks. It is safe for concurrent use. Errors
+// that clients can act on have the type *api.Error.
 type DeadLetters interface {
-	// DeadSummary groups the dead letters that a query selects. The query has a Max.
+	// DeadSummary groups the dead letters that q selects. q.Max must be set.
 	DeadSummary(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadSummary, error)
 	// PurgeDeadMatching deletes the dead letters that a query selects.
 	PurgeDeadMatching(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadPurged, error)
@@ -18,7 +18,7 @@ type DeadLetters interface {
 
 var errNoDeadLetters = newError(api.CodeNotFound, "this agent cannot summarise dead letters or purge them by filter")
 
-// handleListDead answers with a queue's dead letters.
+// handleListDead returns a page of the queue's dead letters that match the request's filters.
 func (x *exchange) handleListDead() (any, error) {
 	q, err := x.query.deadQuery(100)
 	if err != nil {
@@ -27,7 +27,7 @@ func (x *exchange) handleListDead() (any, error) {
 	return x.Agent.Dead(x.r.Context(), x.queue.Name, q)
 }
 
-// handleDeadSummary answers with the groups of a queue's dead letters.
+// handleDeadSummary returns a summary of the queue's matching dead letters, in groups.
 func (x *exchange) handleDeadSummary() (any, error) {
 	q, err := x.query.deadQuery(100)
 	if err != nil {
@@ -39,7 +39,7 @@ func (x *exchange) handleDeadSummary() (any, error) {
 	return x.DeadLetters.DeadSummary(x.r.Context(), x.queue.Name, q)
 }
 
-// handleGetDead answers with one dead letter.
+// handleGetDead returns the dead letter whose sequence number is in the path.
 func (x *exchange) handleGetDead() (any, error) {
 	seq, err := x.parseDeadSeq()
 	if err != nil {
@@ -48,7 +48,7 @@ func (x *exchange) handleGetDead() (any, error) {
 	return x.Agent.DeadLetter(x.r.Context(), x.queue.Name, seq)
 }
 
-// handleDropDead deletes one dead letter.
+// handleDropDead deletes the dead letter whose sequence number is in the path.
 func (x *exchange) handleDropDead() (any, error) {
 	seq, err := x.parseDeadSeq()
 	if err == nil {
@@ -61,7 +61,7 @@ func (x *exchange) handleDropDead() (any, error) {
 	return nil, nil
 }
 
-// parseDeadSeq reads which dead letter the path names.
+// parseDeadSeq parses the dead letter's sequence number from the request path.
 func (x *exchange) parseDeadSeq() (uint64, error) {
 	seq, err := parse.Sequence(x.names[1])
 	if err != nil {
@@ -70,12 +70,14 @@ func (x *exchange) parseDeadSeq() (uint64, error) {
 	return seq, nil
 }
 
-// handlePurgeDead deletes the dead letters that the filters select. All of a queue's or a tenant's go in one step.
+// handlePurgeDead deletes the dead letters that match the request's filters. Purging a whole queue or a whole tenant
+// takes a single step.
 func (x *exchange) handlePurgeDead() (any, error) {
 	switch q, err := x.query.deadQuery(0); {
 	case err != nil:
 		return nil, err
-	case x.query.Has("reason") && q.Reason == "": // a list takes that for no filter, but it must not widen a purge
+	// A listing treats an empty reason as no filter, but that must not widen a purge.
+	case x.query.Has("reason") && q.Reason == "":
 		return nil, unknownReason("")
 	case q == api.DeadQuery{}:
 		return x.Agent.PurgeDead(x.r.Context(), x.queue.Name)
@@ -88,7 +90,8 @@ func (x *exchange) handlePurgeDead() (any, error) {
 	}
 }
 
-// handleRetryDead puts dead letters back. When none could be, and all for the same reason, that is the answer's error.
+// handleRetryDead puts the selected dead letters back into their queue. If every retry fails for the same reason, the
+// response has that error and its HTTP status.
 func (x *exchange) handleRetryDead() (any, error) {
 	const hint = `send {"seqs":[17,18]}, {"id":"order-17"} or {"all":true}. To change the priority of the retried jobs, add "priority". ` +
 		`With "id" or "all", you can also add these filters: "key", "reason", "kind", "since", "until", "error" and "group"`
@@ -121,7 +124,8 @@ func (x *exchange) handleRetryDead() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if e := commonError(v); e != nil && (e.Code != api.CodeReplaced || !r.All && v.Next == 0) { // replaced ones do not end a bulk retry
+	// Jobs that were replaced do not end a bulk retry.
+	if e := commonError(v); e != nil && (e.Code != api.CodeReplaced || !r.All && v.Next == 0) {
 		x.writeJSON(e.Code.HTTPStatus(), struct {
 			Error *api.Error `json:"error"`
 			*api.DeadRetried
@@ -131,14 +135,15 @@ func (x *exchange) handleRetryDead() (any, error) {
 	return v, nil
 }
 
-// commonError is the reason why nothing was put back, if there is one for all.
+// commonError returns the first failure of a retry request if no dead letter was retried and all failures have the same
+// code. Otherwise it returns nil.
 func commonError(v *api.DeadRetried) *api.Error {
 	if v.Retried > 0 || len(v.Failed) == 0 {
 		return nil
 	}
 	first := v.Failed[0].Error
 	if v.Next > 0 && first.Reason == "max_messages_per_key" {
-		return nil // that tenant is full; others to come may not be
+		return nil // this tenant is full, but those on later pages may not be
 	}
 	for _, f := range v.Failed {
 		if f.Error.Code != first.Code {

@@ -15,13 +15,14 @@ import (
 
 var groupIDPattern = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
-// withDeadFilters returns the names of the parameters that select dead letters, followed by others.
+// withDeadFilters returns the names of the query parameters that filter dead letters, followed by the names in others.
 func withDeadFilters(others ...string) []string {
 	return append([]string{"id", "key", "reason", "kind", "since", "until", "error", "group"}, others...)
 }
 
-// deadQuery reads and checks the parameters that select dead letters. An empty filter is refused: it is likely an unset variable, and
-// would select everything. Only an empty reason means any reason.
+// deadQuery parses and validates the query parameters that filter dead letters. It rejects an empty filter, which
+// probably comes from an unset variable and would select everything. The exception is an empty reason, which matches
+// any reason.
 func (p *parameters) deadQuery(defaultMax int) (api.DeadQuery, error) {
 	now := time.Now()
 	q := api.DeadQuery{
@@ -47,7 +48,8 @@ func unknownReason(reason string) error {
 	return badRequest(`the reason %.64q is unknown: use one of %s. To select by the text of the error, use the "error" filter`, reason, strings.Join(api.DeadReasons(), ", "))
 }
 
-// timeOrAgo returns a parameter that is a time, or a duration before now. It returns the zero time if the parameter is absent.
+// timeOrAgo parses the named parameter as a time, or as a duration before now. It returns the zero time if the
+// parameter is absent.
 func (p *parameters) timeOrAgo(name string, now time.Time) time.Time {
 	if p.err != nil || !p.Has(name) {
 		return time.Time{}
@@ -59,24 +61,25 @@ func (p *parameters) timeOrAgo(name string, now time.Time) time.Time {
 	return t
 }
 
-// deadRetryBody is the body of a retry as it was sent. Its own fields hide those of the request, so that an empty filter differs from
-// an absent one.
+// deadRetryBody is the JSON body of a request to retry dead letters. Its fields shadow those of the embedded
+// api.DeadRetry, so that an empty filter can be told from an absent one.
 type deadRetryBody struct {
 	api.DeadRetry
 	Since *string         `json:"since"`
-	Until json.RawMessage `json:"until"` // a string is a time, and a number is the position from an earlier answer
+	Until json.RawMessage `json:"until"` // a time (string), or a cursor from an earlier response (number)
 	Error *string         `json:"error"`
 	Group *string         `json:"group"`
 }
 
-// request checks the body's filters by the rules of a query, and returns the request.
+// request validates the body's filters by the same rules as query parameters, and returns the resulting retry request.
 func (b *deadRetryBody) request() (api.DeadRetry, error) {
 	r := b.DeadRetry
 	var until *string
 	if len(b.Until) > 0 && json.Unmarshal(b.Until, &r.Until) != nil && json.Unmarshal(b.Until, &until) != nil {
 		return r, badRequest(`"until" is not valid. Send a time or duration as a string. To continue an earlier call, send the "until" number from its response`)
 	}
-	if _, err := parse.Time(strconv.FormatUint(r.Until, 10)); err == nil && r.From == 0 { // as a position, it would limit nothing
+	// As a cursor, a number that is as large as a Unix time would limit nothing.
+	if _, err := parse.Time(strconv.FormatUint(r.Until, 10)); err == nil && r.From == 0 {
 		return r, badRequest(`"until" looks like a Unix time: send the time as a string. Send a number only to pass back the "until" cursor from an earlier response`)
 	}
 	filters := parameters{Values: url.Values{}}

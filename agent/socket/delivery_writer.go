@@ -7,16 +7,17 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// deliveryWriter is an answer with deliveries.
+// deliveryWriter writes a response that carries deliveries, and tells the delivery registry whether they were written.
 type deliveryWriter struct {
 	*exchange
 	contentType string
 	ds          []delivery.Delivery
-	fenced      []delivery.Delivery // those in the next piece that have a tenure
+	fenced      []delivery.Delivery // the deliveries in the next chunk that depend on a consumer lease
 }
 
-// preparePayload returns a delivery's payload as it was published. It is false when there is nothing to write: the tenure is over, and
-// the message goes back; or nobody can read the payload, and the message is rejected in its app's place.
+// preparePayload returns the delivery's payload as it was published, decompressing it if necessary. It returns false if
+// the job must not be delivered. If the queue's consumer lease has expired, the job returns to its queue. If the
+// payload cannot be decompressed, the agent rejects the job on the app's behalf.
 func (x *exchange) preparePayload(d *delivery.Delivery) ([]byte, bool) {
 	m := d.Message
 	if m.Tenure != nil && !m.Tenure.Trusted(time.Now()) {
@@ -37,7 +38,8 @@ func (x *exchange) preparePayload(d *delivery.Delivery) ([]byte, bool) {
 	return nil, false
 }
 
-// write writes the next piece of the answer: the deliveries before this one. When it cannot be written, all of them go back.
+// write writes the next chunk of the response, which covers the deliveries before index end. After the last chunk it
+// marks all deliveries as written. If a write fails, it returns all the jobs to their queues and aborts the request.
 func (a *deliveryWriter) write(chunk []byte, end int) {
 	last := end == len(a.ds)
 	if length := len(chunk); !a.headerWritten {
@@ -65,8 +67,8 @@ func (a *deliveryWriter) write(chunk []byte, end int) {
 	}
 }
 
-// closeOnLeaseExpiry closes the connection when the trust ends under which ds were taken, until what it returns is called: an app that
-// reads slowly can take long.
+// closeOnLeaseExpiry closes the connection if the consumer lease of ds expires during a write, which can take long if
+// the app reads slowly. Call the returned function after the write.
 func (x *exchange) closeOnLeaseExpiry(ds []delivery.Delivery) (written func()) {
 	ends := delivery.TrustEnds(ds)
 	if ends == nil {
@@ -76,7 +78,7 @@ func (x *exchange) closeOnLeaseExpiry(ds []delivery.Delivery) (written func()) {
 	x.work.Go(func() {
 		for left := time.Until(ends()); left > 0; left = time.Until(ends()) {
 			select {
-			case <-time.After(left): // it may have been renewed meanwhile
+			case <-time.After(left): // check again: the lease may have been renewed
 			case <-done:
 				return
 			}

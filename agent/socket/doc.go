@@ -1,41 +1,45 @@
-// Package socket serves the agent's API: HTTP/1.1 with keep-alive on Unix sockets, for apps and, on a second socket, for
-// operators. What the words mean is in package api; this package reads requests, bounds them, and writes answers.
+// Package socket serves the agent's API as HTTP/1.1 with keep-alive on two Unix sockets: one for apps and one for
+// operators. Package api defines the API's types and terms. This package parses requests, enforces limits on them, and
+// writes the responses.
 //
 // # Concepts
 //
-// Listen makes the socket file. A Server answers on it with one of two faces: App (publish, pull, settle, sessions, reads)
-// or Admin (reads, and what operators do). A Server decides nothing about messages: it asks the Agent, and keeps what apps have in
-// hand in a delivery.Book.
+// Listen creates the socket file. A Server serves one of two sets of routes on it, which its Face selects: App
+// (publish, pull, settle, sessions and reads) or Admin (reads and operator actions). A Server makes no decisions about
+// jobs. It calls the Agent for those, and records the jobs that it delivers to apps in a delivery.Book.
 //
-//	connection -> conn (peer credentials, cap, write deadlines, its session)
+//	connection -> conn (peer credentials, connection limit, write deadlines, its session)
 //	           -> exchange (one request: its route, queue, key and parameters)
-//	           -> publish | batch | pull | next | settle | session | read | operate | dead
+//	           -> the route's handler, such as handlePublish, handlePull or handleSettle
 //
 // # Guarantees
 //
-//   - A body is not read, and no memory taken for it, before its size is known to be allowed; a body without a size is
-//     counted while it arrives. All bodies together are bounded too.
-//   - Nothing that is asked for is ignored in silence: unknown parameters, unknown Fairlead headers and features that this
-//     version does not have are refused by name.
-//   - What an app gets is what was published, byte for byte, however it is stored. A payload that cannot be expanded within
-//     its bounds is rejected in the app's place, and what comes with it is delivered. A pull holds little more of expanded
-//     payloads than its largest.
-//   - Messages of a pull whose answer could not be written are given back at once and not counted; after the answer was
-//     written, losing them counts.
-//   - The end of a session's connection ends the session; the end of a connection ends what was pulled with
-//     session=connection on it.
-//   - A client that sends or reads too slowly loses its connection, and harms no other. Waiting for a message, an open
-//     session, and a silent connection are not slow. A silent one is closed only when there is no room for a new one.
-//   - Callers that read or wait for jobs leave half of the connections to workers and publishers, however many they are.
-//   - Every answer carries Fairlead-State; every error that a handler answers is {"error":{"code","message"}}.
-//   - The socket file has its mode before anybody can connect, is taken over only from a dead owner, and is removed at the
-//     end only if it is still ours.
+//   - The server checks a body's declared size before it reads the body or allocates memory for it. A body without a
+//     declared size is measured while it arrives. The total size of all bodies in memory is limited too.
+//   - No part of a request is silently ignored. Unknown parameters, unknown Fairlead headers and features that this
+//     version lacks are rejected with an error that names them.
+//   - An app receives exactly the bytes that were published, however they are stored. If a payload cannot be
+//     decompressed within its limits, the agent rejects that job on the app's behalf and delivers the pull's other
+//     jobs. A pull holds little more decompressed data than its largest payload.
+//   - If a pull's response cannot be written, its jobs return to their queues at once, and no attempt is counted. Once
+//     the response is written, a lost job counts as an attempt.
+//   - A session ends when its connection closes. Closing a connection also ends the deliveries that were pulled on it
+//     with session=connection.
+//   - A client that sends or reads too slowly is disconnected, and does not affect other clients. Waiting for a job,
+//     holding a session open and leaving a connection idle do not count as slow. An idle connection is closed only to
+//     make room for a new one.
+//   - Clients that look up or wait for jobs always leave half of the connections to workers and publishers.
+//   - Every response has the Fairlead-State header. Every error from a handler has the form
+//     {"error":{"code","message"}}.
+//   - The socket file has its permissions before any client can connect. An existing file is replaced only if its owner
+//     is dead. On shutdown, the file is removed only if it is still the one that this process created.
 //
 // # Non-guarantees
 //
-//   - What cannot be read as HTTP at all is answered by net/http in its own words.
-//   - An answer counts as written when the kernel has taken it. An app that dies before it reads it costs an attempt.
-//   - A client that half-closes its connection while a pull waits counts as gone, and is told so. What it asked to be
-//     stored or settled before that is done.
-//   - With several allowed groups, only a peer's primary group is looked at.
+//   - A request that is not valid HTTP gets net/http's own error response.
+//   - A response counts as written once the kernel has accepted it. If the app dies before reading it, each job in it
+//     loses an attempt.
+//   - A client that half-closes its connection during a pull is treated as disconnected, and gets an error that says
+//     so. Its earlier publishes and settlements are still applied.
+//   - An allow list of groups is compared only with the peer's primary group.
 package socket

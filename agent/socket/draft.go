@@ -21,7 +21,7 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// Bounds of a message's fields.
+// Limits on the fields of a published job.
 const (
 	maxID          = 256              // bytes
 	maxValue       = 1 << 10          // bytes of a content type, traceparent or tracestate
@@ -31,20 +31,21 @@ const (
 	maxTTL         = 10 * maxDelay
 )
 
-// draft is a message as its publisher describes it: in the headers of a publish, or in a line of a batch.
+// draft is a job that is being parsed from a publish request, either from HTTP headers or from a line of a batch.
 type draft struct {
 	broker.Publication
 	queue          *config.Queue
 	delay, at, ttl string
 	hasLockLimit   bool
-	headerBytes    int // of application headers
+	headerBytes    int // total size of the application headers
 }
 
 func newDraft(q *config.Queue) *draft {
 	return &draft{queue: q, Publication: broker.Publication{Level: -1}}
 }
 
-// set parses one field of a publish: the value of a header, or of the same member of a JSON line. "" means that it was not given.
+// set parses and stores one field of the job. name is the field's header name in lower case, even if the value comes
+// from a batch line. An empty value means that the field was not given.
 func (d *draft) set(name, value string) (err error) {
 	if value == "" {
 		return nil
@@ -104,10 +105,11 @@ func (d *draft) set(name, value string) (err error) {
 	return err
 }
 
-// reservedHeaders are names of headers that are set otherwise, or belong to the system; so do those that begin with nats- and fairlead-.
+// reservedHeaders lists names that an application header may not have, because the system sets them in another way.
+// Names that begin with nats- or fairlead- are reserved too.
 var reservedHeaders = []string{"content-type", "content-encoding", "traceparent", "tracestate"}
 
-// addAppHeader takes an application header; its name is in lower case.
+// addAppHeader validates an application header, and adds it to the job. name must be in lower case.
 func (d *draft) addAppHeader(name, value string) error {
 	d.headerBytes += len(name) + len(value)
 	_, twice := d.Headers[name]
@@ -132,16 +134,17 @@ func (d *draft) setHeader(name, value string) {
 	d.Headers[name] = value
 }
 
-// readHeaders parses the headers of a publish. It ignores all but Fairlead's and three others.
+// readHeaders parses and validates the job's fields from the HTTP headers of a publish. It reads the Fairlead-*
+// headers, Content-Type, traceparent and tracestate, and ignores all others.
 func (d *draft) readHeaders(h http.Header) error {
-	for name, values := range h { // which of several mistakes is told first does not matter
+	for name, values := range h { // it does not matter which error is reported first
 		name = strings.ToLower(name)
 		app, isApp := strings.CutPrefix(name, "fairlead-header-")
 		var err error
 		switch value := values[0]; {
 		case isApp:
 			err = d.addAppHeader(app, strings.Join(values, ", "))
-		case name == "tracestate": // the only other one that may be split (W3C Trace Context)
+		case name == "tracestate": // W3C Trace Context allows it to be split
 			err = d.set(name, strings.Join(values, ","))
 		case name != "content-type" && name != "traceparent" && !strings.HasPrefix(name, "fairlead-"):
 		case len(values) > 1:
@@ -163,7 +166,8 @@ func (d *draft) readHeaders(h http.Header) error {
 	return d.finalize(time.Now())
 }
 
-// finalize sets when the message may be delivered, and until when, for a publish at this time. A time that has passed is now.
+// finalize runs after all fields are set. It computes the job's start time and TTL for a publish at now, and checks
+// that the fields are consistent. A start time in the past makes the job due at once.
 func (d *draft) finalize(now time.Time) error {
 	var wait time.Duration
 	var err error
@@ -192,17 +196,20 @@ func (d *draft) finalize(now time.Time) error {
 	if d.Dedup == api.DedupUnfinished && d.ID == "" {
 		return badRequest(`a job with dedup set to "unfinished" needs an id: add an id`)
 	}
-	// It counts from the publish, so that such a message would expire before anybody could get it.
+	// The TTL counts from the publish, so this job would expire before any worker could get it.
 	if ttl := cmp.Or(d.TTL, d.queue.TTL); ttl > 0 && wait >= ttl {
 		return badRequest("the job would expire before it is due: its TTL ends in %v, but the job is due in %v. Use a longer TTL, or an earlier time", ttl, wait.Round(time.Millisecond))
 	}
 	return d.checkLock()
 }
 
-// extractKey takes the key that the queue finds in the message, when its publisher gave none. A message without it is unkeyed. One
-// that cannot be used is told: it would share with messages that it has nothing to do with. A header is looked for among
-// the application headers, and then among those of the request, if there is one for the message alone: whoever publishes
-// without knowing of keys may not know of Fairlead's headers either.
+// extractKey sets the job's tenant key from the header or payload field that fair_share.key_from names, unless the
+// publisher gave a key. If that value is absent, the job has no tenant. An invalid value is an error, because ignoring
+// it would group the job with unrelated jobs.
+//
+// A header is looked up first among the application headers, and then in request, since a publisher that is unaware of
+// tenants may not use Fairlead's header prefix either. request is nil for a batch line, which has no HTTP headers of
+// its own.
 func (d *draft) extractKey(request http.Header) (err error) {
 	from := d.queue.FairShare.KeyFrom
 	if from == nil || d.Key != "" {
@@ -218,13 +225,13 @@ func (d *draft) extractKey(request http.Header) (err error) {
 	if err == nil {
 		_, err = names.EncodeKey(d.Key)
 	}
-	if err != nil { // its publisher may not know where the key came from
+	if err != nil { // the publisher may not know where the key came from
 		return newError(api.CodeInvalidKey, "the queue reads the tenant from %s (fair_share.key_from), but that value is invalid: %s", where, err.Error())
 	}
 	return nil
 }
 
-// checkKey returns an error if a key cannot be stored.
+// checkKey returns an API error if key is not a valid tenant key.
 func checkKey(key string) error {
 	if _, err := names.EncodeKey(key); err != nil {
 		return newError(api.CodeInvalidKey, "%v", err)
@@ -236,7 +243,8 @@ func invalidHeader(format string, args ...any) *api.Error {
 	return newError(api.CodeInvalidHeader, format, args...)
 }
 
-// checkText returns an error if a value cannot be a header of the stored message.
+// checkText returns an error if value cannot be stored in a message header: it must be valid UTF-8 of at most maxBytes
+// bytes, without control characters. name is used in the error message.
 func checkText(name, value string, maxBytes int) error {
 	switch {
 	case len(value) > maxBytes:

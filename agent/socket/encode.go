@@ -12,21 +12,22 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// encoder writes the parts of a pull's answer in one of the two formats: a JSON object is a line, or a frame with a payload.
+// encoder builds the body of a pull response. It writes each JSON object as a line or, if frames is true, as a
+// length-prefixed frame followed by the raw payload.
 type encoder struct {
 	bytes.Buffer
 	frames bool
 }
 
-// writeFailures writes the settlements that did not end well.
+// writeFailures writes one record that lists the pull's failed settlements.
 func (e *encoder) writeFailures(failed []api.SettleResult) {
 	start := e.begin()
 	e.writeValue("", api.SettleFailed{SettleFailed: failed})
 	e.end(start, nil)
 }
 
-// writeDelivery writes one delivery with its payload: the members of an [api.Delivery], one by one. As a whole, encoding/json would take several
-// times as long for it.
+// writeDelivery encodes one delivery and its payload as an [api.Delivery]. It writes the fields by hand, because
+// encoding/json would take several times as long.
 func (e *encoder) writeDelivery(d *delivery.Delivery, data []byte) {
 	m, start := d.Message, e.begin()
 	e.writeText(`{"token":`, d.Token)
@@ -101,16 +102,17 @@ func (e *encoder) writeTime(name string, t time.Time) {
 	e.WriteByte('"')
 }
 
-// writeValue writes what encoding/json makes of v.
+// writeValue writes the literal prefix name, followed by the JSON encoding of v.
 func (e *encoder) writeValue(name string, v any) {
 	e.WriteString(name)
 	j := json.NewEncoder(&e.Buffer)
 	j.SetEscapeHTML(false)
-	_ = j.Encode(v)         // cannot fail: it is a string, bytes, a map of strings, or one of the types of package api
-	e.Truncate(e.Len() - 1) // the end of the line
+	_ = j.Encode(v)         // cannot fail for strings, bytes, string maps and the types of package api
+	e.Truncate(e.Len() - 1) // remove the newline that Encode adds
 }
 
-// begin begins a line or a frame, and returns where.
+// begin starts a line or frame, and returns its offset in the buffer for the matching call of end. For a frame, it
+// leaves room for the two lengths.
 func (e *encoder) begin() int {
 	start := e.Len()
 	if e.frames {
@@ -119,7 +121,8 @@ func (e *encoder) begin() int {
 	return start
 }
 
-// end ends a line, or a frame with its payload.
+// end finishes the line or frame that begins at offset start. For a frame, it fills in the lengths and appends the
+// payload.
 func (e *encoder) end(start int, payload []byte) {
 	if !e.frames {
 		e.WriteByte('\n')

@@ -14,11 +14,13 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// compressionOverheadDivisor allows for data that compression makes larger: by an eighth at most.
+// compressionOverheadDivisor lets a compressed body exceed the payload limit by one eighth, because compression can
+// make data larger.
 const compressionOverheadDivisor = 8
 
-// decompressBody makes a compressed body read as the original, so that all limits apply to what it expands to.
-// It returns whether it did, or else the name of an encoding that the agent cannot undo.
+// decompressBody wraps a gzip or deflate request body in a decompressing reader, so that all limits apply to the
+// decompressed size. compressed reports whether it did so. For any other Content-Encoding it leaves the body alone, and
+// returns the encoding's name in unsupported.
 func (x *exchange) decompressBody() (compressed bool, unsupported string) {
 	encoding := strings.ToLower(strings.Join(x.r.Header["Content-Encoding"], ", "))
 	if encoding == "" || encoding == "identity" || x.r.Body == http.NoBody {
@@ -27,19 +29,19 @@ func (x *exchange) decompressBody() (compressed bool, unsupported string) {
 	if encoding != "gzip" && encoding != "x-gzip" && encoding != "deflate" {
 		return false, encoding
 	}
-	request := *x.r // the HTTP server goes on using the original
+	request := *x.r // copy it, because net/http keeps using the original
 	request.Body = &compressedBody{ReadCloser: x.r.Body, encoding: encoding}
 	request.ContentLength = -1
 	x.r = &request
 	return true, ""
 }
 
-// compressedBody expands a body while it is read.
+// compressedBody decompresses a gzip or deflate request body while it is read.
 type compressedBody struct {
 	io.ReadCloser
 	encoding     string
-	decompressor io.Reader // nil before the first Read, which has a deadline
-	err          error     // of opening it
+	decompressor io.Reader // created by the first Read, which runs under a deadline
+	err          error     // from creating the decompressor
 }
 
 // Read implements io.Reader.
@@ -60,8 +62,9 @@ func (p *compressedBody) Read(b []byte) (n int, err error) {
 	return n, fmt.Errorf("the Content-Encoding header says %s, but the body is not valid in that format: %s", p.encoding, err.Error())
 }
 
-// readEncoding deals with the Content-Encoding of a publish. A payload that arrives compressed is stored so.
-// An unknown encoding goes to the worker with its header, as it does from a NATS publisher.
+// readEncoding handles the Content-Encoding header of a publish. A payload that arrives as gzip or deflate is
+// decompressed, and marked to be stored compressed. With any other encoding, the worker gets the encoded bytes and the
+// header, as it would from a direct NATS publisher.
 func (x *exchange) readEncoding(d *draft) error {
 	compressed, unsupported := x.decompressBody()
 	d.Compress = d.Compress || compressed
@@ -76,7 +79,8 @@ func (x *exchange) readEncoding(d *draft) error {
 	return nil
 }
 
-// readPayload reads the body of a publish, as body does. It measures a compressed one before it takes memory for what that expands to.
+// readPayload reads a published payload like readBody, and decompresses it if necessary. It measures the decompressed
+// size in a first pass, so that it can check the limit and reserve memory before it allocates.
 func (x *exchange) readPayload(limit int64, tooLarge func() *api.Error) ([]byte, error) {
 	packed, ok := x.r.Body.(*compressedBody)
 	if !ok {

@@ -11,7 +11,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Events stores events. It is safe for several goroutines. Errors that clients can act on are *api.Error.
+// Events stores events, which are messages that are copied to every subscribed queue. It is safe for concurrent use.
+// Errors that clients can act on have the type *api.Error.
 type Events interface {
 	// Subscribers returns the queues of this agent that subscribe to a topic.
 	Subscribers(topic string) []config.Queue
@@ -19,10 +20,11 @@ type Events interface {
 	Emit(ctx context.Context, p broker.Publication, subscribers []config.Queue) (broker.Receipt, error)
 }
 
-// eventHeaders are the Fairlead-* headers that an event may have, besides application headers. The others are decided by each queue.
+// eventHeaders lists the Fairlead-* headers that an event may have, in addition to application headers. Each subscribed
+// queue decides the other options.
 var eventHeaders = []string{api.HeaderKey, api.HeaderID, api.HeaderWeight, api.HeaderCost, api.HeaderLock, api.HeaderLockLimit}
 
-// handleEmit stores one event.
+// handleEmit stores the request body as an event for the topic in the path.
 func (x *exchange) handleEmit() (any, error) {
 	if err := x.authorizePublish(); err != nil {
 		return nil, err
@@ -53,7 +55,8 @@ func (x *exchange) handleEmit() (any, error) {
 	}
 	x.warnLookalikeHeaders()
 	d.Kind = topic
-	receipt, err := x.Events.Emit(x.workCtx, d.Publication, subscribers) // it is here as a whole: a client that leaves now does not take it back
+	// The event has arrived in full, so store it even if the client disconnects now.
+	receipt, err := x.Events.Emit(x.workCtx, d.Publication, subscribers)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +64,8 @@ func (x *exchange) handleEmit() (any, error) {
 	return nil, nil
 }
 
-// strictestPayloadLimit returns a queue that has only the lowest max_payload among some queues, and the name of the one that sets it.
+// strictestPayloadLimit returns a placeholder queue with the name and max_payload of the queue that has the lowest such
+// limit. All other fields are zero, and so are these two if no queue has a limit.
 func strictestPayloadLimit(queues []config.Queue) *config.Queue {
 	strictest := new(config.Queue)
 	for i := range queues {
@@ -72,9 +76,9 @@ func strictestPayloadLimit(queues []config.Queue) *config.Queue {
 	return strictest
 }
 
-// readEvent parses the headers of an event, and checks its lock against each subscriber.
+// readEvent parses the HTTP headers of an event. It also checks that every subscribed queue allows the event's lock.
 func readEvent(h http.Header, subscribers []config.Queue) (*draft, error) {
-	for name, values := range h { // in canonical form; which of several mistakes is reported does not matter
+	for name, values := range h { // names are canonical; it does not matter which error is reported first
 		own := strings.HasPrefix(name, "Fairlead-") && !strings.HasPrefix(name, api.HeaderPrefix)
 		if own && !slices.Contains(eventHeaders, name) && strings.Join(values, "") != "" {
 			return nil, invalidHeader("an event cannot have the header %.64s: events accept only %s, and application headers that begin with %s",

@@ -12,30 +12,32 @@ import (
 	"github.com/fairlead/fairlead/internal/safetext"
 )
 
-// exchange is one request and its answer.
+// exchange holds the state of one HTTP request and its response. The route handlers are its methods.
 type exchange struct {
 	*Server
 	w             http.ResponseWriter
 	r             *http.Request
 	rc            *http.ResponseController
-	names         []string      // in the path, decoded
-	queue         *config.Queue // the one in the path
-	key           *string       // the tenant key in the path; nil: the call has none
+	names         []string      // the decoded values of the path's {} placeholders
+	queue         *config.Queue // the queue named in the path
+	key           *string       // the tenant key in the path; nil if the route has none
 	query         parameters
-	bodyBytes     int64 // bytes of the body that count as being in memory
-	headerWritten bool  // the answer's head was written
-	bodyFinished  bool  // no more of the body will come
+	bodyBytes     int64 // reserved from Server.bodies
+	headerWritten bool  // the response header has been written
+	bodyFinished  bool  // the body has been read in full, or has failed
 
-	overflow      bool   // it counts among the guests
-	releaseBudget func() // returns its part of a budget; nil: it has none
+	overflow      bool   // the request holds one of Server.overflowSlots
+	releaseBudget func() // releases the request's budget reservation; nil without one
 
-	compress bool // the publisher asks for compression
+	compress bool // the publisher asked for compression
 }
 
-// errNoPeer is what is known of the peer of a request that did not come over the socket.
+// errNoPeer is the credentials error of a request that did not arrive on the socket, such as one that the dashboard
+// forwards.
 var errNoPeer = errors.New("the caller's user is unknown, because the request did not arrive on a socket")
 
-// ServeHTTP answers one request. Those that do not come over the socket are answered too: who passes them on has looked at who asks.
+// ServeHTTP handles one API request. It also accepts requests that did not arrive on the socket. The code that forwards
+// such a request must have authorized it.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x := &exchange{Server: s, w: w, r: r, rc: http.NewResponseController(w)}
 	defer x.releaseAll()
@@ -54,7 +56,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// releaseAll returns what the request has held.
+// releaseAll frees the request's memory reservations and its overflow slot.
 func (x *exchange) releaseAll() {
 	x.releaseBody()
 	if x.overflow {
@@ -65,7 +67,8 @@ func (x *exchange) releaseAll() {
 	}
 }
 
-// recoverPanic turns a panic of a handler into an answer: one bug must not take the agent's other work down.
+// recoverPanic logs a handler's panic and responds with an internal error, so that one bug does not stop the agent's
+// other work. It lets http.ErrAbortHandler pass.
 func (x *exchange) recoverPanic() {
 	v := recover()
 	if v == nil {
@@ -78,7 +81,8 @@ func (x *exchange) recoverPanic() {
 	x.writeError(&api.Error{Code: api.CodeInternal, Message: "the request failed because of a bug in the agent; see the agent's log for details"})
 }
 
-// conn returns the request's connection.
+// conn returns the request's connection. If the request did not arrive on the socket, it returns a placeholder with an
+// unknown peer.
 func (x *exchange) conn() *conn {
 	if c, ok := x.r.Context().Value(connKey{}).(*conn); ok {
 		return c
@@ -86,10 +90,11 @@ func (x *exchange) conn() *conn {
 	return &conn{server: x.Server, peer: peer{err: errNoPeer}}
 }
 
-// writeHeader writes status and headers. Without a length the answer is sent in pieces.
+// writeHeader writes the response's status and headers. If length is negative, the body is sent in chunks without a
+// Content-Length.
 func (x *exchange) writeHeader(status int, contentType string, length int) {
 	h := x.w.Header()
-	h[api.HeaderState] = []string{x.state()} // it may have changed while the request waited
+	h[api.HeaderState] = []string{x.state()} // read now: it may have changed during the request
 	if contentType != "" {
 		h["Content-Type"] = []string{contentType}
 	}
@@ -100,27 +105,27 @@ func (x *exchange) writeHeader(status int, contentType string, length int) {
 	x.w.WriteHeader(status)
 }
 
-// writeJSON answers with v.
+// writeJSON writes a complete response with v as its JSON body.
 func (x *exchange) writeJSON(status int, v any) {
 	var body encoder
 	body.writeValue("", v)
 	body.WriteByte('\n')
 	x.writeHeader(status, api.TypeJSON, body.Len())
-	_, _ = x.w.Write(body.Bytes()) // a client that is gone is nobody to tell
+	_, _ = x.w.Write(body.Bytes()) // an error means that the client is gone
 }
 
-// writeNoContent answers without a body.
+// writeNoContent writes a 204 response.
 func (x *exchange) writeNoContent() {
 	x.writeHeader(http.StatusNoContent, "", -1)
 }
 
-// writeError answers with an error.
+// writeError writes err as a JSON error response. If the response has already begun, it aborts the connection instead.
 func (x *exchange) writeError(err error) {
 	if x.headerWritten {
-		panic(http.ErrAbortHandler) // the client must not take a torn answer for a whole one
+		panic(http.ErrAbortHandler) // the client must not mistake a partial response for a complete one
 	}
 	x.releaseBody()
-	if !x.bodyFinished { // the HTTP server reads the rest of the body, to use the connection again
+	if !x.bodyFinished { // net/http reads the rest of the body, to reuse the connection
 		x.extendReadDeadline()
 	}
 	e := x.toAPIError(err)
@@ -135,16 +140,18 @@ func (x *exchange) writeError(err error) {
 	}
 }
 
-// toAPIError returns the error that a client sees. It logs errors that are not the API's, and hides their text.
+// toAPIError converts err into the error that the client sees. It logs unexpected errors, and replaces their text with
+// a generic message.
 func (x *exchange) toAPIError(err error) *api.Error {
 	var e *api.Error
 	switch {
 	case errors.As(err, &e):
-		shown := *e // errors can be shared, and their messages repeat parts of the request
+		shown := *e // copy before escaping: errors can be shared, and they quote the request
 		shown.Message = safetext.Escape(e.Message)
 		return &shown
 	case x.r.Context().Err() != nil && x.workCtx.Err() == nil:
-		// The client is gone, or has closed its half of the connection, which looks the same: who still listens is told.
+		// The client has disconnected or half-closed the connection, which looks the same. A client that is still
+		// reading gets this explanation.
 		return badRequest("your client closed the connection during the call: keep the connection open until the response arrives")
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return overloaded("the request timed out inside the agent, or the agent is stopping; try again")

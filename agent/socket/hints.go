@@ -12,7 +12,8 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// utf16Hint recognises UTF-16 by the zero byte beside the line's first character.
+// utf16Hint returns advice for an error message if the line looks like UTF-16, and "" otherwise. It detects UTF-16 by a
+// zero byte next to the first character.
 func utf16Hint(line []byte) string {
 	const start = 4 // a byte order mark and one character
 	if bytes.IndexByte(line[:min(len(line), start)], 0) < 0 {
@@ -21,7 +22,7 @@ func utf16Hint(line []byte) string {
 	return "the text looks like UTF-16 without a byte order mark: save the file as UTF-8"
 }
 
-// lineHint adds the usual cause to an error of the JSON decoder.
+// lineHint returns the text of a JSON decoding error for a batch line, and adds the likely cause if it recognises one.
 func lineHint(line []byte, err error) string {
 	message := err.Error()
 	unexpected := func(characters string) bool {
@@ -45,16 +46,18 @@ func lineHint(line []byte, err error) string {
 	return message
 }
 
-// warnLookalikeHeaders warns of request headers that were probably meant for Fairlead, such as X-Fairlead-Key.
+// warnLookalikeHeaders logs a warning for request headers that were probably meant for Fairlead but have no effect,
+// such as X-Fairlead-Key.
 func (x *exchange) warnLookalikeHeaders() {
-	for name := range x.r.Header { // in canonical form
+	for name := range x.r.Header { // names are canonical
 		if strings.HasPrefix(name, "X-Fairlead-") || strings.HasPrefix(name, "Fairlead_") {
 			x.throttled.Warn("a header of a publish has no effect: Fairlead's headers begin with Fairlead-", "queue", x.queue.Name, "header", fmt.Sprintf("%.64s", name))
 		}
 	}
 }
 
-// warnSurprisingTimes logs the warnings that the same times would get in the configuration file.
+// warnSurprisingTimes logs a warning if a schedule's cron expression or time zone is probably a mistake. Schedules in
+// the configuration file get the same warnings.
 func (x *exchange) warnSurprisingTimes(s *recurring.Schedule) {
 	ofCron, ofZone := config.Schedule{Cron: s.Times.Cron, Timezone: s.Times.Timezone}.Warnings()
 	warn := func(sentence, cause string) {
@@ -66,7 +69,8 @@ func (x *exchange) warnSurprisingTimes(s *recurring.Schedule) {
 	warn("the time zone of a schedule is probably not what was meant", ofZone)
 }
 
-// warnMissingKey warns of a message in which key_from found nothing: a wrong path would otherwise switch fair share off unnoticed.
+// warnMissingKey logs a warning if fair_share.key_from found no tenant key in a job. Otherwise a wrong key_from path
+// would silently turn fair share off.
 func (x *exchange) warnMissingKey(p *broker.Publication) {
 	if from := x.queue.FairShare.KeyFrom; from != nil && p.Key == "" {
 		x.throttled.Warn("fair_share.key_from of queue "+x.queue.Name+" found no key in a message, so the job has no tenant",

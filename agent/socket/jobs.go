@@ -15,21 +15,25 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// maxQueryID bounds an id that is asked for. A plain NATS publisher can give a longer one than an agent accepts.
+// maxQueryID limits the length of a job id in a query, in bytes. It exceeds maxID, because a job that is published
+// directly to NATS can have a longer id.
 const maxQueryID = 4096
 
-// JobFinder is the part of an [Agent] that answers questions about single jobs. When ctx ends during a wait, its methods return what
-// they saw last.
+// JobFinder is the part of an [Agent] that looks up jobs. If ctx ends while a method waits for a job to finish, the
+// method returns the last state that it saw.
 type JobFinder interface {
-	// Job returns a job, after waiting up to so long for its end.
+	// Job returns the job with sequence number seq. If the job is unfinished, Job first waits for it to end, for at
+	// most the duration wait.
 	Job(ctx context.Context, queue string, seq uint64, wait time.Duration) (*api.Job, error)
-	// FollowJob finds the job that w names, and waits as Job does, but without blocking. It calls done once, on a goroutine that done may keep.
+	// FollowJob is an asynchronous form of Job for the job that w identifies. It calls done once with the result, on a
+	// goroutine that done may block.
 	FollowJob(ctx context.Context, def *config.Queue, w *api.JobWait, wait time.Duration, done func(*api.Job, error))
-	// Jobs returns a page of jobs. It checks the query's cursor.
+	// Jobs returns a page of the jobs that match q. It validates the query's cursor.
 	Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error)
 }
 
-// handleGetJob answers with one job.
+// handleGetJob returns the job whose sequence number is in the path. It can wait for the job to end, and include the
+// payload.
 func (x *exchange) handleGetJob() (any, error) {
 	seq, err := parse.Sequence(x.names[1])
 	if err != nil {
@@ -46,7 +50,8 @@ func (x *exchange) handleGetJob() (any, error) {
 	})
 }
 
-// awaitJob finds a job, and waits for its end. A guest does not wait.
+// awaitJob looks up a job, and waits for it to end for at most the duration wait. An overflow request, which arrived
+// beyond the limit of reader connections, gets errTooManyReaders instead of waiting.
 func (x *exchange) awaitJob(ctx context.Context, seq uint64, wait time.Duration, overflow bool) (*api.Job, error) {
 	if !overflow || wait == 0 {
 		return x.Agent.Job(ctx, x.queue.Name, seq, wait)
@@ -58,7 +63,7 @@ func (x *exchange) awaitJob(ctx context.Context, seq uint64, wait time.Duration,
 	return job, err
 }
 
-// handleListJobs answers with the jobs of an id, or with a page of a list.
+// handleListJobs returns the jobs with a given id, or a page of the jobs that match the request's filters.
 func (x *exchange) handleListJobs() (any, error) {
 	q := api.JobQuery{
 		ID: x.query.id(), Key: x.query.key(), Kind: x.query.kind(), After: x.query.Get("after"),
@@ -80,9 +85,11 @@ func (x *exchange) handleListJobs() (any, error) {
 	return x.runJobQuery(q.Payload, func(ctx context.Context, overflow bool) (any, error) { return nil, x.writeJobList(ctx, q, overflow) })
 }
 
-// writeJobList answers a query. A guest does not wait.
+// writeJobList writes one page of jobs. An overflow request, which arrived beyond the limit of reader connections, gets
+// errTooManyReaders if it would have to wait for a job to end.
 func (x *exchange) writeJobList(ctx context.Context, q api.JobQuery, overflow bool) error {
-	if q.Wait == 0 && (q.ID == "" || q.Max > 0) { // an id has few jobs as a rule, and its callers must not queue behind lists
+	// Lookups by id reserve no memory. They usually match few jobs, and must not wait behind large listings.
+	if q.Wait == 0 && (q.ID == "" || q.Max > 0) {
 		if err := x.reservePage(cmp.Or(q.Max, defaultPage)); err != nil {
 			return err
 		}
@@ -109,7 +116,7 @@ func (x *exchange) writeJobList(ctx context.Context, q api.JobQuery, overflow bo
 
 func isUnfinished(job api.Job) bool { return !job.State.Ended() }
 
-// authorizeLookup refuses a peer that may neither publish nor pull.
+// authorizeLookup returns an error unless the client may publish, or may pull from the request's queue.
 func (x *exchange) authorizeLookup() error {
 	if refusal := x.authorizePublish(); refusal != nil && x.authorizePeek() != nil {
 		return refusal
@@ -117,8 +124,8 @@ func (x *exchange) authorizeLookup() error {
 	return nil
 }
 
-// runJobQuery runs a query for a peer that may publish or pull, and ends its wait when the server stops. Payloads are only for a peer
-// that may pull.
+// runJobQuery authorizes a job lookup, admits the connection as a reader, and calls find with a context that also ends
+// when the server stops. The client must be allowed to publish or pull. If payload is true, it must be allowed to pull.
 func (x *exchange) runJobQuery(payload bool, find func(ctx context.Context, overflow bool) (any, error)) (any, error) {
 	if x.query.err != nil {
 		return nil, x.query.err
@@ -141,7 +148,8 @@ func (x *exchange) runJobQuery(payload bool, find func(ctx context.Context, over
 	return find(ctx, overflow)
 }
 
-// authorizeCancel refuses an app unless the queue lets apps cancel, and this one may publish.
+// authorizeCancel returns an error if the client may not cancel jobs. An app needs permission to publish, and the
+// queue's app_cancel setting must allow it.
 func (x *exchange) authorizeCancel() error {
 	if x.Face == App && !x.queue.AppCancel && !x.queue.AppCancelSingle {
 		return newError(api.CodeForbidden, "apps may not cancel jobs of queue %s: use the admin socket, or set app_cancel: single on the queue. To let apps purge the queue too, set app_cancel: true", x.queue.Name)
@@ -149,7 +157,8 @@ func (x *exchange) authorizeCancel() error {
 	return x.authorizePublish()
 }
 
-// handlePurgeJobs is purge for an app that may publish, if the queue says app_cancel: true.
+// handlePurgeJobs is like handlePurge, but is also open to apps. An app needs permission to publish, and the queue must
+// have app_cancel: true.
 func (x *exchange) handlePurgeJobs() (any, error) {
 	if x.Face == App && !x.queue.AppCancel {
 		return nil, newError(api.CodeForbidden, "apps may not purge queue %s: set app_cancel: true on the queue, or use the admin socket", x.queue.Name)
@@ -160,7 +169,8 @@ func (x *exchange) handlePurgeJobs() (any, error) {
 	return x.handlePurge()
 }
 
-// handleCancelJob cancels one job. Without a key, an id names an unkeyed job: a forgotten key must not hit every tenant.
+// handleCancelJob cancels one job, selected by sequence number or by id. An id without a key matches only a job without
+// a tenant, so that a forgotten key cannot cancel the jobs of every tenant.
 func (x *exchange) handleCancelJob() (any, error) {
 	const hint = `send {"id":"order-17","key":"acme"} or {"seq":17}`
 	if err := x.authorizeCancel(); err != nil {
@@ -187,7 +197,8 @@ func (x *exchange) handleCancelJob() (any, error) {
 	return x.Agent.Cancel(x.r.Context(), x.queue.Name, r)
 }
 
-// stringOrNumber is an id or a key in JSON. As in a line of a batch, a number stands for its text.
+// stringOrNumber is a job id or tenant key in a JSON body. As in a batch line, a JSON number is accepted and converted
+// to its text.
 type stringOrNumber string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -197,7 +208,8 @@ func (n *stringOrNumber) UnmarshalJSON(raw []byte) error {
 	return err
 }
 
-// checkFilter checks an id and a key that select jobs; "" and nil are none. It trims the id as a publish does, where it is a header.
+// checkFilter validates the job id and tenant key that select jobs. An empty id or a nil key means no filter. It trims
+// *id in place, because a published id loses its surrounding white space in the HTTP header.
 func checkFilter(id, key *string) error {
 	trimmed := textproto.TrimString(*id)
 	switch {
@@ -213,7 +225,8 @@ func checkFilter(id, key *string) error {
 	return checkKey(*key)
 }
 
-// id returns the parameter id. An empty one is refused: it is likely an unset variable, and would select every job.
+// id returns the "id" query parameter. An empty value is an error, because it probably comes from an unset variable and
+// would select every job.
 func (p *parameters) id() string {
 	id := p.Get("id")
 	if p.err == nil && p.Has("id") && id == "" {
@@ -225,7 +238,8 @@ func (p *parameters) id() string {
 	return id
 }
 
-// kind returns the parameter kind; "" if it is absent. An empty one is refused, as an empty id is.
+// kind returns the "kind" query parameter, or "" if it is absent. An empty value is an error, because it would select
+// every job.
 func (p *parameters) kind() string {
 	if p.err != nil || !p.Has("kind") {
 		return ""
@@ -235,7 +249,7 @@ func (p *parameters) kind() string {
 	return kind
 }
 
-// kindFilter checks a kind that selects jobs, and trims it as a publish does.
+// kindFilter validates a job kind that is used as a filter, and trims it as a publish would.
 func kindFilter(text string) (string, error) {
 	switch kind, err := headers.ParseKind(text); {
 	case err != nil:
@@ -247,7 +261,7 @@ func kindFilter(text string) (string, error) {
 	}
 }
 
-// key returns the parameter key: nil if it is absent, and "" for the jobs without a key.
+// key returns the "key" query parameter, or nil if it is absent. An empty key selects the jobs without a tenant.
 func (p *parameters) key() *string {
 	if !p.Has("key") {
 		return nil

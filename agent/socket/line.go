@@ -16,7 +16,8 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// lineFields is an api.BatchMessage as programs write it: a member may be a number, or null for "not given".
+// lineFields holds the fields of one batch line. It is a lenient form of api.BatchMessage: a field may be a number
+// instead of a string, and null means that the field is absent.
 type lineFields struct {
 	Data        json.RawMessage `json:"data"`
 	Priority    json.RawMessage `json:"priority"`
@@ -44,7 +45,8 @@ type lineFields struct {
 	Headers        map[string]json.RawMessage `json:"headers"`
 }
 
-// readFields takes everything but the payload, by the rules of the header of the same name.
+// readFields copies all fields of a batch line except the payload into the draft. Each field is parsed like the
+// corresponding HTTP header.
 func (d *draft) readFields(m *lineFields) error {
 	for _, member := range []struct {
 		header string
@@ -82,7 +84,7 @@ func (d *draft) readFields(m *lineFields) error {
 	return d.set("content-type", cmp.Or(m.ContentType, m.HyphenatedType))
 }
 
-// quoteBool makes true and false strings, and leaves other values alone.
+// quoteBool converts the JSON values true and false to JSON strings, and returns other values unchanged.
 func quoteBool(raw json.RawMessage) json.RawMessage {
 	if string(raw) == "true" || string(raw) == "false" {
 		return strconv.AppendQuote(nil, string(raw))
@@ -90,9 +92,9 @@ func quoteBool(raw json.RawMessage) json.RawMessage {
 	return raw
 }
 
-// parseLine reads one line of a batch.
+// parseLine parses and validates one line of a batch for queue q. limit is the maximum payload size in bytes.
 func parseLine(q *config.Queue, text []byte, limit int64) (p broker.Publication, err error) {
-	text = bytes.TrimPrefix(text, []byte(parse.ByteOrderMark)) // in any line, since files get concatenated
+	text = bytes.TrimPrefix(text, []byte(parse.ByteOrderMark)) // on any line, since files get concatenated
 	if !utf8.Valid(text) {
 		return p, badRequest("the line is not valid UTF-8: %s", cmp.Or(utf16Hint(text), "save the file as UTF-8, and put binary data into data_base64"))
 	}
@@ -116,7 +118,8 @@ func parseLine(q *config.Queue, text []byte, limit int64) (p broker.Publication,
 	return d.Publication, d.finalize(time.Now())
 }
 
-// scalarText reads a number or a string as text; absent, null and "" are "".
+// scalarText returns the text of a JSON string or number. It returns "" for an absent or null value. field names the
+// value in the error message.
 func scalarText(field string, raw json.RawMessage) (text string, err error) {
 	if plain, ok := plainString(raw); ok {
 		return string(plain), nil
@@ -127,7 +130,7 @@ func scalarText(field string, raw json.RawMessage) (text string, err error) {
 	return text, nil
 }
 
-// decodeBase64 takes both alphabets, with or without padding.
+// decodeBase64 decodes standard or URL-safe base64, with or without padding.
 func decodeBase64(text string) ([]byte, error) {
 	encoding := base64.StdEncoding
 	if strings.ContainsAny(text, "-_") {
@@ -139,7 +142,8 @@ func decodeBase64(text string) ([]byte, error) {
 	return encoding.DecodeString(text)
 }
 
-// readData takes the payload: a string as its bytes, other JSON as its text.
+// readData sets the draft's payload from the line's data or data_base64 field. If data is a JSON string, the payload is
+// the string's content. Any other JSON value is stored as JSON text.
 func (d *draft) readData(m *lineFields) (err error) {
 	switch {
 	case len(m.Data) == 0 || string(m.Data) == "null":

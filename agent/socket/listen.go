@@ -22,20 +22,21 @@ const (
 	probeTimeout = time.Second
 )
 
-// Listener is a listening socket file of this process. It is safe for several goroutines.
+// Listener listens on a Unix socket file that this process owns. It is safe for concurrent use.
 type Listener struct {
 	net.Listener
 	path       string
 	lock       *os.File
-	socketInfo os.FileInfo // of the socket file, to know it again
+	socketInfo os.FileInfo // identifies the socket file, so that Close does not remove another one
 	close      func() error
 }
 
-// Listen makes a socket file and listens on it. The folder is made with mode 0750 if it is missing. The file has its mode
-// before anybody can connect. A file that is there already is taken over only if it is a socket on which nobody answers;
-// a lock file beside it keeps two processes from doing so at the same time, and is held until Close.
+// Listen creates a Unix socket file and listens on it. It creates a missing directory with mode 0750. The file has the
+// given mode before any client can connect. An existing file is replaced only if it is a socket that no process listens
+// on. A lock file next to the socket, which is held until Close, prevents two processes from replacing it at the same
+// time.
 //
-// The errors are ErrAlreadyRunning, ErrNotASocket, ErrPathTooLong, and those of the file system, wrapped with the path.
+// Listen returns ErrAlreadyRunning, ErrNotASocket, ErrPathTooLong or a file system error, wrapped with the path.
 func Listen(path string, mode fs.FileMode) (*Listener, error) {
 	if len(path) > maxPath {
 		return nil, fmt.Errorf("%w (%s)", ErrPathTooLong, path)
@@ -56,17 +57,19 @@ func Listen(path string, mode fs.FileMode) (*Listener, error) {
 	return l, nil
 }
 
-// Adopt wraps a listener that has no socket file, such as one in memory. The path only names it in the log.
+// Adopt wraps a listener that has no socket file, such as an in-memory listener. path is used only in log messages.
 func Adopt(inner net.Listener, path string) *Listener {
 	return &Listener{Listener: inner, path: path, close: sync.OnceValue(inner.Close)}
 }
 
-// listen makes the socket while the lock is held.
+// listen replaces a stale socket file, if there is one, and starts listening with the given file mode. The caller must
+// hold the lock file.
 func (l *Listener) listen(mode fs.FileMode) error {
 	if err := clearStale(l.path); err != nil {
 		return err
 	}
-	// The file is made with the mode that its socket has, less what the umask takes away: nobody comes in before who may not.
+	// The file inherits the socket's mode, minus the umask. Setting that mode before bind leaves no moment in which an
+	// unauthorized client could connect.
 	set := func(fd uintptr) { _ = unix.Fchmod(int(fd), uint32(mode.Perm())) }
 	c := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) error { return raw.Control(set) }}
 	inner, err := c.Listen(context.Background(), "unix", l.path)
@@ -78,14 +81,15 @@ func (l *Listener) listen(mode fs.FileMode) error {
 		l.socketInfo, err = os.Lstat(l.path)
 	}
 	if err != nil {
-		_ = inner.Close() // which removes the file
+		_ = inner.Close() // this also removes the file
 		return err
 	}
 	inner.(*net.UnixListener).SetUnlinkOnClose(false)
 	return nil
 }
 
-// clearStale removes a socket file that no process serves any more.
+// clearStale removes the socket file at path if no process listens on it. It returns ErrAlreadyRunning if a process may
+// be listening, and ErrNotASocket for any other kind of file.
 func clearStale(path string) error {
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -102,15 +106,16 @@ func clearStale(path string) error {
 		_ = c.Close()
 		return ErrAlreadyRunning
 	}
-	// Only a refused connection proves that nobody listens. A full backlog, or a socket that we may not connect to,
-	// proves that somebody may.
+	// Only a refused connection proves that no process is listening. After a full backlog or a permission error, a
+	// listener may still exist.
 	if !errors.Is(err, unix.ECONNREFUSED) {
 		return fmt.Errorf("%w (%w)", ErrAlreadyRunning, err)
 	}
 	return os.Remove(path)
 }
 
-// lockFile takes the lock of a path. The kernel drops it with the process, however that ends.
+// lockFile opens or creates the file at path, and takes an exclusive flock on it. It returns ErrAlreadyRunning if
+// another process holds the lock. The kernel releases the lock when the process exits, even after a crash.
 func lockFile(path string) (*os.File, error) {
 	for {
 		f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, lockMode)
@@ -118,7 +123,8 @@ func lockFile(path string) (*os.File, error) {
 			return nil, err
 		}
 		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		// Its last owner may have removed the file between our open and our lock: then others lock another file.
+		// The previous owner may have removed the file between our open and our flock. Other processes would then lock
+		// a different file, so try again.
 		mine, _ := f.Stat()
 		if now, _ := os.Lstat(path); err == nil && os.SameFile(mine, now) {
 			return f, nil
@@ -133,7 +139,8 @@ func lockFile(path string) (*os.File, error) {
 	}
 }
 
-// unlock removes the lock file and drops the lock, in this order: see lockFile.
+// unlock removes the lock file, and then releases the lock. In this order, a process that locks the old file sees that
+// it was removed; see lockFile.
 func (l *Listener) unlock() {
 	_ = os.Remove(l.lock.Name())
 	_ = l.lock.Close()
@@ -142,11 +149,13 @@ func (l *Listener) unlock() {
 // Path returns the path of the socket file.
 func (l *Listener) Path() string { return l.path }
 
-// Close stops listening and removes the socket file, if it is still ours, and the lock file. It can be called twice.
+// Close stops listening and removes the lock file. It also removes the socket file, unless another process has replaced
+// it. It can be called more than once.
 func (l *Listener) Close() error { return l.close() }
 
 func (l *Listener) remove() (err error) {
-	// First the file: a client that finds none knows that nobody is there, one that is refused may think of a crash.
+	// Remove the file before closing. A missing file tells a client that no agent is running, whereas a refused
+	// connection looks like a crash.
 	if now, _ := os.Lstat(l.path); os.SameFile(l.socketInfo, now) {
 		err = os.Remove(l.path)
 	}

@@ -2,7 +2,7 @@ package socket
 
 import "github.com/fairlead/fairlead/agent/broker/headers"
 
-// setLock takes the name of a lock, which is decoded already.
+// setLock validates and sets the job's lock name, which must already be decoded.
 func (d *draft) setLock(name string) error {
 	if err := headers.CheckLock(name); err != nil {
 		return badRequest("%v", err)
@@ -11,7 +11,7 @@ func (d *draft) setLock(name string) error {
 	return nil
 }
 
-// readLock takes the name of a lock from its header.
+// readLock decodes the value of the Fairlead-Lock header, and sets it as the job's lock name.
 func (d *draft) readLock(value string) error {
 	name, err := headers.ParseLock(value)
 	if err != nil {
@@ -29,7 +29,7 @@ func (d *draft) setLockLimit(value string) (err error) {
 	return nil
 }
 
-// checkLock returns an error if the job's lock does not go with its other fields, or with its queue.
+// checkLock returns an error if the job has a lock limit without a lock, or has a lock that its queue does not support.
 func (d *draft) checkLock() error {
 	switch {
 	case d.Lock == "" && d.hasLockLimit:

@@ -9,7 +9,8 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// handleNext hands out one message: its payload is the answer's body.
+// handleNext delivers a single job. The payload is the response body, and the job's metadata goes into headers. It
+// responds with 204 if no job is available.
 func (x *exchange) handleNext() (any, error) {
 	t, err := x.readPullParams()
 	if err != nil {
@@ -30,7 +31,7 @@ func (x *exchange) handleNext() (any, error) {
 	return nil, err
 }
 
-// setDeliveryHeaders writes a delivery's fields into the answer's headers.
+// setDeliveryHeaders copies a delivery's metadata and application headers into the response headers.
 func (x *exchange) setDeliveryHeaders(d *delivery.Delivery) {
 	m, h := d.Message, x.w.Header()
 	for name, value := range m.Headers {
@@ -44,7 +45,7 @@ func (x *exchange) setDeliveryHeaders(d *delivery.Delivery) {
 	h.Set(api.HeaderToken, d.Token)
 	h.Set(api.HeaderQueue, m.Queue)
 	h.Set(api.HeaderPriority, strconv.Itoa(m.Level))
-	h.Set(api.HeaderKey, url.PathEscape(m.Key)) // as it is published
+	h.Set(api.HeaderKey, url.PathEscape(m.Key)) // escaped as in a publish
 	h.Set(api.HeaderSeq, strconv.FormatUint(m.Seq, 10))
 	h.Set(api.HeaderAttempt, strconv.Itoa(m.Attempt))
 	h.Set(api.HeaderMaxAttempts, strconv.Itoa(m.MaxAttempts))
@@ -59,7 +60,7 @@ func (x *exchange) setDeliveryHeaders(d *delivery.Delivery) {
 	}
 	headers.SetLock(h, m.Lock, m.LockLimit)
 	h.Set(api.HeaderFence, strconv.FormatUint(m.Fence(), 10))
-	h["Content-Type"] = nil // none, rather than a guess
+	h["Content-Type"] = nil // keeps net/http from guessing a type
 	if m.ContentType != "" {
 		h.Set("Content-Type", m.ContentType)
 	}

@@ -9,16 +9,16 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// Face says which calls a server answers: those of apps or those of operators.
+// Face selects which routes a Server serves: those for apps or those for operators.
 type Face int
 
-// The two faces.
+// The values of Face.
 const (
-	App   Face = iota // the socket of apps
-	Admin             // the socket of operators
+	App   Face = iota // the app socket
+	Admin             // the admin socket, for operators
 )
 
-// Options configure a server. Its fields must not be changed after New.
+// Options configure a Server. They must not be changed after New.
 type Options struct {
 	Face     Face
 	Agent    Agent
@@ -26,48 +26,52 @@ type Options struct {
 	Payloads Payloads
 	Tenants  Tenants
 	Book     *delivery.Book
-	// Schedules carries out the calls about schedules.
+	// Schedules performs the API calls that manage schedules.
 	Schedules Schedules
-	// Events stores events.
+	// Events stores emitted events for the subscribed queues.
 	Events Events
 	// DeadLetters summarises dead letters and purges them by filter. If it is nil, those calls are refused.
 	DeadLetters DeadLetters
 	// Draining is closed when the agent begins to drain.
 	Draining <-chan struct{}
-	// Allow is who is answered.
+	// Allow lists the users and groups that may connect.
 	Allow AllowList
-	// Publishers are those of them who may publish.
+	// Publishers lists the users and groups that may publish. They must also pass Allow.
 	Publishers AllowList
-	// Create makes a queue and a capsule of one name, unless they exist, before a publish or a pull names them. It may be nil.
+	// Create creates a queue and a capsule with the given name, unless they exist. The server calls it before a publish
+	// or pull uses the name. It may be nil.
 	Create func(ctx context.Context, name string) error
-	// MaxStored returns the size of the largest message that NATS takes, or 0 while that is unknown. It may be nil.
+	// MaxStored returns the size of the largest message that NATS accepts, or 0 while that is unknown. It may be nil.
 	MaxStored func() int64
-	// SharesSyncs reports whether publishes to a queue are being grouped; see [broker.Client.SharesSyncs]. It may be nil.
+	// SharesSyncs reports whether publishes to a queue are currently grouped to share disk syncs; see
+	// [broker.Client.SharesSyncs]. It may be nil.
 	SharesSyncs func(queue string) bool
 	Logger      hclog.Logger
 
-	limits *limits // nil: standard
+	limits *limits // nil means defaultLimits
 }
 
 // limits bound the resources that clients can use.
 type limits struct {
-	connections      int           // open at the same time; each has at most one request in work
-	readers          int           // further connections, whose last request read jobs
-	overflowRequests int           // requests for jobs that found no room among the readers
-	subscribers      int           // further connections, each with a subscription to a topic
-	waits            int           // in all calls of jobs/wait
-	unreadBytes      int64         // of the jobs that those calls have yet to write
-	pageBytes        int64         // of all lists of jobs in memory
-	reclaimAfter     time.Duration // a connection that is idle for this long makes room for a new one: most clients that go on at all go on sooner
-	headerBytes      int           // of a request's head
-	bodyBytes        int64         // of one published payload, when the queue has no lower limit
-	allBodyBytes     int64         // of all bodies in memory
-	settleBytes      int64         // of a list of settlements
-	settleTimeout    time.Duration // for a list of settlements; what is due then is answered unavailable
-	headerTimeout    time.Duration // for a request's head
-	bodyTimeout      time.Duration // without a byte of a body
-	writeTimeout     time.Duration // without a byte of an answer taken
-	pingInterval     time.Duration // of sessions and subscriptions
+	connections      int   // open connections; each serves one request at a time
+	readers          int   // additional connections whose last request looked up jobs
+	overflowRequests int   // concurrent job lookups beyond the limit of readers
+	subscribers      int   // additional connections, each subscribed to a topic
+	waits            int   // pending waits in all jobs/wait requests
+	unreadBytes      int64 // results that jobs/wait requests have yet to write
+	pageBytes        int64 // all job listings in memory
+	// reclaimAfter is how long a connection must be idle before it is closed to make room for a new one. Most clients
+	// that reuse a connection do so sooner.
+	reclaimAfter  time.Duration
+	headerBytes   int           // one request's headers
+	bodyBytes     int64         // one published payload, unless the queue has a lower limit
+	allBodyBytes  int64         // all request bodies in memory
+	settleBytes   int64         // one list of settlements
+	settleTimeout time.Duration // settlements that are still pending then get the status unavailable
+	headerTimeout time.Duration // for reading a request's headers
+	bodyTimeout   time.Duration // the longest pause while a client sends a body
+	writeTimeout  time.Duration // the longest pause while a client reads a response
+	pingInterval  time.Duration // between pings on sessions and subscriptions
 }
 
 var defaultLimits = limits{

@@ -9,22 +9,23 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// The bounds of parameters.
+// Upper limits for query parameters.
 const (
 	maxPull = 10_000
 	maxWait = 5 * time.Minute
 	maxPeek = 1_000
 	maxKeys = 10_000
-	maxDead = 1_000 // dead letters of one list, and of one retry by number
+	maxDead = 1_000 // dead letters in one listing, or in one retry by sequence number
 )
 
-// parameters are those of a query. The first thing that is wrong with them stays in wrong.
+// parameters holds a request's query parameters. Its accessors record the first invalid value in err, so a handler can
+// read several parameters and check once.
 type parameters struct {
 	url.Values
 	err error
 }
 
-// parse reads a query: each parameter at most once, and only those with these names.
+// parse parses a raw query string. It returns an error if a parameter is repeated, or if its name is not in allowed.
 func (p *parameters) parse(query string, allowed []string) error {
 	if query == "" {
 		return nil
@@ -33,7 +34,7 @@ func (p *parameters) parse(query string, allowed []string) error {
 	if p.Values, err = url.ParseQuery(query); err != nil {
 		return badRequest("the query cannot be read: %v", err)
 	}
-	for name, values := range p.Values { // which of several mistakes is named first does not matter
+	for name, values := range p.Values { // it does not matter which error is reported first
 		switch {
 		case len(allowed) == 0:
 			return badRequest("parameter %.64q: this call takes none; remove it", name)
@@ -46,17 +47,19 @@ func (p *parameters) parse(query string, allowed []string) error {
 	return nil
 }
 
-// integer returns a number from lowest to highest; absent or empty, it is fallback.
+// integer returns the named parameter as a number, or fallback if it is absent or empty. A value outside the range from
+// lowest to highest sets p.err.
 func (p *parameters) integer(name string, lowest, highest, fallback int) int {
 	return int(parseBounded(p, name, parse.Int, "a number", int64(lowest), int64(highest), int64(fallback)))
 }
 
-// duration returns a duration from lowest to highest; absent or empty, it is fallback.
+// duration returns the named parameter as a duration, or fallback if it is absent or empty. A value outside the range
+// from lowest to highest sets p.err.
 func (p *parameters) duration(name string, lowest, highest, fallback time.Duration) time.Duration {
 	return parseBounded(p, name, parse.Duration, "a duration with a unit, such as 30s; the value can range", lowest, highest, fallback)
 }
 
-// flag returns a parameter that is true or false; absent, it is false.
+// flag returns the named boolean parameter, or false if it is absent. An invalid value sets p.err.
 func (p *parameters) flag(name string) bool {
 	if !p.Has(name) {
 		return false
@@ -68,6 +71,8 @@ func (p *parameters) flag(name string) bool {
 	return on
 }
 
+// parseBounded parses the named parameter with read, or returns fallback if it is absent or empty. An invalid or
+// out-of-range value sets p.err, whose message uses kind to describe the expected type.
 func parseBounded[T int64 | time.Duration](p *parameters, name string, read func(string) (T, error), kind string, lowest, highest, fallback T) T {
 	text := p.Get(name)
 	if text == "" {

@@ -6,16 +6,19 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// maxPayloadLookups bounds how often a lookup is made whose job has moved on before its payload was read.
+// maxPayloadLookups limits how often a job is looked up when its state keeps changing before its payload can be read.
 const maxPayloadLookups = 4
 
-// Payloads reads what jobs carry. It is safe for several goroutines. Errors that clients can act on are *api.Error.
+// Payloads reads the payloads and headers of jobs. It is safe for concurrent use. Errors that clients can act on have
+// the type *api.Error.
 type Payloads interface {
-	// Content returns the content of a job that was just found; nil if it is not where the job's state says, or is not kept.
+	// Content returns the payload and headers of a job that was just looked up. It returns nil if they are not kept, or
+	// if they are no longer stored where the job's state implies.
 	Content(ctx context.Context, job *api.Job) (*api.Content, error)
 }
 
-// jobWithPayload adds its payload to a job.
+// jobWithPayload returns a copy of job that includes its payload. If the job changes state before the payload is read,
+// it looks the job up again, at most maxPayloadLookups times.
 func (x *exchange) jobWithPayload(job *api.Job) (*api.Job, error) {
 	ctx := x.r.Context()
 	for try := 1; ; try++ {
@@ -30,8 +33,8 @@ func (x *exchange) jobWithPayload(job *api.Job) (*api.Job, error) {
 	}
 }
 
-// pageWithPayloads adds their payloads to the jobs of a page. If they take too much memory, it asks for a shorter page, whose cursor
-// leads to the rest.
+// pageWithPayloads adds the payloads to a page of jobs. If they need too much memory, it fetches a shorter page
+// instead, whose cursor leads to the remaining jobs.
 func (x *exchange) pageWithPayloads(q api.JobQuery, list *api.JobList) (*api.JobList, error) {
 	q.Wait = 0
 	for try := 1; ; try++ {
@@ -50,8 +53,9 @@ func (x *exchange) pageWithPayloads(q api.JobQuery, list *api.JobList) (*api.Job
 	}
 }
 
-// addPayloads reads payloads until they fill a page, and returns for how many jobs; at least one, if there is any. current is false if an
-// unfinished one has moved on since it was found.
+// addPayloads fills in the payloads of jobs, in order, until their total size reaches pageCost. fit is the number of
+// jobs that it handled, which is at least one unless jobs is empty. current is false if an unfinished job has changed
+// state since its lookup, so that its payload was not found.
 func (x *exchange) addPayloads(jobs []api.Job) (fit int, current bool, err error) {
 	each := x.queue.Limits.MaxPayload
 	if each <= 0 {

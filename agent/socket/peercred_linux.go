@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// credentials are those of the process at the other end, of the time of connect.
+// credentials returns the user and group ids that the client process had when it connected. If they cannot be read, the
+// result's err is set.
 func credentials(c net.Conn) (p peer) {
 	socket, ok := c.(syscall.Conn)
 	if !ok {

@@ -7,7 +7,8 @@ import (
 	"net"
 )
 
-// credentials are read on Linux only. So lists allow nobody: one that is not looked at would be worse than none.
+// credentials always returns a peer with an error, because peer credentials are read only on Linux. A non-empty allow
+// list therefore rejects every client, which is safer than ignoring the list.
 func credentials(net.Conn) peer {
 	return peer{err: errors.New("the agent can identify a connection's user only on Linux: remove allow_uids, allow_gids, publish_uids and publish_gids")}
 }

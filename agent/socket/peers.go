@@ -8,22 +8,23 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// AllowList says which peers may connect, by the user and primary group ids that the kernel tells of a connection's
-// other end, as of the time of connect. The zero value allows everybody.
+// AllowList lists the user ids and primary group ids that may connect. They are compared with the ids that the kernel
+// recorded for the client when it connected. The zero value allows every client.
 type AllowList struct{ UIDs, GIDs []uint32 }
 
-// peer is the other end of a connection.
+// peer identifies the client process at the other end of a connection.
 type peer struct {
 	uid, gid uint32
-	err      error // nothing is known of it
+	err      error // set if the ids could not be read
 }
 
-// check returns why a peer may not connect, or nil. A peer whose credentials could not be read is on no list.
+// check returns an error if p may not connect. A peer whose credentials could not be read matches no entry of the list.
 func (l *AllowList) check(p peer) *api.Error {
 	return l.checkSetting(p, "listen.allow_uids or listen.allow_gids")
 }
 
-// checkSetting returns why a peer is not allowed by the list of this setting, or nil.
+// checkSetting returns a forbidden error unless the list is empty or contains p's user or group. setting is the list's
+// name in the configuration, for the error message.
 func (l *AllowList) checkSetting(p peer, setting string) *api.Error {
 	switch {
 	case len(l.UIDs) == 0 && len(l.GIDs) == 0:
@@ -36,7 +37,8 @@ func (l *AllowList) checkSetting(p peer, setting string) *api.Error {
 	return &api.Error{Code: api.CodeForbidden, Message: fmt.Sprintf("user %d with group %d is not allowed: add the user or the group to %s", p.uid, p.gid, setting)}
 }
 
-// authorize refuses a request whose peer is not on a list. Lists do not apply to operators.
+// authorize returns an error if the allow list l rejects the request's client. Allow lists do not apply on the admin
+// socket. setting is the list's name in the configuration, for the error message.
 func (x *exchange) authorize(l AllowList, setting string) error {
 	if refusal := l.checkSetting(x.conn().peer, setting); refusal != nil && x.Face == App {
 		return refusal
@@ -52,10 +54,12 @@ func (x *exchange) authorizePull(c *config.Capsule) error {
 	return x.authorize(AllowList{c.AllowUIDs, c.AllowGIDs}, "allow_uids or allow_gids of capsule "+c.Name)
 }
 
-// authorizePeek refuses to show the queue's payloads to a peer that could not pull them from any capsule.
+// authorizePeek returns an error if the client may not see the payloads of the request's queue. That requires
+// permission to pull from the queue.
 func (x *exchange) authorizePeek() error { return x.authorizeRead(x.queue.Name) }
 
-// authorizeRead refuses a peer that may pull from no capsule of the file that has a queue.
+// authorizeRead returns an error unless the client may pull from at least one configured capsule that contains the
+// queue. It returns nil if no capsule contains the queue.
 func (x *exchange) authorizeRead(queue string) (refusal error) {
 	for _, c := range x.Agent.Capsules() {
 		if !slices.Contains(c.Queues, queue) {

@@ -7,8 +7,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// payloadLimit returns the most bytes that a payload of the queue may have. The NATS server's limit applies to the stored payload, so
-// it can be checked in advance unless the payload is to be compressed.
+// payloadLimit returns the maximum payload size for this request, in bytes. It includes the NATS server's limit only if
+// the payload will not be compressed, because that limit applies to the stored size.
 func (x *exchange) payloadLimit() int64 {
 	limit := x.limits.bodyBytes
 	if most := x.queue.Limits.MaxPayload; most > 0 {
@@ -31,7 +31,7 @@ func payloadTooLarge(q *config.Queue, limit int64) *api.Error {
 	return newError(api.CodePayloadTooLarge, "a job of queue %s is limited to %d bytes: store the data elsewhere and publish a reference to it, or raise %s", q.Name, limit, setting)
 }
 
-// handlePublish stores one message.
+// handlePublish stores the request body as one job in the queue.
 func (x *exchange) handlePublish() (any, error) {
 	if err := x.authorizePublish(); err != nil {
 		return nil, err
@@ -55,7 +55,7 @@ func (x *exchange) handlePublish() (any, error) {
 	}
 	x.warnLookalikeHeaders()
 	x.warnMissingKey(&d.Publication)
-	// The message is here as a whole: a client that leaves now does not take it back.
+	// The job has arrived in full, so store it even if the client disconnects now.
 	receipt, err := x.Agent.Publish(x.workCtx, x.queue.Name, d.Publication)
 	if err != nil {
 		return nil, err

@@ -16,25 +16,29 @@ import (
 )
 
 const (
-	// drainPause is the longest that a pull waits while the agent drains: long enough that clients do not spin.
+	// drainPause is the longest that a pull blocks while the agent is draining. It is long enough to keep clients from
+	// polling in a tight loop.
 	drainPause = time.Second
-	// maxPullAttempts is how often a pull whose time is over asks again because nothing that it got could be handed out.
+	// maxPullAttempts limits how often a pull fetches jobs when none of the fetched jobs can be delivered. The limit
+	// applies only once the pull's wait has elapsed.
 	maxPullAttempts = 10
-	// responseChunk is up to where an answer is kept back, to know its length. Beyond it, it is sent in pieces of this size.
+	// responseChunk is how many bytes of a pull response are buffered. A smaller response is sent with a
+	// Content-Length, and a larger one in chunks of about this size.
 	responseChunk = 1 << 20
 )
 
-// pullParams holds the parameters of a pull.
+// pullParams holds the parsed parameters of a pull request.
 type pullParams struct {
 	capsule string
 	request capsule.Request
 	lease   time.Duration
 	session *delivery.Session
-	// awaitSettlements waits until the settlements that came with the pull are carried out, and returns what did not end well.
+	// awaitSettlements waits for the settlements that were sent with the pull, and returns those that failed.
 	awaitSettlements func() []api.SettleResult
 }
 
-// readPullParams reads the parameters of a pull.
+// readPullParams parses and validates the capsule, query parameters and session of a pull request. It also sets the
+// response header that reports the capsule's concurrency.
 func (x *exchange) readPullParams() (*pullParams, error) {
 	settings, err := x.findCapsule()
 	if err != nil {
@@ -71,7 +75,8 @@ func unknownSession() *api.Error {
 	return newError(api.CodeUnknownSession, "there is no such session. Either its connection has closed, or the session belongs to another agent. Open a new session with GET /v1/session")
 }
 
-// handlePull hands out messages, and settles earlier ones beside that.
+// handlePull delivers jobs from a capsule. It concurrently applies the settlements of earlier jobs in the request body,
+// and reports any that failed.
 func (x *exchange) handlePull() (any, error) {
 	t, err := x.readPullParams()
 	if err != nil {
@@ -96,8 +101,9 @@ func (x *exchange) handlePull() (any, error) {
 	return nil, nil
 }
 
-// startSettlements begins to settle. When the messages are there, or none came, the end is waited for, for the time that settlements have at
-// most. The leader hears of the settlements before it is asked for more: one record of the journal then has both.
+// startSettlements starts applying the settlements that were sent with a pull, and sets t.awaitSettlements to wait for
+// them for at most settleTimeout. They reach the leader before the request for more jobs, so that one journal record
+// can hold both.
 func (x *exchange) startSettlements(t *pullParams, list []delivery.Settlement) {
 	done, results := x.Book.Begin(list)
 	t.request.After = done
@@ -107,8 +113,9 @@ func (x *exchange) startSettlements(t *pullParams, list []delivery.Settlement) {
 	})
 }
 
-// deliver asks the capsule for messages, enters them into the book and has them written. The lease begins when the answer can be
-// written, so not before the settlements are done. When none of the messages can be handed out, it asks again.
+// deliver fetches jobs from the capsule, registers them as deliveries, and passes them to write. It waits for the
+// pull's settlements first, so that the leases start only when the response can be written. If none of the jobs can be
+// delivered, which write reports by returning false, it fetches again.
 func (x *exchange) deliver(t *pullParams, write func([]delivery.Delivery) bool) error {
 	end := time.Now().Add(t.request.Wait)
 	for try := 0; try < maxPullAttempts || t.request.Wait > 0; try++ {
@@ -132,7 +139,8 @@ func (x *exchange) deliver(t *pullParams, write func([]delivery.Delivery) bool) 
 	return nil
 }
 
-// fetch waits for messages. It ends early with the client, its session, and the server.
+// fetch waits for jobs from the pull's capsule. It returns early if the client disconnects, the session ends or the
+// server stops. While the agent is draining, it pauses briefly and returns no jobs.
 func (x *exchange) fetch(t *pullParams) ([]*broker.Message, delivery.Owner, error) {
 	ctx, cancel := context.WithCancel(x.r.Context())
 	defer cancel()
@@ -147,7 +155,7 @@ func (x *exchange) fetch(t *pullParams) ([]*broker.Message, delivery.Owner, erro
 		return nil, nil, nil
 	}
 	msgs, owner, err := x.Agent.Pull(ctx, t.capsule, t.request)
-	if c, ok := owner.(interface{ Concurrency() int }); ok { // it can follow the sessions' slots
+	if c, ok := owner.(interface{ Concurrency() int }); ok { // it can change with the sessions' slots
 		x.w.Header()[api.HeaderConcurrency] = []string{strconv.Itoa(c.Concurrency())}
 	}
 	if c, ok := owner.(interface{ Limited() bool }); ok && c.Limited() {
@@ -159,15 +167,16 @@ func (x *exchange) fetch(t *pullParams) ([]*broker.Message, delivery.Owner, erro
 	case t.session != nil && t.session.Context.Err() != nil:
 		return nil, nil, unknownSession()
 	case x.stopping.Err() != nil:
-		return nil, nil, nil // the last answer of this agent: nothing
+		return nil, nil, nil // the agent is stopping, so respond without jobs
 	}
 	return nil, nil, err
 }
 
-// encoderPool keeps the memory of answers.
+// encoderPool reuses the buffers of pull responses.
 var encoderPool = sync.Pool{New: func() any { return new(encoder) }}
 
-// writePullResponse writes the answer of a pull. It is false when none of the deliveries can be handed out; then nothing was written.
+// writePullResponse writes the failed settlements and the deliveries as the response to a pull. It writes nothing and
+// returns false if ds is not empty but none of its jobs can be delivered.
 func (x *exchange) writePullResponse(ds []delivery.Delivery, failed []api.SettleResult) bool {
 	e, _ := encoderPool.Get().(*encoder)
 	e.Reset()

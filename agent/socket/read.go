@@ -1,15 +1,15 @@
 package socket
 
-// handleStatus answers with the agent's own state.
+// handleStatus returns the agent's own status.
 func (x *exchange) handleStatus() (any, error) { return x.Agent.Status(), nil }
 
-// handleOverview answers with the latest overview.
+// handleOverview returns the latest snapshot of the agent and its queues.
 func (x *exchange) handleOverview() (any, error) { return x.Agent.Overview(x.r.Context()) }
 
-// handleListQueues answers with all queues.
+// handleListQueues returns the list of all queues.
 func (x *exchange) handleListQueues() (any, error) { return x.Agent.Queues(x.r.Context()) }
 
-// handleGetQueue answers with one queue.
+// handleGetQueue returns the status of one queue, including its largest tenants.
 func (x *exchange) handleGetQueue() (any, error) {
 	keys := x.query.integer("keys", 0, maxKeys, 100)
 	if x.query.err != nil {
@@ -18,7 +18,7 @@ func (x *exchange) handleGetQueue() (any, error) {
 	return x.Agent.Queue(x.r.Context(), x.queue.Name, keys)
 }
 
-// handlePeek answers with waiting messages.
+// handlePeek returns waiting jobs without delivering them.
 func (x *exchange) handlePeek() (any, error) {
 	if err := x.authorizePeek(); err != nil {
 		return nil, err
@@ -32,7 +32,7 @@ func (x *exchange) handlePeek() (any, error) {
 		return nil, err
 	}
 	var key *string
-	// Empty: the messages without a key. But priority=&key= says nothing.
+	// An empty key selects the jobs without a tenant. The exception is priority=&key=, which sets no filter.
 	blank := x.query.Has("priority") && x.query.Get("priority") == ""
 	if k := x.query.Get("key"); k != "" || x.query.Has("key") && !blank {
 		if err := checkKey(k); err != nil {

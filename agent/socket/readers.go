@@ -7,17 +7,20 @@ import (
 )
 
 const (
-	// pageCost is the most that a page of jobs takes in memory: the finder ends it there. jobCost is a guess for a job without its output.
+	// pageCost is the most bytes that a page of jobs uses in memory; the finder ends a page at that size. jobCost
+	// estimates the size of one job without its output.
 	pageCost = 16 << 20
 	jobCost  = 4 << 10
-	// defaultPage is how many jobs a list without max has.
+	// defaultPage is the number of jobs in a page if the request has no "max" parameter.
 	defaultPage = 100
 )
 
-// admitReader counts the request's connection among the readers, until it makes another kind of call. They have an allowance of their own,
-// so that no crowd of them keeps workers and publishers out.
+// admitReader moves the request's connection into the pool of readers, the connections that look up jobs. It stays
+// there until it makes another kind of call. The pool has its own limit, so that readers cannot lock out workers and
+// publishers.
 //
-// When that is used up, the request is a guest among the other connections: its connection closes after the answer.
+// If the pool is full, the request takes an overflow slot, overflow is true, and the connection closes after the
+// response. If no such slot is free either, the error is errTooManyReaders.
 func (x *exchange) admitReader() (overflow bool, err error) {
 	c := x.conn()
 	if c.Conn == nil || c.isReader || x.moveToReaders(c) || x.closeIdle(x.readers, x.limits.reclaimAfter) && x.moveToReaders(c) {
@@ -42,7 +45,8 @@ func (s *Server) moveToReaders(c *conn) bool {
 	return c.isReader
 }
 
-// leaveReaders counts the request's connection among the others again.
+// leaveReaders moves the request's connection from the pool of readers back to the ordinary connections. It does
+// nothing if the connection is not a reader.
 func (x *exchange) leaveReaders() {
 	c := x.conn()
 	if !c.isReader {
@@ -55,7 +59,7 @@ func (x *exchange) leaveReaders() {
 	x.conns[c] = struct{}{}
 }
 
-// reservePage reserves the memory that a list of so many jobs may take.
+// reservePage reserves the estimated memory for a page with the given number of jobs.
 func (x *exchange) reservePage(jobs int) error {
 	each := int64(jobCost)
 	if h := x.queue.History; h != nil {
@@ -64,7 +68,8 @@ func (x *exchange) reservePage(jobs int) error {
 	return x.reserve(x.pages, min(int64(jobs)*each, pageCost))
 }
 
-// writePage answers with a list. It encodes job by job and lets go of each, because a whole page in one buffer takes several times its size.
+// writePage writes list as a JSON response. It encodes one job at a time and then clears it in list, because encoding a
+// whole page into one buffer needs several times its size.
 func (x *exchange) writePage(list *api.JobList) {
 	var scratch encoder
 	pieces, size := make([][]byte, 0, len(list.Jobs)+2), 0
@@ -87,6 +92,6 @@ func (x *exchange) writePage(list *api.JobList) {
 
 	x.writeHeader(http.StatusOK, api.TypeJSON, size)
 	for _, piece := range pieces {
-		_, _ = x.w.Write(piece) // a client that is gone is nobody to tell
+		_, _ = x.w.Write(piece) // an error means that the client is gone
 	}
 }

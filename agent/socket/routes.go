@@ -8,15 +8,16 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// route is one call of the API. A {} in its path is a name.
+// route describes one endpoint of the API. Each {} in its path is a placeholder for one path segment.
 type route struct {
 	method    string
 	path      string
 	faces     []Face
-	params    []string                     // its parameters
-	hasBody   bool                         // it takes a body
-	readsJobs bool                         // it reads jobs, and may wait for them
-	serve     func(*exchange) (any, error) // the answer with status 200; nil: it has answered by itself
+	params    []string // the query parameters that it accepts
+	hasBody   bool     // it accepts a request body
+	readsJobs bool     // it looks up jobs, and may wait for them
+	// serve returns the value to send with status 200, or nil if it has written the response itself.
+	serve func(*exchange) (any, error)
 }
 
 var (
@@ -25,7 +26,7 @@ var (
 	onBoth  = []Face{App, Admin}
 )
 
-// routes is the API.
+// routes lists every endpoint of the API.
 var routes = []route{
 	{method: "POST", path: "/v1/queues/{}/messages", faces: onApp, hasBody: true, serve: (*exchange).handlePublish},
 	{method: "POST", path: "/v1/queues/{}/batch", faces: onApp, hasBody: true, serve: (*exchange).handleBatch},
@@ -86,10 +87,11 @@ var routes = []route{
 	{method: "POST", path: "/v1/queues/{}/keys/{}/erase", faces: onAdmin, serve: (*exchange).handleErase},
 }
 
-// queueCreatingPaths are the calls that may create their queue. Reads never do.
+// queueCreatingPaths lists the routes that may create their queue on first use. Routes that only read never create a
+// queue.
 var queueCreatingPaths = []string{"/v1/queues/{}/messages", "/v1/queues/{}/batch", "/v1/capsules/{}/pull", "/v1/capsules/{}/next"}
 
-// dispatch finds the route of a request, makes the checks that all routes share, and calls its handler.
+// dispatch finds the request's route, runs the checks that all routes share, and calls the route's handler.
 func (x *exchange) dispatch() (any, error) {
 	route, err := x.findRoute()
 	if err != nil {
@@ -127,11 +129,11 @@ func (x *exchange) dispatch() (any, error) {
 	return route.serve(x)
 }
 
-// findRoute returns the route of the request, and notes the names in its path. For a method that the path does not have it sets the
-// header Allow.
+// findRoute returns the route that matches the request, and stores the values of its path placeholders in x.names. If
+// the path exists only with other methods, it sets the Allow header and returns an error.
 func (x *exchange) findRoute() (*route, error) {
 	parts := strings.Split(x.r.URL.EscapedPath(), "/")
-	var other []string // methods that the path has
+	var other []string // the other methods that this path accepts
 	onOtherSocket := false
 	for i := range routes {
 		rt := &routes[i]
@@ -159,7 +161,8 @@ func (x *exchange) findRoute() (*route, error) {
 	return nil, newError(api.CodeNotFound, "the API has no such call (%.128s): all paths begin with /v1/, and docs/protocol.md lists them", x.r.URL.Path)
 }
 
-// match compares a path's parts with the route's, and returns the names that its {} stand for.
+// match reports whether the path segments in parts match the route. It also returns the unescaped value of each {}
+// placeholder.
 func (rt *route) match(parts []string) (names []string, ok bool) {
 	last := ""
 	for want := range strings.SplitSeq(rt.path, "/") {
@@ -170,7 +173,7 @@ func (rt *route) match(parts []string) (names []string, ok bool) {
 		parts = parts[1:]
 		if want == "{}" {
 			name, err := url.PathUnescape(part)
-			if err != nil || name == "" && last != "keys" { // the key of messages without one has no bytes
+			if err != nil || name == "" && last != "keys" { // an empty key selects the jobs without a tenant
 				return nil, false
 			}
 			names = append(names, name)

@@ -18,15 +18,16 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// Schedules manages the schedules of queues. It is safe for several goroutines. Errors that clients can act on are *api.Error.
+// Schedules manages the schedules of queues. It is safe for concurrent use. Errors that clients can act on have the
+// type *api.Error.
 type Schedules interface {
 	// SetSchedule creates or replaces a schedule.
 	SetSchedule(ctx context.Context, def *config.Queue, s recurring.Schedule) (*api.Schedule, error)
-	// Schedule returns one with its payload.
+	// Schedule returns one schedule, including its payload.
 	Schedule(ctx context.Context, def *config.Queue, ref timetable.Ref) (*api.Schedule, error)
-	// DeleteSchedule removes one.
+	// DeleteSchedule removes the schedule that ref identifies.
 	DeleteSchedule(ctx context.Context, def *config.Queue, ref timetable.Ref) error
-	// ListSchedules returns a page of them, without payloads.
+	// ListSchedules returns a page of the queue's schedules, without their payloads.
 	ListSchedules(ctx context.Context, def *config.Queue, q api.ScheduleQuery) (*api.ScheduleList, error)
 }
 
@@ -35,10 +36,12 @@ const (
 	maxCron     = 256 // bytes
 )
 
-// forbiddenScheduleHeaders are the headers of a publish that make no sense for a repeated one.
+// forbiddenScheduleHeaders lists the publish headers that a schedule rejects, because they make no sense for a repeated
+// job.
 var forbiddenScheduleHeaders = []string{api.HeaderID, api.HeaderDelay, api.HeaderAt, api.HeaderReplace}
 
-// ParseStored parses the publish that a schedule has stored, as a publish through the socket would be parsed now. The result has no key.
+// ParseStored builds a job from the headers and payload that a schedule has stored. It validates them against the
+// queue's current settings, like a publish through the socket. The result has no tenant key.
 func ParseStored(q *config.Queue, h http.Header, data []byte) (broker.Publication, error) {
 	d := newDraft(q)
 	if err := d.readHeaders(h); err != nil {
@@ -54,7 +57,8 @@ func ParseStored(q *config.Queue, h http.Header, data []byte) (broker.Publicatio
 	return d.Publication, nil
 }
 
-// authorizeSchedules refuses an app unless the queue lets apps manage schedules, and this one may publish.
+// authorizeSchedules returns an error if the client may not manage schedules. Operators always may. An app needs
+// permission to publish, and the queue must set limits.max_schedules_per_key.
 func (x *exchange) authorizeSchedules() error {
 	if x.Face == Admin {
 		return nil
@@ -65,7 +69,8 @@ func (x *exchange) authorizeSchedules() error {
 	return x.authorizePublish()
 }
 
-// scheduleRef checks that the caller may manage schedules, and returns the one that the path and the parameter key name.
+// scheduleRef checks that the client may manage schedules. It returns the schedule's name from the path and its tenant
+// from the "key" parameter, after validating both.
 func (x *exchange) scheduleRef() (timetable.Ref, error) {
 	ref := timetable.Ref{Key: x.query.Get("key"), Name: x.names[1]}
 	if err := x.authorizeSchedules(); err != nil {
@@ -78,6 +83,8 @@ func (x *exchange) scheduleRef() (timetable.Ref, error) {
 	return ref, checkKey(ref.Key)
 }
 
+// handleSetSchedule creates or replaces a schedule. The request is a publish with additional headers that say when to
+// run.
 func (x *exchange) handleSetSchedule() (any, error) {
 	ref, err := x.scheduleRef()
 	if err != nil {
@@ -96,10 +103,12 @@ func (x *exchange) handleSetSchedule() (any, error) {
 	}
 	x.warnSurprisingTimes(&s)
 	s.SkipWhileUnfinished = timing.dedup == api.DedupUnfinished
-	return x.Schedules.SetSchedule(x.workCtx, x.queue, s) // it is here as a whole: a client that leaves now does not take it back
+	// The schedule has arrived in full, so store it even if the client disconnects now.
+	return x.Schedules.SetSchedule(x.workCtx, x.queue, s)
 }
 
-// readStoredPublish checks the request as a publish, and gives s its key, its payload and the headers that a publish reads.
+// readStoredPublish validates the request like a publish, and stores the job's tenant key and payload in s. It reduces
+// s.Header to the headers that are needed to publish the job later.
 func (x *exchange) readStoredPublish(s *recurring.Schedule) error {
 	d := newDraft(x.queue)
 	if err := d.readHeaders(s.Header); err != nil {
@@ -125,7 +134,7 @@ func (x *exchange) readStoredPublish(s *recurring.Schedule) error {
 	x.warnLookalikeHeaders()
 	x.warnMissingKey(&d.Publication)
 	s.Key, s.Data = d.Key, d.Data
-	for name := range s.Header { // in canonical form
+	for name := range s.Header { // names are canonical
 		if name == api.HeaderKey || !strings.HasPrefix(name, "Fairlead-") && name != "Content-Type" && name != "Traceparent" && name != "Tracestate" {
 			delete(s.Header, name)
 		}
@@ -133,7 +142,7 @@ func (x *exchange) readStoredPublish(s *recurring.Schedule) error {
 	if d.hasLockLimit { // a leader of version 0.5.0 reads only digits
 		s.Header.Set(api.HeaderLockLimit, strconv.Itoa(max(d.LockLimit, 1)))
 	}
-	if d.Compress { // also if the body came compressed
+	if d.Compress { // also if the body arrived compressed
 		s.Header.Set(api.HeaderCompress, "true")
 	}
 	if encoding := d.Headers["content-encoding"]; encoding != "" {
@@ -142,13 +151,14 @@ func (x *exchange) readStoredPublish(s *recurring.Schedule) error {
 	return nil
 }
 
-// timing holds the headers that are about the schedule, and not about its jobs.
+// timing holds the request headers that configure the schedule itself, rather than its jobs.
 type timing struct {
 	cron, timezone, every string
 	dedup                 api.Dedup
 }
 
-// extractTiming removes those headers from h, and returns them.
+// extractTiming removes the cron, time zone, interval and dedup headers from h, and returns their values. It returns an
+// error if h has a header that schedules do not allow.
 func extractTiming(h http.Header) (t timing, err error) {
 	for _, name := range forbiddenScheduleHeaders {
 		if strings.Join(h.Values(name), "") != "" {
@@ -171,7 +181,8 @@ func extractTiming(h http.Header) (t timing, err error) {
 	return t, err
 }
 
-// times checks the timing of a schedule, and returns its times.
+// times validates the schedule's cron expression or interval, and converts it into the times at which the schedule
+// runs.
 func (t timing) times(ref timetable.Ref) (none timetable.Times, err error) {
 	switch {
 	case t.cron != "" && t.every != "":
@@ -225,7 +236,8 @@ func (x *exchange) handleGetSchedule() (any, error) {
 	return s, nil
 }
 
-// hideContent removes what only a worker sees of a schedule's jobs: the payload, and the application and trace headers.
+// hideContent removes the payload, application headers and trace headers from a schedule. Only clients that may pull
+// from the queue are allowed to see them.
 func hideContent(s *api.Schedule) {
 	s.Data, s.DataBase64 = nil, nil
 	maps.DeleteFunc(s.Options, func(name, _ string) bool {

@@ -15,32 +15,32 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/logthrottle"
 )
 
-// Server answers on one socket. Its methods are safe for several goroutines.
+// Server serves the API on one socket. It is safe for concurrent use.
 type Server struct {
 	Options
 	listener *Listener
 	http     *http.Server
-	bodies   *semaphore.Weighted // bytes of bodies in memory
-	work     sync.WaitGroup      // connections, and whatever else was started
+	bodies   *semaphore.Weighted // limits the bytes of request bodies in memory
+	work     sync.WaitGroup      // tracks connections and background goroutines
 
-	expanded                     *budget             // bytes that compressed payloads have expanded to
-	pages                        *budget             // bytes of lists of jobs
+	expanded                     *budget             // memory for decompressed payloads
+	pages                        *budget             // memory for job listings
 	overflowSlots, waits, unread *semaphore.Weighted // see limits
-	subscribers                  *semaphore.Weighted // likewise
+	subscribers                  *semaphore.Weighted // see limits
 
-	throttled *logthrottle.Log // for what can happen with every message
+	throttled *logthrottle.Log // for warnings that every job could trigger
 
-	stopping   context.Context // ends when Stop begins: for those who wait
+	stopping   context.Context // ends when Stop begins; interrupts waiting requests
 	beginStop  context.CancelFunc
-	workCtx    context.Context // ends when Stop loses patience: for those who work
+	workCtx    context.Context // ends when Stop stops waiting; interrupts work in progress
 	cancelWork context.CancelFunc
 	stop       sync.Once
 	stopErr    error
 
 	mu      sync.Mutex
-	conns   map[*conn]struct{} // that are served, but for the readers
+	conns   map[*conn]struct{} // the connections being served, except readers
 	readers map[*conn]struct{}
-	refused int // connections that are being told why they are not
+	refused int // refused connections that are open to receive their error
 }
 
 // New returns a server on l, which it closes in Stop.
@@ -69,7 +69,8 @@ func New(l *Listener, o Options) *Server {
 	return s
 }
 
-// Start begins to answer. It does not block: the socket listens already. Call it once.
+// Start starts serving in the background and returns at once, because the socket is already listening. Call it only
+// once.
 func (s *Server) Start() {
 	s.work.Go(func() {
 		err := s.http.Serve(acceptor{s.listener, s})
@@ -79,14 +80,15 @@ func (s *Server) Start() {
 	})
 }
 
-// Stop removes the socket file, ends sessions and waiting pulls, lets requests in work finish until ctx ends, and then
-// cuts what is left; in that case it returns ctx's error. It returns when no goroutine of the server is left. It can be
-// called twice; the second call waits for the first.
+// Stop removes the socket file, and ends sessions and waiting pulls. It lets requests in progress finish until ctx
+// ends; then it aborts them and returns ctx's error. It returns once all of the server's goroutines have exited. A
+// second call waits for the first.
 func (s *Server) Stop(ctx context.Context) error {
 	s.stop.Do(func() {
 		s.stopErr = s.listener.Close()
 		s.beginStop()
-		for s.closeIdle(s.conns, 0) || s.closeIdle(s.readers, 0) { // net/http waits for seconds for those who have not said a word yet
+		// Close idle connections here, because net/http waits for seconds on those that have not sent a request yet.
+		for s.closeIdle(s.conns, 0) || s.closeIdle(s.readers, 0) {
 		}
 		if err := s.http.Shutdown(ctx); err != nil {
 			s.cancelWork()
@@ -99,7 +101,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	return s.stopErr
 }
 
-// state returns the value of the header Fairlead-State.
+// state returns the value of the Fairlead-State response header, which says whether the agent is active or draining.
 func (s *Server) state() string {
 	select {
 	case <-s.Draining:

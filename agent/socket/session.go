@@ -9,10 +9,10 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// maxProcess bounds the name of a process, in bytes.
+// maxProcess limits the length of the process name that a worker sends with its session, in bytes.
 const maxProcess = 128
 
-// sessionInPath returns the session about which its worker says something.
+// sessionInPath returns the session whose id is in the request path, or an error if there is no such session.
 func (x *exchange) sessionInPath() (*delivery.Session, error) {
 	if s, ok := x.Book.Session(x.names[0]); ok {
 		return s, nil
@@ -20,6 +20,8 @@ func (x *exchange) sessionInPath() (*delivery.Session, error) {
 	return nil, unknownSession()
 }
 
+// handleSessionStop records that the session's worker is stopping on purpose, so that the session's end does not count
+// as a crash.
 func (x *exchange) handleSessionStop() (any, error) {
 	s, err := x.sessionInPath()
 	if err != nil {
@@ -32,6 +34,7 @@ func (x *exchange) handleSessionStop() (any, error) {
 	return nil, nil
 }
 
+// handleSessionBlocked records that the worker's process is blocked, and cannot run any handler at the moment.
 func (x *exchange) handleSessionBlocked() (any, error) {
 	s, err := x.sessionInPath()
 	if err != nil {
@@ -42,7 +45,8 @@ func (x *exchange) handleSessionBlocked() (any, error) {
 	return nil, nil
 }
 
-// handleSession keeps a response open. Its end, whatever ends it, is the end of the session.
+// handleSession opens a worker session, and streams its events and pings to the client. The session ends when the
+// response ends, for whatever reason.
 func (x *exchange) handleSession() (any, error) {
 	process := x.r.Header.Get(api.HeaderProcess)
 	if len(process) > maxProcess {
@@ -75,10 +79,10 @@ func (x *exchange) handleSession() (any, error) {
 		case <-draining:
 			draining = nil
 			events = []api.Event{{Event: "draining"}}
-		case <-s.Context.Done(): // the book was closed
+		case <-s.Context.Done(): // the delivery registry was closed
 			return nil, nil
 		case <-x.stopping.Done():
-			if events = x.Book.Events(s); len(events) == 0 { // the last ones tell running handlers to stop
+			if events = x.Book.Events(s); len(events) == 0 { // send the last events, which tell running handlers to stop
 				return nil, nil
 			}
 		case <-x.r.Context().Done():

@@ -14,10 +14,10 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// maxSettlements bounds the entries of one list.
+// maxSettlements limits the number of settlements in one request.
 const maxSettlements = 100_000
 
-// readSettlements reads the list in the body, and checks it. An empty body is an empty list.
+// readSettlements parses and validates the list of settlements in the request body. An empty body is an empty list.
 func (x *exchange) readSettlements() ([]delivery.Settlement, error) {
 	text, err := x.readBody(x.limits.settleBytes, func() *api.Error {
 		return newError(api.CodePayloadTooLarge, "the list of settlements is too long: split it into several requests")
@@ -35,14 +35,15 @@ func (x *exchange) readSettlements() ([]delivery.Settlement, error) {
 	return delivery.Read(list)
 }
 
-// decodeSettlements reads any list of settlements.
+// decodeSettlements parses a JSON list of settlements. It is the general path for the lists that readAcks does not
+// handle.
 func decodeSettlements(text []byte) ([]api.Settlement, error) {
-	if gjson.GetBytes(text, "#").Int() > maxSettlements { // decoded, {} takes fifty times its size
+	if gjson.GetBytes(text, "#").Int() > maxSettlements { // count first: a decoded {} takes fifty times its size
 		return nil, newError(api.CodePayloadTooLarge, "a list is limited to %d settlements: split it into several requests", maxSettlements)
 	}
 	var written []struct {
 		api.Settlement
-		Cost json.RawMessage `json:"cost"` // spelled as in a publish: 4100.0 and "4100" are costs too
+		Cost json.RawMessage `json:"cost"` // as lenient as in a publish: 4100.0 and "4100" are valid
 	}
 	if err := decodeStrict(text, &written); err != nil {
 		cause := strings.TrimPrefix(err.Error(), "Settlement.") // the decoder names the embedded type
@@ -65,8 +66,8 @@ func decodeSettlements(text []byte) ([]api.Settlement, error) {
 	return list, nil
 }
 
-// readAcks reads a list of acks in the form in which JSON is written without spaces. It is false for everything else, also for what is
-// not JSON at all. Most pulls bring such a list, and this is several times faster than encoding/json.
+// readAcks is a fast path that parses a compact JSON list of plain acks. It returns false for any other input,
+// including invalid JSON. Most pulls send such a list, and this is several times faster than encoding/json.
 func readAcks(text string) ([]api.Settlement, bool) {
 	list := make([]api.Settlement, 0, len(text)/48+1)
 	rest, more := strings.CutPrefix(text, "[")
@@ -85,7 +86,7 @@ func readAcks(text string) ([]api.Settlement, bool) {
 	return nil, false
 }
 
-// isPlainASCII reports whether a JSON string has no escapes.
+// isPlainASCII reports whether text is printable ASCII that needs no escaping in a JSON string.
 func isPlainASCII(text string) bool {
 	for i := range len(text) {
 		if c := text[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
@@ -95,7 +96,7 @@ func isPlainASCII(text string) bool {
 	return true
 }
 
-// handleSettle carries out a list of settlements.
+// handleSettle applies the list of settlements in the request body, and returns the status of each.
 func (x *exchange) handleSettle() (any, error) {
 	list, err := x.readSettlements()
 	if err != nil {
@@ -104,13 +105,14 @@ func (x *exchange) handleSettle() (any, error) {
 	return api.SettleResponse{Results: x.applySettlements(list)}, nil
 }
 
-// applySettlements settles, also for a client that leaves. While a queue has no leader, a client is told before it gives up by itself.
+// applySettlements applies the settlements and returns their results, even if the client disconnects. It waits for at
+// most settleTimeout, so that the client gets a response before its own timeout if a queue has no leader.
 func (x *exchange) applySettlements(list []delivery.Settlement) []api.SettleResult {
 	_, results := x.Book.Begin(list)
 	return results(x.workCtx, x.limits.settleTimeout)
 }
 
-// settleErrorMessages has the messages for settlements that were not carried out.
+// settleErrorMessages maps the status of a failed settlement to the error message for the client.
 var settleErrorMessages = map[api.Status]string{
 	api.StatusUnknown:        "the token is invalid, or its queue is not configured at this agent: use an agent that has the queue",
 	api.StatusAlreadySettled: "a result was already reported for this delivery",
@@ -120,7 +122,8 @@ var settleErrorMessages = map[api.Status]string{
 	api.StatusUnavailable:    "the queue's leader has not confirmed the settlement yet: send the settlement again",
 }
 
-// settleHandler returns the handler of one settlement in the path, for shells.
+// settleHandler returns the handler for a route that settles one job with the given result, such as ack or nack. These
+// routes take the token in the path and no body, which suits shell scripts.
 func settleHandler(result api.Result) func(*exchange) (any, error) {
 	return func(x *exchange) (any, error) {
 		list, err := x.settlementInQuery(result)
@@ -141,7 +144,7 @@ func settleHandler(result api.Result) func(*exchange) (any, error) {
 	}
 }
 
-// settlementInQuery reads the settlement that a shell describes with path and parameters.
+// settlementInQuery builds a list with one validated settlement, from the token in the path and the query parameters.
 func (x *exchange) settlementInQuery(result api.Result) ([]delivery.Settlement, error) {
 	get := x.query.Get
 	s := api.Settlement{
@@ -157,7 +160,8 @@ func (x *exchange) settlementInQuery(result api.Result) ([]delivery.Settlement, 
 	return delivery.Read([]api.Settlement{s})
 }
 
-// syntaxErrorHint names the output or progress that precedes a syntax error in the same settlement. Apps often assemble these two by hand.
+// syntaxErrorHint returns a suffix for an error message if a settlement has a JSON syntax error in or after its output
+// or progress field. Otherwise it returns "". Apps often build these two fields by hand.
 func syntaxErrorHint(text []byte) string {
 	var syntax *json.SyntaxError
 	if !errors.As(json.Unmarshal(text, new(struct{})), &syntax) {

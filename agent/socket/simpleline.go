@@ -7,12 +7,13 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// maxSimpleLineBytes bounds the lines that readSimple takes. gjson validates by recursion, and a line this short cannot nest deeper than
-// encoding/json allows.
+// maxSimpleLineBytes is the longest line that readSimple accepts. gjson validates recursively, and a line this short
+// cannot nest deeper than encoding/json allows.
 const maxSimpleLineBytes = 16 << 10
 
-// readSimple reads the usual line at a fraction of encoding/json's cost; the members then share the line's memory. It returns false for
-// all other lines, so that encoding/json alone decides what is an error.
+// readSimple is a fast path that parses a short batch line with only common fields, much more cheaply than
+// encoding/json. The parsed fields alias text. It returns false for every other line, so that only encoding/json
+// decides what is an error.
 func (m *lineFields) readSimple(text []byte) bool {
 	if len(text) == 0 || len(text) > maxSimpleLineBytes || text[0] != '{' || !gjson.ValidBytes(text) {
 		return false
@@ -60,7 +61,7 @@ func (m *lineFields) simpleField(name string) *json.RawMessage {
 	return nil
 }
 
-// decodeLine reads the members of a line that is valid UTF-8.
+// decodeLine parses a batch line into its fields, using the fast path if possible. text must be valid UTF-8.
 func decodeLine(text []byte) (lineFields, error) {
 	var plain lineFields
 	if plain.readSimple(text) {
@@ -71,7 +72,8 @@ func decodeLine(text []byte) (lineFields, error) {
 	return m, err
 }
 
-// plainString returns the content of a valid JSON value, if that is a string without escapes.
+// plainString returns the content of raw if it is a JSON string without escapes, and false otherwise. raw must be valid
+// JSON or empty.
 func plainString(raw json.RawMessage) ([]byte, bool) {
 	if len(raw) == 0 || raw[0] != '"' || bytes.IndexByte(raw, '\\') >= 0 {
 		return nil, false

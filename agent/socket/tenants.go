@@ -9,15 +9,16 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Tenants looks after single tenants. It is safe for several goroutines. Errors that clients can act on are *api.Error.
+// Tenants inspects and manages individual tenants. It is safe for concurrent use. Errors that clients can act on have
+// the type *api.Error.
 type Tenants interface {
-	// Tenant describes a tenant.
+	// Tenant returns the details of one tenant of a queue.
 	Tenant(ctx context.Context, queue, key string) (*api.Tenant, error)
-	// Plan returns its plan in force.
+	// Plan returns the plan that currently applies to the tenant.
 	Plan(ctx context.Context, queue, key string) (*api.KeyPlan, error)
-	// SetPlan assigns one of the queue's plans, or with "" takes that back.
+	// SetPlan assigns one of the queue's plans to the tenant. An empty plan removes the assignment.
 	SetPlan(ctx context.Context, queue, key, plan string) (*api.KeyPlan, error)
-	// Erase removes all that the queue has of it. After an error, call it again.
+	// Erase removes all of the tenant's data from the queue. After an error, call it again.
 	Erase(ctx context.Context, queue, key string) (*api.Erased, error)
 }
 
@@ -53,7 +54,8 @@ func (x *exchange) handleUnsetPlan() (any, error) {
 	return x.Tenants.SetPlan(x.r.Context(), x.queue.Name, *x.key, "")
 }
 
-// handleErase goes on without its client: half an erasure helps nobody.
+// handleErase removes all of the tenant's data from the queue. It continues if the client disconnects, so that the
+// tenant is not left half erased.
 func (x *exchange) handleErase() (any, error) {
 	return x.Tenants.Erase(x.workCtx, x.queue.Name, *x.key)
 }

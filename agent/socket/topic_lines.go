@@ -10,11 +10,12 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/topics"
 )
 
-// broadcastChunk is how many bytes of a payload are encoded at a time. It is a multiple of three, so that base64 pads only the last piece.
+// broadcastChunk is how many bytes of a broadcast's payload are encoded at a time. It is a multiple of three, so that
+// base64 pads only the last chunk.
 const broadcastChunk = 6 << 10
 
-// writeBroadcast writes a broadcast as the JSON of an api.TopicLine. It encodes the payload piece by piece: subscribers share the
-// payload, and one that reads slowly must not hold an encoded copy of its own.
+// writeBroadcast writes b as one JSON line in the format of api.TopicLine. It encodes the payload in chunks, because
+// all subscribers share the payload, and a slow subscriber must not hold a full encoded copy.
 func writeBroadcast(w io.Writer, b *topics.Broadcast) error {
 	line := []byte("{")
 	if b.ContentType != "" {
@@ -41,12 +42,12 @@ func writeBroadcast(w io.Writer, b *topics.Broadcast) error {
 	return err
 }
 
-// appendEscaped appends text as the inside of a JSON string.
+// appendEscaped appends text to line with JSON string escaping, but without the surrounding quotes.
 func appendEscaped(line, text []byte) []byte {
 	quoted := bytes.NewBuffer(line)
 	out := json.NewEncoder(quoted)
 	out.SetEscapeHTML(false)
-	_ = out.Encode(string(text)) // cannot fail: a string into memory
+	_ = out.Encode(string(text)) // encoding a string into memory cannot fail
 	all := quoted.Bytes()
 	return append(all[:len(line)], all[len(line)+1:len(all)-len("\"\n")]...)
 }

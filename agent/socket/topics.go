@@ -14,18 +14,20 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// subscriberStopGrace is how long a subscriber has, once the server stops, to read what is being written to it.
+// subscriberStopGrace is how long a subscriber may keep reading after the server begins to stop, before its connection
+// is closed.
 const subscriberStopGrace = 200 * time.Millisecond
 
-// Topics passes broadcasts on. It is safe for several goroutines. Errors that clients can act on are *api.Error.
+// Topics relays broadcasts between apps. It is safe for concurrent use. Errors that clients can act on have the type
+// *api.Error.
 type Topics interface {
-	// Broadcast blocks until NATS has the broadcast.
+	// Broadcast sends b to the topic's current subscribers. It blocks until NATS has received it.
 	Broadcast(ctx context.Context, topic string, b topics.Broadcast) error
-	// Subscribe blocks until NATS has the subscription, for a few seconds at most.
+	// Subscribe subscribes to a topic. It blocks until NATS has registered the subscription, for a few seconds at most.
 	Subscribe(topic string) (*topics.Subscriber, error)
 }
 
-// topic returns the topic that the path names.
+// topic validates and returns the topic name in the request path.
 func (x *exchange) topic() (string, error) {
 	switch topic := x.names[0]; {
 	case len(topic) > api.MaxTopic:
@@ -37,7 +39,7 @@ func (x *exchange) topic() (string, error) {
 	}
 }
 
-// handleBroadcast sends the body to whoever subscribes to a topic at this moment.
+// handleBroadcast sends the request body to the topic's current subscribers.
 func (x *exchange) handleBroadcast() (any, error) {
 	if err := x.authorizePublish(); err != nil {
 		return nil, err
@@ -58,7 +60,7 @@ func (x *exchange) handleBroadcast() (any, error) {
 }
 
 func (x *exchange) readBroadcast() (b topics.Broadcast, err error) {
-	for name := range x.r.Header { // which of several mistakes is told first does not matter
+	for name := range x.r.Header { // it does not matter which error is reported first
 		if strings.HasPrefix(name, "Fairlead-") {
 			return b, invalidHeader("header %.64q is not allowed on a broadcast, which has only a payload and a Content-Type: remove the header", name)
 		}
@@ -76,7 +78,7 @@ func (x *exchange) readBroadcast() (b topics.Broadcast, err error) {
 	return b, err
 }
 
-// handleSubscribe keeps a response open, and writes a topic's broadcasts into it.
+// handleSubscribe streams a topic's broadcasts to the client, until the client disconnects or the server stops.
 func (x *exchange) handleSubscribe() (any, error) {
 	if err := x.authorizeSubscribe(); err != nil {
 		return nil, err
@@ -94,7 +96,7 @@ func (x *exchange) handleSubscribe() (any, error) {
 		return nil, err
 	}
 	defer s.Close()
-	// A subscriber that has stopped reading must not hold up the agent's stop.
+	// A subscriber that has stopped reading must not delay the agent's shutdown.
 	c := x.conn()
 	defer context.AfterFunc(x.stopping, func() { time.AfterFunc(subscriberStopGrace, func() { _ = c.Close() }) })()
 	x.writeHeader(http.StatusOK, api.TypeNDJSON, -1)
@@ -115,7 +117,7 @@ func (x *exchange) handleSubscribe() (any, error) {
 	return nil, nil
 }
 
-// authorizeSubscribe refuses a peer that may neither publish nor pull.
+// authorizeSubscribe returns an error unless the client may publish, or may pull from at least one capsule.
 func (x *exchange) authorizeSubscribe() error {
 	refusal := x.authorizePublish()
 	if refusal != nil && slices.ContainsFunc(x.Agent.Capsules(), func(c config.Capsule) bool { return x.authorizePull(&c) == nil }) {
@@ -124,8 +126,9 @@ func (x *exchange) authorizeSubscribe() error {
 	return refusal
 }
 
-// admitSubscriber counts the request's connection among the subscribers. They have an allowance of their own, so that no crowd of them
-// keeps workers and publishers out. The connection closes after the answer, whatever that is.
+// admitSubscriber counts the request's connection against the limit for subscribers instead of the general limit, so
+// that subscribers cannot lock out workers and publishers. The connection closes after the response, even if that is an
+// error.
 func (x *exchange) admitSubscriber() error {
 	x.w.Header()["Connection"] = []string{"close"}
 	if !x.subscribers.TryAcquire(1) {
@@ -137,7 +140,8 @@ func (x *exchange) admitSubscriber() error {
 	return nil
 }
 
-// writeBroadcasts writes all that waits for a subscriber. It reports whether the subscription goes on.
+// writeBroadcasts writes the subscriber's pending broadcasts, and a notice if any were dropped. It returns false if a
+// write failed or the server is stopping.
 func (x *exchange) writeBroadcasts(s *topics.Subscriber, topic string) bool {
 	for x.stopping.Err() == nil {
 		b, dropped := s.Take()
@@ -157,7 +161,7 @@ func (x *exchange) writeBroadcasts(s *topics.Subscriber, topic string) bool {
 	return false
 }
 
-// writeLine reports whether the client is still there.
+// writeLine writes one JSON line to a topic subscriber, and reports whether the write succeeded.
 func (x *exchange) writeLine(line api.TopicLine) bool {
 	out := json.NewEncoder(x.w)
 	out.SetEscapeHTML(false)

@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// parsePlan returns a plan's name as the queue spells it.
+// parsePlan finds the queue's plan that matches name, and returns its name as spelled in the configuration.
 func parsePlan(q *config.Queue, name string) (string, error) {
 	if _, ok := q.Plans[name]; ok {
 		return name, nil
@@ -38,7 +38,7 @@ func parseWeight(text string) (fairshare.Weight, error) {
 	return w, nil
 }
 
-// parseLevel reads a level's number or name; nil: none is given.
+// parseLevel parses a priority level of q, given by number or by name. It returns nil if text is empty.
 func parseLevel(q *config.Queue, text string) (*int, error) {
 	if text == "" {
 		return nil, nil
@@ -56,6 +56,8 @@ func parseLevel(q *config.Queue, text string) (*int, error) {
 	return &n, nil
 }
 
+// parseReplace parses the replace option of a publish, which is a boolean or a duration. A duration implies true, and
+// limits how long repeated replacements can postpone the job.
 func parseReplace(text string) (replace bool, within time.Duration, err error) {
 	if replace, err = parse.Bool(text); err == nil {
 		return replace, 0, nil
@@ -66,7 +68,8 @@ func parseReplace(text string) (replace bool, within time.Duration, err error) {
 	return true, within, nil
 }
 
-// parseCompress reports whether a message asks to be compressed. If not, the queue decides.
+// parseCompress parses the compress option of a publish, and reports whether it requests compression. If it does not,
+// the queue's setting applies.
 func parseCompress(text string) (bool, error) {
 	if strings.EqualFold(strings.TrimSpace(text), payload.Encoding) {
 		return true, nil

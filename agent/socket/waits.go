@@ -15,23 +15,25 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// maxWaitLine has room for the longest id, all of it escaped.
+// maxWaitLine limits the length of a line in a jobs/wait request. It is enough for the longest id with every byte
+// escaped.
 const maxWaitLine = 32 << 10
 
-// waitStream is one call in which a client waits for many jobs. Its request's goroutine reads the lines, and the agent calls back
-// with each answer.
+// waitStream is a jobs/wait request, in which a client waits for many jobs on one connection. The request's goroutine
+// reads one wait from each line, and the agent's callbacks write the results.
 type waitStream struct {
 	*exchange
-	ctx       context.Context // ends when the client is gone or the server stops
+	ctx       context.Context // ends when the client disconnects or the server stops
 	cancel    context.CancelFunc
 	pending   sync.WaitGroup
-	writeMu   sync.Mutex // to write; held across I/O, which the connection's write timeout bounds
-	cancelsMu sync.Mutex // of cancels
-	// cancels has the waits under way, by their refs.
+	writeMu   sync.Mutex // serializes writes; held during I/O, which the write timeout bounds
+	cancelsMu sync.Mutex // guards cancels
+	// cancels holds the cancel function of each pending wait, by the ref that the client gave it.
 	cancels map[uint64]context.CancelFunc
 }
 
-// handleWaitForJobs answers each line of the body when its job has ended, in any order, while it reads on.
+// handleWaitForJobs reads one job reference from each line of the request body, and writes a result line when that job
+// ends. Results can come in any order, and are written while the body is still being read.
 func (x *exchange) handleWaitForJobs() (any, error) {
 	if err := x.authorizeLookup(); err != nil {
 		return nil, err
@@ -42,13 +44,13 @@ func (x *exchange) handleWaitForJobs() (any, error) {
 	if err := x.rc.EnableFullDuplex(); err != nil {
 		return nil, err
 	}
-	// The first byte before the head, as in a batch.
+	// Read the first byte before writing the response header, so that a client that waits for "100 Continue" gets it.
 	in := bufio.NewReader(x.r.Body)
 	x.extendReadDeadline()
 	if _, err := in.Peek(1); err != nil && !errors.Is(err, io.EOF) {
 		return nil, x.bodyError(err)
 	}
-	x.finishBody() // silence is no fault from here on
+	x.finishBody() // from now on, the client may stay silent
 	x.w.Header()["Connection"] = []string{"close"}
 	x.writeHeader(http.StatusOK, api.TypeNDJSON, -1)
 	_ = x.rc.Flush()
@@ -89,7 +91,8 @@ func (s *waitStream) readLines(in io.Reader) {
 	}
 }
 
-// handleLine starts or cancels a wait.
+// handleLine starts the wait that one request line describes. If w.Cancel is set, it cancels the pending wait with the
+// same ref instead.
 func (s *waitStream) handleLine(w *api.JobWait) error {
 	s.cancelsMu.Lock()
 	defer s.cancelsMu.Unlock()
@@ -125,14 +128,14 @@ func (s *waitStream) handleLine(w *api.JobWait) error {
 		s.cancelsMu.Lock()
 		delete(s.cancels, w.Ref)
 		s.cancelsMu.Unlock()
-		if ctx.Err() == nil || s.ctx.Err() != nil { // a cancelled wait gets no answer
+		if ctx.Err() == nil || s.ctx.Err() != nil { // a cancelled wait gets no result
 			s.writeResult(w, job, err)
 		}
 	})
 	return nil
 }
 
-// findAgain looks a job up without waiting.
+// findAgain looks up the current state of the job that w identifies, without waiting for the job to end.
 func (s *waitStream) findAgain(w *api.JobWait) (job *api.Job, err error) {
 	done := make(chan struct{})
 	s.Agent.FollowJob(s.ctx, s.queue, w, 0, func(found *api.Job, foundErr error) {
@@ -143,12 +146,14 @@ func (s *waitStream) findAgain(w *api.JobWait) (job *api.Job, err error) {
 	return job, err
 }
 
-// writeResult writes one line. While too many large jobs wait for clients to read, it lets go of its own, and finds it again in its turn.
+// writeResult writes the result line of one wait. If too many bytes of results are already waiting to be written, it
+// drops job to save memory, and looks the job up again when it can write.
 func (s *waitStream) writeResult(w *api.JobWait, job *api.Job, err error) {
+	// An ended job without history is never dropped: it could not be found again, and it has no output anyway.
 	again := false
 	if size := variableSize(job); s.unread.TryAcquire(size) {
 		defer s.unread.Release(size)
-	} else if again = s.queue.History != nil || !job.State.Ended(); again { // otherwise it is gone, and has no output
+	} else if again = s.queue.History != nil || !job.State.Ended(); again {
 		job = nil
 	}
 	s.writeMu.Lock()
@@ -169,7 +174,7 @@ func (s *waitStream) writeResult(w *api.JobWait, job *api.Job, err error) {
 	}
 }
 
-// variableSize returns the bytes of a job's parts that can be large.
+// variableSize returns the total bytes of a job's output and error texts, which are the parts that can be large.
 func variableSize(job *api.Job) (size int64) {
 	if job == nil {
 		return 0

@@ -10,47 +10,53 @@ import (
 )
 
 const (
-	// minWindow, initialWindow and maxWindow are how many lines of a batch may be under way: at least, at first and at most.
+	// minWindow, initialWindow and maxWindow are the minimum, initial and maximum number of a batch's lines that may be
+	// in flight.
 	minWindow     = 8
 	initialWindow = 64
 	maxWindow     = 1024
-	// maxGroupedLines is how many lines that share syncs may be under way: one full group is stored while the next one is read.
+	// maxGroupedLines limits the in-flight lines that share disk syncs. It allows one full group to be stored while the
+	// next is read.
 	maxGroupedLines = 2 * maxWindow
-	// slowLineThreshold is how long a line may take before the window counts as too wide. The window at most doubles in a round trip, so the
-	// slowest line takes about twice as long: half of the time that a publish waits for its answer.
+	// slowLineThreshold is the publish latency above which the window shrinks. The window at most doubles in a round
+	// trip, so the slowest line takes about twice this long, which is half of the publish timeout.
 	slowLineThreshold = wire.AnswerWait / 4
 )
 
-// window bounds the lines of one batch that are under way, and fits that bound to the server. A server that syncs each write answers
-// a burst only after all of its syncs, so a fixed bound is either too small for a fast server, or lets a slow one's answers time out.
+// window limits how many lines of one batch are in flight, and adapts the limit to the NATS server's speed. A server
+// that syncs each write acknowledges a burst only after all of its syncs. A fixed limit would therefore be too small
+// for a fast server, or cause timeouts on a slow one.
 //
-// Each line that is stored quickly widens the window by one, and each slow one narrows it by one. A line that stores nothing leaves
-// it alone: a duplicate or a refusal needs no sync, and silence says nothing about speed.
+// Each line that is stored quickly grows the window by one, and each slow line shrinks it by one. A line that stores
+// nothing leaves the size unchanged: a duplicate or a rejection needs no sync, and a missing response says nothing
+// about speed.
 //
-// While the broker groups a queue's publishes, it protects the server by itself, and a larger group needs no more syncs. Lines that are
-// expected to join a group therefore have a wide, fixed bound of their own, and leave the fitted bound alone. A line that joins a group
-// unexpectedly never counts as slow. Otherwise several busy agents would keep each other's windows too narrow for groups.
+// While the broker groups a queue's publishes to share syncs, it protects the server itself, and a larger group needs
+// no more syncs. Lines that are expected to join a group therefore have a separate, large, fixed limit, and do not
+// affect the adaptive one. A line that joins a group unexpectedly never counts as slow. Otherwise several busy agents
+// would keep each other's windows too small for grouping.
 //
-// One goroutine calls enter; any may call leave.
+// Only one goroutine may call enter. Any goroutine may call leave.
 type window struct {
-	freed chan struct{} // leave tells enter; it holds one
+	freed chan struct{} // leave signals a blocked enter; capacity 1
 
 	mu       sync.Mutex
 	size     int
-	inFlight int // lines within size
-	grouped  int // lines within maxGroupedLines
+	inFlight int // lines that count against size
+	grouped  int // lines that count against maxGroupedLines
 }
 
-// ticket is a line's place in the window.
+// ticket records when and how a batch line entered the window. It is passed to leave when the line's publish completes.
 type ticket struct {
 	since   time.Time
-	load    int  // lines under way when it entered, itself included
+	load    int  // lines in flight when it entered, including itself
 	grouped bool // it was expected to join a group
 }
 
 func newWindow() *window { return &window{freed: make(chan struct{}, 1), size: initialWindow} }
 
-// enter waits until another line may start, or ctx ends. grouped says that the line is expected to share its sync with others.
+// enter blocks until the window has room for another line, or ctx ends. grouped says that the line is expected to share
+// a disk sync with other publishes.
 func (w *window) enter(ctx context.Context, grouped bool) (ticket, error) {
 	for {
 		if load, ok := w.tryEnter(grouped); ok {
@@ -78,7 +84,8 @@ func (w *window) tryEnter(grouped bool) (load int, ok bool) {
 	return *count, true
 }
 
-// leave ends a line with its outcome. It does not block.
+// leave frees a line's place in the window, and adjusts the window's size by the result and latency of its publish. It
+// does not block.
 func (w *window) leave(t ticket, receipt broker.Receipt, err error) {
 	slow := time.Since(t.since) > slowLineThreshold && !receipt.Grouped
 	w.mu.Lock()
@@ -91,7 +98,7 @@ func (w *window) leave(t ticket, receipt broker.Receipt, err error) {
 	case t.grouped, err != nil, receipt.Duplicate:
 	case slow:
 		w.size = max(w.size-1, minWindow)
-	case w.size < 2*t.load: // a trickle does not show that the server can take a burst
+	case w.size < 2*t.load: // light load does not prove that the server can handle a burst
 		w.size = min(w.size+1, maxWindow)
 	}
 	w.mu.Unlock()

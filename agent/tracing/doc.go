@@ -1,27 +1,29 @@
-// Package tracing tells OpenTelemetry of the life of messages: as spans of publishes, waits, deliveries and settlements,
-// which belong to the trace that a message carries in its own traceparent header.
+// Package tracing records the life of each job as OpenTelemetry spans for its publish, wait, deliveries and
+// settlements. The spans belong to the trace in the job's traceparent header.
 //
-//	app's span ─> publish ─┬─> wait     from when JetStream stored it to its first delivery
-//	                       ├─> deliver  from the hand-over to its end ─> settle  until JetStream has confirmed it
-//	                       └─> the handler's span, in whichever process works on the message
+//	app's span ─> publish ─┬─> wait     from when JetStream stored the job to its first delivery
+//	                       ├─> deliver  from the delivery to its end ─> settle  until JetStream has confirmed it
+//	                       └─> the handler's span, in whichever process runs the job
 //
-// A publish with a traceparent makes a child of it, and one without begins a trace. The message is stored with the context
-// of its publish span instead of what its publisher sent; so whoever continues the message's trace hangs under the publish.
-// A message that was published without an agent keeps what it has; without a context, its delivery begins a trace.
+// If a publish has a traceparent, the publish span is a child of that span. Otherwise it starts a new trace. The job is
+// stored with the context of the publish span instead of the publisher's context, so later spans of the job are
+// children of the publish span. A job that was published without an agent keeps its own context. If it has none, its
+// delivery starts a new trace.
 //
-// It is off unless the standard OTEL_ variables of the environment ask for it, see [FromEnvironment].
+// Tracing is off unless the standard OTEL_ environment variables enable it; see [FromEnvironment].
 //
 // # Guarantees
 //
-//   - A nil [Tracer] is off: nothing is called, and headers pass byte for byte.
-//   - No publish and no delivery waits for a collector. Spans wait in a queue of bounded size (OTEL_BSP_MAX_QUEUE_SIZE, 2048);
-//     what does not fit is dropped.
-//   - What somebody set and cannot be used is an error, all mistakes at once, and never repeats a value that can be secret.
-//   - Attributes hold no payload, no header, no id and no tenant key.
-//   - Stop sends what is left, and gives up when its context ends.
+//   - A nil [Tracer] means that tracing is off: nothing is called, and headers pass through unchanged.
+//   - Publishes and deliveries never wait for a collector. Spans are buffered in a bounded queue
+//     (OTEL_BSP_MAX_QUEUE_SIZE, 2048), and dropped if it is full.
+//   - An invalid setting is an error. The error lists all invalid settings at once, and never quotes a value that may
+//     be secret.
+//   - Span attributes contain no payload, header, job id or tenant key.
+//   - Stop exports the remaining spans, and gives up when its context ends.
 //
 // # Non-guarantees
 //
-//   - Spans of deliveries and waits are made when these are over: those of a process that is killed are lost.
-//   - The time of a wait is told by two clocks, the server's and this host's.
+//   - Spans for waits and deliveries are created when these end, so they are lost if the process is killed.
+//   - The duration of a wait compares two clocks: the NATS server's and this host's.
 package tracing

@@ -21,22 +21,23 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/logthrottle"
 )
 
-// Process is the process that is traced.
+// Process describes the process to be traced, and gives access to its environment and log.
 type Process struct {
-	// Lookup is os.LookupEnv, or what stands for it. What the SDK itself reads, it reads from the process's environment.
+	// Lookup is os.LookupEnv or a substitute. The OpenTelemetry SDK reads its own variables directly from the process's
+	// environment.
 	Lookup  func(name string) (string, bool)
 	Logger  hclog.Logger
 	Version string
 	Agent   string // the agent's id
 }
 
-// FromEnvironment returns the Tracer that the OTEL_ variables ask for, or nil when they ask for none: that is when none of
-// OTEL_TRACES_EXPORTER, OTEL_EXPORTER_OTLP_ENDPOINT and OTEL_EXPORTER_OTLP_TRACES_ENDPOINT is set, or the first says none, or
-// OTEL_SDK_DISABLED says true. Errors wrap [ErrEnvironment] and name every variable that cannot be used. The collector need
-// not be there.
+// FromEnvironment returns a Tracer configured by the OTEL_ environment variables, or nil if they do not enable tracing.
+// Tracing is enabled if OTEL_TRACES_EXPORTER, OTEL_EXPORTER_OTLP_ENDPOINT or OTEL_EXPORTER_OTLP_TRACES_ENDPOINT is set,
+// unless OTEL_TRACES_EXPORTER is none or OTEL_SDK_DISABLED is true. Errors wrap [ErrEnvironment] and name every invalid
+// variable. The collector does not have to be reachable.
 //
-// What cannot be sent later on is logged, at most twice a minute. The SDK reports that process-wide, so that the log is that
-// of the last call.
+// Later export failures are logged at most twice a minute. The SDK has one error handler for the whole process, so they
+// go to the logger of the most recent call.
 func FromEnvironment(ctx context.Context, p Process) (*Tracer, error) {
 	e := environment(p.Lookup)
 	if !e.tracingEnabled() {
@@ -47,7 +48,7 @@ func FromEnvironment(ctx context.Context, p Process) (*Tracer, error) {
 	}
 	res, err := resource.New(ctx, resource.WithTelemetrySDK(), resource.WithHost(),
 		resource.WithAttributes(semconv.ServiceName("fairlead"), semconv.ServiceVersion(p.Version), semconv.ServiceInstanceID(p.Agent)),
-		resource.WithFromEnv()) // the last one wins
+		resource.WithFromEnv()) // the last option takes precedence
 	if err != nil {
 		return nil, fmt.Errorf("%w: OTEL_RESOURCE_ATTRIBUTES is not a list such as team=payments,stage=live", ErrEnvironment)
 	}
@@ -64,18 +65,18 @@ func FromEnvironment(ctx context.Context, p Process) (*Tracer, error) {
 	return New(sdk.NewBatchSpanProcessor(exporter), res), nil
 }
 
-// setting is an environment variable, and its valid values.
+// setting describes an environment variable and its valid values.
 type setting struct {
-	name    string // OTEL_…; else that of an exporter, which can be set for traces alone
-	pattern string // a regular expression for the whole value; "" is a file that can be read
-	hint    string // what would be right
-	// secret is of values that can have a password in them, and are never repeated.
+	name    string // a full OTEL_ name, or the suffix of an exporter variable; see find
+	pattern string // must match the whole value; if empty, the value must name a readable file
+	hint    string // describes the valid values in error messages
+	// secret is true if the value may contain a password, and must not appear in error messages.
 	secret bool
 }
 
 const numberPattern = "[1-9][0-9]{0,5}"
 
-// settings are all that are checked, and the first one also when nobody asks for traces.
+// settings lists the variables that are validated. The first is validated even if tracing is off.
 var settings = []setting{
 	{name: "OTEL_SDK_DISABLED", pattern: "(?i)true|false", hint: "true or false"},
 	{name: "OTEL_TRACES_EXPORTER", pattern: "(?i)otlp|none", hint: "otlp or none"},
@@ -87,7 +88,7 @@ var settings = []setting{
 	{name: "CERTIFICATE"}, {name: "CLIENT_CERTIFICATE"}, {name: "CLIENT_KEY"},
 	{name: "OTEL_TRACES_SAMPLER", pattern: "(?i)(parentbased_)?(always_on|always_off|traceidratio)", hint: "always_on, always_off or traceidratio, optionally with the prefix parentbased_"},
 	{name: "OTEL_TRACES_SAMPLER_ARG", pattern: `0|1|[01]?\.[0-9]+|[0-9.]+e-[0-9]+`, hint: "a number from 0 to 1"},
-	// A message carries the headers of W3C Trace Context, and nothing else of this kind.
+	// Jobs carry only the headers of W3C Trace Context, so other propagators cannot work.
 	{name: "OTEL_PROPAGATORS", pattern: `\s*(tracecontext|baggage)\s*(,\s*(tracecontext|baggage)\s*)*`, hint: "tracecontext, because jobs carry no other format"},
 	{name: "OTEL_BSP_SCHEDULE_DELAY", pattern: numberPattern, hint: "a whole number of milliseconds, without a unit"},
 	{name: "OTEL_BSP_EXPORT_TIMEOUT", pattern: numberPattern, hint: "a whole number of milliseconds, without a unit"},
@@ -95,11 +96,12 @@ var settings = []setting{
 	{name: "OTEL_BSP_MAX_EXPORT_BATCH_SIZE", pattern: numberPattern, hint: "a whole number"},
 }
 
-// environment looks variables up.
+// environment looks up environment variables, like os.LookupEnv.
 type environment func(name string) (string, bool)
 
-// find returns a setting and the variable that it is in: for an exporter the one for traces alone, else the common one. Empty is unset,
-// as the specification says.
+// find returns the value of a setting, and the name of the variable that supplied it. For an exporter setting such as
+// "ENDPOINT", the variable for traces takes precedence over the general one. An empty value counts as unset, as the
+// OpenTelemetry specification requires.
 func (e environment) find(name string) (value, variable string) {
 	variables := []string{name}
 	if !strings.HasPrefix(name, "OTEL_") {
@@ -119,13 +121,14 @@ func (e environment) get(name string) string {
 	return value
 }
 
-// tracingEnabled reports whether anybody asks for traces.
+// tracingEnabled reports whether the environment turns tracing on.
 func (e environment) tracingEnabled() bool {
 	exporter := e.get("OTEL_TRACES_EXPORTER")
 	return !strings.EqualFold(e.get("OTEL_SDK_DISABLED"), "true") && exporter != "none" && (exporter != "" || e.get("ENDPOINT") != "")
 }
 
-// check names all that is set and cannot be used.
+// check validates the settings in list that have a value. It returns one error that names all the invalid variables, or
+// nil.
 func (e environment) check(list []setting) error {
 	var problems []string
 	for _, s := range list {
@@ -136,7 +139,7 @@ func (e environment) check(list []setting) error {
 		if s.pattern == "" {
 			if _, err := os.ReadFile(value); err != nil {
 				if named, ok := errors.AsType[*fs.PathError](err); ok {
-					err = named.Err // without the path, which may be the key itself
+					err = named.Err // omit the path, which may be the private key itself
 				}
 				problems = append(problems, fmt.Sprintf("%s names a file that cannot be read: %v", variable, err))
 			}

@@ -2,5 +2,6 @@ package tracing
 
 import "errors"
 
-// ErrEnvironment is when variables of the environment ask for traces in a way that cannot be. No span is made.
+// ErrEnvironment is wrapped by the error of FromEnvironment if a tracing variable has an invalid value. No Tracer is
+// created.
 var ErrEnvironment = errors.New("an environment variable for tracing is invalid")

@@ -19,7 +19,7 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// Attributes that the conventions have no name for.
+// Span attributes for which the OpenTelemetry semantic conventions have no name.
 const (
 	attributePriority = attribute.Key("fairlead.priority")
 	attributeAttempt  = attribute.Key("fairlead.attempt")
@@ -27,24 +27,25 @@ const (
 	attributeResult   = attribute.Key("fairlead.result")
 )
 
-// propagator reads and writes the context that a message carries: the headers of W3C Trace Context.
+// propagator reads and writes the W3C Trace Context headers of a job.
 var propagator = propagation.TraceContext{}
 
-// Tracer makes spans. Its methods are safe for several goroutines, and do not block.
+// Tracer creates the spans for jobs. It is safe for concurrent use, and only Stop blocks.
 type Tracer struct {
 	provider *sdk.TracerProvider
 	tracer   trace.Tracer
 }
 
-// New returns a Tracer whose spans go to a processor.
+// New returns a Tracer that sends its spans to the given processor. res identifies this process in the spans.
 func New(spans sdk.SpanProcessor, res *resource.Resource) *Tracer {
-	// The sampler is what OTEL_TRACES_SAMPLER says, and else that of the parent, and always without one.
+	// The SDK takes the sampler from OTEL_TRACES_SAMPLER. By default it follows the parent span's decision, and samples
+	// every span without a parent.
 	provider := sdk.NewTracerProvider(sdk.WithSpanProcessor(spans), sdk.WithResource(res))
 	return &Tracer{provider: provider, tracer: provider.Tracer("github.com/fairlead/fairlead")}
 }
 
-// Stop sends the spans that are left, and waits for that until ctx ends at most. The tracer is of no use afterwards. It can
-// be called twice, and of a nil Tracer.
+// Stop exports the remaining spans, and waits until that is done or ctx ends. The Tracer cannot be used afterwards.
+// Stop can be called more than once, and on a nil Tracer.
 func (t *Tracer) Stop(ctx context.Context) error {
 	if t == nil {
 		return nil
@@ -52,7 +53,8 @@ func (t *Tracer) Stop(ctx context.Context) error {
 	return t.provider.Shutdown(ctx)
 }
 
-// Publish begins the span of a publish, and gives p its context. The caller ends the span with the result, once.
+// Publish starts the span for a publish, and writes the span's trace context into p.Headers. The caller must call end
+// once, with the result of the publish.
 func (t *Tracer) Publish(queue string, p *broker.Publication) (end func(broker.Receipt, error)) {
 	ctx := propagator.Extract(context.Background(), propagation.MapCarrier(p.Headers))
 	ctx, span := t.tracer.Start(ctx, "publish "+queue, trace.WithSpanKind(trace.SpanKindProducer), trace.WithAttributes(
@@ -60,7 +62,7 @@ func (t *Tracer) Publish(queue string, p *broker.Publication) (end func(broker.R
 		semconv.MessagingOperationName("publish"), semconv.MessagingOperationTypeSend,
 		semconv.MessagingMessageBodySize(len(p.Data)),
 	))
-	headers := maps.Clone(p.Headers) // the caller's own stay as they are
+	headers := maps.Clone(p.Headers) // do not modify the caller's map
 	if headers == nil {
 		headers = map[string]string{}
 	}
@@ -81,7 +83,8 @@ func (t *Tracer) Publish(queue string, p *broker.Publication) (end func(broker.R
 	}
 }
 
-// errorType is the code of an error. Its text can have more in it than a trace should.
+// errorType returns the API code of err for a span, or "_OTHER" if it has none. The error's text is not used, because
+// it may contain data that does not belong in a trace.
 func errorType(err error) string {
 	if e := new(api.Error); errors.As(err, &e) {
 		return string(e.Code)
@@ -89,22 +92,24 @@ func errorType(err error) string {
 	return "_OTHER"
 }
 
-// Handed implements delivery.Observer: the wait of a message is over.
+// Handed implements delivery.Observer. For each first attempt that belongs to a trace, it records a span for the job's
+// wait in the queue.
 func (t *Tracer) Handed(ds []delivery.Delivery) {
 	now := time.Now()
 	for i := range ds {
 		m := ds[i].Message
 		ctx := messageContext(m)
 		if m.Attempt > 1 || !trace.SpanContextFromContext(ctx).IsValid() {
-			continue // it has waited for its backoff, too; or belongs to no trace yet
+			continue // the wait would include a backoff, or the job has no trace yet
 		}
-		began := now.Add(min(m.EnqueuedAt.Sub(now), 0)) // clocks of two hosts can disagree about a wait
+		began := now.Add(min(m.EnqueuedAt.Sub(now), 0)) // the hosts' clocks can differ, so never start in the future
 		_, span := t.tracer.Start(ctx, "wait "+m.Queue, trace.WithTimestamp(began), messageAttributes(m, "wait"))
 		span.End(trace.WithTimestamp(now))
 	}
 }
 
-// Ended implements delivery.Observer: a delivery is over, and the settlement that ended it.
+// Ended implements delivery.Observer. It records a span for the delivery, and a child span for the settlement if the
+// app settled the job.
 func (t *Tracer) Ended(m *broker.Message, how delivery.Result, took delivery.Took) {
 	now := time.Now()
 	result := trace.WithAttributes(attributeAttempt.Int(m.Attempt), attributeResult.String(how.String()))
@@ -122,12 +127,12 @@ func (t *Tracer) Ended(m *broker.Message, how delivery.Result, took delivery.Too
 	span.End(trace.WithTimestamp(now))
 }
 
-// messageContext returns the trace that a message belongs to.
+// messageContext returns a context with the trace context from the job's headers, if it has any.
 func messageContext(m *broker.Message) context.Context {
 	return propagator.Extract(context.Background(), propagation.MapCarrier(m.Headers))
 }
 
-// messageAttributes describes a message, and what is done with it.
+// messageAttributes returns the span attributes that describe a job and the operation performed on it.
 func messageAttributes(m *broker.Message, operation string) trace.SpanStartEventOption {
 	return trace.WithAttributes(
 		semconv.MessagingSystemKey.String("nats"), semconv.MessagingDestinationName(m.Queue), semconv.MessagingOperationName(operation),
