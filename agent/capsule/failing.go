@@ -7,33 +7,37 @@ import (
 )
 
 const (
-	// failingSpan is how far apart two losses are, at least, for the app to count as failing.
+	// failingSpan is the minimum time between the first and the latest loss of jobs for an app to count as failing.
 	failingSpan = 2 * time.Second
-	// oneLoss is what counts as one loss: an app that dies loses all it has at once.
-	oneLoss = 100 * time.Millisecond
-	// suspension is for how long a failing app comes behind others. It doubles each time, up to maxSuspensions times.
-	suspension     = 30 * time.Second
-	maxSuspensions = 5
+	// lossMergeWindow is the time within which lost jobs count as a single loss, because a crashing app loses all of
+	// its jobs at once.
+	lossMergeWindow = 100 * time.Millisecond
+	// baseSuspension is how long a failing app is first ranked behind other consumers. The time doubles with each
+	// further suspension, at most maxSuspensionDoublings times.
+	baseSuspension         = 30 * time.Second
+	maxSuspensionDoublings = 5
 )
 
-// failing watches an app that dies with what it gets, again and again, beside an agent that is well. While it finishes
-// nothing in between, it must not hold a lease, or hold others back: it counts as absent for a time, unless nobody else is
-// there. A message that kills every app is not the app's fault, but others do no worse with it.
-type failing struct {
-	losses int       // since the app last settled something
-	first  time.Time // of them
-	last   time.Time
-	until  time.Time // suspended; zero is not
-	times  int       // suspensions since the app last settled something
+// failureTracker detects an app that crashes repeatedly without settling any job, while its agent stays healthy. Such
+// an app must not hold a consumer lease or make other consumers back off. It is therefore suspended: it counts as
+// absent for a while, unless there is no other consumer. If the cause is a job that crashes every app, the suspension
+// is unfair but harmless.
+type failureTracker struct {
+	losses      int       // losses since the last settlement or suspension
+	first       time.Time // when the first of these losses happened
+	last        time.Time
+	until       time.Time // when the suspension ends; zero if there is none
+	suspensions int       // suspensions since the app last settled a job
 }
 
-// note takes in how a message left the app's hands.
-func (f *failing) note(how queue.Result, now time.Time) {
+// record updates the tracker with the result of a delivery. Any settlement by the app resets the tracker. Repeated
+// losses that span at least failingSpan start a suspension.
+func (f *failureTracker) record(how queue.Result, now time.Time) {
 	switch how {
 	case queue.Ack, queue.Nack, queue.Reject, queue.Snooze:
-		*f = failing{}
+		*f = failureTracker{}
 	case queue.Lost:
-		if f.suspended(now) || f.losses > 0 && now.Sub(f.last) < oneLoss {
+		if f.suspended(now) || f.losses > 0 && now.Sub(f.last) < lossMergeWindow {
 			return
 		}
 		if f.losses == 0 {
@@ -42,17 +46,17 @@ func (f *failing) note(how queue.Result, now time.Time) {
 		f.losses++
 		f.last = now
 		if f.losses > 1 && now.Sub(f.first) >= failingSpan {
-			f.until = now.Add(suspension << f.times)
-			f.times = min(f.times+1, maxSuspensions)
+			f.until = now.Add(baseSuspension << f.suspensions)
+			f.suspensions = min(f.suspensions+1, maxSuspensionDoublings)
 			f.losses = 0
 		}
 	}
 }
 
-func (f *failing) suspended(now time.Time) bool { return now.Before(f.until) }
+func (f *failureTracker) suspended(now time.Time) bool { return now.Before(f.until) }
 
-// next is when the suspension ends; the zero time without one.
-func (f *failing) next(now time.Time) time.Time {
+// suspensionEnd returns a time just after the current suspension ends, or the zero time if the app is not suspended.
+func (f *failureTracker) suspensionEnd(now time.Time) time.Time {
 	if !f.suspended(now) {
 		return time.Time{}
 	}

@@ -15,25 +15,29 @@ import (
 //go:embed page
 var files embed.FS
 
-// kinds are the content types of the page's files, which hosts do not agree on.
-var kinds = map[string]string{
+// contentTypes maps the extensions of the embedded files to their content types. It is hard-coded, because the MIME
+// tables of hosts differ.
+var contentTypes = map[string]string{
 	".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8", ".svg": "image/svg+xml",
 	".txt": "text/plain; charset=utf-8",
 }
 
-// pages matches the addresses that index.html answers. Its script picks the view: see page/routes.js.
-var pages = regexp.MustCompile(`^/(agent|search|queues/[^/]+(/tenant|/delayed|/dead|/jobs(/[0-9]+)?)?)?$`)
+// pagePaths matches the URL paths that are served with index.html. The page's script chooses the view; see
+// page/routes.js.
+var pagePaths = regexp.MustCompile(`^/(agent|search|queues/[^/]+(/tenant|/delayed|/dead|/jobs(/[0-9]+)?)?)?$`)
 
-// policy lets the page load its own files and ask its own server, and nothing else; and nobody may put it into a frame.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+// contentSecurityPolicy allows the page to load files and make requests only from its own origin. It also forbids
+// embedding the page in a frame.
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// mayActHeader tells the page that its browser opened a link, and may act.
+// mayActHeader is the response header that tells the page that the browser has signed in, and may perform operator
+// actions.
 const mayActHeader = "Fairlead-May-Act"
 
 type handler struct {
 	Options
-	hosts   hosts
-	lookups chan struct{} // holds one element for each job lookup under way
+	hosts   allowedHosts
+	lookups chan struct{} // a semaphore that limits concurrent lookups
 
 	links, sessions secrets
 	origin          http.CrossOriginProtection
@@ -42,7 +46,7 @@ type handler struct {
 // ServeHTTP implements http.Handler.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
-	header.Set("Content-Security-Policy", policy)
+	header.Set("Content-Security-Policy", contentSecurityPolicy)
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("Referrer-Policy", "no-referrer")
 	header.Set("Cross-Origin-Resource-Policy", "same-origin")
@@ -52,8 +56,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !h.hosts.allows(r.Host):
 		http.Error(w, "open the dashboard at the address in listen.dashboard_http, or at localhost through a port-forward", http.StatusMisdirectedRequest)
 		return
-	case strings.HasPrefix(r.URL.Path, "/v1/queues/"): // the page needs no other calls
-		h.act(w, r)
+	case strings.HasPrefix(r.URL.Path, "/v1/queues/"): // the page needs no other admin routes
+		h.forwardAction(w, r)
 		return
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		header.Set("Allow", "GET, HEAD")
@@ -65,7 +69,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, "the agent's status is unavailable: "+err.Error(), http.StatusServiceUnavailable)
 			return
 		}
-		if h.mayAct(r) {
+		if h.hasSession(r) {
 			header.Set(mayActHeader, "yes")
 		} else {
 			o = withoutAppData(o)
@@ -76,29 +80,29 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeJSON(w, h.Overviews.History())
 		return
 	case r.URL.Path == "/tenant" && h.Tenants != nil:
-		h.tenant(w, r)
+		h.serveTenant(w, r)
 		return
 	case r.URL.Path == "/profile" && h.Profiles != nil:
-		h.profile(w, r)
+		h.serveProfile(w, r)
 		return
 	case r.URL.Path == "/jobs" && h.Jobs != nil:
-		h.jobs(w, r)
+		h.serveJobs(w, r)
 		return
 	}
 	if link, ok := strings.CutPrefix(r.URL.Path, enterPath); ok {
-		h.enter(w, r, link)
+		h.signIn(w, r, link)
 		return
 	}
 	serveFile(w, r)
 }
 
-// serveFile answers with an embedded file of a known kind, and never lists a folder.
+// serveFile serves an embedded file of the page, if it has a known content type. It never lists a directory.
 func serveFile(w http.ResponseWriter, r *http.Request) {
 	file := "page" + r.URL.Path
-	if pages.MatchString(r.URL.Path) {
+	if pagePaths.MatchString(r.URL.Path) {
 		file = "page/index.html"
 	}
-	kind := kinds[path.Ext(file)]
+	kind := contentTypes[path.Ext(file)]
 	if _, err := fs.Stat(files, file); err != nil || kind == "" || r.URL.Path == "/index.html" {
 		http.Error(w, "there is no such page: start at /", http.StatusNotFound)
 		return
@@ -107,7 +111,7 @@ func serveFile(w http.ResponseWriter, r *http.Request) {
 	http.ServeFileFS(w, r, files, file)
 }
 
-// writeJSON answers with v. A client that is gone is nobody to tell.
+// writeJSON writes v as a JSON response. It ignores write errors, which mean that the client is gone.
 func writeJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", api.TypeJSON)
 	_ = json.NewEncoder(w).Encode(v)

@@ -2,10 +2,11 @@ package delivery
 
 import "time"
 
-// sweepEvery is how often the book forgets old tokens, while it remembers any.
-const sweepEvery = time.Minute
+// sweepInterval is how often the registry discards the outcomes of old tokens, as long as it has any.
+const sweepInterval = time.Minute
 
-// runExpiry ends leases at their deadlines, and forgets old tokens.
+// runExpiry is the goroutine that expires leases at their deadlines, and discards the outcomes of old tokens. It runs
+// until Close.
 func (b *Book) runExpiry() {
 	timer := time.NewTimer(never)
 	defer timer.Stop()
@@ -13,15 +14,15 @@ func (b *Book) runExpiry() {
 	for {
 		b.mu.Lock()
 		now := b.now()
-		b.expiryArmed = b.expireLocked(now)
+		b.nextExpiryCheck = b.expireLocked(now)
 		if now >= nextSweep {
-			b.memory.sweep(now)
-			nextSweep = now + sweepEvery
+			b.outcomes.sweep(now)
+			nextSweep = now + sweepInterval
 		}
-		if len(b.memory.chunks) > 0 {
-			b.expiryArmed = min(b.expiryArmed, nextSweep)
+		if len(b.outcomes.chunks) > 0 {
+			b.nextExpiryCheck = min(b.nextExpiryCheck, nextSweep)
 		}
-		timer.Reset(b.expiryArmed - now)
+		timer.Reset(b.nextExpiryCheck - now)
 		b.mu.Unlock()
 		select {
 		case <-timer.C:
@@ -32,24 +33,24 @@ func (b *Book) runExpiry() {
 	}
 }
 
-// expireLocked ends the leases that are over, and returns when the next one is. It looks at all deliveries: that is rare, because hardly
-// any live as long as their lease.
+// expireLocked applies time limits and ends the deliveries whose lease has expired. It returns the time of the next
+// deadline. It scans all deliveries, which is acceptable because few last as long as their lease, so it rarely runs.
 func (b *Book) expireLocked(now instant) (next instant) {
 	next = never
-	var backs []giveBack
-	for _, e := range b.byMessage { // sorted below
+	var returns []pendingReturn
+	for _, e := range b.byMessage { // returnJobsLocked sorts them
 		if e.state == live {
 			b.checkLimitLocked(e, now)
 		}
 		switch {
-		case e.state != live: // its settlement is being carried out
+		case e.state != live: // its settlement is in progress
 		case e.deadline > now:
-			next = min(next, e.due())
+			next = min(next, e.nextCheck())
 		default:
-			b.tellRevokedLocked(e, "expired")
-			backs = append(backs, b.loseLocked(e, fateExpired, Expired, "the lease expired"))
+			b.notifyRevokedLocked(e, "expired")
+			returns = append(returns, b.markLostLocked(e, outcomeExpired, Expired, "the lease expired"))
 		}
 	}
-	b.giveBackLocked(backs)
+	b.returnJobsLocked(returns)
 	return next
 }

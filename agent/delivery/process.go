@@ -7,20 +7,24 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// blockedFor is how long a worker's report that it is blocked holds. Workers repeat it four times a second.
-const blockedFor = time.Second
+// blockedReportTTL is how long a worker counts as blocked after it reports that it cannot run handlers. Workers repeat
+// the report four times a second.
+const blockedReportTTL = time.Second
 
-// process is the sessions whose jobs one crash takes down together. It is guarded by the book's lock.
+// process groups the sessions of one worker process, whose jobs would all be lost in the same crash. Book.mu guards it.
 type process struct {
-	name     string // "": it has one session
+	name     string // empty for an unnamed process, which has only one session
 	worker   inflight.Worker
 	sessions map[*Session]bool
-	// outlived is true once a lease of it has run out. That job's handler may still run.
-	outlived bool
-	blocked  instant // until when its handlers are known to be unable to run
+	// hadExpiredLease is true once a lease of one of the process's jobs has expired. That job's handler may still be
+	// running.
+	hadExpiredLease bool
+	blockedUntil    instant // its handlers are known to be unable to run until this time
 }
 
-func (b *Book) joinLocked(s *Session, name string) {
+// joinProcessLocked adds s to the worker process with the given name, and creates the process if necessary. An empty
+// name gives s a process of its own.
+func (b *Book) joinProcessLocked(s *Session, name string) {
 	p := b.processes[name]
 	if p == nil {
 		p = &process{name: name, sessions: map[*Session]bool{}}
@@ -32,66 +36,71 @@ func (b *Book) joinLocked(s *Session, name string) {
 	s.process, s.Worker = p, &p.worker
 }
 
-// leaveLocked takes a session that ends out of its process. The sessions of a dead process end one by one, and the last one's job was
-// not alone.
-func (b *Book) leaveLocked(s *Session) {
+// leaveProcessLocked removes an ending session from its worker process. It first marks the process's jobs if there are
+// several. The sessions of a crashed process end one by one, so the last session's job would otherwise appear to have
+// run alone.
+func (b *Book) leaveProcessLocked(s *Session) {
 	p := s.process
-	b.noteCompanyLocked(p)
+	b.markConcurrentJobsLocked(p)
 	if delete(p.sessions, s); len(p.sessions) == 0 {
 		delete(b.processes, p.name)
 	}
 }
 
-// noteCompanyLocked marks the jobs that a process runs, if they are several. An adopted delivery has no session, and may be any process's.
-func (b *Book) noteCompanyLocked(p *process) {
+// markConcurrentJobsLocked sets ranWithOthers on the live jobs of p, if p may be running more than one job. A single
+// job is marked too if the handler of an expired lease may still be running. The same applies if the agent has an
+// adopted delivery, which has no session and could belong to any process.
+func (b *Book) markConcurrentJobsLocked(p *process) {
 	var running []*entry
-	for s := range p.sessions { // in any order
+	for s := range p.sessions { // order does not matter
 		for _, e := range s.held {
 			if e.state == live {
 				running = append(running, e)
 			}
 		}
 	}
-	if len(running) > 1 || len(running) == 1 && (p.outlived || b.hasAdoptedLocked()) {
+	if len(running) > 1 || len(running) == 1 && (p.hadExpiredLease || b.hasAdoptedLocked()) {
 		for _, e := range running {
-			e.accompanied = true
+			e.ranWithOthers = true
 		}
 	}
 }
 
 func (b *Book) hasAdoptedLocked() bool {
 	for _, e := range b.byToken {
-		if e.state == live && e.owner == (nobody{}) {
+		if e.state == live && e.owner == (noOwner{}) {
 			return true
 		}
 	}
 	return false
 }
 
-// Stopping notes that a session's worker is about to stop on purpose: if the session ends with jobs, that is no crash.
+// Stopping records that the session's worker is about to stop on purpose. If the session then ends with running jobs,
+// that does not count as a crash.
 func (b *Book) Stopping(s *Session) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s.stopping = true
 }
 
-// Blocked notes that no handler of a session's process can run now. A job whose time limit or lease ends meanwhile is lost as in a
-// crash, because any other job may be the cause.
+// Blocked records that the session's worker process cannot run any handler at the moment. If a job's time limit or
+// lease ends during this time, the job is treated as lost in a crash, because any job of the process may be the cause.
 func (b *Book) Blocked(s *Session) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s.process.blocked = b.now() + blockedFor
-	b.noteCompanyLocked(s.process)
+	s.process.blockedUntil = b.now() + blockedReportTTL
+	b.markConcurrentJobsLocked(s.process)
 }
 
-// blockedSince reports whether the process of a delivery was blocked at a time, or later.
+// blockedSince reports whether the delivery's worker process was blocked at the given time or later.
 func (e *entry) blockedSince(at instant) bool {
-	return e.session != nil && e.session.process.blocked > at
+	return e.session != nil && e.session.process.blockedUntil > at
 }
 
-// crash marks a settlement as the result of a crash.
-func (e *entry) crash(how *queue.Settlement) {
-	if how.Crashed, how.Witness = true, queue.SawNobody; e.accompanied {
+// markCrashed marks the settlement how as caused by a worker crash, and records whether the worker was running other
+// jobs.
+func (e *entry) markCrashed(how *queue.Settlement) {
+	if how.Crashed, how.Witness = true, queue.SawNobody; e.ranWithOthers {
 		how.Witness = queue.SawOthers
 	}
 }

@@ -5,27 +5,28 @@ import (
 	"strings"
 )
 
-// mint makes tokens and reads them. It is what the tokens of this run of the agent begin with: its name and a dash. Then comes the delivery's
-// number in base 36; there is exactly one spelling of each.
-type mint string
+// tokenCodec formats and parses the tokens of this agent incarnation. Its value is their common prefix: the incarnation
+// id and a dash. The delivery id follows in base 36, and only its canonical spelling is valid.
+type tokenCodec string
 
-// append appends the token of the delivery with this number.
-func (t mint) append(dst []byte, id uint64) []byte {
+// append appends the token prefix and the delivery id to dst.
+func (t tokenCodec) append(dst []byte, id uint64) []byte {
 	dst = append(dst, t...)
 	return strconv.AppendUint(dst, id, 36)
 }
 
-// parse returns the number in a token of this book. It is false for everything that append has not made. What follows the number is
-// not looked at: see split.
-func (t mint) parse(token string) (uint64, bool) {
+// parse returns the delivery id in a token that this codec produced, or false for any other string. It ignores the job
+// reference that follows the id; see splitToken.
+func (t tokenCodec) parse(token string) (uint64, bool) {
 	token, _, _ = strings.Cut(token, ".")
 	digits, ok := strings.CutPrefix(token, string(t))
 	id, err := strconv.ParseUint(digits, 36, 64)
 	return id, ok && err == nil && id > 0 && strconv.FormatUint(id, 36) == digits
 }
 
-// split separates a token of any agent into the agent's part and the message's reference.
-func split(token string) (boot, reference string, ok bool) {
+// splitToken splits a token from any agent into the agent's incarnation id (boot) and the reference to the job. ok is
+// false if the token is malformed.
+func splitToken(token string) (boot, reference string, ok bool) {
 	boot, rest, ok := strings.Cut(token, "-")
 	i := strings.IndexByte(rest, '.')
 	if !ok || i <= 0 {

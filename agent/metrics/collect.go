@@ -13,8 +13,9 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// sampleAgeMost is for how long a sample is shown: three times the longest pause between two.
-const sampleAgeMost = 30 * time.Second
+// maxSampleAge is the age after which a queue's sample is no longer exported. It is three times the longest pause
+// between two samples.
+const maxSampleAge = 30 * time.Second
 
 // Describe implements prometheus.Collector.
 func (m *Metrics) Describe(ch chan<- *prometheus.Desc) {
@@ -34,12 +35,12 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	m.collectSamples(out)
 }
 
-// sink takes single values.
+// sink sends individual metric values to Prometheus during a scrape.
 type sink struct{ ch chan<- prometheus.Metric }
 
 func (s sink) add(f *family, value float64, labels ...string) {
 	for i := range labels {
-		labels[i] = strings.ToValidUTF8(labels[i], "\uFFFD") // one bad name must not hide all others
+		labels[i] = strings.ToValidUTF8(labels[i], "\uFFFD") // one invalid label must not hide all other series
 	}
 	m, err := prometheus.NewConstMetric(f.desc, f.kind, value, labels...)
 	if err != nil {
@@ -67,8 +68,8 @@ func (m *Metrics) collectCounts(out sink) {
 		v.Each(func(queue, label string, n uint64) { out.count(f, n, []string{queue, label}[:len(f.labels)]...) })
 	}
 	for f, n := range map[*family]*atomic.Uint64{
-		burialsFailed: &c.DeadFailed, deadRetried: &c.DeadRetried, deadPurged: &c.DeadPurged, delayedMoved: &c.DelayedMoved,
-		cancelled: &c.Cancelled, poison: &c.PoisonWeights, returned: &c.Returned,
+		deadLetterFailures: &c.DeadFailed, deadRetried: &c.DeadRetried, deadPurged: &c.DeadPurged, delayedMoved: &c.DelayedMoved,
+		cancelled: &c.Cancelled, invalidWeights: &c.PoisonWeights, returned: &c.Returned,
 	} {
 		out.count(f, n.Load())
 	}
@@ -99,7 +100,7 @@ func (m *Metrics) collectAgent(out sink) {
 	for _, c := range foldAdHoc(s.Capsules) {
 		out.add(concurrency, float64(c.Concurrency), c.Name)
 		out.add(credit, float64(c.Credit), c.Name)
-		out.add(inHand, float64(c.InFlight), c.Name)
+		out.add(capsuleInFlight, float64(c.InFlight), c.Name)
 		out.add(pulls, float64(c.Pulls), c.Name)
 		out.flag(limited, c.Limited, c.Name)
 		out.flag(demand, c.Demand, c.Name)
@@ -118,15 +119,16 @@ func (m *Metrics) collectAgent(out sink) {
 		out.add(peers, float64(serving[def.Name]), def.Name)
 		out.flag(paused, isPaused[def.Name], def.Name)
 		if n := def.Limits.MaxMessages; n > 0 {
-			out.add(mostStored, float64(n), def.Name)
+			out.add(messageLimit, float64(n), def.Name)
 		}
 		if n := def.Limits.MaxBytes; n > 0 {
-			out.add(mostBytes, float64(n), def.Name)
+			out.add(byteLimit, float64(n), def.Name)
 		}
 	}
 }
 
-// collectHealth needs no leader, so it also covers queues that have none.
+// collectHealth exports each queue's problems, overdue jobs and unhealthy replicas. It needs no leader, so it also
+// covers queues that have none.
 func (m *Metrics) collectHealth(out sink, problems []api.Problem) {
 	troubled := map[string]bool{}
 	for _, p := range problems {
@@ -168,6 +170,8 @@ func collectCapsuleQueue(out sink, capsule string, q api.CapsuleQueue) {
 	}
 }
 
+// collectSamples exports the sampled statistics of each queue, except for samples older than maxSampleAge. It also
+// updates the set of noisy tenants.
 func (m *Metrics) collectSamples(out sink) {
 	list, noisy := m.o.Source.Samples(), noisyKeys{}
 	for _, s := range list {
@@ -175,11 +179,11 @@ func (m *Metrics) collectSamples(out sink) {
 			m.failures.Add(1)
 		}
 	}
-	m.noisy.Store(&noisy) // which of the deliveries to come are those of noisy tenants
+	m.noisy.Store(&noisy) // used to label the waiting times of later deliveries
 	out.count(sampleFailure, m.failures.Load())
 	for _, s := range list {
 		age := time.Since(s.At)
-		if age > sampleAgeMost {
+		if age > maxSampleAge {
 			continue
 		}
 		out.add(sampleAge, age.Seconds(), s.Name)
@@ -202,7 +206,7 @@ func (m *Metrics) collectSamples(out sink) {
 		out.count(tenantBacklog, s.NoisyWaiting, s.Name, "noisy")
 		out.count(tenantBacklog, s.Waiting-min(s.NoisyWaiting, s.Waiting), s.Name, "quiet")
 		held := map[string]int{api.HeldByInFlight: 0, api.HeldByRate: 0, api.HeldByCostRate: 0, api.HeldByHeadroom: 0, api.HeldBySnooze: 0, api.HeldByIsolation: 0}
-		for _, h := range s.HeldBack { // what a tenant's limit holds back, that of the queue may hold back as well
+		for _, h := range s.HeldBack { // cap the sum: a tenant's limit and the queue's can hold back the same job
 			held[h.Because] = min(held[h.Because]+h.Waiting, int(s.Waiting))
 		}
 		for reason, n := range held {
@@ -215,7 +219,8 @@ func (m *Metrics) collectSamples(out sink) {
 	}
 }
 
-// collectUsage shows worker time, which older leaders do not measure.
+// collectUsage exports the worker time of a queue, and the shares of its busiest tenants. It exports nothing under an
+// older leader, which does not measure worker time.
 func (m *Metrics) collectUsage(out sink, q *api.QueueStatus) {
 	if q.Usage == nil {
 		return

@@ -13,26 +13,27 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// deliveries counts the deliveries that the book reports.
-type deliveries struct {
+// deliveryMetrics is the delivery.Observer that updates the counters and histograms of deliveries.
+type deliveryMetrics struct {
 	counts          *prometheus.CounterVec
 	endings         *prometheus.CounterVec
 	costs, isolated *prometheus.CounterVec
 	waits           *prometheus.HistogramVec
 	picks           *prometheus.HistogramVec
 	works           *prometheus.HistogramVec
-	noisy           atomic.Pointer[noisyKeys] // by the last sample
+	noisy           atomic.Pointer[noisyKeys] // according to the last sample
 
-	all sync.Map // *series by place
+	cache sync.Map // maps queueLevel to *series
 }
 
-// place is one level of a queue.
-type place struct {
+// queueLevel identifies one priority level of a queue.
+type queueLevel struct {
 	queue string
 	level int
 }
 
-// series are the numbers of one place. All but delivered are shared by the levels of a queue.
+// series caches the labelled counters and histograms for one priority level of a queue. All of them except delivered
+// are shared by the queue's levels.
 type series struct {
 	cost, suspect, alone prometheus.Counter
 	delivered            prometheus.Counter
@@ -41,9 +42,9 @@ type series struct {
 	pick, work           prometheus.Observer
 }
 
-// of finds the series of a place, and makes them the first time.
-func (d *deliveries) of(p place) *series {
-	if s, ok := d.all.Load(p); ok {
+// seriesFor returns the counters and histograms for a queue's priority level. It creates them on first use.
+func (d *deliveryMetrics) seriesFor(p queueLevel) *series {
+	if s, ok := d.cache.Load(p); ok {
 		return s.(*series)
 	}
 	s := &series{
@@ -59,20 +60,20 @@ func (d *deliveries) of(p place) *series {
 	for how := delivery.Acked; how <= delivery.Revoked; how++ {
 		s.endings[how] = d.endings.WithLabelValues(p.queue, how.String())
 	}
-	first, _ := d.all.LoadOrStore(p, s)
+	first, _ := d.cache.LoadOrStore(p, s)
 	return first.(*series)
 }
 
 // Handed implements delivery.Observer.
-func (d *deliveries) Handed(ds []delivery.Delivery) {
+func (d *deliveryMetrics) Handed(ds []delivery.Delivery) {
 	now := time.Now()
 	noisy := d.noisy.Load()
-	var last place
+	var last queueLevel
 	var s *series
 	for i := range ds {
 		m := ds[i].Message
-		if p := (place{m.Queue, m.Level}); s == nil || p != last {
-			s, last = d.of(p), p
+		if p := (queueLevel{m.Queue, m.Level}); s == nil || p != last {
+			s, last = d.seriesFor(p), p
 		}
 		s.delivered.Inc()
 		s.cost.Add(float64(m.DeclaredCost()))
@@ -87,7 +88,7 @@ func (d *deliveries) Handed(ds []delivery.Delivery) {
 			s.pick.Observe(now.Sub(m.Asked).Seconds())
 		}
 		if m.Attempt > 1 || m.Snoozes > 0 {
-			continue // it has waited for its backoff, too
+			continue // its wait would include a backoff or snooze
 		}
 		waited := max(now.Sub(m.EnqueuedAt), 0).Seconds()
 		if noisy.has(m.Queue, m.Key) {
@@ -99,13 +100,13 @@ func (d *deliveries) Handed(ds []delivery.Delivery) {
 }
 
 // Ended implements delivery.Observer.
-func (d *deliveries) Ended(m *broker.Message, how delivery.Result, took delivery.Took) {
-	s := d.of(place{m.Queue, m.Level})
+func (d *deliveryMetrics) Ended(m *broker.Message, how delivery.Result, took delivery.Took) {
+	s := d.seriesFor(queueLevel{m.Queue, m.Level})
 	s.endings[how].Inc()
 	s.work.Observe(took.Held.Seconds())
 }
 
-// noisyKeys are the keys of noisy tenants, by queue. It is never changed.
+// noisyKeys maps each queue name to the set of its noisy tenants' keys. It is immutable once stored.
 type noisyKeys map[string]map[string]bool
 
 func (n *noisyKeys) has(queue, key string) bool { return n != nil && (*n)[queue][key] }

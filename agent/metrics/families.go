@@ -2,16 +2,16 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// family is one metric: all series of a name.
+// family describes one Prometheus metric: its name, help text, type and labels.
 type family struct {
 	name, help string
 	kind       prometheus.ValueType
-	buckets    []float64 // of a histogram, in seconds
+	buckets    []float64 // only for histograms, in seconds
 	labels     []string
 	desc       *prometheus.Desc
 }
 
-// families are all that there are, in the order of the documentation, which a test compares with them.
+// families lists every declared metric, in the same order as the documentation. A test compares the two.
 var families []*family
 
 func declare(f *family) *family {
@@ -41,49 +41,49 @@ func (f *family) histograms() *prometheus.HistogramVec {
 }
 
 var (
-	moments = []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5}
-	work    = []float64{.001, .005, .025, .1, .5, 1, 5, 15, 60, 300, 1800}
-	waits   = []float64{.001, .005, .025, .1, .5, 1, 5, 15, 60, 300, 1800, 7200, 86400}
+	shortBuckets = []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5}
+	workBuckets  = []float64{.001, .005, .025, .1, .5, 1, 5, 15, 60, 300, 1800}
+	waitBuckets  = []float64{.001, .005, .025, .1, .5, 1, 5, 15, 60, 300, 1800, 7200, 86400}
 )
 
-// Counted as it happens.
+// These metrics are updated when the event happens.
 var (
 	published = counter("fairlead_published_total", "Jobs published through this agent, by result: stored, duplicate, delayed, or the code of the error. Malformed requests do not count.", "queue", "result")
 	delivered = counter("fairlead_delivered_total", "Deliveries of jobs to apps.", "queue", "priority")
 	settled   = counter("fairlead_settled_total", "Ended deliveries. The result label is ack, nack, reject, snooze, timeout, expired, session_lost, drained, unwritten, revoked or already_finished. With unwritten, the app disconnected before receiving the job. With revoked, the job was cancelled or the consumer lease was lost. With already_finished, another delivery was acked first.", "queue", "result")
 	costs     = counter("fairlead_delivered_cost_total", "The declared cost of deliveries.", "queue")
 	isolated  = counter("fairlead_isolated_total", "Redeliveries of jobs that a worker crash interrupted. The isolation label is \"suspect\" (the job shares its worker with fewer jobs) or \"alone\".", "queue", "isolation")
-	wait      = histogram("fairlead_wait_seconds", "Time from storing a job to its first delivery. Noisy tenants have far more backlog or worker time than the others.", waits, "queue", "tenants")
-	picking   = histogram("fairlead_pick_to_delivery_seconds", "Time that the agent takes to fetch and deliver a job.", moments, "queue")
-	working   = histogram("fairlead_delivery_to_settle_seconds", "How long each attempt takes.", work, "queue")
+	wait      = histogram("fairlead_wait_seconds", "Time from storing a job to its first delivery. Noisy tenants have far more backlog or worker time than the others.", waitBuckets, "queue", "tenants")
+	picking   = histogram("fairlead_pick_to_delivery_seconds", "Time that the agent takes to fetch and deliver a job.", shortBuckets, "queue")
+	working   = histogram("fairlead_delivery_to_settle_seconds", "How long each attempt takes.", workBuckets, "queue")
 	reloads   = counter("fairlead_reloads_total", "Reloads of the configuration: applied or refused.", "result")
 )
 
-// Read at each scrape.
+// These metrics are read from the agent at each scrape.
 var (
-	refused       = counter("fairlead_refused_total", "Publishes that a limit refused.", "queue", "reason")
-	evicted       = counter("fairlead_evicted_total", "Jobs evicted from a full queue to make room.", "queue", "priority")
-	dead          = counter("fairlead_dead_total", "Jobs moved to the dead letters.", "queue", "reason")
-	dropped       = counter("fairlead_dropped_total", "Jobs that failed permanently in queues without dead letters.", "queue", "reason")
-	burialsFailed = counter("fairlead_burial_failures_total", "Failed attempts to move a job to the dead letters. The agent tries again.")
-	deadRetried   = counter("fairlead_dead_retried_total", "Dead letters put back into their queues.")
-	deadPurged    = counter("fairlead_dead_purged_total", "Dead letters deleted by an operator.")
-	deadTrimmed   = counter("fairlead_dead_dropped_total", "Dead letters dropped because their tenant had more than dead_letters.max_per_key.", "queue")
-	expired       = counter("fairlead_expired_total", "Waiting or retrying jobs that reached their TTL.", "queue", "priority")
-	delayedMoved  = counter("fairlead_delayed_due_total", "Delayed jobs that entered their queue.")
-	cancelled     = counter("fairlead_delayed_cancelled_total", "Delayed jobs that were cancelled.")
-	extended      = counter("fairlead_extended_total", "Leases that apps extended.")
-	unavailable   = counter("fairlead_unavailable_settlements_total", "Acks and other results that the queue's leader did not confirm in time.")
-	damaged       = counter("fairlead_damaged_payloads_total", "Deliveries that the agent rejected because it could not decompress their payload.")
-	withheld      = counter("fairlead_withheld_total", "Jobs that the agent fetched but did not deliver. The reason is \"late\" (the queue's lease was lost) or \"expired\".", "reason")
-	takes         = counter("fairlead_takes_total", "Times that this agent asked the queue's leader for jobs.", "queue")
-	emptyTakes    = counter("fairlead_empty_takes_total", "Requests to the queue's leader that returned no job.", "queue")
-	wakeups       = counter("fairlead_wakeups_total", "Times that the queue's leader told this agent of new work.", "queue")
-	poison        = counter("fairlead_unusable_weights_total", "Jobs published directly to NATS with an invalid weight. Fairlead uses weight 1 instead.")
-	unusable      = counter("fairlead_unusable_metadata_total", "Deliveries with an invalid weight, level, tenant, cost or timeout. Such jobs were published directly to NATS.", "what")
-	returned      = counter("fairlead_returned_total", "Jobs that this agent returned to their queues. Rejected jobs are not counted.")
-	finished      = counter("fairlead_finished_total", "Jobs that ended: done, failed permanently, expired, evicted, cancelled, replaced or purged.")
-	outputsLost   = counter("fairlead_outputs_dropped_total", "Outputs that were not kept, because they were too large or the queue has no history.", "queue")
+	refused            = counter("fairlead_refused_total", "Publishes that a limit refused.", "queue", "reason")
+	evicted            = counter("fairlead_evicted_total", "Jobs evicted from a full queue to make room.", "queue", "priority")
+	dead               = counter("fairlead_dead_total", "Jobs moved to the dead letters.", "queue", "reason")
+	dropped            = counter("fairlead_dropped_total", "Jobs that failed permanently in queues without dead letters.", "queue", "reason")
+	deadLetterFailures = counter("fairlead_burial_failures_total", "Failed attempts to move a job to the dead letters. The agent tries again.")
+	deadRetried        = counter("fairlead_dead_retried_total", "Dead letters put back into their queues.")
+	deadPurged         = counter("fairlead_dead_purged_total", "Dead letters deleted by an operator.")
+	deadTrimmed        = counter("fairlead_dead_dropped_total", "Dead letters dropped because their tenant had more than dead_letters.max_per_key.", "queue")
+	expired            = counter("fairlead_expired_total", "Waiting or retrying jobs that reached their TTL.", "queue", "priority")
+	delayedMoved       = counter("fairlead_delayed_due_total", "Delayed jobs that entered their queue.")
+	cancelled          = counter("fairlead_delayed_cancelled_total", "Delayed jobs that were cancelled.")
+	extended           = counter("fairlead_extended_total", "Leases that apps extended.")
+	unavailable        = counter("fairlead_unavailable_settlements_total", "Acks and other results that the queue's leader did not confirm in time.")
+	damaged            = counter("fairlead_damaged_payloads_total", "Deliveries that the agent rejected because it could not decompress their payload.")
+	withheld           = counter("fairlead_withheld_total", "Jobs that the agent fetched but did not deliver. The reason is \"late\" (the queue's lease was lost) or \"expired\".", "reason")
+	takes              = counter("fairlead_takes_total", "Times that this agent asked the queue's leader for jobs.", "queue")
+	emptyTakes         = counter("fairlead_empty_takes_total", "Requests to the queue's leader that returned no job.", "queue")
+	wakeups            = counter("fairlead_wakeups_total", "Times that the queue's leader told this agent of new work.", "queue")
+	invalidWeights     = counter("fairlead_unusable_weights_total", "Jobs published directly to NATS with an invalid weight. Fairlead uses weight 1 instead.")
+	unusable           = counter("fairlead_unusable_metadata_total", "Deliveries with an invalid weight, level, tenant, cost or timeout. Such jobs were published directly to NATS.", "what")
+	returned           = counter("fairlead_returned_total", "Jobs that this agent returned to their queues. Rejected jobs are not counted.")
+	finished           = counter("fairlead_finished_total", "Jobs that ended: done, failed permanently, expired, evicted, cancelled, replaced or purged.")
+	outputsLost        = counter("fairlead_outputs_dropped_total", "Outputs that were not kept, because they were too large or the queue has no history.", "queue")
 
 	serves  = gauge("fairlead_queue_serving", "1 while the queue can serve, and 0 while this agent reports a problem with it.", "queue")
 	problem = gauge("fairlead_queue_problem", "1 for each current problem, such as no_leader or nats_unreachable. Absent otherwise.", "queue", "reason")
@@ -91,29 +91,29 @@ var (
 	silence = gauge("fairlead_app_silence_seconds", "The longest time that a running job has gone without a lease extension.", "queue")
 	limited = gauge("fairlead_capsule_limited", "1 while workers have free handlers that the capsule's concurrency keeps idle.", "capsule")
 
-	concurrency = gauge("fairlead_capsule_concurrency", "The capsule's limit on running jobs.", "capsule")
-	credit      = gauge("fairlead_capsule_credit_messages", "Jobs that workers have asked for and not received. A positive value means spare capacity.", "capsule")
-	inHand      = gauge("fairlead_capsule_in_flight_messages", "Jobs that are running at this agent.", "capsule")
-	pulls       = gauge("fairlead_capsule_pulls", "Open pulls.", "capsule")
-	demand      = gauge("fairlead_capsule_demand", "1 while an app uses the capsule.", "capsule")
-	backsOff    = gauge("fairlead_backing_off", "1 while the capsule skips the queue because another capsule has a higher consumer priority.", "capsule", "queue")
-	leaseState  = gauge("fairlead_lease_state", "Only for queues with a single active consumer. The state label is holder, handing_over, standby or idle. The capsule's current state has the value 1.", "capsule", "queue", "state")
-	leaseFence  = gauge("fairlead_lease_fence", "The single active consumer's current fencing token.", "capsule", "queue")
-	paused      = gauge("fairlead_paused", "1 while an operator has paused the queue.", "queue")
-	mostStored  = gauge("fairlead_limit_messages", "The queue's max_messages. Absent without a limit.", "queue")
-	mostBytes   = gauge("fairlead_limit_bytes", "The queue's max_bytes. Absent without a limit.", "queue")
-	peers       = gauge("fairlead_peers", "How many capsules serve this queue on other running agents.", "queue")
-	connected   = gauge("fairlead_broker_connected", "1 while NATS is connected.")
-	reconnects  = counter("fairlead_broker_reconnects_total", "Reconnections to NATS.")
-	replicas    = gauge("fairlead_unhealthy_replicas", "NATS replicas that are down or behind. The leader of a replicated queue reports it, so aggregate with max.", "queue", "state")
-	readiness   = gauge("fairlead_ready", "1 while /readyz answers 200.")
-	draining    = gauge("fairlead_draining", "1 while the agent drains.")
-	warnings    = gauge("fairlead_warnings", "Warnings in the agent's status.")
-	sessions    = gauge("fairlead_sessions", "Open sessions.")
-	info        = gauge("fairlead_info", "Always 1. The version label identifies the agent's release.", "version")
+	concurrency     = gauge("fairlead_capsule_concurrency", "The capsule's limit on running jobs.", "capsule")
+	credit          = gauge("fairlead_capsule_credit_messages", "Jobs that workers have asked for and not received. A positive value means spare capacity.", "capsule")
+	capsuleInFlight = gauge("fairlead_capsule_in_flight_messages", "Jobs that are running at this agent.", "capsule")
+	pulls           = gauge("fairlead_capsule_pulls", "Open pulls.", "capsule")
+	demand          = gauge("fairlead_capsule_demand", "1 while an app uses the capsule.", "capsule")
+	backsOff        = gauge("fairlead_backing_off", "1 while the capsule skips the queue because another capsule has a higher consumer priority.", "capsule", "queue")
+	leaseState      = gauge("fairlead_lease_state", "Only for queues with a single active consumer. The state label is holder, handing_over, standby or idle. The capsule's current state has the value 1.", "capsule", "queue", "state")
+	leaseFence      = gauge("fairlead_lease_fence", "The single active consumer's current fencing token.", "capsule", "queue")
+	paused          = gauge("fairlead_paused", "1 while an operator has paused the queue.", "queue")
+	messageLimit    = gauge("fairlead_limit_messages", "The queue's max_messages. Absent without a limit.", "queue")
+	byteLimit       = gauge("fairlead_limit_bytes", "The queue's max_bytes. Absent without a limit.", "queue")
+	peers           = gauge("fairlead_peers", "How many capsules serve this queue on other running agents.", "queue")
+	connected       = gauge("fairlead_broker_connected", "1 while NATS is connected.")
+	reconnects      = counter("fairlead_broker_reconnects_total", "Reconnections to NATS.")
+	replicas        = gauge("fairlead_unhealthy_replicas", "NATS replicas that are down or behind. The leader of a replicated queue reports it, so aggregate with max.", "queue", "state")
+	readiness       = gauge("fairlead_ready", "1 while /readyz answers 200.")
+	draining        = gauge("fairlead_draining", "1 while the agent drains.")
+	warnings        = gauge("fairlead_warnings", "Warnings in the agent's status.")
+	sessions        = gauge("fairlead_sessions", "Open sessions.")
+	info            = gauge("fairlead_info", "Always 1. The version label identifies the agent's release.", "version")
 )
 
-// Sampled.
+// These metrics come from samples of the queues, which their leaders provide.
 var (
 	waiting       = gauge("fairlead_waiting_messages", "Waiting jobs, including those held back by a pause or a limit.", "queue", "priority")
 	inFlight      = gauge("fairlead_in_flight_messages", "Running jobs.", "queue", "priority")

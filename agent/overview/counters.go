@@ -7,7 +7,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// counters are the leader's counters at the last look. The zero value has seen none.
+// counters holds the previous reading of a queue leader's usage counters. The zero value means that there has been no
+// reading.
 type counters struct {
 	at      time.Time
 	queue   *api.Usage
@@ -15,32 +16,32 @@ type counters struct {
 	tenants map[string]*api.Usage
 }
 
-// advance takes the next reading, and returns what all agents delivered since the last one. local is this agent's part of that, which
-// has to do if the leader has no counters.
-func (c *counters) advance(held *api.QueueStatus, local *page) *page {
+// advance stores the leader's counters from status, and returns the deliveries of all agents since the previous
+// reading. local holds this agent's own deliveries, and is returned instead if the leader has no counters.
+func (c *counters) advance(status *api.QueueStatus, local *period) *period {
 	last := *c
-	*c = counters{at: local.at, queue: held.Usage, levels: map[int]*api.Usage{}, tenants: map[string]*api.Usage{}}
-	if held.Usage == nil {
+	*c = counters{at: local.at, queue: status.Usage, levels: map[int]*api.Usage{}, tenants: map[string]*api.Usage{}}
+	if status.Usage == nil {
 		return local
 	}
-	p := newPage()
+	p := newPeriod()
 	p.at = local.at
-	for _, l := range held.LevelStats {
+	for _, l := range status.LevelStats {
 		c.levels[l.Priority] = l.Usage
-		p.levels[l.Priority] = growth(last.levels[l.Priority], l.Usage).deliveries
+		p.levels[l.Priority] = usageDelta(last.levels[l.Priority], l.Usage).deliveries
 	}
-	rest := growth(last.queue, held.Usage)
-	for _, k := range slices.Concat(held.Keys, held.Busiest) {
+	rest := usageDelta(last.queue, status.Usage)
+	for _, k := range slices.Concat(status.Keys, status.Busiest) {
 		if k.Usage == nil || c.tenants[k.Key] != nil {
 			continue
 		}
 		c.tenants[k.Key] = k.Usage
 		before := last.tenants[k.Key]
-		g := growth(before, k.Usage)
-		// A tenant that was counted before, but not named, has no baseline: it stays in the rest this once. Clocks can differ, so the
-		// count is checked as well as the time.
+		g := usageDelta(before, k.Usage)
+		// A tenant that the leader was already counting, but did not list last time, has no baseline. It is left in the
+		// rest for this reading. Clocks can differ, so check the count as well as the time.
 		unknown := before == nil && k.Usage.Since.Before(last.at) || g.deliveries > rest.deliveries
-		if unknown || g == (got{}) {
+		if unknown || g == (deliveryStats{}) {
 			continue
 		}
 		g.weight = local.tenants[k.Key].weight
@@ -50,19 +51,20 @@ func (c *counters) advance(held *api.QueueStatus, local *page) *page {
 		rest.waited -= min(g.waited, rest.waited)
 		rest.aged -= min(g.aged, rest.aged)
 	}
-	p.others = rest.withPeaks(0, 0) // the queue's peaks may be those of a named tenant
+	p.others = rest.withPeaks(0, 0) // the queue's peaks may belong to a listed tenant
 	return p
 }
 
-// growth returns the difference of two readings. Counters with another start, such as a new leader's, grew from zero.
-func growth(before, now *api.Usage) got {
+// usageDelta returns the increase between two readings of a leader's usage counters. If the counters restarted in
+// between, for example under a new leader, it measures from zero.
+func usageDelta(before, now *api.Usage) deliveryStats {
 	if now == nil {
-		return got{}
+		return deliveryStats{}
 	}
 	if before == nil || !before.Since.Equal(now.Since) {
 		before = &api.Usage{}
 	}
-	g := got{
+	g := deliveryStats{
 		deliveries: now.Started - min(before.Started, now.Started),
 		settled:    settled{now.Cost, now.Acked, now.Snoozed}.minus(settled{before.Cost, before.Acked, before.Snoozed}),
 		waited:     duration(now.WaitSeconds - before.WaitSeconds),
@@ -71,10 +73,11 @@ func growth(before, now *api.Usage) got {
 	return g.withPeaks(duration(now.PeakWaitSeconds), duration(now.PeakAgeSeconds))
 }
 
-// withPeaks completes g. The leader's peaks cover another period than g, so each is kept between the mean and the sum.
-func (g got) withPeaks(wait, age time.Duration) got {
+// withPeaks returns g with its longest wait and oldest age set from the leader's peak values. Those peaks cover a
+// different period than g, so each is clamped between g's mean and g's sum.
+func (g deliveryStats) withPeaks(wait, age time.Duration) deliveryStats {
 	if g.deliveries == 0 {
-		return got{settled: g.settled}
+		return deliveryStats{settled: g.settled}
 	}
 	n := time.Duration(g.deliveries)
 	g.waits = g.deliveries

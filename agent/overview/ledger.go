@@ -10,31 +10,34 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// ledgerTenants is how many tenants of a queue are told apart between two looks.
-const ledgerTenants = 20_000
+// maxCountedTenants limits how many tenants of a queue the Ledger counts separately between two overviews. Further
+// tenants are counted together.
+const maxCountedTenants = 20_000
 
-// Ledger counts this agent's deliveries to each tenant, while somebody looks. It supplies the weights on messages, and stands in for the
-// counters that an older leader lacks. The zero value is ready, and
-// notes nothing. It is a [delivery.Observer], and safe for several goroutines.
+// Ledger counts this agent's deliveries for each tenant, while a Watcher is in use. It supplies the weights that jobs
+// carry, and substitutes for the counters that an older leader lacks. The zero value is ready for use, and counts
+// nothing until a Watcher enables it. It is a [delivery.Observer], and is safe for concurrent use.
 type Ledger struct {
 	on atomic.Bool
 
 	mu     sync.Mutex
-	queues map[string]*page
+	queues map[string]*period
 }
 
-// page counts the deliveries of one queue since the last look.
-type page struct {
-	at      time.Time // of the look that took it
-	tenants map[string]got
-	others  got            // of tenants beyond the bound
+// period holds the delivery statistics of one queue between two overviews.
+type period struct {
+	at      time.Time // when the period ended
+	tenants map[string]deliveryStats
+	others  deliveryStats  // the tenants that are not counted separately
 	levels  map[int]uint64 // deliveries by level
 }
 
-func newPage() *page { return &page{tenants: map[string]got{}, levels: map[int]uint64{}} }
+func newPeriod() *period {
+	return &period{tenants: map[string]deliveryStats{}, levels: map[int]uint64{}}
+}
 
-func (p *page) add(o *page) {
-	for key, g := range o.tenants { // sums do not depend on the order, and of a key there is one
+func (p *period) add(o *period) {
+	for key, g := range o.tenants { // order does not matter: each key occurs once
 		sum := p.tenants[key]
 		sum.add(g)
 		p.tenants[key] = sum
@@ -45,21 +48,22 @@ func (p *page) add(o *page) {
 	}
 }
 
-// got counts the deliveries of one tenant, or of several.
-type got struct {
+// deliveryStats accumulates the number and the waiting times of deliveries, for one tenant or a group of tenants.
+type deliveryStats struct {
 	deliveries uint64
-	// waits is how many of them have a known wait, waited how long those had waited together, and longest how long the one that had
-	// waited longest. A backoff is no wait, so the ledger counts first attempts only.
+	// waits is the number of deliveries with a known waiting time, waited is the sum of those times, and longest is
+	// their maximum. A backoff is not waiting time, so the Ledger counts only first attempts here.
 	waits   uint64
 	waited  time.Duration
 	longest time.Duration
-	weight  float64 // with which it was delivered last; 0 is unknown
-	// aged and oldest are like waited and longest, for all deliveries and from the time of their publish.
+	weight  float64 // the weight of the last delivered job; 0 if unknown
+	// aged and oldest are the sum and the maximum of the times from publish to delivery, for all deliveries.
 	aged, oldest time.Duration
 	settled
 }
 
-// settled counts how deliveries ended. Only the leader's counters have it.
+// settled holds the total cost of deliveries, and how many were acked or snoozed. Only the leader's counters provide
+// these values.
 type settled struct{ cost, done, snoozed uint64 }
 
 func (s settled) plus(o settled) settled {
@@ -70,7 +74,7 @@ func (s settled) minus(o settled) settled {
 	return settled{s.cost - min(o.cost, s.cost), s.done - min(o.done, s.done), s.snoozed - min(o.snoozed, s.snoozed)}
 }
 
-func (g *got) add(o got) {
+func (g *deliveryStats) add(o deliveryStats) {
 	g.deliveries += o.deliveries
 	g.waits += o.waits
 	g.waited += o.waited
@@ -90,28 +94,28 @@ func (l *Ledger) Handed(ds []delivery.Delivery) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range ds {
-		l.noteLocked(ds[i].Message, now)
+		l.recordLocked(ds[i].Message, now)
 	}
 }
 
 // Ended implements delivery.Observer.
 func (l *Ledger) Ended(*broker.Message, delivery.Result, delivery.Took) {}
 
-func (l *Ledger) noteLocked(m *broker.Message, now time.Time) {
+func (l *Ledger) recordLocked(m *broker.Message, now time.Time) {
 	p := l.queues[m.Queue]
 	if p == nil {
-		p = newPage()
+		p = newPeriod()
 		l.queues[m.Queue] = p
 	}
 	p.levels[m.Level]++
-	one := got{deliveries: 1, weight: float64(m.Weight) / 1000} // what is set for the tenant counts more
+	one := deliveryStats{deliveries: 1, weight: float64(m.Weight) / 1000} // a weight that is set for the tenant overrides this later
 	waited := max(now.Sub(m.EnqueuedAt), 0)
 	one.aged, one.oldest = waited, waited
 	if m.Attempt <= 1 {
 		one.waits, one.waited, one.longest = 1, waited, waited
 	}
 	sum, known := p.tenants[m.Key]
-	if !known && len(p.tenants) >= ledgerTenants {
+	if !known && len(p.tenants) >= maxCountedTenants {
 		p.others.add(one)
 		return
 	}
@@ -119,17 +123,17 @@ func (l *Ledger) noteLocked(m *broker.Message, now time.Time) {
 	p.tenants[m.Key] = sum
 }
 
-// note begins or ends taking notes. What was noted is forgotten.
-func (l *Ledger) note(on bool) {
-	l.take()
+// setEnabled turns the counting of deliveries on or off, and discards the current counts.
+func (l *Ledger) setEnabled(on bool) {
+	l.drain()
 	l.on.Store(on)
 }
 
-// take returns the counts since the last call, by queue.
-func (l *Ledger) take() map[string]*page {
+// drain returns the counts since the last call, by queue name, and resets them.
+func (l *Ledger) drain() map[string]*period {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	taken := l.queues
-	l.queues = map[string]*page{}
+	l.queues = map[string]*period{}
 	return taken
 }

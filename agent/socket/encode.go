@@ -12,75 +12,76 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// encoder writes the parts of a pull's answer in one of the two formats: a JSON object is a line, or a frame with a payload.
+// encoder builds the body of a pull response. It writes each JSON object as a line or, if frames is true, as a
+// length-prefixed frame followed by the raw payload.
 type encoder struct {
 	bytes.Buffer
 	frames bool
 }
 
-// failures writes the settlements that did not end well.
-func (e *encoder) failures(failed []api.SettleResult) {
+// writeFailures writes one record that lists the pull's failed settlements.
+func (e *encoder) writeFailures(failed []api.SettleResult) {
 	start := e.begin()
-	e.value("", api.SettleFailed{SettleFailed: failed})
+	e.writeValue("", api.SettleFailed{SettleFailed: failed})
 	e.end(start, nil)
 }
 
-// delivery writes one delivery with its payload: the members of an [api.Delivery], one by one. As a whole, encoding/json would take several
-// times as long for it.
-func (e *encoder) delivery(d *delivery.Delivery, data []byte) {
+// writeDelivery encodes one delivery and its payload as an [api.Delivery]. It writes the fields by hand, because
+// encoding/json would take several times as long.
+func (e *encoder) writeDelivery(d *delivery.Delivery, data []byte) {
 	m, start := d.Message, e.begin()
-	e.text(`{"token":`, d.Token)
-	e.text(`,"queue":`, m.Queue)
-	e.number(`,"priority":`, uint64(m.Level))
-	e.text(`,"key":`, m.Key)
-	e.number(`,"seq":`, m.Seq)
-	e.number(`,"attempt":`, uint64(m.Attempt))
+	e.writeText(`{"token":`, d.Token)
+	e.writeText(`,"queue":`, m.Queue)
+	e.writeNumber(`,"priority":`, uint64(m.Level))
+	e.writeText(`,"key":`, m.Key)
+	e.writeNumber(`,"seq":`, m.Seq)
+	e.writeNumber(`,"attempt":`, uint64(m.Attempt))
 	if m.ID != "" {
-		e.text(`,"id":`, m.ID)
+		e.writeText(`,"id":`, m.ID)
 	}
 	if m.Kind != "" {
-		e.text(`,"kind":`, m.Kind)
+		e.writeText(`,"kind":`, m.Kind)
 	}
 	if m.Lock != "" {
-		e.text(`,"lock":`, m.Lock)
+		e.writeText(`,"lock":`, m.Lock)
 	}
 	if m.LockLimit > 0 {
-		e.number(`,"lock_limit":`, uint64(m.LockLimit))
+		e.writeNumber(`,"lock_limit":`, uint64(m.LockLimit))
 	}
-	e.time(`,"enqueued_at":`, m.EnqueuedAt)
-	e.time(`,"deadline":`, d.Deadline)
-	e.number(`,"fence":`, m.Fence())
-	e.number(`,"cost":`, uint64(m.DeclaredCost()))
-	e.number(`,"max_attempts":`, uint64(m.MaxAttempts))
-	e.number(`,"snoozes":`, uint64(m.Snoozes))
+	e.writeTime(`,"enqueued_at":`, m.EnqueuedAt)
+	e.writeTime(`,"deadline":`, d.Deadline)
+	e.writeNumber(`,"fence":`, m.Fence())
+	e.writeNumber(`,"cost":`, uint64(m.DeclaredCost()))
+	e.writeNumber(`,"max_attempts":`, uint64(m.MaxAttempts))
+	e.writeNumber(`,"snoozes":`, uint64(m.Snoozes))
 	if m.DeadRetry {
 		e.WriteString(`,"dead_retry":true`)
 	}
 	if !d.TimeoutAt.IsZero() {
-		e.time(`,"timeout_at":`, d.TimeoutAt)
+		e.writeTime(`,"timeout_at":`, d.TimeoutAt)
 	}
 	if m.ContentType != "" {
-		e.text(`,"content_type":`, m.ContentType)
+		e.writeText(`,"content_type":`, m.ContentType)
 	}
 	if len(m.Headers) > 0 {
-		e.value(`,"headers":`, m.Headers)
+		e.writeValue(`,"headers":`, m.Headers)
 	} else {
 		e.WriteString(`,"headers":{}`)
 	}
 	switch {
 	case e.frames:
 	case utf8.Valid(data):
-		e.text(`,"data":`, string(data))
+		e.writeText(`,"data":`, string(data))
 	default:
-		e.value(`,"data_base64":`, data)
+		e.writeValue(`,"data_base64":`, data)
 	}
 	e.WriteByte('}')
 	e.end(start, data)
 }
 
-func (e *encoder) text(name, s string) {
-	if !plain(s) {
-		e.value(name, s)
+func (e *encoder) writeText(name, s string) {
+	if !isPlainASCII(s) {
+		e.writeValue(name, s)
 		return
 	}
 	e.WriteString(name)
@@ -89,28 +90,29 @@ func (e *encoder) text(name, s string) {
 	e.WriteByte('"')
 }
 
-func (e *encoder) number(name string, n uint64) {
+func (e *encoder) writeNumber(name string, n uint64) {
 	e.WriteString(name)
 	e.Write(strconv.AppendUint(e.AvailableBuffer(), n, 10))
 }
 
-func (e *encoder) time(name string, t time.Time) {
+func (e *encoder) writeTime(name string, t time.Time) {
 	e.WriteString(name)
 	e.WriteByte('"')
 	e.Write(t.UTC().AppendFormat(e.AvailableBuffer(), time.RFC3339Nano))
 	e.WriteByte('"')
 }
 
-// value writes what encoding/json makes of v.
-func (e *encoder) value(name string, v any) {
+// writeValue writes the literal prefix name, followed by the JSON encoding of v.
+func (e *encoder) writeValue(name string, v any) {
 	e.WriteString(name)
 	j := json.NewEncoder(&e.Buffer)
 	j.SetEscapeHTML(false)
-	_ = j.Encode(v)         // cannot fail: it is a string, bytes, a map of strings, or one of the types of package api
-	e.Truncate(e.Len() - 1) // the end of the line
+	_ = j.Encode(v)         // cannot fail for strings, bytes, string maps and the types of package api
+	e.Truncate(e.Len() - 1) // remove the newline that Encode adds
 }
 
-// begin begins a line or a frame, and returns where.
+// begin starts a line or frame, and returns its offset in the buffer for the matching call of end. For a frame, it
+// leaves room for the two lengths.
 func (e *encoder) begin() int {
 	start := e.Len()
 	if e.frames {
@@ -119,7 +121,8 @@ func (e *encoder) begin() int {
 	return start
 }
 
-// end ends a line, or a frame with its payload.
+// end finishes the line or frame that begins at offset start. For a frame, it fills in the lengths and appends the
+// payload.
 func (e *encoder) end(start int, payload []byte) {
 	if !e.frames {
 		e.WriteByte('\n')

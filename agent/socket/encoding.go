@@ -14,12 +14,14 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// packingShare allows for data that compression makes larger: by an eighth at most.
-const packingShare = 8
+// compressionOverheadDivisor lets a compressed body exceed the payload limit by one eighth, because compression can
+// make data larger.
+const compressionOverheadDivisor = 8
 
-// unpackBody makes a compressed body read as the original, so that all limits apply to what it expands to.
-// It returns whether it did, or else the name of an encoding that the agent cannot undo.
-func (x *exchange) unpackBody() (unpacked bool, foreign string) {
+// decompressBody wraps a gzip or deflate request body in a decompressing reader, so that all limits apply to the
+// decompressed size. compressed reports whether it did so. For any other Content-Encoding it leaves the body alone, and
+// returns the encoding's name in unsupported.
+func (x *exchange) decompressBody() (compressed bool, unsupported string) {
 	encoding := strings.ToLower(strings.Join(x.r.Header["Content-Encoding"], ", "))
 	if encoding == "" || encoding == "identity" || x.r.Body == http.NoBody {
 		return false, ""
@@ -27,32 +29,32 @@ func (x *exchange) unpackBody() (unpacked bool, foreign string) {
 	if encoding != "gzip" && encoding != "x-gzip" && encoding != "deflate" {
 		return false, encoding
 	}
-	request := *x.r // the HTTP server goes on using the original
-	request.Body = &packedBody{ReadCloser: x.r.Body, encoding: encoding}
+	request := *x.r // copy it, because net/http keeps using the original
+	request.Body = &compressedBody{ReadCloser: x.r.Body, encoding: encoding}
 	request.ContentLength = -1
 	x.r = &request
 	return true, ""
 }
 
-// packedBody expands a body while it is read.
-type packedBody struct {
+// compressedBody decompresses a gzip or deflate request body while it is read.
+type compressedBody struct {
 	io.ReadCloser
-	encoding string
-	plain    io.Reader // nil before the first Read, which has a deadline
-	err      error     // of opening it
+	encoding     string
+	decompressor io.Reader // created by the first Read, which runs under a deadline
+	err          error     // from creating the decompressor
 }
 
 // Read implements io.Reader.
-func (p *packedBody) Read(b []byte) (n int, err error) {
+func (p *compressedBody) Read(b []byte) (n int, err error) {
 	switch {
-	case p.plain != nil || p.err != nil:
+	case p.decompressor != nil || p.err != nil:
 	case p.encoding == "deflate":
-		p.plain, p.err = zlib.NewReader(p.ReadCloser)
+		p.decompressor, p.err = zlib.NewReader(p.ReadCloser)
 	default:
-		p.plain, p.err = gzip.NewReader(p.ReadCloser)
+		p.decompressor, p.err = gzip.NewReader(p.ReadCloser)
 	}
 	if err = p.err; err == nil {
-		n, err = p.plain.Read(b)
+		n, err = p.decompressor.Read(b)
 	}
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, os.ErrDeadlineExceeded) {
 		return n, err
@@ -60,38 +62,40 @@ func (p *packedBody) Read(b []byte) (n int, err error) {
 	return n, fmt.Errorf("the Content-Encoding header says %s, but the body is not valid in that format: %s", p.encoding, err.Error())
 }
 
-// readEncoding deals with the Content-Encoding of a publish. A payload that arrives compressed is stored so.
-// An unknown encoding goes to the worker with its header, as it does from a NATS publisher.
+// readEncoding handles the Content-Encoding header of a publish. A payload that arrives as gzip or deflate is
+// decompressed, and marked to be stored compressed. With any other encoding, the worker gets the encoded bytes and the
+// header, as it would from a direct NATS publisher.
 func (x *exchange) readEncoding(d *draft) error {
-	unpacked, foreign := x.unpackBody()
-	d.Compress = d.Compress || unpacked
-	if foreign == "" {
+	compressed, unsupported := x.decompressBody()
+	d.Compress = d.Compress || compressed
+	if unsupported == "" {
 		return nil
 	}
-	if err := checkText("content-encoding", foreign, maxValue); err != nil {
+	if err := checkText("content-encoding", unsupported, maxValue); err != nil {
 		return err
 	}
-	d.keep("content-encoding", foreign)
-	x.throttled.Warn("a job has a Content-Encoding other than gzip or deflate: its worker gets the encoded bytes and the header", "queue", x.queue.Name, "encoding", foreign)
+	d.setHeader("content-encoding", unsupported)
+	x.throttled.Warn("a job has a Content-Encoding other than gzip or deflate: its worker gets the encoded bytes and the header", "queue", x.queue.Name, "encoding", unsupported)
 	return nil
 }
 
-// publishedBody reads the body of a publish, as body does. It measures a compressed one before it takes memory for what that expands to.
-func (x *exchange) publishedBody(limit int64, tooLarge func() *api.Error) ([]byte, error) {
-	packed, ok := x.r.Body.(*packedBody)
+// readPayload reads a published payload like readBody, and decompresses it if necessary. It measures the decompressed
+// size in a first pass, so that it can check the limit and reserve memory before it allocates.
+func (x *exchange) readPayload(limit int64, tooLarge func() *api.Error) ([]byte, error) {
+	packed, ok := x.r.Body.(*compressedBody)
 	if !ok {
-		return x.body(limit, tooLarge)
+		return x.readBody(limit, tooLarge)
 	}
 	x.r.Body = packed.ReadCloser
-	raw, err := x.body(limit+limit/packingShare+bodyPiece, tooLarge)
+	raw, err := x.readBody(limit+limit/compressionOverheadDivisor+bodyChunk, tooLarge)
 	if err != nil {
 		return nil, err
 	}
 	open := func() io.Reader {
-		return io.LimitReader(&packedBody{ReadCloser: io.NopCloser(bytes.NewReader(raw)), encoding: packed.encoding}, limit+1)
+		return io.LimitReader(&compressedBody{ReadCloser: io.NopCloser(bytes.NewReader(raw)), encoding: packed.encoding}, limit+1)
 	}
 	plain := open()
-	start, err := io.ReadAll(io.LimitReader(plain, bodyPiece))
+	start, err := io.ReadAll(io.LimitReader(plain, bodyChunk))
 	rest := int64(0)
 	if err == nil {
 		rest, err = io.Copy(io.Discard, plain)
@@ -101,7 +105,7 @@ func (x *exchange) publishedBody(limit int64, tooLarge func() *api.Error) ([]byt
 	case size > limit:
 		return nil, tooLarge()
 	case err != nil:
-		return nil, x.broken(err)
+		return nil, x.bodyError(err)
 	case rest == 0:
 		return start, nil
 	}

@@ -15,30 +15,34 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// maxQueryID bounds an id that is asked for. A plain NATS publisher can give a longer one than an agent accepts.
+// maxQueryID limits the length of a job id in a query, in bytes. It exceeds maxID, because a job that is published
+// directly to NATS can have a longer id.
 const maxQueryID = 4096
 
-// JobFinder is the part of an [Agent] that answers questions about single jobs. When ctx ends during a wait, its methods return what
-// they saw last.
+// JobFinder is the part of an [Agent] that looks up jobs. If ctx ends while a method waits for a job to finish, the
+// method returns the last state that it saw.
 type JobFinder interface {
-	// Job returns a job, after waiting up to so long for its end.
+	// Job returns the job with sequence number seq. If the job is unfinished, Job first waits for it to end, for at
+	// most the duration wait.
 	Job(ctx context.Context, queue string, seq uint64, wait time.Duration) (*api.Job, error)
-	// FollowJob finds the job that w names, and waits as Job does, but without blocking. It calls done once, on a goroutine that done may keep.
+	// FollowJob is an asynchronous form of Job for the job that w identifies. It calls done once with the result, on a
+	// goroutine that done may block.
 	FollowJob(ctx context.Context, def *config.Queue, w *api.JobWait, wait time.Duration, done func(*api.Job, error))
-	// Jobs returns a page of jobs. It checks the query's cursor.
+	// Jobs returns a page of the jobs that match q. It validates the query's cursor.
 	Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error)
 }
 
-// job answers with one job.
-func (x *exchange) job() (any, error) {
+// handleGetJob returns the job whose sequence number is in the path. It can wait for the job to end, and include the
+// payload.
+func (x *exchange) handleGetJob() (any, error) {
 	seq, err := parse.Sequence(x.names[1])
 	if err != nil {
 		return nil, badRequest("%.64q is not a sequence number: use the seq from the publish response, or look the job up by id with /jobs?id=", x.names[1])
 	}
 	wait := x.query.duration("wait", 0, maxWait, 0)
 	payload := x.query.flag("payload")
-	return x.findJobs(payload, func(ctx context.Context, guest bool) (any, error) {
-		job, err := x.awaitJob(ctx, seq, wait, guest)
+	return x.runJobQuery(payload, func(ctx context.Context, overflow bool) (any, error) {
+		job, err := x.awaitJob(ctx, seq, wait, overflow)
 		if err != nil || !payload {
 			return job, err
 		}
@@ -46,20 +50,21 @@ func (x *exchange) job() (any, error) {
 	})
 }
 
-// awaitJob finds a job, and waits for its end. A guest does not wait.
-func (x *exchange) awaitJob(ctx context.Context, seq uint64, wait time.Duration, guest bool) (*api.Job, error) {
-	if !guest || wait == 0 {
+// awaitJob looks up a job, and waits for it to end for at most the duration wait. An overflow request, which arrived
+// beyond the limit of reader connections, gets errTooManyReaders instead of waiting.
+func (x *exchange) awaitJob(ctx context.Context, seq uint64, wait time.Duration, overflow bool) (*api.Job, error) {
+	if !overflow || wait == 0 {
 		return x.Agent.Job(ctx, x.queue.Name, seq, wait)
 	}
 	job, err := x.Agent.Job(ctx, x.queue.Name, seq, 0)
-	if err == nil && isOpen(*job) {
+	if err == nil && isUnfinished(*job) {
 		return nil, errTooManyReaders
 	}
 	return job, err
 }
 
-// jobs answers with the jobs of an id, or with a page of a list.
-func (x *exchange) jobs() (any, error) {
+// handleListJobs returns the jobs with a given id, or a page of the jobs that match the request's filters.
+func (x *exchange) handleListJobs() (any, error) {
 	q := api.JobQuery{
 		ID: x.query.id(), Key: x.query.key(), Kind: x.query.kind(), After: x.query.Get("after"),
 		State:   api.JobState(strings.ToLower(x.query.Get("state"))),
@@ -77,17 +82,19 @@ func (x *exchange) jobs() (any, error) {
 	case q.Wait > 0 && (q.ID == "" || q.State != ""):
 		return nil, badRequest("the wait parameter needs an id, and cannot be combined with the state parameter. To wait for a job to end, give its id and leave out the state")
 	}
-	return x.findJobs(q.Payload, func(ctx context.Context, guest bool) (any, error) { return nil, x.list(ctx, q, guest) })
+	return x.runJobQuery(q.Payload, func(ctx context.Context, overflow bool) (any, error) { return nil, x.writeJobList(ctx, q, overflow) })
 }
 
-// list answers a query. A guest does not wait.
-func (x *exchange) list(ctx context.Context, q api.JobQuery, guest bool) error {
-	if q.Wait == 0 && (q.ID == "" || q.Max > 0) { // an id has few jobs as a rule, and its callers must not queue behind lists
+// writeJobList writes one page of jobs. An overflow request, which arrived beyond the limit of reader connections, gets
+// errTooManyReaders if it would have to wait for a job to end.
+func (x *exchange) writeJobList(ctx context.Context, q api.JobQuery, overflow bool) error {
+	// Lookups by id reserve no memory. They usually match few jobs, and must not wait behind large listings.
+	if q.Wait == 0 && (q.ID == "" || q.Max > 0) {
 		if err := x.reservePage(cmp.Or(q.Max, defaultPage)); err != nil {
 			return err
 		}
 	}
-	cutShort := guest && q.Wait > 0
+	cutShort := overflow && q.Wait > 0
 	if cutShort {
 		q.Wait = 0
 	}
@@ -95,7 +102,7 @@ func (x *exchange) list(ctx context.Context, q api.JobQuery, guest bool) error {
 	if err != nil {
 		return err
 	}
-	if cutShort && slices.ContainsFunc(list.Jobs, isOpen) {
+	if cutShort && slices.ContainsFunc(list.Jobs, isUnfinished) {
 		return errTooManyReaders
 	}
 	if q.Payload {
@@ -107,71 +114,74 @@ func (x *exchange) list(ctx context.Context, q api.JobQuery, guest bool) error {
 	return nil
 }
 
-func isOpen(job api.Job) bool { return !job.State.Ended() }
+func isUnfinished(job api.Job) bool { return !job.State.Ended() }
 
-// mayFind refuses a peer that may neither publish nor pull.
-func (x *exchange) mayFind() error {
-	if refusal := x.mayPublish(); refusal != nil && x.mayPeek() != nil {
+// authorizeLookup returns an error unless the client may publish, or may pull from the request's queue.
+func (x *exchange) authorizeLookup() error {
+	if refusal := x.authorizePublish(); refusal != nil && x.authorizePeek() != nil {
 		return refusal
 	}
 	return nil
 }
 
-// findJobs runs a query for a peer that may publish or pull, and ends its wait when the server stops. Payloads are only for a peer
-// that may pull.
-func (x *exchange) findJobs(payload bool, find func(ctx context.Context, guest bool) (any, error)) (any, error) {
-	if x.query.wrong != nil {
-		return nil, x.query.wrong
+// runJobQuery authorizes a job lookup, admits the connection as a reader, and calls find with a context that also ends
+// when the server stops. The client must be allowed to publish or pull. If payload is true, it must be allowed to pull.
+func (x *exchange) runJobQuery(payload bool, find func(ctx context.Context, overflow bool) (any, error)) (any, error) {
+	if x.query.err != nil {
+		return nil, x.query.err
 	}
-	if err := x.mayFind(); err != nil {
+	if err := x.authorizeLookup(); err != nil {
 		return nil, err
 	}
 	if payload {
-		if err := x.mayPeek(); err != nil {
+		if err := x.authorizePeek(); err != nil {
 			return nil, err
 		}
 	}
-	guest, err := x.seatReader()
+	overflow, err := x.admitReader()
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(x.r.Context())
 	defer cancel()
 	defer context.AfterFunc(x.stopping, cancel)()
-	return find(ctx, guest)
+	return find(ctx, overflow)
 }
 
-// mayCancel refuses an app unless the queue lets apps cancel, and this one may publish.
-func (x *exchange) mayCancel() error {
+// authorizeCancel returns an error if the client may not cancel jobs. An app needs permission to publish, and the
+// queue's app_cancel setting must allow it.
+func (x *exchange) authorizeCancel() error {
 	if x.Face == App && !x.queue.AppCancel && !x.queue.AppCancelSingle {
-		return refuse(api.CodeForbidden, "apps may not cancel jobs of queue %s: use the admin socket, or set app_cancel: single on the queue. To let apps purge the queue too, set app_cancel: true", x.queue.Name)
+		return newError(api.CodeForbidden, "apps may not cancel jobs of queue %s: use the admin socket, or set app_cancel: single on the queue. To let apps purge the queue too, set app_cancel: true", x.queue.Name)
 	}
-	return x.mayPublish()
+	return x.authorizePublish()
 }
 
-// purgeJobs is purge for an app that may publish, if the queue says app_cancel: true.
-func (x *exchange) purgeJobs() (any, error) {
+// handlePurgeJobs is like handlePurge, but is also open to apps. An app needs permission to publish, and the queue must
+// have app_cancel: true.
+func (x *exchange) handlePurgeJobs() (any, error) {
 	if x.Face == App && !x.queue.AppCancel {
-		return nil, refuse(api.CodeForbidden, "apps may not purge queue %s: set app_cancel: true on the queue, or use the admin socket", x.queue.Name)
+		return nil, newError(api.CodeForbidden, "apps may not purge queue %s: set app_cancel: true on the queue, or use the admin socket", x.queue.Name)
 	}
-	if err := x.mayPublish(); err != nil {
+	if err := x.authorizePublish(); err != nil {
 		return nil, err
 	}
-	return x.purge()
+	return x.handlePurge()
 }
 
-// cancelJob cancels one job. Without a key, an id names an unkeyed job: a forgotten key must not hit every tenant.
-func (x *exchange) cancelJob() (any, error) {
+// handleCancelJob cancels one job, selected by sequence number or by id. An id without a key matches only a job without
+// a tenant, so that a forgotten key cannot cancel the jobs of every tenant.
+func (x *exchange) handleCancelJob() (any, error) {
 	const hint = `send {"id":"order-17","key":"acme"} or {"seq":17}`
-	if err := x.mayCancel(); err != nil {
+	if err := x.authorizeCancel(); err != nil {
 		return nil, err
 	}
 	var body struct {
-		ID  name   `json:"id"`
-		Key name   `json:"key"`
-		Seq uint64 `json:"seq"`
+		ID  stringOrNumber `json:"id"`
+		Key stringOrNumber `json:"key"`
+		Seq uint64         `json:"seq"`
 	}
-	if err := x.command(&body, hint); err != nil {
+	if err := x.readCommand(&body, hint); err != nil {
 		return nil, err
 	}
 	if (body.ID == "") == (body.Seq == 0) || body.Seq > 0 && body.Key != "" {
@@ -187,17 +197,19 @@ func (x *exchange) cancelJob() (any, error) {
 	return x.Agent.Cancel(x.r.Context(), x.queue.Name, r)
 }
 
-// name is an id or a key in JSON. As in a line of a batch, a number stands for its text.
-type name string
+// stringOrNumber is a job id or tenant key in a JSON body. As in a batch line, a JSON number is accepted and converted
+// to its text.
+type stringOrNumber string
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (n *name) UnmarshalJSON(raw []byte) error {
-	text, err := scalar("an id or a key", raw)
-	*n = name(text)
+func (n *stringOrNumber) UnmarshalJSON(raw []byte) error {
+	text, err := scalarText("an id or a key", raw)
+	*n = stringOrNumber(text)
 	return err
 }
 
-// checkFilter checks an id and a key that select jobs; "" and nil are none. It trims the id as a publish does, where it is a header.
+// checkFilter validates the job id and tenant key that select jobs. An empty id or a nil key means no filter. It trims
+// *id in place, because a published id loses its surrounding white space in the HTTP header.
 func checkFilter(id, key *string) error {
 	trimmed := textproto.TrimString(*id)
 	switch {
@@ -213,29 +225,31 @@ func checkFilter(id, key *string) error {
 	return checkKey(*key)
 }
 
-// id returns the parameter id. An empty one is refused: it is likely an unset variable, and would select every job.
+// id returns the "id" query parameter. An empty value is an error, because it probably comes from an unset variable and
+// would select every job.
 func (p *parameters) id() string {
 	id := p.Get("id")
-	if p.wrong == nil && p.Has("id") && id == "" {
-		p.wrong = badRequest("the id parameter is empty: give the id that the job was published with, or leave the parameter out")
+	if p.err == nil && p.Has("id") && id == "" {
+		p.err = badRequest("the id parameter is empty: give the id that the job was published with, or leave the parameter out")
 	}
-	if p.wrong == nil {
-		p.wrong = checkFilter(&id, nil)
+	if p.err == nil {
+		p.err = checkFilter(&id, nil)
 	}
 	return id
 }
 
-// kind returns the parameter kind; "" if it is absent. An empty one is refused, as an empty id is.
+// kind returns the "kind" query parameter, or "" if it is absent. An empty value is an error, because it would select
+// every job.
 func (p *parameters) kind() string {
-	if p.wrong != nil || !p.Has("kind") {
+	if p.err != nil || !p.Has("kind") {
 		return ""
 	}
 	var kind string
-	kind, p.wrong = kindFilter(p.Get("kind"))
+	kind, p.err = kindFilter(p.Get("kind"))
 	return kind
 }
 
-// kindFilter checks a kind that selects jobs, and trims it as a publish does.
+// kindFilter validates a job kind that is used as a filter, and trims it as a publish would.
 func kindFilter(text string) (string, error) {
 	switch kind, err := headers.ParseKind(text); {
 	case err != nil:
@@ -247,14 +261,14 @@ func kindFilter(text string) (string, error) {
 	}
 }
 
-// key returns the parameter key: nil if it is absent, and "" for the jobs without a key.
+// key returns the "key" query parameter, or nil if it is absent. An empty key selects the jobs without a tenant.
 func (p *parameters) key() *string {
 	if !p.Has("key") {
 		return nil
 	}
 	key := p.Get("key")
-	if p.wrong == nil {
-		p.wrong = checkKey(key)
+	if p.err == nil {
+		p.err = checkKey(key)
 	}
 	return &key
 }

@@ -9,29 +9,30 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// next hands out one message: its payload is the answer's body.
-func (x *exchange) next() (any, error) {
-	t, err := x.readTake()
+// handleNext delivers a single job. The payload is the response body, and the job's metadata goes into headers. It
+// responds with 204 if no job is available.
+func (x *exchange) handleNext() (any, error) {
+	t, err := x.readPullParams()
 	if err != nil {
 		return nil, err
 	}
-	err = x.hand(t, func(ds []delivery.Delivery) bool {
-		data, ok := x.payload(&ds[0])
+	err = x.deliver(t, func(ds []delivery.Delivery) bool {
+		data, ok := x.preparePayload(&ds[0])
 		if ok {
-			x.messageHeaders(&ds[0])
-			a := handout{exchange: x, ds: ds, fenced: ds}
+			x.setDeliveryHeaders(&ds[0])
+			a := deliveryWriter{exchange: x, ds: ds, fenced: ds}
 			a.write(data, 1)
 		}
 		return ok
 	})
-	if err == nil && !x.begun {
-		x.noContent()
+	if err == nil && !x.headerWritten {
+		x.writeNoContent()
 	}
 	return nil, err
 }
 
-// messageHeaders writes a delivery's fields into the answer's headers.
-func (x *exchange) messageHeaders(d *delivery.Delivery) {
+// setDeliveryHeaders copies a delivery's metadata and application headers into the response headers.
+func (x *exchange) setDeliveryHeaders(d *delivery.Delivery) {
 	m, h := d.Message, x.w.Header()
 	for name, value := range m.Headers {
 		switch name {
@@ -44,7 +45,7 @@ func (x *exchange) messageHeaders(d *delivery.Delivery) {
 	h.Set(api.HeaderToken, d.Token)
 	h.Set(api.HeaderQueue, m.Queue)
 	h.Set(api.HeaderPriority, strconv.Itoa(m.Level))
-	h.Set(api.HeaderKey, url.PathEscape(m.Key)) // as it is published
+	h.Set(api.HeaderKey, url.PathEscape(m.Key)) // escaped as in a publish
 	h.Set(api.HeaderSeq, strconv.FormatUint(m.Seq, 10))
 	h.Set(api.HeaderAttempt, strconv.Itoa(m.Attempt))
 	h.Set(api.HeaderMaxAttempts, strconv.Itoa(m.MaxAttempts))
@@ -59,7 +60,7 @@ func (x *exchange) messageHeaders(d *delivery.Delivery) {
 	}
 	headers.SetLock(h, m.Lock, m.LockLimit)
 	h.Set(api.HeaderFence, strconv.FormatUint(m.Fence(), 10))
-	h["Content-Type"] = nil // none, rather than a guess
+	h["Content-Type"] = nil // keeps net/http from guessing a type
 	if m.ContentType != "" {
 		h.Set("Content-Type", m.ContentType)
 	}

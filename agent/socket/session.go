@@ -9,51 +9,55 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// maxProcess bounds the name of a process, in bytes.
+// maxProcess limits the length of the process name that a worker sends with its session, in bytes.
 const maxProcess = 128
 
-// reporting returns the session about which its worker says something.
-func (x *exchange) reporting() (*delivery.Session, error) {
+// sessionInPath returns the session whose id is in the request path, or an error if there is no such session.
+func (x *exchange) sessionInPath() (*delivery.Session, error) {
 	if s, ok := x.Book.Session(x.names[0]); ok {
 		return s, nil
 	}
 	return nil, unknownSession()
 }
 
-func (x *exchange) stopSession() (any, error) {
-	s, err := x.reporting()
+// handleSessionStop records that the session's worker is stopping on purpose, so that the session's end does not count
+// as a crash.
+func (x *exchange) handleSessionStop() (any, error) {
+	s, err := x.sessionInPath()
 	if err != nil {
 		return nil, err
 	}
 	if x.Book.Stopping(s); x.Book.Busy(s) {
 		x.Logger.Info("a worker is stopping, and finishes its jobs first")
 	}
-	x.noContent()
+	x.writeNoContent()
 	return nil, nil
 }
 
-func (x *exchange) blockSession() (any, error) {
-	s, err := x.reporting()
+// handleSessionBlocked records that the worker's process is blocked, and cannot run any handler at the moment.
+func (x *exchange) handleSessionBlocked() (any, error) {
+	s, err := x.sessionInPath()
 	if err != nil {
 		return nil, err
 	}
 	x.Book.Blocked(s)
-	x.noContent()
+	x.writeNoContent()
 	return nil, nil
 }
 
-// session keeps a response open. Its end, whatever ends it, is the end of the session.
-func (x *exchange) session() (any, error) {
+// handleSession opens a worker session, and streams its events and pings to the client. The session ends when the
+// response ends, for whatever reason.
+func (x *exchange) handleSession() (any, error) {
 	process := x.r.Header.Get(api.HeaderProcess)
 	if len(process) > maxProcess {
-		return nil, refuse(api.CodeInvalidHeader, "%s has %d bytes, but the limit is %d", api.HeaderProcess, len(process), maxProcess)
+		return nil, newError(api.CodeInvalidHeader, "%s has %d bytes, but the limit is %d", api.HeaderProcess, len(process), maxProcess)
 	}
 	s := x.Book.OpenSessionOf(process)
 	defer x.Book.End(s)
 	if process != "" {
 		x.w.Header().Set(api.HeaderProcess, process)
 	}
-	x.head(http.StatusOK, api.TypeNDJSON, -1)
+	x.writeHeader(http.StatusOK, api.TypeNDJSON, -1)
 	ping := time.NewTicker(x.limits.pingInterval)
 	defer ping.Stop()
 	draining := x.Draining
@@ -75,10 +79,10 @@ func (x *exchange) session() (any, error) {
 		case <-draining:
 			draining = nil
 			events = []api.Event{{Event: "draining"}}
-		case <-s.Context.Done(): // the book was closed
+		case <-s.Context.Done(): // the delivery registry was closed
 			return nil, nil
 		case <-x.stopping.Done():
-			if events = x.Book.Events(s); len(events) == 0 { // the last ones tell running handlers to stop
+			if events = x.Book.Events(s); len(events) == 0 { // send the last events, which tell running handlers to stop
 				return nil, nil
 			}
 		case <-x.r.Context().Done():

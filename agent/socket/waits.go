@@ -15,60 +15,62 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// maxWaitLine has room for the longest id, all of it escaped.
+// maxWaitLine limits the length of a line in a jobs/wait request. It is enough for the longest id with every byte
+// escaped.
 const maxWaitLine = 32 << 10
 
-// waitStream is one call in which a client waits for many jobs. Its request's goroutine reads the lines, and the agent calls back
-// with each answer.
+// waitStream is a jobs/wait request, in which a client waits for many jobs on one connection. The request's goroutine
+// reads one wait from each line, and the agent's callbacks write the results.
 type waitStream struct {
 	*exchange
-	ctx   context.Context // ends when the client is gone or the server stops
-	end   context.CancelFunc
-	open  sync.WaitGroup
-	turn  sync.Mutex // to write; held across I/O, which the connection's write timeout bounds
-	guard sync.Mutex // of cancels
-	// cancels has the waits under way, by their refs.
+	ctx       context.Context // ends when the client disconnects or the server stops
+	cancel    context.CancelFunc
+	pending   sync.WaitGroup
+	writeMu   sync.Mutex // serializes writes; held during I/O, which the write timeout bounds
+	cancelsMu sync.Mutex // guards cancels
+	// cancels holds the cancel function of each pending wait, by the ref that the client gave it.
 	cancels map[uint64]context.CancelFunc
 }
 
-// waitForJobs answers each line of the body when its job has ended, in any order, while it reads on.
-func (x *exchange) waitForJobs() (any, error) {
-	if err := x.mayFind(); err != nil {
+// handleWaitForJobs reads one job reference from each line of the request body, and writes a result line when that job
+// ends. Results can come in any order, and are written while the body is still being read.
+func (x *exchange) handleWaitForJobs() (any, error) {
+	if err := x.authorizeLookup(); err != nil {
 		return nil, err
 	}
-	if _, err := x.seatReader(); err != nil {
+	if _, err := x.admitReader(); err != nil {
 		return nil, err
 	}
 	if err := x.rc.EnableFullDuplex(); err != nil {
 		return nil, err
 	}
-	// The first byte before the head, as in a batch.
+	// Read the first byte before writing the response header, so that a client that waits for "100 Continue" gets it.
 	in := bufio.NewReader(x.r.Body)
-	x.awaitBody()
+	x.extendReadDeadline()
 	if _, err := in.Peek(1); err != nil && !errors.Is(err, io.EOF) {
-		return nil, x.broken(err)
+		return nil, x.bodyError(err)
 	}
-	x.bodyDone() // silence is no fault from here on
+	x.finishBody() // from now on, the client may stay silent
 	x.w.Header()["Connection"] = []string{"close"}
-	x.head(http.StatusOK, api.TypeNDJSON, -1)
+	x.writeHeader(http.StatusOK, api.TypeNDJSON, -1)
 	_ = x.rc.Flush()
 
 	s := &waitStream{exchange: x, cancels: map[uint64]context.CancelFunc{}}
-	s.ctx, s.end = context.WithCancel(x.r.Context())
-	defer s.end()
-	defer context.AfterFunc(x.stopping, s.end)()
+	s.ctx, s.cancel = context.WithCancel(x.r.Context())
+	defer s.cancel()
+	defer context.AfterFunc(x.stopping, s.cancel)()
 	c := x.conn()
 	defer context.AfterFunc(s.ctx, func() {
 		if c.Conn != nil {
 			_ = c.SetReadDeadline(time.Now())
 		}
 	})()
-	s.read(in)
-	s.open.Wait()
+	s.readLines(in)
+	s.pending.Wait()
 	return nil, nil
 }
 
-func (s *waitStream) read(in io.Reader) {
+func (s *waitStream) readLines(in io.Reader) {
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, maxWaitLine)
 	for lines.Scan() && s.ctx.Err() == nil {
@@ -76,23 +78,24 @@ func (s *waitStream) read(in io.Reader) {
 			continue
 		}
 		var w api.JobWait
-		if err := decode(lines.Bytes(), &w); err != nil {
-			s.answer(&w, nil, badRequest(`the line cannot be read (%s): send {"ref":1,"seq":17,"wait":"30s"}`, err.Error()))
-		} else if err := s.begin(&w); err != nil {
-			s.answer(&w, nil, err)
+		if err := decodeStrict(lines.Bytes(), &w); err != nil {
+			s.writeResult(&w, nil, badRequest(`the line cannot be read (%s): send {"ref":1,"seq":17,"wait":"30s"}`, err.Error()))
+		} else if err := s.handleLine(&w); err != nil {
+			s.writeResult(&w, nil, err)
 		}
 	}
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {
-		s.answer(&api.JobWait{}, nil, badRequest("a line has more than %d bytes, so the agent does not read the rest of the request", maxWaitLine))
+		s.writeResult(&api.JobWait{}, nil, badRequest("a line has more than %d bytes, so the agent does not read the rest of the request", maxWaitLine))
 	} else if lines.Err() != nil {
-		s.end()
+		s.cancel()
 	}
 }
 
-// begin starts or cancels a wait.
-func (s *waitStream) begin(w *api.JobWait) error {
-	s.guard.Lock()
-	defer s.guard.Unlock()
+// handleLine starts the wait that one request line describes. If w.Cancel is set, it cancels the pending wait with the
+// same ref instead.
+func (s *waitStream) handleLine(w *api.JobWait) error {
+	s.cancelsMu.Lock()
+	defer s.cancelsMu.Unlock()
 	cancel := s.cancels[w.Ref]
 	if w.Cancel {
 		if cancel != nil {
@@ -117,22 +120,22 @@ func (s *waitStream) begin(w *api.JobWait) error {
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
 	s.cancels[w.Ref] = cancel
-	s.open.Add(1)
+	s.pending.Add(1)
 	s.Agent.FollowJob(ctx, s.queue, w, wait, func(job *api.Job, err error) {
-		defer s.open.Done()
+		defer s.pending.Done()
 		defer s.waits.Release(1)
 		defer cancel()
-		s.guard.Lock()
+		s.cancelsMu.Lock()
 		delete(s.cancels, w.Ref)
-		s.guard.Unlock()
-		if ctx.Err() == nil || s.ctx.Err() != nil { // a cancelled wait gets no answer
-			s.answer(w, job, err)
+		s.cancelsMu.Unlock()
+		if ctx.Err() == nil || s.ctx.Err() != nil { // a cancelled wait gets no result
+			s.writeResult(w, job, err)
 		}
 	})
 	return nil
 }
 
-// findAgain looks a job up without waiting.
+// findAgain looks up the current state of the job that w identifies, without waiting for the job to end.
 func (s *waitStream) findAgain(w *api.JobWait) (job *api.Job, err error) {
 	done := make(chan struct{})
 	s.Agent.FollowJob(s.ctx, s.queue, w, 0, func(found *api.Job, foundErr error) {
@@ -143,34 +146,36 @@ func (s *waitStream) findAgain(w *api.JobWait) (job *api.Job, err error) {
 	return job, err
 }
 
-// answer writes one line. While too many large jobs wait for clients to read, it lets go of its own, and finds it again in its turn.
-func (s *waitStream) answer(w *api.JobWait, job *api.Job, err error) {
+// writeResult writes the result line of one wait. If too many bytes of results are already waiting to be written, it
+// drops job to save memory, and looks the job up again when it can write.
+func (s *waitStream) writeResult(w *api.JobWait, job *api.Job, err error) {
+	// An ended job without history is never dropped: it could not be found again, and it has no output anyway.
 	again := false
-	if size := bulk(job); s.unread.TryAcquire(size) {
+	if size := variableSize(job); s.unread.TryAcquire(size) {
 		defer s.unread.Release(size)
-	} else if again = s.queue.History != nil || !job.State.Ended(); again { // otherwise it is gone, and has no output
+	} else if again = s.queue.History != nil || !job.State.Ended(); again {
 		job = nil
 	}
-	s.turn.Lock()
-	defer s.turn.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	if again {
 		job, err = s.findAgain(w)
 	}
 	waited := api.JobWaited{Ref: w.Ref, Job: job}
 	if err != nil {
-		waited.Error = s.apiError(err)
+		waited.Error = s.toAPIError(err)
 		waited.Status = waited.Error.Code.HTTPStatus()
 	}
 	var line encoder
-	line.value("", &waited)
+	line.writeValue("", &waited)
 	line.WriteByte('\n')
 	if _, err := s.w.Write(line.Bytes()); err != nil || s.rc.Flush() != nil {
-		s.end()
+		s.cancel()
 	}
 }
 
-// bulk returns the bytes of a job's parts that can be large.
-func bulk(job *api.Job) (size int64) {
+// variableSize returns the total bytes of a job's output and error texts, which are the parts that can be large.
+func variableSize(job *api.Job) (size int64) {
 	if job == nil {
 		return 0
 	}

@@ -1,0 +1,171 @@
+package capsule
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
+)
+
+// notifyOwner schedules the Failing, Demand, Want and Idle callbacks for each state that has changed since it was last
+// reported. The callbacks run later, without the lock.
+func (c *Capsule) notifyOwner(now time.Time) {
+	demand, failing := c.hasDemand(now), c.failing.suspended(now)
+	if failing != c.reportedFailing { // before Demand, so that other agents learn of both at once
+		c.reportedFailing = failing
+		c.callbacks.Post(func() { c.o.Failing(failing) })
+	}
+	if demand != c.reportedDemand {
+		c.reportedDemand = demand
+		c.callbacks.Post(func() { c.o.Demand(demand) })
+	}
+	for _, s := range c.sources {
+		if want := s.defined && c.wantsLease(s, demand && !s.deprioritized, now); want != s.reportedWant {
+			s.reportedWant = want
+			c.callbacks.Post(func() { c.o.Want(s.name, want) })
+		}
+		idle := s.handOver && s.tenure != nil && s.load.Jobs() == 0 && c.activeSource != s
+		if idle && !s.reportedIdle {
+			c.callbacks.Post(func() { c.o.Idle(s.name) })
+		}
+		s.reportedIdle = idle
+	}
+}
+
+// hasDemand reports whether an app is using the capsule: a pull is open or a job is in flight, or that was true within
+// demandTimeout.
+func (c *Capsule) hasDemand(now time.Time) bool {
+	return len(c.pulls) > 0 || c.working || !c.lastActive.IsZero() && now.Sub(c.lastActive) <= demandTimeout
+}
+
+// wantsLease reports whether the capsule wants the consumer lease of s. It wants the lease while a job or request of s
+// is in flight, and while an app is present (demand) that can serve s. If the app is busy with other queues, the lease
+// is left to other consumers.
+func (c *Capsule) wantsLease(s *source, demand bool, now time.Time) bool {
+	if !s.def.SingleActiveConsumer {
+		return false
+	}
+	busy := c.working && len(c.pulls) == 0 && now.Sub(c.lastOpenPull) > yieldAfter
+	// The app pulls constantly, but other queues use up all of its credit.
+	flooded := !c.isRoundRobin() && !s.passedOverSince.IsZero() && now.Sub(s.passedOverSince) > yieldAfter && (c.working || now.Sub(c.lastWorking) <= yieldAfter)
+	return s.load.Jobs() > 0 || c.activeSource == s || demand && !c.draining && !busy && !flooded
+}
+
+// hasYieldedLease reports whether the capsule has stopped asking for the consumer lease of any queue, for a reason
+// other than a failing app.
+func (c *Capsule) hasYieldedLease() bool {
+	return slices.ContainsFunc(c.sources, func(s *source) bool { return s.def.SingleActiveConsumer && !s.reportedWant && !s.deprioritized })
+}
+
+// Define applies a queue's current settings. The capsule serves a queue only after the first such call.
+func (c *Capsule) Define(def config.Queue) {
+	c.updateSource(def.Name, func(s *source, _ time.Time) { s.def, s.defined, s.skipUntil = def, true, time.Time{} })
+}
+
+// SetTenure tells the capsule that it holds the consumer lease t of a queue with a single active consumer. A nil t
+// means that the lease has ended. Either call also clears a pending SetHandOver.
+func (c *Capsule) SetTenure(queue string, t *broker.Tenure) {
+	c.updateSource(queue, func(s *source, _ time.Time) {
+		s.tenure, s.handOver, s.leaderless, s.skipUntil = t, false, false, time.Time{}
+	})
+}
+
+// SetHandOver starts or cancels the hand-over of a queue's consumer lease. While on is true, the capsule fetches no
+// more jobs from the queue, and calls Options.Idle once none of them is in flight.
+func (c *Capsule) SetHandOver(queue string, on bool) {
+	c.updateSource(queue, func(s *source, _ time.Time) { s.handOver = on })
+}
+
+// SetBackOff sets whether a live peer with a higher consumer priority serves the queue. While on is true, the capsule
+// polls the queue only every third poll interval.
+func (c *Capsule) SetBackOff(queue string, on bool) {
+	c.updateSource(queue, func(s *source, now time.Time) {
+		if on && !s.standby {
+			s.nextStandbyPoll = now.Add(standbyPollFactor * c.o.PollInterval)
+		}
+		s.standby = on
+	})
+}
+
+// SetBehind sets whether the capsule should leave a queue's consumer lease to other consumers, because its own app
+// keeps crashing and theirs are healthy.
+func (c *Capsule) SetBehind(queue string, on bool) {
+	c.updateSource(queue, func(s *source, _ time.Time) { s.deprioritized = on })
+}
+
+// Released implements delivery.Owner. It records how the deliveries ended, to detect a crashing app, and fetches jobs
+// for the freed slots.
+func (c *Capsule) Released(_ string, _ int, how queue.Result) {
+	c.update(func(now time.Time) { c.failing.record(how, now) })
+}
+
+// Drain makes the capsule stop fetching jobs. Open pulls return within a second, without new jobs.
+func (c *Capsule) Drain() { c.update(func(time.Time) { c.draining = true }) }
+
+// Stop shuts the capsule down, and waits for its pending callbacks. Open pulls return at once, without new jobs.
+func (c *Capsule) Stop() {
+	c.update(func(time.Time) {
+		for len(c.pulls) > 0 {
+			c.finishPull(c.pulls[0])
+		}
+		if !c.stopped {
+			c.stopped = true
+			c.timer.Stop()
+		}
+		for session := range c.capacity.sessions { // order does not matter: the entries are independent
+			c.undeclare(session)
+		}
+	})
+	c.callbacks.Close()
+}
+
+// UnusedSince returns when an app last used the capsule. ok is false while a pull is open, or a job is in flight or
+// being fetched.
+func (c *Capsule) UnusedSince() (since time.Time, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lastActive, c.unusedLocked()
+}
+
+func (c *Capsule) unusedLocked() bool {
+	return len(c.pulls) == 0 && c.activeSource == nil && c.inFlight() == 0
+}
+
+// StopUnused stops the capsule if it has no open pull, and no job in flight or being fetched. It reports whether the
+// capsule was unused.
+func (c *Capsule) StopUnused() bool {
+	c.mu.Lock()
+	unused := c.unusedLocked()
+	if unused && !c.stopped {
+		c.stopped = true
+		c.timer.Stop()
+	}
+	c.mu.Unlock()
+	if unused {
+		c.Stop()
+	}
+	return unused
+}
+
+// Status returns a snapshot of the capsule's state.
+func (c *Capsule) Status() Status {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	s := Status{CapsuleStatus: api.CapsuleStatus{
+		Name: c.o.Name, Concurrency: c.concurrency, Pulls: len(c.pulls), Credit: c.currentOffer(c.emptying, now).credit, InFlight: c.inFlight(), Delivered: c.delivered,
+		Takes: c.takes, EmptyTakes: c.emptyTakes, Demand: c.hasDemand(now), Limited: c.limitedLocked(now),
+	}, Isolating: c.isolating(now)}
+	if c.failing.suspended(now) {
+		s.SuspendedUntil = c.failing.until
+	}
+	for _, source := range c.sources {
+		if source.empty {
+			s.Dry = append(s.Dry, source.name)
+		}
+	}
+	return s
+}

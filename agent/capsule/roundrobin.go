@@ -1,0 +1,70 @@
+package capsule
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// rotation is the state of a capsule that serves its queues round-robin. Each round gives every queue the same quota of
+// jobs, and ends when all queues that may have work have used theirs. Merely alternating requests would be unfair,
+// because requests differ in size.
+type rotation struct {
+	on   bool
+	next int // the index at which the search for the next queue begins
+}
+
+// SetTurns sets whether the queues are served round-robin instead of in strict order.
+func (c *Capsule) SetTurns(on bool) { c.update(func(time.Time) { c.rotation.on = on }) }
+
+func (c *Capsule) isRoundRobin() bool { return c.rotation.on && len(c.sources) > 1 }
+
+// takeRoundRobin requests jobs from the next queue that may have any and has quota left. If no such queue has quota
+// left, it starts a new round.
+func (c *Capsule) takeRoundRobin(now time.Time) {
+	c.chooseEmptying(now)
+	offer := c.currentOffer(c.emptying, now) // no queue takes priority over a job that must run alone
+	credit := offer.credit - c.pendingCredit
+	if credit <= 0 {
+		return
+	}
+	var first, due *source
+	ready := 0
+	for i := range c.sources {
+		s := c.sources[(c.rotation.next+i)%len(c.sources)]
+		if s.advice != queue.NoAdvice && offer.accepts < s.accepted {
+			s.skipUntil = time.Time{} // the queue was empty only for busier workers
+		}
+		if !c.shouldPoll(s, now) {
+			continue
+		}
+		if ready++; first == nil {
+			first = s
+		}
+		if due == nil && s.quota > 0 {
+			due = s
+		}
+	}
+	if ready == 0 {
+		return
+	}
+	if due == nil {
+		for _, s := range c.sources {
+			s.quota = (credit + ready - 1) / ready
+		}
+		due = first
+	}
+	if !c.awaitsSettlements(due) {
+		c.sendTake(due, offer, now)
+	}
+}
+
+// useQuota returns how many jobs to request from s, which is credit capped at the queue's remaining quota. It deducts
+// that number from the quota, and advances the rotation past s.
+func (c *Capsule) useQuota(s *source, credit int) int {
+	credit = min(credit, s.quota)
+	s.quota -= credit
+	c.rotation.next = slices.Index(c.sources, s) + 1
+	return credit
+}

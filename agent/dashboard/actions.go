@@ -1,0 +1,110 @@
+package dashboard
+
+import (
+	"bytes"
+	"crypto/rand"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+)
+
+const (
+	// linkTTL is how long a sign-in link stays valid.
+	linkTTL = 5 * time.Minute
+	// sessionTTL is how long a browser may perform operator actions after it has signed in.
+	sessionTTL = 12 * time.Hour
+	// actionTimeout limits one operator action, including its response. An action can retry hundreds of dead letters.
+	actionTimeout = time.Minute
+	// enterPath is the path prefix of sign-in links. The secret follows it.
+	enterPath = "/enter/"
+	// maxActionBody limits the request body of an operator action, in bytes.
+	maxActionBody = 64 << 10
+)
+
+// secrets is a set of random bearer tokens, each with an expiry time. They are kept only in memory, so a restart of the
+// agent invalidates them. The zero value is an empty set. It is safe for concurrent use.
+type secrets struct {
+	mu     sync.Mutex
+	expiry map[string]time.Time
+}
+
+// issue returns a new secret that is valid for ttl. It also removes expired secrets.
+func (s *secrets) issue(ttl time.Duration) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	maps.DeleteFunc(s.expiry, func(_ string, until time.Time) bool { return until.Before(now) })
+	if s.expiry == nil {
+		s.expiry = map[string]time.Time{}
+	}
+	text := rand.Text()
+	s.expiry[text] = now.Add(ttl)
+	return text
+}
+
+// valid reports whether text is an issued secret that has not expired.
+func (s *secrets) valid(text string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Now().Before(s.expiry[text])
+}
+
+// redeem reports whether a secret is valid, and invalidates it.
+func (s *secrets) redeem(text string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer delete(s.expiry, text)
+	return time.Now().Before(s.expiry[text])
+}
+
+// cookieName returns the name of the session cookie. The name includes the port, because browsers send a host's cookies
+// to all of its ports, and another agent may listen on another port.
+func cookieName(r *http.Request) string {
+	_, port, _ := net.SplitHostPort(r.Host)
+	return "fairlead-" + port
+}
+
+// hasSession reports whether the request has a valid session cookie, which permits operator actions.
+func (h *handler) hasSession(r *http.Request) bool {
+	c, err := r.Cookie(cookieName(r))
+	return err == nil && h.sessions.valid(c.Value)
+}
+
+// signIn redeems the secret of a sign-in link, sets a session cookie, and redirects to the dashboard. It responds with
+// 403 if the link is invalid.
+func (h *handler) signIn(w http.ResponseWriter, r *http.Request, link string) {
+	if r.Method != http.MethodGet || !h.links.redeem(link) { // a HEAD from a link checker must not use up the link
+		http.Error(w, "this link has been used or has expired: run fairlead dashboard to get a new link", http.StatusForbidden)
+		return
+	}
+	http.SetCookie(w, &http.Cookie{Name: cookieName(r), Value: h.sessions.issue(sessionTTL), Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode})
+	h.Logger.Info("a browser signed in to the dashboard", "address", r.RemoteAddr)
+	http.Redirect(w, r, "/", http.StatusSeeOther)
+}
+
+// forwardAction logs an operator action, and forwards it to the admin socket's handler. It responds with 403 unless the
+// request has a valid session and comes from the dashboard's own origin.
+func (h *handler) forwardAction(w http.ResponseWriter, r *http.Request) {
+	if !h.hasSession(r) {
+		http.Error(w, "this browser has read-only access: open the link that fairlead dashboard prints", http.StatusForbidden)
+		return
+	}
+	if err := h.origin.Check(r); err != nil {
+		http.Error(w, "only the dashboard's own page may make this request", http.StatusForbidden)
+		return
+	}
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxActionBody))
+	if err != nil {
+		http.Error(w, "the body is too long or incomplete", http.StatusBadRequest)
+		return
+	}
+	h.Logger.Info("an action was requested on the dashboard", "address", r.RemoteAddr, "method", r.Method, "path", r.URL.EscapedPath(), "body", string(body))
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	control := http.NewResponseController(w)
+	_ = control.SetReadDeadline(time.Time{}) // the body has been read, so the read timeout must not cancel the action
+	_ = control.SetWriteDeadline(time.Now().Add(actionTimeout))
+	h.Admin.ServeHTTP(w, r)
+}

@@ -1,0 +1,137 @@
+package delivery
+
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// Delivery is a job as it is delivered to an app, with the token that settles it.
+type Delivery struct {
+	Token     string
+	Message   *broker.Message // read-only; Written clears its payload
+	Deadline  time.Time       // when the lease ends, by the wall clock
+	TimeoutAt time.Time       // when the attempt times out; zero means never
+
+	entry *entry
+}
+
+// Hand registers msgs as live deliveries, and returns them in the same order for the caller to write to the app. lease
+// must be between MinLease and MaxLease. s is the app's session; if it is nil, only the lease limits the deliveries.
+//
+// If a job is already live here, its leader has reclaimed it after not hearing from this agent for a while. Hand then
+// ends the earlier delivery, and notifies its app.
+//
+// Hand returns a job to its queue instead of delivering it if the consumer lease under which it was fetched is no
+// longer valid. It does the same for a job that has expired since it was fetched; the next fetch removes that job.
+//
+// The owner's Released method is called exactly once for every job, even if Hand fails with ErrSessionEnded or
+// ErrClosed.
+func (b *Book) Hand(owner Owner, msgs []*broker.Message, lease time.Duration, s *Session) ([]Delivery, error) {
+	if len(msgs) == 0 {
+		return nil, nil
+	}
+	entries := make([]entry, len(msgs)) // a single allocation, for speed
+	ds := make([]Delivery, 0, len(msgs))
+	wall := time.Now()
+	deadline := wall.Add(lease).Round(0)
+
+	b.mu.Lock()
+	if b.closed {
+		b.mu.Unlock()
+		for _, m := range msgs {
+			owner.Released(m.Queue, 1, queue.Unused)
+		}
+		return nil, ErrClosed
+	}
+	b.outstanding.Add(int64(len(msgs)))
+	now := wall.Sub(b.start)
+	ended := s != nil && s.ended
+	var returns []pendingReturn
+	for i, m := range msgs {
+		if why := b.withholdReasonLocked(m, s, wall); why != "" {
+			returns = append(returns, pendingReturn{m: m, entry: &entry{owner: owner}, settlement: queue.Settlement{Result: queue.Unused, Reason: why}})
+			continue
+		}
+		if e := b.byMessage[jobKey{m.Queue, m.Seq}]; e != nil && e.state == live {
+			returns = append(returns, b.markReassignedLocked(e))
+		}
+		e := &entries[i]
+		*e = entry{id: b.outcomes.issue(now), owner: owner, deliveredAt: now, renewedAt: now, m: m, session: s, writing: true, lease: lease, deadline: now + lease}
+		e.token = string(m.AppendReference(b.tokens.append(make([]byte, 0, 64), e.id)))
+		b.linkLocked(e)
+		d := Delivery{Token: e.token, Message: m, Deadline: deadline, entry: e}
+		if m.TimeLimit > 0 {
+			e.timeoutAt, d.TimeoutAt = now+m.TimeLimit, wall.Add(m.TimeLimit).Round(0)
+			b.scheduleExpiryLocked(e.timeoutAt)
+		}
+		ds = append(ds, d)
+	}
+	b.counts.Handed += uint64(len(ds))
+	b.returnJobsLocked(returns)
+	b.scheduleExpiryLocked(now + lease)
+	b.mu.Unlock()
+	if ended {
+		return nil, ErrSessionEnded
+	}
+	if len(ds) > 0 {
+		b.observer.Handed(ds)
+	}
+	return ds, nil
+}
+
+// withholdReasonLocked returns the reason why a fetched job must not be delivered after all, or "" if it can be
+// delivered.
+func (b *Book) withholdReasonLocked(m *broker.Message, s *Session, now time.Time) string {
+	switch {
+	case s != nil && s.ended:
+		return "session ended before delivery"
+	case m.Job.Revoked():
+		return "revoked before delivery"
+	case !m.Tenure.Trusted(now):
+		b.counts.Late++
+		return "the queue's lease was lost before delivery"
+	case m.Expired(now):
+		b.counts.TooLate++
+		return "expired before delivery"
+	}
+	return ""
+}
+
+// Written records that the response with these deliveries was written to the app. From now on, losing one of them
+// counts as an attempt, except after ReturnAll, when it is this agent that is stopping. If a delivery's session ended
+// during the write, its job is returned at once.
+//
+// The caller of Hand must pass each delivery to Written or Unwritten as soon as the result of the write is known.
+func (b *Book) Written(ds []Delivery) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var returns []pendingReturn
+	for i := range ds {
+		e := ds[i].entry
+		e.writing, e.written = false, !b.leaving
+		ds[i].Message.Data = nil // free the payload: the app may run the job for hours
+		if e.state == live && e.orphaned() {
+			returns = append(returns, b.markLostLocked(e, outcomeExpired, SessionLost, sessionEnded))
+		}
+	}
+	b.returnJobsLocked(returns)
+}
+
+// Unwritten records that the response with these deliveries could not be written. The jobs that are still live return
+// to their queues at once, in ascending order of sequence, and no attempt is counted.
+func (b *Book) Unwritten(ds []Delivery) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var returns []pendingReturn
+	for i := range ds {
+		// The app may have read a token from the partial response and settled it. In that case its settlement stands.
+		e := ds[i].entry
+		e.writing = false
+		if e.state == live {
+			returns = append(returns, b.markLostLocked(e, outcomeExpired, Unwritten, "the answer could not be written"))
+		}
+	}
+	b.returnJobsLocked(returns)
+}

@@ -1,0 +1,129 @@
+package delivery
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// pendingReturn describes a job that is about to be returned to its queue's leader without being acked.
+type pendingReturn struct {
+	m          *broker.Message
+	settlement queue.Settlement // for the leader; it does not identify the job
+	result     Result           // for the Observer
+	fromApp    bool             // the app settled the job, and waits for the status
+	entry      *entry           // has only an owner if the job was never delivered
+}
+
+// markLostLocked ends a live delivery that its app has not settled, and returns the value to pass to returnJobsLocked.
+// The loss counts as an attempt only if the job was written to the app. f is the outcome to remember for the token, and
+// result is reported to the Observer.
+func (b *Book) markLostLocked(e *entry, f outcome, result Result, reason string) pendingReturn {
+	ret := pendingReturn{m: e.m, entry: e, result: result, settlement: queue.Settlement{Result: e.lossResult(), Reason: reason}}
+	switch {
+	case !e.written:
+	case e.revoked == api.RevokedTimeout:
+		ret = e.timeoutReturn(nil)
+	case result == Drained:
+		ret.settlement.Stop = queue.AgentStop
+	case result == SessionLost && e.session.stopping:
+		ret.settlement.Stop, ret.settlement.Reason = queue.WorkerStop, "the worker stopped while the job was running"
+	case result == SessionLost, result == Expired && e.blockedSince(b.now()):
+		e.markCrashed(&ret.settlement)
+	// An adopted delivery has no session, so an expired lease is the only sign that its worker crashed.
+	case result == Expired && e.owner == (noOwner{}):
+		ret.settlement.Crashed = true
+	}
+	if result == Expired && e.written && e.session != nil {
+		e.session.process.hadExpiredLease = true
+	}
+	if f == outcomeExpired && e.m.Boot != "" && !b.closed {
+		b.unconfirmed[e.id] = nil
+	}
+	b.closeLocked(e, f, b.now())
+	return ret
+}
+
+// returnJobsLocked sends returned or rejected jobs to their leaders, on a new goroutine. It sends them one by one in
+// ascending order of sequence, because the first job may be redelivered before the next arrives. After Close it does
+// nothing.
+func (b *Book) returnJobsLocked(returns []pendingReturn) {
+	if len(returns) == 0 || b.closed {
+		return
+	}
+	slices.SortStableFunc(returns, func(x, y pendingReturn) int {
+		return cmp.Or(cmp.Compare(x.m.Seq, y.m.Seq), cmp.Compare(x.m.Queue, y.m.Queue))
+	})
+	b.loops.Go(func() {
+		for _, ret := range returns {
+			ret.settlement.Said = ret.fromApp && ret.result == TimedOut
+			b.leaders.Return(ret.m, ret.settlement, func(st api.Status) { b.finishReturn(ret, st) })
+		}
+	})
+}
+
+// finishReturn handles the leader's status for a returned job. It notifies the Observer, releases the job's slot, and
+// answers the settlements that were waiting for this status.
+func (b *Book) finishReturn(ret pendingReturn, st api.Status) {
+	e, how := ret.entry, ret.result
+	fromApp := ret.fromApp // otherwise the delivery was lost, and its result does not depend on st
+	notOurs := st == api.StatusExpired || how != TimedOut && (st == api.StatusCancelled || st == api.StatusAlreadySettled)
+	if how == TimedOut {
+		st = statusAfterTimeout(st)
+	} else if fromApp {
+		how = finalResult(how, st)
+	}
+	if how != undelivered { // a job that never reached an app is not a delivery
+		b.observeEnd(ret.m, how, e.deliveredAt, e.settledAt)
+	}
+	e.owner.Released(ret.m.Queue, 1, ret.settlement.Result)
+	b.mu.Lock()
+	b.decrementInFlightLocked(1)
+	if fromApp { // answer after releasing the slot, which a pull with this settlement may need
+		b.completeSettlementLocked(e, st, b.now())
+	} else if notOurs {
+		// The app extended or acked the job at another agent, or the job was cancelled. Only the leader knows its
+		// outcome.
+		b.outcomes.forget(e.id)
+	}
+	forLeader := b.resolveUnconfirmedLocked(e.id, notOurs)
+	b.mu.Unlock()
+	for _, o := range forLeader {
+		b.settleForeign(o)
+	}
+}
+
+// resolveUnconfirmedLocked handles the settlements that arrived while the expired delivery id was being returned to the
+// leader. Normally it answers them as expired. If notOurs is true, the delivery had already moved or ended elsewhere,
+// so it returns them for the caller to forward to the leader.
+func (b *Book) resolveUnconfirmedLocked(id uint64, notOurs bool) (forLeader []foreignSettlement) {
+	waiting := b.unconfirmed[id]
+	delete(b.unconfirmed, id)
+	if notOurs {
+		return waiting
+	}
+	for _, o := range waiting {
+		o.w.resolveLocked(api.StatusExpired)
+	}
+	return nil
+}
+
+// ReturnAll is the last step of a drain. It tells apps to stop their running jobs, and returns those jobs to their
+// queues. Their handlers have run, so each counts as an attempt, but one that is exempt from max_attempts. Jobs that
+// are delivered after this call do not count as attempts. Settlements in progress are completed.
+func (b *Book) ReturnAll() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.leaving = true
+	var returns []pendingReturn
+	for _, e := range b.byToken { // returnJobsLocked sorts them
+		if e.state == live {
+			b.notifyRevokedLocked(e, api.RevokedExpired)
+			returns = append(returns, b.markLostLocked(e, outcomeExpired, Drained, "the agent stopped while the job was running"))
+		}
+	}
+	b.returnJobsLocked(returns)
+}

@@ -1,0 +1,82 @@
+package socket
+
+import (
+	"bytes"
+	"encoding/json"
+
+	"github.com/tidwall/gjson"
+)
+
+// maxSimpleLineBytes is the longest line that readSimple accepts. gjson validates recursively, and a line this short
+// cannot nest deeper than encoding/json allows.
+const maxSimpleLineBytes = 16 << 10
+
+// readSimple is a fast path that parses a short batch line with only common fields, much more cheaply than
+// encoding/json. The parsed fields alias text. It returns false for every other line, so that only encoding/json
+// decides what is an error.
+func (m *lineFields) readSimple(text []byte) bool {
+	if len(text) == 0 || len(text) > maxSimpleLineBytes || text[0] != '{' || !gjson.ValidBytes(text) {
+		return false
+	}
+	plain := true
+	gjson.ParseBytes(text).ForEach(func(name, value gjson.Result) bool {
+		member := m.simpleField(name.Str)
+		if plain = member != nil; plain {
+			*member = text[value.Index : value.Index+len(value.Raw)]
+		}
+		return plain
+	})
+	return plain
+}
+
+func (m *lineFields) simpleField(name string) *json.RawMessage {
+	switch name {
+	case "data":
+		return &m.Data
+	case "priority":
+		return &m.Priority
+	case "key":
+		return &m.Key
+	case "id":
+		return &m.ID
+	case "dedup":
+		return &m.Dedup
+	case "kind":
+		return &m.Kind
+	case "lock":
+		return &m.Lock
+	case "lock_limit":
+		return &m.LockLimit
+	case "plan":
+		return &m.Plan
+	case "weight":
+		return &m.Weight
+	case "cost":
+		return &m.Cost
+	case "delay":
+		return &m.Delay
+	case "ttl":
+		return &m.TTL
+	}
+	return nil
+}
+
+// decodeLine parses a batch line into its fields, using the fast path if possible. text must be valid UTF-8.
+func decodeLine(text []byte) (lineFields, error) {
+	var plain lineFields
+	if plain.readSimple(text) {
+		return plain, nil
+	}
+	var m lineFields
+	err := decodeStrict(text, &m)
+	return m, err
+}
+
+// plainString returns the content of raw if it is a JSON string without escapes, and false otherwise. raw must be valid
+// JSON or empty.
+func plainString(raw json.RawMessage) ([]byte, bool) {
+	if len(raw) == 0 || raw[0] != '"' || bytes.IndexByte(raw, '\\') >= 0 {
+		return nil, false
+	}
+	return raw[1 : len(raw)-1], true
+}
