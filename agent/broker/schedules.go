@@ -4,5 +4,5 @@ import "github.com/fairlead/fairlead/agent/internal/recurring"
 
 // Schedules returns the store of the schedules that were set for a queue through the API.
 func (c *Client) Schedules(queue string) *recurring.Store {
-	return &recurring.Store{Wire: c.wire, Names: c.names, Bucket: c.bucket, Queue: queue, Ensure: c.Streams.EnsureSchedules}
+	return &recurring.Store{Wire: c.wire, Names: c.names, Bucket: c.bucket, Tombstones: c.bucket, Queue: queue, Ensure: c.Streams.EnsureSchedules}
 }

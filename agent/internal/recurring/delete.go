@@ -21,7 +21,7 @@ func (s *Store) tombstoneOf(ref timetable.Ref) tombstones.Name {
 // revived reports whether a stored message is a version of a schedule that was deleted or erased later.
 func (s *Store) revived(ref timetable.Ref, m *wire.Stored) bool {
 	mark := tombstones.Mark{Seq: m.Seq, Time: m.Time}
-	return s.Bucket.Revived(s.tombstoneOf(ref), mark) || s.Bucket.Revived(s.tombstoneOf(timetable.Ref{Key: ref.Key}), mark)
+	return s.Tombstones.Revived(s.tombstoneOf(ref), mark) || s.Tombstones.Revived(s.tombstoneOf(timetable.Ref{Key: ref.Key}), mark)
 }
 
 // Delete removes a schedule, and reports whether there was one. The tombstone comes first, because a repeated call could not write it
@@ -33,7 +33,7 @@ func (s *Store) Delete(ctx context.Context, ref timetable.Ref) (found bool, err 
 			return err
 		}
 		found = true
-		if err := s.Bucket.PutTombstone(ctx, s.tombstoneOf(ref), tombstones.Mark{Seq: old.revision, Time: old.storedAt}); err != nil {
+		if err := s.Tombstones.PutTombstone(ctx, s.tombstoneOf(ref), tombstones.Mark{Seq: old.revision, Time: old.storedAt}); err != nil {
 			return err
 		}
 		for range 2 {
@@ -71,5 +71,5 @@ func (s *Store) Erase(ctx context.Context, key string) (uint64, error) {
 	if info == nil {
 		return erased, err
 	}
-	return erased, s.Bucket.PutTombstone(ctx, s.tombstoneOf(timetable.Ref{Key: key}), tombstones.Mark{Seq: info.State.LastSeq, Time: info.Now})
+	return erased, s.Tombstones.PutTombstone(ctx, s.tombstoneOf(timetable.Ref{Key: key}), tombstones.Mark{Seq: info.State.LastSeq, Time: info.Now})
 }

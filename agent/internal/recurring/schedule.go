@@ -96,9 +96,8 @@ type Bucket interface {
 	Put(ctx context.Context, key string, value []byte) (revision uint64, err error)
 }
 
-// TombstoneBucket is a [Bucket] that also remembers deletions.
-type TombstoneBucket interface {
-	Bucket
+// Tombstones is the part of the coordination bucket that remembers deletions. [bucket.Bucket] is one.
+type Tombstones interface {
 	PutTombstone(ctx context.Context, name tombstones.Name, upTo tombstones.Mark) error
 	Revived(name tombstones.Name, m tombstones.Mark) bool
 }

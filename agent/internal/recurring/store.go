@@ -35,10 +35,11 @@ var (
 // Store holds the schedules that were set for one queue through the API. Its fields do not change. It is safe for several goroutines
 // and agents. Errors wrap those of package wire.
 type Store struct {
-	Wire   *wire.Wire
-	Names  names.Names
-	Bucket TombstoneBucket
-	Queue  string
+	Wire       *wire.Wire
+	Names      names.Names
+	Bucket     Bucket
+	Tombstones Tombstones
+	Queue      string
 	// Ensure creates the stream, or brings it to what the definition says.
 	Ensure func(ctx context.Context, def config.Queue) error
 }
