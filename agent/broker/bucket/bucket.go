@@ -28,39 +28,39 @@ type Entry struct {
 }
 
 const (
-	// markAge is how long JetStream keeps the mark of a deleted or expired record, so that every agent hears of it.
-	markAge = wire.MarkerAge
-	// watchLimit is how long a watch may be silent while it is behind a confirmed write before it is opened again: a watch can fall
+	// markerTTL is how long JetStream keeps the mark of a deleted or expired record, so that every agent hears of it.
+	markerTTL = wire.MarkerAge
+	// watchSilenceLimit is how long a watch may be silent while it is behind a confirmed write before it is opened again: a watch can fall
 	// silent when a server dies.
-	watchLimit = 3 * time.Second
-	// mostDoublings bounds how often that time doubles for watches that never catch up.
-	mostDoublings = 3
+	watchSilenceLimit = 3 * time.Second
+	// maxDoublings bounds how often that time doubles for watches that never catch up.
+	maxDoublings = 3
 )
 
 // Bucket mirrors the coordination bucket in memory and writes to it. One watch feeds the mirror and all subscribers. It is safe for
 // several goroutines.
 type Bucket struct {
-	w       *wire.Wire
-	log     hclog.Logger
-	name    string
-	ctx     context.Context // until Stop
-	end     context.CancelFunc
-	work    sync.WaitGroup
-	restart chan struct{} // asks the loop to open the watch again
-	loaded  chan struct{} // closed when the first snapshot is complete
-	load    func()        // closes loaded
+	w          *wire.Wire
+	log        hclog.Logger
+	name       string
+	ctx        context.Context // until Stop
+	cancel     context.CancelFunc
+	goroutines sync.WaitGroup
+	restart    chan struct{} // asks the loop to open the watch again
+	loaded     chan struct{} // closed when the first snapshot is complete
+	markLoaded func()        // closes loaded
 
-	mu      sync.Mutex
-	started bool
-	entries map[string]Entry // also the marks of deleted records: where one is made anew, JetStream expects their revision
-	subs    []subscription
-	seen    uint64        // the newest revision that the watch has shown since it was opened
-	moved   chan struct{} // closed when seen grows
+	mu       sync.Mutex
+	started  bool
+	entries  map[string]Entry // also the marks of deleted records: where one is made anew, JetStream expects their revision
+	subs     []subscription
+	seen     uint64        // the newest revision that the watch has shown since it was opened
+	advanced chan struct{} // closed when seen grows
 
-	lastSign time.Time // when seen grew, or a silent watch was given up
-	givenUp  int       // silent watches since one caught up
+	lastProgress     time.Time // when seen grew, or a silent watch was given up
+	abandonedWatches int       // silent watches since one caught up
 
-	unsizedAt time.Time // when JetStream last said that the bucket has no size
+	unlimitedAt time.Time // when JetStream last said that the bucket has no size
 
 	keptDeleted []string // see KeepDeleted
 	revived     []Entry  // to be deleted again when the snapshot is complete
@@ -83,10 +83,10 @@ type subscription struct {
 func New(w *wire.Wire, name string, log hclog.Logger) *Bucket {
 	b := &Bucket{
 		w: w, log: log.Named("bucket"), name: name, families: map[string]bool{"schedule": true}, // read without a subscription
-		entries: map[string]Entry{}, moved: make(chan struct{}), restart: make(chan struct{}, 1), loaded: make(chan struct{}),
+		entries: map[string]Entry{}, advanced: make(chan struct{}), restart: make(chan struct{}, 1), loaded: make(chan struct{}),
 	}
-	b.load = sync.OnceFunc(func() { close(b.loaded) })
-	b.ctx, b.end = context.WithCancel(context.Background())
+	b.markLoaded = sync.OnceFunc(func() { close(b.loaded) })
+	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b
 }
 
@@ -145,7 +145,7 @@ func (b *Bucket) Start() {
 	defer b.mu.Unlock()
 	if !b.started && b.ctx.Err() == nil {
 		b.started = true
-		b.work.Go(b.run)
+		b.goroutines.Go(b.run)
 	}
 }
 
@@ -169,9 +169,9 @@ func (b *Bucket) Loaded() <-chan struct{} { return b.loaded }
 // Stop ends the watch. It can be called twice, and without Start.
 func (b *Bucket) Stop() {
 	b.mu.Lock()
-	b.end()
+	b.cancel()
 	b.mu.Unlock()
-	b.work.Wait()
+	b.goroutines.Wait()
 }
 
 func (b *Bucket) run() {
@@ -179,7 +179,7 @@ func (b *Bucket) run() {
 		began := time.Now()
 		err := b.watch()
 		if err != nil {
-			b.failed(err)
+			b.recordFailure(err)
 		}
 		if err != nil && b.ctx.Err() == nil && (try < 3 || try%20 == 0) {
 			b.log.Warn("the coordination bucket cannot be watched; trying again", "bucket", b.name, "error", err)
@@ -231,13 +231,13 @@ func (b *Bucket) watch() error {
 				for _, e := range suspects { // order does not matter: the records are independent
 					b.apply(e, watched)
 				}
-				b.complete()
+				b.finishSnapshot()
 				snapshot, suspects = nil, nil
 			default:
 				e := Entry{Key: u.Key(), Value: u.Value(), Revision: u.Revision(), Deleted: u.Operation() != jetstream.KeyValuePut}
 				if snapshot != nil {
 					snapshot[e.Key] = true
-					b.noteOldMarker(e, u.Created())
+					b.queueStaleMarker(e, u.Created())
 					if delete(suspects, e.Key); b.looksRevived(e) {
 						suspects[e.Key] = e
 						continue
@@ -261,21 +261,21 @@ func (b *Bucket) apply(e Entry, watched scope) {
 	before := b.entries[e.Key]
 	b.entries[e.Key] = e
 	if e.Deleted {
-		time.AfterFunc(markAge, func() { b.forget(e) })
+		time.AfterFunc(markerTTL, func() { b.evictMarker(e) })
 	}
 	// A watch that was opened again begins with what is known.
 	known := before.Revision == e.Revision && before.Deleted == e.Deleted && bytes.Equal(before.Value, e.Value)
 	if gone := before.Revision == 0 || before.Deleted; !known && !(gone && e.Deleted) {
-		b.tellLocked(e)
+		b.notifyLocked(e)
 	}
 	if e.Revision > b.seen && watched == b.scope {
-		b.seen, b.lastSign = e.Revision, time.Now()
-		close(b.moved)
-		b.moved = make(chan struct{})
+		b.seen, b.lastProgress = e.Revision, time.Now()
+		close(b.advanced)
+		b.advanced = make(chan struct{})
 	}
 }
 
-func (b *Bucket) tellLocked(e Entry) {
+func (b *Bucket) notifyLocked(e Entry) {
 	for _, s := range b.subs {
 		if strings.HasPrefix(e.Key, s.prefix) {
 			s.f(e)
@@ -292,22 +292,22 @@ func (b *Bucket) dropMissing(snapshot map[string]bool, watched scope) {
 			continue
 		}
 		if delete(b.entries, key); !e.Deleted {
-			b.tellLocked(Entry{Key: key, Revision: e.Revision, Deleted: true})
+			b.notifyLocked(Entry{Key: key, Revision: e.Revision, Deleted: true})
 		}
 	}
 }
 
-// complete ends a snapshot.
-func (b *Bucket) complete() {
+// finishSnapshot ends a snapshot.
+func (b *Bucket) finishSnapshot() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.deleteRevivedLocked()
-	b.everLoaded, b.failure, b.givenUp = true, nil, 0
-	b.load()
+	b.everLoaded, b.failure, b.abandonedWatches = true, nil, 0
+	b.markLoaded()
 }
 
-// forget forgets the mark of a deleted record, which JetStream has removed by now.
-func (b *Bucket) forget(e Entry) {
+// evictMarker forgets the mark of a deleted record, which JetStream has removed by now.
+func (b *Bucket) evictMarker(e Entry) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if now := b.entries[e.Key]; now.Deleted && now.Revision == e.Revision {
@@ -330,10 +330,10 @@ func (b *Bucket) PutFor(ctx context.Context, key string, value []byte, ttl time.
 // Swap writes a record if its revision is the given one; 0 means that there must be none. It returns [ErrConflict] if not.
 func (b *Bucket) Swap(ctx context.Context, key string, value []byte, revision uint64) (uint64, error) {
 	b.mu.Lock()
-	mark := b.entries[key]
+	marker := b.entries[key]
 	b.mu.Unlock()
-	if revision == 0 && mark.Deleted {
-		written, err := b.write(ctx, key, value, wire.ExpectLast(mark.Revision))
+	if revision == 0 && marker.Deleted {
+		written, err := b.write(ctx, key, value, wire.ExpectLast(marker.Revision))
 		if !errors.Is(err, ErrConflict) {
 			return written, err
 		}
@@ -367,27 +367,27 @@ func (b *Bucket) write(ctx context.Context, key string, value []byte, h nats.Hea
 			b.mu.Unlock()
 			b.reopen()
 		}
-		err = b.shown(ctx, ack.Sequence)
+		err = b.waitForRevision(ctx, ack.Sequence)
 	}
 	return ack.Sequence, err
 }
 
-// shown waits until the watch has shown a revision. It goes on waiting while the watch moves: a large bucket takes a while to read.
-func (b *Bucket) shown(ctx context.Context, revision uint64) error {
-	late := time.NewTimer(watchLimit)
+// waitForRevision waits until the watch has shown a revision. It goes on waiting while the watch moves: a large bucket takes a while to read.
+func (b *Bucket) waitForRevision(ctx context.Context, revision uint64) error {
+	late := time.NewTimer(watchSilenceLimit)
 	defer late.Stop()
 	for {
 		b.mu.Lock()
-		seen, moved := b.seen, b.moved
+		seen, advanced := b.seen, b.advanced
 		b.mu.Unlock()
 		if seen >= revision {
 			return nil
 		}
 		select {
-		case <-moved:
-			late.Reset(watchLimit)
+		case <-advanced:
+			late.Reset(watchSilenceLimit)
 		case <-late.C:
-			if b.giveUpWatch() {
+			if b.abandonWatchIfSilent() {
 				b.log.Info("the watch on the coordination bucket is behind; opening it again")
 				b.reopen()
 			}
@@ -400,15 +400,15 @@ func (b *Bucket) shown(ctx context.Context, revision uint64) error {
 	}
 }
 
-// giveUpWatch reports whether the watch has been silent for too long. A new one reads everything again, so writers that wait together
+// abandonWatchIfSilent reports whether the watch has been silent for too long. A new one reads everything again, so writers that wait together
 // open only one, and each gets twice the time of the last: a server can need seconds to begin a watch on many records.
-func (b *Bucket) giveUpWatch() bool {
+func (b *Bucket) abandonWatchIfSilent() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if time.Since(b.lastSign) < watchLimit<<min(b.givenUp, mostDoublings) {
+	if time.Since(b.lastProgress) < watchSilenceLimit<<min(b.abandonedWatches, maxDoublings) {
 		return false
 	}
-	b.lastSign = time.Now()
-	b.givenUp++
+	b.lastProgress = time.Now()
+	b.abandonedWatches++
 	return true
 }

@@ -13,19 +13,19 @@ import (
 	"github.com/fairlead/fairlead/internal/bubble"
 )
 
-type written struct {
+type writeResult struct {
 	revision uint64
 	err      error
 }
 
-func (r *rig) put(key, value string) written {
-	revision, err := r.Put(within(r.t), key, []byte(value))
-	return written{revision, err}
+func (r *rig) put(key, value string) writeResult {
+	revision, err := r.Put(testContext(r.t), key, []byte(value))
+	return writeResult{revision, err}
 }
 
-func (r *rig) swap(key, value string, revision uint64) written {
-	revision, err := r.Swap(within(r.t), key, []byte(value), revision)
-	return written{revision, err}
+func (r *rig) swap(key, value string, revision uint64) writeResult {
+	revision, err := r.Swap(testContext(r.t), key, []byte(value), revision)
+	return writeResult{revision, err}
 }
 
 func (r *rig) get(key string) string {
@@ -49,17 +49,17 @@ func TestBucketSync(t *testing.T) {
 			if r.get("a.b") != value {
 				t.Fatalf("the writer itself sees %s", r.get("a.b"))
 			}
-			if err := other.Sync(within(t)); err != nil {
+			if err := other.Sync(testContext(t)); err != nil {
 				t.Fatal(err)
 			}
 			if got := other.get("a.b"); got != value {
 				t.Fatalf("after Sync the other agent sees %s, want %s", got, value)
 			}
 		}
-		if err := r.Delete(within(t), "a.b"); err != nil {
+		if err := r.Delete(testContext(t), "a.b"); err != nil {
 			t.Fatal(err)
 		}
-		if err := other.Sync(within(t)); err != nil || other.get("a.b") != "-" || len(other.List("a.")) > 0 {
+		if err := other.Sync(testContext(t)); err != nil || other.get("a.b") != "-" || len(other.List("a.")) > 0 {
 			t.Errorf("a deleted record is %s, %v, and %+v are listed", other.get("a.b"), err, other.List("a."))
 		}
 	})
@@ -84,7 +84,7 @@ func TestBucketSwap(t *testing.T) {
 		if w := r.swap("x", "4", first.revision); !errors.Is(w.err, ErrConflict) {
 			t.Errorf("a stale swap: %+v", w)
 		}
-		if err := r.Sync(within(t)); err != nil || r.get("x") != "3" {
+		if err := r.Sync(testContext(t)); err != nil || r.get("x") != "3" {
 			t.Errorf("the record is %s, %v", r.get("x"), err)
 		}
 	})
@@ -95,7 +95,7 @@ func TestBucketSwapAfterDelete(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		r.put("a.b", "1")
-		if err := r.Delete(within(t), "a.b"); err != nil {
+		if err := r.Delete(testContext(t), "a.b"); err != nil {
 			t.Fatal(err)
 		}
 		late := r.another()
@@ -105,7 +105,7 @@ func TestBucketSwapAfterDelete(t *testing.T) {
 		if w := r.swap("a.b", "3", 0); !errors.Is(w.err, ErrConflict) {
 			t.Fatalf("the record is there again: %v", w.err)
 		}
-		if err := r.Sync(within(t)); err != nil {
+		if err := r.Sync(testContext(t)); err != nil {
 			t.Fatal(err)
 		}
 		if got := r.get("a.b"); got != "2" {
@@ -121,7 +121,7 @@ func TestBucketSubscribe(t *testing.T) {
 		other := r.another()
 		r.put("p.there", "1")
 		r.put("q.foreign", "1")
-		if err := other.Sync(within(t)); err != nil {
+		if err := other.Sync(testContext(t)); err != nil {
 			t.Fatal(err)
 		}
 		heard := make(chan string, 100)
@@ -133,7 +133,7 @@ func TestBucketSubscribe(t *testing.T) {
 			{func() {}, "p.there=1 false"},
 			{func() { r.put("p.new", "2") }, "p.new=2 false"},
 			{func() { r.put("q.foreign", "2"); r.put("p.there", "3") }, "p.there=3 false"},
-			{func() { _ = r.Delete(within(t), "p.new") }, "p.new= true"}, // one by one: what is overwritten before it was told is not told
+			{func() { _ = r.Delete(testContext(t), "p.new") }, "p.new= true"}, // one by one: what is overwritten before it was told is not told
 		} {
 			c.change()
 			if got := wait(t, heard, c.want); got != c.want {
@@ -146,18 +146,18 @@ func TestBucketSubscribe(t *testing.T) {
 // The watch is opened again by itself when it breaks, and then shows what was missed, deletions too.
 func TestBucketThroughARestart(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := newHost(t)
+		s := newTestServer(t)
 		r, other := s.rig(), s.rig()
 		r.put("stays", "1")
 		r.put("goes", "1")
-		if err := other.Sync(within(t)); err != nil {
+		if err := other.Sync(testContext(t)); err != nil {
 			t.Fatal(err)
 		}
 		heard := make(chan Entry, 100)
 		other.Subscribe("goes", func(e Entry) { heard <- e })
 		wait(t, heard, "the record")
 		s.stop()
-		if err := other.Sync(within(t)); !errors.Is(err, wire.ErrUnavailable) {
+		if err := other.Sync(testContext(t)); !errors.Is(err, wire.ErrUnavailable) {
 			t.Errorf("without a server: %v", err)
 		}
 		s.start()
@@ -165,11 +165,11 @@ func TestBucketThroughARestart(t *testing.T) {
 		other.reconnected()
 		// Gone without a trace: as if it had been deleted, and its mark removed, while nobody watched.
 		e, _ := r.Get("goes")
-		kv, err := r.wire.JS.Stream(within(t), "KV_fairlead")
+		kv, err := r.wire.JS.Stream(testContext(t), "KV_fairlead")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := kv.DeleteMsg(within(t), e.Revision); err != nil {
+		if err := kv.DeleteMsg(testContext(t), e.Revision); err != nil {
 			t.Fatal(err)
 		}
 		r.put("stays", "2")
@@ -177,7 +177,7 @@ func TestBucketThroughARestart(t *testing.T) {
 		if e := wait(t, heard, "word of the deletion"); !e.Deleted {
 			t.Errorf("heard %+v", e)
 		}
-		until(t, "the mirror works again", func() bool { return other.Sync(within(t)) == nil })
+		waitUntil(t, "the mirror works again", func() bool { return other.Sync(testContext(t)) == nil })
 		if other.get("stays") != "2" || other.get("goes") != "-" {
 			t.Errorf("the mirror shows %s and %s", other.get("stays"), other.get("goes"))
 		}
@@ -189,25 +189,25 @@ func TestBucketDeleted(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		before := r.put("x", "old")
-		if err := r.wire.JS.DeleteStream(within(t), "KV_fairlead"); err != nil {
+		if err := r.wire.JS.DeleteStream(testContext(t), "KV_fairlead"); err != nil {
 			t.Fatal(err)
 		}
-		if err := r.Sync(within(t)); !errors.Is(err, ErrUnusable) {
+		if err := r.Sync(testContext(t)); !errors.Is(err, ErrUnusable) {
 			t.Errorf("without a bucket: %v", err)
 		}
 		if w := r.put("x", "lost"); w.err == nil {
 			t.Error("a write without a bucket succeeded")
 		}
 		time.Sleep(time.Millisecond) // a bucket's first revision is the time in microseconds
-		if err := r.Ensure(within(t), 1); err != nil {
+		if err := r.Ensure(testContext(t), 1); err != nil {
 			t.Fatal(err)
 		}
 		after := r.put("y", "new")
 		if after.err != nil || after.revision <= before.revision {
 			t.Errorf("revision %d follows %d, %v", after.revision, before.revision, after.err)
 		}
-		until(t, "the mirror follows the new bucket", func() bool { return r.Sync(within(t)) == nil })
-		until(t, "the old bucket's records are gone", func() bool { return r.get("x") == "-" })
+		waitUntil(t, "the mirror follows the new bucket", func() bool { return r.Sync(testContext(t)) == nil })
+		waitUntil(t, "the old bucket's records are gone", func() bool { return r.get("x") == "-" })
 		if r.get("y") != "new" {
 			t.Errorf("the mirror shows %s", r.get("y"))
 		}
@@ -231,16 +231,16 @@ func TestBucketThatLostItsLastWrites(t *testing.T) {
 			r.put("x", "2")
 		}
 		r.put("lost", "2")
-		until(t, "the other agent has seen it", func() bool { return other.get("lost") == "2" })
+		waitUntil(t, "the other agent has seen it", func() bool { return other.get("lost") == "2" })
 		r.h.stop()
 		r.h.s.Options.StoreDir = older
 		r.h.start()
 		r.reconnected()
-		until(t, "the mirrors show what is left", func() bool { return r.get("x")+r.get("lost")+other.get("x")+other.get("lost") == "1-1-" })
+		waitUntil(t, "the mirrors show what is left", func() bool { return r.get("x")+r.get("lost")+other.get("x")+other.get("lost") == "1-1-" })
 		if w := other.put("x", "3"); w.err != nil {
 			t.Fatal(w)
 		}
-		until(t, "both see the next write", func() bool { return r.get("x")+other.get("x") == "33" })
+		waitUntil(t, "both see the next write", func() bool { return r.get("x")+other.get("x") == "33" })
 	})
 }
 
@@ -250,19 +250,19 @@ func TestBucketMadeAnewIsWatchedAtOnce(t *testing.T) {
 		r := newRig(t)
 		other := r.another()
 		r.put("x", "old")
-		if err := r.wire.JS.DeleteStream(within(t), "KV_fairlead"); err != nil {
+		if err := r.wire.JS.DeleteStream(testContext(t), "KV_fairlead"); err != nil {
 			t.Fatal(err)
 		}
 		if w := r.put("x", "lost"); !errors.Is(w.err, ErrUnusable) || !errors.Is(w.err, wire.ErrNobody) {
 			t.Errorf("a write without a bucket: %v", w.err)
 		}
-		if err := r.Ensure(within(t), 1); err != nil {
+		if err := r.Ensure(testContext(t), 1); err != nil {
 			t.Fatal(err)
 		}
 		other.put("y", "theirs")
 		began := time.Now()
 		r.put("z", "ours")
-		until(t, "another agent's record is seen", func() bool { return r.get("y") == "theirs" })
+		waitUntil(t, "another agent's record is seen", func() bool { return r.get("y") == "theirs" })
 		if took := time.Since(began); took > 5*time.Second {
 			t.Errorf("it was seen only after %v", took)
 		}
@@ -274,16 +274,16 @@ func TestBucketReplacedByHand(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		r.put("x", "old")
-		if err := r.wire.JS.DeleteStream(within(t), "KV_fairlead"); err != nil {
+		if err := r.wire.JS.DeleteStream(testContext(t), "KV_fairlead"); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := r.wire.JS.Current().CreateKeyValue(within(t), jetstream.KeyValueConfig{Bucket: "fairlead"}); err != nil {
+		if _, err := r.wire.JS.Current().CreateKeyValue(testContext(t), jetstream.KeyValueConfig{Bucket: "fairlead"}); err != nil {
 			t.Fatal(err)
 		}
 		if w := r.put("y", "new"); w.err != nil || r.get("y") != "new" {
 			t.Errorf("%+v, and the mirror shows %s", w, r.get("y"))
 		}
-		until(t, "the old bucket's record is gone", func() bool { return r.get("x") == "-" })
+		waitUntil(t, "the old bucket's record is gone", func() bool { return r.get("x") == "-" })
 	})
 }
 
@@ -291,7 +291,7 @@ func TestBucketReplacedByHand(t *testing.T) {
 // it would notice only when it has heard nothing for long.
 func TestBucketIsWatchedAtOnceAfterARestart(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		h := newHost(t)
+		h := newTestServer(t)
 		r, other := h.rig(), h.rig()
 		for range 2 { // the second time within the pause after the first
 			h.stop()
@@ -300,8 +300,8 @@ func TestBucketIsWatchedAtOnceAfterARestart(t *testing.T) {
 			other.reconnected()
 			began := time.Now()
 			value := fmt.Sprint(began.UnixNano())
-			until(t, "another agent's write succeeds", func() bool { return other.put("x", value).err == nil })
-			until(t, "it is seen", func() bool { return r.get("x") == value })
+			waitUntil(t, "another agent's write succeeds", func() bool { return other.put("x", value).err == nil })
+			waitUntil(t, "it is seen", func() bool { return r.get("x") == value })
 			if took := time.Since(began); took > 4*time.Second {
 				t.Errorf("it was seen only after %v", took)
 			}

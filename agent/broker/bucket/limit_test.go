@@ -17,19 +17,19 @@ func TestAnAuditAdmitsMoreThanAThousandWatches(t *testing.T) {
 	longtest.Only(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t)
-		stream, err := r.wire.Stream(within(t), "KV_fairlead")
+		stream, err := r.wire.Stream(testContext(t), "KV_fairlead")
 		if err != nil {
 			t.Fatal(err)
 		}
 		old := stream.CachedInfo().Config
 		old.MaxConsumers = -1
-		if _, err := r.wire.UpdateStream(within(t), old); err != nil {
+		if _, err := r.wire.UpdateStream(testContext(t), old); err != nil {
 			t.Fatal(err)
 		}
 		consumers := 1 // the rig's watch
 		fill := func(when string, want int) {
 			for ; consumers < 1100; consumers++ {
-				if _, err = stream.CreateConsumer(within(t), jetstream.ConsumerConfig{MemoryStorage: true, InactiveThreshold: 10 * patience}); err != nil {
+				if _, err = stream.CreateConsumer(testContext(t), jetstream.ConsumerConfig{MemoryStorage: true, InactiveThreshold: 10 * testTimeout}); err != nil {
 					break
 				}
 			}
@@ -40,10 +40,10 @@ func TestAnAuditAdmitsMoreThanAThousandWatches(t *testing.T) {
 		fill("by default", 1000)
 		s := streams.New(r.wire, names.New("fl", r.name), r.log)
 		s.Fixed = true
-		s.AuditBucket(within(t), config.Coordination{})
+		s.AuditBucket(testContext(t), config.Coordination{})
 		fill("after an audit that may change nothing", 1000)
 		s.Fixed = false
-		s.AuditBucket(within(t), config.Coordination{})
+		s.AuditBucket(testContext(t), config.Coordination{})
 		fill("after an audit", 1100)
 	})
 }

@@ -19,27 +19,27 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience is how long a test waits for what must happen; nothing in a passing test takes nearly as long.
-const patience = 20 * time.Second
+// testTimeout is how long a test waits for what must happen; nothing in a passing test takes nearly as long.
+const testTimeout = 20 * time.Second
 
-// host is a server that can be stopped, and started again with its store.
-type host struct {
+// testServer is a server that can be stopped, and started again with its store.
+type testServer struct {
 	t     *testing.T
 	s     *bubble.NATS
-	lines []*wire.Wire // that must notice a stop
+	wires []*wire.Wire // that must notice a stop
 }
 
-func newHost(t *testing.T) *host {
+func newTestServer(t *testing.T) *testServer {
 	t.Helper()
-	return &host{t: t, s: bubble.StartNATS(t)}
+	return &testServer{t: t, s: bubble.StartNATS(t)}
 }
 
-func (h *host) start() { h.s.Start() }
+func (h *testServer) start() { h.s.Start() }
 
-func (h *host) stop() {
+func (h *testServer) stop() {
 	h.s.Stop()
-	for _, w := range h.lines { // else "connected" may still speak of the time before
-		until(h.t, "the agents have noticed", func() bool { return !w.Connected() })
+	for _, w := range h.wires { // else "connected" may still speak of the time before
+		waitUntil(h.t, "the agents have noticed", func() bool { return !w.Connected() })
 	}
 }
 
@@ -47,12 +47,12 @@ func (h *host) stop() {
 type rig struct {
 	*Bucket
 	t    *testing.T
-	h    *host
+	h    *testServer
 	wire *wire.Wire
 }
 
 // rig makes the bucket if need be, and mirrors it.
-func (h *host) rig() *rig {
+func (h *testServer) rig() *rig {
 	h.t.Helper()
 	r := &rig{t: h.t, h: h}
 	ready := make(chan struct{})
@@ -65,7 +65,7 @@ func (h *host) rig() *rig {
 	if r.wire, err = wire.New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} }); err != nil {
 		h.t.Fatal(err)
 	}
-	h.lines = append(h.lines, r.wire)
+	h.wires = append(h.wires, r.wire)
 	r.Bucket = New(r.wire, "fairlead", hclog.NewNullLogger())
 	close(ready)
 	h.t.Cleanup(func() {
@@ -73,7 +73,7 @@ func (h *host) rig() *rig {
 		r.wire.Close()
 		nc.Close()
 	})
-	if err := r.Ensure(within(h.t), 1); err != nil {
+	if err := r.Ensure(testContext(h.t), 1); err != nil {
 		h.t.Fatal(err)
 	}
 	r.Start()
@@ -81,7 +81,7 @@ func (h *host) rig() *rig {
 	return r
 }
 
-func newRig(t *testing.T) *rig { t.Helper(); return newHost(t).rig() }
+func newRig(t *testing.T) *rig { t.Helper(); return newTestServer(t).rig() }
 
 // another is a second agent on the same server.
 func (r *rig) another() *rig { r.t.Helper(); return r.h.rig() }
@@ -100,12 +100,12 @@ func (r *rig) Sync(ctx context.Context) error {
 // reconnected waits until the agent has noticed that the server is there again.
 func (r *rig) reconnected() {
 	r.t.Helper()
-	until(r.t, "the agent is connected", r.wire.Connected)
+	waitUntil(r.t, "the agent is connected", r.wire.Connected)
 }
 
-// within is a context that ends before the test's patience does.
-func within(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+// testContext is a context that ends before the test's patience does.
+func testContext(t testing.TB) context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -116,14 +116,14 @@ func wait[T any](t testing.TB, ch <-chan T, what string) T {
 	select {
 	case v := <-ch:
 		return v
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatalf("waited in vain for %s", what)
 		panic("unreachable")
 	}
 }
 
-// until asks again and again, for what nobody announces.
-func until(t testing.TB, what string, ok func() bool) {
+// waitUntil asks again and again, for what nobody announces.
+func waitUntil(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	bubble.Until(t, patience, what, ok)
+	bubble.Until(t, testTimeout, what, ok)
 }

@@ -8,9 +8,9 @@ import (
 
 // scope is the part of the bucket that is watched: everything but the two-token keys of one family, a key's first token.
 type scope struct {
-	skipped string // "": none
-	except  string // a key of that family that is watched all the same
-	edition int    // tells a watch that it is out of date
+	skipped    string // "": none
+	except     string // a key of that family that is watched all the same
+	generation int    // tells a watch that it is out of date
 }
 
 func (s scope) covers(key string) bool {
@@ -60,7 +60,7 @@ func (b *Bucket) includeLocked(key string) {
 }
 
 func (b *Bucket) rescopeLocked() {
-	b.scope.edition++
+	b.scope.generation++
 	b.seen = 0
 	b.reopen()
 }

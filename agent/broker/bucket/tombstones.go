@@ -51,7 +51,7 @@ func (b *Bucket) Delete(ctx context.Context, key string) error {
 
 // writeMarker writes the marker of a deletion, under the condition that h has.
 func (b *Bucket) writeMarker(ctx context.Context, key string, h nats.Header) (uint64, error) {
-	h["KV-Operation"], h[headers.TTL] = []string{"DEL"}, []string{markAge.String()}
+	h["KV-Operation"], h[headers.TTL] = []string{"DEL"}, []string{markerTTL.String()}
 	return b.write(ctx, key, nil, h)
 }
 
@@ -123,12 +123,12 @@ func (b *Bucket) hideIfRevivedLocked(e *Entry) bool {
 	return true
 }
 
-// noteOldMarker has a marker written again that should have expired long ago. It was revived too, and no longer expires. Its key may be
+// queueStaleMarker has a marker written again that should have expired long ago. It was revived too, and no longer expires. Its key may be
 // that of an erased tenant.
-func (b *Bucket) noteOldMarker(e Entry, stored time.Time) {
+func (b *Bucket) queueStaleMarker(e Entry, stored time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if e.Deleted && time.Since(stored) > 2*markAge && b.keepsDeletedLocked(e.Key) {
+	if e.Deleted && time.Since(stored) > 2*markerTTL && b.keepsDeletedLocked(e.Key) {
 		b.revived = append(b.revived, e)
 	}
 }
@@ -139,7 +139,7 @@ func (b *Bucket) deleteRevivedLocked() {
 	for key, e := range b.entries { // order does not matter: the records are independent
 		if b.hideIfRevivedLocked(&e) {
 			b.entries[key] = e
-			b.tellLocked(e)
+			b.notifyLocked(e)
 		}
 	}
 	revived := b.revived
@@ -148,7 +148,7 @@ func (b *Bucket) deleteRevivedLocked() {
 		return
 	}
 	b.log.Info("NATS has brought deleted records back after a crash; deleting them again", "records", len(revived))
-	b.work.Go(func() {
+	b.goroutines.Go(func() {
 		for _, e := range revived {
 			if _, err := b.writeMarker(b.ctx, e.Key, wire.ExpectLast(e.Revision)); err != nil && !errors.Is(err, ErrConflict) {
 				return

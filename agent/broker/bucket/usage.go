@@ -7,15 +7,15 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// unsizedAge is how long a bucket without a size is assumed to have none still.
-const unsizedAge = time.Second
+// unlimitedCacheTTL is how long a bucket without a size is assumed to have none still.
+const unlimitedCacheTTL = time.Second
 
 // Usage returns the bytes that the bucket holds and the bytes that it may hold; both are 0 if it has no size. It asks JetStream.
 func (b *Bucket) Usage(ctx context.Context) (used, size int64, err error) {
 	b.mu.Lock()
-	unsized := time.Since(b.unsizedAt) < unsizedAge
+	unlimited := time.Since(b.unlimitedAt) < unlimitedCacheTTL
 	b.mu.Unlock()
-	if unsized {
+	if unlimited {
 		return 0, 0, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
@@ -29,6 +29,6 @@ func (b *Bucket) Usage(ctx context.Context) (used, size int64, err error) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.unsizedAt = time.Now()
+	b.unlimitedAt = time.Now()
 	return 0, 0, nil
 }

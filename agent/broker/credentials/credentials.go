@@ -30,7 +30,7 @@ func Options(cfg config.NATS) ([]nats.Option, error) {
 	var opts []nats.Option
 	secrets := map[string]string{}
 	for _, f := range []struct{ setting, path string }{
-		{"nats.creds", cfg.Creds}, {"nats.nkey", cfg.NKey}, {"nats.password_file", cfg.PasswordFile}, {"nats.token_file", cfg.TokenFile}, {"nats.tls.key", keyOf(cfg.TLS)},
+		{"nats.creds", cfg.Creds}, {"nats.nkey", cfg.NKey}, {"nats.password_file", cfg.PasswordFile}, {"nats.token_file", cfg.TokenFile}, {"nats.tls.key", tlsKeyPath(cfg.TLS)},
 	} {
 		if f.path == "" {
 			continue
@@ -41,7 +41,7 @@ func Options(cfg config.NATS) ([]nats.Option, error) {
 		}
 	}
 	if cfg.Creds != "" {
-		opts = append(opts, withCreds(rereading(cfg.Creds, secrets["nats.creds"])))
+		opts = append(opts, withCreds(secretReloader(cfg.Creds, secrets["nats.creds"])))
 	}
 	if cfg.NKey != "" {
 		opt, err := withSeed(secrets["nats.nkey"])
@@ -51,14 +51,14 @@ func Options(cfg config.NATS) ([]nats.Option, error) {
 		opts = append(opts, opt)
 	}
 	if cfg.User != "" {
-		password := rereading(cfg.PasswordFile, secrets["nats.password_file"])
+		password := secretReloader(cfg.PasswordFile, secrets["nats.password_file"])
 		opts = append(opts, nats.UserInfoHandler(func() (string, string) { return cfg.User, password() }))
 	}
-	if cfg.TokenFile != "" && !slices.ContainsFunc(cfg.URLs, signsIn) {
-		opts = append(opts, nats.TokenHandler(rereading(cfg.TokenFile, secrets["nats.token_file"])))
+	if cfg.TokenFile != "" && !slices.ContainsFunc(cfg.URLs, hasUserInfo) {
+		opts = append(opts, nats.TokenHandler(secretReloader(cfg.TokenFile, secrets["nats.token_file"])))
 	}
 	if t := cfg.TLS; t != nil {
-		opts = append(opts, certificates(t)...)
+		opts = append(opts, certificateOptions(t)...)
 		opts = append(opts, nats.Secure())
 		if t.HandshakeFirst {
 			opts = append(opts, nats.TLSHandshakeFirst())
@@ -72,12 +72,12 @@ func Options(cfg config.NATS) ([]nats.Option, error) {
 	return opts, nil
 }
 
-// signsIn reports whether a URL has credentials of its own, which come before a token file.
-func signsIn(url string) bool { return strings.Contains(url, "@") }
+// hasUserInfo reports whether a URL has credentials of its own, which come before a token file.
+func hasUserInfo(url string) bool { return strings.Contains(url, "@") }
 
-// rereading returns a function that reads a secret anew for each connection attempt. While the file is unusable, as in the middle of
+// secretReloader returns a function that reads a secret anew for each connection attempt. While the file is unusable, as in the middle of
 // a rotation, the last good secret holds.
-func rereading(path, first string) func() string {
+func secretReloader(path, first string) func() string {
 	var last atomic.Pointer[string]
 	last.Store(&first)
 	return func() string {
@@ -88,7 +88,7 @@ func rereading(path, first string) func() string {
 	}
 }
 
-func keyOf(t *config.TLS) string {
+func tlsKeyPath(t *config.TLS) string {
 	if t == nil {
 		return ""
 	}

@@ -37,8 +37,8 @@ func withSeed(text string) (nats.Option, error) {
 	return nats.Nkey(public, pair.Sign), err
 }
 
-// certificates reads the PEM files anew for each connection attempt.
-func certificates(t *config.TLS) (opts []nats.Option) {
+// certificateOptions reads the PEM files anew for each connection attempt.
+func certificateOptions(t *config.TLS) (opts []nats.Option) {
 	var own nats.TLSCertHandler
 	var roots nats.RootCAsHandler
 	if t.Cert != "" {

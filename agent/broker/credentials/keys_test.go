@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-func applied(t *testing.T, cfg config.NATS) (o nats.Options) {
+func applyOptions(t *testing.T, cfg config.NATS) (o nats.Options) {
 	t.Helper()
 	opts, err := Options(cfg)
 	if err != nil {
@@ -47,25 +47,25 @@ func TestFilesAsWindowsSavesThem(t *testing.T) {
 			}
 			return path
 		}
-		if _, got := applied(t, config.NATS{User: "u", PasswordFile: file("word")}).UserInfo(); got != "word" {
+		if _, got := applyOptions(t, config.NATS{User: "u", PasswordFile: file("word")}).UserInfo(); got != "word" {
 			t.Errorf("%s: password %q", name, got)
 		}
-		if got := applied(t, config.NATS{TokenFile: file("word")}).TokenHandler(); got != "word" {
+		if got := applyOptions(t, config.NATS{TokenFile: file("word")}).TokenHandler(); got != "word" {
 			t.Errorf("%s: token %q", name, got)
 		}
-		creds := applied(t, config.NATS{Creds: file("-----BEGIN NATS USER JWT-----\na.b.c\n------END NATS USER JWT------\n\n" +
+		creds := applyOptions(t, config.NATS{Creds: file("-----BEGIN NATS USER JWT-----\na.b.c\n------END NATS USER JWT------\n\n" +
 			"-----BEGIN USER NKEY SEED-----\n" + string(seed) + "\n------END USER NKEY SEED------")})
 		if jwt, err := creds.UserJWT(); jwt != "a.b.c" {
 			t.Errorf("%s: JWT %q, %v", name, jwt, err)
 		}
-		for _, o := range []nats.Options{creds, applied(t, config.NATS{NKey: file(string(seed))})} {
+		for _, o := range []nats.Options{creds, applyOptions(t, config.NATS{NKey: file(string(seed))})} {
 			if signature, err := o.SignatureCB([]byte("nonce")); user.Verify([]byte("nonce"), signature) != nil {
 				t.Errorf("%s: a wrong signature (%v)", name, err)
 			}
 		}
 		certFile := file(string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert})))
 		keyFile := file(string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
-		if _, err := applied(t, config.NATS{TLS: &config.TLS{CA: certFile, Cert: certFile, Key: keyFile}}).TLSCertCB(); err != nil {
+		if _, err := applyOptions(t, config.NATS{TLS: &config.TLS{CA: certFile, Cert: certFile, Key: keyFile}}).TLSCertCB(); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

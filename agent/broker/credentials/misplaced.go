@@ -13,8 +13,8 @@ import (
 // A setting may hold the secret itself by mistake, as with password_file: ${PW}. So an error repeats the setting's value only if that
 // is evidently a path or the name of a variable.
 
-// usualName matches how people name environment variables. The bound leaves out NKey seeds, which have 58 capitals and digits.
-var usualName = regexp.MustCompile(`^[A-Z_][A-Z0-9_]{0,47}$`)
+// envNamePattern matches how people name environment variables. The bound leaves out NKey seeds, which have 58 capitals and digits.
+var envNamePattern = regexp.MustCompile(`^[A-Z_][A-Z0-9_]{0,47}$`)
 
 // fileError returns the error of reading path, without the path unless that file or its folder exists.
 func fileError(path string, err error) error {
@@ -34,7 +34,7 @@ func unsetError(name string) error {
 	if holder := variableHolding(name); holder != "" {
 		return fmt.Errorf("env: is followed by the value of the variable %s, and no variable of that name is set: write env:%[1]s instead of env:${%[1]s}", holder)
 	}
-	if !usualName.MatchString(name) {
+	if !envNamePattern.MatchString(name) {
 		return errors.New("the environment variable after env: is not set, or is empty (its name is not shown, because it may be the secret itself)")
 	}
 	return fmt.Errorf("the environment variable %q is not set, or is empty", name)

@@ -28,22 +28,22 @@ func TestEveryCredentialFromTheEnvironment(t *testing.T) {
 	t.Setenv("CERT", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert})))
 	t.Setenv("KEY", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
 
-	if _, got := applied(t, config.NATS{User: "u", PasswordFile: "env:WORD"}).UserInfo(); got != "word" {
+	if _, got := applyOptions(t, config.NATS{User: "u", PasswordFile: "env:WORD"}).UserInfo(); got != "word" {
 		t.Errorf("password %q", got)
 	}
-	if got := applied(t, config.NATS{TokenFile: "env:WORD"}).TokenHandler(); got != "word" {
+	if got := applyOptions(t, config.NATS{TokenFile: "env:WORD"}).TokenHandler(); got != "word" {
 		t.Errorf("token %q", got)
 	}
-	creds := applied(t, config.NATS{Creds: "env:CREDS"})
+	creds := applyOptions(t, config.NATS{Creds: "env:CREDS"})
 	if jwt, err := creds.UserJWT(); jwt != "a.b.c" {
 		t.Errorf("JWT %q, %v", jwt, err)
 	}
-	for _, o := range []nats.Options{creds, applied(t, config.NATS{NKey: "env:SEED"})} {
+	for _, o := range []nats.Options{creds, applyOptions(t, config.NATS{NKey: "env:SEED"})} {
 		if signature, err := o.SignatureCB([]byte("nonce")); user.Verify([]byte("nonce"), signature) != nil {
 			t.Errorf("a wrong signature (%v)", err)
 		}
 	}
-	if _, err := applied(t, config.NATS{TLS: &config.TLS{CA: "env:CERT", Cert: "env:CERT", Key: "env:KEY"}}).TLSCertCB(); err != nil {
+	if _, err := applyOptions(t, config.NATS{TLS: &config.TLS{CA: "env:CERT", Cert: "env:CERT", Key: "env:KEY"}}).TLSCertCB(); err != nil {
 		t.Error(err)
 	}
 	for _, cfg := range []config.NATS{{Creds: "env:EMPTY"}, {TLS: &config.TLS{CA: "env:EMPTY"}}} {

@@ -50,14 +50,14 @@ type Letter struct {
 	data         []byte // as stored
 }
 
-// read reads a dead letter, but for its payload. ok is false for what somebody else has put on a subject of dead letters.
-func (l *Letters) read(queue string, s *wire.Stored) (d *Letter, ok bool) {
+// parse reads a dead letter, but for its payload. ok is false for what somebody else has put on a subject of dead letters.
+func (l *Letters) parse(queue string, s *wire.Stored) (d *Letter, ok bool) {
 	d = &Letter{Position: s.Seq, header: s.Header, data: s.Data}
 	parts := strings.Split(strings.TrimPrefix(s.Subject, l.Names.DeadPrefix(queue)), ".")
 	if len(parts) != 3 {
 		return nil, false
 	}
-	class, text := cutRecord(parts[0], s.Header.Get(headerRecord))
+	class, text := splitClassAndRecord(parts[0], s.Header.Get(headerRecord))
 	d.class, d.token = class, parts[1]
 	level, isClass := names.ClassLevel(d.class)
 	key, isKey := names.DecodeKey(d.token)
@@ -84,24 +84,24 @@ func (l *Letters) read(queue string, s *wire.Stored) (d *Letter, ok bool) {
 
 // Latest returns the dead letters that died last, the last one first, at most most of them, without their payloads. It looks no further
 // back than four times as far: where many were taken out since, there can be fewer than there are. Errors wrap [wire.ErrUnavailable].
-func (l *Letters) Latest(ctx context.Context, queue string, most int) ([]api.DeadLetter, error) {
+func (l *Letters) Latest(ctx context.Context, queue string, limit int) ([]api.DeadLetter, error) {
 	last, err := l.Last(ctx, queue)
 	if err != nil || last == 0 {
 		return nil, err
 	}
-	back := 4 * most
+	back := 4 * limit
 	list, err := l.list(ctx, queue, jetstream.ConsumerConfig{
 		DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: last + 1 - min(last, uint64(back)),
 	}, back)
 	slices.Reverse(list)
-	return list[:min(len(list), most)], err
+	return list[:min(len(list), limit)], err
 }
 
-func (l *Letters) list(ctx context.Context, queue string, from jetstream.ConsumerConfig, most int) (list []api.DeadLetter, err error) {
+func (l *Letters) list(ctx context.Context, queue string, from jetstream.ConsumerConfig, limit int) (list []api.DeadLetter, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	err = l.Wire.Scan(ctx, l.Names.DeadStream(queue), from, most, func(s *wire.Stored) {
-		if d, ok := l.read(queue, s); ok {
+	err = l.Wire.Scan(ctx, l.Names.DeadStream(queue), from, limit, func(s *wire.Stored) {
+		if d, ok := l.parse(queue, s); ok {
 			list = append(list, d.DeadLetter)
 		}
 	})
@@ -114,7 +114,7 @@ func (l *Letters) list(ctx context.Context, queue string, from jetstream.Consume
 // Get returns one dead letter, with its payload: as published, or, when that is compressed and damaged, as stored, beside a header
 // content-encoding. Errors wrap [ErrNotFound] or [wire.ErrUnavailable].
 func (l *Letters) Get(ctx context.Context, queue string, seq uint64) (*Letter, error) {
-	d, err := l.first(ctx, queue, wire.Look{Seq: 1, Filter: l.Names.DeadPrefix(queue) + "*.*." + strconv.FormatUint(seq, 10)})
+	d, err := l.findFirst(ctx, queue, wire.Look{Seq: 1, Filter: l.Names.DeadPrefix(queue) + "*.*." + strconv.FormatUint(seq, 10)})
 	if err == nil && d == nil {
 		err = fmt.Errorf("%w (sequence %d in queue %s)", ErrNotFound, seq, queue)
 	}
@@ -126,8 +126,8 @@ func (l *Letters) Get(ctx context.Context, queue string, seq uint64) (*Letter, e
 	return d, nil
 }
 
-// first returns the first dead letter from a place on, or nil.
-func (l *Letters) first(ctx context.Context, queue string, at wire.Look) (*Letter, error) {
+// findFirst returns the first dead letter from a place on, or nil.
+func (l *Letters) findFirst(ctx context.Context, queue string, at wire.Look) (*Letter, error) {
 	for {
 		s, err := l.Wire.Read(ctx, l.Names.DeadStream(queue), at)
 		if errors.Is(err, wire.ErrStreamMissing) {
@@ -136,7 +136,7 @@ func (l *Letters) first(ctx context.Context, queue string, at wire.Look) (*Lette
 		if err != nil || s == nil {
 			return nil, err
 		}
-		if d, ok := l.read(queue, s); ok {
+		if d, ok := l.parse(queue, s); ok {
 			return d, nil
 		}
 		at.Seq = s.Seq + 1
@@ -196,7 +196,7 @@ func (l *Letters) PurgeOf(ctx context.Context, queue, key string) (uint64, error
 	if err != nil {
 		return 0, err
 	}
-	return l.purge(ctx, queue, l.subjectsOf(queue, token))
+	return l.purge(ctx, queue, l.tenantFilter(queue, token))
 }
 
 func (l *Letters) purge(ctx context.Context, queue, filter string) (uint64, error) {
@@ -214,14 +214,14 @@ func (l *Letters) CountOf(ctx context.Context, queue, key string) (uint64, error
 	if err != nil {
 		return 0, err
 	}
-	n, err := l.Wire.CountSubjects(ctx, l.Names.DeadStream(queue), l.subjectsOf(queue, token))
+	n, err := l.Wire.CountSubjects(ctx, l.Names.DeadStream(queue), l.tenantFilter(queue, token))
 	if errors.Is(err, wire.ErrStreamMissing) {
 		return 0, nil
 	}
 	return n, err
 }
 
-// subjectsOf returns the filter for one tenant's dead letters.
-func (l *Letters) subjectsOf(queue, token string) string {
+// tenantFilter returns the filter for one tenant's dead letters.
+func (l *Letters) tenantFilter(queue, token string) string {
 	return l.Names.DeadPrefix(queue) + "*." + token + ".*"
 }

@@ -10,22 +10,22 @@ import (
 
 const (
 	recordSeparator = "~"
-	// mostInSubject bounds such a record, in bytes. The server takes protocol lines of 4,096.
-	mostInSubject = 1500
-	// mostInHeaders is how many bytes of headers JetStream stores with a message.
-	mostInHeaders = 1<<16 - 1
+	// maxRecordInSubject bounds such a record, in bytes. The server takes protocol lines of 4,096.
+	maxRecordInSubject = 1500
+	// maxHeaderBytes is how many bytes of headers JetStream stores with a message.
+	maxHeaderBytes = 1<<16 - 1
 )
 
-// withRecord returns a class token that carries a record, whose error is shortened to fit.
-func withRecord(class string, r record) string {
-	for len(r.String()) > mostInSubject && r.Error != "" {
+// encodeRecordInClass returns a class token that carries a record, whose error is shortened to fit.
+func encodeRecordInClass(class string, r record) string {
+	for len(r.String()) > maxRecordInSubject && r.Error != "" {
 		r.Error = strings.ToValidUTF8(r.Error[:len(r.Error)*3/4], "")
 	}
 	return class + recordSeparator + base64.RawURLEncoding.EncodeToString([]byte(r.String()))
 }
 
-// cutRecord returns the class and the record of a dead letter, given its class token and its record header.
-func cutRecord(token, header string) (class, text string) {
+// splitClassAndRecord returns the class and the record of a dead letter, given its class token and its record header.
+func splitClassAndRecord(token, header string) (class, text string) {
 	class, encoded, found := strings.Cut(token, recordSeparator)
 	if !found {
 		return class, header

@@ -17,7 +17,7 @@ func (l *Letters) OverwriteOf(ctx context.Context, queue, key string) (deleted u
 	}
 	stream := l.Names.DeadStream(queue)
 	for from := uint64(1); ; {
-		next, err := l.Wire.Read(ctx, stream, wire.Look{Seq: from, Filter: l.subjectsOf(queue, token)})
+		next, err := l.Wire.Read(ctx, stream, wire.Look{Seq: from, Filter: l.tenantFilter(queue, token)})
 		if errors.Is(err, wire.ErrStreamMissing) {
 			return deleted, nil
 		}

@@ -15,12 +15,12 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// scanMost bounds how many headers one scan of a page reads.
-const scanMost = 20_000
+// maxScanSize bounds how many headers one scan of a page reads.
+const maxScanSize = 20_000
 
 // Describe reads a stored dead letter, without its payload. ok is false for any other message.
 func (l *Letters) Describe(queue string, s *wire.Stored) (_ api.DeadLetter, ok bool) {
-	d, ok := l.read(queue, s)
+	d, ok := l.parse(queue, s)
 	if !ok {
 		return api.DeadLetter{}, false
 	}
@@ -29,15 +29,15 @@ func (l *Letters) Describe(queue string, s *wire.Stored) (_ api.DeadLetter, ok b
 
 // Page returns the first most dead letters that a filter selects from a position on, without their payloads. JetStream filters
 // by tenant, and the rest is decided from headers. Errors wrap [wire.ErrUnavailable] or [names.ErrInvalidKey].
-func (l *Letters) Page(ctx context.Context, queue string, f Filter, from uint64, most int) (page []*Letter, err error) {
-	if most <= 0 {
+func (l *Letters) Page(ctx context.Context, queue string, f Filter, from uint64, limit int) (page []*Letter, err error) {
+	if limit <= 0 {
 		return nil, nil
 	}
-	err = l.walk(ctx, queue, f.Key, from, most, l.read, func(d *Letter) bool {
+	err = l.walk(ctx, queue, f.Key, from, limit, l.parse, func(d *Letter) bool {
 		if f.Matches(&d.DeadLetter) {
 			page = append(page, d)
 		}
-		return len(page) < most
+		return len(page) < limit
 	})
 	return page, err
 }
@@ -49,11 +49,11 @@ func (l *Letters) Each(ctx context.Context, queue string, f Filter, visit func(*
 	if err != nil {
 		return err
 	}
-	read := l.readFirstLine
+	parse := l.parseFirstLine
 	if f.Error != "" {
-		read = l.read
+		parse = l.parse
 	}
-	return l.walk(ctx, queue, f.Key, 1, scanMost, read, func(d *Letter) bool {
+	return l.walk(ctx, queue, f.Key, 1, maxScanSize, parse, func(d *Letter) bool {
 		if d.Position <= last && f.Matches(&d.DeadLetter) {
 			visit(d)
 		}
@@ -61,27 +61,27 @@ func (l *Letters) Each(ctx context.Context, queue string, f Filter, visit func(*
 	})
 }
 
-// reader makes a dead letter of a stored message.
-type reader func(queue string, s *wire.Stored) (d *Letter, ok bool)
+// parseFunc makes a dead letter of a stored message.
+type parseFunc func(queue string, s *wire.Stored) (d *Letter, ok bool)
 
-// readFirstLine is read for a caller that needs only the first line of the error. It changes the message's header.
-func (l *Letters) readFirstLine(queue string, s *wire.Stored) (*Letter, bool) {
+// parseFirstLine is read for a caller that needs only the first line of the error. It changes the message's header.
+func (l *Letters) parseFirstLine(queue string, s *wire.Stored) (*Letter, bool) {
 	if values := s.Header[headerRecord]; len(values) > 0 {
 		values[0] = withFirstLine(values[0])
 	}
-	return l.read(queue, s)
+	return l.parse(queue, s)
 }
 
 // walk calls visit with the dead letters of one tenant or of all, from a position on, until visit returns false. The first scan reads
 // scan headers, and each further one twice as many.
-func (l *Letters) walk(ctx context.Context, queue string, key *string, from uint64, scan int, read reader, visit func(*Letter) bool) error {
+func (l *Letters) walk(ctx context.Context, queue string, key *string, from uint64, scanSize int, parse parseFunc, visit func(*Letter) bool) error {
 	look := wire.Look{Seq: max(from, 1), Filter: l.Names.DeadPrefix(queue) + ">"}
 	if key != nil {
 		token, err := names.EncodeKey(*key)
 		if err != nil {
 			return err
 		}
-		look.Filter = l.subjectsOf(queue, token)
+		look.Filter = l.tenantFilter(queue, token)
 	}
 	more := true
 	take := func(s *wire.Stored) {
@@ -89,16 +89,16 @@ func (l *Letters) walk(ctx context.Context, queue string, key *string, from uint
 			return
 		}
 		look.Seq = s.Seq + 1
-		if d, ok := read(queue, s); ok {
+		if d, ok := parse(queue, s); ok {
 			d.data = nil
 			more = visit(d)
 		}
 	}
 	// Only the stream's leader can say that there are no more. Its reads also serve when the server gives no consumer.
-	for ; more; scan = min(2*scan, scanMost) {
+	for ; more; scanSize = min(2*scanSize, maxScanSize) {
 		rest := jetstream.ConsumerConfig{DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: look.Seq, FilterSubject: look.Filter}
-		if scan > 0 && l.Wire.Scan(ctx, l.Names.DeadStream(queue), rest, scan, take) != nil {
-			scan = 0
+		if scanSize > 0 && l.Wire.Scan(ctx, l.Names.DeadStream(queue), rest, scanSize, take) != nil {
+			scanSize = 0
 		}
 		if !more {
 			break
@@ -121,16 +121,16 @@ func (l *Letters) At(ctx context.Context, queue string, position uint64) (*Lette
 	if s == nil {
 		return nil, err
 	}
-	d, _ := l.read(queue, s)
+	d, _ := l.parse(queue, s)
 	return d, nil
 }
 
 // Holder names the dead letter's message for a question about its id.
 func (d *Letter) Holder() queue.Holder { return queue.Holder{Seq: d.Seq, ID: d.token + ":" + d.ID} }
 
-// replacement returns the header that lets a later version replace the retried copy; nil if the original was no version. It names
+// replaceHeader returns the header that lets a later version replace the retried copy; nil if the original was no version. It names
 // the current turn instead of the next, so that a version published at the same moment wins.
-func (d *Letter) replacement() []string {
+func (d *Letter) replaceHeader() []string {
 	if d.ID == "" || d.header.Get(headers.Replace) == "" {
 		return nil
 	}

@@ -23,8 +23,8 @@ import (
 // headerRecord is the header of a dead letter that says why the message died, as JSON.
 const headerRecord = "Fairlead-Dead"
 
-// headerFirst, with the value 0, makes JetStream store a dead letter only as the first on its subject.
-const headerFirst = "Nats-Expected-Last-Subject-Sequence"
+// headerExpectedLastSeq, with the value 0, makes JetStream store a dead letter only as the first on its subject.
+const headerExpectedLastSeq = "Nats-Expected-Last-Subject-Sequence"
 
 // record is why, how and when a message was given up. Its place (queue, level, key, sequence) is in the subject.
 type record struct {
@@ -36,8 +36,8 @@ type record struct {
 	Error      string    `json:"error,omitempty"` // the last one
 }
 
-// mostError bounds how much of an error's text is kept, in bytes.
-const mostError = 4096
+// maxErrorBytes bounds how much of an error's text is kept, in bytes.
+const maxErrorBytes = 4096
 
 // Store stores the dead letter of a message, with the content as it was stored, unless the queue keeps none for this reason. It calls
 // done once. With nil, the caller can remove the message.
@@ -47,7 +47,7 @@ func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Return
 		done(nil)
 		return
 	}
-	letter, err := l.letter(def, m, given)
+	letter, err := l.buildLetter(def, m, given)
 	if err != nil {
 		l.Counters.DeadFailed.Add(1)
 		done(err)
@@ -68,7 +68,7 @@ func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Return
 		}
 		if keep := def.DeadLetters.MaxPerKey; err == nil && keep > 0 {
 			token, _ := names.EncodeKey(queue.AddressOf(&def, m.Line).Key) // cannot fail: the letter has it
-			l.trimSoon(owner{def.Name, token}, keep)
+			l.scheduleTrim(queueTenant{def.Name, token}, keep)
 		}
 		done(err)
 	})
@@ -79,7 +79,7 @@ var errStoredBefore = errors.New("the dead letter is already stored")
 
 // storeOnce stores the dead letter of a message, unless it has one.
 func (l *Letters) storeOnce(name string, m *queue.Message, letter *nats.Msg, done func(error)) {
-	checked := func() { done(l.storeChecked(name, m, letter)) }
+	checked := func() { done(l.storeIfAbsent(name, m, letter)) }
 	if letter.Header.Get(headerRecord) == "" { // it has no room for a condition either
 		go checked()
 		return
@@ -93,13 +93,13 @@ func (l *Letters) storeOnce(name string, m *queue.Message, letter *nats.Msg, don
 	})
 }
 
-// storeChecked reads the dead letters that have a message's sequence, and stores its own if that is not among them. A server that loses
+// storeIfAbsent reads the dead letters that have a message's sequence, and stores its own if that is not among them. A server that loses
 // its last writes gives sequences twice, so only sequence and stored time together identify a message.
-func (l *Letters) storeChecked(name string, m *queue.Message, letter *nats.Msg) error {
+func (l *Letters) storeIfAbsent(name string, m *queue.Message, letter *nats.Msg) error {
 	ctx := context.Background()
 	look := wire.Look{Seq: 1, Filter: l.Names.DeadPrefix(name) + "*.*." + strconv.FormatUint(m.Seq, 10)}
 	for {
-		other, err := l.first(ctx, name, look)
+		other, err := l.findFirst(ctx, name, look)
 		if err != nil {
 			return err
 		}
@@ -111,20 +111,20 @@ func (l *Letters) storeChecked(name string, m *queue.Message, letter *nats.Msg) 
 		}
 		look.Seq = other.Position + 1
 	}
-	letter.Header.Del(headerFirst)
+	letter.Header.Del(headerExpectedLastSeq)
 	_, err := wire.Await(ctx, func(done func(wire.PubAck, error)) { l.Wire.Write(letter, done) })
 	return err
 }
 
-// identity names a message in ids for duplicate suppression.
-func identity(seq uint64, stored time.Time) string {
+// messageIdentity names a message in ids for duplicate suppression.
+func messageIdentity(seq uint64, stored time.Time) string {
 	return strconv.FormatUint(seq, 36) + "@" + strconv.FormatInt(stored.UnixNano(), 36)
 }
 
-// letter returns the dead letter of a message: its headers and payload, with the record beside them and without the server's control
+// buildLetter returns the dead letter of a message: its headers and payload, with the record beside them and without the server's control
 // headers. It has to be the first on its subject. Its id only serves for the time in which the server
 // remembers it: then a write that comes very late stores nothing even if the dead letter was taken out again meanwhile.
-func (l *Letters) letter(def config.Queue, m *queue.Message, given journal.Returned) (*nats.Msg, error) {
+func (l *Letters) buildLetter(def config.Queue, m *queue.Message, given journal.Returned) (*nats.Msg, error) {
 	stored := m.Content.(*nats.Msg)
 	a := queue.AddressOf(&def, m.Line)
 	class, _, _ := strings.Cut(m.Line, ".")
@@ -137,18 +137,18 @@ func (l *Letters) letter(def config.Queue, m *queue.Message, given journal.Retur
 	}
 	seq := strconv.FormatUint(m.Seq, 10)
 	h := headers.Copy(stored.Header, headerRecord)
-	h[headers.MsgID] = []string{identity(m.Seq, m.Stored)}
-	h[headerFirst] = []string{"0"}
+	h[headers.MsgID] = []string{messageIdentity(m.Seq, m.Stored)}
+	h[headerExpectedLastSeq] = []string{"0"}
 	h["Nats-Expected-Stream"] = []string{l.Names.DeadStream(def.Name)}
 	letter := &nats.Msg{Subject: l.Names.DeadPrefix(def.Name) + class + "." + token + "." + seq, Header: h, Data: stored.Data}
 	r := record{Reason: given.Final, Attempts: given.Attempt, Level: a.Level, EnqueuedAt: m.Stored.UTC(), Agent: l.Agent, Error: given.Why}
-	if len(r.Error) > mostError {
-		r.Error = strings.ToValidUTF8(r.Error[:mostError], "")
+	if len(r.Error) > maxErrorBytes {
+		r.Error = strings.ToValidUTF8(r.Error[:maxErrorBytes], "")
 	}
 	h[headerRecord] = []string{r.String()}
-	if !l.Wire.Fits(letter) || wire.Size(letter)-len(letter.Data) > mostInHeaders {
+	if !l.Wire.Fits(letter) || wire.Size(letter)-len(letter.Data) > maxHeaderBytes {
 		letter.Header = headers.Copy(stored.Header, headerRecord)
-		letter.Subject = l.Names.DeadPrefix(def.Name) + withRecord(class, r) + "." + token + "." + seq
+		letter.Subject = l.Names.DeadPrefix(def.Name) + encodeRecordInClass(class, r) + "." + token + "." + seq
 	}
 	return letter, nil
 }
@@ -161,7 +161,7 @@ func (r record) String() string {
 // IsRetry reports whether headers are those of a dead letter's retried copy.
 func IsRetry(h nats.Header) bool { return strings.HasPrefix(h.Get(headers.MsgID), headers.RetryMark) }
 
-func (d *Letter) retryID() string { return headers.RetryMark + identity(d.Seq, d.EnqueuedAt) }
+func (d *Letter) retryID() string { return headers.RetryMark + messageIdentity(d.Seq, d.EnqueuedAt) }
 
 // RetriedAs reports whether headers are those of this dead letter's retried copy.
 func (d *Letter) RetriedAs(h nats.Header) bool { return h.Get(headers.MsgID) == d.retryID() }
@@ -191,7 +191,7 @@ func (l *Letters) Retry(ctx context.Context, q config.Queue, d *Letter, level *i
 	// It is none of the delayed any more, and its tenant may have another plan by now, which the queue knows.
 	h := headers.Copy(d.header, headerRecord, headers.Expires, headers.Delayed, headers.Published, headers.Plan, headers.Replace)
 	h[headers.MsgID] = []string{d.retryID()}
-	if r := d.replacement(); r != nil {
+	if r := d.replaceHeader(); r != nil {
 		h[headers.Replace] = r
 	}
 	m := &nats.Msg{Subject: l.Names.SubjectPrefix(q.Name) + class + "." + d.token, Header: h, Data: d.data}

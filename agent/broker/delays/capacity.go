@@ -12,27 +12,27 @@ const (
 	// storedOverhead is what JetStream counts besides subject, headers and payload. recordOverhead adds the header that fences a write.
 	storedOverhead = 34
 	recordOverhead = storedOverhead + 64
-	// unfencedShare is the fraction of a limit that one agent may write without a fence, while the stream is under half full. A thousand
+	// unfencedDivisor is the fraction of a limit that one agent may write without a fence, while the stream is under half full. A thousand
 	// agents that do so at the same moment still fit.
-	unfencedShare = 4096
-	// slackShare is the fraction of a limit that stays free for unfenced writes that arrive late.
-	slackShare = 16
-	// largestShare is the fraction of max_bytes that one message may take.
-	largestShare = 4
+	unfencedDivisor = 4096
+	// slackDivisor is the fraction of a limit that stays free for unfenced writes that arrive late.
+	slackDivisor = 16
+	// largestDivisor is the fraction of max_bytes that one message may take.
+	largestDivisor = 4
 )
 
 // quota is one limit of a stream and its use. A limit of zero or less is none.
 type quota struct{ limit, used int64 }
 
-// ample reports whether n more fit, whatever other agents are writing.
-func (q quota) ample(n int64) bool {
-	return q.limit <= 0 || q.used <= q.limit/2 && n <= q.limit/unfencedShare
+// fitsUnfenced reports whether n more fit, whatever other agents are writing.
+func (q quota) fitsUnfenced(n int64) bool {
+	return q.limit <= 0 || q.used <= q.limit/2 && n <= q.limit/unfencedDivisor
 }
 
 // fits reports whether n more fit if nobody else writes. JetStream stores a due message before it removes the scheduled one, so room
 // for the largest message must stay free.
 func (q quota) fits(n, largest int64) bool {
-	return q.limit <= 0 || n <= largest && q.used+n+largest+q.limit/slackShare <= q.limit
+	return q.limit <= 0 || n <= largest && q.used+n+largest+q.limit/slackDivisor <= q.limit
 }
 
 // capacity is the room in a delay stream. Its use is an upper bound for as long as lastSeq is the stream's last sequence. The zero
@@ -44,12 +44,12 @@ type capacity struct {
 	lastSeq         uint64
 }
 
-func (c capacity) limited() bool { return c.bytes.limit > 0 || c.messages.limit > 0 }
+func (c capacity) hasLimits() bool { return c.bytes.limit > 0 || c.messages.limit > 0 }
 
-// refusal returns the limit that has no room for a message that must be kept for so long, or nil.
-func (c capacity) refusal(size int64, keep time.Duration) error {
+// checkFits returns the limit that has no room for a message that must be kept for so long, or nil.
+func (c capacity) checkFits(size int64, keep time.Duration) error {
 	switch {
-	case c.maxAge > 0 && keep+overdue > c.maxAge:
+	case c.maxAge > 0 && keep+overdueAfter > c.maxAge:
 		return &FullError{Limit: limitAge}
 	case !c.bytes.fits(size, c.largest):
 		return &FullError{Limit: wire.FullBytes}
@@ -59,7 +59,7 @@ func (c capacity) refusal(size int64, keep time.Duration) error {
 	return nil
 }
 
-func storedSize(m *nats.Msg) int64 { return int64(m.Size()) + recordOverhead }
+func delayedSize(m *nats.Msg) int64 { return int64(m.Size()) + recordOverhead }
 
 const limitAge = "max_age"
 

@@ -19,8 +19,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// mark begins the id of a copy. No encoded key begins so, nor does any id that an agent gives.
-const mark = "=delayed:"
+// copyIDPrefix begins the id of a copy. No encoded key begins so, nor does any id that an agent gives.
+const copyIDPrefix = "=delayed:"
 
 var (
 	// errEarly means that a message is due by the server's clock, but not by this agent's.
@@ -38,7 +38,7 @@ type transfer struct {
 	err      error
 }
 
-func (t *transfer) goesOn() bool { return t.original != nil && t.err == nil }
+func (t *transfer) isActive() bool { return t.original != nil && t.err == nil }
 
 // move moves messages together, and returns the result of each. They are stored in order.
 func (m *mover) move(ctx context.Context, def config.Queue, list []pick) ([]transfer, error) {
@@ -47,7 +47,7 @@ func (m *mover) move(ctx context.Context, def config.Queue, list []pick) ([]tran
 	for i := range batch {
 		t := &batch[i]
 		t.pick = list[i]
-		if t.size = m.room.sizes[t.Handle]; m.room.hopeless(t.size) {
+		if t.size = m.byteLimit.sizes[t.Handle]; m.byteLimit.cannotFit(t.size) {
 			t.err = errNoRoom
 			continue
 		}
@@ -58,7 +58,7 @@ func (m *mover) move(ctx context.Context, def config.Queue, list []pick) ([]tran
 		return nil, err
 	}
 	for i := range batch {
-		if t := &batch[i]; t.goesOn() {
+		if t := &batch[i]; t.isActive() {
 			all.Add(1)
 			m.Enter(def, t.copy, func(ack wire.PubAck, err error) {
 				if t.err = err; err == nil && !ack.Duplicate {
@@ -83,7 +83,7 @@ func (m *mover) heldForBackup() bool { return m.BackupHold != nil && m.BackupHol
 // does after a crash.
 func (m *mover) keepOriginals(batch []transfer) {
 	for i := range batch {
-		if t := &batch[i]; t.goesOn() {
+		if t := &batch[i]; t.isActive() {
 			m.kept[t.Handle] = transfer{pick: t.pick, original: &wire.Stored{Seq: t.original.Seq}} // without the payload
 		}
 	}
@@ -94,7 +94,7 @@ func (m *mover) deleteKept(ctx context.Context) error {
 	if len(m.kept) == 0 || m.heldForBackup() {
 		return nil
 	}
-	for batch := range slices.Chunk(slices.Collect(maps.Values(m.kept)), atATime) { // order does not matter: all are in the queue
+	for batch := range slices.Chunk(slices.Collect(maps.Values(m.kept)), batchSize) { // order does not matter: all are in the queue
 		m.deleteOriginals(ctx, batch)
 		for i := range batch {
 			if batch[i].err != nil {
@@ -114,10 +114,10 @@ func (m *mover) load(ctx context.Context, t *transfer) {
 	}
 	now := time.Now()
 	t.copy = m.copyOf(m.queue, t.Delayed, t.original.Header, t.original.Data, now)
-	switch t.size = sizeOf(t.copy); {
+	switch t.size = queuedSize(t.copy); {
 	case t.At.After(now):
 		t.err = errEarly
-	case m.room.hopeless(t.size):
+	case m.byteLimit.cannotFit(t.size):
 		t.err = errNoRoom
 	}
 }
@@ -127,7 +127,7 @@ func (m *mover) askLeader(ctx context.Context, batch []transfer) error {
 	var asked []*transfer
 	var due []queue.DelayedJob
 	for i := range batch {
-		if t := &batch[i]; t.goesOn() {
+		if t := &batch[i]; t.isActive() {
 			job, _ := m.Job(m.queue, t.original)
 			asked, due = append(asked, t), append(due, job)
 		}
@@ -135,15 +135,15 @@ func (m *mover) askLeader(ctx context.Context, batch []transfer) error {
 	if len(due) == 0 {
 		return nil
 	}
-	ruling, err := m.Ask(ctx, m.queue, leader.Delays{Due: due})
+	decision, err := m.Ask(ctx, m.queue, leader.Delays{Due: due})
 	if err != nil {
 		return fmt.Errorf("%w: %w", wire.ErrUnavailable, err)
 	}
-	if ruling == nil || len(ruling.Enter) != len(due) {
+	if decision == nil || len(decision.Enter) != len(due) {
 		return errOldLeader
 	}
 	for i, t := range asked {
-		if !ruling.Enter[i] {
+		if !decision.Enter[i] {
 			t.original = nil
 		}
 	}
@@ -154,7 +154,7 @@ func (m *mover) askLeader(ctx context.Context, batch []transfer) error {
 func (m *mover) deleteOriginals(ctx context.Context, batch []transfer) {
 	var all sync.WaitGroup
 	for i := range batch {
-		if t := &batch[i]; t.goesOn() {
+		if t := &batch[i]; t.isActive() {
 			all.Go(func() {
 				_, t.err = m.Wire.Delete(context.WithoutCancel(ctx), m.Names.DelayStream(m.queue), t.original.Seq)
 			})
@@ -163,7 +163,7 @@ func (m *mover) deleteOriginals(ctx context.Context, batch []transfer) {
 	all.Wait()
 	var moved []string
 	for i := range batch {
-		if t := &batch[i]; t.goesOn() {
+		if t := &batch[i]; t.isActive() {
 			moved = append(moved, t.Handle)
 		}
 	}
@@ -173,11 +173,11 @@ func (m *mover) deleteOriginals(ctx context.Context, batch []transfer) {
 }
 
 // copyOf returns a delayed message as its queue stores it. It names no plan: that has counted since its publish.
-func (d *Delays) copyOf(name string, one names.Delayed, stored nats.Header, data []byte, now time.Time) *nats.Msg {
+func (d *Delays) copyOf(name string, subj names.Delayed, stored nats.Header, data []byte, now time.Time) *nats.Msg {
 	h := headers.Copy(stored, headers.Plan)
-	h[headers.MsgID], h[headers.Delayed] = []string{mark + one.Handle}, []string{one.Handle}
+	h[headers.MsgID], h[headers.Delayed] = []string{copyIDPrefix + subj.Handle}, []string{subj.Handle}
 	if expires := headers.ParseExpiry(stored.Get(headers.Expires)); !expires.IsZero() {
 		headers.SetExpiry(h, expires, now, 0) // its stand-in holds its id
 	}
-	return &nats.Msg{Subject: d.Names.SubjectPrefix(name) + one.Class + "." + one.Token, Header: h, Data: data}
+	return &nats.Msg{Subject: d.Names.SubjectPrefix(name) + subj.Class + "." + subj.Token, Header: h, Data: data}
 }

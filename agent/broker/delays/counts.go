@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	// fewDelayed is the number of messages up to which one list is the cheapest way to count.
-	fewDelayed = 256
-	// reuseEach is how long, for each message that the server had to visit, a count serves although the stream has changed.
-	reuseEach = 50 * time.Microsecond
+	// countByListMax is the number of messages up to which one list is the cheapest way to count.
+	countByListMax = 256
+	// cacheTimePerMessage is how long, for each message that the server had to visit, a count serves although the stream has changed.
+	cacheTimePerMessage = 50 * time.Microsecond
 )
 
-// tally is the last count of a large delay stream.
-type tally struct {
+// countCache is the last count of a large delay stream.
+type countCache struct {
 	mu sync.Mutex // held while counting, so that those who ask together share one count
 
 	levels            []uint64
 	defaultLevel      int
 	lastSeq, messages uint64 // of the stream
-	until             time.Time
+	validUntil        time.Time
 }
 
 // Counts counts the delayed messages of a queue by the level that they would be served at now. Among many, the count can be a second
@@ -40,18 +40,18 @@ func (d *Delays) Counts(ctx context.Context, q config.Queue) ([]uint64, error) {
 	if err != nil || info.State.Messages == 0 {
 		return counts, err
 	}
-	if info.State.Messages <= fewDelayed {
-		all, _, err := d.under(ctx, q.Name, ">")
-		for _, one := range all {
-			counts[levelOf(q, one)]++
+	if info.State.Messages <= countByListMax {
+		all, _, err := d.listSorted(ctx, q.Name, ">")
+		for _, subj := range all {
+			counts[levelOf(q, subj)]++
 		}
 		return wire.Roughly(counts, err)
 	}
-	found, _ := d.tallies.LoadOrStore(q.Name, new(tally))
-	t := found.(*tally)
+	found, _ := d.countCaches.LoadOrStore(q.Name, new(countCache))
+	t := found.(*countCache)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	current := t.lastSeq == info.State.LastSeq && t.messages == info.State.Messages || time.Now().Before(t.until)
+	current := t.lastSeq == info.State.LastSeq && t.messages == info.State.Messages || time.Now().Before(t.validUntil)
 	if !current || len(t.levels) != q.Levels || t.defaultLevel != q.DefaultPriority {
 		if err := d.recountLocked(ctx, q, t, info); err != nil {
 			return counts, err
@@ -61,12 +61,12 @@ func (d *Delays) Counts(ctx context.Context, q config.Queue) ([]uint64, error) {
 }
 
 // recountLocked has the server count all levels but the fullest, which is what remains of the stream's total.
-func (d *Delays) recountLocked(ctx context.Context, q config.Queue, t *tally, info *wire.StreamInfo) error {
+func (d *Delays) recountLocked(ctx context.Context, q config.Queue, t *countCache, info *wire.StreamInfo) error {
 	fullest := q.DefaultPriority
 	if len(t.levels) == q.Levels {
 		fullest = slices.Index(t.levels, slices.Max(t.levels))
 	}
-	visited, err := wire.Roughly(d.countUnder(ctx, q.Name, "*.*")) // markers, which are no messages
+	visited, err := wire.Roughly(d.countMatching(ctx, q.Name, "*.*")) // markers, which are no messages
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (d *Delays) recountLocked(ctx context.Context, q config.Queue, t *tally, in
 			continue
 		}
 		for _, class := range classesOf(q, level) {
-			n, err := wire.Roughly(d.countUnder(ctx, q.Name, "*."+class+".*.*"))
+			n, err := wire.Roughly(d.countMatching(ctx, q.Name, "*."+class+".*.*"))
 			if err != nil {
 				return err
 			}
@@ -87,7 +87,7 @@ func (d *Delays) recountLocked(ctx context.Context, q config.Queue, t *tally, in
 	levels[fullest] = info.State.Messages - min(visited, info.State.Messages)
 	t.levels, t.defaultLevel = levels, q.DefaultPriority
 	t.lastSeq, t.messages = info.State.LastSeq, info.State.Messages
-	t.until = time.Now().Add(time.Duration(visited) * reuseEach)
+	t.validUntil = time.Now().Add(time.Duration(visited) * cacheTimePerMessage)
 	return nil
 }
 
@@ -105,11 +105,11 @@ func (d *Delays) CountOf(ctx context.Context, queue, key string) (uint64, error)
 }
 
 func (d *Delays) countOf(ctx context.Context, queue, token string) (uint64, error) {
-	return d.countUnder(ctx, queue, "*.*."+token+".*")
+	return d.countMatching(ctx, queue, "*.*."+token+".*")
 }
 
-// countUnder counts the subjects under a filter.
-func (d *Delays) countUnder(ctx context.Context, queue, filter string) (uint64, error) {
+// countMatching counts the subjects under a filter.
+func (d *Delays) countMatching(ctx context.Context, queue, filter string) (uint64, error) {
 	return d.Wire.CountSubjects(ctx, d.Names.DelayStream(queue), d.Names.DelayPrefix(queue)+filter)
 }
 

@@ -16,21 +16,21 @@ import (
 )
 
 const (
-	// contention is how long a fenced write competes with other writers before its publisher is told to try again.
-	contention = 5 * time.Second
+	// contentionTimeout is how long a fenced write competes with other writers before its publisher is told to try again.
+	contentionTimeout = 5 * time.Second
 	// contentionPause bounds the random pause after a lost race.
 	contentionPause = 10 * time.Millisecond
 )
 
-// write is a delayed message that waits for admission.
-type write struct {
-	msg    *nats.Msg
-	at     time.Time
-	window time.Duration // of duplicate suppression
-	done   func(wire.PubAck, error)
+// pendingWrite is a delayed message that waits for admission.
+type pendingWrite struct {
+	msg         *nats.Msg
+	at          time.Time
+	dedupWindow time.Duration // of duplicate suppression
+	done        func(wire.PubAck, error)
 
-	token string // of its tenant
-	most  int64  // delayed jobs of that tenant; 0: any number
+	token       string // of its tenant
+	tenantLimit int64  // delayed jobs of that tenant; 0: any number
 }
 
 // gate admits messages to one delay stream, in order. JetStream cannot do that: a stream with schedules must use discard: old, and so
@@ -41,11 +41,11 @@ type write struct {
 type gate struct {
 	*Delays
 	queue, stream string
-	room          capacity // owned by run
-	ballast       ballast  // likewise
+	capacity      capacity // owned by run
+	reserve       reserve  // likewise
 
 	mu      sync.Mutex
-	waiting []write
+	waiting []pendingWrite
 	running bool
 }
 
@@ -58,7 +58,7 @@ func (d *Delays) gateOf(queue string) *gate {
 }
 
 // admit stores a message in the delay stream if it fits. It does not block.
-func (g *gate) admit(w write) {
+func (g *gate) admit(w pendingWrite) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.waiting = append(g.waiting, w)
@@ -79,19 +79,19 @@ func (g *gate) run() {
 			return
 		}
 		for len(writes) > 0 {
-			writes = g.round(writes)
+			writes = g.admitRound(writes)
 		}
 	}
 }
 
-// round answers at least one write, and returns those that need a new look at the stream.
-func (g *gate) round(writes []write) []write {
+// admitRound answers at least one write, and returns those that need a new look at the stream.
+func (g *gate) admitRound(writes []pendingWrite) []pendingWrite {
 	err := g.measure()
 	if err == nil {
-		if writes = g.withinLimits(writes); len(writes) == 0 {
+		if writes = g.enforceTenantLimits(writes); len(writes) == 0 {
 			return nil
 		}
-		err = g.stow(writes)
+		err = g.ensureReserve(writes)
 	}
 	if err != nil {
 		for _, w := range writes {
@@ -99,7 +99,7 @@ func (g *gate) round(writes []write) []write {
 		}
 		return nil
 	}
-	if n := g.storeTogether(writes); n > 0 {
+	if n := g.storeUnfenced(writes); n > 0 {
 		return writes[n:]
 	}
 	for i, w := range writes {
@@ -114,7 +114,7 @@ func (g *gate) round(writes []write) []write {
 
 // measure reads the stream's limits, its use and its ballast.
 func (g *gate) measure() error {
-	ctx, filter := context.Background(), g.ballastFilter(g.queue)
+	ctx, filter := context.Background(), g.reserveFilter(g.queue)
 	info, err := g.Wire.SubjectsWithin(ctx, wire.AnswerWait, g.stream, filter)
 	if errors.Is(err, context.DeadlineExceeded) { // a server of the cluster may have died with the request
 		info, err = g.Wire.SubjectsWithin(ctx, wire.AnswerWait, g.stream, filter)
@@ -128,55 +128,55 @@ func (g *gate) measure() error {
 	if !info.Config.AllowSchedules { // an old server ignores the setting, and the header
 		return ErrUnsupported
 	}
-	g.ballast.pieces = info.State.Subjects
-	g.room = capacity{
+	g.reserve.pieces = info.State.Subjects
+	g.capacity = capacity{
 		bytes:    quota{limit: info.Config.MaxBytes, used: int64(info.State.Bytes)},
 		messages: quota{limit: info.Config.MaxMessages, used: int64(info.State.Messages)},
 		maxAge:   info.Config.MaxAge,
-		largest:  min(info.Config.MaxBytes/largestShare, g.Wire.NC.MaxPayload()+recordOverhead),
+		largest:  min(info.Config.MaxBytes/largestDivisor, g.Wire.NC.MaxPayload()+recordOverhead),
 		lastSeq:  info.State.LastSeq,
 	}
 	return nil
 }
 
-// storeTogether stores the leading writes that need no fence, and returns their number.
-func (g *gate) storeTogether(writes []write) (n int) {
+// storeUnfenced stores the leading writes that need no fence, and returns their number.
+func (g *gate) storeUnfenced(writes []pendingWrite) (n int) {
 	var stored sync.WaitGroup
 	var bytes int64
 	for _, w := range writes {
-		size := storedSize(w.msg)
+		size := delayedSize(w.msg)
 		bytes += size
-		if !g.room.bytes.ample(bytes) || !g.room.messages.ample(int64(n+1)) || g.room.refusal(size, time.Until(w.at)) != nil {
+		if !g.capacity.bytes.fitsUnfenced(bytes) || !g.capacity.messages.fitsUnfenced(int64(n+1)) || g.capacity.checkFits(size, time.Until(w.at)) != nil {
 			break
 		}
 		n++
 		stored.Add(1)
-		g.Wire.Store(w.msg, w.window, func(ack wire.PubAck, err error) {
+		g.Wire.Store(w.msg, w.dedupWindow, func(ack wire.PubAck, err error) {
 			w.done(ack, err)
 			stored.Done()
 		})
 	}
-	if g.room.limited() || writes[0].most > 0 {
+	if g.capacity.hasLimits() || writes[0].tenantLimit > 0 {
 		stored.Wait() // the next measurement must include them
 	}
 	return n
 }
 
 // storeFenced stores a message if it fits, on condition that nothing else was stored since the room was measured.
-func (g *gate) storeFenced(w write) (wire.PubAck, error) {
-	size := storedSize(w.msg)
-	for began := time.Now(); time.Since(began) < contention; {
-		if err := g.room.refusal(size, time.Until(w.at)); err != nil {
+func (g *gate) storeFenced(w pendingWrite) (wire.PubAck, error) {
+	size := delayedSize(w.msg)
+	for began := time.Now(); time.Since(began) < contentionTimeout; {
+		if err := g.capacity.checkFits(size, time.Until(w.at)); err != nil {
 			return wire.PubAck{}, err
 		}
 		fenced := &nats.Msg{Subject: w.msg.Subject, Header: maps.Clone(w.msg.Header), Data: w.msg.Data}
-		fenced.Header.Set(jetstream.ExpectedLastSeqHeader, strconv.FormatUint(g.room.lastSeq, 10))
+		fenced.Header.Set(jetstream.ExpectedLastSeqHeader, strconv.FormatUint(g.capacity.lastSeq, 10))
 		// The tiny window allows one try: a repeated write could conflict with itself, and be taken for refused.
 		ack, err := wire.Await(context.Background(), func(done func(wire.PubAck, error)) { g.Wire.Store(fenced, time.Nanosecond, done) })
 		if err == nil && !ack.Duplicate {
-			g.room.bytes.used += size
-			g.room.messages.used++
-			g.room.lastSeq = ack.Sequence
+			g.capacity.bytes.used += size
+			g.capacity.messages.used++
+			g.capacity.lastSeq = ack.Sequence
 		}
 		if !errors.Is(err, wire.ErrConflict) {
 			return ack, err

@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// holdMost is how long a flood is held back while JetStream shows no progress.
-	holdMost = 2 * time.Second
-	// holdRest is how many times as long as it was held back a flood must run to make up for that.
-	holdRest = 8
-	// watchMost is the most scheduled messages of one class that the mover searches for the earliest.
-	watchMost = 10_000
-	// watchAge is how long the result serves at least, unless its time comes.
-	watchAge = 100 * time.Millisecond
+	// maxHold is how long a flood is held back while JetStream shows no progress.
+	maxHold = 2 * time.Second
+	// holdRecoveryFactor is how many times as long as it was held back a flood must run to make up for that.
+	holdRecoveryFactor = 8
+	// maxSearchSize is the most scheduled messages of one class that the mover searches for the earliest.
+	maxSearchSize = 10_000
+	// searchCacheTTL is how long the result serves at least, unless its time comes.
+	searchCacheTTL = 100 * time.Millisecond
 )
 
 // hold accounts for the time that a flood waits for urgent messages which JetStream has yet to bring. JetStream runs at most four times
@@ -30,36 +30,36 @@ type hold struct {
 
 func (h *hold) active() bool { return !h.since.IsZero() }
 
-// allowed counts the time since the last call, and reports whether the flood may be held back now.
-func (h *hold) allowed(now time.Time) bool {
+// update counts the time since the last call, and reports whether the flood may be held back now.
+func (h *hold) update(now time.Time) bool {
 	passed := now.Sub(h.last)
 	h.last = now
 	if h.active() {
-		h.debt = min(h.debt+passed, holdMost)
-		return h.debt < holdMost
+		h.debt = min(h.debt+passed, maxHold)
+		return h.debt < maxHold
 	}
-	h.debt = max(h.debt-passed/holdRest, 0)
-	return h.debt <= holdMost*3/4 // a shorter hold would end before JetStream's next run
+	h.debt = max(h.debt-passed/holdRecoveryFactor, 0)
+	return h.debt <= maxHold*3/4 // a shorter hold would end before JetStream's next run
 }
 
 // upcoming is the earliest scheduled message of a class.
 type upcoming struct {
-	first names.Delayed // zero if there is none, or too many to search
-	seq   uint64        // the stream's last sequence when it was searched
-	until time.Time     // newer messages are ignored so long
+	first      names.Delayed // zero if there is none, or too many to search
+	seq        uint64        // the stream's last sequence when it was searched
+	validUntil time.Time     // newer messages are ignored so long
 }
 
-func (u upcoming) late(now time.Time) bool { return !u.first.At.IsZero() && !u.first.At.After(now) }
+func (u upcoming) isLate(now time.Time) bool { return !u.first.At.IsZero() && !u.first.At.After(now) }
 
-// holdBack reports whether the next batch must wait, because the time of a more urgent message has come.
-func (m *mover) holdBack(ctx context.Context) (bool, error) {
-	if err := m.excuseHold(ctx); err != nil {
+// shouldHoldBack reports whether the next batch must wait, because the time of a more urgent message has come.
+func (m *mover) shouldHoldBack(ctx context.Context) (bool, error) {
+	if err := m.discountHold(ctx); err != nil {
 		return false, err
 	}
-	flood := m.backlog.next() != nil && m.streak+m.backlog.size > atATime
+	flood := m.backlog.next() != nil && m.streak+m.backlog.size > batchSize
 	var late bool
 	var err error
-	if m.hold.allowed(time.Now()) && flood {
+	if m.hold.update(time.Now()) && flood {
 		late, err = m.urgentIsLate(ctx)
 	}
 	switch {
@@ -71,8 +71,8 @@ func (m *mover) holdBack(ctx context.Context) (bool, error) {
 	return late, err
 }
 
-// excuseHold leaves the time since the last look uncounted if JetStream is still bringing messages from before the hold. Those run out.
-func (m *mover) excuseHold(ctx context.Context) error {
+// discountHold leaves the time since the last look uncounted if JetStream is still bringing messages from before the hold. Those run out.
+func (m *mover) discountHold(ctx context.Context) error {
 	if !m.hold.active() || m.hold.seq == m.info.State.LastSeq {
 		return nil
 	}
@@ -88,11 +88,11 @@ func (m *mover) excuseHold(ctx context.Context) error {
 // urgentIsLate reports whether a message above the level whose turn it is remains scheduled after its time.
 func (m *mover) urgentIsLate(ctx context.Context) (bool, error) {
 	searched := false
-	for _, class := range m.classesAbove(m.level()) {
+	for _, class := range m.classesAbove(m.currentLevel()) {
 		u := m.upcoming[class]
-		outdated := u.seq != m.info.State.LastSeq && time.Now().After(u.until)
-		if u.late(m.info.Now) {
-			n, err := m.countUnder(ctx, m.queue, u.first.Subject())
+		outdated := u.seq != m.info.State.LastSeq && time.Now().After(u.validUntil)
+		if u.isLate(m.info.Now) {
+			n, err := m.countMatching(ctx, m.queue, u.first.Subject())
 			if err != nil {
 				return false, err
 			}
@@ -100,39 +100,39 @@ func (m *mover) urgentIsLate(ctx context.Context) (bool, error) {
 		}
 		if outdated {
 			var err error
-			if u, err = m.earliest(ctx, class); err != nil {
+			if u, err = m.findEarliest(ctx, class); err != nil {
 				return false, err
 			}
 			m.upcoming[class], searched = u, true
 		}
-		if u.late(m.info.Now) {
+		if u.isLate(m.info.Now) {
 			return true, nil
 		}
 	}
 	if searched { // JetStream may have brought one between the look and the search
-		return false, m.look(ctx)
+		return false, m.poll(ctx)
 	}
 	return false, nil
 }
 
-// earliest searches the scheduled messages of a class.
-func (m *mover) earliest(ctx context.Context, class string) (upcoming, error) {
+// findEarliest searches the scheduled messages of a class.
+func (m *mover) findEarliest(ctx context.Context, class string) (upcoming, error) {
 	u, filter := upcoming{seq: m.info.State.LastSeq}, names.ScheduledToken+"."+class+".>"
 	began := time.Now()
-	n, err := m.countUnder(ctx, m.queue, filter)
-	if err == nil && n > 0 && n <= watchMost {
-		err = m.each(ctx, m.queue, filter, 1, func(d names.Delayed) {
+	n, err := m.countMatching(ctx, m.queue, filter)
+	if err == nil && n > 0 && n <= maxSearchSize {
+		err = m.forEachListed(ctx, m.queue, filter, 1, func(d names.Delayed) {
 			if u.first.At.IsZero() || d.At.Before(u.first.At) {
 				u.first = d
 			}
 		})
 	}
-	u.until = time.Now().Add(watchAge)
+	u.validUntil = time.Now().Add(searchCacheTTL)
 	switch {
-	case n > watchMost:
-		u.until = nextSweep(began) // even counting them is expensive
-	case n > shortList:
-		u.until = restAfter(began).Add(watchAge)
+	case n > maxSearchSize:
+		u.validUntil = nextSweep(began) // even counting them is expensive
+	case n > cheapListSize:
+		u.validUntil = nextListTime(began).Add(searchCacheTTL)
 	}
 	return u, err
 }

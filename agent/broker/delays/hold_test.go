@@ -11,8 +11,8 @@ func TestHoldsDoNotStarveAFlood(t *testing.T) {
 	var h hold
 	held := 0
 	for i := range looks {
-		now := time.Unix(1, 0).Add(time.Duration(i) * pauseHeld)
-		if h.allowed(now) {
+		now := time.Unix(1, 0).Add(time.Duration(i) * heldPollInterval)
+		if h.update(now) {
 			h.since = now
 			held++
 		} else {

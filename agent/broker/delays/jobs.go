@@ -20,11 +20,11 @@ import (
 )
 
 // Describe returns a delayed message as its queue's leader sees it.
-func Describe(one names.Delayed, h nats.Header) queue.DelayedJob {
+func Describe(subj names.Delayed, h nats.Header) queue.DelayedJob {
 	f := headers.ReadOwn(h)
 	return queue.DelayedJob{
 		Job: delayed.Job{
-			Handle: one.Handle, Line: one.Class + "." + one.Token, ID: f.ID, Published: f.PublishedAt, Due: one.Due,
+			Handle: subj.Handle, Line: subj.Class + "." + subj.Token, ID: f.ID, Published: f.PublishedAt, Due: subj.Due,
 			Kind: f.Kind, Lock: f.Lock, LockLimit: f.LockLimit, Loose: !headers.HasWindow(h),
 		},
 		Plan: f.Plan, Expires: f.ExpiresAt, Replaces: ParseReplacement(f.Replacement),
@@ -33,12 +33,12 @@ func Describe(one names.Delayed, h nats.Header) queue.DelayedJob {
 
 // Job describes a message of a queue's stream of delayed ones. ok is false if it is no job.
 func (d *Delays) Job(name string, s *wire.Stored) (job queue.DelayedJob, ok bool) {
-	one, ok := names.ParseDelayed(strings.TrimPrefix(s.Subject, d.Names.DelayPrefix(name)))
+	subj, ok := names.ParseDelayed(strings.TrimPrefix(s.Subject, d.Names.DelayPrefix(name)))
 	if !ok {
 		return job, false
 	}
-	job = Describe(one, s.Header)
-	if job.Published.IsZero() && !one.Due { // of an older agent
+	job = Describe(subj, s.Header)
+	if job.Published.IsZero() && !subj.Due { // of an older agent
 		job.Published = s.Time
 	}
 	return job, true

@@ -14,27 +14,27 @@ import (
 const (
 	// pageOverlap is how many subjects a page repeats of the one before, because deletions meanwhile move later subjects forward.
 	pageOverlap = 1000
-	// listedBytes is more than one subject takes in a page.
-	listedBytes = 256
+	// bytesPerListedSubject is more than one subject takes in a page.
+	bytesPerListedSubject = 256
 	// allPages is the number of pages of a complete list.
 	allPages = math.MaxInt
 )
 
-// each hands f the delayed messages under a filter, and keeps none of them. It reads at most so many pages, which JetStream fills with
+// forEachListed hands f the delayed messages under a filter, and keeps none of them. It reads at most so many pages, which JetStream fills with
 // 100,000 subjects in alphabetical order. A list of several pages repeats some messages, and can miss some while many are deleted.
-func (d *Delays) each(ctx context.Context, queue, filter string, pages int, f func(names.Delayed)) error {
+func (d *Delays) forEachListed(ctx context.Context, queue, filter string, pages int, f func(names.Delayed)) error {
 	stream, prefix := d.Names.DelayStream(queue), d.Names.DelayPrefix(queue)
 	visit := func(subject string) {
-		if one, ok := names.ParseDelayed(strings.TrimPrefix(subject, prefix)); ok {
-			f(one)
+		if subj, ok := names.ParseDelayed(strings.TrimPrefix(subject, prefix)); ok {
+			f(subj)
 		}
 	}
 	if !d.Wire.Local(stream) {
-		n, err := d.countUnder(ctx, queue, filter) // this also locates the stream
+		n, err := d.countMatching(ctx, queue, filter) // this also locates the stream
 		if err != nil || n == 0 {
 			return err
 		}
-		if !d.Wire.Local(stream) && int64(n) > d.Wire.MaxPayload()/listedBytes { // such a page would close a leaf node's link
+		if !d.Wire.Local(stream) && int64(n) > d.Wire.MaxPayload()/bytesPerListedSubject { // such a page would close a leaf node's link
 			from := jetstream.ConsumerConfig{FilterSubject: prefix + filter}
 			return d.Wire.Scan(ctx, stream, from, math.MaxInt, func(s *wire.Stored) { visit(s.Subject) })
 		}

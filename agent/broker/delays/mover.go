@@ -12,24 +12,24 @@ import (
 )
 
 const (
-	// pause is the time between two looks for what is due.
-	pause = 500 * time.Millisecond
-	// pauseUnused is that time once the stream has been empty for unusedAfter. These looks are most of an idle queue's traffic. No job
-	// has to wait longer than pause for the next one, because of leastDelay.
-	pauseUnused = leastDelay + pause
-	unusedAfter = 10 * time.Second
-	// leastDelay is how long JetStream keeps a stream's only scheduled message at least, whatever its time.
-	leastDelay = 250 * time.Millisecond
-	// pauseFull replaces pause while the queue is full: publishers try to get in all the time, and what is due must have its chance.
-	pauseFull = 20 * time.Millisecond
-	// pauseHeld is that time while a flood is held back for an urgent message.
-	pauseHeld = 20 * time.Millisecond
-	// pauseEach is added for each parked line, so that many tenants that wait for room cost the server little.
-	pauseEach = 100 * time.Microsecond
+	// pollInterval is the time between two looks for what is due.
+	pollInterval = 500 * time.Millisecond
+	// unusedPollInterval is that time once the stream has been empty for unusedAfter. These looks are most of an idle queue's traffic. No job
+	// has to wait longer than pause for the next one, because of minScheduleDelay.
+	unusedPollInterval = minScheduleDelay + pollInterval
+	unusedAfter        = 10 * time.Second
+	// minScheduleDelay is how long JetStream keeps a stream's only scheduled message at least, whatever its time.
+	minScheduleDelay = 250 * time.Millisecond
+	// fullPollInterval replaces pause while the queue is full: publishers try to get in all the time, and what is due must have its chance.
+	fullPollInterval = 20 * time.Millisecond
+	// heldPollInterval is that time while a flood is held back for an urgent message.
+	heldPollInterval = 20 * time.Millisecond
+	// pausePerParkedLane is added for each parked line, so that many tenants that wait for room cost the server little.
+	pausePerParkedLane = 100 * time.Microsecond
 	// parkTime is how long a refused line is set aside at least, while others enter.
 	parkTime = 100 * time.Millisecond
-	// atATime is how many messages are moved at the same time.
-	atATime = 64
+	// batchSize is how many messages are moved at the same time.
+	batchSize = 64
 )
 
 // Move moves the delayed messages of a queue into it when they are due, until ctx ends. definition returns the one in force; it is false
@@ -50,7 +50,7 @@ func (d *Delays) Move(ctx context.Context, queue string, definition func() (conf
 			}
 		}
 		stalled.report(d, queue)
-		if !sleep(ctx, pause) {
+		if !sleep(ctx, pollInterval) {
 			return
 		}
 	}
@@ -69,7 +69,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 // mover moves the due messages of a queue. Another agent may have done so before. One goroutine owns it, and drops it after an error.
 type mover struct {
 	*Delays
-	arrivals
+	streamProgress
 	queue   string
 	backlog *backlog
 	streak  int // messages tried since the backlog last ran out or the queue was full
@@ -79,9 +79,9 @@ type mover struct {
 	sweep    *sweep              // under way, or nil
 	sweepAt  time.Time
 
-	room    room
-	stalled *stall
-	large   map[string]bool // handles of messages that would not fit into an empty queue; tried again with each sweep
+	byteLimit byteLimit
+	stalled   *stall
+	oversized map[string]bool // handles of messages that would not fit into an empty queue; tried again with each sweep
 	// unreadable has the handles of messages that the server cannot read, and why. They too are tried again with each sweep.
 	unreadable map[string]error
 	// kept has the messages that are moved, and whose originals stay for a backup, by handle.
@@ -90,8 +90,8 @@ type mover struct {
 
 func (d *Delays) newMover(queue string, def config.Queue, stalled *stall) *mover {
 	return &mover{
-		Delays: d, queue: queue, backlog: newBacklog(def), arrivals: arrivals{ofClass: map[string]time.Time{}},
-		upcoming: map[string]upcoming{}, large: map[string]bool{}, unreadable: map[string]error{}, kept: map[string]transfer{},
+		Delays: d, queue: queue, backlog: newBacklog(def), streamProgress: streamProgress{nextClassList: map[string]time.Time{}},
+		upcoming: map[string]upcoming{}, oversized: map[string]bool{}, unreadable: map[string]error{}, kept: map[string]transfer{},
 		stalled: stalled,
 	}
 }
@@ -101,7 +101,7 @@ func (m *mover) run(ctx context.Context, definition func() (config.Queue, bool))
 	defer func() { m.sweep.stop() }()
 	for {
 		def, ok := definition()
-		if !ok || !m.backlog.follows(def) {
+		if !ok || !m.backlog.hasSameOrder(def) {
 			return nil
 		}
 		wait, err := m.step(ctx, def)
@@ -115,36 +115,36 @@ func (m *mover) run(ctx context.Context, definition func() (config.Queue, bool))
 			return nil
 		}
 		if m.hold.active() {
-			m.backlog.wake(time.Now().Add(-pause), atATime) // a parked line may be above the awaited message
+			m.backlog.unpark(time.Now().Add(-pollInterval), batchSize) // a parked line may be above the awaited message
 		} else {
-			m.reopen()
+			m.startRound()
 		}
 	}
 }
 
-// reopen begins a round in which every message is tried again.
-func (m *mover) reopen() {
+// startRound begins a round in which every message is tried again.
+func (m *mover) startRound() {
 	m.streak = 0
-	for _, p := range slices.Backward(m.room.reopen()) {
-		m.backlog.giveBack(p)
+	for _, p := range slices.Backward(m.byteLimit.reset()) {
+		m.backlog.putBack(p)
 	}
-	m.backlog.wake(time.Now(), math.MaxInt)
-	if len(m.large) > 0 && m.stalled.why == nil {
-		m.stalled.why = errLarge
+	m.backlog.unpark(time.Now(), math.MaxInt)
+	if len(m.oversized) > 0 && m.stalled.cause == nil {
+		m.stalled.cause = errOversized
 	}
 	for _, why := range m.unreadable { // any of them
-		m.stalled.why = why
+		m.stalled.cause = why
 		break
 	}
 	m.stalled.report(m.Delays, m.queue)
 }
 
-var errLarge = errors.New("some delayed jobs are larger than the queue's max_bytes or the server's max_payload")
+var errOversized = errors.New("some delayed jobs are larger than the queue's max_bytes or the server's max_payload")
 
-// skips reports whether a listed message is to stay out of the backlog.
-func (m *mover) skips(handle string) bool {
+// shouldSkip reports whether a listed message is to stay out of the backlog.
+func (m *mover) shouldSkip(handle string) bool {
 	_, moved := m.kept[handle]
-	return moved || m.large[handle] || m.unreadable[handle] != nil || m.room.waiting[handle]
+	return moved || m.oversized[handle] || m.unreadable[handle] != nil || m.byteLimit.waiting[handle]
 }
 
 // step looks what is due and moves one batch. It returns how long to wait before the next step.
@@ -152,24 +152,24 @@ func (m *mover) step(ctx context.Context, def config.Queue) (time.Duration, erro
 	if err := m.deleteKept(ctx); err != nil {
 		return 0, err
 	}
-	if err := m.look(ctx); err != nil {
+	if err := m.poll(ctx); err != nil {
 		return 0, err
 	}
-	if err := m.tendSweep(ctx); err != nil {
+	if err := m.updateSweep(ctx); err != nil {
 		return 0, err
 	}
-	if held, err := m.holdBack(ctx); held || err != nil {
-		return pauseHeld, err
+	if held, err := m.shouldHoldBack(ctx); held || err != nil {
+		return heldPollInterval, err
 	}
-	extra := time.Duration(len(m.backlog.parked)) * pauseEach
+	extra := time.Duration(len(m.backlog.parked)) * pausePerParkedLane
 	if m.backlog.next() == nil {
-		if len(m.room.aside) > 0 {
-			return pauseFull + extra, nil
+		if len(m.byteLimit.aside) > 0 {
+			return fullPollInterval + extra, nil
 		}
-		if time.Since(m.used) > unusedAfter {
-			return pauseUnused, nil
+		if time.Since(m.lastUsed) > unusedAfter {
+			return unusedPollInterval, nil
 		}
-		return pause + extra, nil
+		return pollInterval + extra, nil
 	}
 	batch, err := m.nextBatch(ctx)
 	if err != nil || len(batch) == 0 {
@@ -179,20 +179,20 @@ func (m *mover) step(ctx context.Context, def config.Queue) (time.Duration, erro
 	if err != nil {
 		return 0, err
 	}
-	full, err := m.settle(def, moved)
+	full, err := m.handleResults(def, moved)
 	if full {
-		return pauseFull + extra, err
+		return fullPollInterval + extra, err
 	}
 	return 0, err
 }
 
 // nextBatch takes the messages whose turn it is. They are of one level, because a lower one may have to be held back.
 func (m *mover) nextBatch(ctx context.Context) (batch []pick, err error) {
-	most := atATime
+	limit := batchSize
 	if m.streak == 0 {
-		most = 1 // the first one tells whether there is room
+		limit = 1 // the first one tells whether there is room
 	}
-	for level := m.level(); err == nil && len(batch) < most && m.level() == level; {
+	for level := m.currentLevel(); err == nil && len(batch) < limit && m.currentLevel() == level; {
 		if l := m.backlog.next(); len(l.handles) > 0 {
 			m.readTied(ctx, l)
 			batch = append(batch, m.backlog.take(l))
@@ -204,45 +204,45 @@ func (m *mover) nextBatch(ctx context.Context) (batch []pick, err error) {
 	return batch, err
 }
 
-// settle returns to the backlog what has not entered the queue, and reports whether the queue is full for everybody.
-func (m *mover) settle(def config.Queue, batch []transfer) (full bool, err error) {
+// handleResults returns to the backlog what has not entered the queue, and reports whether the queue is full for everybody.
+func (m *mover) handleResults(def config.Queue, batch []transfer) (full bool, err error) {
 	now, entered := time.Now(), 0
 	for i := range batch {
-		if t := &batch[i]; m.tooLarge(def, t) {
-			m.large[t.Handle], t.err = true, nil
+		if t := &batch[i]; m.isTooLarge(def, t) {
+			m.oversized[t.Handle], t.err = true, nil
 			m.Warn("a delayed message is larger than its queue or the server takes; the job stays delayed until you raise the limit or cancel the job", "queue", m.queue, "bytes", t.size)
 		} else if t.original == nil && errors.Is(t.err, wire.ErrUnreadable) {
-			m.unreadable[t.Handle], m.stalled.why, t.err = t.err, t.err, nil
+			m.unreadable[t.Handle], m.stalled.cause, t.err = t.err, t.err, nil
 		} else if limit := new(wire.FullError); errors.Is(t.err, errNoRoom) || errors.As(t.err, &limit) && limit.Reason == wire.FullBytes {
-			full = !m.room.setAside(t) || full
+			full = !m.byteLimit.setAside(t) || full
 		}
 	}
 	for _, t := range slices.Backward(batch) {
 		if t.err != nil && !errors.Is(t.err, errEarly) && !errors.Is(t.err, errNoRoom) {
-			m.stalled.why = t.err
+			m.stalled.cause = t.err
 		}
 		switch limit := new(wire.FullError); {
 		case t.err == nil:
 			entered++
-		case m.room.waiting[t.Handle]:
+		case m.byteLimit.waiting[t.Handle]:
 		case errors.As(t.err, &limit) && limit.Reason != wire.FullKey && limit.Reason != wire.FullLower: // those say nothing of the others
-			m.backlog.giveBack(t.pick)
+			m.backlog.putBack(t.pick)
 			full = true
 		case errors.As(t.err, &limit), errors.Is(t.err, errEarly):
-			m.backlog.giveBack(t.pick)
-			m.backlog.park(t.line, now)
+			m.backlog.putBack(t.pick)
+			m.backlog.park(t.lane, now)
 		default:
 			return false, t.err
 		}
 	}
 	for i := range batch {
-		m.backlog.release(batch[i].line)
+		m.backlog.releaseIfEmpty(batch[i].lane)
 	}
-	m.backlog.wake(now.Add(-parkTime), entered) // one retry for each success: full tenants cannot crowd out the others
+	m.backlog.unpark(now.Add(-parkTime), entered) // one retry for each success: full tenants cannot crowd out the others
 	return full, nil
 }
 
-// tooLarge reports whether a message was refused, and would be by an empty queue too.
-func (m *mover) tooLarge(def config.Queue, t *transfer) bool {
+// isTooLarge reports whether a message was refused, and would be by an empty queue too.
+func (m *mover) isTooLarge(def config.Queue, t *transfer) bool {
 	return errors.Is(t.err, wire.ErrTooLarge) || t.err != nil && def.Limits.MaxBytes > 0 && t.size > def.Limits.MaxBytes
 }

@@ -42,8 +42,8 @@ func TestAFirstDelayedJobWaitsNoLongerForAnUnusedStream(t *testing.T) {
 	}
 	for ; time.Since(published) < patience; time.Sleep(10 * time.Millisecond) {
 		if _, err := stream.GetLastMsgForSubject(t.Context(), "due"); err == nil {
-			if waits := pauseUnused - time.Since(published); waits > pause {
-				t.Errorf("a job that is due can wait %v for the next look, want at most %v", waits, pause)
+			if waits := unusedPollInterval - time.Since(published); waits > pollInterval {
+				t.Errorf("a job that is due can wait %v for the next look, want at most %v", waits, pollInterval)
 			}
 			return
 		}

@@ -17,8 +17,8 @@ import (
 // describers are the clusters that a stream's description can name, and what follows from relying on it.
 var describers = map[string]error{`null`: nil, `{"leader":"n1"}`: nil, `{}`: wire.ErrLeaderless}
 
-// describedBy returns the delays of a server that describes an empty stream with limits, and then confirms every write.
-func describedBy(t *testing.T, cluster string) *Delays {
+// delaysWithCluster returns the delays of a server that describes an empty stream with limits, and then confirms every write.
+func delaysWithCluster(t *testing.T, cluster string) *Delays {
 	t.Helper()
 	nc, d := natstest.Bare(t, 0), &Delays{Names: names.New("fl", "fl")}
 	for subject, answer := range map[string]string{
@@ -40,7 +40,7 @@ func describedBy(t *testing.T, cluster string) *Delays {
 // A replica that is behind sees room that is taken. If a leader is elected before the write arrives, it drops an accepted job for it.
 func TestNoJobIsAdmittedOnTheWordOfAReplica(t *testing.T) {
 	for cluster, want := range describers {
-		d := describedBy(t, cluster)
+		d := delaysWithCluster(t, cluster)
 		_, err := wire.Await(t.Context(), func(done func(wire.PubAck, error)) {
 			d.Write(config.Queue{Name: "q"}, nats.NewMsg(d.Names.DelayPrefix("q")+"job"), time.Now(), done)
 		})
@@ -53,11 +53,11 @@ func TestNoJobIsAdmittedOnTheWordOfAReplica(t *testing.T) {
 // The mover takes a list for complete, so jobs that a replica lacks would wait for the next sweep.
 func TestNoDueJobsAreListedOnTheWordOfAReplica(t *testing.T) {
 	for cluster, want := range describers {
-		d := describedBy(t, cluster)
+		d := delaysWithCluster(t, cluster)
 		if _, err := wire.Roughly(d.Wire.Info(t.Context(), d.Names.DelayStream("q"), "", 0)); err != nil { // locates the stream
 			t.Fatal(err)
 		}
-		if err := d.each(t.Context(), "q", ">", allPages, func(names.Delayed) {}); !errors.Is(err, want) {
+		if err := d.forEachListed(t.Context(), "q", ">", allPages, func(names.Delayed) {}); !errors.Is(err, want) {
 			t.Errorf("with cluster %s: got %v, want %v", cluster, err, want)
 		}
 	}

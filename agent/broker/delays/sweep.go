@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// overdue is how long after its time a message is overdue. JetStream takes less than a second, unless it has very many at once.
-	overdue = 10 * time.Second
-	// sweepPause is the least time between two sweeps, and sweepRest how many times as long as the last one took.
-	sweepPause = 10 * time.Second
-	sweepRest  = 100
+	// overdueAfter is how long after its time a message is overdue. JetStream takes less than a second, unless it has very many at once.
+	overdueAfter = 10 * time.Second
+	// minSweepInterval is the least time between two sweeps, and sweepBackoffFactor how many times as long as the last one took.
+	minSweepInterval   = 10 * time.Second
+	sweepBackoffFactor = 100
 )
 
 func nextSweep(began time.Time) time.Time {
-	return time.Now().Add(max(sweepPause, sweepRest*time.Since(began)))
+	return time.Now().Add(max(minSweepInterval, sweepBackoffFactor*time.Since(began)))
 }
 
 // sweep is one search for overdue messages. JetStream tries once to bring a message. If it is refused at that moment, because the
@@ -41,13 +41,13 @@ func (d *Delays) startSweep(ctx context.Context, queue string, now time.Time) *s
 		defer close(s.done)
 		defer cancel()
 		began := time.Now()
-		s.err = d.each(ctx, queue, names.ScheduledToken+".>", allPages, func(one names.Delayed) {
-			if now.Sub(one.At) < overdue {
+		s.err = d.forEachListed(ctx, queue, names.ScheduledToken+".>", allPages, func(subj names.Delayed) {
+			if now.Sub(subj.At) < overdueAfter {
 				return
 			}
 			s.found++
-			if first, ok := s.first[addressOf(one)]; !ok || one.Handle < first.Handle {
-				s.first[addressOf(one)] = one
+			if first, ok := s.first[addressOf(subj)]; !ok || subj.Handle < first.Handle {
+				s.first[addressOf(subj)] = subj
 			}
 		})
 		s.next = nextSweep(began)
@@ -63,17 +63,17 @@ func (s *sweep) stop() {
 	}
 }
 
-// tendSweep starts a sweep when it is time, and adds the result of a finished one to the backlog.
-func (m *mover) tendSweep(ctx context.Context) error {
+// updateSweep starts a sweep when it is time, and adds the result of a finished one to the backlog.
+func (m *mover) updateSweep(ctx context.Context) error {
 	if m.sweep == nil {
 		if time.Now().Before(m.sweepAt) || m.hold.active() { // during a hold, JetStream is busy with what looks overdue
 			return nil
 		}
 		m.sweep = m.startSweep(ctx, m.queue, m.info.Now)
 		m.stale = !m.sweepAt.IsZero() // list again what was too large, or missed between two pages
-		clear(m.large)
+		clear(m.oversized)
 		clear(m.unreadable)
-		if m.info.State.Messages <= shortList { // soon done, and overdue messages keep their place before later ones
+		if m.info.State.Messages <= cheapListSize { // soon done, and overdue messages keep their place before later ones
 			<-m.sweep.done
 		}
 	}
@@ -88,7 +88,7 @@ func (m *mover) tendSweep(ctx context.Context) error {
 		return s.err
 	}
 	for _, first := range s.first {
-		m.backlog.expect(first)
+		m.backlog.markForListing(first)
 	}
 	m.Warn("JetStream did not release some delayed jobs when they were due, so the agent has released them", "queue", m.queue, "messages", s.found)
 	return nil

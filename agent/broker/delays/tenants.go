@@ -12,21 +12,21 @@ import (
 // LimitPerKey is the [FullError.Limit] of a tenant that has as many delayed jobs as it may.
 const LimitPerKey = "max_delayed_per_key"
 
-// countsAtATime bounds the tenants whose jobs are counted together.
-const countsAtATime = 8
+// countConcurrency bounds the tenants whose jobs are counted together.
+const countConcurrency = 8
 
-// withinLimits refuses the writes that would take their tenants beyond their limit, and returns the others. It counts each tenant's jobs
+// enforceTenantLimits refuses the writes that would take their tenants beyond their limit, and returns the others. It counts each tenant's jobs
 // once. Nothing fences that count, so agents that write for one tenant in the same moment can each use the room that was left.
-func (g *gate) withinLimits(writes []write) []write {
+func (g *gate) enforceTenantLimits(writes []pendingWrite) []pendingWrite {
 	type tenant struct {
 		jobs uint64
 		err  error
 	}
 	tenants := map[string]*tenant{}
 	var counts errgroup.Group
-	counts.SetLimit(countsAtATime)
+	counts.SetLimit(countConcurrency)
 	for _, w := range writes {
-		if w.most > 0 && tenants[w.token] == nil {
+		if w.tenantLimit > 0 && tenants[w.token] == nil {
 			t := new(tenant)
 			tenants[w.token] = t
 			counts.Go(func() error {
@@ -36,13 +36,13 @@ func (g *gate) withinLimits(writes []write) []write {
 		}
 	}
 	_ = counts.Wait() // each has kept its error
-	return slices.DeleteFunc(writes, func(w write) bool {
+	return slices.DeleteFunc(writes, func(w pendingWrite) bool {
 		switch t := tenants[w.token]; {
-		case w.most == 0:
+		case w.tenantLimit == 0:
 			return false
 		case t.err != nil:
 			w.done(wire.PubAck{}, t.err)
-		case t.jobs >= uint64(w.most):
+		case t.jobs >= uint64(w.tenantLimit):
 			w.done(wire.PubAck{}, &FullError{Limit: LimitPerKey})
 		default:
 			t.jobs++

@@ -13,21 +13,21 @@ import (
 // published them all. Otherwise only their sequences in the stream have it, and a list does not show those, so the mover reads them.
 
 const (
-	// mostTied bounds the jobs of several agents that are put in order. More than that enter agent by agent.
-	mostTied = 256
+	// maxTied bounds the jobs of several agents that are put in order. More than that enter agent by agent.
+	maxTied = 256
 	// timeDigits is the length of a handle's time. processDigits also covers the high half of its number, which tells processes apart.
 	timeDigits    = 11
 	processDigits = timeDigits + 1 + 6
 )
 
-// tied returns the first handles of a line if they have the same time, and need their sequences for their order.
-func (l *line) tied() []string {
+// tiedHandles returns the first handles of a line if they have the same time, and need their sequences for their order.
+func (l *lane) tiedHandles() []string {
 	first, n := l.handles[0], 1
 	if len(first) < processDigits { // Fairlead did not write it
 		return nil
 	}
 	sameTime := func(i int) bool { return i < len(l.handles) && strings.HasPrefix(l.handles[i], first[:timeDigits]) }
-	if sameTime(mostTied) {
+	if sameTime(maxTied) {
 		return nil
 	}
 	for sameTime(n) {
@@ -40,9 +40,9 @@ func (l *line) tied() []string {
 }
 
 // takeFirst removes the handle of the job that is to enter next.
-func (l *line) takeFirst() string {
+func (l *lane) takeFirst() string {
 	at := 0
-	for i, handle := range l.tied() {
+	for i, handle := range l.tiedHandles() {
 		if l.seqs[handle] < l.seqs[l.handles[at]] {
 			at = i
 		}
@@ -54,15 +54,15 @@ func (l *line) takeFirst() string {
 }
 
 // readTied reads the sequences that takeFirst needs. A job that cannot be read gets 0: it goes first, and its transfer reports the error.
-func (m *mover) readTied(ctx context.Context, l *line) {
-	tied := l.tied()
+func (m *mover) readTied(ctx context.Context, l *lane) {
+	tied := l.tiedHandles()
 	if len(tied) == 0 {
 		l.seqs = nil
 		return
 	}
 	seqs := make([]uint64, len(tied))
 	var reads errgroup.Group
-	reads.SetLimit(atATime)
+	reads.SetLimit(batchSize)
 	for i, handle := range tied {
 		if seqs[i] = l.seqs[handle]; seqs[i] != 0 {
 			continue

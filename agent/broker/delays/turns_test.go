@@ -34,7 +34,7 @@ func wantOrder(t *testing.T, b *backlog, order string) {
 		picks, got = append(picks, p), append(got, p.Handle)
 	}
 	for _, p := range slices.Backward(picks) {
-		b.giveBack(p)
+		b.putBack(p)
 	}
 	if strings.Join(got, " ") != order {
 		t.Errorf("got %v, want %s", got, order)
@@ -46,7 +46,7 @@ func TestTurns(t *testing.T) {
 	wantOrder(t, backlogOf(config.Queue{Levels: 3, DefaultPriority: 1}, due), "e1 c1 a1 a2 a3 b1 b2")
 	b := backlogOf(fairQueue(), due)
 	wantOrder(t, b, "e1 c1 a1 b1 a2 b2 a3")
-	b.take(b.lines[address{kind{class: "p2"}, "a"}])
+	b.take(b.lanes[address{subjectHead{class: "p2"}, "a"}])
 	wantOrder(t, b, "e1 c1 b1 a2 b2 a3")
 	wantOrder(t, b, "e1 c1 b1 a2 b2 a3") // a refusal costs no turn
 }
@@ -59,8 +59,8 @@ func TestAParkedLineHoldsUpNobody(t *testing.T) {
 	b, now := backlogOf(fairQueue(), "p0.a1 p0.b1 p2.c1"), time.Unix(1, 0)
 	b.park(b.next(), now)
 	b.park(b.next(), now)
-	b.wake(now.Add(-1), 2)
+	b.unpark(now.Add(-1), 2)
 	wantOrder(t, b, "c1")
-	b.wake(now, 1)
+	b.unpark(now, 1)
 	wantOrder(t, b, "a1 c1")
 }

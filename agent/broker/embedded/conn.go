@@ -14,8 +14,8 @@ func (s *Server) InProcessConn() (net.Conn, error) {
 		return nil, err
 	}
 	c := &bufferedConn{Conn: conn}
-	c.moved.L = &c.mu
-	go c.pump()
+	c.changed.L = &c.mu
+	go c.writeLoop()
 	return c, nil
 }
 
@@ -26,10 +26,10 @@ const maxBuffered = 4 << 20
 type bufferedConn struct {
 	net.Conn
 
-	mu    sync.Mutex
-	moved sync.Cond
-	data  []byte // written, and not taken by the pump
-	err   error  // why nothing more can be written
+	mu      sync.Mutex
+	changed sync.Cond
+	data    []byte // written, and not taken by the pump
+	err     error  // why nothing more can be written
 }
 
 // Write implements net.Conn. A later Write returns the error of one that could not be delivered.
@@ -37,13 +37,13 @@ func (c *bufferedConn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.err == nil && len(c.data) > 0 && len(c.data)+len(p) > maxBuffered {
-		c.moved.Wait()
+		c.changed.Wait()
 	}
 	if c.err != nil {
 		return 0, c.err
 	}
 	c.data = append(c.data, p...)
-	c.moved.Broadcast()
+	c.changed.Broadcast()
 	return len(p), nil
 }
 
@@ -57,23 +57,23 @@ func (c *bufferedConn) fail(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.err = err
-	c.moved.Broadcast()
+	c.changed.Broadcast()
 }
 
-// pump writes the buffered bytes to the connection, all of them at a time.
-func (c *bufferedConn) pump() {
+// writeLoop writes the buffered bytes to the connection, all of them at a time.
+func (c *bufferedConn) writeLoop() {
 	var taken []byte
 	for {
 		c.mu.Lock()
 		for len(c.data) == 0 && c.err == nil {
-			c.moved.Wait()
+			c.changed.Wait()
 		}
 		if c.err != nil {
 			c.mu.Unlock()
 			return
 		}
 		taken, c.data = c.data, taken[:0]
-		c.moved.Broadcast()
+		c.changed.Broadcast()
 		c.mu.Unlock()
 		if _, err := c.Conn.Write(taken); err != nil {
 			c.fail(err)

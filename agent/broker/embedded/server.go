@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// usualMaxPayload is the embedded server's largest message, headers included, unless a queue allows larger payloads.
-	usualMaxPayload = 8 << 20
+	// defaultMaxPayload is the embedded server's largest message, headers included, unless a queue allows larger payloads.
+	defaultMaxPayload = 8 << 20
 	// headerRoom is for the headers of a message with the largest payload.
 	headerRoom = 64 << 10
 )
@@ -33,7 +33,7 @@ type Server struct {
 // payload that a queue allows, in bytes; the server takes 8 MiB, and more if that is more. The store folder is made if need be,
 // and locked, so that two servers never write to one store.
 func Start(cfg config.Embedded, maxPayload int64, log hclog.Logger) (*Server, error) {
-	largest := int32(max(usualMaxPayload, maxPayload+headerRoom))
+	largest := int32(max(defaultMaxPayload, maxPayload+headerRoom))
 	opts := &server.Options{
 		ServerName:   "fairlead-embedded",
 		JetStream:    true,

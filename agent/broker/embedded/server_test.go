@@ -80,7 +80,7 @@ func TestItListensForOthers(t *testing.T) {
 // The server takes what the queues allow, with headers.
 func TestLargestPayload(t *testing.T) {
 	const asked = 20 << 20
-	for want, payload := range map[int64]int64{usualMaxPayload: 1 << 20, asked + headerRoom: asked} {
+	for want, payload := range map[int64]int64{defaultMaxPayload: 1 << 20, asked + headerRoom: asked} {
 		if got := connect(t, start(t, config.Embedded{StoreDir: t.TempDir()}, payload)).MaxPayload(); got != want {
 			t.Errorf("for payloads of %d bytes it takes %d, want %d", payload, got, want)
 		}

@@ -32,9 +32,9 @@ const (
 	// meet the id of any publisher.
 	RetryMark = "=dead:"
 
-	size      = "Fairlead-Size"
-	encoding  = "Content-Encoding"
-	ownPrefix = "Fairlead-"
+	sizeHeader     = "Fairlead-Size"
+	encodingHeader = "Content-Encoding"
+	ownPrefix      = "Fairlead-"
 )
 
 // Fields are the headers of a stored message, parsed.
@@ -64,11 +64,11 @@ type Fields struct {
 	Replacement string    // the value of [Replace]; "" when a source has brought the message
 }
 
-var none = map[string]string{}
+var noHeaders = map[string]string{}
 
 // Read parses stored headers, and separates Fairlead's from the application's.
 func Read(h nats.Header) Fields {
-	f := Fields{Headers: none}
+	f := Fields{Headers: noHeaders}
 	f.read(h, func(name, value string) {
 		if len(f.Headers) == 0 {
 			f.Headers = make(map[string]string, len(h)+2)
@@ -80,7 +80,7 @@ func Read(h nats.Header) Fields {
 
 // ReadOwn is [Read] for a caller that needs none of the application's headers. It leaves Fields.Headers empty.
 func ReadOwn(h nats.Header) Fields {
-	f := Fields{Headers: none}
+	f := Fields{Headers: noHeaders}
 	f.read(h, nil)
 	return f
 }
@@ -98,12 +98,12 @@ func (f *Fields) read(h nats.Header, set func(name, value string)) {
 		case IsOwn(name) && f.readOwn(name, value):
 		case strings.EqualFold(name, ContentType):
 			f.ContentType = value
-		case strings.EqualFold(name, encoding) && strings.EqualFold(strings.TrimSpace(value), payload.Encoding):
+		case strings.EqualFold(name, encodingHeader) && strings.EqualFold(strings.TrimSpace(value), payload.Encoding):
 			f.Compressed = true
 		case set == nil:
-		case strings.EqualFold(name, origin):
+		case strings.EqualFold(name, originHeader):
 			readOrigin(value, set)
-		case isServers(name):
+		case isNATSHeader(name):
 		case hasPrefixFold(name, originPrefix): // of a message that was moved
 			set(strings.ToLower(name), value)
 		case applicationName(name) != "":
@@ -136,7 +136,7 @@ func (f *Fields) readOwn(name, value string) bool {
 		f.Cost, f.BadCost = ParseCost(value)
 	case strings.EqualFold(name, Timeout):
 		f.Timeout, f.BadTimeout = ParseTimeout(value)
-	case strings.EqualFold(name, size):
+	case strings.EqualFold(name, sizeHeader):
 		f.Size, _ = strconv.ParseInt(value, 10, 64)
 	case strings.EqualFold(name, Plan):
 		f.Plan = value
@@ -162,10 +162,10 @@ func Copy(h nats.Header, without ...string) nats.Header {
 	c := make(nats.Header, len(h)+4)
 next:
 	for name, values := range h {
-		if strings.EqualFold(name, origin) && len(values) > 0 {
+		if strings.EqualFold(name, originHeader) && len(values) > 0 {
 			readOrigin(values[0], func(name, value string) { c[name] = []string{value} })
 		}
-		if isServers(name) {
+		if isNATSHeader(name) {
 			continue
 		}
 		for _, w := range without {
@@ -178,11 +178,11 @@ next:
 	return c
 }
 
-// isServers reports whether a header is for the server, or from it.
-func isServers(name string) bool { return hasPrefixFold(name, "Nats-") }
+// isNATSHeader reports whether a header is for the server, or from it.
+func isNATSHeader(name string) bool { return hasPrefixFold(name, "Nats-") }
 
 // Matters reports whether a header says anything to whoever works on a message: most of the server's do not.
-func Matters(name string) bool { return !isServers(name) || strings.EqualFold(name, origin) }
+func Matters(name string) bool { return !isNATSHeader(name) || strings.EqualFold(name, originHeader) }
 
 // MarksDeadRetry reports whether a header says that its message is a retried dead letter.
 func MarksDeadRetry(name, value string) bool {
@@ -193,15 +193,15 @@ func hasPrefixFold(s, prefix string) bool {
 	return len(s) >= len(prefix) && strings.EqualFold(s[:len(prefix)], prefix)
 }
 
-// margin is how much later than a message expires JetStream removes it by itself. Until then it is in the stream, so that an app that
+// expiryMargin is how much later than a message expires JetStream removes it by itself. Until then it is in the stream, so that an app that
 // works on it when its time is over can still settle it: this has to be longer than any work.
-const margin = 24 * time.Hour
+const expiryMargin = 24 * time.Hour
 
 // SetExpiry writes until when a message may be delivered. It also lets JetStream remove the message by itself, should nobody ask for it,
 // but not within window: a restarted server knows only the ids of the messages that it has.
 func SetExpiry(h nats.Header, at, now time.Time, window time.Duration) {
 	h[Expires] = []string{at.UTC().Format(time.RFC3339Nano)}
-	left := max(max(at.Sub(now), 0)+margin, window)
+	left := max(max(at.Sub(now), 0)+expiryMargin, window)
 	h[TTL] = []string{strconv.FormatInt(int64((left+time.Second-1)/time.Second), 10)} // in whole seconds
 }
 

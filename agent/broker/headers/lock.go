@@ -50,7 +50,7 @@ func ParseLock(value string) (string, error) {
 func ParseLockLimit(value string) (int, error) {
 	limit, err := parse.Int(value)
 	if err != nil || limit < 1 || limit > api.MaxLockLimit {
-		return 0, unusable("lock limit", value, err, fmt.Sprintf("a whole number from 1 to %d", api.MaxLockLimit))
+		return 0, invalidValueError("lock limit", value, err, fmt.Sprintf("a whole number from 1 to %d", api.MaxLockLimit))
 	}
 	if limit == 1 {
 		return 0, nil

@@ -12,11 +12,11 @@ import (
 )
 
 // IsSourced reports whether a source has brought a message. What its headers say of other jobs is then about another stream.
-func IsSourced(h nats.Header) bool { return len(h[origin]) > 0 }
+func IsSourced(h nats.Header) bool { return len(h[originHeader]) > 0 }
 
-// origin is the header that JetStream adds to a message that it copied from another stream: stream, sequence, filter, transform,
+// originHeader is the header that JetStream adds to a message that it copied from another stream: stream, sequence, filter, transform,
 // subject, and from 2.15 on the stream's identity. From that version on nobody else can: the server refuses such messages.
-const origin = "Nats-Stream-Source"
+const originHeader = "Nats-Stream-Source"
 
 // originPrefix begins the names under which an application gets that. They are Fairlead's own, which no publisher can give.
 const originPrefix = "fairlead-source-"
@@ -40,15 +40,15 @@ type Origin struct {
 	EventID         uint64 // see [EventID]; 0 unless Event is true
 }
 
-// longestSource bounds the bytes of an [Origin]'s texts. A real source stays far below it.
-const longestSource = 2048
+// maxOriginBytes bounds the bytes of an [Origin]'s texts. A real source stays far below it.
+const maxOriginBytes = 2048
 
 // OriginOf returns the origin of a stored message. It is the zero value unless a source has brought the message.
 func OriginOf(h nats.Header) Origin {
 	if !IsSourced(h) {
 		return Origin{}
 	}
-	f := strings.Split(h[origin][0], " ")
+	f := strings.Split(h[originHeader][0], " ")
 	if len(f) < 5 {
 		return Origin{}
 	}
@@ -66,7 +66,7 @@ func OriginOf(h nats.Header) Origin {
 	if len(f) > 5 {
 		o.Identity = strings.Clone(f[5]) // the journal keeps it
 	}
-	if o.Seq == 0 || len(o.Stream)+len(o.Subject)+len(o.Identity) > longestSource {
+	if o.Seq == 0 || len(o.Stream)+len(o.Subject)+len(o.Identity) > maxOriginBytes {
 		return Origin{}
 	}
 	return o

@@ -31,8 +31,8 @@ func ParseLifetime(value string) (time.Duration, error) {
 	return ttl, err
 }
 
-// longestDelay is the same as on the socket.
-const longestDelay = 365 * 24 * time.Hour
+// maxDelay is the same as on the socket.
+const maxDelay = 365 * 24 * time.Hour
 
 // IsDelay reports whether a header is Fairlead-Delay or Fairlead-At.
 func IsDelay(name string) bool {
@@ -51,7 +51,7 @@ func ParseDelay(name, value string, stored time.Time) (delay time.Duration, err 
 	if err != nil {
 		return 0, err
 	}
-	if delay < 0 || delay > longestDelay {
+	if delay < 0 || delay > maxDelay {
 		return 0, errors.New("a delay must be between 0s and a year")
 	}
 	return delay, nil
@@ -63,7 +63,7 @@ func applicationName(name string) string {
 		return ""
 	}
 	name = name[len(api.HeaderPrefix):]
-	if isServers(name) || IsOwn(name) || strings.EqualFold(name, ContentType) || strings.EqualFold(name, encoding) {
+	if isNATSHeader(name) || IsOwn(name) || strings.EqualFold(name, ContentType) || strings.EqualFold(name, encodingHeader) {
 		return ""
 	}
 	return strings.ToLower(name)
@@ -77,7 +77,7 @@ func IsOwn(name string) bool { return hasPrefixFold(name, ownPrefix) }
 func Unheeded(name, value string) (err error) {
 	is := func(known string) bool { return strings.EqualFold(name, known) }
 	switch {
-	case is(ID), is(Plan), is(size), is(Delayed), is(Published), is(StandIn), hasPrefixFold(name, originPrefix), applicationName(name) != "":
+	case is(ID), is(Plan), is(sizeHeader), is(Delayed), is(Published), is(StandIn), hasPrefixFold(name, originPrefix), applicationName(name) != "":
 	case is(Weight):
 		_, err = parse.Weight(value)
 	case is(Expires):

@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// pause is how often the same sentence is logged.
-	pause = 30 * time.Second
-	// most bounds the sentences that are remembered.
-	most = 256
+	// interval is how often the same sentence is logged.
+	interval = 30 * time.Second
+	// maxEntries bounds the sentences that are remembered.
+	maxEntries = 256
 )
 
 // Log logs events that can happen with every message, such as a failed write. It logs the same sentence once in half a
@@ -20,37 +20,37 @@ type Log struct {
 	log hclog.Logger
 	now func() time.Time
 
-	mu   sync.Mutex
-	said map[string]*saying
+	mu      sync.Mutex
+	entries map[string]*entry
 }
 
-type saying struct {
-	at   time.Time
-	left int // not logged since
+type entry struct {
+	loggedAt   time.Time
+	suppressed int // not logged since
 }
 
 // New returns a Log that writes to log.
 func New(log hclog.Logger) *Log {
-	return &Log{log: log, now: time.Now, said: map[string]*saying{}}
+	return &Log{log: log, now: time.Now, entries: map[string]*entry{}}
 }
 
 // Warn logs a sentence. Its details are those of the first time.
 func (s *Log) Warn(sentence string, details ...any) {
 	s.mu.Lock()
 	now := s.now()
-	before := s.said[sentence]
-	if before != nil && now.Sub(before.at) < pause {
-		before.left++
+	before := s.entries[sentence]
+	if before != nil && now.Sub(before.loggedAt) < interval {
+		before.suppressed++
 		s.mu.Unlock()
 		return
 	}
-	if before == nil && len(s.said) >= most {
-		clear(s.said)
+	if before == nil && len(s.entries) >= maxEntries {
+		clear(s.entries)
 	}
-	s.said[sentence] = &saying{at: now}
+	s.entries[sentence] = &entry{loggedAt: now}
 	s.mu.Unlock()
-	if before != nil && before.left > 0 {
-		details = append(details[:len(details):len(details)], "not_logged", before.left)
+	if before != nil && before.suppressed > 0 {
+		details = append(details[:len(details):len(details)], "not_logged", before.suppressed)
 	}
 	s.log.Warn(sentence, details...)
 }

@@ -23,15 +23,15 @@ func TestSeldom(t *testing.T) {
 	if lines() != 2 || !strings.Contains(out.String(), "seq=0") {
 		t.Errorf("1000 times the same, and another: %q", out.String())
 	}
-	now = now.Add(pause)
+	now = now.Add(interval)
 	s.Warn("one", "seq", 7)
 	if lines() != 3 || !strings.Contains(out.String(), "not_logged=999") {
 		t.Errorf("half a minute later: %q", out.String())
 	}
-	for i := range 10 * most {
+	for i := range 10 * maxEntries {
 		s.Warn(fmt.Sprint("sentence ", i))
 	}
-	if len(s.said) > most {
-		t.Errorf("%d sentences are remembered", len(s.said))
+	if len(s.entries) > maxEntries {
+		t.Errorf("%d sentences are remembered", len(s.entries))
 	}
 }

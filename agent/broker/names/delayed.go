@@ -19,8 +19,8 @@ const (
 	DueToken       = "due"
 )
 
-// handle matches the names of delayed messages: the time in base 36, and a number.
-var handle = regexp.MustCompile(`^[0-9a-z]{11}-[0-9a-f]{12}$`)
+// handlePattern matches the names of delayed messages: the time in base 36, and a number.
+var handlePattern = regexp.MustCompile(`^[0-9a-z]{11}-[0-9a-f]{12}$`)
 
 // handleSerial numbers the handles of this process. It begins at random in the lower half of its 48 bits, so that processes differ.
 var handleSerial = sync.OnceValue(func() *atomic.Uint64 {
@@ -41,7 +41,7 @@ func NewHandle(at time.Time) string {
 // ParseHandle returns the time of a handle. ok is false for everything that NewHandle does not make: no other text reaches
 // a subject.
 func ParseHandle(s string) (at time.Time, ok bool) {
-	if !handle.MatchString(s) {
+	if !handlePattern.MatchString(s) {
 		return time.Time{}, false
 	}
 	micros, err := strconv.ParseInt(s[:11], 36, 64)

@@ -21,14 +21,16 @@ func (n Names) EventFilter(pattern string) string { return n.Event("*", pattern)
 // EventClaim is the subject of the messages that hold the ids of events. It has no topic, so no filter matches it.
 func (n Names) EventClaim() string { return n.EventPrefix() + "id" }
 
-// subscriptionMark begins the last token of a subscription's label. No encoded key begins so.
-const subscriptionMark = "=subscribed-"
+// subscriptionPrefix begins the last token of a subscription's label. No encoded key begins so.
+const subscriptionPrefix = "=subscribed-"
 
 // SubscriptionLabel is a filter that matches no event. It is the first filter of a queue's subscription, and so part of the header by
 // which NATS says where a copy came from. It also makes NATS take a subscription for new that was removed and added again.
-func (n Names) SubscriptionLabel(made time.Time) string {
-	return n.EventPrefix() + subscriptionMark + strconv.FormatInt(made.UnixMicro(), 36)
+func (n Names) SubscriptionLabel(created time.Time) string {
+	return n.EventPrefix() + subscriptionPrefix + strconv.FormatInt(created.UnixMicro(), 36)
 }
 
 // IsSubscriptionLabel reports whether a filter is a [Names.SubscriptionLabel], under any prefix.
-func IsSubscriptionLabel(filter string) bool { return strings.Contains(filter, ".e."+subscriptionMark) }
+func IsSubscriptionLabel(filter string) bool {
+	return strings.Contains(filter, ".e."+subscriptionPrefix)
+}

@@ -17,11 +17,11 @@ const Unkeyed = "_"
 // ErrInvalidKey says that a key cannot be used: it is not valid UTF-8, or too long once encoded. Nothing was sent.
 var ErrInvalidKey = errors.New("invalid key")
 
-// escape turns the escapes of URLs into those of keys: % begins none, and . and ~ mean something to NATS, or may.
-var escape = strings.NewReplacer("%", "=", "+", "=20", ".", "=2E", "~", "=7E")
+// keyEscaper turns the escapes of URLs into those of keys: % begins none, and . and ~ mean something to NATS, or may.
+var keyEscaper = strings.NewReplacer("%", "=", "+", "=20", ".", "=2E", "~", "=7E")
 
-// plain reports whether a key stands for itself. Most do, and each message has its key read several times.
-func plain(key string) bool {
+// isPlainKey reports whether a key stands for itself. Most do, and each message has its key read several times.
+func isPlainKey(key string) bool {
 	for _, c := range []byte(key) {
 		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '-' && c != '_' {
 			return false
@@ -35,7 +35,7 @@ func plain(key string) bool {
 // never empty. Errors wrap [ErrInvalidKey].
 func EncodeKey(key string) (string, error) {
 	switch {
-	case plain(key):
+	case isPlainKey(key):
 		return key, nil
 	case key == "":
 		return Unkeyed, nil
@@ -45,7 +45,7 @@ func EncodeKey(key string) (string, error) {
 	if !utf8.ValidString(key) {
 		return "", fmt.Errorf("%w: the tenant's key is not valid UTF-8", ErrInvalidKey)
 	}
-	token := escape.Replace(url.QueryEscape(key))
+	token := keyEscaper.Replace(url.QueryEscape(key))
 	if len(token) > MaxEncodedKey {
 		return "", fmt.Errorf("%w: the tenant's key has %d bytes after encoding, but the limit is %d. Use a shorter key, or a hash of the key", ErrInvalidKey, len(token), MaxEncodedKey)
 	}
@@ -56,7 +56,7 @@ func EncodeKey(key string) (string, error) {
 // never mean the same key.
 func DecodeKey(token string) (string, bool) {
 	switch {
-	case plain(token):
+	case isPlainKey(token):
 		return token, true
 	case token == Unkeyed:
 		return "", true

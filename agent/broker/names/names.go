@@ -72,7 +72,7 @@ func (n Names) TopicPrefix() string { return n.prefix + ".topic." }
 
 // Topic is the subject of a topic, which must not be empty. It is encoded as a key is, so it is one token and no wildcard.
 func (n Names) Topic(topic string) string {
-	return n.TopicPrefix() + escape.Replace(url.QueryEscape(topic))
+	return n.TopicPrefix() + keyEscaper.Replace(url.QueryEscape(topic))
 }
 
 // InboxPrefix begins the subjects on which agents get answers. An account's other clients use other ones, so that an agent

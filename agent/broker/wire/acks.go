@@ -22,7 +22,7 @@ type PubAck struct {
 
 // ParseAck reads JetStream's answer to a write. What cannot be read leaves the outcome unknown.
 func ParseAck(answer *nats.Msg) (PubAck, error) {
-	if seq, ok := plainAck(answer.Data); ok {
+	if seq, ok := parseSimpleAck(answer.Data); ok {
 		return PubAck{Sequence: seq}, nil
 	}
 	var ack PubAck
@@ -30,13 +30,13 @@ func ParseAck(answer *nats.Msg) (PubAck, error) {
 		return ack, fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 	}
 	if ack.Error != nil {
-		return ack, refusal(ack)
+		return ack, translateRefusal(ack)
 	}
 	return ack, nil
 }
 
-// plainAck reads the usual answer, {"stream":"…","seq":17}. An error comes before the stream, and all else behind the sequence.
-func plainAck(data []byte) (seq uint64, ok bool) {
+// parseSimpleAck reads the usual answer, {"stream":"…","seq":17}. An error comes before the stream, and all else behind the sequence.
+func parseSimpleAck(data []byte) (seq uint64, ok bool) {
 	head, tail, _ := bytes.Cut(data, []byte(`","seq":`))
 	digits, closed := bytes.CutSuffix(tail, []byte("}"))
 	if !closed || !bytes.HasPrefix(head, []byte(`{"stream":"`)) {
@@ -46,8 +46,8 @@ func plainAck(data []byte) (seq uint64, ok bool) {
 	return seq, err == nil && seq > 0
 }
 
-// refusal translates JetStream's reason for not storing a message. All limits share one code; only the words differ.
-func refusal(a PubAck) error {
+// translateRefusal translates JetStream's reason for not storing a message. All limits share one code; only the words differ.
+func translateRefusal(a PubAck) error {
 	e := a.Error
 	switch {
 	case e.ErrCode == 10077 && strings.Contains(e.Description, "messages per subject"):

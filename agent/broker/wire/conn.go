@@ -17,16 +17,16 @@ import (
 // [Conn.Replace] then moves the subscriptions to a new one. Conn also addresses requests to the JetStream domain. It is safe for several
 // goroutines.
 type Conn struct {
-	domain names.Domain
-	link   atomic.Pointer[link]
-	closed atomic.Bool
+	domain  names.Domain
+	current atomic.Pointer[clientConn]
+	closed  atomic.Bool
 
 	mu   sync.Mutex
 	subs map[*Subscription]struct{}
 }
 
-// link is one connection of nats.go.
-type link struct {
+// clientConn is one connection of nats.go.
+type clientConn struct {
 	nc         *nats.Conn
 	js         jetstream.JetStream
 	reconnects uint64 // before it
@@ -56,16 +56,16 @@ func (c *Conn) Replace(nc *nats.Conn) error {
 			return fmt.Errorf("a subscription cannot be renewed on the new NATS connection: %w", err)
 		}
 	}
-	next := &link{nc: nc, js: js}
-	if c.link.Load() != nil {
+	next := &clientConn{nc: nc, js: js}
+	if c.current.Load() != nil {
 		next.reconnects = c.Stats().Reconnects + 1
 	}
-	c.link.Store(next)
+	c.current.Store(next)
 	return nil
 }
 
 // Current returns the connection in use. Do not keep it.
-func (c *Conn) Current() *nats.Conn { return c.link.Load().nc }
+func (c *Conn) Current() *nats.Conn { return c.current.Load().nc }
 
 // Domain returns the JetStream domain that requests go to.
 func (c *Conn) Domain() names.Domain { return c.domain }
@@ -83,7 +83,7 @@ func (c *Conn) IsClosed() bool { return c.closed.Load() }
 
 // Stats returns the counters of the current connection, with the reconnects of all.
 func (c *Conn) Stats() nats.Statistics {
-	l := c.link.Load()
+	l := c.current.Load()
 	stats := l.nc.Stats()
 	stats.Reconnects += l.reconnects
 	return stats
@@ -100,14 +100,14 @@ func (c *Conn) PublishRequest(subject, reply string, data []byte) error {
 }
 
 // PublishMsg sends a message.
-func (c *Conn) PublishMsg(m *nats.Msg) error { return c.Current().PublishMsg(c.qualified(m)) }
+func (c *Conn) PublishMsg(m *nats.Msg) error { return c.Current().PublishMsg(c.qualify(m)) }
 
 // RequestMsgWithContext sends a message and waits for the first answer.
 func (c *Conn) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
-	return c.Current().RequestMsgWithContext(ctx, c.qualified(m))
+	return c.Current().RequestMsgWithContext(ctx, c.qualify(m))
 }
 
-func (c *Conn) qualified(m *nats.Msg) *nats.Msg {
+func (c *Conn) qualify(m *nats.Msg) *nats.Msg {
 	if subject := c.domain.Qualify(m.Subject); subject != m.Subject {
 		return &nats.Msg{Subject: subject, Reply: m.Reply, Header: m.Header, Data: m.Data}
 	}

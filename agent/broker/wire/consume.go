@@ -11,24 +11,24 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// consumerLife is how long the server keeps a consumer that this agent fails to delete.
-const consumerLife = 10 * time.Second
+// consumerIdleTimeout is how long the server keeps a consumer that this agent fails to delete.
+const consumerIdleTimeout = 10 * time.Second
 
 // Consume reads up to most messages, or about so many bytes, through a short-lived consumer. No mirror can answer for a consumer, and
 // its messages travel exactly as they were stored. In a cluster it may run on a lagging replica, so an empty result does not prove
 // that there is no message.
-func (w *Wire) Consume(ctx context.Context, stream string, l Look, most, bytes int) ([]*Stored, error) {
+func (w *Wire) Consume(ctx context.Context, stream string, l Look, limit, maxBytes int) ([]*Stored, error) {
 	name := rand.Text()
-	var made struct {
+	var created struct {
 		Pending int `json:"num_pending"`
 	}
-	request := map[string]any{"stream_name": stream, "config": l.consumer(name)}
-	if err := w.API(ctx, AnswerWait, "CONSUMER.CREATE."+stream+"."+name, request, &made); err != nil {
+	request := map[string]any{"stream_name": stream, "config": l.consumerConfig(name)}
+	if err := w.API(ctx, AnswerWait, "CONSUMER.CREATE."+stream+"."+name, request, &created); err != nil {
 		return nil, fmt.Errorf("stream %s cannot be read: %w", stream, err)
 	}
 	inbox := w.NC.NewInbox()
 	defer func() { _ = w.NC.PublishRequest("$JS.API.CONSUMER.DELETE."+stream+"."+name, inbox, nil) }() // else it expires
-	if made.Pending == 0 {
+	if created.Pending == 0 {
 		return nil, nil
 	}
 	sub, err := w.NC.SubscribeSync(inbox)
@@ -36,22 +36,22 @@ func (w *Wire) Consume(ctx context.Context, stream string, l Look, most, bytes i
 		return nil, Translate(err)
 	}
 	defer func() { _ = sub.Unsubscribe() }()
-	most = min(most, made.Pending)
+	limit = min(limit, created.Pending)
 	const envelope = 8 << 10 // the server counts subjects too, and the largest message must fit
-	body := fmt.Appendf(nil, `{"batch":%d,"max_bytes":%d,"no_wait":true}`, most, max(int64(bytes), w.NC.MaxPayload()+envelope))
+	body := fmt.Appendf(nil, `{"batch":%d,"max_bytes":%d,"no_wait":true}`, limit, max(int64(maxBytes), w.NC.MaxPayload()+envelope))
 	if err := w.NC.PublishRequest("$JS.API.CONSUMER.MSG.NEXT."+stream+"."+name, inbox, body); err != nil {
 		return nil, Translate(err)
 	}
-	list, err := collect(ctx, sub, most)
-	if len(list) > 0 && l.exact() && list[0].Seq != l.Seq {
+	list, err := receiveBatch(ctx, sub, limit)
+	if len(list) > 0 && l.isExact() && list[0].Seq != l.Seq {
 		return nil, nil
 	}
 	return list, err
 }
 
-// collect receives the answer to one pull. It stops before a gap, which is a message lost on the way.
-func collect(ctx context.Context, sub *nats.Subscription, most int) (list []*Stored, err error) {
-	for len(list) < most && err == nil {
+// receiveBatch receives the answer to one pull. It stops before a gap, which is a message lost on the way.
+func receiveBatch(ctx context.Context, sub *nats.Subscription, limit int) (list []*Stored, err error) {
+	for len(list) < limit && err == nil {
 		var m *nats.Msg
 		if m, err = sub.NextMsgWithContext(ctx); err != nil {
 			break
@@ -72,14 +72,14 @@ func collect(ctx context.Context, sub *nats.Subscription, most int) (list []*Sto
 	return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 }
 
-// exact reports whether only the message at Seq will do.
-func (l Look) exact() bool { return l.Filter == "" && l.Last == "" && l.Time == nil }
+// isExact reports whether only the message at Seq will do.
+func (l Look) isExact() bool { return l.Filter == "" && l.Last == "" && l.Time == nil }
 
-// consumer describes a consumer whose first message is the wanted one.
-func (l Look) consumer(name string) jetstream.ConsumerConfig {
+// consumerConfig describes a consumer whose first message is the wanted one.
+func (l Look) consumerConfig(name string) jetstream.ConsumerConfig {
 	c := jetstream.ConsumerConfig{
 		Name: name, Description: "Fairlead reads messages", FilterSubject: l.Filter,
-		AckPolicy: jetstream.AckNonePolicy, MemoryStorage: true, Replicas: 1, InactiveThreshold: consumerLife,
+		AckPolicy: jetstream.AckNonePolicy, MemoryStorage: true, Replicas: 1, InactiveThreshold: consumerIdleTimeout,
 	}
 	switch {
 	case l.Last != "":

@@ -29,23 +29,23 @@ import (
 // closedKey marks a closed stream in its metadata. The value is the first sequence that it gets if it is empty.
 const closedKey = "fairlead.creating"
 
-// rightTries is how often silence must answer a request before the right to send it counts as missing. The hub of a leaf node refuses
+// permissionProbeTries is how often silence must answer a request before the right to send it counts as missing. The hub of a leaf node refuses
 // in that way.
-const rightTries = 2
+const permissionProbeTries = 2
 
 // openRetryPause is the time between two tries to open a new stream.
 const openRetryPause = 50 * time.Millisecond
 
 // Stream looks at a stream.
 func (w *Wire) Stream(ctx context.Context, name string) (jetstream.Stream, error) {
-	stream, err := w.openOrClosed(ctx, name)
+	stream, err := w.lookUpStream(ctx, name)
 	if err == nil && stream.CachedInfo().Config.Metadata[closedKey] != "" {
 		return nil, jetstream.ErrStreamNotFound
 	}
 	return stream, err
 }
 
-func (w *Wire) openOrClosed(ctx context.Context, name string) (jetstream.Stream, error) {
+func (w *Wire) lookUpStream(ctx context.Context, name string) (jetstream.Stream, error) {
 	return w.streamCall(ctx, "$JS.API.STREAM.INFO."+name, func(ctx context.Context) (jetstream.Stream, error) {
 		return w.JS.Stream(ctx, name)
 	})
@@ -59,7 +59,7 @@ func (w *Wire) openOrClosed(ctx context.Context, name string) (jetstream.Stream,
 // update it. Such a stream gets cfg.FirstSeq, which is 0 or the setting that it had. It gets no sources and no refusing limit for each
 // subject, since those depend on what it holds.
 func (w *Wire) FindOrMake(ctx context.Context, cfg jetstream.StreamConfig) (jetstream.Stream, error) {
-	stream, err := w.openOrClosed(ctx, cfg.Name)
+	stream, err := w.lookUpStream(ctx, cfg.Name)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		stream, err = w.create(ctx, cfg)
 	}
@@ -81,7 +81,7 @@ func (w *Wire) openWithRetries(ctx context.Context, stream jetstream.Stream, cfg
 			return nil, err
 		case <-time.After(openRetryPause):
 		}
-		if stream, err = w.openOrClosed(ctx, cfg.Name); err == nil {
+		if stream, err = w.lookUpStream(ctx, cfg.Name); err == nil {
 			stream, err = w.open(ctx, stream, cfg)
 		}
 	}
@@ -102,7 +102,7 @@ func (w *Wire) create(ctx context.Context, cfg jetstream.StreamConfig) (jetstrea
 		return w.JS.CreateStream(ctx, cfg)
 	})
 	if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) {
-		return w.openOrClosed(ctx, cfg.Name) // another agent was faster
+		return w.lookUpStream(ctx, cfg.Name) // another agent was faster
 	}
 	return stream, err
 }
@@ -137,7 +137,7 @@ func (w *Wire) open(ctx context.Context, stream jetstream.Stream, cfg jetstream.
 		}
 		return w.UpdateStream(ctx, c)
 	}
-	if err := w.advance(ctx, cfg.Name, first); err != nil {
+	if err := w.advanceSequence(ctx, cfg.Name, first); err != nil {
 		return nil, err
 	}
 	c.FirstSeq, c.Sources = first, cfg.Sources
@@ -145,12 +145,12 @@ func (w *Wire) open(ctx context.Context, stream jetstream.Stream, cfg jetstream.
 	return w.UpdateStream(ctx, c)
 }
 
-// advance makes an empty stream go on with a sequence. It checks the result, because a restart purges what lies before first_seq.
-func (w *Wire) advance(ctx context.Context, name string, first uint64) error {
-	if err := w.API(ctx, listWait, "STREAM.PURGE."+name, map[string]uint64{"seq": first}, &struct{}{}); err != nil {
+// advanceSequence makes an empty stream go on with a sequence. It checks the result, because a restart purges what lies before first_seq.
+func (w *Wire) advanceSequence(ctx context.Context, name string, first uint64) error {
+	if err := w.API(ctx, listTimeout, "STREAM.PURGE."+name, map[string]uint64{"seq": first}, &struct{}{}); err != nil {
 		return err
 	}
-	stream, err := w.openOrClosed(ctx, name)
+	stream, err := w.lookUpStream(ctx, name)
 	if err == nil && stream.CachedInfo().State.LastSeq+1 < first {
 		return Explain(ErrUnavailable, "the new stream does not begin at sequence number %d yet", first)
 	}
@@ -160,15 +160,15 @@ func (w *Wire) advance(ctx context.Context, name string, first uint64) error {
 // mayOpen reports whether this identity may purge and update a stream. JetStream refuses both requests, whether the stream exists or
 // not: the purge has two bounds, and the update names another stream. They are valid JSON, so the server logs no warning.
 func (w *Wire) mayOpen(ctx context.Context, name string) (bool, error) {
-	if may, err := w.may(ctx, "STREAM.PURGE."+name, map[string]int{"seq": 2, "keep": 1}); !may {
+	if may, err := w.probePermission(ctx, "STREAM.PURGE."+name, map[string]int{"seq": 2, "keep": 1}); !may {
 		return false, err
 	}
-	return w.may(ctx, "STREAM.UPDATE."+name, map[string]string{"name": "fairlead-checks-access", "storage": "file"})
+	return w.probePermission(ctx, "STREAM.UPDATE."+name, map[string]string{"name": "fairlead-checks-access", "storage": "file"})
 }
 
-func (w *Wire) may(ctx context.Context, call string, request any) (bool, error) {
+func (w *Wire) probePermission(ctx context.Context, call string, request any) (bool, error) {
 	defer w.Optional(rights.Publish, "$JS.API."+call)()
-	for range rightTries {
+	for range permissionProbeTries {
 		err := w.API(ctx, AnswerWait, call, request, &struct{}{})
 		switch {
 		case errors.As(err, new(*APIError)):

@@ -59,17 +59,17 @@ func (e *NotPermittedError) Unwrap() []error {
 const (
 	// maxDenials bounds how many refusals of rights are remembered.
 	maxDenials = 256
-	// denialAge is how long a refusal counts as one of now. What an agent does without a right it tries again sooner.
-	denialAge = time.Minute
+	// denialTTL is how long a refusal counts as one of now. What an agent does without a right it tries again sooner.
+	denialTTL = time.Minute
 	// denialGrace is how long a call whose right was refused still waits for its answer: the refusal may be of a later
 	// call, where the right was taken away between the two.
 	denialGrace = 500 * time.Millisecond
 )
 
-// asked is a call under way on a subject.
-type asked struct {
+// pendingCall is a call under way on a subject.
+type pendingCall struct {
 	subject string
-	refuse  context.CancelCauseFunc
+	cancel  context.CancelCauseFunc
 }
 
 // denial is a permission that the server has refused this identity.
@@ -78,8 +78,8 @@ type denial struct {
 	last time.Time
 }
 
-// violation matches the server's words.
-var violation = regexp.MustCompile(`(?i)permissions violation for (publish|subscription)(?: with reply of "[^"]*")? to "([^"]+)"`)
+// violationPattern matches the server's words.
+var violationPattern = regexp.MustCompile(`(?i)permissions violation for (publish|subscription)(?: with reply of "[^"]*")? to "([^"]+)"`)
 
 // Deny remembers that the server has refused this identity something, and ends the calls that wait for it. It returns nil
 // for an error that is none of these.
@@ -87,16 +87,16 @@ func (w *Wire) Deny(err error) *NotPermittedError {
 	if !errors.Is(err, nats.ErrPermissionViolation) {
 		return nil
 	}
-	words := violation.FindStringSubmatch(err.Error())
-	if words == nil {
+	match := violationPattern.FindStringSubmatch(err.Error())
+	if match == nil {
 		return nil
 	}
-	refused := &NotPermittedError{Subject: w.NC.domain.Plain(words[2])}
-	if strings.EqualFold(words[1], "subscription") {
+	refused := &NotPermittedError{Subject: w.NC.domain.Plain(match[2])}
+	if strings.EqualFold(match[1], "subscription") {
 		refused.Direction = rights.Subscribe
 	}
-	refused.Missing = w.wanted(refused.Direction, refused.Subject)
-	if refused.Subject != words[2] {
+	refused.Missing = w.permissionFor(refused.Direction, refused.Subject)
+	if refused.Subject != match[2] {
 		refused.Missing.Subject = w.NC.domain.Qualify(refused.Missing.Subject)
 	}
 	w.mu.Lock()
@@ -109,15 +109,15 @@ func (w *Wire) Deny(err error) *NotPermittedError {
 	case len(w.denials) < maxDenials:
 		w.denials = append(w.denials, denial{refused, time.Now()})
 	}
-	for a := range w.asked { // each by itself
+	for a := range w.pendingCalls { // each by itself
 		if refused.Direction == rights.Publish && a.subject == refused.Subject {
 			copied := *refused
-			a.refuse(&copied)
+			a.cancel(&copied)
 		}
 	}
 	w.mu.Unlock()
 	if refused.Direction == rights.Publish {
-		w.Writes.refused(refused)
+		w.Writes.handleDenial(refused)
 	}
 	return refused
 }
@@ -140,13 +140,13 @@ func (w *Wire) Denied(dir rights.Direction, subject string) *NotPermittedError {
 func (w *Wire) Missing() (list []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	said := map[string]bool{}
+	listed := map[string]bool{}
 	for _, d := range w.denials {
-		of := d.err.Direction.String() + cmp.Or(d.err.Missing.Subject, d.err.Subject)
-		if time.Since(d.last) > denialAge || said[of] {
+		key := d.err.Direction.String() + cmp.Or(d.err.Missing.Subject, d.err.Subject)
+		if time.Since(d.last) > denialTTL || listed[key] {
 			continue // one line says it
 		}
-		said[of] = true
+		listed[key] = true
 		list = append(list, d.err.Sentence())
 	}
 	return list
@@ -156,16 +156,16 @@ func (w *Wire) Missing() (list []string) {
 func Permitted[T any](ctx context.Context, w *Wire, subject string, call func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	a := &asked{subject, cancel}
+	a := &pendingCall{subject, cancel}
 	w.mu.Lock()
-	if w.asked == nil {
-		w.asked = map[*asked]struct{}{}
+	if w.pendingCalls == nil {
+		w.pendingCalls = map[*pendingCall]struct{}{}
 	}
-	w.asked[a] = struct{}{}
+	w.pendingCalls[a] = struct{}{}
 	w.mu.Unlock()
 	v, err := call(ctx)
 	w.mu.Lock()
-	delete(w.asked, a)
+	delete(w.pendingCalls, a)
 	w.mu.Unlock()
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, nats.ErrPermissionViolation) {
 		err = cause // a *NotPermittedError

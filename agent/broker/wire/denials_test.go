@@ -53,8 +53,8 @@ func TestARefusedCallEnds(t *testing.T) {
 	if o := wait(t, ended, "the end of the other call"); o.subject != "other" || !errors.Is(o.err, context.Canceled) {
 		t.Errorf("%s ended with %v", o.subject, o.err)
 	}
-	if len(w.asked) > 0 {
-		t.Errorf("%d calls are still waited for", len(w.asked))
+	if len(w.pendingCalls) > 0 {
+		t.Errorf("%d calls are still waited for", len(w.pendingCalls))
 	}
 }
 
@@ -64,7 +64,7 @@ func TestARefusedRequestEndsSoon(t *testing.T) {
 		nc := connect(t)
 		newEcho(t, nc, "echo")
 		w := newWire(t, nc)
-		w.Writes.wait = 10 * patience
+		w.Writes.timeout = 10 * patience
 		errs := make(chan error, 1)
 		w.Writes.Do(&nats.Msg{Subject: "echo"}, func(_ *nats.Msg, err error) { errs <- err })
 		w.Deny(fmt.Errorf(`%w: Permissions Violation for Publish to "echo"`, nats.ErrPermissionViolation))

@@ -21,7 +21,7 @@ var (
 	ErrStoreFull = errors.New("JetStream's store is full")
 	// ErrNoJetStream says that NATS is there, and nobody makes streams: it has no JetStream for this account. It wraps
 	// ErrUnavailable.
-	ErrNoJetStream error = noJetStream{}
+	ErrNoJetStream error = noJetStreamError{}
 	// ErrOutcomeUnknown says that a request was sent and not answered in time: it may have been carried out.
 	ErrOutcomeUnknown = errors.New("no answer arrived in time, so the outcome is unknown")
 	// ErrQueueFull says that a limit of the queue refused a message. Nothing was stored. See [FullError] for which.
@@ -51,16 +51,16 @@ func Unanswered(err error) bool {
 	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrOutcomeUnknown)
 }
 
-// noJetStream is an ErrUnavailable in other words: NATS can be reached.
-type noJetStream struct{}
+// noJetStreamError is an ErrUnavailable in other words: NATS can be reached.
+type noJetStreamError struct{}
 
 // Error implements error.
-func (noJetStream) Error() string {
+func (noJetStreamError) Error() string {
 	return "JetStream is not enabled on this server or for this account. Enable JetStream (nats-server -js), or use another account. If you connect through a leaf node, check nats.domain"
 }
 
 // Unwrap makes errors.Is true for ErrUnavailable.
-func (noJetStream) Unwrap() error { return ErrUnavailable }
+func (noJetStreamError) Unwrap() error { return ErrUnavailable }
 
 // RefusedError says that JetStream answered a write with an error that is none of a queue's limits. It wraps [ErrUnavailable],
 // and, when that is the reason, [ErrStoreFull]. Nothing was stored; the same write can succeed later.
@@ -72,7 +72,7 @@ type RefusedError struct {
 // Error implements error.
 func (e *RefusedError) Error() string {
 	what := "JetStream refused to store the message"
-	if e.full() {
+	if e.isStoreFull() {
 		what = ErrStoreFull.Error()
 	}
 	return fmt.Sprintf("%s: %s (%d)", what, e.Description, e.Code)
@@ -80,15 +80,15 @@ func (e *RefusedError) Error() string {
 
 // Unwrap makes errors.Is true for ErrUnavailable and, if it applies, ErrStoreFull.
 func (e *RefusedError) Unwrap() []error {
-	if e.full() {
+	if e.isStoreFull() {
 		return []error{ErrUnavailable, ErrStoreFull}
 	}
 	return []error{ErrUnavailable}
 }
 
-// full reports whether it is for want of room: in the server's store (10023, and 10028 and 10047 where room is set aside), or in
+// isStoreFull reports whether it is for want of room: in the server's store (10023, and 10028 and 10047 where room is set aside), or in
 // what the account may use (10002).
-func (e *RefusedError) full() bool {
+func (e *RefusedError) isStoreFull() bool {
 	switch e.Code {
 	case 10002, 10023, 10028, 10047:
 		return true

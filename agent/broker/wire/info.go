@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// listWait is how long a page of a stream's subjects may take.
-const listWait = 6 * time.Second
+// listTimeout is how long a page of a stream's subjects may take.
+const listTimeout = 6 * time.Second
 
 // StreamInfo is the part of JetStream's answer that has a stream's limits and counts.
 type StreamInfo struct {
@@ -48,19 +48,19 @@ type StreamInfo struct {
 
 // Subjects describes a stream and counts the messages of each of its subjects under a filter, page by page.
 func (w *Wire) Subjects(ctx context.Context, stream, filter string) (*StreamInfo, error) {
-	return w.SubjectsWithin(ctx, listWait, stream, filter)
+	return w.SubjectsWithin(ctx, listTimeout, stream, filter)
 }
 
 // SubjectsWithin is [Wire.Subjects] with a time limit for each page.
-func (w *Wire) SubjectsWithin(ctx context.Context, limit time.Duration, stream, filter string) (*StreamInfo, error) {
-	return subjects(func(offset int) (*StreamInfo, error) { return w.page(ctx, limit, stream, filter, offset) })
+func (w *Wire) SubjectsWithin(ctx context.Context, timeout time.Duration, stream, filter string) (*StreamInfo, error) {
+	return mergePages(func(offset int) (*StreamInfo, error) { return w.infoPage(ctx, timeout, stream, filter, offset) })
 }
 
 // Align moves the end of a listing of all subjects up to the messages that it counts. The server reads a stream's state first and its
 // subjects a moment later, so the counts can include messages beyond LastSeq; a leader would count those again when it hears of them.
 // look returns the stream's present state. A listing of several pages describes no single moment, and stays as it is.
 // LastTime is zero once the end has moved.
-func (i *StreamInfo) Align(look func() (*StreamInfo, error)) error {
+func (i *StreamInfo) Align(fetchState func() (*StreamInfo, error)) error {
 	var counted uint64
 	for _, n := range i.State.Subjects {
 		counted += n
@@ -68,7 +68,7 @@ func (i *StreamInfo) Align(look func() (*StreamInfo, error)) error {
 	if counted <= i.State.Messages || i.Total > i.Limit {
 		return nil
 	}
-	now, err := look()
+	now, err := fetchState()
 	if err != nil {
 		return err
 	}
@@ -78,25 +78,25 @@ func (i *StreamInfo) Align(look func() (*StreamInfo, error)) error {
 	return nil
 }
 
-// movedUp is how many subjects it goes back when some have moved up.
-const movedUp = 1000
+// pageRewind is how many subjects it goes back when some have moved up.
+const pageRewind = 1000
 
-// subjects puts the pages together. They are in the order of the alphabet, and each one begins with the last subject of the one before:
+// mergePages puts the pages together. They are in the order of the alphabet, and each one begins with the last subject of the one before:
 // else some have gone meanwhile, and those behind them have moved up, perhaps out of the next page.
-func subjects(ask func(offset int) (*StreamInfo, error)) (*StreamInfo, error) {
-	all, err := ask(0)
+func mergePages(fetchPage func(offset int) (*StreamInfo, error)) (*StreamInfo, error) {
+	all, err := fetchPage(0)
 	if err != nil {
 		return all, err
 	}
-	_, last := ends(all.State.Subjects)
+	_, last := subjectRange(all.State.Subjects)
 	for end, total := all.Limit, all.Total; end > 0 && end < total; {
-		page, err := ask(end - 1)
+		page, err := fetchPage(end - 1)
 		if err != nil {
 			return all, err
 		}
-		first, lastOfPage := ends(page.State.Subjects)
+		first, lastOfPage := subjectRange(page.State.Subjects)
 		if first > last && end > 1 {
-			end = max(end-movedUp, 1)
+			end = max(end-pageRewind, 1)
 			continue
 		}
 		maps.Copy(all.State.Subjects, page.State.Subjects)
@@ -105,8 +105,8 @@ func subjects(ask func(offset int) (*StreamInfo, error)) (*StreamInfo, error) {
 	return all, nil
 }
 
-// ends returns the first and the last subject by the alphabet.
-func ends(subjects map[string]uint64) (first, last string) {
+// subjectRange returns the first and the last subject by the alphabet.
+func subjectRange(subjects map[string]uint64) (first, last string) {
 	for s := range subjects { // the least and the greatest of all
 		if first == "" || s < first {
 			first = s
@@ -118,19 +118,19 @@ func ends(subjects map[string]uint64) (first, last string) {
 
 // Info is one page of that; the first one is at offset 0.
 func (w *Wire) Info(ctx context.Context, stream, filter string, offset int) (*StreamInfo, error) {
-	return w.page(ctx, listWait, stream, filter, offset)
+	return w.infoPage(ctx, listTimeout, stream, filter, offset)
 }
 
-func (w *Wire) page(ctx context.Context, limit time.Duration, stream, filter string, offset int) (*StreamInfo, error) {
+func (w *Wire) infoPage(ctx context.Context, timeout time.Duration, stream, filter string, offset int) (*StreamInfo, error) {
 	var info StreamInfo
-	if err := w.describe(ctx, limit, stream, filter, offset, &info); err != nil {
+	if err := w.requestInfo(ctx, timeout, stream, filter, offset, &info); err != nil {
 		return nil, err
 	}
 	if info.Config.Metadata[closedKey] != "" {
 		return nil, fmt.Errorf("%w (%s)", ErrStreamMissing, stream)
 	}
-	w.noteLocation(stream, &info)
-	return &info, info.fromReplica(stream)
+	w.cacheLocation(stream, &info)
+	return &info, info.checkHasLeader(stream)
 }
 
 // VisitPage hands visit the subjects of one page, and keeps none of them. It returns how many a page can hold, and how many there are.
@@ -143,10 +143,10 @@ func (w *Wire) VisitPage(ctx context.Context, stream, filter string, offset int,
 		} `json:"state"`
 	}
 	page.State.Subjects = visit
-	if err := w.describe(ctx, listWait, stream, filter, offset, &page); err != nil {
+	if err := w.requestInfo(ctx, listTimeout, stream, filter, offset, &page); err != nil {
 		return 0, 0, err
 	}
-	return page.Limit, page.Total, page.fromReplica(stream)
+	return page.Limit, page.Total, page.checkHasLeader(stream)
 }
 
 // keyVisitor is called with each key of a JSON object of numbers. That saves building a map.
@@ -166,9 +166,9 @@ func (v *keyVisitor) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// describe decodes a page of a stream's description into answer.
-func (w *Wire) describe(ctx context.Context, limit time.Duration, stream, filter string, offset int, answer any) error {
-	err := w.API(ctx, limit, "STREAM.INFO."+stream, struct {
+// requestInfo decodes a page of a stream's description into answer.
+func (w *Wire) requestInfo(ctx context.Context, timeout time.Duration, stream, filter string, offset int, answer any) error {
+	err := w.API(ctx, timeout, "STREAM.INFO."+stream, struct {
 		Filter string `json:"subjects_filter"`
 		Offset int    `json:"offset"`
 	}{filter, offset}, answer)
@@ -178,8 +178,8 @@ func (w *Wire) describe(ctx context.Context, limit time.Duration, stream, filter
 	return nil
 }
 
-// fromReplica returns an error that wraps [ErrLeaderless] if no leader stands behind the description.
-func (i *StreamInfo) fromReplica(stream string) error {
+// checkHasLeader returns an error that wraps [ErrLeaderless] if no leader stands behind the description.
+func (i *StreamInfo) checkHasLeader(stream string) error {
 	if i.Cluster != nil && i.Cluster.Leader == "" {
 		return fmt.Errorf("the subjects of stream %s cannot be listed: %w", stream, ErrLeaderless)
 	}

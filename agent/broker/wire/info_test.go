@@ -19,7 +19,7 @@ func TestSubjectsWhileSomeGo(t *testing.T) {
 			there = append(there, fmt.Sprintf("q.%02d", i))
 		}
 		pages := 0
-		all, err := subjects(func(offset int) (*StreamInfo, error) {
+		all, err := mergePages(func(offset int) (*StreamInfo, error) {
 			if pages++; pages == 2 {
 				there = there[gone:]
 			}

@@ -11,7 +11,7 @@ import (
 type JetStream struct{ conn *Conn }
 
 // Current returns the client of the connection in use. Do not keep it.
-func (j JetStream) Current() jetstream.JetStream { return j.conn.link.Load().js }
+func (j JetStream) Current() jetstream.JetStream { return j.conn.current.Load().js }
 
 // Stream calls [jetstream.JetStream.Stream] on the current connection.
 func (j JetStream) Stream(ctx context.Context, name string) (jetstream.Stream, error) {

@@ -7,8 +7,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// listedBytes is more than one subject takes in a list.
-const listedBytes = 256
+// bytesPerListedSubject is more than one subject takes in a list.
+const bytesPerListedSubject = 256
 
 // SubjectsAnywhere is [Wire.Subjects] for a stream with about one message on each subject. Behind a leaf node, where a list above
 // max_payload would close the link, it reads a long one through a consumer.
@@ -21,7 +21,7 @@ func (w *Wire) SubjectsAnywhere(ctx context.Context, stream, filter string) (*St
 		return w.Subjects(ctx, stream, filter)
 	}
 	info, err := w.Info(ctx, stream, filter, math.MaxInt32) // a page beyond the end has only their number
-	if info != nil && info.Total > 0 && int64(info.Total) <= w.MaxPayload()/listedBytes {
+	if info != nil && info.Total > 0 && int64(info.Total) <= w.MaxPayload()/bytesPerListedSubject {
 		return w.Subjects(ctx, stream, filter)
 	}
 	if err != nil || info.Total == 0 {

@@ -29,10 +29,10 @@ type Look struct {
 	Time *time.Time `json:"start_time,omitempty"`
 }
 
-const noMessage = 10037 // JetStream's answer when there is no such message, or its store fails
+const codeNoMessage = 10037 // JetStream's answer when there is no such message, or its store fails
 
-// after reports whether the look begins behind a message.
-func (l Look) after(seq uint64, stored time.Time) bool {
+// startsAfter reports whether the look begins behind a message.
+func (l Look) startsAfter(seq uint64, stored time.Time) bool {
 	if l.Time != nil {
 		return l.Time.After(stored)
 	}
@@ -43,11 +43,11 @@ func (l Look) after(seq uint64, stored time.Time) bool {
 // that the stream's counts contradict: see [ErrUnreadable]. It is safe across a leaf node's link; only there may it show a message that
 // was deleted a moment ago.
 func (w *Wire) Read(ctx context.Context, stream string, l Look) (*Stored, error) {
-	for range absenceRounds {
+	for range maxAbsenceChecks {
 		if m, err := w.readOnce(ctx, stream, l); m != nil || err != nil {
 			return m, err
 		}
-		if absent, err := w.absent(ctx, stream, l); absent || err != nil {
+		if absent, err := w.confirmAbsent(ctx, stream, l); absent || err != nil {
 			return nil, err
 		}
 	}
@@ -83,7 +83,7 @@ func (w *Wire) readAtLeader(ctx context.Context, stream string, l Look) (*Stored
 		} `json:"message"`
 	}
 	err := w.API(ctx, Wait(w.NC.MaxPayload()), "STREAM.MSG.GET."+stream, l, &r)
-	if refused := new(APIError); errors.As(err, &refused) && refused.ErrCode == noMessage {
+	if refused := new(APIError); errors.As(err, &refused) && refused.ErrCode == codeNoMessage {
 		return nil, nil
 	}
 	if err == nil && r.Message == nil {
@@ -101,14 +101,14 @@ func (w *Wire) readAtLeader(ctx context.Context, stream string, l Look) (*Stored
 }
 
 // API sends a request to JetStream's API, waits for the answer no longer than limit, and decodes it into v. A refusal is an [APIError].
-func (w *Wire) API(ctx context.Context, limit time.Duration, what string, body, v any) error {
+func (w *Wire) API(ctx context.Context, timeout time.Duration, endpoint string, body, v any) error {
 	data, err := json.Marshal(body)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	m := &nats.Msg{Subject: "$JS.API." + what, Data: data}
+	m := &nats.Msg{Subject: "$JS.API." + endpoint, Data: data}
 	answer, err := Permitted(ctx, w, m.Subject, func(ctx context.Context) (*nats.Msg, error) { return w.NC.RequestMsgWithContext(ctx, m) })
 	if err != nil {
 		return Translate(err)

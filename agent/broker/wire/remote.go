@@ -17,45 +17,45 @@ import (
 // costs the most. So a stream outside this agent's cluster is read directly, and through consumers when there are signs of messages
 // that leave no room for those headers.
 const (
-	// directHeaders is more than a direct read adds to a message, subject included, in bytes.
-	directHeaders = 4 << 10
-	// largePart: messages that average more than one such part of max_payload are a sign.
-	largePart = 8
-	// cautionAge is how long a sign counts.
-	cautionAge = 10 * time.Minute
-	// localAge and remoteAge are how long a stream's description is relied on.
-	localAge  = 10 * time.Minute
-	remoteAge = 5 * time.Second
+	// directReadOverhead is more than a direct read adds to a message, subject included, in bytes.
+	directReadOverhead = 4 << 10
+	// largeMessageDivisor: messages that average more than one such part of max_payload are a sign.
+	largeMessageDivisor = 8
+	// directDistrustPeriod is how long a sign counts.
+	directDistrustPeriod = 10 * time.Minute
+	// localLocationTTL and remoteLocationTTL are how long a stream's description is relied on.
+	localLocationTTL  = 10 * time.Minute
+	remoteLocationTTL = 5 * time.Second
 )
 
 // location says where a stream is, as seen from one server.
 type location struct {
 	server   string
-	until    time.Time
+	expires  time.Time
 	remote   bool // it holds users' messages, and the way to it may cross a leaf node's link
 	large    bool // its messages are, on average
 	replicas int
 	leader   string // the name of the server that leads it
 }
 
-type locations struct {
-	mu       sync.Mutex
-	byStream map[string]location
-	caution  time.Time // until when remote streams are not read directly
+type locationCache struct {
+	mu                  sync.Mutex
+	byStream            map[string]location
+	distrustDirectUntil time.Time // until when remote streams are not read directly
 }
 
-// noteLocation learns from a stream's description.
-func (w *Wire) noteLocation(stream string, info *StreamInfo) {
+// cacheLocation learns from a stream's description.
+func (w *Wire) cacheLocation(stream string, info *StreamInfo) {
 	nc := w.NC.Current()
-	at := location{server: nc.ConnectedServerName(), until: time.Now().Add(localAge), replicas: info.Config.Replicas}
+	at := location{server: nc.ConnectedServerName(), expires: time.Now().Add(localLocationTTL), replicas: info.Config.Replicas}
 	c := info.Cluster
 	if c != nil {
 		at.leader = c.Leader
 	}
 	local := c == nil || c.Leader == at.server || c.Name != "" && c.Name == nc.ConnectedClusterName()
 	if !local && info.Config.AllowDirect { // the journal and the bucket do not, and their writers leave room for base64
-		at.remote, at.until = true, time.Now().Add(remoteAge)
-		at.large = info.State.Bytes/max(info.State.Messages, 1) > uint64(w.MaxPayload()/largePart)
+		at.remote, at.expires = true, time.Now().Add(remoteLocationTTL)
+		at.large = info.State.Bytes/max(info.State.Messages, 1) > uint64(w.MaxPayload()/largeMessageDivisor)
 	}
 	w.locations.mu.Lock()
 	defer w.locations.mu.Unlock()
@@ -65,7 +65,7 @@ func (w *Wire) noteLocation(stream string, info *StreamInfo) {
 	w.locations.byStream[stream] = at
 }
 
-func (w *Wire) lastLocation(stream string) location {
+func (w *Wire) cachedLocation(stream string) location {
 	w.locations.mu.Lock()
 	defer w.locations.mu.Unlock()
 	return w.locations.byStream[stream]
@@ -73,7 +73,7 @@ func (w *Wire) lastLocation(stream string) location {
 
 // locate returns where a stream is. It fails only on silence: a refusal is left for the read to report.
 func (w *Wire) locate(ctx context.Context, stream string) (location, error) {
-	if at := w.lastLocation(stream); at.server == w.NC.ConnectedServerName() && time.Now().Before(at.until) {
+	if at := w.cachedLocation(stream); at.server == w.NC.ConnectedServerName() && time.Now().Before(at.expires) {
 		return at, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, AnswerWait)
@@ -81,18 +81,18 @@ func (w *Wire) locate(ctx context.Context, stream string) (location, error) {
 	if _, err := w.Info(ctx, stream, "", 0); err != nil && ctx.Err() != nil {
 		return location{}, err
 	}
-	return w.lastLocation(stream), nil
+	return w.cachedLocation(stream), nil
 }
 
 // Local reports whether a stream is known to be in this agent's own cluster. It does not block.
 func (w *Wire) Local(stream string) bool {
-	at := w.lastLocation(stream)
+	at := w.cachedLocation(stream)
 	return !at.remote && at.server == w.NC.ConnectedServerName()
 }
 
 // SawSize tells the wire of a stored message of so many bytes, headers included.
 func (w *Wire) SawSize(bytes int) {
-	if bytes > directHeaders && int64(bytes) > w.MaxPayload()-directHeaders {
+	if bytes > directReadOverhead && int64(bytes) > w.MaxPayload()-directReadOverhead {
 		w.DistrustDirect()
 	}
 }
@@ -102,7 +102,7 @@ func (w *Wire) SawSize(bytes int) {
 func (w *Wire) DistrustDirect() {
 	w.locations.mu.Lock()
 	defer w.locations.mu.Unlock()
-	w.locations.caution = time.Now().Add(cautionAge)
+	w.locations.distrustDirectUntil = time.Now().Add(directDistrustPeriod)
 }
 
 // DirectSafe reports whether a stream may be read directly, as far as is known. It does not block.
@@ -110,7 +110,7 @@ func (w *Wire) DirectSafe(stream string) bool {
 	w.locations.mu.Lock()
 	defer w.locations.mu.Unlock()
 	at := w.locations.byStream[stream]
-	return !at.remote || !at.large && time.Now().After(w.locations.caution)
+	return !at.remote || !at.large && time.Now().After(w.locations.distrustDirectUntil)
 }
 
 // readRemote reads one message of a remote stream. It asks the stream's leader only to confirm that there is none, to confirm a replica's
@@ -118,7 +118,7 @@ func (w *Wire) DirectSafe(stream string) bool {
 func (w *Wire) readRemote(ctx context.Context, stream string, l Look, at location) (*Stored, error) {
 	ctx, cancel := context.WithTimeout(ctx, AnswerWait+Wait(w.NC.MaxPayload()))
 	defer cancel()
-	m, err := w.readAnyCopy(ctx, stream, l, at)
+	m, err := w.readAnyReplica(ctx, stream, l, at)
 	if m == nil || at.replicas == 1 || !w.fitsEncoded(m) {
 		return m, err
 	}
@@ -131,11 +131,11 @@ func (w *Wire) readRemote(ctx context.Context, stream string, l Look, at locatio
 
 // fitsEncoded reports whether a message crosses a leaf node's link in base64.
 func (w *Wire) fitsEncoded(m *Stored) bool {
-	return w.MaxPayload() >= int64(base64.StdEncoding.EncodedLen(Size(&nats.Msg{Header: m.Header, Data: m.Data}))+directHeaders)
+	return w.MaxPayload() >= int64(base64.StdEncoding.EncodedLen(Size(&nats.Msg{Header: m.Header, Data: m.Data}))+directReadOverhead)
 }
 
-// readAnyCopy reads one message of a remote stream from whichever replica answers.
-func (w *Wire) readAnyCopy(ctx context.Context, stream string, l Look, at location) (*Stored, error) {
+// readAnyReplica reads one message of a remote stream from whichever replica answers.
+func (w *Wire) readAnyReplica(ctx context.Context, stream string, l Look, at location) (*Stored, error) {
 	direct := w.DirectSafe(stream)
 	if direct {
 		if m := w.readDirect(ctx, stream, l); m != nil {
@@ -167,17 +167,17 @@ func (w *Wire) readDirect(ctx context.Context, stream string, l Look) *Stored {
 	if errors.Is(err, context.DeadlineExceeded) {
 		w.DistrustDirect()
 	}
-	if err != nil || takeLast(m.Header, "Nats-Stream") != stream {
+	if err != nil || popLastValue(m.Header, "Nats-Stream") != stream {
 		return nil
 	}
-	s := &Stored{Subject: takeLast(m.Header, "Nats-Subject"), Header: m.Header, Data: m.Data}
-	s.Seq, _ = strconv.ParseUint(takeLast(m.Header, "Nats-Sequence"), 10, 64)
-	s.Time, _ = time.Parse(time.RFC3339Nano, takeLast(m.Header, "Nats-Time-Stamp"))
+	s := &Stored{Subject: popLastValue(m.Header, "Nats-Subject"), Header: m.Header, Data: m.Data}
+	s.Seq, _ = strconv.ParseUint(popLastValue(m.Header, "Nats-Sequence"), 10, 64)
+	s.Time, _ = time.Parse(time.RFC3339Nano, popLastValue(m.Header, "Nats-Time-Stamp"))
 	return s
 }
 
-// takeLast removes and returns the value that the server has added behind the publisher's.
-func takeLast(h nats.Header, name string) string {
+// popLastValue removes and returns the value that the server has added behind the publisher's.
+func popLastValue(h nats.Header, name string) string {
 	values := h[name]
 	switch len(values) {
 	case 0:

@@ -11,9 +11,9 @@ import (
 // A removal loads the blocks that have its messages. If that fails, nats-server takes it for a write error, and writes no more to the
 // stream until it is restarted. A failed read does no such harm, so a removal that can wait lets reads go first.
 
-// longestHold bounds how long failed reads hold up a stream's removals. Otherwise a message that is damaged for good would stop them
+// maxRemovalHold bounds how long failed reads hold up a stream's removals. Otherwise a message that is damaged for good would stop them
 // for ever. It is shorter than a new leader's recovery may take, which includes a removal.
-const longestHold = 20 * time.Second
+const maxRemovalHold = 20 * time.Second
 
 // Span says which messages of a stream a removal concerns.
 type Span struct {
@@ -32,13 +32,13 @@ func (w *Wire) Removable(ctx context.Context, stream string, s Span) error {
 	}
 	began := time.Now()
 	err := w.readEnds(ctx, stream, s)
-	if errors.Is(err, ErrUnreadable) && w.begunAfter(ctx, stream, s) {
+	if errors.Is(err, ErrUnreadable) && w.startsAfterSpan(ctx, stream, s) {
 		err = nil
 	}
 	if err == nil && time.Since(began) > AnswerWait {
 		err = errSlowReads
 	}
-	w.holds.note(stream, err, time.Now())
+	w.holds.recordCheck(stream, err, time.Now())
 	return err
 }
 
@@ -56,20 +56,20 @@ func (w *Wire) readEnds(ctx context.Context, stream string, s Span) error {
 	return err
 }
 
-// begunAfter reports whether a stream begins behind a span, as it does when a removal is repeated. Such a removal loads nothing.
-func (w *Wire) begunAfter(ctx context.Context, stream string, s Span) bool {
+// startsAfterSpan reports whether a stream begins behind a span, as it does when a removal is repeated. Such a removal loads nothing.
+func (w *Wire) startsAfterSpan(ctx context.Context, stream string, s Span) bool {
 	info, err := w.Info(ctx, stream, "", 0)
 	return err == nil && info.State.FirstSeq > s.Last
 }
 
-// holds has, for each stream whose removals are held up, the time at which one goes ahead regardless.
-type holds struct {
+// removalHolds has, for each stream whose removals are held up, the time at which one goes ahead regardless.
+type removalHolds struct {
 	mu    sync.Mutex
 	until map[string]time.Time
 }
 
 // expire ends a stream's hold if its time is up, and reports that.
-func (h *holds) expire(stream string, now time.Time) bool {
+func (h *removalHolds) expire(stream string, now time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	until, held := h.until[stream]
@@ -80,8 +80,8 @@ func (h *holds) expire(stream string, now time.Time) bool {
 	return true
 }
 
-// note takes the outcome of the reads before a removal.
-func (h *holds) note(stream string, err error, now time.Time) {
+// recordCheck takes the outcome of the reads before a removal.
+func (h *removalHolds) recordCheck(stream string, err error, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch _, held := h.until[stream]; {
@@ -89,7 +89,7 @@ func (h *holds) note(stream string, err error, now time.Time) {
 		delete(h.until, stream)
 	case held:
 	case errors.Is(err, ErrUnreadable):
-		h.until[stream] = now.Add(longestHold)
+		h.until[stream] = now.Add(maxRemovalHold)
 	default:
 		h.until[stream] = now
 	}

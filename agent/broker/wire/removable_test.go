@@ -47,7 +47,7 @@ func TestFailedReadsDoNotHoldRemovalsForEver(t *testing.T) {
 			t.Fatalf("%s: got %v, want %v", when, err, want)
 		}
 	}
-	age := func() { w.holds.until["S"] = w.holds.until["S"].Add(-longestHold / 2) }
+	age := func() { w.holds.until["S"] = w.holds.until["S"].Add(-maxRemovalHold / 2) }
 
 	store.Unreadable.Store(7)
 	want("while reads fail", ErrUnreadable)

@@ -52,7 +52,7 @@ func TestRequesterLimit(t *testing.T) {
 	var order []string
 	for range 10 {
 		q.mu.Lock()
-		flying := len(q.flight)
+		flying := len(q.inFlight)
 		q.mu.Unlock()
 		if flying > 3 {
 			t.Fatalf("%d are under way", flying)
@@ -120,7 +120,7 @@ func TestRequesterTimeout(t *testing.T) {
 		}
 	}
 	good := make(chan error, 1)
-	q.wait = patience
+	q.timeout = patience
 	q.Do(&nats.Msg{Subject: "echo"}, func(_ *nats.Msg, err error) { good <- err })
 	if err := wait(t, e.asked, "a request").Respond([]byte("x")); err != nil {
 		t.Fatal(err)
@@ -154,7 +154,7 @@ func TestRequesterDisconnected(t *testing.T) {
 	for range 5 {
 		q.Do(&nats.Msg{Subject: "echo"}, func(_ *nats.Msg, err error) { errs <- err })
 	}
-	q.disconnected()
+	q.failAll()
 	unknown, unavailable := 0, 0
 	for range 5 {
 		switch err := wait(t, errs, "an outcome"); {

@@ -9,42 +9,42 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// scanPage is how many messages one request of a scan brings.
-const scanPage = 5000
+// scanBatchSize is how many messages one request of a scan brings.
+const scanBatchSize = 5000
 
-// leaderTries is how often ScanAtLeader makes a consumer. A cluster puts each on a replica of its own choice.
-const leaderTries = 8
+// leaderScanTries is how often ScanAtLeader makes a consumer. A cluster puts each on a replica of its own choice.
+const leaderScanTries = 8
 
 // Scan hands the messages of a stream to f without their payloads, in order, until there are no more or f had most of them. from says
 // where to begin, and with which subjects. Errors wrap [ErrStreamMissing] or [ErrUnavailable].
-func (w *Wire) Scan(ctx context.Context, stream string, from jetstream.ConsumerConfig, most int, f func(*Stored)) error {
-	consumer, err := w.scanner(ctx, stream, from)
+func (w *Wire) Scan(ctx context.Context, stream string, from jetstream.ConsumerConfig, limit int, f func(*Stored)) error {
+	consumer, err := w.createScanConsumer(ctx, stream, from)
 	if err != nil {
 		return err
 	}
-	defer w.dismiss(consumer)
-	return scan(ctx, consumer, most, f)
+	defer w.deleteConsumer(consumer)
+	return scan(ctx, consumer, limit, f)
 }
 
 // ScanAtLeader is Scan for an index, which must not learn from a replica that holds other messages than the stream's leader. Describe
 // the stream with [Wire.Info] first.
-func (w *Wire) ScanAtLeader(ctx context.Context, stream string, from jetstream.ConsumerConfig, most int, f func(*Stored)) error {
-	for range leaderTries {
-		consumer, err := w.scanner(ctx, stream, from)
+func (w *Wire) ScanAtLeader(ctx context.Context, stream string, from jetstream.ConsumerConfig, limit int, f func(*Stored)) error {
+	for range leaderScanTries {
+		consumer, err := w.createScanConsumer(ctx, stream, from)
 		if err != nil {
 			return err
 		}
-		if at, on := w.lastLocation(stream), consumer.CachedInfo().Cluster; at.replicas <= 1 || on == nil || on.Leader == at.leader {
-			defer w.dismiss(consumer)
-			return scan(ctx, consumer, most, f)
+		if at, on := w.cachedLocation(stream), consumer.CachedInfo().Cluster; at.replicas <= 1 || on == nil || on.Leader == at.leader {
+			defer w.deleteConsumer(consumer)
+			return scan(ctx, consumer, limit, f)
 		}
-		w.dismiss(consumer)
+		w.deleteConsumer(consumer)
 	}
 	return Explain(ErrUnavailable, "no consumer could be created on the server that leads stream %s", stream)
 }
 
-// scanner makes the consumer of a scan.
-func (w *Wire) scanner(ctx context.Context, stream string, from jetstream.ConsumerConfig) (jetstream.Consumer, error) {
+// createScanConsumer makes the consumer of a scan.
+func (w *Wire) createScanConsumer(ctx context.Context, stream string, from jetstream.ConsumerConfig) (jetstream.Consumer, error) {
 	from.Description = "Fairlead reads headers"
 	from.AckPolicy, from.HeadersOnly, from.MemoryStorage, from.Replicas = jetstream.AckNonePolicy, true, true, 1
 	from.InactiveThreshold = 10 * time.Second // should this agent not come to delete it
@@ -58,22 +58,22 @@ func (w *Wire) scanner(ctx context.Context, stream string, from jetstream.Consum
 	return consumer, nil
 }
 
-// dismiss deletes a consumer, also when the context of its scan has ended.
-func (w *Wire) dismiss(consumer jetstream.Consumer) {
+// deleteConsumer deletes a consumer, also when the context of its scan has ended.
+func (w *Wire) deleteConsumer(consumer jetstream.Consumer) {
 	ctx, cancel := context.WithTimeout(context.Background(), AnswerWait)
 	defer cancel()
 	_ = w.JS.DeleteConsumer(ctx, consumer.CachedInfo().Stream, consumer.CachedInfo().Name)
 }
 
-func scan(ctx context.Context, consumer jetstream.Consumer, most int, f func(*Stored)) error {
+func scan(ctx context.Context, consumer jetstream.Consumer, limit int, f func(*Stored)) error {
 	stream := consumer.CachedInfo().Stream
 	delivered := uint64(0)
-	for left := consumer.CachedInfo().NumPending; left > 0 && most > 0; {
-		batch, err := consumer.Fetch(min(int(left), most, scanPage), jetstream.FetchMaxWait(AnswerWait))
+	for left := consumer.CachedInfo().NumPending; left > 0 && limit > 0; {
+		batch, err := consumer.Fetch(min(int(left), limit, scanBatchSize), jetstream.FetchMaxWait(AnswerWait))
 		if err != nil {
 			return fmt.Errorf("stream %s cannot be read: %w", stream, Translate(err))
 		}
-		before := most
+		before := limit
 		for m := range batch.Messages() {
 			meta, err := m.Metadata()
 			if err != nil {
@@ -83,7 +83,7 @@ func scan(ctx context.Context, consumer jetstream.Consumer, most int, f func(*St
 				return Explain(ErrUnavailable, "a message of stream %s was lost between NATS and the agent", stream)
 			}
 			f(&Stored{Subject: m.Subject(), Seq: meta.Sequence.Stream, Header: m.Headers(), Time: meta.Timestamp})
-			most--
+			limit--
 			if left = meta.NumPending; left == 0 {
 				return nil // what was removed meanwhile will not come
 			}
@@ -91,7 +91,7 @@ func scan(ctx context.Context, consumer jetstream.Consumer, most int, f func(*St
 		if err := errors.Join(batch.Error(), ctx.Err()); err != nil {
 			return fmt.Errorf("stream %s cannot be read: %w", stream, Translate(err))
 		}
-		if most == before {
+		if limit == before {
 			return Explain(ErrUnavailable, "NATS stopped sending messages before the end of stream %s", stream)
 		}
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/fairlead/fairlead/internal/bubble"
 )
 
-// electing plays a cluster that drops all requests about streams for a while. Afterwards, only creating and updating find the stream.
-func electing(t *testing.T, election time.Duration) *Wire {
+// electingCluster plays a cluster that drops all requests about streams for a while. Afterwards, only creating and updating find the stream.
+func electingCluster(t *testing.T, election time.Duration) *Wire {
 	t.Helper()
 	nc := bubble.StartNATS(t, func(o *server.Options) { o.JetStream = false }).Connect()
 	elected := time.Now().Add(election)
@@ -49,7 +49,7 @@ func TestRequestsAboutStreamsOutlastAnElection(t *testing.T) {
 			{election: time.Second, took: 5 * time.Second, err: context.DeadlineExceeded},
 		} {
 			bubble.Run(t, name, func(t *testing.T) {
-				w, ctx := electing(t, c.election), t.Context()
+				w, ctx := electingCluster(t, c.election), t.Context()
 				if c.limit > 0 {
 					var cancel context.CancelFunc
 					ctx, cancel = context.WithTimeout(ctx, c.limit)

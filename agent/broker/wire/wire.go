@@ -14,24 +14,24 @@ import (
 )
 
 const (
-	// deletesInFlight bounds the deletes that this agent has under way: the server shares few workers and one
+	// maxDeletesInFlight bounds the deletes that this agent has under way: the server shares few workers and one
 	// queue among all clients, and drops the whole queue when it overflows.
-	deletesInFlight = 192
-	// publishesInFlight bounds stored-but-not-confirmed publishes.
-	publishesInFlight = 4096
+	maxDeletesInFlight = 192
+	// maxPublishesInFlight bounds stored-but-not-confirmed publishes.
+	maxPublishesInFlight = 4096
 	// AnswerWait is how long one try of a small request may take.
 	AnswerWait = 2 * time.Second
 	// MarkerAge is how long the bucket keeps the marker of a deleted or expired record.
 	MarkerAge = 5 * time.Minute
-	// slowest is the slowest link over which large messages get through, in bytes a second.
-	slowest = 1 << 20
+	// minBytesPerSecond is the slowest link over which large messages get through, in bytes a second.
+	minBytesPerSecond = 1 << 20
 )
 
 // Wait is how long one try of a request may take that carries a payload of so many bytes, or asks for one: a second, and one more
 // for each MiB, but never less than [AnswerWait], which is that of all usual messages: when a server of a cluster dies, its
 // requests are tried again after that time, and work goes on. What takes longer would never be done, however often it is tried.
 func Wait(bytes int64) time.Duration {
-	return max(AnswerWait, time.Second+time.Duration(float64(bytes)/slowest*float64(time.Second)))
+	return max(AnswerWait, time.Second+time.Duration(float64(bytes)/minBytesPerSecond*float64(time.Second)))
 }
 
 // Wire is one agent's line to JetStream. Its exported fields do not change. It is safe for several goroutines.
@@ -41,37 +41,37 @@ type Wire struct {
 	// Writes is for what is stored, and for acknowledgements that are confirmed: 4,096 at a time.
 	Writes *Requester
 
-	deleting    chan struct{} // holds one for each delete under way
-	overwriting chan struct{} // holds one while a message is being overwritten
-	wanted      func(rights.Direction, string) rights.Permission
+	deleteSlots   chan struct{} // holds one for each delete under way
+	overwriteSlot chan struct{} // holds one while a message is being overwritten
+	permissionFor func(rights.Direction, string) rights.Permission
 
-	locations locations
-	holds     holds
+	locations locationCache
+	holds     removalHolds
 
 	refusedSubs subscriptionRefusals
 
-	mu      sync.Mutex
-	denials []denial            // what the server has refused this identity
-	asked   map[*asked]struct{} // calls that end when they are refused
+	mu           sync.Mutex
+	denials      []denial                  // what the server has refused this identity
+	pendingCalls map[*pendingCall]struct{} // calls that end when they are refused
 
 	optional map[optionalRight]int // requests under way that may be refused; guarded by mu
 }
 
 // New returns the line over a connection, which need not stand yet and stays the caller's. wanted says what is to be allowed for a
 // subject that the server refuses; it is asked from the connection's callbacks.
-func New(nc *nats.Conn, wanted func(rights.Direction, string) rights.Permission) (*Wire, error) {
-	return NewInDomain(nc, "", wanted)
+func New(nc *nats.Conn, permissionFor func(rights.Direction, string) rights.Permission) (*Wire, error) {
+	return NewInDomain(nc, "", permissionFor)
 }
 
 // NewInDomain is New for the JetStream of a domain.
-func NewInDomain(nc *nats.Conn, domain names.Domain, wanted func(rights.Direction, string) rights.Permission) (*Wire, error) {
+func NewInDomain(nc *nats.Conn, domain names.Domain, permissionFor func(rights.Direction, string) rights.Permission) (*Wire, error) {
 	conn, err := newConn(nc, domain)
 	if err != nil {
 		return nil, err
 	}
-	w := &Wire{NC: conn, JS: JetStream{conn}, wanted: wanted, deleting: make(chan struct{}, deletesInFlight), overwriting: make(chan struct{}, 1)}
+	w := &Wire{NC: conn, JS: JetStream{conn}, permissionFor: permissionFor, deleteSlots: make(chan struct{}, maxDeletesInFlight), overwriteSlot: make(chan struct{}, 1)}
 	w.holds.until = map[string]time.Time{}
-	if w.Writes, err = newRequester(conn, publishesInFlight, AnswerWait); err != nil {
+	if w.Writes, err = newRequester(conn, maxPublishesInFlight, AnswerWait); err != nil {
 		return nil, fmt.Errorf("the agent cannot subscribe to responses from NATS: %w", err)
 	}
 	return w, nil
@@ -90,8 +90,8 @@ func (w *Wire) MaxPayload() int64 {
 
 // Disconnected gives up all writes in flight: whether one was carried out is unknown. It is called when the connection is gone.
 func (w *Wire) Disconnected() {
-	w.refusedSubs.recent.Store(false) // the next connection sends all subscriptions again
-	w.Writes.disconnected()
+	w.refusedSubs.onCurrentConn.Store(false) // the next connection sends all subscriptions again
+	w.Writes.failAll()
 }
 
 // Close fails all writes, and refuses later ones. It can be called twice. The caller closes the connection.

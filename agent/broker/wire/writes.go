@@ -27,9 +27,9 @@ func Size(m *nats.Msg) int {
 }
 
 // CheckSize returns an error that wraps [ErrTooLarge] unless the server takes a message with some bytes to spare.
-func (w *Wire) CheckSize(m *nats.Msg, spare int) error {
-	if size, most := int64(Size(m)+spare), w.MaxPayload(); size > most {
-		return fmt.Errorf("%w: the payload has %d bytes, or %d with the headers, but the limit is %d", ErrTooLarge, len(m.Data), size, most)
+func (w *Wire) CheckSize(m *nats.Msg, headroom int) error {
+	if size, limit := int64(Size(m)+headroom), w.MaxPayload(); size > limit {
+		return fmt.Errorf("%w: the payload has %d bytes, or %d with the headers, but the limit is %d", ErrTooLarge, len(m.Data), size, limit)
 	}
 	return nil
 }
@@ -53,35 +53,35 @@ func (w *Wire) Write(m *nats.Msg, done func(PubAck, error)) {
 // Store writes m, which must carry an id, and repeats that while its outcome is unknown: as long as the stream remembers the id, which is
 // for a window, or, when that is 0, for longer than any repetition takes. done is called once, and must not block.
 func (w *Wire) Store(m *nats.Msg, window time.Duration, done func(PubAck, error)) {
-	s := &storing{wire: w, first: nats.Msg{Subject: m.Subject, Header: m.Header, Data: m.Data}, done: done}
+	s := &retryingWrite{wire: w, first: nats.Msg{Subject: m.Subject, Header: m.Header, Data: m.Data}, done: done}
 	if window > 0 { // the last try has to arrive within it
-		s.until = time.Now().Add(window - Wait(int64(len(m.Data))))
+		s.retryUntil = time.Now().Add(window - Wait(int64(len(m.Data))))
 	}
-	w.Write(&s.first, s.answered)
+	w.Write(&s.first, s.handleResult)
 }
 
-// storing is a message that [Wire.Store] writes. Each try has a copy: the requester sets its reply, and an earlier try may still be on its way.
-type storing struct {
-	wire    *Wire
-	first   nats.Msg
-	until   time.Time // for further tries; the zero time is no limit
-	unknown int       // tries whose outcome is unknown
-	done    func(PubAck, error)
+// retryingWrite is a message that [Wire.Store] writes. Each try has a copy: the requester sets its reply, and an earlier try may still be on its way.
+type retryingWrite struct {
+	wire         *Wire
+	first        nats.Msg
+	retryUntil   time.Time // for further tries; the zero time is no limit
+	unknownTries int       // tries whose outcome is unknown
+	done         func(PubAck, error)
 }
 
-// answered takes the outcome of a try.
-func (s *storing) answered(ack PubAck, err error) {
+// handleResult takes the outcome of a try.
+func (s *retryingWrite) handleResult(ack PubAck, err error) {
 	if errors.Is(err, ErrOutcomeUnknown) {
-		if s.unknown++; s.unknown < tries && (s.until.IsZero() || time.Now().Before(s.until)) && s.wire.Connected() {
-			s.wire.Write(&nats.Msg{Subject: s.first.Subject, Header: s.first.Header, Data: s.first.Data}, s.answered)
+		if s.unknownTries++; s.unknownTries < maxTries && (s.retryUntil.IsZero() || time.Now().Before(s.retryUntil)) && s.wire.Connected() {
+			s.wire.Write(&nats.Msg{Subject: s.first.Subject, Header: s.first.Header, Data: s.first.Data}, s.handleResult)
 			return
 		}
 	}
 	// Not being able to repeat a write does not say that the first one failed.
-	if s.unknown > 0 && errors.Is(err, ErrUnavailable) {
+	if s.unknownTries > 0 && errors.Is(err, ErrUnavailable) {
 		err = ErrOutcomeUnknown
 	}
-	ack.Repeated = s.unknown > 0 && ack.Duplicate
+	ack.Repeated = s.unknownTries > 0 && ack.Duplicate
 	s.done(ack, err)
 }
 
@@ -91,10 +91,10 @@ func Await[T any](ctx context.Context, start func(done func(T, error))) (T, erro
 		value T
 		err   error
 	}
-	over := make(chan outcome, 1)
-	start(func(value T, err error) { over <- outcome{value, err} })
+	result := make(chan outcome, 1)
+	start(func(value T, err error) { result <- outcome{value, err} })
 	select {
-	case o := <-over:
+	case o := <-result:
 		return o.value, o.err
 	case <-ctx.Done():
 		return *new(T), fmt.Errorf("%w: %w", ErrOutcomeUnknown, ctx.Err())

@@ -40,8 +40,8 @@ type takenExtra struct {
 	Isolation journal.Isolation `json:"isolation,omitempty"`
 }
 
-// rowResult returns the closest result that every leader understands. An older one would confirm an unknown result and do nothing.
-func rowResult(r queue.Result) queue.Result {
+// compatibleResult returns the closest result that every leader understands. An older one would confirm an unknown result and do nothing.
+func compatibleResult(r queue.Result) queue.Result {
 	if r == queue.Snooze || r == queue.TimedOut {
 		return queue.Nack
 	}
@@ -58,7 +58,7 @@ func requestJSON(r *leader.Request) []byte {
 		s := &r.Settle[i]
 		e := settleExtra{Row: uint(i), WholeKey: s.WholeKey, WholeQueue: s.WholeQueue, Cost: s.Cost, Output: []byte(s.Output), OutputDropped: s.OutputDropped}
 		e.Crashed, e.Witness, e.Stop = s.Crashed, s.Witness, s.Stop
-		if rowResult(s.Result) != s.Result {
+		if compatibleResult(s.Result) != s.Result {
 			e.Result = s.Result
 		}
 		if e.Result != "" || s.Cost != nil || s.Crashed || s.Stop != 0 || s.Output != "" || s.OutputDropped {
@@ -88,7 +88,7 @@ func answerJSON(a *leader.Answer) []byte {
 }
 
 // readExtras completes a request or an answer whose rows have been read.
-func readExtras(text []byte, said any) error {
+func readExtras(text []byte, body any) error {
 	if !bytes.Contains(text, []byte(`"x_`)) {
 		return nil
 	}
@@ -96,7 +96,7 @@ func readExtras(text []byte, said any) error {
 	if err := json.Unmarshal(text, &x); err != nil {
 		return err
 	}
-	switch said := said.(type) {
+	switch said := body.(type) {
 	case *leader.Request:
 		return x.completeRequest(said)
 	case *leader.Answer:

@@ -18,19 +18,19 @@ import (
 const (
 	fragmentMark   = "\x00\x01!" // request 0 with invalid JSON: no packet begins so
 	fragmentHeader = len(fragmentMark) + 3*binary.MaxVarintLen64
-	// fragmentWait is how long an incomplete packet is kept.
-	fragmentWait = 5 * time.Second
+	// fragmentTimeout is how long an incomplete packet is kept.
+	fragmentTimeout = 5 * time.Second
 )
 
 // publish sends one encoded packet. Errors need no handling: an agent that hears nothing asks again.
 func (w *World) publish(p *packet, data []byte) {
-	for _, piece := range fragment(data, w.MaxPayload()) {
+	for _, piece := range splitIntoFragments(data, w.MaxPayload()) {
 		_ = w.Wire.NC.PublishMsg(&nats.Msg{Subject: p.subject, Reply: p.reply, Data: piece})
 	}
 }
 
-// fragment returns the messages that carry a packet.
-func fragment(data []byte, limit int) (pieces [][]byte) {
+// splitIntoFragments returns the messages that carry a packet.
+func splitIntoFragments(data []byte, limit int) (pieces [][]byte) {
 	if len(data) <= limit {
 		return [][]byte{data}
 	}
@@ -45,10 +45,10 @@ func fragment(data []byte, limit int) (pieces [][]byte) {
 	return pieces
 }
 
-// fragments are the packets that have arrived in part. It is safe for several goroutines.
-type fragments struct {
-	mu   sync.Mutex
-	open map[uint64]partialPacket
+// reassembler are the packets that have arrived in part. It is safe for several goroutines.
+type reassembler struct {
+	mu      sync.Mutex
+	partial map[uint64]partialPacket
 }
 
 type partialPacket struct {
@@ -57,17 +57,17 @@ type partialPacket struct {
 }
 
 // join returns the packet that a message is or completes, or else nil. NATS keeps the order, so a gap means that the packet is lost.
-func (f *fragments) join(message []byte, now time.Time) []byte {
+func (f *reassembler) join(message []byte, now time.Time) []byte {
 	rest, ok := bytes.CutPrefix(message, []byte(fragmentMark))
 	if !ok {
 		return message
 	}
-	header := fields{rest: rest}
+	header := fieldReader{rest: rest}
 	id, offset, size := header.number(), header.number(), header.number()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	data := f.open[id].data
-	maps.DeleteFunc(f.open, func(other uint64, p partialPacket) bool { return other == id || now.Sub(p.at) > fragmentWait })
+	data := f.partial[id].data
+	maps.DeleteFunc(f.partial, func(other uint64, p partialPacket) bool { return other == id || now.Sub(p.at) > fragmentTimeout })
 	if offset != uint64(len(data)) {
 		return nil
 	}
@@ -75,9 +75,9 @@ func (f *fragments) join(message []byte, now time.Time) []byte {
 	if uint64(len(data)) >= size {
 		return data
 	}
-	if f.open == nil {
-		f.open = map[uint64]partialPacket{}
+	if f.partial == nil {
+		f.partial = map[uint64]partialPacket{}
 	}
-	f.open[id] = partialPacket{data, now}
+	f.partial[id] = partialPacket{data, now}
 	return nil
 }

@@ -12,9 +12,9 @@ import (
 func TestLargePacketsTravelInFragments(t *testing.T) {
 	const limit = 1000
 	whole := appendAnswer(nil, 1, &leader.Answer{Plan: string(bytes.Repeat([]byte("plan "), 700))}, limit)
-	var f fragments
+	var f reassembler
 	var got []byte
-	for _, piece := range fragment(whole, limit) {
+	for _, piece := range splitIntoFragments(whole, limit) {
 		if _, err := readPacket(piece, readAnswer); err == nil || len(piece) > limit || got != nil {
 			t.Fatalf("a fragment of %d bytes, which an older agent reads with error %v", len(piece), err)
 		}
@@ -23,7 +23,7 @@ func TestLargePacketsTravelInFragments(t *testing.T) {
 	if !bytes.Equal(got, whole) {
 		t.Errorf("%d of %d bytes arrived", len(got), len(whole))
 	}
-	for _, piece := range slices.Delete(fragment(whole, limit), 1, 2) {
+	for _, piece := range slices.Delete(splitIntoFragments(whole, limit), 1, 2) {
 		if f.join(piece, time.Now()) != nil {
 			t.Error("a packet with a gap arrived")
 		}
@@ -44,8 +44,8 @@ func TestPartsThatFitNeedNoFragments(t *testing.T) {
 
 func TestAWakeUpMayOvertakeItsAnswer(t *testing.T) {
 	woken := false
-	w := &World{asks: map[uint64]*ask{1: {done: func(*leader.Answer, error) {}, work: func() { woken = true }}}}
-	w.answer(1, nil)
+	w := &World{pending: map[uint64]*pendingRequest{1: {done: func(*leader.Answer, error) {}, work: func() { woken = true }}}}
+	w.dispatchAnswer(1, nil)
 	if !woken {
 		t.Error("the wake-up was dropped")
 	}

@@ -38,7 +38,7 @@ func (w *World) Append(last uint64, record []byte, done func(uint64, error)) {
 			case 10054:
 				err = leader.ErrTooLarge
 			case 10077:
-				err = storeRefusal(ack.Error.Description)
+				err = classifyStoreError(ack.Error.Description)
 			default:
 				err = errors.New(ack.Error.Description)
 			}
@@ -47,8 +47,8 @@ func (w *World) Append(last uint64, record []byte, done func(uint64, error)) {
 	})
 }
 
-// storeRefusal tells the limits of a stream from a failing disk: only the description differs.
-func storeRefusal(description string) error {
+// classifyStoreError tells the limits of a stream from a failing disk: only the description differs.
+func classifyStoreError(description string) error {
 	kind := leader.ErrNoRoom
 	if strings.HasPrefix(description, "maximum ") {
 		kind = leader.ErrAtLimit
@@ -58,15 +58,15 @@ func storeRefusal(description string) error {
 
 // Last implements leader.World.
 func (w *World) Last(done func([]byte, uint64, error)) {
-	w.get(w.Names.Journal(w.name), wire.Look{Last: w.Names.JournalSubject(w.name)}, func(s *wire.Stored, err error) { record(s, err, done) })
+	w.getMessage(w.Names.Journal(w.name), wire.Look{Last: w.Names.JournalSubject(w.name)}, func(s *wire.Stored, err error) { passRecord(s, err, done) })
 }
 
 // Next implements leader.World.
 func (w *World) Next(after uint64, done func([]byte, uint64, error)) {
-	w.get(w.Names.Journal(w.name), wire.Look{Seq: after + 1, Filter: w.Names.JournalSubject(w.name)}, func(s *wire.Stored, err error) { record(s, err, done) })
+	w.getMessage(w.Names.Journal(w.name), wire.Look{Seq: after + 1, Filter: w.Names.JournalSubject(w.name)}, func(s *wire.Stored, err error) { passRecord(s, err, done) })
 }
 
-func record(s *wire.Stored, err error, done func([]byte, uint64, error)) {
+func passRecord(s *wire.Stored, err error, done func([]byte, uint64, error)) {
 	if s == nil {
 		done(nil, 0, err)
 		return
@@ -74,15 +74,15 @@ func record(s *wire.Stored, err error, done func([]byte, uint64, error)) {
 	done(s.Data, s.Seq, err)
 }
 
-// recordsAtATime is how many records are read at the same time. Each can have half a megabyte.
-const recordsAtATime = 64
+// recordReadConcurrency is how many records are read at the same time. Each can have half a megabyte.
+const recordReadConcurrency = 64
 
 // Records implements leader.World.
 func (w *World) Records(from, to uint64, done func([]leader.Raw, error)) {
 	var records []leader.Raw
-	w.background(func(err error) { done(records, streamError(err)) }, func(ctx context.Context) (err error) {
+	w.runInBackground(func(err error) { done(records, streamError(err)) }, func(ctx context.Context) (err error) {
 		if from > 0 {
-			records, err = w.consecutive(ctx, from, to)
+			records, err = w.readConsecutiveRecords(ctx, from, to)
 		}
 		if len(records) > 0 || err != nil {
 			return err
@@ -95,15 +95,15 @@ func (w *World) Records(from, to uint64, done func([]leader.Raw, error)) {
 	})
 }
 
-// consecutive reads records up to the first one that is missing.
-func (w *World) consecutive(ctx context.Context, from, to uint64) (records []leader.Raw, err error) {
-	list := make([]*wire.Stored, min(to-from+1, recordsAtATime))
+// readConsecutiveRecords reads records up to the first one that is missing.
+func (w *World) readConsecutiveRecords(ctx context.Context, from, to uint64) (records []leader.Raw, err error) {
+	list := make([]*wire.Stored, min(to-from+1, recordReadConcurrency))
 	errs := make([]error, len(list))
-	var open sync.WaitGroup
+	var reads sync.WaitGroup
 	for i := range list {
-		open.Go(func() { list[i], errs[i] = w.Wire.Read(ctx, w.Names.Journal(w.name), wire.Look{Seq: from + uint64(i)}) })
+		reads.Go(func() { list[i], errs[i] = w.Wire.Read(ctx, w.Names.Journal(w.name), wire.Look{Seq: from + uint64(i)}) })
 	}
-	open.Wait()
+	reads.Wait()
 	for i, s := range list {
 		if s == nil {
 			return records, errs[i]
@@ -115,7 +115,7 @@ func (w *World) consecutive(ctx context.Context, from, to uint64) (records []lea
 
 // Trim implements leader.World.
 func (w *World) Trim(before uint64, done func(error)) {
-	w.background(done, func(ctx context.Context) error {
+	w.runInBackground(done, func(ctx context.Context) error {
 		_, err := w.Wire.Purge(ctx, w.Names.Journal(w.name), before, "")
 		return err
 	})
@@ -123,7 +123,7 @@ func (w *World) Trim(before uint64, done func(error)) {
 
 // MakeJournal implements leader.World.
 func (w *World) MakeJournal(done func(error)) {
-	w.background(done, func(ctx context.Context) error {
+	w.runInBackground(done, func(ctx context.Context) error {
 		if w.Streams.Fixed {
 			return errors.New("this agent may not create streams, because it runs with --no-setup: run fairlead setup")
 		}
@@ -131,10 +131,10 @@ func (w *World) MakeJournal(done func(error)) {
 	})
 }
 
-// background runs a function that waits for the server, and then calls done on the member's goroutine.
-func (w *World) background(done func(error), do func(context.Context) error) {
+// runInBackground runs a function that waits for the server, and then calls done on the member's goroutine.
+func (w *World) runInBackground(done func(error), do func(context.Context) error) {
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), readWait)
+		ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 		defer cancel()
 		err := do(ctx)
 		w.loop.Post(func() { done(err) })

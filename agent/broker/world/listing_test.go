@@ -26,7 +26,7 @@ func TestASlowListingSucceedsOnARetry(t *testing.T) {
 		}
 		nc := natstest.Bare(t, 0)
 		_, err := nc.Subscribe("$JS.API.STREAM.INFO.FL_Q_q", func(m *nats.Msg) {
-			time.AfterFunc(readWait+time.Second, func() { _ = m.Respond([]byte(`{"state":{"subjects":{"fl.q.q.p0.a":7}}}`)) })
+			time.AfterFunc(readTimeout+time.Second, func() { _ = m.Respond([]byte(`{"state":{"subjects":{"fl.q.q.p0.a":7}}}`)) })
 		})
 		check(err)
 		line, err := wire.New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} })

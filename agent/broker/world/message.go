@@ -14,21 +14,21 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// message converts a stored message into one of the queue, with the stored one as its content.
-func (w *World) message(s *wire.Stored) *queue.Message {
+// toQueueMessage converts a stored message into one of the queue, with the stored one as its content.
+func (w *World) toQueueMessage(s *wire.Stored) *queue.Message {
 	q := w.Parse(s)
 	q.Content = &nats.Msg{Subject: s.Subject, Header: s.Header, Data: s.Data}
 	return q
 }
 
-// announced converts the notice of a new message. It has its content only if this agent has just published it.
-func (w *World) announced(subject string, h nats.Header) *queue.Message {
+// parseNotice converts the notice of a new message. It has its content only if this agent has just published it.
+func (w *World) parseNotice(subject string, h nats.Header) *queue.Message {
 	at := markOf(h)
 	s := &wire.Stored{Subject: subject, Seq: at.Seq, Time: at.At, Header: h}
 	size := payloadSize(s)
 	if data, ok := w.Recent.take(h, subject, size); ok {
 		s.Data = data
-		return w.message(s)
+		return w.toQueueMessage(s)
 	}
 	m := w.Parse(s)
 	m.Size += size
@@ -37,7 +37,7 @@ func (w *World) announced(subject string, h nats.Header) *queue.Message {
 
 // Parse returns a stored message as the queue sees it, without its content. It is safe for several goroutines.
 func (w *World) Parse(s *wire.Stored) *queue.Message {
-	header, own := surveyHeaders(s.Header)
+	header, own := measureHeaders(s.Header)
 	q := &queue.Message{
 		Seq: s.Seq, Stored: s.Time, Line: strings.TrimPrefix(s.Subject, w.Names.SubjectPrefix(w.name)), Size: len(s.Data) + max(512, header),
 	}
@@ -48,9 +48,9 @@ func (w *World) Parse(s *wire.Stored) *queue.Message {
 	if own {
 		fields := headers.ReadOwn(s.Header)
 		applyFields(q, &fields)
-		w.heedPlainPublisher(&def, q, s.Header)
+		w.applyPlainHeaders(&def, q, s.Header)
 	}
-	w.warnOfKeyFrom(&def, q, s.Header)
+	w.warnIfKeyFromIgnored(&def, q, s.Header)
 	if ttl := def.TTL; ttl > 0 && q.Expires.IsZero() {
 		q.Expires, q.ByQueue = s.Time.Add(ttl), true // of a raw publisher, or from before the queue had a TTL
 	}
@@ -68,8 +68,8 @@ func applyFields(q *queue.Message, f *headers.Fields) {
 	}
 }
 
-// surveyHeaders returns about how many bytes headers take, and whether any of them is a Fairlead-* one.
-func surveyHeaders(h nats.Header) (size int, own bool) {
+// measureHeaders returns about how many bytes headers take, and whether any of them is a Fairlead-* one.
+func measureHeaders(h nats.Header) (size int, own bool) {
 	for name, values := range h {
 		own = own || headers.IsOwn(name)
 		for _, value := range values {
@@ -84,6 +84,6 @@ func payloadSize(s *wire.Stored) int {
 	if len(s.Data) > 0 {
 		return len(s.Data)
 	}
-	n, _ := strconv.Atoi(lastOf(s.Header["Nats-Msg-Size"]))
+	n, _ := strconv.Atoi(lastValue(s.Header["Nats-Msg-Size"]))
 	return n
 }

@@ -25,14 +25,14 @@ type packet struct {
 }
 
 const (
-	// fullPacket is the size from which on the next part goes into a message of its own.
-	fullPacket = 64 << 10
-	// farPayload is the largest payload that travels with an answer.
-	farPayload = 64 << 10
+	// packetFlushSize is the size from which on the next part goes into a message of its own.
+	packetFlushSize = 64 << 10
+	// maxInlinePayload is the largest payload that travels with an answer.
+	maxInlinePayload = 64 << 10
 )
 
-// say adds a part to a packet, which is sent when everything that has arrived by now was handled.
-func (w *World) say(p *packet, part func([]byte) []byte) {
+// addPart adds a part to a packet, which is sent when everything that has arrived by now was handled.
+func (w *World) addPart(p *packet, part func([]byte) []byte) {
 	if p.parts = append(p.parts, part); len(p.parts) == 1 {
 		w.loop.Soon(func() { w.send(p) })
 	}
@@ -52,7 +52,7 @@ func (p *packet) split(b []byte, limit int, send func([]byte)) []byte {
 			send(b[:before])
 			b = append(b[:0], b[before:]...)
 		}
-		if len(b) >= fullPacket || i == len(p.parts)-1 {
+		if len(b) >= packetFlushSize || i == len(p.parts)-1 {
 			send(b)
 			b = b[:0]
 		}
@@ -93,7 +93,7 @@ func appendRequest(b []byte, id uint64, r *leader.Request) []byte {
 		b = binary.AppendUvarint(b, s.Seq)
 		b = appendText(b, s.Boot)
 		b = binary.AppendUvarint(b, s.Take)
-		b = appendText(b, rowResult(s.Result))
+		b = appendText(b, compatibleResult(s.Result))
 		b = binary.AppendUvarint(b, uint64(s.Delay))
 		b = appendText(b, s.Reason)
 		b = binary.AppendUvarint(b, s.Fence)
@@ -103,11 +103,11 @@ func appendRequest(b []byte, id uint64, r *leader.Request) []byte {
 	return b
 }
 
-// appendWork says that there is work, to who had a request answered with nothing.
-func appendWork(b []byte, id uint64) []byte { return appendText(binary.AppendUvarint(b, id), "") }
+// appendWakeup says that there is work, to who had a request answered with nothing.
+func appendWakeup(b []byte, id uint64) []byte { return appendText(binary.AppendUvarint(b, id), "") }
 
 // appendAnswer writes an answer. Where the packet has more than most bytes, further payloads do not travel with it.
-func appendAnswer(b []byte, id uint64, a *leader.Answer, most int) []byte {
+func appendAnswer(b []byte, id uint64, a *leader.Answer, maxBytes int) []byte {
 	text := answerJSON(a)
 	b = appendText(binary.AppendUvarint(b, id), text)
 	b = binary.AppendUvarint(b, uint64(a.Term))
@@ -128,14 +128,14 @@ func appendAnswer(b []byte, id uint64, a *leader.Answer, most int) []byte {
 		b = binary.AppendUvarint(b, uint64(t.Level))
 		b = appendText(b, t.Key)
 		b = binary.AppendUvarint(b, uint64(t.Attempt))
-		b = appendContent(b, t.Content.(*nats.Msg), most)
+		b = appendContent(b, t.Content.(*nats.Msg), maxBytes)
 	}
 	return b
 }
 
 // appendContent writes headers and payload. A large payload is to be read from the stream, and so is what has no room any more.
-func appendContent(b []byte, m *nats.Msg, most int) []byte {
-	if len(m.Data) > farPayload || len(b)+len(m.Data) > most {
+func appendContent(b []byte, m *nats.Msg, maxBytes int) []byte {
+	if len(m.Data) > maxInlinePayload || len(b)+len(m.Data) > maxBytes {
 		return appendFlag(b, false)
 	}
 	b = appendFlag(b, true)
@@ -148,26 +148,26 @@ func appendContent(b []byte, m *nats.Msg, most int) []byte {
 	return appendFlag(b, false)
 }
 
-// fields reads what a packet has, in the order in which it was written. Behind the end there is nothing but zeros.
-type fields struct {
-	rest []byte
-	cut  bool // something was missing
+// fieldReader reads what a packet has, in the order in which it was written. Behind the end there is nothing but zeros.
+type fieldReader struct {
+	rest      []byte
+	truncated bool // something was missing
 }
 
-func (f *fields) number() uint64 {
+func (f *fieldReader) number() uint64 {
 	n, size := binary.Uvarint(f.rest)
 	if size <= 0 {
-		f.rest, f.cut = nil, true
+		f.rest, f.truncated = nil, true
 		return 0
 	}
 	f.rest = f.rest[size:]
 	return n
 }
 
-func (f *fields) bytes() []byte {
+func (f *fieldReader) bytes() []byte {
 	n := f.number()
 	if n > uint64(len(f.rest)) {
-		f.rest, f.cut = nil, true
+		f.rest, f.truncated = nil, true
 		return nil
 	}
 	b := f.rest[:n:n]
@@ -175,15 +175,15 @@ func (f *fields) bytes() []byte {
 	return b
 }
 
-func (f *fields) text() string { return string(f.bytes()) }
+func (f *fieldReader) text() string { return string(f.bytes()) }
 
-func (f *fields) flag() bool { return f.number() == 1 }
+func (f *fieldReader) flag() bool { return f.number() == 1 }
 
-func (f *fields) time() time.Time { return time.Unix(int64(f.number()), int64(f.number())).UTC() }
+func (f *fieldReader) time() time.Time { return time.Unix(int64(f.number()), int64(f.number())).UTC() }
 
 // each calls read as many times as the next field says.
-func (f *fields) each(read func()) {
-	for n := f.number(); n > 0 && !f.cut; n-- {
+func (f *fieldReader) each(read func()) {
+	for n := f.number(); n > 0 && !f.truncated; n-- {
 		read()
 	}
 }
@@ -191,35 +191,35 @@ func (f *fields) each(read func()) {
 // part is a request or an answer, with the number of the request. An answer is nil when it says that there is work.
 type part[T any] struct {
 	id   uint64
-	said *T
+	body *T
 }
 
 var errPacket = errors.New("a message from another agent is truncated, or comes from another version of Fairlead")
 
 // readPacket reads the parts of a packet. rows reads what is written field by field.
-func readPacket[T any](data []byte, rows func(*fields, *T)) (parts []part[T], err error) {
-	f := &fields{rest: data}
+func readPacket[T any](data []byte, rows func(*fieldReader, *T)) (parts []part[T], err error) {
+	f := &fieldReader{rest: data}
 	for len(f.rest) > 0 {
 		p := part[T]{id: f.number()}
 		if text := f.bytes(); len(text) > 0 {
-			p.said = new(T)
-			if err := json.Unmarshal(text, p.said); err != nil {
+			p.body = new(T)
+			if err := json.Unmarshal(text, p.body); err != nil {
 				return nil, err
 			}
-			rows(f, p.said)
-			if err := readExtras(text, p.said); err != nil {
+			rows(f, p.body)
+			if err := readExtras(text, p.body); err != nil {
 				return nil, err
 			}
 		}
 		parts = append(parts, p)
 	}
-	if f.cut {
+	if f.truncated {
 		return nil, errPacket
 	}
 	return parts, nil
 }
 
-func readRequest(f *fields, r *leader.Request) {
+func readRequest(f *fieldReader, r *leader.Request) {
 	r.Term, r.Boot = int64(f.number()), f.text()
 	if f.flag() {
 		r.Take = &leader.Take{No: f.number(), Max: int(f.number()), Fence: f.number(), After: f.number(), Sure: f.flag()}
@@ -232,7 +232,7 @@ func readRequest(f *fields, r *leader.Request) {
 	})
 }
 
-func readAnswer(f *fields, a *leader.Answer) {
+func readAnswer(f *fieldReader, a *leader.Answer) {
 	a.Term, a.Leader, a.State, a.Tight = int64(f.number()), f.text(), leader.State(f.text()), f.flag()
 	f.each(func() { a.Statuses = append(a.Statuses, queue.Status(f.text())) })
 	f.each(func() {
@@ -245,7 +245,7 @@ func readAnswer(f *fields, a *leader.Answer) {
 	})
 }
 
-func readContent(f *fields) *nats.Msg {
+func readContent(f *fieldReader) *nats.Msg {
 	m := &nats.Msg{Data: f.bytes()}
 	for f.flag() {
 		if m.Header == nil {

@@ -23,7 +23,7 @@ func TestPacketsFit(t *testing.T) {
 	for i := range r.Settle {
 		r.Settle[i] = queue.Settlement{Seq: math.MaxUint64, Delivery: journal.Delivery{Boot: strings.Repeat("b", 30), Take: math.MaxUint64}, Reason: strings.Repeat("x", 1024)}
 	}
-	if n := len(appendRequest(make([]byte, fullPacket), 1, &r)); n > usual {
+	if n := len(appendRequest(make([]byte, packetFlushSize), 1, &r)); n > usual {
 		t.Errorf("a request has %d bytes", n)
 	}
 	for range 1000 { // of little payload
@@ -31,7 +31,7 @@ func TestPacketsFit(t *testing.T) {
 	}
 	packet := appendAnswer(nil, 1, &a, usual/4*3)
 	got, err := readPacket(packet, readAnswer)
-	if err != nil || len(got[0].said.Taken) != 1000 || got[0].said.Taken[0].Content == nil || len(packet) > usual {
+	if err != nil || len(got[0].body.Taken) != 1000 || got[0].body.Taken[0].Content == nil || len(packet) > usual {
 		t.Errorf("an answer has %d bytes, %v", len(packet), err)
 	}
 }
@@ -56,11 +56,11 @@ func TestPackets(t *testing.T) {
 		}}
 	}
 	want := taken("payload")
-	checkPacket(t, readAnswer, appendAnswer(appendWork(nil, 2), 3, want, usual), []part[leader.Answer]{{2, nil}, {3, want}})
+	checkPacket(t, readAnswer, appendAnswer(appendWakeup(nil, 2), 3, want, usual), []part[leader.Answer]{{2, nil}, {3, want}})
 
 	want = taken("")
 	want.Taken[1].Content = nil
-	checkPacket(t, readAnswer, appendAnswer(nil, 3, taken(strings.Repeat("x", farPayload+1)), usual), []part[leader.Answer]{{3, want}})
+	checkPacket(t, readAnswer, appendAnswer(nil, 3, taken(strings.Repeat("x", maxInlinePayload+1)), usual), []part[leader.Answer]{{3, want}})
 }
 
 // Agents of neighbouring releases work together, so what they say stays as it is. It changed last after 0.1.0.
@@ -85,7 +85,7 @@ func TestPacketsOfOtherReleases(t *testing.T) {
 	checkPacket(t, readAnswer, []byte(answer), []part[leader.Answer]{{1, &a}})
 }
 
-func checkPacket[T any](t *testing.T, rows func(*fields, *T), packet []byte, want []part[T]) {
+func checkPacket[T any](t *testing.T, rows func(*fieldReader, *T), packet []byte, want []part[T]) {
 	t.Helper()
 	if got, err := readPacket(packet, rows); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)

@@ -16,9 +16,9 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// heedPlainPublisher applies the Fairlead-* headers that an agent would have translated before storing
+// applyPlainHeaders applies the Fairlead-* headers that an agent would have translated before storing
 // the message, and warns of each one that has no effect. The message is delivered either way.
-func (w *World) heedPlainPublisher(def *config.Queue, m *queue.Message, h nats.Header) {
+func (w *World) applyPlainHeaders(def *config.Queue, m *queue.Message, h nats.Header) {
 	var ttl time.Duration
 	for name, values := range h {
 		if len(values) == 0 || !headers.IsOwn(name) {
@@ -38,13 +38,13 @@ func (w *World) heedPlainPublisher(def *config.Queue, m *queue.Message, h nats.H
 		case strings.EqualFold(name, headers.LockLimit) && m.Lock == "":
 			err = errors.New("a lock limit needs a Fairlead-Lock header too")
 		case strings.EqualFold(name, headers.Plan):
-			m.Plan, err = planNamed(def, m.Plan)
+			m.Plan, err = resolvePlan(def, m.Plan)
 		}
 		if err == nil && len(values) > 1 {
 			err = errors.New("the header is given more than once, and only the first value counts")
 		}
 		if err != nil {
-			w.warnOfHeader(m.Seq, name, values[0], err)
+			w.warnIgnoredHeader(m.Seq, name, values[0], err)
 		}
 	}
 	if end := m.Stored.Add(ttl); ttl > 0 && (m.Expires.IsZero() || end.Before(m.Expires)) {
@@ -52,16 +52,16 @@ func (w *World) heedPlainPublisher(def *config.Queue, m *queue.Message, h nats.H
 	}
 }
 
-// warnOfKeyFrom warns of a message that has no key only because it did not come through an agent.
-func (w *World) warnOfKeyFrom(def *config.Queue, m *queue.Message, h nats.Header) {
+// warnIfKeyFromIgnored warns of a message that has no key only because it did not come through an agent.
+func (w *World) warnIfKeyFromIgnored(def *config.Queue, m *queue.Message, h nats.Header) {
 	// Agents give every message a Nats-Msg-Id, and warn by themselves.
 	if def.FairShare.KeyFrom != nil && h.Get(headers.MsgID) == "" && queue.AddressOf(def, m.Line).Key == "" {
 		w.Log.Warn("fair_share.key_from of queue "+w.name+" does not apply to jobs from plain NATS publishers: put the tenant into the subject", "queue", w.name, "seq", m.Seq)
 	}
 }
 
-// planNamed returns a plan's name as the queue spells it. An unknown name is kept, for a definition that is yet to come.
-func planNamed(def *config.Queue, name string) (string, error) {
+// resolvePlan returns a plan's name as the queue spells it. An unknown name is kept, for a definition that is yet to come.
+func resolvePlan(def *config.Queue, name string) (string, error) {
 	if _, ok := def.Plans[name]; ok {
 		return name, nil
 	}
@@ -73,8 +73,8 @@ func planNamed(def *config.Queue, name string) (string, error) {
 	return plans[i], nil
 }
 
-// warnOfHeader logs once in a while for each queue and header. Names that publishers make up count as one, so they cannot flood the log.
-func (w *World) warnOfHeader(seq uint64, name, value string, why error) {
+// warnIgnoredHeader logs once in a while for each queue and header. Names that publishers make up count as one, so they cannot flood the log.
+func (w *World) warnIgnoredHeader(seq uint64, name, value string, why error) {
 	which := strings.ToLower(name)
 	if errors.Is(why, headers.ErrUnknown) || strings.Count(name, "-") > 1 && !strings.EqualFold(name, headers.LockLimit) {
 		which = "fairlead-*"

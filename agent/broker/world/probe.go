@@ -15,12 +15,12 @@ import (
 // all of them miss a particular one less than once in 100,000 times.
 const replicaProbes = 32
 
-var errReplicaAway = errors.New("a replica of the stream is offline or behind")
+var errReplicaUnavailable = errors.New("a replica of the stream is offline or behind")
 
 // Locate implements leader.World.
 func (w *World) Locate(seq uint64, done func(leader.Location, error)) {
 	var found leader.Location
-	w.background(func(err error) { done(found, err) }, func(ctx context.Context) (err error) {
+	w.runInBackground(func(err error) { done(found, err) }, func(ctx context.Context) (err error) {
 		found, err = w.locate(ctx, seq)
 		return err
 	})
@@ -39,22 +39,22 @@ func (w *World) locate(ctx context.Context, seq uint64) (leader.Location, error)
 		if err != nil {
 			return leader.Nowhere, err
 		}
-		if lastOf(answer.Header["Nats-Stream"]) == stream { // a mirror gives its own name, and an answer without a message none
+		if lastValue(answer.Header["Nats-Stream"]) == stream { // a mirror gives its own name, and an answer without a message none
 			return leader.OnlyOnReplica, nil
 		}
 	}
-	return leader.Nowhere, w.allReplicasAnswer(ctx, stream)
+	return leader.Nowhere, w.checkReplicasCurrent(ctx, stream)
 }
 
-// allReplicasAnswer returns an error if a replica takes no part in direct reads just now.
-func (w *World) allReplicasAnswer(ctx context.Context, stream string) error {
+// checkReplicasCurrent returns an error if a replica takes no part in direct reads just now.
+func (w *World) checkReplicasCurrent(ctx context.Context, stream string) error {
 	s, err := w.Wire.Stream(ctx, stream)
 	if err != nil || s.CachedInfo().Cluster == nil {
 		return err
 	}
 	for _, replica := range s.CachedInfo().Cluster.Replicas {
 		if replica.Offline || !replica.Current {
-			return errReplicaAway
+			return errReplicaUnavailable
 		}
 	}
 	return nil

@@ -12,19 +12,19 @@ import (
 )
 
 const (
-	// recentJobs and recentBytes bound how many payloads are kept, and the size of each. A notice follows its publish within a round
+	// recentSlots and maxRecentPayload bound how many payloads are kept, and the size of each. A notice follows its publish within a round
 	// trip, and a larger payload takes longer to publish than to read.
-	recentJobs  = 64
-	recentBytes = 8 << 10
+	recentSlots      = 64
+	maxRecentPayload = 8 << 10
 )
 
 // Recent holds the payloads that this agent has just published, so that a leader in the same process need not read them back. The zero
 // value is empty. It is safe for several goroutines.
 type Recent struct {
-	kept atomic.Int32 // slots in use; it spares the notices of a batch the lock
+	used atomic.Int32 // slots in use; it spares the notices of a batch the lock
 
 	mu    sync.Mutex
-	slots [recentJobs]recentJob
+	slots [recentSlots]recentJob
 }
 
 type recentJob struct {
@@ -35,13 +35,13 @@ type recentJob struct {
 var recentSeed = maphash.MakeSeed()
 
 func (r *Recent) slot(id string) *recentJob {
-	return &r.slots[maphash.String(recentSeed, id)%recentJobs]
+	return &r.slots[maphash.String(recentSeed, id)%recentSlots]
 }
 
 // Keep copies the payload of a message that is about to be published, and may drop another one. No other message may ever have its id:
 // two publishers can give one id to different payloads, and only one of them is stored.
 func (r *Recent) Keep(id, subject string, data []byte) {
-	if len(data) > recentBytes {
+	if len(data) > maxRecentPayload {
 		return
 	}
 	job := recentJob{id, subject, bytes.Clone(data)}
@@ -49,14 +49,14 @@ func (r *Recent) Keep(id, subject string, data []byte) {
 	defer r.mu.Unlock()
 	slot := r.slot(id)
 	if slot.id == "" {
-		r.kept.Add(1)
+		r.used.Add(1)
 	}
 	*slot = job
 }
 
 // take returns the payload of a message that a notice describes, if it is here, and forgets it. r may be nil.
 func (r *Recent) take(h nats.Header, subject string, size int) ([]byte, bool) {
-	if r == nil || r.kept.Load() == 0 {
+	if r == nil || r.used.Load() == 0 {
 		return nil, false
 	}
 	id := h.Get(headers.MsgID)
@@ -68,6 +68,6 @@ func (r *Recent) take(h nats.Header, subject string, size int) ([]byte, bool) {
 		return nil, false
 	}
 	*slot = recentJob{}
-	r.kept.Add(-1)
+	r.used.Add(-1)
 	return job.data, true
 }

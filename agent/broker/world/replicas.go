@@ -17,10 +17,10 @@ import (
 const (
 	// runGap is the distance between two stored times that ends a run. No cluster restarts and elects a leader in less.
 	runGap = 500 * time.Millisecond
-	// checksAtATime bounds the questions to the stream's leader that one read has under way.
-	checksAtATime = 16
-	// distrustFor is how long only the stream's leader is read after a replica was found to differ.
-	distrustFor = 10 * time.Minute
+	// checkConcurrency bounds the questions to the stream's leader that one read has under way.
+	checkConcurrency = 16
+	// replicaDistrustPeriod is how long only the stream's leader is read after a replica was found to differ.
+	replicaDistrustPeriod = 10 * time.Minute
 )
 
 var (
@@ -38,24 +38,24 @@ func runEnds(messages []*queue.Message) (ends []*queue.Message) {
 	return ends
 }
 
-// onlyLeader reports whether a read is to be sent to the stream's leader: its answer for one message costs no more than a replica's
+// shouldReadAtLeader reports whether a read is to be sent to the stream's leader: its answer for one message costs no more than a replica's
 // answer and the check.
-func (w *World) onlyLeader(x *reading) bool {
+func (w *World) shouldReadAtLeader(x *pendingRead) bool {
 	if !x.Stored.IsZero() || w.replicas.Load() == 1 {
 		return false
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return x.single() || time.Since(w.diverged) < distrustFor
+	return x.isSingle() || time.Since(w.divergedAt) < replicaDistrustPeriod
 }
 
-// vouched calls then if the messages of a read are those of the stream. Otherwise it drops them, and asks the stream's leader.
-func (w *World) vouched(x *reading, then func()) {
+// verifyRead calls then if the messages of a read are those of the stream. Otherwise it drops them, and asks the stream's leader.
+func (w *World) verifyRead(x *pendingRead, then func()) {
 	switch {
 	case len(x.messages) == 0:
 		then()
 	case !x.Stored.IsZero() && !x.messages[0].Stored.Equal(x.Stored):
-		w.readAgain(x)
+		w.rereadAtLeader(x)
 	case !x.Stored.IsZero() || w.replicas.Load() == 1:
 		then()
 	default:
@@ -64,22 +64,22 @@ func (w *World) vouched(x *reading, then func()) {
 				then()
 				return
 			}
-			w.readAgain(x)
+			w.rereadAtLeader(x)
 		}()
 	}
 }
 
-func (w *World) readAgain(x *reading) {
+func (w *World) rereadAtLeader(x *pendingRead) {
 	x.messages, x.next = nil, x.From
-	w.confirm(x)
+	w.finishAtLeader(x)
 }
 
 // agreesWithLeader blocks. It is also false when the stream's leader does not answer.
 func (w *World) agreesWithLeader(messages []*queue.Message) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), readWait)
+	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
 	checks, ctx := errgroup.WithContext(ctx)
-	checks.SetLimit(checksAtATime)
+	checks.SetLimit(checkConcurrency)
 	for _, m := range runEnds(messages) {
 		checks.Go(func() error {
 			s, err := w.Wire.Read(ctx, w.Names.Stream(w.name), wire.Look{Seq: m.Seq})
@@ -99,7 +99,7 @@ func (w *World) agreesWithLeader(messages []*queue.Message) bool {
 		w.Log.Warn("a replica of the queue's stream holds other jobs than its leader, so jobs are read one by one: replace that replica", "queue", w.name)
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.diverged = time.Now()
+		w.divergedAt = time.Now()
 	}
 	return err == nil
 }

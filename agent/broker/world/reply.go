@@ -10,8 +10,8 @@ import (
 const (
 	// bounceBit tells the number of an answer from those of requests.
 	bounceBit = 1 << 63
-	// bounceWait is how long the server may take to say that nobody has received an answer.
-	bounceWait = 2 * time.Second
+	// bounceTimeout is how long the server may take to say that nobody has received an answer.
+	bounceTimeout = 2 * time.Second
 )
 
 // reply sends an answer. If the leader wants to know that it reached nobody, it travels alone and names a reply subject: the server
@@ -24,13 +24,13 @@ func (w *World) reply(to *packet, id uint64, a *leader.Answer) {
 		w.serial++
 		number := w.serial | bounceBit
 		w.bounces[number] = a.Undelivered
-		w.loop.After(bounceWait, func() { delete(w.bounces, number) })
+		w.loop.After(bounceTimeout, func() { delete(w.bounces, number) })
 		to = &packet{subject: to.subject, reply: w.inbox + strconv.FormatUint(number, 10)}
 	}
-	w.say(to, func(b []byte) []byte { return appendAnswer(b, id, a, min(w.MaxPayload(), usualPayload)/4*3) })
+	w.addPart(to, func(b []byte) []byte { return appendAnswer(b, id, a, min(w.MaxPayload(), defaultMaxPayload)/4*3) })
 }
 
-func (w *World) bounced(number uint64) {
+func (w *World) handleBounce(number uint64) {
 	if undelivered := w.bounces[number]; undelivered != nil {
 		delete(w.bounces, number)
 		undelivered()

@@ -17,10 +17,10 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// get reads one message from a stream's leader; nil when there is none.
-func (w *World) get(stream string, look wire.Look, done func(*wire.Stored, error)) {
+// getMessage reads one message from a stream's leader; nil when there is none.
+func (w *World) getMessage(stream string, look wire.Look, done func(*wire.Stored, error)) {
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), readWait)
+		ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 		defer cancel()
 		s, err := w.Wire.Read(ctx, stream, look)
 		w.loop.Post(func() { done(s, streamError(err)) })
@@ -42,23 +42,23 @@ func streamError(err error) error {
 }
 
 const (
-	// longestPage bounds the wait for one page of a listing.
-	longestPage = 20 * time.Second
-	// longestListing bounds the wait for all pages.
-	longestListing = 2 * time.Minute
-	// sourceWait bounds how long a source is asked, and sourcePause is the time between two tries.
-	sourceWait  = 15 * time.Second
-	sourcePause = 250 * time.Millisecond
+	// maxPageTimeout bounds the wait for one page of a listing.
+	maxPageTimeout = 20 * time.Second
+	// listingTimeout bounds the wait for all pages.
+	listingTimeout = 2 * time.Minute
+	// sourceTimeout bounds how long a source is asked, and sourceRetryPause is the time between two tries.
+	sourceTimeout    = 15 * time.Second
+	sourceRetryPause = 250 * time.Millisecond
 )
 
 // List implements leader.World. A slow listing earns the next one more time: the server finishes an abandoned request anyway, so
 // retries with a fixed limit would add to its load and never succeed.
 func (w *World) List(done func(*leader.Listing, error)) {
-	began, pageWait := time.Now(), min(max(2*w.listTook, readWait), longestPage)
+	began, pageTimeout := time.Now(), min(max(2*w.lastListDuration, readTimeout), maxPageTimeout)
 	go func() {
-		list, err := w.list(w.Names.Subjects(w.name), pageWait)
+		list, err := w.list(w.Names.Subjects(w.name), pageTimeout)
 		w.loop.Post(func() {
-			w.listTook = time.Since(began)
+			w.lastListDuration = time.Since(began)
 			done(list, err)
 		})
 	}()
@@ -68,7 +68,7 @@ func (w *World) List(done func(*leader.Listing, error)) {
 func (w *World) Look(done func(leader.Ends, error)) {
 	go func() {
 		var ends leader.Ends
-		i, err := w.describe("", readWait)
+		i, err := w.describe("", readTimeout)
 		if i != nil {
 			ends = endsOf(i)
 		}
@@ -77,21 +77,21 @@ func (w *World) Look(done func(leader.Ends, error)) {
 }
 
 // describe asks for the stream's state, and for its subjects under a filter; "" covers none. After an error there may be a description too.
-func (w *World) describe(filter string, pageWait time.Duration) (*wire.StreamInfo, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), longestListing)
+func (w *World) describe(filter string, pageTimeout time.Duration) (*wire.StreamInfo, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), listingTimeout)
 	defer cancel()
 	stream := w.Names.Stream(w.name)
-	i, err := w.Wire.SubjectsWithin(ctx, pageWait, stream, filter)
+	i, err := w.Wire.SubjectsWithin(ctx, pageTimeout, stream, filter)
 	if err == nil {
 		w.replicas.Store(int32(i.Config.Replicas))
-		err = i.Align(func() (*wire.StreamInfo, error) { return w.Wire.SubjectsWithin(ctx, pageWait, stream, "") })
+		err = i.Align(func() (*wire.StreamInfo, error) { return w.Wire.SubjectsWithin(ctx, pageTimeout, stream, "") })
 	}
 	return i, streamError(err)
 }
 
 // list counts the messages on the subjects that a filter covers.
-func (w *World) list(filter string, pageWait time.Duration) (*leader.Listing, error) {
-	i, err := w.describe(filter, pageWait)
+func (w *World) list(filter string, pageTimeout time.Duration) (*leader.Listing, error) {
+	i, err := w.describe(filter, pageTimeout)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +114,7 @@ func endsOf(i *wire.StreamInfo) leader.Ends {
 // Since implements leader.World.
 func (w *World) Since(at time.Time, done func(journal.Mark, error)) {
 	from := at.Add(1)
-	w.get(w.Names.Stream(w.name), wire.Look{Time: &from, Filter: w.Names.Subjects(w.name)}, func(s *wire.Stored, err error) {
+	w.getMessage(w.Names.Stream(w.name), wire.Look{Time: &from, Filter: w.Names.Subjects(w.name)}, func(s *wire.Stored, err error) {
 		if s == nil {
 			done(journal.Mark{}, err)
 			return
@@ -126,11 +126,11 @@ func (w *World) Since(at time.Time, done func(journal.Mark, error)) {
 // SourceSince implements leader.World. It tries again while the source's servers elect a leader, as they do after a restart.
 func (w *World) SourceSince(stream string, at time.Time, done func(sources.Reply, error)) {
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), sourceWait)
+		ctx, cancel := context.WithTimeout(context.Background(), sourceTimeout)
 		defer cancel()
 		reply, err := w.askSource(ctx, stream, at)
 		for ctx.Err() == nil && err != nil && !errors.Is(err, wire.ErrStreamMissing) && !errors.As(err, new(*wire.NotPermittedError)) && w.Wire.Connected() {
-			time.Sleep(sourcePause)
+			time.Sleep(sourceRetryPause)
 			reply, err = w.askSource(ctx, stream, at)
 		}
 		w.loop.Post(func() { done(reply, err) })
@@ -155,12 +155,12 @@ func (w *World) askSource(ctx context.Context, stream string, at time.Time) (sou
 	return reply, nil
 }
 
-// deletesAtATime returns how many of a removal's single deletes are under way: 4 for up to about 700, and 128 for 4,096. Few leave the
+// deleteConcurrency returns how many of a removal's single deletes are under way: 4 for up to about 700, and 128 for 4,096. Few leave the
 // server to publishers and reads, but cannot keep up with a flood, least of all over a network.
-func deletesAtATime(all int) int {
-	const least, most, mostAt = 4, 128, 4096
-	n := min(all, mostAt)
-	return max(n*n/(mostAt*mostAt/most), least)
+func deleteConcurrency(total int) int {
+	const minLimit, maxBytes, maxLimitAt = 4, 128, 4096
+	n := min(total, maxLimitAt)
+	return max(n*n/(maxLimitAt*maxLimitAt/maxBytes), minLimit)
 }
 
 // Remove implements leader.World.
@@ -190,11 +190,11 @@ func (w *World) remove(op journal.Op) error {
 			return err
 		}
 	}
-	remove, atATime := w.Wire.Delete, deletesAtATime(len(op.Seqs))
+	remove, concurrency := w.Wire.Delete, deleteConcurrency(len(op.Seqs))
 	if op.Overwrite {
-		remove, atATime = w.Wire.Overwrite, 1
+		remove, concurrency = w.Wire.Overwrite, 1
 	}
-	errs := make([]error, atATime)
+	errs := make([]error, concurrency)
 	var all sync.WaitGroup
 	for first := range errs {
 		all.Go(func() {
@@ -251,7 +251,7 @@ func spanOf(op journal.Op, filter string) wire.Span {
 
 // RemoveDelayed implements leader.World.
 func (w *World) RemoveDelayed(r delayed.Removal, done func(error)) {
-	w.background(done, func(ctx context.Context) error { return w.Delays.Remove(ctx, w.def(), r) })
+	w.runInBackground(done, func(ctx context.Context) error { return w.Delays.Remove(ctx, w.def(), r) })
 }
 
 // DeadLetter implements leader.World.

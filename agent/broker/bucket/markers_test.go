@@ -13,15 +13,15 @@ func TestMarksExpire(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		r.put("x", "v")
-		if err := r.Delete(within(t), "x"); err != nil {
+		if err := r.Delete(testContext(t), "x"); err != nil {
 			t.Fatal(err)
 		}
-		stream, err := r.wire.JS.Stream(within(t), "KV_fairlead")
+		stream, err := r.wire.JS.Stream(testContext(t), "KV_fairlead")
 		if err != nil {
 			t.Fatal(err)
 		}
-		mark, err := stream.GetLastMsgForSubject(within(t), "$KV.fairlead.x")
-		if err != nil || mark.Header.Get("Nats-TTL") != markAge.String() || !stream.CachedInfo().Config.AllowMsgTTL {
+		mark, err := stream.GetLastMsgForSubject(testContext(t), "$KV.fairlead.x")
+		if err != nil || mark.Header.Get("Nats-TTL") != markerTTL.String() || !stream.CachedInfo().Config.AllowMsgTTL {
 			t.Errorf("the mark is %+v, %v, and messages of the stream expire: %v", mark, err, stream.CachedInfo().Config.AllowMsgTTL)
 		}
 	})
@@ -32,11 +32,11 @@ func TestRecordsExpire(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		other := r.another()
-		if _, err := r.PutFor(within(t), "x", []byte("v"), time.Second); err != nil {
+		if _, err := r.PutFor(testContext(t), "x", []byte("v"), time.Second); err != nil {
 			t.Fatal(err)
 		}
-		until(t, "the other agent sees it", func() bool { return other.get("x") == "v" })
-		until(t, "it has gone", func() bool { return r.get("x")+other.get("x") == "--" })
+		waitUntil(t, "the other agent sees it", func() bool { return other.get("x") == "v" })
+		waitUntil(t, "it has gone", func() bool { return r.get("x")+other.get("x") == "--" })
 	})
 }
 
@@ -52,7 +52,7 @@ func TestATombstoneThatNATSHasLostDeletesNothing(t *testing.T) {
 		r.mu.Unlock()
 		r.reopen()
 		time.Sleep(time.Second)
-		stored, err := r.Read(within(t), "pause.q")
+		stored, err := r.Read(testContext(t), "pause.q")
 		if _, mirrored := r.Get("pause.q"); err != nil || stored.Deleted || !mirrored {
 			t.Errorf("NATS has %+v (%v), and the mirror has the record: %v", stored, err, mirrored)
 		}

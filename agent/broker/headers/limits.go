@@ -21,7 +21,7 @@ const maxTimeout = 365 * 24 * time.Hour
 func ParseCost(value string) (*int64, error) {
 	cost, err := parse.Int(value)
 	if err != nil || cost < 0 || cost > api.MaxCost {
-		return nil, unusable("cost", value, err, fmt.Sprintf("a whole number from 0 to %d", api.MaxCost))
+		return nil, invalidValueError("cost", value, err, fmt.Sprintf("a whole number from 0 to %d", api.MaxCost))
 	}
 	return &cost, nil
 }
@@ -30,12 +30,12 @@ func ParseCost(value string) (*int64, error) {
 func ParseTimeout(value string) (time.Duration, error) {
 	limit, err := parse.Duration(value)
 	if err != nil || limit <= 0 || limit > maxTimeout {
-		return 0, unusable("timeout", value, err, "a duration with a unit, such as 10m; the timeout must be above 0s and at most a year")
+		return 0, invalidValueError("timeout", value, err, "a duration with a unit, such as 10m; the timeout must be above 0s and at most a year")
 	}
 	return limit, nil
 }
 
-func unusable(name, value string, cause error, want string) error {
+func invalidValueError(name, value string, cause error, want string) error {
 	return fmt.Errorf("the %s %.32q is not valid%s: use %s", name, value, parse.Detail(cause), want)
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// blindAfter is how long the watch may fail without a definite cause. A cluster takes about 6 s to elect who makes consumers.
-const blindAfter = 15 * time.Second
+// watchFailureGrace is how long the watch may fail without a definite cause. A cluster takes about 6 s to elect who makes consumers.
+const watchFailureGrace = 15 * time.Second
 
 // Blind returns why the mirror cannot follow a bucket that others may be writing to, or nil. A bucket that does not exist hides nothing.
 func (b *Bucket) Blind() error {
@@ -18,7 +18,7 @@ func (b *Bucket) Blind() error {
 	switch {
 	case errors.Is(b.failure, jetstream.ErrBucketNotFound):
 		return nil
-	case atConsumerLimit(b.failure), b.failure != nil && (!b.everLoaded || time.Since(b.failingSince) > blindAfter):
+	case atConsumerLimit(b.failure), b.failure != nil && (!b.everLoaded || time.Since(b.failingSince) > watchFailureGrace):
 		return fmt.Errorf("the agent cannot watch the coordination bucket %s, so it does not know the current pauses and weights: %w", b.name, b.failure)
 	case !b.everLoaded:
 		return ErrLoading
@@ -29,8 +29,8 @@ func (b *Bucket) Blind() error {
 // ErrLoading reports that the first watch has neither caught up nor failed yet.
 var ErrLoading = errors.New("the coordination bucket has not been read yet")
 
-// failed notes why a watch has ended. Time without a connection does not count.
-func (b *Bucket) failed(err error) {
+// recordFailure notes why a watch has ended. Time without a connection does not count.
+func (b *Bucket) recordFailure(err error) {
 	connected := b.w.Connected()
 	b.mu.Lock()
 	defer b.mu.Unlock()
