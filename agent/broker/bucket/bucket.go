@@ -28,39 +28,40 @@ type Entry struct {
 }
 
 const (
-	// markerTTL is how long JetStream keeps the mark of a deleted or expired record, so that every agent hears of it.
+	// markerTTL is how long JetStream keeps the delete marker of a deleted or expired record, so that every agent sees
+	// the deletion.
 	markerTTL = wire.MarkerAge
-	// watchSilenceLimit is how long a watch may be silent while it is behind a confirmed write before it is opened again: a watch can fall
-	// silent when a server dies.
+	// watchSilenceLimit is how long a watch that is behind a confirmed write may stay silent before it is reopened. A
+	// watch can fall silent when a server dies.
 	watchSilenceLimit = 3 * time.Second
-	// maxDoublings bounds how often that time doubles for watches that never catch up.
+	// maxDoublings limits how often watchSilenceLimit doubles while watches keep failing to catch up.
 	maxDoublings = 3
 )
 
-// Bucket mirrors the coordination bucket in memory and writes to it. One watch feeds the mirror and all subscribers. It is safe for
-// several goroutines.
+// Bucket caches the coordination bucket in memory and writes to it. One watch updates the cache and notifies all
+// subscribers. It is safe for concurrent use.
 type Bucket struct {
 	w          *wire.Wire
 	log        hclog.Logger
 	name       string
-	ctx        context.Context // until Stop
+	ctx        context.Context // cancelled by Stop
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
-	restart    chan struct{} // asks the loop to open the watch again
+	restart    chan struct{} // tells run to reopen the watch
 	loaded     chan struct{} // closed when the first snapshot is complete
 	markLoaded func()        // closes loaded
 
 	mu       sync.Mutex
 	started  bool
-	entries  map[string]Entry // also the marks of deleted records: where one is made anew, JetStream expects their revision
+	entries  map[string]Entry // includes delete markers, whose revision is needed to recreate a key
 	subs     []subscription
-	seen     uint64        // the newest revision that the watch has shown since it was opened
+	seen     uint64        // the newest revision that the current watch has delivered
 	advanced chan struct{} // closed when seen grows
 
-	lastProgress     time.Time // when seen grew, or a silent watch was given up
-	abandonedWatches int       // silent watches since one caught up
+	lastProgress     time.Time // when seen last grew, or a silent watch was abandoned
+	abandonedWatches int       // silent watches abandoned since one last caught up
 
-	unlimitedAt time.Time // when JetStream last said that the bucket has no size
+	unlimitedAt time.Time // when JetStream last reported that the bucket has no size limit
 
 	keptDeleted []string // see KeepDeleted
 	revived     []Entry  // to be deleted again when the snapshot is complete
@@ -69,7 +70,7 @@ type Bucket struct {
 	families map[string]bool // first tokens of the keys in use
 
 	everLoaded   bool
-	failure      error // of the last watch, until one has caught up
+	failure      error // the last watch's error; nil once a watch has caught up
 	failingSince time.Time
 }
 
@@ -78,11 +79,11 @@ type subscription struct {
 	f      func(Entry)
 }
 
-// New returns a mirror of the bucket with a name. It has to be told of the connection ([Bucket.Connection]), and is empty until
-// it is started.
+// New returns a Bucket for the key-value bucket with the given name. Its cache is empty until [Bucket.Start] is called.
+// The caller must report changes of the connection through [Bucket.Connection].
 func New(w *wire.Wire, name string, log hclog.Logger) *Bucket {
 	b := &Bucket{
-		w: w, log: log.Named("bucket"), name: name, families: map[string]bool{"schedule": true}, // read without a subscription
+		w: w, log: log.Named("bucket"), name: name, families: map[string]bool{"schedule": true}, // these keys are read without a subscription
 		entries: map[string]Entry{}, advanced: make(chan struct{}), restart: make(chan struct{}, 1), loaded: make(chan struct{}),
 	}
 	b.markLoaded = sync.OnceFunc(func() { close(b.loaded) })
@@ -90,8 +91,8 @@ func New(w *wire.Wire, name string, log hclog.Logger) *Bucket {
 	return b
 }
 
-// Subscribe calls f with every record under a prefix: first those that are there, then every change. f must not block and
-// must not call the bucket.
+// Subscribe calls f for every existing record whose key starts with prefix, and then for every change to such a record.
+// f must not block, and must not call the Bucket's methods.
 func (b *Bucket) Subscribe(prefix string, f func(Entry)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -102,7 +103,7 @@ func (b *Bucket) Subscribe(prefix string, f func(Entry)) {
 	}
 }
 
-// Get returns a record as the mirror has it.
+// Get returns the cached record for key, and whether it exists. The cache may lag a moment behind other agents' writes.
 func (b *Bucket) Get(key string) (Entry, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -110,7 +111,7 @@ func (b *Bucket) Get(key string) (Entry, bool) {
 	return e, ok && !e.Deleted
 }
 
-// List returns the records under a prefix as the mirror has them, in no order.
+// List returns the cached records whose keys start with prefix, in no particular order.
 func (b *Bucket) List(prefix string) []Entry {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -126,7 +127,8 @@ func (b *Bucket) listLocked(prefix string) (list []Entry) {
 	return list
 }
 
-// Read returns a record as the stream's leader has it. One that does not exist has the revision of the mark of its deletion, or 0.
+// Read bypasses the cache and reads a record from the leader of the bucket's stream. If the record does not exist, the
+// entry has Deleted set, and its Revision is that of the delete marker, or 0 without a marker.
 func (b *Bucket) Read(ctx context.Context, key string) (Entry, error) {
 	m, err := b.w.Read(ctx, "KV_"+b.name, wire.Look{Last: "$KV." + b.name + "." + key})
 	if m == nil || err != nil {
@@ -149,8 +151,9 @@ func (b *Bucket) Start() {
 	}
 }
 
-// Connection is to be called when the connection comes or goes. It opens the watch again when NATS is back: its consumer was in
-// the server's memory, and may be gone; by itself the watch would notice that only seconds later.
+// Connection must be called when the NATS connection goes up or down. After a reconnect it reopens the watch, because
+// the watch's consumer was in the server's memory and may be gone. The watch would take seconds to notice that by
+// itself.
 func (b *Bucket) Connection(up bool) {
 	b.mu.Lock()
 	started := b.started
@@ -160,10 +163,10 @@ func (b *Bucket) Connection(up bool) {
 	}
 }
 
-// reopen asks the loop to open the watch again.
+// reopen tells the goroutine that runs the watch to restart it. It does not block.
 func (b *Bucket) reopen() { loop.Signal(b.restart) }
 
-// Loaded is closed when the mirror was complete for the first time.
+// Loaded returns a channel that is closed once the cache has loaded its first complete snapshot.
 func (b *Bucket) Loaded() <-chan struct{} { return b.loaded }
 
 // Stop ends the watch. It can be called twice, and without Start.
@@ -174,6 +177,7 @@ func (b *Bucket) Stop() {
 	b.goroutines.Wait()
 }
 
+// run keeps the watch open until Stop, and reopens it with a backoff whenever it ends.
 func (b *Bucket) run() {
 	for try := 0; b.ctx.Err() == nil; try++ {
 		began := time.Now()
@@ -189,13 +193,14 @@ func (b *Bucket) run() {
 		}
 		select {
 		case <-time.After(wire.ReconnectDelay(try)):
-		case <-b.restart: // it may be there again
+		case <-b.restart: // the bucket may be available again
 		case <-b.ctx.Done():
 		}
 	}
 }
 
-// watch mirrors the bucket until the watch breaks or is asked to open again (which is no error).
+// watch opens one watch, and applies its snapshot and then its updates to the cache. It returns an error if the watch
+// fails, and nil if it is asked to restart or stop.
 func (b *Bucket) watch() error {
 	ctx, cancel := context.WithCancel(b.ctx)
 	defer cancel()
@@ -214,12 +219,15 @@ func (b *Bucket) watch() error {
 		return wire.Translate(err)
 	}
 	defer func() { _ = w.Stop() }()
-	// Revisions begin anew: a power cut may have taken the server's last writes, or the bucket was made anew by hand.
+	// Revisions may have gone backwards: a power cut may have lost the server's last writes, or an operator may have
+	// recreated the bucket.
 	b.mu.Lock()
 	b.seen = 0
 	b.mu.Unlock()
-	snapshot := map[string]bool{}  // nil once complete
-	suspects := map[string]Entry{} // covered by a tombstone that NATS may have lost, so they wait until the snapshot is complete
+	snapshot := map[string]bool{} // the keys received so far; nil once the snapshot is complete
+	// These records are covered by a cached tombstone that NATS may have lost, so they wait until the snapshot is
+	// complete.
+	suspects := map[string]Entry{}
 	for {
 		select {
 		case u, ok := <-w.Updates():
@@ -253,7 +261,8 @@ func (b *Bucket) watch() error {
 	}
 }
 
-// apply takes over one record.
+// apply stores a record from the watch in the cache, and notifies the subscribers if it has changed. It also wakes the
+// writers that wait for its revision, unless watched, the scope of that watch, is outdated.
 func (b *Bucket) apply(e Entry, watched scope) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -263,7 +272,7 @@ func (b *Bucket) apply(e Entry, watched scope) {
 	if e.Deleted {
 		time.AfterFunc(markerTTL, func() { b.evictMarker(e) })
 	}
-	// A watch that was opened again begins with what is known.
+	// A reopened watch first repeats the records that are already cached.
 	known := before.Revision == e.Revision && before.Deleted == e.Deleted && bytes.Equal(before.Value, e.Value)
 	if gone := before.Revision == 0 || before.Deleted; !known && !(gone && e.Deleted) {
 		b.notifyLocked(e)
@@ -283,7 +292,8 @@ func (b *Bucket) notifyLocked(e Entry) {
 	}
 }
 
-// dropMissing forgets what is not in a snapshot: it was deleted while nobody watched, or the whole bucket was made anew.
+// dropMissing removes the cached records in the watched scope that the snapshot does not contain, and notifies the
+// subscribers. Those records were deleted while no watch was open, or the whole bucket was recreated.
 func (b *Bucket) dropMissing(snapshot map[string]bool, watched scope) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -297,7 +307,8 @@ func (b *Bucket) dropMissing(snapshot map[string]bool, watched scope) {
 	}
 }
 
-// finishSnapshot ends a snapshot.
+// finishSnapshot marks the cache as loaded and healthy after the watch has delivered all existing records. It also
+// deletes the records that a crash of NATS has brought back.
 func (b *Bucket) finishSnapshot() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -306,7 +317,8 @@ func (b *Bucket) finishSnapshot() {
 	b.markLoaded()
 }
 
-// evictMarker forgets the mark of a deleted record, which JetStream has removed by now.
+// evictMarker removes the delete marker e from the cache, unless the key has been written since. JetStream has expired
+// the marker by the time this is called.
 func (b *Bucket) evictMarker(e Entry) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -315,19 +327,20 @@ func (b *Bucket) evictMarker(e Entry) {
 	}
 }
 
-// Put writes a record and returns its revision. When it returns no error, the mirror contains this record and everything that was
-// written before the call, and subscribers have heard of it. It can return [wire.ErrOutcomeUnknown] after the record was written. All
-// this is so of the other writes too.
+// Put writes a record and returns its revision. After a successful Put, the cache contains this record and all earlier
+// writes, and the subscribers have been notified. Put can return [wire.ErrOutcomeUnknown] although the record was
+// written. The same holds for the other write methods.
 func (b *Bucket) Put(ctx context.Context, key string, value []byte) (revision uint64, err error) {
 	return b.write(ctx, key, value, nil)
 }
 
-// PutFor writes a record that JetStream deletes after a time, unless it is written again.
+// PutFor is like [Bucket.Put], but JetStream deletes the record after ttl unless it is written again.
 func (b *Bucket) PutFor(ctx context.Context, key string, value []byte, ttl time.Duration) (revision uint64, err error) {
 	return b.write(ctx, key, value, nats.Header{headers.TTL: {ttl.String()}})
 }
 
-// Swap writes a record if its revision is the given one; 0 means that there must be none. It returns [ErrConflict] if not.
+// Swap writes a record only if its current revision equals revision, and returns the new revision. A revision of 0
+// requires that the record does not exist. If the condition fails, Swap returns [ErrConflict].
 func (b *Bucket) Swap(ctx context.Context, key string, value []byte, revision uint64) (uint64, error) {
 	b.mu.Lock()
 	marker := b.entries[key]
@@ -337,7 +350,8 @@ func (b *Bucket) Swap(ctx context.Context, key string, value []byte, revision ui
 		if !errors.Is(err, ErrConflict) {
 			return written, err
 		}
-		// JetStream has removed the mark, or the record is there again: only the first is as asked for.
+		// Either JetStream has expired the marker, or the record exists again. The next write succeeds only in the
+		// first case.
 	}
 	return b.write(ctx, key, value, wire.ExpectLast(revision))
 }
@@ -348,7 +362,8 @@ func (b *Bucket) MaxValue() int {
 	return int(min(b.w.MaxPayload(), math.MaxInt32)) - headerRoom
 }
 
-// write writes a record, and waits until the mirror shows it.
+// write publishes a record with the headers h, waits until the watch has delivered it to the cache, and returns its
+// revision.
 func (b *Bucket) write(ctx context.Context, key string, value []byte, h nats.Header) (uint64, error) {
 	m := &nats.Msg{Subject: "$KV." + b.name + "." + key, Header: h, Data: value}
 	b.mu.Lock()
@@ -357,11 +372,11 @@ func (b *Bucket) write(ctx context.Context, key string, value []byte, h nats.Hea
 	b.mu.Unlock()
 	ack, err := wire.Await(ctx, func(done func(wire.PubAck, error)) { b.w.Write(m, done) })
 	if errors.Is(err, wire.ErrNobody) {
-		b.reopen() // by itself the watch would notice only when it has heard nothing for long
+		b.reopen() // the watch would notice only after a long silence
 		err = fmt.Errorf("%w: no NATS server accepts writes to %s, because the bucket was deleted or has no leader (%w)", ErrUnusable, b.name, err)
 	}
 	if err == nil {
-		if ack.Sequence <= before { // another bucket has its name by now, and the watch waits for the old one
+		if ack.Sequence <= before { // the bucket was recreated, and the watch still follows the old one
 			b.mu.Lock()
 			b.seen = 0
 			b.mu.Unlock()
@@ -372,7 +387,8 @@ func (b *Bucket) write(ctx context.Context, key string, value []byte, h nats.Hea
 	return ack.Sequence, err
 }
 
-// waitForRevision waits until the watch has shown a revision. It goes on waiting while the watch moves: a large bucket takes a while to read.
+// waitForRevision blocks until the watch has delivered revision. It keeps waiting as long as the watch makes progress,
+// because a large bucket takes a while to load. If the watch stays silent, the error wraps wire.ErrOutcomeUnknown.
 func (b *Bucket) waitForRevision(ctx context.Context, revision uint64) error {
 	late := time.NewTimer(watchSilenceLimit)
 	defer late.Stop()
@@ -400,8 +416,9 @@ func (b *Bucket) waitForRevision(ctx context.Context, revision uint64) error {
 	}
 }
 
-// abandonWatchIfSilent reports whether the watch has been silent for too long. A new one reads everything again, so writers that wait together
-// open only one, and each gets twice the time of the last: a server can need seconds to begin a watch on many records.
+// abandonWatchIfSilent reports whether the caller should reopen the watch because it has been silent for too long. A
+// new watch reloads the whole bucket, so only one of several waiting writers gets true. Each further watch gets twice
+// as much time, because a server can need seconds to start a watch on many records.
 func (b *Bucket) abandonWatchIfSilent() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

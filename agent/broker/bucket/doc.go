@@ -1,28 +1,35 @@
-// Package bucket is the coordination bucket: the few records that all agents of an account share, mirrored in memory. What the records
-// mean is the business of those who write them: heartbeats and definitions, pauses and weights, how far schedules are.
+// Package bucket caches the coordination bucket in memory and writes to it. The coordination bucket is a JetStream
+// key-value bucket with the few records that all agents of an account share. Other packages give the records their
+// meaning: heartbeats, queue definitions, pauses, weights and the progress of schedules.
 //
-// # A mirror and a watch
+// # The cache and the watch
 //
-// A [Bucket] is read from memory, and written to JetStream. One watch feeds the mirror and all that subscribe. A write
-// returns when the watch has shown it: then the mirror has it, and all that anybody had written before.
+// A [Bucket] serves reads from its cache, and sends writes to JetStream. One watch updates the cache and notifies all
+// subscribers. A write returns once the watch has delivered it. The cache then contains that write, and every earlier
+// write of any agent.
 //
-//	Put, Swap, Delete ──> JetStream ──watch──> mirror ──> Get, Subscribe
+//	Put, Swap, Delete ──> JetStream ──watch──> cache ──> Get, Subscribe
 //
-// Package streams makes the bucket. Its revisions start at the present time in microseconds: they serve as fences, and a bucket that
-// was deleted and made anew never repeats one.
+// Package streams creates the bucket. Its revisions start at the current time in microseconds, because they serve as
+// fencing tokens. A bucket that is deleted and recreated therefore never repeats a revision.
 //
 // # Guarantees
 //
-//   - Of several that swap a record at the same revision one succeeds; the others get [ErrConflict], and nothing was written.
-//   - A subscriber hears of each record under its prefix what is there, and then every change in its order; of several changes that came
-//     while the watch was away, the last one. A record never goes back to an earlier revision, unless the bucket was made anew.
-//   - The watch is opened again when it breaks, when NATS is back, when it falls behind a confirmed write, and when nobody
-//     takes a write, because the bucket was deleted; what was deleted meanwhile is told then.
-//   - Under the prefixes of [Bucket.KeepDeleted], a deleted record stays deleted when a crash of NATS brings it back.
-//   - Revisions of a bucket made by Fairlead only grow, over restarts and a new bucket too.
+//   - If several callers swap a record at the same revision, one succeeds. The others get [ErrConflict] and write
+//     nothing.
+//   - A subscriber first receives the existing records under its prefix, and then every change in order. If a record
+//     changed several times while the watch was down, the subscriber receives only the last change. A record never
+//     returns to an earlier revision, unless the bucket was recreated.
+//   - The watch is reopened when it fails, after a reconnect, when it falls behind a confirmed write, and when a write
+//     has no responders because the bucket was deleted. Subscribers then learn which records were deleted in the
+//     meantime.
+//   - Under the prefixes passed to [Bucket.KeepDeleted], a deleted record stays deleted even if a crash of NATS brings
+//     it back.
+//   - The revisions of a bucket that Fairlead created only grow, even across restarts and a recreation of the bucket.
 //
 // # Non-guarantees
 //
-//   - [Bucket.Get] is a moment behind what others write. Decide by [Bucket.Swap].
-//   - A write whose answer did not come may have been done: [wire.ErrOutcomeUnknown]. Nothing is repeated here.
+//   - [Bucket.Get] lags a moment behind the writes of other agents. Use [Bucket.Swap] to make decisions.
+//   - A write that got no reply returns [wire.ErrOutcomeUnknown], and may have taken effect. This package does not
+//     retry it.
 package bucket

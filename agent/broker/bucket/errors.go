@@ -7,9 +7,9 @@ import (
 )
 
 var (
-	// ErrConflict says that a record was not at the expected revision. Nothing was written.
+	// ErrConflict means that a record was not at the expected revision. Nothing was written.
 	ErrConflict = wire.ErrConflict
-	// ErrUnusable says that the coordination bucket is not usable: it is missing, or was made by someone else. Messages are
-	// still delivered.
+	// ErrUnusable means that the coordination bucket is missing, or was not created by Fairlead. Jobs are still
+	// delivered.
 	ErrUnusable = errors.New("the coordination bucket is not usable")
 )

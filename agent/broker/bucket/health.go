@@ -8,10 +8,13 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// watchFailureGrace is how long the watch may fail without a definite cause. A cluster takes about 6 s to elect who makes consumers.
+// watchFailureGrace is how long the watch may fail for no definite reason before Blind reports it. A cluster takes
+// about 6 s to elect the meta leader, which creates consumers.
 const watchFailureGrace = 15 * time.Second
 
-// Blind returns why the mirror cannot follow a bucket that others may be writing to, or nil. A bucket that does not exist hides nothing.
+// Blind returns an error if the cache cannot follow the bucket, so that the agent may be missing other agents' writes.
+// It returns [ErrLoading] until the first snapshot has loaded. It returns nil if the cache is healthy, or if the bucket
+// does not exist and so has no writes to miss.
 func (b *Bucket) Blind() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -29,7 +32,8 @@ func (b *Bucket) Blind() error {
 // ErrLoading reports that the first watch has neither caught up nor failed yet.
 var ErrLoading = errors.New("the coordination bucket has not been read yet")
 
-// recordFailure notes why a watch has ended. Time without a connection does not count.
+// recordFailure stores the error that ended a watch, and tracks since when the watch has been failing. Time without a
+// connection does not count.
 func (b *Bucket) recordFailure(err error) {
 	connected := b.w.Connected()
 	b.mu.Lock()

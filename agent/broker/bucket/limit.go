@@ -8,7 +8,7 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// codeMaxConsumers is JetStream's error code for a stream that has all the consumers it may.
+// codeMaxConsumers is JetStream's error code for a stream that has reached its consumer limit.
 const codeMaxConsumers = 10026
 
 func atConsumerLimit(err error) bool {
@@ -16,7 +16,8 @@ func atConsumerLimit(err error) bool {
 	return ok && refused.ErrorCode == codeMaxConsumers
 }
 
-// explainLimit adds to a refused watch which limit to raise. NATS gives the same error for the stream's, the account's and the server's.
+// explainLimit wraps the error of a watch that hit a consumer limit with advice on which limit to raise. NATS gives the
+// same error for the limits of the stream, the account and the server.
 func (b *Bucket) explainLimit(ctx context.Context, refusal error) error {
 	name := "KV_" + b.name
 	stream, err := b.w.Stream(ctx, name)

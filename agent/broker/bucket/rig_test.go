@@ -103,7 +103,7 @@ func (r *rig) reconnected() {
 	waitUntil(r.t, "the agent is connected", r.wire.Connected)
 }
 
-// testContext is a context that ends before the test's patience does.
+// testContext is a context that ends after testTimeout.
 func testContext(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	t.Cleanup(cancel)

@@ -6,11 +6,12 @@ import (
 	"strings"
 )
 
-// scope is the part of the bucket that is watched: everything but the two-token keys of one family, a key's first token.
+// scope describes which keys of the bucket are watched. It covers every key except the two-token keys of one skipped
+// family. A key's family is its first token.
 type scope struct {
-	skipped    string // "": none
-	except     string // a key of that family that is watched all the same
-	generation int    // tells a watch that it is out of date
+	skipped    string // the skipped family; "" if there is none
+	except     string // a key of that family that is watched anyway
+	generation int    // grows with each change, so that an outdated watch can be recognized
 }
 
 func (s scope) covers(key string) bool {
@@ -18,7 +19,8 @@ func (s scope) covers(key string) bool {
 	return !two || family != s.skipped || key == s.except || strings.Contains(rest, ".")
 }
 
-// filters returns the scope as patterns that do not overlap. Patterns cannot exclude, so the other families are listed.
+// filters returns non-overlapping key patterns that cover the scope. A pattern cannot exclude keys, so the result lists
+// each of the given families except the skipped one.
 func (s scope) filters(families map[string]bool) []string {
 	if s.skipped == "" {
 		return []string{">"}
@@ -35,10 +37,12 @@ func (s scope) filters(families map[string]bool) []string {
 	return list
 }
 
-// SkipSiblings stops watching the keys that differ from a two-token key only in the second token; "" watches everything again. The mirror
-// keeps what it last saw of them. A write that begins after the call returns only when the new watch has caught up.
+// SkipSiblings stops watching the keys that differ from the two-token key only in their second token. For "a.b", it
+// skips "a.c" but still watches "a.b". An empty key resumes watching everything. The cache keeps the last known values
+// of the skipped keys. A write that begins after this call returns only when the new watch has caught up.
 //
-// Meanwhile, other two-token keys are current only if somebody has subscribed to or written a key with the same first token.
+// While keys are skipped, any other two-token key is kept current only if this Bucket has subscribed to or written a
+// key with the same first token.
 func (b *Bucket) SkipSiblings(key string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -47,7 +51,8 @@ func (b *Bucket) SkipSiblings(key string) {
 	b.rescopeLocked()
 }
 
-// includeLocked makes sure that the family of a key, or of a prefix, is watched.
+// includeLocked adds the first token of a key or prefix to the watched families. It reopens the watch if that changes
+// the watch's filters.
 func (b *Bucket) includeLocked(key string) {
 	family, _, two := strings.Cut(key, ".")
 	if !two || b.families[family] {
@@ -59,6 +64,7 @@ func (b *Bucket) includeLocked(key string) {
 	}
 }
 
+// rescopeLocked reopens the watch after the set of watched keys has changed, and makes writers wait for the new watch.
 func (b *Bucket) rescopeLocked() {
 	b.scope.generation++
 	b.seen = 0

@@ -17,16 +17,19 @@ import (
 const (
 	// ownTable is the table of tombstones for the bucket's own records.
 	ownTable = "bucket"
-	// In a bucket with a size, tombstones grow only while they take less than the first share of it, and all records less than the second.
-	// The second is below the share at which new settings of tenants are refused, so that deleting some makes room for others.
+	// In a bucket with a size limit, tombstones grow only while they use less than tombstonesShare of the limit, and
+	// all records use less than usedShare. usedShare is below the share at which new tenant settings are refused, so
+	// that deleting some settings makes room for others.
 	tombstonesShare, usedShare = 0.125, 0.7
 	// recordOverhead is about what NATS stores with a record, besides its key and value.
 	recordOverhead = 100
-	// tombstoneTries bounds the writes of a tombstone while others change its record. tombstonePause lets the mirror catch up.
+	// tombstoneTries limits the tries to write a tombstone while other agents change its record. tombstonePause is the
+	// time between two tries, in which the cache catches up.
 	tombstoneTries, tombstonePause = 50, 20 * time.Millisecond
 )
 
-// KeepDeleted makes deletions under these prefixes outlast a crash of NATS; see package tombstones. Call it before [Bucket.Start].
+// KeepDeleted makes deletions of keys with these prefixes survive a crash of NATS, which can bring deleted records
+// back. Each such deletion also writes a tombstone; see package tombstones. Call it before [Bucket.Start].
 func (b *Bucket) KeepDeleted(prefixes ...string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -37,7 +40,7 @@ func (b *Bucket) keepsDeletedLocked(key string) bool {
 	return slices.ContainsFunc(b.keptDeleted, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }
 
-// Delete removes a record.
+// Delete removes a record. If the key has a prefix that was passed to [Bucket.KeepDeleted], it also writes a tombstone.
 func (b *Bucket) Delete(ctx context.Context, key string) error {
 	revision, err := b.writeMarker(ctx, key, nats.Header{})
 	b.mu.Lock()
@@ -49,14 +52,16 @@ func (b *Bucket) Delete(ctx context.Context, key string) error {
 	return b.PutTombstone(ctx, tombstones.NameIn(ownTable, key), tombstones.Mark{Seq: revision})
 }
 
-// writeMarker writes the marker of a deletion, under the condition that h has.
+// writeMarker deletes a key by writing a delete marker, and returns the marker's revision. h may hold a condition for
+// the write, and is modified.
 func (b *Bucket) writeMarker(ctx context.Context, key string, h nats.Header) (uint64, error) {
 	h["KV-Operation"], h[headers.TTL] = []string{"DEL"}, []string{markerTTL.String()}
 	return b.write(ctx, key, nil, h)
 }
 
-// PutTombstone records that all messages of a name up to a mark are deleted. If the bucket is short of room, the tombstone takes the
-// place of an older one, or is left out: a deletion must still work then.
+// PutTombstone records that all messages with the given name, up to the position upTo, are deleted. Deleting must still
+// work when the bucket is nearly full. In that case the tombstone replaces an older one, or is omitted without an
+// error.
 func (b *Bucket) PutTombstone(ctx context.Context, name tombstones.Name, upTo tombstones.Mark) (err error) {
 	grow := b.hasRoomForTombstones(ctx)
 	for range tombstoneTries {
@@ -79,9 +84,10 @@ func (b *Bucket) PutTombstone(ctx context.Context, name tombstones.Name, upTo to
 	return err
 }
 
+// hasRoomForTombstones reports whether the bucket has enough free space for the tombstones to grow.
 func (b *Bucket) hasRoomForTombstones(ctx context.Context) bool {
 	used, size, err := b.Usage(ctx)
-	if err != nil || size == 0 { // after an error, the write reports what is wrong with the bucket
+	if err != nil || size == 0 { // after an error, the following write reports the problem
 		return true
 	}
 	taken := 0
@@ -91,14 +97,15 @@ func (b *Bucket) hasRoomForTombstones(ctx context.Context) bool {
 	return float64(taken) < tombstonesShare*float64(size) && float64(used) < usedShare*float64(size)
 }
 
-// Revived reports whether a message of a name was deleted, as far as the mirror knows.
+// Revived reports whether a cached tombstone covers the message with the given name and position. If so, the message
+// was deleted, and exists only because a crash of NATS brought it back.
 func (b *Bucket) Revived(name tombstones.Name, m tombstones.Mark) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return name.Covers(b.entries[name.Key].Value, m)
 }
 
-// looksRevived reports whether a tombstone in the mirror covers a record.
+// looksRevived reports whether a cached tombstone says that the record e was deleted.
 func (b *Bucket) looksRevived(e Entry) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -113,7 +120,8 @@ func (b *Bucket) looksRevivedLocked(e Entry) bool {
 	return name.Covers(b.entries[name.Key].Value, tombstones.Mark{Seq: e.Revision})
 }
 
-// hideIfRevivedLocked turns a record into the marker of its deletion if a tombstone covers it, and reports whether it did.
+// hideIfRevivedLocked checks whether a tombstone says that e was deleted, and reports the result. If so, it turns e
+// into a delete marker, and queues the record to be deleted again in NATS.
 func (b *Bucket) hideIfRevivedLocked(e *Entry) bool {
 	if !b.looksRevivedLocked(*e) {
 		return false
@@ -123,8 +131,8 @@ func (b *Bucket) hideIfRevivedLocked(e *Entry) bool {
 	return true
 }
 
-// queueStaleMarker has a marker written again that should have expired long ago. It was revived too, and no longer expires. Its key may be
-// that of an erased tenant.
+// queueStaleMarker queues the delete marker e to be rewritten if it should have expired long ago. Such a marker was
+// brought back by a crash of NATS, and no longer expires. It must not stay, because its key may name an erased tenant.
 func (b *Bucket) queueStaleMarker(e Entry, stored time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -133,8 +141,10 @@ func (b *Bucket) queueStaleMarker(e Entry, stored time.Time) {
 	}
 }
 
-// deleteRevivedLocked ends a snapshot. A record arrives before its tombstone, so it checks all records again. It then deletes the revived
-// ones in NATS, for the sake of older agents and of erasures. All agents may try that, and the next snapshot repeats what has failed.
+// deleteRevivedLocked removes the deleted records that a crash of NATS has brought back. It runs at the end of a
+// snapshot and checks all records again, because a record arrives before its tombstone. It also deletes those records
+// in NATS, so that older agents do not see them and erased data is really gone. Every agent may try this, and the next
+// snapshot retries any failures.
 func (b *Bucket) deleteRevivedLocked() {
 	for key, e := range b.entries { // order does not matter: the records are independent
 		if b.hideIfRevivedLocked(&e) {

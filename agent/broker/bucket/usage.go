@@ -7,10 +7,11 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// unlimitedCacheTTL is how long a bucket without a size is assumed to have none still.
+// unlimitedCacheTTL is how long Usage remembers that the bucket has no size limit.
 const unlimitedCacheTTL = time.Second
 
-// Usage returns the bytes that the bucket holds and the bytes that it may hold; both are 0 if it has no size. It asks JetStream.
+// Usage asks JetStream how many bytes the bucket uses, and for its size limit. Both results are 0 if the bucket has no
+// size limit.
 func (b *Bucket) Usage(ctx context.Context) (used, size int64, err error) {
 	b.mu.Lock()
 	unlimited := time.Since(b.unlimitedAt) < unlimitedCacheTTL

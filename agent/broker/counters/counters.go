@@ -10,34 +10,36 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// StoreFull counts as a reason of refusals, beside those of a [wire.FullError].
+// StoreFull is the label in [Counters.Refused] for a full JetStream store. The other labels are the reasons of a
+// [wire.FullError].
 const StoreFull = "store_full"
 
-// Counters are an agent's. The zero value is ready.
+// Counters holds one agent's counters for its metrics. The zero value is ready to use.
 type Counters struct {
-	Takes         Vec           // requests for messages to the leader, by queue
-	EmptyTakes    Vec           // that brought nothing, by queue
-	Wakeups       Vec           // calls of the leader: there is work, by queue
+	Takes         Vec           // requests to the leader for jobs, by queue
+	EmptyTakes    Vec           // such requests that returned no job, by queue
+	Wakeups       Vec           // notices from the leader that there is work, by queue
 	Refused       Vec           // publishes that a limit refused, by queue and reason
-	Evicted       Vec           // messages that made room for others, by queue and level
-	Expired       Vec           // messages removed because nobody took them in time, by queue and level
-	Dead          Vec           // messages moved to the dead letters, by queue and reason
-	Dropped       Vec           // messages given up and not kept, by queue and reason
+	Evicted       Vec           // jobs evicted to make room for others, by queue and level
+	Expired       Vec           // jobs that expired before a worker took them, by queue and level
+	Dead          Vec           // jobs stored as dead letters, by queue and reason
+	Dropped       Vec           // jobs given up without a dead letter, by queue and reason
 	DeadTrimmed   Vec           // dead letters dropped for dead_letters.max_per_key, by queue
-	DelayedMoved  atomic.Uint64 // delayed messages that became due and entered their queue
-	Cancelled     atomic.Uint64 // delayed messages cancelled
-	PoisonWeights atomic.Uint64 // messages whose weight header was unusable
-	DeadFailed    atomic.Uint64 // messages that were given up, and could not be moved yet
+	DelayedMoved  atomic.Uint64 // delayed jobs that fell due and entered their queue
+	Cancelled     atomic.Uint64 // delayed jobs that were cancelled
+	PoisonWeights atomic.Uint64 // jobs whose weight header was invalid
+	DeadFailed    atomic.Uint64 // failed tries to store a dead letter
 	DeadRetried   atomic.Uint64 // dead letters put back into their queues
 	DeadPurged    atomic.Uint64 // dead letters deleted by an operator
 
 	OutputsDropped Vec           // outputs that could not be kept, by queue
-	Unusable       Vec           // deliveries with unusable metadata but for weights, by its kind in the place of a queue
+	Unusable       Vec           // deliveries with invalid metadata other than a weight; its kind takes the place of the queue
 	Returned       atomic.Uint64 // deliveries that ended without an ack or a reject
-	Finished       atomic.Uint64 // messages that ended without an ack while this agent led
+	Finished       atomic.Uint64 // jobs that ended without an ack while this agent was the leader
 }
 
-// ExpectQueue lets the numbers of a queue begin at 0, instead of being absent until something happens.
+// ExpectQueue creates a queue's counters with the value 0, so that its metrics exist before anything is counted. levels
+// is the queue's number of priority levels.
 func (c *Counters) ExpectQueue(name string, levels int) {
 	for _, v := range []*Vec{&c.Takes, &c.EmptyTakes, &c.Wakeups, &c.OutputsDropped, &c.DeadTrimmed} {
 		v.counter(name, "")
@@ -55,7 +57,8 @@ func (c *Counters) ExpectQueue(name string, levels int) {
 	}
 }
 
-// Vec counts by queue and by a label such as a reason, which can be "". The zero value is ready.
+// Vec is a set of counters, indexed by queue and by a label such as a reason. The label can be "". The zero value is
+// ready to use.
 type Vec struct{ all sync.Map }
 
 func (v *Vec) counter(queue, label string) *atomic.Uint64 {
@@ -63,16 +66,16 @@ func (v *Vec) counter(queue, label string) *atomic.Uint64 {
 	return n.(*atomic.Uint64)
 }
 
-// Add adds one.
+// Add increments the counter for queue and label.
 func (v *Vec) Add(queue, label string) { v.counter(queue, label).Add(1) }
 
-// AddN adds n.
+// AddN adds n to the counter for queue and label.
 func (v *Vec) AddN(queue, label string, n uint64) { v.counter(queue, label).Add(n) }
 
-// Load returns a queue's number under a label.
+// Load returns the value of the counter for queue and label.
 func (v *Vec) Load(queue, label string) uint64 { return v.counter(queue, label).Load() }
 
-// Each calls f for every number, in no order.
+// Each calls f with the queue, label and value of every counter, in no particular order.
 func (v *Vec) Each(f func(queue, label string, n uint64)) {
 	v.all.Range(func(key, n any) bool {
 		k := key.([2]string)

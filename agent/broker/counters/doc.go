@@ -1,6 +1,6 @@
-// Package counters counts what happens between an agent and JetStream, for its metrics.
+// Package counters holds the counters behind an agent's metrics about its work with JetStream.
 //
 // # Guarantees
 //
-//   - All numbers only grow. Counting is safe for several goroutines.
+//   - Counters only increase, and are safe for concurrent use.
 package counters

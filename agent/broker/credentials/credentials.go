@@ -16,16 +16,17 @@ import (
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
-// ErrFile says that a file that the agent signs in with cannot be used: it is not there, it does not hold what it should, or it is secret and
-// others than its owner and group can get at it. No connection was made.
+// ErrFile means that a file with the agent's credentials cannot be used. The file is missing, has the wrong contents,
+// or holds a secret and is accessible beyond its owner and group. No connection was made.
 var ErrFile = errors.New("a credentials file cannot be used")
 
-// forbiddenBits are the mode bits that no file with a secret may have. Groups may read: that is how Kubernetes gives a pod that
-// does not run as root its secrets.
+// forbiddenBits are the mode bits that a file with a secret must not have. The group may read the file, because that is
+// how Kubernetes gives secrets to a pod that does not run as root.
 const forbiddenBits fs.FileMode = 0o027
 
-// Options are how an agent with these settings signs in; none when they say nothing of it. All files with secrets are read. Errors
-// wrap [ErrFile] and name the setting; no error holds a secret.
+// Options returns the nats.go options for the authentication and TLS settings in cfg, or none if cfg has no such
+// settings. It reads every file with a secret, so a bad file fails early. Errors wrap [ErrFile] and name the setting,
+// but never contain a secret.
 func Options(cfg config.NATS) ([]nats.Option, error) {
 	var opts []nats.Option
 	secrets := map[string]string{}
@@ -65,18 +66,19 @@ func Options(cfg config.NATS) ([]nats.Option, error) {
 		}
 	}
 	for _, opt := range opts {
-		if err := opt(new(nats.Options)); err != nil { // those of certificates read their files
+		if err := opt(new(nats.Options)); err != nil { // applying a certificate option reads its files
 			return nil, fmt.Errorf("%w for nats.tls: %w", ErrFile, err)
 		}
 	}
 	return opts, nil
 }
 
-// hasUserInfo reports whether a URL has credentials of its own, which come before a token file.
+// hasUserInfo reports whether a URL contains its own credentials. Those take precedence over a token file.
 func hasUserInfo(url string) bool { return strings.Contains(url, "@") }
 
-// secretReloader returns a function that reads a secret anew for each connection attempt. While the file is unusable, as in the middle of
-// a rotation, the last good secret holds.
+// secretReloader returns a function that reads the secret at path again on each call, for each connection attempt.
+// While the file is unusable, as in the middle of a rotation, the function returns the last good secret. first is the
+// initial secret.
 func secretReloader(path, first string) func() string {
 	var last atomic.Pointer[string]
 	last.Store(&first)
@@ -95,7 +97,8 @@ func tlsKeyPath(t *config.TLS) string {
 	return t.Key
 }
 
-// readSecret reads a file that is fit to keep a secret in; white space around it is not part of it.
+// readSecret returns the secret from a file, or from an environment variable if path is env:NAME, without surrounding
+// white space. It fails if the secret is empty, or if the file's permissions are too open.
 func readSecret(path string) (string, error) {
 	if name, ok := variableOf(path); ok {
 		return readVariable(name)

@@ -1,13 +1,16 @@
-// Package credentials is how an agent signs in to NATS: with a file of credentials, an nkey, a password, a token or a certificate.
-// Each comes from a file, or from an environment variable if the setting is env:NAME.
+// Package credentials builds the options with which an agent authenticates to NATS: a credentials file, an NKey, a
+// password, a token or a certificate. Each is read from a file, or from an environment variable if the setting has the
+// form env:NAME.
 //
 // # Guarantees
 //
-//   - A file with a secret is used only when others than its owner and group have no access to it, and its group cannot change it.
-//   - No error, and nothing that is logged here, holds a secret, also if a setting has the secret in place of its path.
-//   - Password, token, credentials and certificate files are read again at each connect, so they can be rotated.
+//   - A file with a secret is used only if nobody except its owner and group can access it, and its group cannot write
+//     to it.
+//   - No error or log line contains a secret, even if a setting holds the secret in place of its path.
+//   - Password, token, credentials and certificate files are read again for each connection attempt, so they can be
+//     rotated.
 //
 // # Non-guarantees
 //
-//   - That the server takes them.
+//   - This package does not check that the server accepts the credentials.
 package credentials

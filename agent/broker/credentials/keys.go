@@ -12,9 +12,11 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// The options of nats.go that take paths read the files byte for byte, and fail on a byte order mark. These take the decoded text.
+// The nats.go options that take paths read the files byte for byte, and fail on a byte order mark. The options in this
+// file use the decoded text instead.
 
-// withCreds signs in with the JWT and the seed of a credentials file.
+// withCreds returns an option that authenticates with the JWT and the seed of a credentials file. text returns the
+// file's contents.
 func withCreds(text func() string) nats.Option {
 	jwt := func() (string, error) { return nkeys.ParseDecoratedJWT([]byte(text() + "\n")) }
 	return nats.UserJWT(jwt, func(nonce []byte) ([]byte, error) {
@@ -27,7 +29,7 @@ func withCreds(text func() string) nats.Option {
 	})
 }
 
-// withSeed signs in with a user's NKey.
+// withSeed returns an option that authenticates with the user's NKey seed in text.
 func withSeed(text string) (nats.Option, error) {
 	pair, err := nkeys.ParseDecoratedUserNKey([]byte(text + "\n"))
 	if err != nil {
@@ -37,7 +39,8 @@ func withSeed(text string) (nats.Option, error) {
 	return nats.Nkey(public, pair.Sign), err
 }
 
-// certificateOptions reads the PEM files anew for each connection attempt.
+// certificateOptions returns the options for the client certificate and the CA in t. They read the PEM files again for
+// each connection attempt.
 func certificateOptions(t *config.TLS) (opts []nats.Option) {
 	var own nats.TLSCertHandler
 	var roots nats.RootCAsHandler

@@ -10,13 +10,15 @@ import (
 	"strings"
 )
 
-// A setting may hold the secret itself by mistake, as with password_file: ${PW}. So an error repeats the setting's value only if that
-// is evidently a path or the name of a variable.
+// A setting may hold the secret itself by mistake, as in password_file: ${PW}. An error therefore shows the setting's
+// value only if that value is evidently a path or the name of a variable.
 
-// envNamePattern matches how people name environment variables. The bound leaves out NKey seeds, which have 58 capitals and digits.
+// envNamePattern matches conventional names of environment variables. The length limit excludes NKey seeds, which have
+// 58 capitals and digits.
 var envNamePattern = regexp.MustCompile(`^[A-Z_][A-Z0-9_]{0,47}$`)
 
-// fileError returns the error of reading path, without the path unless that file or its folder exists.
+// fileError removes the path from the error of reading a file, because the "path" may be a secret that was configured
+// by mistake. It returns err unchanged if the file or its folder exists.
 func fileError(path string, err error) error {
 	failure, ok := errors.AsType[*fs.PathError](err)
 	if folder := filepath.Dir(path); !ok || exists(path) || folder != "." && folder != "/" && exists(folder) {
@@ -29,7 +31,8 @@ func fileError(path string, err error) error {
 	return fmt.Errorf("%w (%s): write the path of a file, or env:NAME for an environment variable", failure.Err, hidden)
 }
 
-// unsetError returns the error for an environment variable that is not set.
+// unsetError returns the error for an environment variable that is not set. It omits name if that may be a secret that
+// was configured by mistake.
 func unsetError(name string) error {
 	if holder := variableHolding(name); holder != "" {
 		return fmt.Errorf("env: is followed by the value of the variable %s, and no variable of that name is set: write env:%[1]s instead of env:${%[1]s}", holder)

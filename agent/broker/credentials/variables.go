@@ -30,7 +30,8 @@ func readPEM(path string) ([]byte, error) {
 	return text, fileError(path, err)
 }
 
-// variableOf returns the environment variable that a setting names. A file of that name wins, because released versions read it.
+// variableOf returns NAME if a setting has the form env:NAME. ok is false if a file with that literal name exists,
+// because released versions read that file.
 func variableOf(setting string) (name string, ok bool) {
 	if exists(setting) {
 		return "", false

@@ -1,19 +1,23 @@
-// Package deadletters keeps the messages of a queue that were given up, each as it was stored, with why, when and after how many attempts
-// beside it.
+// Package deadletters stores the jobs that a queue has given up on. Each dead letter holds the job as it was stored,
+// together with why and when it failed and after how many attempts.
 //
 //	queue ──given up──> FL_DEAD_<queue> ──retried──> queue
 //	                                    ──dropped, purged, too old──> gone
 //
-// A dead letter is known by the sequence that its message had in the queue.
+// A dead letter is identified by the sequence that its job had in the queue. Its position is its own sequence in the
+// dead-letter stream.
 //
 // # Guarantees
 //
-//   - A message has one dead letter, however often it is stored: [Letters.Store] can be repeated when its outcome is unknown.
-//   - A dead letter is taken out only after its copy was stored in the queue. Two that try the same one again store one copy.
-//   - Key, headers and payload stay as they were published.
+//   - A job has only one dead letter, however often it is stored. [Letters.Store] can therefore be retried when its
+//     outcome is unknown.
+//   - A retry removes a dead letter only after its copy is stored in the queue. Two concurrent retries of one dead
+//     letter store one copy.
+//   - The tenant's key, the headers and the payload stay as they were published.
 //
 // # Non-guarantees
 //
-//   - A retry that was cut off and is repeated after the queue's dedup window stores a second copy.
-//   - A message that leaves no room for an id under the server's max_payload can be stored twice by two agents at the same moment.
+//   - If a retry is interrupted, and repeated after the queue's dedup window, it stores a second copy.
+//   - If a job leaves no room for an id header under the server's max_payload, two agents can both store it at the same
+//     moment.
 package deadletters

@@ -12,7 +12,7 @@ import (
 
 // Filter selects dead letters. The zero value selects all. [api.DeadQuery] describes the fields.
 type Filter struct {
-	Key    *string // nil: of every tenant
+	Key    *string // nil matches every tenant
 	Reason string
 	ID     string
 	Kind   string
@@ -22,7 +22,7 @@ type Filter struct {
 	Group        string
 }
 
-// FilterOf returns the filters of a query.
+// FilterOf returns the [Filter] that holds the conditions of an API query.
 func FilterOf(q api.DeadQuery) Filter {
 	return Filter{Key: q.Key, Reason: q.Reason, ID: q.ID, Kind: q.Kind, Since: q.Since, Until: q.Until, Error: q.Error, Group: q.Group}
 }
@@ -39,22 +39,24 @@ func (f Filter) Matches(d *api.DeadLetter) bool {
 		(f.Group == "" || f.Group == GroupOf(d).String() || f.Group == lineGroupOf(d).String())
 }
 
-// GroupID identifies the dead letters with one kind and one [Pattern]. It is a hash, so a caller can count groups without
-// keeping their text, and can name a group whose line is empty or too long to type.
+// GroupID identifies a group of dead letters that have the same job kind and the same error [Pattern]. It is a hash, so
+// a caller can count groups without keeping their text, and can name a group whose error is empty or too long to type.
 type GroupID [8]byte
 
-// GroupOf returns the group of a dead letter.
+// GroupOf returns the id of a dead letter's group, which it derives from the job's kind and the [Pattern] of its last
+// error.
 func GroupOf(d *api.DeadLetter) GroupID {
 	line := FirstLine(d.LastError)
 	if pattern := errorpattern.Of(line); pattern != line {
-		// The newline keeps a pattern apart from a line that reads the same. So no id names both a line and a pattern.
+		// The newline distinguishes a pattern from a literal line with the same text, so no id names both.
 		return groupID("\n"+pattern, d.Kind)
 	}
 	return groupID(line, d.Kind)
 }
 
-// lineGroupOf returns the id that version 0.5.0 gives a dead letter's group, which has exactly one first line. Such an id in a script,
-// or from an older agent's summary, still selects the same dead letters and no others.
+// lineGroupOf returns the group id that version 0.5.0 gives a dead letter, which hashes the exact first line of the
+// error. Filters still accept such ids, so that one from a script or an older agent's summary selects the same dead
+// letters as before.
 func lineGroupOf(d *api.DeadLetter) GroupID { return groupID(FirstLine(d.LastError), d.Kind) }
 
 func groupID(text, kind string) GroupID {
@@ -68,7 +70,7 @@ func Pattern(text string) string { return errorpattern.Of(FirstLine(text)) }
 // String returns the id as 16 hexadecimal digits.
 func (id GroupID) String() string { return hex.EncodeToString(id[:]) }
 
-// FirstLine returns the first line of an error that is not blank, without the space around it.
+// FirstLine returns the first non-blank line of an error's text, without leading and trailing white space.
 func FirstLine(text string) string {
 	line, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
 	return strings.TrimSpace(line)

@@ -21,10 +21,12 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// ErrNotFound says that a queue has no dead letter of this sequence: it was tried again, purged, grew too old, or never was there.
+// ErrNotFound means that a queue has no dead letter with the given sequence. The dead letter was retried, purged or
+// expired, or it never existed.
 var ErrNotFound = errors.New("there is no such dead letter")
 
-// Letters are the dead letters of an agent's queues. Its exported fields do not change. It is safe for several goroutines.
+// Letters stores, reads, retries and deletes the dead letters of an agent's queues. Its exported fields must not change
+// once it is in use. It is safe for concurrent use.
 type Letters struct {
 	Wire     *wire.Wire
 	Names    names.Names
@@ -32,25 +34,26 @@ type Letters struct {
 	Agent    string // this agent's id
 	// Enter stores a message in a queue, and waits for the outcome.
 	Enter func(ctx context.Context, q config.Queue, m *nats.Msg) (wire.PubAck, error)
-	// Warn logs a problem that no caller hears of.
+	// Warn logs a problem that is not returned to any caller.
 	Warn func(sentence string, details ...any)
 
 	trimmer trimmer
 }
 
-// Letter is a message that was given up, as it is kept.
+// Letter is a stored dead letter: a job that its queue has given up on, with the details of its failure.
 type Letter struct {
 	api.DeadLetter
-	Position uint64 // in the order in which messages died
-	// Standing is what the queue's leader says of its id. Set it before Retry.
+	Position uint64 // its sequence in the dead-letter stream
+	// Standing is the status of the job's id, as reported by the queue's leader. Set it before calling Retry.
 	queue.Standing
 
-	class, token string // of the original's subject
+	class, token string // the priority and tenant tokens of the job's subject
 	header       nats.Header
 	data         []byte // as stored
 }
 
-// parse reads a dead letter, but for its payload. ok is false for what somebody else has put on a subject of dead letters.
+// parse converts a message from the dead-letter stream into a Letter, without decoding the payload. ok is false if the
+// message is not a valid dead letter, as when another client has published to these subjects.
 func (l *Letters) parse(queue string, s *wire.Stored) (d *Letter, ok bool) {
 	d = &Letter{Position: s.Seq, header: s.Header, data: s.Data}
 	parts := strings.Split(strings.TrimPrefix(s.Subject, l.Names.DeadPrefix(queue)), ".")
@@ -82,8 +85,9 @@ func (l *Letters) parse(queue string, s *wire.Stored) (d *Letter, ok bool) {
 	return d, true
 }
 
-// Latest returns the dead letters that died last, the last one first, at most most of them, without their payloads. It looks no further
-// back than four times as far: where many were taken out since, there can be fewer than there are. Errors wrap [wire.ErrUnavailable].
+// Latest returns up to limit of a queue's most recent dead letters, the newest first and without payloads. It searches
+// only the last 4*limit positions, so it can return fewer than exist if many of those were removed. Errors wrap
+// [wire.ErrUnavailable].
 func (l *Letters) Latest(ctx context.Context, queue string, limit int) ([]api.DeadLetter, error) {
 	last, err := l.Last(ctx, queue)
 	if err != nil || last == 0 {
@@ -97,6 +101,8 @@ func (l *Letters) Latest(ctx context.Context, queue string, limit int) ([]api.De
 	return list[:min(len(list), limit)], err
 }
 
+// list scans up to limit messages of a queue's dead-letter stream, starting at from, and returns the dead letters
+// without payloads. A missing stream counts as empty.
 func (l *Letters) list(ctx context.Context, queue string, from jetstream.ConsumerConfig, limit int) (list []api.DeadLetter, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -111,8 +117,9 @@ func (l *Letters) list(ctx context.Context, queue string, from jetstream.Consume
 	return list, err
 }
 
-// Get returns one dead letter, with its payload: as published, or, when that is compressed and damaged, as stored, beside a header
-// content-encoding. Errors wrap [ErrNotFound] or [wire.ErrUnavailable].
+// Get returns the dead letter of the job with the sequence seq, including its payload as published. If a compressed
+// payload is damaged, Get returns the stored bytes with a content-encoding header. Errors wrap [ErrNotFound] or
+// [wire.ErrUnavailable].
 func (l *Letters) Get(ctx context.Context, queue string, seq uint64) (*Letter, error) {
 	d, err := l.findFirst(ctx, queue, wire.Look{Seq: 1, Filter: l.Names.DeadPrefix(queue) + "*.*." + strconv.FormatUint(seq, 10)})
 	if err == nil && d == nil {
@@ -126,7 +133,8 @@ func (l *Letters) Get(ctx context.Context, queue string, seq uint64) (*Letter, e
 	return d, nil
 }
 
-// findFirst returns the first dead letter from a place on, or nil.
+// findFirst returns the first valid dead letter that matches at, or nil if there is none. It skips messages that are
+// not dead letters.
 func (l *Letters) findFirst(ctx context.Context, queue string, at wire.Look) (*Letter, error) {
 	for {
 		s, err := l.Wire.Read(ctx, l.Names.DeadStream(queue), at)
@@ -143,7 +151,8 @@ func (l *Letters) findFirst(ctx context.Context, queue string, at wire.Look) (*L
 	}
 }
 
-// Last returns the position of a queue's last dead letter; 0 when there never was one. Errors wrap [wire.ErrUnavailable].
+// Last returns the last sequence of a queue's dead-letter stream, which is the position of the most recently stored
+// dead letter. It returns 0 if there never was one. Errors wrap [wire.ErrUnavailable].
 func (l *Letters) Last(ctx context.Context, queue string) (uint64, error) {
 	info, err := l.info(ctx, queue)
 	return info.State.LastSeq, err
@@ -155,6 +164,7 @@ func (l *Letters) Count(ctx context.Context, queue string) (uint64, error) {
 	return info.State.Messages, err
 }
 
+// info returns the info of a queue's dead-letter stream. The result is never nil, and a missing stream counts as empty.
 func (l *Letters) info(ctx context.Context, queue string) (*wire.StreamInfo, error) {
 	info, err := l.Wire.Info(ctx, l.Names.DeadStream(queue), "", 0)
 	if errors.Is(err, wire.ErrStreamMissing) {
@@ -166,7 +176,8 @@ func (l *Letters) info(ctx context.Context, queue string) (*wire.StreamInfo, err
 	return info, err
 }
 
-// Drop deletes one dead letter. Errors wrap [ErrNotFound], [wire.ErrUnavailable] or [wire.ErrOutcomeUnknown].
+// Drop deletes the dead letter of the job with the sequence seq. Errors wrap [ErrNotFound], [wire.ErrUnavailable] or
+// [wire.ErrOutcomeUnknown].
 func (l *Letters) Drop(ctx context.Context, queue string, seq uint64) error {
 	d, err := l.Get(ctx, queue, seq)
 	if err != nil {
@@ -176,7 +187,8 @@ func (l *Letters) Drop(ctx context.Context, queue string, seq uint64) error {
 	return err
 }
 
-// DropAt deletes the dead letter at a position. removed is false if it was gone already. After an error, calling it again is safe.
+// DropAt deletes the dead letter at a position, which is its sequence in the dead-letter stream. removed is false if it
+// was already gone. It is safe to retry after an error.
 func (l *Letters) DropAt(ctx context.Context, queue string, position uint64) (removed bool, err error) {
 	removed, err = l.Wire.Delete(ctx, l.Names.DeadStream(queue), position)
 	if removed {
@@ -190,7 +202,8 @@ func (l *Letters) Purge(ctx context.Context, queue string) (uint64, error) {
 	return l.purge(ctx, queue, "")
 }
 
-// PurgeOf is Purge for one tenant. Its errors may also wrap [names.ErrInvalidKey].
+// PurgeOf deletes all dead letters of the tenant key in a queue, and returns how many it deleted. Errors wrap
+// [wire.ErrUnavailable] or [names.ErrInvalidKey].
 func (l *Letters) PurgeOf(ctx context.Context, queue, key string) (uint64, error) {
 	token, err := names.EncodeKey(key)
 	if err != nil {
@@ -208,7 +221,7 @@ func (l *Letters) purge(ctx context.Context, queue, filter string) (uint64, erro
 	return n, err
 }
 
-// CountOf is Count for one tenant.
+// CountOf returns how many dead letters the tenant key has in a queue.
 func (l *Letters) CountOf(ctx context.Context, queue, key string) (uint64, error) {
 	token, err := names.EncodeKey(key)
 	if err != nil {
@@ -221,7 +234,7 @@ func (l *Letters) CountOf(ctx context.Context, queue, key string) (uint64, error
 	return n, err
 }
 
-// tenantFilter returns the filter for one tenant's dead letters.
+// tenantFilter returns the subject filter for one tenant's dead letters. token is the tenant's encoded key.
 func (l *Letters) tenantFilter(queue, token string) string {
 	return l.Names.DeadPrefix(queue) + "*." + token + ".*"
 }

@@ -6,22 +6,24 @@ import (
 	"time"
 )
 
-// maxTrimPause bounds the pause between two purges.
+// maxTrimPause limits the pause between two purges.
 const maxTrimPause = 200 * time.Millisecond
 
-// queueTenant is one tenant of one queue.
+// queueTenant identifies one tenant of one queue. token is the tenant's encoded key.
 type queueTenant struct{ queue, token string }
 
-// trimmer holds the tenants that may have more dead letters than dead_letters.max_per_key. Nobody waits for it: a tenant is over its limit
-// for a moment, or, if the agent dies in that moment, until its next dead letter. The zero value is ready.
+// trimmer queues the tenants that may have more dead letters than dead_letters.max_per_key, so that a background
+// goroutine can purge the excess. No caller waits for the purge, so a tenant can exceed its limit for a moment. If the
+// agent dies in that moment, the excess stays until the tenant's next dead letter. The zero value is ready to use.
 type trimmer struct {
 	mu      sync.Mutex
 	order   []queueTenant
-	keep    map[queueTenant]int64 // of those in order
+	keep    map[queueTenant]int64 // the limit for each tenant in order
 	running bool
 }
 
-// scheduleTrim drops all but a tenant's newest dead letters. It does not block, and one purge serves all calls that came before it.
+// scheduleTrim arranges for all but the newest keep dead letters of the tenant o to be purged in the background. It
+// does not block. Calls for a tenant that is already waiting share one purge.
 func (l *Letters) scheduleTrim(o queueTenant, keep int64) {
 	t := &l.trimmer
 	t.mu.Lock()
@@ -36,7 +38,8 @@ func (l *Letters) scheduleTrim(o queueTenant, keep int64) {
 	t.keep[o] = keep
 }
 
-// next takes the tenant that has waited longest. If there is none, the caller must end.
+// next dequeues the tenant that has waited longest, and returns how many dead letters it may keep. If ok is false, the
+// trimmer is marked as stopped and the calling goroutine must exit.
 func (t *trimmer) next() (o queueTenant, keep int64, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -50,7 +53,8 @@ func (t *trimmer) next() (o queueTenant, keep int64, ok bool) {
 	return o, keep, true
 }
 
-// runTrimmer ends when no tenant is left, which is soon after the connection has closed.
+// runTrimmer purges the excess dead letters of each queued tenant, one tenant at a time. It returns when no tenant is
+// left, which also happens soon after the connection has closed.
 func (l *Letters) runTrimmer() {
 	for {
 		o, keep, ok := l.trimmer.next()

@@ -5,18 +5,21 @@ import (
 	"strings"
 )
 
-// A message can be as large as the server allows, which leaves no room for one more header. Subjects do not count towards that limit,
-// so such a dead letter has its record in the class token: fl.dead.<queue>.<class>~<record in base64>.<key>.<seq>.
+// A job can be as large as the server allows, which leaves no room for another header. Subjects do not count towards
+// that limit. So the dead letter of such a job carries its failure record in the subject's class token:
+// fl.dead.<queue>.<class>~<record in base64>.<key>.<seq>.
 
 const (
 	recordSeparator = "~"
-	// maxRecordInSubject bounds such a record, in bytes. The server takes protocol lines of 4,096.
+	// maxRecordInSubject limits a record in a subject, in bytes before base64. The server accepts protocol lines of up
+	// to 4,096 bytes.
 	maxRecordInSubject = 1500
-	// maxHeaderBytes is how many bytes of headers JetStream stores with a message.
+	// maxHeaderBytes is the most bytes of headers that JetStream stores with a message.
 	maxHeaderBytes = 1<<16 - 1
 )
 
-// encodeRecordInClass returns a class token that carries a record, whose error is shortened to fit.
+// encodeRecordInClass appends the failure record r, in base64, to the subject's priority token class. It shortens the
+// record's error text to fit. It is used for jobs that are too large for another header.
 func encodeRecordInClass(class string, r record) string {
 	for len(r.String()) > maxRecordInSubject && r.Error != "" {
 		r.Error = strings.ToValidUTF8(r.Error[:len(r.Error)*3/4], "")
@@ -24,7 +27,8 @@ func encodeRecordInClass(class string, r record) string {
 	return class + recordSeparator + base64.RawURLEncoding.EncodeToString([]byte(r.String()))
 }
 
-// splitClassAndRecord returns the class and the record of a dead letter, given its class token and its record header.
+// splitClassAndRecord returns a dead letter's priority token and the JSON of its failure record. The record is decoded
+// from the subject token if that token embeds one. Otherwise it is header, the value of the record header.
 func splitClassAndRecord(token, header string) (class, text string) {
 	class, encoded, found := strings.Cut(token, recordSeparator)
 	if !found {

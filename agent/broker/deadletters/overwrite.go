@@ -8,8 +8,8 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// OverwriteOf deletes a tenant's dead letters one by one, and has NATS overwrite each of them on its disk. That is slow: see
-// [wire.Wire.Overwrite]. It returns how many it has deleted, also with an error. Asking again is safe.
+// OverwriteOf deletes the dead letters of the tenant key one by one, and has NATS overwrite each on its disk. That is
+// slow; see [wire.Wire.Overwrite]. It returns how many it has deleted, even after an error. It is safe to retry.
 func (l *Letters) OverwriteOf(ctx context.Context, queue, key string) (deleted uint64, err error) {
 	token, err := names.EncodeKey(key)
 	if err != nil {

@@ -15,10 +15,11 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// maxScanSize bounds how many headers one scan of a page reads.
+// maxScanSize limits how many messages' headers one scan reads.
 const maxScanSize = 20_000
 
-// Describe reads a stored dead letter, without its payload. ok is false for any other message.
+// Describe converts a message from a queue's dead-letter stream into its API form, without the payload. ok is false if
+// the message is not a dead letter.
 func (l *Letters) Describe(queue string, s *wire.Stored) (_ api.DeadLetter, ok bool) {
 	d, ok := l.parse(queue, s)
 	if !ok {
@@ -27,8 +28,9 @@ func (l *Letters) Describe(queue string, s *wire.Stored) (_ api.DeadLetter, ok b
 	return d.DeadLetter, true
 }
 
-// Page returns the first most dead letters that a filter selects from a position on, without their payloads. JetStream filters
-// by tenant, and the rest is decided from headers. Errors wrap [wire.ErrUnavailable] or [names.ErrInvalidKey].
+// Page returns up to limit dead letters that match f, without their payloads. It starts at the sequence from in the
+// dead-letter stream. JetStream filters by tenant, and the agent checks the other conditions against the headers.
+// Errors wrap [wire.ErrUnavailable] or [names.ErrInvalidKey].
 func (l *Letters) Page(ctx context.Context, queue string, f Filter, from uint64, limit int) (page []*Letter, err error) {
 	if limit <= 0 {
 		return nil, nil
@@ -42,8 +44,9 @@ func (l *Letters) Page(ctx context.Context, queue string, f Filter, from uint64,
 	return page, err
 }
 
-// Each calls visit with every dead letter that a filter selects, in order and without its payload. It keeps none of them, and leaves out
-// those that die meanwhile. A dead letter's error may end after its first line. The errors of Each are those of Page.
+// Each calls visit for every dead letter that matches f, in order and without its payload. It holds none of them in
+// memory, and skips dead letters that are stored after it has started. For speed, it may cut each error text after the
+// first line. Errors wrap [wire.ErrUnavailable] or [names.ErrInvalidKey].
 func (l *Letters) Each(ctx context.Context, queue string, f Filter, visit func(*Letter)) error {
 	last, err := l.Last(ctx, queue)
 	if err != nil {
@@ -61,10 +64,11 @@ func (l *Letters) Each(ctx context.Context, queue string, f Filter, visit func(*
 	})
 }
 
-// parseFunc makes a dead letter of a stored message.
+// parseFunc converts a stored message into a dead letter. ok is false if the message is not one.
 type parseFunc func(queue string, s *wire.Stored) (d *Letter, ok bool)
 
-// parseFirstLine is read for a caller that needs only the first line of the error. It changes the message's header.
+// parseFirstLine is like parse, but cuts the dead letter's error text after the first line, which makes it faster. It
+// modifies the header of s.
 func (l *Letters) parseFirstLine(queue string, s *wire.Stored) (*Letter, bool) {
 	if values := s.Header[headerRecord]; len(values) > 0 {
 		values[0] = withFirstLine(values[0])
@@ -72,8 +76,9 @@ func (l *Letters) parseFirstLine(queue string, s *wire.Stored) (*Letter, bool) {
 	return l.parse(queue, s)
 }
 
-// walk calls visit with the dead letters of one tenant or of all, from a position on, until visit returns false. The first scan reads
-// scan headers, and each further one twice as many.
+// walk calls visit for each dead letter from the stream sequence from onwards, until visit returns false. A non-nil key
+// restricts it to that tenant. It reads headers in batches: first scanSize messages, and then twice as many each time,
+// up to maxScanSize.
 func (l *Letters) walk(ctx context.Context, queue string, key *string, from uint64, scanSize int, parse parseFunc, visit func(*Letter) bool) error {
 	look := wire.Look{Seq: max(from, 1), Filter: l.Names.DeadPrefix(queue) + ">"}
 	if key != nil {
@@ -94,7 +99,8 @@ func (l *Letters) walk(ctx context.Context, queue string, key *string, from uint
 			more = visit(d)
 		}
 	}
-	// Only the stream's leader can say that there are no more. Its reads also serve when the server gives no consumer.
+	// Only the stream's leader can confirm the end of the stream. Reading from the leader is also the fallback if no
+	// consumer can be created.
 	for ; more; scanSize = min(2*scanSize, maxScanSize) {
 		rest := jetstream.ConsumerConfig{DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: look.Seq, FilterSubject: look.Filter}
 		if scanSize > 0 && l.Wire.Scan(ctx, l.Names.DeadStream(queue), rest, scanSize, take) != nil {
@@ -115,7 +121,8 @@ func (l *Letters) walk(ctx context.Context, queue string, key *string, from uint
 	return nil
 }
 
-// At returns the dead letter at a position, ready for Retry; nil if it is gone. Errors wrap [wire.ErrUnavailable].
+// At returns the dead letter with the sequence position in the dead-letter stream, or nil if it is gone. The result
+// includes the stored payload, as [Letters.Retry] needs. Errors wrap [wire.ErrUnavailable].
 func (l *Letters) At(ctx context.Context, queue string, position uint64) (*Letter, error) {
 	s, err := l.Wire.Read(ctx, l.Names.DeadStream(queue), wire.Look{Seq: position})
 	if s == nil {
@@ -125,11 +132,13 @@ func (l *Letters) At(ctx context.Context, queue string, position uint64) (*Lette
 	return d, nil
 }
 
-// Holder names the dead letter's message for a question about its id.
+// Holder returns the sequence and the tenant-qualified id of the dead letter's job. Use it to ask the queue's leader
+// for the status of that id.
 func (d *Letter) Holder() queue.Holder { return queue.Holder{Seq: d.Seq, ID: d.token + ":" + d.ID} }
 
-// replaceHeader returns the header that lets a later version replace the retried copy; nil if the original was no version. It names
-// the current turn instead of the next, so that a version published at the same moment wins.
+// replaceHeader returns the Fairlead-Replace header for the retried copy, which lets a later job with the same id
+// replace the copy. It returns nil if the original job had no id or no such header. The header has the id's current
+// version number (Turn) instead of the next, so that a version published at the same moment wins.
 func (d *Letter) replaceHeader() []string {
 	if d.ID == "" || d.header.Get(headers.Replace) == "" {
 		return nil

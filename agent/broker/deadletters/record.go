@@ -7,13 +7,14 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// errorMember begins the last member of a record that has an error. It cannot occur inside a JSON string, where quotes are escaped.
+// errorMember starts the last JSON member of a record that has an error. It cannot occur inside a JSON string, where
+// quotes are escaped.
 const errorMember = `,"error":`
 
-// parseRecord reads a record. ok is false if the text is not one.
+// parseRecord decodes the JSON of a dead letter's failure record. ok is false if text is not a valid record.
 //
-// Most of a record is its error, and a filter reads every record. So gjson decodes the error, which it does several times as fast as
-// encoding/json. A record that does not end with its error is left to encoding/json.
+// The error text is most of a record, and a filter decodes every record. So the error is decoded with gjson, which is
+// several times as fast as encoding/json. A record that does not end with its error is left to encoding/json.
 func parseRecord(text string) (r record, ok bool) {
 	if head, tail, found := strings.Cut(text, errorMember); found {
 		quoted, closed := strings.CutSuffix(tail, "}")
@@ -27,8 +28,8 @@ func parseRecord(text string) (r record, ok bool) {
 	return r, err == nil
 }
 
-// withFirstLine returns a record whose error ends after its first line, so that a long traceback need not be decoded. A record whose
-// error cannot be cut at its first line break is returned as it is.
+// withFirstLine cuts the error in a failure record's JSON text after its first line, so that a long traceback need not
+// be decoded. It returns text unchanged if the error cannot be cut at its first line break.
 func withFirstLine(text string) string {
 	head, quoted, _ := strings.Cut(text, errorMember)
 	line, _, found := strings.Cut(quoted, `\n`)

@@ -20,27 +20,29 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// headerRecord is the header of a dead letter that says why the message died, as JSON.
+// headerRecord is the header that holds a dead letter's failure record, as JSON.
 const headerRecord = "Fairlead-Dead"
 
-// headerExpectedLastSeq, with the value 0, makes JetStream store a dead letter only as the first on its subject.
+// headerExpectedLastSeq, with the value 0, makes JetStream store a dead letter only if its subject has no message yet.
 const headerExpectedLastSeq = "Nats-Expected-Last-Subject-Sequence"
 
-// record is why, how and when a message was given up. Its place (queue, level, key, sequence) is in the subject.
+// record holds the details of a job's failure, and is stored as JSON with its dead letter. The job's queue, priority,
+// tenant and sequence are in the dead letter's subject.
 type record struct {
 	Reason     string    `json:"reason"`
 	Attempts   int       `json:"attempts"`
-	Level      int       `json:"level"` // it was served at
+	Level      int       `json:"level"` // the priority level at which the job was served
 	EnqueuedAt time.Time `json:"enqueued_at,omitzero"`
-	Agent      string    `json:"agent,omitempty"` // that moved it
-	Error      string    `json:"error,omitempty"` // the last one
+	Agent      string    `json:"agent,omitempty"` // the agent that stored the dead letter
+	Error      string    `json:"error,omitempty"` // the last error
 }
 
-// maxErrorBytes bounds how much of an error's text is kept, in bytes.
+// maxErrorBytes limits how much of an error's text is kept.
 const maxErrorBytes = 4096
 
-// Store stores the dead letter of a message, with the content as it was stored, unless the queue keeps none for this reason. It calls
-// done once. With nil, the caller can remove the message.
+// Store stores m, a job that the queue has given up on, as a dead letter with its headers and payload. given describes
+// the failure. If the queue keeps no dead letters for that reason, Store only counts the job as dropped. It calls done
+// once. If done receives nil, the caller can remove the job from the queue.
 func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Returned, done func(error)) {
 	if !def.DeadLetters.Enabled || given.Final == journal.Evicted && !def.DeadLetters.Evicted {
 		l.Counters.Dropped.Add(def.Name, given.Final)
@@ -67,20 +69,21 @@ func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Return
 			l.Counters.DeadFailed.Add(1)
 		}
 		if keep := def.DeadLetters.MaxPerKey; err == nil && keep > 0 {
-			token, _ := names.EncodeKey(queue.AddressOf(&def, m.Line).Key) // cannot fail: the letter has it
+			token, _ := names.EncodeKey(queue.AddressOf(&def, m.Line).Key) // cannot fail: buildLetter has encoded this key
 			l.scheduleTrim(queueTenant{def.Name, token}, keep)
 		}
 		done(err)
 	})
 }
 
-// errStoredBefore reports that a message has its dead letter already.
+// errStoredBefore means that the job already has a dead letter.
 var errStoredBefore = errors.New("the dead letter is already stored")
 
-// storeOnce stores the dead letter of a message, unless it has one.
+// storeOnce stores letter, the dead letter of job m, unless the job already has one. It first tries a conditional
+// write. After a conflict, or if the letter has no room for the condition, it falls back to storeIfAbsent.
 func (l *Letters) storeOnce(name string, m *queue.Message, letter *nats.Msg, done func(error)) {
 	checked := func() { done(l.storeIfAbsent(name, m, letter)) }
-	if letter.Header.Get(headerRecord) == "" { // it has no room for a condition either
+	if letter.Header.Get(headerRecord) == "" { // the letter has no room for the condition's header either
 		go checked()
 		return
 	}
@@ -93,8 +96,9 @@ func (l *Letters) storeOnce(name string, m *queue.Message, letter *nats.Msg, don
 	})
 }
 
-// storeIfAbsent reads the dead letters that have a message's sequence, and stores its own if that is not among them. A server that loses
-// its last writes gives sequences twice, so only sequence and stored time together identify a message.
+// storeIfAbsent searches the dead letters that have m's sequence, and stores letter if none belongs to m. Otherwise it
+// returns errStoredBefore. It also compares stored times, because a server that has lost its last writes reuses
+// sequences.
 func (l *Letters) storeIfAbsent(name string, m *queue.Message, letter *nats.Msg) error {
 	ctx := context.Background()
 	look := wire.Look{Seq: 1, Filter: l.Names.DeadPrefix(name) + "*.*." + strconv.FormatUint(m.Seq, 10)}
@@ -116,14 +120,17 @@ func (l *Letters) storeIfAbsent(name string, m *queue.Message, letter *nats.Msg)
 	return err
 }
 
-// messageIdentity names a message in ids for duplicate suppression.
+// messageIdentity combines a job's sequence and stored time into a unique string, for use in a Nats-Msg-Id.
 func messageIdentity(seq uint64, stored time.Time) string {
 	return strconv.FormatUint(seq, 36) + "@" + strconv.FormatInt(stored.UnixNano(), 36)
 }
 
-// buildLetter returns the dead letter of a message: its headers and payload, with the record beside them and without the server's control
-// headers. It has to be the first on its subject. Its id only serves for the time in which the server
-// remembers it: then a write that comes very late stores nothing even if the dead letter was taken out again meanwhile.
+// buildLetter builds the message that stores job m as a dead letter. The message has the job's payload and headers,
+// without the Nats-* headers, plus the failure record. If the added headers do not fit, the record goes into the
+// subject, and the two protections below are omitted.
+//
+// The write is conditional on being the first on its subject. It also has a message id. For as long as the server
+// remembers that id, a very late write stores nothing, even if the dead letter has been removed meanwhile.
 func (l *Letters) buildLetter(def config.Queue, m *queue.Message, given journal.Returned) (*nats.Msg, error) {
 	stored := m.Content.(*nats.Msg)
 	a := queue.AddressOf(&def, m.Line)
@@ -158,28 +165,31 @@ func (r record) String() string {
 	return string(b)
 }
 
-// IsRetry reports whether headers are those of a dead letter's retried copy.
+// IsRetry reports whether h belongs to a job that was created by retrying a dead letter.
 func IsRetry(h nats.Header) bool { return strings.HasPrefix(h.Get(headers.MsgID), headers.RetryMark) }
 
 func (d *Letter) retryID() string { return headers.RetryMark + messageIdentity(d.Seq, d.EnqueuedAt) }
 
-// RetriedAs reports whether headers are those of this dead letter's retried copy.
+// RetriedAs reports whether h belongs to the job that was created by retrying this dead letter.
 func (d *Letter) RetriedAs(h nats.Header) bool { return h.Get(headers.MsgID) == d.retryID() }
 
-// Unique reports whether the dead letter's id may have only one unfinished job.
+// Unique reports whether the dead letter's job was published with the dedup mode "unfinished", which allows only one
+// unfinished job per id. It is false for a job without an id, and for a job that replaces others.
 func (d *Letter) Unique() bool {
 	return d.ID != "" && headers.DedupOf(d.header) == api.DedupUnfinished && len(d.header[headers.Replace]) == 0
 }
 
-// Retry puts a dead letter back into its queue as a new message, at a level, or, without one, at the queue's dead_letters.retry_priority,
-// or else where it was: also among the messages without a priority. Key, payload and headers are the original's; its attempts begin anew,
-// and so does its time: an expiry does not go along.
+// Retry puts a dead letter back into its queue as a new job, and then deletes the dead letter. The job's priority is
+// level. If level is nil, it is the queue's dead_letters.retry_priority, or else the original priority, which may be
+// none. The tenant, payload and headers are those of the original. The job's attempts and age start at zero, and it
+// loses any expiry time.
 //
-// The copy is stored first, under an id made from the original's sequence and time, and only then the dead letter is taken out.
-// So a message that dies again and is tried again is not taken for a duplicate.
+// The copy is stored before the dead letter is deleted, under a message id made from the original's sequence and stored
+// time. A job that fails again and is retried again is therefore not mistaken for a duplicate.
 //
-// Errors wrap [wire.ErrQueueFull], [wire.ErrTooLarge] or [wire.ErrUnavailable]: nothing was stored, the dead letter is where it was; or
-// [wire.ErrOutcomeUnknown]: the copy may be there, and so may the dead letter; trying again finishes it.
+// If the error wraps [wire.ErrQueueFull], [wire.ErrTooLarge] or [wire.ErrUnavailable], nothing was stored and the dead
+// letter remains. If it wraps [wire.ErrOutcomeUnknown], both the copy and the dead letter may exist, and calling Retry
+// again completes the operation.
 func (l *Letters) Retry(ctx context.Context, q config.Queue, d *Letter, level *int) (wire.PubAck, error) {
 	class := d.class
 	if level == nil {
@@ -188,7 +198,7 @@ func (l *Letters) Retry(ctx context.Context, q config.Queue, d *Letter, level *i
 	if level != nil {
 		class = names.Class(*level)
 	}
-	// It is none of the delayed any more, and its tenant may have another plan by now, which the queue knows.
+	// The job is no longer delayed. Its tenant may have another plan by now, which the queue knows.
 	h := headers.Copy(d.header, headerRecord, headers.Expires, headers.Delayed, headers.Published, headers.Plan, headers.Replace)
 	h[headers.MsgID] = []string{d.retryID()}
 	if r := d.replaceHeader(); r != nil {
@@ -205,7 +215,8 @@ func (l *Letters) Retry(ctx context.Context, q config.Queue, d *Letter, level *i
 	return ack, l.Retried(ctx, q.Name, d)
 }
 
-// Retried takes out a dead letter whose copy is stored. Errors wrap [wire.ErrOutcomeUnknown].
+// Retried completes a retry by deleting the dead letter d. Call it after the job's copy is stored in the queue. Errors
+// wrap [wire.ErrOutcomeUnknown].
 func (l *Letters) Retried(ctx context.Context, queue string, d *Letter) error {
 	removed, err := l.Wire.Delete(ctx, l.Names.DeadStream(queue), d.Position)
 	if err != nil {

@@ -11,19 +11,21 @@ import (
 )
 
 const (
-	// handleBudget is how many handles the lines of a backlog share. Between two trims they can hold twice as many.
+	// handleBudget is how many handles all lanes of a backlog keep together. Between two trims they can hold twice as
+	// many.
 	handleBudget = 32 << 10
-	// minHandlesPerLane is how many handles a line may hold however small its share is.
+	// minHandlesPerLane is how many handles a lane may keep, however small its share of the budget is.
 	minHandlesPerLane = 16
 )
 
-// subjectHead is the part of a subject before the tenant.
+// subjectHead holds the tokens of a delayed job's subject that precede the tenant: the state (scheduled or due) and the
+// priority class.
 type subjectHead struct {
 	due   bool
 	class string
 }
 
-// address is a subject without its handle.
+// address is a delayed job's subject without the final handle token. It identifies a lane of the backlog.
 type address struct {
 	subjectHead
 	token string
@@ -31,26 +33,28 @@ type address struct {
 
 func addressOf(d names.Delayed) address { return address{subjectHead{d.Due, d.Class}, d.Token} }
 
+// message returns the full subject of the delayed job that has this address and the given handle.
 func (a address) message(handle string) names.Delayed {
 	at, _ := names.ParseHandle(handle)
 	return names.Delayed{Due: a.due, Class: a.class, Token: a.token, Handle: handle, At: at}
 }
 
-// lane is the messages of one address. It holds the handles of the earliest, and only counts the others.
+// lane holds the due jobs of one tenant that share a priority class and state. To bound memory, it stores the handles
+// of the earliest jobs and only counts the rest.
 type lane struct {
 	address
 	level        int
-	handles      []string          // sorted, and so by time
-	seqs         map[string]uint64 // of the first handles; see readTied
-	firstOmitted string            // the first handle that is left out; "" if none is
-	omitted      int               // about how many are
-	listing      uint64            // the list that it was last filled from
-	lastTurn     uint64            // its tenant's last turn at this level; 0 for none
-	index        int               // in the heap; -1 while it is parked or empty
+	handles      []string          // sorted, and therefore in the order of due time
+	seqs         map[string]uint64 // the stream sequences of the first handles; see readTied
+	firstOmitted string            // the earliest handle that is not stored; "" if all are
+	omitted      int               // about how many handles are not stored
+	listing      uint64            // the listing that last filled the lane
+	lastTurn     uint64            // the tenant's last turn at this level; 0 if it had none
+	index        int               // the position in the heap; -1 while the lane is parked or empty
 	parkedAt     time.Time
 }
 
-// head returns the earliest handle, or "" if the line is empty.
+// head returns the handle of the lane's earliest job, or "" if the lane is empty.
 func (l *lane) head() string {
 	if len(l.handles) > 0 {
 		return l.handles[0]
@@ -58,32 +62,33 @@ func (l *lane) head() string {
 	return l.firstOmitted
 }
 
-// backlog is the mover's bounded view of the messages whose time has come. It does no I/O. It may name messages that are gone: the
-// mover finds that out when it reads them.
+// backlog is the mover's bounded in-memory view of the jobs that are due. It does no I/O. It may list jobs that are
+// already gone, which the mover finds out when it reads them.
 type backlog struct {
 	def    config.Queue
 	lanes  map[address]*lane
-	heads  []subjectHead // of all lines so far
+	heads  []subjectHead // of every lane created so far
 	ready  laneHeap
 	parked []*lane // in the order of parking
 
-	size      int       // messages, omitted ones included
-	added     int       // handles since the last trim
-	oldest    time.Time // no message is earlier
+	size      int       // the number of jobs, including omitted ones
+	added     int       // handles added since the last trim
+	oldest    time.Time // no job is due earlier than this
 	listing   uint64
-	turnCount uint64 // counts turns
+	turnCount uint64 // the number of the latest turn
 }
 
 func newBacklog(def config.Queue) *backlog {
 	return &backlog{def: def, lanes: map[address]*lane{}}
 }
 
-// hasSameOrder reports whether a definition gives the order that the backlog has.
+// hasSameOrder reports whether the queue definition def orders due jobs in the same way as the backlog's own
+// definition.
 func (b *backlog) hasSameOrder(def config.Queue) bool {
 	return def.Levels == b.def.Levels && def.DefaultPriority == b.def.DefaultPriority && def.KeysApart() == b.def.KeysApart()
 }
 
-// laneOf returns the line of a message, and creates it if necessary.
+// laneOf returns the lane that the delayed job d belongs to, and creates the lane if necessary.
 func (b *backlog) laneOf(d names.Delayed) *lane {
 	if len(b.lanes) == 0 || d.At.Before(b.oldest) {
 		b.oldest = d.At
@@ -103,7 +108,7 @@ func (b *backlog) laneOf(d names.Delayed) *lane {
 	return l
 }
 
-// add notes one message.
+// add inserts a due job into its lane. If the job lies beyond the handles that the lane stores, add only counts it.
 func (b *backlog) add(d names.Delayed) {
 	l := b.laneOf(d)
 	if l.firstOmitted != "" && d.Handle >= l.firstOmitted {
@@ -115,7 +120,7 @@ func (b *backlog) add(d names.Delayed) {
 	if known {
 		return
 	}
-	l.handles = slices.Insert(l.handles, i, strings.Clone(d.Handle)) // the clone lets go of the subject
+	l.handles = slices.Insert(l.handles, i, strings.Clone(d.Handle)) // the clone lets the whole subject be freed
 	b.size++
 	b.fixHeap(l)
 	if b.added++; b.added >= handleBudget {
@@ -123,7 +128,8 @@ func (b *backlog) add(d names.Delayed) {
 	}
 }
 
-// beginListing returns a function that adds the messages of one list. They replace the contents of their lines.
+// beginListing returns a function that adds the jobs of one new listing to the backlog. The listing's first job in each
+// lane replaces that lane's previous contents.
 func (b *backlog) beginListing() func(names.Delayed) {
 	b.listing++
 	return func(d names.Delayed) {
@@ -135,7 +141,8 @@ func (b *backlog) beginListing() func(names.Delayed) {
 	}
 }
 
-// markForListing notes the first message of a line, which is to be listed when its turn comes.
+// markForListing clears the lane of the job first, and records that job as the lane's earliest. The mover lists the
+// lane's jobs when its turn comes.
 func (b *backlog) markForListing(first names.Delayed) {
 	l := b.laneOf(first)
 	b.clearLane(l)
@@ -143,21 +150,22 @@ func (b *backlog) markForListing(first names.Delayed) {
 	b.fixHeap(l)
 }
 
-// clearLane forgets the messages of a line. The line keeps its turn.
+// clearLane removes all jobs from a lane. The lane keeps its tenant's place in the round robin.
 func (b *backlog) clearLane(l *lane) {
 	b.size -= len(l.handles) + l.omitted
 	l.handles, l.firstOmitted, l.omitted = nil, "", 0
 	b.fixHeap(l)
 }
 
-// releaseIfEmpty forgets a line if it is empty.
+// releaseIfEmpty removes a lane from the backlog if it has no jobs.
 func (b *backlog) releaseIfEmpty(l *lane) {
 	if l.head() == "" {
 		delete(b.lanes, l.address)
 	}
 }
 
-// trim cuts each line to its share of the window. Shares go by length, because so does the cost of listing a line again.
+// trim bounds memory by cutting each lane's stored handles to its share of handleBudget. The share is proportional to
+// the lane's length, because the cost of listing the lane again is too.
 func (b *backlog) trim() {
 	b.added = 0
 	for _, l := range b.lanes {
@@ -170,7 +178,8 @@ func (b *backlog) trim() {
 	}
 }
 
-// fixHeap restores the heap after a change to one line.
+// fixHeap updates the heap of ready lanes after l has changed. A lane is in the heap only while it has jobs and is not
+// parked.
 func (b *backlog) fixHeap(l *lane) {
 	switch ready := l.head() != "" && l.parkedAt.IsZero(); {
 	case ready && l.index < 0:

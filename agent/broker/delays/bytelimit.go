@@ -8,34 +8,39 @@ import (
 )
 
 const (
-	// maxSetAside is how many messages may wait alone for max_bytes. With more, the queue counts as full for everybody.
+	// maxSetAside is how many jobs may be set aside to wait for space under max_bytes. At this number, the queue counts
+	// as full for all jobs.
 	maxSetAside = 256
-	// smallerDivisor is the part by which a message has to be smaller than a refused one to be tried. Those of a like size keep their order.
+	// smallerDivisor sets how much smaller than a refused job another job must be in order to be tried: by
+	// 1/smallerDivisor. Jobs of similar size thus keep their order.
 	smallerDivisor = 8
-	// stallAfter is how long due messages are kept out before status says so.
+	// stallAfter is how long due jobs must be blocked before the queue's status reports it.
 	stallAfter = 2 * time.Second
 )
 
-// errNoRoom means that a message was not tried, because max_bytes has just refused one of its size.
+// errNoRoom means that a job was not tried, because max_bytes has just refused a job of about its size or smaller.
 var errNoRoom = errors.New("a delayed job is due, but the queue has no room for it")
 
-// queuedSize returns how many bytes of a queue's stream JetStream counts for a message.
+// queuedSize returns how many bytes JetStream counts for m in the queue's stream.
 func queuedSize(m *nats.Msg) int64 { return int64(m.Size()) + storedOverhead }
 
-// byteLimit is what the queue's max_bytes has refused since the mover's last pause. Those messages wait alone, and smaller ones pass them.
-// The zero value has refused nothing.
+// byteLimit tracks the due jobs that the queue's max_bytes has refused since the mover last paused. Those jobs are set
+// aside, so that smaller jobs can overtake them. The zero value is ready to use.
 type byteLimit struct {
-	smallestRefused int64            // the smallest such size; 0: none
+	smallestRefused int64            // the size of the smallest refused job; 0 if there is none
 	aside           []pick           // in the order in which they were taken
 	waiting         map[string]bool  // their handles
-	sizes           map[string]int64 // by handle, of those set aside before, so that they need not be read again
+	sizes           map[string]int64 // sizes of jobs that were set aside, by handle; saves reading them again
 }
 
+// cannotFit reports whether a job of size bytes is not worth trying, because it is not clearly smaller than a refused
+// job.
 func (r *byteLimit) cannotFit(size int64) bool {
 	return r.smallestRefused > 0 && size > r.smallestRefused-r.smallestRefused/smallerDivisor
 }
 
-// setAside reports whether there is room for more.
+// setAside records that t's job did not fit under max_bytes and must wait for the next round. It reports whether more
+// jobs may be set aside.
 func (r *byteLimit) setAside(t *transfer) bool {
 	if r.sizes == nil || len(r.sizes) > 2*maxSetAside {
 		r.sizes = map[string]int64{}
@@ -50,27 +55,30 @@ func (r *byteLimit) setAside(t *transfer) bool {
 	return len(r.aside) < maxSetAside
 }
 
-// reset returns the messages that are to be tried again.
+// reset forgets the refusals, and returns the jobs that were set aside so that they can be retried. It keeps their
+// cached sizes.
 func (r *byteLimit) reset() []pick {
 	aside := r.aside
 	*r = byteLimit{sizes: r.sizes}
 	return aside
 }
 
-// stall is the time in which the mover has had due messages that it could not move.
+// stall tracks since when, and why, the mover has been unable to move due jobs into the queue.
 type stall struct {
 	since time.Time
-	cause error // since the last pause; nil: nothing was kept out
+	cause error // an error since the mover last paused; nil if no job was blocked
 }
 
-// Stalled says why due messages cannot enter a queue that this agent leads; "" if they can. It does not block.
+// Stalled returns a message that explains why due jobs cannot enter a queue that this agent leads, or "" if they can.
+// It does not block.
 func (d *Delays) Stalled(queue string) string {
 	why, _ := d.stalls.Load(queue)
 	text, _ := why.(string)
 	return text
 }
 
-// report ends a round of the mover.
+// report updates the message that Delays.Stalled returns, at the end of a round of the mover. It sets the message once
+// jobs have been blocked for stallAfter, and clears it after a round in which no job was blocked.
 func (s *stall) report(d *Delays, queue string) {
 	switch {
 	case s.cause == nil:

@@ -9,34 +9,37 @@ import (
 )
 
 const (
-	// storedOverhead is what JetStream counts besides subject, headers and payload. recordOverhead adds the header that fences a write.
+	// storedOverhead is the number of bytes that JetStream counts for a message besides its subject, headers and
+	// payload. recordOverhead adds the header of a conditional (fenced) write.
 	storedOverhead = 34
 	recordOverhead = storedOverhead + 64
-	// unfencedDivisor is the fraction of a limit that one agent may write without a fence, while the stream is under half full. A thousand
-	// agents that do so at the same moment still fit.
+	// unfencedDivisor bounds unconditional writes. While the stream is at most half full, an agent may write
+	// 1/unfencedDivisor of a limit at once without a condition. A thousand agents that do so at the same moment still
+	// fit.
 	unfencedDivisor = 4096
-	// slackDivisor is the fraction of a limit that stays free for unfenced writes that arrive late.
+	// slackDivisor keeps 1/slackDivisor of a limit free for unconditional writes that arrive late.
 	slackDivisor = 16
-	// largestDivisor is the fraction of max_bytes that one message may take.
+	// largestDivisor limits one message to 1/largestDivisor of max_bytes.
 	largestDivisor = 4
 )
 
-// quota is one limit of a stream and its use. A limit of zero or less is none.
+// quota is one limit of a stream and its current usage. A limit of zero or less means unlimited.
 type quota struct{ limit, used int64 }
 
-// fitsUnfenced reports whether n more fit, whatever other agents are writing.
+// fitsUnfenced reports whether n more bytes or messages fit even if other agents write at the same time, so that the
+// write needs no condition.
 func (q quota) fitsUnfenced(n int64) bool {
 	return q.limit <= 0 || q.used <= q.limit/2 && n <= q.limit/unfencedDivisor
 }
 
-// fits reports whether n more fit if nobody else writes. JetStream stores a due message before it removes the scheduled one, so room
-// for the largest message must stay free.
+// fits reports whether n more bytes or messages fit if no other agent writes meanwhile. It keeps room free for one
+// message of the size largest, because JetStream stores a job's due message before it removes the scheduled one.
 func (q quota) fits(n, largest int64) bool {
 	return q.limit <= 0 || n <= largest && q.used+n+largest+q.limit/slackDivisor <= q.limit
 }
 
-// capacity is the room in a delay stream. Its use is an upper bound for as long as lastSeq is the stream's last sequence. The zero
-// value has no limits.
+// capacity holds the limits and the usage of a delay stream. The usage is an upper bound for as long as lastSeq is the
+// stream's last sequence. The zero value has no limits.
 type capacity struct {
 	bytes, messages quota
 	maxAge          time.Duration
@@ -46,7 +49,8 @@ type capacity struct {
 
 func (c capacity) hasLimits() bool { return c.bytes.limit > 0 || c.messages.limit > 0 }
 
-// checkFits returns the limit that has no room for a message that must be kept for so long, or nil.
+// checkFits returns a FullError if a limit of the delay stream cannot admit a message of size bytes that must be kept
+// for the duration keep.
 func (c capacity) checkFits(size int64, keep time.Duration) error {
 	switch {
 	case c.maxAge > 0 && keep+overdueAfter > c.maxAge:
@@ -59,11 +63,12 @@ func (c capacity) checkFits(size int64, keep time.Duration) error {
 	return nil
 }
 
+// delayedSize returns how many bytes m takes in the delay stream, including the header of a conditional write.
 func delayedSize(m *nats.Msg) int64 { return int64(m.Size()) + recordOverhead }
 
 const limitAge = "max_age"
 
-// FullError reports that a limit on the delay stream refused a message. Nothing was stored. It wraps a [wire.FullError].
+// FullError means that a limit of the delay stream refused a job. Nothing was stored. It wraps a [wire.FullError].
 type FullError struct {
 	Limit string // max_bytes | max_messages | max_age | max_delayed_per_key
 }

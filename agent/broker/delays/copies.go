@@ -19,28 +19,31 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// copyIDPrefix begins the id of a copy. No encoded key begins so, nor does any id that an agent gives.
+// copyIDPrefix starts the message id of a delayed job's copy in the queue. No encoded key starts with it, and neither
+// does any other id that an agent assigns.
 const copyIDPrefix = "=delayed:"
 
 var (
-	// errEarly means that a message is due by the server's clock, but not by this agent's.
+	// errEarly means that a job is due by the server's clock, but not yet by this agent's.
 	errEarly = errors.New("a delayed job is not due yet")
-	// errOldLeader means that another agent has taken over, which moves the messages by itself.
+	// errOldLeader means that an agent of an older version now leads the queue. That agent moves the jobs itself.
 	errOldLeader = wire.Explain(wire.ErrUnavailable, "the queue's leader runs an older version of Fairlead")
 )
 
-// transfer is one message on its way into the queue.
+// transfer is the state of one due job while it is moved from the delay stream into its queue.
 type transfer struct {
 	pick
-	original *wire.Stored // nil if it is gone, or the leader removes it
+	original *wire.Stored // nil if the job is gone, or if the leader will remove it
 	copy     *nats.Msg
-	size     int64 // of the copy in the queue's stream
+	size     int64 // the bytes that the copy takes in the queue's stream
 	err      error
 }
 
+// isActive reports whether the transfer should proceed: its job still exists, and no step has failed.
 func (t *transfer) isActive() bool { return t.original != nil && t.err == nil }
 
-// move moves messages together, and returns the result of each. They are stored in order.
+// move moves a batch of due jobs into the queue, and returns the result for each job. It reads the originals, asks the
+// leader which jobs may enter, stores their copies in order, and then deletes the originals.
 func (m *mover) move(ctx context.Context, def config.Queue, list []pick) ([]transfer, error) {
 	batch := make([]transfer, len(list))
 	var all sync.WaitGroup
@@ -79,8 +82,8 @@ func (m *mover) move(ctx context.Context, def config.Queue, list []pick) ([]tran
 
 func (m *mover) heldForBackup() bool { return m.BackupHold != nil && m.BackupHold() }
 
-// keepOriginals notes the moves of a batch for deleteKept. If this mover ends first, the leader deletes their originals itself, as it
-// does after a crash.
+// keepOriginals remembers the moved jobs of batch instead of deleting their originals, because a backup is running.
+// deleteKept deletes them later. If this mover ends first, the leader deletes them itself, as it does after a crash.
 func (m *mover) keepOriginals(batch []transfer) {
 	for i := range batch {
 		if t := &batch[i]; t.isActive() {
@@ -89,7 +92,8 @@ func (m *mover) keepOriginals(batch []transfer) {
 	}
 }
 
-// deleteKept deletes the originals that were kept for a backup, once its hold has ended.
+// deleteKept deletes the originals of moved jobs that were kept for a backup. It does nothing while the backup still
+// needs them.
 func (m *mover) deleteKept(ctx context.Context) error {
 	if len(m.kept) == 0 || m.heldForBackup() {
 		return nil
@@ -106,7 +110,8 @@ func (m *mover) deleteKept(ctx context.Context) error {
 	return nil
 }
 
-// load reads a message, and makes its copy.
+// load reads t's job from the delay stream and builds its copy for the queue. It sets t.err if the read fails, the job
+// is not yet due, or the copy is known not to fit.
 func (m *mover) load(ctx context.Context, t *transfer) {
 	t.original, t.err = m.Wire.Read(ctx, m.Names.DelayStream(m.queue), wire.Look{Seq: 1, Filter: m.Names.DelayPrefix(m.queue) + t.Subject()})
 	if t.original == nil {
@@ -122,7 +127,8 @@ func (m *mover) load(ctx context.Context, t *transfer) {
 	}
 }
 
-// askLeader leaves the messages that may enter. The leader has cancelled, replaced or expired the others, or has their copies already.
+// askLeader asks the queue's leader which jobs of batch may enter the queue, and deactivates the transfers of the
+// others. The leader has cancelled, replaced or expired those jobs, or already has their copies.
 func (m *mover) askLeader(ctx context.Context, batch []transfer) error {
 	var asked []*transfer
 	var due []queue.DelayedJob
@@ -150,7 +156,8 @@ func (m *mover) askLeader(ctx context.Context, batch []transfer) error {
 	return nil
 }
 
-// deleteOriginals completes the moves that have begun, also after ctx has ended.
+// deleteOriginals deletes the moved jobs of batch from the delay stream, and reports them to the leader. The deletes
+// continue even if ctx has ended, so that started moves are completed.
 func (m *mover) deleteOriginals(ctx context.Context, batch []transfer) {
 	var all sync.WaitGroup
 	for i := range batch {
@@ -168,16 +175,17 @@ func (m *mover) deleteOriginals(ctx context.Context, batch []transfer) {
 		}
 	}
 	if len(moved) > 0 {
-		_, _ = m.Ask(ctx, m.queue, leader.Delays{Moved: moved}) // without this, the leader looks for the originals itself
+		_, _ = m.Ask(ctx, m.queue, leader.Delays{Moved: moved}) // if this fails, the leader looks for the originals itself
 	}
 }
 
-// copyOf returns a delayed message as its queue stores it. It names no plan: that has counted since its publish.
+// copyOf builds the message that puts a delayed job into the queue called name. The copy has no plan header, because
+// the plan took effect when the job was published.
 func (d *Delays) copyOf(name string, subj names.Delayed, stored nats.Header, data []byte, now time.Time) *nats.Msg {
 	h := headers.Copy(stored, headers.Plan)
 	h[headers.MsgID], h[headers.Delayed] = []string{copyIDPrefix + subj.Handle}, []string{subj.Handle}
 	if expires := headers.ParseExpiry(stored.Get(headers.Expires)); !expires.IsZero() {
-		headers.SetExpiry(h, expires, now, 0) // its stand-in holds its id
+		headers.SetExpiry(h, expires, now, 0) // no dedup window: the job's stand-in reserves its id
 	}
 	return &nats.Msg{Subject: d.Names.SubjectPrefix(name) + subj.Class + "." + subj.Token, Header: h, Data: data}
 }

@@ -13,29 +13,32 @@ import (
 )
 
 const (
-	// countByListMax is the number of messages up to which one list is the cheapest way to count.
+	// countByListMax is the number of messages up to which one listing is the cheapest way to count them.
 	countByListMax = 256
-	// cacheTimePerMessage is how long, for each message that the server had to visit, a count serves although the stream has changed.
+	// cacheTimePerMessage is how long a count is cached for each message that the server had to visit, even if the
+	// stream changes.
 	cacheTimePerMessage = 50 * time.Microsecond
 )
 
-// countCache is the last count of a large delay stream.
+// countCache holds the most recent per-level job counts of a large delay stream.
 type countCache struct {
-	mu sync.Mutex // held while counting, so that those who ask together share one count
+	mu sync.Mutex // held while counting, so that concurrent callers share one count
 
 	levels            []uint64
 	defaultLevel      int
-	lastSeq, messages uint64 // of the stream
+	lastSeq, messages uint64 // the stream's state at the time of the count
 	validUntil        time.Time
 }
 
-// Counts counts the delayed messages of a queue by the level that they would be served at now. Among many, the count can be a second
-// old for each 20,000 messages outside the fullest level, and messages of levels that the queue no longer has count for the fullest.
+// Counts returns the number of delayed jobs at each priority level of the queue, under its current definition.
+//
+// Counts for a large stream are cached, for one second per 20,000 jobs outside the fullest level. In such a stream,
+// jobs of levels that the queue no longer has are attributed to the fullest level.
 func (d *Delays) Counts(ctx context.Context, q config.Queue) ([]uint64, error) {
 	counts := make([]uint64, q.Levels)
 	info, err := wire.Roughly(d.Wire.Info(ctx, d.Names.DelayStream(q.Name), "", 0))
 	if errors.Is(err, wire.ErrStreamMissing) {
-		return counts, nil // then there are none
+		return counts, nil // a missing stream has no jobs
 	}
 	if err != nil || info.State.Messages == 0 {
 		return counts, err
@@ -60,13 +63,14 @@ func (d *Delays) Counts(ctx context.Context, q config.Queue) ([]uint64, error) {
 	return slices.Clone(t.levels), nil
 }
 
-// recountLocked has the server count all levels but the fullest, which is what remains of the stream's total.
+// recountLocked refreshes the cached per-level counts in t. It asks the server to count every level except the fullest,
+// and derives that level's count from the stream's total.
 func (d *Delays) recountLocked(ctx context.Context, q config.Queue, t *countCache, info *wire.StreamInfo) error {
 	fullest := q.DefaultPriority
 	if len(t.levels) == q.Levels {
 		fullest = slices.Index(t.levels, slices.Max(t.levels))
 	}
-	visited, err := wire.Roughly(d.countMatching(ctx, q.Name, "*.*")) // markers, which are no messages
+	visited, err := wire.Roughly(d.countMatching(ctx, q.Name, "*.*")) // messages with two subject tokens are not jobs
 	if err != nil {
 		return err
 	}
@@ -91,7 +95,7 @@ func (d *Delays) recountLocked(ctx context.Context, q config.Queue, t *countCach
 	return nil
 }
 
-// CountOf counts the delayed messages of one tenant.
+// CountOf returns the number of delayed jobs that the tenant key has in the queue.
 func (d *Delays) CountOf(ctx context.Context, queue, key string) (uint64, error) {
 	token, err := names.EncodeKey(key)
 	if err != nil {
@@ -108,12 +112,14 @@ func (d *Delays) countOf(ctx context.Context, queue, token string) (uint64, erro
 	return d.countMatching(ctx, queue, "*.*."+token+".*")
 }
 
-// countMatching counts the subjects under a filter.
+// countMatching returns how many subjects of the queue's delay stream match filter, which excludes the stream's subject
+// prefix.
 func (d *Delays) countMatching(ctx context.Context, queue, filter string) (uint64, error) {
 	return d.Wire.CountSubjects(ctx, d.Names.DelayStream(queue), d.Names.DelayPrefix(queue)+filter)
 }
 
-// classesOf returns the class tokens that name a level.
+// classesOf returns the subject tokens that select a priority level. The default level has two, because jobs without a
+// priority belong to it too.
 func classesOf(q config.Queue, level int) []string {
 	if level == q.DefaultPriority {
 		return []string{names.Class(level), names.NoPriority}

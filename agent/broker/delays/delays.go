@@ -23,37 +23,42 @@ import (
 )
 
 var (
-	// ErrNoStream says that a queue has no stream for delayed messages: it was set up by an older version, or deleted. It wraps
-	// [wire.ErrNobody]. Nothing was stored.
+	// ErrNoStream means that a queue has no delay stream, because an older version set up the queue or the stream was
+	// deleted. It wraps [wire.ErrNobody]. Nothing was stored.
 	ErrNoStream = fmt.Errorf("%w: the queue has no stream for delayed jobs", wire.ErrNobody)
-	// ErrUnsupported says that JetStream would never bring a delayed message. Nothing was stored.
+	// ErrUnsupported means that the delay stream does not support schedules, so JetStream would never release a delayed
+	// job. Nothing was stored.
 	ErrUnsupported = errors.New("delayed jobs need nats-server 2.12 or later: upgrade the server, then run fairlead setup or restart an agent")
 )
 
-// maxListLength is the most delayed messages that one list has.
+// maxListLength is the most delayed jobs that List returns.
 const maxListLength = 1000
 
-// Delays are the delayed messages of an agent's queues. Its fields do not change. It is safe for several goroutines.
+// Delays stores, lists and moves the delayed jobs of an agent's queues. Its exported fields must not change once it is
+// in use. It is safe for concurrent use.
 type Delays struct {
 	Wire     *wire.Wire
 	Names    names.Names
 	Counters *counters.Counters
-	// Enter stores a message in a queue, under its limits, and calls done once.
+	// Enter stores a message in a queue, subject to the queue's limits, and calls done once.
 	Enter func(q config.Queue, m *nats.Msg, done func(wire.PubAck, error))
-	// Ask asks a queue's leader, and waits for its ruling. That is nil if the leader is too old to give one.
+	// Ask sends d to a queue's leader and waits for its decision. The decision is nil if the leader's version is too
+	// old to give one.
 	Ask func(ctx context.Context, queue string, d leader.Delays) (*leader.Ruling, error)
-	// BackupHold reports whether a backup wants the originals of moved messages to stay for now; nil is never. Set it before any Move.
+	// BackupHold reports whether a running backup needs the originals of moved jobs to be kept. If it is nil, they are
+	// never kept. Set it before the first call of Move.
 	BackupHold func() bool
-	// Warn logs what can happen often.
+	// Warn logs a warning that may occur often.
 	Warn func(text string, args ...any)
 
 	gates       sync.Map // queue -> *gate
-	countCaches sync.Map // queue -> *tally
+	countCaches sync.Map // queue -> *countCache
 	stalls      sync.Map // queue -> string; see Stalled
 }
 
-// Store stores a message for a queue among the delayed ones, and calls done once. done gets the handle that the message was given.
-// A message that could never enter the queue is refused.
+// Store stores m, a message addressed to queue q, in the queue's delay stream with the due time at. now is recorded as
+// the time of publishing. Store modifies m, and refuses a job that is too large ever to enter the queue. It calls done
+// once, with the subject and handle that the job was given.
 func (d *Delays) Store(q config.Queue, m *nats.Msg, at, now time.Time, done func(names.Delayed, wire.PubAck, error)) {
 	class, token, _ := names.Split(strings.TrimPrefix(m.Subject, d.Names.SubjectPrefix(q.Name)))
 	subj := names.Delayed{Class: class, Token: token, Handle: names.NewHandle(at), At: at}
@@ -65,15 +70,16 @@ func (d *Delays) Store(q config.Queue, m *nats.Msg, at, now time.Time, done func
 	prefix, due := d.Names.DelayPrefix(q.Name), subj
 	due.Due = true
 	m.Subject = prefix + subj.Subject()
-	// When its time has come, JetStream stores it there, without its id.
+	// When the job is due, JetStream stores it on this subject, without its id.
 	m.Header["Nats-Schedule-Target"] = []string{prefix + due.Subject()}
-	// By hand: nats.go cuts off what is below a second, and the message would be early.
+	// The header is set by hand, because nats.go truncates the time to seconds and the job would be early.
 	m.Header["Nats-Schedule"] = []string{"@at " + at.UTC().Format(time.RFC3339Nano)}
-	delete(m.Header, headers.TTL) // the schedule itself must not go before its time
+	delete(m.Header, headers.TTL) // the schedule must not expire before it is due
 	d.Write(q, m, at, func(ack wire.PubAck, err error) { done(subj, ack, err) })
 }
 
-// Write writes a message into a queue's stream of delayed ones, if there is room to keep it until a time. It calls done once.
+// Write stores m unchanged in the queue's delay stream, if the limits of the stream and of the tenant allow keeping it
+// up to the time until. It calls done once.
 func (d *Delays) Write(q config.Queue, m *nats.Msg, until time.Time, done func(wire.PubAck, error)) {
 	w := pendingWrite{msg: m, at: until, dedupWindow: q.DedupWindow}
 	if job, is := names.ParseDelayed(strings.TrimPrefix(m.Subject, d.Names.DelayPrefix(q.Name))); is {
@@ -88,13 +94,14 @@ func (d *Delays) Write(q config.Queue, m *nats.Msg, until time.Time, done func(w
 	d.gateOf(q.Name).admit(w)
 }
 
-// levelOf returns the level that a delayed message would be served at now.
+// levelOf returns the priority level that a delayed job has under the queue definition q.
 func levelOf(q config.Queue, d names.Delayed) int {
 	return queue.AddressOf(&q, d.Class+"."+d.Token).Level
 }
 
-// List lists the delayed messages of a queue, the next to come first: at most most of them, 1 to 1,000. It costs about 2 ms per thousand
-// delayed messages, and a read for each that is returned. Errors wrap [wire.ErrStreamMissing] or [wire.ErrUnavailable].
+// List returns up to limit delayed jobs of a queue, the earliest first. limit is clamped to between 1 and 1,000. A call
+// costs about 2 ms per thousand delayed jobs, plus one read for each job that it returns. Errors wrap
+// [wire.ErrStreamMissing] or [wire.ErrUnavailable].
 func (d *Delays) List(ctx context.Context, q config.Queue, limit int) (*api.DelayedList, error) {
 	all, _, err := d.listSorted(ctx, q.Name, ">")
 	if err != nil {
@@ -107,7 +114,7 @@ func (d *Delays) List(ctx context.Context, q config.Queue, limit int) (*api.Dela
 			return nil, err
 		}
 		if m == nil {
-			continue // it came, or was cancelled, meanwhile
+			continue // the job fell due or was cancelled meanwhile
 		}
 		key, _ := names.DecodeKey(subj.Token)
 		f := headers.ReadOwn(m.Header)
@@ -123,7 +130,8 @@ func (d *Delays) List(ctx context.Context, q config.Queue, limit int) (*api.Dela
 	return list, nil
 }
 
-// listSorted lists the delayed messages of a queue whose subjects match a filter, the earliest first. It also returns the server's time.
+// listSorted returns the queue's delayed jobs whose subjects match filter, the earliest first. It also returns the
+// server's time.
 func (d *Delays) listSorted(ctx context.Context, queue, filter string) ([]names.Delayed, time.Time, error) {
 	prefix := d.Names.DelayPrefix(queue)
 	info, err := d.Wire.SubjectsAnywhere(ctx, d.Names.DelayStream(queue), prefix+filter)
@@ -136,6 +144,6 @@ func (d *Delays) listSorted(ctx context.Context, queue, filter string) ([]names.
 			all = append(all, subj)
 		}
 	}
-	slices.SortFunc(all, func(a, b names.Delayed) int { return cmp.Compare(a.Handle, b.Handle) }) // they begin with the time
+	slices.SortFunc(all, func(a, b names.Delayed) int { return cmp.Compare(a.Handle, b.Handle) }) // a handle starts with the due time
 	return all, info.Now, err
 }

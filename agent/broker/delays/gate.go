@@ -16,33 +16,35 @@ import (
 )
 
 const (
-	// contentionTimeout is how long a fenced write competes with other writers before its publisher is told to try again.
+	// contentionTimeout is how long a conditional write competes with other agents before its publisher is told to
+	// retry.
 	contentionTimeout = 5 * time.Second
-	// contentionPause bounds the random pause after a lost race.
+	// contentionPause is the longest random pause after a conditional write has lost a race.
 	contentionPause = 10 * time.Millisecond
 )
 
-// pendingWrite is a delayed message that waits for admission.
+// pendingWrite is a message that waits to be admitted to the delay stream.
 type pendingWrite struct {
 	msg         *nats.Msg
 	at          time.Time
-	dedupWindow time.Duration // of duplicate suppression
+	dedupWindow time.Duration // how long the stream remembers message ids
 	done        func(wire.PubAck, error)
 
-	token       string // of its tenant
-	tenantLimit int64  // delayed jobs of that tenant; 0: any number
+	token       string // the tenant's encoded key
+	tenantLimit int64  // the most delayed jobs that the tenant may have; 0 is unlimited
 }
 
-// gate admits messages to one delay stream, in order. JetStream cannot do that: a stream with schedules must use discard: old, and so
-// meets a limit by dropping accepted messages.
+// gate enforces the limits of one delay stream, and admits writes in order. JetStream cannot do this: a stream with
+// schedules must use "discard: old", so at a limit it would drop jobs that it had already accepted.
 //
-// Each round reads the stream's limits and use, once for all writes that wait. Far from the limits they go out together. Otherwise
-// each is fenced by the stream's last sequence, so that two agents never take the same room.
+// Each round reads the stream's limits and usage once for all waiting writes. Far from the limits, the writes are sent
+// together. Near a limit, each write is fenced, that is, conditional on the stream's last sequence. Two agents
+// therefore never take the same free space.
 type gate struct {
 	*Delays
 	queue, stream string
 	capacity      capacity // owned by run
-	reserve       reserve  // likewise
+	reserve       reserve  // owned by run
 
 	mu      sync.Mutex
 	waiting []pendingWrite
@@ -57,7 +59,8 @@ func (d *Delays) gateOf(queue string) *gate {
 	return found.(*gate)
 }
 
-// admit stores a message in the delay stream if it fits. It does not block.
+// admit queues a write to the delay stream, and starts the gate's goroutine if necessary. It does not block. w.done
+// receives the result, which is an error if the message does not fit.
 func (g *gate) admit(w pendingWrite) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -68,7 +71,7 @@ func (g *gate) admit(w pendingWrite) {
 	}
 }
 
-// run admits writes until none waits.
+// run processes the queued writes in rounds, and exits when none are left.
 func (g *gate) run() {
 	for {
 		g.mu.Lock()
@@ -84,7 +87,8 @@ func (g *gate) run() {
 	}
 }
 
-// admitRound answers at least one write, and returns those that need a new look at the stream.
+// admitRound measures the delay stream's usage, and then sends or refuses at least one of writes. It returns the
+// remaining writes, which need a new measurement.
 func (g *gate) admitRound(writes []pendingWrite) []pendingWrite {
 	err := g.measure()
 	if err == nil {
@@ -112,11 +116,11 @@ func (g *gate) admitRound(writes []pendingWrite) []pendingWrite {
 	return nil
 }
 
-// measure reads the stream's limits, its use and its ballast.
+// measure fetches the delay stream's limits, usage and reserved space from JetStream, and stores them in the gate.
 func (g *gate) measure() error {
 	ctx, filter := context.Background(), g.reserveFilter(g.queue)
 	info, err := g.Wire.SubjectsWithin(ctx, wire.AnswerWait, g.stream, filter)
-	if errors.Is(err, context.DeadlineExceeded) { // a server of the cluster may have died with the request
+	if errors.Is(err, context.DeadlineExceeded) { // the cluster's server that had the request may have died
 		info, err = g.Wire.SubjectsWithin(ctx, wire.AnswerWait, g.stream, filter)
 	}
 	if errors.Is(err, wire.ErrStreamMissing) || errors.Is(err, nats.ErrNoResponders) {
@@ -125,7 +129,7 @@ func (g *gate) measure() error {
 	if err != nil {
 		return err
 	}
-	if !info.Config.AllowSchedules { // an old server ignores the setting, and the header
+	if !info.Config.AllowSchedules { // an old server ignores the setting and the schedule header
 		return ErrUnsupported
 	}
 	g.reserve.pieces = info.State.Subjects
@@ -139,7 +143,8 @@ func (g *gate) measure() error {
 	return nil
 }
 
-// storeUnfenced stores the leading writes that need no fence, and returns their number.
+// storeUnfenced sends the leading writes that are far enough from the stream's limits to need no condition. It sends
+// them concurrently, and returns how many it sent.
 func (g *gate) storeUnfenced(writes []pendingWrite) (n int) {
 	var stored sync.WaitGroup
 	var bytes int64
@@ -162,7 +167,8 @@ func (g *gate) storeUnfenced(writes []pendingWrite) (n int) {
 	return n
 }
 
-// storeFenced stores a message if it fits, on condition that nothing else was stored since the room was measured.
+// storeFenced stores a message if it fits the delay stream, on the condition that nothing was stored since the usage
+// was measured. After a conflict it measures again and retries, for up to contentionTimeout.
 func (g *gate) storeFenced(w pendingWrite) (wire.PubAck, error) {
 	size := delayedSize(w.msg)
 	for began := time.Now(); time.Since(began) < contentionTimeout; {
@@ -171,7 +177,8 @@ func (g *gate) storeFenced(w pendingWrite) (wire.PubAck, error) {
 		}
 		fenced := &nats.Msg{Subject: w.msg.Subject, Header: maps.Clone(w.msg.Header), Data: w.msg.Data}
 		fenced.Header.Set(jetstream.ExpectedLastSeqHeader, strconv.FormatUint(g.capacity.lastSeq, 10))
-		// The tiny window allows one try: a repeated write could conflict with itself, and be taken for refused.
+		// The tiny window allows only one try. A retry could conflict with the first try, and the write would wrongly
+		// count as refused.
 		ack, err := wire.Await(context.Background(), func(done func(wire.PubAck, error)) { g.Wire.Store(fenced, time.Nanosecond, done) })
 		if err == nil && !ack.Duplicate {
 			g.capacity.bytes.used += size

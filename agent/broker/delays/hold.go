@@ -9,28 +9,31 @@ import (
 )
 
 const (
-	// maxHold is how long a flood is held back while JetStream shows no progress.
+	// maxHold is how long a flood of due jobs is held back while JetStream shows no progress.
 	maxHold = 2 * time.Second
-	// holdRecoveryFactor is how many times as long as it was held back a flood must run to make up for that.
+	// holdRecoveryFactor is how many seconds a flood must run to make up for each second that it was held back.
 	holdRecoveryFactor = 8
-	// maxSearchSize is the most scheduled messages of one class that the mover searches for the earliest.
+	// maxSearchSize is the most scheduled jobs of one priority class that the mover searches for the earliest.
 	maxSearchSize = 10_000
-	// searchCacheTTL is how long the result serves at least, unless its time comes.
+	// searchCacheTTL is the minimum time for which that search's result is cached, unless the job that it found falls
+	// due.
 	searchCacheTTL = 100 * time.Millisecond
 )
 
-// hold accounts for the time that a flood waits for urgent messages which JetStream has yet to bring. JetStream runs at most four times
-// a second, so with a steady flow of urgent messages one is always late: without a budget the flood would starve.
+// hold limits how long a flood of due jobs is held back for more urgent jobs that JetStream has not yet released.
+// JetStream releases jobs at most four times a second, so with a steady flow of urgent jobs one is always late. Without
+// a time budget, the flood would starve.
 type hold struct {
-	since time.Time // when the present hold began; zero if there is none
-	last  time.Time // up to when debt is counted
+	since time.Time // when the current hold began; zero if there is none
+	last  time.Time // the time up to which debt is counted
 	debt  time.Duration
-	seq   uint64 // the stream's last sequence then
+	seq   uint64 // the stream's last sequence at the last check
 }
 
 func (h *hold) active() bool { return !h.since.IsZero() }
 
-// update counts the time since the last call, and reports whether the flood may be held back now.
+// update accounts for the time since its last call, and reports whether the budget allows holding back the flood now.
+// Time spent holding adds to the debt, and time spent running pays it off.
 func (h *hold) update(now time.Time) bool {
 	passed := now.Sub(h.last)
 	h.last = now
@@ -42,16 +45,17 @@ func (h *hold) update(now time.Time) bool {
 	return h.debt <= maxHold*3/4 // a shorter hold would end before JetStream's next run
 }
 
-// upcoming is the earliest scheduled message of a class.
+// upcoming caches the earliest job of a priority class that JetStream has not yet released.
 type upcoming struct {
-	first      names.Delayed // zero if there is none, or too many to search
-	seq        uint64        // the stream's last sequence when it was searched
-	validUntil time.Time     // newer messages are ignored so long
+	first      names.Delayed // zero if there is none, or if there are too many to search
+	seq        uint64        // the stream's last sequence at the time of the search
+	validUntil time.Time     // newer messages cause no new search before this time
 }
 
 func (u upcoming) isLate(now time.Time) bool { return !u.first.At.IsZero() && !u.first.At.After(now) }
 
-// shouldHoldBack reports whether the next batch must wait, because the time of a more urgent message has come.
+// shouldHoldBack reports whether the next batch must wait, because a more urgent job is due but JetStream has not yet
+// released it. It starts or ends the hold accordingly. Only a flood of more than one batch is held back.
 func (m *mover) shouldHoldBack(ctx context.Context) (bool, error) {
 	if err := m.discountHold(ctx); err != nil {
 		return false, err
@@ -71,7 +75,8 @@ func (m *mover) shouldHoldBack(ctx context.Context) (bool, error) {
 	return late, err
 }
 
-// discountHold leaves the time since the last look uncounted if JetStream is still bringing messages from before the hold. Those run out.
+// discountHold exempts the time since the last poll from the hold's budget, if JetStream is still releasing jobs that
+// were due before the hold began. There is a finite number of those jobs, so the hold still ends.
 func (m *mover) discountHold(ctx context.Context) error {
 	if !m.hold.active() || m.hold.seq == m.info.State.LastSeq {
 		return nil
@@ -85,7 +90,8 @@ func (m *mover) discountHold(ctx context.Context) error {
 	return err
 }
 
-// urgentIsLate reports whether a message above the level whose turn it is remains scheduled after its time.
+// urgentIsLate reports whether a job that is more urgent than the current level is past its due time, but has not been
+// released by JetStream.
 func (m *mover) urgentIsLate(ctx context.Context) (bool, error) {
 	searched := false
 	for _, class := range m.classesAbove(m.currentLevel()) {
@@ -109,13 +115,14 @@ func (m *mover) urgentIsLate(ctx context.Context) (bool, error) {
 			return true, nil
 		}
 	}
-	if searched { // JetStream may have brought one between the look and the search
+	if searched { // JetStream may have released a job between the poll and the search
 		return false, m.poll(ctx)
 	}
 	return false, nil
 }
 
-// findEarliest searches the scheduled messages of a class.
+// findEarliest returns the earliest job of a priority class that is still scheduled, and how long that result may be
+// cached. It finds no job if the class has more than maxSearchSize scheduled jobs.
 func (m *mover) findEarliest(ctx context.Context, class string) (upcoming, error) {
 	u, filter := upcoming{seq: m.info.State.LastSeq}, names.ScheduledToken+"."+class+".>"
 	began := time.Now()

@@ -19,7 +19,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Describe returns a delayed message as its queue's leader sees it.
+// Describe converts a delayed job's parsed subject and its headers into the description that the queue's leader uses.
 func Describe(subj names.Delayed, h nats.Header) queue.DelayedJob {
 	f := headers.ReadOwn(h)
 	return queue.DelayedJob{
@@ -31,36 +31,40 @@ func Describe(subj names.Delayed, h nats.Header) queue.DelayedJob {
 	}
 }
 
-// Job describes a message of a queue's stream of delayed ones. ok is false if it is no job.
+// Job converts a message from the delay stream of the queue called name into the description that the queue's leader
+// uses. ok is false if the message is not a job.
 func (d *Delays) Job(name string, s *wire.Stored) (job queue.DelayedJob, ok bool) {
 	subj, ok := names.ParseDelayed(strings.TrimPrefix(s.Subject, d.Names.DelayPrefix(name)))
 	if !ok {
 		return job, false
 	}
 	job = Describe(subj, s.Header)
-	if job.Published.IsZero() && !subj.Due { // of an older agent
+	if job.Published.IsZero() && !subj.Due { // published by an older agent
 		job.Published = s.Time
 	}
 	return job, true
 }
 
-// Next returns the first job from a position of the stream on; nil if there is none. token and handle are those of its subject, or "*".
+// Next returns the first job in the queue's delay stream at or after the sequence from, or nil if there is none. token
+// (the tenant's encoded key) and handle restrict the search, and "*" matches any value.
 func (d *Delays) Next(ctx context.Context, name, token, handle string, from uint64) (*wire.Stored, error) {
 	return d.Wire.Read(ctx, d.Names.DelayStream(name), wire.Look{Seq: max(from, 1), Filter: d.Names.DelayPrefix(name) + "*.*." + token + "." + handle})
 }
 
-// Remove deletes the original of a job, wherever JetStream has it now. After an error, asking again is safe.
+// Remove deletes a job from the queue's delay stream, whether it is still scheduled or already due. It also counts the
+// job as expired or cancelled. It is safe to retry after an error.
 func (d *Delays) Remove(ctx context.Context, q config.Queue, r delayed.Removal) error {
 	original, ok := names.ParseDelayed(names.DueToken + "." + r.Line + "." + r.Handle)
 	if !ok {
-		return nil // nothing can have this subject
+		return nil // no message can have this subject
 	}
 	stream, found := d.Names.DelayStream(q.Name), false
 	remove := d.Wire.Delete
 	if r.Overwrite {
 		remove = d.Wire.Overwrite
 	}
-	// In the order in which it passes them, and without a wildcard: the server would search all messages for each job of a flood.
+	// Try the two subjects in the order in which a job passes through them. A wildcard would make the server search all
+	// messages for each job of a flood.
 	for _, original.Due = range []bool{false, true} {
 		s, err := d.Wire.Read(ctx, stream, wire.Look{Seq: 1, Filter: d.Names.DelayPrefix(q.Name) + original.Subject()})
 		if s != nil {
@@ -72,7 +76,7 @@ func (d *Delays) Remove(ctx context.Context, q config.Queue, r delayed.Removal) 
 		}
 	}
 	switch {
-	case r.Removed || !found && !r.Entering: // whoever removed it has counted it
+	case r.Removed || !found && !r.Entering: // the agent that removed the job has counted it
 	case r.Why == journal.Expired:
 		d.Counters.Expired.Add(q.Name, strconv.Itoa(levelOf(q, original)))
 	case r.Why == journal.Cancelled || r.Why == journal.Replaced:
@@ -81,23 +85,25 @@ func (d *Delays) Remove(ctx context.Context, q config.Queue, r delayed.Removal) 
 	return nil
 }
 
-// ReplacementOf returns what a message's header says of replacing others; nil if it says nothing. Anybody can have written that: the
-// leader checks it against the message's own tenant and id.
+// ReplacementOf parses the header by which a job asks to replace earlier jobs with its id. It returns nil if the header
+// is missing or invalid. Any publisher can write that header, so the leader checks it against the job's own tenant and
+// id.
 func ReplacementOf(h nats.Header) *queue.Replacement { return ParseReplacement(h.Get(headers.Replace)) }
 
-// ParseReplacement is [ReplacementOf] for the header's value.
+// ParseReplacement parses the value of the [headers.Replace] header, by which a job asks to replace earlier jobs with
+// its id. It returns nil if text is empty or invalid.
 func ParseReplacement(text string) *queue.Replacement {
 	if text == "" {
 		return nil
 	}
 	r := new(queue.Replacement)
 	if json.Unmarshal([]byte(text), r) != nil || r.ID == "" {
-		return nil // of a raw publisher
+		return nil // a plain NATS publisher wrote it
 	}
 	return r
 }
 
-// Show returns a delayed job as a lookup shows it.
+// Show converts a delayed job into the form that the API returns for a job lookup.
 func Show(q *config.Queue, job *delayed.Job) api.Job {
 	where := queue.AddressOf(q, job.Line)
 	at, _ := names.ParseHandle(job.Handle)

@@ -12,16 +12,18 @@ import (
 )
 
 const (
-	// pageOverlap is how many subjects a page repeats of the one before, because deletions meanwhile move later subjects forward.
+	// pageOverlap is how many subjects of the previous page each page repeats. Deletions during a listing shift later
+	// subjects forward.
 	pageOverlap = 1000
-	// bytesPerListedSubject is more than one subject takes in a page.
+	// bytesPerListedSubject is an upper bound on the bytes that one subject takes in a page.
 	bytesPerListedSubject = 256
-	// allPages is the number of pages of a complete list.
+	// allPages is the page limit that requests a complete listing.
 	allPages = math.MaxInt
 )
 
-// forEachListed hands f the delayed messages under a filter, and keeps none of them. It reads at most so many pages, which JetStream fills with
-// 100,000 subjects in alphabetical order. A list of several pages repeats some messages, and can miss some while many are deleted.
+// forEachListed calls f for each of the queue's delayed jobs that matches filter, without holding them in memory. It
+// reads at most pages pages, each with up to 100,000 subjects in alphabetical order. A listing of several pages repeats
+// some jobs, and can miss some while many are being deleted.
 func (d *Delays) forEachListed(ctx context.Context, queue, filter string, pages int, f func(names.Delayed)) error {
 	stream, prefix := d.Names.DelayStream(queue), d.Names.DelayPrefix(queue)
 	visit := func(subject string) {

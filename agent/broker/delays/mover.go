@@ -12,31 +12,34 @@ import (
 )
 
 const (
-	// pollInterval is the time between two looks for what is due.
+	// pollInterval is the time between two polls for due jobs.
 	pollInterval = 500 * time.Millisecond
-	// unusedPollInterval is that time once the stream has been empty for unusedAfter. These looks are most of an idle queue's traffic. No job
-	// has to wait longer than pause for the next one, because of minScheduleDelay.
+	// unusedPollInterval replaces pollInterval once the stream has been empty for unusedAfter, because these polls are
+	// most of an idle queue's traffic. Thanks to minScheduleDelay, a released job still waits at most pollInterval for
+	// the next poll.
 	unusedPollInterval = minScheduleDelay + pollInterval
 	unusedAfter        = 10 * time.Second
-	// minScheduleDelay is how long JetStream keeps a stream's only scheduled message at least, whatever its time.
+	// minScheduleDelay is how long JetStream keeps a stream's only scheduled message at least, whatever its due time.
 	minScheduleDelay = 250 * time.Millisecond
-	// fullPollInterval replaces pause while the queue is full: publishers try to get in all the time, and what is due must have its chance.
+	// fullPollInterval replaces pollInterval while the queue is full. Publishers keep retrying, and due jobs must
+	// compete with them for free space.
 	fullPollInterval = 20 * time.Millisecond
-	// heldPollInterval is that time while a flood is held back for an urgent message.
+	// heldPollInterval replaces pollInterval while a flood is held back for an urgent job.
 	heldPollInterval = 20 * time.Millisecond
-	// pausePerParkedLane is added for each parked line, so that many tenants that wait for room cost the server little.
+	// pausePerParkedLane is added to the interval for each parked lane, so that many tenants that wait for space cost
+	// the server little.
 	pausePerParkedLane = 100 * time.Microsecond
-	// parkTime is how long a refused line is set aside at least, while others enter.
+	// parkTime is the minimum time for which a refused lane is set aside while other lanes enter.
 	parkTime = 100 * time.Millisecond
-	// batchSize is how many messages are moved at the same time.
+	// batchSize is how many jobs are moved together.
 	batchSize = 64
 )
 
-// Move moves the delayed messages of a queue into it when they are due, until ctx ends. definition returns the one in force; it is false
-// while another agent does so.
+// Move moves a queue's delayed jobs into the queue as they fall due, and blocks until ctx ends. definition returns the
+// queue's current definition. It returns false while another agent is responsible for the moves, and Move then waits.
 //
-// A message enters the queue as one that was just published: at its level, with its key, weight, id and headers, under the queue's limits.
-// The queue's leader says which messages do.
+// A job enters the queue as if it had just been published: at its level, with its tenant, weight, id and headers, and
+// subject to the queue's limits. The queue's leader decides which jobs enter.
 func (d *Delays) Move(ctx context.Context, queue string, definition func() (config.Queue, bool)) {
 	var stalled stall
 	for {
@@ -56,7 +59,7 @@ func (d *Delays) Move(ctx context.Context, queue string, definition func() (conf
 	}
 }
 
-// sleep reports whether a time has passed before ctx ended.
+// sleep waits for d and returns true. It returns false as soon as ctx ends.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -66,25 +69,27 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// mover moves the due messages of a queue. Another agent may have done so before. One goroutine owns it, and drops it after an error.
+// mover moves the due jobs of one queue from the delay stream into the queue. It takes over from any agent that did so
+// before. One goroutine owns it, and discards it after an error.
 type mover struct {
 	*Delays
 	streamProgress
 	queue   string
 	backlog *backlog
-	streak  int // messages tried since the backlog last ran out or the queue was full
+	streak  int // jobs tried since the backlog last ran out or the queue was full
 
 	hold     hold
 	upcoming map[string]upcoming // by class
-	sweep    *sweep              // under way, or nil
+	sweep    *sweep              // the running search for overdue jobs, or nil
 	sweepAt  time.Time
 
 	byteLimit byteLimit
 	stalled   *stall
-	oversized map[string]bool // handles of messages that would not fit into an empty queue; tried again with each sweep
-	// unreadable has the handles of messages that the server cannot read, and why. They too are tried again with each sweep.
+	oversized map[string]bool // handles of jobs too large for an empty queue; retried with each sweep
+	// unreadable maps the handles of jobs that the server cannot read to their errors. These jobs are also retried with
+	// each sweep.
 	unreadable map[string]error
-	// kept has the messages that are moved, and whose originals stay for a backup, by handle.
+	// kept holds the moved jobs whose originals are kept for a backup, by handle.
 	kept map[string]transfer
 }
 
@@ -96,7 +101,8 @@ func (d *Delays) newMover(queue string, def config.Queue, stalled *stall) *mover
 	}
 }
 
-// run moves messages until something fails, ctx ends, another agent leads, or a new definition changes their order.
+// run moves due jobs until a step fails, ctx ends, another agent leads the queue, or a new definition changes the order
+// of the jobs.
 func (m *mover) run(ctx context.Context, definition func() (config.Queue, bool)) error {
 	defer func() { m.sweep.stop() }()
 	for {
@@ -115,14 +121,15 @@ func (m *mover) run(ctx context.Context, definition func() (config.Queue, bool))
 			return nil
 		}
 		if m.hold.active() {
-			m.backlog.unpark(time.Now().Add(-pollInterval), batchSize) // a parked line may be above the awaited message
+			m.backlog.unpark(time.Now().Add(-pollInterval), batchSize) // a parked lane may be more urgent than the awaited job
 		} else {
 			m.startRound()
 		}
 	}
 }
 
-// startRound begins a round in which every message is tried again.
+// startRound makes all jobs that were set aside or parked eligible again, after the mover has paused. It also updates
+// the status that says why due jobs cannot enter the queue.
 func (m *mover) startRound() {
 	m.streak = 0
 	for _, p := range slices.Backward(m.byteLimit.reset()) {
@@ -132,7 +139,7 @@ func (m *mover) startRound() {
 	if len(m.oversized) > 0 && m.stalled.cause == nil {
 		m.stalled.cause = errOversized
 	}
-	for _, why := range m.unreadable { // any of them
+	for _, why := range m.unreadable { // any of the errors will do
 		m.stalled.cause = why
 		break
 	}
@@ -141,13 +148,14 @@ func (m *mover) startRound() {
 
 var errOversized = errors.New("some delayed jobs are larger than the queue's max_bytes or the server's max_payload")
 
-// shouldSkip reports whether a listed message is to stay out of the backlog.
+// shouldSkip reports whether a listed job must stay out of the backlog, because it is already moved, too large,
+// unreadable, or waiting for space.
 func (m *mover) shouldSkip(handle string) bool {
 	_, moved := m.kept[handle]
 	return moved || m.oversized[handle] || m.unreadable[handle] != nil || m.byteLimit.waiting[handle]
 }
 
-// step looks what is due and moves one batch. It returns how long to wait before the next step.
+// step polls for due jobs and moves one batch. It returns how long to wait before the next step.
 func (m *mover) step(ctx context.Context, def config.Queue) (time.Duration, error) {
 	if err := m.deleteKept(ctx); err != nil {
 		return 0, err
@@ -186,11 +194,12 @@ func (m *mover) step(ctx context.Context, def config.Queue) (time.Duration, erro
 	return 0, err
 }
 
-// nextBatch takes the messages whose turn it is. They are of one level, because a lower one may have to be held back.
+// nextBatch removes the next jobs to move from the backlog, and returns them. All are of one priority level, because a
+// lower level may have to be held back.
 func (m *mover) nextBatch(ctx context.Context) (batch []pick, err error) {
 	limit := batchSize
 	if m.streak == 0 {
-		limit = 1 // the first one tells whether there is room
+		limit = 1 // the first job tests whether the queue has room
 	}
 	for level := m.currentLevel(); err == nil && len(batch) < limit && m.currentLevel() == level; {
 		if l := m.backlog.next(); len(l.handles) > 0 {
@@ -204,7 +213,8 @@ func (m *mover) nextBatch(ctx context.Context) (batch []pick, err error) {
 	return batch, err
 }
 
-// handleResults returns to the backlog what has not entered the queue, and reports whether the queue is full for everybody.
+// handleResults processes the outcome of moving a batch. It returns refused jobs to the backlog, or sets them aside if
+// they are too large or unreadable. full is true if the queue has no room for any tenant.
 func (m *mover) handleResults(def config.Queue, batch []transfer) (full bool, err error) {
 	now, entered := time.Now(), 0
 	for i := range batch {
@@ -225,7 +235,8 @@ func (m *mover) handleResults(def config.Queue, batch []transfer) (full bool, er
 		case t.err == nil:
 			entered++
 		case m.byteLimit.waiting[t.Handle]:
-		case errors.As(t.err, &limit) && limit.Reason != wire.FullKey && limit.Reason != wire.FullLower: // those say nothing of the others
+		// The queue itself is full. The two excluded reasons say nothing about other tenants.
+		case errors.As(t.err, &limit) && limit.Reason != wire.FullKey && limit.Reason != wire.FullLower:
 			m.backlog.putBack(t.pick)
 			full = true
 		case errors.As(t.err, &limit), errors.Is(t.err, errEarly):
@@ -238,11 +249,11 @@ func (m *mover) handleResults(def config.Queue, batch []transfer) (full bool, er
 	for i := range batch {
 		m.backlog.releaseIfEmpty(batch[i].lane)
 	}
-	m.backlog.unpark(now.Add(-parkTime), entered) // one retry for each success: full tenants cannot crowd out the others
+	m.backlog.unpark(now.Add(-parkTime), entered) // one retry per success, so full tenants cannot crowd out the others
 	return full, nil
 }
 
-// isTooLarge reports whether a message was refused, and would be by an empty queue too.
+// isTooLarge reports whether t's job was refused and is so large that even an empty queue would refuse it.
 func (m *mover) isTooLarge(def config.Queue, t *transfer) bool {
 	return errors.Is(t.err, wire.ErrTooLarge) || t.err != nil && def.Limits.MaxBytes > 0 && t.size > def.Limits.MaxBytes
 }

@@ -13,32 +13,36 @@ import (
 )
 
 const (
-	// cheapListSize is the length up to which a list costs less than moving a batch.
+	// cheapListSize is the number of subjects up to which a listing costs less than moving a batch.
 	cheapListSize = 1024
-	// maxTailRead is the most new messages that one look reads instead of listing a long backlog.
+	// maxTailRead is the most new messages that one poll reads individually, instead of listing a long backlog.
 	maxTailRead = 8 * batchSize
-	// listBackoffFactor is how many times as long as a long list took the mover goes without repeating it.
+	// listBackoffFactor spaces out long listings. After one, the mover waits this many times its duration before
+	// repeating it.
 	listBackoffFactor = 8
 )
 
-// streamProgress is how far the mover has followed the delay stream.
+// streamProgress records how far the mover has followed the delay stream, and when it may list the stream again.
 type streamProgress struct {
-	info     *wire.StreamInfo // from the last look
+	info     *wire.StreamInfo // from the last poll
 	seen     uint64           // the backlog covers the due messages up to this sequence
-	stale    bool             // it must be listed again all the same
-	lastUsed time.Time        // when the stream last had a message, or was first looked at
+	stale    bool             // the stream must be listed again even without new messages
+	lastUsed time.Time        // when the stream last had a message, or was first polled
 
-	// The earliest times for the next long list: of everything during a burst, of everything after one, and of one class.
+	// These are the earliest times for the next long listing: of all due jobs during a burst, of all due jobs after a
+	// burst, and of the due jobs of one priority class.
 	nextListInBurst, nextListAfterBurst time.Time
 	nextClassList                       map[string]time.Time
 }
 
-// nextListTime returns when a list that began at a time, and has just ended, may be repeated.
+// nextListTime returns the earliest time to repeat a listing that started at began and has just ended. The wait is
+// proportional to the listing's duration.
 func nextListTime(began time.Time) time.Time {
 	return time.Now().Add(listBackoffFactor * time.Since(began))
 }
 
-// poll adds to the backlog what has fallen due. That takes one small request while nothing is stored in the stream.
+// poll adds newly due jobs to the backlog. It reads a few new messages one by one, and lists subjects if that is
+// cheaper. While no new message is stored in the delay stream, a poll costs one small request.
 func (m *mover) poll(ctx context.Context) error {
 	info, err := m.Wire.Info(ctx, m.Names.DelayStream(m.queue), "", 0)
 	if err != nil {
@@ -52,9 +56,9 @@ func (m *mover) poll(ctx context.Context) error {
 	switch last := info.State.LastSeq; {
 	case before == nil, last < m.seen, !info.Created.Equal(before.Created):
 		return m.listDue(ctx)
-	case m.stale && (m.streak == 0 || m.backlog.size <= cheapListSize): // not worth interrupting a flood
+	case m.stale && (m.streak == 0 || m.backlog.size <= cheapListSize): // a stale backlog is not worth interrupting a flood
 		return m.listDue(ctx)
-	case len(m.backlog.lanes) == 0 && info.State.Messages != before.State.Messages: // confirm that none was missed
+	case len(m.backlog.lanes) == 0 && info.State.Messages != before.State.Messages: // confirm that no job was missed
 		return m.listDue(ctx)
 	case last == m.seen:
 		return nil
@@ -62,18 +66,19 @@ func (m *mover) poll(ctx context.Context) error {
 		return m.listDue(ctx)
 	case last-m.seen <= maxTailRead:
 		return m.readTail(ctx)
-	case last == before.State.LastSeq: // the burst is over: list it, even if that was just done halfway through
+	// The burst is over. List it, even if it was just listed halfway through.
+	case last == before.State.LastSeq:
 		return m.followBurst(ctx, &m.nextListAfterBurst)
 	default:
 		return m.followBurst(ctx, &m.nextListInBurst)
 	}
 }
 
-// listDue lists all due messages.
+// listDue lists all due jobs in the delay stream and loads them into the backlog.
 func (m *mover) listDue(ctx context.Context) error {
 	m.seen, m.stale = m.info.State.LastSeq, false
 	if len(m.backlog.lanes) == 0 {
-		m.backlog = newBacklog(m.backlog.def) // a map does not shrink
+		m.backlog = newBacklog(m.backlog.def) // frees memory, because a map does not shrink
 	}
 	if m.info.State.Messages == 0 {
 		return nil
@@ -82,7 +87,8 @@ func (m *mover) listDue(ctx context.Context) error {
 	return err
 }
 
-// list fills the lines under a filter, and returns how many messages it found.
+// list loads the delayed jobs that match filter into the backlog, replacing the contents of their lanes. It returns how
+// many jobs it found.
 func (m *mover) list(ctx context.Context, filter string) (found int, err error) {
 	add := m.backlog.beginListing()
 	err = m.forEachListed(ctx, m.queue, filter, allPages, func(d names.Delayed) {
@@ -93,7 +99,8 @@ func (m *mover) list(ctx context.Context, filter string) (found int, err error) 
 	return found, err
 }
 
-// readTail reads the messages that were stored since the last look.
+// readTail reads the messages that were stored in the delay stream since the last poll, and adds the due jobs to the
+// backlog.
 func (m *mover) readTail(ctx context.Context) error {
 	for m.seen < m.info.State.LastSeq {
 		n := min(m.info.State.LastSeq-m.seen, batchSize)
@@ -118,7 +125,7 @@ func (m *mover) readTail(ctx context.Context) error {
 	return nil
 }
 
-// parse reads the subject of a message, which may be nil.
+// parse parses the subject of a message from the delay stream. It returns false if s is nil or is not a delayed job.
 func (m *mover) parse(s *wire.Stored) (names.Delayed, bool) {
 	if s == nil {
 		return names.Delayed{}, false
@@ -126,8 +133,10 @@ func (m *mover) parse(s *wire.Stored) (names.Delayed, bool) {
 	return names.ParseDelayed(strings.TrimPrefix(s.Subject, m.Names.DelayPrefix(m.queue)))
 }
 
-// followBurst looks at more new messages than are worth reading. It lists the levels above the one whose turn it is, which costs the
-// same whatever waits below them. If they have nothing, it lists everything, unless it is too early for that.
+// followBurst updates the backlog when too many messages have arrived to read them one by one. It first lists the
+// levels that are more urgent than the current one, which is cheap however many jobs wait below them. If those levels
+// are empty, it lists all due jobs, unless the time notBefore has not come or the mover is holding jobs back. After
+// that listing it advances notBefore.
 func (m *mover) followBurst(ctx context.Context, notBefore *time.Time) error {
 	level := m.currentLevel()
 	for _, class := range m.classesAbove(level) {
@@ -152,7 +161,8 @@ func (m *mover) followBurst(ctx context.Context, notBefore *time.Time) error {
 	return err
 }
 
-// currentLevel returns the level whose turn it is, or one below the lowest.
+// currentLevel returns the priority level of the next job to move. If no job is ready, it returns the number of levels,
+// which ranks below the lowest level.
 func (m *mover) currentLevel() int {
 	if l := m.backlog.next(); l != nil {
 		return l.level
@@ -160,7 +170,8 @@ func (m *mover) currentLevel() int {
 	return m.backlog.def.Levels
 }
 
-// classesAbove returns the class tokens of the levels above one, the most urgent first.
+// classesAbove returns the priority tokens used in the subjects of all levels that are more urgent than level, the most
+// urgent first.
 func (m *mover) classesAbove(level int) (classes []string) {
 	for above := range level {
 		classes = append(classes, classesOf(m.backlog.def, above)...)
@@ -168,7 +179,8 @@ func (m *mover) classesAbove(level int) (classes []string) {
 	return classes
 }
 
-// refill lists a line that has run out of handles, leaving out the batch that is being formed. The first page has its earliest messages.
+// refill reloads a lane that has run out of handles, by listing its subjects. It skips the jobs in batch, which are
+// already being moved. One page is enough, because the first page has the lane's earliest jobs.
 func (m *mover) refill(ctx context.Context, l *lane, batch []pick) error {
 	m.backlog.clearLane(l)
 	own := slices.DeleteFunc(slices.Clone(batch), func(p pick) bool { return p.lane != l })
@@ -178,7 +190,7 @@ func (m *mover) refill(ctx context.Context, l *lane, batch []pick) error {
 			m.backlog.add(d)
 		}
 	})
-	if len(own) == 0 { // else the batch releases it
+	if len(own) == 0 { // otherwise the lane is released after the batch
 		m.backlog.releaseIfEmpty(l)
 	}
 	return err

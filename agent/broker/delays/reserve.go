@@ -13,31 +13,38 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// A job enters its queue by being copied, so a store that is full of delayed jobs could never drain. Ballast keeps the room for that:
-// empty messages in the stream of delayed jobs, without which no job is admitted, and which the leader's agent deletes when the store
-// is full. A stream with a limit of its own needs none.
+// A delayed job enters its queue by being copied, so a store that is full of delayed jobs could never drain. The
+// reserve keeps space free for the copies. It consists of zero-filled messages in the delay stream, called ballast in
+// their subjects. No job is admitted unless the reserve exists, and the leader's agent deletes the reserve when the
+// store is full. A delay stream with its own limit needs no reserve.
 const (
-	// reserveToken begins their subjects. Like all subjects with two tokens, they are no jobs.
+	// reserveToken is the first subject token of the reserve's messages. Their subjects have two tokens, so they are
+	// never taken for jobs.
 	reserveToken = "ballast"
-	// reservePieceSize is the size of one, unless the server takes less.
+	// reservePieceSize is the size of one message of the reserve, unless the server's max_payload is too small for
+	// that.
 	reservePieceSize = 64 << 10
-	// storeFullBackoff is how long an agent admits no job after a full store has refused ballast. Until then it would take back the room.
+	// storeFullBackoff is how long an agent admits no job after a full store has refused the reserve. Retrying sooner
+	// would take back the freed space.
 	storeFullBackoff = time.Second
 )
 
-// reserve is what a gate knows of that.
+// reserve tracks the placeholder messages that keep space free in the store, so that due jobs can still be copied into
+// their queue when the store is full.
 type reserve struct {
-	pieces    map[string]uint64 // by subject, as of the last measurement
-	refusal   error             // by a full store
+	pieces    map[string]uint64 // message counts by subject, as of the last measurement
+	refusal   error             // the error of the last write that a full store refused
 	refusedAt time.Time
-	releasing atomic.Bool // see GiveRoom
+	releasing atomic.Bool // true while GiveRoom is deleting the reserve, and shortly after
 }
 
 func (d *Delays) reserveFilter(queue string) string {
 	return d.Names.DelayPrefix(queue) + reserveToken + ".*"
 }
 
-// ensureReserve stores the ballast that the largest of some writes needs: room for its due version, for its copy, and for some records.
+// ensureReserve stores placeholder messages until enough space is reserved to move the largest of writes into its
+// queue. That takes space for the job's due message, its copy in the queue, and some journal records. If the delay
+// stream has its own limit, it deletes the placeholders instead.
 func (g *gate) ensureReserve(writes []pendingWrite) error {
 	if g.capacity.hasLimits() {
 		return g.dropReserve()
@@ -55,7 +62,7 @@ func (g *gate) ensureReserve(writes []pendingWrite) error {
 		if time.Since(b.refusedAt) < storeFullBackoff {
 			return b.refusal
 		}
-		piece := &nats.Msg{Subject: subject, Data: make([]byte, size)} // a second write takes the place of the first
+		piece := &nats.Msg{Subject: subject, Data: make([]byte, size)} // a second write replaces the first
 		_, err := wire.Await(context.Background(), func(done func(wire.PubAck, error)) { g.Wire.Write(piece, done) })
 		if err != nil {
 			b.recordRefusal(err)
@@ -65,7 +72,8 @@ func (g *gate) ensureReserve(writes []pendingWrite) error {
 	return nil
 }
 
-// dropReserve deletes the ballast from before an operator has set a limit, since that would count against it.
+// dropReserve deletes the placeholder messages that were stored before an operator set a limit on the delay stream.
+// They would count against that limit.
 func (g *gate) dropReserve() error {
 	if len(g.reserve.pieces) == 0 {
 		return nil
@@ -76,7 +84,8 @@ func (g *gate) dropReserve() error {
 	return g.measure()
 }
 
-// notSentError returns the error for a job that was never sent, whatever has become of the ballast.
+// notSentError converts the error of a write or delete of reserved space into the error for the waiting job. It
+// replaces an unknown outcome with wire.ErrUnavailable, because the job itself was never sent.
 func notSentError(err error) error {
 	if errors.Is(err, wire.ErrOutcomeUnknown) {
 		return wire.ErrUnavailable
@@ -90,7 +99,8 @@ func (b *reserve) recordRefusal(err error) {
 	}
 }
 
-// GiveRoom deletes a queue's ballast, because the store is full. It does not block.
+// GiveRoom frees space in a full store by deleting the placeholder messages that reserve space in the queue's delay
+// stream. Due jobs can then be copied into the queue. It does not block.
 func (d *Delays) GiveRoom(queue string) {
 	releasing := &d.gateOf(queue).reserve.releasing
 	if !releasing.CompareAndSwap(false, true) {
@@ -98,7 +108,7 @@ func (d *Delays) GiveRoom(queue string) {
 	}
 	go func() {
 		defer time.AfterFunc(storeFullBackoff/4, func() { releasing.Store(false) })
-		_ = d.deleteReserve(queue) // after an error, the next refusal asks again
+		_ = d.deleteReserve(queue) // after an error, the next refused write calls GiveRoom again
 	}()
 }
 

@@ -8,32 +8,36 @@ import (
 )
 
 const (
-	// overdueAfter is how long after its time a message is overdue. JetStream takes less than a second, unless it has very many at once.
+	// overdueAfter is how long after its due time an unreleased job counts as overdue. JetStream releases a job within
+	// a second, unless very many are due at once.
 	overdueAfter = 10 * time.Second
-	// minSweepInterval is the least time between two sweeps, and sweepBackoffFactor how many times as long as the last one took.
+	// The time between two sweeps is at least minSweepInterval, and at least sweepBackoffFactor times the duration of
+	// the last sweep.
 	minSweepInterval   = 10 * time.Second
 	sweepBackoffFactor = 100
 )
 
+// nextSweep returns the earliest time for the next sweep, after one that started at began and has just ended.
 func nextSweep(began time.Time) time.Time {
 	return time.Now().Add(max(minSweepInterval, sweepBackoffFactor*time.Since(began)))
 }
 
-// sweep is one search for overdue messages. JetStream tries once to bring a message. If it is refused at that moment, because the
-// store is full or the stream has no leader, the message stays where it is until the server restarts or another one leads the stream.
+// sweep is one background search for overdue jobs, which JetStream has failed to release. JetStream tries only once to
+// release a job. If the store is full or the stream has no leader at that moment, the job stays scheduled until the
+// server restarts or the stream's leader changes.
 //
-// Only a list of all scheduled messages shows them, so the sweep runs beside the mover.
+// Only a listing of all scheduled jobs reveals such jobs, so the sweep runs concurrently with the mover.
 type sweep struct {
 	cancel context.CancelFunc
 	done   chan struct{} // closed by the sweep; the mover reads the fields below only after that
 
-	first map[address]names.Delayed // the earliest overdue message of each line
+	first map[address]names.Delayed // the earliest overdue job of each lane
 	found int
 	next  time.Time
 	err   error
 }
 
-// startSweep searches for the messages that are overdue at a time by the server's clock.
+// startSweep starts a background search for the queue's overdue jobs. now is the current time by the server's clock.
 func (d *Delays) startSweep(ctx context.Context, queue string, now time.Time) *sweep {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &sweep{cancel: cancel, done: make(chan struct{}), first: map[address]names.Delayed{}}
@@ -55,7 +59,7 @@ func (d *Delays) startSweep(ctx context.Context, queue string, now time.Time) *s
 	return s
 }
 
-// stop ends a sweep, which may be nil, and waits for it.
+// stop cancels the sweep and waits for it to end. It does nothing if s is nil.
 func (s *sweep) stop() {
 	if s != nil {
 		s.cancel()
@@ -63,17 +67,18 @@ func (s *sweep) stop() {
 	}
 }
 
-// updateSweep starts a sweep when it is time, and adds the result of a finished one to the backlog.
+// updateSweep starts a search for overdue jobs when one is due. When a search has finished, it adds the jobs found to
+// the backlog.
 func (m *mover) updateSweep(ctx context.Context) error {
 	if m.sweep == nil {
-		if time.Now().Before(m.sweepAt) || m.hold.active() { // during a hold, JetStream is busy with what looks overdue
+		if time.Now().Before(m.sweepAt) || m.hold.active() { // during a hold, JetStream is still releasing jobs that look overdue
 			return nil
 		}
 		m.sweep = m.startSweep(ctx, m.queue, m.info.Now)
-		m.stale = !m.sweepAt.IsZero() // list again what was too large, or missed between two pages
+		m.stale = !m.sweepAt.IsZero() // relist jobs that were too large, or missed between two pages
 		clear(m.oversized)
 		clear(m.unreadable)
-		if m.info.State.Messages <= cheapListSize { // soon done, and overdue messages keep their place before later ones
+		if m.info.State.Messages <= cheapListSize { // a short wait keeps overdue jobs ahead of later ones
 			<-m.sweep.done
 		}
 	}

@@ -9,14 +9,15 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// LimitPerKey is the [FullError.Limit] of a tenant that has as many delayed jobs as it may.
+// LimitPerKey is the value of [FullError.Limit] when a tenant has reached its limit of delayed jobs.
 const LimitPerKey = "max_delayed_per_key"
 
-// countConcurrency bounds the tenants whose jobs are counted together.
+// countConcurrency limits how many tenants' jobs are counted in parallel.
 const countConcurrency = 8
 
-// enforceTenantLimits refuses the writes that would take their tenants beyond their limit, and returns the others. It counts each tenant's jobs
-// once. Nothing fences that count, so agents that write for one tenant in the same moment can each use the room that was left.
+// enforceTenantLimits refuses the writes that would exceed their tenant's limit of delayed jobs, and returns the other
+// writes. It counts each tenant's jobs once. The writes are not conditional on that count, so agents that write for one
+// tenant at the same moment can together exceed the limit.
 func (g *gate) enforceTenantLimits(writes []pendingWrite) []pendingWrite {
 	type tenant struct {
 		jobs uint64
@@ -35,7 +36,7 @@ func (g *gate) enforceTenantLimits(writes []pendingWrite) []pendingWrite {
 			})
 		}
 	}
-	_ = counts.Wait() // each has kept its error
+	_ = counts.Wait() // the errors are stored in tenants
 	return slices.DeleteFunc(writes, func(w pendingWrite) bool {
 		switch t := tenants[w.token]; {
 		case w.tenantLimit == 0:

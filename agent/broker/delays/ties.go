@@ -9,21 +9,26 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// Jobs of one tenant that are due at the same time enter in the order of publishing. Their handles have that order if one agent has
-// published them all. Otherwise only their sequences in the stream have it, and a list does not show those, so the mover reads them.
+// Jobs of one tenant that are due at the same time enter in the order of publishing. If one agent published them all,
+// their handles sort in that order. Otherwise only their stream sequences give the order. A listing does not show
+// sequences, so the mover reads those jobs.
 
 const (
-	// maxTied bounds the jobs of several agents that are put in order. More than that enter agent by agent.
+	// maxTied is the most jobs from several agents with one due time that are sorted by sequence. More than that enter
+	// grouped by agent.
 	maxTied = 256
-	// timeDigits is the length of a handle's time. processDigits also covers the high half of its number, which tells processes apart.
+	// timeDigits is the length of the time in a handle. processDigits also covers the high half of the handle's serial
+	// number, which tells processes apart.
 	timeDigits    = 11
 	processDigits = timeDigits + 1 + 6
 )
 
-// tiedHandles returns the first handles of a line if they have the same time, and need their sequences for their order.
+// tiedHandles returns the lane's leading handles if they have the same due time but come from several agents. Only
+// stream sequences can order such jobs. It returns nil if there is no such tie, or if more than maxTied jobs share the
+// time.
 func (l *lane) tiedHandles() []string {
 	first, n := l.handles[0], 1
-	if len(first) < processDigits { // Fairlead did not write it
+	if len(first) < processDigits { // Fairlead did not write this handle
 		return nil
 	}
 	sameTime := func(i int) bool { return i < len(l.handles) && strings.HasPrefix(l.handles[i], first[:timeDigits]) }
@@ -39,7 +44,8 @@ func (l *lane) tiedHandles() []string {
 	return l.handles[:n]
 }
 
-// takeFirst removes the handle of the job that is to enter next.
+// takeFirst removes and returns the handle of the lane's next job. Among jobs of several agents with the same due time,
+// it picks the lowest stream sequence.
 func (l *lane) takeFirst() string {
 	at := 0
 	for i, handle := range l.tiedHandles() {
@@ -53,7 +59,8 @@ func (l *lane) takeFirst() string {
 	return handle
 }
 
-// readTied reads the sequences that takeFirst needs. A job that cannot be read gets 0: it goes first, and its transfer reports the error.
+// readTied reads the stream sequences of the lane's leading jobs that have the same due time, so that takeFirst can
+// order them. An unreadable job gets sequence 0. It then goes first, and moving it reports the error.
 func (m *mover) readTied(ctx context.Context, l *lane) {
 	tied := l.tiedHandles()
 	if len(tied) == 0 {

@@ -8,14 +8,15 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/names"
 )
 
-// pick is a message that was taken from the backlog.
+// pick is a due job that was taken from the backlog, with the state that is needed to put it back.
 type pick struct {
 	names.Delayed
 	lane         *lane
-	previousTurn uint64 // the line's turn until then
+	previousTurn uint64 // the lane's lastTurn before the job was taken
 }
 
-// next returns the line whose turn it is, or nil. If it holds no handle, it has to be listed again.
+// next returns the lane whose job should move next, or nil if no lane is ready. If that lane stores no handles, the
+// caller must refill it first.
 func (b *backlog) next() *lane {
 	if len(b.ready) == 0 {
 		return nil
@@ -23,7 +24,7 @@ func (b *backlog) next() *lane {
 	return b.ready[0]
 }
 
-// take removes the first message of a line, which uses up its tenant's turn.
+// take removes and returns the first job of a lane, and sends its tenant to the back of the round robin.
 func (b *backlog) take(l *lane) pick {
 	p := pick{Delayed: l.message(l.takeFirst()), lane: l, previousTurn: l.lastTurn}
 	b.size--
@@ -33,13 +34,15 @@ func (b *backlog) take(l *lane) pick {
 	return p
 }
 
-// putBack undoes take, turn included: a full queue accepts only the first few of a batch. Give several back in reverse order.
+// putBack undoes take: it returns a job to its lane, and restores the tenant's place in the round robin. This is needed
+// because a full queue accepts only the first few jobs of a batch. Put several jobs back in reverse order.
 func (b *backlog) putBack(p pick) {
-	b.add(p.Delayed) // this makes its line again, if that was released
+	b.add(p.Delayed) // this recreates the lane if it was released
 	b.setTurn(p.lane, p.previousTurn)
 }
 
-// setTurn records a tenant's last turn. A queue that serves in arrival order has no turns.
+// setTurn records turn as the last round-robin turn of l's tenant, in all of that tenant's lanes at l's level. It does
+// nothing for a queue that serves jobs in arrival order.
 func (b *backlog) setTurn(l *lane, turn uint64) {
 	if !b.def.KeysApart() {
 		return
@@ -50,7 +53,8 @@ func (b *backlog) setTurn(l *lane, turn uint64) {
 	}
 }
 
-// siblings yields the lines of a tenant at one level. There can be several: a message names the default level, or none.
+// siblings yields all lanes with the same tenant and priority level as l. There can be several, because a job at the
+// default level may name that level or have no priority.
 func (b *backlog) siblings(l *lane) iter.Seq[*lane] {
 	return func(yield func(*lane) bool) {
 		for _, k := range b.heads {
@@ -61,7 +65,7 @@ func (b *backlog) siblings(l *lane) iter.Seq[*lane] {
 	}
 }
 
-// park sets aside a line that cannot enter the queue now.
+// park excludes a lane from selection until it is unparked, because its jobs cannot enter the queue now.
 func (b *backlog) park(l *lane, now time.Time) {
 	if l.parkedAt.IsZero() {
 		l.parkedAt = now
@@ -70,7 +74,8 @@ func (b *backlog) park(l *lane, now time.Time) {
 	}
 }
 
-// unpark brings back at most so many lines that were parked by a time, the longest parked first.
+// unpark makes up to limit parked lanes selectable again, the longest parked first. It skips the lanes that were parked
+// after the time by.
 func (b *backlog) unpark(by time.Time, limit int) {
 	for ; limit > 0 && len(b.parked) > 0 && !b.parked[0].parkedAt.After(by); limit-- {
 		l := b.parked[0]
@@ -80,7 +85,8 @@ func (b *backlog) unpark(by time.Time, limit int) {
 	}
 }
 
-// laneHeap orders lines by level, then by how long their tenant has waited for a turn, then by the time of their first message.
+// laneHeap orders lanes by priority level, then by how long their tenant has waited for a turn, and then by the due
+// time of their first job.
 type laneHeap []*lane
 
 func (h laneHeap) Len() int { return len(h) }

@@ -5,9 +5,9 @@ import (
 	"sync"
 )
 
-// InProcessConn implements nats.InProcessConnProvider: it connects nats.go to the server without a socket. The server's own
-// in-process connection is a rendezvous: each write waits for the other side to read it, with nats.go's lock held, so that
-// client and server work in turns. Here a write is put down and taken along with the next ones.
+// InProcessConn implements nats.InProcessConnProvider, and returns an in-memory connection to the server whose writes
+// are buffered. The server's own in-process connection is unbuffered: each write waits for the server to read it while
+// nats.go holds its lock, so client and server could only work in turns.
 func (s *Server) InProcessConn() (net.Conn, error) {
 	conn, err := s.ns.InProcessConn()
 	if err != nil {
@@ -19,20 +19,22 @@ func (s *Server) InProcessConn() (net.Conn, error) {
 	return c, nil
 }
 
-// maxBuffered is how many bytes may be put down before a write waits.
+// maxBuffered is how many bytes may be buffered before a write blocks.
 const maxBuffered = 4 << 20
 
-// bufferedConn is a connection whose writes do not wait for its reader. Its pump ends when the connection is closed.
+// bufferedConn is a connection that buffers writes, so that they do not wait for the reader. A goroutine flushes the
+// buffer, and exits when the connection is closed.
 type bufferedConn struct {
 	net.Conn
 
 	mu      sync.Mutex
 	changed sync.Cond
-	data    []byte // written, and not taken by the pump
+	data    []byte // the bytes that writeLoop has not yet taken
 	err     error  // why nothing more can be written
 }
 
-// Write implements net.Conn. A later Write returns the error of one that could not be delivered.
+// Write implements net.Conn. It appends p to the buffer, and blocks only while the buffer is full. If the bytes cannot
+// be delivered, a later Write returns the error.
 func (c *bufferedConn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,7 +49,7 @@ func (c *bufferedConn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Close implements net.Conn.
+// Close implements net.Conn. It discards any bytes that are still buffered.
 func (c *bufferedConn) Close() error {
 	c.fail(net.ErrClosed)
 	return c.Conn.Close()
@@ -60,7 +62,8 @@ func (c *bufferedConn) fail(err error) {
 	c.changed.Broadcast()
 }
 
-// writeLoop writes the buffered bytes to the connection, all of them at a time.
+// writeLoop flushes the buffer to the underlying connection, with one write for all buffered bytes. It returns when the
+// connection fails or is closed.
 func (c *bufferedConn) writeLoop() {
 	var taken []byte
 	for {

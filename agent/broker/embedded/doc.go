@@ -1,22 +1,24 @@
-// Package embedded is a JetStream server inside the agent's process, for an agent that is to need nothing else, and the
-// connection to it that does without a socket.
+// Package embedded runs a JetStream server inside the agent's process, so that the agent needs no separate NATS server.
+// It also provides an in-memory connection to that server.
 //
-// A [Server] is one store folder in use. It can listen for other NATS clients or not; the agent itself always connects
-// through [Server.InProcessConn], which nats.InProcessServer takes as it is.
+// Each [Server] uses one store folder. Listening for other NATS clients is optional. The agent itself always connects
+// through [Server.InProcessConn], by passing the Server to nats.InProcessServer.
 //
-//	nats.go ──write──> put down ──pump──> server
-//	        <─────────────read──────────
+//	nats.go ──write──> buffer ──writeLoop──> server
+//	        <──────────────read─────────────
 //
 // # Guarantees
 //
-//   - One store is written to by one server: the kernel holds the lock on its folder, and drops it when the process ends,
-//     however that happens.
-//   - What a connection was given to write reaches the server in order. At most 4 MiB are put down; then writes wait.
-//   - [Server.Stop] waits until all is stopped, and can be called twice.
+//   - Only one server writes to a store. The kernel holds a lock on the store's folder, and releases it however the
+//     process ends.
+//   - The bytes written to a connection reach the server in order. At most 4 MiB are buffered, and further writes
+//     block.
+//   - [Server.Stop] waits until the server has stopped, and can be called twice.
 //
 // # Non-guarantees
 //
-//   - A write that succeeded was put down, not read: a connection that breaks takes it along, as one over TCP would. A later
-//     write tells.
-//   - An acknowledged message is on disk within the sync interval, unless every write is to be synced.
+//   - A successful write was only buffered, and is lost if the connection breaks, as over TCP. A later write returns
+//     the error.
+//   - An acknowledged message may reach the disk only after the sync interval, unless the server is set to sync every
+//     write.
 package embedded

@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockFile is the file in a store folder that a running server has locked.
+// lockFile is the file in a store folder that a running server keeps locked.
 const lockFile = "fairlead.lock"
 
-// InUse reports whether a server is running on a store folder.
+// InUse reports whether an embedded server is using the store folder dir.
 func InUse(dir string) bool {
 	f, err := os.Open(filepath.Join(dir, lockFile))
 	if err != nil {
@@ -23,8 +23,9 @@ func InUse(dir string) bool {
 	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
 }
 
-// Reserve keeps servers from starting on a store folder until release is called. It fails if one is running there. A folder that no
-// embedded server has used has no lock, and does not get one.
+// Reserve locks the store folder dir, so that no embedded server can start on it until release is called. It fails if a
+// server is running there. If no embedded server has ever used the folder, it has no lock file, and Reserve succeeds
+// without locking.
 func Reserve(dir string) (release func(), err error) {
 	f, err := os.Open(filepath.Join(dir, lockFile))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -17,9 +17,10 @@ import (
 )
 
 const (
-	// defaultMaxPayload is the embedded server's largest message, headers included, unless a queue allows larger payloads.
+	// defaultMaxPayload is the size of the embedded server's largest message, including headers, unless a queue allows
+	// larger payloads.
 	defaultMaxPayload = 8 << 20
-	// headerRoom is for the headers of a message with the largest payload.
+	// headerRoom is the space for headers that is added to the largest payload.
 	headerRoom = 64 << 10
 )
 
@@ -29,9 +30,10 @@ type Server struct {
 	lock *os.File
 }
 
-// Start starts a server, and returns when it takes connections: within 30 seconds, or it is an error. maxPayload is the largest
-// payload that a queue allows, in bytes; the server takes 8 MiB, and more if that is more. The store folder is made if need be,
-// and locked, so that two servers never write to one store.
+// Start starts an embedded server, and returns when the server accepts connections. It fails if that takes more than 30
+// seconds. maxPayload is the largest payload that any queue allows, in bytes. The server accepts messages of 8 MiB, or
+// larger ones if maxPayload requires it. Start creates the store folder if necessary and locks it, so that two servers
+// never write to one store.
 func Start(cfg config.Embedded, maxPayload int64, log hclog.Logger) (*Server, error) {
 	largest := int32(max(defaultMaxPayload, maxPayload+headerRoom))
 	opts := &server.Options{
@@ -46,7 +48,7 @@ func Start(cfg config.Embedded, maxPayload int64, log hclog.Logger) (*Server, er
 		SyncAlways:   cfg.SyncInterval == config.SyncAlways,
 	}
 	if cfg.Listen != "" {
-		free, err := net.Listen("tcp", cfg.Listen) // the server itself would log that the address is taken, and go on
+		free, err := net.Listen("tcp", cfg.Listen) // the server would only log that the address is taken, and carry on
 		if err != nil {
 			return nil, fmt.Errorf("the embedded NATS server cannot listen on %q: %w", cfg.Listen, err)
 		}
@@ -79,7 +81,7 @@ func Start(cfg config.Embedded, maxPayload int64, log hclog.Logger) (*Server, er
 	return s, nil
 }
 
-// URL is the address that other processes can use, or "" when the server does not listen.
+// URL returns the address at which other processes can connect, or "" if the server does not listen.
 func (s *Server) URL() string {
 	if s.ns.Addr() == nil {
 		return ""
@@ -94,7 +96,8 @@ func (s *Server) Stop() {
 	s.lock.Close()
 }
 
-// lockStore makes the store folder and takes an advisory lock in it, which the kernel drops when the process ends.
+// lockStore creates the store folder, takes an advisory lock in it, and returns the locked file. The kernel releases
+// the lock when the process ends.
 func lockStore(dir string) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return nil, fmt.Errorf("the embedded NATS server cannot use its store_dir: %w", err)
@@ -110,7 +113,8 @@ func lockStore(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// serverLog passes the server's log to ours, one level quieter: a start-up banner is no news to an operator.
+// serverLog forwards the embedded server's log to the agent's logger. It lowers notices and debug lines by one level,
+// because an operator does not need the server's start-up banner.
 type serverLog struct{ log hclog.Logger }
 
 func (l serverLog) Noticef(f string, v ...any) { l.log.Debug(fmt.Sprintf(f, v...)) }

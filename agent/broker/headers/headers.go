@@ -21,15 +21,15 @@ const (
 	Replace     = "Fairlead-Replace" // a queue.Replacement as JSON
 	Expires     = "Fairlead-Expires"
 	Delayed     = "Fairlead-Delayed"
-	Published   = "Fairlead-Published" // when a delayed message was, by its agent's clock
+	Published   = "Fairlead-Published" // when a delayed job was published, by its agent's clock
 	ContentType = "Content-Type"
-	// MsgID is what JetStream tells duplicates by.
+	// MsgID is the header by which JetStream detects duplicates.
 	MsgID = "Nats-Msg-Id"
-	// TTL tells JetStream when to remove a message by itself.
+	// TTL is the header that tells JetStream when to remove a message by itself.
 	TTL = "Nats-TTL"
 
-	// RetryMark begins the MsgID of a dead letter's retried copy. It is no escape, because those are in upper case, so that it cannot
-	// meet the id of any publisher.
+	// RetryMark starts the MsgID of a job that was created by retrying a dead letter. It cannot collide with a
+	// publisher's id, because it is not a valid key escape: those are in upper case.
 	RetryMark = "=dead:"
 
 	sizeHeader     = "Fairlead-Size"
@@ -37,36 +37,37 @@ const (
 	ownPrefix      = "Fairlead-"
 )
 
-// Fields are the headers of a stored message, parsed.
+// Fields holds the parsed headers of a stored job.
 type Fields struct {
-	Weight      fairshare.Weight // 0 when there is none, or an unusable one
-	Unusable    bool             // there is a weight that cannot be used
+	Weight      fairshare.Weight // 0 if the header is missing or invalid
+	Unusable    bool             // the weight header is present but invalid
 	ID          string
-	Kind        string // "" when there is none, or an unusable one
-	Lock        string // decoded; "" when there is none
+	Kind        string // "" if the header is missing or invalid
+	Lock        string // decoded; "" if the job has no lock
 	LockLimit   int    // 0 unless it is above the default of 1
 	ContentType string
-	Headers     map[string]string // of the application, names in lower case; never nil
-	Delayed     string            // the handle that it had when it was delayed
-	DeadRetry   bool              // it is a dead letter's retried copy
+	Headers     map[string]string // the application's headers, with lower-case names; never nil
+	Delayed     string            // the handle that the job had while it was delayed
+	DeadRetry   bool              // the job was created by retrying a dead letter
 	Compressed  bool
-	Size        int64 // of the payload before it was compressed; 0 when that is not said
+	Size        int64 // the payload's size before compression; 0 if unknown
 
-	Cost                *int64        // nil when there is none, or an unusable one
-	Timeout             time.Duration // 0 when there is none, or an unusable one
-	BadCost, BadTimeout error         // why the header cannot be used
+	Cost                *int64        // nil if the header is missing or invalid
+	Timeout             time.Duration // 0 if the header is missing or invalid
+	BadCost, BadTimeout error         // why the header is invalid
 
-	// Only the queue's leader acts on the rest.
+	// Only the queue's leader uses the following fields.
 	Plan        string
-	PublishedAt time.Time // of a message that is or was delayed; zero when that is not said
-	ExpiresAt   time.Time // zero when it has no TTL of its own
-	StandIn     string    // the id that it holds for a delayed job; "" when it is a job
-	Replacement string    // the value of [Replace]; "" when a source has brought the message
+	PublishedAt time.Time // set for a job that is or was delayed; zero if unknown
+	ExpiresAt   time.Time // zero if the job has no TTL of its own
+	StandIn     string    // the delayed job's id that this placeholder reserves; "" for a job
+	Replacement string    // the value of [Replace]; "" if the job was copied from a source
 }
 
 var noHeaders = map[string]string{}
 
-// Read parses stored headers, and separates Fairlead's from the application's.
+// Read parses the headers of a stored job. Fairlead's own headers become typed fields, and the application's go into
+// Fields.Headers.
 func Read(h nats.Header) Fields {
 	f := Fields{Headers: noHeaders}
 	f.read(h, func(name, value string) {
@@ -78,14 +79,15 @@ func Read(h nats.Header) Fields {
 	return f
 }
 
-// ReadOwn is [Read] for a caller that needs none of the application's headers. It leaves Fields.Headers empty.
+// ReadOwn is like [Read], but parses only Fairlead's own headers and leaves Fields.Headers empty.
 func ReadOwn(h nats.Header) Fields {
 	f := Fields{Headers: noHeaders}
 	f.read(h, nil)
 	return f
 }
 
-// read is the one parser of stored headers. It passes those of the application to set, unless that is nil.
+// read parses stored headers into f, for both Read and ReadOwn. It passes each of the application's headers to set,
+// unless set is nil.
 func (f *Fields) read(h nats.Header, set func(name, value string)) {
 	for name, values := range h {
 		if len(values) == 0 {
@@ -104,21 +106,21 @@ func (f *Fields) read(h nats.Header, set func(name, value string)) {
 		case strings.EqualFold(name, originHeader):
 			readOrigin(value, set)
 		case isNATSHeader(name):
-		case hasPrefixFold(name, originPrefix): // of a message that was moved
+		case hasPrefixFold(name, originPrefix): // the origin of a job that an agent has copied
 			set(strings.ToLower(name), value)
 		case applicationName(name) != "":
 			set(applicationName(name), value)
 		case IsOwn(name): // see Unheeded
-		default: // also any other encoding, which is the application's business
+		default: // includes any other Content-Encoding, which the application handles
 			set(strings.ToLower(name), value)
 		}
 	}
-	if IsSourced(h) { // what it says of other jobs is about another stream
+	if IsSourced(h) { // the header refers to jobs of another stream
 		f.Replacement = ""
 	}
 }
 
-// readOwn parses one Fairlead-* header, and reports whether it has a field.
+// readOwn parses one Fairlead-* header into its field of f. It returns false if f has no field for that header.
 func (f *Fields) readOwn(name, value string) bool {
 	switch {
 	case strings.EqualFold(name, ID):
@@ -156,8 +158,9 @@ func (f *Fields) readOwn(name, value string) bool {
 	return true
 }
 
-// Copy returns the headers without the server's own, and without those that are named: for a message that goes into another stream. Where
-// it came from, if a source brought it, stays with it.
+// Copy returns a copy of h for a message that goes into another stream. It omits the server's Nats-* headers and the
+// headers named in without. If the message came from a source stream, the copy keeps its origin in fairlead-source-*
+// headers.
 func Copy(h nats.Header, without ...string) nats.Header {
 	c := make(nats.Header, len(h)+4)
 next:
@@ -178,13 +181,14 @@ next:
 	return c
 }
 
-// isNATSHeader reports whether a header is for the server, or from it.
+// isNATSHeader reports whether a header name starts with Nats-, which marks headers for or from the server.
 func isNATSHeader(name string) bool { return hasPrefixFold(name, "Nats-") }
 
-// Matters reports whether a header says anything to whoever works on a message: most of the server's do not.
+// Matters reports whether a header must be passed on to the agent that delivers a job. That holds for all headers
+// except the server's Nats-* headers, of which only Nats-Stream-Source is needed.
 func Matters(name string) bool { return !isNATSHeader(name) || strings.EqualFold(name, originHeader) }
 
-// MarksDeadRetry reports whether a header says that its message is a retried dead letter.
+// MarksDeadRetry reports whether a header marks its job as created by retrying a dead letter.
 func MarksDeadRetry(name, value string) bool {
 	return name == MsgID && strings.HasPrefix(value, RetryMark)
 }
@@ -193,19 +197,22 @@ func hasPrefixFold(s, prefix string) bool {
 	return len(s) >= len(prefix) && strings.EqualFold(s[:len(prefix)], prefix)
 }
 
-// expiryMargin is how much later than a message expires JetStream removes it by itself. Until then it is in the stream, so that an app that
-// works on it when its time is over can still settle it: this has to be longer than any work.
+// expiryMargin is how long after a job's expiry JetStream removes the message by itself. Until then the message stays
+// in the stream, so a worker that is running the job when it expires can still settle it. The margin must be longer
+// than any job runs.
 const expiryMargin = 24 * time.Hour
 
-// SetExpiry writes until when a message may be delivered. It also lets JetStream remove the message by itself, should nobody ask for it,
-// but not within window: a restarted server knows only the ids of the messages that it has.
+// SetExpiry sets the header that stops a job from being delivered after the time at. It also sets a Nats-TTL, so that
+// JetStream removes the message later if no agent does. That TTL is at least window, the dedup window, because a
+// restarted server remembers only the ids of messages that are still stored.
 func SetExpiry(h nats.Header, at, now time.Time, window time.Duration) {
 	h[Expires] = []string{at.UTC().Format(time.RFC3339Nano)}
 	left := max(max(at.Sub(now), 0)+expiryMargin, window)
 	h[TTL] = []string{strconv.FormatInt(int64((left+time.Second-1)/time.Second), 10)} // in whole seconds
 }
 
-// ParseExpiry reads the value of [Expires] or [Published]. One that cannot be read is the zero time.
+// ParseExpiry parses the value of the [Expires] or [Published] header. It returns the zero time if the value is empty
+// or invalid.
 func ParseExpiry(value string) time.Time {
 	if value == "" {
 		return time.Time{}

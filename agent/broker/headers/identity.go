@@ -12,13 +12,15 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Headers that say what a job does, and what its id means. They are the same on the socket and in the stream.
+// Kind says what a job does, and Dedup how its id suppresses duplicates. Both have the same name on the socket and in
+// the stream.
 const (
 	Kind  = api.HeaderKind
-	Dedup = api.HeaderDedup // stored only beside an id, and only if it is not the default
+	Dedup = api.HeaderDedup // stored only if the job has an id and the mode is not the default
 )
 
-// ParseKind reads a kind, without the spaces around it. After an error it returns "", which is no kind.
+// ParseKind validates the value of the [Kind] header, and returns it without surrounding spaces. On an error it returns
+// "", which means that the job has no kind.
 func ParseKind(value string) (string, error) {
 	kind := textproto.TrimString(value)
 	switch {
@@ -32,7 +34,8 @@ func ParseKind(value string) (string, error) {
 	return kind, nil
 }
 
-// ParseDedup reads the value of [Dedup], in any case. After an error it returns [api.DedupWindow].
+// ParseDedup parses the value of the [Dedup] header, ignoring case. On an error it returns the default,
+// [api.DedupWindow].
 func ParseDedup(value string) (api.Dedup, error) {
 	switch dedup := api.Dedup(strings.ToLower(textproto.TrimString(value))); dedup {
 	case api.DedupWindow, api.DedupUnfinished, api.DedupNone:
@@ -42,13 +45,14 @@ func ParseDedup(value string) (api.Dedup, error) {
 	}
 }
 
-// KindOf returns the kind of a message that an agent has stored; "" if it has none.
+// KindOf returns the kind of a job that an agent has stored, or "" if the job has none.
 func KindOf(h nats.Header) string {
 	kind, _ := ParseKind(h.Get(Kind))
 	return kind
 }
 
-// DedupOf returns what the id means of a message that an agent has stored.
+// DedupOf returns the dedup mode of a job that an agent has stored, which says for how long the job's id blocks
+// duplicates. The default is [api.DedupWindow].
 func DedupOf(h nats.Header) api.Dedup {
 	if len(h[Dedup]) == 0 {
 		return api.DedupWindow
@@ -57,11 +61,12 @@ func DedupOf(h nats.Header) api.Dedup {
 	return dedup
 }
 
-// HasWindow reports whether JetStream suppresses the id of a message that an agent has stored.
+// HasWindow reports whether JetStream's dedup window applies to the id of a job that an agent has stored. That is so if
+// the job has an id, and either uses the default dedup mode or replaces other jobs.
 func HasWindow(h nats.Header) bool {
 	return len(h[ID]) > 0 && (DedupOf(h) == api.DedupWindow || len(h[Replace]) > 0)
 }
 
-// StandIn marks a message that is no job. It has the id of a delayed job, holds that in the queue's stream, and has expired, so that
-// every version drops it.
+// StandIn marks a placeholder message that is not a job. The placeholder reserves a delayed job's id in the queue's
+// stream. It is stored as already expired, so that agents of every version drop it.
 const StandIn = "Fairlead-Stand-In"

@@ -8,7 +8,8 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// Headers that say what a job may use. They are the same on the socket and in the stream.
+// Cost declares how much of a resource a job uses, and Timeout how long one attempt may run. Both have the same name on
+// the socket and in the stream.
 const (
 	Cost    = api.HeaderCost
 	Timeout = api.HeaderTimeout
@@ -17,7 +18,7 @@ const (
 // maxTimeout is the longest time limit of one attempt.
 const maxTimeout = 365 * 24 * time.Hour
 
-// ParseCost reads a cost. After an error it returns nil, which stands for the default.
+// ParseCost parses the value of the [Cost] header. On an error it returns nil, which means the default cost.
 func ParseCost(value string) (*int64, error) {
 	cost, err := parse.Int(value)
 	if err != nil || cost < 0 || cost > api.MaxCost {
@@ -26,7 +27,8 @@ func ParseCost(value string) (*int64, error) {
 	return &cost, nil
 }
 
-// ParseTimeout reads a time limit. After an error it returns 0, which stands for the queue's.
+// ParseTimeout parses the value of the [Timeout] header. On an error it returns 0, which means that the queue's timeout
+// applies.
 func ParseTimeout(value string) (time.Duration, error) {
 	limit, err := parse.Duration(value)
 	if err != nil || limit <= 0 || limit > maxTimeout {

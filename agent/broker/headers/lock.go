@@ -19,7 +19,7 @@ const (
 	LockLimit = api.HeaderLockLimit // stored only if it is above 1
 )
 
-// CheckLock returns an error if a name cannot be that of a lock.
+// CheckLock returns an error if a lock's name is too long or is not valid UTF-8.
 func CheckLock(name string) error {
 	switch {
 	case len(name) > api.MaxLock:
@@ -30,8 +30,9 @@ func CheckLock(name string) error {
 	return nil
 }
 
-// ParseLock reads the value of [Lock]. With an error it still returns a name, which is the same for the same value. So the jobs of a plain
-// NATS publisher exclude each other even if it has written their lock badly.
+// ParseLock decodes the value of the [Lock] header into the lock's name. On an error it still returns a usable name,
+// which is always the same for the same value. The jobs of a plain NATS publisher thus exclude each other even if their
+// lock header is malformed.
 func ParseLock(value string) (string, error) {
 	value = textproto.TrimString(value)
 	name, err := url.PathUnescape(value)
@@ -46,7 +47,7 @@ func ParseLock(value string) (string, error) {
 	return name, err
 }
 
-// ParseLockLimit reads the value of [LockLimit]. It returns 0 for the default of 1, and after an error.
+// ParseLockLimit parses the value of the [LockLimit] header. It returns 0 for the default limit of 1, and on an error.
 func ParseLockLimit(value string) (int, error) {
 	limit, err := parse.Int(value)
 	if err != nil || limit < 1 || limit > api.MaxLockLimit {
@@ -58,7 +59,8 @@ func ParseLockLimit(value string) (int, error) {
 	return int(limit), nil
 }
 
-// SetLock writes a job's lock, if it has one.
+// SetLock writes a job's lock name and lock limit into h. It writes nothing if name is empty, and omits a limit of 1 or
+// less.
 func SetLock(h map[string][]string, name string, limit int) {
 	if name == "" {
 		return

@@ -11,39 +11,44 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/names"
 )
 
-// IsSourced reports whether a source has brought a message. What its headers say of other jobs is then about another stream.
+// IsSourced reports whether JetStream copied a message from a source stream. If so, any header that refers to other
+// jobs refers to that other stream.
 func IsSourced(h nats.Header) bool { return len(h[originHeader]) > 0 }
 
-// originHeader is the header that JetStream adds to a message that it copied from another stream: stream, sequence, filter, transform,
-// subject, and from 2.15 on the stream's identity. From that version on nobody else can: the server refuses such messages.
+// originHeader is the header that JetStream adds to a message that it copies from another stream. It holds the stream,
+// sequence, filter, transform and subject, and since nats-server 2.15 the stream's identity. Since that version, the
+// server refuses messages on which a publisher has set it.
 const originHeader = "Nats-Stream-Source"
 
-// originPrefix begins the names under which an application gets that. They are Fairlead's own, which no publisher can give.
+// originPrefix starts the names of the headers in which an application receives a job's origin. The names are reserved
+// for Fairlead, so no publisher can set them.
 const originPrefix = "fairlead-source-"
 
-// readOrigin hands on where a message came from that a source brought, if it is said in a form that is known.
+// readOrigin converts the value of a Nats-Stream-Source header into fairlead-source-* headers for the stream, sequence
+// and subject, and passes each to set. It ignores a value in an unknown format.
 func readOrigin(value string, set func(name, value string)) {
 	if f := strings.Split(value, " "); len(f) >= 5 {
-		stream, _, _ := strings.Cut(f[0], ":") // behind it: which account or domain
+		stream, _, _ := strings.Cut(f[0], ":") // the part after the colon identifies the account or domain
 		set(originPrefix+"stream", stream)
 		set(originPrefix+"seq", f[1])
 		set(originPrefix+"subject", f[4])
 	}
 }
 
-// Origin says which message of which source a message is a copy of.
+// Origin identifies the message in a source stream that a job was copied from.
 type Origin struct {
 	Stream, Subject string // as in the source's definition
 	Seq             uint64
-	Identity        string // of the stream; "" if the server gives none
-	Event           bool   // the queue's subscription has brought it
+	Identity        string // the stream's identity; "" if the server reports none
+	Event           bool   // the job was copied by the queue's event subscription
 	EventID         uint64 // see [EventID]; 0 unless Event is true
 }
 
-// maxOriginBytes bounds the bytes of an [Origin]'s texts. A real source stays far below it.
+// maxOriginBytes limits the total length of an [Origin]'s strings. A real source stays far below it.
 const maxOriginBytes = 2048
 
-// OriginOf returns the origin of a stored message. It is the zero value unless a source has brought the message.
+// OriginOf returns the source stream and message that a stored job was copied from. It returns the zero Origin if the
+// job did not come from a source, or if the header is malformed.
 func OriginOf(h nats.Header) Origin {
 	if !IsSourced(h) {
 		return Origin{}
@@ -52,7 +57,7 @@ func OriginOf(h nats.Header) Origin {
 	if len(f) < 5 {
 		return Origin{}
 	}
-	// A subject that ends with > is read with several filters, of which the first has a * in its place.
+	// A source subject that ends with > is read with several filters. The first filter has * in place of the >.
 	subject, _, several := strings.Cut(f[2], "\f")
 	event := names.IsSubscriptionLabel(subject)
 	if several && !event {
@@ -72,7 +77,8 @@ func OriginOf(h nats.Header) Origin {
 	return o
 }
 
-// EventID returns a hash of the id under which JetStream has stored an event; 0 if it has none. The event's copies have the same one.
+// EventID returns a hash of an event's Nats-Msg-Id, or 0 if the event has none. All copies of an event have the same
+// hash.
 func EventID(h nats.Header) uint64 {
 	id := h.Get(MsgID)
 	if id == "" {
@@ -83,8 +89,9 @@ func EventID(h nats.Header) uint64 {
 	return sum.Sum64()
 }
 
-// CopyOfEvent returns the headers for a copy of an event that an agent makes in the place of JetStream. An application sees no
-// difference. The copy keeps the event's id, so that the queue drops a second one.
+// CopyOfEvent returns the headers for a copy of an event that an agent, instead of JetStream, puts into a queue. To an
+// application, the job looks the same as one that JetStream copied. The copy keeps the event's message id, so that the
+// queue drops a second copy.
 func CopyOfEvent(stream string, seq uint64, subject string, h nats.Header) nats.Header {
 	c := Copy(h)
 	c[originPrefix+"stream"], c[originPrefix+"seq"], c[originPrefix+"subject"] = []string{stream}, []string{strconv.FormatUint(seq, 10)}, []string{subject}

@@ -13,7 +13,8 @@ import (
 // compressionOverhead is about how many bytes the two headers of a compressed payload take in the stream.
 const compressionOverhead = len(encodingHeader+": "+payload.Encoding+"\r\n"+sizeHeader+": \r\n") + 6
 
-// Compress returns a payload as it goes into the stream: compressed, if the message gets smaller by it, and then h says so.
+// Compress compresses a payload if that makes the stored message smaller, and then adds the encoding and the original
+// size to h. Otherwise it returns data unchanged.
 func Compress(data []byte, h nats.Header) []byte {
 	packed, ok := payload.Compress(data, compressionOverhead)
 	if !ok {
@@ -24,9 +25,13 @@ func Compress(data []byte, h nats.Header) []byte {
 	return packed
 }
 
-// Expand returns a payload as it was published. When it is compressed, that takes no more than most bytes (0 is [payload.Most]), or than
-// the message itself says, so that a limit that was lowered meanwhile does no harm to what was published before; never more than
-// payload.Most. Errors wrap [payload.ErrDamaged] or [payload.ErrTooLarge]: the message cannot be delivered, ever.
+// Expand decompresses a stored payload, or returns data unchanged if compressed is false. The result may have at most
+// limit bytes, where 0 means [payload.Most].
+//
+// size is the original size from the job's header. If it is larger than limit, it replaces limit, so that lowering the
+// limit does not break jobs that were published earlier. The result never exceeds payload.Most.
+//
+// Errors wrap [payload.ErrDamaged] or [payload.ErrTooLarge], and mean that the job can never be delivered.
 func Expand(data []byte, compressed bool, size, limit int64) ([]byte, error) {
 	if !compressed {
 		return data, nil
@@ -37,8 +42,8 @@ func Expand(data []byte, compressed bool, size, limit int64) ([]byte, error) {
 	return payload.Expand(data, limit)
 }
 
-// Show returns a payload and its application headers for people: as published, or, when it is compressed and damaged, as stored, beside a
-// header content-encoding.
+// Show returns a job's decompressed payload and its application headers, for display. If the payload cannot be
+// decompressed, it returns the stored bytes and adds a content-encoding header. limit is passed to [Expand].
 func Show(data []byte, f Fields, limit int64) api.Content {
 	c := api.Content{ContentType: f.ContentType, Headers: f.Headers}
 	plain, err := Expand(data, f.Compressed, f.Size, limit)

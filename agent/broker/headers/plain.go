@@ -10,10 +10,11 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// Lifetime is a TTL as publishers write it on the socket. From a plain NATS publisher it counts from when the message was stored.
+// Lifetime is the header in which publishers give a job's TTL on the socket. For a plain NATS publisher, the TTL counts
+// from the time at which the message was stored.
 const Lifetime = api.HeaderTTL
 
-// ErrUnknown says that a header begins with Fairlead- and is none of ours.
+// ErrUnknown means that a header starts with Fairlead- but is not one that Fairlead defines.
 var ErrUnknown = errors.New("there is no such header: check its spelling")
 
 var (
@@ -22,7 +23,7 @@ var (
 	errCompress   = errors.New("Fairlead does not compress jobs that you publish directly to NATS. Compress the payload yourself, and set Content-Encoding: gzip")
 )
 
-// ParseLifetime reads the value of [Lifetime]. After an error it returns 0.
+// ParseLifetime parses the value of the [Lifetime] header, which must be a positive duration. On an error it returns 0.
 func ParseLifetime(value string) (time.Duration, error) {
 	ttl, err := parse.Duration(value)
 	if err == nil && ttl <= 0 {
@@ -31,7 +32,7 @@ func ParseLifetime(value string) (time.Duration, error) {
 	return ttl, err
 }
 
-// maxDelay is the same as on the socket.
+// maxDelay is the longest delay of a job. The socket has the same limit.
 const maxDelay = 365 * 24 * time.Hour
 
 // IsDelay reports whether a header is Fairlead-Delay or Fairlead-At.
@@ -39,7 +40,8 @@ func IsDelay(name string) bool {
 	return strings.EqualFold(name, api.HeaderDelay) || strings.EqualFold(name, api.HeaderAt)
 }
 
-// ParseDelay returns how long after it was stored such a header makes a message due. After an error it returns 0.
+// ParseDelay parses a Fairlead-Delay or Fairlead-At header, and returns the job's delay from the time stored. On an
+// error it returns 0.
 func ParseDelay(name, value string, stored time.Time) (delay time.Duration, err error) {
 	if strings.EqualFold(name, api.HeaderAt) {
 		var at time.Time
@@ -57,7 +59,8 @@ func ParseDelay(name, value string, stored time.Time) (delay time.Duration, err 
 	return delay, nil
 }
 
-// applicationName returns x-name for Fairlead-Header-X-Name. It returns "" for other headers, and for names that no publisher may give.
+// applicationName returns the application's name for a prefixed header, such as "x-name" for Fairlead-Header-X-Name. It
+// returns "" if the header lacks that prefix, or if the name is reserved.
 func applicationName(name string) string {
 	if !hasPrefixFold(name, api.HeaderPrefix) {
 		return ""
@@ -72,8 +75,9 @@ func applicationName(name string) string {
 // IsOwn reports whether a header begins with Fairlead-.
 func IsOwn(name string) bool { return hasPrefixFold(name, ownPrefix) }
 
-// Unheeded says why a Fairlead-* header of a stored message has no effect, or returns nil if it has one.
-// Agents check headers before they store them, but nothing checks those of plain NATS publishers.
+// Unheeded validates a Fairlead-* header of a stored message. It returns an error that explains why the header is
+// ignored, or nil if the header takes effect. Agents check headers before they store a job, but plain NATS publishers
+// bypass that check.
 func Unheeded(name, value string) (err error) {
 	is := func(known string) bool { return strings.EqualFold(name, known) }
 	switch {
@@ -98,7 +102,7 @@ func Unheeded(name, value string) (err error) {
 		_, err = ParseCost(value)
 	case is(Timeout):
 		_, err = ParseTimeout(value)
-	case is(Replace) && strings.HasPrefix(value, "{"): // an agent's record
+	case is(Replace) && strings.HasPrefix(value, "{"): // an agent wrote this JSON
 	case IsDelay(name): // ParseDelay checks it, against the time at which the message was stored
 	case is(Replace):
 		err = errSocketOnly

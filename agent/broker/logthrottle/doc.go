@@ -1,12 +1,13 @@
-// Package logthrottle logs what can happen with every message without filling the log: the same sentence once in half a minute, with the
-// number of times that it was left out.
+// Package logthrottle rate-limits warnings that could occur for every job. It logs each message at most once in 30
+// seconds, with the number of repeats that it suppressed.
 //
 // # Guarantees
 //
-//   - A sentence that was not said for half a minute is logged at once.
-//   - At most 256 sentences are remembered.
+//   - A message that was not logged in the last 30 seconds is logged at once.
+//   - At most 256 distinct messages are remembered.
 //
 // # Non-guarantees
 //
-//   - Details that differ do not make another sentence: those of the first time are logged.
+//   - Warnings with the same message but different details count as repeats. The details of suppressed repeats are
+//     lost.
 package logthrottle

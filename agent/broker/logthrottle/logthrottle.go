@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	// interval is how often the same sentence is logged.
+	// interval is the minimum time between two log lines with the same message.
 	interval = 30 * time.Second
-	// maxEntries bounds the sentences that are remembered.
+	// maxEntries limits how many distinct messages are remembered.
 	maxEntries = 256
 )
 
-// Log logs events that can happen with every message, such as a failed write. It logs the same sentence once in half a
-// minute, with the number of times that it was left out. Safe for several goroutines.
+// Log is a rate-limited logger for warnings that can occur for every job, such as a failed write. It logs each message
+// at most once in 30 seconds, with the number of repeats that it suppressed. It is safe for concurrent use.
 type Log struct {
 	log hclog.Logger
 	now func() time.Time
@@ -26,7 +26,7 @@ type Log struct {
 
 type entry struct {
 	loggedAt   time.Time
-	suppressed int // not logged since
+	suppressed int // repeats since loggedAt
 }
 
 // New returns a Log that writes to log.
@@ -34,7 +34,8 @@ func New(log hclog.Logger) *Log {
 	return &Log{log: log, now: time.Now, entries: map[string]*entry{}}
 }
 
-// Warn logs a sentence. Its details are those of the first time.
+// Warn logs sentence with its key-value details, unless the same sentence was logged in the last 30 seconds. In that
+// case it only counts the repeat, and drops the details.
 func (s *Log) Warn(sentence string, details ...any) {
 	s.mu.Lock()
 	now := s.now()

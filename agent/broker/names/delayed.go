@@ -13,16 +13,17 @@ import (
 )
 
 const (
-	// ScheduledToken and DueToken begin what follows a queue's prefix in the subjects of its delayed messages: of those that
-	// wait for their time, and of those whose time has come.
+	// ScheduledToken and DueToken are the first token after the queue's prefix in a delayed job's subject.
+	// ScheduledToken marks a job that is still waiting, and DueToken a job that is due.
 	ScheduledToken = "at"
 	DueToken       = "due"
 )
 
-// handlePattern matches the names of delayed messages: the time in base 36, and a number.
+// handlePattern matches a delayed job's handle: the due time in base 36, a dash and a serial number.
 var handlePattern = regexp.MustCompile(`^[0-9a-z]{11}-[0-9a-f]{12}$`)
 
-// handleSerial numbers the handles of this process. It begins at random in the lower half of its 48 bits, so that processes differ.
+// handleSerial returns the counter that numbers this process's handles. It starts at a random value in the lower half
+// of its 48-bit range, so that processes use different numbers.
 var handleSerial = sync.OnceValue(func() *atomic.Uint64 {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails
@@ -31,15 +32,16 @@ var handleSerial = sync.OnceValue(func() *atomic.Uint64 {
 	return serial
 })
 
-// NewHandle names a delayed message: its time in microseconds, rounded up, so that a list needs nothing but names, and a number. The
-// handles that one process makes for the same time sort in the order in which it made them.
+// NewHandle returns a handle, the unique name of a delayed job that is due at the given time. A handle holds the due
+// time in microseconds, rounded up, so that a listing of subjects also shows when the jobs are due. A serial number
+// follows, so one process's handles for the same time sort in the order of creation.
 func NewHandle(at time.Time) string {
 	digits := strconv.FormatInt(at.Add(time.Microsecond-1).UnixMicro(), 36)
 	return fmt.Sprintf("%011s-%012x", digits, handleSerial().Add(1))
 }
 
-// ParseHandle returns the time of a handle. ok is false for everything that NewHandle does not make: no other text reaches
-// a subject.
+// ParseHandle returns the due time in a delayed job's handle. ok is false for any text that [NewHandle] cannot produce,
+// so that no other text ends up in a subject.
 func ParseHandle(s string) (at time.Time, ok bool) {
 	if !handlePattern.MatchString(s) {
 		return time.Time{}, false
@@ -51,16 +53,16 @@ func ParseHandle(s string) (at time.Time, ok bool) {
 	return time.UnixMicro(micros).UTC(), true
 }
 
-// Delayed is the parsed subject of a delayed message.
+// Delayed is the parsed subject of a delayed job.
 type Delayed struct {
-	Due    bool   // its time has come: it is about to be moved
-	Class  string // level token
-	Token  string // key token
+	Due    bool   // the job is due, and about to be moved into its queue
+	Class  string // the priority level's token; see [Class]
+	Token  string // the tenant's encoded key
 	Handle string
 	At     time.Time
 }
 
-// Subject is the subject of d, behind the queue's prefix.
+// Subject returns the subject of the delayed job, without the queue's prefix.
 func (d Delayed) Subject() string {
 	state := ScheduledToken
 	if d.Due {
@@ -69,7 +71,8 @@ func (d Delayed) Subject() string {
 	return state + "." + d.Class + "." + d.Token + "." + d.Handle
 }
 
-// ParseDelayed reads a subject, given without the queue's prefix. ok is false for subjects that no agent makes.
+// ParseDelayed parses the subject of a delayed job, given without the queue's prefix. ok is false if no agent could
+// have produced the subject.
 func ParseDelayed(rest string) (d Delayed, ok bool) {
 	tokens := strings.Split(rest, ".")
 	if len(tokens) != 4 || tokens[0] != ScheduledToken && tokens[0] != DueToken {

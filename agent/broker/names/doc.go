@@ -1,39 +1,40 @@
-// Package names says what everything is called that Fairlead keeps in one NATS account: streams, subjects, and the tokens of
-// which subjects are made. It is pure, and knows nothing of NATS but what a subject is.
+// Package names builds and parses the names of everything that Fairlead keeps in one NATS account: streams, subjects
+// and subject tokens. It does no I/O, and knows nothing about NATS except the syntax of subjects.
 //
 // # Subjects
 //
-// A subject is a queue's prefix and a few tokens behind it. Those of a message are its class, which says its level, and its key:
+// A subject consists of a queue's prefix and a few more tokens. For a job, these are the class, which encodes its
+// priority level, and the key of its tenant:
 //
-//	fl.q.<queue>.p<level>.<key>                 a message with a priority ([Class])
-//	fl.q.<queue>.d.<key>                        a message without one ([NoPriority])
-//	fl.delay.<queue>.at.<class>.<key>.<handle>  a message whose time has not come ([Delayed])
-//	fl.delay.<queue>.due.<class>.<key>.<handle> one whose time has come
+//	fl.q.<queue>.p<level>.<key>                 a job with a priority ([Class])
+//	fl.q.<queue>.d.<key>                        a job without a priority ([NoPriority])
+//	fl.delay.<queue>.at.<class>.<key>.<handle>  a delayed job that is not due yet ([Delayed])
+//	fl.delay.<queue>.due.<class>.<key>.<handle> a delayed job that is due
 //	fl.dead.<queue>.<class>.<key>.<seq>         a dead letter
 //	fl.schedule.<queue>.<key>.<name>            a schedule that was set through the API; its name is encoded like a key
 //	fl.e.<key>.<topic>                          an event; its topic has up to eight tokens
-//	fl.e.id                                     holds the id of an event
-//	fl.j.<queue>                                a journal's records
-//	fl.lead.<queue>                             where its leader is asked
-//	fl.new.<queue>.<class>.<key>                headers of new messages
+//	fl.e.id                                     reserves the id of an event
+//	fl.j.<queue>                                the records of the queue's journal
+//	fl.lead.<queue>                             requests to the queue's leader
+//	fl.new.<queue>.<class>.<key>                the headers of new jobs
 //	fl.topic.<topic>                            a broadcast, which no stream stores
 //
-// The names of queues come out of the file, which allows nothing in them that means something in a subject.
+// Queue names come from the configuration, which allows no character that has a special meaning in a subject.
 //
 // # Keys
 //
-// A tenant key can be any text of up to 128 bytes once encoded. As a token its letters, digits, - and _ stand for themselves, and
-// every other byte becomes =XX in hex; no key at all is [Unkeyed].
+// A tenant's key can be any text that has at most 128 bytes after encoding. In a token, letters, digits, - and _ are
+// unchanged, and every other byte becomes =XX in hex. The empty key is [Unkeyed].
 //
 // # Guarantees
 //
-//   - No byte of a key changes a subject's number of tokens, or acts as a wildcard: keys are encoded reversibly and injectively
-//     ([EncodeKey], [DecodeKey]). No two tokens mean the same key, and no two keys have one token.
-//   - [Class] and [ClassLevel], [Delayed.Subject] and [ParseDelayed], [NewHandle] and [ParseHandle] are inverse to each other; what
-//     the first of a pair does not make, the second refuses.
-//   - Two prefixes that differ in more than upper and lower case, or two queues, have no name in common.
+//   - No byte of a key changes a subject's number of tokens, or acts as a wildcard. The encoding is one-to-one
+//     ([EncodeKey], [DecodeKey]): no two tokens mean the same key, and no two keys have the same token.
+//   - [Class] and [ClassLevel], [Delayed.Subject] and [ParseDelayed], and [NewHandle] and [ParseHandle] are inverses.
+//     The second function of each pair rejects any input that the first cannot produce.
+//   - Two queues have no name in common, and neither do two prefixes that differ in more than case.
 //
 // # Non-guarantees
 //
-//   - Keys that look alike are not the same: text is not normalised.
+//   - Keys are not Unicode-normalised, so two keys that look alike may be different.
 package names

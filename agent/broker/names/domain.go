@@ -2,8 +2,9 @@ package names
 
 import "strings"
 
-// Domain is a JetStream domain; "" is that of the server to which the agent is connected. Leaf nodes do not pass on $JS.API and $KV
-// subjects, so requests name the domain, and its servers map them back.
+// Domain is the name of a JetStream domain. "" means the domain of the server to which the agent is connected. Leaf
+// nodes do not forward $JS.API and $KV subjects, so a request to another domain uses a subject that names the domain.
+// That domain's servers map the subject back.
 type Domain string
 
 const (
@@ -13,7 +14,7 @@ const (
 
 func (d Domain) prefix() string { return "$JS." + string(d) + ".API." }
 
-// Qualify returns the subject that reaches the domain. Subjects outside of JetStream's API and buckets stay as they are.
+// Qualify rewrites a $JS.API or $KV subject so that it reaches the domain d. It returns other subjects unchanged.
 func (d Domain) Qualify(subject string) string {
 	if d == "" || !strings.HasPrefix(subject, apiPrefix) && !strings.HasPrefix(subject, kvPrefix) {
 		return subject
@@ -21,7 +22,7 @@ func (d Domain) Qualify(subject string) string {
 	return d.prefix() + strings.TrimPrefix(subject, apiPrefix)
 }
 
-// Plain is the inverse of Qualify.
+// Plain converts a domain-qualified subject back into its $JS.API or $KV form. It is the inverse of [Domain.Qualify].
 func (d Domain) Plain(subject string) string {
 	rest, ok := strings.CutPrefix(subject, d.prefix())
 	if !ok || strings.HasPrefix(rest, kvPrefix) {

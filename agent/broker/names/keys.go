@@ -8,19 +8,21 @@ import (
 	"unicode/utf8"
 )
 
-// MaxEncodedKey is the longest key, in bytes after encoding.
+// MaxEncodedKey is the maximum length of a tenant's key, in bytes after encoding.
 const MaxEncodedKey = 128
 
-// Unkeyed stands for the key "" in a subject.
+// Unkeyed is the subject token for the empty key.
 const Unkeyed = "_"
 
-// ErrInvalidKey says that a key cannot be used: it is not valid UTF-8, or too long once encoded. Nothing was sent.
+// ErrInvalidKey means that a tenant's key is not valid UTF-8, or is too long after encoding. Nothing was sent.
 var ErrInvalidKey = errors.New("invalid key")
 
-// keyEscaper turns the escapes of URLs into those of keys: % begins none, and . and ~ mean something to NATS, or may.
+// keyEscaper converts a URL-escaped string into a subject token. It starts escapes with = instead of %, and also
+// escapes . and ~, which have or may get a special meaning in NATS.
 var keyEscaper = strings.NewReplacer("%", "=", "+", "=20", ".", "=2E", "~", "=7E")
 
-// isPlainKey reports whether a key stands for itself. Most do, and each message has its key read several times.
+// isPlainKey reports whether a key is its own subject token and needs no escaping. This is a fast path: most keys
+// qualify, and each job's key is decoded several times.
 func isPlainKey(key string) bool {
 	for _, c := range []byte(key) {
 		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '-' && c != '_' {
@@ -30,9 +32,9 @@ func isPlainKey(key string) bool {
 	return key != "" && key != Unkeyed && len(key) <= MaxEncodedKey
 }
 
-// EncodeKey returns the subject token for a tenant key: A-Z a-z 0-9 - _ stand for themselves, every other byte becomes
-// =XX in upper-case hex. The key "" is "_" and the key "_" is "=5F", so that the mapping is injective and the token is
-// never empty. Errors wrap [ErrInvalidKey].
+// EncodeKey returns the subject token for a tenant's key. A-Z, a-z, 0-9, - and _ are unchanged, and every other byte
+// becomes =XX in upper-case hex. The key "" becomes "_" and the key "_" becomes "=5F", so the token is never empty and
+// no two keys share one. Errors wrap [ErrInvalidKey].
 func EncodeKey(key string) (string, error) {
 	switch {
 	case isPlainKey(key):
@@ -52,8 +54,8 @@ func EncodeKey(key string) (string, error) {
 	return token, nil
 }
 
-// DecodeKey is the inverse of [EncodeKey]. It refuses every token that EncodeKey does not produce, so that two tokens
-// never mean the same key.
+// DecodeKey returns the tenant's key that a subject token encodes. It returns false for any token that [EncodeKey]
+// cannot produce, so two tokens never mean the same key.
 func DecodeKey(token string) (string, bool) {
 	switch {
 	case isPlainKey(token):

@@ -6,87 +6,90 @@ import (
 	"strings"
 )
 
-// Names makes the names of everything Fairlead keeps in one NATS account. The prefix, by default "fl", allows several
-// environments in one account. Streams have it in upper case: two prefixes have to differ in more than that.
+// Names builds the names of the streams and subjects that Fairlead uses in one NATS account. All share a prefix, "fl"
+// by default, which lets several environments use one account. Stream names have the prefix in upper case, so two
+// prefixes must differ in more than case.
 type Names struct {
-	prefix string // subjects
-	upper  string // streams
+	prefix string // for subjects
+	upper  string // the prefix in upper case, for streams
 	bucket string
 }
 
-// New returns the names under a subject prefix, and the bucket's name.
+// New returns the Names for a subject prefix. bucket is the name of the coordination bucket.
 func New(prefix, bucket string) Names {
 	return Names{prefix: prefix, upper: strings.ToUpper(prefix), bucket: bucket}
 }
 
-// Stream is the stream of a queue.
+// Stream returns the name of the stream that stores a queue's jobs.
 func (n Names) Stream(queue string) string { return n.upper + "_Q_" + queue }
 
-// DeadStream is the stream of a queue's dead letters.
+// DeadStream returns the name of the stream that stores a queue's dead letters.
 func (n Names) DeadStream(queue string) string { return n.upper + "_DEAD_" + queue }
 
-// Bucket is the coordination bucket.
+// Bucket returns the name of the coordination bucket, the key-value bucket that all agents share.
 func (n Names) Bucket() string { return n.bucket }
 
-// Subjects is everything that a queue's stream stores.
+// Subjects returns the wildcard subject that matches every message in a queue's stream.
 func (n Names) Subjects(queue string) string { return n.prefix + ".q." + queue + ".>" }
 
-// DelayStream is the stream of a queue's delayed messages.
+// DelayStream returns the name of the stream that stores a queue's delayed jobs.
 func (n Names) DelayStream(queue string) string { return n.upper + "_DELAY_" + queue }
 
-// SubjectPrefix begins the subjects of a queue's messages. Like the other prefixes it has a dot at its end.
+// SubjectPrefix returns the subject prefix of a queue's jobs, including the trailing dot.
 func (n Names) SubjectPrefix(queue string) string { return n.prefix + ".q." + queue + "." }
 
-// DelayPrefix begins the subjects of a queue's delayed messages.
+// DelayPrefix returns the subject prefix of a queue's delayed jobs, including the trailing dot.
 func (n Names) DelayPrefix(queue string) string { return n.prefix + ".delay." + queue + "." }
 
-// DeadPrefix begins the subjects of a queue's dead letters.
+// DeadPrefix returns the subject prefix of a queue's dead letters, including the trailing dot.
 func (n Names) DeadPrefix(queue string) string { return n.prefix + ".dead." + queue + "." }
 
-// Journal is the stream with the decisions of a queue's leader.
+// Journal returns the name of the stream in which a queue's leader records its decisions.
 func (n Names) Journal(queue string) string { return n.upper + "_J_" + queue }
 
-// JournalSubject is that of the records of a queue's journal.
+// JournalSubject returns the subject of the records in a queue's journal.
 func (n Names) JournalSubject(queue string) string { return n.prefix + ".j." + queue }
 
-// History is the stream of a queue's ended jobs.
+// History returns the name of the stream that records a queue's ended jobs.
 func (n Names) History(queue string) string { return n.upper + "_HISTORY_" + queue }
 
-// HistorySubject is that of the batches in a queue's history.
+// HistorySubject returns the subject of the batches of ended jobs in a queue's history stream.
 func (n Names) HistorySubject(queue string) string { return n.prefix + ".history." + queue }
 
-// ScheduleStream is the stream of the schedules that were set for a queue through the API. It may not exist before the first one is set.
+// ScheduleStream returns the name of the stream that stores the schedules set for a queue through the API. The stream
+// may not exist until the first schedule is set.
 func (n Names) ScheduleStream(queue string) string { return n.upper + "_SCHEDULES_" + queue }
 
-// SchedulePrefix begins the subjects of those schedules.
+// SchedulePrefix returns the subject prefix of the schedules that were set for a queue through the API.
 func (n Names) SchedulePrefix(queue string) string { return n.prefix + ".schedule." + queue + "." }
 
-// Lead is where a queue's leader is asked.
+// Lead returns the subject on which a queue's leader receives requests.
 func (n Names) Lead(queue string) string { return n.prefix + ".lead." + queue }
 
-// NewPrefix begins the subjects on which the headers of new messages are published.
+// NewPrefix returns the subject prefix on which JetStream republishes the headers of a queue's new jobs.
 func (n Names) NewPrefix(queue string) string { return n.prefix + ".new." + queue + "." }
 
-// TopicPrefix begins the subjects of broadcasts.
+// TopicPrefix returns the subject prefix of all broadcast topics.
 func (n Names) TopicPrefix() string { return n.prefix + ".topic." }
 
-// Topic is the subject of a topic, which must not be empty. It is encoded as a key is, so it is one token and no wildcard.
+// Topic returns the subject for broadcasts on topic, which must not be empty. The topic is escaped like a tenant's key,
+// so it is a single token and never a wildcard.
 func (n Names) Topic(topic string) string {
 	return n.TopicPrefix() + keyEscaper.Replace(url.QueryEscape(topic))
 }
 
-// InboxPrefix begins the subjects on which agents get answers. An account's other clients use other ones, so that an agent
-// need not be allowed to hear the answers that those get.
+// InboxPrefix returns the prefix of the subjects on which agents receive replies. The account's other clients use
+// different prefixes, so an agent needs no permission to read their replies.
 func (n Names) InboxPrefix() string { return "_INBOX." + n.prefix }
 
-// NoPriority is the class token of messages that were published without a priority.
+// NoPriority is the class token of jobs that were published without a priority.
 const NoPriority = "d"
 
-// Class returns the class token of a level.
+// Class returns the subject token for a priority level, such as "p2". This package calls that token a class.
 func Class(level int) string { return "p" + strconv.Itoa(level) }
 
-// ClassLevel parses a class token. ok is false for a token that is not canonical; level is -1 for messages without a
-// priority.
+// ClassLevel returns the priority level that a subject token such as "p2" names. level is -1 for [NoPriority]. ok is
+// false if the token is not in canonical form.
 func ClassLevel(token string) (level int, ok bool) {
 	if token == NoPriority {
 		return -1, true
@@ -99,8 +102,8 @@ func ClassLevel(token string) (level int, ok bool) {
 	return level, true
 }
 
-// Split splits the rest of a subject, behind the queue's prefix, into class and key tokens. ok is false when
-// there are not exactly two.
+// Split splits a job's subject, given without the queue's prefix, into its priority token (class) and its tenant's
+// encoded key. ok is false unless there are exactly two tokens.
 func Split(rest string) (class, key string, ok bool) {
 	class, key, ok = strings.Cut(rest, ".")
 	return class, key, ok && !strings.Contains(key, ".")

@@ -5,11 +5,13 @@ import (
 	"math"
 )
 
-// ErrUnreadable says that JetStream finds no message where its own counts say that there is one. It gives that answer for every failure
-// of its store, such as a damaged file or a lack of file descriptors. It wraps [ErrUnavailable].
+// ErrUnreadable means that JetStream answers "no message found" although the stream's counts show that the message
+// exists. JetStream gives that answer for every failure of its store, such as a damaged file or a lack of file
+// descriptors. It wraps [ErrUnavailable].
 var ErrUnreadable error = unreadableError{}
 
-// unreadableError is an ErrUnavailable in other words: NATS can be reached.
+// unreadableError is the type of ErrUnreadable. It wraps ErrUnavailable but has its own text, because NATS is
+// reachable.
 type unreadableError struct{}
 
 // Error implements error.
@@ -22,17 +24,21 @@ func (unreadableError) Error() string {
 func (unreadableError) Unwrap() error { return ErrUnavailable }
 
 const (
-	// maxAbsenceChecks is how often a read and the counts may disagree before that is an error. They also differ when a message comes or
-	// goes between the two requests.
+	// maxAbsenceChecks is how many times a read may contradict the stream's counts before Read returns an error. The
+	// two also disagree when a message is stored or deleted between the requests.
 	maxAbsenceChecks = 4
-	// anySubject is the filter that covers a whole stream.
+	// anySubject is the filter that matches every message of a stream.
 	anySubject = ">"
-	// anySubjectLast is anySubject for the last message. With anySubject the server would try only the last sequence, which may be deleted.
+	// anySubjectLast replaces anySubject in a request for the last message. With anySubject, the server would try only
+	// the last sequence, whose message may be deleted.
 	anySubjectLast = "*.>"
 )
 
-// confirmAbsent reports whether a second witness agrees that a look has nothing to find. Witnesses are the stream's counts, which the server
-// keeps in memory, and reads that succeed: the server gives up at a block that it cannot load, and never reads past it.
+// confirmAbsent reports whether independent evidence confirms that no message matches l. A "no message found" reply is
+// not enough, because a failing store gives the same reply.
+//
+// Two kinds of evidence count. The stream's counts are reliable because the server keeps them in memory. A successful
+// read is reliable because the server stops at a block that it cannot load, and never reads past it.
 func (w *Wire) confirmAbsent(ctx context.Context, stream string, l Look) (bool, error) {
 	if l.Last != "" {
 		return w.hasNoSubjects(ctx, stream, l.Last)
@@ -57,7 +63,7 @@ func (w *Wire) confirmAbsent(ctx context.Context, stream string, l Look) (bool, 
 	return w.endsBefore(ctx, stream, l)
 }
 
-// endsBefore reports whether the last message under a look's filter lies before the look's beginning.
+// endsBefore reports whether all messages that match l's filter lie before the position at which l starts.
 func (w *Wire) endsBefore(ctx context.Context, stream string, l Look) (bool, error) {
 	filter := l.Filter
 	if filter == "" || filter == anySubject {
@@ -70,12 +76,14 @@ func (w *Wire) endsBefore(ctx context.Context, stream string, l Look) (bool, err
 	return w.hasNoSubjects(ctx, stream, filter)
 }
 
+// hasNoSubjects reports whether the stream holds no message on any subject that matches filter.
 func (w *Wire) hasNoSubjects(ctx context.Context, stream, filter string) (bool, error) {
 	n, err := w.CountSubjects(ctx, stream, filter)
 	return err == nil && n == 0, err
 }
 
-// CountSubjects counts the subjects under a filter that have messages. A page beyond the end has their number and no list.
+// CountSubjects returns the number of subjects that match filter and have messages. It requests a page beyond the end
+// of the listing, so that the server sends only the total.
 func (w *Wire) CountSubjects(ctx context.Context, stream, filter string) (uint64, error) {
 	info, err := w.Info(ctx, stream, filter, math.MaxInt32)
 	if info == nil {

@@ -15,12 +15,13 @@ type PubAck struct {
 	Error     *APIError `json:"error"`
 	Sequence  uint64    `json:"seq"`
 	Duplicate bool      `json:"duplicate"`
-	Count     int       `json:"count"` // of the messages of a group
-	// Repeated is true if an earlier try went unanswered, so that a duplicate may be one of the message itself.
+	Count     int       `json:"count"` // the number of messages in an atomic batch
+	// Repeated is true for a duplicate that follows an unanswered try. That try may have stored this very message.
 	Repeated bool `json:"-"`
 }
 
-// ParseAck reads JetStream's answer to a write. What cannot be read leaves the outcome unknown.
+// ParseAck parses JetStream's reply to a write, and translates a refusal into this package's errors. If the reply
+// cannot be parsed, the error wraps [ErrOutcomeUnknown].
 func ParseAck(answer *nats.Msg) (PubAck, error) {
 	if seq, ok := parseSimpleAck(answer.Data); ok {
 		return PubAck{Sequence: seq}, nil
@@ -35,7 +36,8 @@ func ParseAck(answer *nats.Msg) (PubAck, error) {
 	return ack, nil
 }
 
-// parseSimpleAck reads the usual answer, {"stream":"…","seq":17}. An error comes before the stream, and all else behind the sequence.
+// parseSimpleAck is the fast path for the usual reply, {"stream":"…","seq":17}. ok is false for any other reply,
+// because the server puts an error before "stream" and all other fields after "seq".
 func parseSimpleAck(data []byte) (seq uint64, ok bool) {
 	head, tail, _ := bytes.Cut(data, []byte(`","seq":`))
 	digits, closed := bytes.CutSuffix(tail, []byte("}"))
@@ -46,7 +48,8 @@ func parseSimpleAck(data []byte) (seq uint64, ok bool) {
 	return seq, err == nil && seq > 0
 }
 
-// translateRefusal translates JetStream's reason for not storing a message. All limits share one code; only the words differ.
+// translateRefusal converts the error in an ack into one of this package's errors. All stream limits share one error
+// code, so it tells them apart by their description.
 func translateRefusal(a PubAck) error {
 	e := a.Error
 	switch {
@@ -64,7 +67,8 @@ func translateRefusal(a PubAck) error {
 	return &RefusedError{Code: e.ErrCode, Description: e.Description}
 }
 
-// ExpectLast makes JetStream refuse a write, with [ErrConflict], unless the last one on its subject has this sequence; 0 is none.
+// ExpectLast returns a header that makes a write conditional. JetStream refuses the write with [ErrConflict] unless the
+// last message on its subject has the sequence revision. A revision of 0 requires that the subject has no message.
 func ExpectLast(revision uint64) nats.Header {
 	return nats.Header{"Nats-Expected-Last-Subject-Sequence": {strconv.FormatUint(revision, 10)}}
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/names"
 )
 
-// Conn is a connection that outlives those of nats.go, which closes one for good after a server error that it does not know.
-// [Conn.Replace] then moves the subscriptions to a new one. Conn also addresses requests to the JetStream domain. It is safe for several
-// goroutines.
+// Conn wraps a nats.go connection so that the connection can be replaced. nats.go closes a connection permanently after
+// a server error that it does not recognize. [Conn.Replace] then moves the subscriptions to a new connection. Conn also
+// rewrites the subjects of requests for the JetStream domain. It is safe for concurrent use.
 type Conn struct {
 	domain  names.Domain
 	current atomic.Pointer[clientConn]
@@ -25,11 +25,11 @@ type Conn struct {
 	subs map[*Subscription]struct{}
 }
 
-// clientConn is one connection of nats.go.
+// clientConn is one nats.go connection with its JetStream client.
 type clientConn struct {
 	nc         *nats.Conn
 	js         jetstream.JetStream
-	reconnects uint64 // before it
+	reconnects uint64 // the total of all earlier connections
 }
 
 func newConn(nc *nats.Conn, domain names.Domain) (*Conn, error) {
@@ -37,7 +37,8 @@ func newConn(nc *nats.Conn, domain names.Domain) (*Conn, error) {
 	return c, c.Replace(nc)
 }
 
-// Replace puts nc in the place of a connection that is closed. After an error the caller closes nc.
+// Replace switches from a closed connection to nc, and renews all subscriptions on nc. If it returns an error, the
+// caller must close nc.
 func (c *Conn) Replace(nc *nats.Conn) error {
 	js, err := jetstream.New(nc)
 	if c.domain != "" {
@@ -64,13 +65,13 @@ func (c *Conn) Replace(nc *nats.Conn) error {
 	return nil
 }
 
-// Current returns the connection in use. Do not keep it.
+// Current returns the nats.go connection in use. Do not store the result, because the connection may be replaced.
 func (c *Conn) Current() *nats.Conn { return c.current.Load().nc }
 
 // Domain returns the JetStream domain that requests go to.
 func (c *Conn) Domain() names.Domain { return c.domain }
 
-// Close closes the connection for good.
+// Close closes the connection permanently. Later calls of [Conn.Replace] fail.
 func (c *Conn) Close() {
 	c.mu.Lock()
 	c.closed.Store(true)
@@ -81,7 +82,8 @@ func (c *Conn) Close() {
 // IsClosed reports whether Close was called.
 func (c *Conn) IsClosed() bool { return c.closed.Load() }
 
-// Stats returns the counters of the current connection, with the reconnects of all.
+// Stats returns the counters of the current connection. Reconnects also includes those of the connections that it
+// replaced.
 func (c *Conn) Stats() nats.Statistics {
 	l := c.current.Load()
 	stats := l.nc.Stats()
@@ -89,17 +91,17 @@ func (c *Conn) Stats() nats.Statistics {
 	return stats
 }
 
-// Publish sends data.
+// Publish publishes data to subject on the current connection.
 func (c *Conn) Publish(subject string, data []byte) error {
 	return c.Current().Publish(c.domain.Qualify(subject), data)
 }
 
-// PublishRequest sends data with a subject for the answer.
+// PublishRequest publishes data to subject, and asks for the response on the subject reply.
 func (c *Conn) PublishRequest(subject, reply string, data []byte) error {
 	return c.Current().PublishRequest(c.domain.Qualify(subject), reply, data)
 }
 
-// PublishMsg sends a message.
+// PublishMsg publishes m on the current connection.
 func (c *Conn) PublishMsg(m *nats.Msg) error { return c.Current().PublishMsg(c.qualify(m)) }
 
 // RequestMsgWithContext sends a message and waits for the first answer.
@@ -107,6 +109,7 @@ func (c *Conn) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Ms
 	return c.Current().RequestMsgWithContext(ctx, c.qualify(m))
 }
 
+// qualify returns m with its subject rewritten for the JetStream domain. It copies m if the subject changes.
 func (c *Conn) qualify(m *nats.Msg) *nats.Msg {
 	if subject := c.domain.Qualify(m.Subject); subject != m.Subject {
 		return &nats.Msg{Subject: subject, Reply: m.Reply, Header: m.Header, Data: m.Data}

@@ -11,12 +11,14 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// consumerIdleTimeout is how long the server keeps a consumer that this agent fails to delete.
+// consumerIdleTimeout is how long the server keeps an unused consumer that this agent fails to delete.
 const consumerIdleTimeout = 10 * time.Second
 
-// Consume reads up to most messages, or about so many bytes, through a short-lived consumer. No mirror can answer for a consumer, and
-// its messages travel exactly as they were stored. In a cluster it may run on a lagging replica, so an empty result does not prove
-// that there is no message.
+// Consume reads up to limit messages through a short-lived consumer, starting with the message that l selects. It stops
+// at about maxBytes, or at the server's max_payload if that is larger.
+//
+// Unlike a direct read, a consumer is never served by a mirror, and it delivers messages exactly as they were stored.
+// In a cluster it may run on a lagging replica, so an empty result does not prove that there is no message.
 func (w *Wire) Consume(ctx context.Context, stream string, l Look, limit, maxBytes int) ([]*Stored, error) {
 	name := rand.Text()
 	var created struct {
@@ -27,7 +29,7 @@ func (w *Wire) Consume(ctx context.Context, stream string, l Look, limit, maxByt
 		return nil, fmt.Errorf("stream %s cannot be read: %w", stream, err)
 	}
 	inbox := w.NC.NewInbox()
-	defer func() { _ = w.NC.PublishRequest("$JS.API.CONSUMER.DELETE."+stream+"."+name, inbox, nil) }() // else it expires
+	defer func() { _ = w.NC.PublishRequest("$JS.API.CONSUMER.DELETE."+stream+"."+name, inbox, nil) }() // if this fails, the consumer expires
 	if created.Pending == 0 {
 		return nil, nil
 	}
@@ -49,7 +51,8 @@ func (w *Wire) Consume(ctx context.Context, stream string, l Look, limit, maxByt
 	return list, err
 }
 
-// receiveBatch receives the answer to one pull. It stops before a gap, which is a message lost on the way.
+// receiveBatch receives up to limit messages in reply to one pull request. It stops at a gap in the consumer's
+// sequence, which means that a message was lost in transit. It returns an error only if it received no message.
 func receiveBatch(ctx context.Context, sub *nats.Subscription, limit int) (list []*Stored, err error) {
 	for len(list) < limit && err == nil {
 		var m *nats.Msg
@@ -72,10 +75,10 @@ func receiveBatch(ctx context.Context, sub *nats.Subscription, limit int) (list 
 	return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 }
 
-// isExact reports whether only the message at Seq will do.
+// isExact reports whether l selects only the message at Seq, and not the next match after it.
 func (l Look) isExact() bool { return l.Filter == "" && l.Last == "" && l.Time == nil }
 
-// consumerConfig describes a consumer whose first message is the wanted one.
+// consumerConfig returns the configuration of a temporary consumer that starts at the message that l selects.
 func (l Look) consumerConfig(name string) jetstream.ConsumerConfig {
 	c := jetstream.ConsumerConfig{
 		Name: name, Description: "Fairlead reads messages", FilterSubject: l.Filter,

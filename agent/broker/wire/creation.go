@@ -14,29 +14,33 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/rights"
 )
 
-// A server answers "not found" for a stream that it has failed to load, and leaves the files on its disk. Creating the stream loads
-// them, and then purges all messages if the oldest lies before first_seq. So a stream with one replica on disk is created in steps:
+// A server answers "not found" for a stream that it has failed to load, and leaves the stream's files on its disk.
+// Creating the stream loads those files, and then purges all messages if the oldest lies before first_seq. To avoid
+// that loss, a file-backed stream with one replica is created in three steps:
 //
-//  1. Create it closed: without first_seq, and without the subjects and sources that bring new messages.
-//  2. If it is empty, move its sequences to the present time with a purge.
-//  3. Open it with an update, which also rewrites the metadata files that the server may have failed to read.
+//	1. Create it closed, that is, without first_seq and without the subjects and sources that bring new messages.
+//	2. If it is empty, advance its sequence to the current time with a purge.
+//	3. Open it with an update. This also rewrites the metadata files that the server may have failed to read.
 //
-// Any agent can repeat or finish these steps, because the closed stream names the sequence to purge to, and no new message lies below
-// that. Until the last step, the wire reports that the stream does not exist.
+// Any agent can repeat or finish these steps, because the closed stream's metadata holds the sequence to purge to, and
+// no new message gets a lower one. Until the last step, the Wire reports that the stream does not exist.
 //
-// A stream with replicas is created in one step. Its cluster knows it from the meta log, whatever one server can load.
+// A replicated stream is created in one step. Its cluster knows the stream from the meta log, even if one server cannot
+// load it.
 
-// closedKey marks a closed stream in its metadata. The value is the first sequence that it gets if it is empty.
+// closedKey is the metadata key that marks a stream as closed, which means that its creation is unfinished. The value
+// is the first sequence that the stream gets if it is empty.
 const closedKey = "fairlead.creating"
 
-// permissionProbeTries is how often silence must answer a request before the right to send it counts as missing. The hub of a leaf node refuses
-// in that way.
+// permissionProbeTries is how many times a probe must time out before the permission counts as missing. The hub of a
+// leaf node denies a request by not replying.
 const permissionProbeTries = 2
 
 // openRetryPause is the time between two tries to open a new stream.
 const openRetryPause = 50 * time.Millisecond
 
-// Stream looks at a stream.
+// Stream returns a handle for the named stream. It returns [jetstream.ErrStreamNotFound] if the stream does not exist,
+// or if its creation is unfinished.
 func (w *Wire) Stream(ctx context.Context, name string) (jetstream.Stream, error) {
 	stream, err := w.lookUpStream(ctx, name)
 	if err == nil && stream.CachedInfo().Config.Metadata[closedKey] != "" {
@@ -45,19 +49,20 @@ func (w *Wire) Stream(ctx context.Context, name string) (jetstream.Stream, error
 	return stream, err
 }
 
+// lookUpStream returns a handle for the named stream, even if the stream's creation is unfinished.
 func (w *Wire) lookUpStream(ctx context.Context, name string) (jetstream.Stream, error) {
 	return w.streamCall(ctx, "$JS.API.STREAM.INFO."+name, func(ctx context.Context) (jetstream.Stream, error) {
 		return w.JS.Stream(ctx, name)
 	})
 }
 
-// FindOrMake looks at a stream, and makes it if it does not exist. Its sequences start at the present time in microseconds: they
-// identify messages in journals and in what was handed to apps, and none may come again when the stream is deleted and made anew. Many
-// agents can call it at once.
+// FindOrMake returns the stream that cfg names, and creates it if it does not exist. Many agents can call it at once. A
+// new stream's sequences start at the current time in microseconds. Journals and deliveries identify jobs by sequence,
+// so a stream that is deleted and recreated must never reuse one.
 //
-// If the server has the files of a stream of that name, the new stream keeps their messages. That takes the rights to purge and to
-// update it. Such a stream gets cfg.FirstSeq, which is 0 or the setting that it had. It gets no sources and no refusing limit for each
-// subject, since those depend on what it holds.
+// If the server still has the files of a stream with that name, the new stream keeps their messages. This requires the
+// permissions to purge and update the stream. Such a stream gets cfg.FirstSeq, which must be 0 or its previous setting.
+// It gets no sources and no per-subject limit that refuses messages, because those settings depend on its contents.
 func (w *Wire) FindOrMake(ctx context.Context, cfg jetstream.StreamConfig) (jetstream.Stream, error) {
 	stream, err := w.lookUpStream(ctx, cfg.Name)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
@@ -69,9 +74,10 @@ func (w *Wire) FindOrMake(ctx context.Context, cfg jetstream.StreamConfig) (jets
 	return w.openWithRetries(ctx, stream, cfg)
 }
 
-// openWithRetries repeats open for up to AnswerWait while NATS reports that the stream does not exist. In a cluster, the stream's
-// server can confirm the creation before the meta leader has applied it. Until then, the meta leader answers "not found".
-// Each try starts from the stream's current state, so it purges only what a first try would.
+// openWithRetries finishes the creation of a stream, and retries for up to AnswerWait while NATS reports that the
+// stream does not exist. In a cluster, the stream's server can confirm the creation before the meta leader has applied
+// it. Until then, the meta leader answers "not found". Each try starts from the stream's current state, so it purges no
+// more than a first try would.
 func (w *Wire) openWithRetries(ctx context.Context, stream jetstream.Stream, cfg jetstream.StreamConfig) (jetstream.Stream, error) {
 	deadline := time.Now().Add(AnswerWait)
 	stream, err := w.open(ctx, stream, cfg)
@@ -88,7 +94,8 @@ func (w *Wire) openWithRetries(ctx context.Context, stream jetstream.Stream, cfg
 	return stream, err
 }
 
-// create creates a stream, closed if this identity can open it afterwards.
+// create creates a stream, or returns the existing one if another agent created it first. A file-backed stream with one
+// replica is created closed (accepting no messages) if the agent has the permissions to open it afterwards.
 func (w *Wire) create(ctx context.Context, cfg jetstream.StreamConfig) (jetstream.Stream, error) {
 	cfg.FirstSeq = uint64(time.Now().UnixMicro())
 	if cfg.Storage == jetstream.FileStorage && cfg.Replicas <= 1 {
@@ -107,18 +114,21 @@ func (w *Wire) create(ctx context.Context, cfg jetstream.StreamConfig) (jetstrea
 	return stream, err
 }
 
+// closedConfig returns the configuration for the first step of creating a stream. The result accepts no real messages,
+// and keeps c.FirstSeq in its metadata instead of applying it.
 func closedConfig(c jetstream.StreamConfig) jetstream.StreamConfig {
 	metadata := map[string]string{closedKey: strconv.FormatUint(c.FirstSeq, 10)}
 	maps.Copy(metadata, c.Metadata)
 	c.Metadata, c.FirstSeq = metadata, 0
 	c.Subjects, c.Sources, c.RePublish = []string{closedKey + "." + c.Name}, nil, nil
-	if c.DiscardNewPerSubject { // loading would drop what is beyond the limit
+	if c.DiscardNewPerSubject { // loading would drop the messages beyond the limit
 		c.MaxMsgsPerSubject, c.DiscardNewPerSubject = -1, false
 	}
 	return c
 }
 
-// open takes the remaining steps for a closed stream. It returns any other stream as it is.
+// open finishes the creation of a stream that is still marked as closed. It advances the sequence unless the server has
+// recovered old messages, and then applies the subjects of cfg. It returns any other stream unchanged.
 func (w *Wire) open(ctx context.Context, stream jetstream.Stream, cfg jetstream.StreamConfig) (jetstream.Stream, error) {
 	c, state := stream.CachedInfo().Config, stream.CachedInfo().State
 	if c.Metadata[closedKey] == "" {
@@ -131,8 +141,8 @@ func (w *Wire) open(ctx context.Context, stream jetstream.Stream, cfg jetstream.
 	c.Metadata = maps.Clone(c.Metadata)
 	delete(c.Metadata, closedKey)
 	c.Subjects, c.RePublish = cfg.Subjects, cfg.RePublish
-	if state.Msgs > 0 && state.FirstSeq < first { // the server has loaded them from its disk
-		if cfg.FirstSeq <= state.FirstSeq { // a higher one would purge them at the next restart
+	if state.Msgs > 0 && state.FirstSeq < first { // the server has loaded old messages from its disk
+		if cfg.FirstSeq <= state.FirstSeq { // a higher FirstSeq would purge them at the next restart
 			c.FirstSeq = cfg.FirstSeq
 		}
 		return w.UpdateStream(ctx, c)
@@ -145,7 +155,8 @@ func (w *Wire) open(ctx context.Context, stream jetstream.Stream, cfg jetstream.
 	return w.UpdateStream(ctx, c)
 }
 
-// advanceSequence makes an empty stream go on with a sequence. It checks the result, because a restart purges what lies before first_seq.
+// advanceSequence purges an empty stream so that its next message gets the sequence first. It verifies the result,
+// because a restart of the server purges all messages before first_seq.
 func (w *Wire) advanceSequence(ctx context.Context, name string, first uint64) error {
 	if err := w.API(ctx, listTimeout, "STREAM.PURGE."+name, map[string]uint64{"seq": first}, &struct{}{}); err != nil {
 		return err
@@ -157,8 +168,9 @@ func (w *Wire) advanceSequence(ctx context.Context, name string, first uint64) e
 	return err
 }
 
-// mayOpen reports whether this identity may purge and update a stream. JetStream refuses both requests, whether the stream exists or
-// not: the purge has two bounds, and the update names another stream. They are valid JSON, so the server logs no warning.
+// mayOpen reports whether the agent has the permissions to purge and update a stream. It finds out by sending two
+// requests that JetStream always rejects, whether or not the stream exists: a purge with two bounds, and an update that
+// names another stream. Both are valid JSON, so the server logs no warning.
 func (w *Wire) mayOpen(ctx context.Context, name string) (bool, error) {
 	if may, err := w.probePermission(ctx, "STREAM.PURGE."+name, map[string]int{"seq": 2, "keep": 1}); !may {
 		return false, err
@@ -166,6 +178,8 @@ func (w *Wire) mayOpen(ctx context.Context, name string) (bool, error) {
 	return w.probePermission(ctx, "STREAM.UPDATE."+name, map[string]string{"name": "fairlead-checks-access", "storage": "file"})
 }
 
+// probePermission sends an invalid request to the JetStream API endpoint call, and reports whether the agent may use
+// that endpoint. An API error proves that the request got through.
 func (w *Wire) probePermission(ctx context.Context, call string, request any) (bool, error) {
 	defer w.Optional(rights.Publish, "$JS.API."+call)()
 	for range permissionProbeTries {

@@ -7,21 +7,24 @@ import (
 	"time"
 )
 
-// maxTries is how often an agent sends a write or a delete whose outcome is unknown. Repeating is safe: deletes are idempotent, and
-// writes carry an id.
+// maxTries is how many times the agent sends a write or a delete whose outcome stays unknown. Retrying is safe, because
+// deletes are idempotent and writes carry an id.
 const maxTries = 3
 
-// maxOverwritePause bounds the pause after a message was overwritten. A longer request has waited for the network.
+// maxOverwritePause limits the pause after a message was overwritten. A request that took longer was waiting for the
+// network.
 const maxOverwritePause = 25 * time.Millisecond
 
-// Delete deletes one message of a stream, without overwriting it on the disk, and waits for the outcome. removed is false when somebody
-// else had deleted it before. After an error it may be gone; deleting it again is safe.
+// Delete deletes one message from a stream and waits for the outcome. The server does not overwrite the message on its
+// disk. removed is false if the message was already gone. After an error the message may or may not be deleted, and it
+// is safe to retry.
 func (w *Wire) Delete(ctx context.Context, stream string, seq uint64) (removed bool, err error) {
 	return w.delete(ctx, stream, seq, false)
 }
 
-// Overwrite is Delete, but the server also overwrites the message on its disk. For that it locks the stream and rewrites a file of up to
-// 8 MiB. So this agent overwrites one message at a time, and pauses afterwards for as long as that took.
+// Overwrite is like [Wire.Delete], but the server also overwrites the message on its disk. To do so, the server locks
+// the stream and rewrites a file of up to 8 MiB. The agent therefore overwrites one message at a time, and then pauses
+// for as long as the request took, up to 25 ms.
 func (w *Wire) Overwrite(ctx context.Context, stream string, seq uint64) (removed bool, err error) {
 	select {
 	case w.overwriteSlot <- struct{}{}:
@@ -35,6 +38,7 @@ func (w *Wire) Overwrite(ctx context.Context, stream string, seq uint64) (remove
 	return removed, err
 }
 
+// delete implements Delete and Overwrite. It waits for a free delete slot, and retries the request after a timeout.
 func (w *Wire) delete(ctx context.Context, stream string, seq uint64, overwrite bool) (removed bool, err error) {
 	w.deleteSlots <- struct{}{}
 	defer func() { <-w.deleteSlots }()
@@ -59,7 +63,7 @@ func (w *Wire) delete(ctx context.Context, stream string, seq uint64, overwrite 
 	return false, fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 }
 
-// isMessageGone reports whether there is no such message any more.
+// isMessageGone reports whether a delete failed because the message no longer exists.
 func (e *APIError) isMessageGone() bool {
 	return e.ErrCode == 10043 || e.ErrCode == 10057 && (e.Description == "no message found" || e.Description == "deleted message" || e.Description == "stream store EOF")
 }

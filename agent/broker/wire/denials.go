@@ -16,22 +16,23 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/rights"
 )
 
-// NATS does not answer a request that the identity may not send: it says so apart from all requests, and whoever waits for
-// the answer waits in vain. The calls here end as soon as the server has said it.
+// NATS does not reply to a request that the agent has no permission to send. It reports the violation asynchronously on
+// the connection, so the caller would wait until its timeout. The code in this file fails such calls as soon as the
+// violation is reported.
 
-// NotPermittedError says that NATS refuses this identity something that an agent needs. Nothing was done. It wraps
-// [ErrUnavailable] and NATS's own permission violation.
+// NotPermittedError means that NATS denied the agent permission to publish or subscribe to a subject. The request had
+// no effect. It wraps [ErrUnavailable] and [nats.ErrPermissionViolation].
 type NotPermittedError struct {
 	Direction rights.Direction
-	Subject   string            // as it was used
-	Missing   rights.Permission // what has to be allowed; zero if nothing here needs the subject
-	Optional  bool              // the agent does without it; see [Wire.Optional]
+	Subject   string            // the subject that the agent used
+	Missing   rights.Permission // the permission to grant; zero if the agent needs none for Subject
+	Optional  bool              // the agent can work without it; see [Wire.Optional]
 }
 
 // Error implements error.
 func (e *NotPermittedError) Error() string { return e.Sentence() }
 
-// Sentence names the missing permission, and says how to grant it.
+// Sentence returns a message for the operator that names the missing permission and says how to grant it.
 func (e *NotPermittedError) Sentence() string {
 	words := map[rights.Direction]string{rights.Publish: "publish to", rights.Subscribe: "subscribe to"}
 	s := fmt.Sprintf("permissions violation: NATS does not let this identity %s %q", words[e.Direction], e.Subject)
@@ -57,32 +58,32 @@ func (e *NotPermittedError) Unwrap() []error {
 }
 
 const (
-	// maxDenials bounds how many refusals of rights are remembered.
+	// maxDenials limits how many permission denials the Wire remembers.
 	maxDenials = 256
-	// denialTTL is how long a refusal counts as one of now. What an agent does without a right it tries again sooner.
+	// denialTTL is how long a denial is reported as current. The agent retries a denied operation sooner than that.
 	denialTTL = time.Minute
-	// denialGrace is how long a call whose right was refused still waits for its answer: the refusal may be of a later
-	// call, where the right was taken away between the two.
+	// denialGrace is how long a request still waits for its reply after its subject was denied. The denial may concern
+	// a later request, if the permission was revoked between the two.
 	denialGrace = 500 * time.Millisecond
 )
 
-// pendingCall is a call under way on a subject.
+// pendingCall is a blocking call in progress. Wire.Deny cancels it if NATS denies permission for its subject.
 type pendingCall struct {
 	subject string
 	cancel  context.CancelCauseFunc
 }
 
-// denial is a permission that the server has refused this identity.
+// denial records a permission that the server denied, and the last time it did so.
 type denial struct {
 	err  *NotPermittedError
 	last time.Time
 }
 
-// violationPattern matches the server's words.
+// violationPattern extracts the operation and the subject from the server's "permissions violation" error.
 var violationPattern = regexp.MustCompile(`(?i)permissions violation for (publish|subscription)(?: with reply of "[^"]*")? to "([^"]+)"`)
 
-// Deny remembers that the server has refused this identity something, and ends the calls that wait for it. It returns nil
-// for an error that is none of these.
+// Deny handles an asynchronous error of the connection. If err is a permission violation, Deny records it, fails the
+// calls that are waiting on the denied subject, and returns the details. Otherwise it returns nil.
 func (w *Wire) Deny(err error) *NotPermittedError {
 	if !errors.Is(err, nats.ErrPermissionViolation) {
 		return nil
@@ -109,7 +110,7 @@ func (w *Wire) Deny(err error) *NotPermittedError {
 	case len(w.denials) < maxDenials:
 		w.denials = append(w.denials, denial{refused, time.Now()})
 	}
-	for a := range w.pendingCalls { // each by itself
+	for a := range w.pendingCalls { // order does not matter: the calls are independent
 		if refused.Direction == rights.Publish && a.subject == refused.Subject {
 			copied := *refused
 			a.cancel(&copied)
@@ -122,7 +123,7 @@ func (w *Wire) Deny(err error) *NotPermittedError {
 	return refused
 }
 
-// Denied returns the server's latest refusal for a subject, or nil.
+// Denied returns the recorded permission denial for publishing or subscribing to subject, or nil if there is none.
 func (w *Wire) Denied(dir rights.Direction, subject string) *NotPermittedError {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -135,8 +136,7 @@ func (w *Wire) Denied(dir rights.Direction, subject string) *NotPermittedError {
 	return nil
 }
 
-// Missing describes the permissions that the server has refused this agent within the last minute, one for each thing that
-// it needs them for.
+// Missing returns one message for each permission that the server has denied this agent within the last minute.
 func (w *Wire) Missing() (list []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -144,7 +144,7 @@ func (w *Wire) Missing() (list []string) {
 	for _, d := range w.denials {
 		key := d.err.Direction.String() + cmp.Or(d.err.Missing.Subject, d.err.Subject)
 		if time.Since(d.last) > denialTTL || listed[key] {
-			continue // one line says it
+			continue // too old, or already listed
 		}
 		listed[key] = true
 		list = append(list, d.err.Sentence())
@@ -152,7 +152,8 @@ func (w *Wire) Missing() (list []string) {
 	return list
 }
 
-// Permitted makes a call on a subject. Its error is the server's words when this identity may not.
+// Permitted runs call, which sends a request to subject. If NATS denies permission for that subject, Permitted cancels
+// the call's context and returns a [*NotPermittedError].
 func Permitted[T any](ctx context.Context, w *Wire, subject string, call func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -173,8 +174,8 @@ func Permitted[T any](ctx context.Context, w *Wire, subject string, call func(co
 	return v, err
 }
 
-// Optional says that the caller does without a right if the server refuses it, so [Wire.Missing] does not list that refusal. Call done
-// when the request has ended.
+// Optional marks a permission as one that the caller can work without, so that [Wire.Missing] does not list its denial.
+// Call done when the request has ended.
 func (w *Wire) Optional(dir rights.Direction, subject string) (done func()) {
 	key := optionalRight{dir, subject}
 	w.mu.Lock()
@@ -198,7 +199,7 @@ type optionalRight struct {
 	subject string
 }
 
-// UpdateStream changes a stream.
+// UpdateStream changes a stream's configuration. If ctx has a deadline, it retries unanswered requests until then.
 func (w *Wire) UpdateStream(ctx context.Context, cfg jetstream.StreamConfig) (jetstream.Stream, error) {
 	return w.streamCall(ctx, "$JS.API.STREAM.UPDATE."+cfg.Name, func(ctx context.Context) (jetstream.Stream, error) {
 		return w.JS.UpdateStream(ctx, cfg)

@@ -1,33 +1,36 @@
-// Package wire is how requests get to JetStream, and how its answers, its refusals and its silence are told apart. It knows
-// JetStream's API, and nothing of queues.
+// Package wire sends requests to JetStream and classifies each outcome as a reply, a refusal or a timeout. It knows
+// JetStream's API, but nothing about queues.
 //
 // # Requests
 //
-// A [Wire] is one agent's line over its connection. What is stored for each message and must be confirmed goes through a [Requester],
-// [Wire.Writes], without a goroutine each. What happens seldom waits for its answer: [Wire.API], [Wire.Read], [Wire.Subjects],
-// [Wire.Delete].
+// A [Wire] is one agent's JetStream client. Writes are frequent and each needs a confirmation, so they go through
+// [Wire.Writes], a [Requester] that needs no goroutine per request. Rarer calls block until the reply arrives:
+// [Wire.API], [Wire.Read], [Wire.Subjects] and [Wire.Delete].
 //
 // # Outcomes
 //
-//	answered                        the answer, or what JetStream has against it: [APIError], [FullError], [RefusedError], [ErrConflict]
-//	nobody was there                [ErrNobody], [ErrUnavailable]: nothing was done
-//	sent, and not answered in time  [ErrOutcomeUnknown]: it may have been done
-//	refused by NATS                 [NotPermittedError]: nothing was done
+//	JetStream replied      the result, or one of [APIError], [FullError], [RefusedError] and [ErrConflict]
+//	no server received it  [ErrNobody] or [ErrUnavailable]: the request had no effect
+//	sent, but timed out    [ErrOutcomeUnknown]: the request may have taken effect
+//	permission denied      [NotPermittedError]: the request had no effect
 //
-// NATS does not answer what an identity may not ask: it says so apart from it. [Wire.Deny] is told, and ends the calls that wait.
+// NATS does not reply to a request that the agent has no permission to send. It reports an asynchronous error on the
+// connection instead. Pass that error to [Wire.Deny], which fails the calls that are waiting.
 //
 // # Guarantees
 //
-//   - The outcome of each request is reported once, also when the connection breaks or the line is closed.
-//   - A request that was not sent is never reported as unknown, and one that was sent never as not done, unless somebody says so.
-//   - At most 64 deletes are in flight, and 1,024 writes; the others wait.
-//   - [Wire.Read] and [Wire.Subjects] ask the stream's leader: what was deleted is not shown. A description by a replica comes with
-//     [ErrLeaderless].
+//   - The outcome of each request is reported once, even if the connection breaks or the Wire is closed.
+//   - An unsent request is never reported as having an unknown outcome. A sent request is reported as having had no
+//     effect only if the server says so.
+//   - At most 192 deletes and 4,096 writes are in flight. Further ones wait.
+//   - [Wire.Read] and [Wire.Subjects] ask the stream's leader, so they do not show deleted messages. If a replica
+//     supplies the stream info, it is returned together with [ErrLeaderless].
 //
 // # Non-guarantees
 //
-//   - Nothing is repeated but by [Wire.Store] and [Wire.Delete], where that does no harm.
-//   - A request on a subject that NATS refuses is given up only half a second later: the refusal may be of another one.
+//   - Only [Wire.Store] and [Wire.Delete] retry a write, because repeating theirs is safe.
+//   - A write to a denied subject fails only half a second after the denial, because the denial may concern another
+//     request.
 //
-// The texts of its errors begin with "broker", as those of package broker, which hands them on.
+// Package broker passes this package's errors on to its callers.
 package wire

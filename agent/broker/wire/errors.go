@@ -11,34 +11,33 @@ import (
 const MissingAdvice = "check the NATS server's log to see whether the stream failed to load, then run fairlead setup"
 
 var (
-	// ErrUnavailable says that NATS or JetStream cannot be reached now. Nothing was stored.
+	// ErrUnavailable means that NATS or JetStream cannot be reached now. Nothing was stored.
 	ErrUnavailable = errors.New("NATS is not reachable")
-	// ErrNobody says that NATS is there, and nobody answers what was asked: a stream is missing, or JetStream is not enabled.
-	// It wraps ErrUnavailable. Nothing was stored.
+	// ErrNobody means "no responders": NATS is reachable, but no server handles the request, because a stream is
+	// missing or JetStream is not enabled. It wraps ErrUnavailable. Nothing was stored.
 	ErrNobody = fmt.Errorf("%w: no server responds", ErrUnavailable)
-	// ErrStoreFull says that JetStream has no room for what was to be stored, whatever the limits of the queue are: the limit of
-	// the server's store, or that of the account, is reached. Nothing was stored. See [RefusedError].
+	// ErrStoreFull means that the storage limit of the server or of the account is reached, regardless of the queue's
+	// own limits. Nothing was stored. See [RefusedError].
 	ErrStoreFull = errors.New("JetStream's store is full")
-	// ErrNoJetStream says that NATS is there, and nobody makes streams: it has no JetStream for this account. It wraps
-	// ErrUnavailable.
+	// ErrNoJetStream means that NATS is reachable, but has no JetStream for this account. It wraps ErrUnavailable.
 	ErrNoJetStream error = noJetStreamError{}
-	// ErrOutcomeUnknown says that a request was sent and not answered in time: it may have been carried out.
+	// ErrOutcomeUnknown means that a request was sent but not answered in time. The request may have taken effect.
 	ErrOutcomeUnknown = errors.New("no answer arrived in time, so the outcome is unknown")
-	// ErrQueueFull says that a limit of the queue refused a message. Nothing was stored. See [FullError] for which.
+	// ErrQueueFull means that a limit of the queue refused a message. Nothing was stored. [FullError] names the limit.
 	ErrQueueFull = errors.New("the queue is full")
-	// ErrTooLarge says that a message is bigger than the server takes. Nothing was stored.
+	// ErrTooLarge means that a message is larger than the server accepts. Nothing was stored.
 	ErrTooLarge = errors.New("the job is larger than the NATS server's max_payload")
-	// ErrClosed says that the client was closed.
+	// ErrClosed means that the client was closed.
 	ErrClosed = errors.New("the agent has closed its connection to NATS")
-	// ErrConflict says that a record was not at the expected revision. Nothing was written.
+	// ErrConflict means that a record was not at the expected revision. Nothing was written.
 	ErrConflict = errors.New("another write changed the stored value after this agent read it")
-	// ErrStreamMissing says that a queue's stream does not exist: it was deleted underneath, was never set up, or the server has
-	// failed to load it. A running agent does not make it again by itself: it does not know what the one who deleted it wanted.
+	// ErrStreamMissing means that a queue's stream does not exist: it was deleted, it was never set up, or the server
+	// failed to load it. A running agent does not recreate the stream, because the deletion may have been intended.
 	ErrStreamMissing = errors.New("the queue's stream does not exist; " + MissingAdvice)
 )
 
-// Unanswered reports whether an error says only that NATS was silent or out of reach. It is false where NATS has answered: with a
-// refusal, or that nobody is there.
+// Unanswered reports whether err means only that NATS was unreachable or did not reply. It is false if NATS did reply,
+// either with a refusal or with "no responders".
 func Unanswered(err error) bool {
 	for _, answer := range []any{new(*RefusedError), new(*APIError), new(*NotPermittedError)} {
 		if errors.As(err, answer) {
@@ -51,7 +50,8 @@ func Unanswered(err error) bool {
 	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrOutcomeUnknown)
 }
 
-// noJetStreamError is an ErrUnavailable in other words: NATS can be reached.
+// noJetStreamError is the type of ErrNoJetStream. It wraps ErrUnavailable but has its own text, because NATS is
+// reachable.
 type noJetStreamError struct{}
 
 // Error implements error.
@@ -62,10 +62,10 @@ func (noJetStreamError) Error() string {
 // Unwrap makes errors.Is true for ErrUnavailable.
 func (noJetStreamError) Unwrap() error { return ErrUnavailable }
 
-// RefusedError says that JetStream answered a write with an error that is none of a queue's limits. It wraps [ErrUnavailable],
-// and, when that is the reason, [ErrStoreFull]. Nothing was stored; the same write can succeed later.
+// RefusedError means that JetStream refused a write for a reason other than a queue's limits. Nothing was stored, and
+// the same write may succeed later. It wraps [ErrUnavailable], and also [ErrStoreFull] if the store is full.
 type RefusedError struct {
-	Code        int // of the JetStream API
+	Code        int // the error code of the JetStream API
 	Description string
 }
 
@@ -86,8 +86,8 @@ func (e *RefusedError) Unwrap() []error {
 	return []error{ErrUnavailable}
 }
 
-// isStoreFull reports whether it is for want of room: in the server's store (10023, and 10028 and 10047 where room is set aside), or in
-// what the account may use (10002).
+// isStoreFull reports whether the write was refused for lack of storage. Code 10023 means that the server's store is
+// full, 10028 and 10047 that space cannot be reserved, and 10002 that the account's limit is reached.
 func (e *RefusedError) isStoreFull() bool {
 	switch e.Code {
 	case 10002, 10023, 10028, 10047:
@@ -101,7 +101,7 @@ type FullError struct {
 	Reason string // max_messages | max_bytes | max_messages_per_key | lower_than_all
 }
 
-// The reasons of a FullError.
+// The values of [FullError.Reason].
 const (
 	FullMessages = "max_messages"
 	FullBytes    = "max_bytes"

@@ -2,11 +2,11 @@ package wire
 
 import "fmt"
 
-// ExplainedError is an error of a general kind, such as [ErrUnavailable], whose text names only the specific cause. The text of the
-// kind would mislead: NATS is reachable, for example, while a stream's replicas are catching up.
+// ExplainedError wraps a general error, such as [ErrUnavailable], but its text names only the specific cause. The
+// general error's text would mislead: for example, NATS is reachable while a stream's replicas are catching up.
 type ExplainedError struct{ kind, cause error }
 
-// Explain returns an [ExplainedError]. The format and its arguments are those of [fmt.Errorf].
+// Explain returns an [ExplainedError] that matches kind in [errors.Is]. Its text is formatted as by [fmt.Errorf].
 func Explain(kind error, format string, args ...any) error {
 	return &ExplainedError{kind: kind, cause: fmt.Errorf(format, args...)}
 }

@@ -10,18 +10,20 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// The headers of an atomic batch. They are stored with its messages.
+// The headers of a JetStream atomic batch, which the exported names of this package call a group. JetStream stores the
+// headers with the batch's messages.
 const (
 	batchIDHeader     = "Nats-Batch-Id"
 	batchSeqHeader    = "Nats-Batch-Sequence"
 	batchCommitHeader = "Nats-Batch-Commit"
 
-	// batchIDLength has 60 bits of chance: an id has to differ only from those of the stream's open batches.
+	// batchIDLength gives 60 random bits. That is enough, because an id must differ only from those of the stream's
+	// open batches.
 	batchIDLength = 12
-	// batchHeaderBytes bounds the bytes that they add to a message.
+	// batchHeaderBytes is an upper bound on the bytes that the batch headers add to a message.
 	batchHeaderBytes = len(batchIDHeader+batchSeqHeader+batchCommitHeader) + 3*len(": \r\n") + batchIDLength + len("1000") + len("1")
 
-	// invalidBatchSeq is a place that no group has.
+	// invalidBatchSeq is a position beyond the end of the largest possible batch.
 	invalidBatchSeq = "1002"
 
 	codeDuplicateInBatch = 10201
@@ -30,18 +32,20 @@ const (
 	codeBatchTooLarge    = 10199
 )
 
-// ErrDuplicateInGroup says that a message of a group has the id of a stored message, or of another one in the group. Nothing was stored.
+// ErrDuplicateInGroup means that a message of an atomic batch has the same id as a stored message, or as another
+// message of the batch. Nothing was stored.
 var ErrDuplicateInGroup = errors.New("the batch was not stored, because one of its messages is a duplicate")
 
-// FitsGroup reports whether the server takes a message with the headers of a group.
+// FitsGroup reports whether m still fits the server's max_payload after the headers of an atomic batch are added.
 func (w *Wire) FitsGroup(m *nats.Msg) bool { return int64(Size(m)+batchHeaderBytes) <= w.MaxPayload() }
 
-// NewGroupID returns an id for [Wire.WriteGroup].
+// NewGroupID returns a random id for an atomic batch. Pass it to [Wire.WriteGroup].
 func NewGroupID() string { return rand.Text()[:batchIDLength] }
 
-// AbandonGroup has the server drop what it keeps of a group that it has broken off, and would add to the stream at its next start. It
-// sends a message out of turn on one of the group's subjects, which is never stored. done gets nil once the server keeps nothing; a full
-// store refuses even this.
+// AbandonGroup makes the server discard what it has staged for an interrupted atomic batch. Otherwise the server would
+// add those messages to the stream at its next start. AbandonGroup sends an out-of-order batch message, which is never
+// stored, to subject, one of the batch's subjects. done receives nil once the server holds nothing of the batch. A full
+// store refuses even this message.
 func (w *Wire) AbandonGroup(id, subject string, done func(error)) {
 	w.Write(&nats.Msg{Subject: subject, Header: nats.Header{batchIDHeader: {id}, batchSeqHeader: {invalidBatchSeq}}}, func(ack PubAck, err error) {
 		if ack.Error != nil && slices.Contains([]int{codeBatchesDisabled, codeBatchIncomplete, codeBatchTooLarge}, ack.Error.ErrCode) {
@@ -51,12 +55,13 @@ func (w *Wire) AbandonGroup(id, subject string, done func(error)) {
 	})
 }
 
-// WriteGroup writes up to 1,000 messages with headers once, as an atomic batch of a stream that allows those. done gets the sequence of the
-// last one; the others have those before it. It is called once, and must not block. A server that syncs every write has stored nothing
-// after any error but [ErrOutcomeUnknown].
+// WriteGroup writes up to 1,000 messages as one atomic batch (a group) with the id group, and does not retry. The
+// stream must allow atomic batches. done is called once and must not block. It receives the sequence of the last
+// message, and the other messages have the sequences directly before it. After any error except [ErrOutcomeUnknown], a
+// server that syncs every write has stored nothing.
 func (w *Wire) WriteGroup(group string, list []*nats.Msg, done func(last uint64, err error)) {
 	id := []string{group}
-	member := &nats.Msg{Header: nats.Header{}} // sending copies it, so one serves for all
+	member := &nats.Msg{Header: nats.Header{}} // sending copies the message, so it can be reused
 	for i, m := range list {
 		clear(member.Header)
 		maps.Copy(member.Header, m.Header)
@@ -76,7 +81,7 @@ func (w *Wire) WriteGroup(group string, list []*nats.Msg, done func(last uint64,
 		switch {
 		case ack.Error != nil && ack.Error.ErrCode == codeDuplicateInBatch:
 			err = ErrDuplicateInGroup
-		case err == nil && ack.Count != len(list): // a server that knows no batches has stored them one by one
+		case err == nil && ack.Count != len(list): // a server without batches has stored the messages one by one
 			err = ErrOutcomeUnknown
 		}
 		done(ack.Sequence, err)

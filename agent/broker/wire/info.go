@@ -10,15 +10,16 @@ import (
 	"time"
 )
 
-// listTimeout is how long a page of a stream's subjects may take.
+// listTimeout is the default timeout for one page of a stream's subjects.
 const listTimeout = 6 * time.Second
 
-// StreamInfo is the part of JetStream's answer that has a stream's limits and counts.
+// StreamInfo holds the fields of JetStream's STREAM.INFO reply that Fairlead uses, such as the stream's limits and
+// counts.
 type StreamInfo struct {
 	Total  int       `json:"total"`
 	Offset int       `json:"offset"`
 	Limit  int       `json:"limit"`
-	Now    time.Time `json:"ts"` // by the server's clock, which also dates messages
+	Now    time.Time `json:"ts"` // the server's clock, which also timestamps messages
 	Config struct {
 		Replicas    int    `json:"num_replicas"`
 		FirstSeq    uint64 `json:"first_seq"`
@@ -46,7 +47,8 @@ type StreamInfo struct {
 	Created time.Time `json:"created"`
 }
 
-// Subjects describes a stream and counts the messages of each of its subjects under a filter, page by page.
+// Subjects returns a stream's info with the message count of each subject that matches filter. It fetches and merges
+// all pages of the listing.
 func (w *Wire) Subjects(ctx context.Context, stream, filter string) (*StreamInfo, error) {
 	return w.SubjectsWithin(ctx, listTimeout, stream, filter)
 }
@@ -56,10 +58,12 @@ func (w *Wire) SubjectsWithin(ctx context.Context, timeout time.Duration, stream
 	return mergePages(func(offset int) (*StreamInfo, error) { return w.infoPage(ctx, timeout, stream, filter, offset) })
 }
 
-// Align moves the end of a listing of all subjects up to the messages that it counts. The server reads a stream's state first and its
-// subjects a moment later, so the counts can include messages beyond LastSeq; a leader would count those again when it hears of them.
-// look returns the stream's present state. A listing of several pages describes no single moment, and stays as it is.
-// LastTime is zero once the end has moved.
+// Align makes LastSeq and Messages consistent with the per-subject counts of a listing of all subjects. The server
+// reads a stream's state first and its subjects a moment later, so the counts can include messages beyond LastSeq. A
+// queue's leader would count those messages again when it is notified of them.
+//
+// fetchState must return the stream's current state. If Align advances LastSeq, it sets LastTime to zero. It leaves a
+// listing of several pages unchanged, because such a listing describes no single moment.
 func (i *StreamInfo) Align(fetchState func() (*StreamInfo, error)) error {
 	var counted uint64
 	for _, n := range i.State.Subjects {
@@ -78,11 +82,12 @@ func (i *StreamInfo) Align(fetchState func() (*StreamInfo, error)) error {
 	return nil
 }
 
-// pageRewind is how many subjects it goes back when some have moved up.
+// pageRewind is how many subjects mergePages steps back after deletions have shifted the listing.
 const pageRewind = 1000
 
-// mergePages puts the pages together. They are in the order of the alphabet, and each one begins with the last subject of the one before:
-// else some have gone meanwhile, and those behind them have moved up, perhaps out of the next page.
+// mergePages fetches all pages of a subject listing and merges them. Pages are sorted alphabetically, and each request
+// overlaps the previous page by one subject. If the overlap is missing, deletions have shifted later subjects forward
+// and some may have been skipped. mergePages then retries from an earlier offset.
 func mergePages(fetchPage func(offset int) (*StreamInfo, error)) (*StreamInfo, error) {
 	all, err := fetchPage(0)
 	if err != nil {
@@ -105,9 +110,9 @@ func mergePages(fetchPage func(offset int) (*StreamInfo, error)) (*StreamInfo, e
 	return all, nil
 }
 
-// subjectRange returns the first and the last subject by the alphabet.
+// subjectRange returns the alphabetically first and last of the subjects.
 func subjectRange(subjects map[string]uint64) (first, last string) {
-	for s := range subjects { // the least and the greatest of all
+	for s := range subjects { // order does not matter for a minimum and a maximum
 		if first == "" || s < first {
 			first = s
 		}
@@ -116,11 +121,14 @@ func subjectRange(subjects map[string]uint64) (first, last string) {
 	return first, last
 }
 
-// Info is one page of that; the first one is at offset 0.
+// Info returns a stream's info with one page of the subjects that match filter, starting at offset. The first page has
+// offset 0. An empty filter lists no subjects.
 func (w *Wire) Info(ctx context.Context, stream, filter string, offset int) (*StreamInfo, error) {
 	return w.infoPage(ctx, listTimeout, stream, filter, offset)
 }
 
+// infoPage implements Info with a given timeout, and caches the stream's location. It reports a stream whose creation
+// is unfinished as missing.
 func (w *Wire) infoPage(ctx context.Context, timeout time.Duration, stream, filter string, offset int) (*StreamInfo, error) {
 	var info StreamInfo
 	if err := w.requestInfo(ctx, timeout, stream, filter, offset, &info); err != nil {
@@ -133,8 +141,9 @@ func (w *Wire) infoPage(ctx context.Context, timeout time.Duration, stream, filt
 	return &info, info.checkHasLeader(stream)
 }
 
-// VisitPage hands visit the subjects of one page, and keeps none of them. It returns how many a page can hold, and how many there are.
-// After an error, what was visited may be incomplete.
+// VisitPage calls visit for each subject on one page of a stream's subject listing, without holding the subjects in a
+// map. It returns the page size as limit, and the number of all matching subjects as total. After an error, visit may
+// have seen only part of the page.
 func (w *Wire) VisitPage(ctx context.Context, stream, filter string, offset int, visit func(subject string)) (limit, total int, err error) {
 	var page struct {
 		StreamInfo
@@ -149,7 +158,7 @@ func (w *Wire) VisitPage(ctx context.Context, stream, filter string, offset int,
 	return page.Limit, page.Total, page.checkHasLeader(stream)
 }
 
-// keyVisitor is called with each key of a JSON object of numbers. That saves building a map.
+// keyVisitor decodes a JSON object of numbers by calling itself with each key. That avoids building a map.
 type keyVisitor func(key string)
 
 // UnmarshalJSON implements [json.Unmarshaler].
@@ -166,7 +175,7 @@ func (v *keyVisitor) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// requestInfo decodes a page of a stream's description into answer.
+// requestInfo sends a STREAM.INFO request for one page of subjects, and decodes the reply into answer.
 func (w *Wire) requestInfo(ctx context.Context, timeout time.Duration, stream, filter string, offset int, answer any) error {
 	err := w.API(ctx, timeout, "STREAM.INFO."+stream, struct {
 		Filter string `json:"subjects_filter"`
@@ -178,7 +187,8 @@ func (w *Wire) requestInfo(ctx context.Context, timeout time.Duration, stream, f
 	return nil
 }
 
-// checkHasLeader returns an error that wraps [ErrLeaderless] if no leader stands behind the description.
+// checkHasLeader returns an error that wraps [ErrLeaderless] if the info came from a replica of a stream without a
+// leader.
 func (i *StreamInfo) checkHasLeader(stream string) error {
 	if i.Cluster != nil && i.Cluster.Leader == "" {
 		return fmt.Errorf("the subjects of stream %s cannot be listed: %w", stream, ErrLeaderless)
@@ -186,11 +196,12 @@ func (i *StreamInfo) checkHasLeader(stream string) error {
 	return nil
 }
 
-// ErrLeaderless says that a replica has described a stream that has no leader, so confirmed messages may be missing. What was
-// described so far comes with the error. It wraps [ErrUnavailable].
+// ErrLeaderless means that a stream has no leader and a replica supplied its info, so confirmed messages may be missing
+// from the counts. The info received so far is returned with the error. It wraps [ErrUnavailable].
 var ErrLeaderless = Explain(ErrUnavailable, "the stream's NATS servers have not elected a leader")
 
-// Roughly accepts a result that came with [ErrLeaderless], for a figure that decides nothing.
+// Roughly passes on a call's results, but clears the error if it is [ErrLeaderless]. Use it for figures that may be
+// stale because no decision depends on them.
 func Roughly[T any](result T, err error) (T, error) {
 	if errors.Is(err, ErrLeaderless) {
 		err = nil

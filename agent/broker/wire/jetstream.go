@@ -10,7 +10,8 @@ import (
 // JetStream is the JetStream client of a [Conn]. The handles that it returns stop working when the connection is replaced.
 type JetStream struct{ conn *Conn }
 
-// Current returns the client of the connection in use. Do not keep it.
+// Current returns the JetStream client of the connection in use. Do not store the result, because the connection may be
+// replaced.
 func (j JetStream) Current() jetstream.JetStream { return j.conn.current.Load().js }
 
 // Stream calls [jetstream.JetStream.Stream] on the current connection.

@@ -7,11 +7,12 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// bytesPerListedSubject is more than one subject takes in a list.
+// bytesPerListedSubject is an upper bound on the bytes that one subject takes in a listing.
 const bytesPerListedSubject = 256
 
-// SubjectsAnywhere is [Wire.Subjects] for a stream with about one message on each subject. Behind a leaf node, where a list above
-// max_payload would close the link, it reads a long one through a consumer.
+// SubjectsAnywhere is like [Wire.Subjects], but is also safe behind a leaf node, where a reply larger than max_payload
+// would close the link. It builds a long listing of a remote stream by scanning the messages through a consumer. Use it
+// only for streams with about one message per subject.
 func (w *Wire) SubjectsAnywhere(ctx context.Context, stream, filter string) (*StreamInfo, error) {
 	at, err := w.locate(ctx, stream)
 	if err != nil {
@@ -20,7 +21,7 @@ func (w *Wire) SubjectsAnywhere(ctx context.Context, stream, filter string) (*St
 	if !at.remote {
 		return w.Subjects(ctx, stream, filter)
 	}
-	info, err := w.Info(ctx, stream, filter, math.MaxInt32) // a page beyond the end has only their number
+	info, err := w.Info(ctx, stream, filter, math.MaxInt32) // a page beyond the end holds only the total
 	if info != nil && info.Total > 0 && int64(info.Total) <= w.MaxPayload()/bytesPerListedSubject {
 		return w.Subjects(ctx, stream, filter)
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// WhyNobody explains an [ErrNobody] of a write to a stream, which a missing stream and one without a leader both cause. It asks
-// JetStream, and blocks for [AnswerWait] at most.
+// WhyNobody returns an error that explains why a write to stream failed with [ErrNobody] ("no responders"). It asks
+// JetStream whether the stream is missing or only has no leader, and blocks for at most [AnswerWait].
 func (w *Wire) WhyNobody(stream string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), AnswerWait)
 	defer cancel()

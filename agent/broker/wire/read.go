@@ -10,7 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// Stored is a message as the stream has it, looked at without taking it.
+// Stored is a message that was read from a stream. Reading does not consume or remove the message.
 type Stored struct {
 	Subject string
 	Seq     uint64
@@ -19,19 +19,19 @@ type Stored struct {
 	Time    time.Time
 }
 
-// Look says which message of a stream is wanted: the first one at or after seq, under filter when there is one, which can
-// have wildcards; without a filter exactly the one at seq.
+// Look selects one message of a stream. With a Filter, which may have wildcards, it selects the first matching message
+// at or after Seq. Without a Filter, it selects exactly the message at Seq.
 type Look struct {
 	Seq    uint64 `json:"seq,omitempty"`
 	Filter string `json:"next_by_subj,omitempty"`
-	Last   string `json:"last_by_subj,omitempty"` // the last one on this subject, instead
-	// Time is instead of Seq: the first one that was stored then, or later.
+	Last   string `json:"last_by_subj,omitempty"` // if set, selects the last message on this subject instead
+	// Time, if set, replaces Seq. It selects the first message that was stored at or after that time.
 	Time *time.Time `json:"start_time,omitempty"`
 }
 
-const codeNoMessage = 10037 // JetStream's answer when there is no such message, or its store fails
+const codeNoMessage = 10037 // the message does not exist, or the server's store has failed
 
-// startsAfter reports whether the look begins behind a message.
+// startsAfter reports whether l's start position lies after a message with the given sequence and stored time.
 func (l Look) startsAfter(seq uint64, stored time.Time) bool {
 	if l.Time != nil {
 		return l.Time.After(stored)
@@ -39,9 +39,12 @@ func (l Look) startsAfter(seq uint64, stored time.Time) bool {
 	return l.Seq > seq
 }
 
-// Read looks at one message. It returns nil when there is none, for which it takes no mirror's or lagging replica's word, and no word
-// that the stream's counts contradict: see [ErrUnreadable]. It is safe across a leaf node's link; only there may it show a message that
-// was deleted a moment ago.
+// Read returns the message that l selects, or nil if there is none. It never relies on a mirror or a lagging replica to
+// say that a message is absent. It also checks an absence against the stream's counts, and returns [ErrUnreadable] if
+// they disagree.
+//
+// Read is safe across a leaf node's link. Only across such a link may it return a message that was deleted a moment
+// ago.
 func (w *Wire) Read(ctx context.Context, stream string, l Look) (*Stored, error) {
 	for range maxAbsenceChecks {
 		if m, err := w.readOnce(ctx, stream, l); m != nil || err != nil {
@@ -54,7 +57,8 @@ func (w *Wire) Read(ctx context.Context, stream string, l Look) (*Stored, error)
 	return nil, fmt.Errorf("stream %s cannot be read: %w", stream, ErrUnreadable)
 }
 
-// readOnce is Read without a second witness: nil may also mean that the server's store has failed.
+// readOnce reads the message that l selects, without verifying an absence. A nil result may therefore also mean that
+// the server's store has failed.
 func (w *Wire) readOnce(ctx context.Context, stream string, l Look) (*Stored, error) {
 	at, err := w.locate(ctx, stream)
 	switch {
@@ -66,12 +70,14 @@ func (w *Wire) readOnce(ctx context.Context, stream string, l Look) (*Stored, er
 	return w.readAtLeader(ctx, stream, l)
 }
 
-// ReadAtLeader asks only the stream's leader, and takes its word: nil may also mean that its store has failed.
+// ReadAtLeader asks only the stream's leader for the message that l selects, and does not verify the reply. A nil
+// result means that there is no such message, or that the server's store has failed.
 func (w *Wire) ReadAtLeader(ctx context.Context, stream string, l Look) (*Stored, error) {
 	return w.readAtLeader(ctx, stream, l)
 }
 
-// readAtLeader asks the stream's leader. It has the time that the largest message may take which the server allows; see [Wait].
+// readAtLeader reads one message with STREAM.MSG.GET, which only the stream's leader answers. The timeout allows for
+// the largest message that the server accepts; see [Wait].
 func (w *Wire) readAtLeader(ctx context.Context, stream string, l Look) (*Stored, error) {
 	var r struct {
 		Message *struct {
@@ -94,13 +100,14 @@ func (w *Wire) readAtLeader(ctx context.Context, stream string, l Look) (*Stored
 	}
 	m := &Stored{Subject: r.Message.Subject, Seq: r.Message.Seq, Data: r.Message.Data, Time: r.Message.Time}
 	if len(r.Message.Header) > 0 {
-		// What does not parse cannot be handed on either; the message itself is worth more than it.
+		// Headers that do not parse could not be delivered anyway, so return the message without them.
 		m.Header, _ = nats.DecodeHeadersMsg(r.Message.Header)
 	}
 	return m, nil
 }
 
-// API sends a request to JetStream's API, waits for the answer no longer than limit, and decodes it into v. A refusal is an [APIError].
+// API sends body as JSON to the subject "$JS.API." + endpoint, waits up to timeout, and decodes the reply into v. If
+// JetStream replies with an error, API returns an [APIError].
 func (w *Wire) API(ctx context.Context, timeout time.Duration, endpoint string, body, v any) error {
 	data, err := json.Marshal(body)
 	if err != nil {
@@ -125,18 +132,19 @@ func (w *Wire) API(ctx context.Context, timeout time.Duration, endpoint string, 
 	return nil
 }
 
-// APIError is a refusal by JetStream's API.
+// APIError is an error reply of JetStream's API.
 type APIError struct {
 	ErrCode     int    `json:"err_code"`
 	Description string `json:"description"`
 }
 
+// CodeStreamNotFound is JetStream's error code for a stream that does not exist.
 const CodeStreamNotFound = 10059
 
 // Error implements error.
 func (e *APIError) Error() string { return fmt.Sprintf("%s (%d)", e.Description, e.ErrCode) }
 
-// Unwrap returns [ErrStreamMissing] for a queue without a stream, and [ErrUnavailable] otherwise.
+// Unwrap returns [ErrStreamMissing] if the stream does not exist, and [ErrUnavailable] otherwise.
 func (e *APIError) Unwrap() error {
 	if e.ErrCode == CodeStreamNotFound {
 		return ErrStreamMissing

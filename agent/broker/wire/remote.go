@@ -12,39 +12,42 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// A leaf node closes its link when a message on it exceeds max_payload, and JetStream's own answers are no exception.
-// STREAM.MSG.GET encodes a message in base64, a third larger. A direct read adds a few headers. Only a consumer adds nothing, and it
-// costs the most. So a stream outside this agent's cluster is read directly, and through consumers when there are signs of messages
-// that leave no room for those headers.
+// A leaf node closes its link when a message on it exceeds max_payload, even if that message is a reply from JetStream.
+// STREAM.MSG.GET encodes the message in base64, which makes it a third larger. A direct read adds only a few headers. A
+// consumer adds nothing, but is the most expensive way to read. So the agent uses direct reads for a remote stream,
+// that is, one outside its own cluster. It switches to consumers when there are signs of messages that leave no room
+// for the added headers.
 const (
-	// directReadOverhead is more than a direct read adds to a message, subject included, in bytes.
+	// directReadOverhead is an upper bound on the bytes that a direct read adds to a message, including the subject.
 	directReadOverhead = 4 << 10
-	// largeMessageDivisor: messages that average more than one such part of max_payload are a sign.
+	// largeMessageDivisor defines large messages. A remote stream is not read directly if its average message exceeds
+	// max_payload divided by this number.
 	largeMessageDivisor = 8
-	// directDistrustPeriod is how long a sign counts.
+	// directDistrustPeriod is how long direct reads of remote streams are avoided after a sign of an oversized reply.
 	directDistrustPeriod = 10 * time.Minute
-	// localLocationTTL and remoteLocationTTL are how long a stream's description is relied on.
+	// localLocationTTL and remoteLocationTTL are how long the location of a local and of a remote stream is cached.
 	localLocationTTL  = 10 * time.Minute
 	remoteLocationTTL = 5 * time.Second
 )
 
-// location says where a stream is, as seen from one server.
+// location says whether a stream is local or remote, as seen from the server to which the agent was connected.
 type location struct {
 	server   string
 	expires  time.Time
-	remote   bool // it holds users' messages, and the way to it may cross a leaf node's link
-	large    bool // its messages are, on average
+	remote   bool // it holds users' messages, and may lie behind a leaf node's link
+	large    bool // its messages are large on average
 	replicas int
 	leader   string // the name of the server that leads it
 }
 
+// locationCache holds the last known location of each stream.
 type locationCache struct {
 	mu                  sync.Mutex
 	byStream            map[string]location
-	distrustDirectUntil time.Time // until when remote streams are not read directly
+	distrustDirectUntil time.Time // remote streams are not read directly before this time
 }
 
-// cacheLocation learns from a stream's description.
+// cacheLocation derives from a stream's info whether the stream is local or remote, and caches the result.
 func (w *Wire) cacheLocation(stream string, info *StreamInfo) {
 	nc := w.NC.Current()
 	at := location{server: nc.ConnectedServerName(), expires: time.Now().Add(localLocationTTL), replicas: info.Config.Replicas}
@@ -53,7 +56,8 @@ func (w *Wire) cacheLocation(stream string, info *StreamInfo) {
 		at.leader = c.Leader
 	}
 	local := c == nil || c.Leader == at.server || c.Name != "" && c.Name == nc.ConnectedClusterName()
-	if !local && info.Config.AllowDirect { // the journal and the bucket do not, and their writers leave room for base64
+	// The journal and the bucket allow no direct reads, and their writers leave room for base64.
+	if !local && info.Config.AllowDirect {
 		at.remote, at.expires = true, time.Now().Add(remoteLocationTTL)
 		at.large = info.State.Bytes/max(info.State.Messages, 1) > uint64(w.MaxPayload()/largeMessageDivisor)
 	}
@@ -71,7 +75,8 @@ func (w *Wire) cachedLocation(stream string) location {
 	return w.locations.byStream[stream]
 }
 
-// locate returns where a stream is. It fails only on silence: a refusal is left for the read to report.
+// locate returns whether a stream is local or remote, and asks JetStream if the cached answer is stale. It returns an
+// error only if that request times out or is cancelled. Any other error is left for the following read to report.
 func (w *Wire) locate(ctx context.Context, stream string) (location, error) {
 	if at := w.cachedLocation(stream); at.server == w.NC.ConnectedServerName() && time.Now().Before(at.expires) {
 		return at, nil
@@ -90,22 +95,24 @@ func (w *Wire) Local(stream string) bool {
 	return !at.remote && at.server == w.NC.ConnectedServerName()
 }
 
-// SawSize tells the wire of a stored message of so many bytes, headers included.
+// SawSize reports the size of a stored message, including its headers. If the size is close to max_payload, the Wire
+// avoids direct reads of remote streams for a while; see [Wire.DistrustDirect].
 func (w *Wire) SawSize(bytes int) {
 	if bytes > directReadOverhead && int64(bytes) > w.MaxPayload()-directReadOverhead {
 		w.DistrustDirect()
 	}
 }
 
-// DistrustDirect has remote streams read through consumers for a while. Call it when a direct read stays unanswered: its answer
-// may have closed the link, and would do so again.
+// DistrustDirect makes the Wire read remote streams through consumers instead of direct reads for the next ten minutes.
+// Call it when a direct read times out. An oversized reply may have closed the leaf node's link, and would do so again.
 func (w *Wire) DistrustDirect() {
 	w.locations.mu.Lock()
 	defer w.locations.mu.Unlock()
 	w.locations.distrustDirectUntil = time.Now().Add(directDistrustPeriod)
 }
 
-// DirectSafe reports whether a stream may be read directly, as far as is known. It does not block.
+// DirectSafe reports whether a direct read of the stream is unlikely to produce a reply that is too large for a leaf
+// node's link. It uses only cached information, and does not block.
 func (w *Wire) DirectSafe(stream string) bool {
 	w.locations.mu.Lock()
 	defer w.locations.mu.Unlock()
@@ -113,8 +120,9 @@ func (w *Wire) DirectSafe(stream string) bool {
 	return !at.remote || !at.large && time.Now().After(w.locations.distrustDirectUntil)
 }
 
-// readRemote reads one message of a remote stream. It asks the stream's leader only to confirm that there is none, to confirm a replica's
-// message that is small enough for that, or when NATS allows no other way.
+// readRemote reads one message of a stream that may lie behind a leaf node's link. The reply of the stream's leader is
+// in base64 and could exceed the link's limit. So readRemote asks the leader only to confirm an absence, to verify a
+// small message from a replica, or when NATS allows no other way to read.
 func (w *Wire) readRemote(ctx context.Context, stream string, l Look, at location) (*Stored, error) {
 	ctx, cancel := context.WithTimeout(ctx, AnswerWait+Wait(w.NC.MaxPayload()))
 	defer cancel()
@@ -122,19 +130,21 @@ func (w *Wire) readRemote(ctx context.Context, stream string, l Look, at locatio
 	if m == nil || at.replicas == 1 || !w.fitsEncoded(m) {
 		return m, err
 	}
-	// A replica can hold another message under the same sequence.
+	// A replica can hold a different message under the same sequence.
 	if same, err := w.readAtLeader(ctx, stream, Look{Seq: m.Seq}); err != nil || same != nil && same.Time.Equal(m.Time) {
 		return same, err
 	}
 	return w.readAtLeader(ctx, stream, l)
 }
 
-// fitsEncoded reports whether a message crosses a leaf node's link in base64.
+// fitsEncoded reports whether m still fits max_payload when it is encoded in base64, so that it can cross a leaf node's
+// link.
 func (w *Wire) fitsEncoded(m *Stored) bool {
 	return w.MaxPayload() >= int64(base64.StdEncoding.EncodedLen(Size(&nats.Msg{Header: m.Header, Data: m.Data}))+directReadOverhead)
 }
 
-// readAnyReplica reads one message of a remote stream from whichever replica answers.
+// readAnyReplica reads one message of a remote stream from whichever replica answers. It tries a direct read if that is
+// safe, then a consumer, and finally the stream's leader.
 func (w *Wire) readAnyReplica(ctx context.Context, stream string, l Look, at location) (*Stored, error) {
 	direct := w.DirectSafe(stream)
 	if direct {
@@ -157,7 +167,8 @@ func (w *Wire) readAnyReplica(ctx context.Context, stream string, l Look, at loc
 	return w.readAtLeader(ctx, stream, l)
 }
 
-// readDirect returns a message if a replica of the stream itself, not a mirror, answers with one. nil proves nothing.
+// readDirect reads one message with DIRECT.GET, and ignores a reply from a mirror. It returns nil on any failure, so
+// nil does not prove that the message is absent.
 func (w *Wire) readDirect(ctx context.Context, stream string, l Look) *Stored {
 	limited, cancel := context.WithTimeout(ctx, Wait(w.NC.MaxPayload()))
 	defer cancel()
@@ -176,7 +187,8 @@ func (w *Wire) readDirect(ctx context.Context, stream string, l Look) *Stored {
 	return s
 }
 
-// popLastValue removes and returns the value that the server has added behind the publisher's.
+// popLastValue removes and returns the last value of a header. The server appends its own value after any that the
+// publisher set.
 func popLastValue(h nats.Header, name string) string {
 	values := h[name]
 	switch len(values) {

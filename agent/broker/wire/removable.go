@@ -8,24 +8,27 @@ import (
 	"time"
 )
 
-// A removal loads the blocks that have its messages. If that fails, nats-server takes it for a write error, and writes no more to the
-// stream until it is restarted. A failed read does no such harm, so a removal that can wait lets reads go first.
+// To remove messages, nats-server loads the blocks that hold them. It treats a failure to load them as a write error,
+// and then accepts no writes to the stream until it is restarted. A failed read does no such harm. So a removal that is
+// not urgent first checks that the messages can be read.
 
-// maxRemovalHold bounds how long failed reads hold up a stream's removals. Otherwise a message that is damaged for good would stop them
-// for ever. It is shorter than a new leader's recovery may take, which includes a removal.
+// maxRemovalHold limits how long failed reads postpone a stream's removals. Without a limit, a permanently damaged
+// message would block them forever. It is shorter than the time allowed for a new leader's recovery, which includes a
+// removal.
 const maxRemovalHold = 20 * time.Second
 
-// Span says which messages of a stream a removal concerns.
+// Span is the range of sequences that a removal affects, with both ends included.
 type Span struct {
 	First, Last uint64
-	Filter      string // "": any subject
+	Filter      string // "" matches any subject
 }
 
-// Removable returns an error if a removal should be tried later, because the server cannot read the ends of its span.
+// Removable checks that the server can read the messages at both ends of s. If it returns an error, the caller should
+// retry the removal later.
 //
-// It also fails if the reads take longer than [AnswerWait]: the stream may have been restored since the caller looked at it. After
-// that, or any other error, the next call allows the removal without asking. So does every call for a remote stream with users'
-// messages, because a large one can close the link to it.
+// It also fails if the reads take longer than [AnswerWait], because the stream may have been restored since the caller
+// examined it. After that error, or any other except [ErrUnreadable], the next call allows the removal without a check.
+// A remote stream with users' messages is never checked, because reading a large message can close the link to it.
 func (w *Wire) Removable(ctx context.Context, stream string, s Span) error {
 	if w.holds.expire(stream, time.Now()) {
 		return nil
@@ -44,6 +47,7 @@ func (w *Wire) Removable(ctx context.Context, stream string, s Span) error {
 
 var errSlowReads = Explain(ErrUnavailable, "nothing was removed, because the check that precedes a removal took too long")
 
+// readEnds reads the messages at both ends of s, and returns the first error. It skips the reads for a remote stream.
 func (w *Wire) readEnds(ctx context.Context, stream string, s Span) error {
 	if at, err := w.locate(ctx, stream); err != nil || at.remote {
 		return err
@@ -56,19 +60,21 @@ func (w *Wire) readEnds(ctx context.Context, stream string, s Span) error {
 	return err
 }
 
-// startsAfterSpan reports whether a stream begins behind a span, as it does when a removal is repeated. Such a removal loads nothing.
+// startsAfterSpan reports whether the stream's first message lies after s, as it does when a removal is repeated. Such
+// a removal loads no blocks, so it is safe.
 func (w *Wire) startsAfterSpan(ctx context.Context, stream string, s Span) bool {
 	info, err := w.Info(ctx, stream, "", 0)
 	return err == nil && info.State.FirstSeq > s.Last
 }
 
-// removalHolds has, for each stream whose removals are held up, the time at which one goes ahead regardless.
+// removalHolds tracks the streams whose removals are postponed by a failed read check. For each stream, it holds the
+// time at which a removal proceeds anyway.
 type removalHolds struct {
 	mu    sync.Mutex
 	until map[string]time.Time
 }
 
-// expire ends a stream's hold if its time is up, and reports that.
+// expire ends the hold on a stream's removals if its deadline has passed, and reports whether it did.
 func (h *removalHolds) expire(stream string, now time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -80,7 +86,8 @@ func (h *removalHolds) expire(stream string, now time.Time) bool {
 	return true
 }
 
-// recordCheck takes the outcome of the reads before a removal.
+// recordCheck records err, the result of the reads before a removal. Success ends the stream's hold. A first failure
+// starts a hold, which lasts maxRemovalHold for an unreadable message and expires at once for any other error.
 func (h *removalHolds) recordCheck(stream string, err error, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/internal/bubble"
 )
 
-// startFaultyStore returns a line to a faulty store for the stream S.
+// startFaultyStore returns a Wire to a faulty store for the stream S.
 func startFaultyStore(t *testing.T) (*Wire, *natstest.FaultyStore) {
 	t.Helper()
 	nc, store := natstest.StartFaultyStore(t, "S")

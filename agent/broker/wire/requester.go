@@ -9,14 +9,14 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// Requester sends requests and matches answers on one inbox, many at a time, without a goroutine each. At most limit are
-// in flight; the others wait in order.
+// Requester sends many concurrent requests and receives their replies on one inbox, without a goroutine per request. At
+// most limit requests are in flight. The others wait in order.
 type Requester struct {
 	nc      *Conn
 	prefix  string // inbox, with a trailing dot
 	sub     *Subscription
 	limit   int
-	timeout time.Duration // for the answer to a small request
+	timeout time.Duration // for the reply to a small request
 
 	mu          sync.Mutex
 	serial      uint64
@@ -26,12 +26,12 @@ type Requester struct {
 	closed      bool
 }
 
-// request is a request that waits for its answer.
+// request is a request that is queued or in flight.
 type request struct {
 	msg      *nats.Msg
 	done     func(answer *nats.Msg, err error)
 	deadline time.Time
-	refused  error // why there will be no answer, if there is none until the deadline
+	refused  error // if set, the error to report at the deadline
 }
 
 func newRequester(nc *Conn, limit int, timeout time.Duration) (*Requester, error) {
@@ -45,9 +45,9 @@ func newRequester(nc *Conn, limit int, timeout time.Duration) (*Requester, error
 	return r, nil
 }
 
-// Do sends m, or queues it. done is called exactly once, from another goroutine or from this one, and must not block. It gets the answer,
-// or the reason why there is none: [ErrUnavailable] when nothing was sent or nobody was there, [ErrOutcomeUnknown] when it was sent and
-// not answered.
+// Do sends the request m, or queues it if too many are in flight. done is called exactly once, possibly before Do
+// returns, and must not block. It receives the reply or an error. The error is [ErrUnavailable] if m was not sent or
+// had no responders, and [ErrOutcomeUnknown] if m was sent but not answered.
 func (r *Requester) Do(m *nats.Msg, done func(*nats.Msg, error)) {
 	r.mu.Lock()
 	if r.closed {
@@ -56,7 +56,7 @@ func (r *Requester) Do(m *nats.Msg, done func(*nats.Msg, error)) {
 		return
 	}
 	c, failed := &request{msg: m, done: done}, false
-	if len(r.inFlight) < r.limit { // then nothing is queued
+	if len(r.inFlight) < r.limit { // a free slot implies that the queue is empty
 		failed = !r.sendLocked(c)
 	} else {
 		r.queue = append(r.queue, c)
@@ -67,8 +67,8 @@ func (r *Requester) Do(m *nats.Msg, done func(*nats.Msg, error)) {
 	}
 }
 
-// sendLocked puts c in flight. It is false when c could not be sent. (Publishing into nats.go's buffer does not wait for the network; it
-// is the one call made under the lock.)
+// sendLocked publishes c, adds it to the requests in flight, and reports whether it was sent. Publishing under the lock
+// is acceptable, because it only writes to the buffer of nats.go and does not wait for the network.
 func (r *Requester) sendLocked(c *request) (sent bool) {
 	r.serial++
 	c.deadline = time.Now().Add(r.timeout + Wait(int64(len(c.msg.Data))) - AnswerWait)
@@ -90,6 +90,7 @@ func failUnsent(unsent []*request) {
 	}
 }
 
+// handleReply passes a reply to the callback of its request, and uses the freed slot for a queued request.
 func (r *Requester) handleReply(m *nats.Msg) {
 	id, err := strconv.ParseUint(m.Subject[len(r.prefix):], 36, 64)
 	if err != nil {
@@ -102,7 +103,7 @@ func (r *Requester) handleReply(m *nats.Msg) {
 	r.mu.Unlock()
 	failUnsent(failed)
 	if !open {
-		return // answered after it was given up
+		return // the request has already failed
 	}
 	if len(m.Data) == 0 && m.Header.Get("Status") == "503" {
 		c.done(nil, ErrNobody)
@@ -111,7 +112,8 @@ func (r *Requester) handleReply(m *nats.Msg) {
 	c.done(m, nil)
 }
 
-// sendQueuedLocked sends waiting requests while there is room, and returns those that could not be sent.
+// sendQueuedLocked sends queued requests until the in-flight limit is reached. It returns the requests that could not
+// be sent.
 func (r *Requester) sendQueuedLocked() (failed []*request) {
 	for len(r.queue) > 0 && len(r.inFlight) < r.limit {
 		c := r.queue[0]
@@ -127,7 +129,7 @@ func (r *Requester) sendQueuedLocked() (failed []*request) {
 	return failed
 }
 
-// expire gives up calls that were not answered in time.
+// expire fails the requests whose deadline has passed, and sets the timer for the next deadline.
 func (r *Requester) expire() {
 	now := time.Now()
 	var late []*request
@@ -154,12 +156,13 @@ func (r *Requester) expire() {
 	failUnsent(failed)
 }
 
-// handleDenial gives up, in a moment, the calls that this identity may not make: nothing comes of them.
+// handleDenial shortens the deadline of the in-flight requests to the subject that NATS has denied. They fail with e
+// unless a reply arrives within denialGrace.
 func (r *Requester) handleDenial(e *NotPermittedError) {
 	soon := time.Now().Add(denialGrace)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, c := range r.inFlight { // each by itself
+	for _, c := range r.inFlight { // order does not matter: the requests are independent
 		if c.msg.Subject == e.Subject && c.deadline.After(soon) {
 			c.deadline, c.refused = soon, e
 		}
@@ -169,7 +172,7 @@ func (r *Requester) handleDenial(e *NotPermittedError) {
 	}
 }
 
-// failAll gives up everything in flight: whether it was carried out is unknown.
+// failAll fails the in-flight requests with ErrOutcomeUnknown, and the queued requests with ErrUnavailable.
 func (r *Requester) failAll() {
 	r.mu.Lock()
 	flight, queued := r.inFlight, r.queue

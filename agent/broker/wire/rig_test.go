@@ -34,7 +34,7 @@ func connect(t *testing.T, options ...nats.Option) *nats.Conn {
 	return nc
 }
 
-// newWire is a line whose denials are all put down to one permission.
+// newWire returns a Wire whose denials are all put down to one permission.
 func newWire(t *testing.T, nc *nats.Conn) *Wire {
 	t.Helper()
 	w, err := New(nc, func(dir rights.Direction, subject string) rights.Permission {

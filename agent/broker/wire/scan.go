@@ -9,14 +9,16 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// scanBatchSize is how many messages one request of a scan brings.
+// scanBatchSize is the most messages that a scan fetches with one request.
 const scanBatchSize = 5000
 
-// leaderScanTries is how often ScanAtLeader makes a consumer. A cluster puts each on a replica of its own choice.
+// leaderScanTries is how many consumers ScanAtLeader creates to get one on the stream's leader. The cluster chooses the
+// replica for each consumer.
 const leaderScanTries = 8
 
-// Scan hands the messages of a stream to f without their payloads, in order, until there are no more or f had most of them. from says
-// where to begin, and with which subjects. Errors wrap [ErrStreamMissing] or [ErrUnavailable].
+// Scan calls f for the messages of a stream, in order and without their payloads. It stops at the end of the stream or
+// after limit messages. from sets the start position and the subject filter. Errors wrap [ErrStreamMissing] or
+// [ErrUnavailable].
 func (w *Wire) Scan(ctx context.Context, stream string, from jetstream.ConsumerConfig, limit int, f func(*Stored)) error {
 	consumer, err := w.createScanConsumer(ctx, stream, from)
 	if err != nil {
@@ -26,8 +28,8 @@ func (w *Wire) Scan(ctx context.Context, stream string, from jetstream.ConsumerC
 	return scan(ctx, consumer, limit, f)
 }
 
-// ScanAtLeader is Scan for an index, which must not learn from a replica that holds other messages than the stream's leader. Describe
-// the stream with [Wire.Info] first.
+// ScanAtLeader is like [Wire.Scan], but reads only from the stream's leader. Use it to build an index, because a
+// replica may hold different messages. Call [Wire.Info] first, so that the Wire knows which server leads the stream.
 func (w *Wire) ScanAtLeader(ctx context.Context, stream string, from jetstream.ConsumerConfig, limit int, f func(*Stored)) error {
 	for range leaderScanTries {
 		consumer, err := w.createScanConsumer(ctx, stream, from)
@@ -43,11 +45,11 @@ func (w *Wire) ScanAtLeader(ctx context.Context, stream string, from jetstream.C
 	return Explain(ErrUnavailable, "no consumer could be created on the server that leads stream %s", stream)
 }
 
-// createScanConsumer makes the consumer of a scan.
+// createScanConsumer creates a temporary consumer that delivers only headers, from the position and subjects in from.
 func (w *Wire) createScanConsumer(ctx context.Context, stream string, from jetstream.ConsumerConfig) (jetstream.Consumer, error) {
 	from.Description = "Fairlead reads headers"
 	from.AckPolicy, from.HeadersOnly, from.MemoryStorage, from.Replicas = jetstream.AckNonePolicy, true, true, 1
-	from.InactiveThreshold = 10 * time.Second // should this agent not come to delete it
+	from.InactiveThreshold = 10 * time.Second // in case this agent fails to delete it
 	consumer, err := w.JS.CreateConsumer(ctx, stream, from)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		return nil, fmt.Errorf("%w (%s)", ErrStreamMissing, stream)
@@ -58,13 +60,15 @@ func (w *Wire) createScanConsumer(ctx context.Context, stream string, from jetst
 	return consumer, nil
 }
 
-// deleteConsumer deletes a consumer, also when the context of its scan has ended.
+// deleteConsumer deletes a scan's consumer. It uses its own context, so it also works after the scan was cancelled.
 func (w *Wire) deleteConsumer(consumer jetstream.Consumer) {
 	ctx, cancel := context.WithTimeout(context.Background(), AnswerWait)
 	defer cancel()
 	_ = w.JS.DeleteConsumer(ctx, consumer.CachedInfo().Stream, consumer.CachedInfo().Name)
 }
 
+// scan fetches up to limit messages from consumer and passes them to f. It fails if a message is lost in transit, or if
+// the consumer stops before the end.
 func scan(ctx context.Context, consumer jetstream.Consumer, limit int, f func(*Stored)) error {
 	stream := consumer.CachedInfo().Stream
 	delivered := uint64(0)
@@ -85,7 +89,7 @@ func scan(ctx context.Context, consumer jetstream.Consumer, limit int, f func(*S
 			f(&Stored{Subject: m.Subject(), Seq: meta.Sequence.Stream, Header: m.Headers(), Time: meta.Timestamp})
 			limit--
 			if left = meta.NumPending; left == 0 {
-				return nil // what was removed meanwhile will not come
+				return nil // any other expected messages have been removed
 			}
 		}
 		if err := errors.Join(batch.Error(), ctx.Err()); err != nil {
@@ -98,8 +102,8 @@ func scan(ctx context.Context, consumer jetstream.Consumer, limit int, f func(*S
 	return nil
 }
 
-// Purge removes the messages of a stream before a sequence, or all if that is 0. A filter restricts it to some subjects. It returns how
-// many messages it removed.
+// Purge removes the messages of a stream whose sequence is lower than before, or all messages if before is 0. A
+// non-empty filter restricts the purge to matching subjects. It returns how many messages it removed.
 func (w *Wire) Purge(ctx context.Context, stream string, before uint64, filter string) (purged uint64, err error) {
 	var r struct {
 		Purged uint64 `json:"purged"`
@@ -111,7 +115,8 @@ func (w *Wire) Purge(ctx context.Context, stream string, before uint64, filter s
 	return r.Purged, err
 }
 
-// KeepNewest removes all messages under a filter but the newest ones, in one step, and returns how many it removed. keep is at least 1.
+// KeepNewest removes all but the newest keep messages that match filter, in one request. It returns how many messages
+// it removed. keep must be at least 1.
 func (w *Wire) KeepNewest(ctx context.Context, stream, filter string, keep int64) (purged uint64, err error) {
 	var r struct {
 		Purged uint64 `json:"purged"`

@@ -8,13 +8,14 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// firstStreamTimeout is how long the first try of a request about a stream waits for its answer. It is also the default of nats.go.
+// firstStreamTimeout is the timeout for the first try of a request in streamCall. It equals the default of nats.go.
 const firstStreamTimeout = 5 * time.Second
 
-// streamCall sends a request that reads, creates or updates a stream, all of which are safe to repeat.
+// streamCall runs call, which reads, creates or updates a stream and is therefore safe to repeat.
 //
-// A cluster drops these requests while it elects a leader, so the request is repeated until the deadline of ctx. Each try waits twice
-// as long as the one before, so that a slow server can answer too. Without a deadline there is one try.
+// A cluster drops these requests while it elects a leader, so streamCall retries until the deadline of ctx. Each try
+// has twice the timeout of the one before, so that a slow server can answer too. If ctx has no deadline, there is only
+// one try.
 func (w *Wire) streamCall(ctx context.Context, subject string, call func(context.Context) (jetstream.Stream, error)) (jetstream.Stream, error) {
 	_, bounded := ctx.Deadline()
 	for wait := firstStreamTimeout; ; wait *= 2 {

@@ -2,7 +2,8 @@ package wire
 
 import "github.com/nats-io/nats.go"
 
-// Subscription is a subscription that moves with its [Conn]. Its fields are guarded by that one's mutex.
+// Subscription is a subscription that is renewed when its [Conn] replaces the underlying connection. The Conn's mutex
+// guards its fields.
 type Subscription struct {
 	conn            *Conn
 	subject         string
@@ -11,13 +12,13 @@ type Subscription struct {
 	sub             *nats.Subscription
 }
 
-// Subscribe subscribes on the current connection only. It is for answers that are asked for again, with a new subscription, when they
-// do not come. Everything else uses [Conn.Listen].
+// Subscribe creates a subscription that ends when the connection is replaced. Use it only for replies that the caller
+// requests again, with a new subscription, if they do not arrive. Otherwise use [Conn.Listen].
 func (c *Conn) Subscribe(subject string, handler nats.MsgHandler) (*nats.Subscription, error) {
 	return c.Current().Subscribe(subject, handler)
 }
 
-// Listen calls handler with each message on a subject, also after the connection was replaced.
+// Listen calls handler for each message on subject. The subscription continues after the connection is replaced.
 func (c *Conn) Listen(subject string, handler nats.MsgHandler) (*Subscription, error) {
 	s := &Subscription{conn: c, subject: subject, handler: handler, messages: nats.DefaultSubPendingMsgsLimit, bytes: nats.DefaultSubPendingBytesLimit}
 	c.mu.Lock()
@@ -38,7 +39,7 @@ func (s *Subscription) openLocked(nc *nats.Conn) error {
 	return sub.SetPendingLimits(s.messages, s.bytes)
 }
 
-// SetPendingLimits bounds what may wait for the handler; -1 is no limit.
+// SetPendingLimits limits how many messages and bytes may be buffered for the handler. -1 means no limit.
 func (s *Subscription) SetPendingLimits(messages, bytes int) error {
 	s.conn.mu.Lock()
 	defer s.conn.mu.Unlock()
@@ -46,7 +47,7 @@ func (s *Subscription) SetPendingLimits(messages, bytes int) error {
 	return s.sub.SetPendingLimits(messages, bytes)
 }
 
-// Unsubscribe ends the subscription. Like that of nats.go, it tolerates nil.
+// Unsubscribe ends the subscription. As in nats.go, a nil receiver returns an error instead of panicking.
 func (s *Subscription) Unsubscribe() error {
 	if s == nil {
 		return nats.ErrBadSubscription
@@ -57,7 +58,7 @@ func (s *Subscription) Unsubscribe() error {
 	return s.sub.Unsubscribe()
 }
 
-// Drain ends the subscription once the handler has had what is on its way.
+// Drain ends the subscription after the handler has processed the messages that are already in transit.
 func (s *Subscription) Drain() error {
 	s.conn.mu.Lock()
 	defer s.conn.mu.Unlock()

@@ -11,20 +11,23 @@ import (
 // SubscriptionLimit names the setting that limits the subscriptions of a connection.
 const SubscriptionLimit = "max_subscriptions of the NATS server, account or user (subs in a JWT)"
 
-// ErrSubscriptionLimit says that NATS has refused a subscription because the connection has all that it may.
+// ErrSubscriptionLimit means that NATS refused a subscription because the connection has reached its subscription
+// limit.
 var ErrSubscriptionLimit = errors.New("NATS allows this agent no more subscriptions: raise " + SubscriptionLimit)
 
-// errorCallbackDelay is how long the connection's error callback may take to report a refusal that the client has read.
+// errorCallbackDelay is how long the connection's error callback may take to report an error that nats.go has received.
 const errorCallbackDelay = 100 * time.Millisecond
 
-// subscriptionRefusals records the subscriptions that the server has refused for their number. The server does not say which one it
-// refuses, and the client keeps it, so it stays silent until the next connection.
+// subscriptionRefusals counts the subscriptions that the server refused because of its subscription limit. The server
+// does not say which subscription it refused, and nats.go keeps it. That subscription receives nothing until the next
+// connection.
 type subscriptionRefusals struct {
 	total         atomic.Uint64
-	onCurrentConn atomic.Bool // on the present connection
+	onCurrentConn atomic.Bool // a refusal has happened since the last disconnect
 }
 
-// NoteSubscriptionLimit takes an error of the connection, and reports whether it refuses a subscription for their number.
+// NoteSubscriptionLimit reports whether err, an asynchronous error of the connection, says that the subscription limit
+// was exceeded. If so, it records the refusal.
 func (w *Wire) NoteSubscriptionLimit(err error) bool {
 	if !errors.Is(err, nats.ErrMaxSubscriptionsExceeded) {
 		return false
@@ -34,7 +37,8 @@ func (w *Wire) NoteSubscriptionLimit(err error) bool {
 	return true
 }
 
-// SubscriptionWarning returns a sentence if the server has refused a subscription on the present connection, and "" otherwise.
+// SubscriptionWarning returns a warning for the operator if the server has refused a subscription on the current
+// connection. Otherwise it returns "".
 func (w *Wire) SubscriptionWarning() string {
 	if !w.refusedSubs.onCurrentConn.Load() {
 		return ""
@@ -43,8 +47,9 @@ func (w *Wire) SubscriptionWarning() string {
 		", then restart the agent. To see how many subscriptions the queues need, run fairlead validate --connect"
 }
 
-// WatchSubscriptions begins to watch for refused subscriptions. Subscribe, flush the connection, and then call refused: it reports
-// whether the server has refused any subscription meanwhile. It blocks briefly if the server has refused one before.
+// WatchSubscriptions returns a function that reports whether the server has refused a subscription since this call.
+// Subscribe and flush the connection before you call that function. It blocks briefly if the server had already refused
+// a subscription earlier.
 func (w *Wire) WatchSubscriptions() (refused func() bool) {
 	nc := w.NC.Current()
 	atLimit := func() bool { return errors.Is(nc.LastError(), nats.ErrMaxSubscriptionsExceeded) }
@@ -53,7 +58,8 @@ func (w *Wire) WatchSubscriptions() (refused func() bool) {
 		if !wasAtLimit || !atLimit() {
 			return atLimit()
 		}
-		// Each refusal is the same error value, so only the callback can tell a new one from the last.
+		// Every refusal is the same error value, so only the callback's counter can tell a new refusal from the
+		// previous one.
 		for end := time.Now().Add(errorCallbackDelay); w.refusedSubs.total.Load() == before && time.Now().Before(end); {
 			time.Sleep(errorCallbackDelay / 20)
 		}

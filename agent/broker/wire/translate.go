@@ -9,7 +9,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// Translate converts the errors of nats.go into this package's.
+// Translate converts timeouts and the connection errors of nats.go into errors that match [ErrUnavailable]. It returns
+// other errors unchanged.
 func Translate(err error) error {
 	switch {
 	case err == nil:
@@ -17,7 +18,7 @@ func Translate(err error) error {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, jetstream.ErrJetStreamNotEnabled):
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	case errors.Is(err, nats.ErrReconnectBufExceeded):
-		return ErrUnavailable // nats.go's way to say that it is not connected
+		return ErrUnavailable // nats.go returns this while it is disconnected
 	case isConnectionError(err):
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
@@ -36,7 +37,8 @@ func isConnectionError(err error) bool {
 	return false
 }
 
-// Making is Translate for requests that create or change a stream: if nobody answers those, there is no JetStream.
+// Making is like [Translate], for the error of a request that creates or updates a stream. If such a request has no
+// responders, JetStream is not enabled, so Making returns [ErrNoJetStream].
 func Making(err error) error {
 	if errors.Is(err, nats.ErrNoResponders) || errors.Is(err, jetstream.ErrJetStreamNotEnabled) {
 		return ErrNoJetStream

@@ -14,35 +14,37 @@ import (
 )
 
 const (
-	// maxDeletesInFlight bounds the deletes that this agent has under way: the server shares few workers and one
-	// queue among all clients, and drops the whole queue when it overflows.
+	// maxDeletesInFlight limits this agent's concurrent deletes. The server shares a few workers and one request queue
+	// among all clients, and drops the whole queue when it overflows.
 	maxDeletesInFlight = 192
-	// maxPublishesInFlight bounds stored-but-not-confirmed publishes.
+	// maxPublishesInFlight limits the publishes that are sent but not yet confirmed.
 	maxPublishesInFlight = 4096
-	// AnswerWait is how long one try of a small request may take.
+	// AnswerWait is the timeout for one try of a small request.
 	AnswerWait = 2 * time.Second
 	// MarkerAge is how long the bucket keeps the marker of a deleted or expired record.
 	MarkerAge = 5 * time.Minute
-	// minBytesPerSecond is the slowest link over which large messages get through, in bytes a second.
+	// minBytesPerSecond is the speed of the slowest link over which large messages still arrive before their timeout.
 	minBytesPerSecond = 1 << 20
 )
 
-// Wait is how long one try of a request may take that carries a payload of so many bytes, or asks for one: a second, and one more
-// for each MiB, but never less than [AnswerWait], which is that of all usual messages: when a server of a cluster dies, its
-// requests are tried again after that time, and work goes on. What takes longer would never be done, however often it is tried.
+// Wait returns the timeout for one try of a request that sends or fetches a payload of the given size. The timeout is
+// one second plus one second per MiB, and at least [AnswerWait].
+//
+// Ordinary messages get the short minimum, so that their requests are retried soon after a server of a cluster dies.
+// Large messages need more time, or every try would time out.
 func Wait(bytes int64) time.Duration {
 	return max(AnswerWait, time.Second+time.Duration(float64(bytes)/minBytesPerSecond*float64(time.Second)))
 }
 
-// Wire is one agent's line to JetStream. Its exported fields do not change. It is safe for several goroutines.
+// Wire is one agent's client for JetStream. Its exported fields never change. It is safe for concurrent use.
 type Wire struct {
 	NC *Conn
 	JS JetStream
-	// Writes is for what is stored, and for acknowledgements that are confirmed: 4,096 at a time.
+	// Writes sends the publishes and acknowledgements that JetStream confirms. Up to 4,096 are in flight.
 	Writes *Requester
 
-	deleteSlots   chan struct{} // holds one for each delete under way
-	overwriteSlot chan struct{} // holds one while a message is being overwritten
+	deleteSlots   chan struct{} // a semaphore for the deletes in flight
+	overwriteSlot chan struct{} // a semaphore that allows one overwrite at a time
 	permissionFor func(rights.Direction, string) rights.Permission
 
 	locations locationCache
@@ -51,19 +53,20 @@ type Wire struct {
 	refusedSubs subscriptionRefusals
 
 	mu           sync.Mutex
-	denials      []denial                  // what the server has refused this identity
-	pendingCalls map[*pendingCall]struct{} // calls that end when they are refused
+	denials      []denial                  // the permissions that the server has denied
+	pendingCalls map[*pendingCall]struct{} // the calls to cancel if their subject is denied
 
-	optional map[optionalRight]int // requests under way that may be refused; guarded by mu
+	optional map[optionalRight]int // counts the calls that tolerate a denial; guarded by mu
 }
 
-// New returns the line over a connection, which need not stand yet and stays the caller's. wanted says what is to be allowed for a
-// subject that the server refuses; it is asked from the connection's callbacks.
+// New returns a Wire that uses nc. The connection need not be established yet, and the caller still owns it.
+// permissionFor returns the permission that an operator must grant for a denied subject. It is called from the
+// connection's callbacks.
 func New(nc *nats.Conn, permissionFor func(rights.Direction, string) rights.Permission) (*Wire, error) {
 	return NewInDomain(nc, "", permissionFor)
 }
 
-// NewInDomain is New for the JetStream of a domain.
+// NewInDomain is like [New], but addresses the JetStream of the given domain.
 func NewInDomain(nc *nats.Conn, domain names.Domain, permissionFor func(rights.Direction, string) rights.Permission) (*Wire, error) {
 	conn, err := newConn(nc, domain)
 	if err != nil {
@@ -77,10 +80,11 @@ func NewInDomain(nc *nats.Conn, domain names.Domain, permissionFor func(rights.D
 	return w, nil
 }
 
-// Connected reports whether the connection stands now.
+// Connected reports whether the agent is connected to NATS now.
 func (w *Wire) Connected() bool { return w.NC.IsConnected() }
 
-// MaxPayload returns the size of the largest message, headers included, that the server takes, in bytes.
+// MaxPayload returns the size in bytes of the largest message that the server accepts, including headers. It returns
+// math.MaxInt64 until a server has announced its limit.
 func (w *Wire) MaxPayload() int64 {
 	if n := w.NC.MaxPayload(); n > 0 {
 		return n
@@ -88,7 +92,8 @@ func (w *Wire) MaxPayload() int64 {
 	return math.MaxInt64
 }
 
-// Disconnected gives up all writes in flight: whether one was carried out is unknown. It is called when the connection is gone.
+// Disconnected fails all pending writes. Those that were in flight get [ErrOutcomeUnknown]. Call it when the connection
+// is lost.
 func (w *Wire) Disconnected() {
 	w.refusedSubs.onCurrentConn.Store(false) // the next connection sends all subscriptions again
 	w.Writes.failAll()
@@ -97,8 +102,9 @@ func (w *Wire) Disconnected() {
 // Close fails all writes, and refuses later ones. It can be called twice. The caller closes the connection.
 func (w *Wire) Close() { w.Writes.close() }
 
-// ReconnectDelay is the back-off between tries: 50 ms, doubled up to 1 s, with a quarter of jitter either way. Longer ones
-// would be felt: nobody works on an ordered queue between the server's return and the first agent's.
+// ReconnectDelay returns the backoff before the given try. It starts at 50 ms and doubles up to 1 s, with 25% jitter
+// either way. The cap is low because an ordered queue makes no progress after an outage until the first agent has
+// reconnected.
 func ReconnectDelay(try int) time.Duration {
 	d := 50 * time.Millisecond << min(try, 7)
 	d = min(d, time.Second)

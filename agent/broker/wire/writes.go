@@ -9,10 +9,11 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// Fits reports whether the server takes a message. Its limit counts headers and payload, and not the subject.
+// Fits reports whether m is within the server's max_payload. That limit counts the headers and the payload, but not the
+// subject.
 func (w *Wire) Fits(m *nats.Msg) bool { return int64(Size(m)) <= w.MaxPayload() }
 
-// Size returns the bytes that headers and payload take on the wire, without encoding them.
+// Size returns the encoded size of m's headers and payload, in bytes. It computes the size without encoding them.
 func Size(m *nats.Msg) int {
 	size := len(m.Data)
 	if len(m.Header) > 0 {
@@ -26,7 +27,7 @@ func Size(m *nats.Msg) int {
 	return size
 }
 
-// CheckSize returns an error that wraps [ErrTooLarge] unless the server takes a message with some bytes to spare.
+// CheckSize returns an error that wraps [ErrTooLarge] if m plus headroom bytes exceeds the server's max_payload.
 func (w *Wire) CheckSize(m *nats.Msg, headroom int) error {
 	if size, limit := int64(Size(m)+headroom), w.MaxPayload(); size > limit {
 		return fmt.Errorf("%w: the payload has %d bytes, or %d with the headers, but the limit is %d", ErrTooLarge, len(m.Data), size, limit)
@@ -34,7 +35,8 @@ func (w *Wire) CheckSize(m *nats.Msg, headroom int) error {
 	return nil
 }
 
-// Write writes m once. done is called once, and must not block.
+// Write publishes m to JetStream without retrying, and passes the ack or the error to done. done is called once, and
+// must not block.
 func (w *Wire) Write(m *nats.Msg, done func(PubAck, error)) {
 	if err := w.CheckSize(m, 0); err != nil {
 		done(PubAck{}, err)
@@ -50,26 +52,30 @@ func (w *Wire) Write(m *nats.Msg, done func(PubAck, error)) {
 	})
 }
 
-// Store writes m, which must carry an id, and repeats that while its outcome is unknown: as long as the stream remembers the id, which is
-// for a window, or, when that is 0, for longer than any repetition takes. done is called once, and must not block.
+// Store publishes m to JetStream, and tries up to three times while the outcome is unknown. m must carry an id, so that
+// the stream drops a repeated write. window is how long the stream remembers ids, and Store retries only within it. A
+// window of 0 means that the stream remembers ids for longer than all tries take. done is called once, and must not
+// block.
 func (w *Wire) Store(m *nats.Msg, window time.Duration, done func(PubAck, error)) {
 	s := &retryingWrite{wire: w, first: nats.Msg{Subject: m.Subject, Header: m.Header, Data: m.Data}, done: done}
-	if window > 0 { // the last try has to arrive within it
+	if window > 0 { // the last try must arrive within the window
 		s.retryUntil = time.Now().Add(window - Wait(int64(len(m.Data))))
 	}
 	w.Write(&s.first, s.handleResult)
 }
 
-// retryingWrite is a message that [Wire.Store] writes. Each try has a copy: the requester sets its reply, and an earlier try may still be on its way.
+// retryingWrite is the state of one call of [Wire.Store]. Each try sends its own copy of the message, because the
+// Requester sets the reply subject and an earlier try may still be in flight.
 type retryingWrite struct {
 	wire         *Wire
 	first        nats.Msg
-	retryUntil   time.Time // for further tries; the zero time is no limit
+	retryUntil   time.Time // the zero time means no limit
 	unknownTries int       // tries whose outcome is unknown
 	done         func(PubAck, error)
 }
 
-// handleResult takes the outcome of a try.
+// handleResult receives the result of one try. It retries if the outcome is unknown and the limits allow it. Otherwise
+// it calls done.
 func (s *retryingWrite) handleResult(ack PubAck, err error) {
 	if errors.Is(err, ErrOutcomeUnknown) {
 		if s.unknownTries++; s.unknownTries < maxTries && (s.retryUntil.IsZero() || time.Now().Before(s.retryUntil)) && s.wire.Connected() {
@@ -77,7 +83,7 @@ func (s *retryingWrite) handleResult(ack PubAck, err error) {
 			return
 		}
 	}
-	// Not being able to repeat a write does not say that the first one failed.
+	// A failed retry does not prove that the earlier try failed too.
 	if s.unknownTries > 0 && errors.Is(err, ErrUnavailable) {
 		err = ErrOutcomeUnknown
 	}
@@ -85,7 +91,8 @@ func (s *retryingWrite) handleResult(ack PubAck, err error) {
 	s.done(ack, err)
 }
 
-// Await starts something that calls done once with its outcome, and waits for that. When ctx ends before, it is unknown.
+// Await turns a callback-style call into a blocking one. It calls start, and returns the values that start passes to
+// done, which must be called once. If ctx ends first, the error wraps [ErrOutcomeUnknown].
 func Await[T any](ctx context.Context, start func(done func(T, error))) (T, error) {
 	type outcome struct {
 		value T

@@ -15,32 +15,32 @@ import (
 )
 
 const (
-	// cursorMinMessages is how many a read has to bring for the next one to get a cursor.
+	// cursorMinMessages is how many messages a read must return for the next read to use a cursor.
 	cursorMinMessages = 256
-	// cursorTimeout is how long a read with a cursor may take. What it has not brought by then is read by its sequence.
+	// cursorTimeout limits a read through a cursor. Messages that have not arrived by then are read by sequence.
 	cursorTimeout = time.Second
-	// cursorRetryPause is how long no cursor is tried after the server gave no consumer: this agent may not have the right, or a cluster may be
-	// electing who makes them.
+	// cursorRetryPause is how long no cursor is tried after creating a consumer has failed. The agent may lack the
+	// permission, or the cluster may be electing the meta leader, which creates consumers.
 	cursorRetryPause = time.Minute
-	// cursorIdleTimeout is how long the server keeps one that nobody uses.
+	// cursorIdleTimeout is how long the server keeps the consumer of an unused cursor.
 	cursorIdleTimeout = 10 * time.Second
 )
 
-// cursor goes through many messages: a consumer without acks. Each costs the server a third of a read by sequence, and other requests
-// of this agent need not wait for it. What it says of the end of the stream is not relied on: that it learns a moment later. Its fields
-// are guarded by the world's lock.
+// cursor is a JetStream consumer without acks that serves consecutive large reads of one subject filter. A message read
+// this way costs the server a third of a direct read, and does not delay this agent's other requests. The consumer
+// learns of new messages a moment late, so it cannot prove that the stream has ended. World.mu guards the fields.
 type cursor struct {
 	filter   string
-	next     uint64 // the message where it goes on
-	readID   uint64 // the number of the read that it is used for; 0 is none
+	next     uint64 // the sequence at which the next read starts
+	readID   uint64 // the read that is using the cursor; 0 if none is
 	received uint64 // how many messages its consumer has delivered
 	inbox    string
 	sub      *nats.Subscription // nil until there is a consumer
 	consumer string
 }
 
-// claimCursorLocked returns the cursor that stands where a read begins, or nil. Small reads, and others of the same filter, leave it alone. The
-// world's lock is held.
+// claimCursorLocked returns the cursor that is positioned at the start of r, and assigns it to the current read. It
+// returns nil if r is small, or if the filter has no free cursor. It drops a free cursor that is positioned elsewhere.
 func (w *World) claimCursorLocked(r queue.Read) *cursor {
 	c := w.cursors[r.Filter]
 	if c == nil || c.readID > 0 || r.Max < cursorMinMessages {
@@ -54,7 +54,8 @@ func (w *World) claimCursorLocked(r queue.Read) *cursor {
 	return c
 }
 
-// advanceCursor has the next read go on where this one ended, if it brought all that it was asked for.
+// advanceCursor updates the cursor of x's filter after the read x has ended. If x was large and returned all requested
+// messages, it positions a cursor where x ended, for the next read. If x returned fewer, it drops x's cursor.
 func (w *World) advanceCursor(x *pendingRead) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -68,7 +69,7 @@ func (w *World) advanceCursor(x *pendingRead) {
 	}
 }
 
-// dropCursorLocked ends a cursor. The world's lock is held.
+// dropCursorLocked forgets a cursor, and deletes its consumer in the background.
 func (w *World) dropCursorLocked(c *cursor) {
 	if w.cursors[c.filter] == c {
 		delete(w.cursors, c.filter)
@@ -80,11 +81,12 @@ func (w *World) dropCursorLocked(c *cursor) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), wire.AnswerWait)
 		defer cancel()
-		_ = w.Wire.JS.DeleteConsumer(ctx, w.Names.Stream(w.name), c.consumer) // else it goes by itself
+		_ = w.Wire.JS.DeleteConsumer(ctx, w.Names.Stream(w.name), c.consumer) // if this fails, the consumer expires
 	}()
 }
 
-// pullFromCursor asks a cursor for messages.
+// pullFromCursor requests the messages of r from the cursor's consumer, which it creates if necessary. id identifies
+// the read.
 func (w *World) pullFromCursor(c *cursor, id uint64, r queue.Read) {
 	err := w.ensureConsumer(c, r)
 	if err == nil {
@@ -96,7 +98,7 @@ func (w *World) pullFromCursor(c *cursor, id uint64, r queue.Read) {
 	}
 }
 
-// ensureConsumer makes the consumer of a cursor, if it has none.
+// ensureConsumer creates the cursor's consumer and subscribes to its messages, unless the cursor already has one.
 func (w *World) ensureConsumer(c *cursor, r queue.Read) error {
 	if c.consumer != "" {
 		return nil
@@ -116,17 +118,18 @@ func (w *World) ensureConsumer(c *cursor, r queue.Read) error {
 	if err != nil {
 		return err
 	}
-	_ = sub.SetPendingLimits(-1, -1) // bounded by what is asked for
+	_ = sub.SetPendingLimits(-1, -1) // the size of each read bounds the buffer
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	c.inbox, c.sub, c.consumer = inbox, sub, consumer.CachedInfo().Name
-	if w.cursors[c.filter] != c { // given up meanwhile
+	if w.cursors[c.filter] != c { // the cursor was dropped meanwhile
 		w.dropCursorLocked(c)
 	}
 	return nil
 }
 
-// handleCursorMessage takes a message from a cursor, or the end of them.
+// handleCursorMessage adds a message from the cursor's consumer to the current read. It ends the read when the read is
+// full, when a status message ends the pull, or when a message was lost.
 func (w *World) handleCursorMessage(c *cursor, m *nats.Msg) {
 	if id, isStatus := strings.CutPrefix(m.Subject, c.inbox); isStatus {
 		if n, err := strconv.ParseUint(id, 36, 64); err == nil {
@@ -143,7 +146,7 @@ func (w *World) handleCursorMessage(c *cursor, m *nats.Msg) {
 	c.received++
 	lost := meta.Sequence.Consumer != c.received
 	w.mu.Unlock()
-	if lost { // on the way: what follows the gap is of no use
+	if lost { // in transit, so the messages after the gap are useless
 		w.finishCursorRead(id)
 		return
 	}
@@ -153,7 +156,8 @@ func (w *World) handleCursorMessage(c *cursor, m *nats.Msg) {
 	}
 }
 
-// finishCursorRead ends a read whose cursor brings no more. If it brought nothing, the messages are read by their sequence.
+// finishCursorRead ends the read id when its cursor delivers no more messages. If the cursor delivered none at all, it
+// drops the cursor and restarts the read without it.
 func (w *World) finishCursorRead(id uint64) {
 	w.mu.Lock()
 	x := w.openReads[id]

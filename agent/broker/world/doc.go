@@ -1,19 +1,22 @@
-// Package world is what a member of a queue has around it: the other agents, the time, and the queue's streams. It implements
-// [leader.World] on NATS, so that package leader needs to know none of that, and a simulation can stand in for it.
+// Package world implements [leader.World] on NATS. A world is the environment of a queue's member, which is one agent's
+// participant in that queue: the other agents, the clock and the queue's streams. Package leader therefore needs to
+// know nothing about NATS, and a simulation can replace this package.
 //
-//	member ──Ask──> fl.lead.<queue> ──> leader          journal.go   records: one behind the other, or refused
-//	       <─answers, work─ inbox                       stream.go    messages: read, listed, removed
-//	                                                    packet.go    what agents say to each other
+//	member ──Ask──> fl.lead.<queue> ──> leader          journal.go   appends and reads journal records
+//	       <─answers, wake-ups─ inbox                   stream.go    lists and removes the queue's messages
+//	                                                    packet.go    encodes requests and answers
 //
 // # Guarantees
 //
-//   - Functions of the member are called on its loop, one after the other, and never after [World.Close].
+//   - The member's callbacks run on its event loop, one at a time, and never after [World.Close].
 //   - No method waits for the network.
-//   - A record is written behind the one that it names, or not at all.
-//   - What is said not to exist was asked of the stream's leader, not of a replica that may be behind, and the stream's counts agree.
-//   - What a replica says exists was compared with the stream's leader.
+//   - A journal record is written directly after the record that the caller names, or not at all.
+//   - A message is reported as absent only if the stream's leader says so and the stream's counts agree. A replica may
+//     lag, so its answer is not enough.
+//   - Messages that were read from a replica are verified against the stream's leader.
 //
 // # Non-guarantees
 //
-//   - The leader's notices of new messages can be lost. It looks for itself once a second.
+//   - The notices that tell the queue's leader about new messages can be lost. The leader therefore also polls the
+//     stream once a second.
 package world

@@ -10,17 +10,18 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// extras extend the rows of a packet, whose binary layout is fixed. They travel in the JSON of their part, where older agents skip them.
-// Plain acks and first attempts have none.
+// extras holds fields of requests and answers that the fixed binary rows of a packet have no place for. They are sent
+// in the JSON section, where older agents ignore them. Plain acks and first attempts need none.
 type extras struct {
 	Accepts queue.Accepts `json:"x_accepts,omitempty"`
 	Settle  []settleExtra `json:"x_settle,omitempty"`
 	Taken   []takenExtra  `json:"x_taken,omitempty"`
 }
 
+// settleExtra holds the additional fields of the settlement at index Row of a request.
 type settleExtra struct {
 	Row        uint          `json:"row"`
-	Result     queue.Result  `json:"result,omitempty"` // if the row has a substitute
+	Result     queue.Result  `json:"result,omitempty"` // the real result, if the row holds a substitute
 	WholeKey   bool          `json:"key,omitempty"`
 	WholeQueue bool          `json:"queue,omitempty"`
 	Cost       *int64        `json:"cost,omitempty"`
@@ -32,6 +33,7 @@ type settleExtra struct {
 	OutputDropped bool   `json:"dropped,omitempty"`
 }
 
+// takenExtra holds the additional fields of the delivered job at index Row of an answer.
 type takenExtra struct {
 	Row       uint              `json:"row"`
 	Snoozes   int               `json:"snoozes,omitempty"`
@@ -40,7 +42,8 @@ type takenExtra struct {
 	Isolation journal.Isolation `json:"isolation,omitempty"`
 }
 
-// compatibleResult returns the closest result that every leader understands. An older one would confirm an unknown result and do nothing.
+// compatibleResult maps a settlement's result to the closest result that leaders of all versions understand. An older
+// leader would confirm an unknown result without acting on it.
 func compatibleResult(r queue.Result) queue.Result {
 	if r == queue.Snooze || r == queue.TimedOut {
 		return queue.Nack
@@ -48,7 +51,7 @@ func compatibleResult(r queue.Result) queue.Result {
 	return r
 }
 
-// requestJSON returns the JSON of a request with its extras.
+// requestJSON encodes the JSON section of a request, including the extra fields that its binary rows cannot hold.
 func requestJSON(r *leader.Request) []byte {
 	var x extras
 	if r.Take != nil {
@@ -72,7 +75,7 @@ func requestJSON(r *leader.Request) []byte {
 	return text
 }
 
-// answerJSON returns the JSON of an answer with its extras.
+// answerJSON encodes the JSON section of an answer, including the extra fields that its binary rows cannot hold.
 func answerJSON(a *leader.Answer) []byte {
 	var x extras
 	for i := range a.Taken {
@@ -87,7 +90,8 @@ func answerJSON(a *leader.Answer) []byte {
 	return text
 }
 
-// readExtras completes a request or an answer whose rows have been read.
+// readExtras decodes the extra fields in the JSON text, and copies them into body. body is a request or an answer whose
+// binary rows are already decoded.
 func readExtras(text []byte, body any) error {
 	if !bytes.Contains(text, []byte(`"x_`)) {
 		return nil

@@ -12,24 +12,27 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// A packet beyond the server's max_payload, such as a long list for an operator, travels in fragments. Each is the mark, a random
-// number that names the packet, its own offset, the packet's size, and its bytes. Takes, settlements and beats are bounded so that they
-// need none, because older agents refuse them.
+// A packet that exceeds the server's max_payload, such as a long list for an operator, is sent in fragments. Each
+// fragment consists of fragmentMark, a random id of the packet, the fragment's offset, the packet's size and the data.
+// Requests for jobs, settlements and heartbeats are kept small enough to need no fragments, because older agents reject
+// fragments.
 const (
-	fragmentMark   = "\x00\x01!" // request 0 with invalid JSON: no packet begins so
+	fragmentMark   = "\x00\x01!" // request 0 with invalid JSON, which starts no valid packet
 	fragmentHeader = len(fragmentMark) + 3*binary.MaxVarintLen64
 	// fragmentTimeout is how long an incomplete packet is kept.
 	fragmentTimeout = 5 * time.Second
 )
 
-// publish sends one encoded packet. Errors need no handling: an agent that hears nothing asks again.
+// publish sends the encoded packet data to p's subject, in fragments if necessary. It ignores errors, because an agent
+// that gets no answer repeats its request.
 func (w *World) publish(p *packet, data []byte) {
 	for _, piece := range splitIntoFragments(data, w.MaxPayload()) {
 		_ = w.Wire.NC.PublishMsg(&nats.Msg{Subject: p.subject, Reply: p.reply, Data: piece})
 	}
 }
 
-// splitIntoFragments returns the messages that carry a packet.
+// splitIntoFragments splits an encoded packet into NATS payloads of at most limit bytes. A packet that already fits is
+// returned unchanged, as the only piece.
 func splitIntoFragments(data []byte, limit int) (pieces [][]byte) {
 	if len(data) <= limit {
 		return [][]byte{data}
@@ -45,7 +48,7 @@ func splitIntoFragments(data []byte, limit int) (pieces [][]byte) {
 	return pieces
 }
 
-// reassembler are the packets that have arrived in part. It is safe for several goroutines.
+// reassembler rebuilds packets from their fragments. It is safe for concurrent use.
 type reassembler struct {
 	mu      sync.Mutex
 	partial map[uint64]partialPacket
@@ -56,7 +59,9 @@ type partialPacket struct {
 	at   time.Time
 }
 
-// join returns the packet that a message is or completes, or else nil. NATS keeps the order, so a gap means that the packet is lost.
+// join processes one received NATS payload. It returns the whole packet if the payload is unfragmented or is the last
+// fragment, and nil otherwise. NATS keeps messages in order, so a gap means that a fragment was lost, and join discards
+// the packet.
 func (f *reassembler) join(message []byte, now time.Time) []byte {
 	rest, ok := bytes.CutPrefix(message, []byte(fragmentMark))
 	if !ok {

@@ -14,7 +14,8 @@ import (
 	"github.com/fairlead/fairlead/agent/leader"
 )
 
-// Append implements leader.World.
+// Append implements [leader.World]. It writes record to the journal if the journal's last record has the sequence last,
+// and passes the new sequence to done.
 func (w *World) Append(last uint64, record []byte, done func(uint64, error)) {
 	m := &nats.Msg{Subject: w.Names.JournalSubject(w.name), Data: append([]byte(nil), record...), Header: wire.ExpectLast(last)}
 	if !w.Wire.Fits(m) {
@@ -47,7 +48,8 @@ func (w *World) Append(last uint64, record []byte, done func(uint64, error)) {
 	})
 }
 
-// classifyStoreError tells the limits of a stream from a failing disk: only the description differs.
+// classifyStoreError converts JetStream's error 10077 into leader.ErrAtLimit for a stream limit, or leader.ErrNoRoom
+// for a failing disk. Only the description tells the two apart.
 func classifyStoreError(description string) error {
 	kind := leader.ErrNoRoom
 	if strings.HasPrefix(description, "maximum ") {
@@ -56,12 +58,14 @@ func classifyStoreError(description string) error {
 	return fmt.Errorf("%w (%s)", kind, description)
 }
 
-// Last implements leader.World.
+// Last implements [leader.World]. It passes the journal's last record and its sequence to done, or nil if the journal
+// is empty.
 func (w *World) Last(done func([]byte, uint64, error)) {
 	w.getMessage(w.Names.Journal(w.name), wire.Look{Last: w.Names.JournalSubject(w.name)}, func(s *wire.Stored, err error) { passRecord(s, err, done) })
 }
 
-// Next implements leader.World.
+// Next implements [leader.World]. It passes done the first journal record whose sequence is above after, or nil if
+// there is none.
 func (w *World) Next(after uint64, done func([]byte, uint64, error)) {
 	w.getMessage(w.Names.Journal(w.name), wire.Look{Seq: after + 1, Filter: w.Names.JournalSubject(w.name)}, func(s *wire.Stored, err error) { passRecord(s, err, done) })
 }
@@ -74,10 +78,11 @@ func passRecord(s *wire.Stored, err error, done func([]byte, uint64, error)) {
 	done(s.Data, s.Seq, err)
 }
 
-// recordReadConcurrency is how many records are read at the same time. Each can have half a megabyte.
+// recordReadConcurrency is how many journal records are read in parallel. Each can be half a megabyte.
 const recordReadConcurrency = 64
 
-// Records implements leader.World.
+// Records implements [leader.World]. It reads a batch of consecutive journal records between the sequences from and to.
+// If the record at from is gone, it reads only the next one that exists.
 func (w *World) Records(from, to uint64, done func([]leader.Raw, error)) {
 	var records []leader.Raw
 	w.runInBackground(func(err error) { done(records, streamError(err)) }, func(ctx context.Context) (err error) {
@@ -95,7 +100,8 @@ func (w *World) Records(from, to uint64, done func([]leader.Raw, error)) {
 	})
 }
 
-// readConsecutiveRecords reads records up to the first one that is missing.
+// readConsecutiveRecords reads up to recordReadConcurrency journal records in parallel, between the sequences from and
+// to. It returns the records before the first missing one.
 func (w *World) readConsecutiveRecords(ctx context.Context, from, to uint64) (records []leader.Raw, err error) {
 	list := make([]*wire.Stored, min(to-from+1, recordReadConcurrency))
 	errs := make([]error, len(list))
@@ -113,7 +119,7 @@ func (w *World) readConsecutiveRecords(ctx context.Context, from, to uint64) (re
 	return records, nil
 }
 
-// Trim implements leader.World.
+// Trim implements [leader.World]. It purges the journal records whose sequence is lower than before.
 func (w *World) Trim(before uint64, done func(error)) {
 	w.runInBackground(done, func(ctx context.Context) error {
 		_, err := w.Wire.Purge(ctx, w.Names.Journal(w.name), before, "")
@@ -121,7 +127,8 @@ func (w *World) Trim(before uint64, done func(error)) {
 	})
 }
 
-// MakeJournal implements leader.World.
+// MakeJournal implements [leader.World]. It creates the journal's stream if that is missing, unless the agent runs with
+// --no-setup.
 func (w *World) MakeJournal(done func(error)) {
 	w.runInBackground(done, func(ctx context.Context) error {
 		if w.Streams.Fixed {
@@ -131,7 +138,8 @@ func (w *World) MakeJournal(done func(error)) {
 	})
 }
 
-// runInBackground runs a function that waits for the server, and then calls done on the member's goroutine.
+// runInBackground runs the blocking function do on a new goroutine, with a timeout. It then calls done with the result
+// on the event loop.
 func (w *World) runInBackground(done func(error), do func(context.Context) error) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), readTimeout)

@@ -14,14 +14,15 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// toQueueMessage converts a stored message into one of the queue, with the stored one as its content.
+// toQueueMessage converts a stored message into a queue.Message that includes the headers and payload as its Content.
 func (w *World) toQueueMessage(s *wire.Stored) *queue.Message {
 	q := w.Parse(s)
 	q.Content = &nats.Msg{Subject: s.Subject, Header: s.Header, Data: s.Data}
 	return q
 }
 
-// parseNotice converts the notice of a new message. It has its content only if this agent has just published it.
+// parseNotice converts JetStream's headers-only notice of a new message into a queue.Message. The result has Content
+// only if this agent has just published the message and still has its payload cached.
 func (w *World) parseNotice(subject string, h nats.Header) *queue.Message {
 	at := markOf(h)
 	s := &wire.Stored{Subject: subject, Seq: at.Seq, Time: at.At, Header: h}
@@ -35,7 +36,8 @@ func (w *World) parseNotice(subject string, h nats.Header) *queue.Message {
 	return m
 }
 
-// Parse returns a stored message as the queue sees it, without its content. It is safe for several goroutines.
+// Parse converts a stored message into the metadata that the queue schedules by. It leaves Content nil. It is safe for
+// concurrent use.
 func (w *World) Parse(s *wire.Stored) *queue.Message {
 	header, own := measureHeaders(s.Header)
 	q := &queue.Message{
@@ -52,23 +54,24 @@ func (w *World) Parse(s *wire.Stored) *queue.Message {
 	}
 	w.warnIfKeyFromIgnored(&def, q, s.Header)
 	if ttl := def.TTL; ttl > 0 && q.Expires.IsZero() {
-		q.Expires, q.ByQueue = s.Time.Add(ttl), true // of a raw publisher, or from before the queue had a TTL
+		q.Expires, q.ByQueue = s.Time.Add(ttl), true // from a plain NATS publisher, or older than the queue's TTL
 	}
 	return q
 }
 
-// applyFields copies what a message's headers say into the queue's view of it. The agent that delivers it warns of unusable values.
+// applyFields copies the parsed headers f into the queue's message q. It does not warn about invalid values, because
+// the agent that delivers the job does.
 func applyFields(q *queue.Message, f *headers.Fields) {
 	q.ID, q.Kind, q.StandIn, q.Delayed = f.ID, f.Kind, f.StandIn, f.Delayed
 	q.Lock, q.LockLimit = f.Lock, f.LockLimit
 	q.Weight, q.Cost, q.Timeout, q.Plan = f.Weight, f.Cost, f.Timeout, f.Plan
 	q.Published, q.Expires, q.Replaces = f.PublishedAt, f.ExpiresAt, delays.ParseReplacement(f.Replacement)
-	if q.StandIn != "" { // it is no job of its id
+	if q.StandIn != "" { // a stand-in only reserves the id for a delayed job
 		q.ID = ""
 	}
 }
 
-// measureHeaders returns about how many bytes headers take, and whether any of them is a Fairlead-* one.
+// measureHeaders returns the approximate encoded size of h. own reports whether h has any Fairlead-* header.
 func measureHeaders(h nats.Header) (size int, own bool) {
 	for name, values := range h {
 		own = own || headers.IsOwn(name)
@@ -79,7 +82,8 @@ func measureHeaders(h nats.Header) (size int, own bool) {
 	return size, own
 }
 
-// payloadSize is the size of a message's payload, which a notice only names.
+// payloadSize returns the size of a message's payload. For a headers-only notice, it takes the size from the
+// Nats-Msg-Size header.
 func payloadSize(s *wire.Stored) int {
 	if len(s.Data) > 0 {
 		return len(s.Data)

@@ -14,24 +14,27 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// packet is all that is said to another agent in a moment: requests to a queue's leader, or its answers. It travels as one message of NATS,
-// because each message costs much more than what is in it. It belongs to the loop.
+// packet batches the requests to a queue's leader, or the leader's answers to one agent. The batch is sent as one NATS
+// message, because the overhead of a message is much larger than the cost of its contents. Only the event loop may use
+// a packet.
 //
-// Each part is the number of its request, and JSON. What is said for each message that an app works on would be expensive as JSON: it
-// follows field by field. A field is a number, or a length and as many bytes. What is new goes into the JSON: older agents pass over it.
+// Each part of a packet consists of the request's id, a JSON section and binary rows. The rows hold the per-job data,
+// which would be expensive as JSON. A binary field is either a varint, or a length followed by that many bytes. New
+// fields belong in the JSON section, where older agents ignore them.
 type packet struct {
 	subject, reply string
-	parts          []func([]byte) []byte // append themselves
+	parts          []func([]byte) []byte // each appends its encoding to a buffer
 }
 
 const (
-	// packetFlushSize is the size from which on the next part goes into a message of its own.
+	// packetFlushSize is the size at which a NATS message is sent, and the remaining parts go into the next one.
 	packetFlushSize = 64 << 10
-	// maxInlinePayload is the largest payload that travels with an answer.
+	// maxInlinePayload is the largest job payload that is sent inside an answer.
 	maxInlinePayload = 64 << 10
 )
 
-// addPart adds a part to a packet, which is sent when everything that has arrived by now was handled.
+// addPart adds an encoded request or answer to p. The packet is sent after the event loop has handled all events that
+// are already queued, so that their parts share one message.
 func (w *World) addPart(p *packet, part func([]byte) []byte) {
 	if p.parts = append(p.parts, part); len(p.parts) == 1 {
 		w.loop.Soon(func() { w.send(p) })
@@ -43,7 +46,8 @@ func (w *World) send(p *packet) {
 	p.parts = nil
 }
 
-// split encodes the parts into messages of at most limit bytes. Only a part that is larger by itself exceeds it.
+// split encodes the packet's parts, and calls send for each resulting message of at most limit bytes. Only a single
+// oversized part can exceed the limit. It uses b as its buffer, and returns it for reuse.
 func (p *packet) split(b []byte, limit int, send func([]byte)) []byte {
 	for i, part := range p.parts {
 		before := len(b)
@@ -75,6 +79,7 @@ func appendFlag(b []byte, set bool) []byte {
 	return append(b, 0)
 }
 
+// appendRequest appends the encoding of request r, with the given id, to b. readRequest decodes its binary fields.
 func appendRequest(b []byte, id uint64, r *leader.Request) []byte {
 	text := requestJSON(r)
 	b = appendText(binary.AppendUvarint(b, id), text)
@@ -103,10 +108,12 @@ func appendRequest(b []byte, id uint64, r *leader.Request) []byte {
 	return b
 }
 
-// appendWakeup says that there is work, to who had a request answered with nothing.
+// appendWakeup appends a wake-up to b, encoded as an empty answer to the request id. It tells an agent whose request
+// found no jobs that there is work now.
 func appendWakeup(b []byte, id uint64) []byte { return appendText(binary.AppendUvarint(b, id), "") }
 
-// appendAnswer writes an answer. Where the packet has more than most bytes, further payloads do not travel with it.
+// appendAnswer appends the encoding of the answer to request id to b. It omits the job payloads that would grow b
+// beyond maxBytes.
 func appendAnswer(b []byte, id uint64, a *leader.Answer, maxBytes int) []byte {
 	text := answerJSON(a)
 	b = appendText(binary.AppendUvarint(b, id), text)
@@ -133,7 +140,8 @@ func appendAnswer(b []byte, id uint64, a *leader.Answer, maxBytes int) []byte {
 	return b
 }
 
-// appendContent writes headers and payload. A large payload is to be read from the stream, and so is what has no room any more.
+// appendContent appends a job's payload and headers to b. It omits them if the payload exceeds maxInlinePayload or
+// would grow b beyond maxBytes. The receiver then reads the job from the stream.
 func appendContent(b []byte, m *nats.Msg, maxBytes int) []byte {
 	if len(m.Data) > maxInlinePayload || len(b)+len(m.Data) > maxBytes {
 		return appendFlag(b, false)
@@ -141,17 +149,18 @@ func appendContent(b []byte, m *nats.Msg, maxBytes int) []byte {
 	b = appendFlag(b, true)
 	b = appendText(b, m.Data)
 	for name, values := range m.Header {
-		if len(values) > 0 && (headers.Matters(name) || headers.MarksDeadRetry(name, values[0])) { // of several values, the first one counts
+		if len(values) > 0 && (headers.Matters(name) || headers.MarksDeadRetry(name, values[0])) { // only a header's first value counts
 			b = appendText(appendText(appendFlag(b, true), name), values[0])
 		}
 	}
 	return appendFlag(b, false)
 }
 
-// fieldReader reads what a packet has, in the order in which it was written. Behind the end there is nothing but zeros.
+// fieldReader decodes the binary fields of a packet in the order in which they were written. A read past the end
+// returns a zero value and sets truncated.
 type fieldReader struct {
 	rest      []byte
-	truncated bool // something was missing
+	truncated bool // a read went past the end, or hit an invalid number
 }
 
 func (f *fieldReader) number() uint64 {
@@ -181,14 +190,15 @@ func (f *fieldReader) flag() bool { return f.number() == 1 }
 
 func (f *fieldReader) time() time.Time { return time.Unix(int64(f.number()), int64(f.number())).UTC() }
 
-// each calls read as many times as the next field says.
+// each decodes a count, and then calls read that many times. It stops early if the packet is truncated.
 func (f *fieldReader) each(read func()) {
 	for n := f.number(); n > 0 && !f.truncated; n-- {
 		read()
 	}
 }
 
-// part is a request or an answer, with the number of the request. An answer is nil when it says that there is work.
+// part is one decoded request or answer of a packet, with the id of the request. body is nil for a wake-up, by which
+// the leader says that there is work.
 type part[T any] struct {
 	id   uint64
 	body *T
@@ -196,7 +206,8 @@ type part[T any] struct {
 
 var errPacket = errors.New("a message from another agent is truncated, or comes from another version of Fairlead")
 
-// readPacket reads the parts of a packet. rows reads what is written field by field.
+// readPacket decodes all requests or answers in a packet. It decodes the JSON section of each, and calls rows to decode
+// the binary fields.
 func readPacket[T any](data []byte, rows func(*fieldReader, *T)) (parts []part[T], err error) {
 	f := &fieldReader{rest: data}
 	for len(f.rest) > 0 {

@@ -16,8 +16,9 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// applyPlainHeaders applies the Fairlead-* headers that an agent would have translated before storing
-// the message, and warns of each one that has no effect. The message is delivered either way.
+// applyPlainHeaders handles a message that was published directly to NATS. It applies to m the Fairlead-* headers that
+// an agent would have translated before storing the message, such as a delay or a TTL. It logs a warning for each
+// header that has no effect. The message is delivered either way.
 func (w *World) applyPlainHeaders(def *config.Queue, m *queue.Message, h nats.Header) {
 	var ttl time.Duration
 	for name, values := range h {
@@ -52,15 +53,17 @@ func (w *World) applyPlainHeaders(def *config.Queue, m *queue.Message, h nats.He
 	}
 }
 
-// warnIfKeyFromIgnored warns of a message that has no key only because it did not come through an agent.
+// warnIfKeyFromIgnored logs a warning if the queue takes the tenant from the payload (key_from), but m has no tenant
+// because it was published directly to NATS. Only agents apply key_from.
 func (w *World) warnIfKeyFromIgnored(def *config.Queue, m *queue.Message, h nats.Header) {
-	// Agents give every message a Nats-Msg-Id, and warn by themselves.
+	// Agents give every message a Nats-Msg-Id, and log their own warning.
 	if def.FairShare.KeyFrom != nil && h.Get(headers.MsgID) == "" && queue.AddressOf(def, m.Line).Key == "" {
 		w.Log.Warn("fair_share.key_from of queue "+w.name+" does not apply to jobs from plain NATS publishers: put the tenant into the subject", "queue", w.name, "seq", m.Seq)
 	}
 }
 
-// resolvePlan returns a plan's name as the queue spells it. An unknown name is kept, for a definition that is yet to come.
+// resolvePlan returns the plan name as the queue's definition spells it. For an unknown plan it returns an error and
+// the name unchanged, because a later definition may add that plan.
 func resolvePlan(def *config.Queue, name string) (string, error) {
 	if _, ok := def.Plans[name]; ok {
 		return name, nil
@@ -73,7 +76,8 @@ func resolvePlan(def *config.Queue, name string) (string, error) {
 	return plans[i], nil
 }
 
-// warnIgnoredHeader logs once in a while for each queue and header. Names that publishers make up count as one, so they cannot flood the log.
+// warnIgnoredHeader logs that a header has no effect. The warning is throttled per queue and header. All header names
+// that publishers invent share one throttle, so they cannot flood the log.
 func (w *World) warnIgnoredHeader(seq uint64, name, value string, why error) {
 	which := strings.ToLower(name)
 	if errors.Is(why, headers.ErrUnknown) || strings.Count(name, "-") > 1 && !strings.EqualFold(name, headers.LockLimit) {

@@ -11,13 +11,14 @@ import (
 	"github.com/fairlead/fairlead/agent/leader"
 )
 
-// replicaProbes is how many direct reads look for a message. The server picks the replica that answers at random, so with three replicas
-// all of them miss a particular one less than once in 100,000 times.
+// replicaProbes is how many direct reads search the replicas for a message. The server picks a replica at random for
+// each read. With three replicas, the chance that all reads miss a particular one is below 1 in 100,000.
 const replicaProbes = 32
 
 var errReplicaUnavailable = errors.New("a replica of the stream is offline or behind")
 
-// Locate implements leader.World.
+// Locate implements [leader.World]. It finds out whether the message seq is on the stream's leader, only on a replica,
+// or nowhere.
 func (w *World) Locate(seq uint64, done func(leader.Location, error)) {
 	var found leader.Location
 	w.runInBackground(func(err error) { done(found, err) }, func(ctx context.Context) (err error) {
@@ -26,6 +27,8 @@ func (w *World) Locate(seq uint64, done func(leader.Location, error)) {
 	})
 }
 
+// locate is the blocking part of Locate. It reports Nowhere without asking if the stream has one replica, or if direct
+// reads are unsafe.
 func (w *World) locate(ctx context.Context, seq uint64) (leader.Location, error) {
 	stream := w.Names.Stream(w.name)
 	if w.replicas.Load() == 1 || !w.Wire.DirectSafe(stream) {
@@ -39,14 +42,15 @@ func (w *World) locate(ctx context.Context, seq uint64) (leader.Location, error)
 		if err != nil {
 			return leader.Nowhere, err
 		}
-		if lastValue(answer.Header["Nats-Stream"]) == stream { // a mirror gives its own name, and an answer without a message none
+		if lastValue(answer.Header["Nats-Stream"]) == stream { // a mirror gives its own name, and "not found" gives none
 			return leader.OnlyOnReplica, nil
 		}
 	}
 	return leader.Nowhere, w.checkReplicasCurrent(ctx, stream)
 }
 
-// checkReplicasCurrent returns an error if a replica takes no part in direct reads just now.
+// checkReplicasCurrent returns an error if a replica of the stream is offline or lagging. Such a replica does not
+// answer direct reads.
 func (w *World) checkReplicasCurrent(ctx context.Context, stream string) error {
 	s, err := w.Wire.Stream(ctx, stream)
 	if err != nil || s.CachedInfo().Cluster == nil {

@@ -14,35 +14,39 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// pendingRead is a read of messages that is under way. Its fields are guarded by the world's lock while it is open.
+// pendingRead is the state of a read from the queue's stream that is in progress. World.mu guards its fields while it
+// is in World.openReads.
 type pendingRead struct {
 	queue.Read
-	cursor        *cursor // that the messages come from; nil: they are read by their sequence
+	cursor        *cursor // the source of the messages; nil if they are read by sequence
 	messages      []*queue.Message
 	next          uint64
-	mirrorReplies int // how often a mirror has answered
+	mirrorReplies int // how many tries a mirror has answered
 	done          func([]*queue.Message, bool, error)
 	timer         *time.Timer
 }
 
 const (
-	// defaultReadBytes bounds what one read brings.
+	// defaultReadBytes limits the size of a read that sets no limit of its own.
 	defaultReadBytes = 4 << 20
-	// readTimeout is how long a read may take without a message.
+	// readTimeout is how long a read may wait for the server.
 	readTimeout = 5 * time.Second
-	// directTries is how often a batch is asked for directly while mirrors answer. The server picks who answers at random, but
-	// across a gateway it always prefers a local mirror.
+	// directTries is how many times a batch is requested with a direct read while mirrors keep answering. The server
+	// picks the responder at random, but across a gateway it always prefers a local mirror.
 	directTries = 3
 )
 
-// Read implements leader.World.
+// Read implements [leader.World]. It reads the messages that r requests from the queue's stream. done receives the
+// messages, and whether the read reached the end of the matching messages.
 //
-// Any replica of the stream, and any mirror of it, may answer a direct read. A mirror can lag, filter, rename subjects or drop
-// old messages, so nothing it says is used. A replica can lag, so its "no more" does not count, and it can differ: see vouched. An answer
-// without a message does not name its sender, so only the stream's leader can confirm it.
+// Any replica or mirror of the stream may answer a direct read. A mirror can lag, filter, rename subjects or drop old
+// messages, so its replies are discarded. A replica can lag, so its "no more messages" does not count. A replica can
+// also hold different messages; see verifyRead. A reply without a message does not name its sender, so only the
+// stream's leader can confirm it.
 func (w *World) Read(r queue.Read, done func([]*queue.Message, bool, error)) {
 	x := &pendingRead{Read: r, next: r.From, done: done}
-	// An agent that does not lead reads only large payloads, by sequence, and has yet to find out where the stream is.
+	// An agent that does not lead the queue reads only large payloads, by sequence. It may not know yet whether the
+	// stream is remote.
 	if r.Sure || w.shouldReadAtLeader(x) || r.Filter == "" && !w.Wire.Local(w.Names.Stream(w.name)) {
 		w.finishAtLeader(x)
 		return
@@ -50,7 +54,8 @@ func (w *World) Read(r queue.Read, done func([]*queue.Message, bool, error)) {
 	w.startRead(x)
 }
 
-// startRead sends a read under a new number, so that late answers to an earlier try are dropped.
+// startRead sends the read x through a cursor, a temporary consumer or a direct read. It gives each try a new id, so
+// that late replies to an earlier try are dropped.
 func (w *World) startRead(x *pendingRead) {
 	w.mu.Lock()
 	w.lastReadID++
@@ -77,12 +82,13 @@ func (w *World) startRead(x *pendingRead) {
 	w.readBySequence(id, x.Read)
 }
 
+// readBySequence sends r as a DIRECT.GET request. The replies go to handleDirectReply.
 func (w *World) readBySequence(id uint64, r queue.Read) {
 	body := fmt.Sprintf(`{"seq":%d}`, r.From)
 	if r.Filter != "" {
 		filter, _ := json.Marshal(w.Names.SubjectPrefix(w.name) + r.Filter) // cannot fail: a string
 		body = fmt.Sprintf(`{"seq":%d,"next_by_subj":%s,"batch":%d,"max_bytes":%d}`, r.From, filter, r.Max, byteLimit(r))
-		if r.Max == 1 { // a batch costs several times as much
+		if r.Max == 1 { // a batch request costs several times as much
 			body = fmt.Sprintf(`{"seq":%d,"next_by_subj":%s}`, r.From, filter)
 		}
 	}
@@ -91,7 +97,8 @@ func (w *World) readBySequence(id uint64, r queue.Read) {
 	}
 }
 
-// handleDirectReply takes a message of a direct read, or the end of them.
+// handleDirectReply processes one reply to a direct read: a message, the end of the batch, or an error. text is the
+// last token of the reply's subject, which holds the id of the read.
 func (w *World) handleDirectReply(text string, m *nats.Msg) {
 	id, err := strconv.ParseUint(text[1:], 36, 64)
 	if err != nil {
@@ -105,7 +112,8 @@ func (w *World) handleDirectReply(text string, m *nats.Msg) {
 		w.retryAfterMirror(id)
 	case !w.isNextInBatch(id, m.Header):
 		w.endRead(id, false, nil)
-	case sender == "": // a batch also ends at a message that the server cannot read, and then its count is not used up
+	// A batch also ends at a message that the server cannot read. The pending count is then above zero.
+	case sender == "":
 		w.endRead(id, cmp.Or(lastValue(m.Header["Nats-Num-Pending"]), "0") == "0", nil)
 	default:
 		at := markOf(m.Header)
@@ -116,12 +124,13 @@ func (w *World) handleDirectReply(text string, m *nats.Msg) {
 	}
 }
 
-// byteLimit is about how many bytes a read may bring.
+// byteLimit returns the approximate number of bytes at which the read r stops.
 func byteLimit(r queue.Read) int { return cmp.Or(r.Bytes, defaultReadBytes) }
 
 func (x *pendingRead) isSingle() bool { return x.Filter == "" || x.Max == 1 }
 
-// isNextInBatch reports whether a part of a batch comes right after the last one received: NATS may drop messages between servers.
+// isNextInBatch reports whether the reply with headers h directly follows the last message that the read id has
+// received. NATS may drop messages between servers.
 func (w *World) isNextInBatch(id uint64, h nats.Header) bool {
 	before, _ := strconv.ParseUint(lastValue(h["Nats-Last-Sequence"]), 10, 64)
 	w.mu.Lock()
@@ -136,7 +145,8 @@ func (w *World) isNextInBatch(id uint64, h nats.Header) bool {
 	}
 }
 
-// addToRead notes a message that a read has brought. It returns nil when nobody waits for it any more.
+// addToRead appends m to the messages of the read id, and returns that read. It returns nil if the read has already
+// ended.
 func (w *World) addToRead(id uint64, m *queue.Message) *pendingRead {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -148,7 +158,8 @@ func (w *World) addToRead(id uint64, m *queue.Message) *pendingRead {
 	return x
 }
 
-// detachRead stops listening for the answers to a read. It returns nil if the read is over already.
+// detachRead unregisters the read id, so that further replies are ignored, and returns it. It returns nil if the read
+// has already ended.
 func (w *World) detachRead(id uint64) *pendingRead {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -160,7 +171,8 @@ func (w *World) detachRead(id uint64) *pendingRead {
 	return x
 }
 
-// retryAfterMirror repeats a read that a mirror has answered.
+// retryAfterMirror repeats a read that a mirror has answered. A read of one message goes to the stream's leader. A
+// batch is tried directly up to directTries times, and then through a consumer.
 func (w *World) retryAfterMirror(id uint64) {
 	x := w.detachRead(id)
 	if x == nil {
@@ -177,7 +189,8 @@ func (w *World) retryAfterMirror(id uint64) {
 	}
 }
 
-// readByConsumer serves a read without direct reads. Where no consumer is to be had, the stream's leader gives one message.
+// readByConsumer serves the read x through a temporary consumer instead of direct reads. If the consumer fails or
+// returns nothing, it asks the stream's leader for one message.
 func (w *World) readByConsumer(x *pendingRead) {
 	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
@@ -193,13 +206,16 @@ func (w *World) readByConsumer(x *pendingRead) {
 	w.completeRead(x, false, nil)
 }
 
-// endRead ends a read. ended is true when the server that answered sent all that it was going to.
+// endRead completes the read id, unless it has already ended. ended is true if the responding server signalled that it
+// has no more messages to send.
 func (w *World) endRead(id uint64, ended bool, err error) {
 	if x := w.detachRead(id); x != nil {
 		w.completeRead(x, ended, err)
 	}
 }
 
+// completeRead verifies the messages of x, and passes them to its callback. If the read seems to have reached the end
+// but a lagging replica may have answered, it first asks the stream's leader for the next message.
 func (w *World) completeRead(x *pendingRead, ended bool, err error) {
 	size := 0
 	for _, m := range x.messages {
@@ -219,7 +235,8 @@ func (w *World) completeRead(x *pendingRead, ended bool, err error) {
 	})
 }
 
-// finishAtLeader ends a read by asking the stream's leader for the next message.
+// finishAtLeader asks the stream's leader for the next message of the read x, and then calls x's callback. The read is
+// reported as complete if there is no next message.
 func (w *World) finishAtLeader(x *pendingRead) {
 	w.getMessage(w.Names.Stream(w.name), w.nextLook(x), func(s *wire.Stored, err error) {
 		if s != nil {
@@ -229,7 +246,7 @@ func (w *World) finishAtLeader(x *pendingRead) {
 	})
 }
 
-// nextLook names the next message of a read.
+// nextLook returns the query that selects the next message of the read x.
 func (w *World) nextLook(x *pendingRead) wire.Look {
 	look := wire.Look{Seq: x.next}
 	if x.Filter != "" {

@@ -12,16 +12,17 @@ import (
 )
 
 const (
-	// recentSlots and maxRecentPayload bound how many payloads are kept, and the size of each. A notice follows its publish within a round
-	// trip, and a larger payload takes longer to publish than to read.
+	// recentSlots is how many payloads are cached, and maxRecentPayload is the size limit for each. Few slots suffice,
+	// because the notice of a message arrives within a round trip of its publish. Caching larger payloads gains little,
+	// because they take longer to publish than to read.
 	recentSlots      = 64
 	maxRecentPayload = 8 << 10
 )
 
-// Recent holds the payloads that this agent has just published, so that a leader in the same process need not read them back. The zero
-// value is empty. It is safe for several goroutines.
+// Recent caches the payloads that this agent has just published, so that a queue's leader in the same process need not
+// read them back from the stream. The zero value is an empty cache. It is safe for concurrent use.
 type Recent struct {
-	used atomic.Int32 // slots in use; it spares the notices of a batch the lock
+	used atomic.Int32 // the slots in use; lets take skip the lock if there are none
 
 	mu    sync.Mutex
 	slots [recentSlots]recentJob
@@ -38,8 +39,9 @@ func (r *Recent) slot(id string) *recentJob {
 	return &r.slots[maphash.String(recentSeed, id)%recentSlots]
 }
 
-// Keep copies the payload of a message that is about to be published, and may drop another one. No other message may ever have its id:
-// two publishers can give one id to different payloads, and only one of them is stored.
+// Keep caches a copy of the payload of a message that is about to be published, and may evict another entry. It ignores
+// large payloads. id must never be used for another message: if two publishers gave one id to different payloads, the
+// cache might hold the one that was not stored.
 func (r *Recent) Keep(id, subject string, data []byte) {
 	if len(data) > maxRecentPayload {
 		return
@@ -54,7 +56,8 @@ func (r *Recent) Keep(id, subject string, data []byte) {
 	*slot = job
 }
 
-// take returns the payload of a message that a notice describes, if it is here, and forgets it. r may be nil.
+// take removes and returns the cached payload of the message with the given headers, subject and payload size. It
+// returns false if the payload is not cached, or if r is nil.
 func (r *Recent) take(h nats.Header, subject string, size int) ([]byte, bool) {
 	if r == nil || r.used.Load() == 0 {
 		return nil, false

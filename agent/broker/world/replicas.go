@@ -11,15 +11,17 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// After a power cut, a replica can keep messages that its cluster has lost, under sequences that the cluster has given again. It serves
-// them like any other, and no answer names its sender. They were stored in one run, which ended with the outage: so the stream's leader
-// is asked for the last message of each run in a read, and the stored times must be equal.
+// After a power cut, a replica can keep messages that its cluster has lost, under sequences that the cluster has since
+// reused. The replica serves them like any other message, and a reply does not say which replica sent it. The stale
+// messages form a run: they were stored without a long pause, up to the outage. So it is enough to verify the last
+// message of each run in a read. The stream's leader must report the same stored time for that message.
 const (
-	// runGap is the distance between two stored times that ends a run. No cluster restarts and elects a leader in less.
+	// runGap is the pause between two stored times that ends a run. No cluster restarts and elects a leader in less
+	// time.
 	runGap = 500 * time.Millisecond
-	// checkConcurrency bounds the questions to the stream's leader that one read has under way.
+	// checkConcurrency limits the parallel requests to the stream's leader that verify one read.
 	checkConcurrency = 16
-	// replicaDistrustPeriod is how long only the stream's leader is read after a replica was found to differ.
+	// replicaDistrustPeriod is how long all reads go to the stream's leader after a replica was found to differ.
 	replicaDistrustPeriod = 10 * time.Minute
 )
 
@@ -28,7 +30,8 @@ var (
 	errDiverged = errors.New("two NATS servers hold conflicting copies of the same job")
 )
 
-// runEnds returns the last message of each run.
+// runEnds splits messages into runs and returns the last message of each. A run ends where the stored time goes
+// backwards, or jumps forward by at least runGap.
 func runEnds(messages []*queue.Message) (ends []*queue.Message) {
 	for i, m := range messages {
 		if i == len(messages)-1 || messages[i+1].Stored.Before(m.Stored) || messages[i+1].Stored.Sub(m.Stored) >= runGap {
@@ -38,8 +41,9 @@ func runEnds(messages []*queue.Message) (ends []*queue.Message) {
 	return ends
 }
 
-// shouldReadAtLeader reports whether a read is to be sent to the stream's leader: its answer for one message costs no more than a replica's
-// answer and the check.
+// shouldReadAtLeader reports whether x should go straight to the stream's leader, because a replica's reply would need
+// to be verified there anyway. That is the case for a single message, which costs no more than its verification, and
+// after a replica has recently been found to differ.
 func (w *World) shouldReadAtLeader(x *pendingRead) bool {
 	if !x.Stored.IsZero() || w.replicas.Load() == 1 {
 		return false
@@ -49,7 +53,8 @@ func (w *World) shouldReadAtLeader(x *pendingRead) bool {
 	return x.isSingle() || time.Since(w.divergedAt) < replicaDistrustPeriod
 }
 
-// verifyRead calls then if the messages of a read are those of the stream. Otherwise it drops them, and asks the stream's leader.
+// verifyRead checks that the messages of x did not come from a replica that has diverged from the stream's leader. If
+// they pass, it calls then, possibly on another goroutine. Otherwise it discards them and reads again from the leader.
 func (w *World) verifyRead(x *pendingRead, then func()) {
 	switch {
 	case len(x.messages) == 0:
@@ -74,7 +79,9 @@ func (w *World) rereadAtLeader(x *pendingRead) {
 	w.finishAtLeader(x)
 }
 
-// agreesWithLeader blocks. It is also false when the stream's leader does not answer.
+// agreesWithLeader reports whether the stream's leader has the same messages, by comparing the stored time of the last
+// message of each run. It blocks, and returns false if the leader does not answer. After a mismatch, it logs a warning
+// and records the time.
 func (w *World) agreesWithLeader(messages []*queue.Message) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()

@@ -8,14 +8,16 @@ import (
 )
 
 const (
-	// bounceBit tells the number of an answer from those of requests.
+	// bounceBit is set in the id of an answer whose delivery is tracked. It distinguishes that id from those of
+	// requests.
 	bounceBit = 1 << 63
-	// bounceTimeout is how long the server may take to say that nobody has received an answer.
+	// bounceTimeout is how long the server may take to report that an answer had no receiver.
 	bounceTimeout = 2 * time.Second
 )
 
-// reply sends an answer. If the leader wants to know that it reached nobody, it travels alone and names a reply subject: the server
-// then reports "no responders".
+// reply sends a, the leader's answer to request id. If a.Undelivered is set, the answer is sent in its own message with
+// a reply subject. The server then reports "no responders" if the requesting agent is gone, which triggers that
+// callback.
 func (w *World) reply(to *packet, id uint64, a *leader.Answer) {
 	if a.Undelivered != nil {
 		if w.bounces == nil {
@@ -30,6 +32,7 @@ func (w *World) reply(to *packet, id uint64, a *leader.Answer) {
 	w.addPart(to, func(b []byte) []byte { return appendAnswer(b, id, a, min(w.MaxPayload(), defaultMaxPayload)/4*3) })
 }
 
+// handleBounce calls the Undelivered callback of the answer that the server has reported as having no receiver.
 func (w *World) handleBounce(number uint64) {
 	if undelivered := w.bounces[number]; undelivered != nil {
 		delete(w.bounces, number)

@@ -17,7 +17,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// getMessage reads one message from a stream's leader; nil when there is none.
+// getMessage reads one message from the stream's leader in the background, and calls done on the event loop. The
+// message is nil if there is none.
 func (w *World) getMessage(stream string, look wire.Look, done func(*wire.Stored, error)) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
@@ -27,7 +28,8 @@ func (w *World) getMessage(stream string, look wire.Look, done func(*wire.Stored
 	}()
 }
 
-// streamError translates an error for the leader.
+// streamError converts an error of package wire into the matching error of package leader. It returns other errors
+// unchanged.
 func streamError(err error) error {
 	if errors.Is(err, wire.ErrStreamMissing) {
 		return leader.ErrNoStream
@@ -42,17 +44,19 @@ func streamError(err error) error {
 }
 
 const (
-	// maxPageTimeout bounds the wait for one page of a listing.
+	// maxPageTimeout is the upper limit of the timeout for one page of a listing.
 	maxPageTimeout = 20 * time.Second
-	// listingTimeout bounds the wait for all pages.
+	// listingTimeout is the timeout for all pages together.
 	listingTimeout = 2 * time.Minute
-	// sourceTimeout bounds how long a source is asked, and sourceRetryPause is the time between two tries.
+	// sourceTimeout is how long a query to a source stream is retried, and sourceRetryPause is the time between two
+	// tries.
 	sourceTimeout    = 15 * time.Second
 	sourceRetryPause = 250 * time.Millisecond
 )
 
-// List implements leader.World. A slow listing earns the next one more time: the server finishes an abandoned request anyway, so
-// retries with a fixed limit would add to its load and never succeed.
+// List implements [leader.World]. It counts the messages on each subject of the queue's stream. After a slow listing,
+// the next one gets a longer timeout. The server finishes an abandoned request anyway, so retries with a fixed timeout
+// would add to its load and never succeed.
 func (w *World) List(done func(*leader.Listing, error)) {
 	began, pageTimeout := time.Now(), min(max(2*w.lastListDuration, readTimeout), maxPageTimeout)
 	go func() {
@@ -64,7 +68,7 @@ func (w *World) List(done func(*leader.Listing, error)) {
 	}()
 }
 
-// Look implements leader.World.
+// Look implements [leader.World]. It fetches the first and last sequence and the size of the queue's stream.
 func (w *World) Look(done func(leader.Ends, error)) {
 	go func() {
 		var ends leader.Ends
@@ -76,7 +80,8 @@ func (w *World) Look(done func(leader.Ends, error)) {
 	}()
 }
 
-// describe asks for the stream's state, and for its subjects under a filter; "" covers none. After an error there may be a description too.
+// describe fetches the info of the queue's stream, with the subjects that match filter. An empty filter lists no
+// subjects. It blocks, and may return info together with an error.
 func (w *World) describe(filter string, pageTimeout time.Duration) (*wire.StreamInfo, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), listingTimeout)
 	defer cancel()
@@ -89,7 +94,7 @@ func (w *World) describe(filter string, pageTimeout time.Duration) (*wire.Stream
 	return i, streamError(err)
 }
 
-// list counts the messages on the subjects that a filter covers.
+// list returns the stream's state and the number of messages on each subject that matches filter. It blocks.
 func (w *World) list(filter string, pageTimeout time.Duration) (*leader.Listing, error) {
 	i, err := w.describe(filter, pageTimeout)
 	if err != nil {
@@ -111,7 +116,8 @@ func endsOf(i *wire.StreamInfo) leader.Ends {
 	}
 }
 
-// Since implements leader.World.
+// Since implements [leader.World]. It passes done the position of the first message that was stored after at, or a zero
+// Mark if there is none.
 func (w *World) Since(at time.Time, done func(journal.Mark, error)) {
 	from := at.Add(1)
 	w.getMessage(w.Names.Stream(w.name), wire.Look{Time: &from, Filter: w.Names.Subjects(w.name)}, func(s *wire.Stored, err error) {
@@ -123,7 +129,8 @@ func (w *World) Since(at time.Time, done func(journal.Mark, error)) {
 	})
 }
 
-// SourceSince implements leader.World. It tries again while the source's servers elect a leader, as they do after a restart.
+// SourceSince implements [leader.World]. It asks a stream that feeds the queue for its first message after at, and
+// whether it has older ones. It retries while that stream's servers elect a leader, as they do after a restart.
 func (w *World) SourceSince(stream string, at time.Time, done func(sources.Reply, error)) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), sourceTimeout)
@@ -137,7 +144,9 @@ func (w *World) SourceSince(stream string, at time.Time, done func(sources.Reply
 	}()
 }
 
-// askSource reads the oldest message last, so that a stream that is created anew between the reads does not pass for the old one.
+// askSource finds the source stream's first message after at, and checks whether the stream also holds older messages.
+// It reads the oldest message last, so that a stream that is recreated between the two reads is not mistaken for the
+// old one.
 func (w *World) askSource(ctx context.Context, stream string, at time.Time) (sources.Reply, error) {
 	from := at.Add(1)
 	first, err := w.Wire.Read(ctx, stream, wire.Look{Time: &from, Filter: ">"})
@@ -155,15 +164,16 @@ func (w *World) askSource(ctx context.Context, stream string, at time.Time) (sou
 	return reply, nil
 }
 
-// deleteConcurrency returns how many of a removal's single deletes are under way: 4 for up to about 700, and 128 for 4,096. Few leave the
-// server to publishers and reads, but cannot keep up with a flood, least of all over a network.
+// deleteConcurrency returns how many deletes may run in parallel when total messages are to be deleted. The limit is 4
+// for up to about 700 messages, and grows to 128 at 4,096. A low limit leaves the server free for publishes and reads,
+// but cannot keep up with a flood, especially over a network.
 func deleteConcurrency(total int) int {
 	const minLimit, maxBytes, maxLimitAt = 4, 128, 4096
 	n := min(total, maxLimitAt)
 	return max(n*n/(maxLimitAt*maxLimitAt/maxBytes), minLimit)
 }
 
-// Remove implements leader.World.
+// Remove implements [leader.World]. It purges and deletes the messages that op names from the queue's stream.
 func (w *World) Remove(op journal.Op, done func(error)) {
 	go func() {
 		err := w.remove(op)
@@ -174,8 +184,10 @@ func (w *World) Remove(op journal.Op, done func(error)) {
 	}()
 }
 
+// remove is the blocking part of Remove. It checks that the messages are readable, purges those below op.Seq, and then
+// deletes op.Seqs one by one.
 func (w *World) remove(op journal.Op) error {
-	ctx, stream := context.Background(), w.Names.Stream(w.name) // each request has its time
+	ctx, stream := context.Background(), w.Names.Stream(w.name) // each request has its own timeout
 	filter := ""
 	if op.Line != "" {
 		filter = w.Names.SubjectPrefix(w.name) + op.Line
@@ -207,10 +219,11 @@ func (w *World) remove(op journal.Op) error {
 	return errors.Join(errs...)
 }
 
-// purge removes the messages under a filter below a sequence.
+// purge removes the messages that match filter and have a sequence lower than below.
 //
-// nats-server 2.15.3 crashes if a purge without a filter makes a record with a bad checksum the stream's first. The first message that
-// stays is normally at the bound. If none can be read there, the others are deleted one by one.
+// nats-server 2.15.3 crashes if a purge without a filter makes a record with a bad checksum the first of the stream.
+// The first remaining message normally has the sequence below. If no message can be read there, purge deletes the
+// earlier messages one by one instead.
 func (w *World) purge(ctx context.Context, stream string, below uint64, filter string) error {
 	if filter == "" && w.Wire.Local(stream) {
 		stays, err := w.Wire.Read(ctx, stream, wire.Look{Seq: below, Filter: ">"})
@@ -222,11 +235,13 @@ func (w *World) purge(ctx context.Context, stream string, below uint64, filter s
 	return err
 }
 
+// deleteBelow deletes the messages with a sequence lower than below one by one. It stops at the first unreadable
+// message.
 func (w *World) deleteBelow(ctx context.Context, stream string, below uint64) error {
 	for from := uint64(1); from < below; {
 		next, err := w.Wire.ReadAtLeader(ctx, stream, wire.Look{Seq: from, Filter: ">"})
 		if next == nil || next.Seq >= below {
-			return err // what cannot be read stays until a later purge
+			return err // an unreadable message stays until a later purge
 		}
 		if _, err := w.Wire.Delete(ctx, stream, next.Seq); err != nil {
 			return err
@@ -236,7 +251,8 @@ func (w *World) deleteBelow(ctx context.Context, stream string, below uint64) er
 	return nil
 }
 
-// spanOf covers a removal's purge, which has a filter, and its single messages. It is zero if there is nothing to remove.
+// spanOf returns the range of sequences that covers both op's purge and its single deletes. filter is the subject
+// filter of the purge. The span is zero if op removes nothing.
 func spanOf(op journal.Op, filter string) wire.Span {
 	switch purges, deletes := op.Seq > 1, len(op.Seqs) > 0; {
 	case purges && deletes:
@@ -249,12 +265,13 @@ func spanOf(op journal.Op, filter string) wire.Span {
 	return wire.Span{}
 }
 
-// RemoveDelayed implements leader.World.
+// RemoveDelayed implements [leader.World]. It deletes a job from the queue's stream of delayed jobs, if the job is
+// there.
 func (w *World) RemoveDelayed(r delayed.Removal, done func(error)) {
 	w.runInBackground(done, func(ctx context.Context) error { return w.Delays.Remove(ctx, w.def(), r) })
 }
 
-// DeadLetter implements leader.World.
+// DeadLetter implements [leader.World]. It stores m as a dead letter, if the queue keeps dead letters.
 func (w *World) DeadLetter(m *queue.Message, given journal.Returned, done func(error)) {
 	w.Dead.Store(w.def(), m, given, func(err error) {
 		if wire.Unanswered(err) {

@@ -26,7 +26,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Parts are the other parts of an agent that a world uses.
+// Parts holds the components of the agent that a [World] depends on.
 type Parts struct {
 	Wire    *wire.Wire
 	Names   names.Names
@@ -37,7 +37,8 @@ type Parts struct {
 	Recent  *Recent // may be nil
 }
 
-// World connects a member of a queue with the other agents and the queue's streams. It implements leader.World.
+// World is the environment in which one agent takes part in one queue. It connects the agent to the other agents and to
+// the queue's streams over NATS, and implements [leader.World].
 type World struct {
 	Parts
 	def  func() config.Queue
@@ -47,36 +48,37 @@ type World struct {
 	inbox string // with a trailing dot
 	sub   *wire.Subscription
 
-	// Owned by the loop.
+	// Only the event loop uses the following fields.
 	serial     uint64
 	pending    map[uint64]*pendingRequest
-	wakeupIDs  [2]uint64 // the take, and the beat, whose work function counts
+	wakeupIDs  [2]uint64 // the request for jobs and the heartbeat that still accept wake-ups
 	serverSubs []*wire.Subscription
-	// requests are those that are about to be sent.
+	// requests batches the requests that are about to be sent.
 	requests packet
 	scratch  []byte
-	bounces  map[uint64]func() // see reply
+	bounces  map[uint64]func() // the callbacks for undelivered answers; see reply
 	// lastListDuration is how long the last listing took to succeed or fail.
 	lastListDuration time.Duration
 
 	fragments reassembler
 
-	readState // of the stream
+	readState
 
-	replicas atomic.Int32 // that the stream has, whatever its definition says; 0: not known
+	replicas atomic.Int32 // the stream's actual replica count; 0 if unknown
 }
 
-// pendingRequest is a request to the leader.
+// pendingRequest is a request to the queue's leader that awaits its answer, or a wake-up after the answer.
 type pendingRequest struct {
 	at         time.Time
 	done       func(*leader.Answer, error) // nil once it was answered
 	work       func()
-	wakeupSlot int // index in waiting; -1: none
+	wakeupSlot int // the index in World.wakeupIDs; -1 if there is none
 }
 
 var _ leader.World = (*World)(nil)
 
-// New returns the world of a queue's member that runs on a loop. def returns the definition in force. Close ends it.
+// New returns the World for the named queue, and subscribes to its reply inbox. All callbacks run on loop. def returns
+// the queue's current definition. Call [World.Close] when done.
 func New(p Parts, name string, def func() config.Queue, loop *loop.Loop) (*World, error) {
 	w := &World{Parts: p, def: def, name: name, loop: loop, inbox: p.Wire.NC.NewInbox() + ".", pending: map[uint64]*pendingRequest{}, requests: packet{subject: p.Names.Lead(name)}}
 	w.openReads, w.cursors = map[uint64]*pendingRead{}, map[string]*cursor{}
@@ -84,12 +86,12 @@ func New(p Parts, name string, def func() config.Queue, loop *loop.Loop) (*World
 	if err != nil {
 		return nil, fmt.Errorf("queue %s cannot be opened: %w", name, err)
 	}
-	_ = sub.SetPendingLimits(-1, -1) // bounded by what is asked for
+	_ = sub.SetPendingLimits(-1, -1) // the requests in flight bound the buffer
 	w.sub = sub
 	return w, nil
 }
 
-// Close ends the world's subscriptions. The loop must have ended before.
+// Close ends the World's subscriptions and deletes its consumers. The event loop must have stopped first.
 func (w *World) Close() {
 	_ = w.sub.Unsubscribe()
 	for _, s := range w.serverSubs {
@@ -97,30 +99,31 @@ func (w *World) Close() {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, c := range w.cursors { // each by itself
+	for _, c := range w.cursors { // order does not matter: the cursors are independent
 		w.dropCursorLocked(c)
 	}
 }
 
-// Now implements leader.World.
+// Now implements [leader.World]. It returns the current time.
 func (w *World) Now() time.Time { return time.Now() }
 
-// After implements leader.World.
+// After implements [leader.World]. It runs f on the event loop after d.
 func (w *World) After(d time.Duration, f func()) { w.loop.After(d, f) }
 
-// Soon implements leader.World.
+// Soon implements [leader.World]. It runs f on the event loop after the events that are already queued.
 func (w *World) Soon(f func()) { w.loop.Soon(f) }
 
-// Chance implements leader.World.
+// Chance implements [leader.World]. It returns a random duration in [0, n).
 func (w *World) Chance(n time.Duration) time.Duration { return rand.N(max(n, 1)) }
 
-// defaultMaxPayload is the default max_payload of NATS. It stands in until a server has told its own.
+// defaultMaxPayload is the default max_payload of NATS. It is assumed until a server has announced its own limit.
 const defaultMaxPayload = 1 << 20
 
-// MaxPayload implements leader.World.
+// MaxPayload implements [leader.World]. It returns the size in bytes of the largest message that the server accepts.
 func (w *World) MaxPayload() int { return int(cmp.Or(w.Wire.NC.MaxPayload(), defaultMaxPayload)) }
 
-// Ask implements leader.World.
+// Ask implements [leader.World]. It sends r to the queue's leader, and passes the answer to done. done is never called
+// if the answer is lost. work is called when the leader later sends a wake-up for this request.
 func (w *World) Ask(r *leader.Request, done func(*leader.Answer, error), work func()) {
 	a := &pendingRequest{at: time.Now(), done: done, work: work, wakeupSlot: -1}
 	if r.Take != nil {
@@ -129,7 +132,7 @@ func (w *World) Ask(r *leader.Request, done func(*leader.Answer, error), work fu
 		a.wakeupSlot = 1
 	}
 	if len(w.pending) > 1024 {
-		for id, old := range w.pending { // those that were never answered
+		for id, old := range w.pending { // forget old requests that were never answered
 			if a.at.Sub(old.at) > time.Minute && id != w.wakeupIDs[0] && id != w.wakeupIDs[1] {
 				delete(w.pending, id)
 			}
@@ -142,7 +145,8 @@ func (w *World) Ask(r *leader.Request, done func(*leader.Answer, error), work fu
 	w.addPart(&w.requests, func(b []byte) []byte { return appendRequest(b, id, r) })
 }
 
-// handleInbox gets all answers, on a goroutine of the connection.
+// handleInbox receives every message on the World's inbox: replies to direct reads, "no responders" statuses and the
+// leader's answers. It runs on a goroutine of the connection, and posts the last two kinds to the event loop.
 func (w *World) handleInbox(m *nats.Msg) {
 	id := m.Subject[len(w.inbox):]
 	if id != "" && id[0] == 'r' {
@@ -170,7 +174,9 @@ func (w *World) handleInbox(m *nats.Msg) {
 	})
 }
 
-// handleNoResponders tells the member that nobody leads. It gives up all that it has asked for by then.
+// handleNoResponders handles the server's report that the message with the id last had no receiver. For a request, this
+// means that the queue has no leader. That request fails with leader.ErrNobody, and earlier unanswered requests are
+// forgotten. For a tracked answer, it calls handleBounce.
 func (w *World) handleNoResponders(last uint64) {
 	if last&bounceBit != 0 {
 		w.handleBounce(last)
@@ -183,13 +189,14 @@ func (w *World) handleNoResponders(last uint64) {
 	}
 }
 
-// dispatchAnswer takes an answer to a request; nil says that there is work.
+// dispatchAnswer passes the leader's answer to the callback of the request id. A nil answer is a wake-up, for which it
+// calls the request's work function instead.
 func (w *World) dispatchAnswer(id uint64, dispatchAnswer *leader.Answer) {
 	a := w.pending[id]
 	switch {
 	case a == nil:
 	case dispatchAnswer == nil:
-		if a.work != nil { // also ahead of its answer, which may wait for the journal
+		if a.work != nil { // a wake-up can overtake an answer that waits for the journal
 			a.work()
 		}
 	case a.done != nil:
@@ -205,12 +212,13 @@ func (w *World) dispatchAnswer(id uint64, dispatchAnswer *leader.Answer) {
 	}
 }
 
-// Serve implements leader.World.
+// Serve implements [leader.World]. It starts passing the queue's requests and new-message notices to l, or stops doing
+// so if l is nil. It calls done once the server has processed the change.
 func (w *World) Serve(l leader.Server, done func(error)) {
 	before := w.serverSubs
 	w.serverSubs = nil
 	for _, s := range before {
-		_ = s.Drain() // what has arrived is answered
+		_ = s.Drain() // requests that have already arrived are still answered
 	}
 	var err error
 	if l != nil {
@@ -218,7 +226,7 @@ func (w *World) Serve(l leader.Server, done func(error)) {
 	}
 	go func() {
 		if err == nil && w.Wire.Connected() {
-			err = w.Wire.NC.FlushTimeout(2 * time.Second) // from now on the server knows
+			err = w.Wire.NC.FlushTimeout(2 * time.Second) // ensures that the server has seen the change
 		}
 		for end := time.Now().Add(drainTimeout); len(before) > 0 && before[0].IsValid() && time.Now().Before(end); {
 			time.Sleep(time.Millisecond)
@@ -229,9 +237,11 @@ func (w *World) Serve(l leader.Server, done func(error)) {
 	}()
 }
 
-// drainTimeout is how long it may take until nothing of a subscription is left.
+// drainTimeout is how long Serve waits for an old subscription to drain.
 const drainTimeout = 500 * time.Millisecond
 
+// subscribeAsLeader subscribes to the queue's requests and to the notices of new messages. It passes both to l on the
+// event loop.
 func (w *World) subscribeAsLeader(l leader.Server) error {
 	requests, err := w.Wire.NC.Listen(w.Names.Lead(w.name), func(m *nats.Msg) {
 		requests, err := readPacket(w.fragments.join(m.Data, time.Now()), readRequest)
@@ -262,19 +272,20 @@ func (w *World) subscribeAsLeader(l leader.Server) error {
 	if err != nil {
 		return err
 	}
-	_ = news.SetPendingLimits(-1, -1) // each second it is found out whether any were lost
+	_ = news.SetPendingLimits(-1, -1) // the leader checks for lost notices every second
 	w.serverSubs = append(w.serverSubs, news)
 	return nil
 }
 
-// markOf reads the sequence and the time that the server gave a message.
+// markOf returns a message's sequence and stored time from the headers that the server has added.
 func markOf(h nats.Header) (at journal.Mark) {
 	at.Seq, _ = strconv.ParseUint(lastValue(h["Nats-Sequence"]), 10, 64)
 	at.At, _ = time.Parse(time.RFC3339Nano, lastValue(h["Nats-Time-Stamp"]))
 	return at
 }
 
-// lastValue returns the last value of a header: the server writes its own behind those of the publisher.
+// lastValue returns the last value of a header, or "" if there is none. The server appends its own value after any that
+// the publisher set.
 func lastValue(values []string) string {
 	if len(values) == 0 {
 		return ""
@@ -282,8 +293,9 @@ func lastValue(values []string) string {
 	return values[len(values)-1]
 }
 
-// fetchLargePayloads reads the payloads that did not travel with an answer, and then calls done. What cannot be read is left out: the next beat
-// says that it did not arrive.
+// fetchLargePayloads reads from the stream the job payloads that did not fit into the answer a, and then calls done. It
+// removes from a the jobs whose payload cannot be read. The next heartbeat tells the leader that those jobs did not
+// arrive.
 func (w *World) fetchLargePayloads(a *leader.Answer, done func()) {
 	remaining := 1
 	finishOne := func() {
@@ -315,14 +327,14 @@ func (w *World) fetchLargePayloads(a *leader.Answer, done func()) {
 	finishOne()
 }
 
-// readState are the reads from the stream that are under way.
+// readState tracks the reads from the queue's stream that are in progress, and their cursors. mu guards its fields.
 type readState struct {
 	mu         sync.Mutex
 	lastReadID uint64
 	openReads  map[uint64]*pendingRead
-	// cursors are where reads of many messages go on, by filter.
+	// cursors holds, for each subject filter, the cursor that continues the last large read.
 	cursors           map[string]*cursor
-	consumerRefusedAt time.Time // when no consumer was to be had
+	consumerRefusedAt time.Time // when creating a cursor's consumer last failed
 	// divergedAt is when a replica was last found to differ from the stream's leader.
 	divergedAt time.Time
 }
