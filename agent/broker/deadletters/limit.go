@@ -6,29 +6,31 @@ import (
 	"time"
 )
 
-// longestRest bounds the pause between two purges.
-const longestRest = 200 * time.Millisecond
+// maxTrimPause limits the pause between two purges.
+const maxTrimPause = 200 * time.Millisecond
 
-// owner is one tenant of one queue.
-type owner struct{ queue, token string }
+// queueTenant identifies one tenant of one queue. token is the tenant's encoded key.
+type queueTenant struct{ queue, token string }
 
-// trimmer holds the tenants that may have more dead letters than dead_letters.max_per_key. Nobody waits for it: a tenant is over its limit
-// for a moment, or, if the agent dies in that moment, until its next dead letter. The zero value is ready.
+// trimmer queues the tenants that may have more dead letters than dead_letters.max_per_key, so that a background
+// goroutine can purge the excess. No caller waits for the purge, so a tenant can exceed its limit for a moment. If the
+// agent dies in that moment, the excess stays until the tenant's next dead letter. The zero value is ready to use.
 type trimmer struct {
 	mu      sync.Mutex
-	order   []owner
-	keep    map[owner]int64 // of those in order
+	order   []queueTenant
+	keep    map[queueTenant]int64 // the limit for each tenant in order
 	running bool
 }
 
-// trimSoon drops all but a tenant's newest dead letters. It does not block, and one purge serves all calls that came before it.
-func (l *Letters) trimSoon(o owner, keep int64) {
+// scheduleTrim arranges for all but the newest keep dead letters of the tenant o to be purged in the background. It
+// does not block. Calls for a tenant that is already waiting share one purge.
+func (l *Letters) scheduleTrim(o queueTenant, keep int64) {
 	t := &l.trimmer
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.running {
-		t.running, t.keep = true, map[owner]int64{}
-		go l.trimAll()
+		t.running, t.keep = true, map[queueTenant]int64{}
+		go l.runTrimmer()
 	}
 	if _, listed := t.keep[o]; !listed {
 		t.order = append(t.order, o)
@@ -36,13 +38,14 @@ func (l *Letters) trimSoon(o owner, keep int64) {
 	t.keep[o] = keep
 }
 
-// next takes the tenant that has waited longest. If there is none, the caller must end.
-func (t *trimmer) next() (o owner, keep int64, ok bool) {
+// next dequeues the tenant that has waited longest, and returns how many dead letters it may keep. If ok is false, the
+// trimmer is marked as stopped and the calling goroutine must exit.
+func (t *trimmer) next() (o queueTenant, keep int64, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.running = len(t.order) > 0
 	if !t.running {
-		return owner{}, 0, false
+		return queueTenant{}, 0, false
 	}
 	o, t.order = t.order[0], t.order[1:]
 	keep = t.keep[o]
@@ -50,20 +53,21 @@ func (t *trimmer) next() (o owner, keep int64, ok bool) {
 	return o, keep, true
 }
 
-// trimAll ends when no tenant is left, which is soon after the connection has closed.
-func (l *Letters) trimAll() {
+// runTrimmer purges the excess dead letters of each queued tenant, one tenant at a time. It returns when no tenant is
+// left, which also happens soon after the connection has closed.
+func (l *Letters) runTrimmer() {
 	for {
 		o, keep, ok := l.trimmer.next()
 		if !ok {
 			return
 		}
 		began := time.Now()
-		n, err := l.Wire.KeepNewest(context.Background(), l.Names.DeadStream(o.queue), l.subjectsOf(o.queue, o.token), keep)
+		n, err := l.Wire.KeepNewest(context.Background(), l.Names.DeadStream(o.queue), l.tenantFilter(o.queue, o.token), keep)
 		if err != nil {
 			l.Warn("a tenant's oldest dead letters could not be dropped; trying again at its next dead letter", "queue", o.queue, "error", err)
 			continue
 		}
 		l.Counters.DeadTrimmed.AddN(o.queue, "", n)
-		time.Sleep(min(time.Since(began), longestRest)) // a purge locks the stream, which other tenants' dead letters need too
+		time.Sleep(min(time.Since(began), maxTrimPause)) // a purge locks the stream, which other tenants' dead letters need too
 	}
 }

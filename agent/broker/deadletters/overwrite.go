@@ -8,8 +8,8 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// OverwriteOf deletes a tenant's dead letters one by one, and has NATS overwrite each of them on its disk. That is slow: see
-// [wire.Wire.Overwrite]. It returns how many it has deleted, also with an error. Asking again is safe.
+// OverwriteOf deletes the dead letters of the tenant key one by one, and has NATS overwrite each on its disk. That is
+// slow; see [wire.Wire.Overwrite]. It returns how many it has deleted, even after an error. It is safe to retry.
 func (l *Letters) OverwriteOf(ctx context.Context, queue, key string) (deleted uint64, err error) {
 	token, err := names.EncodeKey(key)
 	if err != nil {
@@ -17,7 +17,7 @@ func (l *Letters) OverwriteOf(ctx context.Context, queue, key string) (deleted u
 	}
 	stream := l.Names.DeadStream(queue)
 	for from := uint64(1); ; {
-		next, err := l.Wire.Read(ctx, stream, wire.Look{Seq: from, Filter: l.subjectsOf(queue, token)})
+		next, err := l.Wire.Read(ctx, stream, wire.Look{Seq: from, Filter: l.tenantFilter(queue, token)})
 		if errors.Is(err, wire.ErrStreamMissing) {
 			return deleted, nil
 		}

@@ -16,36 +16,38 @@ import (
 )
 
 const (
-	// contention is how long a fenced write competes with other writers before its publisher is told to try again.
-	contention = 5 * time.Second
-	// contentionPause bounds the random pause after a lost race.
+	// contentionTimeout is how long a conditional write competes with other agents before its publisher is told to
+	// retry.
+	contentionTimeout = 5 * time.Second
+	// contentionPause is the longest random pause after a conditional write has lost a race.
 	contentionPause = 10 * time.Millisecond
 )
 
-// write is a delayed message that waits for admission.
-type write struct {
-	msg    *nats.Msg
-	at     time.Time
-	window time.Duration // of duplicate suppression
-	done   func(wire.PubAck, error)
+// pendingWrite is a message that waits to be admitted to the delay stream.
+type pendingWrite struct {
+	msg         *nats.Msg
+	at          time.Time
+	dedupWindow time.Duration // how long the stream remembers message ids
+	done        func(wire.PubAck, error)
 
-	token string // of its tenant
-	most  int64  // delayed jobs of that tenant; 0: any number
+	token       string // the tenant's encoded key
+	tenantLimit int64  // the most delayed jobs that the tenant may have; 0 is unlimited
 }
 
-// gate admits messages to one delay stream, in order. JetStream cannot do that: a stream with schedules must use discard: old, and so
-// meets a limit by dropping accepted messages.
+// gate enforces the limits of one delay stream, and admits writes in order. JetStream cannot do this: a stream with
+// schedules must use "discard: old", so at a limit it would drop jobs that it had already accepted.
 //
-// Each round reads the stream's limits and use, once for all writes that wait. Far from the limits they go out together. Otherwise
-// each is fenced by the stream's last sequence, so that two agents never take the same room.
+// Each round reads the stream's limits and usage once for all waiting writes. Far from the limits, the writes are sent
+// together. Near a limit, each write is fenced, that is, conditional on the stream's last sequence. Two agents
+// therefore never take the same free space.
 type gate struct {
 	*Delays
 	queue, stream string
-	room          capacity // owned by run
-	ballast       ballast  // likewise
+	capacity      capacity // owned by run
+	reserve       reserve  // owned by run
 
 	mu      sync.Mutex
-	waiting []write
+	waiting []pendingWrite
 	running bool
 }
 
@@ -57,8 +59,9 @@ func (d *Delays) gateOf(queue string) *gate {
 	return found.(*gate)
 }
 
-// admit stores a message in the delay stream if it fits. It does not block.
-func (g *gate) admit(w write) {
+// admit queues a write to the delay stream, and starts the gate's goroutine if necessary. It does not block. w.done
+// receives the result, which is an error if the message does not fit.
+func (g *gate) admit(w pendingWrite) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.waiting = append(g.waiting, w)
@@ -68,7 +71,7 @@ func (g *gate) admit(w write) {
 	}
 }
 
-// run admits writes until none waits.
+// run processes the queued writes in rounds, and exits when none are left.
 func (g *gate) run() {
 	for {
 		g.mu.Lock()
@@ -79,19 +82,20 @@ func (g *gate) run() {
 			return
 		}
 		for len(writes) > 0 {
-			writes = g.round(writes)
+			writes = g.admitRound(writes)
 		}
 	}
 }
 
-// round answers at least one write, and returns those that need a new look at the stream.
-func (g *gate) round(writes []write) []write {
+// admitRound measures the delay stream's usage, and then sends or refuses at least one of writes. It returns the
+// remaining writes, which need a new measurement.
+func (g *gate) admitRound(writes []pendingWrite) []pendingWrite {
 	err := g.measure()
 	if err == nil {
-		if writes = g.withinLimits(writes); len(writes) == 0 {
+		if writes = g.enforceTenantLimits(writes); len(writes) == 0 {
 			return nil
 		}
-		err = g.stow(writes)
+		err = g.ensureReserve(writes)
 	}
 	if err != nil {
 		for _, w := range writes {
@@ -99,7 +103,7 @@ func (g *gate) round(writes []write) []write {
 		}
 		return nil
 	}
-	if n := g.storeTogether(writes); n > 0 {
+	if n := g.storeUnfenced(writes); n > 0 {
 		return writes[n:]
 	}
 	for i, w := range writes {
@@ -112,11 +116,11 @@ func (g *gate) round(writes []write) []write {
 	return nil
 }
 
-// measure reads the stream's limits, its use and its ballast.
+// measure fetches the delay stream's limits, usage and reserved space from JetStream, and stores them in the gate.
 func (g *gate) measure() error {
-	ctx, filter := context.Background(), g.ballastFilter(g.queue)
+	ctx, filter := context.Background(), g.reserveFilter(g.queue)
 	info, err := g.Wire.SubjectsWithin(ctx, wire.AnswerWait, g.stream, filter)
-	if errors.Is(err, context.DeadlineExceeded) { // a server of the cluster may have died with the request
+	if errors.Is(err, context.DeadlineExceeded) { // the cluster's server that had the request may have died
 		info, err = g.Wire.SubjectsWithin(ctx, wire.AnswerWait, g.stream, filter)
 	}
 	if errors.Is(err, wire.ErrStreamMissing) || errors.Is(err, nats.ErrNoResponders) {
@@ -125,58 +129,61 @@ func (g *gate) measure() error {
 	if err != nil {
 		return err
 	}
-	if !info.Config.AllowSchedules { // an old server ignores the setting, and the header
+	if !info.Config.AllowSchedules { // an old server ignores the setting and the schedule header
 		return ErrUnsupported
 	}
-	g.ballast.pieces = info.State.Subjects
-	g.room = capacity{
+	g.reserve.pieces = info.State.Subjects
+	g.capacity = capacity{
 		bytes:    quota{limit: info.Config.MaxBytes, used: int64(info.State.Bytes)},
 		messages: quota{limit: info.Config.MaxMessages, used: int64(info.State.Messages)},
 		maxAge:   info.Config.MaxAge,
-		largest:  min(info.Config.MaxBytes/largestShare, g.Wire.NC.MaxPayload()+recordOverhead),
+		largest:  min(info.Config.MaxBytes/largestDivisor, g.Wire.NC.MaxPayload()+recordOverhead),
 		lastSeq:  info.State.LastSeq,
 	}
 	return nil
 }
 
-// storeTogether stores the leading writes that need no fence, and returns their number.
-func (g *gate) storeTogether(writes []write) (n int) {
+// storeUnfenced sends the leading writes that are far enough from the stream's limits to need no condition. It sends
+// them concurrently, and returns how many it sent.
+func (g *gate) storeUnfenced(writes []pendingWrite) (n int) {
 	var stored sync.WaitGroup
 	var bytes int64
 	for _, w := range writes {
-		size := storedSize(w.msg)
+		size := delayedSize(w.msg)
 		bytes += size
-		if !g.room.bytes.ample(bytes) || !g.room.messages.ample(int64(n+1)) || g.room.refusal(size, time.Until(w.at)) != nil {
+		if !g.capacity.bytes.fitsUnfenced(bytes) || !g.capacity.messages.fitsUnfenced(int64(n+1)) || g.capacity.checkFits(size, time.Until(w.at)) != nil {
 			break
 		}
 		n++
 		stored.Add(1)
-		g.Wire.Store(w.msg, w.window, func(ack wire.PubAck, err error) {
+		g.Wire.Store(w.msg, w.dedupWindow, func(ack wire.PubAck, err error) {
 			w.done(ack, err)
 			stored.Done()
 		})
 	}
-	if g.room.limited() || writes[0].most > 0 {
+	if g.capacity.hasLimits() || writes[0].tenantLimit > 0 {
 		stored.Wait() // the next measurement must include them
 	}
 	return n
 }
 
-// storeFenced stores a message if it fits, on condition that nothing else was stored since the room was measured.
-func (g *gate) storeFenced(w write) (wire.PubAck, error) {
-	size := storedSize(w.msg)
-	for began := time.Now(); time.Since(began) < contention; {
-		if err := g.room.refusal(size, time.Until(w.at)); err != nil {
+// storeFenced stores a message if it fits the delay stream, on the condition that nothing was stored since the usage
+// was measured. After a conflict it measures again and retries, for up to contentionTimeout.
+func (g *gate) storeFenced(w pendingWrite) (wire.PubAck, error) {
+	size := delayedSize(w.msg)
+	for began := time.Now(); time.Since(began) < contentionTimeout; {
+		if err := g.capacity.checkFits(size, time.Until(w.at)); err != nil {
 			return wire.PubAck{}, err
 		}
 		fenced := &nats.Msg{Subject: w.msg.Subject, Header: maps.Clone(w.msg.Header), Data: w.msg.Data}
-		fenced.Header.Set(jetstream.ExpectedLastSeqHeader, strconv.FormatUint(g.room.lastSeq, 10))
-		// The tiny window allows one try: a repeated write could conflict with itself, and be taken for refused.
+		fenced.Header.Set(jetstream.ExpectedLastSeqHeader, strconv.FormatUint(g.capacity.lastSeq, 10))
+		// The tiny window allows only one try. A retry could conflict with the first try, and the write would wrongly
+		// count as refused.
 		ack, err := wire.Await(context.Background(), func(done func(wire.PubAck, error)) { g.Wire.Store(fenced, time.Nanosecond, done) })
 		if err == nil && !ack.Duplicate {
-			g.room.bytes.used += size
-			g.room.messages.used++
-			g.room.lastSeq = ack.Sequence
+			g.capacity.bytes.used += size
+			g.capacity.messages.used++
+			g.capacity.lastSeq = ack.Sequence
 		}
 		if !errors.Is(err, wire.ErrConflict) {
 			return ack, err

@@ -9,57 +9,61 @@ import (
 )
 
 const (
-	// holdMost is how long a flood is held back while JetStream shows no progress.
-	holdMost = 2 * time.Second
-	// holdRest is how many times as long as it was held back a flood must run to make up for that.
-	holdRest = 8
-	// watchMost is the most scheduled messages of one class that the mover searches for the earliest.
-	watchMost = 10_000
-	// watchAge is how long the result serves at least, unless its time comes.
-	watchAge = 100 * time.Millisecond
+	// maxHold is how long a flood of due jobs is held back while JetStream shows no progress.
+	maxHold = 2 * time.Second
+	// holdRecoveryFactor is how many seconds a flood must run to make up for each second that it was held back.
+	holdRecoveryFactor = 8
+	// maxSearchSize is the most scheduled jobs of one priority class that the mover searches for the earliest.
+	maxSearchSize = 10_000
+	// searchCacheTTL is the minimum time for which that search's result is cached, unless the job that it found falls
+	// due.
+	searchCacheTTL = 100 * time.Millisecond
 )
 
-// hold accounts for the time that a flood waits for urgent messages which JetStream has yet to bring. JetStream runs at most four times
-// a second, so with a steady flow of urgent messages one is always late: without a budget the flood would starve.
+// hold limits how long a flood of due jobs is held back for more urgent jobs that JetStream has not yet released.
+// JetStream releases jobs at most four times a second, so with a steady flow of urgent jobs one is always late. Without
+// a time budget, the flood would starve.
 type hold struct {
-	since time.Time // when the present hold began; zero if there is none
-	last  time.Time // up to when debt is counted
+	since time.Time // when the current hold began; zero if there is none
+	last  time.Time // the time up to which debt is counted
 	debt  time.Duration
-	seq   uint64 // the stream's last sequence then
+	seq   uint64 // the stream's last sequence at the last check
 }
 
 func (h *hold) active() bool { return !h.since.IsZero() }
 
-// allowed counts the time since the last call, and reports whether the flood may be held back now.
-func (h *hold) allowed(now time.Time) bool {
+// update accounts for the time since its last call, and reports whether the budget allows holding back the flood now.
+// Time spent holding adds to the debt, and time spent running pays it off.
+func (h *hold) update(now time.Time) bool {
 	passed := now.Sub(h.last)
 	h.last = now
 	if h.active() {
-		h.debt = min(h.debt+passed, holdMost)
-		return h.debt < holdMost
+		h.debt = min(h.debt+passed, maxHold)
+		return h.debt < maxHold
 	}
-	h.debt = max(h.debt-passed/holdRest, 0)
-	return h.debt <= holdMost*3/4 // a shorter hold would end before JetStream's next run
+	h.debt = max(h.debt-passed/holdRecoveryFactor, 0)
+	return h.debt <= maxHold*3/4 // a shorter hold would end before JetStream's next run
 }
 
-// upcoming is the earliest scheduled message of a class.
+// upcoming caches the earliest job of a priority class that JetStream has not yet released.
 type upcoming struct {
-	first names.Delayed // zero if there is none, or too many to search
-	seq   uint64        // the stream's last sequence when it was searched
-	until time.Time     // newer messages are ignored so long
+	first      names.Delayed // zero if there is none, or if there are too many to search
+	seq        uint64        // the stream's last sequence at the time of the search
+	validUntil time.Time     // newer messages cause no new search before this time
 }
 
-func (u upcoming) late(now time.Time) bool { return !u.first.At.IsZero() && !u.first.At.After(now) }
+func (u upcoming) isLate(now time.Time) bool { return !u.first.At.IsZero() && !u.first.At.After(now) }
 
-// holdBack reports whether the next batch must wait, because the time of a more urgent message has come.
-func (m *mover) holdBack(ctx context.Context) (bool, error) {
-	if err := m.excuseHold(ctx); err != nil {
+// shouldHoldBack reports whether the next batch must wait, because a more urgent job is due but JetStream has not yet
+// released it. It starts or ends the hold accordingly. Only a flood of more than one batch is held back.
+func (m *mover) shouldHoldBack(ctx context.Context) (bool, error) {
+	if err := m.discountHold(ctx); err != nil {
 		return false, err
 	}
-	flood := m.backlog.next() != nil && m.streak+m.backlog.size > atATime
+	flood := m.backlog.next() != nil && m.streak+m.backlog.size > batchSize
 	var late bool
 	var err error
-	if m.hold.allowed(time.Now()) && flood {
+	if m.hold.update(time.Now()) && flood {
 		late, err = m.urgentIsLate(ctx)
 	}
 	switch {
@@ -71,8 +75,9 @@ func (m *mover) holdBack(ctx context.Context) (bool, error) {
 	return late, err
 }
 
-// excuseHold leaves the time since the last look uncounted if JetStream is still bringing messages from before the hold. Those run out.
-func (m *mover) excuseHold(ctx context.Context) error {
+// discountHold exempts the time since the last poll from the hold's budget, if JetStream is still releasing jobs that
+// were due before the hold began. There is a finite number of those jobs, so the hold still ends.
+func (m *mover) discountHold(ctx context.Context) error {
 	if !m.hold.active() || m.hold.seq == m.info.State.LastSeq {
 		return nil
 	}
@@ -85,14 +90,15 @@ func (m *mover) excuseHold(ctx context.Context) error {
 	return err
 }
 
-// urgentIsLate reports whether a message above the level whose turn it is remains scheduled after its time.
+// urgentIsLate reports whether a job that is more urgent than the current level is past its due time, but has not been
+// released by JetStream.
 func (m *mover) urgentIsLate(ctx context.Context) (bool, error) {
 	searched := false
-	for _, class := range m.classesAbove(m.level()) {
+	for _, class := range m.classesAbove(m.currentLevel()) {
 		u := m.upcoming[class]
-		outdated := u.seq != m.info.State.LastSeq && time.Now().After(u.until)
-		if u.late(m.info.Now) {
-			n, err := m.countUnder(ctx, m.queue, u.first.Subject())
+		outdated := u.seq != m.info.State.LastSeq && time.Now().After(u.validUntil)
+		if u.isLate(m.info.Now) {
+			n, err := m.countMatching(ctx, m.queue, u.first.Subject())
 			if err != nil {
 				return false, err
 			}
@@ -100,39 +106,40 @@ func (m *mover) urgentIsLate(ctx context.Context) (bool, error) {
 		}
 		if outdated {
 			var err error
-			if u, err = m.earliest(ctx, class); err != nil {
+			if u, err = m.findEarliest(ctx, class); err != nil {
 				return false, err
 			}
 			m.upcoming[class], searched = u, true
 		}
-		if u.late(m.info.Now) {
+		if u.isLate(m.info.Now) {
 			return true, nil
 		}
 	}
-	if searched { // JetStream may have brought one between the look and the search
-		return false, m.look(ctx)
+	if searched { // JetStream may have released a job between the poll and the search
+		return false, m.poll(ctx)
 	}
 	return false, nil
 }
 
-// earliest searches the scheduled messages of a class.
-func (m *mover) earliest(ctx context.Context, class string) (upcoming, error) {
+// findEarliest returns the earliest job of a priority class that is still scheduled, and how long that result may be
+// cached. It finds no job if the class has more than maxSearchSize scheduled jobs.
+func (m *mover) findEarliest(ctx context.Context, class string) (upcoming, error) {
 	u, filter := upcoming{seq: m.info.State.LastSeq}, names.ScheduledToken+"."+class+".>"
 	began := time.Now()
-	n, err := m.countUnder(ctx, m.queue, filter)
-	if err == nil && n > 0 && n <= watchMost {
-		err = m.each(ctx, m.queue, filter, 1, func(d names.Delayed) {
+	n, err := m.countMatching(ctx, m.queue, filter)
+	if err == nil && n > 0 && n <= maxSearchSize {
+		err = m.forEachListed(ctx, m.queue, filter, 1, func(d names.Delayed) {
 			if u.first.At.IsZero() || d.At.Before(u.first.At) {
 				u.first = d
 			}
 		})
 	}
-	u.until = time.Now().Add(watchAge)
+	u.validUntil = time.Now().Add(searchCacheTTL)
 	switch {
-	case n > watchMost:
-		u.until = nextSweep(began) // even counting them is expensive
-	case n > shortList:
-		u.until = restAfter(began).Add(watchAge)
+	case n > maxSearchSize:
+		u.validUntil = nextSweep(began) // even counting them is expensive
+	case n > cheapListSize:
+		u.validUntil = nextListTime(began).Add(searchCacheTTL)
 	}
 	return u, err
 }

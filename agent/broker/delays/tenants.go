@@ -9,24 +9,25 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// LimitPerKey is the [FullError.Limit] of a tenant that has as many delayed jobs as it may.
+// LimitPerKey is the value of [FullError.Limit] when a tenant has reached its limit of delayed jobs.
 const LimitPerKey = "max_delayed_per_key"
 
-// countsAtATime bounds the tenants whose jobs are counted together.
-const countsAtATime = 8
+// countConcurrency limits how many tenants' jobs are counted in parallel.
+const countConcurrency = 8
 
-// withinLimits refuses the writes that would take their tenants beyond their limit, and returns the others. It counts each tenant's jobs
-// once. Nothing fences that count, so agents that write for one tenant in the same moment can each use the room that was left.
-func (g *gate) withinLimits(writes []write) []write {
+// enforceTenantLimits refuses the writes that would exceed their tenant's limit of delayed jobs, and returns the other
+// writes. It counts each tenant's jobs once. The writes are not conditional on that count, so agents that write for one
+// tenant at the same moment can together exceed the limit.
+func (g *gate) enforceTenantLimits(writes []pendingWrite) []pendingWrite {
 	type tenant struct {
 		jobs uint64
 		err  error
 	}
 	tenants := map[string]*tenant{}
 	var counts errgroup.Group
-	counts.SetLimit(countsAtATime)
+	counts.SetLimit(countConcurrency)
 	for _, w := range writes {
-		if w.most > 0 && tenants[w.token] == nil {
+		if w.tenantLimit > 0 && tenants[w.token] == nil {
 			t := new(tenant)
 			tenants[w.token] = t
 			counts.Go(func() error {
@@ -35,14 +36,14 @@ func (g *gate) withinLimits(writes []write) []write {
 			})
 		}
 	}
-	_ = counts.Wait() // each has kept its error
-	return slices.DeleteFunc(writes, func(w write) bool {
+	_ = counts.Wait() // the errors are stored in tenants
+	return slices.DeleteFunc(writes, func(w pendingWrite) bool {
 		switch t := tenants[w.token]; {
-		case w.most == 0:
+		case w.tenantLimit == 0:
 			return false
 		case t.err != nil:
 			w.done(wire.PubAck{}, t.err)
-		case t.jobs >= uint64(w.most):
+		case t.jobs >= uint64(w.tenantLimit):
 			w.done(wire.PubAck{}, &FullError{Limit: LimitPerKey})
 		default:
 			t.jobs++

@@ -8,100 +8,106 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/names"
 )
 
-// pick is a message that was taken from the backlog.
+// pick is a due job that was taken from the backlog, with the state that is needed to put it back.
 type pick struct {
 	names.Delayed
-	line   *line
-	before uint64 // the line's turn until then
+	lane         *lane
+	previousTurn uint64 // the lane's lastTurn before the job was taken
 }
 
-// next returns the line whose turn it is, or nil. If it holds no handle, it has to be listed again.
-func (b *backlog) next() *line {
+// next returns the lane whose job should move next, or nil if no lane is ready. If that lane stores no handles, the
+// caller must refill it first.
+func (b *backlog) next() *lane {
 	if len(b.ready) == 0 {
 		return nil
 	}
 	return b.ready[0]
 }
 
-// take removes the first message of a line, which uses up its tenant's turn.
-func (b *backlog) take(l *line) pick {
-	p := pick{Delayed: l.message(l.takeFirst()), line: l, before: l.turn}
+// take removes and returns the first job of a lane, and sends its tenant to the back of the round robin.
+func (b *backlog) take(l *lane) pick {
+	p := pick{Delayed: l.message(l.takeFirst()), lane: l, previousTurn: l.lastTurn}
 	b.size--
-	b.place(l)
-	b.clock++
-	b.setTurn(l, b.clock)
+	b.fixHeap(l)
+	b.turnCount++
+	b.setTurn(l, b.turnCount)
 	return p
 }
 
-// giveBack undoes take, turn included: a full queue accepts only the first few of a batch. Give several back in reverse order.
-func (b *backlog) giveBack(p pick) {
-	b.add(p.Delayed) // this makes its line again, if that was released
-	b.setTurn(p.line, p.before)
+// putBack undoes take: it returns a job to its lane, and restores the tenant's place in the round robin. This is needed
+// because a full queue accepts only the first few jobs of a batch. Put several jobs back in reverse order.
+func (b *backlog) putBack(p pick) {
+	b.add(p.Delayed) // this recreates the lane if it was released
+	b.setTurn(p.lane, p.previousTurn)
 }
 
-// setTurn records a tenant's last turn. A queue that serves in arrival order has no turns.
-func (b *backlog) setTurn(l *line, turn uint64) {
+// setTurn records turn as the last round-robin turn of l's tenant, in all of that tenant's lanes at l's level. It does
+// nothing for a queue that serves jobs in arrival order.
+func (b *backlog) setTurn(l *lane, turn uint64) {
 	if !b.def.KeysApart() {
 		return
 	}
 	for sibling := range b.siblings(l) {
-		sibling.turn = turn
-		b.place(sibling)
+		sibling.lastTurn = turn
+		b.fixHeap(sibling)
 	}
 }
 
-// siblings yields the lines of a tenant at one level. There can be several: a message names the default level, or none.
-func (b *backlog) siblings(l *line) iter.Seq[*line] {
-	return func(yield func(*line) bool) {
-		for _, k := range b.kinds {
-			if s := b.lines[address{k, l.token}]; s != nil && s.level == l.level && !yield(s) {
+// siblings yields all lanes with the same tenant and priority level as l. There can be several, because a job at the
+// default level may name that level or have no priority.
+func (b *backlog) siblings(l *lane) iter.Seq[*lane] {
+	return func(yield func(*lane) bool) {
+		for _, k := range b.heads {
+			if s := b.lanes[address{k, l.token}]; s != nil && s.level == l.level && !yield(s) {
 				return
 			}
 		}
 	}
 }
 
-// park sets aside a line that cannot enter the queue now.
-func (b *backlog) park(l *line, now time.Time) {
-	if l.parked.IsZero() {
-		l.parked = now
+// park excludes a lane from selection until it is unparked, because its jobs cannot enter the queue now.
+func (b *backlog) park(l *lane, now time.Time) {
+	if l.parkedAt.IsZero() {
+		l.parkedAt = now
 		b.parked = append(b.parked, l)
-		b.place(l)
+		b.fixHeap(l)
 	}
 }
 
-// wake brings back at most so many lines that were parked by a time, the longest parked first.
-func (b *backlog) wake(by time.Time, most int) {
-	for ; most > 0 && len(b.parked) > 0 && !b.parked[0].parked.After(by); most-- {
+// unpark makes up to limit parked lanes selectable again, the longest parked first. It skips the lanes that were parked
+// after the time by.
+func (b *backlog) unpark(by time.Time, limit int) {
+	for ; limit > 0 && len(b.parked) > 0 && !b.parked[0].parkedAt.After(by); limit-- {
 		l := b.parked[0]
 		b.parked = b.parked[1:]
-		l.parked = time.Time{}
-		b.place(l)
+		l.parkedAt = time.Time{}
+		b.fixHeap(l)
 	}
 }
 
-// lineHeap orders lines by level, then by how long their tenant has waited for a turn, then by the time of their first message.
-type lineHeap []*line
+// laneHeap orders lanes by priority level, then by how long their tenant has waited for a turn, and then by the due
+// time of their first job.
+type laneHeap []*lane
 
-func (h lineHeap) Len() int { return len(h) }
+func (h laneHeap) Len() int { return len(h) }
 
-func (h lineHeap) Less(i, j int) bool {
+func (h laneHeap) Less(i, j int) bool {
 	a, b := h[i], h[j]
-	return cmp.Or(cmp.Compare(a.level, b.level), cmp.Compare(a.turn, b.turn), cmp.Compare(a.head(), b.head())) < 0
+	return cmp.Or(cmp.Compare(a.level, b.level), cmp.Compare(a.lastTurn, b.lastTurn), cmp.Compare(a.head(), b.head())) < 0
 }
 
-func (h lineHeap) Swap(i, j int) {
+func (h laneHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
 	h[i].index, h[j].index = i, j
 }
 
-func (h *lineHeap) Push(x any) {
-	l := x.(*line)
+func (h *laneHeap) Push(x any) {
+	l := x.(*lane)
 	l.index = len(*h)
 	*h = append(*h, l)
 }
 
-func (h *lineHeap) Pop() any {
+func (h *laneHeap) Pop() any {
 	last := len(*h) - 1
 	l := (*h)[last]
 	(*h)[last], l.index = nil, -1

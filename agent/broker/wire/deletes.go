@@ -7,38 +7,42 @@ import (
 	"time"
 )
 
-// tries is how often an agent sends a write or a delete whose outcome is unknown. Repeating is safe: deletes are idempotent, and
-// writes carry an id.
-const tries = 3
+// maxTries is how many times the agent sends a write or a delete whose outcome stays unknown. Retrying is safe, because
+// deletes are idempotent and writes carry an id.
+const maxTries = 3
 
-// longestOverwritePause bounds the pause after a message was overwritten. A longer request has waited for the network.
-const longestOverwritePause = 25 * time.Millisecond
+// maxOverwritePause limits the pause after a message was overwritten. A request that took longer was waiting for the
+// network.
+const maxOverwritePause = 25 * time.Millisecond
 
-// Delete deletes one message of a stream, without overwriting it on the disk, and waits for the outcome. removed is false when somebody
-// else had deleted it before. After an error it may be gone; deleting it again is safe.
+// Delete deletes one message from a stream and waits for the outcome. The server does not overwrite the message on its
+// disk. removed is false if the message was already gone. After an error the message may or may not be deleted, and it
+// is safe to retry.
 func (w *Wire) Delete(ctx context.Context, stream string, seq uint64) (removed bool, err error) {
 	return w.delete(ctx, stream, seq, false)
 }
 
-// Overwrite is Delete, but the server also overwrites the message on its disk. For that it locks the stream and rewrites a file of up to
-// 8 MiB. So this agent overwrites one message at a time, and pauses afterwards for as long as that took.
+// Overwrite is like [Wire.Delete], but the server also overwrites the message on its disk. To do so, the server locks
+// the stream and rewrites a file of up to 8 MiB. The agent therefore overwrites one message at a time, and then pauses
+// for as long as the request took, up to 25 ms.
 func (w *Wire) Overwrite(ctx context.Context, stream string, seq uint64) (removed bool, err error) {
 	select {
-	case w.overwriting <- struct{}{}:
+	case w.overwriteSlot <- struct{}{}:
 	case <-ctx.Done():
 		return false, fmt.Errorf("a message in stream %s was not erased, because other erasures were still running: %w", stream, ctx.Err())
 	}
-	defer func() { <-w.overwriting }()
+	defer func() { <-w.overwriteSlot }()
 	began := time.Now()
 	removed, err = w.delete(ctx, stream, seq, true)
-	time.Sleep(min(time.Since(began), longestOverwritePause))
+	time.Sleep(min(time.Since(began), maxOverwritePause))
 	return removed, err
 }
 
+// delete implements Delete and Overwrite. It waits for a free delete slot, and retries the request after a timeout.
 func (w *Wire) delete(ctx context.Context, stream string, seq uint64, overwrite bool) (removed bool, err error) {
-	w.deleting <- struct{}{}
-	defer func() { <-w.deleting }()
-	for range tries {
+	w.deleteSlots <- struct{}{}
+	defer func() { <-w.deleteSlots }()
+	for range maxTries {
 		var r struct {
 			Success bool `json:"success"`
 		}
@@ -46,7 +50,7 @@ func (w *Wire) delete(ctx context.Context, stream string, seq uint64, overwrite 
 			Seq     uint64 `json:"seq"`
 			NoErase bool   `json:"no_erase"`
 		}{seq, !overwrite}, &r)
-		if refused := new(APIError); errors.As(err, &refused) && refused.gone() {
+		if refused := new(APIError); errors.As(err, &refused) && refused.isMessageGone() {
 			return false, nil
 		}
 		if !errors.Is(err, context.DeadlineExceeded) {
@@ -59,7 +63,7 @@ func (w *Wire) delete(ctx context.Context, stream string, seq uint64, overwrite 
 	return false, fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 }
 
-// gone reports whether there is no such message any more.
-func (e *APIError) gone() bool {
+// isMessageGone reports whether a delete failed because the message no longer exists.
+func (e *APIError) isMessageGone() bool {
 	return e.ErrCode == 10043 || e.ErrCode == 10057 && (e.Description == "no message found" || e.Description == "deleted message" || e.Description == "stream store EOF")
 }

@@ -10,8 +10,9 @@ import (
 // JetStream is the JetStream client of a [Conn]. The handles that it returns stop working when the connection is replaced.
 type JetStream struct{ conn *Conn }
 
-// Current returns the client of the connection in use. Do not keep it.
-func (j JetStream) Current() jetstream.JetStream { return j.conn.link.Load().js }
+// Current returns the JetStream client of the connection in use. Do not store the result, because the connection may be
+// replaced.
+func (j JetStream) Current() jetstream.JetStream { return j.conn.current.Load().js }
 
 // Stream calls [jetstream.JetStream.Stream] on the current connection.
 func (j JetStream) Stream(ctx context.Context, name string) (jetstream.Stream, error) {

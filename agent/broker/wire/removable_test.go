@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/internal/bubble"
 )
 
-// startFaultyStore returns a line to a faulty store for the stream S.
+// startFaultyStore returns a Wire to a faulty store for the stream S.
 func startFaultyStore(t *testing.T) (*Wire, *natstest.FaultyStore) {
 	t.Helper()
 	nc, store := natstest.StartFaultyStore(t, "S")
@@ -47,7 +47,7 @@ func TestFailedReadsDoNotHoldRemovalsForEver(t *testing.T) {
 			t.Fatalf("%s: got %v, want %v", when, err, want)
 		}
 	}
-	age := func() { w.holds.until["S"] = w.holds.until["S"].Add(-longestHold / 2) }
+	age := func() { w.holds.until["S"] = w.holds.until["S"].Add(-maxRemovalHold / 2) }
 
 	store.Unreadable.Store(7)
 	want("while reads fail", ErrUnreadable)

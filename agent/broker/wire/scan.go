@@ -9,45 +9,47 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// scanPage is how many messages one request of a scan brings.
-const scanPage = 5000
+// scanBatchSize is the most messages that a scan fetches with one request.
+const scanBatchSize = 5000
 
-// leaderTries is how often ScanAtLeader makes a consumer. A cluster puts each on a replica of its own choice.
-const leaderTries = 8
+// leaderScanTries is how many consumers ScanAtLeader creates to get one on the stream's leader. The cluster chooses the
+// replica for each consumer.
+const leaderScanTries = 8
 
-// Scan hands the messages of a stream to f without their payloads, in order, until there are no more or f had most of them. from says
-// where to begin, and with which subjects. Errors wrap [ErrStreamMissing] or [ErrUnavailable].
-func (w *Wire) Scan(ctx context.Context, stream string, from jetstream.ConsumerConfig, most int, f func(*Stored)) error {
-	consumer, err := w.scanner(ctx, stream, from)
+// Scan calls f for the messages of a stream, in order and without their payloads. It stops at the end of the stream or
+// after limit messages. from sets the start position and the subject filter. Errors wrap [ErrStreamMissing] or
+// [ErrUnavailable].
+func (w *Wire) Scan(ctx context.Context, stream string, from jetstream.ConsumerConfig, limit int, f func(*Stored)) error {
+	consumer, err := w.createScanConsumer(ctx, stream, from)
 	if err != nil {
 		return err
 	}
-	defer w.dismiss(consumer)
-	return scan(ctx, consumer, most, f)
+	defer w.deleteConsumer(consumer)
+	return scan(ctx, consumer, limit, f)
 }
 
-// ScanAtLeader is Scan for an index, which must not learn from a replica that holds other messages than the stream's leader. Describe
-// the stream with [Wire.Info] first.
-func (w *Wire) ScanAtLeader(ctx context.Context, stream string, from jetstream.ConsumerConfig, most int, f func(*Stored)) error {
-	for range leaderTries {
-		consumer, err := w.scanner(ctx, stream, from)
+// ScanAtLeader is like [Wire.Scan], but reads only from the stream's leader. Use it to build an index, because a
+// replica may hold different messages. Call [Wire.Info] first, so that the Wire knows which server leads the stream.
+func (w *Wire) ScanAtLeader(ctx context.Context, stream string, from jetstream.ConsumerConfig, limit int, f func(*Stored)) error {
+	for range leaderScanTries {
+		consumer, err := w.createScanConsumer(ctx, stream, from)
 		if err != nil {
 			return err
 		}
-		if at, on := w.lastLocation(stream), consumer.CachedInfo().Cluster; at.replicas <= 1 || on == nil || on.Leader == at.leader {
-			defer w.dismiss(consumer)
-			return scan(ctx, consumer, most, f)
+		if at, on := w.cachedLocation(stream), consumer.CachedInfo().Cluster; at.replicas <= 1 || on == nil || on.Leader == at.leader {
+			defer w.deleteConsumer(consumer)
+			return scan(ctx, consumer, limit, f)
 		}
-		w.dismiss(consumer)
+		w.deleteConsumer(consumer)
 	}
 	return Explain(ErrUnavailable, "no consumer could be created on the server that leads stream %s", stream)
 }
 
-// scanner makes the consumer of a scan.
-func (w *Wire) scanner(ctx context.Context, stream string, from jetstream.ConsumerConfig) (jetstream.Consumer, error) {
+// createScanConsumer creates a temporary consumer that delivers only headers, from the position and subjects in from.
+func (w *Wire) createScanConsumer(ctx context.Context, stream string, from jetstream.ConsumerConfig) (jetstream.Consumer, error) {
 	from.Description = "Fairlead reads headers"
 	from.AckPolicy, from.HeadersOnly, from.MemoryStorage, from.Replicas = jetstream.AckNonePolicy, true, true, 1
-	from.InactiveThreshold = 10 * time.Second // should this agent not come to delete it
+	from.InactiveThreshold = 10 * time.Second // in case this agent fails to delete it
 	consumer, err := w.JS.CreateConsumer(ctx, stream, from)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		return nil, fmt.Errorf("%w (%s)", ErrStreamMissing, stream)
@@ -58,22 +60,24 @@ func (w *Wire) scanner(ctx context.Context, stream string, from jetstream.Consum
 	return consumer, nil
 }
 
-// dismiss deletes a consumer, also when the context of its scan has ended.
-func (w *Wire) dismiss(consumer jetstream.Consumer) {
+// deleteConsumer deletes a scan's consumer. It uses its own context, so it also works after the scan was cancelled.
+func (w *Wire) deleteConsumer(consumer jetstream.Consumer) {
 	ctx, cancel := context.WithTimeout(context.Background(), AnswerWait)
 	defer cancel()
 	_ = w.JS.DeleteConsumer(ctx, consumer.CachedInfo().Stream, consumer.CachedInfo().Name)
 }
 
-func scan(ctx context.Context, consumer jetstream.Consumer, most int, f func(*Stored)) error {
+// scan fetches up to limit messages from consumer and passes them to f. It fails if a message is lost in transit, or if
+// the consumer stops before the end.
+func scan(ctx context.Context, consumer jetstream.Consumer, limit int, f func(*Stored)) error {
 	stream := consumer.CachedInfo().Stream
 	delivered := uint64(0)
-	for left := consumer.CachedInfo().NumPending; left > 0 && most > 0; {
-		batch, err := consumer.Fetch(min(int(left), most, scanPage), jetstream.FetchMaxWait(AnswerWait))
+	for left := consumer.CachedInfo().NumPending; left > 0 && limit > 0; {
+		batch, err := consumer.Fetch(min(int(left), limit, scanBatchSize), jetstream.FetchMaxWait(AnswerWait))
 		if err != nil {
 			return fmt.Errorf("stream %s cannot be read: %w", stream, Translate(err))
 		}
-		before := most
+		before := limit
 		for m := range batch.Messages() {
 			meta, err := m.Metadata()
 			if err != nil {
@@ -83,23 +87,23 @@ func scan(ctx context.Context, consumer jetstream.Consumer, most int, f func(*St
 				return Explain(ErrUnavailable, "a message of stream %s was lost between NATS and the agent", stream)
 			}
 			f(&Stored{Subject: m.Subject(), Seq: meta.Sequence.Stream, Header: m.Headers(), Time: meta.Timestamp})
-			most--
+			limit--
 			if left = meta.NumPending; left == 0 {
-				return nil // what was removed meanwhile will not come
+				return nil // any other expected messages have been removed
 			}
 		}
 		if err := errors.Join(batch.Error(), ctx.Err()); err != nil {
 			return fmt.Errorf("stream %s cannot be read: %w", stream, Translate(err))
 		}
-		if most == before {
+		if limit == before {
 			return Explain(ErrUnavailable, "NATS stopped sending messages before the end of stream %s", stream)
 		}
 	}
 	return nil
 }
 
-// Purge removes the messages of a stream before a sequence, or all if that is 0. A filter restricts it to some subjects. It returns how
-// many messages it removed.
+// Purge removes the messages of a stream whose sequence is lower than before, or all messages if before is 0. A
+// non-empty filter restricts the purge to matching subjects. It returns how many messages it removed.
 func (w *Wire) Purge(ctx context.Context, stream string, before uint64, filter string) (purged uint64, err error) {
 	var r struct {
 		Purged uint64 `json:"purged"`
@@ -111,7 +115,8 @@ func (w *Wire) Purge(ctx context.Context, stream string, before uint64, filter s
 	return r.Purged, err
 }
 
-// KeepNewest removes all messages under a filter but the newest ones, in one step, and returns how many it removed. keep is at least 1.
+// KeepNewest removes all but the newest keep messages that match filter, in one request. It returns how many messages
+// it removed. keep must be at least 1.
 func (w *Wire) KeepNewest(ctx context.Context, stream, filter string, keep int64) (purged uint64, err error) {
 	var r struct {
 		Purged uint64 `json:"purged"`

@@ -15,61 +15,62 @@ import (
 )
 
 const (
-	// manyMessages is how many a read has to bring for the next one to get a cursor.
-	manyMessages = 256
-	// cursorWait is how long a read with a cursor may take. What it has not brought by then is read by its sequence.
-	cursorWait = time.Second
-	// vainPause is how long no cursor is tried after the server gave no consumer: this agent may not have the right, or a cluster may be
-	// electing who makes them.
-	vainPause = time.Minute
-	// cursorLife is how long the server keeps one that nobody uses.
-	cursorLife = 10 * time.Second
+	// cursorMinMessages is how many messages a read must return for the next read to use a cursor.
+	cursorMinMessages = 256
+	// cursorTimeout limits a read through a cursor. Messages that have not arrived by then are read by sequence.
+	cursorTimeout = time.Second
+	// cursorRetryPause is how long no cursor is tried after creating a consumer has failed. The agent may lack the
+	// permission, or the cluster may be electing the meta leader, which creates consumers.
+	cursorRetryPause = time.Minute
+	// cursorIdleTimeout is how long the server keeps the consumer of an unused cursor.
+	cursorIdleTimeout = 10 * time.Second
 )
 
-// cursor goes through many messages: a consumer without acks. Each costs the server a third of a read by sequence, and other requests
-// of this agent need not wait for it. What it says of the end of the stream is not relied on: that it learns a moment later. Its fields
-// are guarded by the world's lock.
+// cursor is a JetStream consumer without acks that serves consecutive large reads of one subject filter. A message read
+// this way costs the server a third of a direct read, and does not delay this agent's other requests. The consumer
+// learns of new messages a moment late, so it cannot prove that the stream has ended. World.mu guards the fields.
 type cursor struct {
 	filter   string
-	next     uint64 // the message where it goes on
-	reading  uint64 // the number of the read that it is used for; 0 is none
+	next     uint64 // the sequence at which the next read starts
+	readID   uint64 // the read that is using the cursor; 0 if none is
 	received uint64 // how many messages its consumer has delivered
 	inbox    string
 	sub      *nats.Subscription // nil until there is a consumer
 	consumer string
 }
 
-// cursorFor returns the cursor that stands where a read begins, or nil. Small reads, and others of the same filter, leave it alone. The
-// world's lock is held.
-func (w *World) cursorFor(r queue.Read) *cursor {
+// claimCursorLocked returns the cursor that is positioned at the start of r, and assigns it to the current read. It
+// returns nil if r is small, or if the filter has no free cursor. It drops a free cursor that is positioned elsewhere.
+func (w *World) claimCursorLocked(r queue.Read) *cursor {
 	c := w.cursors[r.Filter]
-	if c == nil || c.reading > 0 || r.Max < manyMessages {
+	if c == nil || c.readID > 0 || r.Max < cursorMinMessages {
 		return nil
 	}
 	if c.next != r.From {
-		w.drop(c)
+		w.dropCursorLocked(c)
 		return nil
 	}
-	c.reading = w.number
+	c.readID = w.lastReadID
 	return c
 }
 
-// goOn has the next read go on where this one ended, if it brought all that it was asked for.
-func (w *World) goOn(x *reading) {
+// advanceCursor updates the cursor of x's filter after the read x has ended. If x was large and returned all requested
+// messages, it positions a cursor where x ended, for the next read. If x returned fewer, it drops x's cursor.
+func (w *World) advanceCursor(x *pendingRead) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch c := x.cursor; {
 	case c != nil && len(x.messages) < x.Max:
-		w.drop(c)
+		w.dropCursorLocked(c)
 	case c != nil:
-		c.next, c.reading = x.next, 0
-	case w.cursors[x.Filter] == nil && x.Max >= manyMessages && strings.HasSuffix(x.Filter, ">") && time.Since(w.vain) > vainPause:
+		c.next, c.readID = x.next, 0
+	case w.cursors[x.Filter] == nil && x.Max >= cursorMinMessages && strings.HasSuffix(x.Filter, ">") && time.Since(w.consumerRefusedAt) > cursorRetryPause:
 		w.cursors[x.Filter] = &cursor{filter: x.Filter, next: x.next}
 	}
 }
 
-// drop ends a cursor. The world's lock is held.
-func (w *World) drop(c *cursor) {
+// dropCursorLocked forgets a cursor, and deletes its consumer in the background.
+func (w *World) dropCursorLocked(c *cursor) {
 	if w.cursors[c.filter] == c {
 		delete(w.cursors, c.filter)
 	}
@@ -80,57 +81,59 @@ func (w *World) drop(c *cursor) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), wire.AnswerWait)
 		defer cancel()
-		_ = w.Wire.JS.DeleteConsumer(ctx, w.Names.Stream(w.name), c.consumer) // else it goes by itself
+		_ = w.Wire.JS.DeleteConsumer(ctx, w.Names.Stream(w.name), c.consumer) // if this fails, the consumer expires
 	}()
 }
 
-// follow asks a cursor for messages.
-func (w *World) follow(c *cursor, id uint64, r queue.Read) {
-	err := w.consume(c, r)
+// pullFromCursor requests the messages of r from the cursor's consumer, which it creates if necessary. id identifies
+// the read.
+func (w *World) pullFromCursor(c *cursor, id uint64, r queue.Read) {
+	err := w.ensureConsumer(c, r)
 	if err == nil {
-		body := fmt.Appendf(nil, `{"batch":%d,"max_bytes":%d,"no_wait":true}`, r.Max, bytesOf(r))
+		body := fmt.Appendf(nil, `{"batch":%d,"max_bytes":%d,"no_wait":true}`, r.Max, byteLimit(r))
 		err = w.Wire.NC.PublishRequest("$JS.API.CONSUMER.MSG.NEXT."+w.Names.Stream(w.name)+"."+c.consumer, c.inbox+strconv.FormatUint(id, 36), body)
 	}
 	if err != nil {
-		w.cursorOver(id)
+		w.finishCursorRead(id)
 	}
 }
 
-// consume makes the consumer of a cursor, if it has none.
-func (w *World) consume(c *cursor, r queue.Read) error {
+// ensureConsumer creates the cursor's consumer and subscribes to its messages, unless the cursor already has one.
+func (w *World) ensureConsumer(c *cursor, r queue.Read) error {
 	if c.consumer != "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), cursorWait)
+	ctx, cancel := context.WithTimeout(context.Background(), cursorTimeout)
 	defer cancel()
 	consumer, err := w.Wire.JS.CreateConsumer(ctx, w.Names.Stream(w.name), jetstream.ConsumerConfig{
 		Description: "Fairlead reads ahead", FilterSubject: w.Names.SubjectPrefix(w.name) + r.Filter,
 		DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: r.From,
-		AckPolicy: jetstream.AckNonePolicy, MemoryStorage: true, Replicas: 1, InactiveThreshold: cursorLife,
+		AckPolicy: jetstream.AckNonePolicy, MemoryStorage: true, Replicas: 1, InactiveThreshold: cursorIdleTimeout,
 	})
 	if err != nil {
 		return err
 	}
 	inbox := w.Wire.NC.NewInbox() + "."
-	sub, err := w.Wire.NC.Subscribe(inbox+"*", func(m *nats.Msg) { w.brought(c, m) })
+	sub, err := w.Wire.NC.Subscribe(inbox+"*", func(m *nats.Msg) { w.handleCursorMessage(c, m) })
 	if err != nil {
 		return err
 	}
-	_ = sub.SetPendingLimits(-1, -1) // bounded by what is asked for
+	_ = sub.SetPendingLimits(-1, -1) // the size of each read bounds the buffer
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	c.inbox, c.sub, c.consumer = inbox, sub, consumer.CachedInfo().Name
-	if w.cursors[c.filter] != c { // given up meanwhile
-		w.drop(c)
+	if w.cursors[c.filter] != c { // the cursor was dropped meanwhile
+		w.dropCursorLocked(c)
 	}
 	return nil
 }
 
-// brought takes a message from a cursor, or the end of them.
-func (w *World) brought(c *cursor, m *nats.Msg) {
+// handleCursorMessage adds a message from the cursor's consumer to the current read. It ends the read when the read is
+// full, when a status message ends the pull, or when a message was lost.
+func (w *World) handleCursorMessage(c *cursor, m *nats.Msg) {
 	if id, isStatus := strings.CutPrefix(m.Subject, c.inbox); isStatus {
 		if n, err := strconv.ParseUint(id, 36, 64); err == nil {
-			w.cursorOver(n)
+			w.finishCursorRead(n)
 		}
 		return
 	}
@@ -139,27 +142,28 @@ func (w *World) brought(c *cursor, m *nats.Msg) {
 		return
 	}
 	w.mu.Lock()
-	id := c.reading
+	id := c.readID
 	c.received++
 	lost := meta.Sequence.Consumer != c.received
 	w.mu.Unlock()
-	if lost { // on the way: what follows the gap is of no use
-		w.cursorOver(id)
+	if lost { // in transit, so the messages after the gap are useless
+		w.finishCursorRead(id)
 		return
 	}
-	got := w.message(&wire.Stored{Subject: m.Subject, Seq: meta.Sequence.Stream, Time: meta.Timestamp, Header: m.Header, Data: m.Data})
-	if x := w.add(id, got); x != nil && len(x.messages) == x.Max {
-		w.readOver(id, false, nil)
+	got := w.toQueueMessage(&wire.Stored{Subject: m.Subject, Seq: meta.Sequence.Stream, Time: meta.Timestamp, Header: m.Header, Data: m.Data})
+	if x := w.addToRead(id, got); x != nil && len(x.messages) == x.Max {
+		w.endRead(id, false, nil)
 	}
 }
 
-// cursorOver ends a read whose cursor brings no more. If it brought nothing, the messages are read by their sequence.
-func (w *World) cursorOver(id uint64) {
+// finishCursorRead ends the read id when its cursor delivers no more messages. If the cursor delivered none at all, it
+// drops the cursor and restarts the read without it.
+func (w *World) finishCursorRead(id uint64) {
 	w.mu.Lock()
-	x := w.open[id]
+	x := w.openReads[id]
 	if x == nil || len(x.messages) > 0 {
 		w.mu.Unlock()
-		w.readOver(id, false, nil)
+		w.endRead(id, false, nil)
 		return
 	}
 	if x.cursor == nil {
@@ -167,12 +171,12 @@ func (w *World) cursorOver(id uint64) {
 		return
 	}
 	if x.cursor.sub == nil {
-		w.vain = time.Now()
+		w.consumerRefusedAt = time.Now()
 	}
-	w.drop(x.cursor)
+	w.dropCursorLocked(x.cursor)
 	x.cursor = nil
 	x.timer.Stop()
-	delete(w.open, id)
+	delete(w.openReads, id)
 	w.mu.Unlock()
-	w.begin(x)
+	w.startRead(x)
 }

@@ -12,25 +12,28 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// A packet beyond the server's max_payload, such as a long list for an operator, travels in fragments. Each is the mark, a random
-// number that names the packet, its own offset, the packet's size, and its bytes. Takes, settlements and beats are bounded so that they
-// need none, because older agents refuse them.
+// A packet that exceeds the server's max_payload, such as a long list for an operator, is sent in fragments. Each
+// fragment consists of fragmentMark, a random id of the packet, the fragment's offset, the packet's size and the data.
+// Requests for jobs, settlements and heartbeats are kept small enough to need no fragments, because older agents reject
+// fragments.
 const (
-	fragmentMark   = "\x00\x01!" // request 0 with invalid JSON: no packet begins so
+	fragmentMark   = "\x00\x01!" // request 0 with invalid JSON, which starts no valid packet
 	fragmentHeader = len(fragmentMark) + 3*binary.MaxVarintLen64
-	// fragmentWait is how long an incomplete packet is kept.
-	fragmentWait = 5 * time.Second
+	// fragmentTimeout is how long an incomplete packet is kept.
+	fragmentTimeout = 5 * time.Second
 )
 
-// publish sends one encoded packet. Errors need no handling: an agent that hears nothing asks again.
+// publish sends the encoded packet data to p's subject, in fragments if necessary. It ignores errors, because an agent
+// that gets no answer repeats its request.
 func (w *World) publish(p *packet, data []byte) {
-	for _, piece := range fragment(data, w.MaxPayload()) {
+	for _, piece := range splitIntoFragments(data, w.MaxPayload()) {
 		_ = w.Wire.NC.PublishMsg(&nats.Msg{Subject: p.subject, Reply: p.reply, Data: piece})
 	}
 }
 
-// fragment returns the messages that carry a packet.
-func fragment(data []byte, limit int) (pieces [][]byte) {
+// splitIntoFragments splits an encoded packet into NATS payloads of at most limit bytes. A packet that already fits is
+// returned unchanged, as the only piece.
+func splitIntoFragments(data []byte, limit int) (pieces [][]byte) {
 	if len(data) <= limit {
 		return [][]byte{data}
 	}
@@ -45,10 +48,10 @@ func fragment(data []byte, limit int) (pieces [][]byte) {
 	return pieces
 }
 
-// fragments are the packets that have arrived in part. It is safe for several goroutines.
-type fragments struct {
-	mu   sync.Mutex
-	open map[uint64]partialPacket
+// reassembler rebuilds packets from their fragments. It is safe for concurrent use.
+type reassembler struct {
+	mu      sync.Mutex
+	partial map[uint64]partialPacket
 }
 
 type partialPacket struct {
@@ -56,18 +59,20 @@ type partialPacket struct {
 	at   time.Time
 }
 
-// join returns the packet that a message is or completes, or else nil. NATS keeps the order, so a gap means that the packet is lost.
-func (f *fragments) join(message []byte, now time.Time) []byte {
+// join processes one received NATS payload. It returns the whole packet if the payload is unfragmented or is the last
+// fragment, and nil otherwise. NATS keeps messages in order, so a gap means that a fragment was lost, and join discards
+// the packet.
+func (f *reassembler) join(message []byte, now time.Time) []byte {
 	rest, ok := bytes.CutPrefix(message, []byte(fragmentMark))
 	if !ok {
 		return message
 	}
-	header := fields{rest: rest}
+	header := fieldReader{rest: rest}
 	id, offset, size := header.number(), header.number(), header.number()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	data := f.open[id].data
-	maps.DeleteFunc(f.open, func(other uint64, p partialPacket) bool { return other == id || now.Sub(p.at) > fragmentWait })
+	data := f.partial[id].data
+	maps.DeleteFunc(f.partial, func(other uint64, p partialPacket) bool { return other == id || now.Sub(p.at) > fragmentTimeout })
 	if offset != uint64(len(data)) {
 		return nil
 	}
@@ -75,9 +80,9 @@ func (f *fragments) join(message []byte, now time.Time) []byte {
 	if uint64(len(data)) >= size {
 		return data
 	}
-	if f.open == nil {
-		f.open = map[uint64]partialPacket{}
+	if f.partial == nil {
+		f.partial = map[uint64]partialPacket{}
 	}
-	f.open[id] = partialPacket{data, now}
+	f.partial[id] = partialPacket{data, now}
 	return nil
 }

@@ -11,16 +11,18 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// After a power cut, a replica can keep messages that its cluster has lost, under sequences that the cluster has given again. It serves
-// them like any other, and no answer names its sender. They were stored in one run, which ended with the outage: so the stream's leader
-// is asked for the last message of each run in a read, and the stored times must be equal.
+// After a power cut, a replica can keep messages that its cluster has lost, under sequences that the cluster has since
+// reused. The replica serves them like any other message, and a reply does not say which replica sent it. The stale
+// messages form a run: they were stored without a long pause, up to the outage. So it is enough to verify the last
+// message of each run in a read. The stream's leader must report the same stored time for that message.
 const (
-	// runGap is the distance between two stored times that ends a run. No cluster restarts and elects a leader in less.
+	// runGap is the pause between two stored times that ends a run. No cluster restarts and elects a leader in less
+	// time.
 	runGap = 500 * time.Millisecond
-	// checksAtATime bounds the questions to the stream's leader that one read has under way.
-	checksAtATime = 16
-	// distrustFor is how long only the stream's leader is read after a replica was found to differ.
-	distrustFor = 10 * time.Minute
+	// checkConcurrency limits the parallel requests to the stream's leader that verify one read.
+	checkConcurrency = 16
+	// replicaDistrustPeriod is how long all reads go to the stream's leader after a replica was found to differ.
+	replicaDistrustPeriod = 10 * time.Minute
 )
 
 var (
@@ -28,7 +30,8 @@ var (
 	errDiverged = errors.New("two NATS servers hold conflicting copies of the same job")
 )
 
-// runEnds returns the last message of each run.
+// runEnds splits messages into runs and returns the last message of each. A run ends where the stored time goes
+// backwards, or jumps forward by at least runGap.
 func runEnds(messages []*queue.Message) (ends []*queue.Message) {
 	for i, m := range messages {
 		if i == len(messages)-1 || messages[i+1].Stored.Before(m.Stored) || messages[i+1].Stored.Sub(m.Stored) >= runGap {
@@ -38,24 +41,26 @@ func runEnds(messages []*queue.Message) (ends []*queue.Message) {
 	return ends
 }
 
-// onlyLeader reports whether a read is to be sent to the stream's leader: its answer for one message costs no more than a replica's
-// answer and the check.
-func (w *World) onlyLeader(x *reading) bool {
+// shouldReadAtLeader reports whether x should go straight to the stream's leader, because a replica's reply would need
+// to be verified there anyway. That is the case for a single message, which costs no more than its verification, and
+// after a replica has recently been found to differ.
+func (w *World) shouldReadAtLeader(x *pendingRead) bool {
 	if !x.Stored.IsZero() || w.replicas.Load() == 1 {
 		return false
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return x.single() || time.Since(w.diverged) < distrustFor
+	return x.isSingle() || time.Since(w.divergedAt) < replicaDistrustPeriod
 }
 
-// vouched calls then if the messages of a read are those of the stream. Otherwise it drops them, and asks the stream's leader.
-func (w *World) vouched(x *reading, then func()) {
+// verifyRead checks that the messages of x did not come from a replica that has diverged from the stream's leader. If
+// they pass, it calls then, possibly on another goroutine. Otherwise it discards them and reads again from the leader.
+func (w *World) verifyRead(x *pendingRead, then func()) {
 	switch {
 	case len(x.messages) == 0:
 		then()
 	case !x.Stored.IsZero() && !x.messages[0].Stored.Equal(x.Stored):
-		w.readAgain(x)
+		w.rereadAtLeader(x)
 	case !x.Stored.IsZero() || w.replicas.Load() == 1:
 		then()
 	default:
@@ -64,22 +69,24 @@ func (w *World) vouched(x *reading, then func()) {
 				then()
 				return
 			}
-			w.readAgain(x)
+			w.rereadAtLeader(x)
 		}()
 	}
 }
 
-func (w *World) readAgain(x *reading) {
+func (w *World) rereadAtLeader(x *pendingRead) {
 	x.messages, x.next = nil, x.From
-	w.confirm(x)
+	w.finishAtLeader(x)
 }
 
-// agreesWithLeader blocks. It is also false when the stream's leader does not answer.
+// agreesWithLeader reports whether the stream's leader has the same messages, by comparing the stored time of the last
+// message of each run. It blocks, and returns false if the leader does not answer. After a mismatch, it logs a warning
+// and records the time.
 func (w *World) agreesWithLeader(messages []*queue.Message) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), readWait)
+	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
 	checks, ctx := errgroup.WithContext(ctx)
-	checks.SetLimit(checksAtATime)
+	checks.SetLimit(checkConcurrency)
 	for _, m := range runEnds(messages) {
 		checks.Go(func() error {
 			s, err := w.Wire.Read(ctx, w.Names.Stream(w.name), wire.Look{Seq: m.Seq})
@@ -99,7 +106,7 @@ func (w *World) agreesWithLeader(messages []*queue.Message) bool {
 		w.Log.Warn("a replica of the queue's stream holds other jobs than its leader, so jobs are read one by one: replace that replica", "queue", w.name)
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.diverged = time.Now()
+		w.divergedAt = time.Now()
 	}
 	return err == nil
 }
