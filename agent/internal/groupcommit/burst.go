@@ -1,6 +1,13 @@
 package groupcommit
 
-import "github.com/fairlead/fairlead/agent/broker/wire"
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+)
+
+// leastBurstWait is about how long an agent needs to read and parse a full group. A burst may last that long even on a fast disk.
+const leastBurstWait = 20 * time.Millisecond
 
 // burst describes the newest waiting writes, whose callers have all announced another write with [Terms.More]. While no other write
 // waits, the writer holds them back, so that a batch from one request becomes one group instead of several.
@@ -30,7 +37,7 @@ func (w *Writer) awaitBurstLocked() func() {
 		return nil
 	}
 	w.burst.timed = true
-	number, limit := w.burst.number, w.pace.groupTime()
+	number, limit := w.burst.number, max(w.pace.groupTime(), leastBurstWait)
 	expire := func() {
 		if w.burst.number == number {
 			w.burst.end()

@@ -58,6 +58,13 @@ func TestARequestIsSentWhole(t *testing.T) {
 	}
 }
 
+func TestARequestIsSentWholeToAFastDisk(t *testing.T) {
+	p := measuredPublisher(fastDisk)
+	if p.request(1000, 200, false); len(p.groups) != 1 || p.syncs != 5 {
+		t.Errorf("%d syncs in %d groups", p.syncs, len(p.groups))
+	}
+}
+
 func TestAStalledRequestDelaysItsLinesByOneGroupAtMost(t *testing.T) {
 	prompt := measuredPublisher(slowDisk).request(100, 200, false)
 	stalled := measuredPublisher(slowDisk).request(100, 200, true)

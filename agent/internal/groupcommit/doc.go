@@ -32,6 +32,6 @@
 //   - A server that runs out of room in the middle of a group keeps the first part unsynced, and says nothing. The outcome of all these
 //     writes is unknown. It adds the rest if it restarts before there was room to abandon the group.
 //   - A write of the sample waits up to 5 ms for the others.
-//   - A write that announces another waits for it, but no longer than the fixed cost of a group: 3 ms and seven syncs.
+//   - A write that announces another waits for it, for up to 20 ms or the fixed cost of a group (3 ms and seven syncs), whichever is longer.
 //   - Each busy agent can have about four syncs waiting at the server. If those of all agents take over 2 s, groups time out.
 package groupcommit

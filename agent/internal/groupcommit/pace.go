@@ -74,7 +74,7 @@ func (p *pace) measured(d Disk) {
 // grouping reports whether a burst of writes is likely to leave in groups.
 func (p *pace) grouping() bool { return p.Sync > 0 && !p.ungroupable && p.largest() >= p.smallest() }
 
-// groupTime returns the fixed cost of a group. Waiting longer than that to save a group never pays.
+// groupTime returns the fixed cost of a group.
 func (p *pace) groupTime() time.Duration { return groupCost + groupSyncs*p.Sync }
 
 // smallest returns the size from which a group is faster than its writes one by one. Sync must not be 0.
