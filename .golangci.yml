@@ -79,7 +79,7 @@ linters:
     generated: lax
     rules:
       # Only the pure parts are kept from clocks and random numbers.
-      - path-except: (^fairshare/|^priority/|^leases/(action|machine|peers|record|view)\.go|^agent/(journal|queue)/|^agent/internal/(backlog|delayed|history|ids|jobindex|jobs|locks|ordered|sources|timers|timetable|wal)/|^agent/leader/)
+      - path-except: (^fairshare/|^priority/|^leases/(action|machine|peers|record|view)\.go|^agent/(journal|queue)/|^agent/internal/core/|^agent/leader/)
         linters: [forbidigo]
         text: pure packages
       - path: ^agent/leader/seat\.go

@@ -8,7 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/capsule"
-	"github.com/fairlead/fairlead/agent/internal/adhoc"
+	"github.com/fairlead/fairlead/agent/internal/core/adhoc"
 	"github.com/fairlead/fairlead/config"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/embedded"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/backup"
-	"github.com/fairlead/fairlead/agent/internal/backuphold"
+	"github.com/fairlead/fairlead/agent/internal/member/backuphold"
 	"github.com/fairlead/fairlead/config"
 )
 

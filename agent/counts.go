@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/internal/counts"
-	"github.com/fairlead/fairlead/agent/internal/leadercall"
+	"github.com/fairlead/fairlead/agent/internal/service/node/leadercall"
+	"github.com/fairlead/fairlead/agent/internal/service/status/counts"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/config"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/delivery"
-	"github.com/fairlead/fairlead/agent/internal/apierror"
+	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/overview"
 	"github.com/fairlead/fairlead/agent/queue"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
-	"github.com/fairlead/fairlead/agent/internal/apierror"
-	"github.com/fairlead/fairlead/agent/internal/repair"
+	"github.com/fairlead/fairlead/agent/internal/service/admin/repair"
+	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 )
 
 // repairs returns the service for a queue's dead letters.

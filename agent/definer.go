@@ -12,8 +12,8 @@ import (
 
 	"github.com/fairlead/fairlead/agent/broker/streams"
 	"github.com/fairlead/fairlead/agent/group"
-	"github.com/fairlead/fairlead/agent/internal/adhoc"
-	"github.com/fairlead/fairlead/agent/internal/legacy"
+	"github.com/fairlead/fairlead/agent/internal/core/adhoc"
+	"github.com/fairlead/fairlead/agent/internal/nats/legacy"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/config"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/internal/apierror"
-	"github.com/fairlead/fairlead/agent/internal/leadercall"
+	"github.com/fairlead/fairlead/agent/internal/service/apierror"
+	"github.com/fairlead/fairlead/agent/internal/service/node/leadercall"
 	"github.com/fairlead/fairlead/config"
 )
 

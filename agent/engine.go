@@ -7,8 +7,8 @@ import (
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/capsule"
 	"github.com/fairlead/fairlead/agent/delivery"
-	"github.com/fairlead/fairlead/agent/internal/adhoc"
-	"github.com/fairlead/fairlead/agent/internal/apierror"
+	"github.com/fairlead/fairlead/agent/internal/core/adhoc"
+	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 	"github.com/fairlead/fairlead/config"
 )
 

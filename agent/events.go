@@ -7,8 +7,8 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
-	"github.com/fairlead/fairlead/agent/internal/apierror"
-	"github.com/fairlead/fairlead/agent/internal/events"
+	"github.com/fairlead/fairlead/agent/internal/nats/eventstream"
+	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 )
@@ -85,8 +85,8 @@ func (d *definer) ensureEvents(ctx context.Context) error {
 
 // watchSubscriptions measures the lag of the subscribing queues that this agent leads, until it stops.
 func (a *Agent) watchSubscriptions() {
-	meters, stream := map[string]*events.Meter{}, a.client.Events()
-	for pause := events.Interval(0); ; {
+	meters, stream := map[string]*eventstream.Meter{}, a.client.Events()
+	for pause := eventstream.Interval(0); ; {
 		select {
 		case <-time.After(pause):
 		case <-a.background.Done():
@@ -100,7 +100,7 @@ func (a *Agent) watchSubscriptions() {
 		if err != nil {
 			continue // lookAtSources reports a missing stream
 		}
-		pause = events.Interval(info.Config.MaxAge)
+		pause = eventstream.Interval(info.Config.MaxAge)
 		for i, def := range led {
 			ctx, cancel := context.WithTimeout(a.background, measurementWait)
 			if err := meters[def.Name].Measure(ctx, stream, def, positions[i], info); err != nil && a.background.Err() == nil {
@@ -112,7 +112,7 @@ func (a *Agent) watchSubscriptions() {
 }
 
 // ledSubscribers returns the subscribing queues that this agent leads, and their positions. Other queues lose their meters.
-func (a *Agent) ledSubscribers(meters map[string]*events.Meter) (led []*config.Queue, positions []journal.SourcePosition) {
+func (a *Agent) ledSubscribers(meters map[string]*eventstream.Meter) (led []*config.Queue, positions []journal.SourcePosition) {
 	a.applied.Range(func(_, value any) bool { // order does not matter: the queues are independent
 		def := value.(*config.Queue)
 		position, ok := journal.SourcePosition{}, len(def.Subscribe) > 0
@@ -126,7 +126,7 @@ func (a *Agent) ledSubscribers(meters map[string]*events.Meter) (led []*config.Q
 			return true
 		}
 		if meters[def.Name] == nil {
-			meters[def.Name] = new(events.Meter)
+			meters[def.Name] = new(eventstream.Meter)
 		}
 		meters[def.Name].AddPauses(a.seat(def.Name).EventPauses())
 		led, positions = append(led, def), append(positions, position)

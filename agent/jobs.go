@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/internal/apierror"
-	"github.com/fairlead/fairlead/agent/internal/finder"
-	"github.com/fairlead/fairlead/agent/internal/leadercall"
+	"github.com/fairlead/fairlead/agent/internal/nats/finder"
+	"github.com/fairlead/fairlead/agent/internal/service/apierror"
+	"github.com/fairlead/fairlead/agent/internal/service/node/leadercall"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/config"
 )

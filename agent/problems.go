@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/internal/problems"
+	"github.com/fairlead/fairlead/agent/internal/service/problems"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"iter"
 
 	"github.com/fairlead/fairlead/agent/capsule"
-	"github.com/fairlead/fairlead/agent/internal/roster"
+	"github.com/fairlead/fairlead/agent/internal/service/node/roster"
 	"github.com/fairlead/fairlead/config"
 )
 

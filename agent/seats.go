@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/world"
 	"github.com/fairlead/fairlead/agent/capsule"
-	"github.com/fairlead/fairlead/agent/internal/recurring"
+	"github.com/fairlead/fairlead/agent/internal/nats/recurring"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/loop"

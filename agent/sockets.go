@@ -7,7 +7,7 @@ import (
 	"net"
 
 	"github.com/fairlead/fairlead/agent/dashboard"
-	"github.com/fairlead/fairlead/agent/internal/probes"
+	"github.com/fairlead/fairlead/agent/internal/service/status/probes"
 	"github.com/fairlead/fairlead/agent/socket"
 	"github.com/fairlead/fairlead/agent/tcp"
 	"github.com/fairlead/fairlead/config"

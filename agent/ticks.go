@@ -9,7 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/bucket"
-	"github.com/fairlead/fairlead/agent/internal/recurring"
+	"github.com/fairlead/fairlead/agent/internal/nats/recurring"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/socket"
 	"github.com/fairlead/fairlead/config"

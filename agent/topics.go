@@ -3,8 +3,8 @@ package agent
 import (
 	"context"
 
-	"github.com/fairlead/fairlead/agent/internal/apierror"
-	"github.com/fairlead/fairlead/agent/internal/topics"
+	"github.com/fairlead/fairlead/agent/internal/nats/topics"
+	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 )
 
 func (e engine) Broadcast(ctx context.Context, topic string, b topics.Broadcast) error {

@@ -16,9 +16,9 @@ import (
 
 // A storedJob is a message of the queue q, whose payload is its name.
 type storedJob struct {
-	seq     uint64
-	name    string
-	group   string // the id of its atomic batch; "" if it was stored by itself
+	seq   uint64
+	name  string
+	group string // the id of its atomic batch; "" if it was stored by itself
 }
 
 // storedJobs reads the stream of the queue q from a sequence on.

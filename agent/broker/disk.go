@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/fairlead/fairlead/agent/broker/internal/groupcommit"
 	"github.com/fairlead/fairlead/agent/broker/wire"
-	"github.com/fairlead/fairlead/agent/internal/groupcommit"
 	"github.com/fairlead/fairlead/agent/leader"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
-	"github.com/fairlead/fairlead/agent/internal/events"
+	"github.com/fairlead/fairlead/agent/internal/nats/eventstream"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -88,6 +88,6 @@ func (c *Client) storeEvent(ctx context.Context, m *nats.Msg) (wire.PubAck, erro
 }
 
 // Events returns the agent's view of the event stream.
-func (c *Client) Events() *events.Stream {
-	return &events.Stream{Wire: c.wire, Names: c.names, Bucket: c.bucket, Start: c.Streams.SubscriptionStart, Enter: c.enterAndWait}
+func (c *Client) Events() *eventstream.Stream {
+	return &eventstream.Stream{Wire: c.wire, Names: c.names, Bucket: c.bucket, Start: c.Streams.SubscriptionStart, Enter: c.enterAndWait}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
-	"github.com/fairlead/fairlead/agent/internal/events"
+	"github.com/fairlead/fairlead/agent/internal/nats/eventstream"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/bubble"
@@ -36,8 +36,8 @@ func TestEventsThatAgeOutDuringAMeasurementAreReported(t *testing.T) {
 			}
 			return info
 		}
-		var meter events.Meter
-		measure := func(info *wire.StreamInfo) events.Report {
+		var meter eventstream.Meter
+		measure := func(info *wire.StreamInfo) eventstream.Report {
 			if err := meter.Measure(within(t), stream, &q, journal.SourcePosition{}, info); err != nil {
 				t.Fatal(err)
 			}

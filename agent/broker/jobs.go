@@ -8,8 +8,8 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
-	"github.com/fairlead/fairlead/agent/internal/finder"
-	"github.com/fairlead/fairlead/agent/internal/tracker"
+	"github.com/fairlead/fairlead/agent/internal/nats/finder"
+	"github.com/fairlead/fairlead/agent/internal/nats/tracker"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/loop"
 	"github.com/fairlead/fairlead/agent/queue"

@@ -2,8 +2,8 @@ package broker
 
 import (
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/internal/legacy"
-	"github.com/fairlead/fairlead/agent/internal/tracker"
+	"github.com/fairlead/fairlead/agent/internal/nats/legacy"
+	"github.com/fairlead/fairlead/agent/internal/nats/tracker"
 )
 
 // Legacy returns the store as agents that predate the journal have left it.

@@ -1,6 +1,6 @@
 package broker
 
-import "github.com/fairlead/fairlead/agent/internal/recurring"
+import "github.com/fairlead/fairlead/agent/internal/nats/recurring"
 
 // Schedules returns the store of the schedules that were set for a queue through the API.
 func (c *Client) Schedules(queue string) *recurring.Store {

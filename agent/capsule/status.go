@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/internal/inflight"
+	"github.com/fairlead/fairlead/agent/internal/member/inflight"
 )
 
 // ErrStopped is returned by Pull after the capsule has stopped. No job was fetched.

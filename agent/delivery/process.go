@@ -3,7 +3,7 @@ package delivery
 import (
 	"time"
 
-	"github.com/fairlead/fairlead/agent/internal/inflight"
+	"github.com/fairlead/fairlead/agent/internal/member/inflight"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 

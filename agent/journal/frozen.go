@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/fairlead/fairlead/agent/internal/mapcursor"
+	"github.com/fairlead/fairlead/agent/internal/core/container/mapcursor"
 )
 
 // frozenMap iterates over a live map as it was when a snapshot began. It copies an entry only when that entry is about

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/fairlead/fairlead/agent/internal/mapcursor"
+	"github.com/fairlead/fairlead/agent/internal/core/container/mapcursor"
 )
 
 // undeletedEntry is the compact form of a finished message that is still in the stream. There can be a million of them.

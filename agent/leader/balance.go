@@ -1,7 +1,7 @@
 package leader
 
 import (
-	"github.com/fairlead/fairlead/agent/internal/agentwide"
+	"github.com/fairlead/fairlead/agent/internal/member/agentwide"
 )
 
 const (

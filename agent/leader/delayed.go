@@ -1,7 +1,7 @@
 package leader
 
 import (
-	"github.com/fairlead/fairlead/agent/internal/ids"
+	"github.com/fairlead/fairlead/agent/internal/core/ids"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/internal/wal"
+	"github.com/fairlead/fairlead/agent/internal/core/wal"
 )
 
 // election is a member's standing as a candidate.

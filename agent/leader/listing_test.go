@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/internal/agentwide"
-	"github.com/fairlead/fairlead/agent/internal/backlog"
+	"github.com/fairlead/fairlead/agent/internal/core/backlog"
+	"github.com/fairlead/fairlead/agent/internal/member/agentwide"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"

@@ -3,7 +3,7 @@ package leader
 import (
 	"slices"
 
-	"github.com/fairlead/fairlead/agent/internal/delayed"
+	"github.com/fairlead/fairlead/agent/internal/core/delayed"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/internal/timetable"
+	"github.com/fairlead/fairlead/agent/internal/core/timetable"
 	"github.com/fairlead/fairlead/config"
 )
 

@@ -3,7 +3,7 @@ package leader
 import (
 	"time"
 
-	"github.com/fairlead/fairlead/agent/internal/sources"
+	"github.com/fairlead/fairlead/agent/internal/core/sources"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/internal/delayed"
-	"github.com/fairlead/fairlead/agent/internal/sources"
-	"github.com/fairlead/fairlead/agent/internal/wal"
+	"github.com/fairlead/fairlead/agent/internal/core/delayed"
+	"github.com/fairlead/fairlead/agent/internal/core/sources"
+	"github.com/fairlead/fairlead/agent/internal/core/wal"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/internal/adhoc"
+	"github.com/fairlead/fairlead/agent/internal/core/adhoc"
 )
 
 // adHocLabel is the capsule label that all ad hoc capsules share. Apps choose the names of these capsules, and must not

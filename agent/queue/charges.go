@@ -3,7 +3,7 @@ package queue
 import (
 	"cmp"
 
-	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 

@@ -3,9 +3,9 @@ package queue
 import (
 	"time"
 
-	"github.com/fairlead/fairlead/agent/internal/backlog"
-	"github.com/fairlead/fairlead/agent/internal/jobs"
-	"github.com/fairlead/fairlead/agent/internal/sources"
+	"github.com/fairlead/fairlead/agent/internal/core/backlog"
+	"github.com/fairlead/fairlead/agent/internal/core/jobs"
+	"github.com/fairlead/fairlead/agent/internal/core/sources"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 )

@@ -3,8 +3,8 @@ package queue
 import (
 	"time"
 
-	"github.com/fairlead/fairlead/agent/internal/delayed"
-	"github.com/fairlead/fairlead/agent/internal/ids"
+	"github.com/fairlead/fairlead/agent/internal/core/delayed"
+	"github.com/fairlead/fairlead/agent/internal/core/ids"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 

@@ -1,7 +1,7 @@
 package queue
 
 import (
-	"github.com/fairlead/fairlead/agent/internal/delayed"
+	"github.com/fairlead/fairlead/agent/internal/core/delayed"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 

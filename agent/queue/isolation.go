@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/fairshare"
 	"github.com/fairlead/fairlead/priority"

@@ -3,7 +3,7 @@ package queue
 import (
 	"strings"
 
-	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 )
 
 // keyCount counts the jobs of each tenant for status reports, in a queue whose scheduler does not track tenants

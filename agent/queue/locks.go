@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/internal/backlog"
-	"github.com/fairlead/fairlead/agent/internal/jobs"
-	"github.com/fairlead/fairlead/agent/internal/locks"
-	"github.com/fairlead/fairlead/agent/internal/ordered"
+	"github.com/fairlead/fairlead/agent/internal/core/backlog"
+	"github.com/fairlead/fairlead/agent/internal/core/container/ordered"
+	"github.com/fairlead/fairlead/agent/internal/core/jobs"
+	"github.com/fairlead/fairlead/agent/internal/core/locks"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 )

@@ -4,9 +4,9 @@ import (
 	"container/list"
 	"slices"
 
-	"github.com/fairlead/fairlead/agent/internal/backlog"
-	"github.com/fairlead/fairlead/agent/internal/jobs"
-	"github.com/fairlead/fairlead/agent/internal/locks"
+	"github.com/fairlead/fairlead/agent/internal/core/backlog"
+	"github.com/fairlead/fairlead/agent/internal/core/jobs"
+	"github.com/fairlead/fairlead/agent/internal/core/locks"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 )
 
 // tenantTotals keeps sums and rankings over all tenants, for status reports. A change only marks its tenant as dirty,

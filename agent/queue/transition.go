@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 

@@ -1,7 +1,7 @@
 package queue
 
 import (
-	"github.com/fairlead/fairlead/agent/internal/mapcursor"
+	"github.com/fairlead/fairlead/agent/internal/core/container/mapcursor"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 

@@ -3,7 +3,7 @@ package queue
 import (
 	"time"
 
-	"github.com/fairlead/fairlead/agent/internal/backlog"
+	"github.com/fairlead/fairlead/agent/internal/core/backlog"
 	"github.com/fairlead/fairlead/config"
 )
 

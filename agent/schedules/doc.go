@@ -1,6 +1,6 @@
 // Package schedules publishes the jobs of the schedules in a queue's definition, through a function of the caller's.
 //
-// It is a small front for agent/internal/recurring, which the agent uses for these schedules and for those that are set through the API.
+// It is a small front for agent/internal/nats/recurring, which the agent uses for these schedules and for those that are set through the API.
 // That package explains the record of progress, schedule.<queue>, and the ids that keep a tick from being published twice.
 //
 // # Guarantees

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker/bucket"
-	"github.com/fairlead/fairlead/agent/internal/recurring"
-	"github.com/fairlead/fairlead/agent/internal/timetable"
+	"github.com/fairlead/fairlead/agent/internal/core/timetable"
+	"github.com/fairlead/fairlead/agent/internal/nats/recurring"
 	"github.com/fairlead/fairlead/config"
 )
 

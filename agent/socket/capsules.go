@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/internal/adhoc"
+	"github.com/fairlead/fairlead/agent/internal/core/adhoc"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/parse"
 )

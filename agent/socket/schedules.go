@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/names"
-	"github.com/fairlead/fairlead/agent/internal/recurring"
-	"github.com/fairlead/fairlead/agent/internal/timetable"
+	"github.com/fairlead/fairlead/agent/internal/core/timetable"
+	"github.com/fairlead/fairlead/agent/internal/nats/recurring"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/parse"
 )

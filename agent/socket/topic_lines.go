@@ -7,7 +7,7 @@ import (
 	"io"
 	"unicode/utf8"
 
-	"github.com/fairlead/fairlead/agent/internal/topics"
+	"github.com/fairlead/fairlead/agent/internal/nats/topics"
 )
 
 // broadcastChunk is how many bytes of a broadcast's payload are encoded at a time. It is a multiple of three, so that

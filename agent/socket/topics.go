@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/internal/topics"
+	"github.com/fairlead/fairlead/agent/internal/nats/topics"
 	"github.com/fairlead/fairlead/config"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
-	"github.com/fairlead/fairlead/agent/internal/topics"
+	"github.com/fairlead/fairlead/agent/internal/nats/topics"
 	"github.com/fairlead/fairlead/config"
 )
 

@@ -33,7 +33,7 @@ var loads = []row{
 	{name: "schedules", fault: "100,000 schedules that are due at once, and a failover", promises: "one job each; 200 MiB; other agents and idle traffic stay flat", tests: []string{"TestManySchedulesAreDueAtOnce"}},
 	{name: "locks", fault: "100,000 jobs behind one lock, or with different locks, and a failover", promises: "other pulls under 250 ms; the leader grows by less than 20 MiB", tests: []string{"TestAFloodOfBlockedJobsHoldsNobodyUp"}},
 	{name: "scrapes", fault: "30 agents scraped, 100,000 tenants", promises: "no listing, same leader", tests: []string{"TestScrapedAgentsShareOneCount"}},
-	{name: "evictions", fault: "64 evictions among 100,000 tenants, simulated", promises: "no scan of the tenants", tests: []string{"TestEvictionDoesNotDependOnTheNumberOfTenants"}, pkg: "./agent/internal/backlog"},
+	{name: "evictions", fault: "64 evictions among 100,000 tenants, simulated", promises: "no scan of the tenants", tests: []string{"TestEvictionDoesNotDependOnTheNumberOfTenants"}, pkg: "./agent/internal/core/backlog"},
 	{name: "paused", fault: "640,000 jobs of 1 KB behind a paused one", promises: "status answers; at most 80,000 stored", tests: []string{"TestAFloodBehindAPausedJobIsCleaned"}},
 	{name: "hung", fault: "a million jobs of 2 KB behind a hung one of the same tenant, at 2 ms round trip", promises: "status answers; at most 1 GiB stored", tests: []string{"TestAFloodBehindItsOwnTenantsJobStaysWithinTheBound"}},
 }

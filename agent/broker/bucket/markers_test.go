@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/internal/tombstones"
+	"github.com/fairlead/fairlead/agent/internal/core/tombstones"
 	"github.com/fairlead/fairlead/internal/bubble"
 )
 

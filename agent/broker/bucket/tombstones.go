@@ -11,7 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/wire"
-	"github.com/fairlead/fairlead/agent/internal/tombstones"
+	"github.com/fairlead/fairlead/agent/internal/core/tombstones"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/broker/names"
-	"github.com/fairlead/fairlead/agent/internal/backuphold"
+	"github.com/fairlead/fairlead/agent/internal/member/backuphold"
 	"github.com/fairlead/fairlead/config"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/fairlead/fairlead/agent/internal/natstest"
+	"github.com/fairlead/fairlead/agent/internal/nats/natstest"
 	"github.com/fairlead/fairlead/internal/bubble"
 )
 

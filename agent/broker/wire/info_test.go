@@ -7,7 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/fairlead/fairlead/agent/internal/natstest"
+	"github.com/fairlead/fairlead/agent/internal/nats/natstest"
 )
 
 // Subjects that go while others are being listed have nobody forgotten.

@@ -8,7 +8,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/rights"
-	"github.com/fairlead/fairlead/agent/internal/natstest"
+	"github.com/fairlead/fairlead/agent/internal/nats/natstest"
 	"github.com/fairlead/fairlead/internal/bubble"
 )
 

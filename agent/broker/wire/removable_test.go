@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/fairlead/fairlead/agent/internal/natstest"
+	"github.com/fairlead/fairlead/agent/internal/nats/natstest"
 	"github.com/fairlead/fairlead/internal/bubble"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/delays"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/wire"
-	"github.com/fairlead/fairlead/agent/internal/sources"
+	"github.com/fairlead/fairlead/agent/internal/core/sources"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/wire"
-	"github.com/fairlead/fairlead/agent/internal/backuphold"
+	"github.com/fairlead/fairlead/agent/internal/member/backuphold"
 )
 
 // hold is this backup's request that the leaders remove nothing; see package backuphold.

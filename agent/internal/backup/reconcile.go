@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/group"
-	"github.com/fairlead/fairlead/agent/internal/backuphold"
+	"github.com/fairlead/fairlead/agent/internal/member/backuphold"
 	"github.com/fairlead/fairlead/internal/streamfile"
 )
 

@@ -1,0 +1,152 @@
+package backlog
+
+import (
+	"container/heap"
+	"container/list"
+
+	"github.com/fairlead/fairlead/agent/internal/core/container/ordered"
+)
+
+// Class is a set of subjects that name their priority level in the same way. One filter matches them all, so they can
+// be read together in arrival order.
+type Class struct {
+	Filter string
+	Level  int
+
+	subjects int
+	waiting  int
+	buffered int
+	bytes    int
+
+	pos      uint64 // every message before this sequence was read or skipped
+	last     uint64 // the class may have messages up to this sequence
+	batch    int    // the number of messages that the next read requests
+	reading  bool
+	urgent   bool // read the class even if the window is full
+	waste    int  // the total cost of the latest consecutive reads that were mostly skipped
+	wasteful bool // waste is so high that class reads should stop
+	credit   int  // how many subjects the next call of skipAhead may visit
+
+	// A subject with messages is in one of two heaps, ordered by the lowest sequence that its first message can have
+	// (its bound). An anchored subject has messages in memory or is behind, and its heap key is its bound. A follower
+	// gets its messages from the next class read. Its bound is the greater of its key and pos, so advancing pos needs
+	// no heap update.
+	anchored, followers subjectHeap
+	aside               ordered.Seqs // the set-aside messages of all its subjects
+
+	expected  sequenceSet
+	disputed  uint64 // a read may have skipped messages below this sequence; 0 if not
+	recovered bool   // the search of the disputed range has found a message
+	searching bool
+}
+
+// Waiting returns the number of the class's waiting messages.
+func (c *Class) Waiting() int { return c.waiting }
+
+// Line holds the waiting messages of one subject, in order. If the queue does not schedule tenants separately, the
+// subject is a wildcard that covers a whole class.
+type Line struct {
+	Name  string
+	Class *Class
+	Owner any // opaque data of the host
+
+	items      []Item        // the messages in memory, in sequence order
+	aside      *ordered.Seqs // see SetAside; nil if there are none
+	bytes      int
+	cursor     uint64 // every message up to this sequence was read
+	skippedTo  uint64 // messages after cursor and up to this sequence were skipped
+	last       uint64 // the subject may have messages up to this sequence
+	found      uint64 // the newest message that a search has recovered
+	waiting    int
+	checkpoint checkpoint
+	reading    bool
+
+	lru, refill *list.Element // its elements in the backlog's lists, or nil
+	heap        *subjectHeap  // the heap that contains it, or nil
+	heapIndex   int
+	key         uint64
+}
+
+// Waiting returns the number of the subject's waiting messages, including those that have not been read.
+func (l *Line) Waiting() int { return l.waiting }
+
+// Buffered returns the number of the subject's messages that are in memory.
+func (l *Line) Buffered() int { return len(l.items) }
+
+// Head returns the subject's first message in memory. It panics if there is none.
+func (l *Line) Head() *Item { return &l.items[0] }
+
+// Seen returns the sequence up to which every message of the subject has been read.
+func (l *Line) Seen() uint64 {
+	if l.isBehind() {
+		return l.cursor
+	}
+	return max(l.cursor, l.Class.pos-1)
+}
+
+// Unread reports whether the stream may have messages on this subject that have not been read yet.
+func (l *Line) Unread() bool { return l.last > l.Seen() }
+
+// Idle reports whether the subject has no waiting messages and no read in flight, so that it can be dropped.
+func (l *Line) Idle() bool {
+	return l.waiting <= 0 && len(l.items) == 0 && l.aside == nil && !l.Unread() && !l.reading
+}
+
+// isBehind reports whether messages of the subject were skipped or evicted, so that it must be read separately from its
+// class.
+func (l *Line) isBehind() bool { return l.skippedTo > l.cursor }
+
+// reindex moves the subject to the right heap of its class, and to the right position in that heap. Call it after any
+// change to the subject's first item, cursor, skippedTo or last.
+func (l *Line) reindex() {
+	var in *subjectHeap
+	key := l.cursor + 1
+	switch {
+	case len(l.items) > 0:
+		in, key = &l.Class.anchored, l.items[0].Seq
+	case !l.Unread():
+	case l.isBehind():
+		in = &l.Class.anchored
+	default:
+		in = &l.Class.followers
+	}
+	if in == l.heap {
+		if in != nil && key != l.key {
+			l.key = key
+			heap.Fix(in, l.heapIndex)
+		}
+		return
+	}
+	if l.heap != nil {
+		heap.Remove(l.heap, l.heapIndex)
+	}
+	l.heap, l.key = in, key
+	if in != nil {
+		heap.Push(in, l)
+	}
+}
+
+// subjectHeap is a min-heap of subjects, ordered by their key field.
+type subjectHeap []*Line
+
+func (h subjectHeap) Len() int           { return len(h) }
+func (h subjectHeap) Less(i, j int) bool { return h[i].key < h[j].key }
+
+func (h subjectHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].heapIndex, h[j].heapIndex = i, j
+}
+
+func (h *subjectHeap) Push(x any) {
+	l := x.(*Line)
+	l.heapIndex = len(*h)
+	*h = append(*h, l)
+}
+
+func (h *subjectHeap) Pop() any {
+	last := len(*h) - 1
+	l := (*h)[last]
+	(*h)[last] = nil
+	*h = (*h)[:last]
+	return l
+}

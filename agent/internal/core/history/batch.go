@@ -1,0 +1,128 @@
+package history
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/core/jobindex"
+)
+
+// Header is the name of the message header that holds the summaries of a batch's entries.
+const Header = "Fairlead-Jobs"
+
+const (
+	// indexBits is the number of low bits in a position that hold the entry's index within its batch.
+	indexBits = 10
+	// batchBytes is the size at which a batch is closed. It is kept small because a lookup reads a whole batch.
+	batchBytes = 96 << 10
+	// summaryBytes limits the size of a batch's summaries before base64 encoding. JetStream accepts only 64 KiB of
+	// headers.
+	summaryBytes = 24 << 10
+	// shortErrorBytes is the length to which error messages are truncated when an entry is too large.
+	shortErrorBytes = 200
+)
+
+// ErrDamaged means that a message in the history's stream is not a batch that this version can read.
+var ErrDamaged = errors.New("a batch of history entries cannot be read")
+
+// Entry is one record of the history. It describes either a job's final state, or one attempt of a job that has not
+// ended.
+type Entry struct {
+	api.Job
+	// Rank is the sort position of a job that ended while it was delayed, and so has no sequence. It is the queue's
+	// newest sequence at the time when the job ended.
+	Rank uint64 `json:"-"`
+}
+
+// Size estimates the entry's bytes in memory.
+func (e *Entry) Size() int {
+	const job, attempt = 300, 100
+	size := job + len(e.ID) + len(e.Lock) + len(e.Output)
+	for i := range e.Attempts {
+		size += attempt + len(e.Attempts[i].Error)
+	}
+	return size
+}
+
+// Batch is a group of history entries that is stored as one message.
+type Batch struct {
+	Contents
+	Body []byte
+}
+
+// Pack encodes the leading entries into one batch, taking as many as fit into a body of maxBytes. It always takes at
+// least one entry. term is the term of the leader that writes the batch.
+func Pack(term int64, entries []Entry, maxBytes int) Batch {
+	const usualEntry = 256
+	b := Batch{Contents: Contents{Term: term}, Body: make([]byte, 0, min(len(entries)*usualEntry, batchBytes))}
+	summarized := 0
+	for i := range entries[:min(len(entries), 1<<indexBits)] {
+		body := appendFitted(b.Body, &entries[i].Job, maxBytes)
+		s := summarize(&entries[i])
+		summarized += s.size()
+		if i > 0 && (len(body) > min(maxBytes, batchBytes) || summarized > min(maxBytes/4, summaryBytes)) {
+			break
+		}
+		b.Body = body
+		b.Summaries = append(b.Summaries, s)
+	}
+	return b
+}
+
+// appendFitted appends a job to b as JSON, in at most maxBytes. If the job is too large, it first truncates the error
+// messages, and then drops the output.
+func appendFitted(b []byte, job *api.Job, maxBytes int) []byte {
+	if whole := appendJob(b, job); len(whole)-len(b) <= maxBytes {
+		return whole
+	}
+	shortened := Shortened(*job)
+	if short := appendJob(b, &shortened); len(short)-len(b) <= maxBytes {
+		return short
+	}
+	shortened.OutputDropped = shortened.OutputDropped || shortened.Output != nil
+	shortened.Output = nil
+	return appendJob(b, &shortened)
+}
+
+// Shortened returns a copy of job in which long error messages and an overlong id are truncated.
+func Shortened(job api.Job) api.Job {
+	job.ID = Clip(job.ID, jobindex.IDBytes)
+	job.Attempts = slices.Clone(job.Attempts)
+	for i := range job.Attempts {
+		job.Attempts[i].Error = Clip(job.Attempts[i].Error, shortErrorBytes)
+	}
+	return job
+}
+
+// Clip truncates text to at most maxBytes, without splitting a UTF-8 character.
+func Clip(text string, maxBytes int) string {
+	if len(text) <= maxBytes {
+		return text
+	}
+	return strings.Clone(strings.ToValidUTF8(text[:maxBytes], ""))
+}
+
+// Position combines a batch's stream sequence and an entry's index within that batch into one number. Positions
+// increase in the order in which entries were stored.
+func Position(batch uint64, index int) uint64 { return batch<<indexBits | uint64(index) }
+
+// BatchOf returns the stream sequence of the batch that contains the entry at pos.
+func BatchOf(pos uint64) uint64 { return pos >> indexBits }
+
+// Unpack decodes the entry at pos from the body of its batch. Errors wrap [ErrDamaged].
+func Unpack(body []byte, pos uint64) (*api.Job, error) {
+	var line []byte
+	for range pos%(1<<indexBits) + 1 {
+		line, body, _ = bytes.Cut(body, []byte{'\n'})
+	}
+	job := new(api.Job)
+	if err := json.Unmarshal(line, job); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return job, nil
+}

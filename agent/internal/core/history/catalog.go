@@ -1,0 +1,170 @@
+package history
+
+import (
+	"iter"
+	"math"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/core/jobindex"
+)
+
+const (
+	// maxSteps limits the number of attempt entries in a catalog, because jobs can keep failing without ever ending.
+	maxSteps = 1 << 19
+	// stepsPerJob is the number of entries needed for a job's attempt history: one for the start and one for the end of
+	// each attempt that the API shows.
+	stepsPerJob = 2 * api.MaxJobAttempts
+	// delayedClass is added to the state's code in the index to mark a job that ended while it was delayed, and so has
+	// no sequence.
+	delayedClass = 128
+)
+
+// End locates and summarizes the history entry that records a job's final state.
+type End struct {
+	Pos     uint64
+	Seq     uint64 // see Summary
+	Delayed bool
+	State   api.JobState
+	Tenant  jobindex.Group
+}
+
+func endOf(r jobindex.Row[uint64]) End {
+	class := r.Group.Class()
+	return End{Pos: r.Pos, Seq: r.Value, Delayed: class >= delayedClass, State: stateCodes[class%delayedClass], Tenant: r.Group}
+}
+
+// Catalog is an in-memory index that finds history entries by sequence, id, tenant and state. The zero value is empty.
+type Catalog struct {
+	ends  jobindex.Index[uint64]      // end entries by id, and by tenant and state; the value is the sequence
+	bySeq jobindex.Index[endIdentity] // the same entries, grouped by sequence
+	steps jobindex.Index[struct{}]    // step entries, grouped by sequence
+	term  int64                       // the newest leadership term that has written a batch
+}
+
+// endIdentity distinguishes history entries that have the same sequence. A stream that was restored, or that lost its
+// last messages, can assign one sequence to two jobs.
+type endIdentity struct {
+	owner jobindex.ID // a hash of the tenant and the id; 0 if the entry has neither
+	state uint8
+}
+
+func identityOf(s Summary) endIdentity {
+	e := endIdentity{state: uint8(codeOf(s.End))}
+	if s.Key != "" || s.ID != "" {
+		e.owner = jobindex.IDOf(s.Key + "\x00" + s.ID)
+	}
+	return e
+}
+
+func (e endIdentity) sameJob(o endIdentity) bool {
+	return e.owner == o.owner || e.owner == 0 || o.owner == 0
+}
+
+// Add indexes the entries of the batch with the given stream sequence. Batches must be added in ascending order. A
+// deposed leader's batch adds no attempts, and does not override a final state that is already known.
+func (c *Catalog) Add(batch uint64, contents Contents) {
+	deposed := contents.Term < c.term
+	c.term = max(c.term, contents.Term)
+	for index, s := range contents.Summaries {
+		pos, class := Position(batch, index), codeOf(s.End)
+		switch {
+		case s.End == "":
+			if !deposed {
+				c.steps.Add(jobindex.Row[struct{}]{Pos: pos, Group: jobindex.Group(s.Seq)})
+			}
+			continue
+		case s.Delayed:
+			class += delayedClass
+		case deposed && len(c.Ends(s.Seq)) > 0:
+			continue
+		default:
+			c.bySeq.Add(jobindex.Row[endIdentity]{Pos: pos, Group: jobindex.Group(s.Seq), Value: identityOf(s)})
+		}
+		c.ends.Add(jobindex.Row[uint64]{Pos: pos, Group: jobindex.GroupOf(s.Key, class), ID: jobindex.IDOf(s.ID), Value: s.Seq})
+	}
+}
+
+// Ends returns the positions of the entries that record the final state of the latest job with the sequence seq, newest
+// first. There are several if a leader wrote an entry twice, or wrote one that its journal never confirmed. The newest
+// entry is authoritative, and entries with a different state are omitted.
+func (c *Catalog) Ends(seq uint64) []uint64 { return c.EndsWith(seq, math.MaxUint64) }
+
+// EndsWith is like [Catalog.Ends], but selects the job whose final state is recorded at pos. This matters if several
+// jobs have had the sequence seq.
+func (c *Catalog) EndsWith(seq, pos uint64) (list []uint64) {
+	var wanted, newest endIdentity
+	for r := range c.bySeq.ByGroup(jobindex.Group(seq), math.MaxUint64) {
+		if r.Pos <= pos {
+			wanted = r.Value
+			break
+		}
+	}
+	for r := range c.bySeq.ByGroup(jobindex.Group(seq), math.MaxUint64) {
+		if r.Value.sameJob(wanted) && (len(list) == 0 || r.Value.state == newest.state) {
+			newest = r.Value
+			list = append(list, r.Pos)
+		}
+	}
+	return list
+}
+
+// HasDone reports whether the newest final state that is recorded for the job seq is "done".
+func (c *Catalog) HasDone(seq uint64) bool {
+	for r := range c.bySeq.ByGroup(jobindex.Group(seq), math.MaxUint64) {
+		return stateCodes[r.Value.state] == api.JobDone
+	}
+	return false
+}
+
+// Lists reports whether e is the entry that represents its job in job lists. A job can have several end entries, and
+// exactly one of them is listed.
+func (c *Catalog) Lists(e End) bool {
+	if e.Delayed {
+		return true
+	}
+	ends := c.EndsWith(e.Seq, e.Pos)
+	return len(ends) > 0 && ends[len(ends)-1] == e.Pos
+}
+
+// Steps returns the positions of the latest entries about the attempts of the job seq, newest first.
+func (c *Catalog) Steps(seq uint64) (list []uint64) {
+	for r := range c.steps.ByGroup(jobindex.Group(seq), math.MaxUint64) {
+		if list = append(list, r.Pos); len(list) == stepsPerJob {
+			break
+		}
+	}
+	return list
+}
+
+// StepByID searches the next part of the range w, and yields the ended jobs there whose id has the given hash, newest
+// first. Different ids can share a hash, so the caller must confirm each match.
+func (c *Catalog) StepByID(id jobindex.ID, w *jobindex.Walk) iter.Seq[End] {
+	return asEnds(c.ends.StepByID(id, w))
+}
+
+// Below yields the ended jobs whose entries come before pos, newest first.
+func (c *Catalog) Below(pos uint64) iter.Seq[End] { return asEnds(c.ends.Below(pos)) }
+
+func asEnds(rows iter.Seq[jobindex.Row[uint64]]) iter.Seq[End] {
+	return func(yield func(End) bool) {
+		rows(func(r jobindex.Row[uint64]) bool { return yield(endOf(r)) })
+	}
+}
+
+// DropBelow removes the entries of all batches whose stream sequence is less than batch.
+func (c *Catalog) DropBelow(batch uint64) {
+	pos := Position(batch, 0)
+	c.ends.DropBelow(pos)
+	c.bySeq.DropBelow(pos)
+	c.steps.DropBelow(pos)
+}
+
+// KeepNewest shrinks the catalog to the given number of most recently ended jobs. It returns the sequence of the oldest
+// batch that is still needed, or 0 if it removed no ended job.
+func (c *Catalog) KeepNewest(ends int) uint64 {
+	c.steps.KeepNewest(maxSteps)
+	oldest := c.ends.KeepNewest(ends)
+	c.bySeq.DropBelow(oldest)
+	c.steps.DropBelow(Position(BatchOf(oldest), 0))
+	return BatchOf(oldest)
+}

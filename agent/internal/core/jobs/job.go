@@ -1,0 +1,107 @@
+package jobs
+
+import (
+	"iter"
+
+	"github.com/fairlead/fairlead/agent/internal/core/container/ordered"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/fairshare"
+)
+
+// State is a stage in a job's life cycle.
+type State uint8
+
+// The states of a job. The package comment shows the transitions.
+const (
+	Ready      State = iota // it was returned to the queue, and may start
+	Running                 // a worker is running it
+	Revoking                // it was cancelled or has timed out, and keeps its slot until its handler has stopped
+	BackingOff              // it waits for a backoff or a snooze to end
+	GivenUp                 // it is about to become a dead letter
+	Fresh                   // it is still in the backlog
+	Finished
+)
+
+// states is the number of states in which a job has a table entry. isolations is the number of crash isolation modes.
+const (
+	states     = int(Fresh)
+	isolations = int(journal.Alone) + 1
+)
+
+// HasSlot reports whether a job in this state occupies a slot, and so counts as in flight.
+func (s State) HasSlot() bool { return s == Running || s == Revoking }
+
+// Job is an entry of the table. The table's owner may modify only Told and Ticket.
+type Job struct {
+	Seq       uint64
+	State     State
+	Isolation journal.Isolation
+	Told      bool // the reply to a heartbeat has told the agent that this attempt is revoked
+	parked    bool // see Table.Park
+	counted   bool // see Table.StoredOn
+	Subject   string
+	Group     *Group
+	Since     journal.Instant  // when it started; for a waiting job, when it may start
+	Ticket    fairshare.Ticket // the fair-share ticket of the running attempt
+
+	holder *holder         // the agent that runs it; nil unless it occupies a slot
+	due    journal.Instant // when its next backoff, timeout or TTL ends; 0 means never
+}
+
+// Counts holds the number of jobs in each state and crash isolation mode.
+type Counts struct{ n [states][isolations]int32 }
+
+// Count returns the number of jobs in the state s, which must not be Fresh or Finished.
+func (c *Counts) Count(s State) int {
+	n := &c.n[s]
+	return int(n[journal.Shared] + n[journal.Suspect] + n[journal.Alone])
+}
+
+// CountOf returns the number of jobs that are in the state s and have the crash isolation mode i.
+func (c *Counts) CountOf(s State, i journal.Isolation) int { return int(c.n[s][i]) }
+
+// InFlight returns the number of jobs that occupy a slot: running jobs, and revoked jobs whose handlers have not
+// stopped.
+func (c *Counts) InFlight() int { return c.Count(Running) + c.Count(Revoking) }
+
+// Group is a set of jobs of one priority level that are scheduled together, usually those of one tenant. The table's
+// owner creates groups, and the table adds and removes their jobs.
+type Group struct {
+	Level int
+	Owner any
+	Counts
+	jobs ordered.Set
+}
+
+func groupTag(s State, i journal.Isolation) int64 { return int64(int(s)*isolations + int(i)) }
+
+// parkedTag is the tag of parked jobs in a group's index. It is greater than the tag of any state.
+const parkedTag = int64(states * isolations)
+
+func (j *Job) groupTag() int64 {
+	if j.parked {
+		return parkedTag
+	}
+	return groupTag(j.State, j.Isolation)
+}
+
+// Len returns the number of the group's jobs.
+func (g *Group) Len() int { return g.jobs.Len() }
+
+// NextReady returns the lowest sequence greater than after among the group's ready jobs with the isolation mode i, or 0
+// if there is none.
+func (g *Group) NextReady(i journal.Isolation, after uint64) uint64 {
+	if g.n[Ready][i] == 0 {
+		return 0
+	}
+	return g.jobs.Next(after, groupTag(Ready, i))
+}
+
+// Ascend yields, in ascending order, the sequences greater than after of the group's jobs in the state s.
+func (g *Group) Ascend(s State, after uint64) iter.Seq[uint64] {
+	tags := []int64{groupTag(s, journal.Shared), groupTag(s, journal.Suspect), groupTag(s, journal.Alone)}
+	if s == Ready {
+		tags = append(tags, parkedTag)
+	}
+	return g.jobs.Ascend(after, tags...)
+}

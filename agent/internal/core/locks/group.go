@@ -1,0 +1,125 @@
+package locks
+
+import (
+	"container/list"
+	"iter"
+
+	"github.com/fairlead/fairlead/agent/internal/core/container/ordered"
+)
+
+// maxReadmittedOffers is the number of lock offers at which a reopened group stops getting its skipped wait lists back.
+// A group starts one job at a time, so further offers would only have to be withdrawn when it closes again.
+const maxReadmittedOffers = 8
+
+// State says whether the jobs of a group can start.
+type State uint8
+
+// The states of a group. Limited and Paused groups are called closed.
+const (
+	Open    State = iota
+	Limited       // a limit holds the group back for now
+	Paused        // the group is stopped until an operator resumes it
+)
+
+// Group is a set of jobs of one priority level that are scheduled together, usually those of one tenant. The table's
+// owner creates groups, and the table tracks their blocked jobs. A nil group has no blocked jobs.
+type Group struct {
+	Level int
+	Owner any
+
+	blocked   int
+	offers    ordered.Seqs
+	contested list.List // its wait lists with an offer that other lists may want
+	skipped   list.List // its wait lists that were skipped while it was closed, oldest first
+	state     State
+	changed   bool   // the group is listed in Table.changed
+	starts    uint64 // how many of its jobs have started, with or without a lock
+
+	reserved      *waitList // the wait list that has its reservation, or nil
+	reservedUntil int64     // the value of Table.ticks at which the reservation ends
+
+	awaited      *list.Element // its element in round.awaited; nil unless it has contested offers
+	awaitedSince uint64        // the value of round.starts when the wait for this group began
+}
+
+// Blocked returns the number of the group's jobs that wait for a lock and have not been offered it.
+func (g *Group) Blocked() int {
+	if g == nil {
+		return 0
+	}
+	return g.blocked - g.offers.Len()
+}
+
+// NextOffer returns the lowest sequence greater than after among the group's jobs that have been offered their lock, or
+// 0 if there is none.
+func (g *Group) NextOffer(after uint64) uint64 {
+	if g == nil {
+		return 0
+	}
+	return g.offers.Next(after)
+}
+
+// SetState records whether a group's jobs can start. If they cannot, the locks that were offered to the group are
+// offered to other groups. Also call SetState after [Table.TakeChanged] has returned the group, so that its skipped
+// wait lists compete again as it uses up its offers.
+func (t *Table) SetState(g *Group, state State) {
+	if g == nil {
+		return
+	}
+	if g.state != state {
+		g.state = state
+		for e := g.contested.Front(); e != nil && state != Open; {
+			l := e.Value.(*waitList)
+			e = e.Next()
+			t.skipIfClosed(l)
+			t.updateOffers(l.lock)
+		}
+	}
+	for state == Open && g.skipped.Len() > 0 && g.offers.Len() < maxReadmittedOffers {
+		l := g.skipped.Front().Value.(*waitList)
+		t.detach(l)
+		t.attach(l)
+		t.updateOffers(l.lock)
+	}
+}
+
+// Upcoming yields the group's blocked jobs that will probably start next: each job that has been offered its lock, and
+// the later jobs of the same wait list that also fit within the lock's limit.
+func (t *Table) Upcoming(g *Group) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		if g == nil {
+			return
+		}
+		for offer := range g.offers.All() {
+			l := t.blocked.get(offer).waitList
+			holders := l.lock.holders
+			for seq := range l.jobs.All() {
+				if holders >= t.blocked.get(seq).limit {
+					break
+				}
+				if holders++; !yield(seq) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (t *Table) markChanged(g *Group) {
+	if !g.changed {
+		g.changed = true
+		t.changed = append(t.changed, g)
+	}
+}
+
+// TakeChanged returns a group whose offers or blocked jobs have changed since the group was last returned, or nil if
+// there is none.
+func (t *Table) TakeChanged() *Group {
+	if len(t.changed) == 0 {
+		return nil
+	}
+	g := t.changed[0]
+	t.changed[0], t.changed = nil, t.changed[1:]
+	g.changed = false
+	return g
+}

@@ -1,0 +1,200 @@
+package locks
+
+import (
+	"strings"
+
+	"github.com/fairlead/fairlead/agent/internal/core/container/ordered"
+)
+
+// Job is a job that needs a lock and does not hold it yet.
+type Job struct {
+	Seq   uint64
+	Lock  string
+	Limit int
+	Key   string // its tenant
+	Group *Group
+}
+
+// Table tracks the holders and waiters of all job locks in one queue. Create it with [New].
+type Table struct {
+	locks     map[string]*lock // the locks that have holders or wait lists, by name
+	holders   ordered.Set      // the holders' sequences, tagged with the id of their lock
+	waitLists map[waitListKey]*waitList
+	blocked   blockedJobs
+	changed   []*Group // see TakeChanged
+	serial    int64    // the last number assigned as a lock's id or a wait list's turn
+
+	guard    int                  // the queue's starvation guard setting; 0 turns it off
+	heldBack func(level int) bool // see New
+
+	rounds       []round     // indexed by level
+	ticks        int64       // see Tick
+	reservations ordered.Set // the reserved offers, tagged with the tick at which they expire
+}
+
+// lock is the state of one named job lock.
+type lock struct {
+	name    string
+	id      int64
+	holders int
+	waiters *waiters // nil if it has no wait lists
+}
+
+// New returns an empty table. levels is the queue's number of priority levels, and guard is its starvation guard
+// setting, or 0. heldBack reports whether a level is unable to start a job now, even in a turn that the guard grants.
+// It is needed only if guard is not 0.
+func New(levels, guard int, heldBack func(level int) bool) *Table {
+	return &Table{
+		locks: map[string]*lock{}, waitLists: map[waitListKey]*waitList{}, blocked: blockedJobs{blocks: map[int64][]jobBitmap{}},
+		guard: guard, heldBack: heldBack, rounds: make([]round, levels),
+	}
+}
+
+func (t *Table) nextSerial() int64 {
+	t.serial++
+	return t.serial
+}
+
+// Intern returns a copy of a lock's name that is cheap to keep. The argument may be a slice of a message's headers, and
+// would keep them in memory. While a lock is in use, every call returns the same copy.
+func (t *Table) Intern(name string) string {
+	if k := t.locks[name]; k != nil {
+		return k.name
+	}
+	return strings.Clone(name)
+}
+
+// lockNamed returns the lock with the given name, and creates it if necessary. It retains name without copying it.
+func (t *Table) lockNamed(name string) *lock {
+	k := t.locks[name]
+	if k == nil {
+		k = &lock{name: name, id: t.nextSerial()}
+		t.locks[k.name] = k
+	}
+	return k
+}
+
+// Hold records that the job seq has taken the named lock. If the job was blocked, its wait list moves behind the other
+// tenants' lists. The table retains name, so pass the result of [Table.Intern].
+func (t *Table) Hold(seq uint64, name string) {
+	k := t.lockNamed(name)
+	k.holders++
+	t.holders.Add(ordered.Entry{Tag: k.id, Seq: seq})
+	t.unblock(seq, true)
+}
+
+// Free releases the named lock that the job seq holds, and offers it to waiting jobs. level is the job's priority
+// level.
+func (t *Table) Free(seq uint64, name string, level int) {
+	k := t.locks[name]
+	k.holders--
+	k.waiters.countHolder(level)
+	t.holders.Remove(ordered.Entry{Tag: k.id, Seq: seq})
+	t.updateOffers(k)
+}
+
+// MayStart reports whether a job may take its lock now. It changes nothing.
+func (t *Table) MayStart(j Job) bool {
+	k := t.locks[j.Lock]
+	switch {
+	case k == nil:
+		return true
+	case k.waiters == nil:
+		return k.holders < j.Limit
+	}
+	own := t.waitLists[waitListKey{k, j.Group, j.Key}]
+	switch {
+	case own != nil && own.first() < j.Seq:
+		return false
+	case own != nil && own.first() == j.Seq && own == k.waiters.promoted:
+		return k.holders < j.Limit
+	// The job has an offer, and the other offers of its level have left capacity for it.
+	case own != nil && own.first() == j.Seq && own.offer != 0:
+		return k.holders+k.waiters.offersAbove(j.Group.Level) < j.Limit
+	}
+	return k.hasCapacity(j.Group.Level, j.Limit)
+}
+
+// Block adds a job to the wait list of its lock. If the job is already blocked, its offer is withdrawn and it keeps its
+// place in the list.
+func (t *Table) Block(j Job) {
+	k := t.lockNamed(t.Intern(j.Lock))
+	l := t.waitListOf(k, j)
+	t.detach(l)
+	if !t.IsBlocked(j.Seq) {
+		t.blocked.add(j.Seq, blockedJob{l, j.Limit})
+		l.jobs.Add(j.Seq)
+		l.group.blocked++
+		k.waiters.blocked++
+	}
+	t.attach(l)
+	t.updateOffers(k)
+}
+
+// Forget removes the job seq from its lock's wait list, because it no longer needs the lock. It does nothing if the job
+// is not blocked.
+func (t *Table) Forget(seq uint64) { t.unblock(seq, false) }
+
+// unblock removes the job seq from its wait list, if it is blocked. hadTurn is true if the job has taken the lock,
+// which moves its list behind the other lists.
+func (t *Table) unblock(seq uint64, hadTurn bool) {
+	l := t.blocked.get(seq).waitList
+	if l == nil {
+		return
+	}
+	t.detach(l)
+	t.blocked.remove(seq)
+	l.jobs.Remove(seq)
+	l.group.blocked--
+	l.lock.waiters.blocked--
+	t.markChanged(l.group)
+	if hadTurn {
+		t.takeTurn(l)
+	}
+	if l.jobs.Len() == 0 {
+		t.dropWaitList(l)
+	} else {
+		t.attach(l)
+	}
+	t.updateOffers(l.lock)
+}
+
+// Blocked returns the number of jobs that wait for a lock, including jobs that have been offered their lock.
+func (t *Table) Blocked() int { return t.blocked.size }
+
+// IsBlocked reports whether the job seq waits for its lock, even if the lock has already been offered to it.
+func (t *Table) IsBlocked(seq uint64) bool { return t.blocked.get(seq).waitList != nil }
+
+// HasOffer reports whether the job seq is blocked and has been offered its lock.
+func (t *Table) HasOffer(seq uint64) bool {
+	l := t.blocked.get(seq).waitList
+	return l != nil && l.offer == seq
+}
+
+// GroupOf returns the group of the job seq, or nil if the job is not blocked.
+func (t *Table) GroupOf(seq uint64) *Group {
+	if l := t.blocked.get(seq).waitList; l != nil {
+		return l.group
+	}
+	return nil
+}
+
+// Use summarizes the holders and waiters of one lock.
+type Use struct {
+	Holders int
+	Oldest  uint64 // the sequence of the oldest holder; 0 if there is none
+	Blocked int    // the number of jobs that are known to wait for the lock
+}
+
+// UseOf returns the holders and waiters of the named lock. It returns the zero value if the lock is not in use.
+func (t *Table) UseOf(name string) (u Use) {
+	k := t.locks[name]
+	if k == nil {
+		return u
+	}
+	u.Holders, u.Oldest = k.holders, t.holders.Next(0, k.id)
+	if k.waiters != nil {
+		u.Blocked = k.waiters.blocked
+	}
+	return u
+}

@@ -1,0 +1,140 @@
+package locks
+
+import (
+	"container/heap"
+	"container/list"
+	"strings"
+
+	"github.com/fairlead/fairlead/agent/internal/core/container/ordered"
+	"github.com/fairlead/fairlead/priority"
+)
+
+type waitListKey struct {
+	lock  *lock
+	group *Group
+	key   string
+}
+
+// waitList holds the blocked jobs of one lock, priority level and tenant. A list is in one of three states: it has been
+// offered the lock, it is a candidate for an offer, or it was skipped because its group could not start jobs. During an
+// update it is in none of them, and is called detached.
+type waitList struct {
+	waitListKey
+	jobs      ordered.Seqs
+	turn      int64         // within a level, the list with the lowest turn gets the next offer
+	offer     uint64        // the sequence of its first job while that job has an offer; otherwise 0
+	heapIndex int           // its index among the lock's candidates; -1 if it is not a candidate
+	element   *list.Element // its element in Group.contested if it has an offer, otherwise in Group.skipped; or nil
+
+	owedFrom uint64 // the value of Group.starts from which the list is owed a turn; 0 until it has had or missed one
+	expired  uint8  // how many reservations have expired unused since its last turn
+}
+
+func (l *waitList) first() uint64 { return l.jobs.Next(0) }
+
+// isContested reports whether another wait list has also waited for this list's lock.
+func (l *waitList) isContested() bool { return l.lock.waiters.only != l }
+
+// waiters holds the wait lists of one lock.
+type waiters struct {
+	waitLists int
+	blocked   int
+	only      *waitList // the lock's first wait list; nil once there has been a second one
+	levels    []levelWaiters
+	guard     *priority.Levels // nil without a starvation guard
+	promoted  *waitList        // the list to which the starvation guard has offered the lock ahead of all levels
+}
+
+// levelWaiters holds the wait lists of one lock at one priority level.
+type levelWaiters struct {
+	offers     int
+	candidates candidates
+	maxLimit   int // an upper bound on the lock limit of each candidate's first job
+}
+
+// limitOf returns the lock limit of the first job in a wait list.
+func (t *Table) limitOf(l *waitList) int { return t.blocked.get(l.first()).limit }
+
+// waitListOf returns the wait list for the job's tenant and level at the lock k, and creates it if necessary. A new
+// list is empty, and is not yet a candidate for the lock.
+func (t *Table) waitListOf(k *lock, j Job) *waitList {
+	if l := t.waitLists[waitListKey{k, j.Group, j.Key}]; l != nil {
+		return l
+	}
+	l := &waitList{waitListKey: waitListKey{k, j.Group, strings.Clone(j.Key)}, turn: t.nextSerial(), heapIndex: -1}
+	t.waitLists[l.waitListKey] = l
+	if k.waiters == nil {
+		k.waiters = &waiters{only: l}
+		if t.guard > 0 {
+			k.waiters.guard = priority.NewLevels(len(t.rounds), t.guard)
+		}
+	}
+	w := k.waiters
+	w.waitLists++
+	for len(w.levels) <= j.Group.Level {
+		w.levels = append(w.levels, levelWaiters{})
+	}
+	if first := w.only; first != nil && first != l {
+		w.only = nil
+		if first.offer != 0 {
+			t.addContested(first)
+			t.skipIfClosed(first)
+		}
+	}
+	return l
+}
+
+// dropWaitList deletes a wait list. The list must be empty and detached.
+func (t *Table) dropWaitList(l *waitList) {
+	delete(t.waitLists, l.waitListKey)
+	l.lock.waiters.waitLists--
+	if l.lock.waiters.waitLists == 0 {
+		l.lock.waiters = nil
+	}
+}
+
+// attach makes a detached wait list a candidate for the next offer of its lock.
+func (t *Table) attach(l *waitList) {
+	level := &l.lock.waiters.levels[l.group.Level]
+	heap.Push(&level.candidates, l)
+	level.maxLimit = max(level.maxLimit, t.limitOf(l))
+}
+
+// detach takes a wait list out of the competition for its lock. Depending on the list's state, it withdraws the list's
+// offer, or removes the list from the lock's candidates or from its group's skipped lists.
+func (t *Table) detach(l *waitList) {
+	switch {
+	case l.heapIndex >= 0:
+		heap.Remove(&l.lock.waiters.levels[l.group.Level].candidates, l.heapIndex)
+	case l.offer != 0:
+		t.withdrawOffer(l)
+	case l.element != nil:
+		l.group.skipped.Remove(l.element)
+		l.element = nil
+	}
+}
+
+// candidates is a min-heap of the wait lists that compete for a lock, ordered by their turn field.
+type candidates []*waitList
+
+func (c candidates) Len() int { return len(c) }
+
+func (c candidates) Less(i, j int) bool { return c[i].turn < c[j].turn }
+
+func (c candidates) Swap(i, j int) {
+	c[i], c[j] = c[j], c[i]
+	c[i].heapIndex, c[j].heapIndex = i, j
+}
+
+func (c *candidates) Push(x any) {
+	l := x.(*waitList)
+	l.heapIndex = len(*c)
+	*c = append(*c, l)
+}
+
+func (c *candidates) Pop() any {
+	last := len(*c) - 1
+	l := (*c)[last]
+	(*c)[last], *c, l.heapIndex = nil, (*c)[:last], -1
+	return l
+}

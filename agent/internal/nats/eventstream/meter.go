@@ -1,0 +1,147 @@
+package eventstream
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/config"
+)
+
+// Interval returns the time between two measurements, for an event stream with a max_age. An event that is younger than that is on its
+// way into the queue, and does not count as waiting.
+func Interval(maxAge time.Duration) time.Duration {
+	if maxAge <= 0 {
+		return time.Second
+	}
+	return min(time.Second, maxAge/4)
+}
+
+// Meter measures one queue for as long as this agent leads it. The zero value is ready. It is not safe for several goroutines.
+type Meter struct {
+	start   uint64 // of the subscription; 0 before the first measurement
+	cleared uint64 // no event up to this sequence waits for the queue
+
+	pauses  []journal.SourcePosition // that findSkipped has yet to check
+	checked checkedState
+	unsaved *Skipped // the report may lack this, because it could not be written
+}
+
+// Measure compares a queue's position with the event stream, and updates the queue's report. It also copies the events that JetStream
+// has skipped. Read the position and the pauses before describing the stream, so that they cannot be ahead.
+func (m *Meter) Measure(ctx context.Context, s *Stream, q *config.Queue, position journal.SourcePosition, stream *wire.StreamInfo) error {
+	before := s.Report(q.Name)
+	report := before
+	report.forgetOld(time.Now())
+	report.Rewound = false
+	if m.unsaved != nil {
+		report.Skipped = *m.unsaved
+	}
+	now := &measurement{position, stream, &report}
+	if m.start == 0 || m.cleared != stream.State.LastSeq || before.Backlog.Count > 0 {
+		if err := m.update(ctx, s, q, now); err != nil {
+			return err
+		}
+	}
+	if err := m.findSkipped(ctx, s, now); err != nil {
+		return err
+	}
+	copyErr := s.copySkipped(ctx, q, now)
+	m.unsaved = &report.Skipped
+	old, _ := json.Marshal(before) // cannot fail: numbers and times
+	if text, _ := json.Marshal(report); !bytes.Equal(old, text) {
+		if _, err := s.Bucket.Put(ctx, reportKey(q.Name), text); err != nil {
+			return err
+		}
+	}
+	m.unsaved = nil
+	return copyErr
+}
+
+// measurement holds what one call of [Meter.Measure] has read, and the report that it writes.
+type measurement struct {
+	position journal.SourcePosition
+	stream   *wire.StreamInfo
+	report   *Report
+}
+
+// outdated reports whether the oldest waiting event was dropped after the stream was described. The new count would then lack events
+// that the description still has, and their loss would never be reported.
+func (now *measurement) outdated(ctx context.Context, s *Stream) (bool, error) {
+	before := &now.report.Backlog
+	if before.Count == 0 || now.stream.State.FirstSeq > before.Oldest {
+		return false, nil
+	}
+	info, err := s.Describe(ctx)
+	return err == nil && info.State.FirstSeq > before.Oldest, err
+}
+
+func (m *Meter) update(ctx context.Context, s *Stream, q *config.Queue, now *measurement) error {
+	start, err := s.Start(ctx, q)
+	if err != nil || start == 0 {
+		return err
+	}
+	state, copied := &now.stream.State, now.position.Seq
+	watched := m.start == start && m.cleared <= state.LastSeq // since the previous measurement
+	if !watched {
+		m.start, m.cleared = start, 0
+	}
+	if copied > state.LastSeq { // see findSkipped
+		now.report.Backlog = Backlog{}
+		return nil
+	}
+	from := max(start-1, copied, m.cleared) + 1
+	oldest, err := s.first(ctx, q, from)
+	if err != nil {
+		return err
+	}
+	var backlog Backlog
+	switch {
+	case oldest == nil:
+	case now.stream.Now.Sub(oldest.Time) < Interval(now.stream.Config.MaxAge) && now.report.Backlog.Count == 0:
+		return nil
+	default:
+		backlog = Backlog{Oldest: oldest.Seq, OldestAt: oldest.Time, Last: state.LastSeq, Copies: now.position.Copies}
+		if backlog.Count, err = s.count(ctx, q, from); err != nil {
+			return err
+		}
+	}
+	if outdated, err := now.outdated(ctx, s); outdated || err != nil {
+		return err // the next measurement starts from the same report
+	}
+	lost, err := lostSince(ctx, s, q, now, backlog.Count, start)
+	if err != nil {
+		return err
+	}
+	unseen := watched && backlog.Count > 0 && now.report.Backlog.Count == 0 && from < state.FirstSeq
+	if lost > 0 || unseen {
+		now.report.Lost, now.report.LostAt = now.report.Lost+lost, time.Now().UTC()
+	}
+	now.report.Backlog, m.cleared = backlog, state.LastSeq
+	if oldest != nil {
+		m.cleared = oldest.Seq - 1
+	}
+	return nil
+}
+
+// lostSince returns how many events were dropped uncopied since the report's backlog was counted. waiting is how many wait now, and start
+// is where the subscription starts.
+func lostSince(ctx context.Context, s *Stream, q *config.Queue, now *measurement, waiting, start uint64) (uint64, error) {
+	before := &now.report.Backlog
+	if before.Count == 0 || now.stream.State.FirstSeq <= before.Oldest || now.position.Copies < before.Copies || start > before.Last {
+		return 0, nil
+	}
+	arrived, err := s.count(ctx, q, before.Last+1)
+	if err != nil {
+		return 0, err
+	}
+	seen, accounted := before.Count+arrived, now.position.Copies-before.Copies+waiting
+	lost := seen - min(seen, accounted)
+	if now.position.Seq < before.Oldest { // that one is certainly lost
+		lost = max(lost, 1)
+	}
+	return lost, nil
+}

@@ -1,0 +1,90 @@
+package eventstream
+
+import (
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+const (
+	// lossShown is how long a loss is reported after the latest one.
+	lossShown = 24 * time.Hour
+	// lagWarning is the lag from which status warns.
+	lagWarning = time.Minute
+)
+
+// Report is what a queue's leader has last measured. The zero value is a queue that keeps up, and has lost nothing.
+type Report struct {
+	Backlog Backlog `json:"backlog,omitzero"`
+	// Lost counts the events that were dropped before they were copied, and LostAt is when that was last seen or suspected.
+	Lost   uint64    `json:"lost,omitempty"`
+	LostAt time.Time `json:"lost_at,omitzero"`
+	// Skipped is about the latest time that the event stream has lost its end.
+	Skipped Skipped `json:"skipped,omitzero"`
+	// Rewound is set only by a leader before 0.6.0, which does not copy skipped events, while the stream ends before the queue's position.
+	Rewound bool `json:"rewound,omitempty"`
+}
+
+// Backlog describes the events that wait to be copied into a queue. The zero value is none.
+type Backlog struct {
+	Count    uint64    `json:"count"`
+	Oldest   uint64    `json:"oldest"` // its sequence
+	OldestAt time.Time `json:"oldest_at"`
+	// Last is the end of the event stream, and Copies the number of events that the queue had got, when they were counted.
+	Last   uint64 `json:"last"`
+	Copies uint64 `json:"copies"`
+}
+
+// reportKey has three tokens, because every agent watches all such keys.
+func reportKey(queue string) string { return "events." + queue + ".report" }
+
+// Report returns a queue's report from this agent's copy of the bucket.
+func (s *Stream) Report(queue string) (r Report) {
+	entry, _ := s.Bucket.Get(reportKey(queue))
+	_ = json.Unmarshal(entry.Value, &r) // the leader replaces one that is damaged
+	return r
+}
+
+// forgetOld clears a loss that is no longer reported.
+func (r *Report) forgetOld(now time.Time) {
+	if now.Sub(r.LostAt) > lossShown {
+		r.Lost, r.LostAt = 0, time.Time{}
+	}
+}
+
+// Status returns the report as the API shows it.
+func (r Report) Status(queue string, patterns []string, now time.Time) api.Subscription {
+	r.forgetOld(now)
+	s := api.Subscription{Queue: queue, Topics: patterns, Lag: r.Backlog.Count, AgedOut: r.Lost, AgedOutAt: r.LostAt}
+	if s.Lag > 0 {
+		s.LagSeconds = max(now.Sub(r.Backlog.OldestAt), 0).Seconds()
+	}
+	return s
+}
+
+// Warnings returns what an operator has to know of the report.
+func (r Report) Warnings(queue string, now time.Time) (warnings []string) {
+	const advice = "add workers, raise the queue's limits, or raise events.max_age and events.max_bytes"
+	r.forgetOld(now)
+	if lag := now.Sub(r.Backlog.OldestAt); r.Backlog.Count > 0 && lag >= lagWarning {
+		warnings = append(warnings, fmt.Sprintf("queue %s lags behind its events. Some events have waited for over a minute to be copied into the "+
+			"queue. The usual cause is a full queue. Add workers, or raise the queue's limits", queue))
+	}
+	switch {
+	case r.Lost > 0:
+		warnings = append(warnings, fmt.Sprintf("queue %s has lost events: %d aged out before they were copied into the queue; %s", queue, r.Lost, advice))
+	case !r.LostAt.IsZero():
+		warnings = append(warnings, fmt.Sprintf("queue %s may have lost events: some events aged out while the queue was behind; %s", queue, advice))
+	}
+	if at := r.Skipped.NoticedAt; !at.IsZero() && now.Sub(at) <= lossShown {
+		warnings = append(warnings, fmt.Sprintf("queue %s: the event stream has lost its newest events, as after a power cut, and reuses their "+
+			"sequence numbers. The queue still gets all new events, but some arrive late and out of order", queue))
+	}
+	if r.Rewound {
+		warnings = append(warnings, fmt.Sprintf("queue %s may miss new events, because the event stream has lost its newest messages "+
+			`and reuses their sequence numbers. Remove the queue's "subscribe" setting, then add the setting again`, queue))
+	}
+	return warnings
+}

@@ -1,0 +1,82 @@
+package eventstream
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/agent/broker/bucket"
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/broker/rights"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/config"
+)
+
+// counterLife is how long the server keeps a counting consumer that this agent fails to delete.
+const counterLife = 5 * time.Second
+
+// Stream is the event stream, and the reports about its subscribers. It is safe for several goroutines.
+type Stream struct {
+	Wire   *wire.Wire
+	Names  names.Names
+	Bucket *bucket.Bucket
+	// Start returns the sequence at which a queue's subscription starts, or 0 if it is not set up.
+	Start func(context.Context, *config.Queue) (uint64, error)
+	// Enter stores a message in a queue, under its limits.
+	Enter func(context.Context, config.Queue, *nats.Msg) (wire.PubAck, error)
+}
+
+// Describe returns the bounds and the state of the event stream.
+func (s *Stream) Describe(ctx context.Context) (*wire.StreamInfo, error) {
+	return s.Wire.Info(ctx, s.Names.EventStream(), "", 0)
+}
+
+// MaxAge returns how long events stay stored, or 0 if there is no event stream. An agent may lack the right to ask; then known is false.
+func (s *Stream) MaxAge(ctx context.Context) (age time.Duration, known bool) {
+	defer s.Wire.Optional(rights.Publish, "$JS.API.STREAM.INFO."+s.Names.EventStream())()
+	ctx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
+	defer cancel()
+	info, err := wire.Roughly(s.Describe(ctx))
+	if err != nil {
+		return 0, errors.Is(err, wire.ErrStreamMissing)
+	}
+	return info.Config.MaxAge, true
+}
+
+// first returns a queue's first event from a sequence on, or nil.
+func (s *Stream) first(ctx context.Context, q *config.Queue, from uint64) (first *wire.Stored, err error) {
+	for _, pattern := range q.Subscribe {
+		event, err := s.Wire.Read(ctx, s.Names.EventStream(), wire.Look{Seq: from, Filter: s.Names.EventFilter(pattern)})
+		if err != nil {
+			return nil, err
+		}
+		if event != nil && (first == nil || event.Seq < first.Seq) {
+			first = event
+		}
+	}
+	return first, nil
+}
+
+// count returns the number of a queue's events from a sequence on. Only a consumer can tell that.
+func (s *Stream) count(ctx context.Context, q *config.Queue, from uint64) (uint64, error) {
+	c := jetstream.ConsumerConfig{
+		Name: rand.Text(), Description: "Fairlead counts events", DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: from,
+		AckPolicy: jetstream.AckNonePolicy, MemoryStorage: true, Replicas: 1, InactiveThreshold: counterLife,
+	}
+	for _, pattern := range q.Subscribe {
+		c.FilterSubjects = append(c.FilterSubjects, s.Names.EventFilter(pattern))
+	}
+	var made struct {
+		Pending uint64 `json:"num_pending"`
+	}
+	stream := s.Names.EventStream()
+	if err := s.Wire.API(ctx, wire.AnswerWait, "CONSUMER.CREATE."+stream+"."+c.Name, map[string]any{"stream_name": stream, "config": c}, &made); err != nil {
+		return 0, err
+	}
+	_ = s.Wire.NC.PublishRequest("$JS.API.CONSUMER.DELETE."+stream+"."+c.Name, s.Wire.NC.NewInbox(), nil) // otherwise it expires
+	return made.Pending, nil
+}

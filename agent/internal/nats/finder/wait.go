@@ -1,0 +1,216 @@
+package finder
+
+import (
+	"context"
+	"encoding/json"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/nats/tracker"
+)
+
+// outagePause is the pause before a waiter asks again after an error.
+const outagePause = time.Second
+
+// waiter is a caller that waits for jobs to end. It has a goroutine only while it asks, because thousands may wait.
+type waiter struct {
+	queue string
+	next  *time.Timer // starts the next round
+
+	// Guarded by waiters.mu.
+	ended  []api.Job // of notices
+	asking bool
+	woken  bool // while it asked
+}
+
+// wakeLocked has the waiter ask again.
+func (w *waiter) wakeLocked() {
+	w.woken = w.asking
+	if !w.asking {
+		w.next.Reset(0)
+	}
+}
+
+type waiters struct {
+	mu   sync.Mutex
+	last uint64
+	all  map[uint64]*waiter
+}
+
+func (ws *waiters) add(w *waiter) (number uint64) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	if ws.all == nil {
+		ws.all = map[uint64]*waiter{}
+	}
+	ws.last++
+	ws.all[ws.last] = w
+	return ws.last
+}
+
+func (ws *waiters) remove(number uint64) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	delete(ws.all, number)
+}
+
+// addEnded adds the jobs of a waiter's notices that a result lacks, because the queue keeps no history. first is the wait's first
+// result: a leader that ends a job without reading it does not know its id.
+func (ws *waiters) addEnded(w *waiter, r *tracker.Result, first []tracker.Found, most int) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	for _, job := range w.ended {
+		if i := slices.IndexFunc(first, func(f tracker.Found) bool { return same(&f.Job, &job) }); i >= 0 && job.EnqueuedAt.IsZero() {
+			job.ID, job.Kind, job.Delayed, job.EnqueuedAt = first[i].Job.ID, first[i].Job.Kind, first[i].Job.Delayed, first[i].Job.EnqueuedAt
+			job.Lock, job.LockLimit = first[i].Job.Lock, first[i].Job.LockLimit
+		}
+		if len(r.Found) < most && !slices.ContainsFunc(r.Found, func(f tracker.Found) bool { return same(&f.Job, &job) }) {
+			r.Found = append(r.Found, tracker.Found{Job: job})
+		}
+	}
+}
+
+// Notice takes a message on the finder's inbox. It does not block.
+func (f *Finder) Notice(data []byte) {
+	var n tracker.Notice
+	if json.Unmarshal(data, &n) != nil {
+		return
+	}
+	f.waiters.mu.Lock()
+	defer f.waiters.mu.Unlock()
+	if w := f.waiters.all[n.Waiter]; w != nil {
+		if len(w.ended) < api.MaxJobsPage {
+			w.ended = append(w.ended, n.Job)
+		}
+		w.wakeLocked()
+	}
+}
+
+// Wake has the waiters of a queue ask again, or with "" those of all queues, when notices may not reach them. It does not block.
+func (f *Finder) Wake(queue string) {
+	f.waiters.mu.Lock()
+	defer f.waiters.mu.Unlock()
+	for _, w := range f.waiters.all {
+		if queue == "" || w.queue == queue {
+			w.wakeLocked()
+		}
+	}
+}
+
+// await is gather, repeated until all jobs of the result have ended or the time is up.
+func (f *Finder) await(ctx context.Context, queue string, q tracker.Query, wait time.Duration) (r tracker.Result, err error) {
+	if wait <= 0 {
+		return f.gather(ctx, queue, q)
+	}
+	done := make(chan struct{})
+	f.follow(ctx, queue, q, wait, func(last tracker.Result, lastErr error) {
+		r, err = last, lastErr
+		close(done)
+	})
+	<-done
+	return r, err
+}
+
+// following is one call of follow. Its rounds run one at a time.
+type following struct {
+	waiter
+	finder *Finder
+	ctx    context.Context
+	query  tracker.Query
+	until  time.Time
+	first  []tracker.Found // of the first answer
+	last   *tracker.Result // nil before the first answer
+	done   func(tracker.Result, error)
+}
+
+// follow is await without blocking. It calls done once, on a goroutine that done may keep.
+func (f *Finder) follow(ctx context.Context, queue string, q tracker.Query, wait time.Duration, done func(tracker.Result, error)) {
+	w := &following{waiter: waiter{queue: queue}, finder: f, ctx: ctx, query: q, until: time.Now().Add(wait)}
+	w.next = time.AfterFunc(math.MaxInt64, w.round)
+	watch := &tracker.Watch{Inbox: f.Inbox}
+	w.query.Watch = watch
+	wake := func() {
+		f.waiters.mu.Lock()
+		defer f.waiters.mu.Unlock()
+		w.wakeLocked()
+	}
+	w.asking = true // until all is set up
+	watch.Waiter = f.waiters.add(&w.waiter)
+	unbind := context.AfterFunc(ctx, wake)
+	w.done = func(r tracker.Result, err error) {
+		unbind()
+		f.waiters.remove(watch.Waiter)
+		go done(r, err)
+	}
+	w.rest(0)
+}
+
+// round asks once. A waiter that has ended stays asking, so nothing starts it again.
+func (w *following) round() {
+	f := w.finder
+	f.waiters.mu.Lock()
+	twice := w.asking
+	w.asking, w.woken = true, w.asking
+	f.waiters.mu.Unlock()
+	if twice {
+		return
+	}
+	if w.last != nil && w.ctx.Err() != nil {
+		w.done(*w.last, nil)
+		return
+	}
+	f.gatherLater(w.ctx, w.queue, w.nextQuery, w.answered)
+}
+
+// nextQuery returns the query to send now.
+func (w *following) nextQuery() tracker.Query {
+	w.query.Watch.For = time.Until(w.until)
+	return w.query
+}
+
+// answered ends the wait, or rests until the next round.
+func (w *following) answered(r tracker.Result, err error) {
+	f := w.finder
+	if w.last == nil {
+		w.first = r.Found
+	}
+	if err == nil {
+		w.last = &r
+	} else if w.last == nil {
+		w.done(r, err)
+		return
+	}
+	isOver := w.query.Watch.For <= 0 || err != nil && !time.Now().Before(w.until)
+	if isOver || !slices.ContainsFunc(w.last.Found, func(f tracker.Found) bool { return f.Open }) {
+		f.waiters.addEnded(&w.waiter, w.last, w.first, w.query.Max)
+		w.done(*w.last, err)
+		return
+	}
+	sleep := time.Until(w.until)
+	for _, found := range w.last.Found {
+		if found.ExpiresIn > 0 && err == nil {
+			sleep = min(sleep, found.ExpiresIn)
+		}
+	}
+	if err != nil { // the agent logs the outage itself
+		sleep = min(sleep, outagePause)
+	}
+	if w.ctx.Err() != nil { // its wake may have come before the first round
+		sleep = 0
+	}
+	w.rest(sleep)
+}
+
+// rest schedules the next round.
+func (w *following) rest(sleep time.Duration) {
+	w.finder.waiters.mu.Lock()
+	defer w.finder.waiters.mu.Unlock()
+	if w.woken {
+		sleep = 0
+	}
+	w.asking, w.woken = false, false
+	w.next.Reset(sleep)
+}

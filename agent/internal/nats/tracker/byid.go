@@ -1,0 +1,84 @@
+package tracker
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/internal/core/jobindex"
+	"github.com/fairlead/fairlead/agent/internal/nats/follow"
+	"github.com/fairlead/fairlead/agent/internal/nats/idkeeper"
+)
+
+// pageOfID returns the places of an id's jobs, newest first. It asks the sources in the order in which a job passes them. A job is
+// stored in the next one before it leaves the last, so one that moves meanwhile is still seen.
+func (s *search) pageOfID() (page, error) {
+	var refs []ref
+	for from := fromDelayed; from <= fromHistory; from++ {
+		if !s.reads(from) || (s.Cancel || s.Unfinished) && from > fromQueue {
+			continue
+		}
+		if err := s.syncSource(from, nil); err != nil {
+			return page{}, err
+		}
+		take := func(found []idkeeper.Place) { refs = s.firstOfID(appendRefsOfID(refs, from, found)) }
+		var err error
+		if from == fromHistory {
+			err = follow.Walk(s.loop, s.history.Epoch, s.endedOfID, func(found []ref) { refs = s.firstOfID(append(refs, found...)) })
+		} else {
+			err = s.index.PlacesOfID(idkeeper.Source(from), s.Key, s.ID, take)
+		}
+		if err != nil {
+			return page{}, err
+		}
+	}
+	if len(refs) <= s.Max {
+		return page{refs: refs}, nil
+	}
+	return page{refs: refs[:s.Max], next: &refs[s.Max-1].at}, nil
+}
+
+// firstOfID keeps the places of the query's page, and one more that shows whether another page follows.
+func (s *search) firstOfID(refs []ref) []ref {
+	if s.After.Source == fromID {
+		refs = slices.DeleteFunc(refs, func(r ref) bool { return newestFirst(r.at, s.After) <= 0 })
+	}
+	slices.SortStableFunc(refs, func(a, b ref) int { return newestFirst(a.at, b.at) })
+	refs = slices.CompactFunc(refs, func(a, b ref) bool { return a.at == b.at })
+	return refs[:min(len(refs), s.Max+1)]
+}
+
+func newestFirst(a, b Cursor) int {
+	return cmp.Or(cmp.Compare(b.Rank, a.Rank), cmp.Compare(b.Pos, a.Pos))
+}
+
+// appendRefsOfID gives the places of an id's jobs their cursors. All places of a job with a sequence get the same cursor.
+func appendRefsOfID(refs []ref, from source, places []idkeeper.Place) []ref {
+	for _, p := range places {
+		rank := p.Seq
+		if from == fromDelayed {
+			rank = math.MaxUint64
+		}
+		refs = append(refs, refOfID(from, p, rank))
+	}
+	return refs
+}
+
+func refOfID(from source, p idkeeper.Place, rank uint64) ref {
+	at := Cursor{Source: fromID, Rank: rank}
+	if p.Seq == 0 {
+		at.Pos = p.Pos
+	}
+	return ref{Place: p, source: from, at: at}
+}
+
+// endedOfID takes one step of a walk through the history, on the loop.
+func (s *search) endedOfID(w *jobindex.Walk) (refs []ref) {
+	ofTenant := jobindex.OfTenant(s.Key)
+	for e := range s.catalog.StepByID(jobindex.IDOf(s.ID), w) {
+		if ofTenant(e.Tenant) {
+			refs = append(refs, refOfID(fromHistory, idkeeper.Place{Seq: seqOf(e), Pos: e.Pos}, e.Seq))
+		}
+	}
+	return refs
+}

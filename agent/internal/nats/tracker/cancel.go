@@ -1,0 +1,116 @@
+package tracker
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/delays"
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/nats/idkeeper"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// cancel cancels the jobs of a page, as far as time allows. The counts hold also with an error.
+func (s *search) cancel(p page) (r Result, err error) {
+	r.Next = p.next
+	for i, at := range p.refs {
+		if i > 0 && time.Until(s.deadline) < answerWithin/2 {
+			r.Next = &p.refs[i-1].at
+			break
+		}
+		if at.source == fromDelayed {
+			err = s.cancelDelayed(at.Pos, &r.Cancelled)
+		} else {
+			err = s.cancelQueued(at.Place, &r.Cancelled)
+		}
+		if err != nil {
+			break
+		}
+	}
+	if r.Cancelled.Waiting+r.Cancelled.Running == 0 && err == nil { // a replaced leader must not answer before its successor
+		err = s.loop.On(s.term.Prove)
+	}
+	return r, errors.Join(err, s.settled())
+}
+
+func (s *search) cancelDelayed(pos uint64, count *api.Cancelled) error {
+	began := time.Now()
+	job, err := s.index.DelayedAt(pos)
+	if err != nil {
+		return err
+	}
+	if shown := delays.Show(&s.def, &job.Job); !s.matches(&shown) {
+		return nil
+	}
+	entered, err := s.endDelayed([]queue.DelayedJob{job}, began, count)
+	if len(entered) == 0 {
+		return err
+	}
+	return s.cancelQueued(idkeeper.Place{Seq: entered[0]}, count)
+}
+
+// endDelayed cancels and counts delayed jobs; see [idkeeper.Keeper.CancelDelayed].
+func (s *search) endDelayed(jobs []queue.DelayedJob, began time.Time, count *api.Cancelled) (entered []uint64, err error) {
+	cancelled, entered, err := s.ids.CancelDelayed(jobs, began)
+	count.Waiting += cancelled
+	return entered, err
+}
+
+// cancelSelected cancels the next delayed jobs of a selection. It reads their stream, and needs no index. A job that falls due meanwhile
+// moves to the end of that stream, and is met there.
+func (s *search) cancelSelected() (r Result, err error) {
+	began, want, token := time.Now(), s.Delayed, "*"
+	if want.Key != nil {
+		if token, err = names.EncodeKey(*want.Key); err != nil {
+			return r, err
+		}
+	}
+	var jobs []queue.DelayedJob
+	r.Next = &Cursor{Source: fromDelayed, Pos: s.After.Pos}
+	for len(jobs) < min(cmp.Or(want.Most, pageJobs), pageJobs) && (r.Next.Pos == s.After.Pos || time.Until(s.deadline) > answerWithin/2) {
+		stored, err := s.Delays.Next(s.loop.Ctx, s.name, token, cmp.Or(want.Handle, "*"), r.Next.Pos+1)
+		if err != nil && !errors.Is(err, wire.ErrStreamMissing) {
+			return Result{}, err
+		}
+		if stored == nil {
+			r.Next = nil
+			break
+		}
+		r.Next.Pos = stored.Seq
+		if job, ok := s.Delays.Job(s.name, stored); ok && (want.ID == "" || want.ID == job.ID) {
+			job.Overwrite = want.Overwrite
+			jobs = append(jobs, job)
+		}
+	}
+	_, err = s.endDelayed(jobs, began, &r.Cancelled)
+	return r, err
+}
+
+func (s *search) cancelQueued(at idkeeper.Place, count *api.Cancelled) error {
+	m, err := s.index.MessageAt(at)
+	if m == nil {
+		return err
+	}
+	var job api.Job
+	if describe(&s.def, &job, m); !s.matches(&job) {
+		return nil
+	}
+	var running, ok bool
+	err = s.loop.On(func() {
+		s.q.Admit(time.Now(), m)
+		running, ok = s.q.Cancel(m)
+		s.term.Commit(nil)
+	})
+	if err != nil || !ok {
+		return err
+	}
+	if running {
+		count.Running++
+	} else {
+		count.Waiting++
+	}
+	return nil
+}

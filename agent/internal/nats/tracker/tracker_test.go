@@ -1,0 +1,133 @@
+package tracker
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/nats/idkeeper"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/agent/loop"
+	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
+)
+
+// offline returns the tracker of a queue without history. It has no NATS, and its loop is closed, so the test owns it.
+func offline(tb testing.TB) *Tracker { return offlineWith(tb, config.Queue{Name: "q", Levels: 1}) }
+
+func offlineWith(tb testing.TB, def config.Queue) *Tracker {
+	closed := loop.New()
+	closed.Close()
+	q := queue.New(def, journal.NewState(), time.Now())
+	t := New(Parts{Loop: closed}, leader.Term{Queue: q})
+	<-t.loop.Ctx.Done() // A term ends with its loop, but the test takes the loop's place.
+	t.loop.Ctx, t.stop = context.WithCancel(context.Background())
+	tb.Cleanup(t.Stop)
+	return t
+}
+
+// attempts returns a function that starts the next job, and ends its attempt with an operation.
+func attempts(t *Tracker, end journal.Op) func() {
+	m := &queue.Message{ID: "order-17", Line: "d.acme", Stored: time.Now()}
+	out := journal.Op{Kind: journal.Out, Line: m.Line, Attempt: 1}
+	return func() {
+		m.Seq++
+		out.Seq, end.Seq = m.Seq, m.Seq
+		t.Stored(m)
+		t.decided(queue.Transition{Seq: m.Seq, Op: &out, Message: m})
+		t.decided(queue.Transition{Seq: m.Seq, Op: &end, Out: journal.Running{Line: m.Line, Attempt: 1}})
+	}
+}
+
+func TestWithoutHistoryAJobLeavesNothing(t *testing.T) {
+	tracker := offline(t)
+	allocations := testing.AllocsPerRun(1000, attempts(tracker, journal.Op{Kind: journal.Done, Why: journal.Acked}))
+	kept := len(tracker.stories.running) + len(tracker.recorder.pending)
+	for range tracker.index.Places(idkeeper.Queued, 0, nil, "") {
+		kept++
+	}
+	proceeded := false
+	tracker.Before(func() { proceeded = true })
+	if allocations > 0 || kept > 0 || !proceeded {
+		t.Errorf("%v allocations a job, %d entries kept, the journal proceeds at once: %v", allocations, kept, proceeded)
+	}
+}
+
+func TestAfterADrainTheJournalWaitsForASlowWriteAgain(t *testing.T) {
+	tracker := offline(t)
+	r := &tracker.recorder
+	r.recorded, r.gate, r.writing, r.slow = 1, 1, true, true
+	tracker.Drain(func() {})
+	proceeded := false
+	tracker.Before(func() { proceeded = true })
+	if proceeded {
+		t.Error("the journal goes on without the entry")
+	}
+	r.written = 1
+	if tracker.wrote(nil, nil); !proceeded {
+		t.Error("the journal waits although the entry is stored")
+	}
+}
+
+func TestTheDeliveryWaitsForAStartAndTheJournalForAnEnd(t *testing.T) {
+	tracker := offlineWith(t, config.Queue{Name: "q", Levels: 1, History: &config.History{}})
+	r := &tracker.recorder
+	r.writing = true // the test plays the write
+	var order []string
+	note := func(event string) func() { return func() { order = append(order, event) } }
+	store := func() {
+		note("history")()
+		r.written, r.pending = r.recorded, nil
+		tracker.releaseWaiters()
+	}
+	m := &queue.Message{Seq: 1, Line: "d.acme", Stored: time.Now()}
+
+	tracker.decided(queue.Transition{Seq: 1, Op: &journal.Op{Kind: journal.Out, Seq: 1, Attempt: 1}, Message: m})
+	deliver := tracker.AfterStarts(note("delivery"))
+	tracker.Before(note("journal"))
+	deliver()
+	store()
+
+	end := &journal.Op{Kind: journal.Done, Seq: 1, Why: journal.Acked}
+	tracker.decided(queue.Transition{Seq: 1, Op: end, Out: journal.Running{Line: m.Line, Attempt: 1}})
+	tracker.Before(note("journal"))
+	store()
+
+	if got, want := strings.Join(order, " "), "journal history delivery history journal"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func BenchmarkJobWithoutHistory(b *testing.B) {
+	job := attempts(offline(b), journal.Op{Kind: journal.Done, Why: journal.Acked})
+	for b.Loop() {
+		job()
+	}
+}
+
+func TestFailedAttemptsStayWithinTheirMemory(t *testing.T) {
+	tracker := offline(t)
+	fail := attempts(tracker, journal.Op{Kind: journal.Back, Attempt: 1, Why: strings.Repeat("x", errorBytes)})
+	for range 2 * pastBytes / errorBytes {
+		fail()
+	}
+	if n := len(tracker.stories.pasts); n > pastBytes/errorBytes || n < pastBytes/errorBytes/2 || len(tracker.stories.running) > 0 {
+		t.Errorf("%d stories of %d bytes each", n, errorBytes)
+	}
+}
+
+func TestACursorFitsOnlyItsKindOfList(t *testing.T) {
+	cursor := Cursor{Source: fromQueue, Pos: 1 << 50}
+	text := cursor.String()
+	if got, ok := ParseCursor(api.JobQuery{State: api.JobWaiting, After: text}); !ok || got != cursor {
+		t.Errorf("%+v, want %+v", got, cursor)
+	}
+	for _, q := range []api.JobQuery{{State: api.JobDone, After: text}, {ID: "x", After: text}, {After: text[:len(text)-2]}, {After: text + "AA"}} {
+		if _, ok := ParseCursor(q); ok {
+			t.Errorf("%+v is accepted", q)
+		}
+	}
+}

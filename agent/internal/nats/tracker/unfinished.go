@@ -1,0 +1,155 @@
+package tracker
+
+import (
+	"cmp"
+	"encoding/json"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/delays"
+	"github.com/fairlead/fairlead/agent/internal/nats/idkeeper"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
+)
+
+// read returns the job at a place; nil if there is none.
+func (s *search) read(r ref) (*Found, error) {
+	var job *api.Job
+	var err error
+	switch {
+	case r.source == fromDelayed:
+		return s.readDelayed(r.Pos)
+	case r.source == fromQueue:
+		return s.readQueued(r.Place)
+	case r.source == fromDead:
+		job, err = s.readDead(r.Pos)
+	case r.Seq == 0:
+		job, err = s.entry(r.Pos)
+	default:
+		job, err = s.fromHistory(r.Seq, r.Pos)
+	}
+	return ended(job), err
+}
+
+func ended(job *api.Job) *Found {
+	if job == nil {
+		return nil
+	}
+	return &Found{Job: *job}
+}
+
+// readDelayed returns a job that is stored among the delayed ones. The leader may have decided more, and not carried it out yet.
+func (s *search) readDelayed(pos uint64) (*Found, error) {
+	job, err := s.index.DelayedAt(pos)
+	if err != nil {
+		return nil, err
+	}
+	var d journal.Delayed
+	if err := s.loop.On(func() { d = s.q.Delayed(time.Now()).Get(job.Handle) }); err != nil {
+		return nil, err
+	}
+	switch {
+	case d.Seq != 0:
+		return s.readQueued(idkeeper.Place{Seq: d.Seq})
+	case d.Why == journal.Superfluous:
+		return nil, nil
+	case d.Why != "":
+		return ended(new(endedDelayed(&s.def, job.Handle, &d))), s.settled()
+	}
+	return &Found{Job: delays.Show(&s.def, &job.Job), Open: true}, nil
+}
+
+// describe completes a job from its message.
+func describe(def *config.Queue, job *api.Job, m *queue.Message) {
+	originOf(m).fill(job)
+	at := queue.AddressOf(def, m.Line)
+	job.Key, job.Priority = at.Key, at.Level
+}
+
+// readQueued returns the job with a sequence, wherever it is.
+func (s *search) readQueued(p idkeeper.Place) (*Found, error) {
+	var expiresIn time.Duration
+	job, err := s.inspect(p.Seq, nil)
+	// Only its message says whether a job that waits is delayed, or has expired.
+	if job != nil && (job.EnqueuedAt.IsZero() || job.State == api.JobWaiting || job.State == api.JobRetrying) {
+		job, expiresIn, err = s.inspectStored(p)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if job == nil {
+		job, err = s.readEnded(p.Seq)
+		return ended(job), err
+	}
+	switch job.State {
+	case api.JobWaiting:
+		var ahead int
+		ahead, err = s.index.CountAhead(job.Key, job.Priority, job.Seq, s.deadline)
+		job.Ahead = &ahead
+	case api.JobDead:
+		err = s.settled()
+	}
+	if err == nil {
+		err = s.complete(job)
+	}
+	return &Found{Job: *job, Open: job.State != api.JobExpired, ExpiresIn: expiresIn}, err
+}
+
+// inspectStored is inspect for a job whose message is needed.
+func (s *search) inspectStored(p idkeeper.Place) (job *api.Job, expiresIn time.Duration, err error) {
+	m, err := s.index.MessageAt(p)
+	if m == nil {
+		return nil, 0, err
+	}
+	expiresIn = max(time.Until(m.Expires), 0)
+	job, err = s.inspect(p.Seq, m)
+	return job, expiresIn, err
+}
+
+// inspect asks the loop about a job, and has the query's watch follow it; nil if it is finished. m may be nil. It decides nothing:
+// a job whose TTL has passed is shown as expired, and the queue ends it when it comes to it.
+func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
+	var found *api.Job
+	err := s.loop.On(func() {
+		now, line, end := time.Now(), "", ""
+		s.watches.follow(s.watch, seq)
+		state := s.q.StateOf(now, seq)
+		if m != nil {
+			line, end = m.Line, s.q.WouldEnd(now, m) // the queue may not have read it yet
+		}
+		if s.q.State().Finished.Has(seq) || end == journal.Superfluous {
+			return
+		}
+		out, back := s.q.State().Out[seq], s.q.State().Back[seq]
+		line = cmp.Or(out.Line, back.Line, line)
+		job := s.story(seq, state, line, &out, &back)
+		if progress := s.term.Progress(seq); progress != "" {
+			job.Progress = json.RawMessage(progress)
+		}
+		originOf(m).fill(&job)
+		if end == journal.Expired {
+			job.State, job.EndedAt, job.NextAt = api.JobExpired, m.Expires.UTC(), time.Time{}
+		}
+		if job.State == api.JobWaiting && m != nil && m.Delay > 0 && m.Stored.Add(m.Delay).After(now) {
+			job.State, job.NextAt = api.JobDelayed, m.Stored.Add(m.Delay).UTC()
+		}
+		if job.State == api.JobWaiting && line != "" {
+			job.HeldBack = s.heldBack(now, seq, line, m)
+		}
+		found = &job
+	})
+	if err != nil {
+		return nil, err
+	}
+	return found, nil
+}
+
+// heldBack returns what keeps a waiting job from starting. Its lock says more than a limit does, but a pause outlasts both. m may be nil.
+func (s *search) heldBack(now time.Time, seq uint64, line string, m *queue.Message) *api.HeldBack {
+	held := s.q.HeldBackFor(now, seq, line)
+	if m == nil || held != nil && held.Because == queue.HeldByPause {
+		return held
+	}
+	return cmp.Or(s.q.Locks().HeldBack(m), held)
+}
