@@ -19,7 +19,9 @@ type Tracker interface {
 	Interrupted()
 	// Heard notes the name of a run of an agent.
 	Heard(now time.Time, boot, agent string)
-	// Settle is [queue.Queue.Settle], and records the settlement's output.
+	// Settle is [queue.Queue.Settle].
+	//
+	// Deprecated: The leader settles with the queue itself, and a tracker sees each settlement in a [queue.Transition].
 	Settle(now time.Time, s *queue.Settlement) queue.Status
 	// Secure wraps the answer to settlements that were just decided, so that it waits for their outputs. It may change statuses.
 	Secure(list []queue.Settlement, statuses []queue.Status, answer func()) func()

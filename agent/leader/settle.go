@@ -26,7 +26,7 @@ func (l *leader) settle(r *Request, reply func(*Answer)) {
 	for i := range r.Settle {
 		s := &r.Settle[i]
 		s.Timed = timed && s.Boot == r.Boot
-		status := l.tracked().Settle(now, s)
+		status := l.q.Settle(now, s)
 		switch {
 		case status == queue.AlreadySettled && l.m.breaks(ruleBy):
 			status = queue.OK

@@ -33,7 +33,8 @@ type Queue struct {
 	deadlines jobs.Deadlines[*Message] // expiry timers of fresh jobs, without their payloads
 
 	observer      func(Transition)
-	omitIsolation bool // see JournalIsolation
+	settling      *Settlement // the argument of the call of Settle that is running, for the observer
+	omitIsolation bool        // see JournalIsolation
 
 	keyed     bool // the queue tracks tenants separately; see needsKeys
 	serial    bool // a job that is running or backing off holds up the rest of its share

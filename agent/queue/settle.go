@@ -81,6 +81,8 @@ func (q *Queue) Settle(now time.Time, s *Settlement) Status {
 	if q.def.SingleActiveConsumer && s.Fence > 0 && s.Fence < q.state.Fence {
 		return LeaseLost
 	}
+	q.settling = s
+	defer func() { q.settling = nil }()
 	q.advance(now)
 	r, out := q.jobs.Delivery(s.Seq)
 	if !out || r.Token() != s.Delivery {

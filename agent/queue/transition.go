@@ -18,6 +18,9 @@ type Transition struct {
 	At       time.Time
 	Op       *journal.Op // valid only during the callback; nil when a backoff or a time limit has ended
 	Message  *Message    // nil unless the message is in memory
+	// Settlement is the settlement of this job that caused the change, or nil. It is the pointer that was passed to
+	// [Queue.Settle].
+	Settlement *Settlement
 	// Out and Back are the journal's entries for the job before Op. At most one of them is set.
 	Out  journal.Running
 	Back journal.Returned
@@ -58,6 +61,9 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 	var change Transition
 	if q.observer != nil {
 		change = Transition{Seq: op.Seq, At: q.now, Op: op, Message: m, Out: q.state.Out[op.Seq], Back: q.state.Back[op.Seq]}
+		if s := q.settling; s != nil && s.Seq == op.Seq {
+			change.Settlement = s
+		}
 	}
 	lock := q.state.Locks[op.Seq]
 	was, is := q.jobs.Apply(q.at, op)

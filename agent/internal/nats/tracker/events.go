@@ -48,19 +48,19 @@ func (t *Tracker) returned(c *queue.Transition) {
 	case job.State != api.JobRunning:
 	case op.Attempt < job.Attempt: // snoozed, or never delivered: no attempt
 		job.Attempts = job.Attempts[:last]
-		if s := t.settling; s != nil && s.Seq == op.Seq && s.Result == queue.Snooze {
+		if s := c.Settlement; s != nil && s.Result == queue.Snooze {
 			job.SnoozeReason = strings.Clone(history.Clip(s.Reason, errorBytes))
 		}
 	default:
-		t.endAttempt(now, &job, op.Why)
+		endAttempt(now, &job, op.Why, c.Settlement)
 		t.step(op.Seq, api.JobRetrying, job.EnqueuedAt, job.Attempts[last])
 	}
 	t.stories.remember(&job)
 }
 
 // endAttempt ends the attempt of a running job. The app's own reason is longer than the journal's.
-func (t *Tracker) endAttempt(now time.Time, job *api.Job, why string) {
-	if s := t.settling; s != nil && s.Seq == job.Seq && s.Result != queue.Ack && len(s.Reason) > len(why) {
+func endAttempt(now time.Time, job *api.Job, why string, s *queue.Settlement) {
+	if s != nil && s.Result != queue.Ack && len(s.Reason) > len(why) {
 		why = s.Reason
 	}
 	a := &job.Attempts[len(job.Attempts)-1]
@@ -79,15 +79,19 @@ func (t *Tracker) ended(c *queue.Transition) {
 	now := time.Now()
 	job := t.before(c)
 	if job.State == api.JobRunning {
-		t.endAttempt(now, &job, "")
+		endAttempt(now, &job, "", c.Settlement)
 	}
 	job.State, job.EndedAt = api.JobState(op.Why), now.UTC()
 	job.NextAt = time.Time{}
 	if op.Why == journal.Acked {
 		job.State = api.JobDone
-		t.attachOutput(&job, t.settling)
+		t.attachOutput(&job, c.Settlement)
 	}
+	dropped := t.recorder.dropped
 	t.record(history.Entry{Job: job})
+	if s := c.Settlement; op.Why == journal.Acked && s != nil && s.Output != "" {
+		t.outputs[s] = t.recorder.dropped == dropped
+	}
 	t.notify(&job)
 	t.ids.JobEnded(&job)
 }

@@ -23,20 +23,8 @@ func (t *Tracker) attachOutput(job *api.Job, s *queue.Settlement) {
 	}
 }
 
-// Settle has the queue decide a settlement, and records its output and its reason.
-func (t *Tracker) Settle(now time.Time, s *queue.Settlement) queue.Status {
-	if s.Output != "" && t.q.State().Finished.Has(s.Seq) {
-		t.late[s] = true
-	}
-	dropped := t.recorder.dropped
-	t.settling = s
-	status := t.q.Settle(now, s)
-	t.settling = nil
-	if status == queue.OK && s.Output != "" && t.recorder.dropped > dropped {
-		return queue.Unavailable
-	}
-	return status
-}
+// Settle calls [queue.Queue.Settle]. It exists only because the released [leader.Tracker] has it.
+func (t *Tracker) Settle(now time.Time, s *queue.Settlement) queue.Status { return t.q.Settle(now, s) }
 
 // recordOutput records the end of a job of which only the repeated ack is known.
 func (t *Tracker) recordOutput(now time.Time, s *queue.Settlement) {
@@ -48,16 +36,19 @@ func (t *Tracker) recordOutput(now time.Time, s *queue.Settlement) {
 // Secure returns a function that calls answer once the outputs of the settlements are stored. If they are not stored in time, it
 // first changes the statuses of those acks to unavailable. Call Secure right after the settlements were decided.
 func (t *Tracker) Secure(list []queue.Settlement, statuses []queue.Status, answer func()) func() {
-	defer clear(t.late)
+	defer clear(t.outputs)
 	if t.q.Definition().History == nil {
 		return answer
 	}
 	var accepted, repeated []int
 	for i := range list {
-		switch s := &list[i]; {
+		s := &list[i]
+		switch recorded, finishedNow := t.outputs[s]; {
 		case s.Output == "":
-		case statuses[i] == queue.OK && !t.late[s]:
+		case finishedNow && recorded:
 			accepted = append(accepted, i)
+		case finishedNow:
+			statuses[i] = queue.Unavailable
 		case (statuses[i] == queue.OK || statuses[i] == queue.AlreadySettled) && t.ackedBefore(s):
 			repeated = append(repeated, i)
 		}

@@ -49,10 +49,11 @@ type Tracker struct {
 	batches batchCache
 
 	// Owned by the loop.
-	q        *queue.Queue
-	term     leader.Term
-	settling *queue.Settlement          // that the queue is deciding about
-	late     map[*queue.Settlement]bool // of one request: those whose jobs had ended before
+	q    *queue.Queue
+	term leader.Term
+	// outputs has the acks of the current request that have finished a job with an output. The value is false if the history had to
+	// drop the job's entry.
+	outputs  map[*queue.Settlement]bool
 	stories  stories
 	recorder recorder
 	watches  watches
@@ -66,7 +67,7 @@ func New(p Parts, term leader.Term) *Tracker {
 	q := term.Queue
 	t := &Tracker{
 		Parts: p, name: q.Definition().Name, term: term, turns: make(chan struct{}, queriesAtATime),
-		q: q, stories: newStories(), watches: newWatches(), late: map[*queue.Settlement]bool{},
+		q: q, stories: newStories(), watches: newWatches(), outputs: map[*queue.Settlement]bool{},
 	}
 	t.loop = &follow.Term{Loop: p.Loop}
 	t.loop.Ctx, t.stop = context.WithCancel(context.Background())
