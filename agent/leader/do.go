@@ -31,7 +31,7 @@ func (l *leader) do(d *Do, reply func(*Answer)) {
 	case d.Tenant != nil:
 		l.tenant(d.Tenant, reply)
 	case d.Locks:
-		l.allowLocks(reply)
+		l.permit(locksFeature, Answer{Locks: true}, reply)
 	case d.Plan != nil && d.Unassigned:
 		plan, from := l.q.UnassignedPlan(*d.Plan)
 		reply(l.answer(Answer{Plan: plan, PlanFrom: from}))

@@ -21,14 +21,8 @@ type fleet struct {
 	peers  map[string]*peer // by boot
 	began  time.Time        // to hear them
 	fewest int              // queues that any willing one leads
-	notice string           // says which feature waits for older agents
 	pulse  *queue.Pulse     // shared by the answers to beats
 	pulsed time.Time
-
-	isolation   bool      // the journal has that feature
-	needed      time.Time // when the queue last depended on it
-	locksNeeded time.Time // when the queue last had or expected jobs with locks
-	vouched     bool      // the journal says that no member lacks locks, so publishers need not wait for the roll call
 }
 
 type peer struct {

@@ -85,7 +85,7 @@ func (l *leader) tracked() Tracker {
 
 // warning returns what every agent's status should say about a queue that still serves; "" is nothing.
 func (l *leader) warning() string {
-	all := []string{l.lossWarning(), l.tracked().Warning(), l.fleet.notice}
+	all := []string{l.lossWarning(), l.tracked().Warning(), l.features.notice}
 	return strings.Join(slices.DeleteFunc(all, func(one string) bool { return one == "" }), "; ")
 }
 

@@ -43,6 +43,7 @@ type leader struct {
 	scan     sourceScan
 	losses   lossWatch
 	fleet    fleet
+	features featureStates
 	failures failures
 	tracker  Tracker             // see tracked
 	progress map[uint64]Progress // of running jobs, by sequence
@@ -115,7 +116,7 @@ func (l *leader) resign(done func()) {
 	} else if l.phase == serving {
 		l.enter(resigning)
 		l.dismissTakes()
-		l.fleet.needed, l.fleet.locksNeeded = time.Time{}, time.Time{} // the last record requires only what is needed now
+		l.features.forgetNeeds()
 		l.log.Seal()
 		l.commit(func() { l.tracked().Drain(func() { l.end(resigned) }) })
 		l.w.After(l.m.o.Patience, func() { l.stop("NATS did not confirm this agent's last write to the queue's journal") })

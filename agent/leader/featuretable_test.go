@@ -1,0 +1,21 @@
+package leader
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+func TestEveryJournalFeatureHasACompleteRow(t *testing.T) {
+	var names []string
+	for _, f := range features {
+		names = append(names, f.name)
+		if f.inUse == nil || f.isNegotiated() != (f.without != "") || f.isNegotiated() == (f.inherit != nil) {
+			t.Errorf("feature %q needs inUse, and either enable with without, or inherit", f.name)
+		}
+	}
+	if !slices.Equal(names, journal.KnownFeatures()) {
+		t.Errorf("the table has %q, and the journal knows %q", names, journal.KnownFeatures())
+	}
+}
