@@ -117,7 +117,7 @@ func (a *Agent) newCapsule(cc config.Capsule, seatOf func(queue string) *seat) *
 	}
 	c := capsule.New(capsule.Options{
 		Name: name, Queues: cc.Queues, Concurrency: cc.Concurrency, PollInterval: a.settings().Agent.PollInterval, Seats: seats,
-		Message: a.message,
+		Boot: a.client.Boot(), Counters: &a.counters, Warn: a.throttled.Warn,
 		Unused: func(m *broker.Message) {
 			engine{a}.Return(m, queue.Settlement{Result: queue.Unused, Reason: "no worker needed it any more"}, func(api.Status) {})
 		},

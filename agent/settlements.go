@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -14,33 +13,6 @@ import (
 
 // maxOutputDepth bounds the nesting of a kept output, so that the records and answers that embed it stay readable.
 const maxOutputDepth = 1000
-
-// message converts a job that a leader handed out into a message for apps. Its limits come from this agent's copy of the definition in
-// force, so they also hold under an older leader.
-func (a *Agent) message(name string, r *leader.TakeResult, i int, t *broker.Tenure) *broker.Message {
-	def, _ := a.followed(name)
-	m := a.client.Taken(name, &r.Taken[i], r.No, r.Asked, t)
-	m.MaxAttempts, m.TimeLimit = queue.AttemptLimit(def.Retry.MaxAttempts, r.Taken[i].Excused), cmp.Or(m.Timeout, def.Timeout)
-	if m.MaxAttempts > 0 { // the setting may have fallen, and an older leader forgets excuses
-		m.MaxAttempts = max(m.MaxAttempts, m.Attempt)
-	}
-	if m.BadCost != nil {
-		a.unusable(m, "cost", m.BadCost)
-	}
-	if m.BadTimeout != nil {
-		a.unusable(m, "timeout", m.BadTimeout)
-	}
-	if queue.AddressOf(&def, r.Taken[i].Line).Odd { // the leader logs it
-		a.counters.Unusable.Add(queue.OddPart(&def, r.Taken[i].Line), "")
-	}
-	return m
-}
-
-// unusable counts and logs a header of a plain NATS publisher that cannot be honoured.
-func (a *Agent) unusable(m *broker.Message, what string, err error) {
-	a.counters.Unusable.Add(what, "")
-	a.throttled.Warn("a message has an unusable "+what+" header: the default applies", "queue", m.Queue, "seq", m.Seq, "error", err)
-}
 
 // settle sends settlements for messages of one queue to its leader.
 func (e engine) settle(messages []*broker.Message, list []queue.Settlement, done func([]api.Status)) {

@@ -38,17 +38,24 @@ type Message struct {
 	Tenure *Tenure
 }
 
-// Taken converts a message that a queue's leader handed out to this agent into one for apps.
-func (c *Client) Taken(name string, t *queue.Taken, take uint64, asked time.Time, tenure *Tenure) *Message {
+// NewMessage returns the message for a job of the named queue that a leader has handed out. The caller sets the fields that describe the
+// delivery: Boot, Take, Asked, Tenure, the limits and Job.
+func NewMessage(name string, t *queue.Taken) *Message {
 	stored := t.Content.(*nats.Msg)
-	f := headers.Read(stored.Header)
-	if f.Unusable {
+	return &Message{
+		Queue: name, Seq: t.Seq, Level: t.Level, Key: t.Key, Fields: headers.Read(stored.Header), Data: stored.Data, EnqueuedAt: t.Stored,
+		Expires: t.Expires, Attempt: t.Attempt, Snoozes: t.Snoozes,
+	}
+}
+
+// Taken is [NewMessage] for a job that was handed out to this connection's agent. It also counts an unusable weight.
+func (c *Client) Taken(name string, t *queue.Taken, take uint64, asked time.Time, tenure *Tenure) *Message {
+	m := NewMessage(name, t)
+	m.Boot, m.Take, m.Asked, m.Tenure = c.boot, take, asked, tenure
+	if m.Unusable {
 		c.counters.PoisonWeights.Add(1)
 	}
-	return &Message{
-		Queue: name, Seq: t.Seq, Level: t.Level, Key: t.Key, Fields: f, Data: stored.Data, EnqueuedAt: t.Stored, Asked: asked, Expires: t.Expires,
-		Attempt: t.Attempt, Snoozes: t.Snoozes, Boot: c.boot, Take: take, Tenure: tenure,
-	}
+	return m
 }
 
 // Payload returns the payload as it was published; see [headers.Expand].

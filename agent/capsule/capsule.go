@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/broker/counters"
 	"github.com/fairlead/fairlead/agent/internal/member/inflight"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/loop"
@@ -56,8 +57,14 @@ type Options struct {
 	Concurrency  int      // the most jobs in flight; at least 1
 	PollInterval time.Duration
 	Seats        map[string]Seat
-	// Message converts the i-th job of a leader's reply into a message for apps. t is the queue's consumer lease, or
-	// nil.
+	// Boot is the agent's incarnation id, which is part of each delivery's token.
+	Boot string
+	// Counters counts the headers and subjects that cannot be honoured, and Warn logs them with a rate limit. Both are
+	// required unless Message is set.
+	Counters *counters.Counters
+	Warn     func(text string, args ...any)
+	// Message, unless it is nil, replaces the capsule's own conversion of the i-th job of a leader's reply into a
+	// message for apps. t is the queue's consumer lease, or nil.
 	Message func(queue string, r *leader.TakeResult, i int, t *broker.Tenure) *broker.Message
 	// Unused returns a job to its queue if it was fetched but never delivered.
 	Unused func(*broker.Message)

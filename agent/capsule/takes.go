@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -100,11 +99,7 @@ func (c *Capsule) sendTake(s *source, o offer, now time.Time) {
 		c.parkedCredit = o.credit
 	}
 	s.seat.Take(take, func(r leader.TakeResult) {
-		messages := make([]*broker.Message, len(r.Taken))
-		for i := range r.Taken {
-			messages[i] = c.o.Message(s.name, &r, i, tenure)
-			messages[i].Job = &r.Jobs[i]
-		}
+		messages := c.toMessages(s, &r, tenure)
 		c.update(func(now time.Time) {
 			c.recordTakeResult(s, &r, s.wakeups != wakeups, now)
 			c.pendingCredit, c.takeSentAt = c.pendingCredit-o.credit, now
