@@ -12,12 +12,13 @@ import (
 
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/capsule"
+	"github.com/fairlead/fairlead/agent/internal/service/node"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/bubble"
 )
 
 // startWithQueues runs an agent with the queues q0 to q6. The first one has a single active consumer.
-func startWithQueues(t *testing.T) engine {
+func startWithQueues(t *testing.T) *Agent {
 	t.Helper()
 	dir := shortDir(t)
 	cfg, _, err := config.Parse("test.yaml", fmt.Appendf(nil, `
@@ -34,8 +35,8 @@ queues: [{name: q0, single_active_consumer: true}, {name: q1}, {name: q2}, {name
 	if err := a.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	waitUntil(t, "the streams are made", func() bool { return closed(a.defs.ready) }) // Start waits for them only briefly
-	return engine{a}
+	waitUntil(t, "the streams are made", func() bool { return node.IsClosed(a.reconciler.Ready()) }) // Start waits for them only briefly
+	return a
 }
 
 // combination names the queues whose bits are set.
@@ -56,36 +57,36 @@ func waitUntil(t *testing.T, what string, condition func() bool) {
 
 func TestAdHocCapsulesAreBoundedAndGoAway(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		e := startWithQueues(t)
+		a := startWithQueues(t)
 		ctx, endAll := context.WithCancel(t.Context())
 		first, endFirst := context.WithCancel(ctx)
 		var pulls sync.WaitGroup
-		for i, ctx := range append([]context.Context{first}, slices.Repeat([]context.Context{ctx}, maxAdHoc-1)...) {
-			pulls.Go(func() { _, _, _ = e.Pull(ctx, combination(i+1), capsule.Request{Max: 1, Wait: time.Hour}) })
-			waitUntil(t, "the pull is open", func() bool { c := e.capsule(combination(i + 1)); return c != nil && c.Status().Pulls == 1 })
+		for i, ctx := range append([]context.Context{first}, slices.Repeat([]context.Context{ctx}, node.MaxAdHoc-1)...) {
+			pulls.Go(func() { _, _, _ = a.node.Pull(ctx, combination(i+1), capsule.Request{Max: 1, Wait: time.Hour}) })
+			waitUntil(t, "the pull is open", func() bool { c := a.node.Capsule(combination(i + 1)); return c != nil && c.Status().Pulls == 1 })
 		}
-		more := combination(maxAdHoc + 2)
-		if _, _, err := e.Pull(ctx, more, capsule.Request{Max: 1}); !errors.Is(err, errTooManyAdHoc) {
+		more := combination(node.MaxAdHoc + 2)
+		if _, _, err := a.node.Pull(ctx, more, capsule.Request{Max: 1}); !errors.Is(err, node.ErrTooManyAdHoc) {
 			t.Errorf("one more, while all are in use: %v", err)
 		}
 		endFirst()
-		waitUntil(t, "an unused one makes room", func() bool { _, _, err := e.Pull(ctx, more, capsule.Request{Max: 1}); return err == nil })
-		if e.capsule(combination(1)) != nil || len(e.Status().Capsules) != 7+maxAdHoc {
-			t.Errorf("there are %d capsules", len(e.Status().Capsules))
+		waitUntil(t, "an unused one makes room", func() bool { _, _, err := a.node.Pull(ctx, more, capsule.Request{Max: 1}); return err == nil })
+		if a.node.Capsule(combination(1)) != nil || len(a.reporter.Status().Capsules) != 7+node.MaxAdHoc {
+			t.Errorf("there are %d capsules", len(a.reporter.Status().Capsules))
 		}
 		endAll()
 		pulls.Wait()
-		if e.removeUnusedAdHoc(time.Hour); len(e.Status().Capsules) != 7+maxAdHoc {
+		if a.node.RemoveUnusedAdHoc(time.Hour); len(a.reporter.Status().Capsules) != 7+node.MaxAdHoc {
 			t.Error("one that was just used is gone")
 		}
-		waitUntil(t, "all are gone", func() bool { e.removeUnusedAdHoc(0); return len(e.Status().Capsules) == 7 })
-		if rivals, _ := e.group.Rivals("q0", "q0"); len(rivals) > 0 || e.leases.Find(combination(3), "q0") != nil {
+		waitUntil(t, "all are gone", func() bool { a.node.RemoveUnusedAdHoc(0); return len(a.reporter.Status().Capsules) == 7 })
+		if rivals, _ := a.node.Group.Rivals("q0", "q0"); len(rivals) > 0 || a.node.Leases.Find(combination(3), "q0") != nil {
 			t.Errorf("the lease still has candidates: %v", rivals)
 		}
-		if _, err := e.Publish(t.Context(), "q0", broker.Publication{}); err != nil {
+		if _, err := a.publisher.Publish(t.Context(), "q0", broker.Publication{}); err != nil {
 			t.Fatal(err)
 		}
-		if got, _, err := e.Pull(t.Context(), "q0", capsule.Request{Max: 1, Wait: time.Minute}); err != nil || len(got) != 1 {
+		if got, _, err := a.node.Pull(t.Context(), "q0", capsule.Request{Max: 1, Wait: time.Minute}); err != nil || len(got) != 1 {
 			t.Errorf("the file's capsule does not get the lease: %d jobs, %v", len(got), err)
 		}
 	})
@@ -94,19 +95,24 @@ func TestAdHocCapsulesAreBoundedAndGoAway(t *testing.T) {
 // A pull that meets the removal of its capsule must not report an empty queue.
 func TestAPullOutlivesTheRemovalOfItsCapsule(t *testing.T) {
 	t.Parallel()
-	e := startWithQueues(t)
-	if _, err := e.Publish(t.Context(), "q1", broker.Publication{}); err != nil {
+	a := startWithQueues(t)
+	const name = "queues:q1,q2"
+	if _, _, err := a.node.Pull(t.Context(), name, capsule.Request{Max: 1}); err != nil { // this creates the capsule
 		t.Fatal(err)
 	}
-	const name = "queues:q1,q2"
-	c, _ := e.capsuleFor(name, nil)
-	e.reloading.Lock()
-	c.StopUnused()
-	time.AfterFunc(50*time.Millisecond, func() { // a slow removal
-		e.removeAdHocLocked(name)
-		e.reloading.Unlock()
+	if _, err := a.publisher.Publish(t.Context(), "q1", broker.Publication{}); err != nil {
+		t.Fatal(err)
+	}
+	stopped := make(chan bool)
+	go a.node.Reconfigure(func() {
+		stopped <- a.node.Capsule(name).StopUnused()
+		time.Sleep(50 * time.Millisecond) // a slow removal
+		a.node.RemoveAdHocLocked(name)
 	})
-	if got, _, err := e.Pull(t.Context(), name, capsule.Request{Max: 1, Wait: time.Minute}); err != nil || len(got) != 1 {
+	if !<-stopped {
+		t.Fatal("the capsule is in use")
+	}
+	if got, _, err := a.node.Pull(t.Context(), name, capsule.Request{Max: 1, Wait: time.Minute}); err != nil || len(got) != 1 {
 		t.Errorf("%d jobs, %v", len(got), err)
 	}
 }

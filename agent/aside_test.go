@@ -16,7 +16,7 @@ import (
 func TestASlowHandlerOutlivesItsQueuesLease(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := startAgent(t, func(c *config.Config) { c.Queues[0].SingleActiveConsumer = true })
-		c := clientOf(t, a, a.settings().Listen.Socket)
+		c := clientOf(t, a, a.node.Settings().Listen.Socket)
 		for range 2 {
 			if _, err := c.Publish(t.Context(), "orders", client.Message{Data: []byte("m")}); err != nil {
 				t.Fatal(err)
@@ -34,11 +34,11 @@ func TestASlowHandlerOutlivesItsQueuesLease(t *testing.T) {
 		if len(slow) != 1 || slow[0].Fence == 0 {
 			t.Fatalf("pulled %+v", slow)
 		}
-		lease := a.leases.Find("primary", "orders")
+		lease := a.node.Leases.Find("primary", "orders")
 
 		reload := func(single bool) {
 			t.Helper()
-			file := *a.settings()
+			file := *a.node.Settings()
 			file.Queues = append([]config.Queue(nil), file.Queues...)
 			file.Queues[0].SingleActiveConsumer = single
 			file.Queues[0].Revision++
@@ -46,12 +46,12 @@ func TestASlowHandlerOutlivesItsQueuesLease(t *testing.T) {
 				t.Fatal(err)
 			}
 			eventually(t, "the definition is followed", func() bool {
-				def, _ := a.followed("orders")
+				def, _ := a.node.Definition("orders")
 				return def.SingleActiveConsumer == single && def.Revision == file.Queues[0].Revision
 			})
 		}
 		reload(false)
-		if a.leases.Find("primary", "orders") != nil {
+		if a.node.Leases.Find("primary", "orders") != nil {
 			t.Error("the capsule stands for a lease that the queue does not have")
 		}
 		other := pull(20 * time.Second).Deliveries

@@ -37,18 +37,18 @@ func TestForWhomACapsuleBacksOff(t *testing.T) {
 		{"high", true, map[string]string{"low": "high", "middle": "high", "equal": "high"}},
 		{"high", false, map[string]string{"low": "equal"}},
 	} {
-		a.group.SetDemand(step.capsule, step.on)
-		for _, cc := range a.settings().Capsules {
+		a.node.Group.SetDemand(step.capsule, step.on)
+		for _, cc := range a.node.Settings().Capsules {
 			want := step.forWhom[cc.Name]
 			if cc.Name == "primary" || cc.Name == "elsewhere" {
 				continue // of another priority, or of another queue
 			}
-			got := a.backsOffFor(cc, "orders")
+			got := a.node.BacksOffFor(cc, "orders")
 			equals := want == "equal" && strings.HasPrefix(got, "capsule middle of this agent")
 			if (got != "") != (want != "") || !strings.HasPrefix(got, "capsule "+want) && want != "" && !equals {
 				t.Errorf("%s %v: %s backs off for %q, want %q", step.capsule, step.on, cc.Name, got, want)
 			}
-			if got := a.backsOffFor(cc, "leased"); got != "" {
+			if got := a.node.BacksOffFor(cc, "leased"); got != "" {
 				t.Errorf("%s %v: %s backs off for %q where the lease decides", step.capsule, step.on, cc.Name, got)
 			}
 		}

@@ -8,11 +8,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/fairlead/fairlead/agent/broker/bucket"
 	"github.com/fairlead/fairlead/agent/broker/embedded"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/backup"
-	"github.com/fairlead/fairlead/agent/internal/member/backuphold"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -73,10 +71,4 @@ func withInstallation(ctx context.Context, cfg *config.Config, progress func(str
 		err = fmt.Errorf("%s; \"fairlead permissions %s\" lists the permissions that the configured queues need", bare.Sentence(), flag)
 	}
 	return summary, err
-}
-
-// followBackupHolds has the queues that this agent leads keep their messages while a backup asks for that.
-func (a *Agent) followBackupHolds() {
-	a.client.Bucket().Subscribe(backuphold.Prefix, func(e bucket.Entry) { a.backups.Note(e.Key, e.Deleted) })
-	a.client.Delays.BackupHold = a.backups.Active
 }

@@ -18,7 +18,7 @@ func TestNobodyPeeksWithoutNATS(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer a.Stop(t.Context())
-		c := clientOf(t, a, a.settings().Listen.Socket)
+		c := clientOf(t, a, a.node.Settings().Listen.Socket)
 		if _, err := c.Publish(t.Context(), "orders", client.Message{Data: []byte("m")}); err != nil {
 			t.Fatal(err)
 		}
@@ -26,7 +26,7 @@ func TestNobodyPeeksWithoutNATS(t *testing.T) {
 			t.Fatalf("%+v, %v", got, err)
 		}
 		server.Stop()
-		eventually(t, "the agent notices", func() bool { return !a.client.Connected() })
+		eventually(t, "the agent notices", func() bool { return !a.node.Client.Connected() })
 		if got, err := c.Peek(t.Context(), client.PeekRequest{Queue: "orders", Max: 1}); err == nil {
 			t.Errorf("without NATS there are %+v", got)
 		}
@@ -37,7 +37,7 @@ func TestNobodyPeeksWithoutNATS(t *testing.T) {
 func TestDelayedMessagesAreCancelled(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := startAgent(t, nil)
-		app, operator := clientOf(t, a, a.settings().Listen.Socket), clientOf(t, a, a.settings().Listen.AdminSocket)
+		app, operator := clientOf(t, a, a.node.Settings().Listen.Socket), clientOf(t, a, a.node.Settings().Listen.AdminSocket)
 		acme := "acme"
 		for _, m := range []client.Message{{Key: acme, ID: "1"}, {Key: acme, ID: "2"}, {Key: acme}, {Key: "globex", ID: "1"}, {Key: "globex", ID: "2"}} {
 			m.Delay = time.Hour

@@ -21,7 +21,7 @@ func TestNothingIsHandedOutAfterADrain(t *testing.T) {
 		if err := a.Start(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		c := clientOf(t, a, a.settings().Listen.Socket)
+		c := clientOf(t, a, a.node.Settings().Listen.Socket)
 		for range 300 {
 			if _, err := c.Publish(t.Context(), "orders", client.Message{Data: []byte("m")}); err != nil {
 				t.Fatal(err)
@@ -42,14 +42,14 @@ func TestNothingIsHandedOutAfterADrain(t *testing.T) {
 				}
 			}
 		}()
-		for a.book.Stats().Handed < uint64(10+7*round) {
+		for a.node.Book.Stats().Handed < uint64(10+7*round) {
 			time.Sleep(100 * time.Microsecond)
 		}
 		if err := a.Drain(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		handed := a.book.Stats().Handed
-		if n := a.capsule("primary").Status().InFlight + a.book.InFlight(); n != 0 {
+		handed := a.node.Book.Stats().Handed
+		if n := a.node.Capsule("primary").Status().InFlight + a.node.Book.InFlight(); n != 0 {
 			t.Errorf("round %d: %d are out at the end of the drain", round, n)
 		}
 		if err := a.Stop(t.Context()); err != nil {
@@ -57,7 +57,7 @@ func TestNothingIsHandedOutAfterADrain(t *testing.T) {
 		}
 		<-ended
 		c.Close()
-		if later := a.book.Stats().Handed - handed; later != 0 {
+		if later := a.node.Book.Stats().Handed - handed; later != 0 {
 			t.Errorf("round %d: %d were handed out after the drain", round, later)
 		}
 	}
@@ -67,7 +67,7 @@ func TestNothingIsHandedOutAfterADrain(t *testing.T) {
 func TestADrainThatTimesOutTakesNothingAway(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := startAgent(t, func(c *config.Config) { c.Agent.DrainTimeout = 100 * time.Millisecond })
-		c := clientOf(t, a, a.settings().Listen.Socket)
+		c := clientOf(t, a, a.node.Settings().Listen.Socket)
 		if _, err := c.Publish(t.Context(), "orders", client.Message{Data: []byte("m")}); err != nil {
 			t.Fatal(err)
 		}
@@ -78,7 +78,7 @@ func TestADrainThatTimesOutTakesNothingAway(t *testing.T) {
 		if err := a.Drain(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if n := a.book.InFlight(); n != 1 {
+		if n := a.node.Book.InFlight(); n != 1 {
 			t.Errorf("%d are in the app's hands after the drain, want 1", n)
 		}
 		results, err := c.Settle(t.Context(), []api.Settlement{{Token: got.Deliveries[0].Token, Result: api.Ack}})

@@ -28,7 +28,7 @@ func TestAppsThatAllFailGiveWayToNobody(t *testing.T) {
 		defer apps.Wait()
 		defer end()
 		for i, c := range clients {
-			s.agents[i].group.Notify(func([]string) { changes.Add(1) })
+			s.agents[i].node.Group.Notify(func([]string) { changes.Add(1) })
 			apps.Go(func() {
 				for ctx.Err() == nil {
 					session, err := c.Session(ctx)
@@ -41,11 +41,11 @@ func TestAppsThatAllFailGiveWayToNobody(t *testing.T) {
 			})
 		}
 		for _, a := range s.agents {
-			eventually(t, "the app counts as failing", func() bool { return !a.capsule("primary").Status().SuspendedUntil.IsZero() })
+			eventually(t, "the app counts as failing", func() bool { return !a.node.Capsule("primary").Status().SuspendedUntil.IsZero() })
 		}
 		for _, a := range s.agents {
 			eventually(t, "it counts as the other's rival all the same", func() bool {
-				rivals, behind := a.group.Rivals("orders", "primary")
+				rivals, behind := a.node.Group.Rivals("orders", "primary")
 				return len(rivals) == 1 && rivals[0].Failing && !behind
 			})
 		}
@@ -55,7 +55,7 @@ func TestAppsThatAllFailGiveWayToNobody(t *testing.T) {
 			t.Errorf("they gave way, or took it back, %d times in two seconds", n)
 		}
 		for _, a := range s.agents {
-			if st := a.capsule("primary").Status(); !st.Demand {
+			if st := a.node.Capsule("primary").Status(); !st.Demand {
 				t.Error("nobody is left to work")
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/service/node"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/bubble"
 )
@@ -25,7 +26,7 @@ func startAgent(t *testing.T, change func(*config.Config)) *Agent {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = a.Stop(context.Background()) })
-	eventually(t, "the streams are made", func() bool { return closed(a.defs.ready) }) // Start waits for them only briefly
+	eventually(t, "the streams are made", func() bool { return node.IsClosed(a.reconciler.Ready()) }) // Start waits for them only briefly
 	return a
 }
 
@@ -40,21 +41,21 @@ func TestCandidateThatWasMadeAnewWantsTheLease(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := startAgent(t, func(c *config.Config) { c.Queues[0].SingleActiveConsumer = true })
 		wants := func() bool {
-			one := a.leases.Find("primary", "orders")
+			one := a.node.Leases.Find("primary", "orders")
 			return one != nil && one.Status().Wanted
 		}
 		if wants() {
 			t.Fatal("the lease is wanted without an app")
 		}
-		a.leases.Want("primary", "orders", true)
+		a.node.Leases.Want("primary", "orders", true)
 		eventually(t, "the lease is wanted", wants)
-		def, _ := a.group.Definition("orders")
+		def, _ := a.node.Group.Definition("orders")
 		for _, single := range []bool{false, true} {
 			def.SingleActiveConsumer = single
-			a.leases.Define(def, a.settings().Capsules[0])
+			a.node.Leases.Define(def, a.node.Settings().Capsules[0])
 		}
 		eventually(t, "the lease is wanted again", wants)
-		a.leases.Want("primary", "orders", false)
+		a.node.Leases.Want("primary", "orders", false)
 		eventually(t, "the lease is not wanted any more", func() bool { return !wants() })
 	})
 }
@@ -68,14 +69,14 @@ func TestCapsulesOfOneAgentAreRivals(t *testing.T) {
 			c.Capsules = append(c.Capsules, second)
 		})
 		rivals := func() int {
-			list, _ := a.group.Rivals("orders", "second")
+			list, _ := a.node.Group.Rivals("orders", "second")
 			return len(list)
 		}
 		synctest.Wait() // the notifications of the start are over
 		told := make(chan int, 100)
-		a.group.Notify(func([]string) { told <- rivals() })
+		a.node.Group.Notify(func([]string) { told <- rivals() })
 		for _, want := range []int{1, 0} {
-			a.group.SetDemand("primary", want > 0)
+			a.node.Group.SetDemand("primary", want > 0)
 			select {
 			case got := <-told:
 				if got != want {

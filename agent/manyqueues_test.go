@@ -57,14 +57,14 @@ func timeStart(t *testing.T, host *distantHost, cfg *config.Config, noSetup bool
 	if err := a.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	<-a.defs.ready
+	<-a.reconciler.Ready()
 	took := time.Since(began)
 	if !first { // new queues get leaders at once, whose requests are not part of the setup
 		host.checkLoad(t)
 	}
-	a.awaitQueues(t.Context(), texts(cfg.Queues, queueName)...)
+	a.node.AwaitQueues(t.Context(), texts(cfg.Queues, queueName)...)
 	for _, q := range cfg.Queues {
-		if !a.serves(q.Name) {
+		if !a.node.Serves(q.Name) {
 			t.Errorf("queue %s does not serve", q.Name)
 		}
 	}

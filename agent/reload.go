@@ -5,9 +5,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/fairlead/fairlead/agent/loop"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -16,14 +14,14 @@ import (
 // It waits a few seconds for new queues to serve; if NATS takes longer, the agent keeps trying and reports the problem.
 // An error wraps [ErrReload] and names what needs a restart.
 func (a *Agent) Reload(cfg *config.Config) error {
-	a.reloading.Lock()
-	added, err := a.applyLocked(cfg)
-	a.reloading.Unlock()
-	a.numbers.Reloaded(err)
+	var added []config.Queue
+	var err error
+	a.node.Reconfigure(func() { added, err = a.applyLocked(cfg) })
+	a.metrics.Reloaded(err)
 	if err != nil {
 		return err
 	}
-	a.awaitQueues(a.background, texts(added, queueName)...)
+	a.node.AwaitQueues(a.node.Life, texts(added, queueName)...)
 	a.log.Info("the configuration was reloaded")
 	return nil
 }
@@ -31,35 +29,31 @@ func (a *Agent) Reload(cfg *config.Config) error {
 // applyLocked makes cfg the agent's settings, and returns the queues that are new. The roster grows first:
 // whoever learns a name from the settings or from the group relies on finding its seat or capsule.
 func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error) {
-	old := a.settings()
+	old := a.node.Settings()
 	cfg, kept := keepOwnCapsules(old, cfg)
 	if fixed := needRestart(old, cfg); len(fixed) > 0 {
 		return nil, fmt.Errorf("%w: %s cannot change while the agent runs; restart the agent, or revert the change", ErrReload, strings.Join(fixed, ", "))
 	}
-	added = slices.DeleteFunc(slices.Clone(cfg.Queues), func(q config.Queue) bool { return a.seat(q.Name) != nil })
-	if closed(a.drainBegan) && (len(added) > 0 || len(cfg.Capsules) > len(old.Capsules)) {
+	added = slices.DeleteFunc(slices.Clone(cfg.Queues), func(q config.Queue) bool { return a.node.Member(q.Name) != nil })
+	if a.node.Draining() && (len(added) > 0 || len(cfg.Capsules) > len(old.Capsules)) {
 		return nil, fmt.Errorf("%w: the agent is draining, so queues and capsules cannot be added", ErrReload)
 	}
-	a.client.SetQueues(cfg.Queues)
-	if err := a.grow(cfg); err != nil {
+	a.node.Client.SetQueues(cfg.Queues)
+	if err := a.node.GrowLocked(cfg); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrReload, err)
 	}
 	for _, q := range added {
-		a.numbers.AddQueue(q)
-		a.control(q.Name) // it may have been paused through another agent
+		a.metrics.AddQueue(q)
+		a.node.ForwardControls(q.Name) // it may have been paused through another agent
 	}
 	if ttl := cfg.Coordination.LeaseTTL; ttl != old.Coordination.LeaseTTL {
 		a.log.Warn("coordination.lease_ttl changed with the replicas: existing single active consumers keep the old one until a restart", "lease_ttl", ttl.String())
 	}
 	a.moveDue(added)
-	a.group.SetCapsules(cfg.Capsules)
-	a.cfg.Store(cfg)
-	a.reloaded.Store(new(time.Now()))
-	for _, c := range cfg.Capsules {
-		configure(a.capsule(c.Name), &c)
-	}
-	a.group.Reload(cfg.Queues)
-	loop.Signal(a.defs.changed) // new capsules need the definitions of old queues, too
+	a.node.SetSettingsLocked(cfg)
+	a.emitter.NoteReload()
+	a.node.Group.Reload(cfg.Queues)
+	a.reconciler.DefinitionsChanged() // new capsules need the definitions of old queues, too
 	for _, name := range kept {
 		a.log.Warn("the configuration no longer has this capsule, which keeps serving until the agent restarts: move its workers to the queue's new capsule", "capsule", name)
 	}
@@ -84,7 +78,7 @@ func keepOwnCapsules(old, cfg *config.Config) (_ *config.Config, kept []string) 
 }
 
 // RefusedReload counts a file that could not be read or was not valid, so that Reload was not called.
-func (a *Agent) RefusedReload(err error) { a.numbers.Reloaded(err) }
+func (a *Agent) RefusedReload(err error) { a.metrics.Reloaded(err) }
 
 // needRestart names the changed settings that need a restart.
 func needRestart(old, new *config.Config) []string {
@@ -130,7 +124,8 @@ func needRestart(old, new *config.Config) []string {
 	return fixed
 }
 
-func queueName(q config.Queue) string     { return q.Name }
+func queueName(q config.Queue) string { return q.Name }
+
 func capsuleName(c config.Capsule) string { return c.Name }
 
 // texts says one thing of each item.

@@ -111,10 +111,8 @@ func Check(ctx context.Context, cfg *config.Config) (problems, warnings []string
 		problems = client.CheckAccess(ctx, cfg.Queues)
 		warnings = append(warnings, inForce(ctx, client, cfg.Queues)...)
 	}
-	return problems, slices.DeleteFunc(warnings, empty), nil
+	return problems, slices.DeleteFunc(warnings, func(warning string) bool { return warning == "" }), nil
 }
-
-func empty(warning string) bool { return warning == "" }
 
 // tooLarge warns of queues that allow payloads which the server refuses. An embedded server is made for what the queues allow.
 func tooLarge(most int64, cfg *config.Config) (warnings []string) {

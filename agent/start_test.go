@@ -170,7 +170,7 @@ func TestADefaultAddressIsTaken(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer func() { _ = a.Stop(context.Background()) }()
-			if all := strings.Join(a.warnings(), "\n"); !strings.Contains(all, c.address) || !strings.Contains(all, c.setting) {
+			if all := strings.Join(a.reporter.KnownStatus().Warnings, "\n"); !strings.Contains(all, c.address) || !strings.Contains(all, c.setting) {
 				t.Errorf("warnings: %q", all)
 			}
 		})
@@ -197,19 +197,19 @@ func TestASetupIsMissing(t *testing.T) {
 		t.Error("ready")
 	}
 	for _, want := range []string{"queue mails is not set up: run fairlead setup", "queue orders: the queue's limits or storage settings have changed since the last setup"} {
-		if all := strings.Join(a.warnings(), "\n"); !strings.Contains(all, want) {
+		if all := strings.Join(a.reporter.KnownStatus().Warnings, "\n"); !strings.Contains(all, want) {
 			t.Errorf("warnings: %q, want %q", all, want)
 		}
 	}
 	outside := *cfg
-	outside.NATS = config.NATS{URLs: []string{a.client.Connection().URL}, Prefix: cfg.NATS.Prefix}
+	outside.NATS = config.NATS{URLs: []string{a.node.Client.Connection().URL}, Prefix: cfg.NATS.Prefix}
 	if err := Setup(context.Background(), &outside, hclog.NewNullLogger()); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(time.Minute); a.Ready() != nil || len(a.warnings()) > 0; time.Sleep(10 * time.Millisecond) {
-		_ = a.client.Streams.Ensure(context.Background(), cfg.Queues[0]) // which it does by itself every few seconds
+	for end := time.Now().Add(time.Minute); a.Ready() != nil || len(a.reporter.KnownStatus().Warnings) > 0; time.Sleep(10 * time.Millisecond) {
+		_ = a.node.Client.Streams.Ensure(context.Background(), cfg.Queues[0]) // which it does by itself every few seconds
 		if time.Now().After(end) {
-			t.Fatalf("after the setup: %v, warnings %q", a.Ready(), a.warnings())
+			t.Fatalf("after the setup: %v, warnings %q", a.Ready(), a.reporter.KnownStatus().Warnings)
 		}
 	}
 
@@ -219,8 +219,8 @@ func TestASetupIsMissing(t *testing.T) {
 	if err := Setup(context.Background(), &outside, hclog.NewNullLogger()); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.client.Streams.Ensure(context.Background(), outside.Queues[0]); err != nil || len(a.warnings()) > 0 {
-		t.Errorf("the limit of the new file is not set: %v, warnings %q", err, a.warnings())
+	if err := a.node.Client.Streams.Ensure(context.Background(), outside.Queues[0]); err != nil || len(a.reporter.KnownStatus().Warnings) > 0 {
+		t.Errorf("the limit of the new file is not set: %v, warnings %q", err, a.reporter.KnownStatus().Warnings)
 	}
 }
 

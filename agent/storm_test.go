@@ -73,9 +73,9 @@ func (s *storm) start() (clients []*client.Client) {
 			s.t.Fatal(err)
 		}
 		s.t.Cleanup(func() { _ = a.Stop(context.Background()) })
-		c := clientOf(s.t, a, a.settings().Listen.Socket)
+		c := clientOf(s.t, a, a.node.Settings().Listen.Socket)
 		s.agents, clients = append(s.agents, a), append(clients, c)
-		nats = "url: " + a.client.Connection().URL
+		nats = "url: " + a.node.Client.Connection().URL
 	}
 	return clients
 }
@@ -85,8 +85,8 @@ func (s *storm) change(variant string, revision int) {
 	s.t.Helper()
 	levels := 1 + s.rng.IntN(3)
 	for _, a := range s.agents {
-		cfg := s.file("url: nats://elsewhere:1", a.settings().Agent.ID, variant, levels, revision)
-		cfg.NATS = a.settings().NATS
+		cfg := s.file("url: nats://elsewhere:1", a.node.Settings().Agent.ID, variant, levels, revision)
+		cfg.NATS = a.node.Settings().NATS
 		if err := a.Reload(cfg); err != nil {
 			s.t.Fatal(err)
 		}
@@ -185,7 +185,7 @@ func (s *storm) left() (n int) {
 
 func (s *storm) evicted() (n int) {
 	for _, a := range s.agents {
-		a.counters.Evicted.Each(func(_, _ string, k uint64) { n += int(k) })
+		a.node.Counters.Evicted.Each(func(_, _ string, k uint64) { n += int(k) })
 	}
 	return n
 }
@@ -228,8 +228,8 @@ func TestStormOfReloads(t *testing.T) {
 	if s.late > 0 {
 		t.Errorf("%d were delivered again after they had been acknowledged", s.late)
 	}
-	def, _ := s.agents[0].group.Definition("orders")
-	if left, err := s.agents[0].queueStatus(t.Context(), def, 0); err != nil || left.Stored > 0 {
+	def, _ := s.agents[0].node.Group.Definition("orders")
+	if left, err := s.agents[0].reporter.Queue(t.Context(), def.Name, 0); err != nil || left.Stored > 0 {
 		t.Errorf("left in the queue: %+v, %v", left, err)
 	}
 }

@@ -1,0 +1,86 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/controls"
+	"github.com/fairlead/fairlead/agent/internal/service/apierror"
+	"github.com/fairlead/fairlead/agent/internal/service/node/leadercall"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/fairshare"
+)
+
+func (svc *Service) Pause(ctx context.Context, queue string, key *string) (*api.Paused, error) {
+	said, err := svc.node.Controls.Set(ctx, controls.Pause(queue, key), 0)
+	return &api.Paused{Queue: queue, Key: key, Paused: true, Said: said}, apierror.Control(err)
+}
+
+func (svc *Service) Resume(ctx context.Context, queue string, key *string) (*api.Paused, error) {
+	if err := svc.node.Controls.Unset(ctx, controls.Pause(queue, key)); err != nil {
+		return nil, apierror.Control(err)
+	}
+	done := &api.Paused{Queue: queue, Key: key}
+	if answer, err := svc.node.AskAboutTenant(ctx, queue, leader.Tenant{Key: key, Unsnooze: true}); err != nil { // the pause is over all the same
+		done.Note = "any snooze is still in effect: " + err.Error()
+	} else {
+		done.Unsnoozed = answer.Unsnoozed
+	}
+	return done, nil
+}
+
+func (svc *Service) Weight(ctx context.Context, queue, key string) (*api.KeyWeight, error) {
+	def, _ := svc.node.Group.Definition(queue)
+	w := svc.reporter.WeightOf(def, key, "")
+	if w.From != api.WeightOverride && len(def.Plans) > 0 {
+		plan, err := svc.Plan(ctx, queue, key)
+		if err != nil {
+			return nil, err
+		}
+		w = svc.reporter.WeightOf(def, key, plan.Plan)
+	}
+	return &w, nil
+}
+
+func (svc *Service) SetWeight(ctx context.Context, queue, key string, w fairshare.Weight) (*api.KeyWeight, error) {
+	record := controls.Weight(queue, key)
+	var err error
+	if w > 0 {
+		_, err = svc.node.Controls.Set(ctx, record, w)
+	} else {
+		err = svc.node.Controls.Unset(ctx, record)
+	}
+	if err != nil {
+		return nil, apierror.Control(err)
+	}
+	return svc.Weight(ctx, queue, key)
+}
+
+func (svc *Service) Purge(ctx context.Context, queue string, key *string, most int, until uint64) (*api.Purged, error) {
+	ctx, lost := leadercall.TrackLostAnswers(ctx)
+	done, err := svc.purge(ctx, queue, leader.Purge{Key: key, Most: most, Until: until})
+	log := svc.node.Log.With("queue", queue, "removed", done.Removed)
+	if key != nil {
+		log = log.With("key", *key)
+	}
+	if err != nil {
+		log.Warn("a purge did not finish", "error", err)
+		return nil, apierror.Purge(err, done.Removed)
+	}
+	log.Info("purged")
+	if lost.Load() && done.Removed == 0 {
+		return nil, leadercall.ErrCountUnknown
+	}
+	return &api.Purged{Queue: queue, Key: key, Removed: done.Removed, Until: done.Until, More: most > 0 && done.Removed >= most}, nil
+}
+
+// purge is [leadercall.Purge] for a queue. Unless p says otherwise, it spares the jobs that are published from now on.
+func (svc *Service) purge(ctx context.Context, name string, p leader.Purge) (leader.Answer, error) {
+	if p.Until == 0 {
+		p.Until, _ = svc.node.Client.LastSeq(ctx, name) // without it, the leader takes the newest that it knows
+	}
+	ask := func(ctx context.Context, d leader.Do) (*leader.Answer, error) {
+		return svc.node.AskLeader(ctx, name, d)
+	}
+	return leadercall.Purge(ctx, ask, p)
+}

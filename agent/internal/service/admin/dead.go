@@ -1,0 +1,78 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/internal/service/admin/repair"
+	"github.com/fairlead/fairlead/agent/internal/service/apierror"
+)
+
+// repairs returns the service for a queue's dead letters.
+func (svc *Service) repairs(queue string) *repair.Service {
+	def, _ := svc.node.Group.Definition(queue)
+	return &repair.Service{
+		Broker: svc.node.Client, Queue: def, BrokerError: apierror.Broker,
+		PublishError: func(err error) error { return apierror.Publish(queue, err) },
+		Stored:       func(r broker.Receipt) { svc.publisher.AnnounceStored(queue, r, nil) },
+	}
+}
+
+func (svc *Service) Dead(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadList, error) {
+	return svc.repairs(queue).List(ctx, q)
+}
+
+func (svc *Service) DeadSummary(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadSummary, error) {
+	return svc.repairs(queue).Summary(ctx, q)
+}
+
+func (svc *Service) DeadLetter(ctx context.Context, queue string, seq uint64) (*api.DeadLetter, error) {
+	return svc.repairs(queue).Get(ctx, seq)
+}
+
+func (svc *Service) RetryDead(ctx context.Context, queue string, r api.DeadRetry, level *int) (*api.DeadRetried, error) {
+	return svc.repairs(queue).Retry(ctx, r, level)
+}
+
+func (svc *Service) DropDead(ctx context.Context, queue string, seq uint64) error {
+	if err := svc.repairs(queue).Drop(ctx, seq); err != nil {
+		return err
+	}
+	svc.node.Log.Info("a dead letter was dropped", "queue", queue, "seq", seq)
+	return nil
+}
+
+func (svc *Service) PurgeDead(ctx context.Context, queue string) (*api.DeadPurged, error) {
+	n, err := svc.node.Client.Dead.Purge(ctx, queue)
+	if err != nil {
+		return nil, apierror.Broker(err)
+	}
+	svc.node.Log.Info("the dead letters of a queue were purged", "queue", queue, "messages", n)
+	return &api.DeadPurged{Purged: n}, nil
+}
+
+func (svc *Service) PurgeDeadOf(ctx context.Context, queue, key string) (*api.DeadPurged, error) {
+	n, err := svc.node.Client.Dead.PurgeOf(ctx, queue, key)
+	if err != nil {
+		return nil, apierror.Broker(err)
+	}
+	svc.node.Log.Info("the dead letters of a tenant were purged", "queue", queue, "key", key, "messages", n)
+	return &api.DeadPurged{Purged: n}, nil
+}
+
+func (svc *Service) PurgeDeadMatching(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadPurged, error) {
+	result, err := svc.repairs(queue).Purge(ctx, q)
+	if result.Purged == 0 {
+		return result, err
+	}
+	svc.node.Log.Info("dead letters that match a filter were purged", "queue", queue, "messages", result.Purged)
+	if failure, ok := errors.AsType[*api.Error](err); ok {
+		partial := *failure
+		partial.Message += fmt.Sprintf("; %d dead letters were deleted before that", result.Purged)
+		return nil, &partial
+	}
+	return result, err
+}

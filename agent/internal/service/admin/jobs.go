@@ -1,0 +1,79 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/nats/finder"
+	"github.com/fairlead/fairlead/agent/internal/service/apierror"
+	"github.com/fairlead/fairlead/agent/internal/service/node/leadercall"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/config"
+)
+
+func (svc *Service) Job(ctx context.Context, queue string, seq uint64, wait time.Duration) (*api.Job, error) {
+	def, _ := svc.node.Definition(queue)
+	return svc.node.Client.Jobs.Job(ctx, def, seq, wait)
+}
+
+func (svc *Service) Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error) {
+	def, _ := svc.node.Definition(queue)
+	return svc.node.Client.Jobs.Jobs(ctx, def, q)
+}
+
+func (svc *Service) FollowJob(ctx context.Context, def *config.Queue, w *api.JobWait, wait time.Duration, done func(*api.Job, error)) {
+	svc.node.Client.Jobs.Follow(ctx, def, w, wait, done)
+}
+
+func (svc *Service) Cancel(ctx context.Context, queue string, r api.CancelRequest) (*api.Cancelled, error) {
+	var done api.Cancelled
+	var err error
+	ctx, lost := leadercall.TrackLostAnswers(ctx)
+	if r.ID != "" {
+		done, err = svc.node.Client.Jobs.Cancel(ctx, queue, r.ID, r.Key)
+	}
+	if r.ID == "" || errors.Is(err, finder.ErrOldLeader) {
+		done, err = svc.cancelByReading(ctx, queue, r)
+	}
+	log := svc.node.Log.With("queue", queue, "id", r.ID, "seq", r.Seq)
+	if r.Key != nil {
+		log = log.With("key", *r.Key)
+	}
+	log.Info("cancelled", "waiting", done.Waiting, "running", done.Running)
+	if err != nil {
+		return nil, apierror.Purge(err, done.Waiting+done.Running)
+	}
+	if lost.Load() && done.Waiting+done.Running == 0 {
+		return nil, leadercall.ErrCountUnknown
+	}
+	return &done, nil
+}
+
+// cancelByReading cancels without the id index. Delayed jobs come first: one that enters the queue meanwhile is found there.
+func (svc *Service) cancelByReading(ctx context.Context, queue string, r api.CancelRequest) (done api.Cancelled, err error) {
+	p := leader.Purge{Key: r.Key, ID: r.ID, From: r.Seq, Until: max(r.Seq, r.Until), Cancel: true}
+	full := func() bool { return r.Max > 0 && done.Waiting+done.Running >= r.Max }
+	if p.Until == 0 {
+		def, _ := svc.node.Definition(queue)
+		done.Waiting, err = svc.node.Client.CancelAllDelayed(ctx, def, r)
+		if done.More = full(); err != nil || done.More {
+			return done, err
+		}
+	}
+	p.Most = max(r.Max-done.Waiting, 0)
+	answer, err := svc.purge(ctx, queue, p)
+	done.Waiting += answer.Removed
+	done.Running = answer.Running
+	if done.More = full(); done.More {
+		done.Until = answer.Until
+	}
+	return done, err
+}
+
+func (svc *Service) Content(ctx context.Context, job *api.Job) (*api.Content, error) {
+	def, _ := svc.node.Definition(job.Queue)
+	c, err := svc.node.Client.Content(ctx, &def, job)
+	return c, apierror.Broker(err)
+}

@@ -1,0 +1,58 @@
+package cron
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/nats/recurring"
+	"github.com/fairlead/fairlead/config"
+)
+
+// DescribeSchedules adds a queue's schedules to its status.
+func (sc *Scheduler) DescribeSchedules(def *config.Queue, q *api.QueueStatus) {
+	for _, s := range recurring.OfFile(sc.node.Client.Bucket(), def) {
+		q.Schedules = append(q.Schedules, api.Upcoming{Name: s.Name, Next: s.NextAt(time.Now())})
+	}
+	summary, _ := sc.node.Client.Schedules(def.Name).Summary()
+	q.APISchedules, q.FailingSchedules = summary.Count, sc.failingSchedules(def)
+	q.Warnings = append(q.Warnings, sc.Warnings(def)...)
+}
+
+func (sc *Scheduler) failingSchedules(def *config.Queue) int {
+	summary, _ := sc.node.Client.Schedules(def.Name).Summary()
+	for _, s := range recurring.OfFile(sc.node.Client.Bucket(), def) {
+		if s.Progress.Error != "" {
+			summary.Failing++
+		}
+	}
+	return summary.Failing
+}
+
+// Warnings says what keeps the schedules of a queue from publishing.
+func (sc *Scheduler) Warnings(def *config.Queue) (warnings []string) {
+	if cause, ok := sc.unread.Load(def.Name); ok {
+		warnings = append(warnings, fmt.Sprintf("queue %s: its schedules cannot be read, so their jobs might not be published: %s", def.Name, cause))
+	}
+	if leader := sc.leaderIgnoringSchedules(def.Name); leader != "" {
+		warnings = append(warnings, fmt.Sprintf("queue %s: schedules that were set through the API publish no jobs, because "+
+			"the queue's leader %s is older than 0.5.0; upgrade that agent", def.Name, leader))
+	}
+	if n := sc.failingSchedules(def); n > 0 {
+		warnings = append(warnings, fmt.Sprintf("queue %s: %d of its schedules cannot publish; fairlead schedules list %[1]s --failing says why", def.Name, n))
+	}
+	return warnings
+}
+
+// leaderIgnoringSchedules returns the leader of a queue that has used the schedule API, if that agent is too old for it. Otherwise it
+// returns "".
+func (sc *Scheduler) leaderIgnoringSchedules(queue string) string {
+	seat := sc.node.Member(queue)
+	if _, used := sc.node.Client.Schedules(queue).Summary(); !used || seat == nil {
+		return ""
+	}
+	if p := seat.Position(); p.Leader != "" && !p.Leads && sc.node.Group.IgnoresSchedules(p.Leader) {
+		return p.Leader
+	}
+	return ""
+}

@@ -1,0 +1,124 @@
+package node
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/capsule"
+	"github.com/fairlead/fairlead/agent/internal/core/adhoc"
+)
+
+const (
+	// MaxAdHoc bounds the ad hoc capsules of an agent.
+	MaxAdHoc = 64
+	// adHocIdle is how long an unused one stays, unless another one needs its place.
+	adHocIdle = 30 * time.Second
+)
+
+var ErrTooManyAdHoc = &api.Error{Code: api.CodeOverloaded, Message: fmt.Sprintf(
+	"this agent has reached its limit of %d different lists of queues. Use fewer lists, or define them as capsules in the configuration", MaxAdHoc)}
+
+// capsuleFor returns the capsule that a pull names, and makes an ad hoc one that is missing. It returns neither a capsule nor an error
+// if the agent drains. stopped, unless nil, is one that is just being removed.
+func (n *Node) capsuleFor(name string, stopped *capsule.Capsule) (*capsule.Capsule, error) {
+	if c := n.Capsule(name); c != nil && c != stopped {
+		return c, nil
+	}
+	queues, err := adhoc.Queues(name)
+	if err != nil {
+		return nil, err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if c := n.Capsule(name); c != nil || n.Draining() {
+		return c, nil
+	}
+	if n.Roster().CapsuleCount()-len(n.Settings().Capsules) >= MaxAdHoc && !n.evictAdHocLocked() {
+		return nil, ErrTooManyAdHoc
+	}
+	return n.addAdHocLocked(queues), nil
+}
+
+// addAdHocLocked makes the ad hoc capsule of some queues. Those that are not in effect yet are left to the definer.
+func (n *Node) addAdHocLocked(queues []string) *capsule.Capsule {
+	written, r := n.Settings().Capsules, n.Roster()
+	whole := adhoc.Capsule(written, queues)
+	parts, c := adhoc.Parts(written, whole), n.newCapsule(whole, r.Seat)
+	n.roster.Store(r.WithAdHoc(whole.Name, c, parts, written))
+	n.Group.AddCapsule(parts)
+	n.ReviewBackOff()
+	for _, part := range parts {
+		for _, queue := range part.Queues {
+			s := r.Seat(queue)
+			s.advising.Lock()
+			c.Advise(queue, s.advice)
+			s.advising.Unlock()
+			if def, ok := n.Applied(queue); ok {
+				n.Leases.Define(*def, part)
+				c.Define(*def)
+			}
+		}
+	}
+	n.Log.Debug("created an ad hoc capsule for the queues that a pull named", "capsule", whole.Name)
+	return c
+}
+
+// RemoveAdHocLocked removes an ad hoc capsule, unless it is in use. It reports whether it did.
+func (n *Node) RemoveAdHocLocked(name string) bool {
+	r := n.Roster()
+	if !r.Capsule(name).StopUnused() {
+		return false
+	}
+	n.roster.Store(r.WithoutAdHoc(name, n.Settings().Capsules))
+	n.Group.RemoveCapsule(name)
+	n.Leases.Forget(name)
+	n.forgetBackOff(name)
+	return true
+}
+
+// evictAdHocLocked removes the ad hoc capsule that has been unused for longest. It reports whether there was one.
+func (n *Node) evictAdHocLocked() bool {
+	for _, name := range n.unusedAdHoc(0) {
+		if n.RemoveAdHocLocked(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// unusedAdHoc names the ad hoc capsules that no app has used for so long, the longest unused first.
+func (n *Node) unusedAdHoc(idle time.Duration) []string {
+	r, since := n.Roster(), map[string]time.Time{}
+	for _, part := range r.AdHoc() {
+		if at, unused := r.Capsule(part.Name).UnusedSince(); unused && time.Since(at) >= idle {
+			since[part.Name] = at
+		}
+	}
+	return slices.SortedFunc(maps.Keys(since), func(x, y string) int { return since[x].Compare(since[y]) })
+}
+
+// RemoveUnusedAdHoc removes the ad hoc capsules that no app has used for so long.
+func (n *Node) RemoveUnusedAdHoc(idle time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, name := range n.unusedAdHoc(idle) {
+		n.RemoveAdHocLocked(name)
+	}
+}
+
+// SweepAdHoc removes unused ad hoc capsules until the agent stops.
+func (n *Node) SweepAdHoc() {
+	tick := time.NewTicker(adHocIdle / 3)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			n.RemoveUnusedAdHoc(adHocIdle)
+		case <-n.Life.Done():
+			return
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package node
+
+import (
+	"context"
+	"errors"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/capsule"
+	"github.com/fairlead/fairlead/agent/delivery"
+	"github.com/fairlead/fairlead/agent/internal/core/adhoc"
+	"github.com/fairlead/fairlead/agent/internal/service/apierror"
+	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
+)
+
+func (n *Node) Pull(ctx context.Context, name string, r capsule.Request) ([]*broker.Message, delivery.Owner, error) {
+	for c := (*capsule.Capsule)(nil); ; {
+		var err error
+		if c, err = n.capsuleFor(name, c); c == nil {
+			return nil, nil, err
+		}
+		messages, err := c.Pull(ctx, r)
+		switch stopped := errors.Is(err, capsule.ErrStopped); {
+		case stopped && adhoc.Is(name) && !n.Draining():
+			continue // it was removed as unused a moment ago
+		case stopped:
+			return nil, c, nil
+		case err != nil && ctx.Err() == nil:
+			err = apierror.Broker(err)
+		}
+		return messages, c, err
+	}
+}
+
+func (n *Node) Capsules() []config.Capsule { return n.Settings().Capsules }
+
+// newCapsule makes a capsule, which serves no queue yet.
+func (n *Node) newCapsule(cc config.Capsule, seatOf func(queue string) *MemberHandle) *capsule.Capsule {
+	name, seats := cc.Name, map[string]capsule.Seat{}
+	for _, q := range cc.Queues {
+		seats[q] = seatOf(q)
+	}
+	c := capsule.New(capsule.Options{
+		Name: name, Queues: cc.Queues, Concurrency: cc.Concurrency, PollInterval: n.Settings().Agent.PollInterval, Seats: seats,
+		Boot: n.Client.Boot(), Counters: &n.Counters, Warn: n.Throttled.Warn,
+		Unused: func(m *broker.Message) {
+			settler{n}.Return(m, queue.Settlement{Result: queue.Unused, Reason: "no worker needed it any more"}, func(api.Status) {})
+		},
+		Logger:  n.Log.Named("capsule").With("capsule", name),
+		Demand:  func(on bool) { n.Group.SetDemand(name, on) },
+		Failing: func(on bool) { n.Group.SetFailing(name, on) },
+		Want:    func(queue string, want bool) { n.Leases.Want(name, queue, want) },
+		Idle: func(queue string) {
+			if one := n.Leases.Find(name, queue); one != nil {
+				one.Idle()
+			}
+		},
+		Taken: func(queue string, jobs int) {
+			if n.Counters.Takes.Add(queue, ""); jobs == 0 {
+				n.Counters.EmptyTakes.Add(queue, "")
+			}
+		},
+	})
+	configure(c, &cc)
+	return c
+}
+
+// configure gives a capsule the settings that can change while it serves.
+func configure(c *capsule.Capsule, cc *config.Capsule) {
+	c.SetCapacity(cc.Concurrency, cc.FollowsSlots)
+	c.SetTurns(cc.Order == config.OrderTurns)
+}
+
+// work tells the capsules that a queue's leader has called.
+func (n *Node) work(queue string) {
+	n.Counters.Wakeups.Add(queue, "")
+	for _, c := range n.Readers(queue) {
+		c.Work(queue)
+	}
+}

@@ -1,0 +1,66 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// BeginDrain makes the capsules stop taking jobs. Call it once.
+func (n *Node) BeginDrain() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	close(n.drainBegan)
+	for c := range n.Roster().Capsules() { // order does not matter: the capsules are independent
+		c.Drain()
+	}
+}
+
+// DrainBegan returns a channel that BeginDrain closes.
+func (n *Node) DrainBegan() <-chan struct{} { return n.drainBegan }
+
+// Draining reports whether a drain has begun.
+func (n *Node) Draining() bool { return IsClosed(n.drainBegan) }
+
+// State returns [api.StateActive] or [api.StateDraining].
+func (n *Node) State() string {
+	if n.Draining() {
+		return api.StateDraining
+	}
+	return api.StateActive
+}
+
+// AwaitDrain waits until nothing is in an app's hands, or on its way there: what a capsule has given to a pull is in the
+// book only a moment later.
+func (n *Node) AwaitDrain() {
+	const moment = 5 * time.Millisecond
+	ctx, cancel := context.WithTimeout(context.Background(), n.Settings().Agent.DrainTimeout)
+	defer cancel()
+	for ; n.Book.WaitIdle(ctx) == nil && ctx.Err() == nil; time.Sleep(moment) {
+		onTheirWay := 0
+		for c := range n.Roster().Capsules() { // the sum does not depend on the order
+			onTheirWay += c.Status().InFlight
+		}
+		if onTheirWay == 0 {
+			return
+		}
+	}
+	n.Log.Warn("the drain timeout has passed; running jobs continue until the agent stops", "messages", n.Book.InFlight())
+}
+
+// ReturnAll gives the jobs that apps still hold back to their queues, and waits until the leaders have answered or ctx ends.
+func (n *Node) ReturnAll(ctx context.Context) error {
+	n.Book.ReturnAll()
+	return n.Book.WaitIdle(ctx)
+}
+
+// IsClosed reports whether c is closed. It does not block.
+func IsClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

@@ -1,0 +1,57 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/controls"
+	"github.com/fairlead/fairlead/agent/internal/service/apierror"
+	"github.com/fairlead/fairlead/agent/internal/service/node/leadercall"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/config"
+)
+
+var errLeaderKnowsNoTenants = &api.Error{Code: api.CodeBroker, Message: "the queue's leader runs an older version of Fairlead: finish the upgrade"}
+
+// AskLeader asks a queue's leader. While there is none, it asks again for as long as a change of leaders may take.
+func (n *Node) AskLeader(ctx context.Context, name string, d leader.Do) (*leader.Answer, error) {
+	answer, ok := leadercall.Ask(ctx, n.Member(name).Do, d)
+	if !ok {
+		return nil, n.LeaderSilent(name)
+	}
+	return answer, nil
+}
+
+// AskAboutTenant asks a queue's leader about a tenant.
+func (n *Node) AskAboutTenant(ctx context.Context, name string, t leader.Tenant) (*leader.TenantAnswer, error) {
+	answer, err := n.AskLeader(ctx, name, leader.Do{Tenant: &t}.Optional())
+	switch {
+	case err != nil:
+		return nil, apierror.Broker(err)
+	case answer.Tenant == nil:
+		return nil, errLeaderKnowsNoTenants
+	}
+	return answer.Tenant, nil
+}
+
+// AssignedPlan returns what an operator has assigned to a tenant; the zero value if nothing.
+func (n *Node) AssignedPlan(name, key string) controls.Control {
+	if c, set := n.Controls.Get(controls.Plan(name, key)); set {
+		return c
+	}
+	return controls.Control{}
+}
+
+// Peek looks at waiting messages, through the queue's leader.
+func (n *Node) Peek(ctx context.Context, def config.Queue, p leader.Peek) ([]api.Peeked, error) {
+	answer, err := n.AskLeader(ctx, def.Name, leader.Do{Peek: &p})
+	if err != nil {
+		return nil, err
+	}
+	found := make([]api.Peeked, 0, len(answer.Taken))
+	for i := range answer.Taken {
+		found = append(found, n.Client.Taken(def.Name, &answer.Taken[i], 0, time.Time{}, nil).Peeked(def.Limits.MaxPayload))
+	}
+	return found, nil
+}

@@ -1,0 +1,142 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/broker/counters"
+	"github.com/fairlead/fairlead/agent/broker/logthrottle"
+	"github.com/fairlead/fairlead/agent/controls"
+	"github.com/fairlead/fairlead/agent/delivery"
+	"github.com/fairlead/fairlead/agent/group"
+	"github.com/fairlead/fairlead/agent/internal/service/node/candidacy"
+	"github.com/fairlead/fairlead/agent/internal/service/node/roster"
+	"github.com/fairlead/fairlead/agent/internal/service/problems"
+	"github.com/fairlead/fairlead/config"
+)
+
+// Node is one agent's part in the fleet. Its methods are safe for several goroutines. Its exported fields never change once they are set.
+type Node struct {
+	// New sets these fields.
+	Log       hclog.Logger
+	Throttled *logthrottle.Log // for what can happen with every job
+	Counters  counters.Counters
+	Problems  *problems.Board
+	Book      *delivery.Book
+	Life      context.Context // ends when the background work must stop
+
+	// Join sets these fields.
+	Started  time.Time
+	Client   *broker.Client
+	Group    *group.Group
+	Controls *controls.Store
+	Leases   *candidacy.Set
+
+	endLife    context.CancelFunc
+	background sync.WaitGroup
+
+	settings     atomic.Pointer[config.Config]
+	setupProblem atomic.Pointer[string]
+	applied      sync.Map // queue name -> the *config.Queue that the capsules follow, which is never changed
+
+	mu         sync.Mutex                                   // orders changes of the roster, new definitions, and the beginning of a drain
+	roster     atomic.Pointer[roster.Roster[*MemberHandle]] // never nil; replaced under mu
+	drainBegan chan struct{}                                // closed under mu
+
+	shared  sharedByMembers
+	backOff backOffs
+}
+
+// New returns a node that is not connected yet.
+func New(cfg *config.Config, log hclog.Logger) *Node {
+	n := &Node{Log: log, Throttled: logthrottle.New(log), Problems: problems.New(log), drainBegan: make(chan struct{})}
+	n.Life, n.endLife = context.WithCancel(context.Background())
+	n.Book = delivery.New(settler{n})
+	n.settings.Store(cfg)
+	n.setupProblem.Store(new(string))
+	n.roster.Store(new(roster.Roster[*MemberHandle]))
+	n.backOff.behind = map[capsuleQueue]string{}
+	return n
+}
+
+// Hooks tell the layers above a node what it has noticed. They must not block.
+type Hooks struct {
+	Duplicate          func(error) // another live agent has this agent's id
+	Reconnected        func()      // NATS is reachable, for the first time or again
+	DefinitionsChanged func()      // other definitions of queues are in force
+}
+
+// Join connects the node through client, and starts its member of each configured queue. The members do not lead until their queues are
+// set up; see [Starting]. started is the time at which the agent began to start. Call [Node.Leave] even if Join fails.
+func (n *Node) Join(client *broker.Client, started time.Time, hooks Hooks) error {
+	cfg := n.Settings()
+	n.Started, n.Client = started, client
+	n.Group = group.New(client.Bucket(), group.Config{
+		Agent: cfg.Agent.ID, Boot: client.Boot(),
+		Interval: cfg.Coordination.HeartbeatInterval, StaleAfter: cfg.Coordination.StaleAfter,
+		Capsules: cfg.Capsules, Definitions: cfg.Queues, Duplicate: hooks.Duplicate, Logger: n.Log.Named("group"),
+	})
+	n.Leases = candidacy.NewSet(candidacy.Options{
+		Agent: cfg.Agent.ID, Bucket: client.Bucket(), Group: n.Group, Logger: n.Log.Named("lease"),
+		TTL: func() time.Duration { return n.Settings().Coordination.LeaseTTL }, Capsule: n.Capsule, Revoke: n.Book.Revoke,
+	})
+	n.Controls = controls.New(client.Bucket(), cfg.Agent.ID, n.Log.Named("controls"), n.ForwardControls)
+	n.Controls.FollowPlans(n.replan)
+	n.followBackupHolds()
+	n.Book.Join(client.Boot())
+	n.connectClientToMembers(hooks.Reconnected)
+	if err := n.GrowLocked(cfg); err != nil { // nothing else can change the roster yet
+		return err
+	}
+	for _, q := range cfg.Queues {
+		n.ForwardControls(q.Name) // the queue had no member when the store reported its controls
+	}
+	n.Group.Notify(func(redefined []string) { // an agent came or went, or other definitions are in force
+		n.ReviewBackOff()
+		n.Leases.PeersChanged()
+		if len(redefined) > 0 {
+			hooks.DefinitionsChanged()
+		}
+	})
+	return nil
+}
+
+// Leave releases the node's leases, deletes its heartbeats, hands its queues over, and closes the connection. It does nothing if Join was
+// never called. Errors count only while NATS is reachable, because the records expire by themselves.
+func (n *Node) Leave(ctx context.Context) (err error) {
+	if n.Client == nil {
+		return nil
+	}
+	if left := errors.Join(n.Leases.Stop(ctx), n.Group.Stop(ctx)); n.Client.Connected() {
+		err = left
+	}
+	for _, member := range n.Roster().Seats() { // order does not matter: the members are independent
+		member.leave()
+	}
+	n.Client.Close()
+	return err
+}
+
+// Go runs f in the background. f must return when Life ends.
+func (n *Node) Go(f func()) { n.background.Go(f) }
+
+// StopBackground ends Life, and waits for the functions that were passed to Go.
+func (n *Node) StopBackground() {
+	n.endLife()
+	n.background.Wait()
+}
+
+// Settings returns the agent's current configuration. The caller must not change it.
+func (n *Node) Settings() *config.Config { return n.settings.Load() }
+
+// SetupProblem returns why the agent's streams or bucket are not set up, or "".
+func (n *Node) SetupProblem() string { return *n.setupProblem.Load() }
+
+// SetSetupProblem sets the result of [Node.SetupProblem].
+func (n *Node) SetSetupProblem(why string) { n.setupProblem.Store(&why) }

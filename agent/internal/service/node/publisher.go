@@ -1,0 +1,68 @@
+package node
+
+import (
+	"context"
+
+	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/internal/service/apierror"
+	"github.com/fairlead/fairlead/agent/metrics"
+	"github.com/fairlead/fairlead/agent/tracing"
+	"github.com/fairlead/fairlead/config"
+)
+
+// Publisher stores the jobs of this agent's apps and schedules, and reports each publish to the metrics and the tracer. It is safe for
+// several goroutines.
+type Publisher struct {
+	node    *Node
+	metrics *metrics.Metrics
+	tracer  *tracing.Tracer // nil without tracing
+}
+
+// NewPublisher returns a publisher for a node. tracer may be nil.
+func NewPublisher(n *Node, m *metrics.Metrics, tracer *tracing.Tracer) *Publisher {
+	return &Publisher{node: n, metrics: m, tracer: tracer}
+}
+
+func (pub *Publisher) Publish(ctx context.Context, queue string, p broker.Publication) (broker.Receipt, error) {
+	def, end := pub.begin(queue, &p)
+	return end(pub.node.Client.Publish(ctx, *def, p))
+}
+
+func (pub *Publisher) PublishAsync(queue string, p broker.Publication, done func(broker.Receipt, error)) {
+	def, end := pub.begin(queue, &p)
+	pub.node.Client.PublishUnder(def, p, func(r broker.Receipt, err error) { done(end(r, err)) })
+}
+
+// begin begins the span of a publish. end is to be called once, with what came of it, and returns what its publisher is told.
+func (pub *Publisher) begin(queue string, p *broker.Publication) (def *config.Queue, end func(broker.Receipt, error) (broker.Receipt, error)) {
+	if applied, ok := pub.node.Applied(queue); ok {
+		def = applied
+	} else {
+		followed, _ := pub.node.Definition(queue)
+		def = &followed
+	}
+	span := func(broker.Receipt, error) {}
+	if pub.tracer != nil {
+		traced := *p // so that only a traced one moves to the heap
+		span = pub.tracer.Publish(queue, &traced)
+		*p = traced
+	}
+	return def, func(r broker.Receipt, err error) (broker.Receipt, error) {
+		pub.AnnounceStored(queue, r, err)
+		err = apierror.Publish(queue, err)
+		span(r, err)
+		pub.metrics.Published(queue, r, err)
+		return r, err
+	}
+}
+
+// AnnounceStored tells the capsules of a new message before its publisher is answered: a pull that comes after the publish knows of it.
+func (pub *Publisher) AnnounceStored(queue string, r broker.Receipt, err error) {
+	if err != nil || r.Duplicate || r.Delayed != "" {
+		return
+	}
+	pub.node.Member(queue).Stored(r.Seq)
+	for _, c := range pub.node.Readers(queue) {
+		c.Stored(queue)
+	}
+}

@@ -1,0 +1,115 @@
+package node
+
+import (
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/jsonfield"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// maxOutputDepth bounds the nesting of a kept output, so that the records and answers that embed it stay readable.
+const maxOutputDepth = 1000
+
+// settler passes the results of deliveries to the leaders of their queues. It implements [delivery.Leaders].
+type settler struct{ node *Node }
+
+// settle sends settlements for messages of one queue to its leader.
+func (st settler) settle(messages []*broker.Message, list []queue.Settlement, done func([]api.Status)) {
+	s := st.node.Member(messages[0].Queue)
+	if s == nil {
+		done(slices.Repeat([]api.Status{api.StatusUnknown}, len(messages)))
+		return
+	}
+	for i, m := range messages {
+		how := &list[i]
+		how.Seq, how.Delivery, how.Fence = m.Seq, tokenOf(m), m.Fence()
+		if how.Output != "" {
+			st.boundOutput(m, how)
+		}
+	}
+	s.Post(func(m *leader.Member) { m.Settle(list, done) })
+}
+
+func tokenOf(m *broker.Message) journal.Delivery { return journal.Delivery{Boot: m.Boot, Take: m.Take} }
+
+// boundOutput drops an output that cannot be kept. The job is acked all the same.
+func (st settler) boundOutput(m *broker.Message, how *queue.Settlement) {
+	def, _ := st.node.Definition(m.Queue)
+	size, server := int64(len(how.Output)), st.node.Client.MaxPayload()
+	var why string
+	switch {
+	case def.History == nil:
+		why = "the queue keeps no history; set history to keep outputs"
+	case size > def.History.MaxOutput:
+		why = "it is larger than history.max_output"
+	case server > 0 && size > server/2: // it travels as base64, beside other settlements
+		why = "the output is larger than half of the NATS server's max_payload"
+	case jsonfield.Deeper([]byte(how.Output), maxOutputDepth):
+		why = "it is nested too deeply"
+	default:
+		return
+	}
+	how.Output, how.OutputDropped = "", def.History != nil
+	st.node.Counters.OutputsDropped.Add(m.Queue, "")
+	st.node.Throttled.Warn("a job's output was dropped: "+why, "queue", m.Queue, "seq", m.Seq, "bytes", size)
+}
+
+func (st settler) Finish(list []*broker.Message, how []queue.Settlement, done func([]api.Status)) {
+	st.settle(list, how, done)
+}
+
+func (st settler) Return(m *broker.Message, how queue.Settlement, done func(api.Status)) {
+	if !how.Said && (how.Result == queue.Lost || how.Result == queue.Unused || how.Result == queue.TimedOut) {
+		how.By = st.node.Client.Boot()
+	}
+	st.logReturn(m, &how)
+	st.settle([]*broker.Message{m}, []queue.Settlement{how}, func(answers []api.Status) {
+		if answers[0] == api.StatusOK && how.Result != queue.Reject {
+			st.node.Counters.Returned.Add(1)
+		}
+		done(answers[0])
+	})
+}
+
+// logReturn logs the ends of deliveries that an operator would ask about.
+func (st settler) logReturn(m *broker.Message, how *queue.Settlement) {
+	warn := func(sentence string, more ...any) {
+		st.node.Throttled.Warn(sentence, append([]any{"queue", m.Queue, "seq", m.Seq, "key", m.Key, "attempt", m.Attempt}, more...)...)
+	}
+	switch {
+	case how.Result == queue.TimedOut && how.Crashed:
+		warn("a job reached its timeout while its worker was blocked: the attempt is lost", "error", how.Reason)
+	case how.Result == queue.TimedOut:
+		warn("a job reached its timeout: the attempt has failed", "error", how.Reason)
+	case how.Crashed:
+		warn("a worker's session ended while it held a job: the attempt is lost")
+	case how.Stop == queue.WorkerStop:
+		warn("a worker stopped before it had finished a job: give workers a longer grace period at shutdown")
+	case how.WholeQueue:
+		warn("the queue is snoozed: no job starts until the delay is over", "delay", how.Delay.String())
+	case how.WholeKey:
+		warn("a tenant is snoozed: none of its jobs starts until the delay is over", "delay", how.Delay.String())
+	case how.Result == queue.Nack && m.Attempt == m.MaxAttempts && how.Delay > 0:
+		warn("a job asked for a later retry on its last attempt. No attempts are left, so it is not retried: use a snooze to wait without using an attempt")
+	case how.Result == queue.Nack && m.Attempt == m.MaxAttempts:
+		warn("a job failed its last attempt, and is not retried")
+	}
+}
+
+func (st settler) Adopt(m *broker.Message, done func(api.Status)) {
+	s := st.node.Member(m.Queue)
+	if s == nil {
+		done(api.StatusUnknown)
+		return
+	}
+	s.Post(func(member *leader.Member) { member.Adopt(m.Seq, tokenOf(m), done) })
+}
+
+func (st settler) Progress(m *broker.Message, progress api.JSON) {
+	p := leader.Progress{Seq: m.Seq, Delivery: tokenOf(m), Value: []byte(progress)}
+	st.node.Member(m.Queue).Post(func(member *leader.Member) { member.Report(p) })
+}

@@ -1,0 +1,45 @@
+package provision
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/singleflight"
+)
+
+// replicaWait bounds how long a status waits for the descriptions of streams.
+const replicaWait = time.Second
+
+// replicaRefresh lets concurrent requests for the status share one refresh, and limits how often they cause one.
+type replicaRefresh struct {
+	flight singleflight.Group
+	last   atomic.Pointer[time.Time]
+}
+
+// RefreshReplicas inspects the replicated queues that this agent does not lead, and therefore does not audit. It runs only when
+// somebody asks for the status, and at most once in an auditInterval, so an idle fleet sends nothing for it.
+func (r *Reconciler) RefreshReplicas() {
+	_, _, _ = r.refresh.flight.Do("", func() (any, error) {
+		if last := r.refresh.last.Load(); last != nil && time.Since(*last) < auditInterval || !r.node.Client.Connected() {
+			return nil, nil
+		}
+		r.refresh.last.Store(new(time.Now()))
+		ctx, cancel := context.WithTimeout(r.node.Life, replicaWait)
+		defer cancel()
+		var inspections errgroup.Group
+		inspections.SetLimit(auditsAtOnce)
+		for _, def := range r.node.Group.Definitions() {
+			if _, defined := r.node.Applied(def.Name); defined && def.Storage.Replicas > 1 && !r.node.Member(def.Name).Position().Leads {
+				inspections.Go(func() error {
+					if ctx.Err() == nil { // a failed inspection would discard what is known
+						r.Storage.Inspect(ctx, def.Name)
+					}
+					return nil
+				})
+			}
+		}
+		return nil, inspections.Wait()
+	})
+}

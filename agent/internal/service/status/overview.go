@@ -1,0 +1,49 @@
+package status
+
+import (
+	"context"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/service/apierror"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
+)
+
+func (rep *Reporter) Definitions() []config.Queue { return rep.node.Group.Definitions() }
+
+func (rep *Reporter) Pulse(name string) queue.Pulse { return rep.node.Member(name).Position().Pulse }
+
+func (rep *Reporter) FixedWeight(def config.Queue, key string) (float64, bool) {
+	w := rep.WeightOf(def, key, def.PlanOf(key, ""))
+	return w.Weight, w.From != api.WeightMessages
+}
+
+func (rep *Reporter) Oldest(ctx context.Context, queue, key string) (float64, error) {
+	def, _ := rep.node.Group.Definition(queue)
+	found, err := rep.node.Peek(ctx, def, leader.Peek{Max: 1, Key: &key})
+	if err != nil || len(found) == 0 {
+		return -1, err
+	}
+	return max(time.Since(found[0].EnqueuedAt), 0).Seconds(), nil
+}
+
+func (rep *Reporter) Latest(ctx context.Context, queue string, most int) ([]api.DeadLetter, error) {
+	list, err := rep.node.Client.Dead.Latest(ctx, queue, most)
+	return list, apierror.Broker(err)
+}
+
+// Overview implements socket.Agent. It has no dead letters: those are for operators, see the admin socket.
+func (rep *Reporter) Overview(ctx context.Context) (*api.Overview, error) {
+	last, err := rep.Overviews.Overview(ctx)
+	if err != nil {
+		return nil, &api.Error{Code: api.CodeBroker, Message: "the agent is stopping: " + err.Error()}
+	}
+	o := *last
+	o.Queues = append([]api.QueueOverview(nil), o.Queues...)
+	for i := range o.Queues {
+		o.Queues[i].Latest = []api.DeadLetter{}
+	}
+	return &o, nil
+}

@@ -1,0 +1,106 @@
+package status
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/controls"
+	"github.com/fairlead/fairlead/agent/internal/service/apierror"
+	"github.com/fairlead/fairlead/agent/internal/service/node"
+	"github.com/fairlead/fairlead/agent/internal/service/status/counts"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/config"
+)
+
+// Queues asks all leaders at once, so a queue that does not answer costs one timeout and hides no other queue.
+func (rep *Reporter) Queues(ctx context.Context) (*api.QueueList, error) {
+	defs := rep.node.Group.Definitions()
+	list := &api.QueueList{Queues: make([]api.QueueSummary, len(defs))}
+	var asking sync.WaitGroup
+	for i, def := range defs {
+		asking.Go(func() { list.Queues[i] = rep.summary(ctx, def) })
+	}
+	asking.Wait()
+	if c := rep.node.Client.Connection(); !c.Connected {
+		return nil, &api.Error{Code: api.CodeBroker, Message: node.WithCause("NATS cannot be reached", c.LastError)}
+	}
+	return list, ctx.Err()
+}
+
+// summary returns a queue's line of the list. If the queue cannot be counted, the line says why.
+func (rep *Reporter) summary(ctx context.Context, def config.Queue) api.QueueSummary {
+	s := api.QueueSummary{Name: def.Name, Levels: def.Levels, HeldBack: []api.HeldBack{}, Unknown: true}
+	asked := time.Now().UTC()
+	q, err := rep.queueStatus(ctx, def, 0)
+	if err == nil {
+		s = q.QueueSummary
+	}
+	_, s.Paused = rep.node.Controls.Get(controls.Pause(def.Name, nil))
+	s.Problems = rep.node.Problems.Of(def.Name)
+	if err != nil && len(s.Problems) == 0 {
+		s.Problems = []api.Problem{{Queue: def.Name, Reason: "no_answer", Message: err.Error(), Since: asked}}
+	}
+	return s
+}
+
+func (rep *Reporter) Queue(ctx context.Context, name string, keys int) (*api.QueueStatus, error) {
+	def, _ := rep.node.Definition(name)
+	q, err := rep.queueStatus(ctx, def, keys)
+	if err != nil {
+		return nil, apierror.Broker(err)
+	}
+	set := rep.node.Controls.Queue(name)
+	q.Definition, q.Limits, q.Paused, q.Controls = def, limits(def), set.Paused != nil, set
+	q.Problems = rep.node.Problems.Of(name)
+	q.Warnings = slices.Concat(node.ProblemWarnings(q.Problems), withoutEffect(def, set), rep.reconciler.SourceProblems(name), q.Warnings, rep.upgradeNotice(name))
+	rep.scheduler.DescribeSchedules(&def, q)
+	subscription, warnings := rep.emitter.SubscriptionStatus(&def)
+	q.Subscription, q.Warnings = subscription, append(q.Warnings, warnings...)
+	return q, nil
+}
+
+// limits shows the limits of a definition as numbers, under their names in the file.
+func limits(def config.Queue) map[string]any {
+	l := def.Limits
+	return map[string]any{
+		"max_messages": l.MaxMessages, "max_bytes": l.MaxBytes, "max_messages_per_key": l.MaxMessagesPerKey,
+		"max_payload": l.MaxPayload, "overflow": l.Overflow, "in_flight": l.InFlight, "rate": l.Rate.String(),
+		"max_delayed_per_key": l.MaxDelayedPerKey, "burst": l.Burst, "headroom": l.Headroom, "cost_rate": l.CostRate.String(),
+		"max_schedules_per_key": l.MaxSchedulesPerKey,
+	}
+}
+
+func (rep *Reporter) Peek(ctx context.Context, queue string, most int, priority *int, key *string) (*api.PeekList, error) {
+	def, _ := rep.node.Group.Definition(queue)
+	found, err := rep.node.Peek(ctx, def, leader.Peek{Max: most, Level: priority, Key: key, Sure: true})
+	return &api.PeekList{Messages: found}, apierror.Broker(err)
+}
+
+// queueStatus returns what a queue holds, as its leader knows it, with at most keys tenants.
+func (rep *Reporter) queueStatus(ctx context.Context, def config.Queue, keys int) (*api.QueueStatus, error) {
+	lasting := func(p api.Problem) bool { return time.Since(p.Since) > node.ProblemInterval }
+	if slices.ContainsFunc(rep.node.Problems.Of(def.Name), lasting) && rep.node.Member(def.Name).Position().Leader == "" {
+		return nil, rep.node.LeaderSilent(def.Name) // no ordinary failover: waiting would only hold up the other queues' numbers
+	}
+	answer, err := rep.node.AskLeader(ctx, def.Name, leader.Do{Numbers: &keys, Delayed: true})
+	if err != nil {
+		return nil, err
+	}
+	delayed, err := rep.node.DelayedCounts(ctx, def, answer.Delayed)
+	if err != nil {
+		return nil, err
+	}
+	q := counts.Status(def, answer.Numbers, delayed)
+	q.Leader, q.Advice = answer.Leader, counts.Advice(def, q)
+	for _, k := range answer.Numbers.Busiest {
+		q.Busiest = append(q.Busiest, rep.KeyStat(def, k))
+	}
+	for _, k := range answer.Numbers.Keys {
+		q.Keys = append(q.Keys, rep.KeyStat(def, k))
+	}
+	q.Dead, err = rep.node.Client.Dead.Count(ctx, def.Name)
+	return q, err
+}

@@ -1,0 +1,118 @@
+package status
+
+import (
+	"os"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/service/cron"
+	"github.com/fairlead/fairlead/agent/internal/service/events"
+	"github.com/fairlead/fairlead/agent/internal/service/node"
+	"github.com/fairlead/fairlead/agent/internal/service/provision"
+	"github.com/fairlead/fairlead/agent/overview"
+)
+
+// Parts are the services that a [Reporter] asks.
+type Parts struct {
+	Node       *node.Node
+	Reconciler *provision.Reconciler
+	Scheduler  *cron.Scheduler
+	Emitter    *events.Emitter
+	Version    string // of the agent
+}
+
+// Reporter describes an agent and its queues. It implements [overview.Source], and is safe for several goroutines.
+type Reporter struct {
+	// Ledger must observe the agent's deliveries. Overviews combines it with the queues' numbers.
+	Ledger    overview.Ledger
+	Overviews *overview.Watcher
+
+	node            *node.Node
+	reconciler      *provision.Reconciler
+	scheduler       *cron.Scheduler
+	emitter         *events.Emitter
+	version         string
+	addressWarnings []string // about default addresses that other processes have
+}
+
+// New returns a reporter. The caller must stop its Overviews.
+func New(p Parts) *Reporter {
+	rep := &Reporter{node: p.Node, reconciler: p.Reconciler, scheduler: p.Scheduler, emitter: p.Emitter, version: p.Version}
+	rep.Overviews = overview.NewWatcher(rep, &rep.Ledger)
+	return rep
+}
+
+// AddAddressWarning adds a permanent warning to the agent's status. Call it only before the agent serves.
+func (rep *Reporter) AddAddressWarning(warning string) {
+	rep.addressWarnings = append(rep.addressWarnings, warning)
+}
+
+func (rep *Reporter) Status() *api.AgentStatus {
+	rep.reconciler.RefreshReplicas()
+	return rep.KnownStatus()
+}
+
+// KnownStatus returns the status without asking a server.
+func (rep *Reporter) KnownStatus() *api.AgentStatus {
+	s := &api.AgentStatus{
+		Agent: rep.node.Settings().Agent.ID, Version: rep.version, State: rep.node.State(), PID: os.Getpid(), StartedAt: rep.node.Started.UTC(),
+		UptimeSeconds: time.Since(rep.node.Started).Seconds(),
+		Broker:        rep.node.Client.Connection(), Capsules: []api.CapsuleStatus{}, Peers: []api.Peer{}, Warnings: rep.warnings(),
+	}
+	s.Durability = rep.reconciler.Storage.Report(rep.node.Group.Definitions(), rep.node.Settings().NATS.Embedded)
+	s.Problems = rep.node.AllProblems()
+	s.Warnings = append(s.Warnings, node.ProblemWarnings(s.Problems)...)
+	rep.emitter.DescribeSubscriptions(s)
+	written := rep.node.Settings().Capsules
+	r := rep.node.Roster() // second, because it has all that the settings have
+	for _, cc := range slices.Concat(written, r.AdHoc()) {
+		st := r.Capsule(cc.Name).Status()
+		st.Queues = rep.capsuleQueues(cc, st)
+		if last := len(s.Capsules) - 1; last >= 0 && s.Capsules[last].Name == cc.Name { // another part of an ad hoc one
+			s.Capsules[last].Queues = append(s.Capsules[last].Queues, st.Queues...)
+			continue
+		}
+		s.Capsules = append(s.Capsules, st.CapsuleStatus)
+	}
+	for _, p := range rep.node.Group.Peers() {
+		if slices.ContainsFunc(p.Queues, func(queue string) bool { return rep.node.Member(queue) != nil }) {
+			s.Peers = append(s.Peers, api.Peer{
+				Agent: p.Agent, Capsule: p.Name, Queues: p.Queues, ConsumerPriority: p.ConsumerPriority, Demand: p.Demand,
+				AgeSeconds: p.Age.Seconds(),
+			})
+		}
+	}
+	return s
+}
+
+func (rep *Reporter) warnings() []string {
+	_, pending := rep.node.Client.Streams.Pending()
+	all := slices.Concat([]string{rep.node.SetupProblem()}, rep.addressWarnings, rep.node.Client.Missing(), []string{rep.node.Client.SubscriptionWarning(), rep.node.Client.OldServer()}, pending, rep.node.Group.Warnings())
+	all = append(all, rep.node.Client.Streams.Replicas.Warnings(rep.node.Group.Definitions())...)
+	for _, def := range rep.node.Group.Definitions() {
+		all = append(all, rep.reconciler.SourceProblems(def.Name)...)
+		if seat := rep.node.Member(def.Name); seat != nil {
+			all = append(all, seat.Position().Suggestion)
+		}
+		all = append(all, rep.upgradeNotice(def.Name)...)
+		all = append(all, rep.scheduler.Warnings(&def)...)
+	}
+	return slices.DeleteFunc(all, func(warning string) bool { return warning == "" })
+}
+
+// upgradeNotice returns a warning if a feature of a queue waits for older agents, its history cannot be written, or due jobs cannot enter it.
+func (rep *Reporter) upgradeNotice(queue string) (notices []string) {
+	s := rep.node.Member(queue)
+	if s == nil {
+		return nil
+	}
+	p := s.Position()
+	if p.Planless && rep.node.Controls.HasPlans(queue) {
+		notices = append(notices, "queue "+queue+": its leader is an older agent, and ignores assigned plans until you upgrade that agent")
+	}
+	if p.Notice != "" {
+		notices = append(notices, "queue "+queue+": "+p.Notice)
+	}
+	return notices
+}

@@ -1,0 +1,64 @@
+package agent
+
+import (
+	"context"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/capsule"
+	"github.com/fairlead/fairlead/agent/delivery"
+	"github.com/fairlead/fairlead/agent/internal/service/admin"
+	"github.com/fairlead/fairlead/agent/internal/service/cron"
+	"github.com/fairlead/fairlead/agent/internal/service/events"
+	"github.com/fairlead/fairlead/agent/internal/service/node"
+	"github.com/fairlead/fairlead/agent/internal/service/status"
+	"github.com/fairlead/fairlead/agent/overview"
+	"github.com/fairlead/fairlead/config"
+)
+
+// services combines the agent's services into the interfaces that the sockets and the dashboard need.
+//
+// The sockets ask only for queues and capsules of the configuration, which loses none while the agent runs, and for ad hoc capsules of
+// those queues.
+type services struct {
+	pulls
+	*node.Publisher
+	*cron.Scheduler
+	*events.Emitter
+	*status.Reporter
+	*admin.Service
+	lifecycle
+}
+
+// pulls is the part of [node.Node] that the sockets call.
+type pulls interface {
+	Definition(queue string) (config.Queue, bool)
+	Capsules() []config.Capsule
+	Pull(ctx context.Context, name string, r capsule.Request) ([]*broker.Message, delivery.Owner, error)
+}
+
+// lifecycle carries out the calls that concern the agent as a whole.
+type lifecycle struct{ agent *Agent }
+
+func (a *Agent) services() services {
+	return services{a.node, a.publisher, a.scheduler, a.emitter, a.reporter, a.admin, lifecycle{a}}
+}
+
+func (l lifecycle) Drain(ctx context.Context) error { return l.agent.Drain(ctx) }
+
+func (l lifecycle) DashboardLink() (*api.DashboardLink, error) {
+	if l.agent.servers.dashboard == nil {
+		return nil, &api.Error{Code: api.CodeNotFound, Message: "this agent has no dashboard: set listen.dashboard_http"}
+	}
+	return &api.DashboardLink{URL: l.agent.servers.dashboard.Link()}, nil
+}
+
+// metricsSource implements [metrics.Source].
+type metricsSource struct{ agent *Agent }
+
+// Status asks no server. Every agent is scraped all the time, and the leaders' metrics already cover the replicas.
+func (s metricsSource) Status() *api.AgentStatus    { return s.agent.reporter.KnownStatus() }
+func (s metricsSource) Ready() error                { return s.agent.Ready() }
+func (s metricsSource) Book() delivery.Stats        { return s.agent.node.Book.Stats() }
+func (s metricsSource) Definitions() []config.Queue { return s.agent.reporter.Definitions() }
+func (s metricsSource) Samples() []overview.Sample  { return s.agent.reporter.Overviews.Samples() }
