@@ -1,8 +1,6 @@
 package rights
 
 import (
-	"slices"
-
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/internal/member/backuphold"
 	"github.com/fairlead/fairlead/config"
@@ -46,14 +44,18 @@ func OfRestore(n names.Names, queues []config.Queue) []Permission {
 // forEachStream lists the permissions to find and describe the streams of some queues, and more rights to each. It includes the dead
 // letters, the history and the schedules of every queue, and the events, because those streams stay when their settings are turned off.
 func forEachStream(n names.Names, queues []config.Queue, more func(stream string) []Right) []Permission {
-	queues = slices.Clone(queues)
-	for i := range queues {
-		queues[i].DeadLetters.Enabled, queues[i].History = true, new(config.History)
-		queues[i].Limits.MaxSchedulesPerKey = 1
-		queues[i].Subscribe = []string{">"}
+	var all []Group
+	for _, q := range queues {
+		for _, kind := range Kinds() {
+			all = append(all, kind.Rights(n, q))
+		}
 	}
+	if len(queues) > 0 {
+		all = append(all, OfEvents(n))
+	}
+	all = append(all, OfBucket(n, false))
 	list := []Permission{{Subject: "$JS.API.STREAM.NAMES", For: "NATS: find the streams"}}
-	for _, group := range groups(n, queues) {
+	for _, group := range all {
 		for _, r := range append([]Right{Call("STREAM.INFO", group.Stream, "inspect the stream")}, more(group.Stream)...) {
 			list = append(list, r.permission(group.Owner))
 		}

@@ -9,19 +9,14 @@ import (
 // reading a delayed message of over three quarters of max_payload closes a leaf node's link.
 func BehindLeaf(n names.Names, queues []config.Queue) (list []Permission) {
 	for _, q := range queues {
-		delayed := n.DelayStream(q.Name)
-		all := []Right{
-			Call("DIRECT.GET", delayed, "read delayed jobs behind a leaf node"),
-			consumerCall("CREATE", delayed, "begin to read large delayed jobs behind a leaf node"),
-			consumerCall("DELETE", delayed, "stop reading large delayed jobs behind a leaf node"),
-			consumerCall("MSG.NEXT", delayed, "read large delayed jobs behind a leaf node"),
-		}
-		if q.DeadLetters.Enabled {
-			all = append(all, Call("DIRECT.GET", n.DeadStream(q.Name), "read dead letters behind a leaf node"))
-		}
-		all = append(all, schedulesBehindLeaf(n.ScheduleStream(q.Name))...)
-		for _, r := range all {
-			list = append(list, r.permission("queue "+q.Name))
+		for _, kind := range Kinds() {
+			behindLeaf := kinds[kind].behindLeaf
+			if behindLeaf == nil || !kind.NeededBy(q) && !kind.OnDemand() {
+				continue
+			}
+			for _, r := range behindLeaf(kind.Stream(n, q.Name)) {
+				list = append(list, r.permission("queue "+q.Name))
+			}
 		}
 	}
 	if config.AnySubscribes(queues) {
@@ -30,4 +25,17 @@ func BehindLeaf(n names.Names, queues []config.Queue) (list []Permission) {
 		}
 	}
 	return list
+}
+
+func delayedBehindLeaf(stream string) []Right {
+	return []Right{
+		Call("DIRECT.GET", stream, "read delayed jobs behind a leaf node"),
+		consumerCall("CREATE", stream, "begin to read large delayed jobs behind a leaf node"),
+		consumerCall("DELETE", stream, "stop reading large delayed jobs behind a leaf node"),
+		consumerCall("MSG.NEXT", stream, "read large delayed jobs behind a leaf node"),
+	}
+}
+
+func deadLettersBehindLeaf(stream string) []Right {
+	return []Right{Call("DIRECT.GET", stream, "read dead letters behind a leaf node")}
 }

@@ -25,7 +25,7 @@ func ForPayloads(n names.Names, queues []config.Queue) (list []Permission) {
 // them, so status counts there, and erasing a tenant purges there.
 func ForFormerDeadLetters(n names.Names, queues []config.Queue) (list []Permission) {
 	for _, q := range queues {
-		if stream, owner := n.DeadStream(q.Name), "dead letters of queue "+q.Name; !q.DeadLetters.Enabled {
+		if stream, owner := n.DeadStream(q.Name), "dead letters of queue "+q.Name; !KindDeadLetters.NeededBy(q) {
 			list = append(list, Call("STREAM.INFO", stream, "be counted").permission(owner), Call("STREAM.PURGE", stream, "be purged").permission(owner))
 		}
 	}

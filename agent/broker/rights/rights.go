@@ -178,15 +178,10 @@ func groups(n names.Names, queues []config.Queue) (list []Group) {
 	leased := false
 	for _, q := range queues {
 		leased = leased || q.SingleActiveConsumer
-		list = append(list, OfQueue(n, q), OfJournal(n, q), OfDelayed(n, q))
-		if q.DeadLetters.Enabled {
-			list = append(list, OfDeadLetters(n, q))
-		}
-		if q.History != nil {
-			list = append(list, OfHistory(n, q))
-		}
-		if q.Limits.MaxSchedulesPerKey > 0 {
-			list = append(list, OfSchedules(n, q))
+		for _, kind := range Kinds() {
+			if kind.NeededBy(q) {
+				list = append(list, kind.Rights(n, q))
+			}
 		}
 	}
 	if config.AnySubscribes(queues) {

@@ -27,7 +27,7 @@ func schedulesBehindLeaf(stream string) []Right {
 // adminSchedules returns the groups of the queues whose schedules only the admin socket can set.
 func adminSchedules(n names.Names, queues []config.Queue) (list []Group) {
 	for _, q := range queues {
-		if q.Limits.MaxSchedulesPerKey == 0 {
+		if !KindSchedules.NeededBy(q) {
 			list = append(list, OfSchedules(n, q))
 		}
 	}

@@ -83,21 +83,6 @@ func remedy(c jetstream.StreamConfig) string {
 	}
 }
 
-// plans lists the streams that a queue needs.
-func (s *Streams) plans(q config.Queue) []plan {
-	list := []plan{s.journal(q), s.queue(q), s.delayed(q)}
-	if q.DeadLetters.Enabled {
-		list = append(list, s.deadLetters(q))
-	}
-	if q.History != nil {
-		list = append(list, s.history(q))
-	}
-	if q.Limits.MaxSchedulesPerKey > 0 {
-		list = append(list, s.schedules(q))
-	}
-	return list
-}
-
 // lossless returns a configuration without the settings that drop data against the plan, and names them.
 func (p plan) lossless(c jetstream.StreamConfig) (jetstream.StreamConfig, string) {
 	want, _ := p.different(c)

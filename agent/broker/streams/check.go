@@ -35,21 +35,11 @@ func (s *Streams) Check(ctx context.Context, queues []config.Queue) []string {
 		return []string{problem}
 	}
 	var checks []func() []string
-	stream := func(group rights.Group, p plan) {
-		checks = append(checks, func() []string { problems, _ := s.checkStream(ctx, group, p); return problems })
-	}
 	for _, q := range queues {
-		checks = append(checks, func() []string { return s.checkQueue(ctx, q) })
-		if q.DeadLetters.Enabled {
-			stream(rights.OfDeadLetters(s.names, q), s.deadLetters(q))
-		}
-		stream(rights.OfDelayed(s.names, q), s.delayed(q))
-		stream(rights.OfJournal(s.names, q), s.journal(q))
-		if q.History != nil {
-			stream(rights.OfHistory(s.names, q), s.history(q))
-		}
-		if q.Limits.MaxSchedulesPerKey > 0 {
-			stream(rights.OfSchedules(s.names, q), s.schedules(q))
+		for _, kind := range checkOrder {
+			if kind.NeededBy(q) {
+				checks = append(checks, func() []string { return s.checkKind(ctx, q, kind) })
+			}
 		}
 	}
 	if s.usesEvents(queues) {
@@ -234,6 +224,15 @@ func unavailable(stream jetstream.Stream, err error) string {
 		return advice
 	}
 	return ""
+}
+
+// checkKind returns the problems of one of a queue's streams.
+func (s *Streams) checkKind(ctx context.Context, q config.Queue, kind rights.Kind) []string {
+	if kind == rights.KindJobs {
+		return s.checkQueue(ctx, q)
+	}
+	problems, _ := s.checkStream(ctx, kind.Rights(s.names, q), planners[kind](s, q))
+	return problems
 }
 
 func (s *Streams) checkQueue(ctx context.Context, q config.Queue) []string {

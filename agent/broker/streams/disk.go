@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/fairlead/fairlead/agent/broker/rights"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/config"
 )
@@ -62,11 +64,11 @@ func (s *Streams) auditDisk(ctx context.Context, q config.Queue, streams []jetst
 // writeError returns the error that has ended the writes to a stream, or "".
 func (s *Streams) writeError(ctx context.Context, q config.Queue, stream string) string {
 	verb, request := "STREAM.MSG.DELETE.", map[string]any{"seq": neverStored, "no_erase": true}
-	switch stream {
-	case s.names.History(q.Name):
-		return "" // agents may not delete there; the tracker reports a history that cannot be written
-	case s.names.Journal(q.Name): // it denies deletes. Either bound alone keeps the purge from removing a record
+	switch kind, _, _ := rights.KindOf(s.names, stream); {
+	case kind == rights.KindJournal: // it denies deletes. Either bound alone keeps the purge from removing a record
 		verb, request = "STREAM.PURGE.", map[string]any{"seq": 2, "filter": s.names.JournalSubject(q.Name) + ".none"}
+	case !slices.ContainsFunc(kind.Rights(s.names, q).List, func(r rights.Right) bool { return r.Subject == "$JS.API."+verb+stream }):
+		return "" // agents may not delete from this stream. For the history, the tracker reports failed writes
 	}
 	var refused *wire.APIError
 	if !errors.As(s.wire.API(ctx, wire.AnswerWait, verb+stream, request, &struct{}{}), &refused) {

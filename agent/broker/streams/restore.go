@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/fairlead/fairlead/agent/broker/rights"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -73,11 +74,8 @@ func (s *Streams) restoredPlans(cfg *config.Config) map[string]plan {
 	list := []plan{s.events()}
 	for _, q := range cfg.Queues {
 		bucket.Replicas = max(bucket.Replicas, q.Storage.Replicas)
-		list = append(append(list, s.plans(q)...), s.schedules(q), s.deadLetters(q))
-		if q.History == nil { // the stream stays when the setting is removed
-			list = append(list, plan{name: s.names.History(q.Name), size: size{q.Storage.HistoryBytes, historyBytes}, set: func(c *jetstream.StreamConfig) {
-				c.Replicas = max(q.Storage.Replicas, 1)
-			}})
+		for _, kind := range rights.Kinds() { // a stream stays when its setting is turned off
+			list = append(list, planners[kind](s, q))
 		}
 	}
 	plans := map[string]plan{}

@@ -58,14 +58,14 @@ func (s *Streams) SetUpSchedules(ctx context.Context, queues []config.Queue) err
 		switch p := s.schedules(q); {
 		case v.matches(p):
 			return nil
-		case q.Limits.MaxSchedulesPerKey > 0:
+		case rights.KindSchedules.NeededBy(q):
 			return s.EnsureSchedules(ctx, q)
 		case v.stream(p.name).missing && !create(q):
 			return nil
 		}
 		return s.offerSchedules(ctx, q, create(q))
 	}, func(q config.Queue, err error) {
-		if q.Limits.MaxSchedulesPerKey > 0 {
+		if rights.KindSchedules.NeededBy(q) {
 			errs = append(errs, err)
 		} else if err != nil {
 			s.log.Warn("the stream for schedules could not be set up; the queue works without it", "queue", q.Name, "error", err)

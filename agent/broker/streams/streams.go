@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
@@ -70,11 +69,6 @@ func (s *Streams) Ensure(ctx context.Context, q config.Queue) error {
 		}
 	}
 	return nil
-}
-
-// requiredPlans lists the streams of a queue without that of its schedules. The queue works without it; see EnsureSchedules.
-func (s *Streams) requiredPlans(q config.Queue) []plan {
-	return slices.DeleteFunc(s.plans(q), func(p plan) bool { return p.name == s.names.ScheduleStream(q.Name) })
 }
 
 // look returns an error unless the queue has its stream and its journal, and notes whether its stream is what the definition says.

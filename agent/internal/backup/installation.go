@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/broker/rights"
 	"github.com/fairlead/fairlead/agent/broker/streams"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/config"
@@ -51,6 +52,16 @@ const (
 	roleBucket
 )
 
+// kindRoles gives the role of each of a queue's streams. A kind that is not listed has roleOther.
+var kindRoles = map[rights.Kind]role{
+	rights.KindJobs:        roleQueue,
+	rights.KindJournal:     roleJournal,
+	rights.KindDelayed:     roleDelayed,
+	rights.KindDeadLetters: roleDead,
+	rights.KindHistory:     roleHistory,
+	rights.KindSchedules:   roleSchedules,
+}
+
 // Installation is everything that Fairlead keeps in NATS under one prefix. It runs one operation at a time.
 type Installation struct {
 	wire   *wire.Wire
@@ -86,14 +97,8 @@ func (in *Installation) bucketStream() string { return "KV_" + in.names.Bucket()
 
 // classify returns a stream's role, and its queue if it has one.
 func (in *Installation) classify(stream string) (role, string) {
-	n := in.names
-	for r, prefix := range map[role]string{ // order does not matter: no prefix begins another
-		roleJournal: n.Journal(""), roleDead: n.DeadStream(""), roleHistory: n.History(""), roleDelayed: n.DelayStream(""), roleQueue: n.Stream(""),
-		roleSchedules: n.ScheduleStream(""),
-	} {
-		if queue, ok := strings.CutPrefix(stream, prefix); ok {
-			return r, queue
-		}
+	if kind, queue, ok := rights.KindOf(in.names, stream); ok {
+		return kindRoles[kind], queue
 	}
 	if stream == in.bucketStream() {
 		return roleBucket, ""

@@ -1,0 +1,54 @@
+package streams
+
+import (
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/broker/rights"
+	"github.com/fairlead/fairlead/config"
+)
+
+// planners holds the function that returns the JetStream settings for each kind of stream. A restore also calls it for
+// queues that do not need the stream.
+var planners = map[rights.Kind]func(*Streams, config.Queue) plan{
+	rights.KindJobs:        (*Streams).queue,
+	rights.KindJournal:     (*Streams).journal,
+	rights.KindDelayed:     (*Streams).delayed,
+	rights.KindDeadLetters: (*Streams).deadLetters,
+	rights.KindHistory:     (*Streams).history,
+	rights.KindSchedules:   (*Streams).schedules,
+}
+
+var (
+	// setupOrder is the order in which a queue's streams are created and audited. The journal comes first, so that its
+	// first records are written before anything can fill the server's store.
+	setupOrder = kindsStartingWith(rights.KindJournal)
+	// checkOrder is the order in which [Streams.Check] reports the problems of a queue's streams.
+	checkOrder = kindsStartingWith(rights.KindJobs, rights.KindDeadLetters, rights.KindDelayed)
+)
+
+// kindsStartingWith returns the given kinds, followed by all other kinds in the order of [rights.Kinds].
+func kindsStartingWith(first ...rights.Kind) []rights.Kind {
+	rest := slices.DeleteFunc(rights.Kinds(), func(k rights.Kind) bool { return slices.Contains(first, k) })
+	return slices.Concat(first, rest)
+}
+
+// plans returns the plans of the streams that the definition q calls for, in the order of their creation.
+func (s *Streams) plans(q config.Queue) (list []plan) {
+	for _, kind := range setupOrder {
+		if kind.NeededBy(q) {
+			list = append(list, planners[kind](s, q))
+		}
+	}
+	return list
+}
+
+// requiredPlans is like plans, but omits the streams that are set up on demand, because the queue works without them.
+// See [Streams.EnsureSchedules].
+func (s *Streams) requiredPlans(q config.Queue) (list []plan) {
+	for _, kind := range setupOrder {
+		if kind.NeededBy(q) && !kind.OnDemand() {
+			list = append(list, planners[kind](s, q))
+		}
+	}
+	return list
+}
