@@ -9,7 +9,7 @@ import (
 // OfBackup lists all that "fairlead backup create" needs for these queues. None of it can change a job.
 func OfBackup(n names.Names, queues []config.Queue) []Permission {
 	hold := Permission{Subject: "$KV." + n.Bucket() + "." + backuphold.Prefix + "*", For: "bucket " + n.Bucket() + ": ask the agents to keep finished jobs for a moment"}
-	list := forEachStream(n, queues, func(stream string) []Right {
+	list := permissionsForAllStreams(n, queues, func(stream string) []Right {
 		return []Right{
 			Call("STREAM.MSG.GET", stream, "read single messages"),
 			Call("DIRECT.GET", stream, "read single messages behind a leaf node"),
@@ -23,7 +23,7 @@ func OfBackup(n names.Names, queues []config.Queue) []Permission {
 
 // OfRestore lists all that "fairlead backup restore" needs for these queues.
 func OfRestore(n names.Names, queues []config.Queue) []Permission {
-	list := forEachStream(n, queues, func(stream string) []Right {
+	list := permissionsForAllStreams(n, queues, func(stream string) []Right {
 		rights := []Right{
 			Call("STREAM.DELETE", stream, "delete the stream"),
 			Call("STREAM.RESTORE", stream, "restore the stream"),
@@ -41,9 +41,9 @@ func OfRestore(n names.Names, queues []config.Queue) []Permission {
 	return append([]Permission{{Subject: "$JS.API.INFO", For: "NATS: ask for the server's version"}}, list...)
 }
 
-// forEachStream lists the permissions to find and describe the streams of some queues, and more rights to each. It includes the dead
+// permissionsForAllStreams lists the permissions to find and describe the streams of some queues, and more rights to each. It includes the dead
 // letters, the history and the schedules of every queue, and the events, because those streams stay when their settings are turned off.
-func forEachStream(n names.Names, queues []config.Queue, more func(stream string) []Right) []Permission {
+func permissionsForAllStreams(n names.Names, queues []config.Queue, extraRights func(stream string) []Right) []Permission {
 	var all []Group
 	for _, q := range queues {
 		for _, kind := range Kinds() {
@@ -56,9 +56,9 @@ func forEachStream(n names.Names, queues []config.Queue, more func(stream string
 	all = append(all, OfBucket(n, false))
 	list := []Permission{{Subject: "$JS.API.STREAM.NAMES", For: "NATS: find the streams"}}
 	for _, group := range all {
-		for _, r := range append([]Right{Call("STREAM.INFO", group.Stream, "inspect the stream")}, more(group.Stream)...) {
+		for _, r := range append([]Right{Call("STREAM.INFO", group.Stream, "inspect the stream")}, extraRights(group.Stream)...) {
 			list = append(list, r.permission(group.Owner))
 		}
 	}
-	return append(list, inbox(n).permission("NATS"))
+	return append(list, inboxRight(n).permission("NATS"))
 }

@@ -12,8 +12,8 @@ func OfEvents(n names.Names) Group {
 	read := Call("STREAM.MSG.GET", stream, "be read")
 	read.Setup = true
 	return Group{Owner: "events", Stream: stream, List: append([]Right{
-		store(n.EventPrefix(), names.Unkeyed+"."+checkName, "be emitted"),
-	}, leading(
+		storeRight(n.EventPrefix(), names.Unkeyed+"."+probeName, "be emitted"),
+	}, leaderOnly(
 		read,
 		consumerCall("CREATE", stream, "be counted"),
 		consumerCall("DELETE", stream, "stop being counted"),
@@ -35,7 +35,7 @@ func ForEmittingSetup(n names.Names, c *config.Config) (list []Permission) {
 	if c.Events == nil || config.AnySubscribes(c.Queues) {
 		return nil
 	}
-	group := forSetup([]Group{OfEvents(n)})[0]
+	group := toSetupGroups([]Group{OfEvents(n)})[0]
 	for _, r := range group.List {
 		list = append(list, r.permission(group.Owner))
 	}
@@ -43,5 +43,5 @@ func ForEmittingSetup(n names.Names, c *config.Config) (list []Permission) {
 }
 
 func eventsBehindLeaf(stream string) []Right {
-	return leading(Call("DIRECT.GET", stream, "be read behind a leaf node"), consumerCall("MSG.NEXT", stream, "be read behind a leaf node when they are large"))
+	return leaderOnly(Call("DIRECT.GET", stream, "be read behind a leaf node"), consumerCall("MSG.NEXT", stream, "be read behind a leaf node when they are large"))
 }

@@ -42,7 +42,7 @@ func ForSources(queues []config.Queue) (list []Permission) {
 				continue
 			}
 			seen[s.Stream] = true
-			for _, r := range leading(Call("STREAM.INFO", s.Stream, "be inspected"), Call("STREAM.MSG.GET", s.Stream, "be checked for repeats")) {
+			for _, r := range leaderOnly(Call("STREAM.INFO", s.Stream, "be inspected"), Call("STREAM.MSG.GET", s.Stream, "be checked for repeats")) {
 				list = append(list, r.permission("source "+s.Stream))
 			}
 		}

@@ -36,13 +36,13 @@ type Permission struct {
 // OfAgent lists all that an agent with these queues needs when it runs without setting them up, and nothing else.
 func OfAgent(n names.Names, queues []config.Queue) []Permission {
 	list := []Permission{Info().permission("validate --connect")}
-	for _, group := range groups(n, queues) {
+	for _, group := range agentGroups(n, queues) {
 		list = append(list, Permission{Subject: "$JS.API.STREAM.INFO." + group.Stream, For: group.Owner + ": inspect the stream"})
 		for _, r := range group.List {
 			list = append(list, r.permission(group.Owner))
 		}
 	}
-	return append(list, Answers(n).permission("other agents"), inbox(n).permission("NATS"))
+	return append(list, Answers(n).permission("other agents"), inboxRight(n).permission("NATS"))
 }
 
 // Following returns the permissions of a list that an agent needs if it never leads a queue.
@@ -72,19 +72,19 @@ func OfSetup(n names.Names, queues []config.Queue) []Permission {
 			list = append(list, r.permission(group.Owner))
 		}
 	}
-	return append(list, inbox(n).permission("NATS"))
+	return append(list, inboxRight(n).permission("NATS"))
 }
 
 // SetupGroups lists the requests that setting up these queues sends, stream by stream, including the look at each stream.
 func SetupGroups(n names.Names, queues []config.Queue) []Group {
-	return forSetup(groups(n, queues))
+	return toSetupGroups(agentGroups(n, queues))
 }
 
-// forSetup replaces the rights of each group by those that setting its stream up needs.
-func forSetup(all []Group) []Group {
+// toSetupGroups replaces the rights of each group by those that setting its stream up needs.
+func toSetupGroups(all []Group) []Group {
 	for i, group := range all {
 		purge := Call("STREAM.PURGE", group.Stream, "create the stream without erasing what NATS has on disk")
-		purge.Body, purge.Safeguard = badPurge, true
+		purge.Body, purge.Safeguard = invalidPurgeBody, true
 		list := []Right{
 			Call("STREAM.INFO", group.Stream, "inspect the stream"),
 			Call("STREAM.CREATE", group.Stream, "create the stream"),

@@ -30,48 +30,50 @@ type Group struct {
 	List   []Right // without the right to inspect the stream
 }
 
-// checkName is the name that the check of rights asks for. No stream or bucket has it.
-const checkName = "fairlead-checks-access"
+// probeName is the name that the check of rights asks for. No stream or bucket has it.
+const probeName = "fairlead-checks-access"
 
-// refused is the body of a request that JetStream cannot read, and so answers without doing anything.
-const refused = "-"
+// invalidBody is the body of a request that JetStream cannot read, and so answers without doing anything.
+const invalidBody = "-"
 
-// elsewhere makes JetStream refuse a publish: no stream has this name.
-var elsewhere = nats.Header{"Nats-Expected-Stream": {checkName}}
+// wrongStreamHeader makes JetStream refuse a publish: no stream has this name.
+var wrongStreamHeader = nats.Header{"Nats-Expected-Stream": {probeName}}
 
-// badPurge is a purge that JetStream cannot read. What is no object at all it would take for a purge of everything.
-const badPurge = `{"keep":"fairlead checks access"}`
+// invalidPurgeBody is a purge that JetStream cannot read. What is no object at all it would take for a purge of everything.
+const invalidPurgeBody = `{"keep":"fairlead checks access"}`
 
 // Call is the right to one call of JetStream's API on a stream.
 func Call(verb, stream, may string) Right {
-	return Right{Subject: "$JS.API." + verb + "." + stream, May: may, Body: refused}
+	return Right{Subject: "$JS.API." + verb + "." + stream, May: may, Body: invalidBody}
 }
 
 // consumerCall is the right to a call about the consumers of a stream. JetStream answers about one that does not exist, or
 // nobody does; both show the right.
 func consumerCall(verb, stream, may string) Right {
-	r := Right{Subject: "$JS.API.CONSUMER." + verb + "." + stream + ".*", May: may, Body: refused}
+	r := Right{Subject: "$JS.API.CONSUMER." + verb + "." + stream + ".*", May: may, Body: invalidBody}
 	r.Silent = verb == "MSG.NEXT" // behind a leaf node nothing says that nobody is there
 	if verb == "CREATE" {
 		r.Subject = "$JS.API.CONSUMER.CREATE." + stream + ".>"
 	}
-	r.Try = "$JS.API.CONSUMER." + verb + "." + stream + "." + checkName
+	r.Try = "$JS.API.CONSUMER." + verb + "." + stream + "." + probeName
 	return r
 }
 
-// store is the right to store messages under a prefix.
-func store(prefix, try, may string) Right {
-	return Right{Subject: prefix + ">", May: may, Try: prefix + try, Header: elsewhere}
+// storeRight is the right to store messages under a prefix.
+func storeRight(prefix, probeSuffix, may string) Right {
+	return Right{Subject: prefix + ">", May: may, Try: prefix + probeSuffix, Header: wrongStreamHeader}
 }
 
-// hear is the right to listen.
-func hear(subject, may string) Right { return Right{Direction: Subscribe, Subject: subject, May: may} }
+// subscribeRight is the right to listen.
+func subscribeRight(subject, may string) Right {
+	return Right{Direction: Subscribe, Subject: subject, May: may}
+}
 
 // Tried is a subject under the right.
 func (r Right) Tried() string { return cmp.Or(r.Try, r.Subject) }
 
-// leading marks rights as those of leaders.
-func leading(list ...Right) []Right {
+// leaderOnly marks rights as those of leaders.
+func leaderOnly(list ...Right) []Right {
 	for i := range list {
 		list[i].Leading = true
 	}
@@ -81,40 +83,40 @@ func leading(list ...Right) []Right {
 // OfQueue are the rights of the stream of a queue itself, and of its leader: any agent may have to lead.
 func OfQueue(n names.Names, q config.Queue) Group {
 	stream := n.Stream(q.Name)
-	look := Call("STREAM.MSG.GET", stream, "inspect jobs")
-	look.Setup = len(q.Subscribe) > 0 // to find the newest event that was copied
+	getMessage := Call("STREAM.MSG.GET", stream, "inspect jobs")
+	getMessage.Setup = len(q.Subscribe) > 0 // to find the newest event that was copied
 	return Group{Owner: "queue " + q.Name, Stream: stream, List: append([]Right{
-		store(n.SubjectPrefix(q.Name), names.NoPriority+"."+names.Unkeyed, "publish"),
+		storeRight(n.SubjectPrefix(q.Name), names.NoPriority+"."+names.Unkeyed, "publish"),
 		{Subject: n.Lead(q.Name), May: "ask the queue's leader", Body: "{}", Silent: true}, // for nothing
-	}, leading(
+	}, leaderOnly(
 		Call("DIRECT.GET", stream, "read messages"),
-		look,
+		getMessage,
 		Call("STREAM.MSG.DELETE", stream, "remove finished jobs"),
-		Right{Subject: "$JS.API.STREAM.PURGE." + stream, May: "remove finished jobs in bulk", Body: badPurge},
+		Right{Subject: "$JS.API.STREAM.PURGE." + stream, May: "remove finished jobs in bulk", Body: invalidPurgeBody},
 		consumerCall("CREATE", stream, "begin to read many messages"),
 		consumerCall("DELETE", stream, "stop reading them"),
 		consumerCall("MSG.NEXT", stream, "read them"),
-		hear(n.Lead(q.Name), "receive requests to the queue's leader"),
-		hear(n.NewPrefix(q.Name)+">", "be notified of new jobs"),
+		subscribeRight(n.Lead(q.Name), "receive requests to the queue's leader"),
+		subscribeRight(n.NewPrefix(q.Name)+">", "be notified of new jobs"),
 	)...)}
 }
 
 // OfJournal are those of the journal of a queue.
 func OfJournal(n names.Names, q config.Queue) Group {
 	stream := n.Journal(q.Name)
-	return Group{Owner: "journal of queue " + q.Name, Stream: stream, List: leading(
-		Right{Subject: n.JournalSubject(q.Name), May: "be written", Header: elsewhere, Setup: true},
-		Right{Subject: "$JS.API.STREAM.MSG.GET." + stream, May: "be read", Body: refused, Setup: true},
-		Right{Subject: "$JS.API.STREAM.PURGE." + stream, May: "be trimmed", Body: badPurge},
+	return Group{Owner: "journal of queue " + q.Name, Stream: stream, List: leaderOnly(
+		Right{Subject: n.JournalSubject(q.Name), May: "be written", Header: wrongStreamHeader, Setup: true},
+		Right{Subject: "$JS.API.STREAM.MSG.GET." + stream, May: "be read", Body: invalidBody, Setup: true},
+		Right{Subject: "$JS.API.STREAM.PURGE." + stream, May: "be trimmed", Body: invalidPurgeBody},
 	)}
 }
 
 // OfDelayed are those of the stream of a queue's delayed messages.
 func OfDelayed(n names.Names, q config.Queue) Group {
 	stream := n.DelayStream(q.Name)
-	scheduled := names.Delayed{Class: names.NoPriority, Token: names.Unkeyed, Handle: checkName}
+	scheduled := names.Delayed{Class: names.NoPriority, Token: names.Unkeyed, Handle: probeName}
 	return Group{Owner: "queue " + q.Name, Stream: stream, List: []Right{
-		store(n.DelayPrefix(q.Name), scheduled.Subject(), "publish delayed jobs"),
+		storeRight(n.DelayPrefix(q.Name), scheduled.Subject(), "publish delayed jobs"),
 		Call("STREAM.MSG.GET", stream, "inspect delayed jobs"),
 		Call("STREAM.MSG.DELETE", stream, "move and cancel delayed jobs"),
 	}}
@@ -124,26 +126,26 @@ func OfDelayed(n names.Names, q config.Queue) Group {
 func OfDeadLetters(n names.Names, q config.Queue) Group {
 	stream := n.DeadStream(q.Name)
 	return Group{Owner: "dead letters of queue " + q.Name, Stream: stream, List: []Right{
-		store(n.DeadPrefix(q.Name), names.NoPriority+"."+names.Unkeyed+".0", "be stored"),
+		storeRight(n.DeadPrefix(q.Name), names.NoPriority+"."+names.Unkeyed+".0", "be stored"),
 		consumerCall("CREATE", stream, "be listed"),
 		consumerCall("DELETE", stream, "stop being listed"),
 		consumerCall("MSG.NEXT", stream, "be listed one by one"),
 		Call("STREAM.MSG.GET", stream, "be read"),
 		Call("STREAM.MSG.DELETE", stream, "be deleted"),
-		{Subject: "$JS.API.STREAM.PURGE." + stream, May: "be purged", Body: badPurge},
+		{Subject: "$JS.API.STREAM.PURGE." + stream, May: "be purged", Body: invalidPurgeBody},
 	}}
 }
 
 // OfHistory are those of the history of a queue. Only its leader uses the stream.
 func OfHistory(n names.Names, q config.Queue) Group {
 	stream := n.History(q.Name)
-	return Group{Owner: "history of queue " + q.Name, Stream: stream, List: leading(
-		Right{Subject: n.HistorySubject(q.Name), May: "be written", Header: elsewhere},
+	return Group{Owner: "history of queue " + q.Name, Stream: stream, List: leaderOnly(
+		Right{Subject: n.HistorySubject(q.Name), May: "be written", Header: wrongStreamHeader},
 		Call("STREAM.MSG.GET", stream, "be read"),
 		consumerCall("CREATE", stream, "be indexed"),
 		consumerCall("DELETE", stream, "stop being indexed"),
 		consumerCall("MSG.NEXT", stream, "be indexed batch by batch"),
-		Right{Subject: "$JS.API.STREAM.PURGE." + stream, May: "be trimmed", Body: badPurge},
+		Right{Subject: "$JS.API.STREAM.PURGE." + stream, May: "be trimmed", Body: invalidPurgeBody},
 	)}
 }
 
@@ -152,10 +154,10 @@ func OfBucket(n names.Names, leased bool) Group {
 	bucket := n.Bucket()
 	stream := "KV_" + bucket
 	r := Group{Owner: "bucket " + bucket, Stream: stream, List: []Right{
-		store("$KV."+bucket+".", "sync", "be written"),
+		storeRight("$KV."+bucket+".", "sync", "be written"),
 		consumerCall("CREATE", stream, "be watched"),
 		consumerCall("DELETE", stream, "stop being watched"),
-		{Subject: "$JS.FC." + stream + ".>", May: "be watched with flow control", Try: "$JS.FC." + stream + "." + checkName, Silent: true},
+		{Subject: "$JS.FC." + stream + ".>", May: "be watched with flow control", Try: "$JS.FC." + stream + "." + probeName, Silent: true},
 	}}
 	if leased {
 		r.List = append(r.List, Call("STREAM.MSG.GET", stream, "have its leases read"))
@@ -163,18 +165,20 @@ func OfBucket(n names.Names, leased bool) Group {
 	return r
 }
 
-func inbox(n names.Names) Right { return hear(n.InboxPrefix()+".>", "receive responses") }
+func inboxRight(n names.Names) Right {
+	return subscribeRight(n.InboxPrefix()+".>", "receive responses")
+}
 
 // Answers is the right to answer other agents, which a queue's leader needs.
 func Answers(n names.Names) Right {
-	return Right{Subject: n.InboxPrefix() + ".>", May: "be answered", Try: n.InboxPrefix() + "." + checkName, Silent: true, Leading: true}
+	return Right{Subject: n.InboxPrefix() + ".>", May: "be answered", Try: n.InboxPrefix() + "." + probeName, Silent: true, Leading: true}
 }
 
 // Info is the right to ask whether there is JetStream at all. Only the check of access needs it.
 func Info() Right { return Right{Subject: "$JS.API.INFO", May: "check that JetStream is enabled"} }
 
-// groups lists the requests of agents with these queues, stream by stream.
-func groups(n names.Names, queues []config.Queue) (list []Group) {
+// agentGroups lists the requests of agents with these queues, stream by stream.
+func agentGroups(n names.Names, queues []config.Queue) (list []Group) {
 	leased := false
 	for _, q := range queues {
 		leased = leased || q.SingleActiveConsumer

@@ -20,7 +20,7 @@ var queues = []config.Queue{
 func TestEachTryIsOfItsRight(t *testing.T) {
 	n := names.New("fl", "fairlead")
 	tries := 0
-	for _, g := range groups(n, queues) {
+	for _, g := range agentGroups(n, queues) {
 		for _, r := range g.List {
 			tries++
 			if !config.SubjectsMeet(r.Subject, r.Tried()) {

@@ -9,11 +9,11 @@ import (
 func OfSchedules(n names.Names, q config.Queue) Group {
 	stream := n.ScheduleStream(q.Name)
 	return Group{Owner: "schedules of queue " + q.Name, Stream: stream, List: append([]Right{
-		store(n.SchedulePrefix(q.Name), names.Unkeyed+"."+checkName, "be stored"),
+		storeRight(n.SchedulePrefix(q.Name), names.Unkeyed+"."+probeName, "be stored"),
 		Call("STREAM.MSG.GET", stream, "be read"),
 		Call("STREAM.MSG.DELETE", stream, "be deleted"),
-		{Subject: "$JS.API.STREAM.PURGE." + stream, May: "be erased", Body: badPurge},
-	}, leading(
+		{Subject: "$JS.API.STREAM.PURGE." + stream, May: "be erased", Body: invalidPurgeBody},
+	}, leaderOnly(
 		consumerCall("CREATE", stream, "be indexed"),
 		consumerCall("DELETE", stream, "stop being indexed"),
 		consumerCall("MSG.NEXT", stream, "be indexed page by page"),
@@ -24,8 +24,8 @@ func schedulesBehindLeaf(stream string) []Right {
 	return []Right{Call("DIRECT.GET", stream, "read schedules behind a leaf node")}
 }
 
-// adminSchedules returns the groups of the queues whose schedules only the admin socket can set.
-func adminSchedules(n names.Names, queues []config.Queue) (list []Group) {
+// adminScheduleGroups returns the groups of the queues whose schedules only the admin socket can set.
+func adminScheduleGroups(n names.Names, queues []config.Queue) (list []Group) {
 	for _, q := range queues {
 		if !KindSchedules.NeededBy(q) {
 			list = append(list, OfSchedules(n, q))
@@ -36,7 +36,7 @@ func adminSchedules(n names.Names, queues []config.Queue) (list []Group) {
 
 // ForSchedules lists what an agent uses in addition when an operator sets schedules for a queue without limits.max_schedules_per_key.
 func ForSchedules(n names.Names, queues []config.Queue) (list []Permission) {
-	for _, group := range adminSchedules(n, queues) {
+	for _, group := range adminScheduleGroups(n, queues) {
 		list = append(list, Call("STREAM.INFO", group.Stream, "inspect the stream").permission(group.Owner))
 		for _, r := range group.List {
 			list = append(list, r.permission(group.Owner))
@@ -47,7 +47,7 @@ func ForSchedules(n names.Names, queues []config.Queue) (list []Permission) {
 
 // ForScheduleSetup lists what setting up uses in addition to create the streams of those schedules.
 func ForScheduleSetup(n names.Names, queues []config.Queue) (list []Permission) {
-	for _, group := range forSetup(adminSchedules(n, queues)) {
+	for _, group := range toSetupGroups(adminScheduleGroups(n, queues)) {
 		for _, r := range group.List {
 			list = append(list, r.permission(group.Owner))
 		}

@@ -13,7 +13,7 @@ import (
 // account is the NATS account's limits and their use.
 type account struct{ jetstream.AccountInfo }
 
-func (s *Streams) account(ctx context.Context) (a account, err error) {
+func (s *Streams) fetchAccount(ctx context.Context) (a account, err error) {
 	err = s.wire.API(ctx, wire.AnswerWait, "INFO", struct{}{}, &a.AccountInfo)
 	return a, err
 }
@@ -21,7 +21,7 @@ func (s *Streams) account(ctx context.Context) (a account, err error) {
 // release changes the account's use to what it is once a stream is deleted.
 // NATS reports a stream's reservation once, and its use for each replica.
 func (a *account) release(old Replaced) {
-	left := a.allowance(old.StreamConfig)
+	left := a.allowanceFor(old.StreamConfig)
 	reserved, used := &left.ReservedStore, &left.Store
 	if old.Storage == jetstream.MemoryStorage {
 		reserved, used = &left.ReservedMemory, &left.Memory
@@ -32,7 +32,7 @@ func (a *account) release(old Replaced) {
 	switch {
 	case left.tier == "":
 		a.Tier = left.Tier
-	case left.allowed:
+	case left.tierExists:
 		a.Tiers[left.tier] = left.Tier
 	}
 }
@@ -40,26 +40,26 @@ func (a *account) release(old Replaced) {
 // allowance is what an account has left for streams of one storage type and number of replicas.
 type allowance struct {
 	jetstream.Tier
-	tier      string // "" unless the account has limits for each number of replicas
-	allowed   bool   // the account has that tier
-	free      int64  // bytes that no stream has reserved; MaxInt64 without a limit
-	unused    int64  // bytes that no message takes, in streams with or without a size; likewise
-	perStream int64  // MaxInt64 without a limit
-	copies    int64  // how often a stream's bytes count
+	tier       string // "" unless the account has limits for each number of replicas
+	tierExists bool   // the account has that tier
+	unreserved int64  // bytes that no stream has reserved; MaxInt64 without a limit
+	unused     int64  // bytes that no message takes, in streams with or without a size; likewise
+	perStream  int64  // MaxInt64 without a limit
+	copies     int64  // how often a stream's bytes count
 }
 
-func (a account) allowance(c jetstream.StreamConfig) allowance {
-	left := allowance{Tier: a.Tier, allowed: true, copies: int64(max(c.Replicas, 1)), free: math.MaxInt64, unused: math.MaxInt64, perStream: math.MaxInt64}
+func (a account) allowanceFor(c jetstream.StreamConfig) allowance {
+	left := allowance{Tier: a.Tier, tierExists: true, copies: int64(max(c.Replicas, 1)), unreserved: math.MaxInt64, unused: math.MaxInt64, perStream: math.MaxInt64}
 	if len(a.Tiers) > 0 {
 		left.tier, left.copies = "R"+strconv.Itoa(max(c.Replicas, 1)), 1
-		left.Tier, left.allowed = a.Tiers[left.tier]
+		left.Tier, left.tierExists = a.Tiers[left.tier]
 	}
 	limit, reserved, used, perStream := left.Limits.MaxStore, left.ReservedStore, left.Store, left.Limits.StoreMaxStreamBytes
 	if c.Storage == jetstream.MemoryStorage {
 		limit, reserved, used, perStream = left.Limits.MaxMemory, left.ReservedMemory, left.Memory, left.Limits.MemoryMaxStreamBytes
 	}
 	if limit >= 0 {
-		left.free = max(limit-int64(reserved), 0)
+		left.unreserved = max(limit-int64(reserved), 0)
 		left.unused = max(limit-int64(used)*left.copies/int64(max(c.Replicas, 1)), 0) // a tier's limit is for one replica
 	}
 	if perStream > 0 {

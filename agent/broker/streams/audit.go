@@ -25,9 +25,9 @@ func (s *Streams) Audit(ctx context.Context, q config.Queue) []string {
 
 // AuditBucket is Audit for the coordination bucket. It also makes room for a fleet that nears the default limit of consumers.
 func (s *Streams) AuditBucket(ctx context.Context, c config.Coordination) []string {
-	p := s.bucket(c)
+	p := s.bucketPlan(c)
 	if !s.Fixed {
-		s.admitFleet(ctx, p.name, crowdedConsumers)
+		s.raiseConsumerLimit(ctx, p.name, manyConsumers)
 	}
 	problems, _ := s.audit(ctx, allQueues, []plan{p})
 	return problems
@@ -43,17 +43,17 @@ func (s *Streams) audit(ctx context.Context, queue string, plans []plan) (proble
 		s.Replicas.Observe(queue, stream.CachedInfo())
 		have := stream.CachedInfo().Config
 		found = append(found, have)
-		if want := p.fresh().Replicas; have.Replicas < want {
+		if want := p.newConfig().Replicas; have.Replicas < want {
 			problems = append(problems, fmt.Sprintf("stream %s has only %d of %d replicas: run fairlead setup", p.name, have.Replicas, want))
 		}
-		safe, lossy := p.lossless(have)
+		safe, lossy := p.withoutLossySettings(have)
 		if lossy == "" {
 			continue
 		}
 		problem := fmt.Sprintf("stream %s has %s, which makes JetStream drop accepted data", p.name, lossy)
 		if s.Fixed {
-			problems = append(problems, problem+": "+remedy(have))
-		} else if _, err := withinAccount(s.wire.UpdateStream)(ctx, safe); err != nil {
+			problems = append(problems, problem+": "+repairAdvice(have))
+		} else if _, err := withConsumerLimitFallback(s.wire.UpdateStream)(ctx, safe); err != nil {
 			problems = append(problems, fmt.Sprintf("%s, and the stream cannot be changed: %v", problem, err))
 		} else {
 			s.log.Warn("took back a stream setting that drops accepted data; use the queue's ttl and limits instead", "stream", p.name, "setting", lossy)
@@ -70,9 +70,9 @@ func (s *Streams) audit(ctx context.Context, queue string, plans []plan) (proble
 	return problems, found
 }
 
-// remedy says how an operator takes back a setting that drops data. Setup leaves a stream with another retention alone, because it may
+// repairAdvice says how an operator takes back a setting that drops data. Setup leaves a stream with another retention alone, because it may
 // be somebody else's.
-func remedy(c jetstream.StreamConfig) string {
+func repairAdvice(c jetstream.StreamConfig) string {
 	switch c.Retention {
 	case jetstream.InterestPolicy:
 		return "run nats stream edit " + c.Name + " --retention limits"
@@ -83,9 +83,9 @@ func remedy(c jetstream.StreamConfig) string {
 	}
 }
 
-// lossless returns a configuration without the settings that drop data against the plan, and names them.
-func (p plan) lossless(c jetstream.StreamConfig) (jetstream.StreamConfig, string) {
-	want, _ := p.different(c)
+// withoutLossySettings returns a configuration without the settings that drop data against the plan, and names them.
+func (p plan) withoutLossySettings(c jetstream.StreamConfig) (jetstream.StreamConfig, string) {
+	want, _ := p.desiredConfig(c)
 	var lossy []string
 	if c.Retention != jetstream.LimitsPolicy {
 		lossy = append(lossy, "retention: "+strings.ToLower(c.Retention.String()))

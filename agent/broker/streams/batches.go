@@ -24,11 +24,11 @@ import (
 // None of this applies to new streams without sizes or sources, in an account without such limits. Those are created in batches.
 
 const (
-	// largestBatch bounds the queues that are created together. A server has at most 16 workers for its JetStream API.
-	largestBatch = 16
-	// batchTime is how long a batch should take. The server may create one stream at a time, so that a request waits for the whole
+	// maxBatchSize bounds the queues that are created together. A server has at most 16 workers for its JetStream API.
+	maxBatchSize = 16
+	// targetBatchTime is how long a batch should take. The server may create one stream at a time, so that a request waits for the whole
 	// batch. That must stay well within the shortest timeout.
-	batchTime = wire.AnswerWait / 2
+	targetBatchTime = wire.AnswerWait / 2
 )
 
 // Each calls setUp for each queue, and then report with its result. It calls report in the order of the queues, on the caller's
@@ -37,31 +37,31 @@ func (v *Survey) Each(ctx context.Context, queues []config.Queue, setUp func(con
 	independent := func(q config.Queue) bool {
 		return !v.s.Fixed && len(q.Sources) == 0 && len(q.Subscribe) == 0 && v.newAndUnsized(v.s.requiredPlans(q)...)
 	}
-	v.s.inBatches(ctx, queues, independent, setUp, report)
+	v.s.setUpInBatches(ctx, queues, independent, setUp, report)
 }
 
 // newAndUnsized reports whether all of some streams are missing, and will reserve no bytes.
 func (v *Survey) newAndUnsized(plans ...plan) bool {
-	return !slices.ContainsFunc(plans, func(p plan) bool { return p.size.configured > 0 || !v.stream(p.name).missing })
+	return !slices.ContainsFunc(plans, func(p plan) bool { return p.size.configured > 0 || !v.awaitResult(p.name).missing })
 }
 
-// inBatches calls setUp concurrently for neighbouring independent queues, and alone for any other. The first batch has one queue, and
+// setUpInBatches calls setUp concurrently for neighbouring independent queues, and alone for any other. The first batch has one queue, and
 // the time of each batch decides the size of the next. A failure starts again with one queue.
-func (s *Streams) inBatches(ctx context.Context, queues []config.Queue, independent func(config.Queue) bool, setUp func(config.Queue) error, report func(config.Queue, error)) {
+func (s *Streams) setUpInBatches(ctx context.Context, queues []config.Queue, independent func(config.Queue) bool, setUp func(config.Queue) error, report func(config.Queue, error)) {
 	limits := sync.OnceValues(func() (account, error) {
 		defer s.wire.Optional(rights.Publish, "$JS.API.INFO")()
-		return s.account(ctx)
+		return s.fetchAccount(ctx)
 	})
-	joins := func(q config.Queue) bool {
+	canBatch := func(q config.Queue) bool {
 		if !independent(q) {
 			return false
 		}
 		a, err := limits()
-		return err == nil && a.allowance(s.queue(q).fresh()).unlimited()
+		return err == nil && a.allowanceFor(s.queuePlan(q).newConfig()).isUnlimited()
 	}
-	for most := 1; len(queues) > 0; {
+	for batchSize := 1; len(queues) > 0; {
 		n := 1
-		for n < min(most, len(queues)) && joins(queues[n-1]) && joins(queues[n]) {
+		for n < min(batchSize, len(queues)) && canBatch(queues[n-1]) && canBatch(queues[n]) {
 			n++
 		}
 		measured := independent(queues[0]) // other queues may need no write, so their time says nothing about the disk
@@ -74,9 +74,9 @@ func (s *Streams) inBatches(ctx context.Context, queues []config.Queue, independ
 			})
 		}
 		if batch.Wait() != nil {
-			most = 1
+			batchSize = 1
 		} else if measured {
-			most = nextBatch(n, time.Since(began))
+			batchSize = nextBatchSize(n, time.Since(began))
 		}
 		for i, q := range queues[:n] {
 			report(q, errs[i])
@@ -85,11 +85,13 @@ func (s *Streams) inBatches(ctx context.Context, queues []config.Queue, independ
 	}
 }
 
-// nextBatch returns how many queues fit into batchTime, if n queues took some time and none of their work overlapped.
-func nextBatch(n int, took time.Duration) int {
-	fitting := time.Duration(n) * batchTime / max(took, 1)
-	return int(min(max(fitting, 1), largestBatch))
+// nextBatchSize returns how many queues fit into targetBatchTime, if n queues took some time and none of their work overlapped.
+func nextBatchSize(n int, took time.Duration) int {
+	fitting := time.Duration(n) * targetBatchTime / max(took, 1)
+	return int(min(max(fitting, 1), maxBatchSize))
 }
 
-// unlimited reports whether the account limits neither the number of these streams nor their bytes.
-func (a allowance) unlimited() bool { return a.allowed && !a.rationed() && a.free == math.MaxInt64 }
+// isUnlimited reports whether the account limits neither the number of these streams nor their bytes.
+func (a allowance) isUnlimited() bool {
+	return a.tierExists && !a.limitsStreams() && a.unreserved == math.MaxInt64
+}

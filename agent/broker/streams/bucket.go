@@ -11,26 +11,26 @@ import (
 
 // EnsureBucket makes the coordination bucket, or brings it to the settings.
 func (s *Streams) EnsureBucket(ctx context.Context, c config.Coordination) error {
-	p := s.bucket(c)
+	p := s.bucketPlan(c)
 	if err := s.ensure(ctx, p); err != nil {
 		return err
 	}
-	if capsConsumers(s.wire.NC.ConnectedServerVersion()) {
-		s.admitFleet(ctx, p.name, 0)
+	if hasDefaultConsumerLimit(s.wire.NC.ConnectedServerVersion()) {
+		s.raiseConsumerLimit(ctx, p.name, 0)
 	} else { // behind a leaf node, JetStream may be newer than the connected server
-		s.admitFleet(ctx, p.name, crowdedConsumers)
+		s.raiseConsumerLimit(ctx, p.name, manyConsumers)
 	}
 	return nil
 }
 
-// bucket is the stream of the coordination bucket. Agents with other queues share it, so its replicas are only ever raised.
-func (s *Streams) bucket(settings config.Coordination) plan {
-	return plan{name: "KV_" + s.names.Bucket(), size: size{settings.MaxBytes, bucketBytes}, set: func(c *jetstream.StreamConfig) {
+// bucketPlan is the stream of the coordination bucket. Agents with other queues share it, so its replicas are only ever raised.
+func (s *Streams) bucketPlan(settings config.Coordination) plan {
+	return plan{name: "KV_" + s.names.Bucket(), size: size{settings.MaxBytes, bucketBytes}, configure: func(c *jetstream.StreamConfig) {
 		if len(c.Subjects) == 0 { // it is new
 			c.Description, c.Subjects = "Fairlead coordination", []string{"$KV." + s.names.Bucket() + ".>"}
 			c.MaxMsgsPerSubject, c.AllowRollup = 1, true
-			if capsConsumers(s.wire.NC.ConnectedServerVersion()) {
-				c.MaxConsumers = fleetConsumers
+			if hasDefaultConsumerLimit(s.wire.NC.ConnectedServerVersion()) {
+				c.MaxConsumers = bucketMaxConsumers
 			}
 		}
 		c.Replicas = max(c.Replicas, settings.Replicas, 1)

@@ -25,8 +25,8 @@ import (
 // another stream. Everything is tried at the same time.
 func (s *Streams) Check(ctx context.Context, queues []config.Queue) []string {
 	// Without these two there is no answer to anything else.
-	if err := s.trySubscribe(ctx, s.wire.NC.NewInbox()+".*"); err != nil {
-		return []string{"the agent cannot receive responses from NATS: " + s.why(s.names.InboxPrefix()+".>", err)}
+	if err := s.probeSubscribe(ctx, s.wire.NC.NewInbox()+".*"); err != nil {
+		return []string{"the agent cannot receive responses from NATS: " + s.explainError(s.names.InboxPrefix()+".>", err)}
 	}
 	if problem := s.checkJetStream(ctx); problem != "" {
 		return []string{problem}
@@ -46,7 +46,7 @@ func (s *Streams) Check(ctx context.Context, queues []config.Queue) []string {
 		checks = append(checks, func() []string { return s.checkEvents(ctx, queues) })
 	}
 	checks = append(checks, func() []string { return s.checkBucket(ctx, queues) },
-		func() []string { return s.tries(ctx, "other agents", []rights.Right{rights.Answers(s.names)}) })
+		func() []string { return s.checkRights(ctx, "other agents", []rights.Right{rights.Answers(s.names)}) })
 
 	found := make([][]string, len(checks))
 	var wg sync.WaitGroup
@@ -74,22 +74,22 @@ func (s *Streams) checkFit(ctx context.Context, queues []config.Queue) []string 
 	if err := s.CheckDomains(ctx, queues); err != nil {
 		return strings.Split(err.Error(), "\n")
 	}
-	plans := []plan{s.bucket(s.Coordination)}
+	plans := []plan{s.bucketPlan(s.Coordination)}
 	for _, q := range queues {
 		plans = append(plans, s.plans(q)...)
 	}
 	if s.usesEvents(queues) {
-		plans = append(plans, s.events())
+		plans = append(plans, s.eventPlan())
 	}
-	if problems := s.forecast(ctx, plans); len(problems) > 0 {
+	if problems := s.predictSetupProblems(ctx, plans); len(problems) > 0 {
 		return problems
 	}
 	return nil
 }
 
 func (s *Streams) checkJetStream(ctx context.Context) string {
-	if err := s.tryRight(ctx, rights.Info()); err != nil {
-		return "JetStream did not answer: " + s.why("$JS.API.INFO", err)
+	if err := s.probeRight(ctx, rights.Info()); err != nil {
+		return "JetStream did not answer: " + s.explainError("$JS.API.INFO", err)
 	}
 	err := s.wire.API(ctx, wire.AnswerWait, "INFO", struct{}{}, &struct{}{})
 	refused := new(wire.APIError)
@@ -99,13 +99,13 @@ func (s *Streams) checkJetStream(ctx context.Context) string {
 	case errors.As(err, &refused):
 		return "JetStream cannot be used by this account: " + refused.Description
 	case err != nil:
-		return "JetStream did not answer: " + s.why("$JS.API.INFO", err)
+		return "JetStream did not answer: " + s.explainError("$JS.API.INFO", err)
 	}
 	return ""
 }
 
-// why explains an error; when the server has named a missing right, in its words.
-func (s *Streams) why(subject string, err error) string {
+// explainError explains an error; when the server has named a missing right, in its words.
+func (s *Streams) explainError(subject string, err error) string {
 	if refused := new(wire.NotPermittedError); errors.As(err, &refused) {
 		return refused.Sentence()
 	}
@@ -115,8 +115,8 @@ func (s *Streams) why(subject string, err error) string {
 	return err.Error()
 }
 
-// tries finds out at once which of several rights this identity lacks, and describes them.
-func (s *Streams) tries(ctx context.Context, owner string, list []rights.Right) []string {
+// checkRights finds out at once which of several rights this identity lacks, and describes them.
+func (s *Streams) checkRights(ctx context.Context, owner string, list []rights.Right) []string {
 	ctx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
 	defer cancel()
 	found := make([]string, len(list))
@@ -126,11 +126,11 @@ func (s *Streams) tries(ctx context.Context, owner string, list []rights.Right) 
 			continue
 		}
 		wg.Go(func() {
-			if err := s.tryRight(ctx, r); err != nil {
+			if err := s.probeRight(ctx, r); err != nil {
 				if refused := new(wire.NotPermittedError); errors.As(err, &refused) {
 					refused.Missing = rights.Permission{Direction: r.Direction, Subject: r.Subject, Setup: refused.Missing.Setup} // the rest is said before it
 				}
-				found[i] = fmt.Sprintf("%s: may not %s: %s", owner, r.May, s.why(r.Subject, err))
+				found[i] = fmt.Sprintf("%s: may not %s: %s", owner, r.May, s.explainError(r.Subject, err))
 			}
 		})
 	}
@@ -138,17 +138,17 @@ func (s *Streams) tries(ctx context.Context, owner string, list []rights.Right) 
 	return slices.DeleteFunc(found, func(p string) bool { return p == "" })
 }
 
-// tryRight sends a request that needs a right and changes nothing. It returns an error if this identity lacks the right.
-func (s *Streams) tryRight(ctx context.Context, r rights.Right) error {
+// probeRight sends a request that needs a right and changes nothing. It returns an error if this identity lacks the right.
+func (s *Streams) probeRight(ctx context.Context, r rights.Right) error {
 	if r.Direction == rights.Subscribe {
-		return s.trySubscribe(ctx, r.Tried())
+		return s.probeSubscribe(ctx, r.Tried())
 	}
 	m := &nats.Msg{Subject: r.Tried(), Header: r.Header, Data: []byte(r.Body)}
 	if r.Silent {
 		if err := s.wire.NC.PublishMsg(m); err != nil {
 			return err
 		}
-		return s.whetherDenied(ctx, rights.Publish, m.Subject)
+		return s.awaitDenial(ctx, rights.Publish, m.Subject)
 	}
 	_, err := wire.Permitted(ctx, s.wire, m.Subject, func(ctx context.Context) (*nats.Msg, error) { return s.wire.NC.RequestMsgWithContext(ctx, m) })
 	if errors.Is(err, nats.ErrNoResponders) {
@@ -157,19 +157,19 @@ func (s *Streams) tryRight(ctx context.Context, r rights.Right) error {
 	return err
 }
 
-// trySubscribe subscribes for a moment.
-func (s *Streams) trySubscribe(ctx context.Context, subject string) error {
+// probeSubscribe subscribes for a moment.
+func (s *Streams) probeSubscribe(ctx context.Context, subject string) error {
 	sub, err := s.wire.NC.SubscribeSync(subject)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = sub.Unsubscribe() }()
-	return s.whetherDenied(ctx, rights.Subscribe, subject)
+	return s.awaitDenial(ctx, rights.Subscribe, subject)
 }
 
-// whetherDenied waits until the server has refused the use of a subject, if it does. It refuses before it answers the flush
+// awaitDenial waits until the server has refused the use of a subject, if it does. It refuses before it answers the flush
 // that follows; the client hears of it a moment later.
-func (s *Streams) whetherDenied(ctx context.Context, dir rights.Direction, subject string) error {
+func (s *Streams) awaitDenial(ctx context.Context, dir rights.Direction, subject string) error {
 	if err := s.wire.NC.FlushWithContext(ctx); err != nil {
 		return err
 	}
@@ -187,33 +187,33 @@ func (s *Streams) whetherDenied(ctx context.Context, dir rights.Direction, subje
 
 // checkStream checks that a stream exists, and tries each request that agents send about it.
 func (s *Streams) checkStream(ctx context.Context, group rights.Group, p plan) (problems []string, info *jetstream.StreamInfo) {
-	look, cancel := context.WithTimeout(ctx, wire.AnswerWait)
+	infoCtx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
 	defer cancel()
-	stream, err := s.wire.Stream(look, group.Stream)
+	stream, err := s.wire.Stream(infoCtx, group.Stream)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
-		return s.tries(ctx, group.Owner, []rights.Right{
+		return s.checkRights(ctx, group.Owner, []rights.Right{
 			rights.Call("STREAM.CREATE", group.Stream, "make stream "+group.Stream+", which does not exist (run fairlead setup as a NATS user that may create streams)"),
 		}), nil
 	}
-	if why := unavailable(stream, err); why != "" {
+	if why := unavailableAdvice(stream, err); why != "" {
 		return []string{fmt.Sprintf("%s: stream %s is unavailable: %s", group.Owner, group.Stream, why)}, nil
 	}
 	if err != nil {
-		return []string{fmt.Sprintf("%s: this NATS user may not inspect stream %s: %s", group.Owner, group.Stream, s.why("$JS.API.STREAM.INFO."+group.Stream, err))}, nil
+		return []string{fmt.Sprintf("%s: this NATS user may not inspect stream %s: %s", group.Owner, group.Stream, s.explainError("$JS.API.STREAM.INFO."+group.Stream, err))}, nil
 	}
 	info = stream.CachedInfo()
 	if info.Config.Retention != jetstream.LimitsPolicy {
 		return []string{fmt.Sprintf("%s: stream %s exists with %s retention and was not created by Fairlead: rename the queue or remove the stream", group.Owner, group.Stream, info.Config.Retention)}, nil
 	}
 	list := group.List
-	if _, different := p.different(info.Config); different {
+	if _, different := p.desiredConfig(info.Config); different {
 		list = append(slices.Clip(list), rights.Call("STREAM.UPDATE", group.Stream, "change stream "+group.Stream+" to match the configuration"))
 	}
-	return s.tries(ctx, group.Owner, list), info
+	return s.checkRights(ctx, group.Owner, list), info
 }
 
-// unavailable says what to check if a look at a stream shows that no server leads it, and returns "" otherwise.
-func unavailable(stream jetstream.Stream, err error) string {
+// unavailableAdvice says what to check if a look at a stream shows that no server leads it, and returns "" otherwise.
+func unavailableAdvice(stream jetstream.Stream, err error) string {
 	const advice = "check that the stream's servers are running and have a leader"
 	switch {
 	case errors.Is(err, context.DeadlineExceeded): // the hub of a leaf node refuses a right by silence
@@ -237,9 +237,9 @@ func (s *Streams) checkKind(ctx context.Context, q config.Queue, kind rights.Kin
 
 func (s *Streams) checkQueue(ctx context.Context, q config.Queue) []string {
 	group := rights.OfQueue(s.names, q)
-	problems, info := s.checkStream(ctx, group, s.queue(q))
+	problems, info := s.checkStream(ctx, group, s.queuePlan(q))
 	if info == nil && len(problems) == 0 { // it does not exist, and this identity may create it
-		if _, err := s.consultJournal(ctx, q); err != nil {
+		if _, err := s.checkSafeToCreate(ctx, q); err != nil {
 			problems = append(problems, fmt.Sprintf("%s: stream %s: %v", group.Owner, group.Stream, err))
 		}
 	}
@@ -257,6 +257,6 @@ func (s *Streams) checkQueue(ctx context.Context, q config.Queue) []string {
 func (s *Streams) checkBucket(ctx context.Context, queues []config.Queue) []string {
 	leased := slices.ContainsFunc(queues, func(q config.Queue) bool { return q.SingleActiveConsumer })
 	group := rights.OfBucket(s.names, leased)
-	problems, _ := s.checkStream(ctx, group, plan{set: func(*jetstream.StreamConfig) {}})
+	problems, _ := s.checkStream(ctx, group, plan{configure: func(*jetstream.StreamConfig) {}})
 	return problems
 }

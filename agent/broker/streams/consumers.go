@@ -11,47 +11,47 @@ import (
 // positive limit; -1 counts as none. So the bucket gets a limit that no fleet reaches. NATS refuses it in an account with a lower
 // limit, and that one then applies instead of the default.
 const (
-	// fleetConsumers is the bucket's max_consumers. Any other positive value is an operator's, and stays.
-	fleetConsumers = 1_000_000
-	// crowdedConsumers is the number of consumers from which the bucket is close to the server's default.
-	crowdedConsumers = 500
+	// bucketMaxConsumers is the bucket's max_consumers. Any other positive value is an operator's, and stays.
+	bucketMaxConsumers = 1_000_000
+	// manyConsumers is the number of consumers from which the bucket is close to the server's default.
+	manyConsumers = 500
 
 	codeMaxConsumers = 10026
 )
 
-// capsConsumers reports whether a version of the server has a default limit. Older ones need no limit on the stream, and 2.11 would
+// hasDefaultConsumerLimit reports whether a version of the server has a default limit. Older ones need no limit on the stream, and 2.11 would
 // neither change it nor load the stream once the account has a lower one.
-func capsConsumers(version string) bool {
+func hasDefaultConsumerLimit(version string) bool {
 	var major, minor int
 	_, err := fmt.Sscanf(version, "%d.%d", &major, &minor)
 	return err == nil && (major > 2 || major == 2 && minor >= 15)
 }
 
-// admitFleet lifts the default limit from an existing bucket that has at least so many consumers. A failure stops
+// raiseConsumerLimit lifts the default limit from an existing bucket that has at least so many consumers. A failure stops
 // nothing, because the bucket still serves and an agent that gets no consumer reports it.
-func (s *Streams) admitFleet(ctx context.Context, name string, fromConsumers int) {
+func (s *Streams) raiseConsumerLimit(ctx context.Context, name string, minConsumers int) {
 	stream, err := s.wire.Stream(ctx, name)
 	if err != nil {
 		return
 	}
 	want := stream.CachedInfo().Config
-	if want.MaxConsumers > 0 || stream.CachedInfo().State.Consumers < fromConsumers {
+	if want.MaxConsumers > 0 || stream.CachedInfo().State.Consumers < minConsumers {
 		return
 	}
-	want.MaxConsumers = fleetConsumers
+	want.MaxConsumers = bucketMaxConsumers
 	if _, err := s.wire.UpdateStream(ctx, want); err != nil {
 		s.log.Debug("the coordination bucket's max_consumers could not be changed", "stream", name, "error", err)
 		return
 	}
-	s.log.Info("updated a stream to match its definition", "stream", name, "max_consumers", fleetConsumers)
+	s.log.Info("updated a stream to match its definition", "stream", name, "max_consumers", bucketMaxConsumers)
 }
 
-// withinAccount makes a write give up fleetConsumers if the account allows fewer. The account may get its limit at any time, and NATS
+// withConsumerLimitFallback makes a write give up bucketMaxConsumers if the account allows fewer. The account may get its limit at any time, and NATS
 // then refuses every update that keeps a higher one.
-func withinAccount(write writeStream) writeStream {
+func withConsumerLimitFallback(write writeStream) writeStream {
 	return func(ctx context.Context, c jetstream.StreamConfig) (jetstream.Stream, error) {
 		stream, err := write(ctx, c)
-		if c.MaxConsumers != fleetConsumers || !refusedWith(err, codeMaxConsumers) {
+		if c.MaxConsumers != bucketMaxConsumers || !refusedWith(err, codeMaxConsumers) {
 			return stream, err
 		}
 		c.MaxConsumers = -1

@@ -27,8 +27,8 @@ const (
 // outOfFiles is the system's error for a process without a free file descriptor.
 const outOfFiles = "too many open files"
 
-// neverStored is a sequence that no stream reaches.
-const neverStored = uint64(1) << 62
+// unreachableSeq is a sequence that no stream reaches.
+const unreachableSeq = uint64(1) << 62
 
 // DiskFailure returns a sentence if the last audit of a queue found streams that their server cannot write, and "" otherwise.
 func (s *Streams) DiskFailure(queue string) string {
@@ -38,32 +38,32 @@ func (s *Streams) DiskFailure(queue string) string {
 }
 
 // auditDisk notes which of a queue's streams have met a write error, and returns the sentence of [Streams.DiskFailure].
-func (s *Streams) auditDisk(ctx context.Context, q config.Queue, streams []jetstream.StreamConfig) (sentence string) {
+func (s *Streams) auditDisk(ctx context.Context, q config.Queue, streams []jetstream.StreamConfig) (failure string) {
 	var failed []string
 	for _, c := range streams {
 		// A replica that cannot write leaves its stream to the others, and a removal would go through their log.
 		if c.Storage != jetstream.FileStorage || c.Replicas > 1 {
 			continue
 		}
-		if cause := s.writeError(ctx, q, c.Name); cause != "" {
+		if cause := s.probeWriteError(ctx, q, c.Name); cause != "" {
 			failed = append(failed, fmt.Sprintf("stream %s (%s)", c.Name, cause))
 		}
 	}
 	switch which := strings.Join(failed, " or "); {
 	case strings.Contains(which, outOfFiles):
-		sentence = "the NATS server has run out of file descriptors, and it cannot write " + which + ". Raise the server's limit of open files, then restart the server"
+		failure = "the NATS server has run out of file descriptors, and it cannot write " + which + ". Raise the server's limit of open files, then restart the server"
 	case which != "":
-		sentence = "the NATS server's disk has failed, so the server cannot write " + which + ". Repair the disk, then restart the server"
+		failure = "the NATS server's disk has failed, so the server cannot write " + which + ". Repair the disk, then restart the server"
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.diskFailures[q.Name] = sentence
-	return sentence
+	s.diskFailures[q.Name] = failure
+	return failure
 }
 
-// writeError returns the error that has ended the writes to a stream, or "".
-func (s *Streams) writeError(ctx context.Context, q config.Queue, stream string) string {
-	verb, request := "STREAM.MSG.DELETE.", map[string]any{"seq": neverStored, "no_erase": true}
+// probeWriteError returns the error that has ended the writes to a stream, or "".
+func (s *Streams) probeWriteError(ctx context.Context, q config.Queue, stream string) string {
+	verb, request := "STREAM.MSG.DELETE.", map[string]any{"seq": unreachableSeq, "no_erase": true}
 	switch kind, _, _ := rights.KindOf(s.names, stream); {
 	case kind == rights.KindJournal: // it denies deletes. Either bound alone keeps the purge from removing a record
 		verb, request = "STREAM.PURGE.", map[string]any{"seq": 2, "filter": s.names.JournalSubject(q.Name) + ".none"}

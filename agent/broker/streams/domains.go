@@ -18,13 +18,13 @@ import (
 // domain would store the other's jobs, and each leader answer the other's agents.
 var ErrSharedPrefix = errors.New("another JetStream domain uses the same nats.prefix")
 
-// echoWait is how long the answer of another domain may take.
-const echoWait = 300 * time.Millisecond
+// domainProbeTimeout is how long the answer of another domain may take.
+const domainProbeTimeout = 300 * time.Millisecond
 
 // CheckDomains returns an error that wraps [ErrSharedPrefix] if another domain has one of the queues. It is for the start, and takes
 // no time on a server without a domain that has the queues already.
 func (s *Streams) CheckDomains(ctx context.Context, queues []config.Queue) error {
-	v := s.survey(ctx, queues, nil)
+	v := s.startSurvey(ctx, queues, nil)
 	defer v.Close()
 	return v.CheckDomains(ctx, queues)
 }
@@ -37,7 +37,7 @@ func (v *Survey) CheckDomains(ctx context.Context, queues []config.Queue) error 
 	var all sync.WaitGroup
 	for i, q := range queues {
 		// The probes need no bound. They do not go to the JetStream API, and they spend their time waiting for an echo.
-		if journal := v.stream(s.names.Journal(q.Name)); inDomain || journal.missing {
+		if journal := v.awaitResult(s.names.Journal(q.Name)); inDomain || journal.missing {
 			all.Go(func() { errs[i] = s.checkDomain(ctx, q.Name, journal.info != nil) })
 		}
 	}
@@ -56,7 +56,7 @@ func (s *Streams) checkDomain(ctx context.Context, queue string, hasJournal bool
 		return nil // it has no right to that subject
 	}
 	for range 2 { // an old and a new stream leader can both answer once
-		if n := s.journalsAnswering(ctx, queue); n == 0 || n == 1 && (hasJournal || !s.lacksJournal(ctx, queue)) {
+		if n := s.countRespondingJournals(ctx, queue); n == 0 || n == 1 && (hasJournal || !s.lacksJournal(ctx, queue)) {
 			return nil
 		}
 	}
@@ -69,9 +69,9 @@ func (s *Streams) lacksJournal(ctx context.Context, queue string) bool {
 	return errors.Is(err, jetstream.ErrStreamNotFound)
 }
 
-// journalsAnswering sends a write that every stream refuses, and counts the journals that do, up to two.
-func (s *Streams) journalsAnswering(ctx context.Context, queue string) (n int) {
-	ctx, cancel := context.WithTimeout(ctx, echoWait)
+// countRespondingJournals sends a write that every stream refuses, and counts the journals that do, up to two.
+func (s *Streams) countRespondingJournals(ctx context.Context, queue string) (n int) {
+	ctx, cancel := context.WithTimeout(ctx, domainProbeTimeout)
 	defer cancel()
 	sub, err := s.wire.NC.SubscribeSync(s.wire.NC.NewInbox())
 	if err != nil {

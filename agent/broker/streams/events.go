@@ -34,21 +34,21 @@ func (s *Streams) usesEvents(queues []config.Queue) bool {
 	return s.eventBounds != nil || config.AnySubscribes(queues)
 }
 
-// events is the event stream. Agents with other files share it, so its replicas are only ever raised, and only a file with the section
+// eventPlan is the event stream. Agents with other files share it, so its replicas are only ever raised, and only a file with the section
 // events changes its bounds. At either bound it drops its oldest events, so that a full subscriber never stops the others.
-func (s *Streams) events() plan {
+func (s *Streams) eventPlan() plan {
 	s.mu.Lock()
-	written, queues := s.eventBounds, s.queues
+	configured, queues := s.eventBounds, s.queues
 	s.mu.Unlock()
 	subjects := []string{s.names.EventPrefix() + ">"}
-	ours := func(_ context.Context, have *jetstream.StreamInfo, _ *jetstream.StreamConfig) error {
+	checkOwnership := func(_ context.Context, have *jetstream.StreamInfo, _ *jetstream.StreamConfig) error {
 		if !slices.Equal(have.Config.Subjects, subjects) {
 			return fmt.Errorf("a stream with this name exists, but Fairlead did not create it (its subjects are %v). Use another nats.prefix, or remove the stream", have.Config.Subjects)
 		}
 		return nil
 	}
-	return plan{name: s.names.EventStream(), adjust: ours, set: func(c *jetstream.StreamConfig) {
-		bounds := written
+	return plan{name: s.names.EventStream(), adjust: checkOwnership, configure: func(c *jetstream.StreamConfig) {
+		bounds := configured
 		if len(c.Subjects) == 0 { // it is new
 			c.Description, c.Storage = "Fairlead events", jetstream.FileStorage
 			if bounds == nil {
@@ -69,7 +69,7 @@ func (s *Streams) events() plan {
 // EnsureEvents creates the event stream, or brings it to what the file says.
 func (s *Streams) EnsureEvents(ctx context.Context) error {
 	if !s.Fixed {
-		return s.ensure(ctx, s.events())
+		return s.ensure(ctx, s.eventPlan())
 	}
 	_, err := s.wire.Stream(ctx, s.names.EventStream())
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
@@ -84,6 +84,6 @@ func (s *Streams) checkEvents(ctx context.Context, queues []config.Queue) []stri
 	if !config.AnySubscribes(queues) {
 		group.List = slices.DeleteFunc(group.List, func(r rights.Right) bool { return r.Leading })
 	}
-	problems, _ := s.checkStream(ctx, group, s.events())
+	problems, _ := s.checkStream(ctx, group, s.eventPlan())
 	return problems
 }

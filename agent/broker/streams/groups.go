@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// serverLevel is the metadata in which a server says the API level that it has.
-	serverLevel = "_nats.level"
-	// groupLevel is that of nats-server 2.15. Older ones take atomic batches too, but sync each of their messages.
-	groupLevel = 5
+	// apiLevelKey is the metadata in which a server says the API level that it has.
+	apiLevelKey = "_nats.level"
+	// groupCommitAPILevel is that of nats-server 2.15. Older ones take atomic batches too, but sync each of their messages.
+	groupCommitAPILevel = 5
 )
 
 // Groups says whether a stream's writes can share their syncs in atomic batches.
@@ -22,8 +22,8 @@ type Groups struct {
 	PerKey  bool // it limits the messages of a subject
 }
 
-// lacking reports whether atomic batches would help, and are not allowed yet.
-func (g Groups) lacking() bool { return g.Help && !g.Allowed }
+// needsEnabling reports whether atomic batches would help, and are not allowed yet.
+func (g Groups) needsEnabling() bool { return g.Help && !g.Allowed }
 
 // Groups describes the stream of a queue.
 func (s *Streams) Groups(ctx context.Context, queue string) (Groups, error) {
@@ -35,8 +35,8 @@ func (s *Streams) Groups(ctx context.Context, queue string) (Groups, error) {
 }
 
 func groupsOf(c jetstream.StreamConfig) Groups {
-	level, _ := strconv.Atoi(c.Metadata[serverLevel])
-	help := level >= groupLevel && c.Storage == jetstream.FileStorage && c.Replicas <= 1 && c.PersistMode != jetstream.AsyncPersistMode
+	level, _ := strconv.Atoi(c.Metadata[apiLevelKey])
+	help := level >= groupCommitAPILevel && c.Storage == jetstream.FileStorage && c.Replicas <= 1 && c.PersistMode != jetstream.AsyncPersistMode
 	return Groups{Help: help, Allowed: c.AllowAtomicPublish, PerKey: c.MaxMsgsPerSubject > 0}
 }
 
@@ -48,13 +48,13 @@ func (s *Streams) AllowGroups(ctx context.Context, queue string) error {
 		return err
 	}
 	c := stream.CachedInfo().Config
-	if !groupsOf(c).lacking() {
+	if !groupsOf(c).needsEnabling() {
 		return nil
 	}
 	if s.Fixed {
 		return fmt.Errorf("stream %s does not allow atomic batches: run fairlead setup", c.Name)
 	}
 	c.AllowAtomicPublish = true
-	_, err = withinAccount(s.wire.UpdateStream)(ctx, c)
+	_, err = withConsumerLimitFallback(s.wire.UpdateStream)(ctx, c)
 	return err
 }

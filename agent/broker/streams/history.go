@@ -8,14 +8,14 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// history is the stream of a queue's ended jobs. At any limit it drops its oldest entries, so that it never refuses the leader.
-func (s *Streams) history(q config.Queue) plan {
-	return plan{name: s.names.History(q.Name), size: size{q.Storage.HistoryBytes, historyBytes}, set: func(c *jetstream.StreamConfig) {
+// historyPlan is the stream of a queue's ended jobs. At any limit it drops its oldest entries, so that it never refuses the leader.
+func (s *Streams) historyPlan(q config.Queue) plan {
+	return plan{name: s.names.History(q.Name), size: size{q.Storage.HistoryBytes, historyBytes}, configure: func(c *jetstream.StreamConfig) {
 		if q.History == nil { // a restore found a stream that is left from an earlier definition
 			c.Replicas = max(q.Storage.Replicas, 1)
 			return
 		}
-		set(c, q, "Fairlead history of queue "+q.Name, s.names.HistorySubject(q.Name))
+		setCommonConfig(c, q, "Fairlead history of queue "+q.Name, s.names.HistorySubject(q.Name))
 		c.Compression = jetstream.NoCompression // a lookup would have to expand a whole block
 		c.Discard, c.MaxAge = jetstream.DiscardOld, q.History.MaxAge
 		c.Duplicates = time.Second // batches have no ids, and the window may not exceed the age

@@ -10,12 +10,12 @@ import (
 // planners holds the function that returns the JetStream settings for each kind of stream. A restore also calls it for
 // queues that do not need the stream.
 var planners = map[rights.Kind]func(*Streams, config.Queue) plan{
-	rights.KindJobs:        (*Streams).queue,
-	rights.KindJournal:     (*Streams).journal,
-	rights.KindDelayed:     (*Streams).delayed,
-	rights.KindDeadLetters: (*Streams).deadLetters,
-	rights.KindHistory:     (*Streams).history,
-	rights.KindSchedules:   (*Streams).schedules,
+	rights.KindJobs:        (*Streams).queuePlan,
+	rights.KindJournal:     (*Streams).journalPlan,
+	rights.KindDelayed:     (*Streams).delayedPlan,
+	rights.KindDeadLetters: (*Streams).deadLetterPlan,
+	rights.KindHistory:     (*Streams).historyPlan,
+	rights.KindSchedules:   (*Streams).schedulePlan,
 }
 
 var (

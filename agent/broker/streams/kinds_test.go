@@ -30,11 +30,11 @@ func TestEveryKindHasAPlan(t *testing.T) {
 			continue
 		}
 		p := planners[kind](s, q)
-		if c := p.fresh(); c.Name != stream || len(c.Subjects) == 0 || c.Description == "" || p.size.standard <= 0 {
+		if c := p.newConfig(); c.Name != stream || len(c.Subjects) == 0 || c.Description == "" || p.size.defaultBytes <= 0 {
 			t.Errorf("stream %s needs its name, subjects, a description and a default size; it has %+v and %+v", stream, c, p.size)
 		}
 		// A restore plans every kind, even for a queue that does not need it.
-		if c := planners[kind](s, config.Queue{Name: q.Name}).fresh(); c.Name != stream || c.Replicas != 1 {
+		if c := planners[kind](s, config.Queue{Name: q.Name}).newConfig(); c.Name != stream || c.Replicas != 1 {
 			t.Errorf("a queue without settings restores stream %s as %+v", stream, c)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// set applies the settings that all streams of a queue have in common.
-func set(c *jetstream.StreamConfig, q config.Queue, description string, subjects string) {
+// setCommonConfig applies the settings that all streams of a queue have in common.
+func setCommonConfig(c *jetstream.StreamConfig, q config.Queue, description string, subjects string) {
 	c.Description, c.Subjects = description, []string{subjects}
 	c.MaxAge = 0 // it would drop what is not finished
 	c.Replicas = max(q.Storage.Replicas, 1)
@@ -23,11 +23,11 @@ func set(c *jetstream.StreamConfig, q config.Queue, description string, subjects
 	}
 }
 
-// queue is the stream of a queue's messages.
-func (s *Streams) queue(q config.Queue) plan { return s.subscribingQueue(q, 0) }
+// queuePlan is the stream of a queue's messages.
+func (s *Streams) queuePlan(q config.Queue) plan { return s.queuePlanFromEvent(q, 0) }
 
-// subscribingQueue is that plan for a caller that carries it out. next is the sequence of the next event, if the queue subscribes.
-func (s *Streams) subscribingQueue(q config.Queue, next uint64) plan {
+// queuePlanFromEvent is that plan for a caller that carries it out. next is the sequence of the next event, if the queue subscribes.
+func (s *Streams) queuePlanFromEvent(q config.Queue, next uint64) plan {
 	subjects := s.names.Subjects(q.Name)
 	adjust := func(ctx context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error {
 		if err := s.continueSources(ctx, have, want.Sources); err != nil {
@@ -36,17 +36,17 @@ func (s *Streams) subscribingQueue(q config.Queue, next uint64) plan {
 		if err := s.continueSubscription(ctx, &q, have, want, next); err != nil {
 			return err
 		}
-		return s.deferLimit(ctx, q, have.Config, want)
+		return s.deferSubjectLimit(ctx, q, have.Config, want)
 	}
-	witness := func(ctx context.Context) (uint64, error) { return s.consultJournal(ctx, q) }
-	return plan{name: s.names.Stream(q.Name), size: size{q.Limits.MaxBytes, queueBytes}, adjust: adjust, witness: witness, set: func(c *jetstream.StreamConfig) {
-		set(c, q, "Fairlead queue "+q.Name, subjects)
+	beforeCreate := func(ctx context.Context) (uint64, error) { return s.checkSafeToCreate(ctx, q) }
+	return plan{name: s.names.Stream(q.Name), size: size{q.Limits.MaxBytes, queueBytes}, adjust: adjust, beforeCreate: beforeCreate, configure: func(c *jetstream.StreamConfig) {
+		setCommonConfig(c, q, "Fairlead queue "+q.Name, subjects)
 		c.Duplicates, c.Discard = q.DedupWindow, jetstream.DiscardNew
-		c.MaxMsgs = unlimited(q.Limits.MaxMessages)
-		if c.Metadata[sizedKey] == "" {
-			c.MaxBytes = unlimited(q.Limits.MaxBytes)
+		c.MaxMsgs = orUnlimited(q.Limits.MaxMessages)
+		if c.Metadata[defaultSizeKey] == "" {
+			c.MaxBytes = orUnlimited(q.Limits.MaxBytes)
 		}
-		c.MaxMsgsPerSubject = unlimited(q.Limits.MaxMessagesPerKey)
+		c.MaxMsgsPerSubject = orUnlimited(q.Limits.MaxMessagesPerKey)
 		c.DiscardNewPerSubject = q.Limits.MaxMessagesPerKey > 0
 		c.AllowDirect, c.AllowMsgTTL = true, true
 		c.RePublish = &jetstream.RePublish{Source: subjects, Destination: s.names.NewPrefix(q.Name) + ">", HeadersOnly: true} // for the leader
@@ -54,17 +54,17 @@ func (s *Streams) subscribingQueue(q config.Queue, next uint64) plan {
 	}}
 }
 
-func unlimited(n int64) int64 {
+func orUnlimited(n int64) int64 {
 	if n <= 0 {
 		return -1
 	}
 	return n
 }
 
-// journal is the stream of a queue's journal.
-func (s *Streams) journal(q config.Queue) plan {
-	return plan{name: s.names.Journal(q.Name), size: size{q.Storage.JournalBytes, journalBytes}, set: func(c *jetstream.StreamConfig) {
-		set(c, q, "Fairlead journal of queue "+q.Name+": what became of its messages", s.names.JournalSubject(q.Name))
+// journalPlan is the stream of a queue's journal.
+func (s *Streams) journalPlan(q config.Queue) plan {
+	return plan{name: s.names.Journal(q.Name), size: size{q.Storage.JournalBytes, journalBytes}, configure: func(c *jetstream.StreamConfig) {
+		setCommonConfig(c, q, "Fairlead journal of queue "+q.Name+": what became of its messages", s.names.JournalSubject(q.Name))
 		c.Compression = jetstream.NoCompression
 		c.Discard = jetstream.DiscardNew
 		c.MaxMsgsPerSubject, c.DiscardNewPerSubject = -1, false // all records share one subject
@@ -73,22 +73,22 @@ func (s *Streams) journal(q config.Queue) plan {
 	}}
 }
 
-// delayed is the stream of a queue's delayed messages. The queue's limits apply when a message falls due. JetStream takes no
+// delayedPlan is the stream of a queue's delayed messages. The queue's limits apply when a message falls due. JetStream takes no
 // schedules in a stream that refuses what is beyond its limits, so package delays enforces those of this stream.
-func (s *Streams) delayed(q config.Queue) plan {
-	return plan{name: s.names.DelayStream(q.Name), size: size{q.Storage.DelayedBytes, delayedBytes}, adjust: s.keepContent, set: func(c *jetstream.StreamConfig) {
-		set(c, q, "Fairlead delayed messages of queue "+q.Name, s.names.DelayPrefix(q.Name)+">")
+func (s *Streams) delayedPlan(q config.Queue) plan {
+	return plan{name: s.names.DelayStream(q.Name), size: size{q.Storage.DelayedBytes, delayedBytes}, adjust: s.keepSizeAboveUsage, configure: func(c *jetstream.StreamConfig) {
+		setCommonConfig(c, q, "Fairlead delayed messages of queue "+q.Name, s.names.DelayPrefix(q.Name)+">")
 		c.Duplicates = q.DedupWindow
 		c.MaxMsgsPerSubject = 1 // a schedule that fires twice leaves one message
 		c.AllowDirect, c.AllowRollup, c.AllowMsgSchedules = true, true, true
 	}}
 }
 
-// deadLetters is the stream of a queue's dead letters. When it is full it refuses new ones rather than
+// deadLetterPlan is the stream of a queue's dead letters. When it is full it refuses new ones rather than
 // to lose old ones.
-func (s *Streams) deadLetters(q config.Queue) plan {
-	return plan{name: s.names.DeadStream(q.Name), size: size{q.Storage.DeadLetterBytes, deadLetterBytes}, set: func(c *jetstream.StreamConfig) {
-		set(c, q, "Fairlead dead letters of queue "+q.Name, s.names.DeadPrefix(q.Name)+">")
+func (s *Streams) deadLetterPlan(q config.Queue) plan {
+	return plan{name: s.names.DeadStream(q.Name), size: size{q.Storage.DeadLetterBytes, deadLetterBytes}, configure: func(c *jetstream.StreamConfig) {
+		setCommonConfig(c, q, "Fairlead dead letters of queue "+q.Name, s.names.DeadPrefix(q.Name)+">")
 		c.Discard, c.AllowDirect = jetstream.DiscardNew, true
 		// The duplicate window is left to the server, which may allow only a short one.
 		if age := q.DeadLetters.MaxAge; age > 0 {

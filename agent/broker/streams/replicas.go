@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// longestSilence is how long a replica may leave its leader's heartbeats unanswered. They come once a second, and NATS applies the
+	// replicaTimeout is how long a replica may leave its leader's heartbeats unanswered. They come once a second, and NATS applies the
 	// same limit to a quorum. NATS itself calls a frozen or unreachable server offline only after minutes.
-	longestSilence = 10 * time.Second
-	// largestLag is how many writes a replica may lack. NATS calls a replica outdated if it lacks one, which is normal under load.
-	largestLag = 1000
-	// observationLife is how long a stream's description counts. An audit renews it, unless this agent has stopped leading the queue.
-	observationLife = time.Minute
-	// mostNames bounds the streams or queues that a warning lists.
-	mostNames = 3
+	replicaTimeout = 10 * time.Second
+	// maxReplicaLag is how many writes a replica may lack. NATS calls a replica outdated if it lacks one, which is normal under load.
+	maxReplicaLag = 1000
+	// observationTTL is how long a stream's description counts. An audit renews it, unless this agent has stopped leading the queue.
+	observationTTL = time.Minute
+	// maxListedNames bounds the streams or queues that a warning lists.
+	maxListedNames = 3
 )
 
 // ReplicaHealth says which copies of a stream are not usable. The zero value means that all are.
@@ -50,9 +50,9 @@ func JudgeReplicas(info *jetstream.StreamInfo) (h ReplicaHealth) {
 		case peer.Offline:
 			h.Down = append(h.Down, peer.Name)
 		case c.Leader == "": // a follower has answered, and followers do not hear from each other
-		case silenceOf(peer, info) > longestSilence:
+		case timeSinceContact(peer, info) > replicaTimeout:
 			h.Down = append(h.Down, peer.Name)
-		case peer.Lag > largestLag && peer.Active > 0:
+		case peer.Lag > maxReplicaLag && peer.Active > 0:
 			h.Behind = append(h.Behind, peer.Name)
 		}
 	}
@@ -64,17 +64,17 @@ func JudgeReplicas(info *jetstream.StreamInfo) (h ReplicaHealth) {
 	return h
 }
 
-// silenceOf returns how long a stream's leader has not heard from a replica. NATS reports 0 for one that the leader has never heard from.
-func silenceOf(peer *jetstream.PeerInfo, info *jetstream.StreamInfo) time.Duration {
+// timeSinceContact returns how long a stream's leader has not heard from a replica. NATS reports 0 for one that the leader has never heard from.
+func timeSinceContact(peer *jetstream.PeerInfo, info *jetstream.StreamInfo) time.Duration {
 	if since := info.Cluster.LeaderSince; peer.Active == 0 && !peer.Current && since != nil {
 		return info.TimeStamp.Sub(*since)
 	}
 	return peer.Active
 }
 
-// aloneOnCluster reports whether a stream has one copy although its server belongs to a cluster. A single server with a leaf node
+// isUnreplicatedInCluster reports whether a stream has one copy although its server belongs to a cluster. A single server with a leaf node
 // connection reports its own name as that of its cluster.
-func aloneOnCluster(info *jetstream.StreamInfo) bool {
+func isUnreplicatedInCluster(info *jetstream.StreamInfo) bool {
 	c := info.Cluster
 	return info.Config.Replicas <= 1 && c != nil && c.Name != "" && c.Leader != "" && c.Name != c.Leader
 }
@@ -84,7 +84,7 @@ func aloneOnCluster(info *jetstream.StreamInfo) bool {
 type Replicas struct {
 	mu         sync.Mutex
 	replicated map[string]map[string]observation // by queue, then by stream
-	alone      map[string]bool                   // by queue: see aloneOnCluster
+	singleCopy map[string]bool                   // by queue: see isUnreplicatedInCluster
 }
 
 type observation struct {
@@ -101,9 +101,9 @@ func (r *Replicas) Observe(queue string, info *jetstream.StreamInfo) ReplicaHeal
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.replicated == nil {
-		r.replicated, r.alone = map[string]map[string]observation{}, map[string]bool{}
+		r.replicated, r.singleCopy = map[string]map[string]observation{}, map[string]bool{}
 	}
-	r.alone[queue] = aloneOnCluster(info)
+	r.singleCopy[queue] = isUnreplicatedInCluster(info)
 	if info.Config.Replicas <= 1 {
 		delete(r.replicated[queue], info.Config.Name)
 		return health
@@ -117,7 +117,7 @@ func (r *Replicas) Observe(queue string, info *jetstream.StreamInfo) ReplicaHeal
 
 // recentLocked returns the observations of a queue's streams that still count.
 func (r *Replicas) recentLocked(queue string) map[string]observation {
-	maps.DeleteFunc(r.replicated[queue], func(_ string, o observation) bool { return time.Since(o.at) > observationLife })
+	maps.DeleteFunc(r.replicated[queue], func(_ string, o observation) bool { return time.Since(o.at) > observationTTL })
 	return r.replicated[queue]
 }
 
@@ -171,37 +171,37 @@ func (r *Replicas) Warnings(queues []config.Queue) (warnings []string) {
 	}
 	for _, server := range slices.Sorted(maps.Keys(down)) {
 		warnings = append(warnings, fmt.Sprintf("NATS server %s is down or unreachable, so a replica of %s is missing. "+
-			"Another failure can stop the queues or lose jobs: restart or replace the server", server, someOf(down[server])))
+			"Another failure can stop the queues or lose jobs: restart or replace the server", server, abbreviateNames(down[server])))
 	}
 	for _, server := range slices.Sorted(maps.Keys(behind)) {
 		warnings = append(warnings, fmt.Sprintf("NATS server %s is behind by more than %d writes with its replica of %s. "+
-			"If the server does not catch up, check its disk and network", server, largestLag, someOf(behind[server])))
+			"If the server does not catch up, check its disk and network", server, maxReplicaLag, abbreviateNames(behind[server])))
 	}
 	if len(unassigned) > 0 {
-		warnings = append(warnings, fmt.Sprintf("NATS has no server for a replica of %s: add a server to the cluster", someOf(unassigned)))
+		warnings = append(warnings, fmt.Sprintf("NATS has no server for a replica of %s: add a server to the cluster", abbreviateNames(unassigned)))
 	}
-	if alone := r.unreplicated(queues); len(alone) > 0 {
+	if alone := r.unreplicatedQueues(queues); len(alone) > 0 {
 		warnings = append(warnings, fmt.Sprintf("NATS runs as a cluster, but only one server stores the jobs of queue %s. "+
-			"To survive the loss of that server, set storage.replicas to 3", someOf(alone)))
+			"To survive the loss of that server, set storage.replicas to 3", abbreviateNames(alone)))
 	}
 	return warnings
 }
 
-// unreplicated leaves out the queues that ask for more replicas than they have, because the audit reports those.
-func (r *Replicas) unreplicated(queues []config.Queue) (names []string) {
+// unreplicatedQueues leaves out the queues that ask for more replicas than they have, because the audit reports those.
+func (r *Replicas) unreplicatedQueues(queues []config.Queue) (names []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := range queues {
-		if q := &queues[i]; q.Storage.Replicas <= 1 && r.alone[q.Name] {
+		if q := &queues[i]; q.Storage.Replicas <= 1 && r.singleCopy[q.Name] {
 			names = append(names, q.Name)
 		}
 	}
 	return names
 }
 
-func someOf(names []string) string {
-	if len(names) <= mostNames {
+func abbreviateNames(names []string) string {
+	if len(names) <= maxListedNames {
 		return strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:mostNames], ", "), len(names)-mostNames)
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListedNames], ", "), len(names)-maxListedNames)
 }

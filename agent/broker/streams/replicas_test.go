@@ -13,8 +13,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// described returns a stream with three replicas, whose leader n1 was elected a minute ago.
-func described(name string, peers ...jetstream.PeerInfo) *jetstream.StreamInfo {
+// streamInfoWithPeers returns a stream with three replicas, whose leader n1 was elected a minute ago.
+func streamInfoWithPeers(name string, peers ...jetstream.PeerInfo) *jetstream.StreamInfo {
 	now := time.Now()
 	info := &jetstream.StreamInfo{
 		Config: jetstream.StreamConfig{Name: name, Replicas: 3}, TimeStamp: now,
@@ -30,28 +30,28 @@ func described(name string, peers ...jetstream.PeerInfo) *jetstream.StreamInfo {
 var (
 	currentPeer = jetstream.PeerInfo{Current: true, Active: time.Second}
 	offlinePeer = jetstream.PeerInfo{Offline: true}
-	laggingPeer = jetstream.PeerInfo{Active: time.Second, Lag: largestLag + 1}
+	laggingPeer = jetstream.PeerInfo{Active: time.Second, Lag: maxReplicaLag + 1}
 )
 
 func TestJudgingReplicas(t *testing.T) {
-	justElected := described("S", currentPeer, jetstream.PeerInfo{Lag: 1 << 20})
+	justElected := streamInfoWithPeers("S", currentPeer, jetstream.PeerInfo{Lag: 1 << 20})
 	justElected.Cluster.LeaderSince = &justElected.TimeStamp
-	leaderless := described("S", jetstream.PeerInfo{Active: time.Hour}, offlinePeer, offlinePeer)
+	leaderless := streamInfoWithPeers("S", jetstream.PeerInfo{Active: time.Hour}, offlinePeer, offlinePeer)
 	leaderless.Cluster.Leader = ""
 	n3Down := ReplicaHealth{Down: []string{"n3"}, Lacking: 1}
 	for name, c := range map[string]struct {
 		info *jetstream.StreamInfo
 		want ReplicaHealth
 	}{
-		"healthy":                      {described("S", currentPeer, currentPeer), ReplicaHealth{}},
-		"the slowest under load":       {described("S", currentPeer, jetstream.PeerInfo{Active: longestSilence, Lag: largestLag}), ReplicaHealth{}},
-		"offline":                      {described("S", currentPeer, offlinePeer), n3Down},
-		"frozen":                       {described("S", currentPeer, jetstream.PeerInfo{Active: longestSilence + 1}), n3Down},
-		"frozen before the election":   {described("S", currentPeer, jetstream.PeerInfo{}), n3Down},
+		"healthy":                      {streamInfoWithPeers("S", currentPeer, currentPeer), ReplicaHealth{}},
+		"the slowest under load":       {streamInfoWithPeers("S", currentPeer, jetstream.PeerInfo{Active: replicaTimeout, Lag: maxReplicaLag}), ReplicaHealth{}},
+		"offline":                      {streamInfoWithPeers("S", currentPeer, offlinePeer), n3Down},
+		"frozen":                       {streamInfoWithPeers("S", currentPeer, jetstream.PeerInfo{Active: replicaTimeout + 1}), n3Down},
+		"frozen before the election":   {streamInfoWithPeers("S", currentPeer, jetstream.PeerInfo{}), n3Down},
 		"not heard since the election": {justElected, ReplicaHealth{}},
-		"behind":                       {described("S", laggingPeer, currentPeer), ReplicaHealth{Behind: []string{"n2"}, Lacking: 1}},
-		"removed from the cluster":     {described("S", currentPeer), ReplicaHealth{Unassigned: 1, Lacking: 1}},
-		"moving to a fourth server":    {described("S", currentPeer, currentPeer, laggingPeer), ReplicaHealth{}},
+		"behind":                       {streamInfoWithPeers("S", laggingPeer, currentPeer), ReplicaHealth{Behind: []string{"n2"}, Lacking: 1}},
+		"removed from the cluster":     {streamInfoWithPeers("S", currentPeer), ReplicaHealth{Unassigned: 1, Lacking: 1}},
+		"moving to a fourth server":    {streamInfoWithPeers("S", currentPeer, currentPeer, laggingPeer), ReplicaHealth{}},
 		"without a quorum":             {leaderless, ReplicaHealth{Down: []string{"n3", "n4"}, Lacking: 2}},
 		"a single server":              {&jetstream.StreamInfo{Config: jetstream.StreamConfig{Replicas: 1}}, ReplicaHealth{}},
 	} {
@@ -81,17 +81,17 @@ func TestAServerGetsOneWarningUntilItRecovers(t *testing.T) {
 		}
 		streams := []string{"A", "B", "C", "D"}
 		for _, stream := range streams {
-			r.Observe("q", described(stream, currentPeer, offlinePeer))
+			r.Observe("q", streamInfoWithPeers(stream, currentPeer, offlinePeer))
 		}
-		r.Observe(allQueues, described("KV", laggingPeer, currentPeer))
+		r.Observe(allQueues, streamInfoWithPeers("KV", laggingPeer, currentPeer))
 		want("q", "1 1 true", "n3 is down or unreachable, so a replica of A, B, C and 1 more", "n2 is behind")
 		for _, stream := range streams {
-			r.Observe("q", described(stream, currentPeer, currentPeer))
+			r.Observe("q", streamInfoWithPeers(stream, currentPeer, currentPeer))
 		}
 		want("other", "0 0 false", "n2 is behind")
-		r.Observe(allQueues, described("KV", currentPeer))
+		r.Observe(allQueues, streamInfoWithPeers("KV", currentPeer))
 		want("q", "1 0 true", "no server for a replica of KV")
-		time.Sleep(observationLife + 1)
+		time.Sleep(observationTTL + 1)
 		want("q", "0 0 false")
 	})
 }

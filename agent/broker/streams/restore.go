@@ -41,7 +41,7 @@ type Replaced struct {
 // It returns the reasons for which JetStream would refuse the streams, as far as it can find out. It changes nothing in NATS.
 func (s *Streams) PlanRestore(ctx context.Context, cfg *config.Config, list []*Restored, replaced []Replaced, uploadCounts bool) error {
 	s.Expect(cfg.Queues)
-	a, err := s.account(ctx)
+	a, err := s.fetchAccount(ctx)
 	if err != nil {
 		return errors.New("the limits of the NATS account cannot be read: " + err.Error())
 	}
@@ -50,17 +50,17 @@ func (s *Streams) PlanRestore(ctx context.Context, cfg *config.Config, list []*R
 	}
 	plans := s.restoredPlans(cfg)
 	for _, r := range list {
-		r.adopt(plans[r.Config.Name], cfg.Coordination.Replicas)
-		if left := a.allowance(r.Config); left.Limits.MaxBytesRequired && r.Config.MaxBytes <= 0 {
+		r.applyPlan(plans[r.Config.Name], cfg.Coordination.Replicas)
+		if left := a.allowanceFor(r.Config); left.Limits.MaxBytesRequired && r.Config.MaxBytes <= 0 {
 			r.defaultSize = true
-			r.Config.Metadata = withSizedKey(r.Config.Metadata)
+			r.Config.Metadata = withDefaultSizeKey(r.Config.Metadata)
 		}
 	}
 	target := &restoreTarget{Streams: s, account: a, list: list, replaced: replaced, uploadCounts: uploadCounts}
 	target.chooseDefaultSizes(ctx, plans)
-	problems := target.refusals(ctx)
+	problems := target.predictRefusals(ctx)
 	if len(problems) == 0 {
-		problems = target.fit(ctx)
+		problems = target.chooseUploadSizes(ctx)
 	}
 	if len(problems) > 0 {
 		return errors.New("the backup cannot be restored here: " + strings.Join(slices.Compact(problems), "; "))
@@ -71,7 +71,7 @@ func (s *Streams) PlanRestore(ctx context.Context, cfg *config.Config, list []*R
 // restoredPlans returns the plans of all streams that a configuration describes, by name.
 func (s *Streams) restoredPlans(cfg *config.Config) map[string]plan {
 	bucket := cfg.Coordination
-	list := []plan{s.events()}
+	list := []plan{s.eventPlan()}
 	for _, q := range cfg.Queues {
 		bucket.Replicas = max(bucket.Replicas, q.Storage.Replicas)
 		for _, kind := range rights.Kinds() { // a stream stays when its setting is turned off
@@ -79,28 +79,28 @@ func (s *Streams) restoredPlans(cfg *config.Config) map[string]plan {
 		}
 	}
 	plans := map[string]plan{}
-	for _, p := range append(list, s.bucket(bucket)) {
+	for _, p := range append(list, s.bucketPlan(bucket)) {
 		plans[p.name] = p
 	}
 	return plans
 }
 
-// adopt takes the settings that depend on the target from a plan. A stream without one, such as another file's queue, gets some replicas
+// applyPlan takes the settings that depend on the target from a plan. A stream without one, such as another file's queue, gets some replicas
 // and keeps the rest, unless its size was a default.
-func (r *Restored) adopt(p plan, replicas int) {
+func (r *Restored) applyPlan(p plan, replicas int) {
 	c := &r.Config
-	if c.Metadata[sizedKey] != "" {
+	if c.Metadata[defaultSizeKey] != "" {
 		c.MaxBytes, c.Metadata = -1, maps.Clone(c.Metadata)
-		delete(c.Metadata, sizedKey)
+		delete(c.Metadata, defaultSizeKey)
 	}
 	c.Replicas = max(replicas, 1)
-	if p.set != nil {
+	if p.configure != nil {
 		blank := *c
 		blank.Replicas, blank.Duplicates = 1, 0 // the server chooses a window unless the plan does
-		if p.size.standard > 0 {                // the event stream keeps its bounds unless the file has some
+		if p.size.defaultBytes > 0 {            // the event stream keeps its bounds unless the file has some
 			blank.MaxBytes = -1
 		}
-		want, _ := p.different(blank)
+		want, _ := p.desiredConfig(blank)
 		c.Replicas, c.Storage, c.MaxBytes, c.MaxAge, c.Duplicates = want.Replicas, want.Storage, want.MaxBytes, want.MaxAge, want.Duplicates
 		if c.Storage == jetstream.MemoryStorage {
 			c.Compression = jetstream.NoCompression
@@ -127,46 +127,46 @@ func (t *restoreTarget) chooseDefaultSizes(ctx context.Context, plans map[string
 	for _, r := range t.list {
 		if r.defaultSize {
 			p := plans[r.Config.Name]
-			if p.size.standard == 0 {
-				p.size.standard = journalBytes
+			if p.size.defaultBytes == 0 {
+				p.size.defaultBytes = journalBytes
 			}
-			extra[r] = t.defaultSize(p, t.account.allowance(r.Config))
+			extra[r] = t.defaultSize(p, t.account.allowanceFor(r.Config))
 		}
 	}
 	for shrinks := len(extra) > 0; shrinks; {
 		shrinks = false
-		for r, room := range extra { // order does not matter: the sizes are independent
-			r.Config.MaxBytes = max(min(r.LeastSize+room, t.account.allowance(r.Config).perStream), r.LeastSize, 1)
-			extra[r], shrinks = max(room/2, leastBytes), shrinks || room > leastBytes
+		for r, headroom := range extra { // order does not matter: the sizes are independent
+			r.Config.MaxBytes = max(min(r.LeastSize+headroom, t.account.allowanceFor(r.Config).perStream), r.LeastSize, 1)
+			extra[r], shrinks = max(headroom/2, minDefaultBytes), shrinks || headroom > minDefaultBytes
 		}
-		shrinks = shrinks && len(t.fit(ctx)) > 0
+		shrinks = shrinks && len(t.chooseUploadSizes(ctx)) > 0
 	}
 }
 
-// refusals returns why single streams would be refused, whatever the others take.
-func (t *restoreTarget) refusals(ctx context.Context) (problems []string) {
+// predictRefusals returns why single streams would be refused, whatever the others take.
+func (t *restoreTarget) predictRefusals(ctx context.Context) (problems []string) {
 	tiers := map[string][]change{}
 	for _, r := range t.list {
-		c, left := change{want: r.Config}, t.account.allowance(r.Config)
+		c, left := change{want: r.Config}, t.account.allowanceFor(r.Config)
 		c.want.Sources, c.want.Placement = nil, nil // a source may not be restored yet, and a placement is dropped if nothing matches it
 		c.want.MaxConsumers = -1
-		if why := t.refusalOf(ctx, c, left); why != "" {
+		if why := t.predictRefusal(ctx, c, left); why != "" {
 			return []string{"stream " + r.Config.Name + ": " + why} // the others most likely have the same problem
 		}
 		tiers[left.tier] = append(tiers[left.tier], c)
 	}
 	for _, tier := range slices.Sorted(maps.Keys(tiers)) {
-		problems = append(problems, tooMany(t.account, tiers[tier]))
+		problems = append(problems, checkStreamCount(t.account, tiers[tier]))
 	}
 	return slices.DeleteFunc(problems, func(p string) bool { return p == "" })
 }
 
-// fit chooses the sizes for the uploads, and returns why the streams do not fit. It prefers the final sizes, which need no update.
-func (t *restoreTarget) fit(ctx context.Context) []string {
+// chooseUploadSizes chooses the sizes for the uploads, and returns why the streams do not fit. It prefers the final sizes, which need no update.
+func (t *restoreTarget) chooseUploadSizes(ctx context.Context) []string {
 	for _, r := range t.list {
 		r.UploadSize = r.Config.MaxBytes
 	}
-	problems := t.tooBigAtPeak(ctx)
+	problems := t.checkPeakUsage(ctx)
 	if len(problems) == 0 || !t.uploadCounts {
 		return problems
 	}
@@ -174,23 +174,23 @@ func (t *restoreTarget) fit(ctx context.Context) []string {
 		if r.Config.MaxBytes > 0 {
 			r.UploadSize = -1
 		}
-		if t.account.allowance(r.Config).Limits.MaxBytesRequired {
+		if t.account.allowanceFor(r.Config).Limits.MaxBytesRequired {
 			r.UploadSize = max(r.LeastSize, 1)
 		}
 	}
-	return t.tooBigAtPeak(ctx)
+	return t.checkPeakUsage(ctx)
 }
 
 // uploadOverhead is about what an upload has besides its messages.
 const uploadOverhead = 16 << 10
 
-// tooBigAtPeak follows the restore stream by stream, and checks the highest demand on each tier and type of storage.
-func (t *restoreTarget) tooBigAtPeak(ctx context.Context) (problems []string) {
+// checkPeakUsage follows the restore stream by stream, and checks the highest demand on each tier and type of storage.
+func (t *restoreTarget) checkPeakUsage(ctx context.Context) (problems []string) {
 	type pool struct {
 		tier    string
 		storage jetstream.StorageType
 	}
-	poolOf := func(c jetstream.StreamConfig) pool { return pool{t.account.allowance(c).tier, c.Storage} }
+	poolOf := func(c jetstream.StreamConfig) pool { return pool{t.account.allowanceFor(c).tier, c.Storage} }
 	var checked []pool
 	for _, first := range t.list {
 		p := poolOf(first.Config)
@@ -206,7 +206,7 @@ func (t *restoreTarget) tooBigAtPeak(ctx context.Context) (problems []string) {
 			if i == len(t.list)-1 {
 				uploaded = final
 			}
-			copies := t.account.allowance(r.Config).copies
+			copies := t.account.allowanceFor(r.Config).copies
 			if t.uploadCounts {
 				peak = max(peak, uploaded+(max(r.UploadSize, 0)+r.Bytes+uploadOverhead)*copies)
 			}
@@ -219,9 +219,9 @@ func (t *restoreTarget) tooBigAtPeak(ctx context.Context) (problems []string) {
 				freed += max(old.MaxBytes, 0)
 			}
 		}
-		if why := t.lackOfRoom(ctx, t.account, first.Config, max(peak, final), freed); why != "" {
+		if why := t.checkCapacity(ctx, t.account, first.Config, max(peak, final), freed); why != "" {
 			problems = append(problems, why)
-		} else if unused := t.account.allowance(first.Config).unused; stored > unused {
+		} else if unused := t.account.allowanceFor(first.Config).unused; stored > unused {
 			problems = append(problems, fmt.Sprintf("the messages need %d bytes of storage (%s), but other streams use so much of the NATS account "+
 				"that only %d are left: delete some of their data, or raise the storage limit in NATS", stored, p.storage, unused))
 		}

@@ -14,10 +14,10 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// schedules is the stream of the schedules that were set through the API, one message for each.
-func (s *Streams) schedules(q config.Queue) plan {
-	return plan{name: s.names.ScheduleStream(q.Name), size: size{q.Storage.ScheduleBytes, scheduleBytes}, adjust: s.keepContent, set: func(c *jetstream.StreamConfig) {
-		set(c, q, "Fairlead schedules of queue "+q.Name, s.names.SchedulePrefix(q.Name)+">")
+// schedulePlan is the stream of the schedules that were set through the API, one message for each.
+func (s *Streams) schedulePlan(q config.Queue) plan {
+	return plan{name: s.names.ScheduleStream(q.Name), size: size{q.Storage.ScheduleBytes, scheduleBytes}, adjust: s.keepSizeAboveUsage, configure: func(c *jetstream.StreamConfig) {
+		setCommonConfig(c, q, "Fairlead schedules of queue "+q.Name, s.names.SchedulePrefix(q.Name)+">")
 		c.Compression = jetstream.NoCompression // each tick reads one message, and would have to expand a whole block
 		c.Discard, c.MaxMsgsPerSubject = jetstream.DiscardNew, 1
 		c.Duplicates = time.Second // writes have no ids
@@ -32,7 +32,7 @@ var ErrNoScheduleStream = errors.New("the stream for schedules does not exist, a
 // so that a queue works with an identity that may not use it.
 func (s *Streams) EnsureSchedules(ctx context.Context, q config.Queue) error {
 	if !s.Fixed {
-		return s.ensure(ctx, s.schedules(q))
+		return s.ensure(ctx, s.schedulePlan(q))
 	}
 	_, err := s.wire.Stream(ctx, s.names.ScheduleStream(q.Name))
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
@@ -48,22 +48,24 @@ func (s *Streams) SetUpSchedules(ctx context.Context, queues []config.Queue) err
 	for _, q := range queues {
 		streams = append(streams, s.names.ScheduleStream(q.Name))
 	}
-	v := s.survey(ctx, nil, streams)
+	v := s.startSurvey(ctx, nil, streams)
 	defer v.Close()
-	a, err := s.account(ctx)
-	create := func(q config.Queue) bool { return err == nil && !a.allowance(s.schedules(q).fresh()).rationed() }
-	independent := func(q config.Queue) bool { return v.newAndUnsized(s.schedules(q)) }
+	a, err := s.fetchAccount(ctx)
+	create := func(q config.Queue) bool {
+		return err == nil && !a.allowanceFor(s.schedulePlan(q).newConfig()).limitsStreams()
+	}
+	independent := func(q config.Queue) bool { return v.newAndUnsized(s.schedulePlan(q)) }
 	var errs []error
-	s.inBatches(ctx, queues, independent, func(q config.Queue) error {
-		switch p := s.schedules(q); {
+	s.setUpInBatches(ctx, queues, independent, func(q config.Queue) error {
+		switch p := s.schedulePlan(q); {
 		case v.matches(p):
 			return nil
 		case rights.KindSchedules.NeededBy(q):
 			return s.EnsureSchedules(ctx, q)
-		case v.stream(p.name).missing && !create(q):
+		case v.awaitResult(p.name).missing && !create(q):
 			return nil
 		}
-		return s.offerSchedules(ctx, q, create(q))
+		return s.ensureOptionalSchedules(ctx, q, create(q))
 	}, func(q config.Queue, err error) {
 		if rights.KindSchedules.NeededBy(q) {
 			errs = append(errs, err)
@@ -74,13 +76,13 @@ func (s *Streams) SetUpSchedules(ctx context.Context, queues []config.Queue) err
 	return errors.Join(errs...)
 }
 
-// rationed reports whether one more stream would take something from later ones.
-func (a allowance) rationed() bool {
+// limitsStreams reports whether one more stream would take something from later ones.
+func (a allowance) limitsStreams() bool {
 	return a.Limits.MaxStreams > 0 || a.Limits.MaxBytesRequired || a.perStream != math.MaxInt64
 }
 
-// offerSchedules updates a schedule stream that the queue can do without, and creates it if create is true.
-func (s *Streams) offerSchedules(ctx context.Context, q config.Queue, create bool) error {
+// ensureOptionalSchedules updates a schedule stream that the queue can do without, and creates it if create is true.
+func (s *Streams) ensureOptionalSchedules(ctx context.Context, q config.Queue, create bool) error {
 	name := s.names.ScheduleStream(q.Name)
 	done := s.wire.Optional(rights.Publish, "$JS.API.STREAM.INFO."+name)
 	_, err := s.wire.Stream(ctx, name)

@@ -16,11 +16,11 @@ func (s *Streams) SetupOnly(ctx context.Context) bool {
 	defer cancel()
 	bucket := rights.OfBucket(s.names, false)
 	for _, r := range bucket.List {
-		if !errors.As(s.tryRight(ctx, r), new(*wire.NotPermittedError)) {
+		if !errors.As(s.probeRight(ctx, r), new(*wire.NotPermittedError)) {
 			return false
 		}
 	}
-	return s.tryRight(ctx, rights.Call("STREAM.CREATE", bucket.Stream, "")) == nil
+	return s.probeRight(ctx, rights.Call("STREAM.CREATE", bucket.Stream, "")) == nil
 }
 
 // CheckSetup is [Streams.Check] for an identity that only sets the queues up. A missing right that setup can do without is a warning.
@@ -38,8 +38,8 @@ func (s *Streams) CheckSetup(ctx context.Context, queues []config.Queue) (proble
 				needed = append(needed, r)
 			}
 		}
-		problems = append(problems, s.tries(ctx, group.Owner, needed)...)
-		warnings = append(warnings, s.tries(ctx, group.Owner, safeguards)...)
+		problems = append(problems, s.checkRights(ctx, group.Owner, needed)...)
+		warnings = append(warnings, s.checkRights(ctx, group.Owner, safeguards)...)
 	}
 	if len(problems) > 0 {
 		return problems, warnings

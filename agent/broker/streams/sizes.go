@@ -21,12 +21,12 @@ const (
 	historyBytes    = 256 << 20
 	scheduleBytes   = 64 << 20
 	bucketBytes     = 64 << 20
-	leastBytes      = 1 << 20
+	minDefaultBytes = 1 << 20
 
 	// accountShare is the part of the account's unreserved bytes that default sizes take. The rest is for queues to come.
 	accountShare = 0.5
-	// sizedKey, in a stream's metadata, says that its max_bytes is there because the account requires one.
-	sizedKey = "fairlead.sized"
+	// defaultSizeKey, in a stream's metadata, says that its max_bytes is there because the account requires one.
+	defaultSizeKey = "fairlead.sized"
 )
 
 // Error codes of JetStream.
@@ -42,8 +42,8 @@ const (
 
 // size is the max_bytes of a stream.
 type size struct {
-	configured int64 // 0: none
-	standard   int64
+	configured   int64 // 0: none
+	defaultBytes int64
 }
 
 // apply sets a configured size. Without one, a stream keeps the size that it has.
@@ -52,9 +52,9 @@ func (z size) apply(c *jetstream.StreamConfig) {
 		return
 	}
 	c.MaxBytes = z.configured
-	if c.Metadata[sizedKey] != "" {
+	if c.Metadata[defaultSizeKey] != "" {
 		c.Metadata = maps.Clone(c.Metadata)
-		delete(c.Metadata, sizedKey)
+		delete(c.Metadata, defaultSizeKey)
 	}
 }
 
@@ -70,39 +70,39 @@ func (s *Streams) defaultSize(p plan, left allowance) int64 {
 	s.mu.Lock()
 	queues := s.queues
 	s.mu.Unlock()
-	free, wanted := float64(left.free/left.copies), float64(bucketBytes)
+	free, wanted := float64(left.unreserved/left.copies), float64(bucketBytes)
 	configured := 0.0
 	for _, q := range queues {
 		for _, other := range s.plans(q) {
 			configured += float64(other.size.configured)
 			if other.size.configured == 0 {
-				wanted += float64(other.size.standard)
+				wanted += float64(other.size.defaultBytes)
 			}
 		}
 	}
 	if configured < free { // otherwise they are reserved already, or will never fit
 		free -= configured
 	}
-	standard := float64(p.size.standard)
+	standard := float64(p.size.defaultBytes)
 	share := int64(standard * min(1, accountShare*free/max(wanted, standard)))
-	return min(max(share, leastBytes), left.perStream)
+	return min(max(share, minDefaultBytes), left.perStream)
 }
 
-// sized creates or updates a stream by calling write, with a default size if the account turns out to require one. have is nil for a new
+// writeWithSize creates or updates a stream by calling write, with a default size if the account turns out to require one. have is nil for a new
 // stream.
-func (s *Streams) sized(ctx context.Context, p plan, c jetstream.StreamConfig, have *jetstream.StreamInfo, write writeStream) (jetstream.Stream, error) {
+func (s *Streams) writeWithSize(ctx context.Context, p plan, c jetstream.StreamConfig, have *jetstream.StreamInfo, write writeStream) (jetstream.Stream, error) {
 	stream, err := write(ctx, c)
 	if !refusedWith(err, codeMaxBytesRequired) {
 		return stream, err
 	}
-	a, err := s.account(ctx)
+	a, err := s.fetchAccount(ctx)
 	if err != nil {
 		return nil, err
 	}
-	left := a.allowance(c)
-	left.free = s.reservable(ctx, c, left)
+	left := a.allowanceFor(c)
+	left.unreserved = s.reservableBytes(ctx, c, left)
 	c.MaxBytes = s.defaultSize(p, left)
-	least := int64(leastBytes)
+	least := int64(minDefaultBytes)
 	if have != nil { // never less than it has, or holds
 		least = max(least, have.Config.MaxBytes)
 		if have.Config.MaxBytes <= 0 {
@@ -110,7 +110,7 @@ func (s *Streams) sized(ctx context.Context, p plan, c jetstream.StreamConfig, h
 		}
 		c.MaxBytes = max(c.MaxBytes, least)
 	}
-	c.Metadata = withSizedKey(c.Metadata)
+	c.Metadata = withDefaultSizeKey(c.Metadata)
 	for ; ; c.MaxBytes = max(c.MaxBytes/4, least) { // the servers of a cluster do not tell how much room they have
 		stream, err = write(ctx, c)
 		if err == nil {
@@ -122,27 +122,27 @@ func (s *Streams) sized(ctx context.Context, p plan, c jetstream.StreamConfig, h
 	}
 }
 
-// withSizedKey returns a copy of a stream's metadata that marks its size as a default.
-func withSizedKey(metadata map[string]string) map[string]string {
-	marked := map[string]string{sizedKey: "true"}
+// withDefaultSizeKey returns a copy of a stream's metadata that marks its size as a default.
+func withDefaultSizeKey(metadata map[string]string) map[string]string {
+	marked := map[string]string{defaultSizeKey: "true"}
 	maps.Copy(marked, metadata)
 	return marked
 }
 
 type writeStream func(context.Context, jetstream.StreamConfig) (jetstream.Stream, error)
 
-// reservable returns how much of the account's free bytes the server can provide, within a factor of two.
-func (s *Streams) reservable(ctx context.Context, c jetstream.StreamConfig, left allowance) int64 {
+// reservableBytes returns how much of the account's free bytes the server can provide, within a factor of two.
+func (s *Streams) reservableBytes(ctx context.Context, c jetstream.StreamConfig, left allowance) int64 {
 	const plenty = 1 << 40
-	bytes := min(left.free, plenty)
-	for bytes > leastBytes && refusedWith(s.tryReserve(ctx, c, bytes/left.copies), codeNoStorage, codeNoMemory) {
+	bytes := min(left.unreserved, plenty)
+	for bytes > minDefaultBytes && refusedWith(s.probeReservation(ctx, c, bytes/left.copies), codeNoStorage, codeNoMemory) {
 		bytes /= 2
 	}
 	return bytes
 }
 
-// keepContent raises a lowered size that would make JetStream drop delayed messages.
-func (s *Streams) keepContent(_ context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error {
+// keepSizeAboveUsage raises a lowered size that would make JetStream drop delayed messages.
+func (s *Streams) keepSizeAboveUsage(_ context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error {
 	needed := 2 * int64(have.State.Bytes)
 	if have.Config.MaxBytes > 0 {
 		needed = min(needed, have.Config.MaxBytes)

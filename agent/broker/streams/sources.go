@@ -89,7 +89,7 @@ func (s *Streams) continueSources(ctx context.Context, have *jetstream.StreamInf
 	var moved []*jetstream.StreamSource
 	for _, w := range want {
 		known := slices.ContainsFunc(have.Config.Sources, func(h *jetstream.StreamSource) bool { return sameSource(h, w) })
-		read := slices.ContainsFunc(have.Config.Sources, func(h *jetstream.StreamSource) bool { return sameMessages(h.Name, h.SubjectTransforms, w) })
+		read := slices.ContainsFunc(have.Config.Sources, func(h *jetstream.StreamSource) bool { return readsSameMessages(h.Name, h.SubjectTransforms, w) })
 		if !known && read {
 			moved = append(moved, w)
 		}
@@ -103,7 +103,7 @@ func (s *Streams) continueSources(ctx context.Context, have *jetstream.StreamInf
 	}
 	for _, w := range moved {
 		for _, s := range now.CachedInfo().Sources {
-			if sameMessages(s.Name, s.SubjectTransforms, w) {
+			if readsSameMessages(s.Name, s.SubjectTransforms, w) {
 				w.OptStartSeq = s.Seq + 1
 			}
 		}
@@ -111,8 +111,8 @@ func (s *Streams) continueSources(ctx context.Context, have *jetstream.StreamInf
 	return nil
 }
 
-// sameMessages reports whether a source takes the messages that w takes.
-func sameMessages(stream string, transforms []jetstream.SubjectTransformConfig, w *jetstream.StreamSource) bool {
+// readsSameMessages reports whether a source takes the messages that w takes.
+func readsSameMessages(stream string, transforms []jetstream.SubjectTransformConfig, w *jetstream.StreamSource) bool {
 	return stream == w.Name && slices.EqualFunc(transforms, w.SubjectTransforms, func(x, y jetstream.SubjectTransformConfig) bool {
 		return x.Source == y.Source
 	})
@@ -136,16 +136,16 @@ func (s *Streams) SourceProblems(ctx context.Context, q config.Queue) ([]string,
 	info := stream.CachedInfo()
 	var problems []string
 	for _, def := range q.Sources {
-		said := fmt.Sprintf("queue %s: source stream %s", q.Name, def.Stream)
+		prefix := fmt.Sprintf("queue %s: source stream %s", q.Name, def.Stream)
 		i := slices.IndexFunc(info.Sources, func(have *jetstream.StreamSourceInfo) bool { return have.Name == def.Stream && have.Error != nil })
 		switch {
 		case !slices.ContainsFunc(info.Config.Sources, func(have *jetstream.StreamSource) bool { return have.Name == def.Stream }):
-			problems = append(problems, said+" is not set up: run fairlead setup as a NATS user that may change streams")
+			problems = append(problems, prefix+" is not set up: run fairlead setup as a NATS user that may change streams")
 		case i < 0:
 		case info.Sources[i].Error.ErrorCode == wire.CodeStreamNotFound:
-			problems = append(problems, said+" does not exist; JetStream keeps trying")
+			problems = append(problems, prefix+" does not exist; JetStream keeps trying")
 		default:
-			problems = append(problems, fmt.Sprintf("%s cannot be read: %s; JetStream keeps trying", said, info.Sources[i].Error.Description))
+			problems = append(problems, fmt.Sprintf("%s cannot be read: %s; JetStream keeps trying", prefix, info.Sources[i].Error.Description))
 		}
 	}
 	slices.Sort(problems)

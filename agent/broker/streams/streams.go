@@ -35,7 +35,7 @@ type Streams struct {
 	log   hclog.Logger
 
 	mu           sync.Mutex
-	pending      map[string]string   // by queue, see note
+	mismatches   map[string]string   // by queue, see note
 	findings     map[string][]string // of the last audit, by queue or allQueues
 	diskFailures map[string]string   // of the last audit, by queue
 	queues       []config.Queue      // see Expect
@@ -44,42 +44,42 @@ type Streams struct {
 
 // New returns the streams that are reached by a wire.
 func New(w *wire.Wire, n names.Names, log hclog.Logger) *Streams {
-	return &Streams{wire: w, names: n, log: log, pending: map[string]string{}, findings: map[string][]string{}, diskFailures: map[string]string{}}
+	return &Streams{wire: w, names: n, log: log, mismatches: map[string]string{}, findings: map[string][]string{}, diskFailures: map[string]string{}}
 }
 
 // Ensure makes the queue's stream, its journal, and those of its delayed messages and of its dead letters, or brings them to what the
 // definition says. A queue that keeps no dead letters gets no stream for them; one that is there stays, with what is in it.
 func (s *Streams) Ensure(ctx context.Context, q config.Queue) error {
 	if s.Fixed {
-		return s.look(ctx, q)
+		return s.verifyExisting(ctx, q)
 	}
 	for _, p := range s.requiredPlans(q) {
 		if p.name == s.names.Stream(q.Name) && len(q.Subscribe) > 0 {
-			next, err := s.nextEvent(ctx)
+			next, err := s.prepareSubscription(ctx)
 			if err != nil {
 				return err
 			}
-			p = s.subscribingQueue(q, next)
+			p = s.queuePlanFromEvent(q, next)
 		}
 		if err := s.ensure(ctx, p); err != nil {
 			return err
 		}
 		if p.name == s.names.Journal(q.Name) {
-			s.beginJournal(ctx, q.Name)
+			s.initJournal(ctx, q.Name)
 		}
 	}
 	return nil
 }
 
-// look returns an error unless the queue has its stream and its journal, and notes whether its stream is what the definition says.
-func (s *Streams) look(ctx context.Context, q config.Queue) error {
+// verifyExisting returns an error unless the queue has its stream and its journal, and notes whether its stream is what the definition says.
+func (s *Streams) verifyExisting(ctx context.Context, q config.Queue) error {
 	stream, err := s.wire.Stream(ctx, s.names.Stream(q.Name))
 	if err == nil {
 		why := ""
-		if _, different := s.queue(q).different(stream.CachedInfo().Config); different {
+		if _, different := s.queuePlan(q).desiredConfig(stream.CachedInfo().Config); different {
 			why = "the queue's limits or storage settings have changed since the last setup: run fairlead setup again"
 		}
-		s.note(q.Name, why)
+		s.recordMismatch(q.Name, why)
 		_, err = s.wire.Stream(ctx, s.names.Journal(q.Name))
 	}
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
@@ -95,12 +95,12 @@ func (s *Streams) EnsureJournal(ctx context.Context, q config.Queue) error {
 	if err := s.CheckDomains(ctx, []config.Queue{q}); err != nil {
 		return err
 	}
-	return s.ensure(ctx, s.journal(q))
+	return s.ensure(ctx, s.journalPlan(q))
 }
 
-// beginJournal writes the first records of a new journal, before anything fills the store. Another agent may have been faster, and an
+// initJournal writes the first records of a new journal, before anything fills the store. Another agent may have been faster, and an
 // agent that may not write does not lead either: no error is of interest.
-func (s *Streams) beginJournal(ctx context.Context, queue string) {
+func (s *Streams) initJournal(ctx context.Context, queue string) {
 	write := func(last uint64, record []byte) (uint64, error) {
 		m := &nats.Msg{Subject: s.names.JournalSubject(queue), Header: wire.ExpectLast(last), Data: record}
 		ack, err := wire.Await(ctx, func(done func(wire.PubAck, error)) { s.wire.Store(m, 0, done) })
@@ -113,26 +113,26 @@ func (s *Streams) beginJournal(ctx context.Context, queue string) {
 
 // plan is the wanted configuration of a stream.
 type plan struct {
-	name string
-	set  func(*jetstream.StreamConfig) // sets what Fairlead decides
-	size size
+	name      string
+	configure func(*jetstream.StreamConfig) // sets what Fairlead decides
+	size      size
 	// adjust, unless nil, can change what an existing stream becomes, in view of its state. If it can change a stream that already has
 	// the planned configuration, Survey.upToDate must know when.
 	adjust func(ctx context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error
-	// witness, unless nil, can refuse the creation of the stream. It returns the first_seq setting of an earlier one, or 0.
-	witness func(ctx context.Context) (origin uint64, err error)
+	// beforeCreate, unless nil, can refuse the creation of the stream. It returns the first_seq setting of an earlier one, or 0.
+	beforeCreate func(ctx context.Context) (origin uint64, err error)
 }
 
-// fresh returns the configuration of a new stream.
-func (p plan) fresh() jetstream.StreamConfig {
-	c, _ := p.different(jetstream.StreamConfig{Name: p.name, Retention: jetstream.LimitsPolicy})
+// newConfig returns the configuration of a new stream.
+func (p plan) newConfig() jetstream.StreamConfig {
+	c, _ := p.desiredConfig(jetstream.StreamConfig{Name: p.name, Retention: jetstream.LimitsPolicy})
 	return c
 }
 
-// different returns the configuration that a stream should have, and whether that differs from the one it has.
-func (p plan) different(have jetstream.StreamConfig) (want jetstream.StreamConfig, different bool) {
+// desiredConfig returns the configuration that a stream should have, and whether that differs from the one it has.
+func (p plan) desiredConfig(have jetstream.StreamConfig) (want jetstream.StreamConfig, desiredConfig bool) {
 	want = have
-	p.set(&want)
+	p.configure(&want)
 	p.size.apply(&want)
 	return want, !reflect.DeepEqual(have, want)
 }
@@ -146,13 +146,13 @@ func (s *Streams) findOrCreate(ctx context.Context, p plan) (jetstream.Stream, e
 	if !errors.Is(err, jetstream.ErrStreamNotFound) {
 		return stream, wire.Making(err)
 	}
-	c := p.fresh()
-	if p.witness != nil {
-		if c.FirstSeq, err = p.witness(ctx); err != nil {
+	c := p.newConfig()
+	if p.beforeCreate != nil {
+		if c.FirstSeq, err = p.beforeCreate(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if stream, err = s.sized(ctx, p, c, nil, withinAccount(s.wire.FindOrMake)); err != nil {
+	if stream, err = s.writeWithSize(ctx, p, c, nil, withConsumerLimitFallback(s.wire.FindOrMake)); err != nil {
 		return nil, wire.Making(err)
 	}
 	if info := stream.CachedInfo(); info.State.Msgs > 0 && info.Config.FirstSeq == c.FirstSeq {
@@ -171,7 +171,7 @@ func (s *Streams) ensure(ctx context.Context, p plan) error {
 	if have.Config.Retention != jetstream.LimitsPolicy {
 		return fmt.Errorf("stream %s exists with %s retention and was not created by Fairlead: rename the queue or remove the stream", p.name, have.Config.Retention)
 	}
-	want, _ := p.different(have.Config)
+	want, _ := p.desiredConfig(have.Config)
 	if p.adjust != nil {
 		if err := p.adjust(ctx, have, &want); err != nil {
 			return fmt.Errorf("stream %s cannot be set up: %w", p.name, wire.Translate(err))
@@ -180,7 +180,7 @@ func (s *Streams) ensure(ctx context.Context, p plan) error {
 	if reflect.DeepEqual(have.Config, want) {
 		return nil
 	}
-	if _, err := s.sized(ctx, p, want, have, withinAccount(s.wire.UpdateStream)); err != nil {
+	if _, err := s.writeWithSize(ctx, p, want, have, withConsumerLimitFallback(s.wire.UpdateStream)); err != nil {
 		return fmt.Errorf("stream %s %w: %w", p.name, ErrNotChanged, wire.Making(err))
 	}
 	s.log.Info("updated a stream to match its definition", "stream", p.name)

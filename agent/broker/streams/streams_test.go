@@ -41,7 +41,7 @@ func TestFits(t *testing.T) {
 	}{
 		{1, 0, true}, {1, 1, false}, {5, 4, true}, {5, 5, false}, {100, 75, true}, {100, 76, false}, {100_000, 99_000, true}, {100_000, 99_001, false},
 	} {
-		if got := fits(c.limit, c.fullest); got != c.fits {
+		if got := canSetLimit(c.limit, c.fullest); got != c.fits {
 			t.Errorf("a limit of %d with %d: %v", c.limit, c.fullest, got)
 		}
 	}

@@ -26,8 +26,8 @@ const (
 	// subscriptionKey, in the metadata of a queue's stream, holds the sequence at which its subscription starts. An older agent removes
 	// the source, which it does not know, but leaves this.
 	subscriptionKey = "fairlead.subscribed"
-	// unscannedReads bounds the search for the newest copy among the messages that the journal does not reflect yet.
-	unscannedReads = 256
+	// maxCopySearch bounds the search for the newest copy among the messages that the journal does not reflect yet.
+	maxCopySearch = 256
 )
 
 // subscriptionOf returns the source that is a stream's subscription, or nil.
@@ -83,18 +83,18 @@ func (s *Streams) subscribeAt(c *jetstream.StreamConfig, q *config.Queue, start 
 	c.Metadata = metadata
 }
 
-// nextEvent returns the sequence that the next event will get. It creates the event stream if that is missing.
+// prepareSubscription returns the sequence that the next event will get. It creates the event stream if that is missing.
 //
 // Call it before looking at the queue's stream. If that has no subscription then, no agent has had one when this sequence was read, so
 // agents that subscribe at the same time skip no event of each other's.
-func (s *Streams) nextEvent(ctx context.Context) (uint64, error) {
+func (s *Streams) prepareSubscription(ctx context.Context) (uint64, error) {
 	if err := s.EnsureEvents(ctx); err != nil {
 		return 0, err
 	}
-	return s.eventsEnd(ctx)
+	return s.readNextEventSeq(ctx)
 }
 
-func (s *Streams) eventsEnd(ctx context.Context) (uint64, error) {
+func (s *Streams) readNextEventSeq(ctx context.Context) (uint64, error) {
 	info, err := s.wire.Info(ctx, s.names.EventStream(), "", 0)
 	if err != nil {
 		return 0, err
@@ -110,7 +110,7 @@ func (s *Streams) continueSubscription(ctx context.Context, q *config.Queue, hav
 		return nil
 	}
 	if start > next { // another agent may have subscribed since next was read
-		end, err := s.eventsEnd(ctx)
+		end, err := s.readNextEventSeq(ctx)
 		if err != nil {
 			return err
 		}
@@ -156,7 +156,7 @@ func (s *Streams) newestCopied(ctx context.Context, queue string, have *jetstrea
 		}
 	}
 	// The journal is read last, because the leader records a copy there before it removes it.
-	first := max(have.State.FirstSeq, have.State.LastSeq-min(have.State.LastSeq, unscannedReads), 1)
+	first := max(have.State.FirstSeq, have.State.LastSeq-min(have.State.LastSeq, maxCopySearch), 1)
 	for seq := have.State.LastSeq; newest == 0 && seq >= first; seq-- {
 		m, err := s.wire.ReadAtLeader(ctx, have.Config.Name, wire.Look{Seq: seq})
 		if err != nil {
@@ -187,21 +187,21 @@ func (s *Streams) SubscriptionStart(ctx context.Context, q *config.Queue) (uint6
 
 // subscriptionProblem says what keeps a queue from getting its events, or returns "". [Streams.Ensure] repairs most causes.
 func (s *Streams) subscriptionProblem(ctx context.Context, q *config.Queue, info *jetstream.StreamInfo) string {
-	said := fmt.Sprintf("queue %s does not get its events: ", q.Name)
+	prefix := fmt.Sprintf("queue %s does not get its events: ", q.Name)
 	source := subscriptionOf(&info.Config)
 	if !s.hasPatterns(source, q) {
-		return said + `the queue's stream is not set up for the topics in the "subscribe" setting. Run fairlead setup, and upgrade any agent older than 0.5.0`
+		return prefix + `the queue's stream is not set up for the topics in the "subscribe" setting. Run fairlead setup, and upgrade any agent older than 0.5.0`
 	}
-	end, err := s.eventsEnd(ctx)
+	end, err := s.readNextEventSeq(ctx)
 	switch {
 	case errors.Is(err, wire.ErrStreamMissing):
-		return said + "the stream " + source.Name + " does not exist; run fairlead setup"
+		return prefix + "the stream " + source.Name + " does not exist; run fairlead setup"
 	case err == nil && source.OptStartSeq > end:
-		return said + "the stream " + source.Name + " was created again, and now numbers its events lower than the queue expects. Run fairlead setup"
+		return prefix + "the stream " + source.Name + " was created again, and now numbers its events lower than the queue expects. Run fairlead setup"
 	}
 	for _, have := range info.Sources {
 		if have.Name == source.Name && have.Error != nil {
-			return said + have.Error.Description + "; NATS keeps trying"
+			return prefix + have.Error.Description + "; NATS keeps trying"
 		}
 	}
 	return ""

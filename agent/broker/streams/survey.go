@@ -12,9 +12,9 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// readsAtOnce bounds the requests of a survey. A server drops all waiting requests of its JetStream API when there are 10,000
+// surveyConcurrency bounds the requests of a survey. A server drops all waiting requests of its JetStream API when there are 10,000
 // (JSDefaultRequestQueueLimit), and 200 agents that start together must stay well below that.
-const readsAtOnce = 32
+const surveyConcurrency = 32
 
 // Survey reads the descriptions of many streams concurrently, so that setup need not wait for each in turn.
 //
@@ -23,14 +23,14 @@ const readsAtOnce = 32
 //
 // A Survey is for one pass over the queues, and is safe for several goroutines.
 type Survey struct {
-	s        *Streams
-	readings map[string]*reading // by stream; the map does not change
-	cancel   context.CancelFunc
-	ended    chan struct{}
+	s       *Streams
+	results map[string]*surveyResult // by stream; the map does not change
+	cancel  context.CancelFunc
+	ended   chan struct{}
 }
 
-// reading is the result of one request. Its other fields are set when done is closed.
-type reading struct {
+// surveyResult is the result of one request. Its other fields are set when done is closed.
+type surveyResult struct {
 	done    chan struct{}
 	info    *jetstream.StreamInfo // nil after any error
 	missing bool                  // JetStream says that there is no such stream
@@ -51,17 +51,17 @@ func (s *Streams) Survey(ctx context.Context, queues []config.Queue) *Survey {
 			others = append(others, p.name)
 		}
 	}
-	return s.survey(ctx, queues, others)
+	return s.startSurvey(ctx, queues, others)
 }
 
-// survey reads the journals of some queues, which the check of domains waits for, and then other streams in the given order.
-func (s *Streams) survey(ctx context.Context, queues []config.Queue, others []string) *Survey {
+// startSurvey reads the journals of some queues, which the check of domains waits for, and then other streams in the given order.
+func (s *Streams) startSurvey(ctx context.Context, queues []config.Queue, others []string) *Survey {
 	ctx, cancel := context.WithCancel(ctx)
-	v := &Survey{s: s, readings: map[string]*reading{}, cancel: cancel, ended: make(chan struct{})}
+	v := &Survey{s: s, results: map[string]*surveyResult{}, cancel: cancel, ended: make(chan struct{})}
 	var order []string
 	add := func(name string) {
-		if v.readings[name] == nil {
-			v.readings[name] = &reading{done: make(chan struct{})}
+		if v.results[name] == nil {
+			v.results[name] = &surveyResult{done: make(chan struct{})}
 			order = append(order, name)
 		}
 	}
@@ -74,7 +74,7 @@ func (s *Streams) survey(ctx context.Context, queues []config.Queue, others []st
 	go func() {
 		defer close(v.ended)
 		var reads errgroup.Group
-		reads.SetLimit(readsAtOnce)
+		reads.SetLimit(surveyConcurrency)
 		for i, name := range order {
 			reads.Go(func() error {
 				if i >= len(queues) { // whoever needs this stream repeats a refused request, and reports it
@@ -90,7 +90,7 @@ func (s *Streams) survey(ctx context.Context, queues []config.Queue, others []st
 }
 
 func (v *Survey) read(ctx context.Context, name string) {
-	r := v.readings[name]
+	r := v.results[name]
 	defer close(r.done)
 	stream, err := v.s.wire.Stream(ctx, name)
 	if err == nil {
@@ -105,11 +105,11 @@ func (v *Survey) Close() {
 	<-v.ended
 }
 
-// stream waits for the reading of a stream. Nothing is known about a stream that is not part of the survey.
-func (v *Survey) stream(name string) *reading {
-	r := v.readings[name]
+// awaitResult waits for the reading of a stream. Nothing is known about a stream that is not part of the survey.
+func (v *Survey) awaitResult(name string) *surveyResult {
+	r := v.results[name]
 	if r == nil {
-		return &reading{}
+		return &surveyResult{}
 	}
 	<-r.done
 	return r
@@ -117,36 +117,36 @@ func (v *Survey) stream(name string) *reading {
 
 // matches reports whether a stream was found as planned.
 func (v *Survey) matches(p plan) bool {
-	info := v.stream(p.name).info
+	info := v.awaitResult(p.name).info
 	if info == nil || info.Config.Retention != jetstream.LimitsPolicy {
 		return false
 	}
-	_, different := p.different(info.Config)
+	_, different := p.desiredConfig(info.Config)
 	return !different
 }
 
 // upToDate reports whether [Streams.Ensure] would have found nothing to change or to report for a queue.
 func (v *Survey) upToDate(q config.Queue) bool {
-	journal := v.stream(v.s.names.Journal(q.Name)).info
+	journal := v.awaitResult(v.s.names.Journal(q.Name)).info
 	if v.s.Fixed {
-		return v.matches(v.s.queue(q)) && journal != nil
+		return v.matches(v.s.queuePlan(q)) && journal != nil
 	}
 	matching := true
 	for _, p := range v.s.requiredPlans(q) { // wait for all, or a refusal of Ensure's own request could count as optional
 		matching = v.matches(p) && matching
 	}
-	subscribed := len(q.Subscribe) == 0 || v.subscriptionRuns(q)
+	subscribed := len(q.Subscribe) == 0 || v.subscriptionIsValid(q)
 	return matching && subscribed && journal.State.Msgs > 0 // an empty journal still needs its first records
 }
 
-// subscriptionRuns reports whether the event stream is as planned, and has reached the start of a queue's subscription.
-func (v *Survey) subscriptionRuns(q config.Queue) bool {
-	events, queue := v.s.events(), v.stream(v.s.names.Stream(q.Name)).info
+// subscriptionIsValid reports whether the event stream is as planned, and has reached the start of a queue's subscription.
+func (v *Survey) subscriptionIsValid(q config.Queue) bool {
+	events, queue := v.s.eventPlan(), v.awaitResult(v.s.names.Stream(q.Name)).info
 	if !v.matches(events) || queue == nil {
 		return false
 	}
 	start, _ := strconv.ParseUint(queue.Config.Metadata[subscriptionKey], 10, 64)
-	return start <= v.stream(events.name).info.State.LastSeq+1
+	return start <= v.awaitResult(events.name).info.State.LastSeq+1
 }
 
 // Ensure is [Streams.Ensure] without a request for a queue that is up to date.
@@ -154,13 +154,13 @@ func (v *Survey) Ensure(ctx context.Context, q config.Queue) error {
 	if !v.upToDate(q) {
 		return v.s.Ensure(ctx, q)
 	}
-	v.s.note(q.Name, "")
+	v.s.recordMismatch(q.Name, "")
 	return nil
 }
 
 // AllowGroups is [Streams.AllowGroups] without a request for a queue that is up to date and needs no change.
 func (v *Survey) AllowGroups(ctx context.Context, q config.Queue) error {
-	if v.upToDate(q) && !groupsOf(v.stream(v.s.names.Stream(q.Name)).info.Config).lacking() {
+	if v.upToDate(q) && !groupsOf(v.awaitResult(v.s.names.Stream(q.Name)).info.Config).needsEnabling() {
 		return nil
 	}
 	return v.s.AllowGroups(ctx, q.Name)

@@ -19,48 +19,48 @@ type change struct {
 	have *jetstream.StreamConfig // nil for a new one
 }
 
-// forecast returns the reasons for which JetStream would refuse to set the streams up. It changes nothing.
-func (s *Streams) forecast(ctx context.Context, plans []plan) (problems []string) {
-	a, err := s.account(ctx)
+// predictSetupProblems returns the reasons for which JetStream would refuse to set the streams up. It changes nothing.
+func (s *Streams) predictSetupProblems(ctx context.Context, plans []plan) (problems []string) {
+	a, err := s.fetchAccount(ctx)
 	if err != nil {
 		return []string{"the limits of the NATS account cannot be read: " + err.Error()}
 	}
 	tiers := map[string][]change{}
 	for _, p := range plans {
-		c, needed := s.changeOf(ctx, p)
+		c, needed := s.plannedChange(ctx, p)
 		if !needed {
 			continue
 		}
-		left := a.allowance(c.want)
+		left := a.allowanceFor(c.want)
 		if left.Limits.MaxBytesRequired && c.want.MaxBytes <= 0 {
-			c.want.MaxBytes = min(leastBytes, left.perStream) // defaults shrink as far as this
+			c.want.MaxBytes = min(minDefaultBytes, left.perStream) // defaults shrink as far as this
 		}
-		if why := s.refusalOf(ctx, c, left); why != "" {
+		if why := s.predictRefusal(ctx, c, left); why != "" {
 			problems = append(problems, fmt.Sprintf("stream %s cannot be set up: %s", p.name, why))
 		}
 		tiers[left.tier] = append(tiers[left.tier], c)
 	}
 	for _, tier := range slices.Sorted(maps.Keys(tiers)) {
 		changes := tiers[tier]
-		problems = append(problems, tooMany(a, changes), s.tooBig(ctx, a, changes, jetstream.FileStorage), s.tooBig(ctx, a, changes, jetstream.MemoryStorage))
+		problems = append(problems, checkStreamCount(a, changes), s.checkAddedBytes(ctx, a, changes, jetstream.FileStorage), s.checkAddedBytes(ctx, a, changes, jetstream.MemoryStorage))
 	}
 	return slices.DeleteFunc(problems, func(p string) bool { return p == "" })
 }
 
-func (s *Streams) changeOf(ctx context.Context, p plan) (c change, needed bool) {
+func (s *Streams) plannedChange(ctx context.Context, p plan) (c change, needed bool) {
 	stream, err := s.wire.Stream(ctx, p.name)
 	if err != nil { // checkStream reports any other error
-		return change{want: p.fresh()}, errors.Is(err, jetstream.ErrStreamNotFound)
+		return change{want: p.newConfig()}, errors.Is(err, jetstream.ErrStreamNotFound)
 	}
 	c.have = &stream.CachedInfo().Config
-	c.want, needed = p.different(*c.have)
+	c.want, needed = p.desiredConfig(*c.have)
 	return c, needed
 }
 
-// refusalOf returns why one change would be refused whatever the other streams take, or "".
-func (s *Streams) refusalOf(ctx context.Context, c change, left allowance) string {
+// predictRefusal returns why one change would be refused whatever the other streams take, or "".
+func (s *Streams) predictRefusal(ctx context.Context, c change, left allowance) string {
 	switch {
-	case !left.allowed:
+	case !left.tierExists:
 		return fmt.Sprintf("the account allows no streams with %d replicas: change storage.replicas", c.want.Replicas)
 	case c.want.MaxBytes > left.perStream:
 		return fmt.Sprintf("it needs max_bytes %d, but the account allows only %d for one stream (max stream bytes)", c.want.MaxBytes, left.perStream)
@@ -75,25 +75,25 @@ func (s *Streams) refusalOf(ctx context.Context, c change, left allowance) strin
 		return fmt.Sprintf("%s (the configuration asks for max_bytes %d and a dedup_window of %v)", refused.Description, c.want.MaxBytes, c.want.Duplicates)
 	}
 	if c.want.Replicas > 1 && (c.have == nil || c.have.Replicas < c.want.Replicas) {
-		if servers := s.servers(ctx, c.want); servers > 0 && servers < c.want.Replicas {
+		if servers := s.countServers(ctx, c.want); servers > 0 && servers < c.want.Replicas {
 			return fmt.Sprintf("%d replicas need one server each, but the number of NATS servers is %d: lower storage.replicas", c.want.Replicas, servers)
 		}
 	}
 	return ""
 }
 
-// tryReserve asks to create an invalid stream of some size, and returns the refusal. A lone server checks its limits first; a cluster
+// probeReservation asks to create an invalid stream of some size, and returns the refusal. A lone server checks its limits first; a cluster
 // always answers that the stream is invalid.
-func (s *Streams) tryReserve(ctx context.Context, c jetstream.StreamConfig, bytes int64) error {
+func (s *Streams) probeReservation(ctx context.Context, c jetstream.StreamConfig, bytes int64) error {
 	c.MaxBytes, c.Duplicates = bytes, -1
 	c.MaxConsumers = -1 // a refusal of it would hide that of the size
 	return s.wire.API(ctx, wire.AnswerWait, "STREAM.CREATE."+c.Name, c, &struct{}{})
 }
 
-// servers returns how many servers could hold a stream; 0 if they do not tell.
-func (s *Streams) servers(ctx context.Context, c jetstream.StreamConfig) int {
+// countServers returns how many servers could hold a stream; 0 if they do not tell.
+func (s *Streams) countServers(ctx context.Context, c jetstream.StreamConfig) int {
 	const impossible = 1 << 60
-	err := s.tryReserve(ctx, c, impossible)
+	err := s.probeReservation(ctx, c, impossible)
 	if refusedWith(err, codeNoStorage, codeNoMemory) {
 		return 1
 	}
@@ -110,11 +110,11 @@ func (s *Streams) servers(ctx context.Context, c jetstream.StreamConfig) int {
 	return 0
 }
 
-// tooMany reports changes of one tier that exceed the account's number of streams.
-func tooMany(a account, changes []change) string {
-	left, added := a.allowance(changes[0].want), 0
+// checkStreamCount reports changes of one tier that exceed the account's number of streams.
+func checkStreamCount(a account, changes []change) string {
+	left, added := a.allowanceFor(changes[0].want), 0
 	for _, c := range changes {
-		if c.have == nil || a.allowance(*c.have).tier != left.tier {
+		if c.have == nil || a.allowanceFor(*c.have).tier != left.tier {
 			added++
 		}
 	}
@@ -124,8 +124,8 @@ func tooMany(a account, changes []change) string {
 	return ""
 }
 
-// tooBig reports changes of one tier that reserve more of a storage type than the account or the server has left.
-func (s *Streams) tooBig(ctx context.Context, a account, changes []change, storage jetstream.StorageType) string {
+// checkAddedBytes reports changes of one tier that reserve more of a storage type than the account or the server has left.
+func (s *Streams) checkAddedBytes(ctx context.Context, a account, changes []change, storage jetstream.StorageType) string {
 	var added int64
 	var sample *jetstream.StreamConfig
 	for _, c := range changes {
@@ -133,29 +133,29 @@ func (s *Streams) tooBig(ctx context.Context, a account, changes []change, stora
 			continue
 		}
 		sample = &c.want
-		left := a.allowance(c.want)
+		left := a.allowanceFor(c.want)
 		added += max(c.want.MaxBytes, 0) * left.copies
 		if c.have == nil {
 			added = max(added, 1) // even a stream without a size needs some room
-		} else if before := a.allowance(*c.have); before.tier == left.tier {
+		} else if before := a.allowanceFor(*c.have); before.tier == left.tier {
 			added -= max(c.have.MaxBytes, 0) * before.copies
 		}
 	}
 	if added <= 0 {
 		return ""
 	}
-	return s.lackOfRoom(ctx, a, *sample, added, 0)
+	return s.checkCapacity(ctx, a, *sample, added, 0)
 }
 
-// lackOfRoom says why the account or the server cannot provide some more bytes for streams like a sample, or returns "". The bytes
+// checkCapacity says why the account or the server cannot provide some more bytes for streams like a sample, or returns "". The bytes
 // count each copy that the account counts. freed is how much the server has reserved for streams that will be deleted first.
-func (s *Streams) lackOfRoom(ctx context.Context, a account, sample jetstream.StreamConfig, added, freed int64) string {
+func (s *Streams) checkCapacity(ctx context.Context, a account, sample jetstream.StreamConfig, added, freed int64) string {
 	const advice = "lower limits.max_bytes and the sizes in the queue's storage section, or raise the storage limit in NATS"
-	left := a.allowance(sample)
-	if added > left.free {
-		return fmt.Sprintf("the streams need %d more bytes of storage (%s), but the NATS account has only %d left: %s", added, sample.Storage, left.free, advice)
+	left := a.allowanceFor(sample)
+	if added > left.unreserved {
+		return fmt.Sprintf("the streams need %d more bytes of storage (%s), but the NATS account has only %d left: %s", added, sample.Storage, left.unreserved, advice)
 	}
-	if beyond := added/left.copies - freed; (beyond > 0 || freed == 0) && refusedWith(s.tryReserve(ctx, sample, beyond), codeNoStorage, codeNoMemory) {
+	if beyond := added/left.copies - freed; (beyond > 0 || freed == 0) && refusedWith(s.probeReservation(ctx, sample, beyond), codeNoStorage, codeNoMemory) {
 		return fmt.Sprintf("the streams need %d more bytes of storage (%s), but the NATS server does not have that much: %s", added, sample.Storage, advice)
 	}
 	return ""

@@ -17,18 +17,18 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// recordsAtOnce is how many records of a journal are read at the same time.
-const recordsAtOnce = 64
+// journalReadConcurrency is how many records of a journal are read at the same time.
+const journalReadConcurrency = 64
 
 // newJournalRecords is the number of records with which a journal is created.
 const newJournalRecords = 2
 
-// consultJournal decides whether the missing stream of a queue may be created. It returns the first_seq setting that the stream had,
+// checkSafeToCreate decides whether the missing stream of a queue may be created. It returns the first_seq setting that the stream had,
 // or 0 if that is not known.
 //
 // If the journal knows of unfinished jobs, they may be on a disk that is not mounted, or in a backup. A leader that finds an empty stream
 // forgets them, so an operator has to decide.
-func (s *Streams) consultJournal(ctx context.Context, q config.Queue) (origin uint64, err error) {
+func (s *Streams) checkSafeToCreate(ctx context.Context, q config.Queue) (origin uint64, err error) {
 	if q.Storage.Type == "memory" {
 		return 0, nil // no copy of the jobs is left
 	}
@@ -67,14 +67,14 @@ func hasUnfinished(state *journal.State, origin uint64) bool {
 func (s *Streams) readJournal(ctx context.Context, queue string) (*journal.State, error) {
 	name := s.names.Journal(queue)
 	defer s.wire.Optional(rights.Publish, "$JS.API.STREAM.MSG.GET."+name)()
-	state, err := s.replay(ctx, name)
+	state, err := s.replayJournal(ctx, name)
 	if errors.Is(err, jetstream.ErrStreamNotFound) || errors.Is(err, nats.ErrPermissionViolation) {
 		return journal.NewState(), nil
 	}
 	return state, err
 }
 
-func (s *Streams) replay(ctx context.Context, name string) (*journal.State, error) {
+func (s *Streams) replayJournal(ctx context.Context, name string) (*journal.State, error) {
 	stream, err := s.wire.Stream(ctx, name)
 	if err != nil {
 		return nil, err
@@ -92,8 +92,8 @@ func (s *Streams) replay(ctx context.Context, name string) (*journal.State, erro
 		return nil, err
 	}
 	recovery := wal.Recover(head.From)
-	for from := max(head.From, info.State.FirstSeq); from <= head.Last; from += recordsAtOnce {
-		records := make([]*wire.Stored, min(recordsAtOnce, head.Last-from+1))
+	for from := max(head.From, info.State.FirstSeq); from <= head.Last; from += journalReadConcurrency {
+		records := make([]*wire.Stored, min(journalReadConcurrency, head.Last-from+1))
 		var reads errgroup.Group
 		for i := range records {
 			reads.Go(func() (err error) {
