@@ -6,7 +6,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// OfBackup lists all that "fairlead backup create" needs for these queues. None of it can change a job.
+// OfBackup returns the permissions that "fairlead backup create" needs for these queues. None of them allows changing a
+// job.
 func OfBackup(n names.Names, queues []config.Queue) []Permission {
 	hold := Permission{Subject: "$KV." + n.Bucket() + "." + backuphold.Prefix + "*", For: "bucket " + n.Bucket() + ": ask the agents to keep finished jobs for a moment"}
 	list := permissionsForAllStreams(n, queues, func(stream string) []Right {
@@ -21,7 +22,7 @@ func OfBackup(n names.Names, queues []config.Queue) []Permission {
 	return append([]Permission{hold}, list...)
 }
 
-// OfRestore lists all that "fairlead backup restore" needs for these queues.
+// OfRestore returns the permissions that "fairlead backup restore" needs for these queues.
 func OfRestore(n names.Names, queues []config.Queue) []Permission {
 	list := permissionsForAllStreams(n, queues, func(stream string) []Right {
 		rights := []Right{
@@ -41,8 +42,9 @@ func OfRestore(n names.Names, queues []config.Queue) []Permission {
 	return append([]Permission{{Subject: "$JS.API.INFO", For: "NATS: ask for the server's version"}}, list...)
 }
 
-// permissionsForAllStreams lists the permissions to find and describe the streams of some queues, and more rights to each. It includes the dead
-// letters, the history and the schedules of every queue, and the events, because those streams stay when their settings are turned off.
+// permissionsForAllStreams returns the permissions to list and inspect the streams of these queues, plus the rights
+// that extraRights returns for each stream. It covers the bucket, the event stream and every kind of stream of each
+// queue, even if the definition does not need it, because a stream stays when its setting is turned off.
 func permissionsForAllStreams(n names.Names, queues []config.Queue, extraRights func(stream string) []Right) []Permission {
 	var all []Group
 	for _, q := range queues {

@@ -1,25 +1,26 @@
-// Package rights says what an identity needs in NATS to run an agent with some queues, or to set them up, and nothing else. It is
-// pure: it asks nobody.
+// Package rights lists the NATS permissions that an identity needs to run an agent with given queues, or to set those
+// queues up. It also holds the table of the streams that a queue can have; see [Kind]. The package does no I/O.
 //
 // # Permissions and rights
 //
-// A [Permission] is what an operator writes into a NATS user: a direction, a subject, and what it is good for. [OfAgent] and
-// [OfSetup] list them. A [Right] is the same for the check of access: it also says how to find out whether an identity has it,
-// with a request of which nothing comes. Rights come in a [Group] for each stream.
+// A [Permission] is an entry that an operator adds to a NATS user: a direction, a subject and a purpose. [OfAgent] and
+// [OfSetup] list them. A [Right] is a permission together with a probe, which is a request without effect. The access
+// check sends the probe to find out whether an identity has the permission. A [Group] holds the rights for one stream.
 //
-//	queues ──> groups ──> rights ──┬──> permissions, to be printed
-//	                               └──> tries, to be sent by the check of access
+//	queues ──> kinds ──> groups ──> rights ──┬──> permissions, which are printed
+//	                                         └──> probes, which the access check sends
 //
-// Whoever makes the broker ask NATS for something new adds it here. Two tests notice when that was forgotten: one that runs agents
-// with exactly these permissions, and one that takes each of them away.
+// When you make the broker send a new request to NATS, add its right here. Two tests keep the lists exact. One runs
+// agents with only these permissions, and the other removes each permission in turn.
 //
 // # Guarantees
 //
-//   - What [OfAgent] lists suffices for an agent that runs without setting its queues up; with [OfSetup], for one that does.
-//   - A try changes and stores nothing, whoever sends it and whatever exists by then.
-//   - [Right.Tried] is a subject that the right allows.
+//   - The permissions of [OfAgent] suffice for an agent that does not set up its queues. Together with those of
+//     [OfSetup], they suffice for an agent that does.
+//   - A probe changes and stores nothing, no matter who sends it or which streams exist.
+//   - [Right.Tried] returns a subject that the right allows.
 //
 // # Non-guarantees
 //
-//   - What a wildcard allows is not narrowed down to one agent: agents of one account are not protected from each other.
+//   - Wildcard subjects are not restricted to one agent, so the agents of one account are not protected from each other.
 package rights

@@ -5,8 +5,9 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// OfEvents are the rights for the event stream. Every agent may emit. A leader reads the stream to find its queue's lag, and to tell
-// repeated copies from new events. Setup reads it to find where a changed subscription continues.
+// OfEvents returns the rights for the event stream. Every agent may emit events. A leader reads the stream to measure
+// its queue's lag, and to tell repeated copies from new events. Setup reads it to find the event at which a changed
+// subscription continues.
 func OfEvents(n names.Names) Group {
 	stream := n.EventStream()
 	read := Call("STREAM.MSG.GET", stream, "be read")
@@ -20,8 +21,9 @@ func OfEvents(n names.Names) Group {
 	)...)}
 }
 
-// ForEmitting lists what an agent needs in addition if its file has the section events, but no queue that subscribes. Other agents get
-// no right to emit, because an event reaches queues that are not in their files.
+// ForEmitting returns the additional permissions to emit events, if the configuration has an events section but no
+// queue that subscribes. Otherwise it returns nil. An agent with neither gets no right to emit, because an event
+// reaches queues that are not in that agent's configuration.
 func ForEmitting(n names.Names, c *config.Config) []Permission {
 	if c.Events == nil || config.AnySubscribes(c.Queues) {
 		return nil
@@ -30,7 +32,8 @@ func ForEmitting(n names.Names, c *config.Config) []Permission {
 	return []Permission{Call("STREAM.INFO", group.Stream, "inspect the stream").permission(group.Owner), group.List[0].permission(group.Owner)}
 }
 
-// ForEmittingSetup lists what setting up such a file needs in addition.
+// ForEmittingSetup returns the additional permissions to set up the event stream, if the configuration has an events
+// section but no queue that subscribes. Otherwise it returns nil.
 func ForEmittingSetup(n names.Names, c *config.Config) (list []Permission) {
 	if c.Events == nil || config.AnySubscribes(c.Queues) {
 		return nil
@@ -42,6 +45,7 @@ func ForEmittingSetup(n names.Names, c *config.Config) (list []Permission) {
 	return list
 }
 
+// eventsBehindLeaf returns the additional rights that a leader uses to read the event stream through a leaf node.
 func eventsBehindLeaf(stream string) []Right {
 	return leaderOnly(Call("DIRECT.GET", stream, "be read behind a leaf node"), consumerCall("MSG.NEXT", stream, "be read behind a leaf node when they are large"))
 }

@@ -5,8 +5,9 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// BehindLeaf lists what an agent uses in addition when its streams are outside its own cluster. Without these it still works, but
-// reading a delayed message of over three quarters of max_payload closes a leaf node's link.
+// BehindLeaf returns the additional permissions that an agent uses when its streams are outside its own cluster, behind
+// a leaf node. The agent works without them, but then reading a delayed job larger than three quarters of max_payload
+// closes the leaf node's connection.
 func BehindLeaf(n names.Names, queues []config.Queue) (list []Permission) {
 	for _, q := range queues {
 		for _, kind := range Kinds() {

@@ -5,7 +5,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// ForTopics lists what an agent uses in addition when its apps broadcast. Queues work without it.
+// ForTopics returns the additional permissions that an agent uses when its apps broadcast on topics. Queues work
+// without them.
 func ForTopics(n names.Names) []Permission {
 	return []Permission{
 		{Direction: Publish, Subject: n.TopicPrefix() + "*", For: "topics: broadcast"},
@@ -13,7 +14,8 @@ func ForTopics(n names.Names) []Permission {
 	}
 }
 
-// ForPayloads lists what an agent that never leads uses in addition when a lookup asks for payloads. Other agents have it anyway.
+// ForPayloads returns the additional permissions that an agent which never leads uses to read payloads for job lookups.
+// Agents that can lead already have them.
 func ForPayloads(n names.Names, queues []config.Queue) (list []Permission) {
 	for _, q := range queues {
 		list = append(list, Call("STREAM.MSG.GET", n.Stream(q.Name), "read the payloads of jobs that are looked up").permission("queue "+q.Name))
@@ -21,8 +23,9 @@ func ForPayloads(n names.Names, queues []config.Queue) (list []Permission) {
 	return list
 }
 
-// ForFormerDeadLetters lists what an agent uses in addition for queues that keep no dead letters. A stream may be left from when they kept
-// them, so status counts there, and erasing a tenant purges there.
+// ForFormerDeadLetters returns the additional permissions that an agent uses for queues with dead letters turned off.
+// Such a queue may still have a dead-letter stream from an earlier definition. Status requests count its messages, and
+// erasing a tenant purges them.
 func ForFormerDeadLetters(n names.Names, queues []config.Queue) (list []Permission) {
 	for _, q := range queues {
 		if stream, owner := n.DeadStream(q.Name), "dead letters of queue "+q.Name; !KindDeadLetters.NeededBy(q) {
@@ -32,8 +35,9 @@ func ForFormerDeadLetters(n names.Names, queues []config.Queue) (list []Permissi
 	return list
 }
 
-// ForSources lists what a leader uses in addition for queues with sources. When NATS copies messages again, the leader reads the time of
-// one message to tell them from those of a stream that was created anew. Without these rights it can do so only from nats-server 2.15 on.
+// ForSources returns the additional permissions that a leader uses on the source streams of these queues. When NATS
+// copies messages again, the leader reads the timestamp of one message to tell repeats from the messages of a recreated
+// source stream. Without these permissions, the leader can tell them apart only on nats-server 2.15 or later.
 func ForSources(queues []config.Queue) (list []Permission) {
 	seen := map[string]bool{}
 	for _, q := range queues {

@@ -16,7 +16,7 @@ const (
 	Subscribe
 )
 
-// String is the word of NATS for it.
+// String returns "publish" or "subscribe", as in a NATS server's configuration.
 func (d Direction) String() string {
 	if d == Subscribe {
 		return "subscribe"
@@ -24,16 +24,16 @@ func (d Direction) String() string {
 	return "publish"
 }
 
-// Permission is one thing that an identity needs in NATS.
+// Permission is a subject that a NATS identity must be allowed to publish or subscribe to.
 type Permission struct {
 	Direction Direction
-	Subject   string // with wildcards
-	For       string // what it is needed for: "queue orders: finish messages"
+	Subject   string // may contain wildcards
+	For       string // the purpose, such as "queue orders: finish messages"
 	Leading   bool   // only an agent that can lead queues needs it
-	Setup     bool   // set by [Wanted]: only setting up needs it
+	Setup     bool   // set by [Wanted] if only setup needs the permission
 }
 
-// OfAgent lists all that an agent with these queues needs when it runs without setting them up, and nothing else.
+// OfAgent returns exactly the permissions that an agent needs to run these queues when they are already set up.
 func OfAgent(n names.Names, queues []config.Queue) []Permission {
 	list := []Permission{Info().permission("validate --connect")}
 	for _, group := range agentGroups(n, queues) {
@@ -45,13 +45,14 @@ func OfAgent(n names.Names, queues []config.Queue) []Permission {
 	return append(list, Answers(n).permission("other agents"), inboxRight(n).permission("NATS"))
 }
 
-// Following returns the permissions of a list that an agent needs if it never leads a queue.
+// Following returns a copy of list without the permissions that only leaders need. The result is for an agent that
+// never leads a queue.
 func Following(list []Permission) []Permission {
 	return slices.DeleteFunc(slices.Clone(list), func(p Permission) bool { return p.Leading })
 }
 
-// InDomain adds the subjects by which a JetStream domain is reached. The plain ones stay: a server of that domain maps a subject
-// before it checks permissions.
+// InDomain returns list with the domain-qualified form of each JetStream subject added. The unqualified subjects stay,
+// because a server in that domain maps a subject to its unqualified form before it checks permissions.
 func InDomain(list []Permission, domain names.Domain) (all []Permission) {
 	for _, p := range list {
 		all = append(all, p)
@@ -63,8 +64,8 @@ func InDomain(list []Permission, domain names.Domain) (all []Permission) {
 	return all
 }
 
-// OfSetup lists all that setting up these queues needs: "fairlead setup", and agents that make their streams
-// themselves, which need those of [OfAgent] too.
+// OfSetup returns the permissions needed to set up these queues. They are for "fairlead setup", and for agents that
+// create their own streams. Such agents also need the permissions of [OfAgent].
 func OfSetup(n names.Names, queues []config.Queue) []Permission {
 	list := []Permission{Info().permission("validate --connect")}
 	for _, group := range SetupGroups(n, queues) {
@@ -75,12 +76,14 @@ func OfSetup(n names.Names, queues []config.Queue) []Permission {
 	return append(list, inboxRight(n).permission("NATS"))
 }
 
-// SetupGroups lists the requests that setting up these queues sends, stream by stream, including the look at each stream.
+// SetupGroups returns the rights needed to set up these queues, in one Group for each stream. Unlike an agent's groups,
+// these include the right to inspect the stream.
 func SetupGroups(n names.Names, queues []config.Queue) []Group {
 	return toSetupGroups(agentGroups(n, queues))
 }
 
-// toSetupGroups replaces the rights of each group by those that setting its stream up needs.
+// toSetupGroups replaces the rights in each group with the rights needed to set up the group's stream. It modifies all,
+// and returns it.
 func toSetupGroups(all []Group) []Group {
 	for i, group := range all {
 		purge := Call("STREAM.PURGE", group.Stream, "create the stream without erasing what NATS has on disk")
@@ -102,12 +105,13 @@ func toSetupGroups(all []Group) []Group {
 	return all
 }
 
+// permission converts r to a Permission. owner, such as "queue orders", starts the description of its purpose.
 func (r Right) permission(owner string) Permission {
 	return Permission{Direction: r.Direction, Subject: r.Subject, For: owner + ": " + r.May, Leading: r.Leading}
 }
 
-// Wanted returns the permission of agents with these queues, or of their setup, under which the use of a subject is allowed; the
-// zero Permission when they need none.
+// Wanted returns the permission that covers publishing or subscribing to subject, among those that agents or setup use
+// for these queues. It returns the zero Permission if none of them covers the subject.
 func Wanted(n names.Names, queues []config.Queue, dir Direction, subject string) Permission {
 	setup := append(OfSetup(n, queues), ForScheduleSetup(n, queues)...)
 	agent := append(OfAgent(n, queues), ForSchedules(n, queues)...)

@@ -9,49 +9,55 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Right is a permission and how to find out, without doing anything, whether an identity has it.
+// Right is a permission together with a probe: a request without effect that shows whether an identity has the
+// permission.
 type Right struct {
 	Direction Direction
-	Subject   string      // with wildcards
-	May       string      // what it is good for, after "may not"
-	Try       string      // a subject under it; "" is the subject itself
-	Header    nats.Header // of the try; with Body, it sees to it that JetStream refuses or ignores it
-	Body      string
-	Silent    bool // nobody answers there
-	Leading   bool // only an agent that can lead queues needs it
-	Setup     bool // setting up needs it too
-	Safeguard bool // setting up works without it, but may then erase a stream that NATS has not loaded
+	Subject   string // may contain wildcards
+	May       string // the purpose, worded to follow "may not"
+	Try       string // the probe's subject; if empty, Subject is used
+	// Header and Body are the content of the probe. They make JetStream reject or ignore it.
+	Header  nats.Header
+	Body    string
+	Silent  bool // the probe gets no reply
+	Leading bool // only an agent that can lead queues needs it
+	Setup   bool // setup needs the right too
+	// Safeguard means that setup works without the right, but may then erase a stream that NATS has not loaded.
+	Safeguard bool
 }
 
-// Group lists the requests that an agent sends about one stream.
+// Group holds the rights for the requests that an agent sends about one stream.
 type Group struct {
-	Owner  string // "queue orders"
+	Owner  string // names the stream in messages, such as "queue orders"
 	Stream string
-	List   []Right // without the right to inspect the stream
+	List   []Right // an agent's list omits the right to inspect the stream
 }
 
-// probeName is the name that the check of rights asks for. No stream or bucket has it.
+// probeName is the name that probes use for a stream, consumer or subject token. No stream or bucket has this name.
 const probeName = "fairlead-checks-access"
 
-// invalidBody is the body of a request that JetStream cannot read, and so answers without doing anything.
+// invalidBody is a request body that JetStream cannot parse, so JetStream replies with an error and does nothing.
 const invalidBody = "-"
 
-// wrongStreamHeader makes JetStream refuse a publish: no stream has this name.
+// wrongStreamHeader makes JetStream reject a publish, because it expects a stream that does not exist.
 var wrongStreamHeader = nats.Header{"Nats-Expected-Stream": {probeName}}
 
-// invalidPurgeBody is a purge that JetStream cannot read. What is no object at all it would take for a purge of everything.
+// invalidPurgeBody is a purge request that JetStream cannot parse. It must be a JSON object, because JetStream treats
+// any other body as a request to purge everything.
 const invalidPurgeBody = `{"keep":"fairlead checks access"}`
 
-// Call is the right to one call of JetStream's API on a stream.
+// Call returns the right to call the JetStream API operation verb, such as "STREAM.INFO", on a stream. may describes
+// the purpose, worded to follow "may not".
 func Call(verb, stream, may string) Right {
 	return Right{Subject: "$JS.API." + verb + "." + stream, May: may, Body: invalidBody}
 }
 
-// consumerCall is the right to a call about the consumers of a stream. JetStream answers about one that does not exist, or
-// nobody does; both show the right.
+// consumerCall returns the right to call the JetStream consumer operation verb, such as "CREATE", on a stream. Its
+// probe names a consumer that does not exist. JetStream then replies with an error, or there is no responder, and
+// either result proves the right.
 func consumerCall(verb, stream, may string) Right {
 	r := Right{Subject: "$JS.API.CONSUMER." + verb + "." + stream + ".*", May: may, Body: invalidBody}
-	r.Silent = verb == "MSG.NEXT" // behind a leaf node nothing says that nobody is there
+	r.Silent = verb == "MSG.NEXT" // a leaf node does not report that there are no responders
 	if verb == "CREATE" {
 		r.Subject = "$JS.API.CONSUMER.CREATE." + stream + ".>"
 	}
@@ -59,20 +65,21 @@ func consumerCall(verb, stream, may string) Right {
 	return r
 }
 
-// storeRight is the right to store messages under a prefix.
+// storeRight returns the right to publish messages to a stream on all subjects under prefix. Its probe is a publish to
+// prefix+probeSuffix that JetStream rejects.
 func storeRight(prefix, probeSuffix, may string) Right {
 	return Right{Subject: prefix + ">", May: may, Try: prefix + probeSuffix, Header: wrongStreamHeader}
 }
 
-// subscribeRight is the right to listen.
+// subscribeRight returns the right to subscribe to subject.
 func subscribeRight(subject, may string) Right {
 	return Right{Direction: Subscribe, Subject: subject, May: may}
 }
 
-// Tried is a subject under the right.
+// Tried returns the subject that the right's probe uses.
 func (r Right) Tried() string { return cmp.Or(r.Try, r.Subject) }
 
-// leaderOnly marks rights as those of leaders.
+// leaderOnly marks the given rights as needed only by agents that can lead a queue, and returns them.
 func leaderOnly(list ...Right) []Right {
 	for i := range list {
 		list[i].Leading = true
@@ -80,14 +87,15 @@ func leaderOnly(list ...Right) []Right {
 	return list
 }
 
-// OfQueue are the rights of the stream of a queue itself, and of its leader: any agent may have to lead.
+// OfQueue returns the rights for a queue's job stream, and for sending and receiving requests to the queue's leader.
+// They include the leader's rights, because any agent may have to lead.
 func OfQueue(n names.Names, q config.Queue) Group {
 	stream := n.Stream(q.Name)
 	getMessage := Call("STREAM.MSG.GET", stream, "inspect jobs")
-	getMessage.Setup = len(q.Subscribe) > 0 // to find the newest event that was copied
+	getMessage.Setup = len(q.Subscribe) > 0 // setup looks for the newest event that was copied
 	return Group{Owner: "queue " + q.Name, Stream: stream, List: append([]Right{
 		storeRight(n.SubjectPrefix(q.Name), names.NoPriority+"."+names.Unkeyed, "publish"),
-		{Subject: n.Lead(q.Name), May: "ask the queue's leader", Body: "{}", Silent: true}, // for nothing
+		{Subject: n.Lead(q.Name), May: "ask the queue's leader", Body: "{}", Silent: true}, // an empty request
 	}, leaderOnly(
 		Call("DIRECT.GET", stream, "read messages"),
 		getMessage,
@@ -101,7 +109,7 @@ func OfQueue(n names.Names, q config.Queue) Group {
 	)...)}
 }
 
-// OfJournal are those of the journal of a queue.
+// OfJournal returns the rights for a queue's journal stream.
 func OfJournal(n names.Names, q config.Queue) Group {
 	stream := n.Journal(q.Name)
 	return Group{Owner: "journal of queue " + q.Name, Stream: stream, List: leaderOnly(
@@ -111,7 +119,7 @@ func OfJournal(n names.Names, q config.Queue) Group {
 	)}
 }
 
-// OfDelayed are those of the stream of a queue's delayed messages.
+// OfDelayed returns the rights for the stream of a queue's delayed jobs.
 func OfDelayed(n names.Names, q config.Queue) Group {
 	stream := n.DelayStream(q.Name)
 	scheduled := names.Delayed{Class: names.NoPriority, Token: names.Unkeyed, Handle: probeName}
@@ -122,7 +130,7 @@ func OfDelayed(n names.Names, q config.Queue) Group {
 	}}
 }
 
-// OfDeadLetters are those of the stream of a queue's dead letters.
+// OfDeadLetters returns the rights for the stream of a queue's dead letters.
 func OfDeadLetters(n names.Names, q config.Queue) Group {
 	stream := n.DeadStream(q.Name)
 	return Group{Owner: "dead letters of queue " + q.Name, Stream: stream, List: []Right{
@@ -136,7 +144,7 @@ func OfDeadLetters(n names.Names, q config.Queue) Group {
 	}}
 }
 
-// OfHistory are those of the history of a queue. Only its leader uses the stream.
+// OfHistory returns the rights for a queue's history stream. Only the queue's leader uses that stream.
 func OfHistory(n names.Names, q config.Queue) Group {
 	stream := n.History(q.Name)
 	return Group{Owner: "history of queue " + q.Name, Stream: stream, List: leaderOnly(
@@ -149,7 +157,8 @@ func OfHistory(n names.Names, q config.Queue) Group {
 	)}
 }
 
-// OfBucket are those of the coordination bucket. leased says that some queue has a single active consumer.
+// OfBucket returns the rights for the coordination bucket. Set leased if any queue has a single active consumer, which
+// adds the right to read leases.
 func OfBucket(n names.Names, leased bool) Group {
 	bucket := n.Bucket()
 	stream := "KV_" + bucket
@@ -165,19 +174,21 @@ func OfBucket(n names.Names, leased bool) Group {
 	return r
 }
 
+// inboxRight returns the right to receive replies to the agent's requests.
 func inboxRight(n names.Names) Right {
 	return subscribeRight(n.InboxPrefix()+".>", "receive responses")
 }
 
-// Answers is the right to answer other agents, which a queue's leader needs.
+// Answers returns the right to reply to other agents' requests, which a queue's leader needs.
 func Answers(n names.Names) Right {
 	return Right{Subject: n.InboxPrefix() + ".>", May: "be answered", Try: n.InboxPrefix() + "." + probeName, Silent: true, Leading: true}
 }
 
-// Info is the right to ask whether there is JetStream at all. Only the check of access needs it.
+// Info returns the right to request the account's JetStream information. The access check uses it to find out whether
+// JetStream is enabled.
 func Info() Right { return Right{Subject: "$JS.API.INFO", May: "check that JetStream is enabled"} }
 
-// agentGroups lists the requests of agents with these queues, stream by stream.
+// agentGroups returns the rights that an agent needs to run these queues, in one Group for each stream.
 func agentGroups(n names.Names, queues []config.Queue) (list []Group) {
 	leased := false
 	for _, q := range queues {

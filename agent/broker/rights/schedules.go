@@ -5,7 +5,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// OfSchedules are the rights for the schedules that are set through the API. Every agent answers those calls, and the leader indexes them.
+// OfSchedules returns the rights for the stream that stores a queue's schedules set through the API. Every agent serves
+// those API calls, but only the leader indexes the stream.
 func OfSchedules(n names.Names, q config.Queue) Group {
 	stream := n.ScheduleStream(q.Name)
 	return Group{Owner: "schedules of queue " + q.Name, Stream: stream, List: append([]Right{
@@ -24,7 +25,8 @@ func schedulesBehindLeaf(stream string) []Right {
 	return []Right{Call("DIRECT.GET", stream, "read schedules behind a leaf node")}
 }
 
-// adminScheduleGroups returns the groups of the queues whose schedules only the admin socket can set.
+// adminScheduleGroups returns the rights for the schedule streams of the queues without limits.max_schedules_per_key.
+// Only the admin socket can set schedules for those queues.
 func adminScheduleGroups(n names.Names, queues []config.Queue) (list []Group) {
 	for _, q := range queues {
 		if !KindSchedules.NeededBy(q) {
@@ -34,7 +36,8 @@ func adminScheduleGroups(n names.Names, queues []config.Queue) (list []Group) {
 	return list
 }
 
-// ForSchedules lists what an agent uses in addition when an operator sets schedules for a queue without limits.max_schedules_per_key.
+// ForSchedules returns the additional permissions that an agent uses when an operator sets schedules for a queue
+// without limits.max_schedules_per_key.
 func ForSchedules(n names.Names, queues []config.Queue) (list []Permission) {
 	for _, group := range adminScheduleGroups(n, queues) {
 		list = append(list, Call("STREAM.INFO", group.Stream, "inspect the stream").permission(group.Owner))
@@ -45,7 +48,8 @@ func ForSchedules(n names.Names, queues []config.Queue) (list []Permission) {
 	return list
 }
 
-// ForScheduleSetup lists what setting up uses in addition to create the streams of those schedules.
+// ForScheduleSetup returns the additional permissions that setup uses to create the schedule streams of queues without
+// limits.max_schedules_per_key.
 func ForScheduleSetup(n names.Names, queues []config.Queue) (list []Permission) {
 	for _, group := range toSetupGroups(adminScheduleGroups(n, queues)) {
 		for _, r := range group.List {

@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// account is the NATS account's limits and their use.
+// account holds the NATS account's JetStream limits and current usage.
 type account struct{ jetstream.AccountInfo }
 
 func (s *Streams) fetchAccount(ctx context.Context) (a account, err error) {
@@ -18,8 +18,8 @@ func (s *Streams) fetchAccount(ctx context.Context) (a account, err error) {
 	return a, err
 }
 
-// release changes the account's use to what it is once a stream is deleted.
-// NATS reports a stream's reservation once, and its use for each replica.
+// release subtracts the stream old from the account's usage, as if the stream had been deleted. NATS counts a stream's
+// reserved bytes once, but its used bytes once for each replica.
 func (a *account) release(old Replaced) {
 	left := a.allowanceFor(old.StreamConfig)
 	reserved, used := &left.ReservedStore, &left.Store
@@ -37,17 +37,18 @@ func (a *account) release(old Replaced) {
 	}
 }
 
-// allowance is what an account has left for streams of one storage type and number of replicas.
+// allowance is the capacity that an account has left for streams of one storage type and number of replicas.
 type allowance struct {
 	jetstream.Tier
-	tier       string // "" unless the account has limits for each number of replicas
-	tierExists bool   // the account has that tier
+	tier       string // such as "R3"; "" unless the account has limits per replica count
+	tierExists bool   // false if the account has tiers, but not this one
 	unreserved int64  // bytes that no stream has reserved; MaxInt64 without a limit
-	unused     int64  // bytes that no message takes, in streams with or without a size; likewise
-	perStream  int64  // MaxInt64 without a limit
-	copies     int64  // how often a stream's bytes count
+	unused     int64  // bytes that no stream's messages occupy; MaxInt64 without a limit
+	perStream  int64  // the largest size of one stream; MaxInt64 without a limit
+	copies     int64  // how many times a stream's bytes count against the limit
 }
 
+// allowanceFor returns the capacity that the account has left for streams with the storage type and replica count of c.
 func (a account) allowanceFor(c jetstream.StreamConfig) allowance {
 	left := allowance{Tier: a.Tier, tierExists: true, copies: int64(max(c.Replicas, 1)), unreserved: math.MaxInt64, unused: math.MaxInt64, perStream: math.MaxInt64}
 	if len(a.Tiers) > 0 {

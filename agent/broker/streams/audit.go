@@ -11,10 +11,12 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Audit looks for settings that make JetStream drop what a queue's streams have accepted, and takes them back. Limits
-// that refuse new messages stay. It returns a sentence for each stream that it may not or cannot repair, which
-// [Streams.Pending] repeats until the next audit, and one for a failed disk, which [Streams.DiskFailure] repeats. It also
-// tells [Streams.Replicas] what it sees.
+// Audit finds and reverts settings that make JetStream drop data that a queue's streams have accepted. It keeps limits
+// that only reject new messages.
+//
+// It returns a message for each problem that it cannot or may not repair, and one for a failed disk. Until the next
+// audit, [Streams.Pending] repeats the former and [Streams.DiskFailure] the latter. Audit also records the health of
+// each stream's replicas in [Streams.Replicas].
 func (s *Streams) Audit(ctx context.Context, q config.Queue) []string {
 	problems, found := s.audit(ctx, q.Name, s.plans(q))
 	if failure := s.auditDisk(ctx, q, found); failure != "" {
@@ -23,7 +25,8 @@ func (s *Streams) Audit(ctx context.Context, q config.Queue) []string {
 	return problems
 }
 
-// AuditBucket is Audit for the coordination bucket. It also makes room for a fleet that nears the default limit of consumers.
+// AuditBucket is like [Streams.Audit], but for the coordination bucket. It also raises the bucket's consumer limit if
+// the number of agents nears the server's default limit.
 func (s *Streams) AuditBucket(ctx context.Context, c config.Coordination) []string {
 	p := s.bucketPlan(c)
 	if !s.Fixed {
@@ -33,12 +36,14 @@ func (s *Streams) AuditBucket(ctx context.Context, c config.Coordination) []stri
 	return problems
 }
 
-// audit also returns the configurations of the streams that it has found.
+// audit checks the streams of plans for missing replicas and for settings that drop data, and reverts those settings if
+// this agent may. It returns the remaining problems, which it also records under queue, and the configurations of the
+// streams that it could read.
 func (s *Streams) audit(ctx context.Context, queue string, plans []plan) (problems []string, found []jetstream.StreamConfig) {
 	for _, p := range plans {
 		stream, err := s.wire.Stream(ctx, p.name)
 		if err != nil {
-			continue // the users of a stream report that it cannot be reached
+			continue // the code that uses the stream reports that it is unreachable
 		}
 		s.Replicas.Observe(queue, stream.CachedInfo())
 		have := stream.CachedInfo().Config
@@ -70,20 +75,21 @@ func (s *Streams) audit(ctx context.Context, queue string, plans []plan) (proble
 	return problems, found
 }
 
-// repairAdvice says how an operator takes back a setting that drops data. Setup leaves a stream with another retention alone, because it may
-// be somebody else's.
+// repairAdvice tells an operator how to revert a setting of stream c that drops data. Setup does not change a stream
+// whose retention policy is not limits, because the stream may belong to another application.
 func repairAdvice(c jetstream.StreamConfig) string {
 	switch c.Retention {
 	case jetstream.InterestPolicy:
 		return "run nats stream edit " + c.Name + " --retention limits"
-	case jetstream.WorkQueuePolicy: // JetStream cannot change that one
+	case jetstream.WorkQueuePolicy: // JetStream cannot change this policy
 		return "remove the stream, and run fairlead setup"
 	default:
 		return "run fairlead setup"
 	}
 }
 
-// withoutLossySettings returns a configuration without the settings that drop data against the plan, and names them.
+// withoutLossySettings returns c without the settings that drop data and that the plan does not ask for. It also
+// returns the names of those settings, or "" if there were none.
 func (p plan) withoutLossySettings(c jetstream.StreamConfig) (jetstream.StreamConfig, string) {
 	want, _ := p.desiredConfig(c)
 	var lossy []string

@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Streams are changed for one queue after the other, in the order of the configuration, wherever that order can matter:
+// Queues are set up one at a time, in the order of the configuration, whenever that order can matter:
 //
 //   - A default size is a share of what the earlier streams have left.
 //   - When bytes or streams run out, the later queues must be the ones that fail.
@@ -24,15 +24,16 @@ import (
 // None of this applies to new streams without sizes or sources, in an account without such limits. Those are created in batches.
 
 const (
-	// maxBatchSize bounds the queues that are created together. A server has at most 16 workers for its JetStream API.
+	// maxBatchSize is the largest number of queues that are created concurrently. A server has at most 16 workers for
+	// its JetStream API.
 	maxBatchSize = 16
-	// targetBatchTime is how long a batch should take. The server may create one stream at a time, so that a request waits for the whole
-	// batch. That must stay well within the shortest timeout.
+	// targetBatchTime is how long creating one batch of queues should take. The server may create streams one at a
+	// time, so a request can wait for the whole batch. That wait must stay well below the shortest request timeout.
 	targetBatchTime = wire.AnswerWait / 2
 )
 
-// Each calls setUp for each queue, and then report with its result. It calls report in the order of the queues, on the caller's
-// goroutine. Calls of setUp overlap only for new queues whose order cannot matter.
+// Each calls setUp for each queue, and passes the result to report. It calls report in the order of the queues, on the
+// caller's goroutine. It runs setUp concurrently only for new queues whose order of creation cannot matter.
 func (v *Survey) Each(ctx context.Context, queues []config.Queue, setUp func(config.Queue) error, report func(config.Queue, error)) {
 	independent := func(q config.Queue) bool {
 		return !v.s.Fixed && len(q.Sources) == 0 && len(q.Subscribe) == 0 && v.newAndUnsized(v.s.requiredPlans(q)...)
@@ -40,13 +41,16 @@ func (v *Survey) Each(ctx context.Context, queues []config.Queue, setUp func(con
 	v.s.setUpInBatches(ctx, queues, independent, setUp, report)
 }
 
-// newAndUnsized reports whether all of some streams are missing, and will reserve no bytes.
+// newAndUnsized reports whether every planned stream is missing and has no configured size, so that creating the
+// streams reserves no bytes.
 func (v *Survey) newAndUnsized(plans ...plan) bool {
 	return !slices.ContainsFunc(plans, func(p plan) bool { return p.size.configured > 0 || !v.awaitResult(p.name).missing })
 }
 
-// setUpInBatches calls setUp concurrently for neighbouring independent queues, and alone for any other. The first batch has one queue, and
-// the time of each batch decides the size of the next. A failure starts again with one queue.
+// setUpInBatches calls setUp for each queue, and passes the results to report in order. Consecutive queues for which
+// independent returns true are set up concurrently, if the account has no limits; any other queue is set up alone. The
+// first batch has one queue, and the duration of each batch decides the size of the next. A failure resets the size to
+// one.
 func (s *Streams) setUpInBatches(ctx context.Context, queues []config.Queue, independent func(config.Queue) bool, setUp func(config.Queue) error, report func(config.Queue, error)) {
 	limits := sync.OnceValues(func() (account, error) {
 		defer s.wire.Optional(rights.Publish, "$JS.API.INFO")()
@@ -64,7 +68,8 @@ func (s *Streams) setUpInBatches(ctx context.Context, queues []config.Queue, ind
 		for n < min(batchSize, len(queues)) && canBatch(queues[n-1]) && canBatch(queues[n]) {
 			n++
 		}
-		measured := independent(queues[0]) // other queues may need no write, so their time says nothing about the disk
+		// Other queues may need no write, so their duration says nothing about the disk's speed.
+		measured := independent(queues[0])
 		errs, began := make([]error, n), time.Now()
 		var batch errgroup.Group
 		for i, q := range queues[:n] {
@@ -85,13 +90,15 @@ func (s *Streams) setUpInBatches(ctx context.Context, queues []config.Queue, ind
 	}
 }
 
-// nextBatchSize returns how many queues fit into targetBatchTime, if n queues took some time and none of their work overlapped.
+// nextBatchSize returns how many queues can be set up within targetBatchTime, given that the last n queues needed the
+// duration took. It assumes that the server handled them one at a time. The result is from 1 to maxBatchSize.
 func nextBatchSize(n int, took time.Duration) int {
 	fitting := time.Duration(n) * targetBatchTime / max(took, 1)
 	return int(min(max(fitting, 1), maxBatchSize))
 }
 
-// isUnlimited reports whether the account limits neither the number of these streams nor their bytes.
+// isUnlimited reports whether the account limits neither the number nor the bytes of the streams that the allowance
+// covers.
 func (a allowance) isUnlimited() bool {
 	return a.tierExists && !a.limitsStreams() && a.unreserved == math.MaxInt64
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// EnsureBucket makes the coordination bucket, or brings it to the settings.
+// EnsureBucket creates the coordination bucket, or updates it to match c.
 func (s *Streams) EnsureBucket(ctx context.Context, c config.Coordination) error {
 	p := s.bucketPlan(c)
 	if err := s.ensure(ctx, p); err != nil {
@@ -23,10 +23,11 @@ func (s *Streams) EnsureBucket(ctx context.Context, c config.Coordination) error
 	return nil
 }
 
-// bucketPlan is the stream of the coordination bucket. Agents with other queues share it, so its replicas are only ever raised.
+// bucketPlan returns the plan for the stream behind the coordination bucket. Agents with other queues share the bucket,
+// so the plan never lowers its number of replicas.
 func (s *Streams) bucketPlan(settings config.Coordination) plan {
 	return plan{name: "KV_" + s.names.Bucket(), size: size{settings.MaxBytes, bucketBytes}, configure: func(c *jetstream.StreamConfig) {
-		if len(c.Subjects) == 0 { // it is new
+		if len(c.Subjects) == 0 { // the stream is new
 			c.Description, c.Subjects = "Fairlead coordination", []string{"$KV." + s.names.Bucket() + ".>"}
 			c.MaxMsgsPerSubject, c.AllowRollup = 1, true
 			if hasDefaultConsumerLimit(s.wire.NC.ConnectedServerVersion()) {
@@ -34,7 +35,7 @@ func (s *Streams) bucketPlan(settings config.Coordination) plan {
 			}
 		}
 		c.Replicas = max(c.Replicas, settings.Replicas, 1)
-		c.MaxAge, c.Discard = 0, jetstream.DiscardNew // or pauses and definitions would be dropped
+		c.MaxAge, c.Discard = 0, jetstream.DiscardNew // otherwise JetStream could drop pauses and definitions
 		if !c.AllowMsgTTL || c.SubjectDeleteMarkerTTL == 0 {
 			c.AllowMsgTTL, c.SubjectDeleteMarkerTTL = true, wire.MarkerAge
 		}

@@ -13,13 +13,14 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// change is a stream that setup would create or update.
+// change describes a stream that setup would create or update.
 type change struct {
 	want jetstream.StreamConfig
-	have *jetstream.StreamConfig // nil for a new one
+	have *jetstream.StreamConfig // nil for a new stream
 }
 
-// predictSetupProblems returns the reasons for which JetStream would refuse to set the streams up. It changes nothing.
+// predictSetupProblems returns the reasons why JetStream would refuse to create or update the planned streams. It
+// changes nothing.
 func (s *Streams) predictSetupProblems(ctx context.Context, plans []plan) (problems []string) {
 	a, err := s.fetchAccount(ctx)
 	if err != nil {
@@ -33,7 +34,7 @@ func (s *Streams) predictSetupProblems(ctx context.Context, plans []plan) (probl
 		}
 		left := a.allowanceFor(c.want)
 		if left.Limits.MaxBytesRequired && c.want.MaxBytes <= 0 {
-			c.want.MaxBytes = min(minDefaultBytes, left.perStream) // defaults shrink as far as this
+			c.want.MaxBytes = min(minDefaultBytes, left.perStream) // the smallest default size
 		}
 		if why := s.predictRefusal(ctx, c, left); why != "" {
 			problems = append(problems, fmt.Sprintf("stream %s cannot be set up: %s", p.name, why))
@@ -47,6 +48,7 @@ func (s *Streams) predictSetupProblems(ctx context.Context, plans []plan) (probl
 	return slices.DeleteFunc(problems, func(p string) bool { return p == "" })
 }
 
+// plannedChange compares a stream with its plan. needed is true if the stream is missing or differs from the plan.
 func (s *Streams) plannedChange(ctx context.Context, p plan) (c change, needed bool) {
 	stream, err := s.wire.Stream(ctx, p.name)
 	if err != nil { // checkStream reports any other error
@@ -57,7 +59,8 @@ func (s *Streams) plannedChange(ctx context.Context, p plan) (c change, needed b
 	return c, needed
 }
 
-// predictRefusal returns why one change would be refused whatever the other streams take, or "".
+// predictRefusal returns the reason why JetStream would refuse the change c on its own, regardless of the capacity that
+// other streams use. It returns "" if it finds none.
 func (s *Streams) predictRefusal(ctx context.Context, c change, left allowance) string {
 	switch {
 	case !left.tierExists:
@@ -67,7 +70,8 @@ func (s *Streams) predictRefusal(ctx context.Context, c change, left allowance) 
 	case c.have != nil && c.have.Storage != c.want.Storage:
 		return "the storage.type of an existing queue cannot be changed"
 	}
-	// The server validates an update before it notices that subject and body name different streams.
+	// Send an update whose subject and body name different streams. The server validates the configuration before it
+	// rejects the mismatch.
 	misnamed := c.want
 	misnamed.Name += "-check"
 	err := s.wire.API(ctx, wire.AnswerWait, "STREAM.UPDATE."+c.want.Name, misnamed, &struct{}{})
@@ -82,15 +86,17 @@ func (s *Streams) predictRefusal(ctx context.Context, c change, left allowance) 
 	return ""
 }
 
-// probeReservation asks to create an invalid stream of some size, and returns the refusal. A lone server checks its limits first; a cluster
-// always answers that the stream is invalid.
+// probeReservation tests whether the server can reserve bytes for a stream like c. It asks to create an invalid stream
+// of that size, and returns the resulting error. A single server checks its storage limits first, so the error shows
+// whether the size fits. A cluster always answers that the stream is invalid.
 func (s *Streams) probeReservation(ctx context.Context, c jetstream.StreamConfig, bytes int64) error {
 	c.MaxBytes, c.Duplicates = bytes, -1
-	c.MaxConsumers = -1 // a refusal of it would hide that of the size
+	c.MaxConsumers = -1 // an error about this limit would hide an error about the size
 	return s.wire.API(ctx, wire.AnswerWait, "STREAM.CREATE."+c.Name, c, &struct{}{})
 }
 
-// countServers returns how many servers could hold a stream; 0 if they do not tell.
+// countServers returns the number of servers that could hold a replica of the stream c, or 0 if that cannot be
+// determined.
 func (s *Streams) countServers(ctx context.Context, c jetstream.StreamConfig) int {
 	const impossible = 1 << 60
 	err := s.probeReservation(ctx, c, impossible)
@@ -110,7 +116,8 @@ func (s *Streams) countServers(ctx context.Context, c jetstream.StreamConfig) in
 	return 0
 }
 
-// checkStreamCount reports changes of one tier that exceed the account's number of streams.
+// checkStreamCount returns a message if the changes would exceed the account's limit on the number of streams, and ""
+// otherwise. The changes must all belong to one tier, which is the set of limits for one replica count.
 func checkStreamCount(a account, changes []change) string {
 	left, added := a.allowanceFor(changes[0].want), 0
 	for _, c := range changes {
@@ -124,7 +131,9 @@ func checkStreamCount(a account, changes []change) string {
 	return ""
 }
 
-// checkAddedBytes reports changes of one tier that reserve more of a storage type than the account or the server has left.
+// checkAddedBytes returns a message if the changes would reserve more bytes of a storage type than the account or the
+// server has left, and "" otherwise. The changes must all belong to one tier, which is the set of limits for one
+// replica count.
 func (s *Streams) checkAddedBytes(ctx context.Context, a account, changes []change, storage jetstream.StorageType) string {
 	var added int64
 	var sample *jetstream.StreamConfig
@@ -136,7 +145,7 @@ func (s *Streams) checkAddedBytes(ctx context.Context, a account, changes []chan
 		left := a.allowanceFor(c.want)
 		added += max(c.want.MaxBytes, 0) * left.copies
 		if c.have == nil {
-			added = max(added, 1) // even a stream without a size needs some room
+			added = max(added, 1) // even a stream without a size limit needs some free storage
 		} else if before := a.allowanceFor(*c.have); before.tier == left.tier {
 			added -= max(c.have.MaxBytes, 0) * before.copies
 		}
@@ -147,8 +156,9 @@ func (s *Streams) checkAddedBytes(ctx context.Context, a account, changes []chan
 	return s.checkCapacity(ctx, a, *sample, added, 0)
 }
 
-// checkCapacity says why the account or the server cannot provide some more bytes for streams like a sample, or returns "". The bytes
-// count each copy that the account counts. freed is how much the server has reserved for streams that will be deleted first.
+// checkCapacity returns a message if the account or the server cannot reserve added more bytes for streams like sample,
+// and "" otherwise. added includes every replica that the account counts. freed is the number of bytes that the server
+// has reserved for streams that will be deleted first.
 func (s *Streams) checkCapacity(ctx context.Context, a account, sample jetstream.StreamConfig, added, freed int64) string {
 	const advice = "lower limits.max_bytes and the sizes in the queue's storage section, or raise the storage limit in NATS"
 	left := a.allowanceFor(sample)

@@ -17,14 +17,14 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Check checks whether this agent could work with NATS: whether the server has JetStream, whether what the queues need exists or may be
-// made, and whether this identity may publish, read, take and finish. It returns what is wrong as sentences, in the order of the queues;
-// nil when all is well. There must be a connection.
+// Check tests whether this agent could run the queues. It verifies that the server has JetStream, that each stream
+// exists or may be created, and that this identity may publish, read, take and finish jobs. It returns a message for
+// each problem, in the order of the queues, or nil if there is none. The agent must be connected to NATS.
 //
-// Nothing is made, changed or stored: rights are tried with requests that JetStream itself refuses, for instance a publish that expects
-// another stream. Everything is tried at the same time.
+// Check creates, changes and stores nothing. It probes permissions concurrently, with requests that JetStream rejects,
+// such as a publish that expects another stream.
 func (s *Streams) Check(ctx context.Context, queues []config.Queue) []string {
-	// Without these two there is no answer to anything else.
+	// All other checks need the right to receive replies, and a server with JetStream.
 	if err := s.probeSubscribe(ctx, s.wire.NC.NewInbox()+".*"); err != nil {
 		return []string{"the agent cannot receive responses from NATS: " + s.explainError(s.names.InboxPrefix()+".>", err)}
 	}
@@ -64,12 +64,13 @@ func (s *Streams) Check(ctx context.Context, queues []config.Queue) []string {
 		problems = append(problems, p...)
 	}
 	if len(problems) > 0 {
-		return problems // without the rights, JetStream cannot be asked more
+		return problems // the remaining checks need these rights
 	}
 	return s.checkFit(ctx, queues)
 }
 
-// checkFit checks that the streams of these queues are in the right domain, and that the account has room for them.
+// checkFit checks that no other JetStream domain has these queues, and that the account and the servers have capacity
+// for their streams. It returns a message for each problem.
 func (s *Streams) checkFit(ctx context.Context, queues []config.Queue) []string {
 	if err := s.CheckDomains(ctx, queues); err != nil {
 		return strings.Split(err.Error(), "\n")
@@ -87,6 +88,7 @@ func (s *Streams) checkFit(ctx context.Context, queues []config.Queue) []string 
 	return nil
 }
 
+// checkJetStream returns a message if this identity cannot use JetStream, and "" otherwise.
 func (s *Streams) checkJetStream(ctx context.Context) string {
 	if err := s.probeRight(ctx, rights.Info()); err != nil {
 		return "JetStream did not answer: " + s.explainError("$JS.API.INFO", err)
@@ -104,7 +106,8 @@ func (s *Streams) checkJetStream(ctx context.Context) string {
 	return ""
 }
 
-// explainError explains an error; when the server has named a missing right, in its words.
+// explainError returns a message for the error of a request to subject. If the server reported a missing permission,
+// the message names it. For a timeout, the message suggests that the permission for subject may be missing.
 func (s *Streams) explainError(subject string, err error) string {
 	if refused := new(wire.NotPermittedError); errors.As(err, &refused) {
 		return refused.Sentence()
@@ -115,7 +118,8 @@ func (s *Streams) explainError(subject string, err error) string {
 	return err.Error()
 }
 
-// checkRights finds out at once which of several rights this identity lacks, and describes them.
+// checkRights probes the rights in list concurrently, and returns a message, prefixed with owner, for each one that
+// this identity lacks. It skips the leader's rights if this agent never leads.
 func (s *Streams) checkRights(ctx context.Context, owner string, list []rights.Right) []string {
 	ctx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
 	defer cancel()
@@ -128,7 +132,8 @@ func (s *Streams) checkRights(ctx context.Context, owner string, list []rights.R
 		wg.Go(func() {
 			if err := s.probeRight(ctx, r); err != nil {
 				if refused := new(wire.NotPermittedError); errors.As(err, &refused) {
-					refused.Missing = rights.Permission{Direction: r.Direction, Subject: r.Subject, Setup: refused.Missing.Setup} // the rest is said before it
+					// Omit the permission's purpose, because the message below already states it.
+					refused.Missing = rights.Permission{Direction: r.Direction, Subject: r.Subject, Setup: refused.Missing.Setup}
 				}
 				found[i] = fmt.Sprintf("%s: may not %s: %s", owner, r.May, s.explainError(r.Subject, err))
 			}
@@ -138,7 +143,8 @@ func (s *Streams) checkRights(ctx context.Context, owner string, list []rights.R
 	return slices.DeleteFunc(found, func(p string) bool { return p == "" })
 }
 
-// probeRight sends a request that needs a right and changes nothing. It returns an error if this identity lacks the right.
+// probeRight sends a request that needs the right r and changes nothing. It returns an error if this identity lacks the
+// right.
 func (s *Streams) probeRight(ctx context.Context, r rights.Right) error {
 	if r.Direction == rights.Subscribe {
 		return s.probeSubscribe(ctx, r.Tried())
@@ -152,12 +158,12 @@ func (s *Streams) probeRight(ctx context.Context, r rights.Right) error {
 	}
 	_, err := wire.Permitted(ctx, s.wire, m.Subject, func(ctx context.Context) (*nats.Msg, error) { return s.wire.NC.RequestMsgWithContext(ctx, m) })
 	if errors.Is(err, nats.ErrNoResponders) {
-		return nil // it was sent, which is what is to be shown; the streams were looked at before
+		return nil // the server allowed the publish; checkStream tests whether the stream exists
 	}
 	return err
 }
 
-// probeSubscribe subscribes for a moment.
+// probeSubscribe subscribes to subject briefly, and returns an error if the server denies the subscription.
 func (s *Streams) probeSubscribe(ctx context.Context, subject string) error {
 	sub, err := s.wire.NC.SubscribeSync(subject)
 	if err != nil {
@@ -167,8 +173,9 @@ func (s *Streams) probeSubscribe(ctx context.Context, subject string) error {
 	return s.awaitDenial(ctx, rights.Subscribe, subject)
 }
 
-// awaitDenial waits until the server has refused the use of a subject, if it does. It refuses before it answers the flush
-// that follows; the client hears of it a moment later.
+// awaitDenial returns the permission error if the server denies a publish or subscription that was just sent for
+// subject. The server sends that error before it answers a flush, but the client handles it slightly later. So
+// awaitDenial flushes, and then polls for about 100 ms.
 func (s *Streams) awaitDenial(ctx context.Context, dir rights.Direction, subject string) error {
 	if err := s.wire.NC.FlushWithContext(ctx); err != nil {
 		return err
@@ -185,7 +192,9 @@ func (s *Streams) awaitDenial(ctx context.Context, dir rights.Direction, subject
 	return nil
 }
 
-// checkStream checks that a stream exists, and tries each request that agents send about it.
+// checkStream checks that a stream is available and probes the rights in group, plus the right to update the stream if
+// it differs from p. For a missing stream, it probes only the right to create it. info is nil unless the stream exists,
+// is available and has the limits retention policy.
 func (s *Streams) checkStream(ctx context.Context, group rights.Group, p plan) (problems []string, info *jetstream.StreamInfo) {
 	infoCtx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
 	defer cancel()
@@ -212,11 +221,12 @@ func (s *Streams) checkStream(ctx context.Context, group rights.Group, p plan) (
 	return s.checkRights(ctx, group.Owner, list), info
 }
 
-// unavailableAdvice says what to check if a look at a stream shows that no server leads it, and returns "" otherwise.
+// unavailableAdvice takes the result of a stream info request. If the request timed out or shows that the stream has no
+// leader, it returns advice for the operator. Otherwise it returns "".
 func unavailableAdvice(stream jetstream.Stream, err error) string {
 	const advice = "check that the stream's servers are running and have a leader"
 	switch {
-	case errors.Is(err, context.DeadlineExceeded): // the hub of a leaf node refuses a right by silence
+	case errors.Is(err, context.DeadlineExceeded): // a leaf node's hub denies a request without replying
 		return "NATS did not answer in time; " + advice + ". Also check that this NATS user has permission to inspect the stream ($JS.API.STREAM.INFO)"
 	case refusedWith(err, codeNotAvailable, codeStreamOffline):
 		return advice
@@ -235,10 +245,12 @@ func (s *Streams) checkKind(ctx context.Context, q config.Queue, kind rights.Kin
 	return problems
 }
 
+// checkQueue returns the problems of a queue's job stream and of its sources. If the stream is missing, it also checks
+// that the journal allows creating it, and that no other stream uses its subjects.
 func (s *Streams) checkQueue(ctx context.Context, q config.Queue) []string {
 	group := rights.OfQueue(s.names, q)
 	problems, info := s.checkStream(ctx, group, s.queuePlan(q))
-	if info == nil && len(problems) == 0 { // it does not exist, and this identity may create it
+	if info == nil && len(problems) == 0 { // the stream is missing, and this identity may create it
 		if _, err := s.checkSafeToCreate(ctx, q); err != nil {
 			problems = append(problems, fmt.Sprintf("%s: stream %s: %v", group.Owner, group.Stream, err))
 		}
@@ -247,7 +259,7 @@ func (s *Streams) checkQueue(ctx context.Context, q config.Queue) []string {
 		other, err := wire.Permitted(ctx, s.wire, "$JS.API.STREAM.NAMES", func(ctx context.Context) (string, error) {
 			return s.wire.JS.StreamNameBySubject(ctx, s.names.Subjects(q.Name))
 		})
-		if err == nil && other != group.Stream { // an identity that may not ask need not be told
+		if err == nil && other != group.Stream { // skip this check if the identity may not list streams
 			problems = append(problems, fmt.Sprintf("%s: stream %s already uses subjects of %s: choose another nats.prefix or queue name, or change that stream's subjects", group.Owner, other, s.names.Subjects(q.Name)))
 		}
 	}

@@ -7,28 +7,32 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// Every agent watches the bucket through a consumer. Since 2.15, NATS allows 1,000 on a stream unless the stream or its account sets a
-// positive limit; -1 counts as none. So the bucket gets a limit that no fleet reaches. NATS refuses it in an account with a lower
-// limit, and that one then applies instead of the default.
+// Every agent watches the coordination bucket through its own consumer. Since 2.15, NATS allows only 1,000 consumers on
+// a stream, unless the stream or its account sets a positive limit; -1 counts as not set. So the bucket gets a limit
+// that no fleet reaches. If the account has a lower limit, NATS rejects the bucket's limit, and the account's applies
+// instead of the default.
 const (
-	// bucketMaxConsumers is the bucket's max_consumers. Any other positive value is an operator's, and stays.
+	// bucketMaxConsumers is the max_consumers that Fairlead sets on the bucket. Any other positive value was set by an
+	// operator, and is kept.
 	bucketMaxConsumers = 1_000_000
-	// manyConsumers is the number of consumers from which the bucket is close to the server's default.
+	// manyConsumers is the number of consumers at which the bucket counts as close to the server's default limit.
 	manyConsumers = 500
 
 	codeMaxConsumers = 10026
 )
 
-// hasDefaultConsumerLimit reports whether a version of the server has a default limit. Older ones need no limit on the stream, and 2.11 would
-// neither change it nor load the stream once the account has a lower one.
+// hasDefaultConsumerLimit reports whether a server version limits the consumers of a stream by default, as 2.15 and
+// later do. On older servers the bucket needs no limit of its own. A limit would harm on 2.11, which cannot change it,
+// and does not load the stream once the account has a lower limit.
 func hasDefaultConsumerLimit(version string) bool {
 	var major, minor int
 	_, err := fmt.Sscanf(version, "%d.%d", &major, &minor)
 	return err == nil && (major > 2 || major == 2 && minor >= 15)
 }
 
-// raiseConsumerLimit lifts the default limit from an existing bucket that has at least so many consumers. A failure stops
-// nothing, because the bucket still serves and an agent that gets no consumer reports it.
+// raiseConsumerLimit sets max_consumers on the bucket's stream, if the stream has no limit of its own and has at least
+// minConsumers consumers. Failures are not returned, because the bucket still works, and an agent that cannot get a
+// consumer reports that itself.
 func (s *Streams) raiseConsumerLimit(ctx context.Context, name string, minConsumers int) {
 	stream, err := s.wire.Stream(ctx, name)
 	if err != nil {
@@ -46,8 +50,9 @@ func (s *Streams) raiseConsumerLimit(ctx context.Context, name string, minConsum
 	s.log.Info("updated a stream to match its definition", "stream", name, "max_consumers", bucketMaxConsumers)
 }
 
-// withConsumerLimitFallback makes a write give up bucketMaxConsumers if the account allows fewer. The account may get its limit at any time, and NATS
-// then refuses every update that keeps a higher one.
+// withConsumerLimitFallback wraps write so that it retries without a consumer limit if the account rejects
+// bucketMaxConsumers. An account can get a lower limit at any time, and NATS then rejects every update that keeps the
+// higher one.
 func withConsumerLimitFallback(write writeStream) writeStream {
 	return func(ctx context.Context, c jetstream.StreamConfig) (jetstream.Stream, error) {
 		stream, err := write(ctx, c)

@@ -14,34 +14,38 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// After a failed write, nats-server answers no publish to that stream until it is restarted, and describes the stream as before. Only
-// its monitoring port says why, and a removal: the store returns its write error before it looks for the message. So the audit asks
-// to remove a message that cannot exist.
+// After a failed disk write, nats-server answers no publish to that stream until the server is restarted, but the
+// stream's info looks normal. The cause appears only on the monitoring port and in the reply to a delete, because the
+// store returns its write error before it looks for the message. So the audit asks to delete a message that cannot
+// exist.
 
-// JetStream's codes for a removal that its store has refused.
+// JetStream's error codes for a delete or a purge that failed in the stream's store.
 const (
 	codeDeleteFailed = 10057
 	codePurgeFailed  = 10051
 )
 
-// outOfFiles is the system's error for a process without a free file descriptor.
+// outOfFiles is the operating system's error text when a process has no free file descriptor.
 const outOfFiles = "too many open files"
 
-// unreachableSeq is a sequence that no stream reaches.
+// unreachableSeq is a sequence number that no stream ever reaches.
 const unreachableSeq = uint64(1) << 62
 
-// DiskFailure returns a sentence if the last audit of a queue found streams that their server cannot write, and "" otherwise.
+// DiskFailure returns a message if the last audit of the queue found streams that their server cannot write, and ""
+// otherwise.
 func (s *Streams) DiskFailure(queue string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.diskFailures[queue]
 }
 
-// auditDisk notes which of a queue's streams have met a write error, and returns the sentence of [Streams.DiskFailure].
+// auditDisk probes a queue's unreplicated file streams for write errors. It returns a message that names the failed
+// streams, or "", and saves it for [Streams.DiskFailure].
 func (s *Streams) auditDisk(ctx context.Context, q config.Queue, streams []jetstream.StreamConfig) (failure string) {
 	var failed []string
 	for _, c := range streams {
-		// A replica that cannot write leaves its stream to the others, and a removal would go through their log.
+		// Skip replicated streams. The other replicas take over from one that cannot write, and the probe would go
+		// through their replication log.
 		if c.Storage != jetstream.FileStorage || c.Replicas > 1 {
 			continue
 		}
@@ -61,11 +65,14 @@ func (s *Streams) auditDisk(ctx context.Context, q config.Queue, streams []jetst
 	return failure
 }
 
-// probeWriteError returns the error that has ended the writes to a stream, or "".
+// probeWriteError returns the text of the disk error that has stopped the writes to one of a queue's streams, or "" if
+// it finds none. It sends a delete or a purge that matches no message.
 func (s *Streams) probeWriteError(ctx context.Context, q config.Queue, stream string) string {
 	verb, request := "STREAM.MSG.DELETE.", map[string]any{"seq": unreachableSeq, "no_erase": true}
 	switch kind, _, _ := rights.KindOf(s.names, stream); {
-	case kind == rights.KindJournal: // it denies deletes. Either bound alone keeps the purge from removing a record
+	// The journal denies deletes, so use a purge. Both the sequence and the filter keep it from removing a record, and
+	// either would suffice.
+	case kind == rights.KindJournal:
 		verb, request = "STREAM.PURGE.", map[string]any{"seq": 2, "filter": s.names.JournalSubject(q.Name) + ".none"}
 	case !slices.ContainsFunc(kind.Rights(s.names, q).List, func(r rights.Right) bool { return r.Subject == "$JS.API."+verb+stream }):
 		return "" // agents may not delete from this stream. For the history, the tracker reports failed writes
@@ -75,7 +82,7 @@ func (s *Streams) probeWriteError(ctx context.Context, q config.Queue, stream st
 		return ""
 	}
 	fromStore := refused.ErrCode == codeDeleteFailed || refused.ErrCode == codePurgeFailed
-	if !fromStore || !strings.Contains(refused.Description, ": ") { // an error of the system reads "write <path>: <cause>"
+	if !fromStore || !strings.Contains(refused.Description, ": ") { // an operating system error reads "write <path>: <cause>"
 		return ""
 	}
 	return refused.Description

@@ -1,37 +1,45 @@
-// Package streams makes the streams of a queue, brings them to what its definition says, and finds out whether this agent may work
-// with them.
+// Package streams creates a queue's JetStream streams, updates them to match the queue's definition, and checks whether
+// this agent may use them.
 //
-//	FL_Q_<queue>       its messages; other streams can feed it, by JetStream's own sources
-//	FL_J_<queue>       its journal
-//	FL_DELAY_<queue>   messages for later, with JetStream's schedules
-//	FL_DEAD_<queue>    dead letters
+//	FL_Q_<queue>          the queue's jobs; JetStream sources can copy messages from other streams into it
+//	FL_J_<queue>          the queue's journal
+//	FL_DELAY_<queue>      delayed jobs, stored as JetStream message schedules
+//	FL_DEAD_<queue>       dead letters
+//	FL_HISTORY_<queue>    the record of ended jobs
 //	FL_SCHEDULES_<queue>  schedules that were set through the API
-//	FL_EVENTS          events, which JetStream copies into the queues that subscribe
-//	KV_<bucket>        the coordination bucket, which all queues share
+//	FL_EVENTS             events, which JetStream copies into the queues that subscribe
+//	KV_<bucket>           the coordination bucket, which all queues share
 //
-// Each of them is described by one function that sets what Fairlead decides of a stream's configuration: of a new one, and of one
-// that is there.
+// [rights.Kind] lists the streams of a queue, and says when a queue needs each. Every stream has one function here that
+// returns its plan, which holds the settings that Fairlead controls. The same plan creates a stream and updates it.
 //
 // # Guarantees
 //
-//   - What Fairlead does not decide, such as an operator's placement, stays as it is.
-//   - Settings that drop accepted data (max_age, discard: old, a retention other than limits) are taken back, or reported: see [Streams.Audit].
-//   - The audit finds a stream without replicas that its server can no longer write: see [Streams.DiskFailure].
-//   - The audit finds a replica that is down or behind, without a request of its own: see [Replicas].
-//   - In an account with max_bytes_required, a stream without a configured size gets a share of the account's bytes, once.
-//   - Sequences never start again, also not when a stream is deleted and made anew.
-//   - A missing stream is not created while the queue's journal knows of unfinished jobs, unless [Streams.Recreate] names the queue.
-//   - Creating a stream keeps the messages that its server has on disk and failed to load: see [wire.Wire.FindOrMake].
-//   - No change of a definition drops messages that were accepted.
-//   - A new subscription starts with the next event. A changed one continues with the first event that it has not copied.
-//   - [Streams.Check] makes, changes and stores nothing.
-//   - A [Survey] reads many streams at once. Sizes, errors and their order are those of setting up one queue after the other.
-//   - Any number of agents can do this at once with the same definition.
+//   - Settings that Fairlead does not control, such as an operator's placement, are kept.
+//   - Settings that drop accepted data (max_age, discard: old, a retention other than limits) are reverted or reported.
+//     See [Streams.Audit].
+//   - The audit detects an unreplicated stream that its server can no longer write. See [Streams.DiskFailure].
+//   - The audit detects a replica that is down or behind, without an additional request. See [Replicas].
+//   - In an account with max_bytes_required, a stream without a configured size gets a share of the account's bytes.
+//     That size is chosen only once.
+//   - Sequence numbers never restart, even if a stream is deleted and created again.
+//   - A missing job stream is not created while the queue's journal records unfinished jobs, unless [Streams.Recreate]
+//     names the queue.
+//   - Creating a stream keeps any messages that its server has on disk but failed to load. See [wire.Wire.FindOrMake].
+//   - No change of a definition drops accepted jobs.
+//   - A new event subscription starts with the next event. A changed subscription continues with the first event that
+//     it has not copied.
+//   - [Streams.Check] creates, changes and stores nothing.
+//   - A [Survey] reads many streams concurrently. The resulting sizes, errors and order of errors are the same as if the
+//     queues were set up one at a time.
+//   - Any number of agents can set up the same definition concurrently.
 //
 // # Non-guarantees
 //
-//   - An identity that may not read the journal, or purge the stream, creates it without those two precautions.
-//   - A stream that was purged and then deleted with the nats command can need [Streams.Recreate], although it held no jobs.
-//   - Nobody looks at the replicas of the event stream.
-//   - A source whose level or key is changed can bring what it takes in that instant twice.
+//   - An identity that may not read the journal creates a stream without checking for unfinished jobs. An identity that
+//     may not purge the stream creates it without protecting messages that the server failed to load.
+//   - A stream that was purged and then deleted with the nats command can need [Streams.Recreate], although it held no
+//     jobs.
+//   - The replicas of the event stream are not monitored.
+//   - When a source's priority level or tenant key changes, messages that it copies at that moment can be copied twice.
 package streams

@@ -14,29 +14,29 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// ErrSharedPrefix reports that another JetStream domain has a queue of the same prefix and name. Subjects cross leaf nodes, so each
-// domain would store the other's jobs, and each leader answer the other's agents.
+// ErrSharedPrefix reports that another JetStream domain has a queue with the same prefix and name. Subjects cross leaf
+// nodes, so each domain would store the other's jobs, and each leader would answer the other's agents.
 var ErrSharedPrefix = errors.New("another JetStream domain uses the same nats.prefix")
 
-// domainProbeTimeout is how long the answer of another domain may take.
+// domainProbeTimeout is how long to wait for a journal in another JetStream domain to answer a probe.
 const domainProbeTimeout = 300 * time.Millisecond
 
-// CheckDomains returns an error that wraps [ErrSharedPrefix] if another domain has one of the queues. It is for the start, and takes
-// no time on a server without a domain that has the queues already.
+// CheckDomains returns an error that wraps [ErrSharedPrefix] if another JetStream domain has one of the queues. Call it
+// at startup. It sends no probe, and so does not wait, if the server has no domain and already has the queues.
 func (s *Streams) CheckDomains(ctx context.Context, queues []config.Queue) error {
 	v := s.startSurvey(ctx, queues, nil)
 	defer v.Close()
 	return v.CheckDomains(ctx, queues)
 }
 
-// CheckDomains is [Streams.CheckDomains] for queues of the survey.
+// CheckDomains is like [Streams.CheckDomains], but uses the survey's results. The queues must be part of the survey.
 func (v *Survey) CheckDomains(ctx context.Context, queues []config.Queue) error {
 	s := v.s
 	inDomain := s.wire.NC.Domain() != "" || s.wire.NC.Current().ConnectedDomain() != ""
 	errs := make([]error, len(queues))
 	var all sync.WaitGroup
 	for i, q := range queues {
-		// The probes need no bound. They do not go to the JetStream API, and they spend their time waiting for an echo.
+		// The probes need no concurrency limit. They do not use the JetStream API, and they mostly wait for a reply.
 		if journal := v.awaitResult(s.names.Journal(q.Name)); inDomain || journal.missing {
 			all.Go(func() { errs[i] = s.checkDomain(ctx, q.Name, journal.info != nil) })
 		}
@@ -45,17 +45,19 @@ func (v *Survey) CheckDomains(ctx context.Context, queues []config.Queue) error 
 	return errors.Join(errs...)
 }
 
-// CheckDomain returns an error that wraps [ErrSharedPrefix] if more journals answer on a queue's subject than this domain has.
+// CheckDomain returns an error that wraps [ErrSharedPrefix] if a journal in another JetStream domain answers on the
+// queue's journal subject.
 func (s *Streams) CheckDomain(ctx context.Context, queue string) error {
 	return s.checkDomain(ctx, queue, false)
 }
 
-// checkDomain is CheckDomain with one request less if the caller has just seen the journal in this domain.
+// checkDomain implements [Streams.CheckDomain]. Set hasJournal if the caller has just seen the queue's journal in this
+// domain, which saves one request.
 func (s *Streams) checkDomain(ctx context.Context, queue string, hasJournal bool) error {
 	if s.Fixed && s.Follows {
-		return nil // it has no right to that subject
+		return nil // this agent may not publish to the journal's subject
 	}
-	for range 2 { // an old and a new stream leader can both answer once
+	for range 2 { // try twice: during an election, the old and the new stream leader can both answer
 		if n := s.countRespondingJournals(ctx, queue); n == 0 || n == 1 && (hasJournal || !s.lacksJournal(ctx, queue)) {
 			return nil
 		}
@@ -69,7 +71,8 @@ func (s *Streams) lacksJournal(ctx context.Context, queue string) bool {
 	return errors.Is(err, jetstream.ErrStreamNotFound)
 }
 
-// countRespondingJournals sends a write that every stream refuses, and counts the journals that do, up to two.
+// countRespondingJournals publishes a probe on the queue's journal subject, and returns how many journal streams reply,
+// up to two. The probe expects a stream that does not exist, so every journal rejects it.
 func (s *Streams) countRespondingJournals(ctx context.Context, queue string) (n int) {
 	ctx, cancel := context.WithTimeout(ctx, domainProbeTimeout)
 	defer cancel()

@@ -13,29 +13,33 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// EventWindow is how long the id of an event makes another one a duplicate, unless events are stored for less time.
+// EventWindow is the deduplication window for event ids. If events are kept for a shorter time, that time is the
+// window.
 const EventWindow = 2 * time.Minute
 
-// ErrNoEventStream says that there is no event stream, and that this agent may not create streams.
+// ErrNoEventStream reports that the event stream does not exist, and that this agent may not create streams.
 var ErrNoEventStream = errors.New("the event stream does not exist, and this agent runs with --no-setup. " +
 	`To create the stream, run fairlead setup with a configuration that has "subscribe" or "events"`)
 
-// ExpectEvents tells the streams what a file says about the event stream.
+// ExpectEvents records the events section of the configuration c. Later calls use it to set up and check the event
+// stream.
 func (s *Streams) ExpectEvents(c *config.Config) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.eventBounds = c.Events
 }
 
-// usesEvents reports whether the event stream is needed before anybody emits.
+// usesEvents reports whether the event stream must exist before the first event is emitted. That is so if the
+// configuration has an events section, or if one of the queues subscribes.
 func (s *Streams) usesEvents(queues []config.Queue) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.eventBounds != nil || config.AnySubscribes(queues)
 }
 
-// eventPlan is the event stream. Agents with other files share it, so its replicas are only ever raised, and only a file with the section
-// events changes its bounds. At either bound it drops its oldest events, so that a full subscriber never stops the others.
+// eventPlan returns the plan for the event stream. Agents with other configurations share the stream, so the plan never
+// lowers its replicas, and changes its age and size limits only if the configuration has an events section. At either
+// limit the stream drops its oldest events, so that one full queue never blocks the other subscribers.
 func (s *Streams) eventPlan() plan {
 	s.mu.Lock()
 	configured, queues := s.eventBounds, s.queues
@@ -49,7 +53,7 @@ func (s *Streams) eventPlan() plan {
 	}
 	return plan{name: s.names.EventStream(), adjust: checkOwnership, configure: func(c *jetstream.StreamConfig) {
 		bounds := configured
-		if len(c.Subjects) == 0 { // it is new
+		if len(c.Subjects) == 0 { // the stream is new
 			c.Description, c.Storage = "Fairlead events", jetstream.FileStorage
 			if bounds == nil {
 				bounds = new(config.DefaultEvents())
@@ -66,7 +70,8 @@ func (s *Streams) eventPlan() plan {
 	}}
 }
 
-// EnsureEvents creates the event stream, or brings it to what the file says.
+// EnsureEvents creates the event stream, or updates it to match the configuration. If s.Fixed is set, it only checks
+// that the stream exists, and returns [ErrNoEventStream] if it does not.
 func (s *Streams) EnsureEvents(ctx context.Context) error {
 	if !s.Fixed {
 		return s.ensure(ctx, s.eventPlan())
@@ -78,7 +83,8 @@ func (s *Streams) EnsureEvents(ctx context.Context) error {
 	return err
 }
 
-// checkEvents is [Streams.Check] for the event stream.
+// checkEvents returns the problems of the event stream for [Streams.Check]. It skips the leader's rights if no queue
+// subscribes.
 func (s *Streams) checkEvents(ctx context.Context, queues []config.Queue) []string {
 	group := rights.OfEvents(s.names)
 	if !config.AnySubscribes(queues) {

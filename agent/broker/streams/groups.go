@@ -9,23 +9,27 @@ import (
 )
 
 const (
-	// apiLevelKey is the metadata in which a server says the API level that it has.
+	// apiLevelKey is the key in a stream's metadata under which the server reports its JetStream API level.
 	apiLevelKey = "_nats.level"
-	// groupCommitAPILevel is that of nats-server 2.15. Older ones take atomic batches too, but sync each of their messages.
+	// groupCommitAPILevel is the API level of nats-server 2.15, which syncs an atomic batch to disk once. Older servers
+	// accept atomic batches too, but sync each message.
 	groupCommitAPILevel = 5
 )
 
-// Groups says whether a stream's writes can share their syncs in atomic batches.
+// Groups describes whether a stream can use group commit, in which several publishes form an atomic batch and share one
+// disk sync.
 type Groups struct {
-	Help    bool // it is a single copy on disk, at a server that syncs a batch once; replicas sync in groups by themselves
+	// Help is true if batches would save syncs: the stream has one copy on disk, on a server that syncs a batch once.
+	// Replicated streams already group their syncs.
+	Help    bool
 	Allowed bool
-	PerKey  bool // it limits the messages of a subject
+	PerKey  bool // the stream limits the messages per subject
 }
 
-// needsEnabling reports whether atomic batches would help, and are not allowed yet.
+// needsEnabling reports whether atomic batches would help the stream, but are not allowed yet.
 func (g Groups) needsEnabling() bool { return g.Help && !g.Allowed }
 
-// Groups describes the stream of a queue.
+// Groups reads the configuration of a queue's job stream, and reports whether the stream can use group commit.
 func (s *Streams) Groups(ctx context.Context, queue string) (Groups, error) {
 	stream, err := s.wire.Stream(ctx, s.names.Stream(queue))
 	if err != nil {
@@ -40,8 +44,8 @@ func groupsOf(c jetstream.StreamConfig) Groups {
 	return Groups{Help: help, Allowed: c.AllowAtomicPublish, PerKey: c.MaxMsgsPerSubject > 0}
 }
 
-// AllowGroups lets a queue's stream take atomic batches, if they can help. It is no part of the queue's plan, so that a stream without
-// them is never reported as different from its definition.
+// AllowGroups enables atomic batches on a queue's job stream, if they would save disk syncs. The setting is not part of
+// the stream's plan, so a stream without it is never reported as different from its definition.
 func (s *Streams) AllowGroups(ctx context.Context, queue string) error {
 	stream, err := s.wire.Stream(ctx, s.names.Stream(queue))
 	if err != nil {

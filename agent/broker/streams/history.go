@@ -8,7 +8,9 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// historyPlan is the stream of a queue's ended jobs. At any limit it drops its oldest entries, so that it never refuses the leader.
+// historyPlan returns the plan for the stream that records a queue's ended jobs. At any limit the stream drops its
+// oldest entries, so it never rejects the leader's writes. If the queue keeps no history, the plan sets only the
+// replicas and the size.
 func (s *Streams) historyPlan(q config.Queue) plan {
 	return plan{name: s.names.History(q.Name), size: size{q.Storage.HistoryBytes, historyBytes}, configure: func(c *jetstream.StreamConfig) {
 		if q.History == nil { // a restore found a stream that is left from an earlier definition
@@ -16,8 +18,8 @@ func (s *Streams) historyPlan(q config.Queue) plan {
 			return
 		}
 		setCommonConfig(c, q, "Fairlead history of queue "+q.Name, s.names.HistorySubject(q.Name))
-		c.Compression = jetstream.NoCompression // a lookup would have to expand a whole block
+		c.Compression = jetstream.NoCompression // a lookup would have to decompress a whole block
 		c.Discard, c.MaxAge = jetstream.DiscardOld, q.History.MaxAge
-		c.Duplicates = time.Second // batches have no ids, and the window may not exceed the age
+		c.Duplicates = time.Second // batches have no ids, and the window may not exceed max_age
 	}}
 }

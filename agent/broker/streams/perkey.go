@@ -11,20 +11,25 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// JetStream takes a new limit of messages per subject for an order: where a subject holds more, the oldest go at once, although
-// the stream refuses what is new rather than to drop what is old, and although somebody may be working on them. (Its other
-// limits drop nothing.) A queue promises that what was accepted stays. So the limit of a stream is not set below what a tenant has at one level:
-// as long as one has more than the definition allows, or nearly as much, the stream gets a limit a little above that, which
-// keeps the backlog from growing, and what the definition says when the backlog is gone.
+// When a stream's limit of messages per subject is lowered, JetStream at once deletes the oldest messages of every
+// subject that exceeds it. It does so even if the stream's policy is to reject new messages, and even if those jobs are
+// running. Its other limits drop nothing.
+//
+// A queue promises to keep every accepted job. So the limit is never set below the number of jobs that a tenant has at
+// one priority level. While a tenant is above or near the configured limit, the stream gets a limit slightly above that
+// tenant's backlog, which stops the backlog from growing. The configured limit applies once the backlog has shrunk.
 
-// growthMargin returns how many messages may arrive on a subject that holds n between counting them and changing the stream, which takes a
-// few milliseconds. More than that, and as many of the oldest go: nothing tells JetStream to look again at that moment.
+// growthMargin returns how many new messages to allow for on a subject that holds n, during the few milliseconds
+// between counting them and updating the stream. If more arrive, JetStream drops the excess from the oldest messages,
+// because an update cannot be made conditional on the count.
 func growthMargin(n int64) int64 { return min(max(n/4, 10), 1000) }
 
-// canSetLimit reports whether a limit can be set while the fullest subject holds so many messages.
+// canSetLimit reports whether a per-subject limit can be set safely while the fullest subject holds fullest messages.
+// It leaves a margin for messages that arrive during the update.
 func canSetLimit(limit, fullest int64) bool { return fullest+min(max(limit/4, 1), 1000) <= limit }
 
-// deferSubjectLimit keeps the change of a queue's stream from dropping messages.
+// deferSubjectLimit keeps an update of a queue's job stream from dropping jobs. If want lowers the per-subject limit
+// too far for the fullest subject, it raises the limit in want, and records a warning for [Streams.Pending].
 func (s *Streams) deferSubjectLimit(ctx context.Context, q config.Queue, have jetstream.StreamConfig, want *jetstream.StreamConfig) error {
 	limit, fullest := want.MaxMsgsPerSubject, int64(0)
 	lowered := limit > 0 && (have.MaxMsgsPerSubject <= 0 || have.MaxMsgsPerSubject > limit)
@@ -50,7 +55,8 @@ func (s *Streams) deferSubjectLimit(ctx context.Context, q config.Queue, have je
 	return nil
 }
 
-// recordMismatch remembers why a queue's stream is not what the definition says; "" is that it is. It logs what is new.
+// recordMismatch records why a queue's job stream differs from its definition. An empty why clears the record. It logs
+// a warning if the queue had no mismatch before.
 func (s *Streams) recordMismatch(queue, why string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,8 +70,9 @@ func (s *Streams) recordMismatch(queue, why string) {
 	s.mismatches[queue] = why
 }
 
-// Pending returns the queues whose streams are not what the definitions say, in alphabetical order, and why, in sentences. They are to be
-// looked at again, now and then.
+// Pending returns the sorted names of the queues whose job streams do not match their definitions yet. The caller
+// should retry those queues periodically. warnings has the reason for each, followed by the problems that the latest
+// audits found.
 func (s *Streams) Pending() (queues, warnings []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

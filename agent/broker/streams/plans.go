@@ -9,10 +9,10 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// setCommonConfig applies the settings that all streams of a queue have in common.
+// setCommonConfig applies to c the settings that all streams of a queue have in common.
 func setCommonConfig(c *jetstream.StreamConfig, q config.Queue, description string, subjects string) {
 	c.Description, c.Subjects = description, []string{subjects}
-	c.MaxAge = 0 // it would drop what is not finished
+	c.MaxAge = 0 // an age limit would drop unfinished jobs
 	c.Replicas = max(q.Storage.Replicas, 1)
 	c.Storage, c.Compression = jetstream.FileStorage, jetstream.NoCompression
 	switch {
@@ -23,10 +23,12 @@ func setCommonConfig(c *jetstream.StreamConfig, q config.Queue, description stri
 	}
 }
 
-// queuePlan is the stream of a queue's messages.
+// queuePlan returns the plan for the stream that stores a queue's jobs. To apply the plan to a queue that subscribes to
+// events, use queuePlanFromEvent instead.
 func (s *Streams) queuePlan(q config.Queue) plan { return s.queuePlanFromEvent(q, 0) }
 
-// queuePlanFromEvent is that plan for a caller that carries it out. next is the sequence of the next event, if the queue subscribes.
+// queuePlanFromEvent returns the plan for the stream that stores a queue's jobs. next is the sequence that the next
+// event will get, at which a new subscription starts. It is ignored if the queue does not subscribe.
 func (s *Streams) queuePlanFromEvent(q config.Queue, next uint64) plan {
 	subjects := s.names.Subjects(q.Name)
 	adjust := func(ctx context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error {
@@ -49,11 +51,12 @@ func (s *Streams) queuePlanFromEvent(q config.Queue, next uint64) plan {
 		c.MaxMsgsPerSubject = orUnlimited(q.Limits.MaxMessagesPerKey)
 		c.DiscardNewPerSubject = q.Limits.MaxMessagesPerKey > 0
 		c.AllowDirect, c.AllowMsgTTL = true, true
-		c.RePublish = &jetstream.RePublish{Source: subjects, Destination: s.names.NewPrefix(q.Name) + ">", HeadersOnly: true} // for the leader
+		c.RePublish = &jetstream.RePublish{Source: subjects, Destination: s.names.NewPrefix(q.Name) + ">", HeadersOnly: true} // notifies the leader of new jobs
 		s.setSources(c, &q, next)
 	}}
 }
 
+// orUnlimited returns n if it is positive. Otherwise it returns -1, which JetStream reads as no limit.
 func orUnlimited(n int64) int64 {
 	if n <= 0 {
 		return -1
@@ -61,20 +64,21 @@ func orUnlimited(n int64) int64 {
 	return n
 }
 
-// journalPlan is the stream of a queue's journal.
+// journalPlan returns the plan for the stream that stores a queue's journal.
 func (s *Streams) journalPlan(q config.Queue) plan {
 	return plan{name: s.names.Journal(q.Name), size: size{q.Storage.JournalBytes, journalBytes}, configure: func(c *jetstream.StreamConfig) {
 		setCommonConfig(c, q, "Fairlead journal of queue "+q.Name+": what became of its messages", s.names.JournalSubject(q.Name))
 		c.Compression = jetstream.NoCompression
 		c.Discard = jetstream.DiscardNew
 		c.MaxMsgsPerSubject, c.DiscardNewPerSubject = -1, false // all records share one subject
-		c.Duplicates = time.Second                              // records are told apart by their place
-		c.DenyDelete = true                                     // without its last record the journal would let anybody write
+		c.Duplicates = time.Second                              // records are identified by sequence, not by id
+		c.DenyDelete = true                                     // without its last record, the journal would accept any writer
 	}}
 }
 
-// delayedPlan is the stream of a queue's delayed messages. The queue's limits apply when a message falls due. JetStream takes no
-// schedules in a stream that refuses what is beyond its limits, so package delays enforces those of this stream.
+// delayedPlan returns the plan for the stream that stores a queue's delayed jobs. The queue's limits apply only when a
+// job falls due. JetStream does not allow message schedules in a stream that rejects new messages at its limits, so
+// package delays enforces this stream's limits.
 func (s *Streams) delayedPlan(q config.Queue) plan {
 	return plan{name: s.names.DelayStream(q.Name), size: size{q.Storage.DelayedBytes, delayedBytes}, adjust: s.keepSizeAboveUsage, configure: func(c *jetstream.StreamConfig) {
 		setCommonConfig(c, q, "Fairlead delayed messages of queue "+q.Name, s.names.DelayPrefix(q.Name)+">")
@@ -84,16 +88,16 @@ func (s *Streams) delayedPlan(q config.Queue) plan {
 	}}
 }
 
-// deadLetterPlan is the stream of a queue's dead letters. When it is full it refuses new ones rather than
-// to lose old ones.
+// deadLetterPlan returns the plan for the stream that stores a queue's dead letters. When the stream is full, it
+// rejects new dead letters instead of dropping old ones.
 func (s *Streams) deadLetterPlan(q config.Queue) plan {
 	return plan{name: s.names.DeadStream(q.Name), size: size{q.Storage.DeadLetterBytes, deadLetterBytes}, configure: func(c *jetstream.StreamConfig) {
 		setCommonConfig(c, q, "Fairlead dead letters of queue "+q.Name, s.names.DeadPrefix(q.Name)+">")
 		c.Discard, c.AllowDirect = jetstream.DiscardNew, true
 		// The duplicate window is left to the server, which may allow only a short one.
 		if age := q.DeadLetters.MaxAge; age > 0 {
-			c.MaxAge = max(age, 100*time.Millisecond)  // JetStream keeps nothing for less
-			c.Duplicates = min(c.Duplicates, c.MaxAge) // nor remembers ids for longer
+			c.MaxAge = max(age, 100*time.Millisecond)  // JetStream's minimum for max_age
+			c.Duplicates = min(c.Duplicates, c.MaxAge) // the window may not exceed max_age
 		}
 	}}
 }

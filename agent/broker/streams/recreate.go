@@ -17,20 +17,20 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// journalReadConcurrency is how many records of a journal are read at the same time.
+// journalReadConcurrency is the number of journal records that are read concurrently.
 const journalReadConcurrency = 64
 
-// newJournalRecords is the number of records with which a journal is created.
+// newJournalRecords is the number of records that initJournal writes to a new journal.
 const newJournalRecords = 2
 
-// checkSafeToCreate decides whether the missing stream of a queue may be created. It returns the first_seq setting that the stream had,
-// or 0 if that is not known.
+// checkSafeToCreate returns an error if a queue's missing job stream must not be created. origin is the first_seq
+// setting that the lost stream had, or 0 if that is unknown.
 //
-// If the journal knows of unfinished jobs, they may be on a disk that is not mounted, or in a backup. A leader that finds an empty stream
-// forgets them, so an operator has to decide.
+// If the journal records unfinished jobs, they may still be on an unmounted disk or in a backup. A leader that finds an
+// empty stream forgets those jobs, so an operator must allow the creation with --recreate.
 func (s *Streams) checkSafeToCreate(ctx context.Context, q config.Queue) (origin uint64, err error) {
 	if q.Storage.Type == "memory" {
-		return 0, nil // no copy of the jobs is left
+		return 0, nil // the jobs were in memory, so they cannot be recovered
 	}
 	state, err := s.readJournal(ctx, q.Name)
 	if err == nil && state.Stream != nil {
@@ -47,14 +47,15 @@ func (s *Streams) checkSafeToCreate(ctx context.Context, q config.Queue) (origin
 		return origin, nil
 	}
 	if _, err := s.wire.Stream(ctx, s.names.Stream(q.Name)); err == nil {
-		return origin, nil // another agent has created it meanwhile, and the jobs are new
+		return origin, nil // another agent has just created the stream, and the jobs are new
 	}
 	return 0, fmt.Errorf("NATS cannot find the stream. The queue had unfinished jobs, so Fairlead does not create an empty replacement. "+
 		"The server may have failed to load the stream. Check the server's log, or restore a backup. "+
 		"To continue with any jobs that the server can still load, run %q", command)
 }
 
-// hasUnfinished reports whether a job up to the newest one that the journal knows is unfinished.
+// hasUnfinished reports whether the journal's state shows any unfinished job, up to the newest job that the journal has
+// seen. origin is the job stream's first_seq setting.
 func hasUnfinished(state *journal.State, origin uint64) bool {
 	seq := max(state.Finished.Floor(), origin, 1)
 	for seq <= state.Seen.Seq && state.Finished.Has(seq) {
@@ -63,7 +64,8 @@ func hasUnfinished(state *journal.State, origin uint64) bool {
 	return seq <= state.Seen.Seq || len(state.Out)+len(state.Back) > 0
 }
 
-// readJournal returns the state in a queue's journal. It is empty if there is no journal, or if this identity may not read it.
+// readJournal returns the state recorded in a queue's journal. The state is empty if the journal does not exist, or if
+// this identity may not read it.
 func (s *Streams) readJournal(ctx context.Context, queue string) (*journal.State, error) {
 	name := s.names.Journal(queue)
 	defer s.wire.Optional(rights.Publish, "$JS.API.STREAM.MSG.GET."+name)()
@@ -74,6 +76,7 @@ func (s *Streams) readJournal(ctx context.Context, queue string) (*journal.State
 	return state, err
 }
 
+// replayJournal reads the records of the named journal stream, and returns the state that they produce.
 func (s *Streams) replayJournal(ctx context.Context, name string) (*journal.State, error) {
 	stream, err := s.wire.Stream(ctx, name)
 	if err != nil {

@@ -14,28 +14,33 @@ import (
 )
 
 const (
-	// replicaTimeout is how long a replica may leave its leader's heartbeats unanswered. They come once a second, and NATS applies the
-	// same limit to a quorum. NATS itself calls a frozen or unreachable server offline only after minutes.
+	// replicaTimeout is how long a replica may leave its stream leader's heartbeats unanswered before it counts as
+	// down. Heartbeats are sent once a second, and NATS applies the same timeout to a quorum. NATS itself marks a
+	// frozen or unreachable server as offline only after minutes.
 	replicaTimeout = 10 * time.Second
-	// maxReplicaLag is how many writes a replica may lack. NATS calls a replica outdated if it lacks one, which is normal under load.
+	// maxReplicaLag is how many writes a replica may lag before it counts as behind. NATS marks a replica as outdated
+	// if it lags by one write, which is normal under load.
 	maxReplicaLag = 1000
-	// observationTTL is how long a stream's description counts. An audit renews it, unless this agent has stopped leading the queue.
+	// observationTTL is how long an observation of a stream's replicas stays valid. Audits renew it for as long as this
+	// agent leads the queue.
 	observationTTL = time.Minute
-	// maxListedNames bounds the streams or queues that a warning lists.
+	// maxListedNames is the largest number of streams or queues that a warning lists by name.
 	maxListedNames = 3
 )
 
-// ReplicaHealth says which copies of a stream are not usable. The zero value means that all are.
+// ReplicaHealth describes the replicas of a stream that are not usable. The zero value means that all replicas are
+// usable.
 type ReplicaHealth struct {
-	Down   []string // names of servers that are offline or silent
-	Behind []string // names of servers that answer, but lack many writes
-	// Unassigned counts the copies that the stream should have, and for which NATS has no server.
+	Down   []string // names of servers that are offline or do not answer
+	Behind []string // names of servers that answer, but lag by many writes
+	// Unassigned is the number of configured replicas for which NATS has no server.
 	Unassigned int
-	// Lacking is how many usable copies the stream has fewer than it should.
+	// Lacking is the configured number of replicas minus the number of usable ones.
 	Lacking int
 }
 
-// JudgeReplicas reads the health of a stream's replicas from its description.
+// JudgeReplicas returns the health of a stream's replicas, according to the stream's info. It returns the zero value
+// for a stream that is not replicated.
 func JudgeReplicas(info *jetstream.StreamInfo) (h ReplicaHealth) {
 	c := info.Cluster
 	if c == nil || info.Config.Replicas <= 1 {
@@ -43,13 +48,13 @@ func JudgeReplicas(info *jetstream.StreamInfo) (h ReplicaHealth) {
 	}
 	servers := len(c.Replicas)
 	if c.Leader != "" {
-		servers++ // only a stream without a leader lists all its servers
+		servers++ // the list of replicas omits the leader
 	}
 	for _, peer := range c.Replicas {
 		switch {
 		case peer.Offline:
 			h.Down = append(h.Down, peer.Name)
-		case c.Leader == "": // a follower has answered, and followers do not hear from each other
+		case c.Leader == "": // a follower sent the info, and followers do not hear from each other
 		case timeSinceContact(peer, info) > replicaTimeout:
 			h.Down = append(h.Down, peer.Name)
 		case peer.Lag > maxReplicaLag && peer.Active > 0:
@@ -58,13 +63,14 @@ func JudgeReplicas(info *jetstream.StreamInfo) (h ReplicaHealth) {
 	}
 	h.Unassigned = max(info.Config.Replicas-servers, 0)
 	h.Lacking = info.Config.Replicas - (servers - len(h.Down) - len(h.Behind))
-	if h.Lacking <= 0 { // a stream that moves has spare copies
+	if h.Lacking <= 0 { // a stream has extra replicas while it moves between servers
 		return ReplicaHealth{}
 	}
 	return h
 }
 
-// timeSinceContact returns how long a stream's leader has not heard from a replica. NATS reports 0 for one that the leader has never heard from.
+// timeSinceContact returns how long ago a stream's leader last heard from the replica peer. NATS reports 0 for a
+// replica that the leader has never heard from, so the result is then the time since the leader's election.
 func timeSinceContact(peer *jetstream.PeerInfo, info *jetstream.StreamInfo) time.Duration {
 	if since := info.Cluster.LeaderSince; peer.Active == 0 && !peer.Current && since != nil {
 		return info.TimeStamp.Sub(*since)
@@ -72,30 +78,32 @@ func timeSinceContact(peer *jetstream.PeerInfo, info *jetstream.StreamInfo) time
 	return peer.Active
 }
 
-// isUnreplicatedInCluster reports whether a stream has one copy although its server belongs to a cluster. A single server with a leaf node
-// connection reports its own name as that of its cluster.
+// isUnreplicatedInCluster reports whether a stream has only one copy although its server belongs to a cluster. A single
+// server with a leaf node connection reports its own name as the cluster's name, and does not count as a cluster.
 func isUnreplicatedInCluster(info *jetstream.StreamInfo) bool {
 	c := info.Cluster
 	return info.Config.Replicas <= 1 && c != nil && c.Name != "" && c.Leader != "" && c.Name != c.Leader
 }
 
-// Replicas remembers what the latest descriptions of streams said about their replicas. It sends no request itself. The zero value is
-// ready for use, and is safe for several goroutines.
+// Replicas caches the health of each stream's replicas, from the stream infos passed to [Replicas.Observe]. It sends no
+// requests itself. The zero value is ready for use, and it is safe for concurrent use.
 type Replicas struct {
 	mu         sync.Mutex
 	replicated map[string]map[string]observation // by queue, then by stream
-	singleCopy map[string]bool                   // by queue: see isUnreplicatedInCluster
+	singleCopy map[string]bool                   // by queue; see isUnreplicatedInCluster
 }
 
+// observation is the health of a stream's replicas at one time.
 type observation struct {
 	health ReplicaHealth
 	at     time.Time
 }
 
-// allQueues stands for the queue of the coordination bucket, which all queues need.
+// allQueues is the queue name under which results for the coordination bucket are recorded, because all queues depend
+// on the bucket.
 const allQueues = ""
 
-// Observe notes the description of one of a queue's streams, and returns the health of that stream.
+// Observe records the health of the replicas of one of a queue's streams, according to info, and returns that health.
 func (r *Replicas) Observe(queue string, info *jetstream.StreamInfo) ReplicaHealth {
 	health := JudgeReplicas(info)
 	r.mu.Lock()
@@ -115,14 +123,16 @@ func (r *Replicas) Observe(queue string, info *jetstream.StreamInfo) ReplicaHeal
 	return health
 }
 
-// recentLocked returns the observations of a queue's streams that still count.
+// recentLocked deletes a queue's expired observations, and returns the remaining ones by stream name. The caller must
+// hold r.mu.
 func (r *Replicas) recentLocked(queue string) map[string]observation {
 	maps.DeleteFunc(r.replicated[queue], func(_ string, o observation) bool { return time.Since(o.at) > observationTTL })
 	return r.replicated[queue]
 }
 
-// Unhealthy returns how many replicas are down and behind in the worst of a queue's streams, the coordination bucket included. known is
-// false if the queue is not replicated, or if the agent has not seen its streams recently.
+// Unhealthy returns the highest numbers of replicas that are down and that are behind, over a queue's streams and the
+// coordination bucket. known is false if the queue is not replicated, or if the agent has not observed its streams
+// recently.
 func (r *Replicas) Unhealthy(queue string) (down, behind int, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -137,7 +147,7 @@ func (r *Replicas) Unhealthy(queue string) (down, behind int, known bool) {
 	return down, behind, true
 }
 
-// degradedStreams returns the health of the streams that lack a usable copy, by their names.
+// degradedStreams returns the health of each stream that has fewer usable replicas than configured, by stream name.
 func (r *Replicas) degradedStreams() map[string]ReplicaHealth {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -152,7 +162,8 @@ func (r *Replicas) degradedStreams() map[string]ReplicaHealth {
 	return degraded
 }
 
-// Warnings returns a sentence for each server that is down or behind, and one for the queues that a cluster does not replicate.
+// Warnings returns a message for each server that is down or behind. It adds one message for streams with a replica
+// that has no server, and one for those of the given queues that have a single copy on a cluster.
 func (r *Replicas) Warnings(queues []config.Queue) (warnings []string) {
 	down, behind := map[string][]string{}, map[string][]string{} // streams by server
 	var unassigned []string
@@ -187,7 +198,8 @@ func (r *Replicas) Warnings(queues []config.Queue) (warnings []string) {
 	return warnings
 }
 
-// unreplicatedQueues leaves out the queues that ask for more replicas than they have, because the audit reports those.
+// unreplicatedQueues returns the names of the queues that have a single copy although NATS runs as a cluster. It omits
+// queues that are configured with more replicas, because the audit reports those.
 func (r *Replicas) unreplicatedQueues(queues []config.Queue) (names []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -199,6 +211,7 @@ func (r *Replicas) unreplicatedQueues(queues []config.Queue) (names []string) {
 	return names
 }
 
+// abbreviateNames joins the first maxListedNames names with commas, and adds the number of the others.
 func abbreviateNames(names []string) string {
 	if len(names) <= maxListedNames {
 		return strings.Join(names, ", ")

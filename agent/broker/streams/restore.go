@@ -14,14 +14,17 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Restored is a stream of a backup that is about to be restored.
+// Restored describes a stream in a backup that is about to be restored.
 type Restored struct {
-	// Config is the stream's configuration in the backup. [Streams.PlanRestore] changes it to what the stream gets.
+	// Config is the stream's configuration in the backup. [Streams.PlanRestore] changes it to the configuration that
+	// the restored stream will have.
 	Config jetstream.StreamConfig
-	// Bytes is the size of its messages, and LeastSize the lowest max_bytes under which it loses none of them.
+	// Bytes is the total size of the stream's messages. LeastSize is the lowest max_bytes at which the stream keeps
+	// them all.
 	Bytes, LeastSize int64
-	// UploadSize is set by [Streams.PlanRestore] to the max_bytes with which to restore the stream; -1 is none. If that differs from
-	// Config's, the caller must update the stream: the last one at the end, and the others before it restores the last one.
+	// UploadSize is the max_bytes to use while the stream is uploaded, or -1 for no limit. [Streams.PlanRestore] sets
+	// it. If it differs from Config.MaxBytes, the caller must update the stream after the upload. The caller updates
+	// the last stream of the list at the end, and all others before it restores the last.
 	UploadSize int64
 
 	defaultSize bool // the account requires a size, and the configuration gives none
@@ -30,15 +33,17 @@ type Restored struct {
 // Replaced is an existing stream that a restore deletes.
 type Replaced struct {
 	jetstream.StreamConfig
-	// Bytes is the size of its messages.
+	// Bytes is the total size of the stream's messages.
 	Bytes uint64
 }
 
-// PlanRestore gives the streams of a backup the replicas, storage, sizes and windows that setup would give them, because those must suit
-// this account and these servers. The next setup changes the rest.
-// uploadCounts is true for a server before 2.15, which needs room for a stream's upload besides its size.
+// PlanRestore adapts the streams in list to this account and these servers. It gives each stream the replicas, storage
+// type, size, max age and duplicate window that setup would give it. The next setup updates the other settings.
+// replaced lists the existing streams that the restore will delete. Set uploadCounts for a server before 2.15, which
+// needs storage for a stream's upload in addition to the stream's size.
 //
-// It returns the reasons for which JetStream would refuse the streams, as far as it can find out. It changes nothing in NATS.
+// The error lists the reasons why JetStream would refuse the streams, as far as they can be predicted. PlanRestore
+// changes nothing in NATS.
 func (s *Streams) PlanRestore(ctx context.Context, cfg *config.Config, list []*Restored, replaced []Replaced, uploadCounts bool) error {
 	s.Expect(cfg.Queues)
 	a, err := s.fetchAccount(ctx)
@@ -68,7 +73,8 @@ func (s *Streams) PlanRestore(ctx context.Context, cfg *config.Config, list []*R
 	return nil
 }
 
-// restoredPlans returns the plans of all streams that a configuration describes, by name.
+// restoredPlans returns the plans of all streams that the queues of cfg can have, and of the event stream and the
+// bucket, by stream name.
 func (s *Streams) restoredPlans(cfg *config.Config) map[string]plan {
 	bucket := cfg.Coordination
 	list := []plan{s.eventPlan()}
@@ -85,8 +91,9 @@ func (s *Streams) restoredPlans(cfg *config.Config) map[string]plan {
 	return plans
 }
 
-// applyPlan takes the settings that depend on the target from a plan. A stream without one, such as another file's queue, gets some replicas
-// and keeps the rest, unless its size was a default.
+// applyPlan copies from p into r.Config the settings that depend on the target account and servers. p is the zero plan
+// for a stream that the configuration does not describe, such as a queue of another file. Such a stream gets the given
+// number of replicas and keeps its other settings, except for a size that was only a default.
 func (r *Restored) applyPlan(p plan, replicas int) {
 	c := &r.Config
 	if c.Metadata[defaultSizeKey] != "" {
@@ -96,8 +103,8 @@ func (r *Restored) applyPlan(p plan, replicas int) {
 	c.Replicas = max(replicas, 1)
 	if p.configure != nil {
 		blank := *c
-		blank.Replicas, blank.Duplicates = 1, 0 // the server chooses a window unless the plan does
-		if p.size.defaultBytes > 0 {            // the event stream keeps its bounds unless the file has some
+		blank.Replicas, blank.Duplicates = 1, 0 // the server chooses the duplicate window unless the plan sets it
+		if p.size.defaultBytes > 0 {            // the event stream keeps its size unless the configuration sets one
 			blank.MaxBytes = -1
 		}
 		want, _ := p.desiredConfig(blank)
@@ -107,11 +114,12 @@ func (r *Restored) applyPlan(p plan, replicas int) {
 		}
 	}
 	if c.MaxBytes > 0 {
-		c.MaxBytes = max(c.MaxBytes, r.LeastSize) // the next setup lowers it when that loses nothing
+		c.MaxBytes = max(c.MaxBytes, r.LeastSize) // the next setup lowers the size once that drops no messages
 	}
 }
 
-// restoreTarget is the account and the servers onto which streams are restored, as they are once the replaced streams are deleted.
+// restoreTarget checks whether the streams of a backup fit into the target account and servers. Its account shows the
+// usage after the replaced streams have been deleted.
 type restoreTarget struct {
 	*Streams
 	account      account
@@ -120,8 +128,8 @@ type restoreTarget struct {
 	uploadCounts bool
 }
 
-// chooseDefaultSizes gives each stream that needs one a default size, with room beyond its messages. If those sizes do not fit together,
-// that room is halved until they do.
+// chooseDefaultSizes sets max_bytes for each restored stream that needs a default size, to the size of its messages
+// plus some headroom. While the streams do not fit together, it halves the headroom, down to minDefaultBytes.
 func (t *restoreTarget) chooseDefaultSizes(ctx context.Context, plans map[string]plan) {
 	extra := map[*Restored]int64{}
 	for _, r := range t.list {
@@ -143,15 +151,17 @@ func (t *restoreTarget) chooseDefaultSizes(ctx context.Context, plans map[string
 	}
 }
 
-// predictRefusals returns why single streams would be refused, whatever the others take.
+// predictRefusals returns the reasons, other than a lack of free storage, why JetStream would refuse the restored
+// streams. It checks each stream's configuration, and then the account's limit on the number of streams.
 func (t *restoreTarget) predictRefusals(ctx context.Context) (problems []string) {
 	tiers := map[string][]change{}
 	for _, r := range t.list {
 		c, left := change{want: r.Config}, t.account.allowanceFor(r.Config)
-		c.want.Sources, c.want.Placement = nil, nil // a source may not be restored yet, and a placement is dropped if nothing matches it
+		// A source may not be restored yet, and the restore drops a placement that no server matches.
+		c.want.Sources, c.want.Placement = nil, nil
 		c.want.MaxConsumers = -1
 		if why := t.predictRefusal(ctx, c, left); why != "" {
-			return []string{"stream " + r.Config.Name + ": " + why} // the others most likely have the same problem
+			return []string{"stream " + r.Config.Name + ": " + why} // the other streams most likely have the same problem
 		}
 		tiers[left.tier] = append(tiers[left.tier], c)
 	}
@@ -161,7 +171,8 @@ func (t *restoreTarget) predictRefusals(ctx context.Context) (problems []string)
 	return slices.DeleteFunc(problems, func(p string) bool { return p == "" })
 }
 
-// chooseUploadSizes chooses the sizes for the uploads, and returns why the streams do not fit. It prefers the final sizes, which need no update.
+// chooseUploadSizes sets the UploadSize of each restored stream, and returns the reasons why the streams do not fit, if
+// any. It tries the final sizes first, because those need no update after the upload.
 func (t *restoreTarget) chooseUploadSizes(ctx context.Context) []string {
 	for _, r := range t.list {
 		r.UploadSize = r.Config.MaxBytes
@@ -181,10 +192,11 @@ func (t *restoreTarget) chooseUploadSizes(ctx context.Context) []string {
 	return t.checkPeakUsage(ctx)
 }
 
-// uploadOverhead is about what an upload has besides its messages.
+// uploadOverhead is the approximate number of bytes that a stream's upload takes in addition to its messages.
 const uploadOverhead = 16 << 10
 
-// checkPeakUsage follows the restore stream by stream, and checks the highest demand on each tier and type of storage.
+// checkPeakUsage simulates the restore stream by stream, to find the peak storage demand for each account tier and
+// storage type. It returns a message for each one whose demand exceeds the free capacity.
 func (t *restoreTarget) checkPeakUsage(ctx context.Context) (problems []string) {
 	type pool struct {
 		tier    string

@@ -14,22 +14,23 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// schedulePlan is the stream of the schedules that were set through the API, one message for each.
+// schedulePlan returns the plan for the stream that stores a queue's schedules set through the API. Each schedule is
+// one message.
 func (s *Streams) schedulePlan(q config.Queue) plan {
 	return plan{name: s.names.ScheduleStream(q.Name), size: size{q.Storage.ScheduleBytes, scheduleBytes}, adjust: s.keepSizeAboveUsage, configure: func(c *jetstream.StreamConfig) {
 		setCommonConfig(c, q, "Fairlead schedules of queue "+q.Name, s.names.SchedulePrefix(q.Name)+">")
-		c.Compression = jetstream.NoCompression // each tick reads one message, and would have to expand a whole block
+		c.Compression = jetstream.NoCompression // each tick reads one message, and would have to decompress a whole block
 		c.Discard, c.MaxMsgsPerSubject = jetstream.DiscardNew, 1
 		c.Duplicates = time.Second // writes have no ids
 		c.AllowDirect = true
 	}}
 }
 
-// ErrNoScheduleStream says that a queue has no stream for schedules, and that this agent may not create streams.
+// ErrNoScheduleStream reports that a queue has no stream for schedules, and that this agent may not create streams.
 var ErrNoScheduleStream = errors.New("the stream for schedules does not exist, and this agent runs with --no-setup")
 
-// EnsureSchedules creates the stream of a queue's schedules, or brings it to what the definition says. [Streams.Ensure] leaves it out,
-// so that a queue works with an identity that may not use it.
+// EnsureSchedules creates a queue's schedule stream, or updates it to match the definition. [Streams.Ensure] skips this
+// stream, so that the queue works for an identity that may not use it.
 func (s *Streams) EnsureSchedules(ctx context.Context, q config.Queue) error {
 	if !s.Fixed {
 		return s.ensure(ctx, s.schedulePlan(q))
@@ -41,8 +42,10 @@ func (s *Streams) EnsureSchedules(ctx context.Context, q config.Queue) error {
 	return err
 }
 
-// SetUpSchedules creates the schedule streams for agents that may not. A queue without limits.max_schedules_per_key may never use its
-// stream, so it gets one only if this identity may create it and the account does not ration streams.
+// SetUpSchedules creates or updates the schedule streams of the queues, for use by agents that may not create streams.
+// A queue without limits.max_schedules_per_key may never use its stream. Such a queue gets one only if this identity
+// may create it, and if the account limits neither the number of streams nor the size of each. A failure for such a
+// queue is only logged.
 func (s *Streams) SetUpSchedules(ctx context.Context, queues []config.Queue) error {
 	var streams []string
 	for _, q := range queues {
@@ -76,12 +79,14 @@ func (s *Streams) SetUpSchedules(ctx context.Context, queues []config.Queue) err
 	return errors.Join(errs...)
 }
 
-// limitsStreams reports whether one more stream would take something from later ones.
+// limitsStreams reports whether the account limits the number of streams, or requires or limits the size of each. In
+// such an account, an optional stream would use capacity that later streams may need.
 func (a allowance) limitsStreams() bool {
 	return a.Limits.MaxStreams > 0 || a.Limits.MaxBytesRequired || a.perStream != math.MaxInt64
 }
 
-// ensureOptionalSchedules updates a schedule stream that the queue can do without, and creates it if create is true.
+// ensureOptionalSchedules updates the schedule stream of a queue that does not need one. It creates a missing stream
+// only if create is true. It does nothing if this identity may not inspect the stream.
 func (s *Streams) ensureOptionalSchedules(ctx context.Context, q config.Queue, create bool) error {
 	name := s.names.ScheduleStream(q.Name)
 	done := s.wire.Optional(rights.Publish, "$JS.API.STREAM.INFO."+name)

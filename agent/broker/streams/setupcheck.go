@@ -9,8 +9,9 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// SetupOnly reports whether this identity is meant for setup alone: it may create the bucket, and the server refuses it every use of
-// the bucket. An agent's identity that lacks only some rights does not count. It changes nothing.
+// SetupOnly reports whether this NATS identity is meant only for setup: it may create the coordination bucket, but has
+// none of the rights to use it. The result is false for an agent's identity that lacks only some rights. SetupOnly
+// changes nothing.
 func (s *Streams) SetupOnly(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
 	defer cancel()
@@ -23,8 +24,8 @@ func (s *Streams) SetupOnly(ctx context.Context) bool {
 	return s.probeRight(ctx, rights.Call("STREAM.CREATE", bucket.Stream, "")) == nil
 }
 
-// CheckSetup is [Streams.Check] for an identity that only sets the queues up. A missing right that setup can do without is a warning.
-// It changes nothing.
+// CheckSetup is like [Streams.Check], but for an identity that only sets up the queues. A missing right that setup can
+// work without is returned as a warning instead of a problem. CheckSetup changes nothing.
 func (s *Streams) CheckSetup(ctx context.Context, queues []config.Queue) (problems, warnings []string) {
 	if problem := s.checkJetStream(ctx); problem != "" {
 		return []string{problem}, nil

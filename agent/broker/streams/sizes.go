@@ -12,7 +12,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// The sizes of streams in an account that requires them, unless the file gives others. In a small account they shrink together.
+// The default sizes of streams, for accounts that require a size when the configuration gives none. In a small account,
+// all defaults are scaled down by the same factor, but not below minDefaultBytes.
 const (
 	queueBytes      = 1 << 30
 	journalBytes    = 256 << 20
@@ -23,9 +24,11 @@ const (
 	bucketBytes     = 64 << 20
 	minDefaultBytes = 1 << 20
 
-	// accountShare is the part of the account's unreserved bytes that default sizes take. The rest is for queues to come.
+	// accountShare is the largest fraction of the account's unreserved bytes that default sizes take. The rest is left
+	// for future queues.
 	accountShare = 0.5
-	// defaultSizeKey, in a stream's metadata, says that its max_bytes is there because the account requires one.
+	// defaultSizeKey is a key in a stream's metadata. It marks the stream's max_bytes as a default, set only because
+	// the account requires a size.
 	defaultSizeKey = "fairlead.sized"
 )
 
@@ -40,13 +43,14 @@ const (
 	codeStreamOffline    = 10118
 )
 
-// size is the max_bytes of a stream.
+// size holds the configured and the default max_bytes of a stream.
 type size struct {
-	configured   int64 // 0: none
+	configured   int64 // 0 if the configuration gives no size
 	defaultBytes int64
 }
 
-// apply sets a configured size. Without one, a stream keeps the size that it has.
+// apply sets c.MaxBytes to the configured size, and removes the mark of a default size. If no size is configured, it
+// leaves c unchanged.
 func (z size) apply(c *jetstream.StreamConfig) {
 	if z.configured <= 0 {
 		return
@@ -58,14 +62,16 @@ func (z size) apply(c *jetstream.StreamConfig) {
 	}
 }
 
-// Expect tells the streams which queues share the account's bytes.
+// Expect records the queues of the configuration. Their streams share the account's bytes when default sizes are
+// chosen, and the event stream gets at least their number of replicas.
 func (s *Streams) Expect(queues []config.Queue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.queues = queues
 }
 
-// defaultSize returns a stream's share of the bytes that the account has left beside the configured sizes.
+// defaultSize returns the max_bytes for a stream without a configured size. It scales the plan's default down so that
+// the defaults of all expected streams fit into accountShare of the bytes that remain after the configured sizes.
 func (s *Streams) defaultSize(p plan, left allowance) int64 {
 	s.mu.Lock()
 	queues := s.queues
@@ -80,7 +86,7 @@ func (s *Streams) defaultSize(p plan, left allowance) int64 {
 			}
 		}
 	}
-	if configured < free { // otherwise they are reserved already, or will never fit
+	if configured < free { // otherwise the configured sizes are already reserved, or will never fit
 		free -= configured
 	}
 	standard := float64(p.size.defaultBytes)
@@ -88,8 +94,8 @@ func (s *Streams) defaultSize(p plan, left allowance) int64 {
 	return min(max(share, minDefaultBytes), left.perStream)
 }
 
-// writeWithSize creates or updates a stream by calling write, with a default size if the account turns out to require one. have is nil for a new
-// stream.
+// writeWithSize creates or updates a stream by calling write with c. If the account requires a size, it retries with a
+// default size, which it lowers while the servers lack storage. have is the existing stream, or nil for a new one.
 func (s *Streams) writeWithSize(ctx context.Context, p plan, c jetstream.StreamConfig, have *jetstream.StreamInfo, write writeStream) (jetstream.Stream, error) {
 	stream, err := write(ctx, c)
 	if !refusedWith(err, codeMaxBytesRequired) {
@@ -103,7 +109,7 @@ func (s *Streams) writeWithSize(ctx context.Context, p plan, c jetstream.StreamC
 	left.unreserved = s.reservableBytes(ctx, c, left)
 	c.MaxBytes = s.defaultSize(p, left)
 	least := int64(minDefaultBytes)
-	if have != nil { // never less than it has, or holds
+	if have != nil { // never go below the stream's current limit or contents
 		least = max(least, have.Config.MaxBytes)
 		if have.Config.MaxBytes <= 0 {
 			least = max(least, 2*int64(have.State.Bytes))
@@ -111,7 +117,7 @@ func (s *Streams) writeWithSize(ctx context.Context, p plan, c jetstream.StreamC
 		c.MaxBytes = max(c.MaxBytes, least)
 	}
 	c.Metadata = withDefaultSizeKey(c.Metadata)
-	for ; ; c.MaxBytes = max(c.MaxBytes/4, least) { // the servers of a cluster do not tell how much room they have
+	for ; ; c.MaxBytes = max(c.MaxBytes/4, least) { // a cluster does not report its free storage, so try smaller sizes
 		stream, err = write(ctx, c)
 		if err == nil {
 			s.log.Info("the NATS account requires a size for each stream; using a default", "stream", p.name, "max_bytes", c.MaxBytes)
@@ -122,16 +128,18 @@ func (s *Streams) writeWithSize(ctx context.Context, p plan, c jetstream.StreamC
 	}
 }
 
-// withDefaultSizeKey returns a copy of a stream's metadata that marks its size as a default.
+// withDefaultSizeKey returns a copy of a stream's metadata that marks the stream's size as a default.
 func withDefaultSizeKey(metadata map[string]string) map[string]string {
 	marked := map[string]string{defaultSizeKey: "true"}
 	maps.Copy(marked, metadata)
 	return marked
 }
 
+// writeStream creates or updates a stream with the given configuration.
 type writeStream func(context.Context, jetstream.StreamConfig) (jetstream.Stream, error)
 
-// reservableBytes returns how much of the account's free bytes the server can provide, within a factor of two.
+// reservableBytes returns how many of the account's unreserved bytes the server can actually provide, to within a
+// factor of two.
 func (s *Streams) reservableBytes(ctx context.Context, c jetstream.StreamConfig, left allowance) int64 {
 	const plenty = 1 << 40
 	bytes := min(left.unreserved, plenty)
@@ -141,7 +149,9 @@ func (s *Streams) reservableBytes(ctx context.Context, c jetstream.StreamConfig,
 	return bytes
 }
 
-// keepSizeAboveUsage raises a lowered size that would make JetStream drop delayed messages.
+// keepSizeAboveUsage keeps a lowered size limit from making JetStream drop delayed jobs or schedules. It raises
+// want.MaxBytes to twice the stream's current bytes, or to the current limit if that is less, and logs a warning when
+// it does.
 func (s *Streams) keepSizeAboveUsage(_ context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error {
 	needed := 2 * int64(have.State.Bytes)
 	if have.Config.MaxBytes > 0 {
@@ -154,7 +164,7 @@ func (s *Streams) keepSizeAboveUsage(_ context.Context, have *jetstream.StreamIn
 	return nil
 }
 
-// refusedWith reports whether JetStream answered with one of the error codes.
+// refusedWith reports whether err is a JetStream API error with one of the given codes.
 func refusedWith(err error, codes ...int) bool {
 	if e, ok := errors.AsType[*wire.APIError](err); ok {
 		return slices.Contains(codes, e.ErrCode)

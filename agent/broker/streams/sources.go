@@ -14,19 +14,20 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// A queue's sources are JetStream's own: the server reads the other stream, gives each message a subject of its own, and
-// stores it in the queue's stream. Agents only write the stream's configuration. What a source's subject ends with > for is
-// written as several patterns, because a transform cannot drop what > stands for:
+// A queue's sources are JetStream stream sources. The server reads the other stream, rewrites each message's subject, and
+// stores the message in the queue's job stream. Agents only write the stream's configuration. A source subject that ends
+// in > becomes several transforms, because a transform cannot drop the tokens that > matches:
 //
 //	events.*.>  ──>  events.*.*      to  fl.q.orders.p1.{{wildcard(1)}}
 //	                 events.*.*.*    to  fl.q.orders.p1.{{wildcard(1)}}
 //	                 …
-//	                 events.*.*.*.*.*.*.*.*.>  to  fl.q.orders.p1.{{wildcard(1)}}.>    what > stands for is not read
+//	                 events.*.*.*.*.*.*.*.*.>  to  fl.q.orders.p1.{{wildcard(1)}}.>    the tokens after the tenant are ignored
 
-// tailTokens is how many tokens a > may stand for without leaving something of itself in the message's subject.
+// tailTokens is the largest number of tokens that a trailing > in a source's subject can match without those tokens
+// appearing in the job's subject.
 const tailTokens = 8
 
-// sourcesOf are those of a definition.
+// sourcesOf converts the sources in a queue's definition to JetStream stream sources.
 func sourcesOf(n names.Names, q config.Queue) []*jetstream.StreamSource {
 	var list []*jetstream.StreamSource
 	for _, s := range q.Sources {
@@ -36,7 +37,8 @@ func sourcesOf(n names.Names, q config.Queue) []*jetstream.StreamSource {
 		}
 		list = append(list, &jetstream.StreamSource{
 			Name: s.Stream,
-			// From its oldest message on. Without this, a queue that held a message before begins with what comes after that.
+			// Start at the source's oldest message. Otherwise a queue that has held a message before would get only the
+			// messages that are newer than that one.
 			OptStartSeq:       1,
 			SubjectTransforms: transforms(s.Subject, to+"."+sourceKey(s)),
 		})
@@ -44,16 +46,18 @@ func sourcesOf(n names.Names, q config.Queue) []*jetstream.StreamSource {
 	return list
 }
 
-// sourceKey is a source's key as a token of a transform's destination.
+// sourceKey returns the tenant token for the destination of a source's subject transform. It is either a wildcard
+// reference or the encoded fixed key.
 func sourceKey(s config.Source) string {
 	if w := s.Wildcard(); w > 0 {
 		return fmt.Sprintf("{{wildcard(%d)}}", w)
 	}
-	token, _ := names.EncodeKey(s.Key) // the file was checked
+	token, _ := names.EncodeKey(s.Key) // the configuration was validated
 	return token
 }
 
-// transforms returns the transform that maps subjects which match one subject to one destination.
+// transforms returns the subject transforms that map every subject matching the pattern subject to the destination to.
+// A pattern that ends in > needs several transforms, because a transform cannot drop the tokens that > matches.
 func transforms(subject, to string) []jetstream.SubjectTransformConfig {
 	head, open := strings.CutSuffix(subject, ">")
 	if !open {
@@ -67,13 +71,14 @@ func transforms(subject, to string) []jetstream.SubjectTransformConfig {
 	return append(list, jetstream.SubjectTransformConfig{Source: head + ">", Destination: to + ".>"})
 }
 
-// sameSource reports whether two sources are one to JetStream, which knows how far it is with it.
+// sameSource reports whether JetStream treats a and b as the same source, and so keeps its read position.
 func sameSource(a, b *jetstream.StreamSource) bool {
 	return a.Name == b.Name && a.FilterSubject == b.FilterSubject && a.External == nil && b.External == nil &&
 		slices.Equal(a.SubjectTransforms, b.SubjectTransforms)
 }
 
-// mergeSources returns the wanted sources. Those that the stream has already keep their state.
+// mergeSources returns want, after replacing each source that is also in have with the existing entry. Those sources
+// keep their state.
 func mergeSources(have, want []*jetstream.StreamSource) []*jetstream.StreamSource {
 	for i, w := range want {
 		if known := slices.IndexFunc(have, func(h *jetstream.StreamSource) bool { return sameSource(h, w) }); known >= 0 {
@@ -83,8 +88,9 @@ func mergeSources(have, want []*jetstream.StreamSource) []*jetstream.StreamSourc
 	return want
 }
 
-// continueSources makes sources that only lead elsewhere now, to another level or key, go on where the stream is with them: JetStream
-// takes them for new ones. A message that is taken between this look and the change comes twice.
+// continueSources sets the start sequence of each source in want whose priority level or tenant key has changed, so
+// that it continues at the stream's current position. JetStream would otherwise treat it as a new source. A message
+// that is copied between this read and the stream's update is copied twice.
 func (s *Streams) continueSources(ctx context.Context, have *jetstream.StreamInfo, want []*jetstream.StreamSource) error {
 	var moved []*jetstream.StreamSource
 	for _, w := range want {
@@ -111,15 +117,16 @@ func (s *Streams) continueSources(ctx context.Context, have *jetstream.StreamInf
 	return nil
 }
 
-// readsSameMessages reports whether a source takes the messages that w takes.
+// readsSameMessages reports whether a source with the given stream and transforms reads the same messages as w. It
+// ignores the transforms' destinations.
 func readsSameMessages(stream string, transforms []jetstream.SubjectTransformConfig, w *jetstream.StreamSource) bool {
 	return stream == w.Name && slices.EqualFunc(transforms, w.SubjectTransforms, func(x, y jetstream.SubjectTransformConfig) bool {
 		return x.Source == y.Source
 	})
 }
 
-// SourceProblems describes each source of a queue that JetStream cannot read; nil when all is well. JetStream goes on trying
-// by itself. Errors wrap [wire.ErrStreamMissing] or [wire.ErrUnavailable].
+// SourceProblems returns a message for each of a queue's sources that JetStream cannot read, or nil if there is none.
+// JetStream keeps retrying such sources by itself. Errors wrap [wire.ErrStreamMissing] or [wire.ErrUnavailable].
 func (s *Streams) SourceProblems(ctx context.Context, q config.Queue) ([]string, error) {
 	if len(q.Sources) == 0 {
 		return nil, nil
@@ -152,7 +159,8 @@ func (s *Streams) SourceProblems(ctx context.Context, q config.Queue) ([]string,
 	return slices.Compact(problems), nil
 }
 
-// checkSources returns a sentence for each source of a definition that has nothing to read.
+// checkSources returns a message for each of a queue's sources whose stream does not exist, or has no subject that
+// matches the source's.
 func (s *Streams) checkSources(ctx context.Context, q config.Queue) []string {
 	ctx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
 	defer cancel()
@@ -164,10 +172,10 @@ func (s *Streams) checkSources(ctx context.Context, q config.Queue) []string {
 			continue
 		}
 		if err != nil {
-			continue // an agent needs no right to look at it: the server reads it
+			continue // the agent needs no right to inspect a source, because the server reads it
 		}
 		subjects := stream.CachedInfo().Config.Subjects
-		// A stream without subjects gets its messages from elsewhere, whatever they are.
+		// A stream without subjects gets its messages from other streams, so they can have any subject.
 		if len(subjects) > 0 && !slices.ContainsFunc(subjects, func(have string) bool { return config.SubjectsMeet(have, source.Subject) }) {
 			problems = append(problems, fmt.Sprintf("queue %s: no subject of stream %s (%s) matches %q: correct the source's subject",
 				q.Name, source.Stream, strings.Join(subjects, ", "), source.Subject))

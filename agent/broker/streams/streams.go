@@ -17,38 +17,40 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Streams are the streams of an agent's queues. It is safe for several goroutines.
+// Streams creates, updates and checks the JetStream streams of an agent's queues. It is safe for concurrent use.
 type Streams struct {
-	Follows bool // this agent never leads a queue: Check leaves out what only leaders need
-	Fixed   bool // this agent may not make streams: Ensure only looks at them
+	Follows bool // this agent never leads a queue, so Check skips the leader's rights
+	Fixed   bool // this agent may not create or update streams, so Ensure only inspects them
 
-	// Recreate names the queues whose missing stream is created although their journal knows of unfinished jobs.
+	// Recreate names the queues whose missing job stream may be created even though their journal records unfinished
+	// jobs.
 	Recreate    []string
-	RecreateAll bool // the same for every queue
+	RecreateAll bool // like Recreate, for every queue
 
-	Coordination config.Coordination // the bucket that Check expects
+	Coordination config.Coordination // the settings of the bucket that Check expects
 
-	Replicas Replicas // as the audits and other requests last found them
+	Replicas Replicas // replica health, from the latest audits and other requests
 
 	wire  *wire.Wire
 	names names.Names
 	log   hclog.Logger
 
 	mu           sync.Mutex
-	mismatches   map[string]string   // by queue, see note
-	findings     map[string][]string // of the last audit, by queue or allQueues
-	diskFailures map[string]string   // of the last audit, by queue
+	mismatches   map[string]string   // by queue; see recordMismatch
+	findings     map[string][]string // the problems of the last audit, by queue or allQueues
+	diskFailures map[string]string   // the disk failure of the last audit, by queue
 	queues       []config.Queue      // see Expect
 	eventBounds  *config.Events      // see ExpectEvents
 }
 
-// New returns the streams that are reached by a wire.
+// New returns a Streams that sends its requests through w, and names streams and subjects with n.
 func New(w *wire.Wire, n names.Names, log hclog.Logger) *Streams {
 	return &Streams{wire: w, names: n, log: log, mismatches: map[string]string{}, findings: map[string][]string{}, diskFailures: map[string]string{}}
 }
 
-// Ensure makes the queue's stream, its journal, and those of its delayed messages and of its dead letters, or brings them to what the
-// definition says. A queue that keeps no dead letters gets no stream for them; one that is there stays, with what is in it.
+// Ensure creates the streams that the definition q calls for, or updates them to match it. It skips the schedule
+// stream; see [Streams.EnsureSchedules]. A stream that the queue no longer needs, such as that of its dead letters, is
+// kept with its contents. If s.Fixed is set, Ensure only checks that the job stream and the journal exist.
 func (s *Streams) Ensure(ctx context.Context, q config.Queue) error {
 	if s.Fixed {
 		return s.verifyExisting(ctx, q)
@@ -71,7 +73,8 @@ func (s *Streams) Ensure(ctx context.Context, q config.Queue) error {
 	return nil
 }
 
-// verifyExisting returns an error unless the queue has its stream and its journal, and notes whether its stream is what the definition says.
+// verifyExisting returns an error if a queue's job stream or journal is missing. It also records whether the job stream
+// matches the definition. It changes nothing in NATS.
 func (s *Streams) verifyExisting(ctx context.Context, q config.Queue) error {
 	stream, err := s.wire.Stream(ctx, s.names.Stream(q.Name))
 	if err == nil {
@@ -85,12 +88,13 @@ func (s *Streams) verifyExisting(ctx context.Context, q config.Queue) error {
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		return fmt.Errorf("queue %s is not set up: run fairlead setup as a NATS user that may create streams", q.Name)
 	} else if errors.Is(err, nats.ErrPermissionViolation) {
-		return nil // the agent works without, and warns of the missing right
+		return nil // the agent works without this right, and warns that it is missing
 	}
 	return err
 }
 
-// EnsureJournal makes the stream of a queue's journal, or brings it to what the definition says.
+// EnsureJournal creates a queue's journal stream, or updates it to match the definition. It first checks that no other
+// JetStream domain has the queue.
 func (s *Streams) EnsureJournal(ctx context.Context, q config.Queue) error {
 	if err := s.CheckDomains(ctx, []config.Queue{q}); err != nil {
 		return err
@@ -98,8 +102,9 @@ func (s *Streams) EnsureJournal(ctx context.Context, q config.Queue) error {
 	return s.ensure(ctx, s.journalPlan(q))
 }
 
-// initJournal writes the first records of a new journal, before anything fills the store. Another agent may have been faster, and an
-// agent that may not write does not lead either: no error is of interest.
+// initJournal writes the first records of an empty journal, before anything else can fill the server's store. It
+// ignores errors, because another agent may have written the records first, and an agent that may not write them never
+// leads the queue.
 func (s *Streams) initJournal(ctx context.Context, queue string) {
 	write := func(last uint64, record []byte) (uint64, error) {
 		m := &nats.Msg{Subject: s.names.JournalSubject(queue), Header: wire.ExpectLast(last), Data: record}
@@ -111,25 +116,27 @@ func (s *Streams) initJournal(ctx context.Context, queue string) {
 	}
 }
 
-// plan is the wanted configuration of a stream.
+// plan describes the desired configuration of one stream, and how to create or update the stream safely.
 type plan struct {
 	name      string
-	configure func(*jetstream.StreamConfig) // sets what Fairlead decides
+	configure func(*jetstream.StreamConfig) // applies the settings that Fairlead controls
 	size      size
-	// adjust, unless nil, can change what an existing stream becomes, in view of its state. If it can change a stream that already has
-	// the planned configuration, Survey.upToDate must know when.
+	// adjust, if not nil, can change the desired configuration of an existing stream, based on the stream's state. If
+	// it can change a stream that already has the planned configuration, Survey.upToDate must detect that case.
 	adjust func(ctx context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error
-	// beforeCreate, unless nil, can refuse the creation of the stream. It returns the first_seq setting of an earlier one, or 0.
+	// beforeCreate, if not nil, runs before a missing stream is created, and can prevent that by returning an error.
+	// origin is the first_seq setting of the stream's earlier incarnation, or 0.
 	beforeCreate func(ctx context.Context) (origin uint64, err error)
 }
 
-// newConfig returns the configuration of a new stream.
+// newConfig returns the configuration with which to create the stream.
 func (p plan) newConfig() jetstream.StreamConfig {
 	c, _ := p.desiredConfig(jetstream.StreamConfig{Name: p.name, Retention: jetstream.LimitsPolicy})
 	return c
 }
 
-// desiredConfig returns the configuration that a stream should have, and whether that differs from the one it has.
+// desiredConfig applies the plan to the configuration have. It returns the result, and whether the result differs from
+// have.
 func (p plan) desiredConfig(have jetstream.StreamConfig) (want jetstream.StreamConfig, desiredConfig bool) {
 	want = have
 	p.configure(&want)
@@ -137,10 +144,10 @@ func (p plan) desiredConfig(have jetstream.StreamConfig) (want jetstream.StreamC
 	return want, !reflect.DeepEqual(have, want)
 }
 
-// ErrNotChanged reports that a stream exists, and that JetStream did not take its new configuration.
+// ErrNotChanged reports that a stream exists, but JetStream rejected the update of its configuration.
 var ErrNotChanged = errors.New("cannot be changed to match the configuration")
 
-// findOrCreate returns a stream, and creates it if it does not exist and its witness agrees.
+// findOrCreate returns the stream of plan p. It creates a missing stream, unless p.beforeCreate returns an error.
 func (s *Streams) findOrCreate(ctx context.Context, p plan) (jetstream.Stream, error) {
 	stream, err := s.wire.Stream(ctx, p.name)
 	if !errors.Is(err, jetstream.ErrStreamNotFound) {
@@ -161,7 +168,7 @@ func (s *Streams) findOrCreate(ctx context.Context, p plan) (jetstream.Stream, e
 	return stream, nil
 }
 
-// ensure creates a stream, or updates it as planned.
+// ensure creates the stream of plan p if it is missing, and updates the stream if it differs from the plan.
 func (s *Streams) ensure(ctx context.Context, p plan) error {
 	stream, err := s.findOrCreate(ctx, p)
 	if err != nil {

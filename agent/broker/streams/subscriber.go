@@ -18,19 +18,22 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// A queue's subscription is one source that reads the event stream, with a transform for each pattern. One source keeps a tenant's
-// events in order across patterns, and has one position. It starts at a sequence, never at a time: JetStream would look the time up
-// again after a restart. To JetStream, other patterns are another source, so a change has to say where that one starts.
+// A queue's event subscription is a single JetStream source that reads the event stream, with one subject transform for
+// each topic pattern. A single source keeps a tenant's events in order across patterns, and has one read position. It
+// starts at a sequence, never at a time, because JetStream would look the time up again after a restart. JetStream
+// treats a source with different patterns as a new source, so a change of patterns must set the start sequence.
 
 const (
-	// subscriptionKey, in the metadata of a queue's stream, holds the sequence at which its subscription starts. An older agent removes
-	// the source, which it does not know, but leaves this.
+	// subscriptionKey is the key in a job stream's metadata that holds the sequence at which the queue's event
+	// subscription starts. An older agent removes the subscription's source, which it does not recognize, but keeps
+	// this key.
 	subscriptionKey = "fairlead.subscribed"
-	// maxCopySearch bounds the search for the newest copy among the messages that the journal does not reflect yet.
+	// maxCopySearch limits how many of a queue's newest jobs are read to find the last copied event, which the journal
+	// may not record yet.
 	maxCopySearch = 256
 )
 
-// subscriptionOf returns the source that is a stream's subscription, or nil.
+// subscriptionOf returns the source of stream c that is the queue's event subscription, or nil if there is none.
 func subscriptionOf(c *jetstream.StreamConfig) *jetstream.StreamSource {
 	for _, source := range c.Sources {
 		if len(source.SubjectTransforms) > 0 && names.IsSubscriptionLabel(source.SubjectTransforms[0].Source) {
@@ -40,7 +43,8 @@ func subscriptionOf(c *jetstream.StreamConfig) *jetstream.StreamSource {
 	return nil
 }
 
-// newSubscription returns a source for a queue's patterns, which starts with the event at a sequence.
+// newSubscription returns a stream source that copies the events matching a queue's patterns, beginning at the sequence
+// start.
 func (s *Streams) newSubscription(q *config.Queue, start uint64) *jetstream.StreamSource {
 	to := s.names.SubjectPrefix(q.Name) + names.NoPriority + "."
 	list := []jetstream.SubjectTransformConfig{{Source: s.names.SubscriptionLabel(time.Now()), Destination: to + names.Unkeyed}}
@@ -50,12 +54,14 @@ func (s *Streams) newSubscription(q *config.Queue, start uint64) *jetstream.Stre
 	return &jetstream.StreamSource{Name: s.names.EventStream(), OptStartSeq: start, SubjectTransforms: list}
 }
 
-// hasPatterns reports whether a subscription, which may be nil, has the patterns of a definition.
+// hasPatterns reports whether the event subscription source has exactly the topic patterns of q. It returns false for a
+// nil source.
 func (s *Streams) hasPatterns(source *jetstream.StreamSource, q *config.Queue) bool {
 	return source != nil && slices.Equal(source.SubjectTransforms[1:], s.newSubscription(q, 0).SubjectTransforms[1:])
 }
 
-// setSources gives a queue's stream the sources and the subscription of its definition. A new subscription starts at next.
+// setSources sets the sources of the job stream c to match the sources and the event subscription that q defines. A new
+// or changed subscription starts at the event sequence next.
 func (s *Streams) setSources(c *jetstream.StreamConfig, q *config.Queue, next uint64) {
 	subscription := subscriptionOf(c)
 	c.Sources = mergeSources(c.Sources, sourcesOf(s.names, *q))
@@ -72,7 +78,8 @@ func (s *Streams) setSources(c *jetstream.StreamConfig, q *config.Queue, next ui
 	}
 }
 
-// subscribeAt gives a stream a new subscription in place of any other.
+// subscribeAt replaces any event subscription of the job stream c with a new one that begins at the sequence start. It
+// also records start in the stream's metadata.
 func (s *Streams) subscribeAt(c *jetstream.StreamConfig, q *config.Queue, start uint64) {
 	old := subscriptionOf(c)
 	c.Sources = slices.DeleteFunc(slices.Clone(c.Sources), func(source *jetstream.StreamSource) bool { return source == old })
@@ -83,10 +90,10 @@ func (s *Streams) subscribeAt(c *jetstream.StreamConfig, q *config.Queue, start 
 	c.Metadata = metadata
 }
 
-// prepareSubscription returns the sequence that the next event will get. It creates the event stream if that is missing.
+// prepareSubscription sets up the event stream, and returns the sequence that the next event will get.
 //
-// Call it before looking at the queue's stream. If that has no subscription then, no agent has had one when this sequence was read, so
-// agents that subscribe at the same time skip no event of each other's.
+// Call it before reading the queue's job stream. If that stream then has no subscription, it had none when the sequence
+// was read either. So agents that subscribe the same queue concurrently cannot skip any event.
 func (s *Streams) prepareSubscription(ctx context.Context) (uint64, error) {
 	if err := s.EnsureEvents(ctx); err != nil {
 		return 0, err
@@ -94,6 +101,7 @@ func (s *Streams) prepareSubscription(ctx context.Context) (uint64, error) {
 	return s.readNextEventSeq(ctx)
 }
 
+// readNextEventSeq returns the sequence that the next event in the event stream will get.
 func (s *Streams) readNextEventSeq(ctx context.Context) (uint64, error) {
 	info, err := s.wire.Info(ctx, s.names.EventStream(), "", 0)
 	if err != nil {
@@ -102,8 +110,9 @@ func (s *Streams) readNextEventSeq(ctx context.Context) (uint64, error) {
 	return info.State.LastSeq + 1, nil
 }
 
-// continueSubscription moves the start of a changed subscription back to the first event that the earlier one has not copied. It also
-// restarts a subscription whose event stream was created again with lower sequences, because JetStream would wait for the old ones.
+// continueSubscription adjusts want so that a subscription with changed patterns starts at the first event that the old
+// subscription has not copied. If the event stream was recreated with lower sequences, it restarts the subscription
+// from the beginning, because JetStream would wait for the old sequences. next is the sequence of the next event.
 func (s *Streams) continueSubscription(ctx context.Context, q *config.Queue, have *jetstream.StreamInfo, want *jetstream.StreamConfig, next uint64) error {
 	start, _ := strconv.ParseUint(have.Config.Metadata[subscriptionKey], 10, 64)
 	if len(q.Subscribe) == 0 || start == 0 {
@@ -132,8 +141,8 @@ func (s *Streams) continueSubscription(ctx context.Context, q *config.Queue, hav
 	return nil
 }
 
-// firstUncopied returns the first event of a subscription from a sequence on, or next if there is none before that. After an error it
-// returns from, which loses nothing.
+// firstUncopied returns the sequence of the first event at or after from that matches the subscription source. It
+// returns next if there is no such event before next. After a read error it returns from, which skips no event.
 func (s *Streams) firstUncopied(ctx context.Context, source *jetstream.StreamSource, from, next uint64) uint64 {
 	for _, transform := range source.SubjectTransforms[1:] {
 		event, err := s.wire.Read(ctx, source.Name, wire.Look{Seq: from, Filter: transform.Source})
@@ -147,15 +156,15 @@ func (s *Streams) firstUncopied(ctx context.Context, source *jetstream.StreamSou
 	return next
 }
 
-// newestCopied returns the sequence of the newest event that is known to have been copied into a queue, or 0. A result that is too low
-// does no harm, because the leader drops repeated copies.
+// newestCopied returns the sequence of the newest event that is known to have been copied into a queue, or 0. A result
+// that is too low is harmless, because the leader drops repeated copies.
 func (s *Streams) newestCopied(ctx context.Context, queue string, have *jetstream.StreamInfo) (newest uint64) {
-	for _, source := range have.Sources { // servers before 2.15 do not say
+	for _, source := range have.Sources { // servers before 2.15 do not report the position
 		if len(source.SubjectTransforms) > 0 && names.IsSubscriptionLabel(source.SubjectTransforms[0].Source) {
 			newest = source.Seq
 		}
 	}
-	// The journal is read last, because the leader records a copy there before it removes it.
+	// Read the journal last, because the leader records a copied event there before it deletes the job.
 	first := max(have.State.FirstSeq, have.State.LastSeq-min(have.State.LastSeq, maxCopySearch), 1)
 	for seq := have.State.LastSeq; newest == 0 && seq >= first; seq-- {
 		m, err := s.wire.ReadAtLeader(ctx, have.Config.Name, wire.Look{Seq: seq})
@@ -172,8 +181,8 @@ func (s *Streams) newestCopied(ctx context.Context, queue string, have *jetstrea
 	return newest
 }
 
-// SubscriptionStart returns the sequence of the event at which a queue's subscription starts. It is 0 if the queue's stream does not
-// have the patterns of the definition.
+// SubscriptionStart returns the sequence of the event at which a queue's subscription starts. It returns 0 if the
+// queue's job stream is not subscribed to the patterns of q.
 func (s *Streams) SubscriptionStart(ctx context.Context, q *config.Queue) (uint64, error) {
 	stream, err := s.wire.Stream(ctx, s.names.Stream(q.Name))
 	if err != nil {
@@ -185,7 +194,8 @@ func (s *Streams) SubscriptionStart(ctx context.Context, q *config.Queue) (uint6
 	return 0, nil
 }
 
-// subscriptionProblem says what keeps a queue from getting its events, or returns "". [Streams.Ensure] repairs most causes.
+// subscriptionProblem returns a message that explains why a queue does not receive its events, or "" if it finds no
+// problem. info describes the queue's job stream. [Streams.Ensure] repairs most causes.
 func (s *Streams) subscriptionProblem(ctx context.Context, q *config.Queue, info *jetstream.StreamInfo) string {
 	prefix := fmt.Sprintf("queue %s does not get its events: ", q.Name)
 	source := subscriptionOf(&info.Config)
@@ -207,7 +217,8 @@ func (s *Streams) subscriptionProblem(ctx context.Context, q *config.Queue, info
 	return ""
 }
 
-// KeepSubscribed repairs the subscription of a queue if this agent may, and returns what is still wrong with it, or "".
+// KeepSubscribed checks a queue's event subscription, and repairs it if this agent may change streams. It returns a
+// message about any problem that remains, or "".
 func (s *Streams) KeepSubscribed(ctx context.Context, q config.Queue) (string, error) {
 	if len(q.Subscribe) == 0 {
 		return "", nil

@@ -7,18 +7,21 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// The subscriptions that an agent needs.
+// The numbers of NATS subscriptions that an agent needs.
 const (
-	// agentSubscriptions covers answers and the bucket's watch, and leaves a few for listings and for reading ahead.
+	// agentSubscriptions is the number that an agent needs regardless of its queues. It covers replies and the bucket's
+	// watch, and leaves a few for listings and read-ahead.
 	agentSubscriptions = 12
-	// leaderSubscriptions is the number for each queue that it leads: answers, requests and new messages.
+	// leaderSubscriptions is the number for each queue that the agent leads: one each for replies, requests and new
+	// jobs.
 	leaderSubscriptions = 3
-	// memberSubscriptions is the number for any other queue.
+	// memberSubscriptions is the number for each queue that the agent does not lead.
 	memberSubscriptions = 1
 )
 
-// checkSubscriptions returns a sentence if NATS allows this identity fewer subscriptions than an agent with so many queues needs. No
-// request tells that limit, so it subscribes that often for a moment. Any agent that may lead can come to lead all queues.
+// checkSubscriptions returns a message if NATS allows this identity fewer subscriptions than an agent with the given
+// number of queues needs. No request reports that limit, so it briefly opens that many subscriptions. It assumes that
+// an agent that may lead will lead every queue.
 func (s *Streams) checkSubscriptions(ctx context.Context, queues int) string {
 	needed := agentSubscriptions + leaderSubscriptions*queues
 	if s.Follows {

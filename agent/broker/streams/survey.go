@@ -12,31 +12,33 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// surveyConcurrency bounds the requests of a survey. A server drops all waiting requests of its JetStream API when there are 10,000
-// (JSDefaultRequestQueueLimit), and 200 agents that start together must stay well below that.
+// surveyConcurrency is the largest number of stream info requests that a Survey has in flight. A server drops all
+// pending JetStream API requests when there are 10,000 (JSDefaultRequestQueueLimit), and 200 agents that start together
+// must stay well below that.
 const surveyConcurrency = 32
 
-// Survey reads the descriptions of many streams concurrently, so that setup need not wait for each in turn.
+// Survey fetches the infos of many streams concurrently, so that setup need not wait for each request in turn.
 //
-// A description can be seconds old when it is used, so nothing is written on its basis. If it shows that a queue needs a change, or if
-// it could not be read, [Streams.Ensure] reads that queue's streams again. Errors and warnings come from there.
+// An info can be seconds old when it is used, so no write is based on it. If an info shows that a queue needs a change,
+// or could not be fetched, [Streams.Ensure] reads that queue's streams again, and reports any errors and warnings.
 //
-// A Survey is for one pass over the queues, and is safe for several goroutines.
+// A Survey serves one pass over the queues. It is safe for concurrent use.
 type Survey struct {
 	s       *Streams
-	results map[string]*surveyResult // by stream; the map does not change
+	results map[string]*surveyResult // by stream name; the map is not modified after startSurvey
 	cancel  context.CancelFunc
 	ended   chan struct{}
 }
 
-// surveyResult is the result of one request. Its other fields are set when done is closed.
+// surveyResult is the result of one stream info request. Its other fields are valid once done is closed.
 type surveyResult struct {
 	done    chan struct{}
 	info    *jetstream.StreamInfo // nil after any error
-	missing bool                  // JetStream says that there is no such stream
+	missing bool                  // JetStream reported that the stream does not exist
 }
 
-// Survey begins to read the streams of some queues, and returns at once. The caller must close the survey.
+// Survey starts fetching the infos of the queues' streams in the background, and returns at once. The caller must close
+// the survey.
 func (s *Streams) Survey(ctx context.Context, queues []config.Queue) *Survey {
 	var others []string
 	if config.AnySubscribes(queues) && !s.Fixed {
@@ -54,7 +56,8 @@ func (s *Streams) Survey(ctx context.Context, queues []config.Queue) *Survey {
 	return s.startSurvey(ctx, queues, others)
 }
 
-// startSurvey reads the journals of some queues, which the check of domains waits for, and then other streams in the given order.
+// startSurvey starts fetching stream infos in the background. It requests the journals of queues first, because the
+// domain check waits for them, and then the streams named in others, in that order.
 func (s *Streams) startSurvey(ctx context.Context, queues []config.Queue, others []string) *Survey {
 	ctx, cancel := context.WithCancel(ctx)
 	v := &Survey{s: s, results: map[string]*surveyResult{}, cancel: cancel, ended: make(chan struct{})}
@@ -77,14 +80,14 @@ func (s *Streams) startSurvey(ctx context.Context, queues []config.Queue, others
 		reads.SetLimit(surveyConcurrency)
 		for i, name := range order {
 			reads.Go(func() error {
-				if i >= len(queues) { // whoever needs this stream repeats a refused request, and reports it
+				if i >= len(queues) { // the code that needs this stream repeats a denied request, and reports it
 					defer s.wire.Optional(rights.Publish, "$JS.API.STREAM.INFO."+name)()
 				}
 				v.read(ctx, name)
 				return nil
 			})
 		}
-		_ = reads.Wait() // each reading holds its own result
+		_ = reads.Wait() // each result is stored in v.results
 	}()
 	return v
 }
@@ -99,13 +102,14 @@ func (v *Survey) read(ctx context.Context, name string) {
 	r.missing = errors.Is(err, jetstream.ErrStreamNotFound)
 }
 
-// Close cancels the requests that are still under way, and waits for them.
+// Close cancels the requests that are still in flight, and waits for them to end.
 func (v *Survey) Close() {
 	v.cancel()
 	<-v.ended
 }
 
-// awaitResult waits for the reading of a stream. Nothing is known about a stream that is not part of the survey.
+// awaitResult waits for the survey's request about the named stream, and returns its result. For a stream that is not
+// part of the survey, it returns an empty result.
 func (v *Survey) awaitResult(name string) *surveyResult {
 	r := v.results[name]
 	if r == nil {
@@ -115,7 +119,7 @@ func (v *Survey) awaitResult(name string) *surveyResult {
 	return r
 }
 
-// matches reports whether a stream was found as planned.
+// matches reports whether the survey found the stream of plan p with the planned configuration.
 func (v *Survey) matches(p plan) bool {
 	info := v.awaitResult(p.name).info
 	if info == nil || info.Config.Retention != jetstream.LimitsPolicy {
@@ -125,21 +129,24 @@ func (v *Survey) matches(p plan) bool {
 	return !different
 }
 
-// upToDate reports whether [Streams.Ensure] would have found nothing to change or to report for a queue.
+// upToDate reports whether, according to the survey, [Streams.Ensure] has nothing to change or to report for the queue.
 func (v *Survey) upToDate(q config.Queue) bool {
 	journal := v.awaitResult(v.s.names.Journal(q.Name)).info
 	if v.s.Fixed {
 		return v.matches(v.s.queuePlan(q)) && journal != nil
 	}
 	matching := true
-	for _, p := range v.s.requiredPlans(q) { // wait for all, or a refusal of Ensure's own request could count as optional
+	// Wait for every result. While a survey request is in flight, a denial of Ensure's own request could count as
+	// optional.
+	for _, p := range v.s.requiredPlans(q) {
 		matching = v.matches(p) && matching
 	}
 	subscribed := len(q.Subscribe) == 0 || v.subscriptionIsValid(q)
 	return matching && subscribed && journal.State.Msgs > 0 // an empty journal still needs its first records
 }
 
-// subscriptionIsValid reports whether the event stream is as planned, and has reached the start of a queue's subscription.
+// subscriptionIsValid reports whether the event stream matches its plan, and has reached the sequence at which the
+// queue's subscription starts.
 func (v *Survey) subscriptionIsValid(q config.Queue) bool {
 	events, queue := v.s.eventPlan(), v.awaitResult(v.s.names.Stream(q.Name)).info
 	if !v.matches(events) || queue == nil {
@@ -149,7 +156,7 @@ func (v *Survey) subscriptionIsValid(q config.Queue) bool {
 	return start <= v.awaitResult(events.name).info.State.LastSeq+1
 }
 
-// Ensure is [Streams.Ensure] without a request for a queue that is up to date.
+// Ensure is like [Streams.Ensure], but sends no request if the survey shows that the queue is up to date.
 func (v *Survey) Ensure(ctx context.Context, q config.Queue) error {
 	if !v.upToDate(q) {
 		return v.s.Ensure(ctx, q)
@@ -158,7 +165,8 @@ func (v *Survey) Ensure(ctx context.Context, q config.Queue) error {
 	return nil
 }
 
-// AllowGroups is [Streams.AllowGroups] without a request for a queue that is up to date and needs no change.
+// AllowGroups is like [Streams.AllowGroups], but sends no request if the survey shows that the queue is up to date and
+// needs no change.
 func (v *Survey) AllowGroups(ctx context.Context, q config.Queue) error {
 	if v.upToDate(q) && !groupsOf(v.awaitResult(v.s.names.Stream(q.Name)).info.Config).needsEnabling() {
 		return nil
