@@ -11,10 +11,12 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Audit looks for settings that make JetStream drop what a queue's streams have accepted, and takes them back. Limits
-// that refuse new messages stay. It returns a sentence for each stream that it may not or cannot repair, which
-// [Streams.Pending] repeats until the next audit, and one for a failed disk, which [Streams.DiskFailure] repeats. It also
-// tells [Streams.Replicas] what it sees.
+// Audit finds and reverts settings that make JetStream drop data that a queue's streams have accepted. It keeps limits
+// that only reject new messages.
+//
+// It returns a message for each problem that it cannot or may not repair, and one for a failed disk. Until the next
+// audit, [Streams.Pending] repeats the former and [Streams.DiskFailure] the latter. Audit also records the health of
+// each stream's replicas in [Streams.Replicas].
 func (s *Streams) Audit(ctx context.Context, q config.Queue) []string {
 	problems, found := s.audit(ctx, q.Name, s.plans(q))
 	if failure := s.auditDisk(ctx, q, found); failure != "" {
@@ -23,37 +25,40 @@ func (s *Streams) Audit(ctx context.Context, q config.Queue) []string {
 	return problems
 }
 
-// AuditBucket is Audit for the coordination bucket. It also makes room for a fleet that nears the default limit of consumers.
+// AuditBucket is like [Streams.Audit], but for the coordination bucket. It also raises the bucket's consumer limit if
+// the number of agents nears the server's default limit.
 func (s *Streams) AuditBucket(ctx context.Context, c config.Coordination) []string {
-	p := s.bucket(c)
+	p := s.bucketPlan(c)
 	if !s.Fixed {
-		s.admitFleet(ctx, p.name, crowdedConsumers)
+		s.raiseConsumerLimit(ctx, p.name, manyConsumers)
 	}
 	problems, _ := s.audit(ctx, allQueues, []plan{p})
 	return problems
 }
 
-// audit also returns the configurations of the streams that it has found.
+// audit checks the streams of plans for missing replicas and for settings that drop data, and reverts those settings if
+// this agent may. It returns the remaining problems, which it also records under queue, and the configurations of the
+// streams that it could read.
 func (s *Streams) audit(ctx context.Context, queue string, plans []plan) (problems []string, found []jetstream.StreamConfig) {
 	for _, p := range plans {
 		stream, err := s.wire.Stream(ctx, p.name)
 		if err != nil {
-			continue // the users of a stream report that it cannot be reached
+			continue // the code that uses the stream reports that it is unreachable
 		}
 		s.Replicas.Observe(queue, stream.CachedInfo())
 		have := stream.CachedInfo().Config
 		found = append(found, have)
-		if want := p.fresh().Replicas; have.Replicas < want {
+		if want := p.newConfig().Replicas; have.Replicas < want {
 			problems = append(problems, fmt.Sprintf("stream %s has only %d of %d replicas: run fairlead setup", p.name, have.Replicas, want))
 		}
-		safe, lossy := p.lossless(have)
+		safe, lossy := p.withoutLossySettings(have)
 		if lossy == "" {
 			continue
 		}
 		problem := fmt.Sprintf("stream %s has %s, which makes JetStream drop accepted data", p.name, lossy)
 		if s.Fixed {
-			problems = append(problems, problem+": "+remedy(have))
-		} else if _, err := withinAccount(s.wire.UpdateStream)(ctx, safe); err != nil {
+			problems = append(problems, problem+": "+repairAdvice(have))
+		} else if _, err := withConsumerLimitFallback(s.wire.UpdateStream)(ctx, safe); err != nil {
 			problems = append(problems, fmt.Sprintf("%s, and the stream cannot be changed: %v", problem, err))
 		} else {
 			s.log.Warn("took back a stream setting that drops accepted data; use the queue's ttl and limits instead", "stream", p.name, "setting", lossy)
@@ -70,37 +75,23 @@ func (s *Streams) audit(ctx context.Context, queue string, plans []plan) (proble
 	return problems, found
 }
 
-// remedy says how an operator takes back a setting that drops data. Setup leaves a stream with another retention alone, because it may
-// be somebody else's.
-func remedy(c jetstream.StreamConfig) string {
+// repairAdvice tells an operator how to revert a setting of stream c that drops data. Setup does not change a stream
+// whose retention policy is not limits, because the stream may belong to another application.
+func repairAdvice(c jetstream.StreamConfig) string {
 	switch c.Retention {
 	case jetstream.InterestPolicy:
 		return "run nats stream edit " + c.Name + " --retention limits"
-	case jetstream.WorkQueuePolicy: // JetStream cannot change that one
+	case jetstream.WorkQueuePolicy: // JetStream cannot change this policy
 		return "remove the stream, and run fairlead setup"
 	default:
 		return "run fairlead setup"
 	}
 }
 
-// plans lists the streams that a queue needs.
-func (s *Streams) plans(q config.Queue) []plan {
-	list := []plan{s.journal(q), s.queue(q), s.delayed(q)}
-	if q.DeadLetters.Enabled {
-		list = append(list, s.deadLetters(q))
-	}
-	if q.History != nil {
-		list = append(list, s.history(q))
-	}
-	if q.Limits.MaxSchedulesPerKey > 0 {
-		list = append(list, s.schedules(q))
-	}
-	return list
-}
-
-// lossless returns a configuration without the settings that drop data against the plan, and names them.
-func (p plan) lossless(c jetstream.StreamConfig) (jetstream.StreamConfig, string) {
-	want, _ := p.different(c)
+// withoutLossySettings returns c without the settings that drop data and that the plan does not ask for. It also
+// returns the names of those settings, or "" if there were none.
+func (p plan) withoutLossySettings(c jetstream.StreamConfig) (jetstream.StreamConfig, string) {
+	want, _ := p.desiredConfig(c)
 	var lossy []string
 	if c.Retention != jetstream.LimitsPolicy {
 		lossy = append(lossy, "retention: "+strings.ToLower(c.Retention.String()))

@@ -9,32 +9,33 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// EnsureBucket makes the coordination bucket, or brings it to the settings.
+// EnsureBucket creates the coordination bucket, or updates it to match c.
 func (s *Streams) EnsureBucket(ctx context.Context, c config.Coordination) error {
-	p := s.bucket(c)
+	p := s.bucketPlan(c)
 	if err := s.ensure(ctx, p); err != nil {
 		return err
 	}
-	if capsConsumers(s.wire.NC.ConnectedServerVersion()) {
-		s.admitFleet(ctx, p.name, 0)
+	if hasDefaultConsumerLimit(s.wire.NC.ConnectedServerVersion()) {
+		s.raiseConsumerLimit(ctx, p.name, 0)
 	} else { // behind a leaf node, JetStream may be newer than the connected server
-		s.admitFleet(ctx, p.name, crowdedConsumers)
+		s.raiseConsumerLimit(ctx, p.name, manyConsumers)
 	}
 	return nil
 }
 
-// bucket is the stream of the coordination bucket. Agents with other queues share it, so its replicas are only ever raised.
-func (s *Streams) bucket(settings config.Coordination) plan {
-	return plan{name: "KV_" + s.names.Bucket(), size: size{settings.MaxBytes, bucketBytes}, set: func(c *jetstream.StreamConfig) {
-		if len(c.Subjects) == 0 { // it is new
+// bucketPlan returns the plan for the stream behind the coordination bucket. Agents with other queues share the bucket,
+// so the plan never lowers its number of replicas.
+func (s *Streams) bucketPlan(settings config.Coordination) plan {
+	return plan{name: "KV_" + s.names.Bucket(), size: size{settings.MaxBytes, bucketBytes}, configure: func(c *jetstream.StreamConfig) {
+		if len(c.Subjects) == 0 { // the stream is new
 			c.Description, c.Subjects = "Fairlead coordination", []string{"$KV." + s.names.Bucket() + ".>"}
 			c.MaxMsgsPerSubject, c.AllowRollup = 1, true
-			if capsConsumers(s.wire.NC.ConnectedServerVersion()) {
-				c.MaxConsumers = fleetConsumers
+			if hasDefaultConsumerLimit(s.wire.NC.ConnectedServerVersion()) {
+				c.MaxConsumers = bucketMaxConsumers
 			}
 		}
 		c.Replicas = max(c.Replicas, settings.Replicas, 1)
-		c.MaxAge, c.Discard = 0, jetstream.DiscardNew // or pauses and definitions would be dropped
+		c.MaxAge, c.Discard = 0, jetstream.DiscardNew // otherwise JetStream could drop pauses and definitions
 		if !c.AllowMsgTTL || c.SubjectDeleteMarkerTTL == 0 {
 			c.AllowMsgTTL, c.SubjectDeleteMarkerTTL = true, wire.MarkerAge
 		}

@@ -17,16 +17,16 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Check checks whether this agent could work with NATS: whether the server has JetStream, whether what the queues need exists or may be
-// made, and whether this identity may publish, read, take and finish. It returns what is wrong as sentences, in the order of the queues;
-// nil when all is well. There must be a connection.
+// Check tests whether this agent could run the queues. It verifies that the server has JetStream, that each stream
+// exists or may be created, and that this identity may publish, read, take and finish jobs. It returns a message for
+// each problem, in the order of the queues, or nil if there is none. The agent must be connected to NATS.
 //
-// Nothing is made, changed or stored: rights are tried with requests that JetStream itself refuses, for instance a publish that expects
-// another stream. Everything is tried at the same time.
+// Check creates, changes and stores nothing. It probes permissions concurrently, with requests that JetStream rejects,
+// such as a publish that expects another stream.
 func (s *Streams) Check(ctx context.Context, queues []config.Queue) []string {
-	// Without these two there is no answer to anything else.
-	if err := s.trySubscribe(ctx, s.wire.NC.NewInbox()+".*"); err != nil {
-		return []string{"the agent cannot receive responses from NATS: " + s.why(s.names.InboxPrefix()+".>", err)}
+	// All other checks need the right to receive replies, and a server with JetStream.
+	if err := s.probeSubscribe(ctx, s.wire.NC.NewInbox()+".*"); err != nil {
+		return []string{"the agent cannot receive responses from NATS: " + s.explainError(s.names.InboxPrefix()+".>", err)}
 	}
 	if problem := s.checkJetStream(ctx); problem != "" {
 		return []string{problem}
@@ -35,28 +35,18 @@ func (s *Streams) Check(ctx context.Context, queues []config.Queue) []string {
 		return []string{problem}
 	}
 	var checks []func() []string
-	stream := func(group rights.Group, p plan) {
-		checks = append(checks, func() []string { problems, _ := s.checkStream(ctx, group, p); return problems })
-	}
 	for _, q := range queues {
-		checks = append(checks, func() []string { return s.checkQueue(ctx, q) })
-		if q.DeadLetters.Enabled {
-			stream(rights.OfDeadLetters(s.names, q), s.deadLetters(q))
-		}
-		stream(rights.OfDelayed(s.names, q), s.delayed(q))
-		stream(rights.OfJournal(s.names, q), s.journal(q))
-		if q.History != nil {
-			stream(rights.OfHistory(s.names, q), s.history(q))
-		}
-		if q.Limits.MaxSchedulesPerKey > 0 {
-			stream(rights.OfSchedules(s.names, q), s.schedules(q))
+		for _, kind := range checkOrder {
+			if kind.NeededBy(q) {
+				checks = append(checks, func() []string { return s.checkKind(ctx, q, kind) })
+			}
 		}
 	}
 	if s.usesEvents(queues) {
 		checks = append(checks, func() []string { return s.checkEvents(ctx, queues) })
 	}
 	checks = append(checks, func() []string { return s.checkBucket(ctx, queues) },
-		func() []string { return s.tries(ctx, "other agents", []rights.Right{rights.Answers(s.names)}) })
+		func() []string { return s.checkRights(ctx, "other agents", []rights.Right{rights.Answers(s.names)}) })
 
 	found := make([][]string, len(checks))
 	var wg sync.WaitGroup
@@ -74,32 +64,34 @@ func (s *Streams) Check(ctx context.Context, queues []config.Queue) []string {
 		problems = append(problems, p...)
 	}
 	if len(problems) > 0 {
-		return problems // without the rights, JetStream cannot be asked more
+		return problems // the remaining checks need these rights
 	}
 	return s.checkFit(ctx, queues)
 }
 
-// checkFit checks that the streams of these queues are in the right domain, and that the account has room for them.
+// checkFit checks that no other JetStream domain has these queues, and that the account and the servers have capacity
+// for their streams. It returns a message for each problem.
 func (s *Streams) checkFit(ctx context.Context, queues []config.Queue) []string {
 	if err := s.CheckDomains(ctx, queues); err != nil {
 		return strings.Split(err.Error(), "\n")
 	}
-	plans := []plan{s.bucket(s.Coordination)}
+	plans := []plan{s.bucketPlan(s.Coordination)}
 	for _, q := range queues {
 		plans = append(plans, s.plans(q)...)
 	}
 	if s.usesEvents(queues) {
-		plans = append(plans, s.events())
+		plans = append(plans, s.eventPlan())
 	}
-	if problems := s.forecast(ctx, plans); len(problems) > 0 {
+	if problems := s.predictSetupProblems(ctx, plans); len(problems) > 0 {
 		return problems
 	}
 	return nil
 }
 
+// checkJetStream returns a message if this identity cannot use JetStream, and "" otherwise.
 func (s *Streams) checkJetStream(ctx context.Context) string {
-	if err := s.tryRight(ctx, rights.Info()); err != nil {
-		return "JetStream did not answer: " + s.why("$JS.API.INFO", err)
+	if err := s.probeRight(ctx, rights.Info()); err != nil {
+		return "JetStream did not answer: " + s.explainError("$JS.API.INFO", err)
 	}
 	err := s.wire.API(ctx, wire.AnswerWait, "INFO", struct{}{}, &struct{}{})
 	refused := new(wire.APIError)
@@ -109,13 +101,14 @@ func (s *Streams) checkJetStream(ctx context.Context) string {
 	case errors.As(err, &refused):
 		return "JetStream cannot be used by this account: " + refused.Description
 	case err != nil:
-		return "JetStream did not answer: " + s.why("$JS.API.INFO", err)
+		return "JetStream did not answer: " + s.explainError("$JS.API.INFO", err)
 	}
 	return ""
 }
 
-// why explains an error; when the server has named a missing right, in its words.
-func (s *Streams) why(subject string, err error) string {
+// explainError returns a message for the error of a request to subject. If the server reported a missing permission,
+// the message names it. For a timeout, the message suggests that the permission for subject may be missing.
+func (s *Streams) explainError(subject string, err error) string {
 	if refused := new(wire.NotPermittedError); errors.As(err, &refused) {
 		return refused.Sentence()
 	}
@@ -125,8 +118,9 @@ func (s *Streams) why(subject string, err error) string {
 	return err.Error()
 }
 
-// tries finds out at once which of several rights this identity lacks, and describes them.
-func (s *Streams) tries(ctx context.Context, owner string, list []rights.Right) []string {
+// checkRights probes the rights in list concurrently, and returns a message, prefixed with owner, for each one that
+// this identity lacks. It skips the leader's rights if this agent never leads.
+func (s *Streams) checkRights(ctx context.Context, owner string, list []rights.Right) []string {
 	ctx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
 	defer cancel()
 	found := make([]string, len(list))
@@ -136,11 +130,12 @@ func (s *Streams) tries(ctx context.Context, owner string, list []rights.Right) 
 			continue
 		}
 		wg.Go(func() {
-			if err := s.tryRight(ctx, r); err != nil {
+			if err := s.probeRight(ctx, r); err != nil {
 				if refused := new(wire.NotPermittedError); errors.As(err, &refused) {
-					refused.Missing = rights.Permission{Direction: r.Direction, Subject: r.Subject, Setup: refused.Missing.Setup} // the rest is said before it
+					// Omit the permission's purpose, because the message below already states it.
+					refused.Missing = rights.Permission{Direction: r.Direction, Subject: r.Subject, Setup: refused.Missing.Setup}
 				}
-				found[i] = fmt.Sprintf("%s: may not %s: %s", owner, r.May, s.why(r.Subject, err))
+				found[i] = fmt.Sprintf("%s: may not %s: %s", owner, r.May, s.explainError(r.Subject, err))
 			}
 		})
 	}
@@ -148,38 +143,40 @@ func (s *Streams) tries(ctx context.Context, owner string, list []rights.Right) 
 	return slices.DeleteFunc(found, func(p string) bool { return p == "" })
 }
 
-// tryRight sends a request that needs a right and changes nothing. It returns an error if this identity lacks the right.
-func (s *Streams) tryRight(ctx context.Context, r rights.Right) error {
+// probeRight sends a request that needs the right r and changes nothing. It returns an error if this identity lacks the
+// right.
+func (s *Streams) probeRight(ctx context.Context, r rights.Right) error {
 	if r.Direction == rights.Subscribe {
-		return s.trySubscribe(ctx, r.Tried())
+		return s.probeSubscribe(ctx, r.Tried())
 	}
 	m := &nats.Msg{Subject: r.Tried(), Header: r.Header, Data: []byte(r.Body)}
 	if r.Silent {
 		if err := s.wire.NC.PublishMsg(m); err != nil {
 			return err
 		}
-		return s.whetherDenied(ctx, rights.Publish, m.Subject)
+		return s.awaitDenial(ctx, rights.Publish, m.Subject)
 	}
 	_, err := wire.Permitted(ctx, s.wire, m.Subject, func(ctx context.Context) (*nats.Msg, error) { return s.wire.NC.RequestMsgWithContext(ctx, m) })
 	if errors.Is(err, nats.ErrNoResponders) {
-		return nil // it was sent, which is what is to be shown; the streams were looked at before
+		return nil // the server allowed the publish; checkStream tests whether the stream exists
 	}
 	return err
 }
 
-// trySubscribe subscribes for a moment.
-func (s *Streams) trySubscribe(ctx context.Context, subject string) error {
+// probeSubscribe subscribes to subject briefly, and returns an error if the server denies the subscription.
+func (s *Streams) probeSubscribe(ctx context.Context, subject string) error {
 	sub, err := s.wire.NC.SubscribeSync(subject)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = sub.Unsubscribe() }()
-	return s.whetherDenied(ctx, rights.Subscribe, subject)
+	return s.awaitDenial(ctx, rights.Subscribe, subject)
 }
 
-// whetherDenied waits until the server has refused the use of a subject, if it does. It refuses before it answers the flush
-// that follows; the client hears of it a moment later.
-func (s *Streams) whetherDenied(ctx context.Context, dir rights.Direction, subject string) error {
+// awaitDenial returns the permission error if the server denies a publish or subscription that was just sent for
+// subject. The server sends that error before it answers a flush, but the client handles it slightly later. So
+// awaitDenial flushes, and then polls for about 100 ms.
+func (s *Streams) awaitDenial(ctx context.Context, dir rights.Direction, subject string) error {
 	if err := s.wire.NC.FlushWithContext(ctx); err != nil {
 		return err
 	}
@@ -195,38 +192,41 @@ func (s *Streams) whetherDenied(ctx context.Context, dir rights.Direction, subje
 	return nil
 }
 
-// checkStream checks that a stream exists, and tries each request that agents send about it.
+// checkStream checks that a stream is available and probes the rights in group, plus the right to update the stream if
+// it differs from p. For a missing stream, it probes only the right to create it. info is nil unless the stream exists,
+// is available and has the limits retention policy.
 func (s *Streams) checkStream(ctx context.Context, group rights.Group, p plan) (problems []string, info *jetstream.StreamInfo) {
-	look, cancel := context.WithTimeout(ctx, wire.AnswerWait)
+	infoCtx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
 	defer cancel()
-	stream, err := s.wire.Stream(look, group.Stream)
+	stream, err := s.wire.Stream(infoCtx, group.Stream)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
-		return s.tries(ctx, group.Owner, []rights.Right{
+		return s.checkRights(ctx, group.Owner, []rights.Right{
 			rights.Call("STREAM.CREATE", group.Stream, "make stream "+group.Stream+", which does not exist (run fairlead setup as a NATS user that may create streams)"),
 		}), nil
 	}
-	if why := unavailable(stream, err); why != "" {
+	if why := unavailableAdvice(stream, err); why != "" {
 		return []string{fmt.Sprintf("%s: stream %s is unavailable: %s", group.Owner, group.Stream, why)}, nil
 	}
 	if err != nil {
-		return []string{fmt.Sprintf("%s: this NATS user may not inspect stream %s: %s", group.Owner, group.Stream, s.why("$JS.API.STREAM.INFO."+group.Stream, err))}, nil
+		return []string{fmt.Sprintf("%s: this NATS user may not inspect stream %s: %s", group.Owner, group.Stream, s.explainError("$JS.API.STREAM.INFO."+group.Stream, err))}, nil
 	}
 	info = stream.CachedInfo()
 	if info.Config.Retention != jetstream.LimitsPolicy {
 		return []string{fmt.Sprintf("%s: stream %s exists with %s retention and was not created by Fairlead: rename the queue or remove the stream", group.Owner, group.Stream, info.Config.Retention)}, nil
 	}
 	list := group.List
-	if _, different := p.different(info.Config); different {
+	if _, different := p.desiredConfig(info.Config); different {
 		list = append(slices.Clip(list), rights.Call("STREAM.UPDATE", group.Stream, "change stream "+group.Stream+" to match the configuration"))
 	}
-	return s.tries(ctx, group.Owner, list), info
+	return s.checkRights(ctx, group.Owner, list), info
 }
 
-// unavailable says what to check if a look at a stream shows that no server leads it, and returns "" otherwise.
-func unavailable(stream jetstream.Stream, err error) string {
+// unavailableAdvice takes the result of a stream info request. If the request timed out or shows that the stream has no
+// leader, it returns advice for the operator. Otherwise it returns "".
+func unavailableAdvice(stream jetstream.Stream, err error) string {
 	const advice = "check that the stream's servers are running and have a leader"
 	switch {
-	case errors.Is(err, context.DeadlineExceeded): // the hub of a leaf node refuses a right by silence
+	case errors.Is(err, context.DeadlineExceeded): // a leaf node's hub denies a request without replying
 		return "NATS did not answer in time; " + advice + ". Also check that this NATS user has permission to inspect the stream ($JS.API.STREAM.INFO)"
 	case refusedWith(err, codeNotAvailable, codeStreamOffline):
 		return advice
@@ -236,11 +236,22 @@ func unavailable(stream jetstream.Stream, err error) string {
 	return ""
 }
 
+// checkKind returns the problems of one of a queue's streams.
+func (s *Streams) checkKind(ctx context.Context, q config.Queue, kind rights.Kind) []string {
+	if kind == rights.KindJobs {
+		return s.checkQueue(ctx, q)
+	}
+	problems, _ := s.checkStream(ctx, kind.Rights(s.names, q), planners[kind](s, q))
+	return problems
+}
+
+// checkQueue returns the problems of a queue's job stream and of its sources. If the stream is missing, it also checks
+// that the journal allows creating it, and that no other stream uses its subjects.
 func (s *Streams) checkQueue(ctx context.Context, q config.Queue) []string {
 	group := rights.OfQueue(s.names, q)
-	problems, info := s.checkStream(ctx, group, s.queue(q))
-	if info == nil && len(problems) == 0 { // it does not exist, and this identity may create it
-		if _, err := s.consultJournal(ctx, q); err != nil {
+	problems, info := s.checkStream(ctx, group, s.queuePlan(q))
+	if info == nil && len(problems) == 0 { // the stream is missing, and this identity may create it
+		if _, err := s.checkSafeToCreate(ctx, q); err != nil {
 			problems = append(problems, fmt.Sprintf("%s: stream %s: %v", group.Owner, group.Stream, err))
 		}
 	}
@@ -248,7 +259,7 @@ func (s *Streams) checkQueue(ctx context.Context, q config.Queue) []string {
 		other, err := wire.Permitted(ctx, s.wire, "$JS.API.STREAM.NAMES", func(ctx context.Context) (string, error) {
 			return s.wire.JS.StreamNameBySubject(ctx, s.names.Subjects(q.Name))
 		})
-		if err == nil && other != group.Stream { // an identity that may not ask need not be told
+		if err == nil && other != group.Stream { // skip this check if the identity may not list streams
 			problems = append(problems, fmt.Sprintf("%s: stream %s already uses subjects of %s: choose another nats.prefix or queue name, or change that stream's subjects", group.Owner, other, s.names.Subjects(q.Name)))
 		}
 	}
@@ -258,6 +269,6 @@ func (s *Streams) checkQueue(ctx context.Context, q config.Queue) []string {
 func (s *Streams) checkBucket(ctx context.Context, queues []config.Queue) []string {
 	leased := slices.ContainsFunc(queues, func(q config.Queue) bool { return q.SingleActiveConsumer })
 	group := rights.OfBucket(s.names, leased)
-	problems, _ := s.checkStream(ctx, group, plan{set: func(*jetstream.StreamConfig) {}})
+	problems, _ := s.checkStream(ctx, group, plan{configure: func(*jetstream.StreamConfig) {}})
 	return problems
 }

@@ -9,23 +9,27 @@ import (
 )
 
 const (
-	// serverLevel is the metadata in which a server says the API level that it has.
-	serverLevel = "_nats.level"
-	// groupLevel is that of nats-server 2.15. Older ones take atomic batches too, but sync each of their messages.
-	groupLevel = 5
+	// apiLevelKey is the key in a stream's metadata under which the server reports its JetStream API level.
+	apiLevelKey = "_nats.level"
+	// groupCommitAPILevel is the API level of nats-server 2.15, which syncs an atomic batch to disk once. Older servers
+	// accept atomic batches too, but sync each message.
+	groupCommitAPILevel = 5
 )
 
-// Groups says whether a stream's writes can share their syncs in atomic batches.
+// Groups describes whether a stream can use group commit, in which several publishes form an atomic batch and share one
+// disk sync.
 type Groups struct {
-	Help    bool // it is a single copy on disk, at a server that syncs a batch once; replicas sync in groups by themselves
+	// Help is true if batches would save syncs: the stream has one copy on disk, on a server that syncs a batch once.
+	// Replicated streams already group their syncs.
+	Help    bool
 	Allowed bool
-	PerKey  bool // it limits the messages of a subject
+	PerKey  bool // the stream limits the messages per subject
 }
 
-// lacking reports whether atomic batches would help, and are not allowed yet.
-func (g Groups) lacking() bool { return g.Help && !g.Allowed }
+// needsEnabling reports whether atomic batches would help the stream, but are not allowed yet.
+func (g Groups) needsEnabling() bool { return g.Help && !g.Allowed }
 
-// Groups describes the stream of a queue.
+// Groups reads the configuration of a queue's job stream, and reports whether the stream can use group commit.
 func (s *Streams) Groups(ctx context.Context, queue string) (Groups, error) {
 	stream, err := s.wire.Stream(ctx, s.names.Stream(queue))
 	if err != nil {
@@ -35,26 +39,26 @@ func (s *Streams) Groups(ctx context.Context, queue string) (Groups, error) {
 }
 
 func groupsOf(c jetstream.StreamConfig) Groups {
-	level, _ := strconv.Atoi(c.Metadata[serverLevel])
-	help := level >= groupLevel && c.Storage == jetstream.FileStorage && c.Replicas <= 1 && c.PersistMode != jetstream.AsyncPersistMode
+	level, _ := strconv.Atoi(c.Metadata[apiLevelKey])
+	help := level >= groupCommitAPILevel && c.Storage == jetstream.FileStorage && c.Replicas <= 1 && c.PersistMode != jetstream.AsyncPersistMode
 	return Groups{Help: help, Allowed: c.AllowAtomicPublish, PerKey: c.MaxMsgsPerSubject > 0}
 }
 
-// AllowGroups lets a queue's stream take atomic batches, if they can help. It is no part of the queue's plan, so that a stream without
-// them is never reported as different from its definition.
+// AllowGroups enables atomic batches on a queue's job stream, if they would save disk syncs. The setting is not part of
+// the stream's plan, so a stream without it is never reported as different from its definition.
 func (s *Streams) AllowGroups(ctx context.Context, queue string) error {
 	stream, err := s.wire.Stream(ctx, s.names.Stream(queue))
 	if err != nil {
 		return err
 	}
 	c := stream.CachedInfo().Config
-	if !groupsOf(c).lacking() {
+	if !groupsOf(c).needsEnabling() {
 		return nil
 	}
 	if s.Fixed {
 		return fmt.Errorf("stream %s does not allow atomic batches: run fairlead setup", c.Name)
 	}
 	c.AllowAtomicPublish = true
-	_, err = withinAccount(s.wire.UpdateStream)(ctx, c)
+	_, err = withConsumerLimitFallback(s.wire.UpdateStream)(ctx, c)
 	return err
 }

@@ -10,17 +10,21 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/fairlead/fairlead/agent/broker/rights"
 	"github.com/fairlead/fairlead/config"
 )
 
-// Restored is a stream of a backup that is about to be restored.
+// Restored describes a stream in a backup that is about to be restored.
 type Restored struct {
-	// Config is the stream's configuration in the backup. [Streams.PlanRestore] changes it to what the stream gets.
+	// Config is the stream's configuration in the backup. [Streams.PlanRestore] changes it to the configuration that
+	// the restored stream will have.
 	Config jetstream.StreamConfig
-	// Bytes is the size of its messages, and LeastSize the lowest max_bytes under which it loses none of them.
+	// Bytes is the total size of the stream's messages. LeastSize is the lowest max_bytes at which the stream keeps
+	// them all.
 	Bytes, LeastSize int64
-	// UploadSize is set by [Streams.PlanRestore] to the max_bytes with which to restore the stream; -1 is none. If that differs from
-	// Config's, the caller must update the stream: the last one at the end, and the others before it restores the last one.
+	// UploadSize is the max_bytes to use while the stream is uploaded, or -1 for no limit. [Streams.PlanRestore] sets
+	// it. If it differs from Config.MaxBytes, the caller must update the stream after the upload. The caller updates
+	// the last stream of the list at the end, and all others before it restores the last.
 	UploadSize int64
 
 	defaultSize bool // the account requires a size, and the configuration gives none
@@ -29,18 +33,20 @@ type Restored struct {
 // Replaced is an existing stream that a restore deletes.
 type Replaced struct {
 	jetstream.StreamConfig
-	// Bytes is the size of its messages.
+	// Bytes is the total size of the stream's messages.
 	Bytes uint64
 }
 
-// PlanRestore gives the streams of a backup the replicas, storage, sizes and windows that setup would give them, because those must suit
-// this account and these servers. The next setup changes the rest.
-// uploadCounts is true for a server before 2.15, which needs room for a stream's upload besides its size.
+// PlanRestore adapts the streams in list to this account and these servers. It gives each stream the replicas, storage
+// type, size, max age and duplicate window that setup would give it. The next setup updates the other settings.
+// replaced lists the existing streams that the restore will delete. Set uploadCounts for a server before 2.15, which
+// needs storage for a stream's upload in addition to the stream's size.
 //
-// It returns the reasons for which JetStream would refuse the streams, as far as it can find out. It changes nothing in NATS.
+// The error lists the reasons why JetStream would refuse the streams, as far as they can be predicted. PlanRestore
+// changes nothing in NATS.
 func (s *Streams) PlanRestore(ctx context.Context, cfg *config.Config, list []*Restored, replaced []Replaced, uploadCounts bool) error {
 	s.Expect(cfg.Queues)
-	a, err := s.account(ctx)
+	a, err := s.fetchAccount(ctx)
 	if err != nil {
 		return errors.New("the limits of the NATS account cannot be read: " + err.Error())
 	}
@@ -49,17 +55,17 @@ func (s *Streams) PlanRestore(ctx context.Context, cfg *config.Config, list []*R
 	}
 	plans := s.restoredPlans(cfg)
 	for _, r := range list {
-		r.adopt(plans[r.Config.Name], cfg.Coordination.Replicas)
-		if left := a.allowance(r.Config); left.Limits.MaxBytesRequired && r.Config.MaxBytes <= 0 {
+		r.applyPlan(plans[r.Config.Name], cfg.Coordination.Replicas)
+		if left := a.allowanceFor(r.Config); left.Limits.MaxBytesRequired && r.Config.MaxBytes <= 0 {
 			r.defaultSize = true
-			r.Config.Metadata = withSizedKey(r.Config.Metadata)
+			r.Config.Metadata = withDefaultSizeKey(r.Config.Metadata)
 		}
 	}
 	target := &restoreTarget{Streams: s, account: a, list: list, replaced: replaced, uploadCounts: uploadCounts}
 	target.chooseDefaultSizes(ctx, plans)
-	problems := target.refusals(ctx)
+	problems := target.predictRefusals(ctx)
 	if len(problems) == 0 {
-		problems = target.fit(ctx)
+		problems = target.chooseUploadSizes(ctx)
 	}
 	if len(problems) > 0 {
 		return errors.New("the backup cannot be restored here: " + strings.Join(slices.Compact(problems), "; "))
@@ -67,53 +73,53 @@ func (s *Streams) PlanRestore(ctx context.Context, cfg *config.Config, list []*R
 	return nil
 }
 
-// restoredPlans returns the plans of all streams that a configuration describes, by name.
+// restoredPlans returns the plans of all streams that the queues of cfg can have, and of the event stream and the
+// bucket, by stream name.
 func (s *Streams) restoredPlans(cfg *config.Config) map[string]plan {
 	bucket := cfg.Coordination
-	list := []plan{s.events()}
+	list := []plan{s.eventPlan()}
 	for _, q := range cfg.Queues {
 		bucket.Replicas = max(bucket.Replicas, q.Storage.Replicas)
-		list = append(append(list, s.plans(q)...), s.schedules(q), s.deadLetters(q))
-		if q.History == nil { // the stream stays when the setting is removed
-			list = append(list, plan{name: s.names.History(q.Name), size: size{q.Storage.HistoryBytes, historyBytes}, set: func(c *jetstream.StreamConfig) {
-				c.Replicas = max(q.Storage.Replicas, 1)
-			}})
+		for _, kind := range rights.Kinds() { // a stream stays when its setting is turned off
+			list = append(list, planners[kind](s, q))
 		}
 	}
 	plans := map[string]plan{}
-	for _, p := range append(list, s.bucket(bucket)) {
+	for _, p := range append(list, s.bucketPlan(bucket)) {
 		plans[p.name] = p
 	}
 	return plans
 }
 
-// adopt takes the settings that depend on the target from a plan. A stream without one, such as another file's queue, gets some replicas
-// and keeps the rest, unless its size was a default.
-func (r *Restored) adopt(p plan, replicas int) {
+// applyPlan copies from p into r.Config the settings that depend on the target account and servers. p is the zero plan
+// for a stream that the configuration does not describe, such as a queue of another file. Such a stream gets the given
+// number of replicas and keeps its other settings, except for a size that was only a default.
+func (r *Restored) applyPlan(p plan, replicas int) {
 	c := &r.Config
-	if c.Metadata[sizedKey] != "" {
+	if c.Metadata[defaultSizeKey] != "" {
 		c.MaxBytes, c.Metadata = -1, maps.Clone(c.Metadata)
-		delete(c.Metadata, sizedKey)
+		delete(c.Metadata, defaultSizeKey)
 	}
 	c.Replicas = max(replicas, 1)
-	if p.set != nil {
+	if p.configure != nil {
 		blank := *c
-		blank.Replicas, blank.Duplicates = 1, 0 // the server chooses a window unless the plan does
-		if p.size.standard > 0 {                // the event stream keeps its bounds unless the file has some
+		blank.Replicas, blank.Duplicates = 1, 0 // the server chooses the duplicate window unless the plan sets it
+		if p.size.defaultBytes > 0 {            // the event stream keeps its size unless the configuration sets one
 			blank.MaxBytes = -1
 		}
-		want, _ := p.different(blank)
+		want, _ := p.desiredConfig(blank)
 		c.Replicas, c.Storage, c.MaxBytes, c.MaxAge, c.Duplicates = want.Replicas, want.Storage, want.MaxBytes, want.MaxAge, want.Duplicates
 		if c.Storage == jetstream.MemoryStorage {
 			c.Compression = jetstream.NoCompression
 		}
 	}
 	if c.MaxBytes > 0 {
-		c.MaxBytes = max(c.MaxBytes, r.LeastSize) // the next setup lowers it when that loses nothing
+		c.MaxBytes = max(c.MaxBytes, r.LeastSize) // the next setup lowers the size once that drops no messages
 	}
 }
 
-// restoreTarget is the account and the servers onto which streams are restored, as they are once the replaced streams are deleted.
+// restoreTarget checks whether the streams of a backup fit into the target account and servers. Its account shows the
+// usage after the replaced streams have been deleted.
 type restoreTarget struct {
 	*Streams
 	account      account
@@ -122,53 +128,56 @@ type restoreTarget struct {
 	uploadCounts bool
 }
 
-// chooseDefaultSizes gives each stream that needs one a default size, with room beyond its messages. If those sizes do not fit together,
-// that room is halved until they do.
+// chooseDefaultSizes sets max_bytes for each restored stream that needs a default size, to the size of its messages
+// plus some headroom. While the streams do not fit together, it halves the headroom, down to minDefaultBytes.
 func (t *restoreTarget) chooseDefaultSizes(ctx context.Context, plans map[string]plan) {
 	extra := map[*Restored]int64{}
 	for _, r := range t.list {
 		if r.defaultSize {
 			p := plans[r.Config.Name]
-			if p.size.standard == 0 {
-				p.size.standard = journalBytes
+			if p.size.defaultBytes == 0 {
+				p.size.defaultBytes = journalBytes
 			}
-			extra[r] = t.defaultSize(p, t.account.allowance(r.Config))
+			extra[r] = t.defaultSize(p, t.account.allowanceFor(r.Config))
 		}
 	}
 	for shrinks := len(extra) > 0; shrinks; {
 		shrinks = false
-		for r, room := range extra { // order does not matter: the sizes are independent
-			r.Config.MaxBytes = max(min(r.LeastSize+room, t.account.allowance(r.Config).perStream), r.LeastSize, 1)
-			extra[r], shrinks = max(room/2, leastBytes), shrinks || room > leastBytes
+		for r, headroom := range extra { // order does not matter: the sizes are independent
+			r.Config.MaxBytes = max(min(r.LeastSize+headroom, t.account.allowanceFor(r.Config).perStream), r.LeastSize, 1)
+			extra[r], shrinks = max(headroom/2, minDefaultBytes), shrinks || headroom > minDefaultBytes
 		}
-		shrinks = shrinks && len(t.fit(ctx)) > 0
+		shrinks = shrinks && len(t.chooseUploadSizes(ctx)) > 0
 	}
 }
 
-// refusals returns why single streams would be refused, whatever the others take.
-func (t *restoreTarget) refusals(ctx context.Context) (problems []string) {
+// predictRefusals returns the reasons, other than a lack of free storage, why JetStream would refuse the restored
+// streams. It checks each stream's configuration, and then the account's limit on the number of streams.
+func (t *restoreTarget) predictRefusals(ctx context.Context) (problems []string) {
 	tiers := map[string][]change{}
 	for _, r := range t.list {
-		c, left := change{want: r.Config}, t.account.allowance(r.Config)
-		c.want.Sources, c.want.Placement = nil, nil // a source may not be restored yet, and a placement is dropped if nothing matches it
+		c, left := change{want: r.Config}, t.account.allowanceFor(r.Config)
+		// A source may not be restored yet, and the restore drops a placement that no server matches.
+		c.want.Sources, c.want.Placement = nil, nil
 		c.want.MaxConsumers = -1
-		if why := t.refusalOf(ctx, c, left); why != "" {
-			return []string{"stream " + r.Config.Name + ": " + why} // the others most likely have the same problem
+		if why := t.predictRefusal(ctx, c, left); why != "" {
+			return []string{"stream " + r.Config.Name + ": " + why} // the other streams most likely have the same problem
 		}
 		tiers[left.tier] = append(tiers[left.tier], c)
 	}
 	for _, tier := range slices.Sorted(maps.Keys(tiers)) {
-		problems = append(problems, tooMany(t.account, tiers[tier]))
+		problems = append(problems, checkStreamCount(t.account, tiers[tier]))
 	}
 	return slices.DeleteFunc(problems, func(p string) bool { return p == "" })
 }
 
-// fit chooses the sizes for the uploads, and returns why the streams do not fit. It prefers the final sizes, which need no update.
-func (t *restoreTarget) fit(ctx context.Context) []string {
+// chooseUploadSizes sets the UploadSize of each restored stream, and returns the reasons why the streams do not fit, if
+// any. It tries the final sizes first, because those need no update after the upload.
+func (t *restoreTarget) chooseUploadSizes(ctx context.Context) []string {
 	for _, r := range t.list {
 		r.UploadSize = r.Config.MaxBytes
 	}
-	problems := t.tooBigAtPeak(ctx)
+	problems := t.checkPeakUsage(ctx)
 	if len(problems) == 0 || !t.uploadCounts {
 		return problems
 	}
@@ -176,23 +185,24 @@ func (t *restoreTarget) fit(ctx context.Context) []string {
 		if r.Config.MaxBytes > 0 {
 			r.UploadSize = -1
 		}
-		if t.account.allowance(r.Config).Limits.MaxBytesRequired {
+		if t.account.allowanceFor(r.Config).Limits.MaxBytesRequired {
 			r.UploadSize = max(r.LeastSize, 1)
 		}
 	}
-	return t.tooBigAtPeak(ctx)
+	return t.checkPeakUsage(ctx)
 }
 
-// uploadOverhead is about what an upload has besides its messages.
+// uploadOverhead is the approximate number of bytes that a stream's upload takes in addition to its messages.
 const uploadOverhead = 16 << 10
 
-// tooBigAtPeak follows the restore stream by stream, and checks the highest demand on each tier and type of storage.
-func (t *restoreTarget) tooBigAtPeak(ctx context.Context) (problems []string) {
+// checkPeakUsage simulates the restore stream by stream, to find the peak storage demand for each account tier and
+// storage type. It returns a message for each one whose demand exceeds the free capacity.
+func (t *restoreTarget) checkPeakUsage(ctx context.Context) (problems []string) {
 	type pool struct {
 		tier    string
 		storage jetstream.StorageType
 	}
-	poolOf := func(c jetstream.StreamConfig) pool { return pool{t.account.allowance(c).tier, c.Storage} }
+	poolOf := func(c jetstream.StreamConfig) pool { return pool{t.account.allowanceFor(c).tier, c.Storage} }
 	var checked []pool
 	for _, first := range t.list {
 		p := poolOf(first.Config)
@@ -208,7 +218,7 @@ func (t *restoreTarget) tooBigAtPeak(ctx context.Context) (problems []string) {
 			if i == len(t.list)-1 {
 				uploaded = final
 			}
-			copies := t.account.allowance(r.Config).copies
+			copies := t.account.allowanceFor(r.Config).copies
 			if t.uploadCounts {
 				peak = max(peak, uploaded+(max(r.UploadSize, 0)+r.Bytes+uploadOverhead)*copies)
 			}
@@ -221,9 +231,9 @@ func (t *restoreTarget) tooBigAtPeak(ctx context.Context) (problems []string) {
 				freed += max(old.MaxBytes, 0)
 			}
 		}
-		if why := t.lackOfRoom(ctx, t.account, first.Config, max(peak, final), freed); why != "" {
+		if why := t.checkCapacity(ctx, t.account, first.Config, max(peak, final), freed); why != "" {
 			problems = append(problems, why)
-		} else if unused := t.account.allowance(first.Config).unused; stored > unused {
+		} else if unused := t.account.allowanceFor(first.Config).unused; stored > unused {
 			problems = append(problems, fmt.Sprintf("the messages need %d bytes of storage (%s), but other streams use so much of the NATS account "+
 				"that only %d are left: delete some of their data, or raise the storage limit in NATS", stored, p.storage, unused))
 		}

@@ -9,22 +9,23 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// SetupOnly reports whether this identity is meant for setup alone: it may create the bucket, and the server refuses it every use of
-// the bucket. An agent's identity that lacks only some rights does not count. It changes nothing.
+// SetupOnly reports whether this NATS identity is meant only for setup: it may create the coordination bucket, but has
+// none of the rights to use it. The result is false for an agent's identity that lacks only some rights. SetupOnly
+// changes nothing.
 func (s *Streams) SetupOnly(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
 	defer cancel()
 	bucket := rights.OfBucket(s.names, false)
 	for _, r := range bucket.List {
-		if !errors.As(s.tryRight(ctx, r), new(*wire.NotPermittedError)) {
+		if !errors.As(s.probeRight(ctx, r), new(*wire.NotPermittedError)) {
 			return false
 		}
 	}
-	return s.tryRight(ctx, rights.Call("STREAM.CREATE", bucket.Stream, "")) == nil
+	return s.probeRight(ctx, rights.Call("STREAM.CREATE", bucket.Stream, "")) == nil
 }
 
-// CheckSetup is [Streams.Check] for an identity that only sets the queues up. A missing right that setup can do without is a warning.
-// It changes nothing.
+// CheckSetup is like [Streams.Check], but for an identity that only sets up the queues. A missing right that setup can
+// work without is returned as a warning instead of a problem. CheckSetup changes nothing.
 func (s *Streams) CheckSetup(ctx context.Context, queues []config.Queue) (problems, warnings []string) {
 	if problem := s.checkJetStream(ctx); problem != "" {
 		return []string{problem}, nil
@@ -38,8 +39,8 @@ func (s *Streams) CheckSetup(ctx context.Context, queues []config.Queue) (proble
 				needed = append(needed, r)
 			}
 		}
-		problems = append(problems, s.tries(ctx, group.Owner, needed)...)
-		warnings = append(warnings, s.tries(ctx, group.Owner, safeguards)...)
+		problems = append(problems, s.checkRights(ctx, group.Owner, needed)...)
+		warnings = append(warnings, s.checkRights(ctx, group.Owner, safeguards)...)
 	}
 	if len(problems) > 0 {
 		return problems, warnings

@@ -12,7 +12,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// The sizes of streams in an account that requires them, unless the file gives others. In a small account they shrink together.
+// The default sizes of streams, for accounts that require a size when the configuration gives none. In a small account,
+// all defaults are scaled down by the same factor, but not below minDefaultBytes.
 const (
 	queueBytes      = 1 << 30
 	journalBytes    = 256 << 20
@@ -21,12 +22,14 @@ const (
 	historyBytes    = 256 << 20
 	scheduleBytes   = 64 << 20
 	bucketBytes     = 64 << 20
-	leastBytes      = 1 << 20
+	minDefaultBytes = 1 << 20
 
-	// accountShare is the part of the account's unreserved bytes that default sizes take. The rest is for queues to come.
+	// accountShare is the largest fraction of the account's unreserved bytes that default sizes take. The rest is left
+	// for future queues.
 	accountShare = 0.5
-	// sizedKey, in a stream's metadata, says that its max_bytes is there because the account requires one.
-	sizedKey = "fairlead.sized"
+	// defaultSizeKey is a key in a stream's metadata. It marks the stream's max_bytes as a default, set only because
+	// the account requires a size.
+	defaultSizeKey = "fairlead.sized"
 )
 
 // Error codes of JetStream.
@@ -40,78 +43,81 @@ const (
 	codeStreamOffline    = 10118
 )
 
-// size is the max_bytes of a stream.
+// size holds the configured and the default max_bytes of a stream.
 type size struct {
-	configured int64 // 0: none
-	standard   int64
+	configured   int64 // 0 if the configuration gives no size
+	defaultBytes int64
 }
 
-// apply sets a configured size. Without one, a stream keeps the size that it has.
+// apply sets c.MaxBytes to the configured size, and removes the mark of a default size. If no size is configured, it
+// leaves c unchanged.
 func (z size) apply(c *jetstream.StreamConfig) {
 	if z.configured <= 0 {
 		return
 	}
 	c.MaxBytes = z.configured
-	if c.Metadata[sizedKey] != "" {
+	if c.Metadata[defaultSizeKey] != "" {
 		c.Metadata = maps.Clone(c.Metadata)
-		delete(c.Metadata, sizedKey)
+		delete(c.Metadata, defaultSizeKey)
 	}
 }
 
-// Expect tells the streams which queues share the account's bytes.
+// Expect records the queues of the configuration. Their streams share the account's bytes when default sizes are
+// chosen, and the event stream gets at least their number of replicas.
 func (s *Streams) Expect(queues []config.Queue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.queues = queues
 }
 
-// defaultSize returns a stream's share of the bytes that the account has left beside the configured sizes.
+// defaultSize returns the max_bytes for a stream without a configured size. It scales the plan's default down so that
+// the defaults of all expected streams fit into accountShare of the bytes that remain after the configured sizes.
 func (s *Streams) defaultSize(p plan, left allowance) int64 {
 	s.mu.Lock()
 	queues := s.queues
 	s.mu.Unlock()
-	free, wanted := float64(left.free/left.copies), float64(bucketBytes)
+	free, wanted := float64(left.unreserved/left.copies), float64(bucketBytes)
 	configured := 0.0
 	for _, q := range queues {
 		for _, other := range s.plans(q) {
 			configured += float64(other.size.configured)
 			if other.size.configured == 0 {
-				wanted += float64(other.size.standard)
+				wanted += float64(other.size.defaultBytes)
 			}
 		}
 	}
-	if configured < free { // otherwise they are reserved already, or will never fit
+	if configured < free { // otherwise the configured sizes are already reserved, or will never fit
 		free -= configured
 	}
-	standard := float64(p.size.standard)
+	standard := float64(p.size.defaultBytes)
 	share := int64(standard * min(1, accountShare*free/max(wanted, standard)))
-	return min(max(share, leastBytes), left.perStream)
+	return min(max(share, minDefaultBytes), left.perStream)
 }
 
-// sized creates or updates a stream by calling write, with a default size if the account turns out to require one. have is nil for a new
-// stream.
-func (s *Streams) sized(ctx context.Context, p plan, c jetstream.StreamConfig, have *jetstream.StreamInfo, write writeStream) (jetstream.Stream, error) {
+// writeWithSize creates or updates a stream by calling write with c. If the account requires a size, it retries with a
+// default size, which it lowers while the servers lack storage. have is the existing stream, or nil for a new one.
+func (s *Streams) writeWithSize(ctx context.Context, p plan, c jetstream.StreamConfig, have *jetstream.StreamInfo, write writeStream) (jetstream.Stream, error) {
 	stream, err := write(ctx, c)
 	if !refusedWith(err, codeMaxBytesRequired) {
 		return stream, err
 	}
-	a, err := s.account(ctx)
+	a, err := s.fetchAccount(ctx)
 	if err != nil {
 		return nil, err
 	}
-	left := a.allowance(c)
-	left.free = s.reservable(ctx, c, left)
+	left := a.allowanceFor(c)
+	left.unreserved = s.reservableBytes(ctx, c, left)
 	c.MaxBytes = s.defaultSize(p, left)
-	least := int64(leastBytes)
-	if have != nil { // never less than it has, or holds
+	least := int64(minDefaultBytes)
+	if have != nil { // never go below the stream's current limit or contents
 		least = max(least, have.Config.MaxBytes)
 		if have.Config.MaxBytes <= 0 {
 			least = max(least, 2*int64(have.State.Bytes))
 		}
 		c.MaxBytes = max(c.MaxBytes, least)
 	}
-	c.Metadata = withSizedKey(c.Metadata)
-	for ; ; c.MaxBytes = max(c.MaxBytes/4, least) { // the servers of a cluster do not tell how much room they have
+	c.Metadata = withDefaultSizeKey(c.Metadata)
+	for ; ; c.MaxBytes = max(c.MaxBytes/4, least) { // a cluster does not report its free storage, so try smaller sizes
 		stream, err = write(ctx, c)
 		if err == nil {
 			s.log.Info("the NATS account requires a size for each stream; using a default", "stream", p.name, "max_bytes", c.MaxBytes)
@@ -122,27 +128,31 @@ func (s *Streams) sized(ctx context.Context, p plan, c jetstream.StreamConfig, h
 	}
 }
 
-// withSizedKey returns a copy of a stream's metadata that marks its size as a default.
-func withSizedKey(metadata map[string]string) map[string]string {
-	marked := map[string]string{sizedKey: "true"}
+// withDefaultSizeKey returns a copy of a stream's metadata that marks the stream's size as a default.
+func withDefaultSizeKey(metadata map[string]string) map[string]string {
+	marked := map[string]string{defaultSizeKey: "true"}
 	maps.Copy(marked, metadata)
 	return marked
 }
 
+// writeStream creates or updates a stream with the given configuration.
 type writeStream func(context.Context, jetstream.StreamConfig) (jetstream.Stream, error)
 
-// reservable returns how much of the account's free bytes the server can provide, within a factor of two.
-func (s *Streams) reservable(ctx context.Context, c jetstream.StreamConfig, left allowance) int64 {
+// reservableBytes returns how many of the account's unreserved bytes the server can actually provide, to within a
+// factor of two.
+func (s *Streams) reservableBytes(ctx context.Context, c jetstream.StreamConfig, left allowance) int64 {
 	const plenty = 1 << 40
-	bytes := min(left.free, plenty)
-	for bytes > leastBytes && refusedWith(s.tryReserve(ctx, c, bytes/left.copies), codeNoStorage, codeNoMemory) {
+	bytes := min(left.unreserved, plenty)
+	for bytes > minDefaultBytes && refusedWith(s.probeReservation(ctx, c, bytes/left.copies), codeNoStorage, codeNoMemory) {
 		bytes /= 2
 	}
 	return bytes
 }
 
-// keepContent raises a lowered size that would make JetStream drop delayed messages.
-func (s *Streams) keepContent(_ context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error {
+// keepSizeAboveUsage keeps a lowered size limit from making JetStream drop delayed jobs or schedules. It raises
+// want.MaxBytes to twice the stream's current bytes, or to the current limit if that is less, and logs a warning when
+// it does.
+func (s *Streams) keepSizeAboveUsage(_ context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error {
 	needed := 2 * int64(have.State.Bytes)
 	if have.Config.MaxBytes > 0 {
 		needed = min(needed, have.Config.MaxBytes)
@@ -154,7 +164,7 @@ func (s *Streams) keepContent(_ context.Context, have *jetstream.StreamInfo, wan
 	return nil
 }
 
-// refusedWith reports whether JetStream answered with one of the error codes.
+// refusedWith reports whether err is a JetStream API error with one of the given codes.
 func refusedWith(err error, codes ...int) bool {
 	if e, ok := errors.AsType[*wire.APIError](err); ok {
 		return slices.Contains(codes, e.ErrCode)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
@@ -18,95 +17,95 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Streams are the streams of an agent's queues. It is safe for several goroutines.
+// Streams creates, updates and checks the JetStream streams of an agent's queues. It is safe for concurrent use.
 type Streams struct {
-	Follows bool // this agent never leads a queue: Check leaves out what only leaders need
-	Fixed   bool // this agent may not make streams: Ensure only looks at them
+	Follows bool // this agent never leads a queue, so Check skips the leader's rights
+	Fixed   bool // this agent may not create or update streams, so Ensure only inspects them
 
-	// Recreate names the queues whose missing stream is created although their journal knows of unfinished jobs.
+	// Recreate names the queues whose missing job stream may be created even though their journal records unfinished
+	// jobs.
 	Recreate    []string
-	RecreateAll bool // the same for every queue
+	RecreateAll bool // like Recreate, for every queue
 
-	Coordination config.Coordination // the bucket that Check expects
+	Coordination config.Coordination // the settings of the bucket that Check expects
 
-	Replicas Replicas // as the audits and other requests last found them
+	Replicas Replicas // replica health, from the latest audits and other requests
 
 	wire  *wire.Wire
 	names names.Names
 	log   hclog.Logger
 
 	mu           sync.Mutex
-	pending      map[string]string   // by queue, see note
-	findings     map[string][]string // of the last audit, by queue or allQueues
-	diskFailures map[string]string   // of the last audit, by queue
+	mismatches   map[string]string   // by queue; see recordMismatch
+	findings     map[string][]string // the problems of the last audit, by queue or allQueues
+	diskFailures map[string]string   // the disk failure of the last audit, by queue
 	queues       []config.Queue      // see Expect
 	eventBounds  *config.Events      // see ExpectEvents
 }
 
-// New returns the streams that are reached by a wire.
+// New returns a Streams that sends its requests through w, and names streams and subjects with n.
 func New(w *wire.Wire, n names.Names, log hclog.Logger) *Streams {
-	return &Streams{wire: w, names: n, log: log, pending: map[string]string{}, findings: map[string][]string{}, diskFailures: map[string]string{}}
+	return &Streams{wire: w, names: n, log: log, mismatches: map[string]string{}, findings: map[string][]string{}, diskFailures: map[string]string{}}
 }
 
-// Ensure makes the queue's stream, its journal, and those of its delayed messages and of its dead letters, or brings them to what the
-// definition says. A queue that keeps no dead letters gets no stream for them; one that is there stays, with what is in it.
+// Ensure creates the streams that the definition q calls for, or updates them to match it. It skips the schedule
+// stream; see [Streams.EnsureSchedules]. A stream that the queue no longer needs, such as that of its dead letters, is
+// kept with its contents. If s.Fixed is set, Ensure only checks that the job stream and the journal exist.
 func (s *Streams) Ensure(ctx context.Context, q config.Queue) error {
 	if s.Fixed {
-		return s.look(ctx, q)
+		return s.verifyExisting(ctx, q)
 	}
 	for _, p := range s.requiredPlans(q) {
 		if p.name == s.names.Stream(q.Name) && len(q.Subscribe) > 0 {
-			next, err := s.nextEvent(ctx)
+			next, err := s.prepareSubscription(ctx)
 			if err != nil {
 				return err
 			}
-			p = s.subscribingQueue(q, next)
+			p = s.queuePlanFromEvent(q, next)
 		}
 		if err := s.ensure(ctx, p); err != nil {
 			return err
 		}
 		if p.name == s.names.Journal(q.Name) {
-			s.beginJournal(ctx, q.Name)
+			s.initJournal(ctx, q.Name)
 		}
 	}
 	return nil
 }
 
-// requiredPlans lists the streams of a queue without that of its schedules. The queue works without it; see EnsureSchedules.
-func (s *Streams) requiredPlans(q config.Queue) []plan {
-	return slices.DeleteFunc(s.plans(q), func(p plan) bool { return p.name == s.names.ScheduleStream(q.Name) })
-}
-
-// look returns an error unless the queue has its stream and its journal, and notes whether its stream is what the definition says.
-func (s *Streams) look(ctx context.Context, q config.Queue) error {
+// verifyExisting returns an error if a queue's job stream or journal is missing. It also records whether the job stream
+// matches the definition. It changes nothing in NATS.
+func (s *Streams) verifyExisting(ctx context.Context, q config.Queue) error {
 	stream, err := s.wire.Stream(ctx, s.names.Stream(q.Name))
 	if err == nil {
 		why := ""
-		if _, different := s.queue(q).different(stream.CachedInfo().Config); different {
+		if _, different := s.queuePlan(q).desiredConfig(stream.CachedInfo().Config); different {
 			why = "the queue's limits or storage settings have changed since the last setup: run fairlead setup again"
 		}
-		s.note(q.Name, why)
+		s.recordMismatch(q.Name, why)
 		_, err = s.wire.Stream(ctx, s.names.Journal(q.Name))
 	}
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		return fmt.Errorf("queue %s is not set up: run fairlead setup as a NATS user that may create streams", q.Name)
 	} else if errors.Is(err, nats.ErrPermissionViolation) {
-		return nil // the agent works without, and warns of the missing right
+		return nil // the agent works without this right, and warns that it is missing
 	}
 	return err
 }
 
-// EnsureJournal makes the stream of a queue's journal, or brings it to what the definition says.
+// EnsureJournal creates a queue's journal stream, or updates it to match the definition. It first checks that no other
+// JetStream domain has the queue.
 func (s *Streams) EnsureJournal(ctx context.Context, q config.Queue) error {
 	if err := s.CheckDomains(ctx, []config.Queue{q}); err != nil {
 		return err
 	}
-	return s.ensure(ctx, s.journal(q))
+	return s.ensure(ctx, s.journalPlan(q))
 }
 
-// beginJournal writes the first records of a new journal, before anything fills the store. Another agent may have been faster, and an
-// agent that may not write does not lead either: no error is of interest.
-func (s *Streams) beginJournal(ctx context.Context, queue string) {
+// initJournal writes the first records of an empty journal, before anything else can fill the server's store. It
+// ignores errors, because another agent may have written the records first, and an agent that may not write them never
+// leads the queue.
+func (s *Streams) initJournal(ctx context.Context, queue string) {
 	write := func(last uint64, record []byte) (uint64, error) {
 		m := &nats.Msg{Subject: s.names.JournalSubject(queue), Header: wire.ExpectLast(last), Data: record}
 		ack, err := wire.Await(ctx, func(done func(wire.PubAck, error)) { s.wire.Store(m, 0, done) })
@@ -117,48 +116,50 @@ func (s *Streams) beginJournal(ctx context.Context, queue string) {
 	}
 }
 
-// plan is the wanted configuration of a stream.
+// plan describes the desired configuration of one stream, and how to create or update the stream safely.
 type plan struct {
-	name string
-	set  func(*jetstream.StreamConfig) // sets what Fairlead decides
-	size size
-	// adjust, unless nil, can change what an existing stream becomes, in view of its state. If it can change a stream that already has
-	// the planned configuration, Survey.upToDate must know when.
+	name      string
+	configure func(*jetstream.StreamConfig) // applies the settings that Fairlead controls
+	size      size
+	// adjust, if not nil, can change the desired configuration of an existing stream, based on the stream's state. If
+	// it can change a stream that already has the planned configuration, Survey.upToDate must detect that case.
 	adjust func(ctx context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error
-	// witness, unless nil, can refuse the creation of the stream. It returns the first_seq setting of an earlier one, or 0.
-	witness func(ctx context.Context) (origin uint64, err error)
+	// beforeCreate, if not nil, runs before a missing stream is created, and can prevent that by returning an error.
+	// origin is the first_seq setting of the stream's earlier incarnation, or 0.
+	beforeCreate func(ctx context.Context) (origin uint64, err error)
 }
 
-// fresh returns the configuration of a new stream.
-func (p plan) fresh() jetstream.StreamConfig {
-	c, _ := p.different(jetstream.StreamConfig{Name: p.name, Retention: jetstream.LimitsPolicy})
+// newConfig returns the configuration with which to create the stream.
+func (p plan) newConfig() jetstream.StreamConfig {
+	c, _ := p.desiredConfig(jetstream.StreamConfig{Name: p.name, Retention: jetstream.LimitsPolicy})
 	return c
 }
 
-// different returns the configuration that a stream should have, and whether that differs from the one it has.
-func (p plan) different(have jetstream.StreamConfig) (want jetstream.StreamConfig, different bool) {
+// desiredConfig applies the plan to the configuration have. It returns the result, and whether the result differs from
+// have.
+func (p plan) desiredConfig(have jetstream.StreamConfig) (want jetstream.StreamConfig, desiredConfig bool) {
 	want = have
-	p.set(&want)
+	p.configure(&want)
 	p.size.apply(&want)
 	return want, !reflect.DeepEqual(have, want)
 }
 
-// ErrNotChanged reports that a stream exists, and that JetStream did not take its new configuration.
+// ErrNotChanged reports that a stream exists, but JetStream rejected the update of its configuration.
 var ErrNotChanged = errors.New("cannot be changed to match the configuration")
 
-// findOrCreate returns a stream, and creates it if it does not exist and its witness agrees.
+// findOrCreate returns the stream of plan p. It creates a missing stream, unless p.beforeCreate returns an error.
 func (s *Streams) findOrCreate(ctx context.Context, p plan) (jetstream.Stream, error) {
 	stream, err := s.wire.Stream(ctx, p.name)
 	if !errors.Is(err, jetstream.ErrStreamNotFound) {
 		return stream, wire.Making(err)
 	}
-	c := p.fresh()
-	if p.witness != nil {
-		if c.FirstSeq, err = p.witness(ctx); err != nil {
+	c := p.newConfig()
+	if p.beforeCreate != nil {
+		if c.FirstSeq, err = p.beforeCreate(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if stream, err = s.sized(ctx, p, c, nil, withinAccount(s.wire.FindOrMake)); err != nil {
+	if stream, err = s.writeWithSize(ctx, p, c, nil, withConsumerLimitFallback(s.wire.FindOrMake)); err != nil {
 		return nil, wire.Making(err)
 	}
 	if info := stream.CachedInfo(); info.State.Msgs > 0 && info.Config.FirstSeq == c.FirstSeq {
@@ -167,7 +168,7 @@ func (s *Streams) findOrCreate(ctx context.Context, p plan) (jetstream.Stream, e
 	return stream, nil
 }
 
-// ensure creates a stream, or updates it as planned.
+// ensure creates the stream of plan p if it is missing, and updates the stream if it differs from the plan.
 func (s *Streams) ensure(ctx context.Context, p plan) error {
 	stream, err := s.findOrCreate(ctx, p)
 	if err != nil {
@@ -177,7 +178,7 @@ func (s *Streams) ensure(ctx context.Context, p plan) error {
 	if have.Config.Retention != jetstream.LimitsPolicy {
 		return fmt.Errorf("stream %s exists with %s retention and was not created by Fairlead: rename the queue or remove the stream", p.name, have.Config.Retention)
 	}
-	want, _ := p.different(have.Config)
+	want, _ := p.desiredConfig(have.Config)
 	if p.adjust != nil {
 		if err := p.adjust(ctx, have, &want); err != nil {
 			return fmt.Errorf("stream %s cannot be set up: %w", p.name, wire.Translate(err))
@@ -186,7 +187,7 @@ func (s *Streams) ensure(ctx context.Context, p plan) error {
 	if reflect.DeepEqual(have.Config, want) {
 		return nil
 	}
-	if _, err := s.sized(ctx, p, want, have, withinAccount(s.wire.UpdateStream)); err != nil {
+	if _, err := s.writeWithSize(ctx, p, want, have, withConsumerLimitFallback(s.wire.UpdateStream)); err != nil {
 		return fmt.Errorf("stream %s %w: %w", p.name, ErrNotChanged, wire.Making(err))
 	}
 	s.log.Info("updated a stream to match its definition", "stream", p.name)
