@@ -45,13 +45,107 @@ linters:
               desc: the file knows nothing of NATS
             - pkg: github.com/fairlead/fairlead/agent
               desc: the agent imports config, not the other way round
-        decisions:
-          files: ["**/agent/journal/*.go", "**/agent/queue/*.go", "**/agent/leader/*.go", "!**/agent/leader/{loop,seat}.go", "!$test"]
+        # The layers of agent/, as DESIGN.md draws them. A package imports only from its own layer and those below it.
+        layer-1-basics:
+          files: ["**/agent/api/*.go", "**/agent/broker/names/*.go", "**/agent/broker/logthrottle/*.go", "**/agent/payload/*.go", "**/agent/jsonfield/*.go", "**/agent/loop/*.go", "**/agent/tcp/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/fairlead/fairlead/agent/api$
+            - github.com/fairlead/fairlead/agent/broker/names$
           deny:
-            - pkg: sync
-              desc: decisions are made by one goroutine, without locks
-            - pkg: context
-              desc: decisions do no I/O
+            - {pkg: "github.com/fairlead/fairlead/agent", desc: layer 1 imports nothing from the layers above it}
+            - {pkg: "github.com/fairlead/fairlead/leases", desc: layer 1 imports nothing from the layers above it}
+        layer-2-decisions:
+          files: ["**/agent/queue/*.go", "**/agent/journal/*.go", "**/agent/internal/core/**", "!$test"]
+          list-mode: strict
+          allow:
+            - $gostd
+            - github.com/fairlead/fairlead/agent/api$
+            - github.com/fairlead/fairlead/agent/broker/names$
+            - github.com/fairlead/fairlead/config$
+            - github.com/fairlead/fairlead/fairshare$
+            - github.com/fairlead/fairlead/priority$
+            - github.com/fairlead/fairlead/agent/queue$
+            - github.com/fairlead/fairlead/agent/journal$
+            - github.com/fairlead/fairlead/agent/internal/core/
+            - github.com/netresearch/go-cron
+        layer-3-leader:
+          files: ["**/agent/leader/*.go", "**/agent/internal/member/**", "!$test"]
+          list-mode: strict
+          allow:
+            - $gostd
+            - github.com/fairlead/fairlead/agent/api$
+            - github.com/fairlead/fairlead/agent/broker/names$
+            - github.com/fairlead/fairlead/config$
+            - github.com/fairlead/fairlead/fairshare$
+            - github.com/fairlead/fairlead/priority$
+            - github.com/fairlead/fairlead/agent/queue$
+            - github.com/fairlead/fairlead/agent/journal$
+            - github.com/fairlead/fairlead/agent/internal/core/
+            - github.com/netresearch/go-cron
+            - github.com/fairlead/fairlead/agent/leader$
+            - github.com/fairlead/fairlead/agent/internal/member/
+            - github.com/fairlead/fairlead/agent/loop$
+            - github.com/hashicorp/go-hclog
+        layer-2-and-3-no-io:
+          files: ["**/agent/queue/*.go", "**/agent/journal/*.go", "**/agent/internal/core/**", "**/agent/leader/*.go", "**/agent/internal/member/**", "!$test"]
+          deny:
+            - {pkg: "net", desc: decisions do no I/O}
+            - {pkg: "os", desc: decisions do no I/O}
+        layer-2-and-3-one-goroutine:
+          files: ["**/agent/queue/*.go", "**/agent/journal/*.go", "**/agent/internal/core/**", "**/agent/leader/*.go", "!**/agent/leader/seat.go", "!$test"]
+          deny:
+            - {pkg: "sync", desc: one goroutine makes all decisions without locks}
+            - {pkg: "context", desc: decisions never wait}
+        layer-4-streams:
+          files: ["**/agent/broker/*/**", "!$test"]
+          deny:
+            - {pkg: "github.com/fairlead/fairlead/agent/internal/nats", desc: layer 4 never imports layer 5}
+            - {pkg: "github.com/fairlead/fairlead/agent/internal/backup", desc: layer 4 never imports layer 5}
+            - {pkg: "github.com/fairlead/fairlead/agent/group", desc: layer 4 never imports layer 5}
+            - {pkg: "github.com/fairlead/fairlead/agent/controls", desc: layer 4 never imports layer 5}
+            - {pkg: "github.com/fairlead/fairlead/agent/schedules", desc: layer 4 never imports layer 5}
+            - {pkg: "github.com/fairlead/fairlead/leases", desc: layer 4 never imports layer 5}
+        layer-4-and-5-below-the-broker:
+          files: ["**/agent/broker/*/**", "**/agent/internal/nats/**", "**/agent/internal/backup/*.go", "**/agent/group/*.go", "**/agent/controls/*.go", "**/agent/schedules/*.go", "${base-path}/leases/*.go", "!$test"]
+          deny:
+            - {pkg: "github.com/fairlead/fairlead/agent/broker$", desc: the broker is built from layers 4 and 5}
+        layer-4-to-6-below-the-api:
+          files: ["**/agent/broker/**", "**/agent/internal/nats/**", "**/agent/internal/backup/*.go", "**/agent/group/*.go", "**/agent/controls/*.go", "**/agent/schedules/*.go", "${base-path}/leases/*.go", "!$test"]
+          deny:
+            - {pkg: "github.com/fairlead/fairlead/agent/socket", desc: layers 4 to 6 never import layer 7}
+            - {pkg: "github.com/fairlead/fairlead/agent/capsule", desc: layers 4 to 6 never import layer 7}
+            - {pkg: "github.com/fairlead/fairlead/agent/delivery", desc: layers 4 to 6 never import layer 7}
+            - {pkg: "github.com/fairlead/fairlead/agent/metrics", desc: layers 4 to 6 never import layer 7}
+            - {pkg: "github.com/fairlead/fairlead/agent/overview", desc: layers 4 to 6 never import layer 7}
+            - {pkg: "github.com/fairlead/fairlead/agent/tracing", desc: layers 4 to 6 never import layer 7}
+            - {pkg: "github.com/fairlead/fairlead/agent/dashboard", desc: layers 4 to 6 never import layer 7}
+        only-layer-4-to-6-use-nats:
+          files: ["**/agent/**", "!**/agent/broker/**", "!**/agent/internal/nats/**", "!**/agent/internal/backup/*.go", "!$test"]
+          deny:
+            - {pkg: "github.com/nats-io", desc: only layers 4 to 6 talk to NATS}
+        only-the-agent-uses-services:
+          files: ["**/agent/*/**", "!**/agent/internal/service/**", "!$test"]
+          deny:
+            - {pkg: "github.com/fairlead/fairlead/agent/internal/service", desc: only package agent and other services import a service}
+        nothing-imports-the-agent:
+          files: ["**/agent/*/**", "!$test"]
+          deny:
+            - {pkg: "github.com/fairlead/fairlead/agent$", desc: package agent only connects the parts}
+        services-below-admin:
+          files: ["**/agent/internal/service/**", "!**/agent/internal/service/admin/**", "!$test"]
+          deny:
+            - {pkg: "github.com/fairlead/fairlead/agent/internal/service/admin", desc: admin is the topmost service}
+        services-below-status:
+          files: ["**/agent/internal/service/{provision,cron,events,node,apierror,problems}/**", "!$test"]
+          deny:
+            - {pkg: "github.com/fairlead/fairlead/agent/internal/service/status", desc: status reads the other services}
+        services-node:
+          files: ["**/agent/internal/service/{node,apierror,problems}/**", "!$test"]
+          deny:
+            - {pkg: "github.com/fairlead/fairlead/agent/internal/service/provision", desc: node is the lowest service and calls the others through hooks}
+            - {pkg: "github.com/fairlead/fairlead/agent/internal/service/cron", desc: node is the lowest service and calls the others through hooks}
+            - {pkg: "github.com/fairlead/fairlead/agent/internal/service/events", desc: node is the lowest service and calls the others through hooks}
         parts:
           files: ["**/agent/broker/*.go", "**/agent/broker/*/*.go", "**/agent/capsule/*.go", "**/agent/delivery/*.go", "**/agent/group/*.go", "**/agent/socket/*.go", "**/client/*.go", "!$test"]
           deny:
@@ -59,11 +153,6 @@ linters:
               desc: commands import parts, not the other way round
             - pkg: github.com/spf13/cobra
               desc: the command line belongs into cmd
-        records:
-          files: ["**/agent/group/*.go", "**/agent/controls/*.go", "!$test"]
-          deny:
-            - pkg: github.com/fairlead/fairlead/agent/broker$
-              desc: what is kept in the bucket needs agent/broker/bucket, and no queue
     forbidigo:
       analyze-types: true
       forbid:
