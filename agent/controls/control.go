@@ -58,8 +58,8 @@ var (
 	errPlan   = errors.New("the stored plan assignment does not name a plan")
 )
 
-// read reads a record. A pause is one whatever its record holds; a weight or a plan that cannot be used is an error.
-func read(e bucket.Entry) (c Control, err error) {
+// decodeControl reads a record. A pause is one whatever its record holds; a weight or a plan that cannot be used is an error.
+func decodeControl(e bucket.Entry) (c Control, err error) {
 	_, rest, _ := strings.Cut(e.Key, ".")
 	queue, token, ofKey := strings.Cut(rest, ".") // names of queues have no dots
 	isWeight, isPlan := strings.HasPrefix(e.Key, weightPrefix), strings.HasPrefix(e.Key, planPrefix)

@@ -34,7 +34,7 @@ func TestNamesOfRecords(t *testing.T) {
 	for _, name := range []string{
 		"pause.", "pause..a", "pause.q.", "weight.q", "weight.", "weight.q.", "weight.q.a.b", "pause.q.a.b", "pause.q.=5f", "pause.q.*",
 	} {
-		if got, err := read(bucket.Entry{Key: name, Value: []byte(`{"weight":1}`)}); err == nil {
+		if got, err := decodeControl(bucket.Entry{Key: name, Value: []byte(`{"weight":1}`)}); err == nil {
 			t.Errorf("%q: %+v, want none", name, got)
 		}
 	}
@@ -50,7 +50,7 @@ func TestNamesAreInjective(t *testing.T) {
 			if strings.Count(name, ".") != 2 || strings.ContainsAny(name, "*> \r\n\x00") {
 				t.Fatalf("%q", name)
 			}
-			if back, err := read(bucket.Entry{Key: name, Value: []byte(`{"weight":1}`)}); err != nil || back.Queue != "q" || back.Key == nil || *back.Key != key {
+			if back, err := decodeControl(bucket.Entry{Key: name, Value: []byte(`{"weight":1}`)}); err != nil || back.Queue != "q" || back.Key == nil || *back.Key != key {
 				t.Fatalf("%q became %q and then %+v, %v", key, name, back, err)
 			}
 		}
@@ -62,13 +62,13 @@ func TestRecordsOfWeights(t *testing.T) {
 		`{"weight":0.001}`: 1, `{"weight":0.999}`: 999, `{"weight":1}`: 1000, `{"weight":2.5,"agent":"agent-1","at":"2026-11-29T12:00:00Z"}`: 2500, `{"weight":1000}`: 1_000_000,
 		"": 0, "{": 0, "{}": 0, "[]": 0, `{"weight":0}`: 0, `{"weight":-1}`: 0, `{"weight":0.0004}`: 0, `{"weight":1000.1}`: 0, `{"weight":1e99}`: 0, `{"weight":"x"}`: 0,
 	} {
-		if c, err := read(bucket.Entry{Key: "weight.q.a", Value: []byte(text)}); c.Weight != weight || (err == nil) != (weight > 0) {
+		if c, err := decodeControl(bucket.Entry{Key: "weight.q.a", Value: []byte(text)}); c.Weight != weight || (err == nil) != (weight > 0) {
 			t.Errorf("%q: %+v %v, want %d", text, c, err, weight)
 		}
 	}
 	// Of a pause only the record counts.
 	for _, text := range []string{"", "{", "{}", `{"agent":7}`, `{"weight":2}`} {
-		if c, err := read(bucket.Entry{Key: "pause.q", Value: []byte(text)}); err != nil || c.Agent != "" || c.Weight != 0 {
+		if c, err := decodeControl(bucket.Entry{Key: "pause.q", Value: []byte(text)}); err != nil || c.Agent != "" || c.Weight != 0 {
 			t.Errorf("%q: %+v %v", text, c, err)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // or the bucket. Call it once.
 func (s *Store) FollowPlans(follow func(queue, key string)) {
 	s.bucket.Subscribe(planPrefix, func(e bucket.Entry) {
-		c, err := read(e)
+		c, err := decodeControl(e)
 		switch {
 		case errors.Is(err, errName), err != nil && !e.Deleted:
 			s.log.Warn("a record in the coordination bucket has no effect", "record", e.Key, "error", err)

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// writeTries is how often a write whose outcome is unknown is made. Repeating one is safe.
-	writeTries = 3
-	// writeLimit is longer than all tries take.
-	writeLimit = 10 * time.Second
+	// writeAttempts is how often a write whose outcome is unknown is made. Repeating one is safe.
+	writeAttempts = 3
+	// writeTimeout is longer than all tries take.
+	writeTimeout = 10 * time.Second
 )
 
 // Bucket is what a store needs of the coordination bucket. [bucket.Bucket] is one. A write that is confirmed is shown to
@@ -67,19 +67,19 @@ func New(b Bucket, agent string, log hclog.Logger, follow func(queue string)) *S
 	if durable, ok := b.(durableBucket); ok {
 		durable.KeepDeleted(pausePrefix, weightPrefix, planPrefix)
 	}
-	b.Subscribe(pausePrefix, s.heard)
-	b.Subscribe(weightPrefix, s.heard)
+	b.Subscribe(pausePrefix, s.recordChanged)
+	b.Subscribe(weightPrefix, s.recordChanged)
 	return s
 }
 
-// heard tells of a record that has changed.
-func (s *Store) heard(e bucket.Entry) {
-	c, err := read(e)
+// recordChanged tells of a record that has changed.
+func (s *Store) recordChanged(e bucket.Entry) {
+	c, err := decodeControl(e)
 	switch {
 	case errors.Is(err, errName), err != nil && !e.Deleted:
 		s.log.Warn("a record in the coordination bucket has no effect", "record", e.Key, "error", err)
 	case s.known.Load():
-		s.tell(c, strings.HasPrefix(e.Key, weightPrefix), !e.Deleted)
+		s.logChange(c, strings.HasPrefix(e.Key, weightPrefix), !e.Deleted)
 	}
 	if before, known := s.queues.Swap(c.Queue, nil); before != nil || !known {
 		s.follow(c.Queue)
@@ -101,8 +101,8 @@ func (s *Store) Known() {
 	}
 }
 
-// tell logs a change.
-func (s *Store) tell(c Control, isWeight, set bool) {
+// logChange logs a change.
+func (s *Store) logChange(c Control, isWeight, set bool) {
 	log, begins, ends := s.log.With("queue", c.Queue), "the queue is paused: no jobs are delivered", "the queue is resumed"
 	if c.Key != nil {
 		log, begins, ends = log.With("key", *c.Key), "a tenant is paused: its jobs are not delivered", "a tenant is resumed"
@@ -128,16 +128,16 @@ func (s *Store) Queue(name string) api.QueueControls {
 	have, _ := s.queues.Load(name)
 	look, ok := have.(func() api.QueueControls)
 	if !ok {
-		look = sync.OnceValue(func() api.QueueControls { return s.look(name) })
+		look = sync.OnceValue(func() api.QueueControls { return s.loadQueue(name) })
 		s.queues.Store(name, look) // before it looks: what changes meanwhile makes it old
 	}
 	return look()
 }
 
-// look reads what is set for a queue. It costs in proportion to all that is in the bucket.
-func (s *Store) look(name string) (q api.QueueControls) {
+// loadQueue reads what is set for a queue. It costs in proportion to all that is in the bucket.
+func (s *Store) loadQueue(name string) (q api.QueueControls) {
 	for _, e := range append(s.bucket.List(pausePrefix+name), s.bucket.List(weightPrefix+name)...) { // sorted below
-		c, err := read(e)
+		c, err := decodeControl(e)
 		switch {
 		case err != nil || c.Queue != name:
 		case c.Key == nil:
@@ -156,7 +156,7 @@ func (s *Store) look(name string) (q api.QueueControls) {
 // Get returns what a record says, and whether it sets anything.
 func (s *Store) Get(record string) (Control, bool) {
 	e, there := s.bucket.Get(record)
-	c, err := read(e)
+	c, err := decodeControl(e)
 	return c, there && err == nil
 }
 
@@ -171,12 +171,12 @@ func (s *Store) Set(ctx context.Context, record string, w fairshare.Weight) (api
 }
 
 func (s *Store) put(ctx context.Context, record string, v value) (api.Said, error) {
-	if err := s.checkRoom(ctx, record); err != nil {
+	if err := s.checkCapacity(ctx, record); err != nil {
 		return api.Said{}, err
 	}
 	v.Said = api.Said{Agent: s.agent, At: time.Now().UTC().Truncate(time.Millisecond)}
 	text, _ := json.Marshal(v) // cannot fail: strings, a number and a time
-	return v.Said, write(ctx, func(ctx context.Context) error {
+	return v.Said, writeWithRetry(ctx, func(ctx context.Context) error {
 		_, err := s.bucket.Put(ctx, record, text)
 		return err
 	})
@@ -184,17 +184,17 @@ func (s *Store) put(ctx context.Context, record string, v value) (api.Said, erro
 
 // Unset takes what a record sets back, and blocks until that is stored. What is not set stays so. Errors are as of [Store.Set].
 func (s *Store) Unset(ctx context.Context, record string) error {
-	if errors.Is(s.checkRoom(ctx, record), ErrNoRoom) {
+	if errors.Is(s.checkCapacity(ctx, record), ErrNoRoom) {
 		return nil // it is not set, and the marker of its deletion would take room
 	}
-	return write(ctx, func(ctx context.Context) error { return s.bucket.Delete(ctx, record) })
+	return writeWithRetry(ctx, func(ctx context.Context) error { return s.bucket.Delete(ctx, record) })
 }
 
-// write writes until the outcome is known, three times at most.
-func write(ctx context.Context, once func(context.Context) error) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, writeLimit)
+// writeWithRetry writes until the outcome is known, three times at most.
+func writeWithRetry(ctx context.Context, once func(context.Context) error) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	for range writeTries {
+	for range writeAttempts {
 		if err = once(ctx); !errors.Is(err, wire.ErrOutcomeUnknown) || ctx.Err() != nil {
 			break
 		}

@@ -55,20 +55,20 @@ func must(t *testing.T, revision uint64, err error) uint64 {
 	return revision
 }
 
-// witness remembers what a subscription was told.
-type witness struct {
+// entryRecorder remembers what a subscription was told.
+type entryRecorder struct {
 	mu   sync.Mutex
 	told []bucket.Entry
 }
 
-func (w *witness) tell(e bucket.Entry) {
+func (w *entryRecorder) record(e bucket.Entry) {
 	w.mu.Lock()
 	w.told = append(w.told, e)
 	w.mu.Unlock()
 }
 
 // values is what was told so far: the values in order, "-" for a deletion.
-func (w *witness) values() (out []string) {
+func (w *entryRecorder) values() (out []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, e := range w.told {
@@ -98,15 +98,15 @@ func contract(t *testing.T, o open) {
 		put(b, "sync", "")
 	}
 
-	var early, late witness
-	b.Subscribe("hb.", early.tell)
+	var early, late entryRecorder
+	b.Subscribe("hb.", early.record)
 	first := put(a, "hb.a.c", "1")
 	if second := put(a, "hb.a.c", "2"); second <= first {
 		t.Errorf("revisions %d, then %d", first, second)
 	}
 	put(a, "other.a", "no")
 	synced(b)
-	b.Subscribe("hb.", late.tell)
+	b.Subscribe("hb.", late.record)
 	if got := late.values(); !slices.Equal(got, []string{"2"}) {
 		t.Errorf("a late subscriber was told %v", got)
 	}
@@ -120,8 +120,8 @@ func contract(t *testing.T, o open) {
 		t.Errorf("an early subscriber was told %v", got)
 	}
 
-	var own witness
-	a.Subscribe("def.", own.tell)
+	var own entryRecorder
+	a.Subscribe("def.", own.record)
 	one, err := swap(a, "def.q", "a1", 0)
 	must(t, one, err)
 	if got := own.values(); !slices.Equal(got, []string{"a1"}) {
@@ -137,9 +137,9 @@ func contract(t *testing.T, o open) {
 	if _, err := swap(a, "def.q", "a2", one); !errors.Is(err, bucket.ErrConflict) {
 		t.Errorf("a write on an old revision says %v", err)
 	}
-	var seen witness
+	var seen entryRecorder
 	synced(a)
-	a.Subscribe("def.", seen.tell)
+	a.Subscribe("def.", seen.record)
 	if got := seen.values(); !slices.Equal(got, []string{"b2"}) {
 		t.Errorf("the record is %v", got)
 	}

@@ -35,14 +35,14 @@ type definition struct {
 	differences  string
 }
 
-func writeDefinition(q config.Queue, agent string) []byte {
+func encodeDefinition(q config.Queue, agent string) []byte {
 	d, _ := json.Marshal(q) // a Queue always has a JSON form
 	record, _ := json.Marshal(definitionRecord{Revision: q.Revision, Hash: q.Hash(), Definition: d, SetBy: agent})
 	return record
 }
 
-// readDefinition never fails: a record that says nothing is a definition with a problem, which no live agent carries.
-func readDefinition(queue string, value []byte, revision uint64) *definition {
+// decodeDefinition never fails: a record that says nothing is a definition with a problem, which no live agent carries.
+func decodeDefinition(queue string, value []byte, revision uint64) *definition {
 	d := &definition{record: revision, setBy: "an unknown agent"}
 	var r definitionRecord
 	if err := json.Unmarshal(value, &r); err != nil {
@@ -65,7 +65,7 @@ func readDefinition(queue string, value []byte, revision uint64) *definition {
 	unknown := unknownSettings(r.Definition, d.queue)
 	switch {
 	case len(unknown) > 0:
-		d.problem = "unknown settings: " + list(unknown)
+		d.problem = "unknown settings: " + abbreviateList(unknown)
 	case d.queue.Name != queue:
 		d.problem = fmt.Sprintf("the stored definition is for a queue named %q", d.queue.Name)
 	case d.queue.Revision != r.Revision:
@@ -76,8 +76,8 @@ func readDefinition(queue string, value []byte, revision uint64) *definition {
 	return d
 }
 
-// same reports whether a file's definition is this one.
-func (d *definition) same(own stamp) bool {
+// matches reports whether a file's definition is this one.
+func (d *definition) matches(own stamp) bool {
 	return d.problem == "" && (d.hash == own.Hash || d.stamp.Hash == own.Hash)
 }
 
@@ -89,7 +89,7 @@ func (d *definition) carriedBy(s stamp) bool {
 // unknownSettings lists the settings of a stored definition that this version does not know.
 func unknownSettings(stored json.RawMessage, q config.Queue) (unknown []string) {
 	known := settingsOf(q)
-	for path, value := range settings(stored) { // sorted below
+	for path, value := range flattenSettings(stored) { // sorted below
 		if _, ok := known[path]; !ok && !slices.Contains([]string{"null", "[]", "{}"}, value) { // what says nothing is not worth refusing
 			unknown = append(unknown, path)
 		}
@@ -121,18 +121,18 @@ func differences(a, b config.Queue) (paths []string) {
 
 func settingsOf(q config.Queue) map[string]string {
 	b, _ := json.Marshal(q) // a Queue always has a JSON form
-	return settings(b)
+	return flattenSettings(b)
 }
 
-// settings returns the values of a JSON object by their paths: objects are followed, everything else is a value.
-func settings(object json.RawMessage) map[string]string {
+// flattenSettings returns the values of a JSON object by their paths: objects are followed, everything else is a value.
+func flattenSettings(object json.RawMessage) map[string]string {
 	out := map[string]string{}
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(object, &fields) != nil {
 		return out
 	}
 	for name, value := range fields { // each by itself
-		inner := settings(value)
+		inner := flattenSettings(value)
 		for path, v := range inner {
 			out[name+"."+path] = v
 		}
@@ -143,8 +143,8 @@ func settings(object json.RawMessage) map[string]string {
 	return out
 }
 
-// list names a few things and counts the rest.
-func list(names []string) string {
+// abbreviateList names a few things and counts the rest.
+func abbreviateList(names []string) string {
 	const most = 6
 	if len(names) <= most {
 		return strings.Join(names, ", ")

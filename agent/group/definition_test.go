@@ -12,18 +12,18 @@ import (
 func TestDefinitionIsReadAsWritten(t *testing.T) {
 	q := queue("orders", 3, 500)
 	q.FairShare.Weights = map[string]config.Weight{"acme": 3000, "b.c": 125}
-	value := writeDefinition(q, "agent-1")
-	f := readDefinition("orders", value, 9)
+	value := encodeDefinition(q, "agent-1")
+	f := decodeDefinition("orders", value, 9)
 	if f.problem != "" || f.setBy != "agent-1" || f.record != 9 || f.stamp != stampOf(q) || f.queue.Hash() != q.Hash() {
 		t.Errorf("read %+v", f)
 	}
-	if !f.same(stampOf(q)) || !f.carriedBy(stampOf(q)) || f.same(stampOf(queue("orders", 3, 501))) || f.carriedBy(stamp{}) {
+	if !f.matches(stampOf(q)) || !f.carriedBy(stampOf(q)) || f.matches(stampOf(queue("orders", 3, 501))) || f.carriedBy(stamp{}) {
 		t.Error("a definition is only the same as itself")
 	}
 }
 
 func TestWhatThisVersionCannotUse(t *testing.T) {
-	value := writeDefinition(queue("orders", 3, 500), "agent-1")
+	value := encodeDefinition(queue("orders", 3, 500), "agent-1")
 	edit := func(old, new string) string {
 		if !strings.Contains(string(value), old) {
 			t.Fatalf("%s is not in %s", old, value)
@@ -42,13 +42,13 @@ func TestWhatThisVersionCannotUse(t *testing.T) {
 		{"two revisions", edit(`{"revision":3`, `{"revision":4`), "two different revisions"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			f := readDefinition("orders", []byte(c.value), 1)
+			f := decodeDefinition("orders", []byte(c.value), 1)
 			if !strings.Contains(f.problem, c.want) || f.problem == "" {
 				t.Errorf("problem %q, want something about %q", f.problem, c.want)
 			}
 		})
 	}
-	if f := readDefinition("orders", []byte(edit(`"ttl":"0s"`, `"ttl":"0s","sources":[],"compress":null`)), 1); f.problem != "" {
+	if f := decodeDefinition("orders", []byte(edit(`"ttl":"0s"`, `"ttl":"0s","sources":[],"compress":null`)), 1); f.problem != "" {
 		t.Errorf("settings that say nothing are a problem: %s", f.problem)
 	}
 }
@@ -62,8 +62,8 @@ func TestDefinitionOfAnOlderVersion(t *testing.T) {
 		t.Fatal("nothing was left out")
 	}
 	value, _ := json.Marshal(definitionRecord{Hash: "0123", Definition: json.RawMessage(older), SetBy: "old"})
-	f := readDefinition("orders", value, 1)
-	if f.problem != "" || !f.same(stampOf(q)) || !f.carriedBy(stamp{Hash: "0123"}) || !f.carriedBy(stampOf(q)) {
+	f := decodeDefinition("orders", value, 1)
+	if f.problem != "" || !f.matches(stampOf(q)) || !f.carriedBy(stamp{Hash: "0123"}) || !f.carriedBy(stampOf(q)) {
 		t.Errorf("read %+v", f)
 	}
 }

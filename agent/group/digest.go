@@ -16,8 +16,8 @@ import (
 const (
 	// digestKey is the record in which the relay tells the others about heartbeats.
 	digestKey = "peers"
-	// repeats is in how many digests a change appears. The bucket keeps only the last, so a slow watch can miss one.
-	repeats = 3
+	// changeRepeats is in how many digests a change appears. The bucket keeps only the last, so a slow watch can miss one.
+	changeRepeats = 3
 	// digestBytes bounds the changes in one digest.
 	digestBytes = 32 << 10
 	// changeOverhead is about what a change takes besides its key and value.
@@ -34,7 +34,7 @@ type digest struct {
 }
 
 func (d digest) interval() time.Duration {
-	return time.Duration(min(d.IntervalMS, longestInterval.Milliseconds())) * time.Millisecond
+	return time.Duration(min(d.IntervalMS, maxPeerInterval.Milliseconds())) * time.Millisecond
 }
 
 // change is a heartbeat that has new content, has gone stale or was deleted.
@@ -70,8 +70,8 @@ func (g *Group) fleetLocked() (size int, checksum uint64) {
 	return size, checksum
 }
 
-// noteLocked keeps a change that this agent has seen for itself, in case it is or becomes the relay.
-func (g *Group) noteLocked(c change) {
+// recordChangeLocked keeps a change that this agent has seen for itself, in case it is or becomes the relay.
+func (g *Group) recordChangeLocked(c change) {
 	if g.relay.seesAll {
 		c.seen = time.Now()
 		g.relay.changes[c.Key] = &c
@@ -83,12 +83,12 @@ func changeOf(e bucket.Entry) change {
 	return change{Key: e.Key, Revision: e.Revision, Value: e.Value, Deleted: e.Deleted}
 }
 
-// composeLocked returns the next digest. The changes that were sent least come first.
-func (g *Group) composeLocked() []byte {
+// buildDigestLocked returns the next digest. The changes that were sent least come first.
+func (g *Group) buildDigestLocked() []byte {
 	d := digest{Relay: g.key, IntervalMS: g.cfg.Interval.Milliseconds()}
 	_, d.Checksum = g.fleetLocked()
 	for _, key := range slices.Concat(g.relay.last.Standbys, slices.Sorted(maps.Keys(g.peers))) {
-		if p := g.peers[key]; len(d.Standbys) < standbys && p != nil && p.live && p.beat.Relays && !slices.Contains(d.Standbys, key) {
+		if p := g.peers[key]; len(d.Standbys) < standbys && p != nil && p.live && p.heartbeat.Relays && !slices.Contains(d.Standbys, key) {
 			d.Standbys = append(d.Standbys, key)
 		}
 	}
@@ -122,26 +122,26 @@ func (g *Group) digestChanged(e bucket.Entry) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	r := &g.relay
-	r.last, r.revision, r.heard = d, e.Revision, time.Now()
+	r.last, r.revision, r.receivedAt = d, e.Revision, time.Now()
 	loop.Signal(r.due)
 	if r.following {
 		for _, c := range d.Changes {
-			g.applyLocked(c)
+			g.applyRelayedLocked(c)
 		}
 	}
 	if _, checksum := g.fleetLocked(); checksum != d.Checksum {
 		return
 	}
-	r.agreed = r.heard
+	r.agreedAt = r.receivedAt
 	for _, p := range g.peers { // each by itself
 		if p.live && r.following {
-			p.changed = r.heard
+			p.changed = r.receivedAt
 		}
 	}
 }
 
-// applyLocked takes a relayed change, unless this agent knows something newer.
-func (g *Group) applyLocked(c change) {
+// applyRelayedLocked takes a relayed change, unless this agent knows something newer.
+func (g *Group) applyRelayedLocked(c change) {
 	p := g.peers[c.Key]
 	switch {
 	case c.Key == g.key, p != nil && p.revision > c.Revision, p == nil && c.Deleted:

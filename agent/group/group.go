@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// demandGap is the least time between two heartbeats.
-	demandGap = 100 * time.Millisecond
-	// longestInterval bounds what a peer's heartbeat can say of when the next one comes.
-	longestInterval = time.Hour
-	// recordAge is how long the record of a dead agent stays. It is longer than NATS is away at a time, so that live ones are not taken for
+	// minHeartbeatGap is the least time between two heartbeats.
+	minHeartbeatGap = 100 * time.Millisecond
+	// maxPeerInterval bounds what a peer's heartbeat can say of when the next one comes.
+	maxPeerInterval = time.Hour
+	// heartbeatTTL is how long the record of a dead agent stays. It is longer than NATS is away at a time, so that live ones are not taken for
 	// dead afterwards.
-	recordAge = 6 * time.Hour
-	// farewellTries is how often the deletion of the heartbeat is tried.
-	farewellTries = 3
+	heartbeatTTL = 6 * time.Hour
+	// deleteAttempts is how often the deletion of the heartbeat is tried.
+	deleteAttempts = 3
 )
 
 // Config configures a group.
@@ -74,17 +74,17 @@ type Group struct {
 
 	mu        sync.Mutex
 	end       context.CancelFunc // nil before Start
-	ending    bool               // Stop was called
+	stopping  bool               // Stop was called
 	stopErr   error              // how it ended
 	listeners []func(queues []string)
 
-	own       []ownQueue
-	capsules  []Capsule
-	edition   int    // raised by each reload, and when the watch widens
-	wrote     bool   // there may be a heartbeat
-	born      uint64 // revision of the first stored heartbeat
-	foreign   bool   // the record under this agent's id is another one's, or a predecessor's
-	duplicate error  // another agent has this id
+	own        []ownQueue
+	capsules   []Capsule
+	generation int    // raised by each reload, and when the watch widens
+	wrote      bool   // there may be a heartbeat
+	born       uint64 // revision of the first stored heartbeat
+	foreign    bool   // the record under this agent's id is another one's, or a predecessor's
+	duplicate  error  // another agent has this id
 
 	peers   map[string]*peer       // by record
 	inForce map[string]*definition // by queue, also of queues that this agent does not have
@@ -124,7 +124,7 @@ func New(b Bucket, cfg Config) *Group {
 // agent turns out to have this one's id the error wraps [ErrDuplicateAgent], after Stop it is [ErrStopped].
 func (g *Group) Start(ctx context.Context) error {
 	g.mu.Lock()
-	if g.end == nil && !g.ending {
+	if g.end == nil && !g.stopping {
 		var running context.Context
 		running, g.end = context.WithCancel(context.Background())
 		g.usableAt = time.Now()
@@ -142,7 +142,7 @@ func (g *Group) Start(ctx context.Context) error {
 	switch {
 	case g.duplicate != nil:
 		return g.duplicate
-	case g.ending:
+	case g.stopping:
 		return ErrStopped
 	case g.decided:
 		return nil
@@ -158,13 +158,13 @@ func (g *Group) Start(ctx context.Context) error {
 func (g *Group) Stop(ctx context.Context) error {
 	g.stop.Do(func() {
 		g.mu.Lock()
-		g.ending = true
+		g.stopping = true
 		end := g.end
 		g.mu.Unlock()
 		if end != nil {
 			end()
 			g.work.Wait()
-			g.stopErr = g.leave(ctx)
+			g.stopErr = g.deleteHeartbeat(ctx)
 		}
 		g.answerStart()
 	})
@@ -222,9 +222,9 @@ func (g *Group) Peers() (list []Peer) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, p := range g.peers { // sorted below
-		for _, c := range p.beat.Capsules {
+		for _, c := range p.heartbeat.Capsules {
 			if p.live {
-				list = append(list, Peer{p.beat.Agent, c, time.Since(p.changed)})
+				list = append(list, Peer{p.heartbeat.Agent, c, time.Since(p.changed)})
 			}
 		}
 	}
@@ -237,8 +237,8 @@ func (g *Group) IgnoresSchedules(agent string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, p := range g.peers { // only one has this id
-		if p.live && p.beat.Agent == agent {
-			return !p.beat.Schedules
+		if p.live && p.heartbeat.Agent == agent {
+			return !p.heartbeat.Schedules
 		}
 	}
 	return false
@@ -316,16 +316,16 @@ func (g *Group) Reload(defs []config.Queue) {
 	defer g.mu.Unlock()
 	g.own = nil
 	for _, q := range defs {
-		g.own = append(g.own, ownQueue{q, stampOf(q), sync.OnceValue(func() []byte { return writeDefinition(q, g.cfg.Agent) })})
+		g.own = append(g.own, ownQueue{q, stampOf(q), sync.OnceValue(func() []byte { return encodeDefinition(q, g.cfg.Agent) })})
 	}
-	g.edition++
+	g.generation++
 	loop.Signal(g.heartbeatDue)
 	loop.Signal(g.notifyDue)
 }
 
-// bucketUsed notes whether the bucket could be used. Time in which it could not does not count against others: they had no way to be
+// recordBucketResult notes whether the bucket could be used. Time in which it could not does not count against others: they had no way to be
 // heard either, or this agent was paused. One lost write is no such time.
-func (g *Group) bucketUsed(ctx context.Context, err error) {
+func (g *Group) recordBucketResult(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -347,7 +347,7 @@ func (g *Group) bucketUsed(ctx context.Context, err error) {
 	}
 	g.usableAt = now
 	if long && g.relay.following {
-		g.relay.agreed = now
+		g.relay.agreedAt = now
 	}
 	for _, p := range g.peers { // each by itself
 		if long {

@@ -35,8 +35,8 @@ type stamp struct {
 
 func stampOf(q config.Queue) stamp { return stamp{Revision: q.Revision, Hash: q.Hash()} }
 
-// readHeartbeat reads a record. What cannot be read is an agent that serves nothing and carries nothing.
-func readHeartbeat(value []byte) heartbeat {
+// decodeHeartbeat reads a record. What cannot be read is an agent that serves nothing and carries nothing.
+func decodeHeartbeat(value []byte) heartbeat {
 	var h heartbeat
 	if err := json.Unmarshal(value, &h); err != nil {
 		return heartbeat{}
@@ -54,7 +54,7 @@ func (h heartbeat) same(other heartbeat) bool {
 // It waits for no outcome before it writes the next one.
 func (g *Group) runHeartbeats(ctx context.Context) {
 	var gone time.Time // when the next peer may be
-	for next := true; next; next = sleep(ctx, nil, demandGap) && sleep(ctx, g.heartbeatDue, min(g.cfg.Interval-demandGap-jitter(g.cfg.Interval/10), time.Until(gone))) {
+	for next := true; next; next = sleep(ctx, nil, minHeartbeatGap) && sleep(ctx, g.heartbeatDue, min(g.cfg.Interval-minHeartbeatGap-jitter(g.cfg.Interval/10), time.Until(gone))) {
 		g.mu.Lock()
 		if g.duplicate != nil {
 			g.mu.Unlock()
@@ -68,19 +68,19 @@ func (g *Group) runHeartbeats(ctx context.Context) {
 			h.Definitions[o.Name] = o.stamp
 		}
 		value, _ := json.Marshal(h) // cannot fail: strings and numbers
-		began, edition := time.Now(), g.edition
+		began, generation := time.Now(), g.generation
 		gone = began.Add(time.Hour)
 		for _, p := range g.peers { // the earliest does not depend on the order
-			if at := g.staleLocked(p); p.live && at.After(began) && at.Before(gone) {
+			if at := g.staleAtLocked(p); p.live && at.After(began) && at.Before(gone) {
 				gone = at
 			}
 		}
 		g.wrote = true
 		g.mu.Unlock()
 		g.work.Go(func() {
-			_, err := g.bucket.PutFor(ctx, g.key, value, recordAge)
-			if g.bucketUsed(ctx, err); err == nil {
-				err = g.review(ctx, began, edition)
+			_, err := g.bucket.PutFor(ctx, g.key, value, heartbeatTTL)
+			if g.recordBucketResult(ctx, err); err == nil {
+				err = g.review(ctx, began, generation)
 			}
 			if err != nil && sleep(ctx, nil, g.backoff()) {
 				loop.Signal(g.heartbeatDue)
@@ -96,10 +96,10 @@ func (g *Group) recordChanged(e bucket.Entry) {
 	queue, isDefinition := strings.CutPrefix(e.Key, definitionPrefix)
 	switch {
 	case e.Key == g.key:
-		g.ownRecordLocked(e)
+		g.ownRecordChangedLocked(e)
 	case isDefinition:
 		if delete(g.inForce, queue); !e.Deleted {
-			g.inForce[queue] = g.assembleLocked(queue, readDefinition(queue, e.Value, e.Revision))
+			g.inForce[queue] = g.assembleLocked(queue, decodeDefinition(queue, e.Value, e.Revision))
 		}
 		g.changedLocked()
 	default:
@@ -119,11 +119,11 @@ func (g *Group) peerChangedLocked(e bucket.Entry) {
 			return
 		}
 	}
-	g.noteLocked(changeOf(e))
+	g.recordChangeLocked(changeOf(e))
 	if delete(g.peers, e.Key); !e.Deleted {
-		now := &peer{beat: readHeartbeat(e.Value), changed: time.Now(), live: true, revision: e.Revision, checksum: checksum}
+		now := &peer{heartbeat: decodeHeartbeat(e.Value), changed: time.Now(), live: true, revision: e.Revision, checksum: checksum}
 		g.peers[e.Key] = now
-		if old != nil && old.live && old.beat.same(now.beat) {
+		if old != nil && old.live && old.heartbeat.same(now.heartbeat) {
 			return
 		}
 	}
@@ -138,14 +138,14 @@ func (g *Group) changedLocked() {
 	loop.Signal(g.notifyDue)
 }
 
-// ownRecordLocked takes a record under this agent's own id: its own, one that a crashed predecessor left, or one of another agent
+// ownRecordChangedLocked takes a record under this agent's own id: its own, one that a crashed predecessor left, or one of another agent
 // that wrongly has the same id.
-func (g *Group) ownRecordLocked(e bucket.Entry) {
+func (g *Group) ownRecordChangedLocked(e bucket.Entry) {
 	if checksum := checksumOf(e); checksum != g.relay.ownChecksum {
 		g.relay.ownChecksum = checksum
-		g.noteLocked(changeOf(e))
+		g.recordChangeLocked(changeOf(e))
 	}
-	h := readHeartbeat(e.Value)
+	h := decodeHeartbeat(e.Value)
 	g.foreign = !e.Deleted && h.Boot != g.cfg.Boot
 	switch {
 	case !g.foreign && !e.Deleted:
@@ -166,8 +166,8 @@ func (g *Group) ownRecordLocked(e bucket.Entry) {
 	}
 }
 
-// leave deletes this agent's heartbeat, unless it is another agent's by now.
-func (g *Group) leave(ctx context.Context) error {
+// deleteHeartbeat deletes this agent's heartbeat, unless it is another agent's by now.
+func (g *Group) deleteHeartbeat(ctx context.Context) error {
 	g.mu.Lock()
 	leave := g.wrote && !g.foreign
 	g.mu.Unlock()
@@ -179,7 +179,7 @@ func (g *Group) leave(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		if try == farewellTries || !sleep(ctx, nil, g.backoff()) {
+		if try == deleteAttempts || !sleep(ctx, nil, g.backoff()) {
 			return fmt.Errorf("%w: %w", ErrHeartbeatLeft, err)
 		}
 	}

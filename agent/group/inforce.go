@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// replacementsAtOnce bounds the definitions that are written together. A server may sync them one by one, and the last must not time out.
-const replacementsAtOnce = 8
+// maxConcurrentReplacements bounds the definitions that are written together. A server may sync them one by one, and the last must not time out.
+const maxConcurrentReplacements = 8
 
 // ownQueue is a queue as this agent's file has it.
 type ownQueue struct {
@@ -24,17 +24,17 @@ type ownQueue struct {
 
 // peer is another agent, as its last heartbeat described it.
 type peer struct {
-	beat     heartbeat
-	changed  time.Time // when its record last did, by this agent's clock
-	live     bool
-	revision uint64 // of its record
-	checksum uint64
+	heartbeat heartbeat
+	changed   time.Time // when its record last did, by this agent's clock
+	live      bool
+	revision  uint64 // of its record
+	checksum  uint64
 }
 
-// staleLocked is when a peer counts as gone if nothing more is heard of it. One that says itself that it writes less often has longer.
-func (g *Group) staleLocked(p *peer) time.Time {
+// staleAtLocked is when a peer counts as gone if nothing more is heard of it. One that says itself that it writes less often has longer.
+func (g *Group) staleAtLocked(p *peer) time.Time {
 	limit := g.cfg.StaleAfter
-	if every := time.Duration(min(p.beat.IntervalMS, longestInterval.Milliseconds())) * time.Millisecond; every >= limit {
+	if every := time.Duration(min(p.heartbeat.IntervalMS, maxPeerInterval.Milliseconds())) * time.Millisecond; every >= limit {
 		limit = 2 * every
 	}
 	return p.changed.Add(limit)
@@ -44,9 +44,9 @@ func (g *Group) staleLocked(p *peer) time.Time {
 // gone, and before a definition is replaced, everything that was stored until then has to be seen: else an agent that has just started,
 // or whose watch fell silent, takes live agents for gone. What this agent would put in force has to be known to others by a stored
 // heartbeat, or it looks like nobody's. The heartbeat that was written says both.
-func (g *Group) review(ctx context.Context, began time.Time, edition int) error {
+func (g *Group) review(ctx context.Context, began time.Time, generation int) error {
 	g.mu.Lock()
-	if edition < g.edition || g.duplicate != nil {
+	if generation < g.generation || g.duplicate != nil {
 		g.mu.Unlock()
 		return nil // another heartbeat is to come
 	}
@@ -61,9 +61,9 @@ func (g *Group) review(ctx context.Context, began time.Time, edition int) error 
 		loop.Signal(g.notifyDue)
 	}
 	for key, p := range g.peers { // each by itself
-		if p.live && !began.Before(g.staleLocked(p)) {
+		if p.live && !began.Before(g.staleAtLocked(p)) {
 			p.live = false
-			g.noteLocked(change{Key: key, Revision: p.revision, Stale: true})
+			g.recordChangeLocked(change{Key: key, Revision: p.revision, Stale: true})
 			loop.Signal(g.notifyDue)
 		}
 	}
@@ -77,7 +77,7 @@ func (g *Group) review(ctx context.Context, began time.Time, edition int) error 
 		return err
 	}
 	if len(replacements) > 0 {
-		return g.review(ctx, began, edition)
+		return g.review(ctx, began, generation)
 	}
 	return g.dropUnusedParts(ctx)
 }
@@ -98,7 +98,7 @@ func (g *Group) replacementsLocked() (list []replacement) {
 		}
 		carried, outranked := false, false
 		for _, p := range g.peers { // any one will do
-			s := p.beat.Definitions[o.Name]
+			s := p.heartbeat.Definitions[o.Name]
 			carried = carried || p.live && d.carriedBy(s)
 			outranked = outranked || p.live && s.Revision > o.Revision
 		}
@@ -113,7 +113,7 @@ func (g *Group) replacementsLocked() (list []replacement) {
 // that in its file; outranked, that a live agent's file has a higher revision than this agent's. It is left to that agent then: else
 // the definition would change twice.
 func replaces(own stamp, d *definition, carried, outranked bool) bool {
-	return !d.same(own) && !outranked && (!carried || own.Revision > d.stamp.Revision)
+	return !d.matches(own) && !outranked && (!carried || own.Revision > d.stamp.Revision)
 }
 
 // replaceAll puts definitions in force, several at a time, because each has a record of its own. It stops after a batch with an error,
@@ -122,7 +122,7 @@ func (g *Group) replaceAll(ctx context.Context, list []replacement) error {
 	for len(list) > 0 {
 		// A batch is no larger than a part, so that heartbeats do not wait long behind it. A large definition goes alone.
 		n, size := 1, len(list[0].queue.record())
-		for ; n < min(replacementsAtOnce, len(list)); n++ {
+		for ; n < min(maxConcurrentReplacements, len(list)); n++ {
 			if size += len(list[n].queue.record()); size > partBytes {
 				break
 			}
@@ -144,12 +144,12 @@ func (g *Group) replaceAll(ctx context.Context, list []replacement) error {
 // replace puts a definition in force, if the record is still the one that was decided on. Whatever comes of it, the next look shows
 // what is in force.
 func (g *Group) replace(ctx context.Context, r replacement) error {
-	record, err := g.recordOf(ctx, r)
+	record, err := g.prepareRecord(ctx, r)
 	if err == nil {
 		_, err = g.bucket.Swap(ctx, definitionPrefix+r.queue.Name, record, r.record)
 	}
 	if !errors.Is(err, bucket.ErrConflict) { // another agent was faster, or an earlier write of this one was carried out after all
-		g.bucketUsed(ctx, err)
+		g.recordBucketResult(ctx, err)
 	}
 	return err
 }
@@ -172,7 +172,7 @@ func (g *Group) hashInUseLocked(o ownQueue) string {
 
 // followedLocked returns the definition that holds here instead of the file's, or nil.
 func (g *Group) followedLocked(o ownQueue) *definition {
-	if d := g.inForce[o.Name]; g.known && d != nil && d.problem == "" && !d.same(o.stamp) {
+	if d := g.inForce[o.Name]; g.known && d != nil && d.problem == "" && !d.matches(o.stamp) {
 		return d
 	}
 	return nil

@@ -201,7 +201,7 @@ func TestUndecidedUntilTheBucketIsThere(t *testing.T) {
 func TestDefinitionOfANewerVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewStore()
-		newer := writeDefinition(queue("orders", 2, 9), "new")
+		newer := encodeDefinition(queue("orders", 2, 9), "new")
 		newer = []byte(strings.Replace(string(newer), `"ttl":"0s"`, `"ttl":"0s","shards":4`, 1))
 		s.Write("def.orders", newer)
 		var d definitionRecord

@@ -36,8 +36,8 @@ func basePrefix(queue string, base uint64) string {
 	return fmt.Sprintf("%s%s.%d-", partPrefix, queue, base)
 }
 
-// recordOf returns the record that puts a definition in force, after storing its parts if it needs any.
-func (g *Group) recordOf(ctx context.Context, r replacement) ([]byte, error) {
+// prepareRecord returns the record that puts a definition in force, after storing its parts if it needs any.
+func (g *Group) prepareRecord(ctx context.Context, r replacement) ([]byte, error) {
 	whole, most := r.queue.record(), g.bucket.MaxValue()
 	if len(whole) <= most {
 		return whole, nil
@@ -105,7 +105,7 @@ func (g *Group) assembleLocked(queue string, d *definition) *definition {
 			return d
 		}
 	}
-	assembled := readDefinition(queue, whole, d.record)
+	assembled := decodeDefinition(queue, whole, d.record)
 	assembled.parts = d.parts
 	return assembled
 }

@@ -13,6 +13,6 @@ func IsPresence(key string) bool { return key == digestKey || strings.HasPrefix(
 
 // Beating returns the agent that wrote a heartbeat, and the time between its heartbeats. Both are zero if the record cannot be read.
 func Beating(value []byte) (agent string, interval time.Duration) {
-	h := readHeartbeat(value)
+	h := decodeHeartbeat(value)
 	return h.Agent, time.Duration(h.IntervalMS) * time.Millisecond
 }

@@ -16,9 +16,9 @@ const (
 	smallFleet = 4
 	// standbys is how many agents watch all heartbeats besides the relay.
 	standbys = 2
-	// followerPatience is for how many of the relay's intervals a follower does without a digest that agrees with it. A standby takes over
+	// followerTimeoutIntervals is for how many of the relay's intervals a follower does without a digest that agrees with it. A standby takes over
 	// in half that time.
-	followerPatience = 3
+	followerTimeoutIntervals = 3
 	// relayChecks is how often in an interval an agent checks its role, when nothing happens.
 	relayChecks = 4
 )
@@ -30,10 +30,10 @@ type relay struct {
 	following bool // the watch may lack the others' heartbeats
 	seesAll   bool // it has them, and has caught up
 
-	last     digest
-	revision uint64    // of last, for compare-and-set
-	heard    time.Time // when last came
-	agreed   time.Time // when a digest last had this agent's checksum
+	last       digest
+	revision   uint64    // of last, for compare-and-set
+	receivedAt time.Time // when last came
+	agreedAt   time.Time // when a digest last had this agent's checksum
 
 	ownChecksum uint64
 	changes     map[string]*change // the recent ones, by key
@@ -53,7 +53,7 @@ func (g *Group) runRelay(ctx context.Context) {
 			g.log.Warn("heartbeats cannot be relayed; trying again", "error", err)
 		}
 		failing = failed
-		pause := demandGap
+		pause := minHeartbeatGap
 		if err != nil {
 			pause = g.backoff()
 		}
@@ -77,7 +77,7 @@ func (g *Group) chooseWatch() {
 		g.bucket.SkipSiblings("")
 		g.mu.Lock()
 		g.relay.following = false
-		g.edition++ // heartbeats under way prove nothing about the new watch
+		g.generation++ // heartbeats under way prove nothing about the new watch
 		g.mu.Unlock()
 		loop.Signal(g.heartbeatDue)
 	}
@@ -92,9 +92,9 @@ func (g *Group) mayFollowLocked() bool {
 		return false
 	}
 	if !r.following {
-		return g.decided && r.seesAll && r.agreed.Equal(r.heard) && time.Since(r.agreed) < r.last.interval()/2
+		return g.decided && r.seesAll && r.agreedAt.Equal(r.receivedAt) && time.Since(r.agreedAt) < r.last.interval()/2
 	}
-	return g.usableAt.Sub(r.agreed) < followerPatience*r.last.interval() // nothing comes while the bucket is away
+	return g.usableAt.Sub(r.agreedAt) < followerTimeoutIntervals*r.last.interval() // nothing comes while the bucket is away
 }
 
 // nextDigest returns the digest that this agent is to write, or nil, and the revision that it replaces.
@@ -102,10 +102,10 @@ func (g *Group) nextDigest() (value []byte, revision uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	r := &g.relay
-	keep := (followerPatience + 1) * max(g.cfg.Interval, r.last.interval())
-	maps.DeleteFunc(r.changes, func(_ string, c *change) bool { return c.sent >= repeats || time.Since(c.seen) > keep })
+	keep := (followerTimeoutIntervals + 1) * max(g.cfg.Interval, r.last.interval())
+	maps.DeleteFunc(r.changes, func(_ string, c *change) bool { return c.sent >= changeRepeats || time.Since(c.seen) > keep })
 	size, _ := g.fleetLocked()
-	silence := time.Since(r.heard)
+	silence := time.Since(r.receivedAt)
 	// The changes that shrink the fleet are still sent: they tell the followers to watch for themselves.
 	needed := size > smallFleet || len(r.changes) > 0 && silence < keep
 	if !needed || !r.seesAll || g.duplicate != nil {
@@ -117,10 +117,10 @@ func (g *Group) nextDigest() (value []byte, revision uint64) {
 		due = unsent || silence >= g.cfg.Interval-g.cfg.Interval/relayChecks
 	} else {
 		p := g.peers[r.last.Relay]
-		due = p == nil || !p.live || silence > followerPatience*r.last.interval()/2
+		due = p == nil || !p.live || silence > followerTimeoutIntervals*r.last.interval()/2
 	}
 	if !due {
 		return nil, 0
 	}
-	return g.composeLocked(), r.revision
+	return g.buildDigestLocked(), r.revision
 }

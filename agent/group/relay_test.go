@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/internal/longtest"
 )
 
-// crowd is a fleet that is large enough for a relay.
-type crowd struct {
+// testFleet is a fleet that is large enough for a relay.
+type testFleet struct {
 	t       *testing.T
 	store   *Store
 	members []*member
@@ -21,9 +21,9 @@ type crowd struct {
 	joined  int
 }
 
-func inCrowd(t *testing.T, n int, test func(*crowd)) {
+func withFleet(t *testing.T, n int, test func(*testFleet)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &crowd{t: t, store: NewStore(), demand: map[string]bool{}}
+		c := &testFleet{t: t, store: NewStore(), demand: map[string]bool{}}
 		defer func() {
 			for _, m := range c.members {
 				m.crash()
@@ -37,26 +37,26 @@ func inCrowd(t *testing.T, n int, test func(*crowd)) {
 	})
 }
 
-func (c *crowd) add() {
+func (c *testFleet) add() {
 	c.joined++
 	id := fmt.Sprintf("a%03d", c.joined)
 	c.members = append(c.members, join(c.t, c.store, testConfig(id, id)))
 	c.demand[id] = false
 }
 
-func (c *crowd) remove(m *member, how func(*member)) {
+func (c *testFleet) remove(m *member, how func(*member)) {
 	how(m)
 	delete(c.demand, m.cfg.Agent)
 	c.members = slices.DeleteFunc(c.members, func(other *member) bool { return other == m })
 }
 
-func (c *crowd) flip(m *member) {
+func (c *testFleet) flip(m *member) {
 	c.demand[m.cfg.Agent] = !c.demand[m.cfg.Agent]
 	m.SetDemand("work", c.demand[m.cfg.Agent])
 }
 
 // watchers returns the agents that watch all heartbeats, the relay first.
-func (c *crowd) watchers() (list []*member) {
+func (c *testFleet) watchers() (list []*member) {
 	for _, m := range c.members {
 		m.mu.Lock()
 		if m.relay.last.Relay == m.key {
@@ -69,7 +69,7 @@ func (c *crowd) watchers() (list []*member) {
 	return list
 }
 
-func (c *crowd) allKnow(after time.Duration, what string) {
+func (c *testFleet) allKnow(after time.Duration, what string) {
 	c.t.Helper()
 	pass(after)
 	for _, m := range c.members {
@@ -83,7 +83,7 @@ func (c *crowd) allKnow(after time.Duration, what string) {
 	}
 }
 
-func (c *crowd) sent() (n int) {
+func (c *testFleet) sent() (n int) {
 	for _, m := range c.members {
 		m.mirror.mu.Lock()
 		n += m.mirror.sent
@@ -95,7 +95,7 @@ func (c *crowd) sent() (n int) {
 func TestAnIdleAgentCostsTheSameInAnyFleet(t *testing.T) {
 	longtest.Only(t)
 	cost := func(n int) (each float64) {
-		inCrowd(t, n, func(c *crowd) {
+		withFleet(t, n, func(c *testFleet) {
 			before := c.sent()
 			c.allKnow(20*time.Second, "idle")
 			each = float64(c.sent()-before) / float64(n)
@@ -108,7 +108,7 @@ func TestAnIdleAgentCostsTheSameInAnyFleet(t *testing.T) {
 }
 
 func TestFollowersHearInTime(t *testing.T) {
-	inCrowd(t, 14, func(c *crowd) {
+	withFleet(t, 14, func(c *testFleet) {
 		const soon = 2 * roundTrip
 		c.flip(c.members[13])
 		c.allKnow(soon, "demand")
@@ -129,7 +129,7 @@ func TestFollowersHearInTime(t *testing.T) {
 
 func TestTheRelayUnderChurn(t *testing.T) {
 	for seed := range longtest.Size[uint64](1, 20) {
-		inCrowd(t, 10, func(c *crowd) {
+		withFleet(t, 10, func(c *testFleet) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			for range 30 {
 				m := c.members[random.IntN(len(c.members))]

@@ -4,8 +4,8 @@ import "testing"
 
 func TestWhatReplacesTheDefinitionInForce(t *testing.T) {
 	stored := func(revision, size int64) *definition {
-		value := writeDefinition(queue("orders", revision, size), "other")
-		return readDefinition("orders", value, 7)
+		value := encodeDefinition(queue("orders", revision, size), "other")
+		return decodeDefinition("orders", value, 7)
 	}
 	unusable := stored(2, 2)
 	unusable.problem, unusable.hash = "unknown settings: x", ""
@@ -29,7 +29,7 @@ func TestWhatReplacesTheDefinitionInForce(t *testing.T) {
 		{"unusable, carried", 1, unusable, true, false, false},
 		{"unusable, nobody's", 1, unusable, false, false, true},
 		{"unusable, lower", 3, unusable, true, false, true},
-		{"unreadable", 0, readDefinition("orders", []byte("{"), 7), false, false, true},
+		{"unreadable", 0, decodeDefinition("orders", []byte("{"), 7), false, false, true},
 	} {
 		if got := replaces(stampOf(queue("orders", c.revision, 1)), c.force, c.carried, c.outranked); got != c.want {
 			t.Errorf("%s: %t, want %t", c.name, got, c.want)

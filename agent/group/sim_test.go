@@ -296,17 +296,17 @@ func TestAnyOrderOfEventsConverges(t *testing.T) {
 	}
 }
 
-// hasty is a bucket that does not wait until everything was seen.
-type hasty struct{ *Mirror }
+// unsyncedBucket is a bucket that does not wait until everything was seen.
+type unsyncedBucket struct{ *Mirror }
 
-func (h hasty) PutFor(ctx context.Context, key string, value []byte, _ time.Duration) (uint64, error) {
+func (h unsyncedBucket) PutFor(ctx context.Context, key string, value []byte, _ time.Duration) (uint64, error) {
 	return h.carryOut(ctx, Put, bucket.Entry{Key: key, Value: value}, nil)
 }
 
-// blind is a bucket that does not even wait until a heartbeat is stored.
-type blind struct{ *Mirror }
+// asyncBucket is a bucket that does not even wait until a heartbeat is stored.
+type asyncBucket struct{ *Mirror }
 
-func (b blind) PutFor(ctx context.Context, key string, value []byte, _ time.Duration) (uint64, error) {
+func (b asyncBucket) PutFor(ctx context.Context, key string, value []byte, _ time.Duration) (uint64, error) {
 	go func() { _, _ = b.Put(ctx, key, value) }()
 	return 0, nil
 }
@@ -323,8 +323,8 @@ func TestControlsAreFoundOut(t *testing.T) {
 		}
 	}
 	for name, wrong := range map[string]func(*Group){
-		"decides before heartbeats were seen":        func(g *Group) { g.bucket = hasty{g.bucket.(*Mirror)} },
-		"decides before its own heartbeat is stored": func(g *Group) { g.bucket = blind{g.bucket.(*Mirror)} },
+		"decides before heartbeats were seen":        func(g *Group) { g.bucket = unsyncedBucket{g.bucket.(*Mirror)} },
+		"decides before its own heartbeat is stored": func(g *Group) { g.bucket = asyncBucket{g.bucket.(*Mirror)} },
 		"puts its own file in force whatever others carry": deciding(func(_ *stamp, _ *definition, carried, _ *bool) {
 			*carried = false
 		}),

@@ -38,14 +38,14 @@ func (g *Group) differencesLocked() (all []string) {
 		case d.problem != "":
 			say("this version cannot use the definition in force, %s (%s). This agent uses its own configuration instead. To fix this, change the other "+
 				"agent's configuration or this agent's version", d, d.problem)
-		case !d.same(o.stamp) && !soon: // a lone agent's edit is in force in a moment
+		case !d.matches(o.stamp) && !soon: // a lone agent's edit is in force in a moment
 			say("this agent follows %s: its own configuration (revision %d) differs in: %s. To apply this agent's configuration, raise the queue's revision above %d",
 				d, o.Revision, d.differencesFrom(o), d.stamp.Revision)
 		}
 		var others []string
 		for _, p := range g.peers { // sorted below
-			if s, ok := p.beat.Definitions[o.Name]; p.live && ok && !d.carriedBy(s) {
-				others = append(others, p.beat.Agent)
+			if s, ok := p.heartbeat.Definitions[o.Name]; p.live && ok && !d.carriedBy(s) {
+				others = append(others, p.heartbeat.Agent)
 			}
 		}
 		slices.Sort(others)
@@ -54,7 +54,7 @@ func (g *Group) differencesLocked() (all []string) {
 		case 1:
 			say("agent %s has a different definition from the one in force (%s)", others[0], d)
 		default:
-			say("%d agents have a different definition from the one in force (%s): %s", len(others), d, list(others))
+			say("%d agents have a different definition from the one in force (%s): %s", len(others), d, abbreviateList(others))
 		}
 	}
 	return all
@@ -63,7 +63,7 @@ func (g *Group) differencesLocked() (all []string) {
 // differencesFrom lists the settings in which a file differs. It remembers the answer, which is slow to find among many tenants.
 func (d *definition) differencesFrom(o ownQueue) string {
 	if d.comparedWith != o.stamp {
-		d.comparedWith, d.differences = o.stamp, list(differences(o.Queue, d.queue))
+		d.comparedWith, d.differences = o.stamp, abbreviateList(differences(o.Queue, d.queue))
 	}
 	return d.differences
 }
@@ -79,8 +79,8 @@ func Record(queue string) string { return definitionPrefix + queue }
 // Compare describes how a file's definition of a queue differs from the one in force, and the consequence. It is "" if
 // they are the same. It serves commands that look at a file without running an agent.
 func Compare(q config.Queue, record []byte) string {
-	d := readDefinition(q.Name, record, 0)
-	if own := stampOf(q); d.same(own) || d.parts != nil && d.stamp == own {
+	d := decodeDefinition(q.Name, record, 0)
+	if own := stampOf(q); d.matches(own) || d.parts != nil && d.stamp == own {
 		return ""
 	}
 	inForce := fmt.Sprintf("queue %s: another definition is in force, %s", q.Name, d)
@@ -90,7 +90,7 @@ func Compare(q config.Queue, record []byte) string {
 	if d.problem != "" {
 		return fmt.Sprintf("%s, and this version of Fairlead cannot use that definition (%s). An agent that loads this file uses the file's definition instead", inForce, d.problem)
 	}
-	differ := fmt.Sprintf("%s; the file, revision %d, differs in: %s", inForce, q.Revision, list(differences(q, d.queue)))
+	differ := fmt.Sprintf("%s; the file, revision %d, differs in: %s", inForce, q.Revision, abbreviateList(differences(q, d.queue)))
 	if q.Revision > d.stamp.Revision {
 		return differ + ". The file's definition takes effect as soon as an agent loads the file"
 	}

@@ -12,7 +12,7 @@ func TestCompare(t *testing.T) {
 	record := func(change func(*config.Queue)) []byte {
 		other := q
 		change(&other)
-		text := writeDefinition(other, "a1")
+		text := encodeDefinition(other, "a1")
 		return text
 	}
 	for name, row := range map[string]struct {

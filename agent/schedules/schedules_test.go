@@ -13,8 +13,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// world is a bucket and a queue that outlive agents.
-type world struct {
+// environment is a bucket and a queue that outlive agents.
+type environment struct {
 	mu      sync.Mutex // guards records
 	records map[string][]byte
 	broken  bool // no record can be written
@@ -23,20 +23,20 @@ type world struct {
 	def     config.Queue
 }
 
-func (w *world) Loaded() <-chan struct{} {
+func (w *environment) Loaded() <-chan struct{} {
 	loaded := make(chan struct{})
 	close(loaded)
 	return loaded
 }
 
-func (w *world) Get(key string) (bucket.Entry, bool) {
+func (w *environment) Get(key string) (bucket.Entry, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	text, ok := w.records[key]
 	return bucket.Entry{Key: key, Value: text}, ok
 }
 
-func (w *world) Put(_ context.Context, key string, value []byte) (uint64, error) {
+func (w *environment) Put(_ context.Context, key string, value []byte) (uint64, error) {
 	if w.broken {
 		return 0, errors.New("broken")
 	}
@@ -47,7 +47,7 @@ func (w *world) Put(_ context.Context, key string, value []byte) (uint64, error)
 }
 
 // lead has an agent lead for a while, and die.
-func (w *world) lead(t *testing.T, d time.Duration) {
+func (w *environment) lead(t *testing.T, d time.Duration) {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	defer cancel()
 	p := &Publisher{Bucket: w, Warn: func(string, ...any) {}, Publish: func(_ context.Context, _ string, s config.Schedule, id string) error {
@@ -63,7 +63,7 @@ func (w *world) lead(t *testing.T, d time.Duration) {
 }
 
 // wants compares what was published since the last time.
-func (w *world) wants(t *testing.T, what string, want ...string) {
+func (w *environment) wants(t *testing.T, what string, want ...string) {
 	t.Helper()
 	if !slices.Equal(w.stored, want) {
 		t.Errorf("%s:\n got %v\nwant %v", what, w.stored, want)
@@ -74,7 +74,7 @@ func (w *world) wants(t *testing.T, what string, want ...string) {
 // The clock of the test begins at midnight of 1 January 2000.
 func TestEachTimeIsPublishedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{records: map[string][]byte{}, def: config.Queue{DedupWindow: 2 * time.Minute, Schedules: []config.Schedule{{Name: "s", Every: 10 * time.Second}}}}
+		w := &environment{records: map[string][]byte{}, def: config.Queue{DedupWindow: 2 * time.Minute, Schedules: []config.Schedule{{Name: "s", Every: 10 * time.Second}}}}
 		time.Sleep(5 * time.Second)
 		w.lead(t, 18*time.Second)
 		w.wants(t, "a new schedule begins with its next time", "s@2000-01-01T00:00:10Z", "s@2000-01-01T00:00:20Z")
@@ -97,7 +97,7 @@ func TestEachTimeIsPublishedOnce(t *testing.T) {
 
 func TestANightlyRunThatWasMissed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{records: map[string][]byte{}, def: config.Queue{DedupWindow: 2 * time.Minute, Schedules: []config.Schedule{{Name: "nightly", Cron: "0 3 * * *"}}}}
+		w := &environment{records: map[string][]byte{}, def: config.Queue{DedupWindow: 2 * time.Minute, Schedules: []config.Schedule{{Name: "nightly", Cron: "0 3 * * *"}}}}
 		w.lead(t, time.Hour)
 		w.wants(t, "before its time")
 		time.Sleep(7 * 24 * time.Hour)
@@ -119,7 +119,7 @@ func TestANightlyRunThatWasMissed(t *testing.T) {
 // An agent whose clock was a year ahead has led the queue.
 func TestAClockThatWasAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{def: config.Queue{DedupWindow: 2 * time.Minute, Schedules: []config.Schedule{{Name: "s", Every: time.Minute}}}}
+		w := &environment{def: config.Queue{DedupWindow: 2 * time.Minute, Schedules: []config.Schedule{{Name: "s", Every: time.Minute}}}}
 		w.records = map[string][]byte{"schedule.q": []byte(`{"s":{"times":"1m0s","last":"2001-01-01T00:00:00Z"}}`)}
 		w.lead(t, 90*time.Second)
 		w.wants(t, "by the right clock", "s@2000-01-01T00:01:00Z")
@@ -129,7 +129,7 @@ func TestAClockThatWasAhead(t *testing.T) {
 // A schedule whose message is refused goes on when it can, and holds up no other.
 func TestARefusedMessageIsTriedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{records: map[string][]byte{}, def: config.Queue{DedupWindow: 2 * time.Minute, Schedules: []config.Schedule{
+		w := &environment{records: map[string][]byte{}, def: config.Queue{DedupWindow: 2 * time.Minute, Schedules: []config.Schedule{
 			{Name: "a", Every: time.Minute, Key: "acme"}, {Name: "b", Every: time.Minute},
 		}}}
 		w.lead(t, time.Second)

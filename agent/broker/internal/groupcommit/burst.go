@@ -6,8 +6,8 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// leastBurstWait is about how long an agent needs to read and parse a full group. A burst may last that long even on a fast disk.
-const leastBurstWait = 20 * time.Millisecond
+// minBurstWait is about how long an agent needs to read and parse a full group. A burst may last that long even on a fast disk.
+const minBurstWait = 20 * time.Millisecond
 
 // burst describes the newest waiting writes, whose callers have all announced another write with [Terms.More]. While no other write
 // waits, the writer holds them back, so that a batch from one request becomes one group instead of several.
@@ -19,10 +19,10 @@ type burst struct {
 }
 
 // add notes a write that has begun to wait. The burst ends with a write that announces no other, or when it fills a group.
-func (b *burst) add(x *write, p *pace) {
+func (b *burst) add(x *write, p *sizer) {
 	b.writes++
 	b.bytes += wire.Size(x.msg)
-	if !x.More || !p.grouping() || b.writes >= p.largest() || b.bytes >= groupBytes {
+	if !x.More || !p.grouping() || b.writes >= p.maxGroupSize() || b.bytes >= groupBytes {
 		b.end()
 	}
 }
@@ -37,11 +37,11 @@ func (w *Writer) awaitBurstLocked() func() {
 		return nil
 	}
 	w.burst.timed = true
-	number, limit := w.burst.number, max(w.pace.groupTime(), leastBurstWait)
+	number, limit := w.burst.number, max(w.sizer.groupTime(), minBurstWait)
 	expire := func() {
 		if w.burst.number == number {
 			w.burst.end()
 		}
 	}
-	return func() { w.stream.After(limit, func() { w.change(expire) }) }
+	return func() { w.stream.After(limit, func() { w.updateAndSend(expire) }) }
 }

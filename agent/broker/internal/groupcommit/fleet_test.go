@@ -45,7 +45,7 @@ func TestAFleetKeepsSharingSyncs(t *testing.T) {
 				}
 				s.run()
 				for n, outcomes := range results {
-					if s.judge(t, (*outcomes)[x.duplicates:]); failed(*outcomes) > 0 {
+					if s.checkOutcomes(t, (*outcomes)[x.duplicates:]); failed(*outcomes) > 0 {
 						t.Errorf("%d writes of writer %d failed", failed(*outcomes), n)
 					}
 				}

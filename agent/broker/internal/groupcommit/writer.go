@@ -41,9 +41,9 @@ type Terms struct {
 // write is a message that is to be stored.
 type write struct {
 	Terms
-	msg   *nats.Msg
-	done  func(wire.PubAck, error)
-	doubt *doubt // nil unless it was in a group that went unanswered
+	msg     *nats.Msg
+	done    func(wire.PubAck, error)
+	unknown *unknownOutcome // nil unless it was in a group that went unanswered
 }
 
 // Writer stores the messages of one stream. It is safe for several goroutines.
@@ -55,8 +55,8 @@ type Writer struct {
 	singles int      // under way
 	group   bool     // one is under way
 	sending bool     // a goroutine is in send, which keeps the order
-	pace    pace
-	gauge   gauge
+	sizer   sizer
+	sampler sampler
 	burst   burst
 }
 
@@ -66,13 +66,13 @@ func New(s Stream) *Writer { return &Writer{stream: s} }
 // Store is [wire.Wire.Store], except that the message may wait for others, and go with them.
 func (w *Writer) Store(m *nats.Msg, t Terms, done func(wire.PubAck, error)) {
 	x := &write{Terms: t, msg: m, done: done}
-	if w.passes() {
+	if w.tryFastPath() {
 		w.sendSingle(x, nil)
 		return
 	}
-	w.change(func() {
+	w.updateAndSend(func() {
 		w.waiting = append(w.waiting, x)
-		w.burst.add(x, &w.pace)
+		w.burst.add(x, &w.sizer)
 	})
 }
 
@@ -81,14 +81,14 @@ func (w *Writer) Store(m *nats.Msg, t Terms, done func(wire.PubAck, error)) {
 func (w *Writer) Grouping() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.pace.grouping()
+	return w.sizer.grouping()
 }
 
-// passes reports whether a write can go at once, as nearly all do to a server that does not sync, and then counts it as under way.
-func (w *Writer) passes() bool {
+// tryFastPath reports whether a write can go at once, as nearly all do to a server that does not sync, and then counts it as under way.
+func (w *Writer) tryFastPath() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.boundedLocked() || w.sending || w.group || len(w.waiting) > 0 || w.singles >= busy && w.gauge.wanted(w.stream.Now()) {
+	if w.boundedLocked() || w.sending || w.group || len(w.waiting) > 0 || w.singles >= busyWrites && w.sampler.isDue(w.stream.Now()) {
 		return false
 	}
 	w.singles++
@@ -96,10 +96,10 @@ func (w *Writer) passes() bool {
 }
 
 // boundedLocked reports whether the number of single writes under way is bounded.
-func (w *Writer) boundedLocked() bool { return w.pace.Sync > 0 || w.cautiousLocked() }
+func (w *Writer) boundedLocked() bool { return w.sizer.Sync > 0 || w.cautiousLocked() }
 
-// change calls f under the lock, and then sends what can be sent, unless another goroutine is doing that.
-func (w *Writer) change(f func()) {
+// updateAndSend calls f under the lock, and then sends what can be sent, unless another goroutine is doing that.
+func (w *Writer) updateAndSend(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f()
@@ -120,26 +120,26 @@ func (w *Writer) nextLocked() func() {
 	if len(w.waiting) == 0 || w.group {
 		return nil
 	}
-	if len(w.waiting)+w.singles > busy && w.gauge.wanted(w.stream.Now()) || w.gauge.phase == gathering {
+	if len(w.waiting)+w.singles > busyWrites && w.sampler.isDue(w.stream.Now()) || w.sampler.phase == gathering {
 		return w.sampleLocked()
 	}
 	if len(w.waiting) <= w.burst.writes {
 		return w.awaitBurstLocked()
 	}
-	if w.pace.Sync > 0 {
+	if w.sizer.Sync > 0 {
 		n := w.groupableLocked()
-		switch pays := n >= w.pace.smallest(); {
+		switch pays := n >= w.sizer.minGroupSize(); {
 		case pays && w.singles == 0:
 			list := w.takeLocked(n)
-			w.group, w.pace.ungroupable = true, false
+			w.group, w.sizer.ungroupable = true, false
 			return func() { w.sendGroup(list) }
 		case pays: // the server is busy, so the group may as well grow
 			return nil
-		case len(w.waiting) >= w.pace.smallest():
-			w.pace.ungroupable = true
+		case len(w.waiting) >= w.sizer.minGroupSize():
+			w.sizer.ungroupable = true
 		}
 	}
-	if w.boundedLocked() && w.singles >= w.pace.singles(w.waiting[0]) {
+	if w.boundedLocked() && w.singles >= w.sizer.maxSingles(w.waiting[0]) {
 		return nil
 	}
 	x := w.takeLocked(1)[0]
@@ -149,14 +149,14 @@ func (w *Writer) nextLocked() func() {
 
 // groupableLocked returns how many of the first waiting writes can be one group.
 func (w *Writer) groupableLocked() int {
-	most, bytes := min(len(w.waiting), w.pace.largest()), 0
+	most, bytes := min(len(w.waiting), w.sizer.maxGroupSize()), 0
 	if w.singles > 0 { // it only matters whether there are enough
-		most = min(most, w.pace.smallest())
+		most = min(most, w.sizer.minGroupSize())
 	}
 	for n, x := range w.waiting[:most] {
 		bytes += wire.Size(x.msg)
-		mixed := (w.pace.OneSubject || x.PerKey || w.waiting[0].PerKey) && x.msg.Subject != w.waiting[0].msg.Subject
-		if x.doubt != nil || bytes > groupBytes || mixed || !w.stream.FitsGroup(x.msg) {
+		mixed := (w.sizer.OneSubject || x.PerKey || w.waiting[0].PerKey) && x.msg.Subject != w.waiting[0].msg.Subject
+		if x.unknown != nil || bytes > groupBytes || mixed || !w.stream.FitsGroup(x.msg) {
 			return n
 		}
 	}
@@ -174,43 +174,43 @@ func (w *Writer) takeLocked(n int) []*write {
 }
 
 // sendSingle sends a write by itself. also, unless nil, is told the sequence of a new message, or 0.
-func (w *Writer) sendSingle(x *write, also func(seq uint64)) {
+func (w *Writer) sendSingle(x *write, onAnswer func(seq uint64)) {
 	sent := w.stream.Now()
 	answered := func(ack wire.PubAck, err error) {
 		fresh := err == nil && !ack.Duplicate
 		var unsent []*write
 		x.answer(ack, err) // first, so that a publisher who must wait for room is in line before more is sent
-		w.change(func() {
+		w.updateAndSend(func() {
 			w.singles--
 			if w.boundedLocked() {
-				w.pace.answered(w.stream.Now().Sub(sent))
+				w.sizer.recordLatency(w.stream.Now().Sub(sent))
 			}
 			if err != nil && w.cautiousLocked() {
-				w.gauge.cautionEnds = w.stream.Now()
+				w.sampler.cautionEnds = w.stream.Now()
 			}
 			switch {
-			case err == nil && x.doubt != nil && ack.Duplicate:
-				w.pace.recovered()
+			case err == nil && x.unknown != nil && ack.Duplicate:
+				w.sizer.recordRecovered()
 			case fresh, err == nil && ack.Repeated:
-				w.pace.stored(1)
+				w.sizer.recordStored(1)
 			default:
-				w.pace.spared()
+				w.sizer.recordNotStored()
 			}
 			if errors.Is(err, wire.ErrStoreFull) {
-				w.pace.resting = true
-				w.gauge.postpone(w.stream.Now())
+				w.sizer.suspended = true
+				w.sampler.postpone(w.stream.Now())
 			}
-			if errors.Is(err, wire.ErrOutcomeUnknown) && w.pace.Sync > 0 { // else each would wait as long again, a few at a time
+			if errors.Is(err, wire.ErrOutcomeUnknown) && w.sizer.Sync > 0 { // else each would wait as long again, a few at a time
 				unsent = w.takeLocked(len(w.waiting))
 			}
 		})
 		for _, behind := range unsent {
 			behind.answer(wire.PubAck{}, errNotSent)
 		}
-		if also != nil && fresh {
-			also(ack.Sequence)
-		} else if also != nil {
-			also(0)
+		if onAnswer != nil && fresh {
+			onAnswer(ack.Sequence)
+		} else if onAnswer != nil {
+			onAnswer(0)
 		}
 	}
 	if window, ok := x.windowLeft(w.stream); ok {
@@ -228,28 +228,28 @@ func (w *Writer) sendGroup(list []*write) {
 	id, sent := wire.NewGroupID(), w.stream.Now()
 	w.stream.WriteGroup(id, messages, func(last uint64, err error) {
 		if errors.Is(err, wire.ErrOutcomeUnknown) {
-			doubtAll(w.stream, id, list, sent)
+			markUnknown(w.stream, id, list, sent)
 		}
 		if err != nil {
-			w.change(func() { w.againLocked(list, err) })
+			w.updateAndSend(func() { w.requeueLocked(list, err) })
 			return
 		}
 		for i, x := range list {
 			x.done(wire.PubAck{Sequence: last - uint64(len(list)-1-i), Count: len(list)}, nil)
 		}
-		w.change(func() {
+		w.updateAndSend(func() {
 			w.group = false
-			w.pace.stored(len(list))
+			w.sizer.recordStored(len(list))
 		})
 	})
 }
 
-// againLocked puts the writes of a group that has failed back in front.
-func (w *Writer) againLocked(list []*write, err error) {
+// requeueLocked puts the writes of a group that has failed back in front.
+func (w *Writer) requeueLocked(list []*write, err error) {
 	w.group, w.waiting = false, slices.Concat(list, w.waiting)
 	if errors.Is(err, wire.ErrDuplicateInGroup) {
-		w.pace.halve(len(list))
+		w.sizer.halve(len(list))
 	} else {
-		w.pace.avoid()
+		w.sizer.avoidGroups()
 	}
 }

@@ -78,8 +78,8 @@ func (p *publisher) start(first, end, width int) *[]*outcome {
 	return &outcomes
 }
 
-// judge holds outcomes against the package's guarantees.
-func (s *server) judge(t *testing.T, outcomes []*outcome) {
+// checkOutcomes holds outcomes against the package's guarantees.
+func (s *server) checkOutcomes(t *testing.T, outcomes []*outcome) {
 	t.Helper()
 	if len(s.seqOf) != len(s.stored) {
 		t.Fatalf("%d messages have %d ids", len(s.stored), len(s.seqOf))
@@ -155,7 +155,7 @@ func TestGuaranteesUnderDuplicatesLimitsAndSilence(t *testing.T) {
 			}
 			p.terms.More = seed/3%2 == 1 // often wrongly: the timer must then end the burst
 			outcomes := p.publish(0, 2000, []int{1, 8, 64, 1024, 3000}[r.IntN(5)])
-			s.judge(t, outcomes)
+			s.checkOutcomes(t, outcomes)
 			if s.most == 0 && s.room == 0 && failed(outcomes) > 0 {
 				t.Errorf("%d writes failed without a limit", failed(outcomes))
 			}
@@ -181,7 +181,7 @@ func TestWritesShareSyncs(t *testing.T) {
 		{fastDisk, 1024, 200}, {slowDisk, 1024, 200}, {slowDisk, 64, 1500}, {slowDisk, 12, 6100},
 	} {
 		p := publisherAt(newServer(1, x.sync))
-		p.judge(t, p.publish(0, 10_000, x.width))
+		p.checkOutcomes(t, p.publish(0, 10_000, x.width))
 		if len(p.stored) != 10_000 || p.syncs > x.most {
 			t.Errorf("%v, %d under way: %d syncs for %d messages, want at most %d for 10000", x.sync, x.width, p.syncs, len(p.stored), x.most)
 		}
@@ -190,8 +190,8 @@ func TestWritesShareSyncs(t *testing.T) {
 
 func TestAFewWritesAreNeitherHeldNorMeasured(t *testing.T) {
 	p := publisherAt(newServer(1, 0))
-	for i, o := range p.publish(0, 1000, busy) {
-		if o.after > trip+busy*perItem {
+	for i, o := range p.publish(0, 1000, busyWrites) {
+		if o.after > trip+busyWrites*perItem {
 			t.Fatalf("write %d took %v", i, o.after)
 		}
 	}
@@ -202,12 +202,12 @@ func TestAFewWritesAreNeitherHeldNorMeasured(t *testing.T) {
 
 func TestWritesThatNeverFillASampleAreRarelyHeld(t *testing.T) {
 	p, held := publisherAt(newServer(1, 0)), 0
-	for _, o := range p.publish(0, 100_000, busy+1) {
+	for _, o := range p.publish(0, 100_000, busyWrites+1) {
 		if o.after >= sampleWait {
 			held++
 		}
 	}
-	if held == 0 || held > 10*(busy+1) {
+	if held == 0 || held > 10*(busyWrites+1) {
 		t.Errorf("%d writes were held", held)
 	}
 }
@@ -221,7 +221,7 @@ func TestARefusedGroupDoesNotFloodASlowDisk(t *testing.T) {
 		return message("a", fmt.Sprint(i), 200)
 	}
 	outcomes := p.publish(0, 10_000, 1024)
-	p.judge(t, outcomes)
+	p.checkOutcomes(t, outcomes)
 	if failed(outcomes) > 0 || p.slowest > wire.AnswerWait/2 {
 		t.Errorf("%d writes failed, and the server took up to %v", failed(outcomes), p.slowest)
 	}
@@ -230,7 +230,7 @@ func TestARefusedGroupDoesNotFloodASlowDisk(t *testing.T) {
 func TestOneDuplicateCostsFewSyncs(t *testing.T) {
 	p := publisherAt(newServer(1, slowDisk))
 	p.made = func(i int) *nats.Msg { return message("a", fmt.Sprint(i%5000), 200) }
-	p.judge(t, p.publish(0, 5001, 1024))
+	p.checkOutcomes(t, p.publish(0, 5001, 1024))
 	if p.syncs > 250 {
 		t.Errorf("%d syncs", p.syncs)
 	}
@@ -271,7 +271,7 @@ func TestAGroupIsNotRepeatedOnceItsIDsMayBeForgotten(t *testing.T) {
 func TestAChangeOfTheDiskIsNoticed(t *testing.T) {
 	p := publisherAt(newServer(1, 0))
 	for i, sync := range []time.Duration{0, fastDisk, 0} {
-		p.sync, p.now = sync, p.now.Add(measureEvery)
+		p.sync, p.now = sync, p.now.Add(measureInterval)
 		p.publish(4000*i, 4000*i+2000, 1024)
 		p.groups = nil
 		p.publish(4000*i+2000, 4000*i+4000, 1024)
@@ -316,7 +316,7 @@ func (refusing) After(d time.Duration, f func()) { time.AfterFunc(d, f) }
 
 func TestAnswersOnTheCallersGoroutine(t *testing.T) {
 	w := New(refusing{newServer(1, 0)})
-	w.measured(Disk{Sync: slowDisk}, nil)
+	w.finishMeasurement(Disk{Sync: slowDisk}, nil)
 	var all sync.WaitGroup
 	for range 8 {
 		all.Go(func() {
@@ -339,7 +339,7 @@ func TestALimitPerKeyCountsBeforeItIsMeasured(t *testing.T) {
 	p.made = func(i int) *nats.Msg { return message(fmt.Sprint(i/100), fmt.Sprint(i), 200) }
 	p.publish(0, 3000, 1024)
 	p.groups, p.oneSubject, p.terms.PerKey = nil, true, true
-	p.judge(t, p.publish(3000, 6000, 1024))
+	p.checkOutcomes(t, p.publish(3000, 6000, 1024))
 	if len(p.groups) == 0 || p.measures != 1 {
 		t.Errorf("%d groups after %d measurements", len(p.groups), p.measures)
 	}

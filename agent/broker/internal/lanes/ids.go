@@ -11,15 +11,15 @@ type idGroup struct {
 }
 
 // joinGroupLocked adds a publish to the latest group of its id, or to a new one behind that.
-func (p *Path) joinGroupLocked(of Publish) *idGroup {
-	g := p.lastOfID[of.ID]
-	if g == nil || g.exclusive || of.Exclusive {
+func (p *Path) joinGroupLocked(pub Publish) *idGroup {
+	g := p.lastOfID[pub.ID]
+	if g == nil || g.exclusive || pub.Exclusive {
 		previous := g
-		g = &idGroup{id: of.ID, exclusive: of.Exclusive}
+		g = &idGroup{id: pub.ID, exclusive: pub.Exclusive}
 		if previous != nil {
 			previous.next, g.blocked = g, make(chan struct{})
 		}
-		p.lastOfID[of.ID] = g
+		p.lastOfID[pub.ID] = g
 	}
 	g.unfinished++
 	return g

@@ -27,11 +27,11 @@ func TestWhichPublishesOfAnIDRunSideBySide(t *testing.T) {
 		for step := 0; step < 200 || len(all) > 0; step++ {
 			if step < 200 && (len(all) == 0 || random.IntN(3) == 0) {
 				exclusive := random.IntN(3) == 0
-				of := Publish{ID: fmt.Sprint(random.IntN(2)), Exclusive: exclusive, Steps: exclusive}
-				ticket, straight := p.Arrive(of)
-				r := running{of, ticket}
+				pub := Publish{ID: fmt.Sprint(random.IntN(2)), Exclusive: exclusive, Steps: exclusive}
+				ticket, straight := p.Arrive(pub)
+				r := running{pub, ticket}
 				if straight != (!exclusive && !blocked(r)) {
-					t.Fatalf("seed %d, step %d: straight is %v for %+v", seed, step, straight, of)
+					t.Fatalf("seed %d, step %d: straight is %v for %+v", seed, step, straight, pub)
 				}
 				all = append(all, r)
 			} else if i := random.IntN(len(all)); !blocked(all[i]) {

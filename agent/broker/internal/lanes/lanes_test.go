@@ -59,11 +59,11 @@ func (s *fakeStream) order() []string {
 }
 
 // publish follows the protocol of Path.Arrive. A publish with steps asks a question that takes so long.
-func publish(p *Path, all *sync.WaitGroup, of Publish, question time.Duration, name string) {
-	ticket, straight := p.Arrive(of)
+func publish(p *Path, all *sync.WaitGroup, pub Publish, question time.Duration, name string) {
+	ticket, straight := p.Arrive(pub)
 	all.Add(1)
 	store := func() {
-		ticket.Store(&nats.Msg{Subject: "d." + of.Lane, Data: []byte(name)}, Rules{}, func(wire.PubAck, error) {
+		ticket.Store(&nats.Msg{Subject: "d." + pub.Lane, Data: []byte(name)}, Rules{}, func(wire.PubAck, error) {
 			ticket.End()
 			all.Done()
 		})
@@ -89,11 +89,11 @@ func TestEachLaneKeepsItsOrder(t *testing.T) {
 			p := New(s, s, "")
 			var all sync.WaitGroup
 			for i := range 200 {
-				of := Publish{Lane: fmt.Sprint("t", random.IntN(3)), Ordered: true, Steps: random.IntN(4) == 0}
+				pub := Publish{Lane: fmt.Sprint("t", random.IntN(3)), Ordered: true, Steps: random.IntN(4) == 0}
 				if random.IntN(2) == 0 {
-					of.ID, of.Exclusive = fmt.Sprint(of.Lane, ":", random.IntN(5)), of.Steps
+					pub.ID, pub.Exclusive = fmt.Sprint(pub.Lane, ":", random.IntN(5)), pub.Steps
 				}
-				publish(p, &all, of, time.Duration(random.IntN(20))*time.Millisecond, fmt.Sprintf("%s %03d", of.Lane, i))
+				publish(p, &all, pub, time.Duration(random.IntN(20))*time.Millisecond, fmt.Sprintf("%s %03d", pub.Lane, i))
 				time.Sleep(time.Duration(random.IntN(3)) * time.Millisecond)
 			}
 			all.Wait()

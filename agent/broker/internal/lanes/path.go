@@ -30,14 +30,14 @@ type Path struct {
 	mu       sync.Mutex
 	arrivals uint64
 	lanes    map[string]*lane    // by name; only those in which somebody waits
-	shared   roomLine            // writes that wait for room in the whole queue
+	shared   waitList            // writes that wait for room in the whole queue
 	lastOfID map[string]*idGroup // the latest group of each id that is being published
 }
 
 // lane is what waits of one tenant.
 type lane struct {
 	holders []*Ticket // that hold back later publishes, by arrival
-	refused roomLine  // writes that wait because of the tenant's own limit
+	refused waitList  // writes that wait because of the tenant's own limit
 }
 
 // New returns the path into a queue whose subjects begin with a prefix.
@@ -57,22 +57,22 @@ type Publish struct {
 // Arrive gives a publish its ticket. If straight is true, nothing is in its way, and the caller must call [Ticket.Store] before its next
 // Arrive. Otherwise the publish needs a goroutine, which calls [Ticket.AwaitID], [Ticket.AwaitTurn], Store and [Ticket.Release] in that
 // order. Arrive does not block. Call [Ticket.End] when the publish has its outcome.
-func (p *Path) Arrive(of Publish) (t *Ticket, straight bool) {
-	t = &Ticket{path: p, lane: of.Lane, ordered: of.Ordered}
+func (p *Path) Arrive(pub Publish) (t *Ticket, fastPath bool) {
+	t = &Ticket{path: p, lane: pub.Lane, ordered: pub.Ordered}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.arrivals++
 	t.arrival = p.arrivals
-	l := p.lanes[of.Lane]
-	behindLine := of.Ordered && l != nil && len(l.holders) > 0
-	if of.ID != "" {
-		t.group = p.joinGroupLocked(of)
+	l := p.lanes[pub.Lane]
+	behindHolder := pub.Ordered && l != nil && len(l.holders) > 0
+	if pub.ID != "" {
+		t.group = p.joinGroupLocked(pub)
 		t.idFree = t.group.blocked
 	}
-	if !of.Steps && !behindLine && t.idFree == nil {
+	if !pub.Steps && !behindHolder && t.idFree == nil {
 		return t, true
 	}
-	if behindLine && len(l.holders) >= lookAhead {
+	if behindHolder && len(l.holders) >= lookAhead {
 		t.near = l.holders[len(l.holders)-lookAhead].turn
 	}
 	t.holdLocked()
@@ -95,7 +95,7 @@ func (p *Path) laneLocked(name string) *lane {
 
 // dropIdleLocked forgets a lane in which nobody waits.
 func (p *Path) dropIdleLocked(name string) {
-	if l := p.lanes[name]; l != nil && len(l.holders) == 0 && !l.refused.open {
+	if l := p.lanes[name]; l != nil && len(l.holders) == 0 && !l.refused.active {
 		delete(p.lanes, name)
 	}
 }

@@ -95,7 +95,7 @@ func (t *Ticket) holdLocked() {
 	}
 	l := t.path.laneLocked(t.lane)
 	t.turn, t.granted = make(chan struct{}), false
-	l.holders = slices.Insert(l.holders, l.placeOf(t), t)
+	l.holders = slices.Insert(l.holders, l.indexOf(t), t)
 	l.holders[0].grantLocked()
 }
 
@@ -124,7 +124,7 @@ func (t *Ticket) leaveLocked() {
 	t.holds = 0
 	t.grantLocked() // a later ticket may wait for this in AwaitNear
 	l := t.path.lanes[t.lane]
-	if at := l.placeOf(t); at == 0 {
+	if at := l.indexOf(t); at == 0 {
 		l.holders[0], l.holders = nil, l.holders[1:]
 	} else {
 		l.holders = slices.Delete(l.holders, at, at+1)
@@ -142,8 +142,8 @@ func (t *Ticket) grantLocked() {
 	}
 }
 
-// placeOf returns where a ticket is, or belongs, among the lane's holders.
-func (l *lane) placeOf(t *Ticket) int {
+// indexOf returns where a ticket is, or belongs, among the lane's holders.
+func (l *lane) indexOf(t *Ticket) int {
 	at, _ := slices.BinarySearchFunc(l.holders, t.arrival, func(o *Ticket, arrival uint64) int { return cmp.Compare(o.arrival, arrival) })
 	return at
 }
@@ -164,10 +164,10 @@ func (t *Ticket) End() {
 func (t *Ticket) Store(m *nats.Msg, rules Rules, done func(wire.PubAck, error)) {
 	p := t.path
 	w := &write{ticket: t, rules: rules, msg: m, done: done}
-	if !p.waitBehindOthers(w) {
+	if !p.enqueueIfBlocked(w) {
 		p.send(w, func(refused bool) {
 			if refused {
-				p.waitForRoom(w)
+				p.enqueueRefused(w)
 			}
 		})
 	}

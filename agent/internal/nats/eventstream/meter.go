@@ -35,7 +35,7 @@ type Meter struct {
 func (m *Meter) Measure(ctx context.Context, s *Stream, q *config.Queue, position journal.SourcePosition, stream *wire.StreamInfo) error {
 	before := s.Report(q.Name)
 	report := before
-	report.forgetOld(time.Now())
+	report.clearExpiredLoss(time.Now())
 	report.Rewound = false
 	if m.unsaved != nil {
 		report.Skipped = *m.unsaved
@@ -68,9 +68,9 @@ type measurement struct {
 	report   *Report
 }
 
-// outdated reports whether the oldest waiting event was dropped after the stream was described. The new count would then lack events
+// isOutdated reports whether the oldest waiting event was dropped after the stream was described. The new count would then lack events
 // that the description still has, and their loss would never be reported.
-func (now *measurement) outdated(ctx context.Context, s *Stream) (bool, error) {
+func (now *measurement) isOutdated(ctx context.Context, s *Stream) (bool, error) {
 	before := &now.report.Backlog
 	if before.Count == 0 || now.stream.State.FirstSeq > before.Oldest {
 		return false, nil
@@ -94,7 +94,7 @@ func (m *Meter) update(ctx context.Context, s *Stream, q *config.Queue, now *mea
 		return nil
 	}
 	from := max(start-1, copied, m.cleared) + 1
-	oldest, err := s.first(ctx, q, from)
+	oldest, err := s.firstEvent(ctx, q, from)
 	if err != nil {
 		return err
 	}
@@ -105,11 +105,11 @@ func (m *Meter) update(ctx context.Context, s *Stream, q *config.Queue, now *mea
 		return nil
 	default:
 		backlog = Backlog{Oldest: oldest.Seq, OldestAt: oldest.Time, Last: state.LastSeq, Copies: now.position.Copies}
-		if backlog.Count, err = s.count(ctx, q, from); err != nil {
+		if backlog.Count, err = s.countEvents(ctx, q, from); err != nil {
 			return err
 		}
 	}
-	if outdated, err := now.outdated(ctx, s); outdated || err != nil {
+	if outdated, err := now.isOutdated(ctx, s); outdated || err != nil {
 		return err // the next measurement starts from the same report
 	}
 	lost, err := lostSince(ctx, s, q, now, backlog.Count, start)
@@ -134,7 +134,7 @@ func lostSince(ctx context.Context, s *Stream, q *config.Queue, now *measurement
 	if before.Count == 0 || now.stream.State.FirstSeq <= before.Oldest || now.position.Copies < before.Copies || start > before.Last {
 		return 0, nil
 	}
-	arrived, err := s.count(ctx, q, before.Last+1)
+	arrived, err := s.countEvents(ctx, q, before.Last+1)
 	if err != nil {
 		return 0, err
 	}

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// lossShown is how long a loss is reported after the latest one.
-	lossShown = 24 * time.Hour
+	// lossReportPeriod is how long a loss is reported after the latest one.
+	lossReportPeriod = 24 * time.Hour
 	// lagWarning is the lag from which status warns.
 	lagWarning = time.Minute
 )
@@ -47,16 +47,16 @@ func (s *Stream) Report(queue string) (r Report) {
 	return r
 }
 
-// forgetOld clears a loss that is no longer reported.
-func (r *Report) forgetOld(now time.Time) {
-	if now.Sub(r.LostAt) > lossShown {
+// clearExpiredLoss clears a loss that is no longer reported.
+func (r *Report) clearExpiredLoss(now time.Time) {
+	if now.Sub(r.LostAt) > lossReportPeriod {
 		r.Lost, r.LostAt = 0, time.Time{}
 	}
 }
 
 // Status returns the report as the API shows it.
 func (r Report) Status(queue string, patterns []string, now time.Time) api.Subscription {
-	r.forgetOld(now)
+	r.clearExpiredLoss(now)
 	s := api.Subscription{Queue: queue, Topics: patterns, Lag: r.Backlog.Count, AgedOut: r.Lost, AgedOutAt: r.LostAt}
 	if s.Lag > 0 {
 		s.LagSeconds = max(now.Sub(r.Backlog.OldestAt), 0).Seconds()
@@ -67,7 +67,7 @@ func (r Report) Status(queue string, patterns []string, now time.Time) api.Subsc
 // Warnings returns what an operator has to know of the report.
 func (r Report) Warnings(queue string, now time.Time) (warnings []string) {
 	const advice = "add workers, raise the queue's limits, or raise events.max_age and events.max_bytes"
-	r.forgetOld(now)
+	r.clearExpiredLoss(now)
 	if lag := now.Sub(r.Backlog.OldestAt); r.Backlog.Count > 0 && lag >= lagWarning {
 		warnings = append(warnings, fmt.Sprintf("queue %s lags behind its events. Some events have waited for over a minute to be copied into the "+
 			"queue. The usual cause is a full queue. Add workers, or raise the queue's limits", queue))
@@ -78,7 +78,7 @@ func (r Report) Warnings(queue string, now time.Time) (warnings []string) {
 	case !r.LostAt.IsZero():
 		warnings = append(warnings, fmt.Sprintf("queue %s may have lost events: some events aged out while the queue was behind; %s", queue, advice))
 	}
-	if at := r.Skipped.NoticedAt; !at.IsZero() && now.Sub(at) <= lossShown {
+	if at := r.Skipped.NoticedAt; !at.IsZero() && now.Sub(at) <= lossReportPeriod {
 		warnings = append(warnings, fmt.Sprintf("queue %s: the event stream has lost its newest events, as after a power cut, and reuses their "+
 			"sequence numbers. The queue still gets all new events, but some arrive late and out of order", queue))
 	}

@@ -21,8 +21,8 @@ import (
 // copied, and copies the skipped ones itself. Restarting the subscription instead would need the right to change the stream, and would
 // repeat the events that have come since.
 
-// copyTime bounds how long one measurement copies skipped events.
-const copyTime = 2 * time.Second
+// maxCopyTime bounds how long one measurement copies skipped events.
+const maxCopyTime = 2 * time.Second
 
 // Skipped describes the events that JetStream does not copy into a queue. The zero value is none.
 type Skipped struct {
@@ -95,8 +95,8 @@ func (s *Stream) copySkipped(ctx context.Context, q *config.Queue, now *measurem
 		}
 		from = first.Seq
 	}
-	for began := time.Now(); time.Since(began) < copyTime; {
-		event, err := s.first(ctx, q, from)
+	for began := time.Now(); time.Since(began) < maxCopyTime; {
+		event, err := s.firstEvent(ctx, q, from)
 		switch {
 		case err != nil:
 			return err

@@ -16,8 +16,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// counterLife is how long the server keeps a counting consumer that this agent fails to delete.
-const counterLife = 5 * time.Second
+// counterConsumerTTL is how long the server keeps a counting consumer that this agent fails to delete.
+const counterConsumerTTL = 5 * time.Second
 
 // Stream is the event stream, and the reports about its subscribers. It is safe for several goroutines.
 type Stream struct {
@@ -47,25 +47,25 @@ func (s *Stream) MaxAge(ctx context.Context) (age time.Duration, known bool) {
 	return info.Config.MaxAge, true
 }
 
-// first returns a queue's first event from a sequence on, or nil.
-func (s *Stream) first(ctx context.Context, q *config.Queue, from uint64) (first *wire.Stored, err error) {
+// firstEvent returns a queue's first event from a sequence on, or nil.
+func (s *Stream) firstEvent(ctx context.Context, q *config.Queue, from uint64) (firstEvent *wire.Stored, err error) {
 	for _, pattern := range q.Subscribe {
 		event, err := s.Wire.Read(ctx, s.Names.EventStream(), wire.Look{Seq: from, Filter: s.Names.EventFilter(pattern)})
 		if err != nil {
 			return nil, err
 		}
-		if event != nil && (first == nil || event.Seq < first.Seq) {
-			first = event
+		if event != nil && (firstEvent == nil || event.Seq < firstEvent.Seq) {
+			firstEvent = event
 		}
 	}
-	return first, nil
+	return firstEvent, nil
 }
 
-// count returns the number of a queue's events from a sequence on. Only a consumer can tell that.
-func (s *Stream) count(ctx context.Context, q *config.Queue, from uint64) (uint64, error) {
+// countEvents returns the number of a queue's events from a sequence on. Only a consumer can tell that.
+func (s *Stream) countEvents(ctx context.Context, q *config.Queue, from uint64) (uint64, error) {
 	c := jetstream.ConsumerConfig{
 		Name: rand.Text(), Description: "Fairlead counts events", DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: from,
-		AckPolicy: jetstream.AckNonePolicy, MemoryStorage: true, Replicas: 1, InactiveThreshold: counterLife,
+		AckPolicy: jetstream.AckNonePolicy, MemoryStorage: true, Replicas: 1, InactiveThreshold: counterConsumerTTL,
 	}
 	for _, pattern := range q.Subscribe {
 		c.FilterSubjects = append(c.FilterSubjects, s.Names.EventFilter(pattern))

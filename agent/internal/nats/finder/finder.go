@@ -19,10 +19,10 @@ const (
 	defaultPage = 100
 	// pageBytes ends a page early whose jobs have large outputs.
 	pageBytes = 16 << 20
-	// stuckAfter is how long a query may stay at one place, while the leader builds an index.
-	stuckAfter = 2 * time.Minute
-	// stuckPause is the pause before it is asked again then.
-	stuckPause = 5 * time.Millisecond
+	// progressTimeout is how long a query may stay at one place, while the leader builds an index.
+	progressTimeout = 2 * time.Minute
+	// pollPause is the pause before it is asked again then.
+	pollPause = 5 * time.Millisecond
 )
 
 // ErrOldLeader says that the queue's leader runs a version without a tracker. Nothing was done.
@@ -38,27 +38,27 @@ type Finder struct {
 	// Inbox is the subject whose messages are given to Notice.
 	Inbox string
 
-	waiters waiters
-	turns   sync.Map // queue -> *turns
+	waiters  waiters
+	limiters sync.Map // queue -> *turns
 }
 
-// gatherLater is gather without blocking. It calls then once. Other callers need the goroutine, so then must not block.
-func (f *Finder) gatherLater(ctx context.Context, queue string, q func() tracker.Query, then func(tracker.Result, error)) {
-	turns := f.turnsOf(queue)
-	place := turns.arrive()
-	turns.lobby.enter(func() {
-		if err := turns.refusal(place); err != nil {
+// collectAsync is gather without blocking. It calls then once. Other callers need the goroutine, so then must not block.
+func (f *Finder) collectAsync(ctx context.Context, queue string, q func() tracker.Query, then func(tracker.Result, error)) {
+	limiter := f.limiterFor(queue)
+	place := limiter.newTicket()
+	limiter.pool.submit(func() {
+		if err := limiter.checkTicket(place); err != nil {
 			then(tracker.Result{}, err)
 			return
 		}
-		then(f.gather(ctx, queue, q()))
+		then(f.collect(ctx, queue, q()))
 	})
 }
 
-// ask sends one query to a queue's tracker.
-func (f *Finder) ask(ctx context.Context, queue string, q tracker.Query) (r tracker.Result, err error) {
+// sendQuery sends one query to a queue's tracker.
+func (f *Finder) sendQuery(ctx context.Context, queue string, q tracker.Query) (r tracker.Result, err error) {
 	var answer *leader.Answer
-	err = f.turnsOf(queue).run(ctx, func() (err error) {
+	err = f.limiterFor(queue).run(ctx, func() (err error) {
 		answer, err = f.Lead(ctx, queue, leader.Do{Jobs: tracker.Encode(q)}.Optional())
 		return err
 	})
@@ -77,24 +77,24 @@ func (f *Finder) ask(ctx context.Context, queue string, q tracker.Query) (r trac
 	return r, nil
 }
 
-// gather asks until it has q.Max jobs, or there are no more. Its counts of cancelled jobs hold also with an error.
-func (f *Finder) gather(ctx context.Context, queue string, q tracker.Query) (all tracker.Result, err error) {
-	most, size, moved := q.Max, 0, time.Now()
+// collect asks until it has q.Max jobs, or there are no more. Its counts of cancelled jobs hold also with an error.
+func (f *Finder) collect(ctx context.Context, queue string, q tracker.Query) (all tracker.Result, err error) {
+	limit, size, moved := q.Max, 0, time.Now()
 	for {
-		q.Max = most + 1 - len(all.Found) // one more shows whether there is a next page
-		r, err := f.ask(ctx, queue, q)
+		q.Max = limit + 1 - len(all.Found) // one more shows whether there is a next page
+		r, err := f.sendQuery(ctx, queue, q)
 		all.Cancelled.Waiting += r.Cancelled.Waiting
 		all.Cancelled.Running += r.Cancelled.Running
 		for _, found := range r.Found {
 			if q.Kind != "" && found.Job.Kind != q.Kind || q.Unfinished && found.Job.State.Ended() { // an older leader has no such filters
 				continue
 			}
-			if n := len(all.Found); n == most || size > pageBytes {
+			if n := len(all.Found); n == limit || size > pageBytes {
 				all.Next = new(all.Found[n-1].At)
 				return all, nil
 			}
 			size += len(found.Job.Output)
-			all.Found = add(all.Found, found)
+			all.Found = appendOrReplace(all.Found, found)
 		}
 		switch {
 		case err != nil || r.Next == nil:
@@ -103,18 +103,18 @@ func (f *Finder) gather(ctx context.Context, queue string, q tracker.Query) (all
 			q.After, moved = *r.Next, time.Now()
 		case ctx.Err() != nil:
 			return all, ctx.Err()
-		case time.Since(moved) > stuckAfter:
+		case time.Since(moved) > progressTimeout:
 			return all, &api.Error{Code: api.CodeOverloaded, Message: "the leader of queue " + queue + " is still indexing its jobs: try again"}
 		default:
-			time.Sleep(stuckPause)
+			time.Sleep(pollPause)
 		}
 	}
 }
 
-// add appends a job. One that has moved on between two reads takes the place of its earlier self.
-func add(list []tracker.Found, next tracker.Found) []tracker.Found {
+// appendOrReplace appends a job. One that has moved on between two reads takes the place of its earlier self.
+func appendOrReplace(list []tracker.Found, next tracker.Found) []tracker.Found {
 	for i := range list {
-		if same(&list[i].Job, &next.Job) {
+		if isSameJob(&list[i].Job, &next.Job) {
 			list = slices.Delete(list, i, i+1)
 			break
 		}
@@ -122,7 +122,7 @@ func add(list []tracker.Found, next tracker.Found) []tracker.Found {
 	return append(list, next)
 }
 
-func same(a, b *api.Job) bool {
+func isSameJob(a, b *api.Job) bool {
 	if a.Seq > 0 && b.Seq > 0 {
 		return a.Seq == b.Seq
 	}
@@ -145,7 +145,7 @@ func (f *Finder) Job(ctx context.Context, def config.Queue, seq uint64, wait tim
 }
 
 func unknownJob(def *config.Queue, which string) error {
-	return &api.Error{Code: api.CodeUnknownJob, Message: fmt.Sprintf("queue %s has no job %s; %s", def.Name, which, retention(def))}
+	return &api.Error{Code: api.CodeUnknownJob, Message: fmt.Sprintf("queue %s has no job %s; %s", def.Name, which, retentionNote(def))}
 }
 
 // Follow finds the job of a sequence, or the newest of an id, and waits as Job does, but without blocking. It calls done once, on a
@@ -168,10 +168,10 @@ func (f *Finder) Follow(ctx context.Context, def *config.Queue, w *api.JobWait, 
 		}
 	}
 	if wait <= 0 {
-		f.gatherLater(ctx, def.Name, func() tracker.Query { return q }, func(r tracker.Result, err error) { go answer(r, err) })
+		f.collectAsync(ctx, def.Name, func() tracker.Query { return q }, func(r tracker.Result, err error) { go answer(r, err) })
 		return
 	}
-	f.follow(ctx, def.Name, q, wait, answer)
+	f.awaitAsync(ctx, def.Name, q, wait, answer)
 }
 
 // Jobs returns a page of jobs. It waits as Job does.
@@ -194,21 +194,21 @@ func (f *Finder) Jobs(ctx context.Context, def config.Queue, q api.JobQuery) (*a
 		slices.SortStableFunc(list.Jobs, func(a, b api.Job) int { return b.EnqueuedAt.Compare(a.EnqueuedAt) })
 	}
 	if len(list.Jobs) == 0 && (q.State == "" || q.State.Ended() && q.State != api.JobDead) {
-		list.Note = retention(&def)
+		list.Note = retentionNote(&def)
 	}
 	return list, nil
 }
 
 // Cancel cancels the unfinished jobs of an id, of one tenant or with a nil key of all. The counts hold also with an error.
 func (f *Finder) Cancel(ctx context.Context, queue, id string, key *string) (api.Cancelled, error) {
-	r, err := f.gather(ctx, queue, tracker.Query{ID: id, Key: key, Cancel: true, Max: defaultPage})
+	r, err := f.collect(ctx, queue, tracker.Query{ID: id, Key: key, Cancel: true, Max: defaultPage})
 	return r.Cancelled, err
 }
 
 // CancelDelayed cancels delayed jobs. The count holds also with an error, which is [ErrOldLeader] under a leader that gives no rulings.
 func (f *Finder) CancelDelayed(ctx context.Context, queue string, which tracker.Selection) (done api.Cancelled, err error) {
 	for q, most := (tracker.Query{Delayed: &which}), which.Most; ; {
-		r, err := f.ask(ctx, queue, q)
+		r, err := f.sendQuery(ctx, queue, q)
 		done.Waiting += r.Cancelled.Waiting
 		if err == nil && !r.Selected && (r.Next == nil || *r.Next != q.After) { // else it only asks to wait
 			return done, ErrOldLeader
@@ -234,8 +234,8 @@ func jobsOf(r tracker.Result) []api.Job {
 	return jobs
 }
 
-// retention says why an ended job may not be found.
-func retention(def *config.Queue) string {
+// retentionNote says why an ended job may not be found.
+func retentionNote(def *config.Queue) string {
 	if def.History == nil {
 		return "jobs that have ended are not kept: to keep them, add the history setting to the queue, such as history: 24h"
 	}
@@ -244,7 +244,7 @@ func retention(def *config.Queue) string {
 
 // Unfinished returns an unfinished job of a tenant's id; nil if there is none.
 func (f *Finder) Unfinished(ctx context.Context, queue, key, id string) (*api.Job, error) {
-	r, err := f.gather(ctx, queue, tracker.Query{ID: id, Key: &key, Unfinished: true, Max: defaultPage})
+	r, err := f.collect(ctx, queue, tracker.Query{ID: id, Key: &key, Unfinished: true, Max: defaultPage})
 	if err != nil || len(r.Found) == 0 {
 		return nil, err
 	}
@@ -254,14 +254,14 @@ func (f *Finder) Unfinished(ctx context.Context, queue, key, id string) (*api.Jo
 // Reserve is Unfinished for a publisher, whose publish by names. After nil, other publishers that reserve the id wait until Release.
 func (f *Finder) Reserve(ctx context.Context, queue, key, id, by string) (*api.Job, error) {
 	for q := (tracker.Query{ID: id, Key: &key, Unfinished: true, Reserve: by, Max: 1}); ctx.Err() == nil; {
-		r, err := f.ask(ctx, queue, q)
+		r, err := f.sendQuery(ctx, queue, q)
 		switch {
 		case err != nil:
 			return nil, err
 		case r.Reserved && len(r.Found) > 0:
 			return &r.Found[0].Job, nil
 		case r.Next != nil && *r.Next == q.After:
-			time.Sleep(stuckPause)
+			time.Sleep(pollPause)
 		case !r.Reserved:
 			return nil, errNoReservations
 		case r.Next == nil:
@@ -280,5 +280,5 @@ var errNoReservations = &api.Error{
 
 // Release ends a reservation. If that fails, it ends by itself.
 func (f *Finder) Release(ctx context.Context, queue, key, id, by string) {
-	_, _ = f.ask(ctx, queue, tracker.Query{ID: id, Key: &key, Reserve: by, Release: true})
+	_, _ = f.sendQuery(ctx, queue, tracker.Query{ID: id, Key: &key, Reserve: by, Release: true})
 }

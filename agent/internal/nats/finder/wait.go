@@ -21,15 +21,15 @@ type waiter struct {
 	next  *time.Timer // starts the next round
 
 	// Guarded by waiters.mu.
-	ended  []api.Job // of notices
-	asking bool
-	woken  bool // while it asked
+	ended    []api.Job // of notices
+	querying bool
+	woken    bool // while it asked
 }
 
 // wakeLocked has the waiter ask again.
 func (w *waiter) wakeLocked() {
-	w.woken = w.asking
-	if !w.asking {
+	w.woken = w.querying
+	if !w.querying {
 		w.next.Reset(0)
 	}
 }
@@ -63,11 +63,11 @@ func (ws *waiters) addEnded(w *waiter, r *tracker.Result, first []tracker.Found,
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	for _, job := range w.ended {
-		if i := slices.IndexFunc(first, func(f tracker.Found) bool { return same(&f.Job, &job) }); i >= 0 && job.EnqueuedAt.IsZero() {
+		if i := slices.IndexFunc(first, func(f tracker.Found) bool { return isSameJob(&f.Job, &job) }); i >= 0 && job.EnqueuedAt.IsZero() {
 			job.ID, job.Kind, job.Delayed, job.EnqueuedAt = first[i].Job.ID, first[i].Job.Kind, first[i].Job.Delayed, first[i].Job.EnqueuedAt
 			job.Lock, job.LockLimit = first[i].Job.Lock, first[i].Job.LockLimit
 		}
-		if len(r.Found) < most && !slices.ContainsFunc(r.Found, func(f tracker.Found) bool { return same(&f.Job, &job) }) {
+		if len(r.Found) < most && !slices.ContainsFunc(r.Found, func(f tracker.Found) bool { return isSameJob(&f.Job, &job) }) {
 			r.Found = append(r.Found, tracker.Found{Job: job})
 		}
 	}
@@ -103,10 +103,10 @@ func (f *Finder) Wake(queue string) {
 // await is gather, repeated until all jobs of the result have ended or the time is up.
 func (f *Finder) await(ctx context.Context, queue string, q tracker.Query, wait time.Duration) (r tracker.Result, err error) {
 	if wait <= 0 {
-		return f.gather(ctx, queue, q)
+		return f.collect(ctx, queue, q)
 	}
 	done := make(chan struct{})
-	f.follow(ctx, queue, q, wait, func(last tracker.Result, lastErr error) {
+	f.awaitAsync(ctx, queue, q, wait, func(last tracker.Result, lastErr error) {
 		r, err = last, lastErr
 		close(done)
 	})
@@ -114,8 +114,8 @@ func (f *Finder) await(ctx context.Context, queue string, q tracker.Query, wait 
 	return r, err
 }
 
-// following is one call of follow. Its rounds run one at a time.
-type following struct {
+// asyncWait is one call of follow. Its rounds run one at a time.
+type asyncWait struct {
 	waiter
 	finder *Finder
 	ctx    context.Context
@@ -126,10 +126,10 @@ type following struct {
 	done   func(tracker.Result, error)
 }
 
-// follow is await without blocking. It calls done once, on a goroutine that done may keep.
-func (f *Finder) follow(ctx context.Context, queue string, q tracker.Query, wait time.Duration, done func(tracker.Result, error)) {
-	w := &following{waiter: waiter{queue: queue}, finder: f, ctx: ctx, query: q, until: time.Now().Add(wait)}
-	w.next = time.AfterFunc(math.MaxInt64, w.round)
+// awaitAsync is await without blocking. It calls done once, on a goroutine that done may keep.
+func (f *Finder) awaitAsync(ctx context.Context, queue string, q tracker.Query, wait time.Duration, done func(tracker.Result, error)) {
+	w := &asyncWait{waiter: waiter{queue: queue}, finder: f, ctx: ctx, query: q, until: time.Now().Add(wait)}
+	w.next = time.AfterFunc(math.MaxInt64, w.runRound)
 	watch := &tracker.Watch{Inbox: f.Inbox}
 	w.query.Watch = watch
 	wake := func() {
@@ -137,7 +137,7 @@ func (f *Finder) follow(ctx context.Context, queue string, q tracker.Query, wait
 		defer f.waiters.mu.Unlock()
 		w.wakeLocked()
 	}
-	w.asking = true // until all is set up
+	w.querying = true // until all is set up
 	watch.Waiter = f.waiters.add(&w.waiter)
 	unbind := context.AfterFunc(ctx, wake)
 	w.done = func(r tracker.Result, err error) {
@@ -145,15 +145,15 @@ func (f *Finder) follow(ctx context.Context, queue string, q tracker.Query, wait
 		f.waiters.remove(watch.Waiter)
 		go done(r, err)
 	}
-	w.rest(0)
+	w.scheduleRound(0)
 }
 
-// round asks once. A waiter that has ended stays asking, so nothing starts it again.
-func (w *following) round() {
+// runRound asks once. A waiter that has ended stays asking, so nothing starts it again.
+func (w *asyncWait) runRound() {
 	f := w.finder
 	f.waiters.mu.Lock()
-	twice := w.asking
-	w.asking, w.woken = true, w.asking
+	twice := w.querying
+	w.querying, w.woken = true, w.querying
 	f.waiters.mu.Unlock()
 	if twice {
 		return
@@ -162,17 +162,17 @@ func (w *following) round() {
 		w.done(*w.last, nil)
 		return
 	}
-	f.gatherLater(w.ctx, w.queue, w.nextQuery, w.answered)
+	f.collectAsync(w.ctx, w.queue, w.nextQuery, w.handleResult)
 }
 
 // nextQuery returns the query to send now.
-func (w *following) nextQuery() tracker.Query {
+func (w *asyncWait) nextQuery() tracker.Query {
 	w.query.Watch.For = time.Until(w.until)
 	return w.query
 }
 
-// answered ends the wait, or rests until the next round.
-func (w *following) answered(r tracker.Result, err error) {
+// handleResult ends the wait, or rests until the next round.
+func (w *asyncWait) handleResult(r tracker.Result, err error) {
 	f := w.finder
 	if w.last == nil {
 		w.first = r.Found
@@ -201,16 +201,16 @@ func (w *following) answered(r tracker.Result, err error) {
 	if w.ctx.Err() != nil { // its wake may have come before the first round
 		sleep = 0
 	}
-	w.rest(sleep)
+	w.scheduleRound(sleep)
 }
 
-// rest schedules the next round.
-func (w *following) rest(sleep time.Duration) {
+// scheduleRound schedules the next round.
+func (w *asyncWait) scheduleRound(sleep time.Duration) {
 	w.finder.waiters.mu.Lock()
 	defer w.finder.waiters.mu.Unlock()
 	if w.woken {
 		sleep = 0
 	}
-	w.asking, w.woken = false, false
+	w.querying, w.woken = false, false
 	w.next.Reset(sleep)
 }

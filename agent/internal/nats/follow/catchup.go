@@ -21,7 +21,7 @@ func (c *catchUp[R]) run() {
 	var err error
 	var scanned time.Time
 	for c.from <= c.last && err == nil {
-		if c.Scans && c.last-c.from >= worthAScan && time.Since(scanned) > scanPause {
+		if c.Scans && c.last-c.from >= minScanGap && time.Since(scanned) > scanPause {
 			if from := c.from; c.scan() == nil || c.from == from {
 				scanned = time.Now() // only the stream's leader can say what a replica's consumer has missed
 			}

@@ -13,18 +13,18 @@ const (
 	ReadsAtATime = 8
 	// pageRows is how many messages are read before the loop indexes them.
 	pageRows = 512
-	// indexedRows is the number of new rows that ends a step of the loop. One batch of the history has up to 1,024.
-	indexedRows = 4096
-	// worthAScan is the gap from which a consumer that brings only headers is cheaper than single reads.
-	worthAScan = 8
+	// rowsPerStep is the number of new rows that ends a step of the loop. One batch of the history has up to 1,024.
+	rowsPerStep = 4096
+	// minScanGap is the gap from which a consumer that brings only headers is cheaper than single reads.
+	minScanGap = 8
 	// scanPause is how long messages are read singly after the server refused a consumer.
 	scanPause = 10 * time.Second
-	// earlyRows bounds the notices that are kept while the index catches up.
-	earlyRows = 1 << 16
-	// trustFor is how long an index of a stream that only the leader writes counts as complete, without a look at the stream.
-	trustFor = time.Second
-	// idleIndex is how long an index that nobody uses is kept.
-	idleIndex = time.Hour
+	// maxEarlyNotices bounds the notices that are kept while the index catches up.
+	maxEarlyNotices = 1 << 16
+	// freshnessPeriod is how long an index of a stream that only the leader writes counts as complete, without a look at the stream.
+	freshnessPeriod = time.Second
+	// idleTimeout is how long an index that nobody uses is kept.
+	idleTimeout = time.Hour
 )
 
 // Sink is an index that a follower fills.
@@ -54,12 +54,12 @@ type Follower[R any] struct {
 	Index  Sink[R]
 
 	// Owned by the loop.
-	next  uint64 // every stored message below it is indexed; 0 while nobody has asked
-	epoch int    // counts resets, so that a read from before one is discarded
-	used  time.Time
-	trust trust
-	round *round        // nil unless the follower is catching up
-	early []Numbered[R] // consecutive notices beyond next
+	next      uint64 // every stored message below it is indexed; 0 while nobody has asked
+	epoch     int    // counts resets, so that a read from before one is discarded
+	used      time.Time
+	freshness freshness
+	round     *round        // nil unless the follower is catching up
+	early     []Numbered[R] // consecutive notices beyond next
 
 	// newest is the latest indexed message whose stored time is known. While the stream has it, it has not lost any before it.
 	newest journal.Mark
@@ -68,15 +68,15 @@ type Follower[R any] struct {
 	removed uint64 // how many messages had left the stream at the latest sync
 }
 
-// trust says whether an index is known to be complete.
-type trust struct {
+// freshness says whether an index is known to be complete.
+type freshness struct {
 	checked  time.Time // when the last sync began that reached the stream's end
 	outdated time.Time // when the stream last got a message that the index may lack
 	messages uint64    // in the stream when it was checked
 }
 
 // Outdate says that the stream may have a message that the index lacks.
-func (f *Follower[R]) Outdate() { f.trust.outdated = time.Now() }
+func (f *Follower[R]) Outdate() { f.freshness.outdated = time.Now() }
 
 // round is the time until a follower has indexed more, or has stopped.
 type round struct {
@@ -93,7 +93,7 @@ func (f *Follower[R]) Heard(r Numbered[R]) {
 	case r.Seq == f.next:
 		f.add(r)
 	case r.Seq < f.next || f.round == nil:
-	case n == earlyRows || n > 0 && f.early[n-1].Seq+1 != r.Seq:
+	case n == maxEarlyNotices || n > 0 && f.early[n-1].Seq+1 != r.Seq:
 		f.early = append(f.early[:0], r)
 	default:
 		f.early = append(f.early, r)
@@ -135,7 +135,7 @@ func (f *Follower[R]) Use(now time.Time) { f.used = now }
 
 // DropIfIdle empties an index that nobody has used for an hour.
 func (f *Follower[R]) DropIfIdle(now time.Time) {
-	if f.next > 0 && now.Sub(f.used) > idleIndex {
+	if f.next > 0 && now.Sub(f.used) > idleTimeout {
 		f.Reset()
 	}
 }
@@ -152,13 +152,13 @@ func (f *Follower[R]) endRound(err error) {
 // It returns how many messages the stream holds. At the deadline it returns ErrAskAgain, and the index goes on warming.
 func (f *Follower[R]) Sync(deadline time.Time, enough func() bool) (messages uint64, err error) {
 	var before uint64
-	var known trust
+	var known freshness
 	var newest journal.Mark
-	if err := f.Term.On(func() { before, known, newest = f.next, f.trust, f.newest }); err != nil {
+	if err := f.Term.On(func() { before, known, newest = f.next, f.freshness, f.newest }); err != nil {
 		return 0, err
 	}
 	began := time.Now()
-	if f.Own && known.checked.After(known.outdated) && began.Sub(known.checked) < trustFor {
+	if f.Own && known.checked.After(known.outdated) && began.Sub(known.checked) < freshnessPeriod {
 		return known.messages, nil
 	}
 	info, err := f.Wire.Info(f.Term.Ctx, f.Stream, "", 0)
@@ -168,7 +168,7 @@ func (f *Follower[R]) Sync(deadline time.Time, enough func() bool) (messages uin
 	if err != nil {
 		return 0, err
 	}
-	reused, err := f.reused(newest, info)
+	reused, err := f.isSequenceReused(newest, info)
 	if err != nil {
 		return 0, err
 	}
@@ -177,7 +177,7 @@ func (f *Follower[R]) Sync(deadline time.Time, enough func() bool) (messages uin
 	}
 	for {
 		var r *round
-		if err := f.Term.On(func() { r = f.reach(info, began, enough) }); err != nil || r == nil {
+		if err := f.Term.On(func() { r = f.startCatchUp(info, began, enough) }); err != nil || r == nil {
 			return info.State.Messages, err
 		}
 		select {
@@ -192,8 +192,8 @@ func (f *Follower[R]) Sync(deadline time.Time, enough func() bool) (messages uin
 	}
 }
 
-// reused reports whether the stream has another message under the sequence of an indexed one. It runs off the loop.
-func (f *Follower[R]) reused(indexed journal.Mark, info *wire.StreamInfo) (bool, error) {
+// isSequenceReused reports whether the stream has another message under the sequence of an indexed one. It runs off the loop.
+func (f *Follower[R]) isSequenceReused(indexed journal.Mark, info *wire.StreamInfo) (bool, error) {
 	state := &info.State
 	if indexed.Seq < max(state.FirstSeq, 1) || indexed.Seq > state.LastSeq || indexed.Is(journal.Mark{Seq: state.LastSeq, At: state.LastTime}) {
 		return false, nil
@@ -202,13 +202,13 @@ func (f *Follower[R]) reused(indexed journal.Mark, info *wire.StreamInfo) (bool,
 	return s != nil && !s.Time.Equal(indexed.At), err
 }
 
-// reach starts to catch up with a stream as it was when asked. It returns the round to wait for; nil if there is no need.
-func (f *Follower[R]) reach(info *wire.StreamInfo, asked time.Time, enough func() bool) *round {
+// startCatchUp starts to catch up with a stream as it was when asked. It returns the round to wait for; nil if there is no need.
+func (f *Follower[R]) startCatchUp(info *wire.StreamInfo, asked time.Time, enough func() bool) *round {
 	first, last := info.State.FirstSeq, info.State.LastSeq
 	f.used = time.Now()
 	f.Compare(first, last-info.State.Messages)
 	if f.next > last {
-		f.trust.checked, f.trust.messages = asked, info.State.Messages
+		f.freshness.checked, f.freshness.messages = asked, info.State.Messages
 		return nil
 	}
 	if enough != nil && enough() {
@@ -231,22 +231,22 @@ func (f *Follower[R]) Compare(first, removed uint64) {
 // extend takes one step in indexing what was read up to a sequence, and the notices that follow it. Call it again with the same
 // arguments until it is done.
 func (f *Follower[R]) extend(rows []Numbered[R], next uint64) (done bool) {
-	room := indexedRows
-	for ; len(rows) > 0 && room > 0; rows = rows[1:] {
-		room -= f.add(rows[0])
+	budget := rowsPerStep
+	for ; len(rows) > 0 && budget > 0; rows = rows[1:] {
+		budget -= f.add(rows[0])
 	}
 	if len(rows) == 0 {
 		f.next = max(f.next, next)
 	}
-	for ; len(f.early) > 0 && f.early[0].Seq <= f.next && room > 0; f.early = f.early[1:] {
-		room -= f.add(f.early[0])
+	for ; len(f.early) > 0 && f.early[0].Seq <= f.next && budget > 0; f.early = f.early[1:] {
+		budget -= f.add(f.early[0])
 	}
 	if len(f.early) == 0 {
 		f.early = nil
 	}
 	f.endRound(nil)
 	f.round = &round{over: make(chan struct{})}
-	return room > 0
+	return budget > 0
 }
 
 // add indexes the stream's next message, unless the index has it already. It returns the number of new rows.

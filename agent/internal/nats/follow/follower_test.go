@@ -39,8 +39,8 @@ func TestTheHistoryIsIndexedInStepsOfEntries(t *testing.T) {
 		t.Errorf("%d batches below %d, want %d in order", len(sink.seqs), c.from, 2*pageRows)
 	}
 	for _, n := range sink.entries {
-		if n > indexedRows {
-			t.Fatalf("a step indexed %d entries, want at most %d", n, indexedRows)
+		if n > rowsPerStep {
+			t.Fatalf("a step indexed %d entries, want at most %d", n, rowsPerStep)
 		}
 	}
 }

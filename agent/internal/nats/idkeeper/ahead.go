@@ -27,7 +27,7 @@ func (x *Index) CountAhead(key string, level int, seq uint64, deadline time.Time
 	if err := c.countIndexed(); err != nil {
 		return 0, err
 	}
-	if c.known() {
+	if c.isComplete() {
 		return c.ahead, nil
 	}
 	if _, err := x.queued.Sync(deadline, c.step); err != nil {
@@ -49,13 +49,13 @@ func (c *aheadCount) countIndexed() error {
 	return nil
 }
 
-func (c *aheadCount) known() bool {
+func (c *aheadCount) isComplete() bool {
 	return c.ahead == api.MaxJobsAhead || c.walk.Done() && c.covered >= c.seq
 }
 
 // step counts more rows on the loop, and reports whether the result is known.
 func (c *aheadCount) step() bool {
-	if c.known() {
+	if c.isComplete() {
 		return true
 	}
 	now, queued := time.Now(), &c.x.queued
@@ -75,5 +75,5 @@ func (c *aheadCount) step() bool {
 			break
 		}
 	}
-	return c.known()
+	return c.isComplete()
 }

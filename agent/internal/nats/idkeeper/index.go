@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// sweptSegments is how many segments of the queue's index one round of upkeep cleans: more rows than a leader finishes in that time.
-	sweptSegments = 16
-	// staleRows is how many rows of removed messages an index may have, beyond as many as its stream holds, before it is built again.
-	staleRows = 256
+	// segmentsPerUpkeep is how many segments of the queue's index one round of upkeep cleans: more rows than a leader finishes in that time.
+	segmentsPerUpkeep = 16
+	// staleRowSlack is how many rows of removed messages an index may have, beyond as many as its stream holds, before it is built again.
+	staleRowSlack = 256
 )
 
 // Source is one of the streams in which a job can be.
@@ -72,25 +72,25 @@ func newIndex(p Parts, term *follow.Term, q *queue.Queue) *Index {
 	return x
 }
 
-// stored takes the notice of a new message in the queue.
-func (x *Index) stored(m *queue.Message) {
+// recordStored takes the notice of a new message in the queue.
+func (x *Index) recordStored(m *queue.Message) {
 	if x.queued.Next() > 0 {
 		x.FollowLevels()
 		x.queued.Heard(follow.Numbered[queuedRow]{Seq: m.Seq, Stored: m.Stored, Row: rowOf(m)})
 	}
 }
 
-// finished notes the end of a job in the queue.
-func (x *Index) finished(seq uint64, why string) {
+// recordFinished notes the end of a job in the queue.
+func (x *Index) recordFinished(seq uint64, why string) {
 	x.finishedSinceSweep = true
-	x.queuedRows.finished(seq)
+	x.queuedRows.recordFinished(seq)
 	if why == journal.Dead {
 		x.dead.Outdate()
 	}
 }
 
-// upkeep drops the indexes that nobody uses, and some rows of finished jobs.
-func (x *Index) upkeep(now time.Time) {
+// collectGarbage drops the indexes that nobody uses, and some rows of finished jobs.
+func (x *Index) collectGarbage(now time.Time) {
 	x.queued.DropIfIdle(now)
 	x.delayed.DropIfIdle(now)
 	x.dead.DropIfIdle(now)
@@ -99,7 +99,7 @@ func (x *Index) upkeep(now time.Time) {
 	}
 	finished := &x.q.State().Finished
 	x.queuedRows.DropBelow(finished.Floor())
-	for i := 0; i < sweptSegments && x.sweeping; i++ {
+	for i := 0; i < segmentsPerUpkeep && x.sweeping; i++ {
 		x.sweeping = x.queuedRows.Sweep(func(r jobindex.Row[summary]) bool { return finished.Has(r.Pos) })
 	}
 }
@@ -107,7 +107,7 @@ func (x *Index) upkeep(now time.Time) {
 // FollowLevels drops the queue's index when a new definition moves jobs between levels. Call it before a search.
 func (x *Index) FollowLevels() {
 	def := x.q.Definition()
-	if l := &x.levels; l.count != def.Levels || l.usual != def.DefaultPriority || !slices.Equal(l.names, def.LevelNames) {
+	if l := &x.levels; l.count != def.Levels || l.defaultLevel != def.DefaultPriority || !slices.Equal(l.names, def.LevelNames) {
 		*l = levels{def.Levels, def.DefaultPriority, def.LevelNames}
 		x.queued.Reset()
 	}
@@ -115,8 +115,8 @@ func (x *Index) FollowLevels() {
 
 // levels is the part of a definition that says in which level a job is.
 type levels struct {
-	count, usual int
-	names        []string
+	count, defaultLevel int
+	names               []string
 }
 
 // syncSide brings the index of the delayed jobs or the dead letters up to date.
@@ -126,7 +126,7 @@ func (x *Index) syncSide(f *follow.Follower[*sideRow], rows *sideIndex, deadline
 		return err
 	}
 	stored, err := f.Sync(deadline, enough)
-	if err == nil && uint64(had) > 2*stored+staleRows {
+	if err == nil && uint64(had) > 2*stored+staleRowSlack {
 		x.term.Post(f.Reset)
 		_, err = f.Sync(deadline, enough)
 	}

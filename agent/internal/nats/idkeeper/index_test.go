@@ -19,10 +19,10 @@ const (
 	firstSeq              = 1
 )
 
-var floodRow = queuedRow{line: "d.acme", id: jobindex.IDOf("nightly")}
+var floodRow = queuedRow{subject: "d.acme", id: jobindex.IDOf("nightly")}
 
-// offline returns an index that follows an empty queue. It has no NATS, and its loop is closed, so the test owns it.
-func offline(t *testing.T) *Index {
+// newOfflineIndex returns an index that follows an empty queue. It has no NATS, and its loop is closed, so the test owns it.
+func newOfflineIndex(t *testing.T) *Index {
 	closed := loop.New()
 	closed.Close()
 	q := queue.New(config.Queue{Name: "q", Levels: 1}, journal.NewState(), time.Now())
@@ -31,16 +31,16 @@ func offline(t *testing.T) *Index {
 	return index
 }
 
-// looping gives an offline index a running loop.
-func looping(t *testing.T, index *Index) *Index {
+// withRunningLoop gives an offline index a running loop.
+func withRunningLoop(t *testing.T, index *Index) *Index {
 	index.term.Loop = loop.New()
 	t.Cleanup(index.term.Loop.Close)
 	return index
 }
 
-// flooded returns an offline index that has indexed jobs of one tenant and one id.
-func flooded(t *testing.T) *Index {
-	index := offline(t)
+// newFloodedIndex returns an offline index that has indexed jobs of one tenant and one id.
+func newFloodedIndex(t *testing.T) *Index {
+	index := newOfflineIndex(t)
 	for seq := range uint64(floodRows) {
 		index.queued.Heard(follow.Numbered[queuedRow]{Seq: seq + 1, Row: floodRow})
 	}
@@ -48,19 +48,19 @@ func flooded(t *testing.T) *Index {
 }
 
 func TestARecountTakesStepsWhileJobsComeAndGo(t *testing.T) {
-	index := flooded(t)
+	index := newFloodedIndex(t)
 	x, finished := &index.queuedRows, &index.q.State().Finished
 	finished.Raise(101) // an operator has purged 100 jobs
 	index.queued.Compare(firstSeq, 100)
 	steps := uint64(1)
-	for ; !index.accountedFor(); steps++ {
+	for ; !index.removalsAccountedFor(); steps++ {
 		if x.recount == nil || x.recount.next != steps*jobindex.StepRows+1 {
 			t.Fatalf("after %d steps: %+v", steps, x.recount)
 		}
 		index.queued.Heard(follow.Numbered[queuedRow]{Seq: index.queued.Next(), Row: floodRow})
 		for _, seq := range []uint64{x.recount.next - 1, x.recount.next} { // on both sides of the cursor
 			finished.Add(seq)
-			x.finished(seq)
+			x.recordFinished(seq)
 			index.queued.Compare(firstSeq, index.queued.Removed()+1)
 		}
 		index.continueRecount(x.recount)
@@ -75,11 +75,11 @@ func TestARecountContinuesByItselfUnlessTheIndexIsReset(t *testing.T) {
 		floodRows - 100: func(*Index) {},
 		0:               func(t *Index) { t.queued.Reset() },
 	} {
-		index, got := looping(t, flooded(t)), -1
+		index, got := withRunningLoop(t, newFloodedIndex(t)), -1
 		index.q.State().Finished.Raise(101)
 		index.queued.Compare(firstSeq, 100)
 		err := index.term.On(func() {
-			index.accountedFor()
+			index.removalsAccountedFor()
 			meanwhile(index)
 		})
 		for range floodSteps {
@@ -92,13 +92,13 @@ func TestARecountContinuesByItselfUnlessTheIndexIsReset(t *testing.T) {
 }
 
 func TestJobsAheadAreCountedInStepsAndOnce(t *testing.T) {
-	index := flooded(t)
+	index := newFloodedIndex(t)
 	for seq := uint64(1); seq <= floodRows; seq++ {
 		if seq%jobindex.StepRows > 0 {
 			index.q.State().Finished.Add(seq)
 		}
 	}
-	at := queue.AddressOf(index.q.Definition(), floodRow.line)
+	at := queue.AddressOf(index.q.Definition(), floodRow.subject)
 	c := &aheadCount{x: index, group: jobindex.GroupOf(at.Key, at.Level), seq: floodRows + 3}
 	for step := 1; step <= floodSteps+1; step++ {
 		if known := c.step(); known || c.ahead != min(step, floodSteps) {
@@ -114,7 +114,7 @@ func TestJobsAheadAreCountedInStepsAndOnce(t *testing.T) {
 }
 
 func TestACommonIDIsSearchedInSteps(t *testing.T) {
-	index := looping(t, flooded(t))
+	index := withRunningLoop(t, newFloodedIndex(t))
 	var sizes []int
 	err := index.PlacesOfID(Queued, nil, "nightly", func(found []Place) { sizes = append(sizes, len(found)) })
 	if err != nil || !slices.Equal(sizes, slices.Repeat([]int{jobindex.StepRows}, floodSteps)) {

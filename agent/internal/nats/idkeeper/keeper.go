@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// tidyEvery is the least time between two rounds of forgetting withdrawn ids.
-const tidyEvery = time.Minute
+// cleanupInterval is the least time between two rounds of forgetting withdrawn ids.
+const cleanupInterval = time.Minute
 
 // Keeper keeps the ids of a queue for one term of its leader.
 type Keeper struct {
@@ -21,28 +21,28 @@ type Keeper struct {
 	sweeps   sweeps
 	unmarked []api.Job // see JobEnded
 
-	tidiedAt    time.Time
-	knownAtTidy uint64 // the queue's newest sequence then
+	cleanedAt      time.Time
+	knownAtCleanup uint64 // the queue's newest sequence then
 }
 
 // New returns the keeper of a queue that a leader has recovered, and resumes the sweeps of the previous leader. commit writes the queue's
 // decisions into the journal, and calls then when they are confirmed. The keeper ends with the term.
 func New(p Parts, term *follow.Term, q *queue.Queue, commit func(then func())) *Keeper {
-	k := &Keeper{Index: newIndex(p, term, q), commit: commit, tidiedAt: time.Now()}
+	k := &Keeper{Index: newIndex(p, term, q), commit: commit, cleanedAt: time.Now()}
 	k.resumeSweeps()
 	return k
 }
 
 // Stored takes the notice of a new message in the queue.
-func (k *Keeper) Stored(m *queue.Message) { k.stored(m) }
+func (k *Keeper) Stored(m *queue.Message) { k.recordStored(m) }
 
 // Decided follows an operation of the queue.
 func (k *Keeper) Decided(op *journal.Op) {
 	switch op.Kind {
 	case journal.Done:
-		k.finished(op.Seq, op.Why)
+		k.recordFinished(op.Seq, op.Why)
 	case journal.Replace:
-		k.newVersion(op.Line, op.Newest)
+		k.enqueueSweep(op.Line, op.Newest)
 	}
 }
 
@@ -55,13 +55,13 @@ func (k *Keeper) Interrupted() {
 
 // Upkeep is to be called about once a second. It tidies the index, and forgets the withdrawn ids that JetStream no longer suppresses.
 func (k *Keeper) Upkeep(now time.Time) {
-	k.upkeep(now)
-	age := k.q.Definition().DedupWindow + tidyEvery
-	if now.Sub(k.tidiedAt) < age {
+	k.collectGarbage(now)
+	age := k.q.Definition().DedupWindow + cleanupInterval
+	if now.Sub(k.cleanedAt) < age {
 		return
 	}
-	k.q.IDs(now).ForgetWithdrawn(k.knownAtTidy)
-	k.tidiedAt, k.knownAtTidy = now, k.q.Known()
+	k.q.IDs(now).ForgetWithdrawn(k.knownAtCleanup)
+	k.cleanedAt, k.knownAtCleanup = now, k.q.Known()
 	k.forgetMarks(now.Add(-age))
 }
 
@@ -74,7 +74,7 @@ func (k *Keeper) CancelDelayed(jobs []queue.DelayedJob, began time.Time) (cancel
 	var ended int
 	var seqs []uint64
 	var outdated bool
-	err = k.decide(func(now time.Time) {
+	err = k.decideAndCommit(func(now time.Time) {
 		outdated = now.Sub(began) >= delayed.Memory
 		for i := 0; i < len(jobs) && !outdated; i++ {
 			job := &jobs[i]
@@ -95,8 +95,8 @@ func (k *Keeper) CancelDelayed(jobs []queue.DelayedJob, began time.Time) (cancel
 	return ended, seqs, nil
 }
 
-// decide calls f on the loop, and waits until what it has decided is carried out.
-func (k *Keeper) decide(f func(now time.Time)) error {
+// decideAndCommit calls f on the loop, and waits until what it has decided is carried out.
+func (k *Keeper) decideAndCommit(f func(now time.Time)) error {
 	return k.term.Await(func(done func()) {
 		f(time.Now())
 		k.commit(done)

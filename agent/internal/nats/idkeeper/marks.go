@@ -21,7 +21,7 @@ func (k *Keeper) JobEnded(job *api.Job) {
 }
 
 // WriteMarks writes the marks of those jobs. It returns a function that calls proceed once they are written, or the patience has ended.
-func (k *Keeper) WriteMarks(patience time.Duration, proceed func()) func() {
+func (k *Keeper) WriteMarks(timeout time.Duration, proceed func()) func() {
 	if len(k.unmarked) == 0 {
 		return proceed
 	}
@@ -33,7 +33,7 @@ func (k *Keeper) WriteMarks(patience time.Duration, proceed func()) func() {
 		}
 	}
 	marked := sync.OnceFunc(arrive)
-	k.term.After(patience, marked)
+	k.term.After(timeout, marked)
 	go func() {
 		legacy.Marks{Delays: k.Delays}.Release(def, jobs)
 		k.term.Post(marked)

@@ -20,7 +20,7 @@ type Place struct {
 	// MayBeDelayed is set by [Index.Places] for a job in the queue that has a delay header.
 	MayBeDelayed bool
 
-	recalled *queue.Message // from the index; nil if the message has to be read
+	cached *queue.Message // from the index; nil if the message has to be read
 }
 
 // PlacesOfID searches one source for the jobs of an id, off the loop. It calls take with the findings of each step. A nil key means
@@ -31,7 +31,7 @@ func (x *Index) PlacesOfID(from Source, key *string, id string, take func([]Plac
 		return follow.Walk(x.term, x.queued.Epoch, func(w *jobindex.Walk) (found []Place) {
 			for r := range x.queuedRows.StepByID(hash, w) {
 				if ofTenant(r.Group) && !x.q.State().Finished.Has(r.Pos) {
-					found = append(found, Place{Seq: r.Pos, recalled: x.recall(r, id)})
+					found = append(found, Place{Seq: r.Pos, cached: x.rebuildMessage(r, id)})
 				}
 			}
 			return found
@@ -86,8 +86,8 @@ func (x *Index) Places(from Source, after uint64, key *string, kind string) iter
 
 // MessageAt returns the message at a place in the queue, without its content, or nil if there is none. It runs off the loop.
 func (x *Index) MessageAt(p Place) (*queue.Message, error) {
-	if p.recalled != nil {
-		return p.recalled, nil
+	if p.cached != nil {
+		return p.cached, nil
 	}
 	s, err := x.Wire.Read(x.term.Ctx, x.queued.Stream, wire.Look{Seq: p.Seq})
 	if s == nil {

@@ -6,8 +6,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/jobindex"
 )
 
-// recountEvery is the least time between two counts of the index's unfinished rows.
-const recountEvery = time.Minute
+// recountInterval is the least time between two counts of the index's unfinished rows.
+const recountInterval = time.Minute
 
 // recount is a count under way. It corrects the index's total for jobs that left the queue without a decision of their own.
 // If more leave that way behind its cursor, the total stays too high, and jobs are read from the stream until the next count.
@@ -16,8 +16,8 @@ type recount struct {
 	unfinished int // rows below next
 }
 
-// finished notes the end of a job. Its row stays until the next sweep.
-func (x *queuedIndex) finished(seq uint64) {
+// recordFinished notes the end of a job. Its row stays until the next sweep.
+func (x *queuedIndex) recordFinished(seq uint64) {
 	if !x.Has(seq) {
 		return
 	}
@@ -27,15 +27,15 @@ func (x *queuedIndex) finished(seq uint64) {
 	}
 }
 
-// accountedFor reports whether the stream has lost just as many messages as the leader knows of. If not, a removal is under way or
+// removalsAccountedFor reports whether the stream has lost just as many messages as the leader knows of. If not, a removal is under way or
 // somebody has deleted a job by hand, and a row does not prove that its job exists.
-func (x *Index) accountedFor() bool {
+func (x *Index) removalsAccountedFor() bool {
 	rows := &x.queuedRows
 	agrees := func() bool {
 		stored := rows.unfinished + x.q.State().Remains.Len()
 		return uint64(stored)+x.queued.Removed()+1 == x.queued.Next()
 	}
-	if !agrees() && rows.recount == nil && time.Since(rows.counted) > recountEvery {
+	if !agrees() && rows.recount == nil && time.Since(rows.counted) > recountInterval {
 		rows.recount = new(recount)
 		x.continueRecount(rows.recount)
 	}

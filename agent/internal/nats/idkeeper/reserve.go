@@ -29,7 +29,7 @@ func (k *Keeper) Reserve(key, id, by string, deadline time.Time) (*api.Job, erro
 	if !reserved {
 		return nil, follow.ErrAskAgain
 	}
-	holder, err := k.unfinished(key, id, deadline)
+	holder, err := k.findUnfinished(key, id, deadline)
 	if holder == nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func (k *Keeper) Release(key, id, by string) error {
 	if err != nil {
 		return err
 	}
-	return k.decide(func(now time.Time) { k.q.IDs(now).Release(name, by) })
+	return k.decideAndCommit(func(now time.Time) { k.q.IDs(now).Release(name, by) })
 }
 
 // nameOf joins a tenant and an id, as the journal does.
@@ -52,8 +52,8 @@ func nameOf(key, id string) (string, error) {
 	return token + ":" + id, err
 }
 
-// unfinished returns a delayed job of an id, or else its newest unfinished job in the queue, or nil.
-func (k *Keeper) unfinished(key, id string, deadline time.Time) (*api.Job, error) {
+// findUnfinished returns a delayed job of an id, or else its newest unfinished job in the queue, or nil.
+func (k *Keeper) findUnfinished(key, id string, deadline time.Time) (*api.Job, error) {
 	for from := Delayed; from <= Queued; from++ {
 		if err := k.Sync(from, deadline, nil); err != nil {
 			return nil, err

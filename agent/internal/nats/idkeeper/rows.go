@@ -13,8 +13,8 @@ import (
 
 // queuedRow is what the index takes from a message of the queue.
 type queuedRow struct {
-	line, kindName string
-	id             jobindex.ID
+	subject, kindName string
+	id                jobindex.ID
 	summary
 }
 
@@ -22,7 +22,7 @@ type queuedRow struct {
 type queuedIndex struct {
 	jobindex.Index[summary]
 	q           *queue.Queue
-	lines       map[jobindex.Group]string // the first subject seen in each group
+	subjects    map[jobindex.Group]string // the first subject seen in each group
 	kinds       []string
 	kindNumbers map[string]kindNumber
 	unfinished  int       // rows
@@ -32,11 +32,11 @@ type queuedIndex struct {
 
 func (x *queuedIndex) Add(seq uint64, r queuedRow) {
 	if !x.q.State().Finished.Has(seq) {
-		at := queue.AddressOf(x.q.Definition(), r.line)
+		at := queue.AddressOf(x.q.Definition(), r.subject)
 		group := jobindex.GroupOf(at.Key, at.Level)
 		r.kind = x.numberOf(r.kindName)
 		x.Index.Add(jobindex.Row[summary]{Pos: seq, Group: group, ID: r.id, Value: r.summary})
-		x.keepLine(group, r.line)
+		x.cacheSubject(group, r.subject)
 		x.unfinished++
 	}
 }

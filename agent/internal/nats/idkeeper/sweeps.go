@@ -19,8 +19,8 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// sweptTogether bounds the versions of one round.
-const sweptTogether = 256
+// sweepBatchSize bounds the versions of one round.
+const sweepBatchSize = 256
 
 // retryPause is the pause after a round that has failed.
 const retryPause = time.Second
@@ -53,15 +53,15 @@ func (k *Keeper) resumeSweeps() {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(open)) {
-		k.newVersion(name, new(open[name]))
+		k.enqueueSweep(name, new(open[name]))
 	}
 }
 
-// newVersion follows a change of an id's newest version.
-func (k *Keeper) newVersion(name string, n *journal.Newest) {
+// enqueueSweep follows a change of an id's newest version.
+func (k *Keeper) enqueueSweep(name string, n *journal.Newest) {
 	if s := &k.sweeps; n.Sweep != nil && !s.isDue[name] {
 		s.due, s.isDue[name] = append(s.due, name), true
-		k.sweepAfter(0)
+		k.scheduleSweep(0)
 	}
 }
 
@@ -76,7 +76,7 @@ func (k *Keeper) WhenSwept(name string, then func()) {
 	k.term.After(ids.SweepPatience, once)
 }
 
-func (k *Keeper) sweepAfter(pause time.Duration) {
+func (k *Keeper) scheduleSweep(pause time.Duration) {
 	s := &k.sweeps
 	if s.running || len(s.due) == 0 {
 		return
@@ -84,21 +84,21 @@ func (k *Keeper) sweepAfter(pause time.Duration) {
 	s.running = true
 	k.term.After(pause, func() {
 		k.FollowLevels()
-		round := k.nextSweeps()
+		round := k.takeSweepBatch()
 		last := Queued
 		if k.q.Definition().DeadLetters.Enabled {
 			last = Dead
 		}
 		go func() {
 			err := k.sweep(round, last, time.Now().Add(ids.SweepPatience))
-			k.term.Post(func() { k.swept(round, err) })
+			k.term.Post(func() { k.finishSweep(round, err) })
 		}()
 	})
 }
 
-func (k *Keeper) nextSweeps() (round []version) {
+func (k *Keeper) takeSweepBatch() (round []version) {
 	s := &k.sweeps
-	n := min(len(s.due), sweptTogether)
+	n := min(len(s.due), sweepBatchSize)
 	for _, name := range s.due[:n] {
 		delete(s.isDue, name)
 		token, id, _ := strings.Cut(name, ":")
@@ -106,14 +106,14 @@ func (k *Keeper) nextSweeps() (round []version) {
 		if newest := k.q.State().Newest[name]; newest.Sweep != nil {
 			round = append(round, version{name, key, id, newest.Turn, newest.Seq, cmp.Or(newest.Sweep.Below, newest.Seq, k.q.Known()+1)})
 		} else {
-			k.releaseSwept(name)
+			k.notifySwept(name)
 		}
 	}
 	s.due = s.due[n:]
 	return round
 }
 
-func (k *Keeper) swept(round []version, err error) {
+func (k *Keeper) finishSweep(round []version, err error) {
 	var pause time.Duration
 	if err != nil && !errors.Is(err, follow.ErrAskAgain) {
 		k.Warn("older jobs of a replaced id cannot be looked for; trying again", "queue", k.name, "error", err)
@@ -124,17 +124,17 @@ func (k *Keeper) swept(round []version, err error) {
 			k.q.IDs(time.Now()).Swept(v.name, v.turn)
 		}
 		if newest := k.q.State().Newest[v.name]; newest.Sweep != nil {
-			k.newVersion(v.name, &newest)
+			k.enqueueSweep(v.name, &newest)
 		} else {
-			k.releaseSwept(v.name)
+			k.notifySwept(v.name)
 		}
 	}
 	k.commit(nil)
 	k.sweeps.running = false
-	k.sweepAfter(pause)
+	k.scheduleSweep(pause)
 }
 
-func (k *Keeper) releaseSwept(name string) {
+func (k *Keeper) notifySwept(name string) {
 	waiting := k.sweeps.waiting[name]
 	delete(k.sweeps.waiting, name)
 	for _, then := range waiting {
@@ -196,13 +196,13 @@ func (k *Keeper) sweepOne(v *version, from Source, p Place) error {
 		if time.Since(began) >= delayed.Memory/2 {
 			return follow.ErrAskAgain
 		}
-		return k.decide(func(now time.Time) { k.q.JudgeDelayed(now, &job) })
+		return k.decideAndCommit(func(now time.Time) { k.q.JudgeDelayed(now, &job) })
 	case from == Queued && p.Seq != v.seq:
 		m, err := k.MessageAt(p)
 		if m == nil {
 			return err
 		}
-		return k.decide(func(now time.Time) { k.q.Admit(now, m) })
+		return k.decideAndCommit(func(now time.Time) { k.q.Admit(now, m) })
 	case from == Dead && p.Seq < v.below:
 		return k.supersede(v, p)
 	}
@@ -220,7 +220,7 @@ func (k *Keeper) supersede(v *version, p Place) error {
 		return err
 	}
 	if letter, _ := k.Dead.Describe(k.name, stored); letter.ID == v.id {
-		return k.decide(func(now time.Time) { k.q.IDs(now).Supersede(letter.Seq) })
+		return k.decideAndCommit(func(now time.Time) { k.q.IDs(now).Supersede(letter.Seq) })
 	}
 	return nil
 }

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// reportedTogether is how many ended jobs one report has.
-	reportedTogether = 64
+	// reportBatchSize is how many ended jobs one report has.
+	reportBatchSize = 64
 	// cancelMargin is how long before its time a single job can be cancelled, at the latest: its deletion has to be confirmed by then.
 	cancelMargin = 250 * time.Millisecond
 )
@@ -87,7 +87,7 @@ func (c Canceller) CancelAll(ctx context.Context, q config.Queue, r api.CancelRe
 			n++
 			ended = append(ended, job)
 		}
-		if len(ended) == reportedTogether {
+		if len(ended) == reportBatchSize {
 			c.report(q, ended...)
 			ended = nil
 		}

@@ -24,8 +24,8 @@ type heartbeat struct {
 
 // Fleet tracks live agents that predate the journal. The zero value is ready, and safe for several goroutines.
 type Fleet struct {
-	mu    sync.Mutex
-	beats map[string]heartbeat // by key in the bucket
+	mu         sync.Mutex
+	heartbeats map[string]heartbeat // by key in the bucket
 }
 
 // Observe takes a changed record under [HeartbeatPrefix], and reports whether it concerns an old agent.
@@ -35,14 +35,14 @@ func (f *Fleet) Observe(now time.Time, e bucket.Entry) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !old {
-		_, known := f.beats[e.Key]
-		delete(f.beats, e.Key)
+		_, known := f.heartbeats[e.Key]
+		delete(f.heartbeats, e.Key)
 		return known
 	}
-	if f.beats == nil {
-		f.beats = map[string]heartbeat{}
+	if f.heartbeats == nil {
+		f.heartbeats = map[string]heartbeat{}
 	}
-	f.beats[e.Key] = beat
+	f.heartbeats[e.Key] = beat
 	return true
 }
 
@@ -51,7 +51,7 @@ func (f *Fleet) Observe(now time.Time, e bucket.Entry) bool {
 func (f *Fleet) Silent(now time.Time, staleAfter time.Duration) (keys []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for key, beat := range f.beats {
+	for key, beat := range f.heartbeats {
 		if now.Sub(beat.seen) > max(staleAfter, 2*time.Duration(beat.IntervalMS)*time.Millisecond) {
 			keys = append(keys, key)
 		}
@@ -63,9 +63,9 @@ func (f *Fleet) Silent(now time.Time, staleAfter time.Duration) (keys []string) 
 func (f *Fleet) Excuse(now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for key, beat := range f.beats {
+	for key, beat := range f.heartbeats {
 		beat.seen = now
-		f.beats[key] = beat
+		f.heartbeats[key] = beat
 	}
 }
 
@@ -73,7 +73,7 @@ func (f *Fleet) Excuse(now time.Time) {
 func (f *Fleet) Serving(queue string) (agents []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, beat := range f.beats {
+	for _, beat := range f.heartbeats {
 		if _, ok := beat.Definitions[queue]; ok {
 			agents = append(agents, beat.Agent)
 		}

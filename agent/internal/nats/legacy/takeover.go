@@ -91,7 +91,7 @@ func (t *Takeover) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		for !t.review(ctx) {
+		for !t.tryTakeovers(ctx) {
 			select {
 			case <-time.After(takeoverInterval):
 			case <-ctx.Done():
@@ -101,8 +101,8 @@ func (t *Takeover) Run(ctx context.Context) {
 	}
 }
 
-// review takes over the queues that it can, and reports whether none is left.
-func (t *Takeover) review(ctx context.Context) (done bool) {
+// tryTakeovers takes over the queues that it can, and reports whether none is left.
+func (t *Takeover) tryTakeovers(ctx context.Context) (done bool) {
 	var barred []config.Queue
 	for _, def := range t.host.Definitions() {
 		if t.Guard(def.Name) {
@@ -112,7 +112,7 @@ func (t *Takeover) review(ctx context.Context) (done bool) {
 	if len(barred) == 0 {
 		return true
 	}
-	if !t.host.Connected() || !t.seesBucket() {
+	if !t.host.Connected() || !t.isBucketCurrent() {
 		t.fleet.Excuse(time.Now())
 		return false
 	}
@@ -133,8 +133,8 @@ func (t *Takeover) review(ctx context.Context) (done bool) {
 	return false // the next review confirms it
 }
 
-// seesBucket reports whether the agent's copy of the bucket is current. Otherwise every old agent would seem silent.
-func (t *Takeover) seesBucket() bool {
+// isBucketCurrent reports whether the agent's copy of the bucket is current. Otherwise every old agent would seem silent.
+func (t *Takeover) isBucketCurrent() bool {
 	select {
 	case <-t.store.Bucket.Loaded():
 		return t.store.Bucket.Blind() == nil

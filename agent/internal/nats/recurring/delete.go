@@ -18,8 +18,8 @@ func (s *Store) tombstoneOf(ref timetable.Ref) tombstones.Name {
 	return tombstones.NameIn("schedules."+s.Queue, ref.Name+"\n"+ref.Key) // only a key can contain a newline
 }
 
-// revived reports whether a stored message is a version of a schedule that was deleted or erased later.
-func (s *Store) revived(ref timetable.Ref, m *wire.Stored) bool {
+// isRevived reports whether a stored message is a version of a schedule that was deleted or erased later.
+func (s *Store) isRevived(ref timetable.Ref, m *wire.Stored) bool {
 	mark := tombstones.Mark{Seq: m.Seq, Time: m.Time}
 	return s.Tombstones.Revived(s.tombstoneOf(ref), mark) || s.Tombstones.Revived(s.tombstoneOf(timetable.Ref{Key: ref.Key}), mark)
 }

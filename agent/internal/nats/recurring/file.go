@@ -107,9 +107,9 @@ type File struct {
 	queue  string
 	warn   func(text string, args ...any)
 
-	noted   []config.Schedule // as of the last call of Changes; owned by its caller
-	current bool              // noted is valid
-	saving  chan struct{}     // holds one while the record is written, so that no write overtakes another
+	reported      []config.Schedule // as of the last call of Changes; owned by its caller
+	reportedValid bool              // noted is valid
+	saving        chan struct{}     // holds one while the record is written, so that no write overtakes another
 
 	mu        sync.Mutex
 	schedules map[string]config.Schedule // by name
@@ -124,9 +124,9 @@ func NewFile(b Bucket, queue string, warn func(text string, args ...any)) *File 
 
 // Changes implements [Source]. It never fails: schedules publish also while their progress cannot be stored.
 func (f *File) Changes(ctx context.Context, def *config.Queue, note func(Hint)) (int, error) {
-	if !f.current || !reflect.DeepEqual(f.noted, def.Schedules) {
-		f.noted, f.current = def.Schedules, true
-		for _, h := range f.define(def.Schedules) {
+	if !f.reportedValid || !reflect.DeepEqual(f.reported, def.Schedules) {
+		f.reported, f.reportedValid = def.Schedules, true
+		for _, h := range f.setSchedules(def.Schedules) {
 			note(h)
 		}
 	}
@@ -136,8 +136,8 @@ func (f *File) Changes(ctx context.Context, def *config.Queue, note func(Hint)) 
 	return len(def.Schedules), nil
 }
 
-// define replaces the schedules, and drops the progress of those that have gone.
-func (f *File) define(list []config.Schedule) (hints []Hint) {
+// setSchedules replaces the schedules, and drops the progress of those that have gone.
+func (f *File) setSchedules(list []config.Schedule) (hints []Hint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	before, now := f.record, wallClock()
@@ -152,7 +152,7 @@ func (f *File) define(list []config.Schedule) (hints []Hint) {
 }
 
 // Rewind implements [Source].
-func (f *File) Rewind() { f.current = false }
+func (f *File) Rewind() { f.reportedValid = false }
 
 // Get implements [Source].
 func (f *File) Get(_ context.Context, ref timetable.Ref) (*Schedule, error) {
@@ -186,7 +186,7 @@ func (f *File) save(ctx context.Context) error {
 	defer func() { <-f.saving }()
 	key := FileRecordPrefix + f.queue
 	stored, exists := f.bucket.Get(key)
-	text := f.unsaved(exists)
+	text := f.takeUnsaved(exists)
 	if text == nil || string(text) == string(stored.Value) {
 		return nil
 	}
@@ -199,8 +199,8 @@ func (f *File) save(ctx context.Context) error {
 	return err
 }
 
-// unsaved returns the record if it may have to be written, and counts it as saved.
-func (f *File) unsaved(exists bool) []byte {
+// takeUnsaved returns the record if it may have to be written, and counts it as saved.
+func (f *File) takeUnsaved(exists bool) []byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if exists && !f.dirty || !exists && len(f.record) == 0 {

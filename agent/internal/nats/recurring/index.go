@@ -16,8 +16,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// scanFrom is how many changes make a consumer cheaper than single reads.
-const scanFrom = 200
+// minScanChanges is how many changes make a consumer cheaper than single reads.
+const minScanChanges = 200
 
 // Index is the [Source] of the schedules in a [Store]. It follows the stream by sequence.
 type Index struct {
@@ -31,7 +31,7 @@ type Index struct {
 	reconnects uint64          // of the connection at that time
 	cursor     uint64          // all messages up to this sequence are noted
 
-	room atomic.Int64 // the bytes by which progress may still grow, as of the last call of Changes
+	freeBytes atomic.Int64 // the bytes by which progress may still grow, as of the last call of Changes
 
 	mu  sync.Mutex
 	own map[uint64]bool // sequences above the cursor that Advance has written
@@ -56,8 +56,8 @@ func (x *Index) Changes(ctx context.Context, def *config.Queue, note func(Hint))
 	if info == nil || x.idle {
 		return 0, nil
 	}
-	x.room.Store(roomIn(info))
-	x.followStorage(ctx, def)
+	x.freeBytes.Store(freeBytesIn(info))
+	x.applyStorage(ctx, def)
 	// A stream that was restored, or has lost its end, gives the same sequences to other messages.
 	if reconnects := x.Wire.NC.Stats().Reconnects; !info.Created.Equal(x.created) || reconnects != x.reconnects || info.State.LastSeq < x.cursor {
 		x.created, x.reconnects = info.Created, reconnects
@@ -69,8 +69,8 @@ func (x *Index) Changes(ctx context.Context, def *config.Queue, note func(Hint))
 	return int(info.State.Messages), x.catchUp(ctx, info.State.LastSeq, note)
 }
 
-// followStorage brings the stream to the definition's storage settings, once for each change of them.
-func (x *Index) followStorage(ctx context.Context, def *config.Queue) {
+// applyStorage brings the stream to the definition's storage settings, once for each change of them.
+func (x *Index) applyStorage(ctx context.Context, def *config.Queue) {
 	if x.storage != nil && *x.storage == def.Storage {
 		return
 	}
@@ -84,15 +84,15 @@ func (x *Index) followStorage(ctx context.Context, def *config.Queue) {
 func (x *Index) catchUp(ctx context.Context, last uint64, note func(Hint)) error {
 	visit := func(m *wire.Stored) {
 		x.cursor = max(x.cursor, m.Seq)
-		if ref, ok := parseTokens(strings.TrimPrefix(m.Subject, x.prefix())); ok {
+		if ref, ok := parseSubjectSuffix(strings.TrimPrefix(m.Subject, x.prefix())); ok {
 			h := decodeHint(ref, m)
-			if x.revived(ref, m) {
+			if x.isRevived(ref, m) {
 				h.Next = m.Time // it is read at once, which deletes it
 			}
 			note(h)
 		}
 	}
-	if x.unknownUpTo(last) >= scanFrom {
+	if x.countForeignWrites(last) >= minScanChanges {
 		from := jetstream.ConsumerConfig{DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: x.cursor + 1}
 		if err := x.Wire.Scan(ctx, x.stream(), from, math.MaxInt, visit); err != nil {
 			return err
@@ -112,8 +112,8 @@ func (x *Index) catchUp(ctx context.Context, last uint64, note func(Hint)) error
 	return nil
 }
 
-// unknownUpTo returns how many sequences above the cursor others have written.
-func (x *Index) unknownUpTo(last uint64) int64 {
+// countForeignWrites returns how many sequences above the cursor others have written.
+func (x *Index) countForeignWrites(last uint64) int64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	maps.DeleteFunc(x.own, func(seq uint64, _ bool) bool { return seq <= x.cursor })
@@ -145,7 +145,7 @@ func (x *Index) Advance(ctx context.Context, s *Schedule) error {
 		return err
 	}
 	m := encode(subject, s, wire.ExpectLast(s.revision))
-	if growth := int64(s.growthTo(m)); growth > 0 && x.room.Add(-growth) < 0 {
+	if growth := int64(s.growthTo(m)); growth > 0 && x.freeBytes.Add(-growth) < 0 {
 		m = encodeInPlace(subject, *s)
 	}
 	seq, err := x.write(ctx, m)

@@ -27,7 +27,7 @@ func Compare(a, b timetable.Ref) int {
 
 // Refs returns the first most schedules behind after, in the order of [Compare]. A nil key means all tenants, and the zero Ref is
 // before all schedules. It needs memory for twice as many as it returns.
-func (s *Store) Refs(ctx context.Context, key *string, after timetable.Ref, most int) (refs []timetable.Ref, err error) {
+func (s *Store) Refs(ctx context.Context, key *string, after timetable.Ref, maxRefs int) (refs []timetable.Ref, err error) {
 	if _, used := s.Summary(); !used { // an identity of an older release may not ask, and then has none
 		if info, err := s.info(ctx); info == nil {
 			return nil, err
@@ -41,32 +41,32 @@ func (s *Store) Refs(ctx context.Context, key *string, after timetable.Ref, most
 		}
 	}
 	visit := func(subject string) {
-		ref, ok := parseTokens(strings.TrimPrefix(subject, prefix))
+		ref, ok := parseSubjectSuffix(strings.TrimPrefix(subject, prefix))
 		if !ok || Compare(ref, after) <= 0 {
 			return
 		}
 		refs = append(refs, ref)
-		if len(refs) >= 2*most {
-			refs = firstOf(refs, most)
+		if len(refs) >= 2*maxRefs {
+			refs = firstSorted(refs, maxRefs)
 		}
 	}
 	for offset := 0; ; {
 		limit, total, err := s.Wire.VisitPage(ctx, s.stream(), filter, offset, visit)
 		if err != nil {
-			return nil, s.unlessUnused(err)
+			return nil, s.ignoreUnusedStream(err)
 		}
 		if limit <= pageOverlap || offset+limit >= total {
-			return firstOf(refs, most), nil
+			return firstSorted(refs, maxRefs), nil
 		}
 		offset += limit - pageOverlap
 	}
 }
 
-// firstOf sorts refs, and returns the first most different ones.
-func firstOf(refs []timetable.Ref, most int) []timetable.Ref {
+// firstSorted sorts refs, and returns the first most different ones.
+func firstSorted(refs []timetable.Ref, maxRefs int) []timetable.Ref {
 	slices.SortFunc(refs, Compare)
 	refs = slices.Compact(refs)
-	return refs[:min(len(refs), most)]
+	return refs[:min(len(refs), maxRefs)]
 }
 
 // Describe returns schedules without their payloads, in the order of refs. Those that do not exist are nil.

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// pagerRefs bounds the schedules that a pager remembers.
-	pagerRefs = 32 << 10
-	// pagerLife is how long it remembers them.
-	pagerLife = 30 * time.Second
+	// maxCachedRefs bounds the schedules that a pager remembers.
+	maxCachedRefs = 32 << 10
+	// cacheTTL is how long it remembers them.
+	cacheTTL = 30 * time.Second
 )
 
 // Pager makes paging through a queue's schedules cheap. NATS can list subjects only from the beginning, so each page would cost as much as
@@ -35,8 +35,8 @@ type listing struct {
 	refs  []timetable.Ref
 }
 
-// Refs is [Store.Refs], for at most half of pagerRefs.
-func (p *Pager) Refs(ctx context.Context, s *Store, key *string, after timetable.Ref, most int) ([]timetable.Ref, error) {
+// Refs is [Store.Refs], for at most half of maxCachedRefs.
+func (p *Pager) Refs(ctx context.Context, s *Store, key *string, after timetable.Ref, maxRefs int) ([]timetable.Ref, error) {
 	first := after == timetable.Ref{}
 	p.mu.Lock()
 	if first {
@@ -48,20 +48,20 @@ func (p *Pager) Refs(ctx context.Context, s *Store, key *string, after timetable
 	known, started := p.listed, p.started
 	p.mu.Unlock()
 	if first {
-		return s.Refs(ctx, key, after, most)
+		return s.Refs(ctx, key, after, maxRefs)
 	}
-	if page, ok := known.page(key, after, most); ok {
+	if page, ok := known.page(key, after, maxRefs); ok {
 		return page, nil
 	}
-	refs, err := s.Refs(ctx, key, after, pagerRefs)
-	if len(refs) > most {
-		p.remember(&listing{key, after, refs}, started)
+	refs, err := s.Refs(ctx, key, after, maxCachedRefs)
+	if len(refs) > maxRefs {
+		p.cache(&listing{key, after, refs}, started)
 	}
-	return refs[:min(len(refs), most)], err
+	return refs[:min(len(refs), maxRefs)], err
 }
 
-// remember keeps a listing for a while, unless a caller has begun to page since the listing did.
-func (p *Pager) remember(l *listing, started uint64) {
+// cache keeps a listing for a while, unless a caller has begun to page since the listing did.
+func (p *Pager) cache(l *listing, started uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.started != started {
@@ -69,7 +69,7 @@ func (p *Pager) remember(l *listing, started uint64) {
 	}
 	p.listed = l
 	expiring := weak.Make(l) // the timer must not keep a listing that was replaced
-	time.AfterFunc(pagerLife, func() {
+	time.AfterFunc(cacheTTL, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if p.listed == expiring.Value() {
@@ -84,7 +84,7 @@ func (l *listing) isOf(key *string) bool {
 }
 
 // page returns the first most schedules behind after. ok is false unless the listing is known to have them all.
-func (l *listing) page(key *string, after timetable.Ref, most int) (refs []timetable.Ref, ok bool) {
+func (l *listing) page(key *string, after timetable.Ref, maxRefs int) (refs []timetable.Ref, ok bool) {
 	if !l.isOf(key) || Compare(after, l.after) < 0 {
 		return nil, false
 	}
@@ -93,5 +93,5 @@ func (l *listing) page(key *string, after timetable.Ref, most int) (refs []timet
 		from++
 	}
 	refs = l.refs[from:]
-	return refs[:min(len(refs), most)], len(refs) >= most || len(l.refs) < pagerRefs
+	return refs[:min(len(refs), maxRefs)], len(refs) >= maxRefs || len(l.refs) < maxCachedRefs
 }

@@ -24,8 +24,8 @@ const (
 // headerExpected is the condition of [wire.ExpectLast]. Some servers store it with the message.
 const headerExpected = "Nats-Expected-Last-Subject-Sequence"
 
-// tokens returns the end of a schedule's subject. Errors wrap [names.ErrInvalidKey].
-func tokens(ref timetable.Ref) (string, error) {
+// subjectSuffix returns the end of a schedule's subject. Errors wrap [names.ErrInvalidKey].
+func subjectSuffix(ref timetable.Ref) (string, error) {
 	key, err := names.EncodeKey(ref.Key)
 	if err != nil {
 		return "", err
@@ -34,8 +34,8 @@ func tokens(ref timetable.Ref) (string, error) {
 	return key + "." + name, err
 }
 
-// parseTokens is the inverse of tokens.
-func parseTokens(text string) (ref timetable.Ref, ok bool) {
+// parseSubjectSuffix is the inverse of tokens.
+func parseSubjectSuffix(text string) (ref timetable.Ref, ok bool) {
 	key, name, _ := strings.Cut(strings.Clone(text), ".") // a list keeps the result, but should not keep the whole message
 	if ref.Key, ok = names.DecodeKey(key); ok {
 		ref.Name, ok = names.DecodeKey(name)

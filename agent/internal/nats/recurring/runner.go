@@ -186,7 +186,7 @@ func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) ti
 	}
 	o := timetable.Outcome{Ref: run.Ref}
 	if tick := s.Progress.Due(s.Times, now, timetable.Horizon(now, t.Started, def.DedupWindow)); !tick.IsZero() {
-		o.Retry = !t.tick(ctx, def, s, tick)
+		o.Retry = !t.publishTick(ctx, def, s, tick)
 	}
 	o.Next, o.Failing = s.Times.Next(s.Progress.Through), s.Progress.Error != ""
 	if o.Retry {
@@ -205,15 +205,15 @@ func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) ti
 	return o
 }
 
-// tick publishes or skips a tick, and notes the result in the schedule's progress. It reports whether the tick is dealt with.
-func (t *term) tick(ctx context.Context, def *config.Queue, s *Schedule, tick time.Time) bool {
-	last, err := t.unfinishedTick(ctx, def, s, tick)
+// publishTick publishes or skips a tick, and notes the result in the schedule's progress. It reports whether the tick is dealt with.
+func (t *term) publishTick(ctx context.Context, def *config.Queue, s *Schedule, publishTick time.Time) bool {
+	last, err := t.unfinishedTick(ctx, def, s, publishTick)
 	if err == nil && last.IsZero() {
-		last, err = tick, t.Publish(ctx, def, s, s.JobID(tick))
+		last, err = publishTick, t.Publish(ctx, def, s, s.JobID(publishTick))
 	}
 	switch {
 	case err == nil:
-		s.Progress = timetable.Progress{Through: tick, Last: last}
+		s.Progress = timetable.Progress{Through: publishTick, Last: last}
 	case ctx.Err() == nil: // otherwise the term has ended, which is no fault of the schedule
 		t.Warn("a schedule cannot publish its job; trying again", "queue", def.Name, "key", s.Key, "schedule", s.Name, "error", err)
 		s.Progress.Error, s.Progress.Refused = fmt.Sprintf("%.400s", err.Error()), errors.Is(err, ErrRefused)

@@ -20,8 +20,8 @@ import (
 
 const simulatedWindow = time.Minute
 
-// world is a stream of schedules and a queue, which outlive the runners. Requests take a random time, and some are lost.
-type world struct {
+// environment is a stream of schedules and a queue, which outlive the runners. Requests take a random time, and some are lost.
+type environment struct {
 	mu       sync.Mutex
 	rng      *rand.Rand
 	lossy    bool
@@ -49,25 +49,25 @@ type setting struct {
 	data  string
 }
 
-func newWorld(seed uint64) *world {
-	return &world{
+func newEnvironment(seed uint64) *environment {
+	return &environment{
 		rng: rand.New(rand.NewPCG(seed, 1)), stored: map[timetable.Ref]Schedule{}, full: map[string]bool{},
 		settings: map[timetable.Ref][]setting{}, entered: map[[2]string]time.Time{},
 	}
 }
 
-func (w *world) locked(f func()) {
+func (w *environment) locked(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f()
 }
 
-func (w *world) draw(n int) (v int) {
+func (w *environment) draw(n int) (v int) {
 	w.locked(func() { v = w.rng.IntN(n) })
 	return v
 }
 
-func (w *world) put(s Schedule) {
+func (w *environment) put(s Schedule) {
 	w.locked(func() {
 		var old *Schedule
 		if found, ok := w.stored[s.Ref]; ok {
@@ -80,14 +80,14 @@ func (w *world) put(s Schedule) {
 	})
 }
 
-func (w *world) delete(ref timetable.Ref) {
+func (w *environment) delete(ref timetable.Ref) {
 	w.locked(func() {
 		delete(w.stored, ref)
 		w.settings[ref] = append(w.settings[ref], setting{at: wallClock()})
 	})
 }
 
-func (w *world) storeLocked(s Schedule) {
+func (w *environment) storeLocked(s Schedule) {
 	w.seq++
 	s.revision = w.seq
 	w.stored[s.Ref] = s
@@ -95,7 +95,7 @@ func (w *world) storeLocked(s Schedule) {
 
 // leader is one agent's connection to the world, and its [Source].
 type leader struct {
-	*world
+	*environment
 	killed chan struct{}
 	cursor uint64
 	stop   func() // kills it, and waits
@@ -190,8 +190,8 @@ func (l *leader) unfinished(_ context.Context, _ *config.Queue, key, id string) 
 }
 
 // lead starts a runner of an agent that has been up since a time.
-func (w *world) lead(started time.Time) *leader {
-	l := &leader{world: w, killed: make(chan struct{})}
+func (w *environment) lead(started time.Time) *leader {
+	l := &leader{environment: w, killed: make(chan struct{})}
 	r := &Runner{
 		Definition: func() (config.Queue, bool) { return config.Queue{Name: "q", DedupWindow: simulatedWindow}, true },
 		Open:       func() Source { return l }, Publish: l.publish, Unfinished: l.unfinished, Warn: func(string, ...any) {}, Started: started,
@@ -207,13 +207,13 @@ func (w *world) lead(started time.Time) *leader {
 	return l
 }
 
-func (w *world) pause(most time.Duration) {
-	time.Sleep(time.Duration(1 + w.draw(int(most))))
+func (w *environment) pause(maxRefs time.Duration) {
+	time.Sleep(time.Duration(1 + w.draw(int(maxRefs))))
 }
 
 // simulate changes schedules and leaders at random for a few minutes, and returns the broken promises.
 func simulate(seed uint64, forgets bool) []string {
-	w, began := newWorld(seed), time.Now()
+	w, began := newEnvironment(seed), time.Now()
 	w.lossy, w.forgets = true, forgets
 	current := w.lead(began)
 	for range 150 {
@@ -246,14 +246,14 @@ func simulate(seed uint64, forgets bool) []string {
 	end := wallClock()
 	time.Sleep(settleTime)
 	current.stop()
-	return w.judge(end)
+	return w.checkGuarantees(end)
 }
 
 // settleTime is how late a tick can be in the simulation. One that is still waiting when its times change is dropped.
 const settleTime = 14 * time.Second
 
-// judge compares the jobs with what callers were told.
-func (w *world) judge(end time.Time) (broken []string) {
+// checkGuarantees compares the jobs with what callers were told.
+func (w *environment) checkGuarantees(end time.Time) (broken []string) {
 	count := map[job]int{}
 	for _, j := range w.jobs {
 		if count[job{Ref: j.Ref, tick: j.tick}]++; count[job{Ref: j.Ref, tick: j.tick}] > 1 {
@@ -318,7 +318,7 @@ func every(key, name string, d time.Duration) Schedule {
 
 func TestRefusedTicksDelayNoOtherTenant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(1)
+		w := newEnvironment(1)
 		w.full["whale"] = true
 		for i := range 500 {
 			w.put(every("whale", fmt.Sprint(i), 2*time.Second))
@@ -341,7 +341,7 @@ func TestRefusedTicksDelayNoOtherTenant(t *testing.T) {
 // Without its own memory, the leader would publish the tick again once the queue has forgotten its id.
 func TestProgressThatCannotBeStoredDoublesNoTick(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, s := newWorld(1), every("acme", "hourly", time.Hour)
+		w, s := newEnvironment(1), every("acme", "hourly", time.Hour)
 		w.stuck = true
 		w.put(s)
 		l := w.lead(time.Now())
@@ -357,7 +357,7 @@ func TestProgressThatCannotBeStoredDoublesNoTick(t *testing.T) {
 
 func TestJobsDoNotOverlapAfterAnUnrecordedTick(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, s, began := newWorld(1), every("acme", "sync", time.Minute), wallClock()
+		w, s, began := newEnvironment(1), every("acme", "sync", time.Minute), wallClock()
 		w.runTime, w.stuck, s.SkipWhileUnfinished = 270*time.Second, true, true
 		w.put(s)
 		l := w.lead(began)

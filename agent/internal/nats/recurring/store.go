@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// conflictPatience is how long a call goes on while others change the same schedules.
-	conflictPatience = 10 * time.Second
-	// longestConflictPause bounds the random pause between its attempts.
-	longestConflictPause = 100 * time.Millisecond
+	// conflictTimeout is how long a call goes on while others change the same schedules.
+	conflictTimeout = 10 * time.Second
+	// maxConflictPause bounds the random pause between its attempts.
+	maxConflictPause = 100 * time.Millisecond
 	// limitMargin is how far below its limit a tenant must be for its schedules to be created concurrently.
 	limitMargin = 512
 )
@@ -48,7 +48,7 @@ func (s *Store) stream() string { return s.Names.ScheduleStream(s.Queue) }
 func (s *Store) prefix() string { return s.Names.SchedulePrefix(s.Queue) }
 
 func (s *Store) subject(ref timetable.Ref) (string, error) {
-	end, err := tokens(ref)
+	end, err := subjectSuffix(ref)
 	return s.prefix() + end, err
 }
 
@@ -58,8 +58,8 @@ func (s *Store) filter(key string) (string, error) {
 	return s.prefix() + token + ".*", err
 }
 
-// unlessUnused returns nil for the error that the stream does not exist, unless it should.
-func (s *Store) unlessUnused(err error) error {
+// ignoreUnusedStream returns nil for the error that the stream does not exist, unless it should.
+func (s *Store) ignoreUnusedStream(err error) error {
 	if !errors.Is(err, wire.ErrStreamMissing) {
 		return err
 	}
@@ -82,13 +82,13 @@ func (s *Store) info(ctx context.Context) (*wire.StreamInfo, error) {
 	case !used && errors.Is(err, nats.ErrPermissionViolation):
 		return nil, nil
 	}
-	return nil, s.unlessUnused(err)
+	return nil, s.ignoreUnusedStream(err)
 }
 
 // Get returns a schedule, or nil if there is none.
 func (s *Store) Get(ctx context.Context, ref timetable.Ref) (*Schedule, error) {
 	found, err := s.read(ctx, ref)
-	return found, s.unlessUnused(err)
+	return found, s.ignoreUnusedStream(err)
 }
 
 // read is Get with all errors. If it finds a deleted schedule that NATS has revived, it deletes that again.
@@ -101,7 +101,7 @@ func (s *Store) read(ctx context.Context, ref timetable.Ref) (*Schedule, error) 
 	if m == nil {
 		return nil, err
 	}
-	if s.revived(ref, m) {
+	if s.isRevived(ref, m) {
 		_, err = s.Wire.Delete(ctx, s.stream(), m.Seq)
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (s *Store) putOnce(ctx context.Context, def *config.Queue, wanted Schedule)
 	var condition nats.Header
 	if old != nil {
 		condition = wire.ExpectLast(old.revision)
-	} else if condition, err = s.admit(ctx, wanted.Ref, def.Limits.MaxSchedulesPerKey); err != nil {
+	} else if condition, err = s.creationCondition(ctx, wanted.Ref, def.Limits.MaxSchedulesPerKey); err != nil {
 		return nil, err
 	}
 	next, changed := wanted.replacing(old, wallClock())
@@ -151,16 +151,16 @@ func (s *Store) putOnce(ctx context.Context, def *config.Queue, wanted Schedule)
 	}
 	subject, _ := s.subject(next.Ref) // cannot fail: read has checked it
 	m := encode(subject, next, condition)
-	if err := s.leaveReserve(ctx, def, m, old); err != nil {
+	if err := s.checkReserve(ctx, def, m, old); err != nil {
 		return nil, err
 	}
 	_, err = s.write(ctx, m)
 	return next, err
 }
 
-// admit returns the condition under which a new schedule keeps its tenant within a limit; 0 is none. Near the limit, the condition is
+// creationCondition returns the condition under which a new schedule keeps its tenant within a limit; 0 is none. Near the limit, the condition is
 // that no schedule of the tenant was written since they were counted.
-func (s *Store) admit(ctx context.Context, ref timetable.Ref, limit int64) (nats.Header, error) {
+func (s *Store) creationCondition(ctx context.Context, ref timetable.Ref, limit int64) (nats.Header, error) {
 	if limit == 0 {
 		return wire.ExpectLast(0), nil
 	}
@@ -199,8 +199,8 @@ func (s *Store) admit(ctx context.Context, ref timetable.Ref, limit int64) (nats
 
 // retryConflicts repeats an attempt while it meets concurrent changes.
 func retryConflicts(ctx context.Context, attempt func() error) error {
-	end := time.Now().Add(conflictPatience)
-	for pause := time.Millisecond; ; pause = min(2*pause, longestConflictPause) {
+	end := time.Now().Add(conflictTimeout)
+	for pause := time.Millisecond; ; pause = min(2*pause, maxConflictPause) {
 		err := attempt()
 		if !errors.Is(err, wire.ErrConflict) || time.Now().After(end) {
 			return err

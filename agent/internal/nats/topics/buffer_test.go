@@ -2,7 +2,7 @@ package topics
 
 import "testing"
 
-func sized(bytes int, mark byte) *Broadcast {
+func broadcastOfSize(bytes int, mark byte) *Broadcast {
 	b := &Broadcast{Data: make([]byte, bytes-overhead)}
 	b.Data[0] = mark
 	return b
@@ -12,7 +12,7 @@ func TestAFullBufferDropsItsOldest(t *testing.T) {
 	total := 0
 	b := buffer{total: &total}
 	for i := range byte(7) {
-		b.push(sized(bufferBytes/4, i))
+		b.push(broadcastOfSize(bufferBytes/4, i))
 	}
 	for want := byte(3); want < 7; want++ {
 		if got := b.pop().Data[0]; got != want {
@@ -27,7 +27,7 @@ func TestAFullBufferDropsItsOldest(t *testing.T) {
 func TestStalledSubscribersLeaveOthersTheirReserve(t *testing.T) {
 	total := 0
 	stalled := make([]buffer, 2*totalBytes/bufferBytes)
-	large := sized(1<<20, 0)
+	large := broadcastOfSize(1<<20, 0)
 	for i := range stalled {
 		stalled[i].total = &total
 		for range 5 {
@@ -39,7 +39,7 @@ func TestStalledSubscribersLeaveOthersTheirReserve(t *testing.T) {
 	}
 	healthy := buffer{total: &total}
 	for range 64 {
-		healthy.push(sized(reserveBytes/64, 0))
+		healthy.push(broadcastOfSize(reserveBytes/64, 0))
 	}
 	if healthy.dropped > 0 {
 		t.Errorf("a short burst lost %d", healthy.dropped)

@@ -16,8 +16,8 @@ import (
 	"github.com/fairlead/fairlead/agent/loop"
 )
 
-// confirmWait is how long NATS may take to confirm a broadcast or a subscription.
-const confirmWait = 5 * time.Second
+// confirmTimeout is how long NATS may take to confirm a broadcast or a subscription.
+const confirmTimeout = 5 * time.Second
 
 // Hub is the topics of one agent. It is safe for several goroutines.
 type Hub struct {
@@ -67,13 +67,13 @@ func (h *Hub) Publish(ctx context.Context, name string, b Broadcast) error {
 	if err := h.wire.CheckSize(m, 0); err != nil {
 		return err
 	}
-	return h.confirm(ctx, rights.Publish, m.Subject, func() error { return h.wire.NC.PublishMsg(m) })
+	return h.sendAndConfirm(ctx, rights.Publish, m.Subject, func() error { return h.wire.NC.PublishMsg(m) })
 }
 
-// confirm sends something about a subject, and waits until the server has read it. The server refuses without an answer, by an error on
+// sendAndConfirm sends something about a subject, and waits until the server has read it. The server refuses without an answer, by an error on
 // the connection, which comes before the answer to a flush.
-func (h *Hub) confirm(ctx context.Context, dir rights.Direction, subject string, send func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, confirmWait)
+func (h *Hub) sendAndConfirm(ctx context.Context, dir rights.Direction, subject string, send func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	nc := h.wire.NC.Current()
 	before := nc.LastError()
@@ -121,8 +121,8 @@ func (h *Hub) open(t *topic) {
 	defer close(t.ready)
 	subject := h.names.Topic(t.name)
 	refused := h.wire.WatchSubscriptions()
-	t.err = h.confirm(context.Background(), rights.Subscribe, subject, func() (err error) {
-		t.sub, err = h.wire.NC.Listen(subject, func(m *nats.Msg) { h.spread(t, m) })
+	t.err = h.sendAndConfirm(context.Background(), rights.Subscribe, subject, func() (err error) {
+		t.sub, err = h.wire.NC.Listen(subject, func(m *nats.Msg) { h.fanOut(t, m) })
 		return err
 	})
 	if t.err == nil && refused() {
@@ -135,8 +135,8 @@ func (h *Hub) open(t *topic) {
 	}
 }
 
-// spread gives a message to each subscriber of its topic. It never waits for one.
-func (h *Hub) spread(t *topic, m *nats.Msg) {
+// fanOut gives a message to each subscriber of its topic. It never waits for one.
+func (h *Hub) fanOut(t *topic, m *nats.Msg) {
 	b := &Broadcast{ContentType: m.Header.Get(headers.ContentType), Data: m.Data}
 	h.mu.Lock()
 	defer h.mu.Unlock()

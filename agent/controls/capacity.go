@@ -26,9 +26,9 @@ type sizedBucket interface {
 	Usage(ctx context.Context) (used, size int64, err error)
 }
 
-// checkRoom returns an error that wraps [ErrNoRoom] if a record belongs to a tenant, does not exist, and would take room that is kept
+// checkCapacity returns an error that wraps [ErrNoRoom] if a record belongs to a tenant, does not exist, and would take room that is kept
 // free.
-func (s *Store) checkRoom(ctx context.Context, record string) error {
+func (s *Store) checkCapacity(ctx context.Context, record string) error {
 	b, sized := s.bucket.(sizedBucket)
 	if _, exists := s.bucket.Get(record); exists || !sized || strings.Count(record, ".") < 2 {
 		return nil

@@ -8,8 +8,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// mostLines bounds the subjects that the queue's index keeps. Jobs on other subjects are read.
-const mostLines = 1 << 15
+// maxCachedSubjects bounds the subjects that the queue's index keeps. Jobs on other subjects are read.
+const maxCachedSubjects = 1 << 15
 
 // summary is what the queue's index keeps of a message.
 type summary struct {
@@ -51,19 +51,19 @@ func (x *queuedIndex) kindOf(n kindNumber) string {
 
 // rowOf summarizes a message. Any field that a lookup or a cancellation needs, and a summary lacks, must rule out its use here.
 func rowOf(m *queue.Message) queuedRow {
-	row := queuedRow{line: m.Line, kindName: m.Kind, id: jobindex.IDOf(m.ID), summary: summary{delay: m.Delay > 0}}
+	row := queuedRow{subject: m.Line, kindName: m.Kind, id: jobindex.IDOf(m.ID), summary: summary{delay: m.Delay > 0}}
 	if m.ID != "" && !m.Stored.IsZero() && m.Expires.IsZero() && m.Delayed == "" && !m.Retried && m.Replaces == nil && m.Lock == "" {
 		row.stored, row.fingerprint = m.Stored.UnixNano(), jobindex.FingerprintOf(m.Line, m.ID)
 	}
 	return row
 }
 
-func (x *queuedIndex) keepLine(group jobindex.Group, line string) {
-	if x.lines == nil {
-		x.lines = map[jobindex.Group]string{}
+func (x *queuedIndex) cacheSubject(group jobindex.Group, line string) {
+	if x.subjects == nil {
+		x.subjects = map[jobindex.Group]string{}
 	}
-	if x.lines[group] == "" && len(x.lines) < mostLines {
-		x.lines[group] = strings.Clone(line)
+	if x.subjects[group] == "" && len(x.subjects) < maxCachedSubjects {
+		x.subjects[group] = strings.Clone(line)
 	}
 }
 
@@ -71,18 +71,18 @@ func (x *queuedIndex) keepLine(group jobindex.Group, line string) {
 func (x *queuedIndex) DropBelow(seq uint64) {
 	x.Index.DropBelow(seq)
 	if x.Len() == 0 {
-		x.lines, x.kinds, x.kindNumbers, x.unfinished, x.recount = nil, nil, nil, 0, nil
+		x.subjects, x.kinds, x.kindNumbers, x.unfinished, x.recount = nil, nil, nil, 0, nil
 	}
 }
 
-// recall rebuilds the message of a waiting job from its row and its id; nil if it has to be read. A read from deep in a backlog makes
+// rebuildMessage rebuilds the message of a waiting job from its row and its id; nil if it has to be read. A read from deep in a backlog makes
 // the server load and decompress a block of several MiB. recall runs on the loop, after a sync.
-func (x *Index) recall(r jobindex.Row[summary], id string) *queue.Message {
-	line := x.queuedRows.lines[r.Group]
+func (x *Index) rebuildMessage(r jobindex.Row[summary], id string) *queue.Message {
+	line := x.queuedRows.subjects[r.Group]
 	if r.Value.stored == 0 || r.Value.delay || r.Value.kind == otherKind || r.Value.fingerprint != jobindex.FingerprintOf(line, id) {
 		return nil
 	}
-	if x.q.Definition().TTL > 0 || !x.q.Waits(r.Pos) || !x.accountedFor() {
+	if x.q.Definition().TTL > 0 || !x.q.Waits(r.Pos) || !x.removalsAccountedFor() {
 		return nil
 	}
 	return &queue.Message{Seq: r.Pos, Stored: time.Unix(0, r.Value.stored).UTC(), Line: line, ID: id, Kind: x.queuedRows.kindOf(r.Value.kind)}

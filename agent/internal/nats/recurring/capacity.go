@@ -16,30 +16,30 @@ import (
 // messages, so it keeps a reserve that neither new schedules nor progress may use up.
 
 const (
-	// leastReserve has room for two of the largest schedules.
-	leastReserve = 64 << 10
-	// reserveShare is the part of a larger stream that is kept free, for the progress that is written at one time.
-	reserveShare = 16
+	// minReserve has room for two of the largest schedules.
+	minReserve = 64 << 10
+	// reserveDivisor is the part of a larger stream that is kept free, for the progress that is written at one time.
+	reserveDivisor = 16
 	// concurrentBytes is about how much concurrent PUTs can add. Closer to the reserve, they are stored one after the other.
 	concurrentBytes = 2 << 20
 )
 
-// roomIn returns how many bytes can be added to the stream before it reaches its reserve. That can be negative.
-func roomIn(info *wire.StreamInfo) int64 {
+// freeBytesIn returns how many bytes can be added to the stream before it reaches its reserve. That can be negative.
+func freeBytesIn(info *wire.StreamInfo) int64 {
 	size := info.Config.MaxBytes
 	if size <= 0 {
 		return math.MaxInt64
 	}
 	room := size - int64(info.State.Bytes)
 	if info.Config.Replicas > 1 {
-		room -= min(max(size/reserveShare, leastReserve), size/2)
+		room -= min(max(size/reserveDivisor, minReserve), size/2)
 	}
 	return room
 }
 
-// leaveReserve returns an error that wraps [wire.ErrQueueFull] if the message of a PUT would take a cluster's reserve. Near the reserve it
+// checkReserve returns an error that wraps [wire.ErrQueueFull] if the message of a PUT would take a cluster's reserve. Near the reserve it
 // adds the condition that the stream has not changed since. old is the schedule that the message replaces, or nil.
-func (s *Store) leaveReserve(ctx context.Context, def *config.Queue, m *nats.Msg, old *Schedule) error {
+func (s *Store) checkReserve(ctx context.Context, def *config.Queue, m *nats.Msg, old *Schedule) error {
 	growth := int64(wire.Size(m) + len(m.Subject))
 	if old != nil {
 		growth = int64(old.growthTo(m))
@@ -51,7 +51,7 @@ func (s *Store) leaveReserve(ctx context.Context, def *config.Queue, m *nats.Msg
 	if err != nil {
 		return err
 	}
-	switch room := roomIn(info); {
+	switch room := freeBytesIn(info); {
 	case growth > room:
 		return &wire.FullError{Reason: wire.FullBytes}
 	case room < concurrentBytes:

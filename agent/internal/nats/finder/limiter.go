@@ -9,18 +9,18 @@ import (
 )
 
 const (
-	// queriesAtATime bounds the queries to one leader. A crowd of callers queues here, where it costs the leader nothing.
-	queriesAtATime = 8
-	// turnWithin is how long a query may queue.
-	turnWithin = 25 * time.Second
+	// maxConcurrentQueries bounds the queries to one leader. A crowd of callers queues here, where it costs the leader nothing.
+	maxConcurrentQueries = 8
+	// slotTimeout is how long a query may queue.
+	slotTimeout = 25 * time.Second
 )
 
-// turns limits the queries to one queue's leader. When a query finds that no leader answers, all queued ones fail with it. Otherwise
+// queryLimiter limits the queries to one queue's leader. When a query finds that no leader answers, all queued ones fail with it. Otherwise
 // each would spend seconds on finding that out in its turn.
-type turns struct {
+type queryLimiter struct {
 	queue   string
 	running chan struct{} // holds one for each query under way
-	lobby   lobby
+	pool    workerPool
 
 	mu      sync.Mutex
 	answers uint64  // that the leader has given
@@ -39,49 +39,49 @@ type ticket struct {
 	outage *outage
 }
 
-// turnsOf returns the turns of a queue.
-func (f *Finder) turnsOf(queue string) *turns {
-	found, ok := f.turns.Load(queue)
+// limiterFor returns the turns of a queue.
+func (f *Finder) limiterFor(queue string) *queryLimiter {
+	found, ok := f.limiters.Load(queue)
 	if !ok {
-		found, _ = f.turns.LoadOrStore(queue, &turns{queue: queue, running: make(chan struct{}, queriesAtATime), outage: newOutage()})
+		found, _ = f.limiters.LoadOrStore(queue, &queryLimiter{queue: queue, running: make(chan struct{}, maxConcurrentQueries), outage: newOutage()})
 	}
-	return found.(*turns)
+	return found.(*queryLimiter)
 }
 
 func newOutage() *outage { return &outage{happened: make(chan struct{})} }
 
-// arrive returns the ticket of a query that begins to wait now.
-func (t *turns) arrive() ticket {
+// newTicket returns the ticket of a query that begins to wait now.
+func (t *queryLimiter) newTicket() ticket {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return ticket{time.Now(), t.outage}
 }
 
-// refusal returns why a query must stop waiting, or nil.
-func (t *turns) refusal(place ticket) error {
+// checkTicket returns why a query must stop waiting, or nil.
+func (t *queryLimiter) checkTicket(place ticket) error {
 	select {
 	case <-place.outage.happened:
 		return place.outage.err
 	default:
 	}
-	if time.Since(place.since) >= turnWithin {
+	if time.Since(place.since) >= slotTimeout {
 		return &api.Error{Code: api.CodeOverloaded, Message: "too many lookups are waiting for the leader of queue " + t.queue + ": try again"}
 	}
 	return nil
 }
 
 // run waits for a turn, and calls send in it. send returns an error if the leader has not answered.
-func (t *turns) run(ctx context.Context, send func() error) error {
-	place := t.arrive()
+func (t *queryLimiter) run(ctx context.Context, send func() error) error {
+	place := t.newTicket()
 	select {
 	case t.running <- struct{}{}:
 		defer func() { <-t.running }()
 	case <-place.outage.happened:
-	case <-time.After(turnWithin):
+	case <-time.After(slotTimeout):
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if err := t.refusal(place); err != nil {
+	if err := t.checkTicket(place); err != nil {
 		return err
 	}
 	t.mu.Lock()

@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	// busy is how many writes may be under way before the disk is of interest.
-	busy = 4
+	// busyWrites is how many writes may be under way before the disk is of interest.
+	busyWrites = 4
 	// sampleSize writes are sent back to back; the first one waits for the others no longer than sampleWait.
 	sampleSize = 6
 	sampleWait = 5 * time.Millisecond
-	// measureEvery is how long a measurement holds. After one that failed, the pause doubles from firstPause up to that.
-	measureEvery = time.Minute
-	firstPause   = 50 * time.Millisecond
+	// measureInterval is how long a measurement holds. After one that failed, the pause doubles from firstPause up to that.
+	measureInterval = time.Minute
+	firstPause      = 50 * time.Millisecond
 	// cautionTime is how long a writer bounds its writes while it waits for its first measurement.
 	cautionTime = 3 * wire.AnswerWait
 )
@@ -33,8 +33,8 @@ const (
 	measuring       // the sample is under way, or is being looked at
 )
 
-// gauge says when to measure. Its zero value wants to at once.
-type gauge struct {
+// sampler says when to measure. Its zero value wants to at once.
+type sampler struct {
 	phase       phase
 	round       int // counts the gatherings, so that a timer knows its own
 	next        time.Time
@@ -42,52 +42,52 @@ type gauge struct {
 	cautionEnds time.Time     // see cautiousLocked
 }
 
-func (g *gauge) wanted(now time.Time) bool { return g.phase == idle && !now.Before(g.next) }
+func (g *sampler) isDue(now time.Time) bool { return g.phase == idle && !now.Before(g.next) }
 
-func (g *gauge) postpone(now time.Time) { g.next = now.Add(measureEvery) }
+func (g *sampler) postpone(now time.Time) { g.next = now.Add(measureInterval) }
 
-// over ends a measurement.
-func (g *gauge) over(now time.Time, err error) {
+// finish ends a measurement.
+func (g *sampler) finish(now time.Time, err error) {
 	g.phase = idle
 	if err == nil {
 		g.pause = 0
 		g.postpone(now)
 		return
 	}
-	g.pause = min(max(2*g.pause, firstPause), measureEvery)
+	g.pause = min(max(2*g.pause, firstPause), measureInterval)
 	g.next = now.Add(g.pause)
 }
 
 // sampleLocked returns the next step towards a sample, or nil while more writes are needed.
 func (w *Writer) sampleLocked() func() {
 	switch {
-	case !w.pace.known && !w.cautiousLocked() && w.singles <= busy: // with more under way, the burst has already been let through
-		w.gauge.cautionEnds, w.pace.quick = w.stream.Now().Add(cautionTime), 0
-		release := func() { w.change(func() {}) }
+	case !w.sizer.known && !w.cautiousLocked() && w.singles <= busyWrites: // with more under way, the burst has already been let through
+		w.sampler.cautionEnds, w.sizer.quick = w.stream.Now().Add(cautionTime), 0
+		release := func() { w.updateAndSend(func() {}) }
 		return func() { w.stream.After(cautionTime, release) }
 	case len(w.waiting) >= sampleSize:
 		list := w.takeLocked(sampleSize)
 		w.singles += len(list)
-		w.gauge.phase = measuring
+		w.sampler.phase = measuring
 		return func() { w.sendSample(list) }
-	case w.gauge.phase == gathering:
+	case w.sampler.phase == gathering:
 		return nil
 	}
-	w.gauge.phase = gathering
-	w.gauge.round++
-	round := w.gauge.round
+	w.sampler.phase = gathering
+	w.sampler.round++
+	round := w.sampler.round
 	giveUp := func() {
-		if w.gauge.phase == gathering && w.gauge.round == round {
-			w.gauge.over(w.stream.Now(), errNoSample)
+		if w.sampler.phase == gathering && w.sampler.round == round {
+			w.sampler.finish(w.stream.Now(), errNoSample)
 		}
 	}
-	return func() { w.stream.After(sampleWait, func() { w.change(giveUp) }) }
+	return func() { w.stream.After(sampleWait, func() { w.updateAndSend(giveUp) }) }
 }
 
 // cautiousLocked reports whether writes are bounded although the disk has not been measured. A burst could otherwise swamp a slow disk
 // before the first measurement is over. The caution ends after cautionTime or a failed write, because a measurement may never succeed.
 func (w *Writer) cautiousLocked() bool {
-	return !w.pace.known && w.stream.Now().Before(w.gauge.cautionEnds)
+	return !w.sizer.known && w.stream.Now().Before(w.sampler.cautionEnds)
 }
 
 func (w *Writer) sendSample(list []*write) {
@@ -102,19 +102,19 @@ func (w *Writer) sendSample(list []*write) {
 			switch {
 			case int(answered.Add(1)) < len(list):
 			case slices.Contains(seqs, 0):
-				w.measured(Disk{}, errNoSample)
+				w.finishMeasurement(Disk{}, errNoSample)
 			default:
-				w.stream.Measure(seqs, size, w.measured)
+				w.stream.Measure(seqs, size, w.finishMeasurement)
 			}
 		})
 	}
 }
 
-func (w *Writer) measured(d Disk, err error) {
-	w.change(func() {
-		w.gauge.over(w.stream.Now(), err)
+func (w *Writer) finishMeasurement(d Disk, err error) {
+	w.updateAndSend(func() {
+		w.sampler.finish(w.stream.Now(), err)
 		if err == nil {
-			w.pace.measured(d)
+			w.sizer.recordMeasurement(d)
 		}
 	})
 }

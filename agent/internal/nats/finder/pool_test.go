@@ -16,10 +16,10 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-const crowd = 4 * followersAtATime
+const crowd = 4 * maxQueryWorkers
 
-// followCrowd has a crowd wait for jobs of a leader that is silent until answer is closed. It counts the answers.
-func followCrowd(t *testing.T, answer <-chan struct{}) (found, crowded *atomic.Int32) {
+// startFollowers has a crowd wait for jobs of a leader that is silent until answer is closed. It counts the answers.
+func startFollowers(t *testing.T, answer <-chan struct{}) (found, crowded *atomic.Int32) {
 	found, crowded = new(atomic.Int32), new(atomic.Int32)
 	ended, err := json.Marshal(tracker.Result{Found: []tracker.Found{{Job: api.Job{State: api.JobDone}}}})
 	if err != nil {
@@ -45,8 +45,8 @@ func followCrowd(t *testing.T, answer <-chan struct{}) (found, crowded *atomic.I
 func TestACrowdThatWaitsForItsTurnHasFewGoroutines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		before, answer := runtime.NumGoroutine(), make(chan struct{})
-		found, _ := followCrowd(t, answer)
-		if grown := runtime.NumGoroutine() - before; grown > 2*followersAtATime {
+		found, _ := startFollowers(t, answer)
+		if grown := runtime.NumGoroutine() - before; grown > 2*maxQueryWorkers {
 			t.Errorf("%d callers hold %d goroutines", crowd, grown)
 		}
 		close(answer)
@@ -61,10 +61,10 @@ func TestACrowdIsRefusedWhileTheLeaderIsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answer := make(chan struct{})
 		defer close(answer)
-		_, crowded := followCrowd(t, answer)
-		time.Sleep(turnWithin)
+		_, crowded := startFollowers(t, answer)
+		time.Sleep(slotTimeout)
 		synctest.Wait()
-		if want := int32(crowd - queriesAtATime); crowded.Load() != want {
+		if want := int32(crowd - maxConcurrentQueries); crowded.Load() != want {
 			t.Errorf("%d callers were refused, want the %d that got no turn", crowded.Load(), want)
 		}
 	})

@@ -15,20 +15,20 @@ const (
 	abandonTries = 3600
 )
 
-// doubt collects the answers to the writes of a group that went unanswered, and were sent again one by one.
+// unknownOutcome collects the answers to the writes of a group that went unanswered, and were sent again one by one.
 //
 // The server may have stored all of the group, none, or a first part. It syncs such a part only with the next message that it stores.
 // Unless it is told to abandon the group, it may add the rest when it restarts, whatever their ids. So no answer says anything until
 // all are there.
-type doubt struct {
+type unknownOutcome struct {
 	sent time.Time // the group
 
-	mu      sync.Mutex
-	open    int // writes without an answer, and the first try to abandon the group
-	answers []answer
-	failure error // of the first write that failed
-	kept    error // why the server may still keep the group
-	partial bool  // a write was no duplicate, so the group was not stored whole
+	mu         sync.Mutex
+	pending    int // writes without an answer, and the first try to abandon the group
+	answers    []answer
+	failure    error // of the first write that failed
+	abandonErr error // why the server may still keep the group
+	partial    bool  // a write was no duplicate, so the group was not stored whole
 }
 
 type answer struct {
@@ -37,17 +37,17 @@ type answer struct {
 	err   error
 }
 
-// doubtAll must be called before the writes go again.
-func doubtAll(s Stream, id string, list []*write, sent time.Time) {
-	d, subject := &doubt{sent: sent, open: len(list) + 1}, list[0].msg.Subject
+// markUnknown must be called before the writes go again.
+func markUnknown(s Stream, id string, list []*write, sent time.Time) {
+	d, subject := &unknownOutcome{sent: sent, pending: len(list) + 1}, list[0].msg.Subject
 	for _, x := range list {
-		x.doubt = d
+		x.unknown = d
 	}
 	var abandon func(try int)
 	abandon = func(try int) {
 		s.AbandonGroup(id, subject, func(err error) {
 			if try == 1 {
-				d.note(func() { d.kept = err })
+				d.addResult(func() { d.abandonErr = err })
 			}
 			if err != nil && !errors.Is(err, wire.ErrClosed) && try < abandonTries {
 				s.After(abandonPause, func() { abandon(try + 1) })
@@ -59,40 +59,40 @@ func doubtAll(s Stream, id string, list []*write, sent time.Time) {
 
 // windowLeft returns for how long the stream still remembers the write's id. It is false if a repetition could come too late.
 func (x *write) windowLeft(s Stream) (time.Duration, bool) {
-	if x.doubt == nil || x.Window <= 0 {
+	if x.unknown == nil || x.Window <= 0 {
 		return x.Window, true
 	}
-	left := x.Window - s.Now().Sub(x.doubt.sent)
+	left := x.Window - s.Now().Sub(x.unknown.sent)
 	return left, left > wire.Wait(int64(len(x.msg.Data)))
 }
 
 // answer gives a write that went by itself, or not at all, its outcome.
 func (x *write) answer(ack wire.PubAck, err error) {
-	d := x.doubt
+	d := x.unknown
 	if d == nil {
 		x.done(ack, err)
 		return
 	}
-	d.note(func() {
+	d.addResult(func() {
 		d.answers = append(d.answers, answer{x, ack, err})
 		d.failure, d.partial = cmp.Or(d.failure, err), d.partial || !ack.Duplicate
 	})
 }
 
-// note records one of the open results. After the last one it answers all writes, as far as their answers can be believed.
-func (d *doubt) note(record func()) {
+// addResult records one of the open results. After the last one it answers all writes, as far as their answers can be believed.
+func (d *unknownOutcome) addResult(record func()) {
 	d.mu.Lock()
 	record()
-	d.open--
-	last := d.open == 0
+	d.pending--
+	last := d.pending == 0
 	d.mu.Unlock()
 	if !last {
 		return
 	}
 	for _, a := range d.answers {
-		if a.err != nil || a.ack.Duplicate && d.failure != nil || d.partial && d.kept != nil {
+		if a.err != nil || a.ack.Duplicate && d.failure != nil || d.partial && d.abandonErr != nil {
 			// Only the cause's text: its type would say that nothing was stored.
-			cause := cmp.Or(d.failure, d.kept).Error()
+			cause := cmp.Or(d.failure, d.abandonErr).Error()
 			a.write.done(wire.PubAck{}, wire.Explain(wire.ErrOutcomeUnknown, "the write was sent in a batch, and the batch failed: %s", cause))
 			continue
 		}

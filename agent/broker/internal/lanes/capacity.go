@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// leaderPatience is how long a refused write waits for a leader that could make room.
-	leaderPatience = 4 * time.Second
-	// askPause is the pause before the leader is asked again.
-	askPause = 100 * time.Millisecond
-	// together bounds for how many writes room is made at once.
-	together = 64
-	// mostTries bounds how often a write is tried whose room others were faster to use.
-	mostTries = 64
+	// leaderTimeout is how long a refused write waits for a leader that could make room.
+	leaderTimeout = 4 * time.Second
+	// retryPause is the pause before the leader is asked again.
+	retryPause = 100 * time.Millisecond
+	// maxBatch bounds for how many writes room is made at once.
+	maxBatch = 64
+	// maxAttempts bounds how often a write is tried whose room others were faster to use.
+	maxAttempts = 64
 	// storedOverhead is what JetStream counts for a message besides its subject, headers and payload.
 	storedOverhead = 34
 )
@@ -65,105 +65,105 @@ type write struct {
 
 func (w *write) size() int64 { return int64(w.msg.Size()) + storedOverhead }
 
-// roomLine is writes that wait for room, by arrival. A tenant's writes never wait in two of them, so that they keep their order.
-type roomLine struct {
+// waitList is writes that wait for room, by arrival. A tenant's writes never wait in two of them, so that they keep their order.
+type waitList struct {
 	writes []*write
-	open   bool // its goroutine runs, and may have writes in hand
+	active bool // its goroutine runs, and may have writes in hand
 }
 
-// waitBehindOthers lines a write up if others wait for room that it must not overtake, and reports whether it did.
-func (p *Path) waitBehindOthers(w *write) bool {
+// enqueueIfBlocked lines a write up if others wait for room that it must not overtake, and reports whether it did.
+func (p *Path) enqueueIfBlocked(w *write) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch l := p.lanes[w.ticket.lane]; {
-	case l != nil && l.refused.open:
-		p.joinLocked(&l.refused, w)
-	case p.shared.open:
-		p.joinLocked(&p.shared, w)
+	case l != nil && l.refused.active:
+		p.enqueueLocked(&l.refused, w)
+	case p.shared.active:
+		p.enqueueLocked(&p.shared, w)
 	default:
 		return false
 	}
 	return true
 }
 
-// waitForRoom lines up a write that a limit has refused. The shared line may have earlier writes of its tenant, so while that is open,
+// enqueueRefused lines up a write that a limit has refused. The shared line may have earlier writes of its tenant, so while that is open,
 // only divert moves a tenant into its own line.
-func (p *Path) waitForRoom(w *write) {
+func (p *Path) enqueueRefused(w *write) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.lanes[w.ticket.lane]
-	if l != nil && l.refused.open || !p.shared.open && w.full.Reason == wire.FullKey {
-		p.joinLocked(&p.laneLocked(w.ticket.lane).refused, w)
+	if l != nil && l.refused.active || !p.shared.active && w.full.Reason == wire.FullKey {
+		p.enqueueLocked(&p.laneLocked(w.ticket.lane).refused, w)
 		return
 	}
-	p.joinLocked(&p.shared, w)
+	p.enqueueLocked(&p.shared, w)
 }
 
-// joinLocked puts a write into a line by its arrival, and opens the line if necessary.
-func (p *Path) joinLocked(line *roomLine, w *write) {
+// enqueueLocked puts a write into a line by its arrival, and opens the line if necessary.
+func (p *Path) enqueueLocked(list *waitList, w *write) {
 	w.rules.Terms.More = false // the write that it has announced is sent already, or waits behind it
-	at, _ := slices.BinarySearchFunc(line.writes, w.ticket.arrival, func(o *write, arrival uint64) int { return cmp.Compare(o.ticket.arrival, arrival) })
-	line.writes = slices.Insert(line.writes, at, w)
-	if !line.open {
-		line.open = true
+	at, _ := slices.BinarySearchFunc(list.writes, w.ticket.arrival, func(o *write, arrival uint64) int { return cmp.Compare(o.ticket.arrival, arrival) })
+	list.writes = slices.Insert(list.writes, at, w)
+	if !list.active {
+		list.active = true
 		w.alone = true // while it is tried again, the refusals of the writes that were sent right after it come in
-		go p.admitAll(line, w.ticket.lane)
+		go p.drain(list, w.ticket.lane)
 	}
 }
 
-// admitAll admits the writes of a line in order, and closes the line when none is left.
-func (p *Path) admitAll(line *roomLine, lane string) {
-	for batch := p.nextBatch(line, lane); len(batch) > 0; batch = p.nextBatch(line, lane) {
-		p.admit(line, batch)
+// drain admits the writes of a line in order, and closes the line when none is left.
+func (p *Path) drain(list *waitList, lane string) {
+	for batch := p.nextBatch(list, lane); len(batch) > 0; batch = p.nextBatch(list, lane) {
+		p.admit(list, batch)
 	}
 }
 
-func (p *Path) nextBatch(line *roomLine, lane string) []*write {
+func (p *Path) nextBatch(list *waitList, lane string) []*write {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	waiting, n := line.writes, 0
-	for n < min(len(waiting), together) && (n == 0 || p.alike(waiting[n], waiting[0])) {
+	waiting, n := list.writes, 0
+	for n < min(len(waiting), maxBatch) && (n == 0 || p.canBatch(waiting[n], waiting[0])) {
 		n++
 	}
-	line.writes = waiting[n:]
+	list.writes = waiting[n:]
 	if n == 0 {
-		*line = roomLine{}
+		*list = waitList{}
 		p.dropIdleLocked(lane)
 	}
 	return waiting[:n:n]
 }
 
-// alike reports whether room can be made for two writes together. They must have the same level, and neither may turn out to be a
+// canBatch reports whether room can be made for two writes together. They must have the same level, and neither may turn out to be a
 // duplicate, which needs no room.
-func (p *Path) alike(a, b *write) bool {
-	levelA, _, _ := strings.Cut(p.lineOf(a), ".")
-	levelB, _, _ := strings.Cut(p.lineOf(b), ".")
+func (p *Path) canBatch(a, b *write) bool {
+	levelA, _, _ := strings.Cut(p.subjectOf(a), ".")
+	levelB, _, _ := strings.Cut(p.subjectOf(b), ".")
 	return levelA == levelB && !a.alone && !b.alone && !headers.HasWindow(a.msg.Header) && !headers.HasWindow(b.msg.Header)
 }
 
-func (p *Path) lineOf(w *write) string { return strings.TrimPrefix(w.msg.Subject, p.prefix) }
+func (p *Path) subjectOf(w *write) string { return strings.TrimPrefix(w.msg.Subject, p.prefix) }
 
 // admit stores writes for which room may have to be made. It returns when each has an outcome, or is back in a line.
-func (p *Path) admit(line *roomLine, batch []*write) {
+func (p *Path) admit(list *waitList, batch []*write) {
 	began := time.Now()
-	for range mostTries {
+	for range maxAttempts {
 		batch = p.sendAll(batch)
-		if line == &p.shared {
-			batch = p.divert(batch)
+		if list == &p.shared {
+			batch = p.moveToTenantLists(batch)
 		}
 		if len(batch) == 0 {
 			return
 		}
 		if len(batch) > 1 && slices.ContainsFunc(batch, func(w *write) bool { return w.full.Reason != wire.FullMessages }) {
-			p.admitEach(line, batch)
+			p.requeueSingly(list, batch)
 			return
 		}
-		switch room := p.askForRoom(batch[0], len(batch)); {
+		switch room := p.requestCapacity(batch[0], len(batch)); {
 		case room == Made:
-		case room == NoAnswer && time.Since(began) < leaderPatience:
-			time.Sleep(askPause) // perhaps only the answer was lost: then there is room, and nothing else should go
+		case room == NoAnswer && time.Since(began) < leaderTimeout:
+			time.Sleep(retryPause) // perhaps only the answer was lost: then there is room, and nothing else should go
 		case room != NoAnswer && len(batch) > 1: // perhaps there is room for some
-			p.admitEach(line, batch)
+			p.requeueSingly(list, batch)
 			return
 		default:
 			refuse(p.sendAll(batch), room) // somebody may have just made room
@@ -183,9 +183,9 @@ func refuse(batch []*write, why Room) {
 	}
 }
 
-// divert moves the tenants that their own limit has refused into their own lines, from a batch and from the shared line. It returns
+// moveToTenantLists moves the tenants that their own limit has refused into their own lines, from a batch and from the shared line. It returns
 // the rest of the batch.
-func (p *Path) divert(batch []*write) []*write {
+func (p *Path) moveToTenantLists(batch []*write) []*write {
 	full := map[string]bool{}
 	for _, w := range batch {
 		if w.full.Reason == wire.FullKey {
@@ -199,7 +199,7 @@ func (p *Path) divert(batch []*write) []*write {
 	defer p.mu.Unlock()
 	move := func(w *write) bool {
 		if full[w.ticket.lane] {
-			p.joinLocked(&p.laneLocked(w.ticket.lane).refused, w)
+			p.enqueueLocked(&p.laneLocked(w.ticket.lane).refused, w)
 		}
 		return full[w.ticket.lane]
 	}
@@ -208,19 +208,19 @@ func (p *Path) divert(batch []*write) []*write {
 	return batch
 }
 
-// admitEach puts writes back at the front of their line, to be admitted one by one.
-func (p *Path) admitEach(line *roomLine, batch []*write) {
+// requeueSingly puts writes back at the front of their line, to be admitted one by one.
+func (p *Path) requeueSingly(list *waitList, batch []*write) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, w := range batch {
 		w.alone = true
 	}
-	line.writes = slices.Concat(batch, line.writes)
+	list.writes = slices.Concat(batch, list.writes)
 }
 
-// askForRoom has the leader make room for n writes like the first one.
-func (p *Path) askForRoom(first *write, n int) Room {
-	s := Shortage{Line: p.lineOf(first), Messages: n, Evict: first.rules.Evict}
+// requestCapacity has the leader make room for n writes like the first one.
+func (p *Path) requestCapacity(first *write, n int) Room {
+	s := Shortage{Line: p.subjectOf(first), Messages: n, Evict: first.rules.Evict}
 	switch first.full.Reason {
 	case wire.FullBytes:
 		s.Messages, s.Bytes = 0, int(first.size())
@@ -233,7 +233,7 @@ func (p *Path) askForRoom(first *write, n int) Room {
 	select {
 	case room := <-answer:
 		return room
-	case <-time.After(leaderPatience): // a member that is closed meanwhile never answers
+	case <-time.After(leaderTimeout): // a member that is closed meanwhile never answers
 		return NoAnswer
 	}
 }

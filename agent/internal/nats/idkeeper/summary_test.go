@@ -23,10 +23,10 @@ func TestOnlyAnOrdinaryStoredJobIsRecalled(t *testing.T) {
 		"queue has a TTL": func(t *Index, _ *queue.Message) { t.q.Definition().TTL = time.Hour },
 		"deleted by hand": func(t *Index, _ *queue.Message) { t.queued.Compare(firstSeq, 1) },
 	} {
-		index, m := offline(t), &queue.Message{Seq: 1, ID: "order-17", Line: "d.acme", Stored: now}
+		index, m := newOfflineIndex(t), &queue.Message{Seq: 1, ID: "order-17", Line: "d.acme", Stored: now}
 		change(index, m)
 		index.queued.Heard(follow.Numbered[queuedRow]{Seq: 1, Row: rowOf(m)})
-		got := index.recall(slices.Collect(index.queuedRows.From(1))[0], "order-17")
+		got := index.rebuildMessage(slices.Collect(index.queuedRows.From(1))[0], "order-17")
 		if name != "ordinary" {
 			m = nil
 		}
