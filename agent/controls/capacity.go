@@ -7,27 +7,29 @@ import (
 	"strings"
 )
 
-// Tenants can be any number, and their records share the bucket with heartbeats, leases and definitions. So new ones are refused before
-// a bucket with a size is full. Pauses get more room than plans and weights, because an operator needs them in an emergency.
+// The number of tenants is unbounded, and their records share the bucket with heartbeats, leases and definitions. New
+// tenant records are therefore refused once a bucket with a size limit is filled to these fractions. Pauses get more
+// space than plans and weights, because an operator needs them in an emergency.
 const (
-	settingsShare = 0.75  // of the bucket's size, up to which a tenant gets a new plan or weight
-	pausesShare   = 0.875 // the same for a tenant's pause
+	settingsShare = 0.75  // for a new plan or weight
+	pausesShare   = 0.875 // for a new pause of a tenant
 )
 
-// syncRecord is written only to bring the mirror up to date.
+// syncRecord is the key of a dummy record. Writing it forces this agent's mirror of the bucket to catch up.
 const syncRecord = "sync"
 
-// ErrNoRoom says that a tenant's new record was refused to keep room in the bucket. Nothing was written.
+// ErrNoRoom is returned when a new record for a tenant is refused because the bucket is nearly full. Nothing was
+// written.
 var ErrNoRoom = errors.New("no more tenant settings can be stored, because the coordination bucket in NATS is full")
 
-// sizedBucket is a [Bucket] that may have a size. bucket.Bucket is one.
+// sizedBucket is a [Bucket] that can report its usage and size limit. bucket.Bucket implements it.
 type sizedBucket interface {
-	// Usage returns the bytes that the bucket holds and may hold. The size is 0 if it has none.
+	// Usage returns the bytes that the bucket holds, and its size limit. size is 0 if there is no limit.
 	Usage(ctx context.Context) (used, size int64, err error)
 }
 
-// checkCapacity returns an error that wraps [ErrNoRoom] if a record belongs to a tenant, does not exist, and would take room that is kept
-// free.
+// checkCapacity returns an error that wraps [ErrNoRoom] if record would be a new tenant record in a nearly full bucket.
+// Existing records and the pauses of whole queues always pass.
 func (s *Store) checkCapacity(ctx context.Context, record string) error {
 	b, sized := s.bucket.(sizedBucket)
 	if _, exists := s.bucket.Get(record); exists || !sized || strings.Count(record, ".") < 2 {
@@ -43,7 +45,7 @@ func (s *Store) checkCapacity(ctx context.Context, record string) error {
 	}
 	// Another agent may have written the record a moment ago, so the mirror has to catch up.
 	if _, err := s.bucket.Put(ctx, syncRecord, nil); err != nil {
-		return nil // as above
+		return nil // the caller's write reports what is wrong
 	}
 	if _, exists := s.bucket.Get(record); exists {
 		return nil

@@ -17,7 +17,8 @@ const (
 	planPrefix   = "plan."
 )
 
-// Pause names the record of a queue's pause or, with a key, of a tenant's: "" are the messages without a key.
+// Pause returns the name of the record that pauses a queue or, if key is not nil, one tenant in that queue. An empty
+// key means the jobs that have no key.
 func Pause(queue string, key *string) string {
 	if key == nil {
 		return pausePrefix + queue
@@ -26,26 +27,28 @@ func Pause(queue string, key *string) string {
 	return pausePrefix + queue + "." + token
 }
 
-// Weight names the record of a tenant's weight.
+// Weight returns the name of the record that overrides a tenant's weight in a queue.
 func Weight(queue, key string) string {
 	return weightPrefix + strings.TrimPrefix(Pause(queue, &key), pausePrefix)
 }
 
-// Plan names the record of a tenant's plan.
+// Plan returns the name of the record that assigns a plan to a tenant in a queue.
 func Plan(queue, key string) string {
 	return planPrefix + strings.TrimPrefix(Pause(queue, &key), pausePrefix)
 }
 
-// Control is a thing that is set: a pause, a weight or a plan.
+// Control is one setting made by an operator: a pause, a weight or a plan.
 type Control struct {
-	Queue    string
-	Key      *string          // nil: the whole queue
-	Weight   fairshare.Weight // 0 unless it is a weight
-	Plan     string           // "" unless it is a plan
-	api.Said                  // through which agent it was set last, and when by that agent's clock; zero is unknown
+	Queue  string
+	Key    *string          // the tenant; nil for the whole queue
+	Weight fairshare.Weight // 0 unless the control is a weight
+	Plan   string           // "" unless the control is a plan
+	// Said names the agent through which the control was last set, and the time by that agent's clock. It is zero if
+	// that is unknown.
+	api.Said
 }
 
-// value is what a record holds.
+// value is the JSON content of a control's record.
 type value struct {
 	Weight json.Number `json:"weight,omitempty"`
 	Plan   string      `json:"plan,omitempty"`
@@ -58,7 +61,8 @@ var (
 	errPlan   = errors.New("the stored plan assignment does not name a plan")
 )
 
-// decodeControl reads a record. A pause is one whatever its record holds; a weight or a plan that cannot be used is an error.
+// decodeControl parses a control from its bucket record. It returns an error for an invalid record name, weight or
+// plan. A pause is valid whatever its record contains.
 func decodeControl(e bucket.Entry) (c Control, err error) {
 	_, rest, _ := strings.Cut(e.Key, ".")
 	queue, token, ofKey := strings.Cut(rest, ".") // names of queues have no dots

@@ -1,36 +1,41 @@
-// Package controls is what operators set for all agents at once: which queues and tenants are paused, and which weights
-// and plans override those of files and messages.
+// Package controls stores the settings that operators apply to all agents at once: the pauses of queues and tenants,
+// and the weights and plans that override those from configuration files and jobs.
 //
 // # Records
 //
-// Each thing that is set is one record of the coordination bucket, and is not set when there is no record:
+// Each control is one record in the coordination bucket. Without a record, the control is not set:
 //
 //	pause.<queue>            the queue is paused
 //	pause.<queue>.<key>      the tenant is paused in that queue
 //	weight.<queue>.<key>     the tenant's weight in that queue
 //	plan.<queue>.<key>       the tenant's plan in that queue
 //
-// The key is encoded as in subjects ([names.EncodeKey]); "_" is the tenant of messages without a key. A record says which
-// agent wrote it and when, for people; nothing is decided by that. For a pause the record is all there is to it, whatever
-// it holds. So the order of writes in the bucket is the order of what operators said, and nothing has to be merged.
+// The key is encoded as in subjects ([names.EncodeKey]), and "_" is the tenant of jobs without a key. A record says
+// which agent wrote it and when, but only for information. A pause applies whenever its record exists, whatever the
+// content. The order of writes in the bucket is thus the order of the operators' commands, and nothing has to be
+// merged.
 //
 //	admin socket ──> Store.Set, Store.Unset ──> bucket ──> every agent's mirror ──> its Store
 //
-// A [Store] reads the mirror, and tells a follower which queues to look at.
+// A [Store] reads the agent's mirror of the bucket, and tells a callback which queues have changed.
 //
 // # Guarantees
 //
-//   - Set and Unset return nil only after the bucket has confirmed the write, and then this agent's follower was told.
-//   - Agents that have seen the same records have the same state, in whatever order records of different things came.
-//   - What is set survives restarts of agents and of the server.
-//   - Tenants' records leave room in a bucket that has a size: new ones get [ErrNoRoom]. Those that exist can be changed and unset.
-//   - No byte of a key reaches a record's name.
-//   - While the bucket cannot be read, what was known last holds.
+//   - Set and Unset return nil only after the bucket has confirmed the write, and this agent's callback has been
+//     notified.
+//   - Agents that have seen the same records have the same state, in whatever order the records of different controls
+//     arrived.
+//   - Controls survive restarts of agents and of the server.
+//   - Tenants' records never fill a bucket that has a size limit: new ones get [ErrNoRoom]. Existing ones can still be
+//     changed and unset.
+//   - A tenant's key never appears unencoded in a record's name.
+//   - While the bucket cannot be read, the last known controls apply.
 //
 // # Non-guarantees
 //
-//   - Agents follow when their mirror does: usually in milliseconds, seconds after the connection or a watch broke.
-//   - When the bucket is deleted and made anew, everything that was set is gone.
-//   - An agent that starts while the bucket cannot be read knows of nothing that is set until it can.
-//   - After an error of Set or Unset, the write may have been carried out; saying it again is safe.
+//   - Agents apply a change when their mirror receives it. That usually takes milliseconds, but can take seconds after
+//     the connection or a watch has failed.
+//   - When the bucket is deleted and recreated, all controls are lost.
+//   - An agent that starts while the bucket is unreadable knows no controls until it can read the bucket.
+//   - After an error from Set or Unset, the write may have been applied. It is safe to repeat the call.
 package controls

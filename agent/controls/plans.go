@@ -8,10 +8,11 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/bucket"
 )
 
-// Every tenant may have a plan, so plans are no part of [Store.Queue]: they are told and read one by one.
+// Every tenant may have a plan, so [Store.Queue] does not include plans. They are reported and read one tenant at a
+// time.
 
-// FollowPlans has follow told of each tenant whose plan is set already, and of each later change. It must not block, nor call the store
-// or the bucket. Call it once.
+// FollowPlans calls follow for each tenant that already has an assigned plan, and again whenever an assignment changes.
+// follow must not block, or call the store or the bucket. Call FollowPlans only once.
 func (s *Store) FollowPlans(follow func(queue, key string)) {
 	s.bucket.Subscribe(planPrefix, func(e bucket.Entry) {
 		c, err := decodeControl(e)
@@ -27,10 +28,11 @@ func (s *Store) FollowPlans(follow func(queue, key string)) {
 	})
 }
 
-// Assign writes the record of a tenant's plan, as [Store.Set] does.
+// Assign assigns a plan to a tenant, and blocks until the record is stored. It returns the same errors as [Store.Set].
 func (s *Store) Assign(ctx context.Context, queue, key, plan string) (api.Said, error) {
 	return s.put(ctx, Plan(queue, key), value{Plan: plan})
 }
 
-// HasPlans reports whether any tenant of a queue has an assigned plan. It costs in proportion to all that is in the bucket.
+// HasPlans reports whether any tenant of a queue has an assigned plan. Its cost is proportional to the number of
+// records in the whole bucket.
 func (s *Store) HasPlans(queue string) bool { return len(s.bucket.List(planPrefix+queue+".")) > 0 }

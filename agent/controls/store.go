@@ -21,17 +21,17 @@ import (
 )
 
 const (
-	// writeAttempts is how often a write whose outcome is unknown is made. Repeating one is safe.
+	// writeAttempts is the maximum number of attempts for a write whose outcome is unknown. Repeating a write is safe.
 	writeAttempts = 3
-	// writeTimeout is longer than all tries take.
+	// writeTimeout is the deadline for all attempts of one write together. It is longer than they take.
 	writeTimeout = 10 * time.Second
 )
 
-// Bucket is what a store needs of the coordination bucket. [bucket.Bucket] is one. A write that is confirmed is shown to
-// subscribers before it returns.
+// Bucket is the part of the coordination bucket that a [Store] uses. [bucket.Bucket] implements it. A successful write
+// is passed to subscribers before it returns.
 type Bucket interface {
-	// Subscribe calls f with every record under a prefix and with every later change, in order for each record. f does not
-	// block and does not call the bucket.
+	// Subscribe calls f with every record under a prefix, and with every later change, in order for each record. f must
+	// not block or call the bucket.
 	Subscribe(prefix string, f func(bucket.Entry))
 	// Get returns a record.
 	Get(key string) (bucket.Entry, bool)
@@ -43,25 +43,26 @@ type Bucket interface {
 	Delete(ctx context.Context, key string) error
 }
 
-// durableBucket is a [Bucket] whose deletions can be made to outlast a crash of NATS. bucket.Bucket is one.
+// durableBucket is a [Bucket] that can make deletions survive a crash of NATS. bucket.Bucket implements it.
 type durableBucket interface {
 	KeepDeleted(prefixes ...string)
 }
 
-// Store is one agent's view of what is set, and its way to set something. It is safe for several goroutines.
+// Store reads and writes the operators' pauses, weights and plans for one agent. It is safe for concurrent use.
 type Store struct {
 	bucket Bucket
 	agent  string
 	log    hclog.Logger
 	follow func(queue string)
-	known  atomic.Bool // what was set before this agent started has been told
-	// queues has, by name, what Queue returns: a func() api.QueueControls. It is nil from a change, of which follow is told, until
-	// somebody asks.
+	known  atomic.Bool // the controls from before this agent's start have been loaded
+	// queues caches the result of Queue by queue name, as a func() api.QueueControls. A change sets the entry to nil
+	// and calls follow. The entry stays nil until the next call of Queue.
 	queues sync.Map
 }
 
-// New makes a store. follow is told of each queue for which something is set already, as soon as the bucket shows it, and then whenever
-// that changes; of several changes once, until it has asked for them by Queue. It must not block, nor call the store or the bucket.
+// New returns a store that watches the bucket. It calls follow with the name of each queue that already has a pause or
+// a weight, and again when these change. Further changes of a queue are not reported until [Store.Queue] has been
+// called for it. follow must not block, or call the store or the bucket.
 func New(b Bucket, agent string, log hclog.Logger, follow func(queue string)) *Store {
 	s := &Store{bucket: b, agent: agent, log: log, follow: follow}
 	if durable, ok := b.(durableBucket); ok {
@@ -72,7 +73,8 @@ func New(b Bucket, agent string, log hclog.Logger, follow func(queue string)) *S
 	return s
 }
 
-// recordChanged tells of a record that has changed.
+// recordChanged is the bucket's callback for pause and weight records. It logs the change, invalidates the queue's
+// cached controls, and calls follow unless they were already invalid.
 func (s *Store) recordChanged(e bucket.Entry) {
 	c, err := decodeControl(e)
 	switch {
@@ -86,8 +88,8 @@ func (s *Store) recordChanged(e bucket.Entry) {
 	}
 }
 
-// Known ends the start: this agent knows everything that was set before. It logs that in one line, and later changes one
-// by one. Call it once.
+// Known tells the store that the bucket's initial contents have been loaded. It logs one summary line for the existing
+// controls, and later changes are logged individually. Call it once.
 func (s *Store) Known() {
 	s.known.Store(true)
 	pauses, weights, queues := s.bucket.List(pausePrefix), s.bucket.List(weightPrefix), 0
@@ -101,7 +103,7 @@ func (s *Store) Known() {
 	}
 }
 
-// logChange logs a change.
+// logChange logs that a pause or a weight was set or, if set is false, removed.
 func (s *Store) logChange(c Control, isWeight, set bool) {
 	log, begins, ends := s.log.With("queue", c.Queue), "the queue is paused: no jobs are delivered", "the queue is resumed"
 	if c.Key != nil {
@@ -123,18 +125,19 @@ func (s *Store) logChange(c Control, isWeight, set bool) {
 	log.Info(begins)
 }
 
-// Queue returns what is set for a queue. Its slices are shared: do not change them.
+// Queue returns the pauses and weight overrides of a queue. The result's slices are shared, so do not modify them.
 func (s *Store) Queue(name string) api.QueueControls {
 	have, _ := s.queues.Load(name)
 	look, ok := have.(func() api.QueueControls)
 	if !ok {
 		look = sync.OnceValue(func() api.QueueControls { return s.loadQueue(name) })
-		s.queues.Store(name, look) // before it looks: what changes meanwhile makes it old
+		s.queues.Store(name, look) // stored before loading, so that a concurrent change invalidates it
 	}
 	return look()
 }
 
-// loadQueue reads what is set for a queue. It costs in proportion to all that is in the bucket.
+// loadQueue reads a queue's pauses and weight overrides from the mirror of the bucket. Its cost is proportional to the
+// number of records in the whole bucket.
 func (s *Store) loadQueue(name string) (q api.QueueControls) {
 	for _, e := range append(s.bucket.List(pausePrefix+name), s.bucket.List(weightPrefix+name)...) { // sorted below
 		c, err := decodeControl(e)
@@ -153,15 +156,15 @@ func (s *Store) loadQueue(name string) (q api.QueueControls) {
 	return q
 }
 
-// Get returns what a record says, and whether it sets anything.
+// Get returns the control in the named record. The boolean is false if the record is missing or invalid.
 func (s *Store) Get(record string) (Control, bool) {
 	e, there := s.bucket.Get(record)
 	c, err := decodeControl(e)
 	return c, there && err == nil
 }
 
-// Set writes the record of a pause, or of a weight above 0, and blocks until that is stored. The error wraps [ErrNoRoom] or one of
-// the broker's; with [wire.ErrOutcomeUnknown] it may have been stored.
+// Set writes the record of a pause, or of a weight if w is above 0, and blocks until it is stored. The error wraps
+// [ErrNoRoom] or one of the broker's errors. After [wire.ErrOutcomeUnknown], the record may have been stored.
 func (s *Store) Set(ctx context.Context, record string, w fairshare.Weight) (api.Said, error) {
 	var v value
 	if w > 0 {
@@ -182,15 +185,17 @@ func (s *Store) put(ctx context.Context, record string, v value) (api.Said, erro
 	})
 }
 
-// Unset takes what a record sets back, and blocks until that is stored. What is not set stays so. Errors are as of [Store.Set].
+// Unset removes the control in the named record, and blocks until the deletion is stored. Removing a control that is
+// not set has no effect. It returns the same errors as [Store.Set].
 func (s *Store) Unset(ctx context.Context, record string) error {
 	if errors.Is(s.checkCapacity(ctx, record), ErrNoRoom) {
-		return nil // it is not set, and the marker of its deletion would take room
+		return nil // the record does not exist, and a delete marker would use space
 	}
 	return writeWithRetry(ctx, func(ctx context.Context) error { return s.bucket.Delete(ctx, record) })
 }
 
-// writeWithRetry writes until the outcome is known, three times at most.
+// writeWithRetry calls once, and repeats the call while the write's outcome is unknown, up to writeAttempts calls in
+// total.
 func writeWithRetry(ctx context.Context, once func(context.Context) error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()

@@ -8,35 +8,37 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/bucket"
 )
 
-// Bucket is the part of the coordination bucket that the group uses: a mirror in memory, and writes with their
-// outcome. [bucket.Bucket] is one.
+// Bucket is the part of the coordination bucket that the group uses: an in-memory mirror, and confirmed writes.
+// [bucket.Bucket] implements it.
 //
-// An error that is [bucket.ErrConflict] says that nothing was written. After any other error the write may have been
-// carried out, or may be later. When a write returns no error, the mirror shows it and all that was written before the call, and
-// subscribers were called with it.
+// If a write fails with [bucket.ErrConflict], nothing was written. After any other error, the write may have been
+// applied, or may still be applied later. When a write succeeds, the mirror includes it and everything that was written
+// before the call, and subscribers have been called with it.
 type Bucket interface {
-	// Subscribe calls f with every record under a prefix and with every later change, in order for each key. f does not
-	// call the bucket.
+	// Subscribe calls f with every record under a prefix, and with every later change, in order for each key. f must
+	// not call the bucket.
 	Subscribe(prefix string, f func(bucket.Entry))
-	// PutFor writes a record that is deleted after a time, unless it is written again.
+	// PutFor writes a record that expires after ttl, unless it is written again.
 	PutFor(ctx context.Context, key string, value []byte, ttl time.Duration) (revision uint64, err error)
-	// Swap writes a record if its revision is the given one; 0 means that there must be none.
+	// Swap writes a record only if its current revision is the given one. A revision of 0 means that the record must
+	// not exist.
 	Swap(ctx context.Context, key string, value []byte, revision uint64) (uint64, error)
 	// Delete removes a record.
 	Delete(ctx context.Context, key string) error
-	// SkipSiblings stops watching the other agents' heartbeats, given this one's key; "" watches them again.
+	// SkipSiblings stops watching all heartbeats except this agent's, whose key is given. An empty key resumes watching
+	// all of them.
 	SkipSiblings(key string)
 	// MaxValue returns the size of the largest value, in bytes.
 	MaxValue() int
 }
 
-// The keys of records: an agent's id follows, or a queue's name. Both are valid in a key.
+// Key prefixes in the bucket. An agent's id or a queue's name follows the prefix; both are valid in a key.
 const (
 	heartbeatPrefix  = "hb."
 	definitionPrefix = "def."
 )
 
-// sleep returns after some time, or when there is a signal on wake; false when ctx has ended.
+// sleep waits until d has passed, wake receives a signal, or ctx ends. It returns false if ctx has ended.
 func sleep(ctx context.Context, wake <-chan struct{}, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -48,5 +50,5 @@ func sleep(ctx context.Context, wake <-chan struct{}, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// jitter keeps agents that started together from writing together.
+// jitter returns a random duration from 0 to most. It keeps agents that started together from writing at the same time.
 func jitter(most time.Duration) time.Duration { return rand.N(most + 1) }

@@ -7,7 +7,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// SetCapsules announces new capsules, and the queues that existing ones read now. Their demand stays as it is.
+// SetCapsules adds the capsules that are new, updates the queue lists of the existing ones, and announces the change to
+// other agents. It leaves the Demand flag of existing capsules unchanged.
 func (g *Group) SetCapsules(capsules []config.Capsule) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -21,7 +22,8 @@ func (g *Group) SetCapsules(capsules []config.Capsule) {
 	loop.Signal(g.heartbeatDue)
 }
 
-// AddCapsule announces a capsule that the file does not have. Its parts have one name, and each has the queues of one consumer priority.
+// AddCapsule announces a capsule that is not in the configuration file. All entries of parts have the same name, and
+// each lists the queues of one consumer priority.
 func (g *Group) AddCapsule(parts []config.Capsule) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -31,7 +33,7 @@ func (g *Group) AddCapsule(parts []config.Capsule) {
 	loop.Signal(g.heartbeatDue)
 }
 
-// RemoveCapsule takes AddCapsule back.
+// RemoveCapsule removes a capsule that was added with AddCapsule, and announces the change to other agents.
 func (g *Group) RemoveCapsule(name string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -10,28 +10,28 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// definitionRecord is the record of a queue's definition in force.
+// definitionRecord is the JSON record in the bucket that holds the definition that all agents use for a queue.
 type definitionRecord struct {
 	Revision   int64           `json:"revision"`
 	Hash       string          `json:"hash"`
 	Definition json.RawMessage `json:"definition,omitempty"`
-	Parts      *parts          `json:"parts,omitempty"` // instead of a definition that is too large
+	Parts      *parts          `json:"parts,omitempty"` // set instead of Definition if that is too large
 	SetBy      string          `json:"set_by"`
 }
 
-// definition is the definition in force as this version of Fairlead understands it.
+// definition is a queue's definition in force, decoded from its record by this version of Fairlead.
 type definition struct {
 	record uint64 // the record's revision, for compare-and-set
-	stamp  stamp  // as its author wrote it
+	stamp  stamp  // as written by the agent that stored the record
 	setBy  string
-	parts  *parts       // nil if the record has it all
-	queue  config.Queue // usable only without a problem
-	// hash is that of queue by this version. It differs from the author's when the author's version knows other
-	// settings; two files that say the same must not look different for that.
+	parts  *parts       // nil if the record holds the whole definition
+	queue  config.Queue // valid only if problem is empty
+	// hash is the hash of queue as this version computes it. It differs from the stored hash if the writer's version
+	// knows other settings. It is kept so that two identical files do not look different for that reason.
 	hash    string
 	problem string // why this version cannot use it, or ""
 
-	comparedWith stamp // see differencesFrom
+	comparedWith stamp // the cache key of differences; see differencesFrom
 	differences  string
 }
 
@@ -41,7 +41,8 @@ func encodeDefinition(q config.Queue, agent string) []byte {
 	return record
 }
 
-// decodeDefinition never fails: a record that says nothing is a definition with a problem, which no live agent carries.
+// decodeDefinition parses a definition record, and never fails. If the record is unusable, the result's problem field
+// says why. An unreadable record matches no live agent's configuration, so it gets replaced.
 func decodeDefinition(queue string, value []byte, revision uint64) *definition {
 	d := &definition{record: revision, setBy: "an unknown agent"}
 	var r definitionRecord
@@ -76,12 +77,13 @@ func decodeDefinition(queue string, value []byte, revision uint64) *definition {
 	return d
 }
 
-// matches reports whether a file's definition is this one.
+// matches reports whether d is usable and equals the configured definition that own identifies.
 func (d *definition) matches(own stamp) bool {
 	return d.problem == "" && (d.hash == own.Hash || d.stamp.Hash == own.Hash)
 }
 
-// carriedBy reports whether a heartbeat says that its agent's file has this definition.
+// carriedBy reports whether s, a stamp from an agent's heartbeat, shows that the agent has this definition in its
+// configuration file.
 func (d *definition) carriedBy(s stamp) bool {
 	return s.Hash != "" && (s.Hash == d.stamp.Hash || s.Hash == d.hash)
 }
@@ -90,7 +92,7 @@ func (d *definition) carriedBy(s stamp) bool {
 func unknownSettings(stored json.RawMessage, q config.Queue) (unknown []string) {
 	known := settingsOf(q)
 	for path, value := range flattenSettings(stored) { // sorted below
-		if _, ok := known[path]; !ok && !slices.Contains([]string{"null", "[]", "{}"}, value) { // what says nothing is not worth refusing
+		if _, ok := known[path]; !ok && !slices.Contains([]string{"null", "[]", "{}"}, value) { // an empty unknown setting is harmless
 			unknown = append(unknown, path)
 		}
 	}
@@ -98,8 +100,8 @@ func unknownSettings(stored json.RawMessage, q config.Queue) (unknown []string) 
 	return unknown
 }
 
-// differences lists the settings in which two definitions differ, by their paths in the file. The revision counts only
-// when nothing else differs.
+// differences returns the sorted paths of the settings in which two definitions differ. It includes the revision only
+// if nothing else differs.
 func differences(a, b config.Queue) (paths []string) {
 	left, right := settingsOf(a), settingsOf(b)
 	for path, value := range left { // sorted below
@@ -124,14 +126,15 @@ func settingsOf(q config.Queue) map[string]string {
 	return flattenSettings(b)
 }
 
-// flattenSettings returns the values of a JSON object by their paths: objects are followed, everything else is a value.
+// flattenSettings maps the dotted path of each leaf in a JSON object to its JSON text. It descends into nested objects,
+// and treats everything else as a leaf.
 func flattenSettings(object json.RawMessage) map[string]string {
 	out := map[string]string{}
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(object, &fields) != nil {
 		return out
 	}
-	for name, value := range fields { // each by itself
+	for name, value := range fields { // order does not matter
 		inner := flattenSettings(value)
 		for path, v := range inner {
 			out[name+"."+path] = v
@@ -143,7 +146,7 @@ func flattenSettings(object json.RawMessage) map[string]string {
 	return out
 }
 
-// abbreviateList names a few things and counts the rest.
+// abbreviateList joins the first six names with commas, and appends the number of remaining names.
 func abbreviateList(names []string) string {
 	const most = 6
 	if len(names) <= most {

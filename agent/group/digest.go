@@ -14,22 +14,24 @@ import (
 )
 
 const (
-	// digestKey is the record in which the relay tells the others about heartbeats.
+	// digestKey is the key of the record in which the relay agent summarizes all heartbeats for the other agents.
 	digestKey = "peers"
-	// changeRepeats is in how many digests a change appears. The bucket keeps only the last, so a slow watch can miss one.
+	// changeRepeats is the number of digests in which each change is included. The bucket keeps only the latest digest,
+	// so a slow watcher can miss one.
 	changeRepeats = 3
-	// digestBytes bounds the changes in one digest.
+	// digestBytes limits the total size of the changes in one digest.
 	digestBytes = 32 << 10
-	// changeOverhead is about what a change takes besides its key and value.
+	// changeOverhead is the approximate encoded size of a change, excluding its key and value.
 	changeOverhead = 64
 )
 
-// digest is the relay's view of the fleet. In an idle fleet it has no changes, and its size is constant.
+// digest is the summary of all heartbeats that one agent, the relay, writes so that the others need not watch every
+// heartbeat. In an idle fleet it lists no changes, and its size is constant.
 type digest struct {
-	Relay      string   `json:"relay"`    // the key of its heartbeat
-	Standbys   []string `json:"standbys"` // those of the agents that keep watching, to take over
+	Relay      string   `json:"relay"`    // the key of the relay's heartbeat
+	Standbys   []string `json:"standbys"` // the heartbeat keys of the agents that are ready to take over
 	IntervalMS int64    `json:"interval_ms"`
-	Checksum   uint64   `json:"checksum,string"` // of all live heartbeats
+	Checksum   uint64   `json:"checksum,string"` // covers all live heartbeats
 	Changes    []change `json:"changes,omitempty"`
 }
 
@@ -37,7 +39,7 @@ func (d digest) interval() time.Duration {
 	return time.Duration(min(d.IntervalMS, maxPeerInterval.Milliseconds())) * time.Millisecond
 }
 
-// change is a heartbeat that has new content, has gone stale or was deleted.
+// change is an entry of a digest. It reports that a heartbeat has new content, has gone stale, or was deleted.
 type change struct {
 	Key      string `json:"key"`
 	Revision uint64 `json:"revision"`
@@ -49,7 +51,8 @@ type change struct {
 	sent int
 }
 
-// checksumOf covers a heartbeat's bytes, so that versions that know different fields agree on it.
+// checksumOf returns the checksum of a heartbeat record, or 0 if it is deleted. It hashes the raw bytes, so that
+// versions that know different fields get the same result.
 func checksumOf(e bucket.Entry) uint64 {
 	if e.Deleted {
 		return 0
@@ -61,7 +64,7 @@ func checksumOf(e bucket.Entry) uint64 {
 // fleetLocked returns the number of live agents, this one included, and the checksum of their heartbeats.
 func (g *Group) fleetLocked() (size int, checksum uint64) {
 	size, checksum = 1, g.relay.ownChecksum
-	for _, p := range g.peers { // neither depends on the order
+	for _, p := range g.peers { // order does not matter for a count or an XOR
 		if p.live {
 			size++
 			checksum ^= p.checksum
@@ -70,7 +73,8 @@ func (g *Group) fleetLocked() (size int, checksum uint64) {
 	return size, checksum
 }
 
-// recordChangeLocked keeps a change that this agent has seen for itself, in case it is or becomes the relay.
+// recordChangeLocked saves a heartbeat change for future digests, in case this agent is or becomes the relay. It saves
+// the change only while this agent watches all heartbeats itself.
 func (g *Group) recordChangeLocked(c change) {
 	if g.relay.seesAll {
 		c.seen = time.Now()
@@ -83,7 +87,8 @@ func changeOf(e bucket.Entry) change {
 	return change{Key: e.Key, Revision: e.Revision, Value: e.Value, Deleted: e.Deleted}
 }
 
-// buildDigestLocked returns the next digest. The changes that were sent least come first.
+// buildDigestLocked encodes the next digest. It lists the changes that have been sent least often first, and leaves
+// those that do not fit for another digest.
 func (g *Group) buildDigestLocked() []byte {
 	d := digest{Relay: g.key, IntervalMS: g.cfg.Interval.Milliseconds()}
 	_, d.Checksum = g.fleetLocked()
@@ -108,7 +113,8 @@ func (g *Group) buildDigestLocked() []byte {
 	return value
 }
 
-// digestChanged takes the digest from the bucket's goroutine.
+// digestChanged is the bucket's callback for the digest record. If this agent follows the relay, it applies the
+// digest's changes. If the checksums then agree, the digest counts as a fresh heartbeat of every live peer.
 func (g *Group) digestChanged(e bucket.Entry) {
 	if e.Key != digestKey {
 		return
@@ -117,7 +123,7 @@ func (g *Group) digestChanged(e bucket.Entry) {
 	if e.Deleted {
 		e.Revision = 0
 	} else if json.Unmarshal(e.Value, &d) != nil {
-		d = digest{} // it has no relay, so somebody takes over
+		d = digest{} // an empty digest names no relay, so another agent takes over
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -133,14 +139,15 @@ func (g *Group) digestChanged(e bucket.Entry) {
 		return
 	}
 	r.agreedAt = r.receivedAt
-	for _, p := range g.peers { // each by itself
+	for _, p := range g.peers { // order does not matter
 		if p.live && r.following {
 			p.changed = r.receivedAt
 		}
 	}
 }
 
-// applyRelayedLocked takes a relayed change, unless this agent knows something newer.
+// applyRelayedLocked applies a heartbeat change from the relay's digest, unless this agent already has a newer revision
+// of that heartbeat.
 func (g *Group) applyRelayedLocked(c change) {
 	p := g.peers[c.Key]
 	switch {

@@ -3,14 +3,15 @@ package group
 import "errors"
 
 var (
-	// ErrUndecided says that Start's context ended before the definitions in force were known. The group works: until it
-	// knows more it holds to its own file's definitions, and it goes on deciding.
+	// ErrUndecided is returned by Start if its context ends before the definitions in force are known. The group still
+	// works. It uses the definitions from its own configuration file, and keeps trying in the background.
 	ErrUndecided = errors.New("the queues' current definitions have not been read yet")
-	// ErrDuplicateAgent says that another agent was there first under this agent's id, and is alive. This group has stopped
-	// writing; what the other one wrote stands.
+	// ErrDuplicateAgent means that another live agent has the same id and started first. This group has stopped
+	// writing, and leaves the other agent's records in place.
 	ErrDuplicateAgent = errors.New("another live agent has the same id")
-	// ErrStopped says that the group was stopped before.
+	// ErrStopped is returned by Start if the group has already been stopped.
 	ErrStopped = errors.New("group: stopped")
-	// ErrHeartbeatLeft says that Stop could not delete this agent's heartbeat. The others find out after their stale_after.
+	// ErrHeartbeatLeft is returned by Stop if it could not delete this agent's heartbeat. The other agents then notice
+	// that it is gone after their stale_after.
 	ErrHeartbeatLeft = errors.New("the agent's heartbeat was not deleted")
 )

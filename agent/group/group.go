@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// minHeartbeatGap is the least time between two heartbeats.
+	// minHeartbeatGap is the minimum time between two heartbeats.
 	minHeartbeatGap = 100 * time.Millisecond
-	// maxPeerInterval bounds what a peer's heartbeat can say of when the next one comes.
+	// maxPeerInterval caps the heartbeat interval that a peer can claim in its record.
 	maxPeerInterval = time.Hour
-	// heartbeatTTL is how long the record of a dead agent stays. It is longer than NATS is away at a time, so that live ones are not taken for
-	// dead afterwards.
+	// heartbeatTTL is how long the bucket keeps the heartbeat of a dead agent. It is longer than an outage of NATS is
+	// expected to last, so that live agents are not considered dead afterwards.
 	heartbeatTTL = 6 * time.Hour
-	// deleteAttempts is how often the deletion of the heartbeat is tried.
+	// deleteAttempts is how many times Stop tries to delete this agent's heartbeat.
 	deleteAttempts = 3
 )
 
@@ -30,44 +30,47 @@ const (
 type Config struct {
 	Agent       string        // this agent's id
 	Boot        string        // unique to this run of the agent
-	Interval    time.Duration // between two heartbeats
+	Interval    time.Duration // the time between two heartbeats
 	StaleAfter  time.Duration // how long a peer's record may stay unchanged before the peer counts as gone
 	Capsules    []config.Capsule
 	Definitions []config.Queue
-	// Duplicate is called with an error that wraps [ErrDuplicateAgent] when another live agent has this one's id and was there first. This
-	// agent is to be stopped then; it is invisible to others already. It must not block, nor call the group.
+	// Duplicate is called with an error that wraps [ErrDuplicateAgent] when another live agent has the same id and
+	// started first. The caller should then stop this agent, which other agents already cannot see. Duplicate must not
+	// block or call the group.
 	Duplicate func(error)
 	Logger    hclog.Logger
 }
 
-// Capsule is a capsule of an agent as others see it.
+// Capsule describes one of an agent's capsules, a named list of queues, as announced in the agent's heartbeat.
 type Capsule struct {
 	Name             string   `json:"name"`
 	Queues           []string `json:"queues"`
 	ConsumerPriority int      `json:"consumer_priority"`
-	Demand           bool     `json:"demand"`            // an app uses it
-	Failing          bool     `json:"failing,omitempty"` // which dies again and again with what it gets
+	Demand           bool     `json:"demand"`            // an app uses the capsule
+	Failing          bool     `json:"failing,omitempty"` // that app keeps crashing on the jobs that it receives
 }
 
-// Peer is a capsule of a live agent.
+// Peer is one capsule of a live agent, together with that agent's id.
 type Peer struct {
 	Agent string
 	Capsule
-	Age time.Duration // how long ago its record changed, or the relay vouched for it, by this agent's clock
+	// Age is the time since the agent's heartbeat last changed or was confirmed by the relay, by this agent's clock.
+	Age time.Duration
 }
 
-// Group is this agent's place among the others. All methods can be called from several goroutines.
+// Group is this agent's membership in the fleet. It writes the agent's heartbeats, tracks the other agents, and
+// determines which definition of each queue is in force. It is safe for concurrent use.
 type Group struct {
 	bucket   Bucket
 	cfg      Config
 	log      hclog.Logger
-	key      string // of this agent's heartbeat
+	key      string // the key of this agent's heartbeat
 	replaces func(own stamp, d *definition, carried, outranked bool) bool
 
-	// Each is written when its goroutine has something to do.
+	// These channels wake the heartbeat goroutine and the notification goroutine.
 	heartbeatDue, notifyDue chan struct{}
 
-	ready       chan struct{} // closed when Start has an answer: decided, duplicate or ending
+	ready       chan struct{} // closed when Start can return: decided, duplicate or stopping
 	answerStart func()        // closes ready
 	work        sync.WaitGroup
 	stop        sync.Once
@@ -75,30 +78,30 @@ type Group struct {
 	mu        sync.Mutex
 	end       context.CancelFunc // nil before Start
 	stopping  bool               // Stop was called
-	stopErr   error              // how it ended
+	stopErr   error              // the result of Stop
 	listeners []func(queues []string)
 
 	own        []ownQueue
 	capsules   []Capsule
-	generation int    // raised by each reload, and when the watch widens
-	wrote      bool   // there may be a heartbeat
+	generation int    // incremented by each reload, and when the watch widens
+	wrote      bool   // a heartbeat may have been stored
 	born       uint64 // revision of the first stored heartbeat
-	foreign    bool   // the record under this agent's id is another one's, or a predecessor's
+	foreign    bool   // the record under this agent's id was written by another process
 	duplicate  error  // another agent has this id
 
-	peers   map[string]*peer       // by record
-	inForce map[string]*definition // by queue, also of queues that this agent does not have
-	parts   map[string][]byte      // of large definitions, by record
+	peers   map[string]*peer       // by heartbeat key
+	inForce map[string]*definition // by queue, including queues that this agent does not have
+	parts   map[string][]byte      // the chunks of large definitions, by key
 	relay   relay
-	known   bool // everything was seen at least once
-	decided bool // the definitions in force were known once
+	known   bool // the mirror has caught up at least once
+	decided bool // the definitions in force have been determined at least once
 
 	usableAt time.Time // when the bucket was last known to work for this agent
-	lastErr  error     // why it did not last time; nil: it did
-	unusable bool      // usableAt was too long ago, and that was logged
+	lastErr  error     // the error of the last write; nil if it succeeded
+	unusable bool      // writes have failed for a long time, and that was logged
 }
 
-// New makes a group. It writes nothing before Start.
+// New returns a group that watches the bucket. It writes nothing until Start is called.
 func New(b Bucket, cfg Config) *Group {
 	due := func() chan struct{} { return make(chan struct{}, 1) }
 	g := &Group{
@@ -119,9 +122,9 @@ func New(b Bucket, cfg Config) *Group {
 	return g
 }
 
-// Start announces this agent and returns nil when it is known which definitions are in force. When ctx ends before, it
-// returns an error that wraps [ErrUndecided] and says why: the group works all the same, and goes on deciding. When another
-// agent turns out to have this one's id the error wraps [ErrDuplicateAgent], after Stop it is [ErrStopped].
+// Start announces this agent, and returns nil once the definitions in force are known. If ctx ends first, it returns an
+// error that wraps [ErrUndecided] and gives the cause. The group then still works, and keeps trying in the background.
+// If another agent has the same id, the error wraps [ErrDuplicateAgent]. After Stop, it returns [ErrStopped].
 func (g *Group) Start(ctx context.Context) error {
 	g.mu.Lock()
 	if g.end == nil && !g.stopping {
@@ -152,9 +155,9 @@ func (g *Group) Start(ctx context.Context) error {
 	return fmt.Errorf("%w: %w", ErrUndecided, ctx.Err())
 }
 
-// Stop deletes this agent's heartbeat, so that the others act at once, and waits until all is done. It returns an error
-// that wraps [ErrHeartbeatLeft] when that was not possible before ctx ended. It can be called again, with the same
-// answer, and without Start.
+// Stop waits for the group's goroutines to end, and deletes this agent's heartbeat so that the other agents react
+// immediately. If the deletion does not succeed before ctx ends, it returns an error that wraps [ErrHeartbeatLeft].
+// Repeated calls return the same result. It can be called without Start.
 func (g *Group) Stop(ctx context.Context) error {
 	g.stop.Do(func() {
 		g.mu.Lock()
@@ -171,13 +174,13 @@ func (g *Group) Stop(ctx context.Context) error {
 	return g.stopErr
 }
 
-// SetDemand sets whether an app uses a capsule. Others are told at once, but not more often than ten times a second.
+// SetDemand sets whether an app uses a capsule. The other agents are told immediately, but at most ten times a second.
 func (g *Group) SetDemand(capsule string, demand bool) {
 	g.setCapsule(capsule, func(c *Capsule) { c.Demand = demand })
 }
 
-// SetFailing notes whether a capsule's app dies again and again with the messages that it gets. The other agents are told, as with
-// demand.
+// SetFailing sets whether a capsule's app keeps crashing on the jobs that it receives. The other agents are told as for
+// [Group.SetDemand].
 func (g *Group) SetFailing(capsule string, failing bool) {
 	g.setCapsule(capsule, func(c *Capsule) { c.Failing = failing })
 }
@@ -194,7 +197,8 @@ func (g *Group) setCapsule(name string, change func(*Capsule)) {
 	loop.Signal(g.notifyDue)
 }
 
-// Definition returns the definition of a queue that holds here now. Its slices and maps are shared: do not change them.
+// Definition returns the definition that this agent currently uses for a queue, or false if its configuration has no
+// such queue. The result's slices and maps are shared, so do not modify them.
 func (g *Group) Definition(queue string) (config.Queue, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -206,7 +210,7 @@ func (g *Group) Definition(queue string) (config.Queue, bool) {
 	return config.Queue{}, false
 }
 
-// Definitions returns the definitions that hold here now, in the order of this agent's file.
+// Definitions returns the definitions that this agent currently uses, in the order of its configuration file.
 func (g *Group) Definitions() []config.Queue {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -217,7 +221,7 @@ func (g *Group) Definitions() []config.Queue {
 	return list
 }
 
-// Peers returns the capsules of the other live agents, by agent.
+// Peers returns the capsules of the other live agents, sorted by agent id.
 func (g *Group) Peers() (list []Peer) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -236,7 +240,7 @@ func (g *Group) Peers() (list []Peer) {
 func (g *Group) IgnoresSchedules(agent string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, p := range g.peers { // only one has this id
+	for _, p := range g.peers { // only one peer has this id
 		if p.live && p.heartbeat.Agent == agent {
 			return !p.heartbeat.Schedules
 		}
@@ -244,9 +248,10 @@ func (g *Group) IgnoresSchedules(agent string) bool {
 	return false
 }
 
-// Rivals lists the capsules that also work on a queue: the live capsules with an app that serve it, of this agent and of others, but
-// for one of this agent. An app that dies again and again with what it gets counts for nothing beside one that is well. behind says
-// that this is so of the given capsule's.
+// Rivals returns the other capsules that compete with this agent's capsule for the jobs of a queue. These are the
+// capsules of all live agents, including this one, that serve the queue and are used by an app. If any of the queue's
+// apps is healthy, capsules whose apps keep crashing are left out. behind reports whether the given capsule would be
+// left out for that reason.
 func (g *Group) Rivals(queue, capsule string) (rivals []Peer, behind bool) {
 	all := g.Peers()
 	g.mu.Lock()
@@ -267,15 +272,17 @@ func (g *Group) Rivals(queue, capsule string) (rivals []Peer, behind bool) {
 	return rivals, behind
 }
 
-// Notify has f called after every change, when the new state can be read, with the queues of which another definition holds now. It
-// is called from one goroutine and must not block, nor call Stop.
+// Notify registers f to be called after every change, once the new state can be read. f receives the names of the
+// queues whose definition in use has changed. It is always called from the same goroutine, and must not block or call
+// Stop.
 func (g *Group) Notify(f func(queues []string)) {
 	g.mu.Lock()
 	g.listeners = append(g.listeners, f)
 	g.mu.Unlock()
 }
 
-// runNotifications tells listeners of changes until ctx ends.
+// runNotifications calls the listeners after each change, and logs changed definitions and new warnings. It returns
+// when ctx ends.
 func (g *Group) runNotifications(ctx context.Context) {
 	told, warned := map[string]string{}, []string(nil)
 	for _, q := range g.cfg.Definitions {
@@ -309,8 +316,9 @@ func (g *Group) runNotifications(ctx context.Context) {
 	}
 }
 
-// Reload replaces the file's definitions. It returns before that is known to others: Notify tells what
-// comes of it. A changed definition holds once it is in force.
+// Reload replaces the definitions from this agent's configuration file. It returns before other agents know of the
+// change, and the listeners of [Group.Notify] receive the outcome. A changed definition applies only once it has been
+// put in force.
 func (g *Group) Reload(defs []config.Queue) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -323,8 +331,10 @@ func (g *Group) Reload(defs []config.Queue) {
 	loop.Signal(g.notifyDue)
 }
 
-// recordBucketResult notes whether the bucket could be used. Time in which it could not does not count against others: they had no way to be
-// heard either, or this agent was paused. One lost write is no such time.
+// recordBucketResult records whether a write to the bucket succeeded, and logs the start and the end of a long outage.
+// After a long gap between successful writes, it moves the peers' staleness deadlines by the length of the gap. The
+// peers could not be heard during that time, or this agent was paused. A single lost write does not count as such a
+// gap.
 func (g *Group) recordBucketResult(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
@@ -349,14 +359,14 @@ func (g *Group) recordBucketResult(ctx context.Context, err error) {
 	if long && g.relay.following {
 		g.relay.agreedAt = now
 	}
-	for _, p := range g.peers { // each by itself
+	for _, p := range g.peers { // order does not matter
 		if long {
 			p.changed = now.Add(-max(now.Sub(p.changed)-silence, 0))
 		}
 	}
 }
 
-// backoff is the pause after a failure.
+// backoff returns a random delay of at most one second to wait after a failed write.
 func (g *Group) backoff() time.Duration {
 	d := min(g.cfg.Interval, time.Second)
 	return d/2 + jitter(d/2)

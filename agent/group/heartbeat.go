@@ -13,21 +13,21 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// heartbeat is the record of one agent.
+// heartbeat is the record that each agent writes periodically, to announce that it is alive and what it serves.
 type heartbeat struct {
 	Agent string `json:"agent"`
 	Boot  string `json:"boot"`
-	// Born is the revision of the first heartbeat of this boot, 0 in the first one itself. Of two agents with one id the
-	// one that was born later gives way.
+	// Born is the revision of the first heartbeat of this run of the agent. It is 0 in that first heartbeat. If two
+	// agents have the same id, the one with the higher Born gives way.
 	Born        uint64           `json:"born,omitempty"`
 	Capsules    []Capsule        `json:"capsules"`
 	Definitions map[string]stamp `json:"definitions"`
 	IntervalMS  int64            `json:"interval_ms"`
-	Relays      bool             `json:"relays,omitempty"`    // it can take over as the relay
+	Relays      bool             `json:"relays,omitempty"`    // the agent can act as the relay
 	Schedules   bool             `json:"schedules,omitempty"` // as a leader, it runs the schedules that were set through the API
 }
 
-// stamp identifies a definition.
+// stamp identifies a queue's definition by its revision and the hash of its settings.
 type stamp struct {
 	Revision int64  `json:"revision"`
 	Hash     string `json:"hash"`
@@ -35,7 +35,8 @@ type stamp struct {
 
 func stampOf(q config.Queue) stamp { return stamp{Revision: q.Revision, Hash: q.Hash()} }
 
-// decodeHeartbeat reads a record. What cannot be read is an agent that serves nothing and carries nothing.
+// decodeHeartbeat parses a heartbeat record. For an unreadable record, it returns an empty heartbeat with no capsules
+// and no definitions.
 func decodeHeartbeat(value []byte) heartbeat {
 	var h heartbeat
 	if err := json.Unmarshal(value, &h); err != nil {
@@ -44,16 +45,18 @@ func decodeHeartbeat(value []byte) heartbeat {
 	return h
 }
 
-// same reports whether two heartbeats have the same content: most only say "still here".
+// same reports whether two heartbeats have the same content, ignoring Born. Most heartbeats only repeat the previous
+// one.
 func (h heartbeat) same(other heartbeat) bool {
 	h.Born = other.Born
 	return reflect.DeepEqual(h, other)
 }
 
-// runHeartbeats writes heartbeats until ctx ends: every interval, soon after something in them has changed, and when a peer may be gone.
-// It waits for no outcome before it writes the next one.
+// runHeartbeats writes a heartbeat every interval, soon after its content changes, and when a peer is about to go
+// stale. Each successful write is followed by a review of the peers and definitions. It does not wait for one write
+// before it starts the next. It returns when ctx ends, or when another agent turns out to have this id.
 func (g *Group) runHeartbeats(ctx context.Context) {
-	var gone time.Time // when the next peer may be
+	var gone time.Time // when the next peer may go stale
 	for next := true; next; next = sleep(ctx, nil, minHeartbeatGap) && sleep(ctx, g.heartbeatDue, min(g.cfg.Interval-minHeartbeatGap-jitter(g.cfg.Interval/10), time.Until(gone))) {
 		g.mu.Lock()
 		if g.duplicate != nil {
@@ -70,7 +73,7 @@ func (g *Group) runHeartbeats(ctx context.Context) {
 		value, _ := json.Marshal(h) // cannot fail: strings and numbers
 		began, generation := time.Now(), g.generation
 		gone = began.Add(time.Hour)
-		for _, p := range g.peers { // the earliest does not depend on the order
+		for _, p := range g.peers { // order does not matter for a minimum
 			if at := g.staleAtLocked(p); p.live && at.After(began) && at.Before(gone) {
 				gone = at
 			}
@@ -89,7 +92,8 @@ func (g *Group) runHeartbeats(ctx context.Context) {
 	}
 }
 
-// recordChanged takes a record from the bucket's goroutine.
+// recordChanged is the bucket's callback for heartbeat and definition records. It updates the group's copy of the
+// record.
 func (g *Group) recordChanged(e bucket.Entry) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -107,12 +111,13 @@ func (g *Group) recordChanged(e bucket.Entry) {
 	}
 }
 
-// peerChangedLocked takes another agent's heartbeat, watched or relayed.
+// peerChangedLocked updates a peer from its heartbeat record, which comes either from the watch or from the relay's
+// digest.
 func (g *Group) peerChangedLocked(e bucket.Entry) {
 	old, checksum := g.peers[e.Key], checksumOf(e)
 	if old != nil && !e.Deleted {
 		if old.revision == e.Revision && (!old.live || old.checksum == checksum) {
-			return // known from a digest
+			return // a digest has already delivered this revision
 		}
 		if old.live && old.checksum == checksum {
 			old.changed, old.revision = time.Now(), e.Revision
@@ -130,16 +135,18 @@ func (g *Group) peerChangedLocked(e bucket.Entry) {
 	g.changedLocked()
 }
 
-// changedLocked acts on a change of the peers or of the definitions in force.
+// changedLocked wakes the listeners after a change of the peers or of the definitions in force. If this agent should
+// now replace a definition, it also triggers a heartbeat.
 func (g *Group) changedLocked() {
 	if len(g.replacementsLocked()) > 0 {
-		loop.Signal(g.heartbeatDue) // a review follows it
+		loop.Signal(g.heartbeatDue) // the review after the heartbeat does the replacement
 	}
 	loop.Signal(g.notifyDue)
 }
 
-// ownRecordChangedLocked takes a record under this agent's own id: its own, one that a crashed predecessor left, or one of another agent
-// that wrongly has the same id.
+// ownRecordChangedLocked handles a change of the heartbeat record under this agent's id. The writer can be this
+// process, a crashed predecessor, or another agent that wrongly has the same id. If that other agent started first,
+// this agent reports [ErrDuplicateAgent] and stops writing.
 func (g *Group) ownRecordChangedLocked(e bucket.Entry) {
 	if checksum := checksumOf(e); checksum != g.relay.ownChecksum {
 		g.relay.ownChecksum = checksum
@@ -153,8 +160,9 @@ func (g *Group) ownRecordChangedLocked(e bucket.Entry) {
 			g.born = e.Revision
 		}
 	case g.foreign && h.Born > 0 && g.born > h.Born && e.Revision > g.born:
-		// A record that was there before this agent's first one proves nothing: its author may have crashed. One that came
-		// later does, and the later born of the two gives way, so that not both do.
+		// A record from before this agent's first heartbeat proves nothing, because its writer may have crashed. A
+		// later record proves that the writer is alive. Only the agent that started later gives way, so one of the two
+		// keeps running.
 		if g.duplicate == nil {
 			g.duplicate = fmt.Errorf("%w: an agent with the id %q is already running. "+
 				"Give this agent a different agent.id, or stop the other agent", ErrDuplicateAgent, g.cfg.Agent)
@@ -162,11 +170,12 @@ func (g *Group) ownRecordChangedLocked(e bucket.Entry) {
 			g.cfg.Duplicate(g.duplicate)
 		}
 	default:
-		loop.Signal(g.heartbeatDue) // nobody else may write or delete it: write it again
+		loop.Signal(g.heartbeatDue) // the record was overwritten or deleted, so restore it
 	}
 }
 
-// deleteHeartbeat deletes this agent's heartbeat, unless it is another agent's by now.
+// deleteHeartbeat deletes this agent's heartbeat, with retries. It does nothing if none was written, or if another
+// process has overwritten it.
 func (g *Group) deleteHeartbeat(ctx context.Context) error {
 	g.mu.Lock()
 	leave := g.wrote && !g.foreign

@@ -12,26 +12,28 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// maxConcurrentReplacements bounds the definitions that are written together. A server may sync them one by one, and the last must not time out.
+// maxConcurrentReplacements limits how many definitions are written in parallel. A server may sync them to disk one by
+// one, and the last write must not time out.
 const maxConcurrentReplacements = 8
 
-// ownQueue is a queue as this agent's file has it.
+// ownQueue is a queue's definition from this agent's configuration file.
 type ownQueue struct {
 	config.Queue
 	stamp  stamp
-	record func() []byte // that puts it in force; made once
+	record func() []byte // returns the encoded definition record; computed once
 }
 
 // peer is another agent, as its last heartbeat described it.
 type peer struct {
 	heartbeat heartbeat
-	changed   time.Time // when its record last did, by this agent's clock
+	changed   time.Time // when its heartbeat last changed, by this agent's clock
 	live      bool
-	revision  uint64 // of its record
+	revision  uint64 // the revision of its heartbeat record
 	checksum  uint64
 }
 
-// staleAtLocked is when a peer counts as gone if nothing more is heard of it. One that says itself that it writes less often has longer.
+// staleAtLocked returns the time at which a peer counts as gone, unless another heartbeat arrives. That is StaleAfter
+// after its last heartbeat. A peer whose own interval is at least StaleAfter gets two of its intervals instead.
 func (g *Group) staleAtLocked(p *peer) time.Time {
 	limit := g.cfg.StaleAfter
 	if every := time.Duration(min(p.heartbeat.IntervalMS, maxPeerInterval.Milliseconds())) * time.Millisecond; every >= limit {
@@ -40,18 +42,23 @@ func (g *Group) staleAtLocked(p *peer) time.Time {
 	return p.changed.Add(limit)
 }
 
-// review marks agents that are gone and puts definitions in force, after a heartbeat that was begun at a time. Before anybody counts as
-// gone, and before a definition is replaced, everything that was stored until then has to be seen: else an agent that has just started,
-// or whose watch fell silent, takes live agents for gone. What this agent would put in force has to be known to others by a stored
-// heartbeat, or it looks like nobody's. The heartbeat that was written says both.
+// review marks stale peers as gone, and puts this agent's definitions in force where the rules call for that. It runs
+// after a heartbeat has been stored. began is when that write started, and generation is the value of g.generation at
+// that time.
+//
+// The stored heartbeat makes both steps safe. First, it proves that the mirror has everything that was stored before
+// began. Without that, an agent that has just started, or whose watch has stalled, would consider live agents gone.
+// Second, it has announced this agent's definitions. Without that, other agents would find no live agent with the new
+// definition, and replace it. A reload or a wider watch invalidates this reasoning, so review does nothing if the
+// generation has changed.
 func (g *Group) review(ctx context.Context, began time.Time, generation int) error {
 	g.mu.Lock()
 	if generation < g.generation || g.duplicate != nil {
 		g.mu.Unlock()
-		return nil // another heartbeat is to come
+		return nil // a later heartbeat gets its own review
 	}
 	loop.Signal(g.relay.due)
-	if g.relay.following { // the relay says who is gone
+	if g.relay.following { // the relay decides which peers are gone
 		g.mu.Unlock()
 		return g.dropUnusedParts(ctx)
 	}
@@ -60,7 +67,7 @@ func (g *Group) review(ctx context.Context, began time.Time, generation int) err
 		g.known = true
 		loop.Signal(g.notifyDue)
 	}
-	for key, p := range g.peers { // each by itself
+	for key, p := range g.peers { // order does not matter
 		if p.live && !began.Before(g.staleAtLocked(p)) {
 			p.live = false
 			g.recordChangeLocked(change{Key: key, Revision: p.revision, Stale: true})
@@ -82,13 +89,15 @@ func (g *Group) review(ctx context.Context, began time.Time, generation int) err
 	return g.dropUnusedParts(ctx)
 }
 
-// replacement is a definition that is to be put in force, and the revision of the record that this was decided on.
+// replacement is a definition that this agent has decided to put in force. record is the revision of the bucket record
+// on which the decision was based, for compare-and-set.
 type replacement struct {
 	queue  ownQueue
 	record uint64
 }
 
-// replacementsLocked lists the queues of which this agent's definition is to replace the one in force.
+// replacementsLocked returns this agent's definitions that should be put in force, because their queues have none in
+// force or one that should be replaced.
 func (g *Group) replacementsLocked() (list []replacement) {
 	for _, o := range g.own {
 		d := g.inForce[o.Name]
@@ -97,7 +106,7 @@ func (g *Group) replacementsLocked() (list []replacement) {
 			continue
 		}
 		carried, outranked := false, false
-		for _, p := range g.peers { // any one will do
+		for _, p := range g.peers { // order does not matter
 			s := p.heartbeat.Definitions[o.Name]
 			carried = carried || p.live && d.carriedBy(s)
 			outranked = outranked || p.live && s.Revision > o.Revision
@@ -109,18 +118,20 @@ func (g *Group) replacementsLocked() (list []replacement) {
 	return list
 }
 
-// replaces reports whether a file's definition is to replace the one in force. carried says that a live agent, other than this one, has
-// that in its file; outranked, that a live agent's file has a higher revision than this agent's. It is left to that agent then: else
-// the definition would change twice.
+// replaces reports whether this agent's definition, own, should replace d, the definition in force. carried is true if
+// another live agent has d in its configuration; only a higher revision then replaces d. outranked is true if another
+// live agent has a higher revision than own. The replacement is then left to that agent, so that the definition does
+// not change twice.
 func replaces(own stamp, d *definition, carried, outranked bool) bool {
 	return !d.matches(own) && !outranked && (!carried || own.Revision > d.stamp.Revision)
 }
 
-// replaceAll puts definitions in force, several at a time, because each has a record of its own. It stops after a batch with an error,
-// and returns the first error in the order of the list.
+// replaceAll puts the listed definitions in force. It writes them in parallel batches, which is safe because each has
+// its own record. It stops after a batch with an error, and returns the first error in the order of list.
 func (g *Group) replaceAll(ctx context.Context, list []replacement) error {
 	for len(list) > 0 {
-		// A batch is no larger than a part, so that heartbeats do not wait long behind it. A large definition goes alone.
+		// A batch has at most partBytes, so that heartbeats do not wait long behind it. A larger definition is written
+		// alone.
 		n, size := 1, len(list[0].queue.record())
 		for ; n < min(maxConcurrentReplacements, len(list)); n++ {
 			if size += len(list[n].queue.record()); size > partBytes {
@@ -141,20 +152,23 @@ func (g *Group) replaceAll(ctx context.Context, list []replacement) error {
 	return nil
 }
 
-// replace puts a definition in force, if the record is still the one that was decided on. Whatever comes of it, the next look shows
-// what is in force.
+// replace puts a definition in force by compare-and-set, so it fails if the record has changed since the decision. An
+// unknown outcome is harmless, because the next review sees which definition is in force.
 func (g *Group) replace(ctx context.Context, r replacement) error {
 	record, err := g.prepareRecord(ctx, r)
 	if err == nil {
 		_, err = g.bucket.Swap(ctx, definitionPrefix+r.queue.Name, record, r.record)
 	}
-	if !errors.Is(err, bucket.ErrConflict) { // another agent was faster, or an earlier write of this one was carried out after all
+	// A conflict is no failure of the bucket. Another agent was faster, or an earlier write by this agent was applied
+	// after all.
+	if !errors.Is(err, bucket.ErrConflict) {
 		g.recordBucketResult(ctx, err)
 	}
 	return err
 }
 
-// inUseLocked is the definition that holds here of a queue of this agent's file.
+// inUseLocked returns the definition that this agent uses for the configured queue o. That is the definition in force
+// if it is known and usable, and otherwise the agent's own.
 func (g *Group) inUseLocked(o ownQueue) config.Queue {
 	if d := g.followedLocked(o); d != nil {
 		return d.queue
@@ -162,7 +176,7 @@ func (g *Group) inUseLocked(o ownQueue) config.Queue {
 	return o.Queue
 }
 
-// hashInUseLocked is the hash of that definition.
+// hashInUseLocked returns the hash of the definition that this agent uses for the configured queue o.
 func (g *Group) hashInUseLocked(o ownQueue) string {
 	if d := g.followedLocked(o); d != nil {
 		return d.hash
@@ -170,7 +184,8 @@ func (g *Group) hashInUseLocked(o ownQueue) string {
 	return o.stamp.Hash
 }
 
-// followedLocked returns the definition that holds here instead of the file's, or nil.
+// followedLocked returns the definition in force if this agent uses it instead of its own definition o. It returns nil
+// if the two are equal, or if the definition in force is unknown or unusable.
 func (g *Group) followedLocked(o ownQueue) *definition {
 	if d := g.inForce[o.Name]; g.known && d != nil && d.problem == "" && !d.matches(o.stamp) {
 		return d

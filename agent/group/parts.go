@@ -13,19 +13,23 @@ import (
 	"github.com/fairlead/fairlead/agent/payload"
 )
 
-// A definition that is too large for one record is compressed and split into defpart.<queue>.<base>-<hash>.<n>, where base is the revision
-// of the record that it is to replace. The record, written last, names the parts. Parts that it does not name, and whose base is not its
-// revision, can never come into force, and are deleted.
+// A definition that is too large for one record is compressed and split into parts with the keys
+// defpart.<queue>.<base>-<hash>.<n>. base is the revision of the definition record that it will replace. The definition
+// record is written last, and names the parts.
+//
+// A part can be deleted safely if the current record does not name it and its base is not that record's revision. The
+// compare-and-set that would put it in force can no longer succeed.
 
 const (
 	partPrefix = "defpart."
-	// partBytes bounds a part, so that heartbeats do not wait long behind one.
+	// partBytes limits the size of one part of a large definition, so that heartbeats do not wait long behind its
+	// write.
 	partBytes = 128 << 10
-	// partsMissing is the problem of a definition until its parts are there.
+	// partsMissing is the problem text of a large definition whose parts have not all been found.
 	partsMissing = "parts of the definition are missing from the bucket"
 )
 
-// parts names the records that hold a definition.
+// parts identifies the bucket records that hold the chunks of a large definition.
 type parts struct {
 	Prefix     string `json:"prefix"`
 	Count      int    `json:"count"`
@@ -36,7 +40,9 @@ func basePrefix(queue string, base uint64) string {
 	return fmt.Sprintf("%s%s.%d-", partPrefix, queue, base)
 }
 
-// prepareRecord returns the record that puts a definition in force, after storing its parts if it needs any.
+// prepareRecord returns the record to write in order to put a definition in force. If the definition is too large for
+// one record, it first stores the definition in parts, and returns a record that names them. It returns
+// [bucket.ErrConflict] if the definition in force changes in the meantime.
 func (g *Group) prepareRecord(ctx context.Context, r replacement) ([]byte, error) {
 	whole, most := r.queue.record(), g.bucket.MaxValue()
 	if len(whole) <= most {
@@ -68,7 +74,7 @@ func (g *Group) prepareRecord(ctx context.Context, r replacement) ([]byte, error
 	return json.Marshal(definitionRecord{Revision: r.queue.Revision, Hash: r.queue.stamp.Hash, SetBy: g.cfg.Agent, Parts: p})
 }
 
-// partChanged takes a part from the bucket's goroutine.
+// partChanged is the bucket's callback for the parts of large definitions. It updates the group's copy of the part.
 func (g *Group) partChanged(e bucket.Entry) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -79,13 +85,14 @@ func (g *Group) partChanged(e bucket.Entry) {
 	g.parts[e.Key] = e.Value
 }
 
-// assembleLocked returns a definition with what its parts say. They were stored before it, so the watch has shown them.
+// assembleLocked completes a definition that is stored in parts, and returns any other definition unchanged. The parts
+// were stored before the definition's record, so the watch has already delivered them.
 func (g *Group) assembleLocked(queue string, d *definition) *definition {
 	if d.parts == nil {
 		return d
 	}
 	for _, o := range g.own {
-		if o.Name == queue && o.stamp == d.stamp { // spares parsing megabytes
+		if o.Name == queue && o.stamp == d.stamp { // avoids parsing megabytes
 			d.queue, d.hash, d.problem = o.Queue, o.stamp.Hash, ""
 			return d
 		}
@@ -110,11 +117,12 @@ func (g *Group) assembleLocked(queue string, d *definition) *definition {
 	return assembled
 }
 
-// dropUnusedParts deletes the obsolete parts of the queues whose definitions this agent has put in force.
+// dropUnusedParts deletes the leftover parts of large definitions that can no longer come into force. It handles only
+// the queues whose current definition this agent has written.
 func (g *Group) dropUnusedParts(ctx context.Context) error {
 	var unused []string
 	g.mu.Lock()
-	for key := range g.parts { // each by itself
+	for key := range g.parts { // order does not matter
 		queue, _, _ := strings.Cut(strings.TrimPrefix(key, partPrefix), ".")
 		d := g.inForce[queue]
 		if d == nil || d.setBy != g.cfg.Agent || strings.HasPrefix(key, basePrefix(queue, d.record)) {

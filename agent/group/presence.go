@@ -5,13 +5,15 @@ import (
 	"time"
 )
 
-// HeartbeatKeys matches the bucket's keys of all heartbeats.
+// HeartbeatKeys is the wildcard pattern that matches the keys of all heartbeats in the bucket.
 const HeartbeatKeys = heartbeatPrefix + ">"
 
-// IsPresence reports whether a key of the bucket only says which agents are running.
+// IsPresence reports whether a bucket key belongs to a heartbeat or to the digest of heartbeats. Such records only say
+// which agents are running.
 func IsPresence(key string) bool { return key == digestKey || strings.HasPrefix(key, heartbeatPrefix) }
 
-// Beating returns the agent that wrote a heartbeat, and the time between its heartbeats. Both are zero if the record cannot be read.
+// Beating parses a heartbeat record, and returns the id of the agent that wrote it and that agent's heartbeat interval.
+// Both are zero if the record cannot be read.
 func Beating(value []byte) (agent string, interval time.Duration) {
 	h := decodeHeartbeat(value)
 	return h.Agent, time.Duration(h.IntervalMS) * time.Millisecond

@@ -12,34 +12,37 @@ import (
 )
 
 const (
-	// smallFleet is the number of agents up to which a relay saves nothing.
+	// smallFleet is the largest number of agents for which relaying heartbeats saves no traffic. Such a fleet has no
+	// relay.
 	smallFleet = 4
-	// standbys is how many agents watch all heartbeats besides the relay.
+	// standbys is the number of agents besides the relay that watch all heartbeats, so that they can take over.
 	standbys = 2
-	// followerTimeoutIntervals is for how many of the relay's intervals a follower does without a digest that agrees with it. A standby takes over
-	// in half that time.
+	// followerTimeoutIntervals is how many of the relay's intervals a follower waits for a digest with a matching
+	// checksum, before it watches all heartbeats again. A standby takes over in half that time.
 	followerTimeoutIntervals = 3
-	// relayChecks is how often in an interval an agent checks its role, when nothing happens.
+	// relayChecks is how many times per interval an idle agent checks whether to relay, follow or watch.
 	relayChecks = 4
 )
 
-// relay is this agent's part in relaying heartbeats. It is guarded by the group's mutex.
+// relay holds this agent's state in the relaying of heartbeats, in which one agent summarizes all heartbeats in a
+// digest for the others. The group's mutex guards it.
 type relay struct {
-	due chan struct{} // written when runRelay may have something to do
+	due chan struct{} // wakes runRelay
 
-	following bool // the watch may lack the others' heartbeats
-	seesAll   bool // it has them, and has caught up
+	following bool // the agent relies on digests, and may not be watching other heartbeats
+	seesAll   bool // the agent watches all heartbeats, and has caught up
 
 	last       digest
-	revision   uint64    // of last, for compare-and-set
-	receivedAt time.Time // when last came
-	agreedAt   time.Time // when a digest last had this agent's checksum
+	revision   uint64    // the revision of last, for compare-and-set
+	receivedAt time.Time // when last arrived
+	agreedAt   time.Time // when a digest last matched this agent's checksum
 
 	ownChecksum uint64
-	changes     map[string]*change // the recent ones, by key
+	changes     map[string]*change // recent heartbeat changes, by key
 }
 
-// runRelay switches between following and watching, and writes digests while this agent is the relay, until ctx ends.
+// runRelay switches this agent between following the relay's digests and watching all heartbeats. While this agent is
+// the relay, it also writes the digests. It returns when ctx ends.
 func (g *Group) runRelay(ctx context.Context) {
 	for failing := false; sleep(ctx, g.relay.due, g.cfg.Interval/relayChecks); {
 		g.chooseWatch()
@@ -61,8 +64,9 @@ func (g *Group) runRelay(ctx context.Context) {
 	}
 }
 
-// chooseWatch narrows or widens the watch. following is true from before the one until after the other, so that no review relies on
-// heartbeats that were not watched.
+// chooseWatch decides whether this agent watches all heartbeats or relies on the relay's digests, and changes the
+// bucket's watch to match. It sets the following flag before it narrows the watch, and clears the flag only after it
+// has widened the watch. No review can therefore rely on heartbeats that were not being watched.
 func (g *Group) chooseWatch() {
 	g.mu.Lock()
 	was, follow := g.relay.following, g.mayFollowLocked()
@@ -77,14 +81,15 @@ func (g *Group) chooseWatch() {
 		g.bucket.SkipSiblings("")
 		g.mu.Lock()
 		g.relay.following = false
-		g.generation++ // heartbeats under way prove nothing about the new watch
+		g.generation++ // heartbeats in flight do not prove that the new watch has caught up
 		g.mu.Unlock()
 		loop.Signal(g.heartbeatDue)
 	}
 }
 
-// mayFollowLocked reports whether the digest can stand in for the others' heartbeats. It cannot for an agent that is about to replace a
-// definition, which must have seen them all.
+// mayFollowLocked reports whether this agent may rely on the relay's digests instead of watching all heartbeats. It may
+// not in a small fleet, as the relay or a standby, or without a recent digest that matches its checksum. Nor may an
+// agent that is about to replace a definition, because it must have seen every heartbeat.
 func (g *Group) mayFollowLocked() bool {
 	r := &g.relay
 	size, _ := g.fleetLocked()
@@ -94,10 +99,12 @@ func (g *Group) mayFollowLocked() bool {
 	if !r.following {
 		return g.decided && r.seesAll && r.agreedAt.Equal(r.receivedAt) && time.Since(r.agreedAt) < r.last.interval()/2
 	}
-	return g.usableAt.Sub(r.agreedAt) < followerTimeoutIntervals*r.last.interval() // nothing comes while the bucket is away
+	return g.usableAt.Sub(r.agreedAt) < followerTimeoutIntervals*r.last.interval() // time without a usable bucket does not count
 }
 
-// nextDigest returns the digest that this agent is to write, or nil, and the revision that it replaces.
+// nextDigest returns the digest that this agent should write now, and the revision of the digest that it replaces. It
+// returns nil if none is due. An agent that is not the relay gets a digest only to take over from a relay that is gone
+// or silent.
 func (g *Group) nextDigest() (value []byte, revision uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -106,7 +113,7 @@ func (g *Group) nextDigest() (value []byte, revision uint64) {
 	maps.DeleteFunc(r.changes, func(_ string, c *change) bool { return c.sent >= changeRepeats || time.Since(c.seen) > keep })
 	size, _ := g.fleetLocked()
 	silence := time.Since(r.receivedAt)
-	// The changes that shrink the fleet are still sent: they tell the followers to watch for themselves.
+	// Changes that make the fleet small are still sent, because they tell the followers to watch all heartbeats again.
 	needed := size > smallFleet || len(r.changes) > 0 && silence < keep
 	if !needed || !r.seesAll || g.duplicate != nil {
 		return nil, 0

@@ -7,8 +7,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Warnings says that the bucket cannot be used, and where the agents' files differ: a sentence per finding, the latter in
-// the order of this agent's file.
+// Warnings returns one message for each problem of the group. The first reports an unusable bucket, if that applies.
+// The others report queues whose definitions differ between agents, in the order of this agent's configuration file.
 func (g *Group) Warnings() []string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -19,7 +19,8 @@ func (g *Group) Warnings() []string {
 	return append(list, g.differencesLocked()...)
 }
 
-// differencesLocked lists the queues whose definitions differ between agents.
+// differencesLocked returns warnings about the queues whose definition in force is unusable, or differs from the
+// configuration of this agent or of a peer.
 func (g *Group) differencesLocked() (all []string) {
 	if !g.known {
 		return nil
@@ -38,7 +39,7 @@ func (g *Group) differencesLocked() (all []string) {
 		case d.problem != "":
 			say("this version cannot use the definition in force, %s (%s). This agent uses its own configuration instead. To fix this, change the other "+
 				"agent's configuration or this agent's version", d, d.problem)
-		case !d.matches(o.stamp) && !soon: // a lone agent's edit is in force in a moment
+		case !d.matches(o.stamp) && !soon: // no warning if this agent is about to replace it
 			say("this agent follows %s: its own configuration (revision %d) differs in: %s. To apply this agent's configuration, raise the queue's revision above %d",
 				d, o.Revision, d.differencesFrom(o), d.stamp.Revision)
 		}
@@ -60,7 +61,8 @@ func (g *Group) differencesLocked() (all []string) {
 	return all
 }
 
-// differencesFrom lists the settings in which a file differs. It remembers the answer, which is slow to find among many tenants.
+// differencesFrom returns a short list of the settings in which the configured queue o differs from d. It caches the
+// result, because the comparison is slow for a definition with many tenants.
 func (d *definition) differencesFrom(o ownQueue) string {
 	if d.comparedWith != o.stamp {
 		d.comparedWith, d.differences = o.stamp, abbreviateList(differences(o.Queue, d.queue))
@@ -73,11 +75,12 @@ func (d *definition) String() string {
 	return fmt.Sprintf("revision %d set by %s", d.stamp.Revision, d.setBy)
 }
 
-// Record is the name of the record with a queue's definition in force.
+// Record returns the bucket key of the record that holds a queue's definition in force.
 func Record(queue string) string { return definitionPrefix + queue }
 
-// Compare describes how a file's definition of a queue differs from the one in force, and the consequence. It is "" if
-// they are the same. It serves commands that look at a file without running an agent.
+// Compare describes how the configured queue q differs from the definition in force, which is stored in record, and
+// when q would take effect. It returns "" if they are the same. It is for commands that check a configuration file
+// without running an agent.
 func Compare(q config.Queue, record []byte) string {
 	d := decodeDefinition(q.Name, record, 0)
 	if own := stampOf(q); d.matches(own) || d.parts != nil && d.stamp == own {

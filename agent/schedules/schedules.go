@@ -12,24 +12,26 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Bucket is the part of the coordination bucket that this package uses. [bucket.Bucket] is one.
+// Bucket is the part of the coordination bucket that this package uses. [bucket.Bucket] implements it.
 type Bucket interface {
 	Loaded() <-chan struct{}
 	Get(key string) (bucket.Entry, bool)
 	Put(ctx context.Context, key string, value []byte) (revision uint64, err error)
 }
 
-// Publisher publishes for schedules. Its fields do not change. It is safe for several goroutines.
+// Publisher publishes the jobs of configured schedules when they are due. Its fields must not change. It is safe for
+// concurrent use.
 type Publisher struct {
 	Bucket Bucket
-	// Publish stores a message of a schedule under an id, and returns when that is done. One Run makes one call at a time.
+	// Publish stores a job of schedule s under the given id, and blocks until it is stored. Each call of Run makes one
+	// such call at a time.
 	Publish func(ctx context.Context, queue string, s config.Schedule, id string) error
-	// Warn logs what can happen often.
+	// Warn logs a warning that may repeat often.
 	Warn func(text string, args ...any)
 }
 
-// Run publishes the messages of a queue's schedules until ctx ends. definition returns the one in force; it is false while another agent
-// leads the queue.
+// Run publishes the jobs of a queue's schedules until ctx ends. definition must return the queue's current definition,
+// or false while another agent leads the queue.
 func (p *Publisher) Run(ctx context.Context, queue string, definition func() (config.Queue, bool)) {
 	select {
 	case <-p.Bucket.Loaded():

@@ -6,19 +6,22 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// minBurstWait is about how long an agent needs to read and parse a full group. A burst may last that long even on a fast disk.
+// minBurstWait is the minimum timeout for a write that waits for an announced next write, even on a fast disk. It is
+// about how long an agent needs to read and parse a full group.
 const minBurstWait = 20 * time.Millisecond
 
-// burst describes the newest waiting writes, whose callers have all announced another write with [Terms.More]. While no other write
-// waits, the writer holds them back, so that a batch from one request becomes one group instead of several.
+// burst counts the newest waiting writes whose callers have all announced another write with [Terms.More]. The writer
+// holds these writes back while no other write is waiting, so that the batch from one request becomes one group instead
+// of several.
 type burst struct {
 	writes int
 	bytes  int
 	timed  bool // a timer will end the burst
-	number int  // counts the bursts, so that a timer ends only its own
+	number int  // counts the bursts, so that an old timer cannot end a later burst
 }
 
-// add notes a write that has begun to wait. The burst ends with a write that announces no other, or when it fills a group.
+// add counts a newly queued write towards the burst. It ends the burst if the write announces no further write, if
+// writes are not being grouped, or if the burst fills a group.
 func (b *burst) add(x *write, p *sizer) {
 	b.writes++
 	b.bytes += wire.Size(x.msg)
@@ -27,11 +30,11 @@ func (b *burst) add(x *write, p *sizer) {
 	}
 }
 
-// end lets the burst's writes be sent.
+// end resets the burst, so that the writer no longer holds its writes back.
 func (b *burst) end() { *b = burst{number: b.number + 1} }
 
-// awaitBurstLocked returns the step that starts the burst's timer, or nil if the timer is running. The announced write may never come,
-// for example because its client has stalled.
+// awaitBurstLocked returns a function that starts the burst's timeout, or nil if that timer is already running. The
+// timeout is needed because the announced write may never arrive, for example if its client has stalled.
 func (w *Writer) awaitBurstLocked() func() {
 	if w.burst.timed {
 		return nil

@@ -10,19 +10,22 @@ import (
 )
 
 const (
-	// busyWrites is how many writes may be under way before the disk is of interest.
+	// busyWrites is the number of writes in flight above which the writer measures the server's disk.
 	busyWrites = 4
-	// sampleSize writes are sent back to back; the first one waits for the others no longer than sampleWait.
+	// sampleSize is the number of writes that are sent back to back for a measurement. The first of them waits at most
+	// sampleWait for the others.
 	sampleSize = 6
 	sampleWait = 5 * time.Millisecond
-	// measureInterval is how long a measurement holds. After one that failed, the pause doubles from firstPause up to that.
+	// measureInterval is how long a measurement stays valid. After a failed measurement, the backoff doubles from
+	// firstPause up to measureInterval.
 	measureInterval = time.Minute
 	firstPause      = 50 * time.Millisecond
-	// cautionTime is how long a writer bounds its writes while it waits for its first measurement.
+	// cautionTime is the longest time for which a writer limits its writes in flight while it waits for its first
+	// measurement.
 	cautionTime = 3 * wire.AnswerWait
 )
 
-// errNoSample ends a measurement whose writes did not come in time, or were not all stored.
+// errNoSample fails a measurement for which too few writes arrived in time, or whose writes were not all stored.
 var errNoSample = errors.New("groupcommit: no sample")
 
 type phase int
@@ -30,15 +33,16 @@ type phase int
 const (
 	idle      phase = iota
 	gathering       // writes are held back for the sample
-	measuring       // the sample is under way, or is being looked at
+	measuring       // the sample is in flight, or its timestamps are being read
 )
 
-// sampler says when to measure. Its zero value wants to at once.
+// sampler decides when to measure the server's sync time, and tracks the measurement in progress. For the zero value, a
+// measurement is due immediately.
 type sampler struct {
 	phase       phase
-	round       int // counts the gatherings, so that a timer knows its own
+	round       int // counts the gathering phases, so that an old timer is ignored
 	next        time.Time
-	pause       time.Duration // after the last failure
+	pause       time.Duration // the backoff after the last failure
 	cautionEnds time.Time     // see cautiousLocked
 }
 
@@ -46,7 +50,8 @@ func (g *sampler) isDue(now time.Time) bool { return g.phase == idle && !now.Bef
 
 func (g *sampler) postpone(now time.Time) { g.next = now.Add(measureInterval) }
 
-// finish ends a measurement.
+// finish ends a measurement and schedules the next one: after measureInterval if err is nil, and otherwise after a
+// backoff.
 func (g *sampler) finish(now time.Time, err error) {
 	g.phase = idle
 	if err == nil {
@@ -58,10 +63,12 @@ func (g *sampler) finish(now time.Time, err error) {
 	g.next = now.Add(g.pause)
 }
 
-// sampleLocked returns the next step towards a sample, or nil while more writes are needed.
+// sampleLocked advances the collection of writes for a measurement. It returns a function to run outside the lock,
+// which starts a timer or sends the sample. It returns nil while it waits for more writes.
 func (w *Writer) sampleLocked() func() {
 	switch {
-	case !w.sizer.known && !w.cautiousLocked() && w.singles <= busyWrites: // with more under way, the burst has already been let through
+	// With more writes in flight, the burst has already been sent, and a limit would come too late.
+	case !w.sizer.known && !w.cautiousLocked() && w.singles <= busyWrites:
 		w.sampler.cautionEnds, w.sizer.quick = w.stream.Now().Add(cautionTime), 0
 		release := func() { w.updateAndSend(func() {}) }
 		return func() { w.stream.After(cautionTime, release) }
@@ -84,12 +91,15 @@ func (w *Writer) sampleLocked() func() {
 	return func() { w.stream.After(sampleWait, func() { w.updateAndSend(giveUp) }) }
 }
 
-// cautiousLocked reports whether writes are bounded although the disk has not been measured. A burst could otherwise swamp a slow disk
-// before the first measurement is over. The caution ends after cautionTime or a failed write, because a measurement may never succeed.
+// cautiousLocked reports whether the writes in flight are limited because the disk has not been measured yet. A burst
+// could otherwise overload a slow disk before the first measurement ends. The limit is lifted after cautionTime or a
+// failed write, because a measurement may never succeed.
 func (w *Writer) cautiousLocked() bool {
 	return !w.sizer.known && w.stream.Now().Before(w.sampler.cautionEnds)
 }
 
+// sendSample sends the writes in list back to back. If all are stored as new messages, it measures the server's sync
+// time from their timestamps.
 func (w *Writer) sendSample(list []*write) {
 	seqs, size := make([]uint64, len(list)), 0
 	for _, x := range list {

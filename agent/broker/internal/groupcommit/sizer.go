@@ -7,35 +7,42 @@ import (
 )
 
 const (
-	// minSync is the shortest wait for the disk that counts as one. Without any, a server stores a small message in about 10 µs.
+	// minSync is the shortest gap between two stored messages that counts as a disk sync. Without a sync, a server
+	// stores a small message in about 10 µs.
 	minSync = 60 * time.Microsecond
-	// perByte is allowed for the transfer and the copying of a message: 100 MB a second.
+	// perByte is the time allowed for transferring and copying each byte of a message, which corresponds to 100 MB a
+	// second.
 	perByte = 10 * time.Nanosecond
-	// A group costs the server groupCost and groupSyncs waits for the disk, however small it is, because the server stages the messages
-	// in a store of their own. In nats-server 2.15.3, the waits are five fsyncs and two writes with O_SYNC.
+	// The fixed cost of a group for the server is groupCost plus groupSyncs disk syncs, because the server stages the
+	// messages in a separate store. In nats-server 2.15.3, these are five fsyncs and two writes with O_SYNC.
 	groupCost  = 3 * time.Millisecond
 	groupSyncs = 7
-	// groupWrites is the server's default bound of a group, and groupBytes is what a slow link carries in the time for an answer.
+	// groupWrites is the server's default limit on the messages in a group. groupBytes limits a group's size to what a
+	// slow link can carry before the answer times out.
 	groupWrites = 1000
 	groupBytes  = 512 << 10
-	// recoverySingles is how many writes may be under way one by one while groups are avoided.
+	// recoverySingles is how many single writes may be in flight while groups are avoided, provided that answers arrive
+	// quickly.
 	recoverySingles = 16
-	// burstTime bounds the syncs that they could take together.
+	// burstTime limits the total time that the single writes in flight would take if each of them needed a sync.
 	burstTime = wire.AnswerWait / 4
-	// slowAnswer is the wait from which a server counts as crowded, usually by the writes of other agents.
+	// slowAnswer is the latency above which the server counts as overloaded, usually by the writes of other agents.
 	slowAnswer = wire.AnswerWait / 4
 )
 
-// Disk is what a measurement has found out about a stream. The zero value gets no groups.
+// Disk is the result of measuring how a server stores a stream's messages. The zero value disables groups.
 type Disk struct {
-	Sync time.Duration // what the server takes for each write; 0 if it does not wait for the disk, or groups would not help
-	// OneSubject is true if the stream limits its subjects. The server then checks a group of several subjects against the wrong
-	// counts, and may stop in the middle of it.
+	// Sync is how long the server waits for its disk after each write. It is 0 if the server does not wait, or if
+	// groups would not help.
+	Sync time.Duration
+	// OneSubject is true if the stream has a per-subject limit, so that each group must have a single subject. The
+	// server would check a group with several subjects against the wrong counts, and might stop in the middle of it.
 	OneSubject bool
 }
 
-// SyncOf returns how long a server waits for its disk, from the times at which it stored messages of at most size bytes that were sent
-// back to back. It returns 0 if the server does not wait, or its clock does not show it.
+// SyncOf estimates how long a server's disk sync takes. stored holds the server's timestamps of messages that were sent
+// back to back, and size is the size of the largest in bytes. It returns 0 if the server does not sync, or if its clock
+// does not show the delay.
 func SyncOf(stored []time.Time, size int) time.Duration {
 	var least time.Duration
 	for i := 1; i < len(stored); i++ {
@@ -50,20 +57,23 @@ func SyncOf(stored []time.Time, size int) time.Duration {
 	return least
 }
 
-// sizer decides how many writes go together. Its zero value knows nothing of the disk, and makes no groups.
+// sizer decides how many writes form a group, and how many single writes may be in flight. The zero value has no
+// measurement of the disk, and forms no groups.
 type sizer struct {
 	Disk
-	known     bool // a measurement has succeeded
-	clean     int  // about how many writes in a row were stored; a group has at most half as many
-	unstored  int  // how many in a row stored nothing
-	found     int  // how many writes of an unanswered group in a row were found to be stored
-	quick     int  // how many single writes in a row were answered within slowAnswer
-	suspended bool // the store was full, and the next group could break off: there is none until the next measurement
+	known    bool // a measurement has succeeded
+	clean    int  // about how many consecutive writes were stored; a group has at most half as many
+	unstored int  // consecutive writes that stored nothing
+	found    int  // consecutive resent writes that their unanswered group had already stored
+	quick    int  // consecutive single writes that were answered within slowAnswer
+	// suspended disables groups until the next measurement. The server's store was full, so a group could break off
+	// midway.
+	suspended bool
 	// ungroupable is true if enough writes waited for a group, but could not form one. The next group resets it.
 	ungroupable bool
 }
 
-// recordMeasurement takes the result of a measurement.
+// recordMeasurement applies the result of a successful measurement, and ends any suspension of groups.
 func (p *sizer) recordMeasurement(d Disk) {
 	if p.Sync == 0 {
 		p.clean = 2 * groupWrites
@@ -71,7 +81,7 @@ func (p *sizer) recordMeasurement(d Disk) {
 	p.Disk, p.known, p.suspended, p.ungroupable = d, true, false, d.OneSubject
 }
 
-// grouping reports whether a burst of writes is likely to leave in groups.
+// grouping reports whether a burst of writes is likely to be sent in groups.
 func (p *sizer) grouping() bool {
 	return p.Sync > 0 && !p.ungroupable && p.maxGroupSize() >= p.minGroupSize()
 }
@@ -79,10 +89,12 @@ func (p *sizer) grouping() bool {
 // groupTime returns the fixed cost of a group.
 func (p *sizer) groupTime() time.Duration { return groupCost + groupSyncs*p.Sync }
 
-// minGroupSize returns the size from which a group is faster than its writes one by one. Sync must not be 0.
+// minGroupSize returns the smallest number of writes for which a group is faster than sending them one by one. Sync
+// must not be 0.
 func (p *sizer) minGroupSize() int { return int(p.groupTime()/p.Sync) + 1 }
 
-// baseSingles returns how many single writes keep the server busy without crowding out other agents. Sync must not be 0.
+// baseSingles returns how many single writes in flight keep the server busy without starving other agents. Sync must
+// not be 0.
 func (p *sizer) baseSingles() int { return int(groupCost/p.Sync) + busyWrites }
 
 // maxGroupSize returns the size of the largest group to try.
@@ -93,11 +105,13 @@ func (p *sizer) maxGroupSize() int {
 	return p.clean / 2
 }
 
-// maxSingles returns how many single writes may be under way once next is sent. Writes that come meanwhile gather for a group. The bound
-// also keeps a refused group from coming back as a burst that a slow disk cannot answer in time. After a measurement, Sync must not be 0.
+// maxSingles returns the limit on single writes in flight, including the write next. Writes beyond the limit wait, and
+// can form a group. The limit also keeps a refused group from being resent as a burst that a slow disk cannot answer in
+// time. After a measurement, Sync must not be 0.
 //
-// The bound grows during a run of duplicates, which need no sync. Otherwise it grows only while answers are quick. The single writes of
-// a few agents could otherwise keep the server so busy that every group times out, and is repeated as more single writes.
+// The limit grows during a run of duplicates, which need no sync. Otherwise it grows only while answers are quick.
+// Without that rule, the single writes of a few agents could keep the server so busy that every group times out, and is
+// resent as even more single writes.
 func (p *sizer) maxSingles(next *write) int {
 	switch {
 	case !p.known:
@@ -112,26 +126,30 @@ func (p *sizer) maxSingles(next *write) int {
 	return max(p.baseSingles(), min(p.baseSingles()+p.quick, recoverySingles), min(duplicates, int(burstTime/p.Sync)))
 }
 
-// recordLatency notes how long a single write waited for its answer.
+// recordLatency records how long a single write waited for its answer. A slow answer resets the count of quick ones.
 func (p *sizer) recordLatency(wait time.Duration) {
 	if p.quick++; wait > slowAnswer {
 		p.quick = 0
 	}
 }
 
-// recordStored notes that writes were stored as new messages.
+// recordStored records that the given number of writes were stored as new messages, which allows larger groups.
 func (p *sizer) recordStored(writes int) {
 	p.clean, p.unstored, p.found = min(p.clean+writes, 2*groupWrites), 0, 0
 }
 
-// recordRecovered notes that a write of an unanswered group had been stored. It is no sign that the next group would hold a duplicate.
+// recordRecovered records that a resent write had already been stored by its unanswered group. Unlike other duplicates,
+// it does not suggest that the next group will contain a duplicate, so it does not reduce the group size.
 func (p *sizer) recordRecovered() { p.found, p.clean = p.found+1, min(p.clean+1, 2*groupWrites) }
 
-// halve notes that there is a duplicate among so many writes.
+// halve limits the next group to half of writes. It is called when a group of that size was refused because it
+// contained a duplicate.
 func (p *sizer) halve(writes int) { p.clean = writes }
 
-// avoidGroups notes that a group has failed, and a smaller one would too.
+// avoidGroups disables groups until enough single writes have succeeded. It is called when a group has failed for a
+// reason that would also fail a smaller one.
 func (p *sizer) avoidGroups() { p.clean, p.found, p.quick = 0, 0, 0 }
 
-// recordNotStored notes a write that stored nothing, and would have spoiled a group.
+// recordNotStored records a single write that was a duplicate or failed. It would have failed a whole group, so the
+// group size is reset.
 func (p *sizer) recordNotStored() { p.clean, p.unstored = 0, p.unstored+1 }

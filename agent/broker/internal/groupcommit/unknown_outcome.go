@@ -9,26 +9,28 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// A group is abandoned again after abandonPause, for as long as a store may plausibly stay full.
+// A failed request to abandon a group is retried every abandonPause, up to abandonTries times. That covers the time for
+// which the server's store may plausibly stay full.
 const (
 	abandonPause = time.Second
 	abandonTries = 3600
 )
 
-// unknownOutcome collects the answers to the writes of a group that went unanswered, and were sent again one by one.
+// unknownOutcome collects the results for a group that the server did not answer, and whose writes were resent one by
+// one.
 //
-// The server may have stored all of the group, none, or a first part. It syncs such a part only with the next message that it stores.
-// Unless it is told to abandon the group, it may add the rest when it restarts, whatever their ids. So no answer says anything until
-// all are there.
+// The server may have stored the whole group, none of it, or a first part. It syncs such a part only with the next
+// message that it stores. Unless it is told to abandon the group, it may also add the rest when it restarts, regardless
+// of their ids. No single result can therefore be trusted until all have arrived.
 type unknownOutcome struct {
-	sent time.Time // the group
+	sent time.Time // when the group was sent
 
 	mu         sync.Mutex
-	pending    int // writes without an answer, and the first try to abandon the group
+	pending    int // unanswered writes, plus the first attempt to abandon the group
 	answers    []answer
-	failure    error // of the first write that failed
-	abandonErr error // why the server may still keep the group
-	partial    bool  // a write was no duplicate, so the group was not stored whole
+	failure    error // the error of the first write that failed
+	abandonErr error // the error of the first attempt to abandon the group
+	partial    bool  // a write was not a duplicate, so the group was not stored whole
 }
 
 type answer struct {
@@ -37,7 +39,8 @@ type answer struct {
 	err   error
 }
 
-// markUnknown must be called before the writes go again.
+// markUnknown links the writes of an unanswered group to a shared unknownOutcome, and asks the server to abandon the
+// group, with retries. It must be called before the writes are resent.
 func markUnknown(s Stream, id string, list []*write, sent time.Time) {
 	d, subject := &unknownOutcome{sent: sent, pending: len(list) + 1}, list[0].msg.Subject
 	for _, x := range list {
@@ -57,7 +60,8 @@ func markUnknown(s Stream, id string, list []*write, sent time.Time) {
 	abandon(1)
 }
 
-// windowLeft returns for how long the stream still remembers the write's id. It is false if a repetition could come too late.
+// windowLeft returns how much of the dedup window remains for the write's id. It returns false if a resent write could
+// arrive after the window has ended, and so be stored twice.
 func (x *write) windowLeft(s Stream) (time.Duration, bool) {
 	if x.unknown == nil || x.Window <= 0 {
 		return x.Window, true
@@ -66,7 +70,8 @@ func (x *write) windowLeft(s Stream) (time.Duration, bool) {
 	return left, left > wire.Wait(int64(len(x.msg.Data)))
 }
 
-// answer gives a write that went by itself, or not at all, its outcome.
+// answer reports the result of a write that was sent alone or not sent at all. If the write belonged to an unanswered
+// group, its callback is deferred until all results of that group have arrived.
 func (x *write) answer(ack wire.PubAck, err error) {
 	d := x.unknown
 	if d == nil {
@@ -79,7 +84,9 @@ func (x *write) answer(ack wire.PubAck, err error) {
 	})
 }
 
-// addResult records one of the open results. After the last one it answers all writes, as far as their answers can be believed.
+// addResult calls record under the lock to store one pending result. After the last result, it answers all writes of
+// the group. A write gets [wire.ErrOutcomeUnknown] if it failed, or if it was a duplicate and another write failed. All
+// writes get that error if the group was not stored whole and could not be abandoned.
 func (d *unknownOutcome) addResult(record func()) {
 	d.mu.Lock()
 	record()
@@ -91,7 +98,7 @@ func (d *unknownOutcome) addResult(record func()) {
 	}
 	for _, a := range d.answers {
 		if a.err != nil || a.ack.Duplicate && d.failure != nil || d.partial && d.abandonErr != nil {
-			// Only the cause's text: its type would say that nothing was stored.
+			// Use only the cause's text. Wrapping the error would tell the caller that nothing was stored.
 			cause := cmp.Or(d.failure, d.abandonErr).Error()
 			a.write.done(wire.PubAck{}, wire.Explain(wire.ErrOutcomeUnknown, "the write was sent in a batch, and the batch failed: %s", cause))
 			continue

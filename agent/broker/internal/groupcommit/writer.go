@@ -12,33 +12,35 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// Stream is what a [Writer] writes to. No method blocks. Each calls done once, from any goroutine, also from the caller's.
+// Stream is the interface through which a [Writer] reaches JetStream and the clock. No method blocks. Each done
+// callback is called once, from any goroutine, possibly the caller's.
 type Stream interface {
-	// Store is [wire.Wire.Store].
+	// Store writes a single message; see [wire.Wire.Store].
 	Store(m *nats.Msg, window time.Duration, done func(wire.PubAck, error))
-	// WriteGroup is [wire.Wire.WriteGroup].
+	// WriteGroup writes messages as one atomic batch; see [wire.Wire.WriteGroup].
 	WriteGroup(id string, list []*nats.Msg, done func(last uint64, err error))
-	// AbandonGroup is [wire.Wire.AbandonGroup].
+	// AbandonGroup tells the server to discard an incomplete batch; see [wire.Wire.AbandonGroup].
 	AbandonGroup(id, subject string, done func(error))
-	// FitsGroup is [wire.Wire.FitsGroup].
+	// FitsGroup reports whether a message can be part of a batch; see [wire.Wire.FitsGroup].
 	FitsGroup(m *nats.Msg) bool
-	// Measure looks at messages of at most size bytes that were sent back to back.
+	// Measure estimates the server's sync time from the stored messages seqs, which were sent back to back and have at
+	// most size bytes each.
 	Measure(seqs []uint64, size int, done func(Disk, error))
 	Now() time.Time
 	After(d time.Duration, done func())
 }
 
-// errNotSent answers the writes that waited behind one to which the server stayed silent.
+// errNotSent fails the writes that were queued behind a write that the server did not answer. They were never sent.
 var errNotSent = fmt.Errorf("%w: the server has not answered earlier writes", wire.ErrUnavailable)
 
-// Terms say how a write may be sent.
+// Terms are the options of one write, which determine how it may be retried and batched.
 type Terms struct {
-	Window time.Duration // for how long the stream remembers its id; see [wire.Wire.Store]
-	PerKey bool          // the stream limits its subjects, or is about to: see [Disk.OneSubject]
+	Window time.Duration // the stream's dedup window; see [wire.Wire.Store]
+	PerKey bool          // the stream has a per-subject limit, or is about to; see [Disk.OneSubject]
 	More   bool          // the caller is about to store another message, so this one may wait briefly to share its group
 }
 
-// write is a message that is to be stored.
+// write is a message to be stored, with its options and its caller's callback.
 type write struct {
 	Terms
 	msg     *nats.Msg
@@ -46,24 +48,26 @@ type write struct {
 	unknown *unknownOutcome // nil unless it was in a group that went unanswered
 }
 
-// Writer stores the messages of one stream. It is safe for several goroutines.
+// Writer stores messages in one stream, and batches them if the server syncs its disk after every write. It is safe for
+// concurrent use.
 type Writer struct {
 	stream Stream
 
 	mu      sync.Mutex
 	waiting []*write // not sent yet, in order
-	singles int      // under way
-	group   bool     // one is under way
-	sending bool     // a goroutine is in send, which keeps the order
+	singles int      // the number of single writes in flight
+	group   bool     // a group is in flight
+	sending bool     // a goroutine is sending; only one may, to keep the order
 	sizer   sizer
 	sampler sampler
 	burst   burst
 }
 
-// New returns a writer that knows nothing of its stream's disk yet.
+// New returns a writer for s. It has not measured the server's disk yet.
 func New(s Stream) *Writer { return &Writer{stream: s} }
 
-// Store is [wire.Wire.Store], except that the message may wait for others, and go with them.
+// Store stores a message as [wire.Wire.Store] does, and calls done with the result. The message may wait briefly to be
+// sent in a batch with others.
 func (w *Writer) Store(m *nats.Msg, t Terms, done func(wire.PubAck, error)) {
 	x := &write{Terms: t, msg: m, done: done}
 	if w.tryFastPath() {
@@ -76,15 +80,16 @@ func (w *Writer) Store(m *nats.Msg, t Terms, done func(wire.PubAck, error)) {
 	})
 }
 
-// Grouping reports whether the server waits for its disk, and recent writes could share its syncs. The writer then bounds the load on the
-// server by itself, and callers are fastest if they store many messages at once.
+// Grouping reports whether the server syncs its disk after each write, and recent writes could be batched. If so, the
+// writer limits the load on the server by itself, and callers are fastest if they store many messages at once.
 func (w *Writer) Grouping() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.sizer.grouping()
 }
 
-// tryFastPath reports whether a write can go at once, as nearly all do to a server that does not sync, and then counts it as under way.
+// tryFastPath reports whether a new write can be sent immediately, and if so counts it as in flight. Nearly all writes
+// to a server that does not sync take this path.
 func (w *Writer) tryFastPath() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -95,10 +100,11 @@ func (w *Writer) tryFastPath() bool {
 	return true
 }
 
-// boundedLocked reports whether the number of single writes under way is bounded.
+// boundedLocked reports whether the number of single writes in flight is currently limited.
 func (w *Writer) boundedLocked() bool { return w.sizer.Sync > 0 || w.cautiousLocked() }
 
-// updateAndSend calls f under the lock, and then sends what can be sent, unless another goroutine is doing that.
+// updateAndSend calls f under the lock, and then sends the waiting writes that are ready. If another goroutine is
+// already sending, it leaves them to that goroutine, which keeps the writes in order.
 func (w *Writer) updateAndSend(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -115,7 +121,8 @@ func (w *Writer) updateAndSend(f func()) {
 	w.sending = false
 }
 
-// nextLocked returns what is to be done next, outside the lock, or nil.
+// nextLocked decides the writer's next action, such as sending a group, sending a single write or starting a timer. It
+// returns the action as a function to run outside the lock, or nil if the writer has to wait.
 func (w *Writer) nextLocked() func() {
 	if len(w.waiting) == 0 || w.group {
 		return nil
@@ -147,10 +154,10 @@ func (w *Writer) nextLocked() func() {
 	return func() { w.sendSingle(x, nil) }
 }
 
-// groupableLocked returns how many of the first waiting writes can be one group.
+// groupableLocked returns how many writes from the front of the waiting list can be sent as one group.
 func (w *Writer) groupableLocked() int {
 	most, bytes := min(len(w.waiting), w.sizer.maxGroupSize()), 0
-	if w.singles > 0 { // it only matters whether there are enough
+	if w.singles > 0 { // no group can be sent yet, so only check whether there are enough
 		most = min(most, w.sizer.minGroupSize())
 	}
 	for n, x := range w.waiting[:most] {
@@ -163,6 +170,8 @@ func (w *Writer) groupableLocked() int {
 	return most
 }
 
+// takeLocked removes and returns the first n waiting writes. It ends the current burst if that includes any of its
+// writes.
 func (w *Writer) takeLocked(n int) []*write {
 	list := slices.Clone(w.waiting[:n])
 	clear(w.waiting[:n])
@@ -173,13 +182,15 @@ func (w *Writer) takeLocked(n int) []*write {
 	return list
 }
 
-// sendSingle sends a write by itself. also, unless nil, is told the sequence of a new message, or 0.
+// sendSingle sends one write outside a group. onAnswer, if not nil, receives the message's sequence, or 0 if the write
+// failed or was a duplicate.
 func (w *Writer) sendSingle(x *write, onAnswer func(seq uint64)) {
 	sent := w.stream.Now()
 	answered := func(ack wire.PubAck, err error) {
 		fresh := err == nil && !ack.Duplicate
 		var unsent []*write
-		x.answer(ack, err) // first, so that a publisher who must wait for room is in line before more is sent
+		// Answer first, so that a refused publish joins its wait list before further writes are sent.
+		x.answer(ack, err)
 		w.updateAndSend(func() {
 			w.singles--
 			if w.boundedLocked() {
@@ -200,7 +211,8 @@ func (w *Writer) sendSingle(x *write, onAnswer func(seq uint64)) {
 				w.sizer.suspended = true
 				w.sampler.postpone(w.stream.Now())
 			}
-			if errors.Is(err, wire.ErrOutcomeUnknown) && w.sizer.Sync > 0 { // else each would wait as long again, a few at a time
+			// Fail the waiting writes now. Otherwise they would time out too, only a few at a time.
+			if errors.Is(err, wire.ErrOutcomeUnknown) && w.sizer.Sync > 0 {
 				unsent = w.takeLocked(len(w.waiting))
 			}
 		})
@@ -220,6 +232,8 @@ func (w *Writer) sendSingle(x *write, onAnswer func(seq uint64)) {
 	}
 }
 
+// sendGroup sends the writes in list as one atomic batch, and answers each with its sequence. If the batch fails, it
+// queues the writes to be sent again.
 func (w *Writer) sendGroup(list []*write) {
 	messages := make([]*nats.Msg, len(list))
 	for i, x := range list {
@@ -244,7 +258,8 @@ func (w *Writer) sendGroup(list []*write) {
 	})
 }
 
-// requeueLocked puts the writes of a group that has failed back in front.
+// requeueLocked puts the writes of a failed group back at the front of the waiting list. It halves the group size if
+// err reports a duplicate, and otherwise disables groups for a while.
 func (w *Writer) requeueLocked(list []*write, err error) {
 	w.group, w.waiting = false, slices.Concat(list, w.waiting)
 	if errors.Is(err, wire.ErrDuplicateInGroup) {

@@ -15,63 +15,68 @@ import (
 )
 
 const (
-	// leaderTimeout is how long a refused write waits for a leader that could make room.
+	// leaderTimeout is how long a write that a full queue has refused waits for the leader to answer its request for
+	// capacity.
 	leaderTimeout = 4 * time.Second
-	// retryPause is the pause before the leader is asked again.
+	// retryPause is the delay before an unanswered request for capacity is repeated.
 	retryPause = 100 * time.Millisecond
-	// maxBatch bounds for how many writes room is made at once.
+	// maxBatch is the maximum number of writes for which the leader is asked to free capacity at once.
 	maxBatch = 64
-	// maxAttempts bounds how often a write is tried whose room others were faster to use.
+	// maxAttempts limits the attempts of a write when other publishers keep taking the capacity that was freed for it.
 	maxAttempts = 64
-	// storedOverhead is what JetStream counts for a message besides its subject, headers and payload.
+	// storedOverhead is the number of bytes that JetStream counts for a message in addition to its subject, headers and
+	// payload.
 	storedOverhead = 34
 )
 
-// Shortage describes the room that refused writes need.
+// Shortage is a request to the leader to free capacity for writes that a limit of the queue has refused.
 type Shortage struct {
-	Line            string // the subject of the first write, behind the queue's prefix
-	Messages, Bytes int    // how much has to go
-	SameLine        bool   // only room on that subject helps
+	Line            string // the subject of the first write, without the queue's prefix
+	Messages, Bytes int    // how much has to be removed
+	SameLine        bool   // only removing messages on that subject helps
 	Evict           bool   // waiting jobs may be evicted
 }
 
-// Room is the leader's answer to a [Shortage].
+// Room is the leader's answer to a [Shortage]. It says whether the leader has freed capacity in the queue.
 type Room int
 
-// The answers.
+// The leader's possible answers.
 const (
-	NoAnswer     Room = iota // there may be room all the same
-	Made                     // another publisher may still take it first
-	Full                     // there can be none
-	LowerThanAll             // only jobs of higher levels could be evicted
+	NoAnswer     Room = iota // capacity may have been freed anyway
+	Made                     // capacity was freed, but another publisher may take it first
+	Full                     // no capacity can be freed
+	LowerThanAll             // only jobs with a higher priority could be evicted
 )
 
-// Leader is the queue's leader, as far as a path needs it.
+// Leader is the interface through which a [Path] asks the queue's leader to free capacity.
 type Leader interface {
-	// MakeRoom has the leader remove finished jobs, or evict waiting ones. It calls done at most once, and does not block.
+	// MakeRoom asks the leader to free capacity by removing finished jobs or evicting waiting ones. It calls done at
+	// most once, and does not block.
 	MakeRoom(s Shortage, done func(Room))
 }
 
-// write is a message that is to be stored in the queue.
+// write is a message to be stored in the queue, with its publisher's callback and its retry state.
 type write struct {
 	ticket *Ticket
 	rules  Rules
 	msg    *nats.Msg
 	done   func(wire.PubAck, error)
 
-	full  *wire.FullError // the limit that refused it last
-	alone bool            // room is made for it by itself
+	full  *wire.FullError // the limit that last refused the write
+	alone bool            // the write is retried alone, not in a batch
 }
 
 func (w *write) size() int64 { return int64(w.msg.Size()) + storedOverhead }
 
-// waitList is writes that wait for room, by arrival. A tenant's writes never wait in two of them, so that they keep their order.
+// waitList holds the writes that wait for free capacity, in order of arrival. A tenant's writes never wait in two lists
+// at once, so they keep their order.
 type waitList struct {
 	writes []*write
-	active bool // its goroutine runs, and may have writes in hand
+	active bool // the list's goroutine is running, and may hold a batch of writes
 }
 
-// enqueueIfBlocked lines a write up if others wait for room that it must not overtake, and reports whether it did.
+// enqueueIfBlocked adds w to a wait list if earlier writes are waiting for capacity in its tenant's list or in the
+// shared list. This keeps w from overtaking them. It reports whether w was added.
 func (p *Path) enqueueIfBlocked(w *write) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -86,8 +91,10 @@ func (p *Path) enqueueIfBlocked(w *write) bool {
 	return true
 }
 
-// enqueueRefused lines up a write that a limit has refused. The shared line may have earlier writes of its tenant, so while that is open,
-// only divert moves a tenant into its own line.
+// enqueueRefused adds a write that a limit has refused to a wait list. It uses the tenant's own list if that list is
+// active, or if the tenant's own limit refused the write and the shared list is idle. An active shared list may hold
+// earlier writes of the tenant, so only moveToTenantLists, which moves them all together, may then start the tenant's
+// list.
 func (p *Path) enqueueRefused(w *write) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -99,25 +106,29 @@ func (p *Path) enqueueRefused(w *write) {
 	p.enqueueLocked(&p.shared, w)
 }
 
-// enqueueLocked puts a write into a line by its arrival, and opens the line if necessary.
+// enqueueLocked inserts a write into a wait list in order of arrival, and starts the list's goroutine if it is not
+// running.
 func (p *Path) enqueueLocked(list *waitList, w *write) {
-	w.rules.Terms.More = false // the write that it has announced is sent already, or waits behind it
+	w.rules.Terms.More = false // the announced next write is already sent, or waits behind this one
 	at, _ := slices.BinarySearchFunc(list.writes, w.ticket.arrival, func(o *write, arrival uint64) int { return cmp.Compare(o.ticket.arrival, arrival) })
 	list.writes = slices.Insert(list.writes, at, w)
 	if !list.active {
 		list.active = true
-		w.alone = true // while it is tried again, the refusals of the writes that were sent right after it come in
+		// Retry the first write alone. Meanwhile, the refusals of the writes that were sent right after it can arrive.
+		w.alone = true
 		go p.drain(list, w.ticket.lane)
 	}
 }
 
-// drain admits the writes of a line in order, and closes the line when none is left.
+// drain retries the writes of a wait list in order, batch by batch, until the list is empty.
 func (p *Path) drain(list *waitList, lane string) {
 	for batch := p.nextBatch(list, lane); len(batch) > 0; batch = p.nextBatch(list, lane) {
 		p.admit(list, batch)
 	}
 }
 
+// nextBatch removes and returns the first writes of a wait list that can be retried together. If the list is empty, it
+// marks the list as inactive, and drops the lane if that is idle.
 func (p *Path) nextBatch(list *waitList, lane string) []*write {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -133,8 +144,8 @@ func (p *Path) nextBatch(list *waitList, lane string) []*write {
 	return waiting[:n:n]
 }
 
-// canBatch reports whether room can be made for two writes together. They must have the same level, and neither may turn out to be a
-// duplicate, which needs no room.
+// canBatch reports whether one request for capacity can cover both writes. They must have the same priority level, and
+// neither may be marked to go alone. Neither may be subject to deduplication, because a duplicate needs no capacity.
 func (p *Path) canBatch(a, b *write) bool {
 	levelA, _, _ := strings.Cut(p.subjectOf(a), ".")
 	levelB, _, _ := strings.Cut(p.subjectOf(b), ".")
@@ -143,7 +154,8 @@ func (p *Path) canBatch(a, b *write) bool {
 
 func (p *Path) subjectOf(w *write) string { return strings.TrimPrefix(w.msg.Subject, p.prefix) }
 
-// admit stores writes for which room may have to be made. It returns when each has an outcome, or is back in a line.
+// admit sends a batch of waiting writes, and asks the leader to free capacity while a limit refuses them. It returns
+// when each write has been answered, or is back in a wait list.
 func (p *Path) admit(list *waitList, batch []*write) {
 	began := time.Now()
 	for range maxAttempts {
@@ -161,19 +173,22 @@ func (p *Path) admit(list *waitList, batch []*write) {
 		switch room := p.requestCapacity(batch[0], len(batch)); {
 		case room == Made:
 		case room == NoAnswer && time.Since(began) < leaderTimeout:
-			time.Sleep(retryPause) // perhaps only the answer was lost: then there is room, and nothing else should go
-		case room != NoAnswer && len(batch) > 1: // perhaps there is room for some
+			// Perhaps only the answer was lost. Retry the writes before asking again, so that no further jobs are
+			// removed needlessly.
+			time.Sleep(retryPause)
+		case room != NoAnswer && len(batch) > 1: // there may be capacity for some of the writes
 			p.requeueSingly(list, batch)
 			return
 		default:
-			refuse(p.sendAll(batch), room) // somebody may have just made room
+			refuse(p.sendAll(batch), room) // one last attempt, in case capacity was just freed
 			return
 		}
 	}
 	refuse(batch, Full)
 }
 
-// refuse answers writes for which there is no room.
+// refuse fails each write in batch with the error of the limit that refused it. If why is LowerThanAll, the error says
+// instead that the job's priority is too low to evict others.
 func refuse(batch []*write, why Room) {
 	for _, w := range batch {
 		if why == LowerThanAll {
@@ -183,8 +198,9 @@ func refuse(batch []*write, why Room) {
 	}
 }
 
-// moveToTenantLists moves the tenants that their own limit has refused into their own lines, from a batch and from the shared line. It returns
-// the rest of the batch.
+// moveToTenantLists finds the tenants in batch that have reached their own limit, so that they do not delay other
+// tenants. It moves all their writes from batch and from the shared wait list to their own wait lists, which preserves
+// each tenant's order. It returns the rest of the batch.
 func (p *Path) moveToTenantLists(batch []*write) []*write {
 	full := map[string]bool{}
 	for _, w := range batch {
@@ -208,7 +224,7 @@ func (p *Path) moveToTenantLists(batch []*write) []*write {
 	return batch
 }
 
-// requeueSingly puts writes back at the front of their line, to be admitted one by one.
+// requeueSingly puts the writes of batch back at the front of their wait list, to be retried one at a time.
 func (p *Path) requeueSingly(list *waitList, batch []*write) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -218,13 +234,14 @@ func (p *Path) requeueSingly(list *waitList, batch []*write) {
 	list.writes = slices.Concat(batch, list.writes)
 }
 
-// requestCapacity has the leader make room for n writes like the first one.
+// requestCapacity asks the leader to free capacity for a batch of n refused writes that begins with first. It returns
+// the leader's answer, or NoAnswer after leaderTimeout.
 func (p *Path) requestCapacity(first *write, n int) Room {
 	s := Shortage{Line: p.subjectOf(first), Messages: n, Evict: first.rules.Evict}
 	switch first.full.Reason {
 	case wire.FullBytes:
 		s.Messages, s.Bytes = 0, int(first.size())
-		s.Evict = s.Evict && first.rules.MaxBytes > 0 // under a limit of unknown size, the message may never fit
+		s.Evict = s.Evict && first.rules.MaxBytes > 0 // if the size limit is unknown, the message may never fit
 	case wire.FullKey:
 		s.SameLine = true
 	}
@@ -233,12 +250,12 @@ func (p *Path) requestCapacity(first *write, n int) Room {
 	select {
 	case room := <-answer:
 		return room
-	case <-time.After(leaderTimeout): // a member that is closed meanwhile never answers
+	case <-time.After(leaderTimeout): // no answer comes if the agent closes the queue meanwhile
 		return NoAnswer
 	}
 }
 
-// sendAll sends writes in order, waits for their answers, and returns those for which there was no room.
+// sendAll sends the writes in order, waits for all answers, and returns the writes that a limit has refused.
 func (p *Path) sendAll(batch []*write) (left []*write) {
 	again := make([]bool, len(batch))
 	var all sync.WaitGroup
@@ -258,10 +275,11 @@ func (p *Path) sendAll(batch []*write) (left []*write) {
 	return left
 }
 
-// send sends one write. refused is true if it would be stored if there was room. Otherwise its publisher has been answered.
+// send sends one write, and calls then with the result. refused is true if a limit rejected the write and freeing
+// capacity could help. In every other case, the write's done callback has already been called.
 func (p *Path) send(w *write, then func(refused bool)) {
 	p.writer.Store(w.msg, w.rules.Terms, func(ack wire.PubAck, err error) {
-		limit := w.rules.MaxBytes // the stream can have one although the definition has none
+		limit := w.rules.MaxBytes // the stream can have a size limit even if the definition has none
 		refused := err != nil && errors.As(err, &w.full) && (w.full.Reason != wire.FullBytes || limit <= 0 || w.size() <= limit)
 		if !refused {
 			w.done(ack, err)

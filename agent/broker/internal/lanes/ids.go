@@ -1,16 +1,18 @@
 package lanes
 
-// idGroup is publishes of one id that may run side by side: either one exclusive publish, or consecutive ones that are not exclusive.
-// The groups of an id run one after the other. The path's mutex guards every field.
+// idGroup is a set of publishes with the same id that may run concurrently. It holds either one exclusive publish, or
+// consecutive non-exclusive ones. The groups of an id run one after the other, in order of arrival. The path's mutex
+// guards every field.
 type idGroup struct {
 	id         string
 	exclusive  bool
-	unfinished int           // its publishes that have not ended
-	blocked    chan struct{} // closed when the previous group has ended; nil from then on, and if there was none
+	unfinished int           // the number of its publishes that have not ended
+	blocked    chan struct{} // closed and set to nil when the previous group ends; nil if there was none
 	next       *idGroup
 }
 
-// joinGroupLocked adds a publish to the latest group of its id, or to a new one behind that.
+// joinGroupLocked adds a publish to the latest group of its id, and returns that group. If the publish or the latest
+// group is exclusive, it starts a new group that waits for the latest one.
 func (p *Path) joinGroupLocked(pub Publish) *idGroup {
 	g := p.lastOfID[pub.ID]
 	if g == nil || g.exclusive || pub.Exclusive {
@@ -25,7 +27,8 @@ func (p *Path) joinGroupLocked(pub Publish) *idGroup {
 	return g
 }
 
-// leaveGroupLocked notes that a publish has ended. The last one of a group lets the next group begin.
+// leaveGroupLocked records that one publish of g has ended. When the last one ends, it unblocks the next group with the
+// same id.
 func (p *Path) leaveGroupLocked(g *idGroup) {
 	g.unfinished--
 	switch {

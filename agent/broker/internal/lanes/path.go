@@ -17,46 +17,48 @@ type Writer interface {
 // Rules is the part of a queue's definition that a write needs.
 type Rules struct {
 	Terms    groupcommit.Terms
-	MaxBytes int64 // 0 if the definition has no such limit
-	Evict    bool  // waiting jobs may be evicted to make room
+	MaxBytes int64 // the queue's size limit; 0 if the definition has none
+	Evict    bool  // waiting jobs may be evicted when the queue is full
 }
 
-// Path is the way into one queue, for one agent. It is safe for several goroutines. Make one with [New].
+// Path orders one agent's publishes to one queue, and retries those that a full queue has refused. It is safe for
+// concurrent use. Create one with [New].
 type Path struct {
 	writer Writer
 	leader Leader
-	prefix string // of the queue's subjects
+	prefix string // the prefix of the queue's subjects
 
 	mu       sync.Mutex
 	arrivals uint64
-	lanes    map[string]*lane    // by name; only those in which somebody waits
-	shared   waitList            // writes that wait for room in the whole queue
+	lanes    map[string]*lane    // by name; only lanes in which a publish waits
+	shared   waitList            // writes that wait because the whole queue is full
 	lastOfID map[string]*idGroup // the latest group of each id that is being published
 }
 
-// lane is what waits of one tenant.
+// lane holds the waiting publishes of one tenant.
 type lane struct {
-	holders []*Ticket // that hold back later publishes, by arrival
+	holders []*Ticket // tickets that block later publishes, in order of arrival
 	refused waitList  // writes that wait because of the tenant's own limit
 }
 
-// New returns the path into a queue whose subjects begin with a prefix.
+// New returns the publish path for the queue whose subjects begin with prefix.
 func New(writer Writer, leader Leader, prefix string) *Path {
 	return &Path{writer: writer, leader: leader, prefix: prefix, lanes: map[string]*lane{}, lastOfID: map[string]*idGroup{}}
 }
 
-// Publish describes a publish that arrives.
+// Publish describes the ordering requirements of a new publish.
 type Publish struct {
-	Lane      string // usually its tenant
-	ID        string // with its tenant; "" is none
-	Exclusive bool   // it must not run beside any other publish of its id
+	Lane      string // the lane's name, which is usually the tenant
+	ID        string // the job's id, qualified by its tenant; "" if it has none
+	Exclusive bool   // it must not overlap with any other publish of its id
 	Ordered   bool   // it must be sent after earlier ordered publishes of its lane, and before later ones
-	Steps     bool   // it needs an answer from somewhere before it can be sent
+	Steps     bool   // it needs the answer to a query before it can be sent
 }
 
-// Arrive gives a publish its ticket. If straight is true, nothing is in its way, and the caller must call [Ticket.Store] before its next
-// Arrive. Otherwise the publish needs a goroutine, which calls [Ticket.AwaitID], [Ticket.AwaitTurn], Store and [Ticket.Release] in that
-// order. Arrive does not block. Call [Ticket.End] when the publish has its outcome.
+// Arrive registers a new publish and returns its ticket, without blocking. If fastPath is true, the publish need not
+// wait, and the caller must call [Ticket.Store] before its next call of Arrive. Otherwise the publish needs its own
+// goroutine, which calls [Ticket.AwaitID], [Ticket.AwaitTurn], Store and [Ticket.Release] in that order. Call
+// [Ticket.End] when the outcome of the publish is known.
 func (p *Path) Arrive(pub Publish) (t *Ticket, fastPath bool) {
 	t = &Ticket{path: p, lane: pub.Lane, ordered: pub.Ordered}
 	p.mu.Lock()
@@ -79,7 +81,8 @@ func (p *Path) Arrive(pub Publish) (t *Ticket, fastPath bool) {
 	return t, false
 }
 
-// StoreAside sends a message that is worth no room and has no place in the order. It does not block.
+// StoreAside sends a message directly to the writer, without ordering it. If the queue is full, it does not try to free
+// capacity. It does not block.
 func (p *Path) StoreAside(m *nats.Msg, rules Rules, done func(wire.PubAck, error)) {
 	p.writer.Store(m, rules.Terms, done)
 }
@@ -93,7 +96,7 @@ func (p *Path) laneLocked(name string) *lane {
 	return l
 }
 
-// dropIdleLocked forgets a lane in which nobody waits.
+// dropIdleLocked deletes the named lane if no publish is waiting in it.
 func (p *Path) dropIdleLocked(name string) {
 	if l := p.lanes[name]; l != nil && len(l.holders) == 0 && !l.refused.active {
 		delete(p.lanes, name)

@@ -10,10 +10,11 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// lookAhead is how far from its turn a publish counts as near; see [Ticket.AwaitNear].
+// lookAhead is how many places before its turn a publish is released from [Ticket.AwaitNear].
 const lookAhead = 16
 
-// Ticket is one publish's position in its lane. One goroutine at a time waits on it, and any goroutine may call the other methods.
+// Ticket is one publish's position in the order of its lane. Only one goroutine at a time may call the Await methods.
+// Any goroutine may call the other methods.
 type Ticket struct {
 	path    *Path
 	lane    string
@@ -22,22 +23,24 @@ type Ticket struct {
 
 	group  *idGroup        // nil without an id
 	idFree <-chan struct{} // closed when the previous group of the id has ended; nil if there was none
-	near   <-chan struct{} // the turn of the ticket that was lookAhead places in front; nil if there was none
+	near   <-chan struct{} // the turn channel of the ticket lookAhead places ahead; nil if there was none
 
 	// Guarded by the path's mutex.
-	holds   int           // it is among its lane's holders while this is above 0
-	turn    chan struct{} // closed when it is the first holder, or no holder any more; nil until it first holds
+	holds   int           // while above 0, the ticket is among its lane's holders
+	turn    chan struct{} // closed when the ticket is the first holder, or leaves; nil before its first hold
 	granted bool          // turn is closed
 }
 
-// AwaitID waits until the earlier publishes of the ticket's id have ended, except for those that it may run beside.
+// AwaitID waits until the earlier publishes with the same id have ended. Consecutive non-exclusive publishes do not
+// wait for each other.
 func (t *Ticket) AwaitID() {
 	if t.idFree != nil {
 		<-t.idFree
 	}
 }
 
-// AwaitNear waits until only a few publishes are in front of the ticket. A publish calls it before it takes something that others may need.
+// AwaitNear waits until only a few publishes are ahead of the ticket in its lane. A publish calls it before it acquires
+// something that other publishes may need.
 func (t *Ticket) AwaitNear() {
 	if t.near != nil {
 		<-t.near
@@ -51,7 +54,8 @@ func (t *Ticket) AwaitTurn() {
 	}
 }
 
-// AwaitTurnWithin is AwaitTurn with a time limit. It reports whether the turn has come.
+// AwaitTurnWithin waits at most limit for the earlier ordered publishes of the lane to be sent. It returns false if it
+// times out.
 func (t *Ticket) AwaitTurnWithin(limit time.Duration) bool {
 	turn := t.currentTurn()
 	if turn == nil {
@@ -67,7 +71,7 @@ func (t *Ticket) AwaitTurnWithin(limit time.Duration) bool {
 	}
 }
 
-// currentTurn returns nil if the ticket need not wait.
+// currentTurn returns a channel that is closed when the ticket's turn comes, or nil if the ticket need not wait.
 func (t *Ticket) currentTurn() <-chan struct{} {
 	t.path.mu.Lock()
 	defer t.path.mu.Unlock()
@@ -77,8 +81,9 @@ func (t *Ticket) currentTurn() <-chan struct{} {
 	return t.turn
 }
 
-// Hold keeps the later ordered publishes of the lane waiting until a matching [Ticket.Release]. A ticket that was not straight begins
-// with one hold. Hold does nothing for an unordered publish, and does not block.
+// Hold blocks the later ordered publishes of the lane until a matching call of [Ticket.Release]. A ticket that did not
+// take the fast path in [Path.Arrive] starts with one hold. Hold does nothing for an unordered publish, and returns
+// immediately.
 func (t *Ticket) Hold() {
 	t.path.mu.Lock()
 	defer t.path.mu.Unlock()
@@ -110,7 +115,8 @@ func (t *Ticket) Release() {
 	t.leaveLocked()
 }
 
-// Leave undoes all holds, for a publish that will send nothing more.
+// Leave releases all of the ticket's holds, so that later publishes of the lane can proceed. Call it when the publish
+// will send nothing more.
 func (t *Ticket) Leave() {
 	t.path.mu.Lock()
 	defer t.path.mu.Unlock()
@@ -142,14 +148,14 @@ func (t *Ticket) grantLocked() {
 	}
 }
 
-// indexOf returns where a ticket is, or belongs, among the lane's holders.
+// indexOf returns the index of t among the lane's holders, or the index at which to insert it.
 func (l *lane) indexOf(t *Ticket) int {
 	at, _ := slices.BinarySearchFunc(l.holders, t.arrival, func(o *Ticket, arrival uint64) int { return cmp.Compare(o.arrival, arrival) })
 	return at
 }
 
-// End leaves the lane, and lets the next publish of the id begin. Call it once, and not before [Ticket.AwaitID] would return.
-// A straight publish without an id may skip it if it has never held.
+// End releases the ticket's holds, and lets the next publish with the same id begin. Call it once, and not before
+// [Ticket.AwaitID] would return. A fast-path publish without an id may skip it if it has never called Hold.
 func (t *Ticket) End() {
 	p := t.path
 	p.mu.Lock()
@@ -160,7 +166,8 @@ func (t *Ticket) End() {
 	}
 }
 
-// Store sends a message to the queue, behind the writes that wait for room. It calls done once, from any goroutine, and does not block.
+// Store sends a message to the queue, after any earlier writes that are waiting for free capacity. If a limit refuses
+// the message, it waits for capacity too. Store calls done once, from any goroutine, and does not block.
 func (t *Ticket) Store(m *nats.Msg, rules Rules, done func(wire.PubAck, error)) {
 	p := t.path
 	w := &write{ticket: t, rules: rules, msg: m, done: done}

@@ -23,19 +23,22 @@ import (
 )
 
 const (
-	// Prefix begins the keys of holds. Each backup adds a token of its own. Every agent watches all keys with three tokens.
+	// Prefix is the key prefix of hold records, to which each backup appends its own token. The keys have three tokens,
+	// because every agent watches all such keys.
 	Prefix = "backup.hold."
 	// Life is how long a hold lasts unless it is renewed.
 	Life = 10 * time.Second
 )
 
-// Holds is the holds that an agent knows of. The zero value is none. It is safe for several goroutines.
+// Holds tracks the backups that currently ask this agent not to remove messages. The zero value has no holds. It is
+// safe for concurrent use.
 type Holds struct {
 	mu   sync.Mutex
-	ends map[string]time.Time // by key
+	ends map[string]time.Time // when each hold expires, by its key in the bucket
 }
 
-// Note takes a change of a hold's record.
+// Note records a change of the hold record with the given key. It removes the hold if released is true, and otherwise
+// starts or renews it for [Life].
 func (h *Holds) Note(key string, released bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Interval returns the time between two measurements, for an event stream with a max_age. An event that is younger than that is on its
-// way into the queue, and does not count as waiting.
+// Interval returns the time between two measurements, for an event stream whose max_age is maxAge. An event that is
+// younger than the interval is assumed to be on its way into the queue, and does not count as waiting.
 func Interval(maxAge time.Duration) time.Duration {
 	if maxAge <= 0 {
 		return time.Second
@@ -20,18 +20,20 @@ func Interval(maxAge time.Duration) time.Duration {
 	return min(time.Second, maxAge/4)
 }
 
-// Meter measures one queue for as long as this agent leads it. The zero value is ready. It is not safe for several goroutines.
+// Meter measures the event lag and loss of one queue, for as long as this agent leads the queue. The zero value is
+// ready to use. It is not safe for concurrent use.
 type Meter struct {
-	start   uint64 // of the subscription; 0 before the first measurement
-	cleared uint64 // no event up to this sequence waits for the queue
+	start   uint64 // the subscription's start sequence; 0 before the first measurement
+	cleared uint64 // no event up to this sequence is waiting to be copied
 
-	pauses  []journal.SourcePosition // that findSkipped has yet to check
+	pauses  []journal.SourcePosition // positions that findSkipped has yet to check
 	checked checkedState
-	unsaved *Skipped // the report may lack this, because it could not be written
+	unsaved *Skipped // set while the report with this value could not be written
 }
 
-// Measure compares a queue's position with the event stream, and updates the queue's report. It also copies the events that JetStream
-// has skipped. Read the position and the pauses before describing the stream, so that they cannot be ahead.
+// Measure compares a queue's position with the event stream, and updates the queue's report. It also copies the events
+// that JetStream has skipped. The caller must read position, and the positions for AddPauses, before it fetches stream.
+// Otherwise they could be ahead of the stream's last sequence.
 func (m *Meter) Measure(ctx context.Context, s *Stream, q *config.Queue, position journal.SourcePosition, stream *wire.StreamInfo) error {
 	before := s.Report(q.Name)
 	report := before
@@ -68,8 +70,8 @@ type measurement struct {
 	report   *Report
 }
 
-// isOutdated reports whether the oldest waiting event was dropped after the stream was described. The new count would then lack events
-// that the description still has, and their loss would never be reported.
+// isOutdated reports whether the oldest waiting event was dropped after the measurement fetched the stream's state. The
+// new count would then omit events that the state still includes, and their loss would never be reported.
 func (now *measurement) isOutdated(ctx context.Context, s *Stream) (bool, error) {
 	before := &now.report.Backlog
 	if before.Count == 0 || now.stream.State.FirstSeq > before.Oldest {
@@ -79,17 +81,19 @@ func (now *measurement) isOutdated(ctx context.Context, s *Stream) (bool, error)
 	return err == nil && info.State.FirstSeq > before.Oldest, err
 }
 
+// update recounts the events that are waiting to be copied into the queue, and adds newly dropped events to the
+// report's losses.
 func (m *Meter) update(ctx context.Context, s *Stream, q *config.Queue, now *measurement) error {
 	start, err := s.Start(ctx, q)
 	if err != nil || start == 0 {
 		return err
 	}
 	state, copied := &now.stream.State, now.position.Seq
-	watched := m.start == start && m.cleared <= state.LastSeq // since the previous measurement
+	watched := m.start == start && m.cleared <= state.LastSeq // unchanged since the previous measurement
 	if !watched {
 		m.start, m.cleared = start, 0
 	}
-	if copied > state.LastSeq { // see findSkipped
+	if copied > state.LastSeq { // findSkipped handles this case
 		now.report.Backlog = Backlog{}
 		return nil
 	}
@@ -127,8 +131,8 @@ func (m *Meter) update(ctx context.Context, s *Stream, q *config.Queue, now *mea
 	return nil
 }
 
-// lostSince returns how many events were dropped uncopied since the report's backlog was counted. waiting is how many wait now, and start
-// is where the subscription starts.
+// lostSince returns how many events were dropped without being copied, since the backlog in the report was counted.
+// waiting is the number of events that are waiting now, and start is the subscription's start sequence.
 func lostSince(ctx context.Context, s *Stream, q *config.Queue, now *measurement, waiting, start uint64) (uint64, error) {
 	before := &now.report.Backlog
 	if before.Count == 0 || now.stream.State.FirstSeq <= before.Oldest || now.position.Copies < before.Copies || start > before.Last {
@@ -140,7 +144,7 @@ func lostSince(ctx context.Context, s *Stream, q *config.Queue, now *measurement
 	}
 	seen, accounted := before.Count+arrived, now.position.Copies-before.Copies+waiting
 	lost := seen - min(seen, accounted)
-	if now.position.Seq < before.Oldest { // that one is certainly lost
+	if now.position.Seq < before.Oldest { // the oldest waiting event is certainly lost
 		lost = max(lost, 1)
 	}
 	return lost, nil

@@ -9,52 +9,57 @@ import (
 )
 
 const (
-	// lossReportPeriod is how long a loss is reported after the latest one.
+	// lossReportPeriod is how long lost events stay in the report after the latest loss.
 	lossReportPeriod = 24 * time.Hour
-	// lagWarning is the lag from which status warns.
+	// lagWarning is the lag from which the agent's status shows a warning.
 	lagWarning = time.Minute
 )
 
-// Report is what a queue's leader has last measured. The zero value is a queue that keeps up, and has lost nothing.
+// Report is the leader's latest measurement of a queue's event lag and loss. The zero value describes a queue that
+// keeps up and has lost nothing.
 type Report struct {
 	Backlog Backlog `json:"backlog,omitzero"`
-	// Lost counts the events that were dropped before they were copied, and LostAt is when that was last seen or suspected.
+	// Lost counts the events that were dropped before they were copied. LostAt is when a loss was last seen or
+	// suspected.
 	Lost   uint64    `json:"lost,omitempty"`
 	LostAt time.Time `json:"lost_at,omitzero"`
-	// Skipped is about the latest time that the event stream has lost its end.
+	// Skipped describes the events that JetStream skipped the last time the event stream lost its newest messages.
 	Skipped Skipped `json:"skipped,omitzero"`
-	// Rewound is set only by a leader before 0.6.0, which does not copy skipped events, while the stream ends before the queue's position.
+	// Rewound is true while the event stream ends before the queue's position. Only leaders before 0.6.0 set it,
+	// because they do not copy skipped events.
 	Rewound bool `json:"rewound,omitempty"`
 }
 
-// Backlog describes the events that wait to be copied into a queue. The zero value is none.
+// Backlog describes the events that are waiting to be copied into a queue. The zero value means that none are waiting.
 type Backlog struct {
 	Count    uint64    `json:"count"`
-	Oldest   uint64    `json:"oldest"` // its sequence
+	Oldest   uint64    `json:"oldest"` // the sequence of the oldest waiting event
 	OldestAt time.Time `json:"oldest_at"`
-	// Last is the end of the event stream, and Copies the number of events that the queue had got, when they were counted.
+	// Last is the event stream's last sequence, and Copies is the number of events that the queue had received. Both
+	// are from the time of the count.
 	Last   uint64 `json:"last"`
 	Copies uint64 `json:"copies"`
 }
 
-// reportKey has three tokens, because every agent watches all such keys.
+// reportKey returns the bucket key of a queue's report. The key has three tokens, because every agent watches all such
+// keys.
 func reportKey(queue string) string { return "events." + queue + ".report" }
 
 // Report returns a queue's report from this agent's copy of the bucket.
 func (s *Stream) Report(queue string) (r Report) {
 	entry, _ := s.Bucket.Get(reportKey(queue))
-	_ = json.Unmarshal(entry.Value, &r) // the leader replaces one that is damaged
+	_ = json.Unmarshal(entry.Value, &r) // the leader replaces a damaged record
 	return r
 }
 
-// clearExpiredLoss clears a loss that is no longer reported.
+// clearExpiredLoss resets the count of lost events once the latest loss is older than lossReportPeriod.
 func (r *Report) clearExpiredLoss(now time.Time) {
 	if now.Sub(r.LostAt) > lossReportPeriod {
 		r.Lost, r.LostAt = 0, time.Time{}
 	}
 }
 
-// Status returns the report as the API shows it.
+// Status converts the report to the API's description of a queue's subscription.
 func (r Report) Status(queue string, patterns []string, now time.Time) api.Subscription {
 	r.clearExpiredLoss(now)
 	s := api.Subscription{Queue: queue, Topics: patterns, Lag: r.Backlog.Count, AgedOut: r.Lost, AgedOutAt: r.LostAt}
@@ -64,7 +69,7 @@ func (r Report) Status(queue string, patterns []string, now time.Time) api.Subsc
 	return s
 }
 
-// Warnings returns what an operator has to know of the report.
+// Warnings returns messages for the operator about the queue's lag, and about lost or skipped events.
 func (r Report) Warnings(queue string, now time.Time) (warnings []string) {
 	const advice = "add workers, raise the queue's limits, or raise events.max_age and events.max_bytes"
 	r.clearExpiredLoss(now)

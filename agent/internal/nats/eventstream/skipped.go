@@ -16,36 +16,42 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// An event stream that has lost its end gives the lost sequences to new events. JetStream continues a subscription behind the last
-// sequence that it has copied, so it skips those events. The queue's leader notices that the event at a position is not the one that was
-// copied, and copies the skipped ones itself. Restarting the subscription instead would need the right to change the stream, and would
-// repeat the events that have come since.
+// An event stream that has lost its newest messages reuses their sequences for new events. JetStream resumes a
+// subscription after the last sequence that it has copied, so it skips those new events. The queue's leader notices
+// that the event at a recorded position differs from the one that was copied, and copies the skipped events itself.
+// Restarting the subscription instead would need the permission to change the stream, and would repeat the events that
+// have been copied since.
 
-// maxCopyTime bounds how long one measurement copies skipped events.
+// maxCopyTime limits how long one measurement spends on copying skipped events.
 const maxCopyTime = 2 * time.Second
 
-// Skipped describes the events that JetStream does not copy into a queue. The zero value is none.
+// Skipped describes a range of events that JetStream will not copy into a queue, because they reuse the sequences of
+// lost events. The zero value means that there are none.
 type Skipped struct {
-	// Lost is the position whose event the stream has lost. The events up to its sequence are skipped.
+	// Lost is the queue's position whose event the stream has lost. JetStream skips new events up to that sequence.
 	Lost journal.SourcePosition `json:"lost"`
-	// After is the last event that the leader has dealt with. At first it has only a time, before which all events were copied.
+	// After is the last skipped event that the leader has handled. Initially it has only a time, before which all
+	// events were copied.
 	After     journal.Mark `json:"after"`
 	NoticedAt time.Time    `json:"noticed_at"`
 }
 
-// AddPauses hands the meter positions at which the event stream's server may have restarted. The next measurement checks them.
+// AddPauses gives the meter positions of the subscription at which the event stream's server may have restarted. The
+// next measurement checks whether the events at those positions were lost.
 func (m *Meter) AddPauses(pauses []journal.SourcePosition) { m.pauses = append(m.pauses, pauses...) }
 
-// findSkipped checks whether the stream still has the events that were copied at each pause, and at the present position.
+// findSkipped checks whether the stream still has the events that were copied at the current position and at each
+// position from AddPauses. It records the latest lost position in the report, so that copySkipped copies the events up
+// to it.
 func (m *Meter) findSkipped(ctx context.Context, s *Stream, now *measurement) error {
 	state := &now.stream.State
 	checked := checkedState{now.position.Copy.Seq, state.LastSeq, state.LastTime.UnixNano()}
 	if m.start == 0 || m.start > state.LastSeq+1 || len(m.pauses) == 0 && checked == m.checked {
-		return nil // a subscription that starts beyond the end is made anew
+		return nil // a subscription that starts beyond the stream's end is recreated
 	}
 	for _, p := range slices.Backward(append(slices.Clone(m.pauses), now.position)) {
 		if p.Copy.Seq <= now.report.Skipped.Lost.Copy.Seq || p.Restarts != now.position.Restarts {
-			continue // it is known already, or JetStream has gone back by itself
+			continue // the loss is already known, or JetStream has rewound by itself
 		}
 		lost, err := m.hasLost(ctx, s, now.stream, p)
 		if err != nil {
@@ -60,18 +66,21 @@ func (m *Meter) findSkipped(ctx context.Context, s *Stream, now *measurement) er
 	return nil
 }
 
-// checkedState is what findSkipped depends on. While it stays the same, there is nothing to read.
+// checkedState holds the inputs of the last call of findSkipped. While they stay the same, the check need not be
+// repeated.
 type checkedState struct {
 	copy, last uint64
 	lastAt     int64
 }
 
-// hasLost reports whether the stream has lost the event of a position. It compares ids and not times, because the event and its copy may
-// have been stored by servers whose clocks differ.
+// hasLost reports whether the event stream has lost the event that was copied at position p. It compares event ids
+// rather than times, because the event and its copy may have been stored by servers whose clocks differ.
 func (m *Meter) hasLost(ctx context.Context, s *Stream, stream *wire.StreamInfo, p journal.SourcePosition) (bool, error) {
 	switch {
 	case p.Seq > stream.State.LastSeq:
-		return m.start > 1, nil // a subscription starts at 1 only after the stream was created again, and the position is about the earlier one
+		// A subscription starts at 1 only after the stream was recreated. The position then refers to the earlier
+		// stream.
+		return m.start > 1, nil
 	case p.EventID == 0 || p.Seq < stream.State.FirstSeq:
 		return false, nil
 	}
@@ -79,7 +88,8 @@ func (m *Meter) hasLost(ctx context.Context, s *Stream, stream *wire.StreamInfo,
 	return event != nil && headers.EventID(event.Header) != p.EventID, err
 }
 
-// copySkipped copies some of the skipped events into the queue, and notes in the report how far it has come. It stops at a full queue.
+// copySkipped copies events that JetStream has skipped into the queue, and records its progress in the report. It stops
+// after maxCopyTime, or when the queue is full.
 func (s *Stream) copySkipped(ctx context.Context, q *config.Queue, now *measurement) error {
 	skipped, last := &now.report.Skipped, now.stream.State.LastSeq
 	end := min(skipped.Lost.Seq, last)
@@ -87,7 +97,7 @@ func (s *Stream) copySkipped(ctx context.Context, q *config.Queue, now *measurem
 		return nil
 	}
 	from := skipped.After.Seq + 1
-	if from == 1 || from > last { // the latter if the stream has lost its end once more
+	if from == 1 || from > last { // from > last if the stream has lost messages again
 		after := skipped.After.At.Add(1)
 		first, err := s.Wire.Read(ctx, s.Names.EventStream(), wire.Look{Time: &after, Filter: ">"})
 		if first == nil {
@@ -104,7 +114,8 @@ func (s *Stream) copySkipped(ctx context.Context, q *config.Queue, now *measurem
 			skipped.After.Seq = end
 			return nil
 		case now.stream.Now.Sub(event.Time) < Interval(now.stream.Config.MaxAge):
-			return nil // some servers go back by themselves, which the position shows by the next measurement
+			// Some servers rewind by themselves. The position will show that by the next measurement.
+			return nil
 		}
 		if _, err := s.Enter(ctx, *q, s.copyOf(q, event)); errors.Is(err, wire.ErrQueueFull) {
 			return nil
@@ -116,7 +127,7 @@ func (s *Stream) copySkipped(ctx context.Context, q *config.Queue, now *measurem
 	return nil
 }
 
-// copyOf returns an event as a queue's subscription would store it.
+// copyOf returns the message that JetStream would have stored in the queue as its copy of event.
 func (s *Stream) copyOf(q *config.Queue, event *wire.Stored) *nats.Msg {
 	token, _, _ := strings.Cut(strings.TrimPrefix(event.Subject, s.Names.EventPrefix()), ".")
 	return &nats.Msg{

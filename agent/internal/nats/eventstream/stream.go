@@ -16,26 +16,29 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// counterConsumerTTL is how long the server keeps a counting consumer that this agent fails to delete.
+// counterConsumerTTL is how long the server keeps the temporary consumer of countEvents if this agent fails to delete
+// it.
 const counterConsumerTTL = 5 * time.Second
 
-// Stream is the event stream, and the reports about its subscribers. It is safe for several goroutines.
+// Stream gives access to the event stream, and to the reports about the queues that subscribe to it. It is safe for
+// concurrent use.
 type Stream struct {
 	Wire   *wire.Wire
 	Names  names.Names
 	Bucket *bucket.Bucket
 	// Start returns the sequence at which a queue's subscription starts, or 0 if it is not set up.
 	Start func(context.Context, *config.Queue) (uint64, error)
-	// Enter stores a message in a queue, under its limits.
+	// Enter stores a message in a queue, subject to the queue's limits.
 	Enter func(context.Context, config.Queue, *nats.Msg) (wire.PubAck, error)
 }
 
-// Describe returns the bounds and the state of the event stream.
+// Describe returns the limits and the state of the event stream.
 func (s *Stream) Describe(ctx context.Context) (*wire.StreamInfo, error) {
 	return s.Wire.Info(ctx, s.Names.EventStream(), "", 0)
 }
 
-// MaxAge returns how long events stay stored, or 0 if there is no event stream. An agent may lack the right to ask; then known is false.
+// MaxAge returns how long events are retained, or 0 if there is no event stream. known is false if the request failed,
+// for example because the agent lacks the permission.
 func (s *Stream) MaxAge(ctx context.Context) (age time.Duration, known bool) {
 	defer s.Wire.Optional(rights.Publish, "$JS.API.STREAM.INFO."+s.Names.EventStream())()
 	ctx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
@@ -47,7 +50,8 @@ func (s *Stream) MaxAge(ctx context.Context) (age time.Duration, known bool) {
 	return info.Config.MaxAge, true
 }
 
-// firstEvent returns a queue's first event from a sequence on, or nil.
+// firstEvent returns the first event at or after sequence from that matches the queue's subscription, or nil if there
+// is none.
 func (s *Stream) firstEvent(ctx context.Context, q *config.Queue, from uint64) (firstEvent *wire.Stored, err error) {
 	for _, pattern := range q.Subscribe {
 		event, err := s.Wire.Read(ctx, s.Names.EventStream(), wire.Look{Seq: from, Filter: s.Names.EventFilter(pattern)})
@@ -61,7 +65,8 @@ func (s *Stream) firstEvent(ctx context.Context, q *config.Queue, from uint64) (
 	return firstEvent, nil
 }
 
-// countEvents returns the number of a queue's events from a sequence on. Only a consumer can tell that.
+// countEvents returns how many events at or after sequence from match the queue's subscription. It creates a temporary
+// consumer, because JetStream has no other way to count them.
 func (s *Stream) countEvents(ctx context.Context, q *config.Queue, from uint64) (uint64, error) {
 	c := jetstream.ConsumerConfig{
 		Name: rand.Text(), Description: "Fairlead counts events", DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: from,
@@ -77,6 +82,6 @@ func (s *Stream) countEvents(ctx context.Context, q *config.Queue, from uint64) 
 	if err := s.Wire.API(ctx, wire.AnswerWait, "CONSUMER.CREATE."+stream+"."+c.Name, map[string]any{"stream_name": stream, "config": c}, &made); err != nil {
 		return 0, err
 	}
-	_ = s.Wire.NC.PublishRequest("$JS.API.CONSUMER.DELETE."+stream+"."+c.Name, s.Wire.NC.NewInbox(), nil) // otherwise it expires
+	_ = s.Wire.NC.PublishRequest("$JS.API.CONSUMER.DELETE."+stream+"."+c.Name, s.Wire.NC.NewInbox(), nil) // if this fails, the consumer expires
 	return made.Pending, nil
 }

@@ -17,32 +17,35 @@ import (
 
 const (
 	defaultPage = 100
-	// pageBytes ends a page early whose jobs have large outputs.
+	// pageBytes limits the total size of the job outputs in a page. A page ends early once it exceeds this size.
 	pageBytes = 16 << 20
-	// progressTimeout is how long a query may stay at one place, while the leader builds an index.
+	// progressTimeout is how long a query's cursor may stay in the same place while the leader builds an index.
 	progressTimeout = 2 * time.Minute
-	// pollPause is the pause before it is asked again then.
+	// pollPause is the delay before a query that made no progress is sent again.
 	pollPause = 5 * time.Millisecond
 )
 
-// ErrOldLeader says that the queue's leader runs a version without a tracker. Nothing was done.
+// ErrOldLeader is returned when the queue's leader runs an older version that cannot look up jobs. Nothing was done.
 var ErrOldLeader = &api.Error{
 	Code:    api.CodeBroker,
 	Message: "the queue's leader runs an older version of Fairlead, which cannot look up jobs: finish the upgrade",
 }
 
-// Finder finds the jobs of an agent's queues. Its fields do not change. It is safe for several goroutines.
+// Finder looks up and cancels jobs by sending queries to the leaders of their queues. Its exported fields must not
+// change after the first call. It is safe for concurrent use.
 type Finder struct {
-	// Lead asks a queue's leader; while there is none, for a few seconds.
+	// Lead sends a request to a queue's leader. If the queue has no leader, it keeps trying for a few seconds.
 	Lead func(ctx context.Context, queue string, d leader.Do) (*leader.Answer, error)
-	// Inbox is the subject whose messages are given to Notice.
+	// Inbox is the NATS subject on which leaders announce that a job has ended. Pass its messages to Notice.
 	Inbox string
 
 	waiters  waiters
-	limiters sync.Map // queue -> *turns
+	limiters sync.Map // queue name -> *queryLimiter
 }
 
-// collectAsync is gather without blocking. It calls then once. Other callers need the goroutine, so then must not block.
+// collectAsync runs collect on the queue's worker pool, and returns immediately. It calls q to build the query when a
+// worker is free, and passes the result to then exactly once. The callback must not block, because the worker is shared
+// with other callers.
 func (f *Finder) collectAsync(ctx context.Context, queue string, q func() tracker.Query, then func(tracker.Result, error)) {
 	limiter := f.limiterFor(queue)
 	place := limiter.newTicket()
@@ -55,7 +58,8 @@ func (f *Finder) collectAsync(ctx context.Context, queue string, q func() tracke
 	})
 }
 
-// sendQuery sends one query to a queue's tracker.
+// sendQuery sends one query to the tracker at the queue's leader and decodes the result. It first waits for a free slot
+// in the queue's limiter.
 func (f *Finder) sendQuery(ctx context.Context, queue string, q tracker.Query) (r tracker.Result, err error) {
 	var answer *leader.Answer
 	err = f.limiterFor(queue).run(ctx, func() (err error) {
@@ -77,16 +81,17 @@ func (f *Finder) sendQuery(ctx context.Context, queue string, q tracker.Query) (
 	return r, nil
 }
 
-// collect asks until it has q.Max jobs, or there are no more. Its counts of cancelled jobs hold also with an error.
+// collect repeats a query until it has q.Max jobs, the page is too large, or there are no more jobs. The counts of
+// cancelled jobs in the result are valid even if it returns an error.
 func (f *Finder) collect(ctx context.Context, queue string, q tracker.Query) (all tracker.Result, err error) {
 	limit, size, moved := q.Max, 0, time.Now()
 	for {
-		q.Max = limit + 1 - len(all.Found) // one more shows whether there is a next page
+		q.Max = limit + 1 - len(all.Found) // one extra job shows whether there is a next page
 		r, err := f.sendQuery(ctx, queue, q)
 		all.Cancelled.Waiting += r.Cancelled.Waiting
 		all.Cancelled.Running += r.Cancelled.Running
 		for _, found := range r.Found {
-			if q.Kind != "" && found.Job.Kind != q.Kind || q.Unfinished && found.Job.State.Ended() { // an older leader has no such filters
+			if q.Kind != "" && found.Job.Kind != q.Kind || q.Unfinished && found.Job.State.Ended() { // an older leader ignores these filters
 				continue
 			}
 			if n := len(all.Found); n == limit || size > pageBytes {
@@ -111,7 +116,8 @@ func (f *Finder) collect(ctx context.Context, queue string, q tracker.Query) (al
 	}
 }
 
-// appendOrReplace appends a job. One that has moved on between two reads takes the place of its earlier self.
+// appendOrReplace appends a job to list, and removes any earlier entry for the same job. A job can be found twice if
+// its state changes between two reads.
 func appendOrReplace(list []tracker.Found, next tracker.Found) []tracker.Found {
 	for i := range list {
 		if isSameJob(&list[i].Job, &next.Job) {
@@ -122,6 +128,8 @@ func appendOrReplace(list []tracker.Found, next tracker.Found) []tracker.Found {
 	return append(list, next)
 }
 
+// isSameJob reports whether a and b describe the same job. It compares their sequences if both have one, and otherwise
+// their delay handles.
 func isSameJob(a, b *api.Job) bool {
 	if a.Seq > 0 && b.Seq > 0 {
 		return a.Seq == b.Seq
@@ -129,8 +137,8 @@ func isSameJob(a, b *api.Job) bool {
 	return a.Delayed != "" && a.Delayed == b.Delayed
 }
 
-// Job returns the job with a sequence, after waiting up to so long for its end. If ctx ends during the wait, it returns the job as
-// it was last seen.
+// Job returns the job with sequence seq. If wait is positive, it first waits up to that long for the job to end. If ctx
+// ends during the wait, it returns the last known state of the job.
 func (f *Finder) Job(ctx context.Context, def config.Queue, seq uint64, wait time.Duration) (*api.Job, error) {
 	if seq > 0 {
 		r, err := f.await(ctx, def.Name, tracker.Query{Seq: seq, Max: 1}, wait)
@@ -148,8 +156,8 @@ func unknownJob(def *config.Queue, which string) error {
 	return &api.Error{Code: api.CodeUnknownJob, Message: fmt.Sprintf("queue %s has no job %s; %s", def.Name, which, retentionNote(def))}
 }
 
-// Follow finds the job of a sequence, or the newest of an id, and waits as Job does, but without blocking. It calls done once, on a
-// goroutine that done may keep.
+// Follow is the non-blocking form of [Finder.Job]. It finds the job with sequence w.Seq, or the newest job with id w.ID
+// if w.Seq is 0, and waits up to wait for it to end. It calls done once on a new goroutine, so done may block.
 func (f *Finder) Follow(ctx context.Context, def *config.Queue, w *api.JobWait, wait time.Duration, done func(*api.Job, error)) {
 	q := tracker.Query{Seq: w.Seq, Max: 1}
 	if w.Seq == 0 {
@@ -174,7 +182,8 @@ func (f *Finder) Follow(ctx context.Context, def *config.Queue, w *api.JobWait, 
 	f.awaitAsync(ctx, def.Name, q, wait, answer)
 }
 
-// Jobs returns a page of jobs. It waits as Job does.
+// Jobs returns one page of the jobs that match q. If q.Wait is positive, it first waits up to that long for the jobs to
+// end.
 func (f *Finder) Jobs(ctx context.Context, def config.Queue, q api.JobQuery) (*api.JobList, error) {
 	after, ok := tracker.ParseCursor(q)
 	if !ok {
@@ -199,18 +208,21 @@ func (f *Finder) Jobs(ctx context.Context, def config.Queue, q api.JobQuery) (*a
 	return list, nil
 }
 
-// Cancel cancels the unfinished jobs of an id, of one tenant or with a nil key of all. The counts hold also with an error.
+// Cancel cancels the unfinished jobs that have the given id and belong to the tenant key. A nil key matches all
+// tenants. The returned counts are valid even if it returns an error.
 func (f *Finder) Cancel(ctx context.Context, queue, id string, key *string) (api.Cancelled, error) {
 	r, err := f.collect(ctx, queue, tracker.Query{ID: id, Key: key, Cancel: true, Max: defaultPage})
 	return r.Cancelled, err
 }
 
-// CancelDelayed cancels delayed jobs. The count holds also with an error, which is [ErrOldLeader] under a leader that gives no rulings.
+// CancelDelayed cancels the selected delayed jobs. The returned count is valid even if it returns an error. It returns
+// [ErrOldLeader] if the leader runs a version that does not decide about delayed jobs.
 func (f *Finder) CancelDelayed(ctx context.Context, queue string, which tracker.Selection) (done api.Cancelled, err error) {
 	for q, most := (tracker.Query{Delayed: &which}), which.Most; ; {
 		r, err := f.sendQuery(ctx, queue, q)
 		done.Waiting += r.Cancelled.Waiting
-		if err == nil && !r.Selected && (r.Next == nil || *r.Next != q.After) { // else it only asks to wait
+		// A result with an unchanged cursor only asks the caller to wait. It is no sign of an old leader.
+		if err == nil && !r.Selected && (r.Next == nil || *r.Next != q.After) {
 			return done, ErrOldLeader
 		}
 		if err != nil || r.Next == nil || most > 0 && done.Waiting >= most {
@@ -223,6 +235,7 @@ func (f *Finder) CancelDelayed(ctx context.Context, queue string, which tracker.
 	}
 }
 
+// jobsOf returns the jobs of a result. Their Attempts are never nil.
 func jobsOf(r tracker.Result) []api.Job {
 	jobs := make([]api.Job, len(r.Found))
 	for i := range r.Found {
@@ -234,7 +247,7 @@ func jobsOf(r tracker.Result) []api.Job {
 	return jobs
 }
 
-// retentionNote says why an ended job may not be found.
+// retentionNote returns a message that explains why a job that has ended may no longer be found.
 func retentionNote(def *config.Queue) string {
 	if def.History == nil {
 		return "jobs that have ended are not kept: to keep them, add the history setting to the queue, such as history: 24h"
@@ -242,7 +255,7 @@ func retentionNote(def *config.Queue) string {
 	return fmt.Sprintf("the history keeps only the latest %d ended jobs, and for at most %s", def.History.MaxJobs, def.History.MaxAge)
 }
 
-// Unfinished returns an unfinished job of a tenant's id; nil if there is none.
+// Unfinished returns an unfinished job that has the given tenant and id, or nil if there is none.
 func (f *Finder) Unfinished(ctx context.Context, queue, key, id string) (*api.Job, error) {
 	r, err := f.collect(ctx, queue, tracker.Query{ID: id, Key: &key, Unfinished: true, Max: defaultPage})
 	if err != nil || len(r.Found) == 0 {
@@ -251,7 +264,9 @@ func (f *Finder) Unfinished(ctx context.Context, queue, key, id string) (*api.Jo
 	return &r.Found[0].Job, nil
 }
 
-// Reserve is Unfinished for a publisher, whose publish by names. After nil, other publishers that reserve the id wait until Release.
+// Reserve returns an unfinished job that has the given tenant and id. If there is none, it returns nil and reserves the
+// id for the publish that by identifies. Other publishers that try to reserve the id then wait until [Finder.Release]
+// is called.
 func (f *Finder) Reserve(ctx context.Context, queue, key, id, by string) (*api.Job, error) {
 	for q := (tracker.Query{ID: id, Key: &key, Unfinished: true, Reserve: by, Max: 1}); ctx.Err() == nil; {
 		r, err := f.sendQuery(ctx, queue, q)
@@ -278,7 +293,8 @@ var errNoReservations = &api.Error{
 	Message: `the queue's leader runs an older version of Fairlead, which does not support "Fairlead-Dedup: unfinished"; finish the upgrade`,
 }
 
-// Release ends a reservation. If that fails, it ends by itself.
+// Release ends a reservation made by [Finder.Reserve]. It ignores errors, because the reservation also expires by
+// itself.
 func (f *Finder) Release(ctx context.Context, queue, key, id, by string) {
 	_, _ = f.sendQuery(ctx, queue, tracker.Query{ID: id, Key: &key, Reserve: by, Release: true})
 }

@@ -9,37 +9,39 @@ import (
 )
 
 const (
-	// maxConcurrentQueries bounds the queries to one leader. A crowd of callers queues here, where it costs the leader nothing.
+	// maxConcurrentQueries limits the queries in flight to one queue's leader. Further queries wait in this agent,
+	// where they cost the leader nothing.
 	maxConcurrentQueries = 8
-	// slotTimeout is how long a query may queue.
+	// slotTimeout is how long a query may wait for a free slot before it fails.
 	slotTimeout = 25 * time.Second
 )
 
-// queryLimiter limits the queries to one queue's leader. When a query finds that no leader answers, all queued ones fail with it. Otherwise
-// each would spend seconds on finding that out in its turn.
+// queryLimiter limits the number of concurrent queries to one queue's leader. When a query finds that no leader
+// answers, all waiting queries fail with the same error. Otherwise each of them would spend seconds discovering the
+// same outage.
 type queryLimiter struct {
 	queue   string
-	running chan struct{} // holds one for each query under way
+	running chan struct{} // a semaphore with one element per query in flight
 	pool    workerPool
 
 	mu      sync.Mutex
-	answers uint64  // that the leader has given
-	outage  *outage // the next one, which queries that arrive now would share
+	answers uint64  // the number of queries that the leader has answered
+	outage  *outage // the next outage, which fails all queries that are waiting then
 }
 
-// outage is a failure that is shared by the queries that were queued when it happened.
+// outage broadcasts the error of one failed query to all queries that are waiting for a slot at that moment.
 type outage struct {
 	happened chan struct{} // closed after err is set
 	err      error
 }
 
-// ticket is the place of a query that waits for its turn.
+// ticket records when a query began to wait for a slot, and which outage would fail it.
 type ticket struct {
 	since  time.Time
 	outage *outage
 }
 
-// limiterFor returns the turns of a queue.
+// limiterFor returns the query limiter of a queue, and creates it on first use.
 func (f *Finder) limiterFor(queue string) *queryLimiter {
 	found, ok := f.limiters.Load(queue)
 	if !ok {
@@ -50,14 +52,15 @@ func (f *Finder) limiterFor(queue string) *queryLimiter {
 
 func newOutage() *outage { return &outage{happened: make(chan struct{})} }
 
-// newTicket returns the ticket of a query that begins to wait now.
+// newTicket returns the ticket for a query that begins to wait now.
 func (t *queryLimiter) newTicket() ticket {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return ticket{time.Now(), t.outage}
 }
 
-// checkTicket returns why a query must stop waiting, or nil.
+// checkTicket returns an error if a waiting query must give up, because the leader has failed to answer another query
+// or because slotTimeout has passed.
 func (t *queryLimiter) checkTicket(place ticket) error {
 	select {
 	case <-place.outage.happened:
@@ -70,7 +73,9 @@ func (t *queryLimiter) checkTicket(place ticket) error {
 	return nil
 }
 
-// run waits for a turn, and calls send in it. send returns an error if the leader has not answered.
+// run waits for a free slot, and calls send while it holds the slot. send must return an error if the leader did not
+// answer. That error also fails all waiting queries, unless ctx has ended or the leader answered another query in the
+// meantime.
 func (t *queryLimiter) run(ctx context.Context, send func() error) error {
 	place := t.newTicket()
 	select {
@@ -95,7 +100,7 @@ func (t *queryLimiter) run(ctx context.Context, send func() error) error {
 	switch {
 	case err == nil:
 		t.answers++
-	case ctx.Err() == nil && t.answers == answers: // its caller has not left, and no other query was answered meanwhile
+	case ctx.Err() == nil && t.answers == answers: // not cancelled, and no other query was answered
 		t.outage.err = err
 		close(t.outage.happened)
 		t.outage = newOutage()

@@ -2,18 +2,19 @@ package finder
 
 import "sync"
 
-// maxQueryWorkers bounds the followers of one queue that have a goroutine to ask its leader.
+// maxQueryWorkers is the maximum number of goroutines that run asynchronous queries for one queue.
 const maxQueryWorkers = 256
 
-// workerPool is where followers wait before they ask one queue's leader. A follower in the lobby has no goroutine. Otherwise ten thousand
-// callers that arrive together would each hold a stack while they wait for their turn.
+// workerPool runs the asynchronous queries of one queue on a bounded number of goroutines. A pending query has no
+// goroutine. Without the pool, ten thousand callers that arrive together would each hold a stack while they wait.
 type workerPool struct {
 	mu      sync.Mutex
 	workers int
 	pending []func()
 }
 
-// submit calls ask in the order of arrival, on a goroutine that other followers need too. It does not block.
+// submit queues ask to run on one of the pool's shared goroutines, and does not block. Functions start in the order in
+// which they were submitted.
 func (l *workerPool) submit(ask func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -30,7 +31,8 @@ func (l *workerPool) serve() {
 	}
 }
 
-// next returns the function of the oldest follower. If it returns nil, the calling goroutine must end.
+// next removes and returns the oldest pending function. If there is none, it returns nil and the calling worker must
+// exit.
 func (l *workerPool) next() (ask func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

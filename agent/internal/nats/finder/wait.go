@@ -12,21 +12,22 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/nats/tracker"
 )
 
-// outagePause is the pause before a waiter asks again after an error.
+// outagePause is the delay before a waiter repeats its query after an error.
 const outagePause = time.Second
 
-// waiter is a caller that waits for jobs to end. It has a goroutine only while it asks, because thousands may wait.
+// waiter is the state of a caller that waits for jobs to end. It uses a goroutine only while its query runs, because
+// thousands of callers may be waiting.
 type waiter struct {
 	queue string
-	next  *time.Timer // starts the next round
+	next  *time.Timer // starts the next query
 
 	// Guarded by waiters.mu.
-	ended    []api.Job // of notices
+	ended    []api.Job // the jobs that leaders have announced as ended
 	querying bool
-	woken    bool // while it asked
+	woken    bool // a wake-up arrived while the query was running
 }
 
-// wakeLocked has the waiter ask again.
+// wakeLocked makes the waiter repeat its query, either immediately or as soon as the running query returns.
 func (w *waiter) wakeLocked() {
 	w.woken = w.querying
 	if !w.querying {
@@ -34,6 +35,7 @@ func (w *waiter) wakeLocked() {
 	}
 }
 
+// waiters is the registry of a finder's waiters. Each has a number, which the leader includes in its notifications.
 type waiters struct {
 	mu   sync.Mutex
 	last uint64
@@ -57,8 +59,9 @@ func (ws *waiters) remove(number uint64) {
 	delete(ws.all, number)
 }
 
-// addEnded adds the jobs of a waiter's notices that a result lacks, because the queue keeps no history. first is the wait's first
-// result: a leader that ends a job without reading it does not know its id.
+// addEnded adds to r the jobs that were announced to w as ended, but are missing from r because the queue keeps no
+// history. It adds none once r has most jobs. It fills in missing details from first, the result of the wait's first
+// query, because a leader that ends a job without reading it does not know the job's id.
 func (ws *waiters) addEnded(w *waiter, r *tracker.Result, first []tracker.Found, most int) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -73,7 +76,8 @@ func (ws *waiters) addEnded(w *waiter, r *tracker.Result, first []tracker.Found,
 	}
 }
 
-// Notice takes a message on the finder's inbox. It does not block.
+// Notice handles a message on the finder's inbox, in which a leader announces that a job has ended. It wakes the caller
+// that waits for the job, and does not block.
 func (f *Finder) Notice(data []byte) {
 	var n tracker.Notice
 	if json.Unmarshal(data, &n) != nil {
@@ -89,7 +93,8 @@ func (f *Finder) Notice(data []byte) {
 	}
 }
 
-// Wake has the waiters of a queue ask again, or with "" those of all queues, when notices may not reach them. It does not block.
+// Wake makes all callers that wait for jobs of a queue repeat their queries. An empty name means all queues. Call it
+// when notifications from the leader may have been lost. It does not block.
 func (f *Finder) Wake(queue string) {
 	f.waiters.mu.Lock()
 	defer f.waiters.mu.Unlock()
@@ -100,7 +105,7 @@ func (f *Finder) Wake(queue string) {
 	}
 }
 
-// await is gather, repeated until all jobs of the result have ended or the time is up.
+// await runs a query, and repeats it until all jobs in the result have ended or wait has passed. It blocks until then.
 func (f *Finder) await(ctx context.Context, queue string, q tracker.Query, wait time.Duration) (r tracker.Result, err error) {
 	if wait <= 0 {
 		return f.collect(ctx, queue, q)
@@ -114,19 +119,21 @@ func (f *Finder) await(ctx context.Context, queue string, q tracker.Query, wait 
 	return r, err
 }
 
-// asyncWait is one call of follow. Its rounds run one at a time.
+// asyncWait holds the state of one call of awaitAsync. The wait consists of rounds, each of which runs the query once.
+// Rounds never overlap.
 type asyncWait struct {
 	waiter
 	finder *Finder
 	ctx    context.Context
 	query  tracker.Query
 	until  time.Time
-	first  []tracker.Found // of the first answer
-	last   *tracker.Result // nil before the first answer
+	first  []tracker.Found // the jobs in the first result
+	last   *tracker.Result // the latest result; nil before the first
 	done   func(tracker.Result, error)
 }
 
-// awaitAsync is await without blocking. It calls done once, on a goroutine that done may keep.
+// awaitAsync repeats a query in the background until all jobs in the result have ended or wait has passed. It then
+// calls done once on a new goroutine, so done may block.
 func (f *Finder) awaitAsync(ctx context.Context, queue string, q tracker.Query, wait time.Duration, done func(tracker.Result, error)) {
 	w := &asyncWait{waiter: waiter{queue: queue}, finder: f, ctx: ctx, query: q, until: time.Now().Add(wait)}
 	w.next = time.AfterFunc(math.MaxInt64, w.runRound)
@@ -137,7 +144,7 @@ func (f *Finder) awaitAsync(ctx context.Context, queue string, q tracker.Query, 
 		defer f.waiters.mu.Unlock()
 		w.wakeLocked()
 	}
-	w.querying = true // until all is set up
+	w.querying = true // prevents a round from starting until setup is complete
 	watch.Waiter = f.waiters.add(&w.waiter)
 	unbind := context.AfterFunc(ctx, wake)
 	w.done = func(r tracker.Result, err error) {
@@ -148,7 +155,8 @@ func (f *Finder) awaitAsync(ctx context.Context, queue string, q tracker.Query, 
 	w.scheduleRound(0)
 }
 
-// runRound asks once. A waiter that has ended stays asking, so nothing starts it again.
+// runRound starts the wait's query, unless one is already running. A wait that has finished keeps its querying flag
+// set, so no timer or notification can restart it.
 func (w *asyncWait) runRound() {
 	f := w.finder
 	f.waiters.mu.Lock()
@@ -165,13 +173,14 @@ func (w *asyncWait) runRound() {
 	f.collectAsync(w.ctx, w.queue, w.nextQuery, w.handleResult)
 }
 
-// nextQuery returns the query to send now.
+// nextQuery returns the query to send now, with the remaining wait time filled in.
 func (w *asyncWait) nextQuery() tracker.Query {
 	w.query.Watch.For = time.Until(w.until)
 	return w.query
 }
 
-// handleResult ends the wait, or rests until the next round.
+// handleResult processes the result of one round. It finishes the wait if all jobs have ended, the time is up, or the
+// first query has failed. Otherwise it schedules the next round.
 func (w *asyncWait) handleResult(r tracker.Result, err error) {
 	f := w.finder
 	if w.last == nil {
@@ -198,13 +207,13 @@ func (w *asyncWait) handleResult(r tracker.Result, err error) {
 	if err != nil { // the agent logs the outage itself
 		sleep = min(sleep, outagePause)
 	}
-	if w.ctx.Err() != nil { // its wake may have come before the first round
+	if w.ctx.Err() != nil { // the context may have ended before the first round
 		sleep = 0
 	}
 	w.scheduleRound(sleep)
 }
 
-// scheduleRound schedules the next round.
+// scheduleRound schedules the next round after sleep, or immediately if the waiter was woken during the last query.
 func (w *asyncWait) scheduleRound(sleep time.Duration) {
 	w.finder.waiters.mu.Lock()
 	defer w.finder.waiters.mu.Unlock()

@@ -10,20 +10,24 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// catchUp reads a range of a stream into its index, off the loop.
+// catchUp is a background task that reads the sequences from through last of a stream, and adds the messages to the
+// follower's index.
 type catchUp[R any] struct {
 	*Follower[R]
 	epoch      int
 	from, last uint64
 }
 
+// run reads the whole range, and then reports the outcome to the event loop. It uses a consumer for large gaps where
+// that is allowed, and single reads otherwise.
 func (c *catchUp[R]) run() {
 	var err error
 	var scanned time.Time
 	for c.from <= c.last && err == nil {
 		if c.Scans && c.last-c.from >= minScanGap && time.Since(scanned) > scanPause {
 			if from := c.from; c.scan() == nil || c.from == from {
-				scanned = time.Now() // only the stream's leader can say what a replica's consumer has missed
+				// Use single reads for a while. Only the stream's leader knows what a consumer on a replica has missed.
+				scanned = time.Now()
 			}
 			continue
 		}
@@ -36,7 +40,8 @@ func (c *catchUp[R]) run() {
 	})
 }
 
-// apply hands rows to the loop. The range ends early if the index was reset, or the term is over.
+// apply adds rows to the index in steps on the event loop, and advances c.from. next is the first sequence that the
+// read did not cover. If the index was reset or the term is over, apply ends the catch-up early.
 func (c *catchUp[R]) apply(rows []Numbered[R], next uint64) {
 	for more := true; more; {
 		more = false
@@ -55,7 +60,7 @@ func (c *catchUp[R]) apply(rows []Numbered[R], next uint64) {
 	}
 }
 
-// scan reads headers through a consumer.
+// scan reads the headers of the remaining messages through a consumer, and indexes them page by page.
 func (c *catchUp[R]) scan() error {
 	var rows []Numbered[R]
 	flush := func() {
@@ -73,7 +78,8 @@ func (c *catchUp[R]) scan() error {
 	})
 }
 
-// readPage reads messages one by one, in several ranges side by side. The last range finds where the next page begins.
+// readPage reads and indexes the next page of messages with single reads. It splits the page into ranges that are read
+// in parallel. The last range determines where the next page begins.
 func (c *catchUp[R]) readPage() error {
 	const width = pageRows / ReadsAtATime
 	ranges := min((c.last-c.from)/width+1, ReadsAtATime)
@@ -96,7 +102,8 @@ func (c *catchUp[R]) readPage() error {
 	return nil
 }
 
-// readRange reads the messages from one sequence up to another. There is none from there up to next.
+// readRange reads the messages with sequences in [from, end), one by one. next is the sequence at which to continue:
+// the stream has no message between the last returned row and next.
 func (c *catchUp[R]) readRange(from, end uint64) (rows []Numbered[R], next uint64, err error) {
 	for from < end {
 		s, err := c.Wire.Read(c.Term.Ctx, c.Stream, wire.Look{Seq: from, Filter: ">"})

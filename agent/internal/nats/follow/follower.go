@@ -9,82 +9,92 @@ import (
 )
 
 const (
-	// ReadsAtATime bounds the single reads of one task.
+	// ReadsAtATime is the maximum number of single-message reads that one task runs in parallel.
 	ReadsAtATime = 8
-	// pageRows is how many messages are read before the loop indexes them.
+	// pageRows is the number of messages that are read before the event loop indexes them.
 	pageRows = 512
-	// rowsPerStep is the number of new rows that ends a step of the loop. One batch of the history has up to 1,024.
+	// rowsPerStep is the number of new rows after which an indexing step yields the event loop. One message of the
+	// history stream can add up to 1,024 rows.
 	rowsPerStep = 4096
-	// minScanGap is the gap from which a consumer that brings only headers is cheaper than single reads.
+	// minScanGap is the number of missing messages from which a headers-only consumer is cheaper than single reads.
 	minScanGap = 8
-	// scanPause is how long messages are read singly after the server refused a consumer.
+	// scanPause is how long messages are read one by one after the server has refused a consumer.
 	scanPause = 10 * time.Second
-	// maxEarlyNotices bounds the notices that are kept while the index catches up.
+	// maxEarlyNotices limits the notifications of new messages that are buffered while the index catches up.
 	maxEarlyNotices = 1 << 16
-	// freshnessPeriod is how long an index of a stream that only the leader writes counts as complete, without a look at the stream.
+	// freshnessPeriod is how long after a sync an index counts as complete without another check of the stream. It
+	// applies only to streams that the leader alone writes.
 	freshnessPeriod = time.Second
-	// idleTimeout is how long an index that nobody uses is kept.
+	// idleTimeout is how long an unused index is kept.
 	idleTimeout = time.Hour
 )
 
-// Sink is an index that a follower fills.
+// Sink is the index that a [Follower] fills with one row for each message.
 type Sink[R any] interface {
 	Add(seq uint64, row R)
 	DropBelow(seq uint64)
 }
 
-// Numbered is the row of one stored message.
+// Numbered is the index row of one stored message, together with the message's sequence and the time when it was
+// stored.
 type Numbered[R any] struct {
 	Seq    uint64
 	Stored time.Time // zero if it is not known
 	Row    R
 }
 
-// Follower keeps an index complete up to a sequence of a stream. Notices extend it for free; any gap is read from the stream.
+// Follower keeps an index complete up to some sequence of a stream. Notifications of new messages extend the index
+// without a read, and any gap is read from the stream.
 //
-// Set the exported fields before the first call. Call Sync off the loop, and all other methods on it.
+// Set the exported fields before the first call. Call Sync outside the leader's event loop, and all other methods on
+// the loop.
 type Follower[R any] struct {
 	Term   *Term
 	Wire   *wire.Wire
 	Stream string
-	Scans  bool                 // agents may make consumers on the stream
-	Own    bool                 // only the leader adds to the stream, and it calls Heard or Outdate
-	Parse  func(*wire.Stored) R // runs off the loop
+	Scans  bool // agents may create consumers on the stream
+	// Own is true if only the leader appends to the stream. The leader must then call Heard or Outdate for each
+	// message.
+	Own    bool
+	Parse  func(*wire.Stored) R // builds a message's row; runs outside the loop
 	RowsOf func(R) int          // how many rows a message adds to the index; nil means one
 	Index  Sink[R]
 
-	// Owned by the loop.
-	next      uint64 // every stored message below it is indexed; 0 while nobody has asked
-	epoch     int    // counts resets, so that a read from before one is discarded
+	// The event loop owns the remaining fields.
+	next      uint64 // all messages below it are indexed; 0 before the first query
+	epoch     int    // counts resets, so that reads begun before a reset are discarded
 	used      time.Time
 	freshness freshness
 	round     *round        // nil unless the follower is catching up
-	early     []Numbered[R] // consecutive notices beyond next
+	early     []Numbered[R] // consecutive notifications that are ahead of next
 
-	// newest is the latest indexed message whose stored time is known. While the stream has it, it has not lost any before it.
+	// newest is the latest indexed message whose stored time is known. As long as the stream still has this message, it
+	// has not reused any earlier sequence.
 	newest journal.Mark
-	wrote  uint64 // the leader's latest write to an own stream
+	wrote  uint64 // the sequence of the leader's latest write, if Own is set
 
-	removed uint64 // how many messages had left the stream at the latest sync
+	removed uint64 // messages removed from the stream, as of the latest sync
 }
 
-// freshness says whether an index is known to be complete.
+// freshness records when an index was last known to be complete, so that Sync can skip its check of the stream.
 type freshness struct {
-	checked  time.Time // when the last sync began that reached the stream's end
+	checked  time.Time // the start of the last sync that reached the stream's end
 	outdated time.Time // when the stream last got a message that the index may lack
-	messages uint64    // in the stream when it was checked
+	messages uint64    // the stream's message count at that sync
 }
 
-// Outdate says that the stream may have a message that the index lacks.
+// Outdate records that the stream may have a message that the index lacks, so that the next Sync checks the stream.
 func (f *Follower[R]) Outdate() { f.freshness.outdated = time.Now() }
 
-// round is the time until a follower has indexed more, or has stopped.
+// round lets queries wait for the progress of a catch-up. It ends when the follower has indexed more messages or has
+// stopped.
 type round struct {
 	over chan struct{} // closed by the loop; queries wait on it
 	err  error
 }
 
-// Heard takes the notice of a stored message.
+// Heard handles the notification that a message was stored. It indexes the message if it is the next one in sequence. A
+// message that is further ahead is buffered during a catch-up, and otherwise left for the next Sync to read.
 func (f *Follower[R]) Heard(r Numbered[R]) {
 	if r.Seq > f.next {
 		f.Outdate()
@@ -100,13 +110,16 @@ func (f *Follower[R]) Heard(r Numbered[R]) {
 	}
 }
 
-// Written is Heard for a write of the leader's own. Those come in order, so one that does not advance shows a lost end.
+// Written indexes a message that the leader itself has written, as Heard does. The leader's writes are confirmed in
+// order, so a sequence that does not increase shows that the stream has lost its newest messages. Written then resets
+// the index.
 func (f *Follower[R]) Written(seq uint64, row R) {
 	if seq <= f.wrote {
 		f.Reset()
 	}
 	f.wrote = seq
-	if seq < f.next { // a read was faster, or the index has another message there: the next sync tells
+	// Either a read indexed this message first, or the index has another message at seq. The next sync finds out.
+	if seq < f.next {
 		f.Outdate()
 	}
 	f.Heard(Numbered[R]{Seq: seq, Row: row})
@@ -121,25 +134,27 @@ func (f *Follower[R]) Reset() {
 	f.endRound(nil)
 }
 
-// Next returns the sequence below which every stored message is indexed. It is 0 while nobody has asked.
+// Next returns the sequence below which every stored message is indexed. It returns 0 before the first query.
 func (f *Follower[R]) Next() uint64 { return f.next }
 
-// Epoch counts how often the index was emptied. A search in several steps must start again when it changes.
+// Epoch returns how often the index has been emptied. A search that takes several steps must restart if the epoch
+// changes.
 func (f *Follower[R]) Epoch() int { return f.epoch }
 
-// Removed returns how many messages had left the stream at the latest Sync.
+// Removed returns how many messages had been removed from the stream at the time of the latest Sync.
 func (f *Follower[R]) Removed() uint64 { return f.removed }
 
-// Use keeps the index from being dropped as idle.
+// Use marks the index as used at now, so that it is not dropped as idle.
 func (f *Follower[R]) Use(now time.Time) { f.used = now }
 
-// DropIfIdle empties an index that nobody has used for an hour.
+// DropIfIdle empties the index if it has not been used for an hour.
 func (f *Follower[R]) DropIfIdle(now time.Time) {
 	if f.next > 0 && now.Sub(f.used) > idleTimeout {
 		f.Reset()
 	}
 }
 
+// endRound wakes the queries that wait for the current round, if there is one, and passes err to them.
 func (f *Follower[R]) endRound(err error) {
 	if f.round != nil {
 		f.round.err = err
@@ -148,8 +163,9 @@ func (f *Follower[R]) endRound(err error) {
 	}
 }
 
-// Sync waits until the index has all that the stream holds now, or until enough, which may be nil, returns true on the loop.
-// It returns how many messages the stream holds. At the deadline it returns ErrAskAgain, and the index goes on warming.
+// Sync waits until the index has every message that the stream holds now, and returns the stream's message count. It
+// returns early if enough, which may be nil and runs on the event loop, returns true. At the deadline it returns
+// [ErrAskAgain], and indexing continues in the background.
 func (f *Follower[R]) Sync(deadline time.Time, enough func() bool) (messages uint64, err error) {
 	var before uint64
 	var known freshness
@@ -172,7 +188,7 @@ func (f *Follower[R]) Sync(deadline time.Time, enough func() bool) (messages uin
 	if err != nil {
 		return 0, err
 	}
-	if reused || info.State.LastSeq+1 < before { // the stream was made anew, or has lost its end
+	if reused || info.State.LastSeq+1 < before { // the stream was recreated, or lost its newest messages
 		f.Term.Post(f.Reset)
 	}
 	for {
@@ -192,7 +208,8 @@ func (f *Follower[R]) Sync(deadline time.Time, enough func() bool) (messages uin
 	}
 }
 
-// isSequenceReused reports whether the stream has another message under the sequence of an indexed one. It runs off the loop.
+// isSequenceReused reports whether the stream now has a different message at the sequence of the indexed one. It runs
+// outside the event loop.
 func (f *Follower[R]) isSequenceReused(indexed journal.Mark, info *wire.StreamInfo) (bool, error) {
 	state := &info.State
 	if indexed.Seq < max(state.FirstSeq, 1) || indexed.Seq > state.LastSeq || indexed.Is(journal.Mark{Seq: state.LastSeq, At: state.LastTime}) {
@@ -202,7 +219,9 @@ func (f *Follower[R]) isSequenceReused(indexed journal.Mark, info *wire.StreamIn
 	return s != nil && !s.Time.Equal(indexed.At), err
 }
 
-// startCatchUp starts to catch up with a stream as it was when asked. It returns the round to wait for; nil if there is no need.
+// startCatchUp starts indexing up to the end of the stream that info describes, unless a catch-up is already running.
+// asked is when info was requested. It returns the round to wait for, or nil if the index is complete or enough returns
+// true.
 func (f *Follower[R]) startCatchUp(info *wire.StreamInfo, asked time.Time, enough func() bool) *round {
 	first, last := info.State.FirstSeq, info.State.LastSeq
 	f.used = time.Now()
@@ -221,15 +240,16 @@ func (f *Follower[R]) startCatchUp(info *wire.StreamInfo, asked time.Time, enoug
 	return f.round
 }
 
-// Compare tells the follower where its stream begins, and how many messages have left it. From then on, notices extend the index.
+// Compare tells the follower the stream's first sequence, and how many messages have been removed from the stream. It
+// drops the rows below first. After this call, notifications of new messages extend the index.
 func (f *Follower[R]) Compare(first, removed uint64) {
 	f.removed = max(f.removed, removed)
 	f.next = max(f.next, first, 1)
 	f.Index.DropBelow(first)
 }
 
-// extend takes one step in indexing what was read up to a sequence, and the notices that follow it. Call it again with the same
-// arguments until it is done.
+// extend indexes rows, which cover the stream below sequence next, and then the buffered notifications that follow
+// them. It stops after about rowsPerStep new rows. Call it again with the same arguments until it returns true.
 func (f *Follower[R]) extend(rows []Numbered[R], next uint64) (done bool) {
 	budget := rowsPerStep
 	for ; len(rows) > 0 && budget > 0; rows = rows[1:] {

@@ -8,19 +8,21 @@ import (
 	"github.com/fairlead/fairlead/agent/loop"
 )
 
-// ErrAskAgain ends a query that cannot be answered yet. Nothing has failed, and its agent repeats it.
+// ErrAskAgain is returned for a query that cannot be answered yet. Nothing has failed, and the agent that sent the
+// query repeats it.
 var ErrAskAgain = errors.New("follow: ask again")
 
-// Term gives other goroutines access to a leader's loop, for as long as that leader's term lasts. It is safe for several goroutines.
+// Term lets other goroutines run functions on a leader's event loop, for as long as that agent leads the queue. It is
+// safe for concurrent use.
 type Term struct {
 	Loop *loop.Loop
 	Ctx  context.Context // ends with the term
 }
 
-// Post calls f on the loop, unless the term is over by then.
+// Post schedules f to run on the event loop. f is skipped if the term is over by then.
 func (t *Term) Post(f func()) { t.After(0, f) }
 
-// After is Post after a pause.
+// After schedules f to run on the event loop after the delay d. f is skipped if the term is over by then.
 func (t *Term) After(d time.Duration, f func()) {
 	t.Loop.After(d, func() {
 		if t.Ctx.Err() == nil {
@@ -29,7 +31,8 @@ func (t *Term) After(d time.Duration, f func()) {
 	})
 }
 
-// On calls f on the loop and waits for it. It fails if the term is over; the caller must then leave alone what f writes.
+// On runs f on the event loop and waits until it returns. It returns an error if the term is over. f may then still be
+// running, so the caller must not touch the variables that f writes.
 func (t *Term) On(f func()) error {
 	return t.Await(func(done func()) {
 		f()
@@ -37,7 +40,8 @@ func (t *Term) On(f func()) error {
 	})
 }
 
-// Await calls start on the loop, and waits until done is called or the term is over.
+// Await runs start on the event loop, and waits until the done callback is called. It returns an error if the term ends
+// first.
 func (t *Term) Await(start func(done func())) error {
 	over := make(chan struct{})
 	t.Post(func() { start(func() { close(over) }) })

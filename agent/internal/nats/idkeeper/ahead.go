@@ -7,21 +7,23 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/jobindex"
 )
 
-// aheadCount counts the jobs of a group that wait before a sequence. It works in steps, because any number of the group's rows can be
-// finished or backing off. While the index is being built, each walk covers the rows added since the last one.
+// aheadCount counts the jobs of one tenant and priority level that are waiting ahead of sequence seq. It works in
+// bounded steps, because it may have to skip any number of jobs that are finished or in backoff. While the index is
+// being built, each walk covers the rows added since the previous walk.
 type aheadCount struct {
 	x     *Index
 	group jobindex.Group
 	seq   uint64
 
-	epoch   int // of the index that was counted
+	epoch   int // the index's epoch when the count began
 	walk    jobindex.Walk
-	covered uint64 // the walks so far cover the rows below it
+	covered uint64 // the walks so far cover the rows below this sequence
 	ahead   int
 }
 
-// CountAhead counts the jobs of a tenant and a level that wait before a sequence, up to [api.MaxJobsAhead]. A full count needs no complete
-// index. It runs off the loop.
+// CountAhead returns how many jobs of a tenant and priority level are waiting ahead of sequence seq, up to
+// [api.MaxJobsAhead]. Once the count reaches that limit, it does not wait for the index to be complete. It runs outside
+// the event loop.
 func (x *Index) CountAhead(key string, level int, seq uint64, deadline time.Time) (int, error) {
 	c := &aheadCount{x: x, group: jobindex.GroupOf(key, level), seq: seq}
 	if err := c.countIndexed(); err != nil {
@@ -39,7 +41,7 @@ func (x *Index) CountAhead(key string, level int, seq uint64, deadline time.Time
 	return c.ahead, nil
 }
 
-// countIndexed counts as far as the index reaches. It runs off the loop.
+// countIndexed counts the rows that are already indexed, without reading the stream. It runs outside the event loop.
 func (c *aheadCount) countIndexed() error {
 	for done := false; !done; {
 		if err := c.x.term.On(func() { done = c.step() || c.walk.Done() && c.covered >= c.x.queued.Next() }); err != nil {
@@ -53,7 +55,7 @@ func (c *aheadCount) isComplete() bool {
 	return c.ahead == api.MaxJobsAhead || c.walk.Done() && c.covered >= c.seq
 }
 
-// step counts more rows on the loop, and reports whether the result is known.
+// step counts the next batch of rows on the event loop, and reports whether the count is complete.
 func (c *aheadCount) step() bool {
 	if c.isComplete() {
 		return true

@@ -15,35 +15,39 @@ import (
 )
 
 const (
-	// segmentsPerUpkeep is how many segments of the queue's index one round of upkeep cleans: more rows than a leader finishes in that time.
+	// segmentsPerUpkeep is how many segments of the queue's index are cleared of finished jobs in each call of Upkeep.
+	// They hold more rows than a leader finishes between two calls.
 	segmentsPerUpkeep = 16
-	// staleRowSlack is how many rows of removed messages an index may have, beyond as many as its stream holds, before it is built again.
+	// staleRowSlack decides when an index of delayed jobs or dead letters is rebuilt to drop the rows of removed
+	// messages. That happens when its rows exceed twice the stream's message count by more than this number.
 	staleRowSlack = 256
 )
 
-// Source is one of the streams in which a job can be.
+// Source identifies one of the three streams that can hold a job.
 type Source uint8
 
-// The sources, in the order in which a job passes them.
+// The sources, in the order in which a job moves through them.
 const (
 	Delayed Source = iota + 1
 	Queued
 	Dead
 )
 
-// Parts are the parts of an agent that a keeper uses.
+// Parts holds the dependencies of a [Keeper].
 type Parts struct {
 	Wire   *wire.Wire
 	Names  names.Names
 	Dead   *deadletters.Letters
 	Delays *delays.Delays
-	// Parse reads a message's headers as the leader does, so that both agree on its delay and its expiry. It runs off the loop.
+	// Parse decodes a message's headers in the same way as the leader, so that both agree on the job's delay and
+	// expiry. It runs outside the event loop.
 	Parse func(*wire.Stored) *queue.Message
-	// Warn logs what can happen often.
+	// Warn logs a warning that may repeat often.
 	Warn func(text string, args ...any)
 }
 
-// Index finds the jobs of a queue by id or by tenant. None of its methods changes a job.
+// Index finds the jobs of a queue by id or by tenant, including its delayed jobs and dead letters. None of its methods
+// changes a job.
 type Index struct {
 	Parts
 	name string
@@ -57,7 +61,7 @@ type Index struct {
 	queuedRows            queuedIndex
 	delayedRows, deadRows sideIndex
 
-	levels             levels // that queuedRows is grouped by
+	levels             levels // the priority settings by which queuedRows is grouped
 	finishedSinceSweep bool
 	sweeping           bool
 }
@@ -72,7 +76,7 @@ func newIndex(p Parts, term *follow.Term, q *queue.Queue) *Index {
 	return x
 }
 
-// recordStored takes the notice of a new message in the queue.
+// recordStored adds a newly stored message to the queue's index, if that index is in use.
 func (x *Index) recordStored(m *queue.Message) {
 	if x.queued.Next() > 0 {
 		x.FollowLevels()
@@ -80,7 +84,8 @@ func (x *Index) recordStored(m *queue.Message) {
 	}
 }
 
-// recordFinished notes the end of a job in the queue.
+// recordFinished records that the job with sequence seq has ended, for the reason why. If the job became a dead letter,
+// it marks the index of dead letters as out of date.
 func (x *Index) recordFinished(seq uint64, why string) {
 	x.finishedSinceSweep = true
 	x.queuedRows.recordFinished(seq)
@@ -89,7 +94,8 @@ func (x *Index) recordFinished(seq uint64, why string) {
 	}
 }
 
-// collectGarbage drops the indexes that nobody uses, and some rows of finished jobs.
+// collectGarbage drops the indexes that are idle, and removes a bounded number of finished jobs' rows from the queue's
+// index.
 func (x *Index) collectGarbage(now time.Time) {
 	x.queued.DropIfIdle(now)
 	x.delayed.DropIfIdle(now)
@@ -104,7 +110,8 @@ func (x *Index) collectGarbage(now time.Time) {
 	}
 }
 
-// FollowLevels drops the queue's index when a new definition moves jobs between levels. Call it before a search.
+// FollowLevels resets the queue's index if the priority settings in the queue's definition have changed, because jobs
+// may then belong to other levels. Call it before a search.
 func (x *Index) FollowLevels() {
 	def := x.q.Definition()
 	if l := &x.levels; l.count != def.Levels || l.defaultLevel != def.DefaultPriority || !slices.Equal(l.names, def.LevelNames) {
@@ -113,13 +120,14 @@ func (x *Index) FollowLevels() {
 	}
 }
 
-// levels is the part of a definition that says in which level a job is.
+// levels holds the settings of a queue's definition that determine a job's priority level.
 type levels struct {
 	count, defaultLevel int
 	names               []string
 }
 
-// syncSide brings the index of the delayed jobs or the dead letters up to date.
+// syncSide brings the index of the delayed jobs or the dead letters up to date. It rebuilds the index if too many of
+// its rows belong to removed messages.
 func (x *Index) syncSide(f *follow.Follower[*sideRow], rows *sideIndex, deadline time.Time, enough func() bool) error {
 	var had int
 	if err := x.term.On(func() { had = rows.Len() }); err != nil {
@@ -133,7 +141,8 @@ func (x *Index) syncSide(f *follow.Follower[*sideRow], rows *sideIndex, deadline
 	return err
 }
 
-// Sync brings a source's index up to date, off the loop; see [follow.Follower.Sync].
+// Sync brings the index of one source up to date. It runs outside the event loop. See [follow.Follower.Sync] for
+// deadline and enough.
 func (x *Index) Sync(from Source, deadline time.Time, enough func() bool) error {
 	switch from {
 	case Delayed:
@@ -145,7 +154,9 @@ func (x *Index) Sync(from Source, deadline time.Time, enough func() bool) error 
 	return err
 }
 
-// syncDelayed looks twice if anybody had to read meanwhile: a job that falls due moves to the end of its stream, once.
+// syncDelayed brings the index of the delayed jobs up to date. If the index advanced during that sync, it syncs again,
+// because a job that becomes due moves to the end of the stream and could have been missed. A job moves only once, so
+// two passes are enough.
 func (x *Index) syncDelayed(deadline time.Time, enough func() bool) error {
 	var before, after uint64
 	if err := x.term.On(func() { before = x.delayed.Next() }); err != nil {

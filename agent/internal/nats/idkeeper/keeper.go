@@ -10,33 +10,35 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// cleanupInterval is the least time between two rounds of forgetting withdrawn ids.
+// cleanupInterval is the minimum time between two cleanups of withdrawn ids. The queue's dedup window is added to it.
 const cleanupInterval = time.Minute
 
-// Keeper keeps the ids of a queue for one term of its leader.
+// Keeper replaces, reserves and frees the job ids of one queue, during one term of the queue's leader.
 type Keeper struct {
 	*Index
 	commit func(then func()) // see [leader.Term]
 
 	sweeps   sweeps
-	unmarked []api.Job // see JobEnded
+	unmarked []api.Job // ended jobs whose markers WriteMarks has yet to write
 
 	cleanedAt      time.Time
-	knownAtCleanup uint64 // the queue's newest sequence then
+	knownAtCleanup uint64 // the queue's newest sequence at cleanedAt
 }
 
-// New returns the keeper of a queue that a leader has recovered, and resumes the sweeps of the previous leader. commit writes the queue's
-// decisions into the journal, and calls then when they are confirmed. The keeper ends with the term.
+// New returns the keeper for a queue that a leader has recovered, and resumes the previous leader's unfinished
+// replacements. commit must write the queue's decisions to the journal, and call then once the write is confirmed. The
+// keeper stops when the term ends.
 func New(p Parts, term *follow.Term, q *queue.Queue, commit func(then func())) *Keeper {
 	k := &Keeper{Index: newIndex(p, term, q), commit: commit, cleanedAt: time.Now()}
 	k.resumeSweeps()
 	return k
 }
 
-// Stored takes the notice of a new message in the queue.
+// Stored tells the keeper that a new message was stored in the queue.
 func (k *Keeper) Stored(m *queue.Message) { k.recordStored(m) }
 
-// Decided follows an operation of the queue.
+// Decided updates the keeper for an operation that the queue has decided. It records a finished job in the index, or
+// starts the search for the jobs that a new version replaces.
 func (k *Keeper) Decided(op *journal.Op) {
 	switch op.Kind {
 	case journal.Done:
@@ -46,14 +48,17 @@ func (k *Keeper) Decided(op *journal.Op) {
 	}
 }
 
-// Interrupted says that the server may have lost writes. It drops the indexes whose newest message is often removed, and then cannot
-// vouch for the others. The queue's own stream needs none of this, because the term ends when that has lost its end.
+// Interrupted tells the keeper that the NATS server may have lost writes. It resets the indexes of the delayed jobs and
+// dead letters. An index detects lost writes by checking its newest message, but in these streams that message has
+// often been removed. The queue's own index needs no reset, because the term ends if the queue's stream loses its
+// newest messages.
 func (k *Keeper) Interrupted() {
 	k.delayed.Reset()
 	k.dead.Reset()
 }
 
-// Upkeep is to be called about once a second. It tidies the index, and forgets the withdrawn ids that JetStream no longer suppresses.
+// Upkeep removes unneeded rows from the index, and forgets withdrawn ids once JetStream no longer treats them as
+// duplicates. Call it about once a second.
 func (k *Keeper) Upkeep(now time.Time) {
 	k.collectGarbage(now)
 	age := k.q.Definition().DedupWindow + cleanupInterval
@@ -65,11 +70,13 @@ func (k *Keeper) Upkeep(now time.Time) {
 	k.forgetMarks(now.Add(-age))
 }
 
-// CancelDelayed cancels delayed jobs whose reading began at a time, and frees their ids. It returns how many it has cancelled, and the
-// sequences of those that have entered the queue meanwhile. It runs off the loop.
+// CancelDelayed cancels delayed jobs and frees their ids. began is when the caller started to read the jobs. It returns
+// how many jobs it cancelled, and the sequences of the jobs that have entered the queue in the meantime. It runs
+// outside the event loop.
 //
-// The leader remembers a job that has left for [delayed.Memory]. A decision on an older read could end a job twice, so the query has to
-// start again then.
+// The leader remembers only for [delayed.Memory] that a delayed job has ended or entered the queue. Acting on an older
+// read could end a job twice. In that case CancelDelayed changes nothing, and returns [follow.ErrAskAgain] so that the
+// query starts again.
 func (k *Keeper) CancelDelayed(jobs []queue.DelayedJob, began time.Time) (cancelled int, entered []uint64, err error) {
 	var ended int
 	var seqs []uint64
@@ -95,7 +102,7 @@ func (k *Keeper) CancelDelayed(jobs []queue.DelayedJob, began time.Time) (cancel
 	return ended, seqs, nil
 }
 
-// decideAndCommit calls f on the loop, and waits until what it has decided is carried out.
+// decideAndCommit runs f on the event loop, and waits until the decisions that f made are committed to the journal.
 func (k *Keeper) decideAndCommit(f func(now time.Time)) error {
 	return k.term.Await(func(done func()) {
 		f(time.Now())

@@ -11,16 +11,19 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// This file serves agents that do not ask the leader about delayed jobs: see [legacy.Marks]. A rollback can bring them back at any time.
+// This file writes the markers that free the ids of withdrawn delayed jobs; see [legacy.Marks]. Older agents need them,
+// because they do not ask the leader about delayed jobs. A rollback can bring such agents back at any time.
 
-// JobEnded notes a job that was delayed and has ended, if its id is free again.
+// JobEnded remembers an ended job for the next call of WriteMarks, if the job was delayed and the way it ended frees
+// its id.
 func (k *Keeper) JobEnded(job *api.Job) {
 	if journal.Withdraws(string(job.State)) && job.Delayed != "" && job.ID != "" {
 		k.unmarked = append(k.unmarked, *job)
 	}
 }
 
-// WriteMarks writes the marks of those jobs. It returns a function that calls proceed once they are written, or the patience has ended.
+// WriteMarks starts to write the markers that free the ids of the jobs passed to JobEnded. It returns a replacement for
+// proceed. proceed runs once the replacement has been called, and the markers are written or timeout has passed.
 func (k *Keeper) WriteMarks(timeout time.Duration, proceed func()) func() {
 	if len(k.unmarked) == 0 {
 		return proceed
@@ -41,7 +44,7 @@ func (k *Keeper) WriteMarks(timeout time.Duration, proceed func()) func() {
 	return arrive
 }
 
-// forgetMarks removes the marks that were stored before a time.
+// forgetMarks deletes, in the background, the markers of freed ids that were stored before the given time.
 func (k *Keeper) forgetMarks(before time.Time) {
 	go func() {
 		if err := (legacy.Marks{Delays: k.Delays}).Forget(k.term.Ctx, k.name, before); err != nil && k.term.Ctx.Err() == nil {
@@ -50,7 +53,8 @@ func (k *Keeper) forgetMarks(before time.Time) {
 	}()
 }
 
-// DeletedByOlder has the leader end the delayed jobs that an older agent has deleted.
+// DeletedByOlder records the end of delayed jobs that an older agent has deleted directly from their stream. It calls
+// then once that is committed to the journal.
 func (k *Keeper) DeletedByOlder(jobs []api.Job, then func()) {
 	for i := range jobs {
 		job := &jobs[i]

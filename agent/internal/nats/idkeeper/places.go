@@ -10,21 +10,23 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// ErrMoved says that a delayed job or a dead letter is not where the index said. It may be in the queue by now, so search again.
+// ErrMoved is returned when a delayed job or a dead letter is no longer at its indexed position. The job may have
+// entered the queue, so the caller should search again.
 var ErrMoved = errors.New("the job has moved since it was looked up")
 
-// Place is where a job may be. The index keeps only hashes, so read the job before relying on it.
+// Place is the position of a job that may match a search. The index stores only hashes, so read the job to confirm the
+// match.
 type Place struct {
-	Seq uint64 // of the job; 0 if it has none
-	Pos uint64 // in the source's stream, unless that is the queue
+	Seq uint64 // the job's sequence in the queue; 0 if it has none
+	Pos uint64 // the sequence in the stream of delayed jobs or dead letters
 	// MayBeDelayed is set by [Index.Places] for a job in the queue that has a delay header.
 	MayBeDelayed bool
 
-	cached *queue.Message // from the index; nil if the message has to be read
+	cached *queue.Message // rebuilt from the index; nil if it has to be read
 }
 
-// PlacesOfID searches one source for the jobs of an id, off the loop. It calls take with the findings of each step. A nil key means
-// every tenant.
+// PlacesOfID searches one source for the jobs that have the given id and belong to the tenant key. A nil key matches
+// every tenant. It works in steps, and passes the results of each step to take. It runs outside the event loop.
 func (x *Index) PlacesOfID(from Source, key *string, id string, take func([]Place)) error {
 	hash, ofTenant := jobindex.IDOf(id), jobindex.OfTenant(key)
 	if from == Queued {
@@ -48,12 +50,15 @@ func (x *Index) PlacesOfID(from Source, key *string, id string, take func([]Plac
 	}, take)
 }
 
-// allOfID returns all places of a tenant's id in one source. It runs off the loop.
+// allOfID returns the positions of all jobs in one source that may have the given tenant and id. It runs outside the
+// event loop.
 func (x *Index) allOfID(from Source, key, id string) (places []Place, err error) {
 	err = x.PlacesOfID(from, &key, id, func(found []Place) { places = append(places, found...) })
 	return places, err
 }
 
+// side returns the follower and the rows of the delayed jobs if from is Delayed, and otherwise those of the dead
+// letters.
 func (x *Index) side(from Source) (*follow.Follower[*sideRow], *sideIndex) {
 	if from == Delayed {
 		return &x.delayed, &x.delayedRows
@@ -61,8 +66,9 @@ func (x *Index) side(from Source) (*follow.Follower[*sideRow], *sideIndex) {
 	return &x.dead, &x.deadRows
 }
 
-// Places yields the places of a source behind a position, and whether each can be an unfinished job of a tenant and a kind. A nil key
-// and an empty kind match all. The other places are yielded too, so that the caller can bound its step.
+// Places iterates over the indexed positions of a source that are greater than after. The boolean is true if the
+// position may hold an unfinished job of the given tenant and kind. A nil key and an empty kind match every job.
+// Positions that do not match are yielded too, so that the caller can bound the work of one step.
 func (x *Index) Places(from Source, after uint64, key *string, kind string) iter.Seq2[Place, bool] {
 	ofTenant := jobindex.OfTenant(key)
 	return func(yield func(Place, bool) bool) {
@@ -84,7 +90,8 @@ func (x *Index) Places(from Source, after uint64, key *string, kind string) iter
 	}
 }
 
-// MessageAt returns the message at a place in the queue, without its content, or nil if there is none. It runs off the loop.
+// MessageAt returns the queue's message at p, without its payload, or nil if it no longer exists. It runs outside the
+// event loop.
 func (x *Index) MessageAt(p Place) (*queue.Message, error) {
 	if p.cached != nil {
 		return p.cached, nil
@@ -96,7 +103,8 @@ func (x *Index) MessageAt(p Place) (*queue.Message, error) {
 	return x.Parse(s), nil
 }
 
-// DelayedAt reads a delayed job, off the loop. It returns [ErrMoved] if the job is gone.
+// DelayedAt reads the delayed job at stream position pos, and returns [ErrMoved] if it is gone. It runs outside the
+// event loop.
 func (x *Index) DelayedAt(pos uint64) (queue.DelayedJob, error) {
 	stored, err := x.readSide(Delayed, pos)
 	if err != nil {
@@ -106,10 +114,12 @@ func (x *Index) DelayedAt(pos uint64) (queue.DelayedJob, error) {
 	return job, nil
 }
 
-// DeadAt reads a dead letter, off the loop. It returns [ErrMoved] if the dead letter is gone.
+// DeadAt reads the dead letter at stream position pos, and returns [ErrMoved] if it is gone. It runs outside the event
+// loop.
 func (x *Index) DeadAt(pos uint64) (*wire.Stored, error) { return x.readSide(Dead, pos) }
 
-// readSide drops the row of a message that is gone, so that the next search does not meet it again.
+// readSide reads a message from the stream of delayed jobs or dead letters. If the message is gone, it returns
+// [ErrMoved] and drops the message's row, so that the next search does not find it again.
 func (x *Index) readSide(from Source, pos uint64) (*wire.Stored, error) {
 	follower, rows := x.side(from)
 	stored, err := x.Wire.Read(x.term.Ctx, follower.Stream, wire.Look{Seq: pos})

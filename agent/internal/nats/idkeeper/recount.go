@@ -6,17 +6,19 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/jobindex"
 )
 
-// recountInterval is the least time between two counts of the index's unfinished rows.
+// recountInterval is the minimum time between two recounts of the unfinished jobs in the index.
 const recountInterval = time.Minute
 
-// recount is a count under way. It corrects the index's total for jobs that left the queue without a decision of their own.
-// If more leave that way behind its cursor, the total stays too high, and jobs are read from the stream until the next count.
+// recount is the state of a running recount of the unfinished jobs in the index. It corrects the total for jobs that
+// left the queue without an individual decision by the leader. If more jobs leave in that way after the cursor has
+// passed them, the total stays too high. Lookups then read jobs from the stream until the next recount.
 type recount struct {
 	next       uint64
-	unfinished int // rows below next
+	unfinished int // the unfinished jobs below sequence next
 }
 
-// recordFinished notes the end of a job. Its row stays until the next sweep.
+// recordFinished lowers the count of unfinished jobs when the job at seq has ended. The job's row stays until the next
+// garbage collection.
 func (x *queuedIndex) recordFinished(seq uint64) {
 	if !x.Has(seq) {
 		return
@@ -27,8 +29,9 @@ func (x *queuedIndex) recordFinished(seq uint64) {
 	}
 }
 
-// removalsAccountedFor reports whether the stream has lost just as many messages as the leader knows of. If not, a removal is under way or
-// somebody has deleted a job by hand, and a row does not prove that its job exists.
+// removalsAccountedFor reports whether the number of messages removed from the stream matches what the leader expects.
+// If it does not, a removal is in progress or a job was deleted by hand, and an index row does not prove that its job
+// still exists. A mismatch starts a recount, at most once per recountInterval.
 func (x *Index) removalsAccountedFor() bool {
 	rows := &x.queuedRows
 	agrees := func() bool {
@@ -42,7 +45,7 @@ func (x *Index) removalsAccountedFor() bool {
 	return agrees()
 }
 
-// continueRecount takes one step of a count, and posts the next.
+// continueRecount counts the next batch of rows, and schedules itself on the event loop until the recount is complete.
 func (x *Index) continueRecount(c *recount) {
 	rows := &x.queuedRows
 	if rows.recount != c { // the index was emptied

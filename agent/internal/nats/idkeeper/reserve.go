@@ -12,11 +12,13 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Reserve answers a publisher that wants an id to have one unfinished job. It returns that job, or nil if the publish that by names may
-// store one. Other publishers then get [follow.ErrAskAgain] until [Keeper.Release]. It runs off the loop.
+// Reserve ensures that an id has only one unfinished job. It returns that job if it exists. Otherwise it returns nil,
+// and the publish that by identifies may store a job. Other publishers then get [follow.ErrAskAgain] until
+// [Keeper.Release] is called. It runs outside the event loop.
 //
-// The reservation comes before the search, and the search compares the index with the streams. So it finds the job of every publisher
-// whose turn came earlier. The caller must commit before it answers, which also proves that no other leader has ended the job.
+// The id is reserved before the search begins, and the search first syncs the index with the streams. It therefore
+// finds the job of every publisher that held the reservation earlier. The caller must commit to the journal before it
+// answers the publisher. A successful commit also proves that no other leader has ended the job.
 func (k *Keeper) Reserve(key, id, by string, deadline time.Time) (*api.Job, error) {
 	name, err := nameOf(key, id)
 	if err != nil {
@@ -36,8 +38,8 @@ func (k *Keeper) Reserve(key, id, by string, deadline time.Time) (*api.Job, erro
 	return holder, k.term.On(func() { k.q.IDs(time.Now()).Release(name, by) })
 }
 
-// Release ends a reservation, off the loop. It waits for the journal, because the publisher is answered next, and this leader may then
-// die with it.
+// Release ends the reservation that the publish by holds on an id. It waits until the journal has the release, because
+// the publisher is answered next, and this leader may die together with the publisher. It runs outside the event loop.
 func (k *Keeper) Release(key, id, by string) error {
 	name, err := nameOf(key, id)
 	if err != nil {
@@ -46,13 +48,15 @@ func (k *Keeper) Release(key, id, by string) error {
 	return k.decideAndCommit(func(now time.Time) { k.q.IDs(now).Release(name, by) })
 }
 
-// nameOf joins a tenant and an id, as the journal does.
+// nameOf returns the name under which the journal stores a tenant's id: the encoded tenant, a colon, and the id.
 func nameOf(key, id string) (string, error) {
 	token, err := names.EncodeKey(key)
 	return token + ":" + id, err
 }
 
-// findUnfinished returns a delayed job of an id, or else its newest unfinished job in the queue, or nil.
+// findUnfinished returns an unfinished job with the given tenant and id, or nil if there is none. It prefers a delayed
+// job, and otherwise returns the newest match in the queue. Delayed jobs are searched first, so a job that enters the
+// queue during the search is not missed.
 func (k *Keeper) findUnfinished(key, id string, deadline time.Time) (*api.Job, error) {
 	for from := Delayed; from <= Queued; from++ {
 		if err := k.Sync(from, deadline, nil); err != nil {
@@ -79,7 +83,8 @@ func (k *Keeper) findUnfinished(key, id string, deadline time.Time) (*api.Job, e
 	return nil, nil
 }
 
-// unfinishedDelayed returns the delayed job at a place, or nil if it has ended. A job that has entered the queue is followed there.
+// unfinishedDelayed returns the delayed job at p, or nil if it has ended. If the job has entered the queue, it is
+// looked up there.
 func (k *Keeper) unfinishedDelayed(p Place) (*api.Job, error) {
 	job, err := k.DelayedAt(p.Pos)
 	if err != nil {
@@ -101,8 +106,9 @@ func (k *Keeper) unfinishedDelayed(p Place) (*api.Job, error) {
 	return &shown, nil
 }
 
-// unfinishedInQueue returns the job at a place in the queue, or nil if it has ended. It ends a job that must not start any more, so
-// that no later change of the queue's TTL can bring it back beside the new one.
+// unfinishedInQueue returns the queue's job at p, or nil if it has ended. If the job may no longer start, for example
+// because it has expired, this call ends it. Otherwise a later change of the queue's TTL could revive it alongside the
+// new job with the same id.
 func (k *Keeper) unfinishedInQueue(p Place) (*api.Job, error) {
 	m, err := k.MessageAt(p)
 	if m == nil {

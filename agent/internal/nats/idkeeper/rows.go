@@ -11,23 +11,23 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// queuedRow is what the index takes from a message of the queue.
+// queuedRow holds the fields of a queue's message that are needed to index it.
 type queuedRow struct {
 	subject, kindName string
 	id                jobindex.ID
 	summary
 }
 
-// queuedIndex holds the unfinished jobs of the queue's own stream, grouped by tenant and level.
+// queuedIndex indexes the unfinished jobs in the queue's own stream, grouped by tenant and priority level.
 type queuedIndex struct {
 	jobindex.Index[summary]
 	q           *queue.Queue
 	subjects    map[jobindex.Group]string // the first subject seen in each group
 	kinds       []string
 	kindNumbers map[string]kindNumber
-	unfinished  int       // rows
-	counted     time.Time // of the last recount
-	recount     *recount  // nil unless one is under way
+	unfinished  int       // the number of rows whose jobs are unfinished
+	counted     time.Time // when the last recount finished
+	recount     *recount  // nil unless a recount is running
 }
 
 func (x *queuedIndex) Add(seq uint64, r queuedRow) {
@@ -41,10 +41,12 @@ func (x *queuedIndex) Add(seq uint64, r queuedRow) {
 	}
 }
 
-// sideRow is a delayed job, or a dead letter with the sequence that its job had. nil is a message that is neither.
+// sideRow is the index row of a delayed job or a dead letter. For a dead letter, Value is the sequence that the job had
+// in the queue. A nil *sideRow stands for a message that is neither.
 type sideRow = jobindex.Row[uint64]
 
-// sideIndex holds delayed jobs or dead letters. Any agent removes those without telling the leader, so a row can be stale.
+// sideIndex indexes delayed jobs or dead letters. Any agent can remove these without telling the leader, so a row can
+// be stale.
 type sideIndex struct{ jobindex.Index[uint64] }
 
 func (x *sideIndex) Add(_ uint64, r *sideRow) {

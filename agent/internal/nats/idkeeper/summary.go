@@ -8,23 +8,27 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// maxCachedSubjects bounds the subjects that the queue's index keeps. Jobs on other subjects are read.
+// maxCachedSubjects limits the subjects that the queue's index caches. Jobs on other subjects have to be read from the
+// stream.
 const maxCachedSubjects = 1 << 15
 
-// summary is what the queue's index keeps of a message.
+// summary holds the few attributes of a message that the queue's index stores. For a simple job, they are enough to
+// answer a lookup without a read.
 type summary struct {
-	stored      int64 // in Unix nanoseconds; 0 if the summary cannot stand in for the message
+	stored      int64 // in Unix nanoseconds; 0 if the message has to be read
 	fingerprint jobindex.Fingerprint
 	delay       bool // the message has a delay header
 	kind        kindNumber
 }
 
-// kindNumber is the place of a kind in the index's list, from 1; 0 is no kind.
+// kindNumber is a compact code for a job's kind: its position in the index's list of kinds, counted from 1. Zero means
+// that the job has no kind.
 type kindNumber uint16
 
-// otherKind stands for all that came when the list was full.
+// otherKind is the code for every kind that first appeared after the index's list of kinds was full.
 const otherKind kindNumber = 1 << 12
 
+// numberOf returns the code for a kind, and assigns one if the kind is new. It returns otherKind if no code is left.
 func (x *queuedIndex) numberOf(kind string) kindNumber {
 	n, known := x.kindNumbers[kind]
 	switch {
@@ -41,7 +45,7 @@ func (x *queuedIndex) numberOf(kind string) kindNumber {
 	return n
 }
 
-// kindOf is the inverse of numberOf, but for otherKind.
+// kindOf returns the kind that the code n stands for. n must not be otherKind.
 func (x *queuedIndex) kindOf(n kindNumber) string {
 	if n == 0 {
 		return ""
@@ -49,7 +53,9 @@ func (x *queuedIndex) kindOf(n kindNumber) string {
 	return x.kinds[n-1]
 }
 
-// rowOf summarizes a message. Any field that a lookup or a cancellation needs, and a summary lacks, must rule out its use here.
+// rowOf builds the index row for a message. The row may be used instead of the message only if it holds everything that
+// a lookup or a cancellation needs. When messages get a new such field that summary lacks, add it to the condition
+// here.
 func rowOf(m *queue.Message) queuedRow {
 	row := queuedRow{subject: m.Line, kindName: m.Kind, id: jobindex.IDOf(m.ID), summary: summary{delay: m.Delay > 0}}
 	if m.ID != "" && !m.Stored.IsZero() && m.Expires.IsZero() && m.Delayed == "" && !m.Retried && m.Replaces == nil && m.Lock == "" {
@@ -58,6 +64,7 @@ func rowOf(m *queue.Message) queuedRow {
 	return row
 }
 
+// cacheSubject remembers the first subject seen for a tenant and priority level, unless the cache is full.
 func (x *queuedIndex) cacheSubject(group jobindex.Group, line string) {
 	if x.subjects == nil {
 		x.subjects = map[jobindex.Group]string{}
@@ -67,7 +74,7 @@ func (x *queuedIndex) cacheSubject(group jobindex.Group, line string) {
 	}
 }
 
-// DropBelow removes the rows below a sequence.
+// DropBelow removes the rows below sequence seq. If no row is left, it also clears the caches and counters.
 func (x *queuedIndex) DropBelow(seq uint64) {
 	x.Index.DropBelow(seq)
 	if x.Len() == 0 {
@@ -75,8 +82,9 @@ func (x *queuedIndex) DropBelow(seq uint64) {
 	}
 }
 
-// rebuildMessage rebuilds the message of a waiting job from its row and its id; nil if it has to be read. A read from deep in a backlog makes
-// the server load and decompress a block of several MiB. recall runs on the loop, after a sync.
+// rebuildMessage reconstructs the message of a waiting job from its index row and its id. It returns nil if the message
+// has to be read from the stream instead. Avoiding the read matters, because a read from deep in a backlog makes the
+// server load and decompress a block of several MiB. Call it on the event loop, after a sync.
 func (x *Index) rebuildMessage(r jobindex.Row[summary], id string) *queue.Message {
 	line := x.queuedRows.subjects[r.Group]
 	if r.Value.stored == 0 || r.Value.delay || r.Value.kind == otherKind || r.Value.fingerprint != jobindex.FingerprintOf(line, id) {

@@ -19,31 +19,32 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// sweepBatchSize bounds the versions of one round.
+// sweepBatchSize is the maximum number of ids whose older jobs are searched for in one batch.
 const sweepBatchSize = 256
 
-// retryPause is the pause after a round that has failed.
+// retryPause is the delay after a batch of sweeps has failed.
 const retryPause = time.Second
 
-// version is a message that was published to replace the jobs of its id.
+// version describes a job that was published with the replace option. It replaces the older jobs with the same id.
 type version struct {
-	name    string // of the tenant and the id together, as in the journal
+	name    string // the tenant and the id combined, as in the journal
 	key, id string
 	turn    uint64
-	seq     uint64 // 0 while it is delayed
-	below   uint64 // dead letters of lower sequences are older
+	seq     uint64 // 0 while the job is delayed
+	below   uint64 // dead letters with a lower sequence are older
 }
 
-// sweeps shows the queue all jobs of an id that has a new version, so that it can replace the older ones. It also has the id's dead
-// letters marked in the journal, which forgets the version itself as soon as that is finished.
+// sweeps tracks the pending sweeps. When a job is published with the replace option, a sweep finds all jobs with the
+// same id and passes them to the queue, which replaces the older ones. It also marks the id's dead letters as
+// superseded in the journal, because the journal forgets the new version as soon as that job has finished.
 type sweeps struct {
-	due     []string // names, each once
+	due     []string // the names of the ids to sweep, without duplicates
 	isDue   map[string]bool
 	running bool
-	waiting map[string][]func() // by name
+	waiting map[string][]func() // the callbacks of WhenSwept, by name
 }
 
-// resumeSweeps takes over those of the previous leader.
+// resumeSweeps schedules the searches for replaced jobs that the previous leader left unfinished.
 func (k *Keeper) resumeSweeps() {
 	k.sweeps = sweeps{isDue: map[string]bool{}, waiting: map[string][]func(){}}
 	open := map[string]journal.Newest{}
@@ -57,7 +58,8 @@ func (k *Keeper) resumeSweeps() {
 	}
 }
 
-// enqueueSweep follows a change of an id's newest version.
+// enqueueSweep is called when the newest version of an id changes. It schedules a search for the older jobs that n
+// replaces, if one is needed and not already queued.
 func (k *Keeper) enqueueSweep(name string, n *journal.Newest) {
 	if s := &k.sweeps; n.Sweep != nil && !s.isDue[name] {
 		s.due, s.isDue[name] = append(s.due, name), true
@@ -65,7 +67,8 @@ func (k *Keeper) enqueueSweep(name string, n *journal.Newest) {
 	}
 }
 
-// WhenSwept calls then when the newest version of an id has been swept, or its publisher's patience ends.
+// WhenSwept calls then once the older jobs with the id name have been found and replaced, or after [ids.SweepPatience]
+// at the latest. It calls then immediately if no such search is pending.
 func (k *Keeper) WhenSwept(name string, then func()) {
 	if k.q.State().Newest[name].Sweep == nil {
 		then()
@@ -76,6 +79,7 @@ func (k *Keeper) WhenSwept(name string, then func()) {
 	k.term.After(ids.SweepPatience, once)
 }
 
+// scheduleSweep starts the next batch of sweeps after pause, unless a batch is running or no id is queued.
 func (k *Keeper) scheduleSweep(pause time.Duration) {
 	s := &k.sweeps
 	if s.running || len(s.due) == 0 {
@@ -96,6 +100,8 @@ func (k *Keeper) scheduleSweep(pause time.Duration) {
 	})
 }
 
+// takeSweepBatch dequeues up to sweepBatchSize ids, and returns the newest version of each id that still needs a sweep.
+// It notifies the waiters of the other ids.
 func (k *Keeper) takeSweepBatch() (round []version) {
 	s := &k.sweeps
 	n := min(len(s.due), sweepBatchSize)
@@ -113,6 +119,8 @@ func (k *Keeper) takeSweepBatch() (round []version) {
 	return round
 }
 
+// finishSweep records the outcome of a batch of sweeps, and schedules the next batch. An id is queued again if it still
+// needs a sweep, because the batch failed or a newer version has arrived.
 func (k *Keeper) finishSweep(round []version, err error) {
 	var pause time.Duration
 	if err != nil && !errors.Is(err, follow.ErrAskAgain) {
@@ -134,6 +142,7 @@ func (k *Keeper) finishSweep(round []version, err error) {
 	k.scheduleSweep(pause)
 }
 
+// notifySwept runs and removes the callbacks that WhenSwept has registered for an id.
 func (k *Keeper) notifySwept(name string) {
 	waiting := k.sweeps.waiting[name]
 	delete(k.sweeps.waiting, name)
@@ -142,7 +151,8 @@ func (k *Keeper) notifySwept(name string) {
 	}
 }
 
-// sweep shows the queue the jobs of some versions, in all sources up to the last one. It runs off the loop.
+// sweep finds the jobs that share an id with the versions in round, and passes them to the queue for a decision. It
+// searches each source up to and including last. It runs outside the event loop.
 func (k *Keeper) sweep(round []version, last Source, deadline time.Time) error {
 	for from := Delayed; from <= last; from++ {
 		for moved := true; moved; {
@@ -153,13 +163,14 @@ func (k *Keeper) sweep(round []version, last Source, deadline time.Time) error {
 			if moved, err = k.sweepSource(from, round); err != nil {
 				return err
 			}
-			moved = moved && from == Delayed // it may have fallen due, and then has another place there
+			moved = moved && from == Delayed // a job that became due has a new position in that stream
 		}
 	}
 	return nil
 }
 
-// sweepSource reports whether a job was not where the index said.
+// sweepSource searches one source for the jobs that the versions in round may replace, and passes them to the queue. It
+// reports whether any job was missing from its indexed position.
 func (k *Keeper) sweepSource(from Source, round []version) (moved bool, err error) {
 	var reads errgroup.Group
 	var missed atomic.Bool
@@ -184,7 +195,8 @@ func (k *Keeper) sweepSource(from Source, round []version) (moved bool, err erro
 	return missed.Load(), err
 }
 
-// sweepOne shows the queue the job at a place.
+// sweepOne reads the job at p, and lets the queue decide whether it is replaced. It skips version v itself, and dead
+// letters that are not older than v.
 func (k *Keeper) sweepOne(v *version, from Source, p Place) error {
 	switch {
 	case from == Delayed:
@@ -209,7 +221,7 @@ func (k *Keeper) sweepOne(v *version, from Source, p Place) error {
 	return nil
 }
 
-// supersede marks a dead letter of a version's id, so that it is not retried.
+// supersede marks the dead letter at p as superseded if it has the same id as v, so that it is not retried.
 func (k *Keeper) supersede(v *version, p Place) error {
 	var marked bool
 	if err := k.term.On(func() { marked = k.q.State().IDs.Superseded.Has(p.Seq) }); err != nil || marked {

@@ -18,21 +18,24 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// AttemptsPrefix begins the keys of the records that [Store.Migrate] moves.
+// AttemptsPrefix is the key prefix of the attempt records that old agents keep in the coordination bucket.
+// [Store.Migrate] moves them into the journal.
 const AttemptsPrefix = "attempts."
 
-// parallelRequests bounds the reads and deletions under way. JetStream's API has few workers.
+// parallelRequests limits the reads and deletions in flight, because JetStream's API has few workers.
 const parallelRequests = 16
 
-// attempt is the record attempts.<queue>.<seq> of a job that an old agent returned to its queue.
+// attempt is the retry state that an old agent stored for a job that it returned to the queue. Its key in the bucket is
+// attempts.<queue>.<seq>.
 type attempt struct {
 	Tries     int    `json:"tries"`
-	NotBefore int64  `json:"not_before"` // Unix milliseconds; 0 is at once
+	NotBefore int64  `json:"not_before"` // Unix milliseconds; 0 means no backoff
 	Error     string `json:"error"`
-	Dead      string `json:"dead"` // why the job was given up, if its dead letter may not be stored yet
+	Dead      string `json:"dead"` // why the job failed permanently, if its dead letter may not be stored yet
 }
 
-// Store is the part of NATS that a migration touches. It needs only the rights of an agent that may lead.
+// Store migrates the retry state of old agents from the coordination bucket into a queue's journal. It needs only the
+// NATS permissions of an agent that may lead.
 type Store struct {
 	Wire   *wire.Wire
 	Names  names.Names
@@ -40,11 +43,11 @@ type Store struct {
 	Log    hclog.Logger
 }
 
-// Pending reports whether the bucket holds records of a queue's attempts.
+// Pending reports whether the bucket still holds attempt records of a queue that have to be migrated.
 func (s Store) Pending(queue string) bool { return len(s.Bucket.List(AttemptsPrefix+queue+".")) > 0 }
 
-// Migrate moves a queue's attempts and backoffs from the bucket into its journal. It sends no request if there are none.
-// No old agent may be live. After an error, call it again before this agent leads.
+// Migrate moves a queue's attempts and backoffs from the bucket into its journal. It sends no request if there are
+// none. Call it only when no old agent is running. After an error, call it again before this agent leads the queue.
 func (s Store) Migrate(ctx context.Context, queue string) error {
 	entries := s.Bucket.List(AttemptsPrefix + queue + ".")
 	if len(entries) == 0 {
@@ -74,7 +77,8 @@ func (s Store) Migrate(ctx context.Context, queue string) error {
 	return inParallel(ctx, len(entries), func(ctx context.Context, i int) error { return s.Bucket.Delete(ctx, entries[i].Key) })
 }
 
-// operations translates the records of jobs that are still stored.
+// operations converts old attempt records to journal operations. It skips records that are unreadable, or whose jobs
+// are no longer stored.
 func (s Store) operations(ctx context.Context, queue string, entries []bucket.Entry) ([]journal.Op, error) {
 	found := make([]*journal.Op, len(entries))
 	err := inParallel(ctx, len(entries), func(ctx context.Context, i int) (err error) {
@@ -90,7 +94,8 @@ func (s Store) operations(ctx context.Context, queue string, entries []bucket.En
 	return ops, err
 }
 
-// operation translates one record, or returns nil if it describes no stored job.
+// operation converts one old attempt record to a journal operation. It returns nil if the record is unreadable, or if
+// its job is no longer stored.
 func (s Store) operation(ctx context.Context, queue string, e bucket.Entry) (*journal.Op, error) {
 	var old attempt
 	seq, err := strconv.ParseUint(e.Key[strings.LastIndexByte(e.Key, '.')+1:], 10, 64)
@@ -98,7 +103,7 @@ func (s Store) operation(ctx context.Context, queue string, e bucket.Entry) (*jo
 		s.Log.Warn("a record of attempts cannot be read; its job starts again at attempt 1", "key", e.Key)
 		return nil, nil
 	}
-	// The record names a consumer's lane, which need not be the job's subject.
+	// Read the job for its subject. The record names only a consumer's lane, which can differ from it.
 	job, err := s.Wire.Read(ctx, s.Names.Stream(queue), wire.Look{Seq: seq})
 	if job == nil {
 		return nil, err
@@ -113,7 +118,8 @@ func (s Store) operation(ctx context.Context, queue string, e bucket.Entry) (*jo
 	return op, nil
 }
 
-// write appends operations behind the journal's last record. The records have no term, since nobody leads yet.
+// write appends ops to the queue's journal, in as many records as needed. It fails if another writer has appended since
+// tail. The records have no term, because the queue has no leader yet.
 func (s Store) write(ctx context.Context, queue string, tail journal.Entry, ops []journal.Op) error {
 	last := tail.Seq
 	for len(ops) > 0 {
@@ -132,7 +138,8 @@ func (s Store) write(ctx context.Context, queue string, tail journal.Entry, ops 
 	return nil
 }
 
-// inParallel runs a step for each index below n, and stops at the first error.
+// inParallel calls step concurrently for each index below n, with at most parallelRequests calls at a time. It stops at
+// the first error.
 func inParallel(ctx context.Context, n int, step func(context.Context, int) error) error {
 	steps, ctx := errgroup.WithContext(ctx)
 	steps.SetLimit(parallelRequests)

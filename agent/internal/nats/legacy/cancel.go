@@ -14,21 +14,24 @@ import (
 )
 
 const (
-	// reportBatchSize is how many ended jobs one report has.
+	// reportBatchSize is the maximum number of cancelled jobs in one report to the leader.
 	reportBatchSize = 64
-	// cancelMargin is how long before its time a single job can be cancelled, at the latest: its deletion has to be confirmed by then.
+	// cancelMargin is the minimum time before a delayed job is due at which Cancel still accepts it. The deletion has
+	// to be confirmed before the job is due.
 	cancelMargin = 250 * time.Millisecond
 )
 
-// Canceller ends delayed jobs under a leader that does not decide about them. It deletes them, and then tells that leader.
+// Canceller cancels delayed jobs when the queue's leader is too old to do so itself. It deletes the jobs from their
+// stream, and then informs the leader.
 type Canceller struct {
 	*delays.Delays
 	// Ended tells the queue's leader of jobs that ended while they were delayed. It blocks briefly.
 	Ended func(queue string, jobs []api.Job)
 }
 
-// Cancel ends the job with a handle in a state, and reports whether it did. It does not if there is no such job, or if its time has come,
-// or is about to. token is that of its key, or "*". After [wire.ErrOutcomeUnknown] the job may be gone: ask again.
+// Cancel deletes the delayed job with the given handle, and reports it to the leader as ended in state. token is the
+// job's encoded tenant, or "*" for any tenant. It returns false if the job does not exist, is due, or is about to
+// become due. After [wire.ErrOutcomeUnknown] the job may be gone, so the caller should ask again.
 func (c Canceller) Cancel(ctx context.Context, q config.Queue, token, handle string, state api.JobState) (bool, error) {
 	began := time.Now()
 	info, err := c.Wire.Info(ctx, c.Names.DelayStream(q.Name), "", 0)
@@ -48,15 +51,15 @@ func (c Canceller) Cancel(ctx context.Context, q config.Queue, token, handle str
 	if !removed {
 		return false, err
 	}
-	if time.Since(began) >= left { // JetStream may have been about to bring it
+	if time.Since(began) >= left { // JetStream may already have been delivering the job
 		return false, wire.Explain(wire.ErrOutcomeUnknown, "the job became due while it was being cancelled")
 	}
 	c.report(q, c.endedJob(q, m, state))
 	return true, nil
 }
 
-// CancelAll cancels the jobs with a request's key and id, up to its Max. It returns how many it removed, also with an error, after which
-// asking again is safe. One that is moved into its queue at that moment can be there afterwards.
+// CancelAll cancels the delayed jobs that match the key and id of r, up to r.Max. It returns how many it removed, even
+// with an error, and is safe to retry. A job that is moving into its queue at that moment may still arrive there.
 func (c Canceller) CancelAll(ctx context.Context, q config.Queue, r api.CancelRequest) (n int, err error) {
 	token := "*"
 	if r.Key != nil {
@@ -69,7 +72,7 @@ func (c Canceller) CancelAll(ctx context.Context, q config.Queue, r api.CancelRe
 	for from := uint64(1); r.Max == 0 || n < r.Max; {
 		m, err := c.Next(ctx, q.Name, token, "*", from)
 		if errors.Is(err, wire.ErrStreamMissing) {
-			err = nil // then there are none
+			err = nil // without the stream, there are no delayed jobs
 		}
 		if m == nil {
 			return n, err
@@ -106,7 +109,7 @@ func (c Canceller) delete(ctx context.Context, queue string, seq uint64) (bool, 
 	return removed, nil
 }
 
-// endedJob describes a delayed message that will never enter its queue.
+// endedJob returns the API's description of the delayed job s, which has ended in state without entering its queue.
 func (c Canceller) endedJob(q config.Queue, s *wire.Stored, state api.JobState) api.Job {
 	described, _ := c.Job(q.Name, s)
 	job := delays.Show(&q, &described.Job)
@@ -114,7 +117,8 @@ func (c Canceller) endedJob(q config.Queue, s *wire.Stored, state api.JobState) 
 	return job
 }
 
-// report frees the ids of jobs that ended in the same state, and tells the queue's leader.
+// report tells the queue's leader that jobs have ended, and frees their ids unless they were replaced. All jobs must
+// have the same state.
 func (c Canceller) report(q config.Queue, jobs ...api.Job) {
 	if len(jobs) == 0 {
 		return

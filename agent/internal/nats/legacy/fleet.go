@@ -9,26 +9,27 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/bucket"
 )
 
-// HeartbeatPrefix begins the keys of heartbeats, old and new.
+// HeartbeatPrefix is the key prefix of the heartbeats of both old and current agents.
 const HeartbeatPrefix = "hb."
 
 // heartbeat is the record that an old agent writes for each capsule.
 type heartbeat struct {
 	Agent       string              `json:"agent"`
-	Capsule     *string             `json:"capsule"` // later releases do not have this member
+	Capsule     *string             `json:"capsule"` // later releases do not write this field
 	Definitions map[string]struct{} `json:"definitions"`
 	IntervalMS  int64               `json:"interval_ms"`
 
 	seen time.Time
 }
 
-// Fleet tracks live agents that predate the journal. The zero value is ready, and safe for several goroutines.
+// Fleet tracks the live agents that predate the journal. The zero value is ready to use. It is safe for concurrent use.
 type Fleet struct {
 	mu         sync.Mutex
 	heartbeats map[string]heartbeat // by key in the bucket
 }
 
-// Observe takes a changed record under [HeartbeatPrefix], and reports whether it concerns an old agent.
+// Observe updates the fleet with a changed or deleted heartbeat record. It reports whether the record belongs, or
+// belonged, to an old agent.
 func (f *Fleet) Observe(now time.Time, e bucket.Entry) bool {
 	beat := heartbeat{seen: now}
 	old := !e.Deleted && json.Unmarshal(e.Value, &beat) == nil && beat.Capsule != nil
@@ -46,8 +47,9 @@ func (f *Fleet) Observe(now time.Time, e bucket.Entry) bool {
 	return true
 }
 
-// Silent returns the keys of heartbeats that have not changed for staleAfter, or for two of their own intervals if that is
-// longer. They count as live until they are deleted: a confirmed deletion proves that this agent was not the deaf one.
+// Silent returns the keys of the heartbeats that have not changed for staleAfter, or for two of their own intervals if
+// that is longer. Their agents count as live until the heartbeats are deleted. A confirmed deletion proves that the
+// silence was not caused by this agent's own connection.
 func (f *Fleet) Silent(now time.Time, staleAfter time.Duration) (keys []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -59,7 +61,8 @@ func (f *Fleet) Silent(now time.Time, staleAfter time.Duration) (keys []string) 
 	return keys
 }
 
-// Excuse restarts every agent's time, after a period in which heartbeats could not be written or seen.
+// Excuse resets the staleness timer of every old agent to now. Call it after a period in which heartbeats could not be
+// written or received.
 func (f *Fleet) Excuse(now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -69,7 +72,7 @@ func (f *Fleet) Excuse(now time.Time) {
 	}
 }
 
-// Serving returns the sorted ids of the old agents whose files name a queue.
+// Serving returns the sorted ids of the old agents whose configuration includes the queue.
 func (f *Fleet) Serving(queue string) (agents []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -19,14 +19,17 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Marks free the ids of withdrawn delayed jobs for agents that do not ask the leader about them, and when the leader has forgotten a job.
+// Marks reads and writes the markers that make the id of a withdrawn delayed job usable again. They are needed by
+// agents that do not ask the leader about delayed jobs, and when the leader has forgotten a job.
 //
-// JetStream suppresses an id for the dedup window, also when its message was deleted. So a withdrawal leaves a mark: an empty message
-// on gone.<hash of tenant and id>. A publisher that is told "duplicate", and finds a mark newer than the first message, stores its
-// message under an id made of the mark's sequence. All publishers find the same mark, so they still suppress each other.
+// JetStream rejects a repeated id for the whole dedup window, even if the first message was deleted. A withdrawal
+// therefore leaves a marker, which is an empty message on gone.<hash of tenant and id>. If JetStream reports a
+// duplicate and a marker is newer than the first message, the publisher stores its message under an id derived from the
+// marker's sequence. All publishers find the same marker, so they still deduplicate against each other.
 type Marks struct{ *delays.Delays }
 
-// goneToken begins the subject of a mark, and goneID its id.
+// goneToken is the first token of a marker's subject after the queue's prefix. goneID is the prefix of a marker's
+// message id.
 const goneToken, goneID = "gone", "=gone:"
 
 func (d Marks) subject(queue, token, id string) string {
@@ -34,7 +37,8 @@ func (d Marks) subject(queue, token, id string) string {
 	return d.Names.DelayPrefix(queue) + goneToken + "." + hex.EncodeToString(sum[:sha256.Size/2])
 }
 
-// Release lets the ids of withdrawn jobs be published with a delay again. It blocks, and logs what fails.
+// Release writes a marker for each withdrawn job, so that its id can be published with a delay again. It skips jobs
+// that have no id or are older than the dedup window. It blocks until the writes finish, and logs failures.
 func (d Marks) Release(q config.Queue, jobs []api.Job) {
 	var marks sync.WaitGroup
 	for i := range jobs {
@@ -55,7 +59,8 @@ func (d Marks) Release(q config.Queue, jobs []api.Job) {
 	marks.Wait()
 }
 
-// Latest returns the sequence of an id's latest mark, and the handle of its job; 0 if it has none.
+// Latest returns the sequence of the latest marker for an id, and the handle of the withdrawn job. The sequence is 0 if
+// the id has no marker. token is the encoded tenant.
 func (d Marks) Latest(ctx context.Context, queue, token, id string) (seq uint64, handle string, err error) {
 	mark, err := d.Wire.Read(ctx, d.Names.DelayStream(queue), wire.Look{Last: d.subject(queue, token, id)})
 	if mark == nil {
@@ -64,7 +69,7 @@ func (d Marks) Latest(ctx context.Context, queue, token, id string) (seq uint64,
 	return mark.Seq, strings.TrimPrefix(mark.Header.Get(headers.MsgID), goneID), nil
 }
 
-// Forget removes the marks that were stored before a time.
+// Forget deletes a queue's markers that were stored before the given time.
 func (d Marks) Forget(ctx context.Context, queue string, before time.Time) error {
 	stream := d.Names.DelayStream(queue)
 	for look := (wire.Look{Seq: 1, Filter: d.Names.DelayPrefix(queue) + goneToken + ".*"}); ; {

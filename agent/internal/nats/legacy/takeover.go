@@ -15,30 +15,31 @@ import (
 )
 
 const (
-	// preJournalAgents is the problem of a queue that cannot be taken over from agents without a journal yet.
+	// preJournalAgents is the problem code of a queue that this agent cannot lead yet, because of agents that predate
+	// the journal.
 	preJournalAgents = "pre_journal_agents"
-	// takeoverInterval is the time between two tries to take such a queue over.
+	// takeoverInterval is the time between two attempts to take over a queue from old agents.
 	takeoverInterval = 500 * time.Millisecond
-	// takeoverTimeout bounds one migration, which reads each job that has failed before.
+	// takeoverTimeout limits the duration of a migration, which has to read every job that has failed before.
 	takeoverTimeout = 10 * time.Minute
 )
 
-// Host is the agent that takes queues over.
+// Host is what a [Takeover] needs from the agent.
 type Host interface {
-	// Definitions returns the queues in force.
+	// Definitions returns the current definitions of the agent's queues.
 	Definitions() []config.Queue
-	// Coordination returns the agent's present settings.
+	// Coordination returns the agent's current coordination settings.
 	Coordination() config.Coordination
 	// Connected reports whether NATS can be reached.
 	Connected() bool
 	// EnsureStreams makes a queue's streams match its definition, as far as the agent may change them.
 	EnsureStreams(ctx context.Context, def config.Queue) error
-	// Bar keeps the agent from leading a queue because of err. A nil error lifts the bar.
+	// Bar prevents the agent from leading a queue, with err as the explanation. A nil err allows it to lead again.
 	Bar(queue, reason string, err error)
 }
 
-// Takeover keeps an agent from leading a queue until the agents that predate the journal are gone and their records are migrated.
-// In a fleet without them it sends no request.
+// Takeover prevents an agent from leading a queue until all agents that predate the journal have stopped, and their
+// records are migrated. In a fleet without such agents, it sends no requests.
 type Takeover struct {
 	host    Host
 	store   Store
@@ -50,7 +51,8 @@ type Takeover struct {
 	barred map[string]bool // by queue
 }
 
-// NewTakeover starts to follow the records of old agents. Call [Takeover.Run] afterwards.
+// NewTakeover returns a Takeover that watches the heartbeats and attempt records of old agents. Call [Takeover.Run]
+// afterwards.
 func NewTakeover(host Host, store Store, log hclog.Logger) *Takeover {
 	t := &Takeover{host: host, store: store, log: log, changed: make(chan struct{}, 1), barred: map[string]bool{}}
 	t.store.Bucket.Subscribe(HeartbeatPrefix, func(e bucket.Entry) {
@@ -62,8 +64,8 @@ func NewTakeover(host Host, store Store, log hclog.Logger) *Takeover {
 	return t
 }
 
-// Guard bars a queue that has old agents or their records, and reports whether it is barred. It must be called before this agent first
-// leads the queue.
+// Guard prevents this agent from leading a queue that old agents still serve, or whose old records have not been
+// migrated. It reports whether leading is prevented. It must be called before this agent first leads the queue.
 func (t *Takeover) Guard(queue string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -83,7 +85,8 @@ func (t *Takeover) Guard(queue string) bool {
 	return t.barred[queue]
 }
 
-// Run reviews the queues after each change, and repeatedly while one is barred, until ctx ends.
+// Run tries to take over the queues whenever a record of an old agent changes, and keeps retrying while any queue is
+// blocked. It returns when ctx ends.
 func (t *Takeover) Run(ctx context.Context) {
 	for {
 		select {
@@ -101,7 +104,8 @@ func (t *Takeover) Run(ctx context.Context) {
 	}
 }
 
-// tryTakeovers takes over the queues that it can, and reports whether none is left.
+// tryTakeovers deletes the heartbeats of silent old agents, and migrates each blocked queue that no old agent serves
+// any more. It returns true only if no queue was blocked when it began.
 func (t *Takeover) tryTakeovers(ctx context.Context) (done bool) {
 	var barred []config.Queue
 	for _, def := range t.host.Definitions() {
@@ -130,10 +134,11 @@ func (t *Takeover) tryTakeovers(ctx context.Context) (done bool) {
 			t.release(def.Name, t.migrate(ctx, def))
 		}
 	}
-	return false // the next review confirms it
+	return false // the next call confirms the result
 }
 
-// isBucketCurrent reports whether the agent's copy of the bucket is current. Otherwise every old agent would seem silent.
+// isBucketCurrent reports whether the agent's copy of the coordination bucket is up to date. With a stale copy, every
+// old agent would seem to have stopped.
 func (t *Takeover) isBucketCurrent() bool {
 	select {
 	case <-t.store.Bucket.Loaded():
@@ -143,6 +148,8 @@ func (t *Takeover) isBucketCurrent() bool {
 	}
 }
 
+// migrate restores the settings of a queue's streams. If this agent may lead, it also moves the old attempt records
+// into the journal.
 func (t *Takeover) migrate(ctx context.Context, def config.Queue) error {
 	// An old agent changes the stream to its own settings when it starts.
 	err := t.host.EnsureStreams(ctx, def)
@@ -155,7 +162,8 @@ func (t *Takeover) migrate(ctx context.Context, def config.Queue) error {
 	return nil
 }
 
-// release lifts the bar after a migration, or gives its error as the reason.
+// release records the outcome of a queue's migration. A nil err allows this agent to lead the queue, and any other err
+// becomes the reason why it cannot. It does nothing if an old agent has appeared in the meantime.
 func (t *Takeover) release(queue string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

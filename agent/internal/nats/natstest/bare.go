@@ -1,4 +1,5 @@
-// Package natstest lets a test play JetStream's part, to give answers that a real server gives only when it fails.
+// Package natstest lets a test stand in for JetStream, so that it can send the replies that a real server sends only
+// when it fails.
 package natstest
 
 import (
@@ -8,7 +9,8 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// Bare connects to a new server that knows no JetStream. A maxPayload of 0 is the server's default.
+// Bare starts an in-process NATS server without JetStream, and returns a connection to it. A maxPayload of 0 selects
+// the server's default.
 func Bare(t testing.TB, maxPayload int32) *nats.Conn {
 	t.Helper()
 	s, err := server.NewServer(&server.Options{DontListen: true, NoLog: true, NoSigs: true, MaxPayload: maxPayload})

@@ -11,21 +11,23 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// FaultyStore answers for one stream, which has the messages 7 to 9 and keeps them whatever is removed.
+// FaultyStore fakes the JetStream API for one stream. The stream holds the messages 7 to 9, and keeps them even after a
+// purge or a delete. The fields inject faults and count removals.
 type FaultyStore struct {
-	Unreadable atomic.Uint64 // this message
-	Refuses    atomic.Bool   // every read
-	Delay      atomic.Int64  // of each read, in nanoseconds
-	Removals   atomic.Int64  // how many purges and deletes were asked for
+	Unreadable atomic.Uint64 // the sequence of a message that is reported as missing
+	Refuses    atomic.Bool   // makes every read fail
+	Delay      atomic.Int64  // the latency of each read, in nanoseconds
+	Removals   atomic.Int64  // counts the purge and delete requests
 }
 
-// StartFaultyStore connects to a server without JetStream, where the store answers for a stream.
+// StartFaultyStore starts a server without JetStream, on which a [FaultyStore] answers the API requests for stream. It
+// returns a connection to that server, and the store.
 func StartFaultyStore(t testing.TB, stream string) (*nats.Conn, *FaultyStore) {
 	t.Helper()
 	nc, store := Bare(t, 0), new(FaultyStore)
 	if _, err := nc.Subscribe("$JS.API.STREAM.>", func(m *nats.Msg) {
 		call := strings.TrimSuffix(strings.TrimPrefix(m.Subject, "$JS.API.STREAM."), "."+stream)
-		_ = m.Respond([]byte(store.answer(call, m.Data))) // the caller sees the silence
+		_ = m.Respond([]byte(store.answer(call, m.Data))) // if this fails, the request times out
 	}); err != nil {
 		t.Fatal(err)
 	}

@@ -11,20 +11,23 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// A schedule's progress must be stored even when the stream is full, or a restart would repeat its ticks. A single server accepts a
-// message that is no larger than the one it replaces, so progress grows only while there is room. A cluster needs room for both
-// messages, so it keeps a reserve that neither new schedules nor progress may use up.
+// A schedule's progress must be stored even when the stream is full, or a restart would repeat its ticks. A full stream
+// on a single server accepts a message that is no larger than the one it replaces, so progress may grow only while
+// there is free space. A cluster needs space for both messages, so there the stream keeps a reserve that neither new
+// schedules nor growing progress may use.
 
 const (
-	// minReserve has room for two of the largest schedules.
+	// minReserve is the minimum size of the reserve, in bytes. It holds two schedules of the maximum size.
 	minReserve = 64 << 10
-	// reserveDivisor is the part of a larger stream that is kept free, for the progress that is written at one time.
+	// reserveDivisor sets the reserve of a large stream to 1/16 of its size, to hold concurrent writes of progress.
 	reserveDivisor = 16
-	// concurrentBytes is about how much concurrent PUTs can add. Closer to the reserve, they are stored one after the other.
+	// concurrentBytes is about how many bytes concurrent PUTs can add. With less free space than this, PUTs are
+	// serialized.
 	concurrentBytes = 2 << 20
 )
 
-// freeBytesIn returns how many bytes can be added to the stream before it reaches its reserve. That can be negative.
+// freeBytesIn returns how many bytes can be added to the stream before it reaches its reserve. The result can be
+// negative.
 func freeBytesIn(info *wire.StreamInfo) int64 {
 	size := info.Config.MaxBytes
 	if size <= 0 {
@@ -37,8 +40,9 @@ func freeBytesIn(info *wire.StreamInfo) int64 {
 	return room
 }
 
-// checkReserve returns an error that wraps [wire.ErrQueueFull] if the message of a PUT would take a cluster's reserve. Near the reserve it
-// adds the condition that the stream has not changed since. old is the schedule that the message replaces, or nil.
+// checkReserve returns an error that wraps [wire.ErrQueueFull] if storing m would use the space that a replicated
+// stream reserves for progress. Close to the reserve, it makes the write of m conditional on the stream not having
+// changed since the check. old is the schedule that m replaces, or nil.
 func (s *Store) checkReserve(ctx context.Context, def *config.Queue, m *nats.Msg, old *Schedule) error {
 	growth := int64(wire.Size(m) + len(m.Subject))
 	if old != nil {

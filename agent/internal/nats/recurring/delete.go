@@ -8,24 +8,28 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/tombstones"
 )
 
-// Each tick overwrites its schedule, and a crash of NATS can revive those earlier versions. So every deletion leaves a tombstone.
+// Each tick overwrites its schedule's message, and a crash of NATS can bring the overwritten versions back. Every
+// deletion therefore leaves a tombstone, by which such versions are recognised.
 
-// On a cluster, a tick's conditional write can also succeed together with a deletion: the stream's leader checks the condition before the
-// deletion is applied. So every deletion is sent twice. The second one is applied after any such write.
+// On a cluster, a tick's conditional write can succeed despite a concurrent deletion, because the stream's leader
+// checks the condition before the deletion is applied. Every deletion is therefore sent twice. The second one is
+// applied after any such write.
 
-// tombstoneOf names a schedule, or all schedules of a tenant if the ref has no name.
+// tombstoneOf returns the name of a schedule's tombstone. If ref has no name, the tombstone covers all schedules of the
+// tenant.
 func (s *Store) tombstoneOf(ref timetable.Ref) tombstones.Name {
 	return tombstones.NameIn("schedules."+s.Queue, ref.Name+"\n"+ref.Key) // only a key can contain a newline
 }
 
-// isRevived reports whether a stored message is a version of a schedule that was deleted or erased later.
+// isRevived reports whether m is an old version of a schedule that has since been deleted, or whose tenant has since
+// been erased. A crash of NATS can bring such messages back.
 func (s *Store) isRevived(ref timetable.Ref, m *wire.Stored) bool {
 	mark := tombstones.Mark{Seq: m.Seq, Time: m.Time}
 	return s.Tombstones.Revived(s.tombstoneOf(ref), mark) || s.Tombstones.Revived(s.tombstoneOf(timetable.Ref{Key: ref.Key}), mark)
 }
 
-// Delete removes a schedule, and reports whether there was one. The tombstone comes first, because a repeated call could not write it
-// once the schedule is gone.
+// Delete removes a schedule, and reports whether it existed. It writes the tombstone before it deletes the message,
+// because a retry could not write the tombstone once the schedule is gone.
 func (s *Store) Delete(ctx context.Context, ref timetable.Ref) (found bool, err error) {
 	err = retryConflicts(ctx, func() error {
 		old, err := s.Get(ctx, ref)
@@ -50,14 +54,15 @@ func (s *Store) Delete(ctx context.Context, ref timetable.Ref) (found bool, err 
 	return found, err
 }
 
-// Erase removes all schedules of a tenant, and returns their number. It succeeds for an identity that may not use the stream, unless
-// the queue has used it.
+// Erase removes all schedules of a tenant, and returns their number. If the queue has never used the schedule stream,
+// it succeeds even without the NATS permissions for that stream.
 func (s *Store) Erase(ctx context.Context, key string) (uint64, error) {
 	filter, err := s.filter(key)
 	if err != nil {
 		return 0, err
 	}
-	if info, err := s.info(ctx); info == nil || info.State.Messages == 0 { // an empty stream has no files from which to revive anything
+	// An empty stream has no files from which a crash could bring a schedule back.
+	if info, err := s.info(ctx); info == nil || info.State.Messages == 0 {
 		return 0, err
 	}
 	erased, err := s.Wire.Purge(ctx, s.stream(), 0, filter)
@@ -67,7 +72,7 @@ func (s *Store) Erase(ctx context.Context, key string) (uint64, error) {
 	if err != nil {
 		return erased, err
 	}
-	info, err := s.info(ctx) // after the purge, so that the tombstone covers the ticks until then
+	info, err := s.info(ctx) // after the purge, so that the tombstone covers all ticks until then
 	if info == nil {
 		return erased, err
 	}

@@ -16,17 +16,19 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// FileRecordPrefix begins the keys of the bucket's records with the progress of the file's schedules.
+// FileRecordPrefix is the key prefix of the records in the coordination bucket that store the progress of the schedules
+// defined in the configuration file. The queue's name follows it.
 const FileRecordPrefix = "schedule."
 
-// fileRecord is the progress of a queue's schedules of the file, by name:
+// fileRecord maps the name of each schedule in a queue's configuration to its progress. It is stored as JSON:
 //
 //	{"nightly": {"times": "0 3 * * * Europe/Berlin", "last": "2026-12-17T02:00:00Z"}}
 type fileRecord map[string]fileProgress
 
-// fileProgress is a [timetable.Progress] as every release stores it. Older agents know only the first two fields.
+// fileProgress is the stored form of a [timetable.Progress], which all releases share. Older agents know only the first
+// two fields.
 type fileProgress struct {
-	Times   string    `json:"times"` // a schedule with other times begins anew
+	Times   string    `json:"times"` // a schedule whose times differ starts afresh
 	Through time.Time `json:"last"`
 	Last    time.Time `json:"published,omitzero"`
 	Error   string    `json:"error,omitempty"`
@@ -46,7 +48,8 @@ func readFileRecord(b Bucket, queue string) (record fileRecord) {
 	return record
 }
 
-// schedule returns a schedule of the file with its progress. One that the record does not have begins now.
+// schedule converts the configured schedule c to a Schedule, with its progress from the record. If the record lacks the
+// schedule or has other times for it, the schedule starts at now.
 func (r fileRecord) schedule(c config.Schedule, now time.Time) *Schedule {
 	s := &Schedule{Ref: timetable.Ref{Key: c.Key, Name: c.Name}, Times: timetable.TimesOf(c), Header: headerOf(c), Data: []byte(c.Data)}
 	p := r[c.Name]
@@ -62,7 +65,7 @@ func (r fileRecord) set(s *Schedule) {
 	r[s.Name] = fileProgress{Times: timesText(s.Times), Through: p.Through, Last: p.Last, Error: p.Error, Refused: p.Refused}
 }
 
-// headerOf returns the settings of a schedule as the headers of a publish.
+// headerOf converts the job settings of a configured schedule to the headers of a publish request.
 func headerOf(c config.Schedule) http.Header {
 	h := http.Header{}
 	if c.Priority != nil {
@@ -91,7 +94,8 @@ func headerOf(c config.Schedule) http.Header {
 	return h
 }
 
-// OfFile returns the schedules of a queue's definition, with the progress that this agent's copy of the bucket shows.
+// OfFile returns the schedules in a queue's definition, with their progress from this agent's copy of the coordination
+// bucket.
 func OfFile(b Bucket, def *config.Queue) []*Schedule {
 	record, now := readFileRecord(b, def.Name), wallClock()
 	list := make([]*Schedule, len(def.Schedules))
@@ -107,22 +111,23 @@ type File struct {
 	queue  string
 	warn   func(text string, args ...any)
 
-	reported      []config.Schedule // as of the last call of Changes; owned by its caller
-	reportedValid bool              // noted is valid
-	saving        chan struct{}     // holds one while the record is written, so that no write overtakes another
+	reported      []config.Schedule // the schedules at the last call of Changes; owned by its caller
+	reportedValid bool              // false until Changes is called, and after Rewind
+	saving        chan struct{}     // a semaphore that keeps writes of the record in order
 
 	mu        sync.Mutex
 	schedules map[string]config.Schedule // by name
 	record    fileRecord
-	dirty     bool // the bucket may not have the record
+	dirty     bool // the record may differ from the bucket's
 }
 
-// NewFile returns the source for a term. The bucket must be loaded.
+// NewFile returns the source of a queue's configured schedules, for one term of its leader. The bucket must already be
+// loaded.
 func NewFile(b Bucket, queue string, warn func(text string, args ...any)) *File {
 	return &File{bucket: b, queue: queue, warn: warn, saving: make(chan struct{}, 1), record: readFileRecord(b, queue)}
 }
 
-// Changes implements [Source]. It never fails: schedules publish also while their progress cannot be stored.
+// Changes implements [Source]. It never fails, so that schedules keep publishing while their progress cannot be stored.
 func (f *File) Changes(ctx context.Context, def *config.Queue, note func(Hint)) (int, error) {
 	if !f.reportedValid || !reflect.DeepEqual(f.reported, def.Schedules) {
 		f.reported, f.reportedValid = def.Schedules, true
@@ -136,7 +141,8 @@ func (f *File) Changes(ctx context.Context, def *config.Queue, note func(Hint)) 
 	return len(def.Schedules), nil
 }
 
-// setSchedules replaces the schedules, and drops the progress of those that have gone.
+// setSchedules replaces the configured schedules with list, and drops the progress of removed schedules. It returns a
+// hint for each schedule in list.
 func (f *File) setSchedules(list []config.Schedule) (hints []Hint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -176,11 +182,12 @@ func (f *File) Advance(ctx context.Context, s *Schedule) error {
 	if !unchanged {
 		return wire.ErrConflict
 	}
-	_ = f.save(ctx) // Changes repeats it, and warns
+	_ = f.save(ctx) // Changes retries the write, and logs a warning
 	return nil
 }
 
-// save writes the record unless the bucket has it. Callers that wait for one write share the next.
+// save writes the progress record to the bucket, unless the bucket is up to date. Callers that arrive during a write
+// are all covered by the next write.
 func (f *File) save(ctx context.Context) error {
 	f.saving <- struct{}{}
 	defer func() { <-f.saving }()
@@ -199,7 +206,8 @@ func (f *File) save(ctx context.Context) error {
 	return err
 }
 
-// takeUnsaved returns the record if it may have to be written, and counts it as saved.
+// takeUnsaved returns the encoded progress record and clears the dirty flag, or returns nil if no write is needed.
+// exists says whether the bucket has the record.
 func (f *File) takeUnsaved(exists bool) []byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()

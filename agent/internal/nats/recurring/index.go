@@ -16,28 +16,29 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// minScanChanges is how many changes make a consumer cheaper than single reads.
+// minScanChanges is the number of unread messages from which a consumer is cheaper than single reads.
 const minScanChanges = 200
 
-// Index is the [Source] of the schedules in a [Store]. It follows the stream by sequence.
+// Index is the [Source] of the schedules in a [Store]. It finds changes by reading the store's stream in sequence
+// order.
 type Index struct {
 	*Store
 	warn func(text string, args ...any)
 
-	// The caller of Changes owns these.
+	// The goroutine that calls Changes owns these fields.
 	idle       bool            // the queue has never used the stream, so only the bucket is watched
-	storage    *config.Storage // that the stream was last brought to
-	created    time.Time       // of the stream that cursor refers to
-	reconnects uint64          // of the connection at that time
-	cursor     uint64          // all messages up to this sequence are noted
+	storage    *config.Storage // the storage settings last applied to the stream
+	created    time.Time       // the creation time of the stream that cursor refers to
+	reconnects uint64          // the connection's reconnect count at that time
+	cursor     uint64          // all messages up to this sequence have been reported
 
-	freeBytes atomic.Int64 // the bytes by which progress may still grow, as of the last call of Changes
+	freeBytes atomic.Int64 // how much progress may still grow, as of the last call of Changes
 
 	mu  sync.Mutex
 	own map[uint64]bool // sequences above the cursor that Advance has written
 }
 
-// NewIndex returns the source for a term.
+// NewIndex returns the source of the schedules in s, for one term of the queue's leader.
 func NewIndex(s *Store, warn func(text string, args ...any)) *Index {
 	return &Index{Store: s, warn: warn, own: map[uint64]bool{}}
 }
@@ -58,7 +59,7 @@ func (x *Index) Changes(ctx context.Context, def *config.Queue, note func(Hint))
 	}
 	x.freeBytes.Store(freeBytesIn(info))
 	x.applyStorage(ctx, def)
-	// A stream that was restored, or has lost its end, gives the same sequences to other messages.
+	// A stream that was restored, or has lost its newest messages, reuses sequences for other messages.
 	if reconnects := x.Wire.NC.Stats().Reconnects; !info.Created.Equal(x.created) || reconnects != x.reconnects || info.State.LastSeq < x.cursor {
 		x.created, x.reconnects = info.Created, reconnects
 		x.Rewind()
@@ -69,7 +70,8 @@ func (x *Index) Changes(ctx context.Context, def *config.Queue, note func(Hint))
 	return int(info.State.Messages), x.catchUp(ctx, info.State.LastSeq, note)
 }
 
-// applyStorage brings the stream to the definition's storage settings, once for each change of them.
+// applyStorage updates the stream to the storage settings of def. It tries once for each change of those settings, and
+// logs a failure.
 func (x *Index) applyStorage(ctx context.Context, def *config.Queue) {
 	if x.storage != nil && *x.storage == def.Storage {
 		return
@@ -80,14 +82,14 @@ func (x *Index) applyStorage(ctx context.Context, def *config.Queue) {
 	}
 }
 
-// catchUp notes the messages up to a sequence.
+// catchUp reads the stream from the cursor up to sequence last, and calls note for each schedule that it finds.
 func (x *Index) catchUp(ctx context.Context, last uint64, note func(Hint)) error {
 	visit := func(m *wire.Stored) {
 		x.cursor = max(x.cursor, m.Seq)
 		if ref, ok := parseSubjectSuffix(strings.TrimPrefix(m.Subject, x.prefix())); ok {
 			h := decodeHint(ref, m)
 			if x.isRevived(ref, m) {
-				h.Next = m.Time // it is read at once, which deletes it
+				h.Next = m.Time // makes it due now, and reading it deletes it
 			}
 			note(h)
 		}
@@ -112,7 +114,7 @@ func (x *Index) catchUp(ctx context.Context, last uint64, note func(Hint)) error
 	return nil
 }
 
-// countForeignWrites returns how many sequences above the cursor others have written.
+// countForeignWrites returns how many sequences after the cursor, up to last, were not written by this index's Advance.
 func (x *Index) countForeignWrites(last uint64) int64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -120,7 +122,8 @@ func (x *Index) countForeignWrites(last uint64) int64 {
 	return int64(last) - int64(x.cursor) - int64(len(x.own))
 }
 
-// skipOwn moves the cursor over messages that Advance has written. The timetable knows those from the outcome of their runs.
+// skipOwn moves the cursor past the messages that Advance has written. They need no read, because the timetable already
+// has their content from the runs that wrote them.
 func (x *Index) skipOwn() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -149,7 +152,7 @@ func (x *Index) Advance(ctx context.Context, s *Schedule) error {
 		m = encodeInPlace(subject, *s)
 	}
 	seq, err := x.write(ctx, m)
-	if errors.Is(err, wire.ErrQueueFull) { // a PUT has taken the room since it was measured
+	if errors.Is(err, wire.ErrQueueFull) { // a PUT has used the free space since it was measured
 		seq, err = x.write(ctx, encodeInPlace(subject, *s))
 	}
 	if err == nil {

@@ -2,22 +2,22 @@ package recurring
 
 import "sync"
 
-// UnderWay counts the runs that may be about to publish, by tenant. A run counts from before it reads its schedule. So once a tenant's
-// schedules are deleted and its count has been 0, no job of theirs is still to come. The zero value is ready. It is safe for several
-// goroutines.
+// UnderWay counts, for each tenant, the schedule runs in flight that may still publish a job. A run is counted before
+// it reads its schedule. So if a tenant's count reaches 0 after its schedules were deleted, those schedules will
+// publish no more jobs. The zero value is ready to use. It is safe for concurrent use.
 type UnderWay struct {
 	mu   sync.Mutex
 	runs map[string]int
 }
 
-// Of returns the number of a tenant's runs.
+// Of returns the number of schedule runs in flight for a tenant.
 func (u *UnderWay) Of(key string) int {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.runs[key]
 }
 
-// add changes the count of a tenant. A nil receiver counts nothing.
+// add adds n to a tenant's count. It does nothing on a nil receiver.
 func (u *UnderWay) add(key string, n int) {
 	if u == nil {
 		return

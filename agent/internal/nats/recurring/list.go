@@ -11,9 +11,10 @@ import (
 )
 
 const (
-	// pageOverlap is how far two pages of subjects overlap, because subjects move up when earlier ones are deleted.
+	// pageOverlap is the number of subjects by which consecutive pages of a subject listing overlap. Without an
+	// overlap, deleting earlier subjects would shift later ones out of the next page.
 	pageOverlap = 1000
-	// concurrentReads bounds the reads of one list.
+	// concurrentReads limits the parallel reads of one call of Describe.
 	concurrentReads = 16
 )
 
@@ -25,10 +26,12 @@ func Compare(a, b timetable.Ref) int {
 	return strings.Compare(a.Name, b.Name)
 }
 
-// Refs returns the first most schedules behind after, in the order of [Compare]. A nil key means all tenants, and the zero Ref is
-// before all schedules. It needs memory for twice as many as it returns.
+// Refs returns the tenants and names of up to maxRefs schedules that sort after the cursor after, in the order of
+// [Compare]. A nil key means all tenants, and a zero cursor starts at the beginning. It needs memory for twice maxRefs
+// entries.
 func (s *Store) Refs(ctx context.Context, key *string, after timetable.Ref, maxRefs int) (refs []timetable.Ref, err error) {
-	if _, used := s.Summary(); !used { // an identity of an older release may not ask, and then has none
+	// A NATS user from an older release may lack the permission to ask. The queue then has no schedules in the stream.
+	if _, used := s.Summary(); !used {
 		if info, err := s.info(ctx); info == nil {
 			return nil, err
 		}
@@ -62,14 +65,15 @@ func (s *Store) Refs(ctx context.Context, key *string, after timetable.Ref, maxR
 	}
 }
 
-// firstSorted sorts refs, and returns the first most different ones.
+// firstSorted sorts refs in place, removes duplicates, and returns at most the first maxRefs entries.
 func firstSorted(refs []timetable.Ref, maxRefs int) []timetable.Ref {
 	slices.SortFunc(refs, Compare)
 	refs = slices.Compact(refs)
 	return refs[:min(len(refs), maxRefs)]
 }
 
-// Describe returns schedules without their payloads, in the order of refs. Those that do not exist are nil.
+// Describe reads the schedules that refs name, and returns them in the same order without their payloads. The entry of
+// a schedule that does not exist is nil.
 func (s *Store) Describe(ctx context.Context, refs []timetable.Ref) ([]*Schedule, error) {
 	list := make([]*Schedule, len(refs))
 	reads, ctx := errgroup.WithContext(ctx)

@@ -11,31 +11,33 @@ import (
 )
 
 const (
-	// maxCachedRefs bounds the schedules that a pager remembers.
+	// maxCachedRefs is the maximum number of schedule names that a pager caches.
 	maxCachedRefs = 32 << 10
-	// cacheTTL is how long it remembers them.
+	// cacheTTL is how long a pager keeps its cached listing.
 	cacheTTL = 30 * time.Second
 )
 
-// Pager makes paging through a queue's schedules cheap. NATS can list subjects only from the beginning, so each page would cost as much as
-// the whole list. The pager lists many schedules for a second page, and serves later pages from that list.
+// Pager makes paging through a queue's schedules cheap. NATS can list subjects only from the beginning, so each page
+// would otherwise cost as much as the whole list. When a second page is requested, the pager lists many schedules at
+// once, and serves later pages from that cache.
 //
-// A first page always asks NATS, and discards the list. So a caller sees every schedule that exists from before its first page until its
-// last. The zero value is ready. It is safe for several goroutines.
+// A request for a first page always goes to NATS, and discards the cache. A caller therefore sees every schedule that
+// exists from before its first page until its last. The zero value is ready to use. It is safe for concurrent use.
 type Pager struct {
 	mu      sync.Mutex
-	listed  *listing // nil if there is none
-	started uint64   // counts the first pages
+	listed  *listing // the cached listing, or nil
+	started uint64   // counts the requests for a first page
 }
 
-// listing is the result of one call of [Store.Refs]. It does not change.
+// listing holds the arguments and the result of one call of [Store.Refs]. It is immutable.
 type listing struct {
 	key   *string
 	after timetable.Ref
 	refs  []timetable.Ref
 }
 
-// Refs is [Store.Refs], for at most half of maxCachedRefs.
+// Refs returns one page of schedule names as [Store.Refs] does, and uses the cache for pages after the first. maxRefs
+// must be at most half of maxCachedRefs.
 func (p *Pager) Refs(ctx context.Context, s *Store, key *string, after timetable.Ref, maxRefs int) ([]timetable.Ref, error) {
 	first := after == timetable.Ref{}
 	p.mu.Lock()
@@ -60,7 +62,8 @@ func (p *Pager) Refs(ctx context.Context, s *Store, key *string, after timetable
 	return refs[:min(len(refs), maxRefs)], err
 }
 
-// cache keeps a listing for a while, unless a caller has begun to page since the listing did.
+// cache keeps a listing for cacheTTL. started is the value of p.started from before the listing was read. If a first
+// page has been requested since then, the listing could be too old for that caller, and is not kept.
 func (p *Pager) cache(l *listing, started uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -68,7 +71,7 @@ func (p *Pager) cache(l *listing, started uint64) {
 		return
 	}
 	p.listed = l
-	expiring := weak.Make(l) // the timer must not keep a listing that was replaced
+	expiring := weak.Make(l) // the timer must not keep a replaced listing in memory
 	time.AfterFunc(cacheTTL, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -78,12 +81,14 @@ func (p *Pager) cache(l *listing, started uint64) {
 	})
 }
 
-// isOf reports whether a listing, which may be nil, is of a tenant, or with a nil key of all.
+// isOf reports whether the listing was made for the tenant key, where nil means all tenants. It returns false for a nil
+// listing.
 func (l *listing) isOf(key *string) bool {
 	return l != nil && (l.key == nil) == (key == nil) && (key == nil || *l.key == *key)
 }
 
-// page returns the first most schedules behind after. ok is false unless the listing is known to have them all.
+// page returns up to maxRefs cached schedules that sort after the cursor after. ok is false if the listing may not
+// cover the whole page.
 func (l *listing) page(key *string, after timetable.Ref, maxRefs int) (refs []timetable.Ref, ok bool) {
 	if !l.isOf(key) || Compare(after, l.after) < 0 {
 		return nil, false

@@ -14,17 +14,19 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/timetable"
 )
 
-// The headers of a stored schedule repeat its [Hint], so that a new leader need not read the payloads.
+// These headers of a stored schedule repeat its [Hint], so that a new leader can build its timetable without reading
+// the payloads.
 const (
 	headerThrough = "Fairlead-Through"
 	headerNext    = "Fairlead-Next"
 	headerFailing = "Fairlead-Failing"
 )
 
-// headerExpected is the condition of [wire.ExpectLast]. Some servers store it with the message.
+// headerExpected is the compare-and-set header that [wire.ExpectLast] sets. Some servers store it with the message.
 const headerExpected = "Nats-Expected-Last-Subject-Sequence"
 
-// subjectSuffix returns the end of a schedule's subject. Errors wrap [names.ErrInvalidKey].
+// subjectSuffix returns the last two tokens of a schedule's subject: its encoded tenant and name. Errors wrap
+// [names.ErrInvalidKey].
 func subjectSuffix(ref timetable.Ref) (string, error) {
 	key, err := names.EncodeKey(ref.Key)
 	if err != nil {
@@ -34,16 +36,17 @@ func subjectSuffix(ref timetable.Ref) (string, error) {
 	return key + "." + name, err
 }
 
-// parseSubjectSuffix is the inverse of tokens.
+// parseSubjectSuffix decodes the tenant and the name from the last two tokens of a schedule's subject.
 func parseSubjectSuffix(text string) (ref timetable.Ref, ok bool) {
-	key, name, _ := strings.Cut(strings.Clone(text), ".") // a list keeps the result, but should not keep the whole message
+	key, name, _ := strings.Cut(strings.Clone(text), ".") // cloned, so that ref does not retain the whole message
 	if ref.Key, ok = names.DecodeKey(key); ok {
 		ref.Name, ok = names.DecodeKey(name)
 	}
 	return ref, ok
 }
 
-// encode returns the message that stores a schedule, with the headers of a condition.
+// encode returns the message that stores a schedule. condition holds the compare-and-set headers of the write, and
+// encode adds the schedule's own headers to it.
 func encode(subject string, s *Schedule, condition nats.Header) *nats.Msg {
 	h, hint := condition, s.hint()
 	h.Set(headerThrough, hint.Through.Format(time.RFC3339Nano))
@@ -55,7 +58,8 @@ func encode(subject string, s *Schedule, condition nats.Header) *nats.Msg {
 	return &nats.Msg{Subject: subject, Header: h, Data: data}
 }
 
-// growthTo returns how many more bytes a message takes than the one that the schedule was read from.
+// growthTo returns by how many bytes m is larger than the stored message that s was read from. The result is negative
+// if m is smaller.
 func (s *Schedule) growthTo(m *nats.Msg) int {
 	kept := maps.Clone(m.Header)
 	if !s.keepsConditions {
@@ -64,8 +68,9 @@ func (s *Schedule) growthTo(m *nats.Msg) int {
 	return wire.Size(&nats.Msg{Header: kept, Data: m.Data}) - s.storedSize
 }
 
-// encodeInPlace returns a message of the size of the one that the schedule was read from, for a stream without room. It leaves out the
-// hints, which frees more bytes than a tick can add, and as much of the error as it must. It pads the rest, so that the next tick fits too.
+// encodeInPlace encodes a schedule for a full stream, as a message of the same size as the one that it replaces. It
+// omits the hint headers, which frees more bytes than a tick can add, and truncates the error text if necessary. It
+// pads the message to the old size, so that the next tick fits too.
 func encodeInPlace(subject string, s Schedule) *nats.Msg {
 	m := &nats.Msg{Subject: subject, Header: wire.ExpectLast(s.revision)}
 	for {
@@ -79,7 +84,8 @@ func encodeInPlace(subject string, s Schedule) *nats.Msg {
 	}
 }
 
-// decode reads a stored schedule. One that is damaged never ticks and says why, so that it can be listed, replaced and deleted.
+// decode parses a stored schedule. For a damaged message, it returns a schedule that never ticks and whose error
+// explains why. The schedule can then still be listed, replaced and deleted.
 func decode(ref timetable.Ref, m *wire.Stored) *Schedule {
 	s := &Schedule{}
 	if err := json.Unmarshal(m.Data, s); err != nil {
@@ -90,8 +96,9 @@ func decode(ref timetable.Ref, m *wire.Stored) *Schedule {
 	return s
 }
 
-// decodeHint reads the headers of a stored schedule. If they are missing or damaged, the schedule is due at once, so that its body decides.
-// The same holds if they name no next tick, which an older agent writes for a cron expression that it cannot read.
+// decodeHint reads the time of a stored schedule's next tick from its headers. If the headers are missing or damaged,
+// it makes the schedule due immediately, so that the runner reads the body. It does the same if they name no next tick,
+// which is what an older agent writes for a cron expression that it cannot parse.
 func decodeHint(ref timetable.Ref, m *wire.Stored) Hint {
 	h := Hint{Ref: ref, Failing: m.Header.Get(headerFailing) != ""}
 	h.Through, _ = time.Parse(time.RFC3339Nano, m.Header.Get(headerThrough))

@@ -12,48 +12,55 @@ import (
 )
 
 const (
-	// pollInterval is how often a runner checks whether it leads, and which schedules have changed.
+	// pollInterval is how often a runner checks whether this agent leads the queue, and which schedules have changed.
 	pollInterval = 500 * time.Millisecond
-	// stopGrace is how long runs may go on when the agent stops, so that what they have published is recorded.
+	// stopGrace is how long running ticks may continue when the agent stops, so that they can record the jobs they have
+	// published.
 	stopGrace = time.Second
-	// rebuildInterval is the least time between two rebuilds of the timetable.
+	// rebuildInterval is the minimum time between two rebuilds of the timetable.
 	rebuildInterval = time.Minute
-	// rebuildSlack is how many entries of deleted schedules are never worth a rebuild.
+	// rebuildSlack is the number of entries for deleted schedules that the timetable may always keep without being
+	// rebuilt.
 	rebuildSlack = 1000
 )
 
-// ErrRefused marks the error of a publish that the queue has rejected, as opposed to one that NATS did not answer.
+// ErrRefused is wrapped by the error of a publish that the queue has rejected. It distinguishes a rejection from a
+// publish that NATS did not answer.
 var ErrRefused = errors.New("refused")
 
-// Runner publishes the ticks of one source of a queue. Its fields do not change.
+// Runner publishes the jobs of one [Source] of a queue's schedules when they are due. Its fields must not change after
+// Run is called.
 type Runner struct {
 	// Definition returns the queue's definition while this agent leads it, and false otherwise.
 	Definition func() (config.Queue, bool)
-	// Open returns the source for a new term.
+	// Open returns a new source. It is called each time this agent becomes the queue's leader.
 	Open func() Source
-	// Publish stores the job of a tick under an id, and returns when that is done. The text of an error becomes the schedule's.
+	// Publish stores the job of a tick under the given id, and blocks until it is stored. If it fails, the error's text
+	// is recorded in the schedule's progress.
 	Publish func(ctx context.Context, def *config.Queue, s *Schedule, id string) error
 	// Unfinished reports whether a tenant has an unfinished job with an id.
 	Unfinished func(ctx context.Context, def *config.Queue, key, id string) (bool, error)
-	// Report, unless nil, is told the state of the source after each poll, and the zero value when the term ends.
+	// Report, if not nil, receives the state of the source after each poll, and the zero State when the leader's term
+	// ends.
 	Report func(ctx context.Context, s State)
-	// UnderWay, unless nil, counts the runs.
+	// UnderWay, if not nil, counts the schedule runs in flight for each tenant.
 	UnderWay *UnderWay
-	// Warn logs what can happen often.
+	// Warn logs a warning that may repeat often.
 	Warn func(text string, args ...any)
-	// Started is when the agent was started. Ticks that were missed well before count as an outage.
+	// Started is when the agent was started. Ticks that were missed well before this time count as an outage.
 	Started time.Time
 }
 
-// State describes a source as its runner sees it.
+// State is a runner's report on its source: whether this agent leads the queue, and how many schedules exist and are
+// failing.
 type State struct {
 	Leads   bool
 	Count   int
 	Failing int   // schedules whose latest tick could not be published
-	Err     error // why the source cannot be read; then the numbers are unknown
+	Err     error // why the source cannot be read; the counts are then unknown
 }
 
-// Run publishes whenever this agent leads the queue, until ctx ends.
+// Run publishes the jobs of due schedules whenever this agent leads the queue. It returns when ctx ends.
 func (r *Runner) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if def, leads := r.Definition(); leads {
@@ -68,7 +75,8 @@ func (r *Runner) Run(ctx context.Context) {
 	}
 }
 
-// term is one time of leading. One goroutine owns it; runs get the definition as an argument.
+// term holds a runner's state for one continuous period of leadership. One goroutine owns it. Each run of a schedule
+// has its own goroutine, and therefore gets the queue's definition as an argument.
 type term struct {
 	*Runner
 	source   Source
@@ -76,11 +84,12 @@ type term struct {
 
 	def     *config.Queue
 	table   timetable.Table
-	polled  time.Time // by the wall clock
+	polled  time.Time // the wall-clock time of the last poll
 	rebuilt time.Time
 }
 
-// lead returns when this agent no longer leads or ctx has ended, and all runs are over.
+// lead starts a run for each schedule that becomes due, and polls the source for changes. It stops when this agent no
+// longer leads or ctx ends, and returns once all runs have finished.
 func (t *term) lead(ctx context.Context) {
 	runs, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer t.finish(cancel)
@@ -113,7 +122,7 @@ func (t *term) lead(ctx context.Context) {
 	}
 }
 
-// finish waits for the runs, and cancels them if they take long.
+// finish waits for the runs in flight, and cancels them after stopGrace.
 func (t *term) finish(cancel context.CancelFunc) {
 	defer cancel()
 	defer time.AfterFunc(stopGrace, cancel).Stop()
@@ -125,10 +134,11 @@ func (t *term) finish(cancel context.CancelFunc) {
 // wallClock returns the time without its monotonic reading, because ticks follow the wall clock when that is set.
 func wallClock() time.Time { return time.Now().UTC() }
 
-// poll brings the timetable up to date.
+// poll applies the source's changes to the timetable, and reports the source's state. It rebuilds the timetable if the
+// clock was set back, or if its size disagrees with the source's count.
 func (t *term) poll(ctx context.Context) {
 	now := wallClock()
-	if timetable.Ahead(t.polled, now) { // the clock was put back
+	if timetable.Ahead(t.polled, now) { // the clock was set back
 		t.rebuild(now)
 	}
 	t.polled = now
@@ -145,13 +155,14 @@ func (t *term) poll(ctx context.Context) {
 		t.Warn("the schedules cannot be read; trying again", "queue", t.def.Name, "error", err)
 	}
 	t.report(ctx, State{Leads: true, Count: count, Failing: min(t.table.Failing(), count), Err: err})
-	// The source's count is a second witness. The table has either missed schedules, or holds many that were deleted.
+	// Cross-check the table against the source's count. The table may have missed schedules, or hold many deleted ones.
 	differs := t.table.Len() < count || t.table.Len() > 2*count+rebuildSlack
 	if err == nil && differs && now.Sub(t.rebuilt) >= rebuildInterval {
 		t.rebuild(now)
 	}
 }
 
+// rebuild clears the timetable, and makes the source report all schedules again at the next poll.
 func (t *term) rebuild(now time.Time) {
 	t.rebuilt = now
 	t.table.Forget()
@@ -164,11 +175,12 @@ func (t *term) report(ctx context.Context, s State) {
 	}
 }
 
-// run looks at one schedule, and deals with one tick if any is due.
+// run reads one schedule, handles one tick if any is due, and stores the new progress. The outcome tells the timetable
+// when to run the schedule again.
 func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) timetable.Outcome {
 	t.UnderWay.add(run.Key, 1)
 	defer t.UnderWay.add(run.Key, -1)
-	now := wallClock() // before the read, which must be no older than the tick
+	now := wallClock() // taken before the read, so that the read is no older than the tick
 	s, err := t.source.Get(ctx, run.Ref)
 	if err != nil {
 		t.Warn("a schedule cannot be read; trying again", "queue", def.Name, "key", run.Key, "schedule", run.Name, "error", err)
@@ -205,7 +217,8 @@ func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) ti
 	return o
 }
 
-// publishTick publishes or skips a tick, and notes the result in the schedule's progress. It reports whether the tick is dealt with.
+// publishTick publishes the job for a tick, or skips the tick if the schedule must wait for an unfinished earlier job.
+// It records the result in s.Progress, and returns false if the tick has to be retried.
 func (t *term) publishTick(ctx context.Context, def *config.Queue, s *Schedule, publishTick time.Time) bool {
 	last, err := t.unfinishedTick(ctx, def, s, publishTick)
 	if err == nil && last.IsZero() {
@@ -221,7 +234,8 @@ func (t *term) publishTick(ctx context.Context, def *config.Queue, s *Schedule, 
 	return err == nil
 }
 
-// unfinishedTick returns the earlier tick whose job makes this one be skipped, or the zero time.
+// unfinishedTick returns the time of an earlier tick whose job is still unfinished, in which case tick must be skipped.
+// It returns the zero time if there is none, or if the schedule does not set SkipWhileUnfinished.
 func (t *term) unfinishedTick(ctx context.Context, def *config.Queue, s *Schedule, tick time.Time) (time.Time, error) {
 	if !s.SkipWhileUnfinished {
 		return time.Time{}, nil

@@ -15,24 +15,26 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Schedule is a stored publish, with its times and how far it has come.
+// Schedule is a stored publish request, with the times at which to publish it and the progress so far.
 type Schedule struct {
 	timetable.Ref `json:"-"`
 	Times         timetable.Times `json:"times"`
-	// Header and Data are the request of a publish, without its key, its id and its dedup mode.
+	// Header and Data are the headers and payload of the publish request. They exclude its key, its id and its dedup
+	// mode.
 	Header http.Header `json:"header,omitempty"`
 	Data   []byte      `json:"data,omitempty"`
 	// SkipWhileUnfinished is true if a tick publishes nothing while the previous job has not ended.
 	SkipWhileUnfinished bool               `json:"unfinished,omitempty"`
 	Progress            timetable.Progress `json:"progress"`
-	// SetAt is when the publish was stored, if it names a plan. It is zero if an older agent has written the schedule.
+	// SetAt is when the publish request was stored, if the request names a plan. It is zero if an older agent has
+	// written the schedule.
 	SetAt time.Time `json:"set_at,omitzero"`
 
-	// These describe the message that it was read from.
-	revision        uint64 // its sequence
+	// These fields describe the stream message that the schedule was read from.
+	revision        uint64 // the message's sequence
 	storedAt        time.Time
-	storedSize      int  // of its headers and payload
-	keepsConditions bool // the server has stored the condition of the write among the headers
+	storedSize      int  // the size of its headers and payload
+	keepsConditions bool // the server stored the compare-and-set header with it
 }
 
 // JobID returns the id of a tick's job.
@@ -45,8 +47,8 @@ func (s *Schedule) NextAt(now time.Time) time.Time {
 	return s.Times.Next(s.Progress.Retimed(now).Through)
 }
 
-// replacing returns s with the progress that it has when it is set now, in the place of old, which may be nil.
-// changed is false if old says the same already.
+// replacing returns the schedule to store when s is set at time now, with the right initial or inherited progress. old
+// is the currently stored schedule, or nil. If s does not differ from old, it returns old and false.
 func (s Schedule) replacing(old *Schedule, now time.Time) (next *Schedule, changed bool) {
 	if s.Header.Get(api.HeaderPlan) != "" {
 		s.SetAt = now
@@ -64,11 +66,11 @@ func (s Schedule) replacing(old *Schedule, now time.Time) (next *Schedule, chang
 	return &s, true
 }
 
-// Hint is what a timetable needs to know of a schedule.
+// Hint is the part of a schedule that the timetable needs to decide when the schedule is due.
 type Hint struct {
 	timetable.Ref
 	Through time.Time // see [timetable.Progress]
-	Next    time.Time // the first tick after Through; zero is never
+	Next    time.Time // the first tick after Through; zero if there is none
 	Failing bool
 }
 
@@ -76,27 +78,28 @@ func (s *Schedule) hint() Hint {
 	return Hint{Ref: s.Ref, Through: s.Progress.Through, Next: s.Times.Next(s.Progress.Through), Failing: s.Progress.Error != ""}
 }
 
-// Source holds schedules for one term of a leader. Get and Advance are safe for several goroutines, beside one that calls the others.
+// Source provides a queue's schedules during one term of its leader. Get and Advance are safe for concurrent use. Only
+// one goroutine may call Changes and Rewind.
 type Source interface {
-	// Changes calls note for each schedule that is new or changed since the last call, and returns how many exist.
-	// The first call notes all of them. It may leave out what Advance has stored.
+	// Changes calls note for each schedule that is new or has changed since the last call, and returns the number of
+	// schedules. The first call reports all of them. It may omit changes that were made by Advance.
 	Changes(ctx context.Context, def *config.Queue, note func(Hint)) (count int, err error)
-	// Rewind has the next call of Changes note all schedules again.
+	// Rewind makes the next call of Changes report all schedules again.
 	Rewind()
-	// Get returns a schedule as it is now, or nil if there is none. The caller may change it.
+	// Get returns the current version of a schedule, or nil if it does not exist. The caller may modify the result.
 	Get(ctx context.Context, ref timetable.Ref) (*Schedule, error)
 	// Advance stores the progress of a schedule that Get has returned. It fails with [wire.ErrConflict] if the schedule has changed since.
 	Advance(ctx context.Context, s *Schedule) error
 }
 
-// Bucket is the part of the coordination bucket that stores the progress of schedules. [bucket.Bucket] is one.
+// Bucket is the part of the coordination bucket that stores the progress of schedules. [bucket.Bucket] implements it.
 type Bucket interface {
 	Loaded() <-chan struct{}
 	Get(key string) (bucket.Entry, bool)
 	Put(ctx context.Context, key string, value []byte) (revision uint64, err error)
 }
 
-// Tombstones is the part of the coordination bucket that remembers deletions. [bucket.Bucket] is one.
+// Tombstones is the part of the coordination bucket that records deletions. [bucket.Bucket] implements it.
 type Tombstones interface {
 	PutTombstone(ctx context.Context, name tombstones.Name, upTo tombstones.Mark) error
 	Revived(name tombstones.Name, m tombstones.Mark) bool

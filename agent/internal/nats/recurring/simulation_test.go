@@ -93,7 +93,7 @@ func (w *environment) storeLocked(s Schedule) {
 	w.stored[s.Ref] = s
 }
 
-// leader is one agent's connection to the world, and its [Source].
+// leader is one agent's connection to the environment, and its [Source].
 type leader struct {
 	*environment
 	killed chan struct{}

@@ -17,30 +17,32 @@ import (
 )
 
 const (
-	// conflictTimeout is how long a call goes on while others change the same schedules.
+	// conflictTimeout is how long a call keeps retrying after conflicts with concurrent changes.
 	conflictTimeout = 10 * time.Second
-	// maxConflictPause bounds the random pause between its attempts.
+	// maxConflictPause is the upper limit of the random backoff between those retries.
 	maxConflictPause = 100 * time.Millisecond
-	// limitMargin is how far below its limit a tenant must be for its schedules to be created concurrently.
+	// limitMargin is how far a tenant must be below its schedule limit for its schedules to be created concurrently.
+	// Closer to the limit, creations are serialized.
 	limitMargin = 512
 )
 
 var (
-	// ErrTooMany says that a tenant has as many schedules as its queue allows. Nothing was stored.
+	// ErrTooMany is returned when a tenant already has as many schedules as its queue allows. Nothing was stored.
 	ErrTooMany = errors.New("the tenant has too many schedules")
-	// ErrStreamLost says that the stream is missing, although the bucket knows of schedules in it.
+	// ErrStreamLost is returned when the schedule stream is missing, although the coordination bucket records that it
+	// has schedules.
 	ErrStreamLost = errors.New("the stream with the queue's schedules does not exist; " + wire.MissingAdvice)
 )
 
-// Store holds the schedules that were set for one queue through the API. Its fields do not change. It is safe for several goroutines
-// and agents. Errors wrap those of package wire.
+// Store reads and writes the schedules that were set for one queue through the API. Its fields must not change. It is
+// safe for concurrent use, also by several agents. Its errors wrap those of package wire.
 type Store struct {
 	Wire       *wire.Wire
 	Names      names.Names
 	Bucket     Bucket
 	Tombstones Tombstones
 	Queue      string
-	// Ensure creates the stream, or brings it to what the definition says.
+	// Ensure creates the schedule stream, or updates it to match the queue's definition.
 	Ensure func(ctx context.Context, def config.Queue) error
 }
 
@@ -52,13 +54,14 @@ func (s *Store) subject(ref timetable.Ref) (string, error) {
 	return s.prefix() + end, err
 }
 
-// filter matches the schedules of a tenant.
+// filter returns the subject filter that matches all schedules of a tenant.
 func (s *Store) filter(key string) (string, error) {
 	token, err := names.EncodeKey(key)
 	return s.prefix() + token + ".*", err
 }
 
-// ignoreUnusedStream returns nil for the error that the stream does not exist, unless it should.
+// ignoreUnusedStream interprets the error of a missing schedule stream. It returns [ErrStreamLost] if the queue is
+// known to have schedules, and nil otherwise. Other errors are returned unchanged.
 func (s *Store) ignoreUnusedStream(err error) error {
 	if !errors.Is(err, wire.ErrStreamMissing) {
 		return err
@@ -69,7 +72,9 @@ func (s *Store) ignoreUnusedStream(err error) error {
 	return nil
 }
 
-// info describes the stream. It returns nil if the queue has never used it, and it does not exist or this identity may not see it.
+// info returns the state of the schedule stream. If the queue has no recorded schedules and the stream is missing, it
+// returns nil without an error. It does the same if the queue has never used the stream and the agent lacks the
+// permission to see it.
 func (s *Store) info(ctx context.Context) (*wire.StreamInfo, error) {
 	_, used := s.Summary()
 	if !used {
@@ -91,7 +96,8 @@ func (s *Store) Get(ctx context.Context, ref timetable.Ref) (*Schedule, error) {
 	return found, s.ignoreUnusedStream(err)
 }
 
-// read is Get with all errors. If it finds a deleted schedule that NATS has revived, it deletes that again.
+// read returns a schedule, or nil if there is none. Unlike Get, it always reports a missing stream as an error. If it
+// finds a deleted schedule that a crash of NATS has brought back, it deletes that schedule again.
 func (s *Store) read(ctx context.Context, ref timetable.Ref) (*Schedule, error) {
 	subject, err := s.subject(ref)
 	if err != nil {
@@ -108,14 +114,14 @@ func (s *Store) read(ctx context.Context, ref timetable.Ref) (*Schedule, error) 
 	return decode(ref, m), nil
 }
 
-// write stores a message of encode, and returns its sequence.
+// write stores an encoded schedule in the stream, and returns the message's sequence.
 func (s *Store) write(ctx context.Context, m *nats.Msg) (uint64, error) {
 	ack, err := wire.Await(ctx, func(done func(wire.PubAck, error)) { s.Wire.Write(m, done) })
 	return ack.Sequence, err
 }
 
-// Put creates or replaces a schedule, and returns it as it is stored. It ignores the progress of wanted. It writes nothing if the
-// schedule is stored already. After [wire.ErrOutcomeUnknown] it is safe to call it again.
+// Put creates or replaces a schedule, and returns the stored version. It ignores wanted.Progress, and writes nothing if
+// an identical schedule is already stored. It is safe to call again after [wire.ErrOutcomeUnknown].
 func (s *Store) Put(ctx context.Context, def *config.Queue, wanted Schedule) (stored *Schedule, err error) {
 	put := func() (err error) {
 		stored, err = s.putOnce(ctx, def, wanted)
@@ -129,6 +135,9 @@ func (s *Store) Put(ctx context.Context, def *config.Queue, wanted Schedule) (st
 	return stored, err
 }
 
+// putOnce makes one compare-and-set attempt to store a schedule. It returns [wire.ErrConflict] if a concurrent write
+// interferes. Before the queue's first schedule it stores the summary record, which tells the leader to watch the
+// stream.
 func (s *Store) putOnce(ctx context.Context, def *config.Queue, wanted Schedule) (*Schedule, error) {
 	old, err := s.read(ctx, wanted.Ref)
 	if err != nil {
@@ -158,8 +167,9 @@ func (s *Store) putOnce(ctx context.Context, def *config.Queue, wanted Schedule)
 	return next, err
 }
 
-// creationCondition returns the condition under which a new schedule keeps its tenant within a limit; 0 is none. Near the limit, the condition is
-// that no schedule of the tenant was written since they were counted.
+// creationCondition returns the compare-and-set headers with which to create a schedule, or [ErrTooMany] if the tenant
+// has reached limit. A limit of 0 means no limit. Near the limit, the headers require that none of the tenant's
+// schedules has been written since they were counted, so concurrent creations cannot exceed the limit.
 func (s *Store) creationCondition(ctx context.Context, ref timetable.Ref, limit int64) (nats.Header, error) {
 	if limit == 0 {
 		return wire.ExpectLast(0), nil
@@ -182,7 +192,7 @@ func (s *Store) creationCondition(ctx context.Context, ref timetable.Ref, limit 
 	if err != nil || int64(count) < limit-limitMargin {
 		return wire.ExpectLast(0), err
 	}
-	switch created, err := s.read(ctx, ref); { // another process may have set the same schedule since the caller looked
+	switch created, err := s.read(ctx, ref); { // another process may have created it since the caller's read
 	case err != nil:
 		return nil, err
 	case created != nil:
@@ -197,7 +207,8 @@ func (s *Store) creationCondition(ctx context.Context, ref timetable.Ref, limit 
 	return condition, nil
 }
 
-// retryConflicts repeats an attempt while it meets concurrent changes.
+// retryConflicts calls attempt again while it returns [wire.ErrConflict], with a random exponential backoff. It gives
+// up after conflictTimeout, or when ctx ends.
 func retryConflicts(ctx context.Context, attempt func() error) error {
 	end := time.Now().Add(conflictTimeout)
 	for pause := time.Millisecond; ; pause = min(2*pause, maxConflictPause) {

@@ -5,24 +5,26 @@ import (
 	"encoding/json"
 )
 
-// Summary is a queue's record in the coordination bucket about the schedules in its stream. It exists from before the first schedule
-// is stored, which tells the leader to watch the stream. The leader keeps its numbers up to date.
+// Summary is a record in the coordination bucket that counts the schedules in a queue's stream. It is created before
+// the first schedule is stored, and its existence tells the leader to watch the stream. The leader keeps the counts up
+// to date.
 type Summary struct {
 	Count   int `json:"count"`
 	Failing int `json:"failing"`
 }
 
-// summaryKey has three tokens, because every agent watches all such keys.
+// summaryKey returns the bucket key of the queue's summary. The key has three tokens, because every agent watches all
+// such keys.
 func (s *Store) summaryKey() string { return "schedules." + s.Queue + ".summary" }
 
 // Summary returns the summary from this agent's copy of the bucket. used is false if no schedule was ever stored for the queue.
 func (s *Store) Summary() (summary Summary, used bool) {
 	entry, used := s.Bucket.Get(s.summaryKey())
-	_ = json.Unmarshal(entry.Value, &summary) // the leader replaces one that is damaged
+	_ = json.Unmarshal(entry.Value, &summary) // the leader replaces a damaged record
 	return summary, used
 }
 
-// Summarize stores the summary, unless the bucket has it or there is nothing to say.
+// Summarize stores summary in the bucket, unless it equals the stored one. A missing record counts as a zero summary.
 func (s *Store) Summarize(ctx context.Context, summary Summary) error {
 	if stored, _ := s.Summary(); stored == summary {
 		return nil

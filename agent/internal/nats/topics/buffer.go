@@ -2,10 +2,10 @@ package topics
 
 // Bounds of the buffers, in bytes.
 const (
-	bufferBytes  = 4 << 20  // of one subscriber
-	totalBytes   = 64 << 20 // of all subscribers
-	reserveBytes = 64 << 10 // what one may keep although others have used up the total
-	overhead     = 128      // what a broadcast counts beyond its own bytes
+	bufferBytes  = 4 << 20  // the limit for one subscriber
+	totalBytes   = 64 << 20 // the limit for all subscribers together
+	reserveBytes = 64 << 10 // what a subscriber may keep even if the total is used up
+	overhead     = 128      // added to the size of each broadcast
 )
 
 // Broadcast is one message of a topic. Subscribers share its data, and must not change it.
@@ -16,15 +16,16 @@ type Broadcast struct {
 
 func (b *Broadcast) size() int { return len(b.ContentType) + len(b.Data) + overhead }
 
-// buffer holds what a subscriber has not taken yet.
+// buffer queues the broadcasts that a subscriber has not taken yet.
 type buffer struct {
 	waiting []*Broadcast
 	bytes   int
-	dropped int  // before the first of waiting
+	dropped int  // the broadcasts dropped since the last Take
 	total   *int // the bytes of all buffers
 }
 
-// push adds a broadcast, and drops the oldest ones beyond the bounds. The newest always stays.
+// push appends a broadcast, and drops the oldest broadcasts while a size limit is exceeded. It never drops the newest
+// one.
 func (b *buffer) push(m *Broadcast) {
 	b.waiting = append(b.waiting, m)
 	b.bytes += m.size()
@@ -47,7 +48,7 @@ func (b *buffer) pop() *Broadcast {
 	return m
 }
 
-// clear gives the buffer's part of the total back.
+// clear empties the buffer, and subtracts its size from the shared total.
 func (b *buffer) clear() {
 	*b.total -= b.bytes
 	b.waiting, b.bytes = nil, 0

@@ -19,17 +19,18 @@ import (
 // confirmTimeout is how long NATS may take to confirm a broadcast or a subscription.
 const confirmTimeout = 5 * time.Second
 
-// Hub is the topics of one agent. It is safe for several goroutines.
+// Hub publishes broadcasts and manages the topic subscriptions of one agent. It is safe for concurrent use.
 type Hub struct {
 	wire  *wire.Wire
 	names names.Names
 
 	mu       sync.Mutex
-	topics   map[string]*topic // those with subscribers
+	topics   map[string]*topic // only topics that have subscribers
 	buffered int               // bytes in all buffers
 }
 
-// topic is the NATS subscription that the subscribers of one name share. A copy for each could flood the connection that jobs need.
+// topic is the NATS subscription that all local subscribers to one topic share. With a subscription for each
+// subscriber, the copies could flood the connection, which jobs also use.
 type topic struct {
 	name  string
 	ready chan struct{} // closed when sub and err are set
@@ -39,9 +40,9 @@ type topic struct {
 	subscribers map[*Subscriber]struct{} // guarded by the hub's lock
 }
 
-// Subscriber is one app's subscription. Close it.
+// Subscriber is one app's subscription to a topic. The caller must close it.
 type Subscriber struct {
-	// Signal receives when there may be something to take.
+	// Signal receives a value when Take may have a broadcast to return.
 	Signal chan struct{}
 
 	hub    *Hub
@@ -49,13 +50,14 @@ type Subscriber struct {
 	buffer buffer // guarded by the hub's lock
 }
 
-// New returns a hub on a connection. Its subscriptions end with that.
+// New returns a hub that uses the connection w. The hub's subscriptions end when the connection is closed.
 func New(w *wire.Wire, n names.Names) *Hub {
 	return &Hub{wire: w, names: n, topics: map[string]*topic{}}
 }
 
-// Publish sends a broadcast, and blocks until NATS has it. Errors wrap [wire.ErrTooLarge] or [wire.ErrUnavailable]: nothing was sent;
-// or [wire.ErrOutcomeUnknown].
+// Publish sends a broadcast to the topic name, and blocks until NATS has received it. If the error wraps
+// [wire.ErrTooLarge] or [wire.ErrUnavailable], nothing was sent. If it wraps [wire.ErrOutcomeUnknown], the broadcast
+// may have been sent.
 func (h *Hub) Publish(ctx context.Context, name string, b Broadcast) error {
 	m := &nats.Msg{Subject: h.names.Topic(name), Data: b.Data}
 	if b.ContentType != "" {
@@ -70,8 +72,9 @@ func (h *Hub) Publish(ctx context.Context, name string, b Broadcast) error {
 	return h.sendAndConfirm(ctx, rights.Publish, m.Subject, func() error { return h.wire.NC.PublishMsg(m) })
 }
 
-// sendAndConfirm sends something about a subject, and waits until the server has read it. The server refuses without an answer, by an error on
-// the connection, which comes before the answer to a flush.
+// sendAndConfirm calls send, which publishes or subscribes to subject, and flushes the connection to confirm that the
+// server has read it. It returns an error if the server denied permission. The server reports a denial as an error on
+// the connection, which arrives before the reply to the flush.
 func (h *Hub) sendAndConfirm(ctx context.Context, dir rights.Direction, subject string, send func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
@@ -83,7 +86,7 @@ func (h *Hub) sendAndConfirm(ctx context.Context, dir rights.Direction, subject 
 	if err := nc.FlushWithContext(ctx); err != nil {
 		return fmt.Errorf("%w: %w", wire.ErrOutcomeUnknown, err)
 	}
-	if last := nc.LastError(); !errors.Is(last, before) { // each refusal is a new value
+	if last := nc.LastError(); !errors.Is(last, before) { // each denial is a new error value
 		if refused := h.wire.Deny(last); refused != nil && refused.Direction == dir && refused.Subject == subject {
 			return refused
 		}
@@ -91,8 +94,9 @@ func (h *Hub) sendAndConfirm(ctx context.Context, dir rights.Direction, subject 
 	return nil
 }
 
-// Subscribe subscribes to a topic, and blocks until NATS has confirmed that, for a few seconds at most. Errors wrap
-// [wire.ErrUnavailable], [wire.ErrSubscriptionLimit] or [wire.ErrOutcomeUnknown]; nothing is left of the subscription then.
+// Subscribe subscribes to a topic, and blocks for at most a few seconds until NATS has confirmed the subscription.
+// Errors wrap [wire.ErrUnavailable], [wire.ErrSubscriptionLimit] or [wire.ErrOutcomeUnknown]. After an error, there is
+// nothing to close.
 func (h *Hub) Subscribe(name string) (*Subscriber, error) {
 	if !h.wire.Connected() {
 		return nil, wire.ErrUnavailable
@@ -116,7 +120,8 @@ func (h *Hub) Subscribe(name string) (*Subscriber, error) {
 	return s, nil
 }
 
-// open makes a topic's NATS subscription. After a failure, the next subscriber starts afresh.
+// open creates the NATS subscription for t, and closes t.ready. If that fails, it removes the topic, so that the next
+// subscriber tries again.
 func (h *Hub) open(t *topic) {
 	defer close(t.ready)
 	subject := h.names.Topic(t.name)
@@ -135,7 +140,7 @@ func (h *Hub) open(t *topic) {
 	}
 }
 
-// fanOut gives a message to each subscriber of its topic. It never waits for one.
+// fanOut adds a message to the buffer of each subscriber of t. It never waits for a subscriber.
 func (h *Hub) fanOut(t *topic, m *nats.Msg) {
 	b := &Broadcast{ContentType: m.Header.Get(headers.ContentType), Data: m.Data}
 	h.mu.Lock()
@@ -146,7 +151,8 @@ func (h *Hub) fanOut(t *topic, m *nats.Msg) {
 	}
 }
 
-// Take returns the oldest broadcast that waits, or nil, and how many were dropped before it. It does not block.
+// Take removes and returns the oldest buffered broadcast, or nil if there is none. It also returns how many broadcasts
+// were dropped since the last call. It does not block.
 func (s *Subscriber) Take() (b *Broadcast, dropped int) {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
