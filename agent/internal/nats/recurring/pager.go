@@ -11,32 +11,34 @@ import (
 )
 
 const (
-	// pagerRefs bounds the schedules that a pager remembers.
-	pagerRefs = 32 << 10
-	// pagerLife is how long it remembers them.
-	pagerLife = 30 * time.Second
+	// maxCachedRefs is the maximum number of schedule names that a pager caches.
+	maxCachedRefs = 32 << 10
+	// cacheTTL is how long a pager keeps its cached listing.
+	cacheTTL = 30 * time.Second
 )
 
-// Pager makes paging through a queue's schedules cheap. NATS can list subjects only from the beginning, so each page would cost as much as
-// the whole list. The pager lists many schedules for a second page, and serves later pages from that list.
+// Pager makes paging through a queue's schedules cheap. NATS can list subjects only from the beginning, so each page
+// would otherwise cost as much as the whole list. When a second page is requested, the pager lists many schedules at
+// once, and serves later pages from that cache.
 //
-// A first page always asks NATS, and discards the list. So a caller sees every schedule that exists from before its first page until its
-// last. The zero value is ready. It is safe for several goroutines.
+// A request for a first page always goes to NATS, and discards the cache. A caller therefore sees every schedule that
+// exists from before its first page until its last. The zero value is ready to use. It is safe for concurrent use.
 type Pager struct {
 	mu      sync.Mutex
-	listed  *listing // nil if there is none
-	started uint64   // counts the first pages
+	listed  *listing // the cached listing, or nil
+	started uint64   // counts the requests for a first page
 }
 
-// listing is the result of one call of [Store.Refs]. It does not change.
+// listing holds the arguments and the result of one call of [Store.Refs]. It is immutable.
 type listing struct {
 	key   *string
 	after timetable.Ref
 	refs  []timetable.Ref
 }
 
-// Refs is [Store.Refs], for at most half of pagerRefs.
-func (p *Pager) Refs(ctx context.Context, s *Store, key *string, after timetable.Ref, most int) ([]timetable.Ref, error) {
+// Refs returns one page of schedule names as [Store.Refs] does, and uses the cache for pages after the first. maxRefs
+// must be at most half of maxCachedRefs.
+func (p *Pager) Refs(ctx context.Context, s *Store, key *string, after timetable.Ref, maxRefs int) ([]timetable.Ref, error) {
 	first := after == timetable.Ref{}
 	p.mu.Lock()
 	if first {
@@ -48,28 +50,29 @@ func (p *Pager) Refs(ctx context.Context, s *Store, key *string, after timetable
 	known, started := p.listed, p.started
 	p.mu.Unlock()
 	if first {
-		return s.Refs(ctx, key, after, most)
+		return s.Refs(ctx, key, after, maxRefs)
 	}
-	if page, ok := known.page(key, after, most); ok {
+	if page, ok := known.page(key, after, maxRefs); ok {
 		return page, nil
 	}
-	refs, err := s.Refs(ctx, key, after, pagerRefs)
-	if len(refs) > most {
-		p.remember(&listing{key, after, refs}, started)
+	refs, err := s.Refs(ctx, key, after, maxCachedRefs)
+	if len(refs) > maxRefs {
+		p.cache(&listing{key, after, refs}, started)
 	}
-	return refs[:min(len(refs), most)], err
+	return refs[:min(len(refs), maxRefs)], err
 }
 
-// remember keeps a listing for a while, unless a caller has begun to page since the listing did.
-func (p *Pager) remember(l *listing, started uint64) {
+// cache keeps a listing for cacheTTL. started is the value of p.started from before the listing was read. If a first
+// page has been requested since then, the listing could be too old for that caller, and is not kept.
+func (p *Pager) cache(l *listing, started uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.started != started {
 		return
 	}
 	p.listed = l
-	expiring := weak.Make(l) // the timer must not keep a listing that was replaced
-	time.AfterFunc(pagerLife, func() {
+	expiring := weak.Make(l) // the timer must not keep a replaced listing in memory
+	time.AfterFunc(cacheTTL, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if p.listed == expiring.Value() {
@@ -78,13 +81,15 @@ func (p *Pager) remember(l *listing, started uint64) {
 	})
 }
 
-// isOf reports whether a listing, which may be nil, is of a tenant, or with a nil key of all.
+// isOf reports whether the listing was made for the tenant key, where nil means all tenants. It returns false for a nil
+// listing.
 func (l *listing) isOf(key *string) bool {
 	return l != nil && (l.key == nil) == (key == nil) && (key == nil || *l.key == *key)
 }
 
-// page returns the first most schedules behind after. ok is false unless the listing is known to have them all.
-func (l *listing) page(key *string, after timetable.Ref, most int) (refs []timetable.Ref, ok bool) {
+// page returns up to maxRefs cached schedules that sort after the cursor after. ok is false if the listing may not
+// cover the whole page.
+func (l *listing) page(key *string, after timetable.Ref, maxRefs int) (refs []timetable.Ref, ok bool) {
 	if !l.isOf(key) || Compare(after, l.after) < 0 {
 		return nil, false
 	}
@@ -93,5 +98,5 @@ func (l *listing) page(key *string, after timetable.Ref, most int) (refs []timet
 		from++
 	}
 	refs = l.refs[from:]
-	return refs[:min(len(refs), most)], len(refs) >= most || len(l.refs) < pagerRefs
+	return refs[:min(len(refs), maxRefs)], len(refs) >= maxRefs || len(l.refs) < maxCachedRefs
 }
