@@ -40,13 +40,13 @@ faults: ## every fault that is to be survived, with a table; takes long
 SEED ?= 1
 FAULTS ?= 8
 torture: ## random faults on a cluster, and every job accounted for: SEED=n FAULTS=n RELEASE=commit
-	LONG_TESTS=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_FAULTS=$(FAULTS) FAIRLEAD_RELEASE=$(RELEASE) go test -count=1 -timeout 30m -v -run '^TestTorture$$' ./integration
+	LONG_TESTS=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_FAULTS=$(FAULTS) FAIRLEAD_RELEASE=$(RELEASE) go test -count=1 -timeout 30m -v -run '^TestTorture$$' ./integration/recovery
 
 SEEDS ?= 200
 # A release runs only as a binary.
 TEST ?= $(if $(RELEASE),TestChecker,TestCheckerInVirtualTime)
 check: ## random operations, judged by the promises: SEED=first SEEDS=n RELEASE=commit TEST=TestChecker|TestCheckerOverADay
-	LONG_TESTS=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_SEEDS=$(SEEDS) FAIRLEAD_RELEASE=$(RELEASE) go test -count=1 -timeout 60m -parallel 8 -run '^$(TEST)$$' ./integration
+	LONG_TESTS=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_SEEDS=$(SEEDS) FAIRLEAD_RELEASE=$(RELEASE) go test -count=1 -timeout 60m -parallel 8 -run '^$(TEST)$$' ./integration/recovery
 
 lint: ## golangci-lint, built from source the first time
 	go run $(GOLANGCI) run --allow-parallel-runners ./...

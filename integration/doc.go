@@ -1,27 +1,41 @@
-// Package integration tests Fairlead as its users meet it: the built binary as a process of its own, a real nats-server,
-// real sockets, files and signals, and nothing of the agent's inside. What a cheaper test can show is not shown again here.
+// Package integration is the guide to the tests that use Fairlead as its users do: with the built binary as its own process, a real
+// nats-server, and real sockets, files and signals. They do not look inside the agent, and do not repeat what a cheaper test can show.
 //
-// # Layers
+// # Suites
 //
-// go test ./integration/ builds the binary and the server once and takes about a minute on two cores. Two variables add to it:
+// The tests are in five packages. Each one links another test binary, so do not add more.
 //
-//   - LONG_TESTS=1, which CI sets, adds the tests that call slow. They run side by side, so shared widens their time limits.
-//   - FAIRLEAD_SLOW=1, which make faults and make scale set, also adds those that call benchmarkOnly. Every test then runs at its
-//     full size and asks for the promised times, which needs a quiet machine and -parallel=1.
+//   - behaviour tests what each feature does for apps and operators.
+//   - recovery tests crashes, network faults, clusters, damaged stores, and backup and restore. It also has the random tests: the
+//     checker, the torture run and the soak.
+//   - scale tests and measures costs under load.
+//   - manual runs the documentation and the examples.
+//   - upgrade runs the current code together with earlier releases.
+//
+// go test ./integration/... builds the binary and the server once, and runs the quick tests. Two variables add more:
+//
+//   - LONG_TESTS=1, which CI sets, adds the tests that call harness.Slow. They run in parallel, so harness.Shared widens their time limits.
+//   - FAIRLEAD_SLOW=1, which make faults and make scale set, also adds those that call harness.BenchmarkOnly. Every test then runs at its
+//     full size and asserts the promised times, which needs a quiet machine, one suite at a time, and -parallel=1.
 //
 // # Harness
 //
-// An [agent] is a running binary; its methods speak HTTP on its socket without the project's own client, so that a
-// mistake which server and client share is still seen. A natsServer is a standalone server that can be killed and
-// started again on the same port and store, a cluster is three of them, and a link a network to it that loses what a test wants. A worker is an app that
-// survives all that and writes down what happens to it in a history, which is judged in the end. Everything a failed test started
-// prints its log. Nothing sleeps in order to wait: tests wait for the thing itself, with a deadline that is far beyond the
-// promise unless the promise is the time.
+// Package internal/harness has the helpers that several suites need. An Agent is a running binary. Its methods speak HTTP on its
+// socket without the project's own client, so that a mistake which server and client share is still seen. A NATSServer is a standalone
+// server that can be killed and restarted on the same port and store. A Cluster is three servers, and a Link is a proxy that delays or
+// cuts traffic. In the recovery suite, a worker is an app that survives these faults and records its deliveries in a history, which is
+// checked at the end.
+//
+// When a test fails, every process that it started prints its log. No test sleeps in order to wait. It waits for the condition itself,
+// with a generous deadline unless the time is what is promised.
+//
+// Parallel tests call harness.Parallel instead of t.Parallel. go test runs several suites at once, and the harness limits the tests
+// and the clusters of all of them together.
 //
 // # Virtual time
 //
-// A test that only waits for time runs inside [virtually]. The same harness then starts its agents and servers in this process, on a
-// virtual clock, and the test asserts promised times exactly. Package inprocess has an example and the limits. Signals, clusters,
+// A test that only waits for time runs inside harness.Virtually. The harness then starts its agents and servers in the test's process,
+// on a virtual clock, and the test asserts promised times exactly. Package inprocess has an example and the limits. Signals, clusters,
 // disks and real hosts need processes.
 //
 // # Sizing

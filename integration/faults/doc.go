@@ -9,7 +9,7 @@
 //
 // # How
 //
-// A scenario is a test of package integration. The command runs those of the chosen rows with an event log, to which the
+// A scenario is a test of an integration suite. The command runs those of the chosen rows with an event log, to which the
 // harness writes each fault at the moment at which it injects it, and each scenario its verdicts with figures. The table is
 // made from that log alone: a fault counts as injected only when the log has it, as often as it has it.
 //

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -21,27 +22,20 @@ func TestTheMatrixNamesTestsThatExist(t *testing.T) {
 			t.Errorf("row %+v", r)
 		}
 		seen[r.name] = true
-		dir := ".."
-		if r.pkg != "" {
-			dir = filepath.Join("../..", r.pkg)
+		if _, err := testsByPackage(r); err != nil {
+			t.Errorf("row %s: %v", r.name, err)
 		}
-		files, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
-		if err != nil || len(files) == 0 {
-			t.Fatalf("%s: %v", dir, err)
-		}
-		var text []byte
-		for _, f := range files {
-			b, err := os.ReadFile(f)
-			if err != nil {
-				t.Fatal(err)
-			}
-			text = append(text, b...)
-		}
-		for _, name := range r.tests {
-			if !regexp.MustCompile(`(?m)^func ` + name + `\(t \*testing\.T\)`).Match(text) {
-				t.Errorf("row %s names %s, which does not exist", r.name, name)
-			}
-		}
+	}
+}
+
+func TestARowsTestsAreFoundInTheirSuites(t *testing.T) {
+	got, err := testsByPackage(row{tests: []string{"TestSoak", sizingTest}})
+	want := map[string][]string{module + "/integration/recovery": {"TestSoak"}, module + "/integration/scale": {sizingTest}}
+	if err != nil || !maps.EqualFunc(got, want, slices.Equal) {
+		t.Errorf("got %v, %v; want %v", got, err, want)
+	}
+	if _, err := testsByPackage(row{tests: []string{"TestThatDoesNotExist"}}); err == nil {
+		t.Error("a test that does not exist was found")
 	}
 }
 
@@ -52,7 +46,7 @@ func TestTheMatrixAsksForThePromisedTimes(t *testing.T) {
 	for _, r := range slices.Concat(matrix, loads) {
 		strict = append(strict, r.tests...)
 	}
-	files, err := filepath.Glob("../*_test.go")
+	files, err := filepath.Glob("../*/*_test.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +57,7 @@ func TestTheMatrixAsksForThePromisedTimes(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, test := range regexp.MustCompile(`(?ms)^func (Test\w+)\(.*?^}`).FindAllSubmatch(text, -1) {
-			if !regexp.MustCompile(`\b(shared|within|benchmarkOnly|slowAndQuick)\(`).Match(test[0]) {
+			if !regexp.MustCompile(`\b(Shared|Within|within|BenchmarkOnly|slowAndQuick)\(`).Match(test[0]) {
 				continue
 			}
 			if found++; !slices.Contains(strict, string(test[1])) {

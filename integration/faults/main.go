@@ -7,9 +7,11 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
@@ -121,12 +123,25 @@ func events(log string) ([]event, error) {
 
 // test runs the scenarios of a row, and returns which have passed. A test that was skipped has not.
 func test(r row, env []string, long time.Duration, show io.Writer, verbose bool) (map[string]bool, error) {
-	pkg := r.pkg
-	if pkg == "" {
-		pkg = "./integration"
+	tests, err := testsByPackage(r)
+	if err != nil {
+		return nil, err
 	}
+	all := map[string]bool{}
+	for _, pkg := range slices.Sorted(maps.Keys(tests)) {
+		passed, err := testPackage(pkg, tests[pkg], env, long, show, verbose)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(all, passed)
+	}
+	return all, nil
+}
+
+// testPackage runs the named tests of one package, one at a time, and returns which have passed.
+func testPackage(pkg string, tests, env []string, long time.Duration, show io.Writer, verbose bool) (map[string]bool, error) {
 	cmd := exec.Command("go", "test", "-json", "-count=1", "-parallel=1", "-timeout", (20*time.Minute + 2*long).String(),
-		"-run", "^("+strings.Join(r.tests, "|")+")$", "github.com/fairlead/fairlead/"+strings.TrimPrefix(pkg, "./"))
+		"-run", "^("+strings.Join(tests, "|")+")$", pkg)
 	cmd.Env, cmd.Stderr = env, os.Stderr
 	out, err := cmd.StdoutPipe()
 	if err != nil {

@@ -7,7 +7,7 @@ type row struct {
 	promises string   // the invariants by name; README.md says what they are
 	kinds    []string // the faults of the event log that have to be there
 	target   string   // what the target of at least one of them contains; "" is anything
-	tests    []string // of package integration
+	tests    []string // in any of the integration suites
 	pkg      string   // another package with the tests; what is counted are scenarios then
 }
 

@@ -1,15 +1,15 @@
 // Package inprocess runs whole agents inside a test, so that a fleet and its NATS server can share a virtual clock.
 //
 // An [Agent] stands for the process of "fairlead run --config FILE". Its sockets, its probes and the NATS URLs of its file are
-// addresses in a memnet.Network. Tests in package integration do not use it directly. They call virtually, after which startNATS and
-// startAgent start their servers this way:
+// addresses in a memnet.Network. The integration suites do not use it directly. They call harness.Virtually, after which StartNATS and
+// StartAgent start their servers this way:
 //
-//	virtually(t, func(t *testing.T) {
-//		server := startNATS(t)
-//		a := startAgent(t, settings{nats: server.url, yaml: threeLevels})
-//		a.publish("jobs", "x", api.HeaderDelay, "10m")
+//	harness.Virtually(t, func(t *testing.T) {
+//		server := harness.StartNATS(t)
+//		a := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: harness.ThreeLevels})
+//		a.Publish("jobs", "x", api.HeaderDelay, "10m")
 //		time.Sleep(10 * time.Minute)
-//		a.app("main").take(1, 1)
+//		a.App("main").Take(1, 1)
 //	})
 //
 // Package bubble lists the rules of virtual time. Idle agents still poll NATS, so a virtual hour costs each of them a few seconds of

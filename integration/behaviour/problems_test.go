@@ -1,0 +1,91 @@
+package behaviour
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/integration/internal/harness"
+)
+
+func TestAQueueThatNeverHadALeaderSaysSo(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	const both = "queues: [{name: orphan}, {name: jobs}]\n"
+	server, address := harness.StartNATS(t), fmt.Sprint("127.0.0.1:", harness.FreePort(t))
+	harness.StartAgent(t, harness.Settings{ID: "leads", NATS: server.URL, YAML: "queues: [{name: jobs}]\n"})
+	a := harness.StartAgent(t, harness.Settings{ID: "follows", NATS: server.URL, Probes: address, YAML: both + "coordination: {lead: false}\n"})
+	a.Publish("jobs", "x")
+	a.Shows(address, harness.Numbers{
+		"fairlead_queue_problem{queue=orphan,reason=no_leader}": 1, "fairlead_queue_serving{queue=orphan}": 0,
+		"fairlead_queue_serving{queue=jobs}": 1, "fairlead_waiting_messages{priority=0,queue=jobs}": 1,
+	})
+	harness.Mentions(t, "status", a.Must("status"), "queue orphan cannot serve", "coordination.lead")
+	harness.Mentions(t, "queues", a.Must("queues"), "orphan cannot serve", "jobs")
+	awaitLog(a, "reason=no_leader")
+	var list api.QueueList
+	a.Get("/v1/queues", &list)
+	for _, q := range list.Queues {
+		harness.Equal(t, q.Name+" is unknown", q.Unknown, q.Name == "orphan")
+		harness.Equal(t, q.Name+" has a job", q.Waiting == 1, q.Name == "jobs")
+	}
+
+	last := harness.StartAgent(t, harness.Settings{ID: "last", NATS: server.URL, YAML: both})
+	a.Shows(address, harness.Numbers{"fairlead_queue_serving{queue=orphan}": 1})
+	last.Kill()
+	a.Shows(address, harness.Numbers{"fairlead_queue_serving{queue=orphan}": 0})
+}
+
+func TestDeepJSONDoesNotKillTheAgent(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	a := harness.StartAgent(t, harness.Settings{YAML: "queues: [{name: jobs, limits: {max_payload: 8MiB}, fair_share: {enabled: true, key_from: {json: tenant}}}]\n"})
+	_, refused := a.TryPublish("jobs", strings.Repeat("[", 6_000_000))
+	harness.Mentions(t, "the refusal", fmt.Sprint(refused), "nested deeper than 10000")
+	harness.Equal(t, "the next key", a.Publish("jobs", `{"tenant":"acme"}`).Key, "acme")
+}
+
+func TestStatusNamesTheConcurrencyThatLimitsWorkers(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		a := harness.StartAgent(t, harness.Settings{YAML: "queues: [{name: jobs}]\n"})
+		a.Batch("jobs", harness.Notes(50, "m", harness.Note{})...)
+		a.App("jobs").Hold(10)
+		answer, _, err := a.Call(a.HTTP, "POST", "/v1/capsules/jobs/pull?max=40", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		harness.Equal(t, "the concurrency", answer.Header.Get(api.HeaderConcurrency), "10")
+		harness.Equal(t, "the limit", answer.Header.Get(api.HeaderLimited), "concurrency")
+		harness.Mentions(t, "status", a.Must("status"), "all 10 slots", "capsules[].concurrency")
+	})
+}
+
+// Members hear from their leaders while the agent is still being put together.
+func TestStartsBesideManyLedQueues(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	server, yaml := harness.StartNATS(t), "queues:\n"
+	for i := range 50 {
+		yaml += fmt.Sprintf("  - {name: q%d}\n", i)
+	}
+	harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: yaml})
+	for range 50 {
+		harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: yaml + "coordination: {lead: false}\n"}).Stop()
+	}
+}
+
+func TestMetricsLeaveOutWorkThatCannotRun(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	const runnable = "fairlead_runnable_messages{priority=0,queue=jobs}"
+	address := fmt.Sprint("127.0.0.1:", harness.FreePort(t))
+	a := harness.StartAgent(t, harness.Settings{Probes: address, YAML: "queues: [{name: jobs, fair_share: true, concurrency_per_key: 2}]\n"})
+	a.Must("pause", "jobs", "--key", "paused")
+	a.Batch("jobs", harness.Notes(10, "m", harness.Note{Key: "paused"})...)
+	a.Batch("jobs", harness.Notes(10, "m", harness.Note{Key: "capped"})...)
+	a.Shows(address, harness.Numbers{runnable: 2, "fairlead_waiting_messages{priority=0,queue=jobs}": 20})
+	held := a.App("jobs").Hold(2)
+	a.Must("cancel", "jobs", "--seq", fmt.Sprint(held[0].Seq))
+	a.Shows(address, harness.Numbers{runnable: 0, "fairlead_oldest_runnable_age_seconds{queue=jobs}": 0, "fairlead_overdue_messages{queue=jobs}": 1})
+}

@@ -1,0 +1,77 @@
+package harness
+
+import (
+	"encoding/json"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+)
+
+// Operate asks the admin socket.
+func (a *Agent) Operate(method, path, body string, v any) *api.Error {
+	a.T.Helper()
+	client := &http.Client{Transport: &http.Transport{DialContext: DialSocket(a.Admin)}}
+	defer client.CloseIdleConnections()
+	answer, text, err := a.Call(client, method, path, []byte(body))
+	if err != nil {
+		a.T.Fatalf("%s %s: %v", method, path, err)
+	}
+	if answer.StatusCode != http.StatusOK {
+		return a.Refusal(answer, text)
+	}
+	if err := json.Unmarshal(text, v); err != nil {
+		a.T.Fatalf("%s %s: %v in %s", method, path, err, text)
+	}
+	return nil
+}
+
+// Must runs a command against a that has to succeed.
+func (a *Agent) Must(args ...string) string {
+	a.T.Helper()
+	stdout, stderr, code := Command(a.T, a, args...)
+	if code != 0 {
+		a.T.Fatalf("fairlead %q: exit code %d: %s", args, code, stderr)
+	}
+	return stdout
+}
+
+// Operator is a client of the admin socket.
+func (a *Agent) Operator() *client.Client {
+	c := ClientOf(a.Admin)
+	a.T.Cleanup(c.Close)
+	return c
+}
+
+// Reload writes the agent's file anew and sends SIGHUP; it waits until the log says what came of it.
+func (a *Agent) Reload(old, new, says string) {
+	a.T.Helper()
+	file := filepath.Join(a.Dir, "fairlead.yaml")
+	text, err := os.ReadFile(file)
+	if err != nil {
+		a.T.Fatal(err)
+	}
+	if !strings.Contains(string(text), old) {
+		a.T.Fatalf("%q is not in the file", old)
+	}
+	if err := os.WriteFile(file, []byte(strings.Replace(string(text), old, new, 1)), 0o600); err != nil {
+		a.T.Fatal(err)
+	}
+	before := strings.Count(a.Errs.String(), says)
+	a.Signal(syscall.SIGHUP)
+	Eventually(a.T, "the log says "+says, Patience, func() bool { return strings.Count(a.Errs.String(), says) > before })
+}
+
+// Operate makes a call on the admin socket, and decodes its answer.
+func Operate[T any](a *Agent, status int, method, path, body string) (v T) {
+	a.T.Helper()
+	answer, text, err := a.Call(NewAgent(a.T, a.Dir, a.Admin).HTTP, method, "/v1/queues/jobs"+path, []byte(body))
+	if err != nil || answer.StatusCode != status || json.Unmarshal(text, &v) != nil {
+		a.T.Fatalf("%s %s: %v, %s; want status %d", method, path, err, text, status)
+	}
+	return v
+}

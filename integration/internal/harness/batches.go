@@ -1,0 +1,121 @@
+package harness
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// A StoredJob is a message of the queue q, whose payload is its name.
+type StoredJob struct {
+	Seq   uint64
+	name  string
+	Group string // the id of its atomic batch; "" if it was stored by itself
+}
+
+// StoredJobs reads the stream of the queue q from a sequence on.
+func (s *NATSServer) StoredJobs(from uint64) (jobs []StoredJob) {
+	s.T.Helper()
+	js, err := jetstream.New(s.Connect())
+	if err != nil {
+		s.T.Fatal(err)
+	}
+	c, err := js.CreateConsumer(s.T.Context(), "FL_Q_q", jetstream.ConsumerConfig{
+		AckPolicy: jetstream.AckNonePolicy, MemoryStorage: true, DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: max(from, 1),
+	})
+	if err != nil {
+		s.T.Fatal(err)
+	}
+	Eventually(s.T, "the stream is read", Patience, func() bool {
+		batch, err := c.FetchNoWait(5000)
+		if err != nil {
+			s.T.Fatal(err)
+		}
+		for m := range batch.Messages() {
+			meta, _ := m.Metadata()
+			jobs = append(jobs, StoredJob{meta.Sequence.Stream, strings.TrimRight(string(m.Data()), " "), m.Headers().Get("Nats-Batch-Id")})
+		}
+		return uint64(len(jobs)) >= c.CachedInfo().NumPending
+	})
+	return jobs
+}
+
+func GroupedOf(jobs []StoredJob) (n int) {
+	for _, j := range jobs {
+		if j.Group != "" {
+			n++
+		}
+	}
+	return n
+}
+
+// SequencesOf returns the sequences of jobs by their names, and fails if one is stored twice.
+func SequencesOf(t *testing.T, jobs []StoredJob) map[string]uint64 {
+	t.Helper()
+	seqOf := map[string]uint64{}
+	for _, j := range jobs {
+		if seqOf[j.name] != 0 {
+			t.Fatalf("%s is stored as %d and as %d", j.name, seqOf[j.name], j.Seq)
+		}
+		seqOf[j.name] = j.Seq
+	}
+	return seqOf
+}
+
+// NamedLines returns a batch of jobs whose payloads and ids are their names.
+func NamedLines(names []string, key func(i int) string, size int) []byte {
+	var body []byte
+	for i, name := range names {
+		body = fmt.Appendf(body, `{"data":"%-*s","id":%q,"key":%q}`+"\n", size, name, name, key(i))
+	}
+	return body
+}
+
+func OneKey(int) string { return "acme" }
+
+// UntilGrouping publishes until an agent has found out that the server syncs. It returns how many jobs that took, and the next sequence.
+func (a *Agent) UntilGrouping(s *NATSServer) (jobs int, next uint64) {
+	a.T.Helper()
+	Eventually(a.T, "the agent groups its publishes", 2*Patience, func() bool {
+		results := a.BatchText("q", []byte(strings.Repeat(`{"data":"first","key":"first"}`+"\n", 40)))
+		jobs, next = jobs+len(results), results[len(results)-1].Seq+1
+		return GroupedOf(s.StoredJobs(results[0].Seq)) > 0
+	})
+	return jobs, next
+}
+
+// Matches checks that exactly the confirmed lines are stored, once each, under their sequences and in their order.
+func Matches(t *testing.T, names []string, results []api.BatchResult, stored []StoredJob) {
+	t.Helper()
+	Equal(t, "the answers", len(results), len(names))
+	seqOf, next := map[string]uint64{}, 0
+	for i, r := range results {
+		if r.Error != nil {
+			continue
+		}
+		if first, seen := seqOf[names[i]]; seen {
+			Equal(t, "the answer to the duplicate "+names[i], fmt.Sprint(r.Seq, r.Duplicate), fmt.Sprint(first, true))
+			continue
+		}
+		if r.Duplicate || next == len(stored) || stored[next].name != names[i] || stored[next].Seq != r.Seq {
+			t.Fatalf("%s was answered with %+v, and the stream goes on with %+v", names[i], r, stored[next:min(next+1, len(stored))])
+		}
+		seqOf[names[i]] = r.Seq
+		next++
+	}
+	Equal(t, "the stored jobs", len(stored), next)
+}
+
+func CodesOf(results []api.BatchResult) map[api.Code]int {
+	codes := map[api.Code]int{}
+	for _, r := range results {
+		if r.Error != nil {
+			codes[r.Error.Code]++
+		}
+	}
+	return codes
+}

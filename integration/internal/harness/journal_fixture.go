@@ -1,0 +1,102 @@
+package harness
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+const JournalYAML = "queues: [{name: q}]\ncapsules: [{name: c, queues: [q], concurrency: 1000}]\n"
+
+// JournalScene is an agent whose journal an operator tampers with.
+type JournalScene struct {
+	StreamOperator
+	Server   *NATSServer
+	Settings Settings
+	Agent    *Agent
+}
+
+func NewJournalScene(t *testing.T, natsConfig, yaml string) *JournalScene {
+	t.Helper()
+	server := StartNATSWith(t, natsConfig)
+	s := &JournalScene{StreamOperator: StreamOperator{t, server.Connect()}, Server: server, Settings: Settings{ID: "a", NATS: server.URL, YAML: yaml}}
+	s.Agent = StartAgent(t, s.Settings)
+	return s
+}
+
+// BackOff has n new jobs fail at an agent, and wait for an hour. Finished jobs behind them stay in the stream.
+func (s *JournalScene) BackOff(a *Agent, n int, reason string) {
+	s.T.Helper()
+	a.Batch("q", Notes(n, "failing", Note{})...)
+	app := a.App("c")
+	for n > 0 {
+		for _, d := range app.Hold(min(n, 500)) {
+			app.Settle = append(app.Settle, api.Settlement{Token: d.Token, Result: api.Nack, Delay: "1h", Reason: reason})
+			n--
+		}
+		app.Flush()
+	}
+}
+
+func (s *JournalScene) Finish(n int) {
+	s.T.Helper()
+	s.Agent.Batch("q", Notes(n, "done", Note{})...)
+	s.Agent.App("c").Take(n, 100)
+}
+
+// record returns the first record that a request to MSG.GET finds, or nil.
+func (s *JournalScene) record(query string) (*journal.Record, uint64) {
+	var answer struct {
+		Message struct {
+			Seq  uint64
+			Data []byte
+		}
+	}
+	m, err := s.Nc.Request("$JS.API.STREAM.MSG.GET.FL_J_q", []byte(query), Patience)
+	if err != nil || json.Unmarshal(m.Data, &answer) != nil {
+		return nil, 0
+	}
+	r, _ := journal.Decode(answer.Message.Data)
+	return r, answer.Message.Seq
+}
+
+func (s *JournalScene) LastRecord() *journal.Record {
+	r, _ := s.record(`{"last_by_subj":"fl.j.q"}`)
+	return r
+}
+
+// AwaitWhole waits until the journal has the snapshot that its last record names.
+func (s *JournalScene) AwaitWhole() {
+	s.T.Helper()
+	Eventually(s.T, "the journal is whole", Patience, func() bool {
+		last := s.LastRecord()
+		if last == nil || last.Part != nil {
+			return last != nil && last.Part.Of == 1
+		}
+		base, _ := s.record(fmt.Sprintf(`{"seq":%d}`, last.From))
+		return base != nil
+	})
+}
+
+// FailOver kills the leader, and checks that its successor repeats nothing.
+func (s *JournalScene) FailOver() {
+	s.T.Helper()
+	s.Agent.Kill()
+	s.Agent = StartAgent(s.T, s.Settings)
+	s.Agent.Publish("q", "newest")
+	Equal(s.T, "the first job of the next leader", Data(s.Agent.App("c").Take(1, 1))[0], "newest")
+}
+
+func (s *JournalScene) LimitJournal(bytes int) {
+	s.T.Helper()
+	var config map[string]json.RawMessage
+	if err := json.Unmarshal(s.Request("$JS.API.STREAM.INFO.FL_J_q", nil)["config"], &config); err != nil {
+		s.T.Fatal(err)
+	}
+	config["max_bytes"] = fmt.Append(nil, bytes)
+	body, _ := json.Marshal(config)
+	s.Request("$JS.API.STREAM.UPDATE.FL_J_q", body)
+}

@@ -1,0 +1,109 @@
+package harness
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// Pool is agents of one queue that are killed and started again.
+type Pool struct {
+	t    *testing.T
+	All  []Settings
+	mu   sync.Mutex
+	Runs []*Agent
+}
+
+func StartPool(t *testing.T, server *NATSServer, n int, yaml string) *Pool {
+	t.Helper()
+	p := &Pool{t: t}
+	for i := range n {
+		s := Settings{ID: fmt.Sprint("agent", i), NATS: server.URL, YAML: yaml, Dir: Folder(t)}
+		p.All, p.Runs = append(p.All, s), append(p.Runs, StartAgent(t, s))
+	}
+	return p
+}
+
+// At is the agent that runs in a place now.
+func (p *Pool) At(i int) *Agent {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.Runs[i%len(p.Runs)]
+}
+
+// Leader is the place of the queue's leader.
+func (p *Pool) Leader() (place int) {
+	p.t.Helper()
+	Eventually(p.t, "one of the agents leads", Patience, func() bool {
+		name := p.At(0).Queue("jobs").Leader
+		for i, s := range p.All {
+			if s.ID == name {
+				place = i
+				return true
+			}
+		}
+		return false
+	})
+	return place
+}
+
+// Again starts the agent of a place that has ended.
+func (p *Pool) Again(i int) {
+	a := StartAgent(p.t, p.All[i])
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.Runs[i] = a
+}
+
+// Kill ends the agent of a place with SIGKILL and starts it again.
+func (p *Pool) Kill(i int) {
+	p.At(i).Kill()
+	p.Again(i)
+}
+
+// Work runs an app beside an agent until stop is closed. It outlives the agent, and tells what it did to whichever is there.
+func (p *Pool) Work(i int, stop <-chan struct{}, handle func(d *api.Delivery) api.Settlement) {
+	for {
+		select {
+		case <-stop:
+			return
+		default:
+		}
+		got, err := p.At(i).App("main").TryPull(1, 200*time.Millisecond)
+		if err != nil {
+			time.Sleep(10 * time.Millisecond)
+		}
+		for k := range got {
+			p.Tell(i, &got[k], handle(&got[k]))
+		}
+	}
+}
+
+func (p *Pool) Tell(i int, d *api.Delivery, s api.Settlement) {
+	path := fmt.Sprintf("/v1/messages/%s/%s", d.Token, s.Result)
+	if s.Delay != "" {
+		path += "?delay=" + s.Delay
+	}
+	for try := 0; ; try++ {
+		a := p.At(i + try)
+		answer, text, err := a.Call(a.HTTP, http.MethodPost, path, nil)
+		switch {
+		case p.t.Context().Err() != nil:
+			return
+		case err != nil || answer.StatusCode == http.StatusServiceUnavailable:
+			time.Sleep(10 * time.Millisecond)
+		case try > 0 && s.Result == api.Nack && strings.Contains(string(text), string(api.StatusExpired)):
+			return // the first one was heard, though its answer was lost, and the message has gone on since
+		case answer.StatusCode != http.StatusNoContent && !strings.Contains(string(text), string(api.StatusAlreadySettled)):
+			p.t.Errorf("%s of %s was answered with %s %s", s.Result, d.Payload(), answer.Status, text)
+			return
+		default:
+			return
+		}
+	}
+}

@@ -1,0 +1,46 @@
+package harness
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// The commits whose programs and stored data must keep working.
+const (
+	BeforeJournal = "65bc27f"
+	JournalV1     = "e89be54"
+	WithJobTable  = "7565c45"
+	WithErasures  = "faf87287"
+	WithEvents    = "355ce08d"
+)
+
+// JournalReleases can share a queue with the code under test. They are the commits of .ci/releases.
+var JournalReleases = []string{JournalV1, WithJobTable, WithErasures, WithEvents}
+
+// ReleaseTree returns a folder with the source of an earlier commit and its agent, named fairlead.
+// A checkout without that commit skips the test, except in CI. Building a release makes any test a long one.
+func ReleaseTree(t *testing.T, commit string) string {
+	t.Helper()
+	Slow(t)
+	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
+		Unavailable(t, "commit "+commit+" is not in this checkout")
+	}
+	release := buildSlot.hold(t) // so that parallel tests do not build the same release twice
+	defer release()
+	build := exec.Command("../../.ci/release-tree", commit)
+	build.Stderr = os.Stderr
+	out, err := build.Output()
+	if err != nil {
+		t.Fatalf("building %s: %v", commit, err)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+// ReleasedAgent returns the binary of an earlier commit.
+func ReleasedAgent(t *testing.T, commit string) string {
+	t.Helper()
+	return filepath.Join(ReleaseTree(t, commit), "fairlead")
+}

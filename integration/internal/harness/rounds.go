@@ -1,0 +1,30 @@
+package harness
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+)
+
+// Within fails unless at least half of the rounds kept a promise: a busy machine may spoil some. It needs three rounds to tell.
+// In virtual time, every round must keep it.
+func Within(t *testing.T, what string, promise time.Duration, rounds []time.Duration) {
+	t.Helper()
+	t.Logf("%s: %v", what, rounds)
+	if err := JudgeRounds(rounds, Shared(promise)); err != nil {
+		t.Errorf("%s: %v", what, err)
+	} else if IsVirtual() && slices.Max(rounds) > promise {
+		t.Errorf("%s: %v, want every round within %v", what, rounds, promise)
+	}
+}
+
+func JudgeRounds(rounds []time.Duration, limit time.Duration) error {
+	if len(rounds) < 3 {
+		return fmt.Errorf("%d rounds are too few to judge", len(rounds))
+	}
+	if Median(rounds) > limit {
+		return fmt.Errorf("%v, half of them above %v", rounds, limit)
+	}
+	return nil
+}

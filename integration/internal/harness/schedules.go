@@ -1,0 +1,137 @@
+package harness
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+const EverySecond = `
+queues:
+  - {name: jobs, schedules: [{name: tick, every: 1s, key: acme, data: tock}]}
+capsules:
+  - {name: main, queues: [jobs], concurrency: 10000}
+`
+
+// TimeOf returns the time of a schedule that a message stands for, as its id says.
+func TimeOf(t *testing.T, schedule string, d api.Delivery) time.Time {
+	t.Helper()
+	text, ok := strings.CutPrefix(d.ID, schedule+"@")
+	at, err := time.Parse(time.RFC3339, text)
+	if !ok || err != nil {
+		t.Fatalf("the id %q is not of schedule %s", d.ID, schedule)
+	}
+	return at
+}
+
+const ScheduledQueue = `
+queues:
+  - name: jobs
+    priority_levels: [high, low]
+    fair_share: true
+    dedup_window: 168h
+    limits: {max_schedules_per_key: 5, max_messages_per_key: 1000}
+    schedules: [{name: yearly, cron: "@yearly", key: acme}]
+  - {name: closed}
+capsules:
+  - {name: main, queues: [jobs], concurrency: 10000}
+`
+
+// ScheduleCall sends a request about the schedules of queue jobs, and returns the status and the body.
+func (a *Agent) ScheduleCall(method, path, body string, headers ...string) (int, []byte) {
+	a.T.Helper()
+	answer, text, err := a.Call(a.HTTP, method, "/v1/queues/jobs/schedules"+path, []byte(body), headers...)
+	if err != nil {
+		a.T.Errorf("%s %s: %v", method, path, err)
+		return 0, nil
+	}
+	return answer.StatusCode, text
+}
+
+// SetSchedule sets a schedule that must be accepted.
+func (a *Agent) SetSchedule(key, name, data string, headers ...string) (s api.Schedule) {
+	a.T.Helper()
+	code, text := a.ScheduleCall(http.MethodPut, "/"+url.PathEscape(name), data, append(headers, api.HeaderKey, url.PathEscape(key))...)
+	if err := json.Unmarshal(text, &s); code != http.StatusOK || err != nil {
+		a.T.Errorf("PUT %s of %s: %d %s", name, key, code, text)
+	}
+	return s
+}
+
+func (a *Agent) ShowSchedule(key, name string) (s api.Schedule) {
+	a.T.Helper()
+	a.Get("/v1/queues/jobs/schedules/"+url.PathEscape(name)+"?key="+url.QueryEscape(key), &s)
+	return s
+}
+
+func (a *Agent) DeleteSchedule(key, name string) {
+	a.T.Helper()
+	if code, text := a.ScheduleCall(http.MethodDelete, "/"+name+"?key="+key, ""); code != http.StatusNoContent {
+		a.T.Fatalf("DELETE %s of %s: %d %s", name, key, code, text)
+	}
+}
+
+// AwaitTick waits until a schedule has published a tick that is later than a time.
+func (a *Agent) AwaitTick(key, name string, after time.Time) {
+	a.T.Helper()
+	Eventually(a.T, fmt.Sprint(name, " ticks after ", after), Patience, func() bool {
+		last := a.ShowSchedule(key, name).LastAt
+		return last != nil && last.After(after)
+	})
+}
+
+// Ticks finishes the jobs that wait, and returns them by the names of their schedules.
+func (a *Agent) Ticks() map[string][]api.Delivery {
+	a.T.Helper()
+	all := map[string][]api.Delivery{}
+	for _, d := range a.App("main").Take(int(a.Queue("jobs").Waiting), 100) {
+		name, _, _ := strings.Cut(d.ID, "@")
+		all[name] = append(all[name], d)
+	}
+	return all
+}
+
+// WantEachTick checks that the jobs are those of consecutive ticks, from the first one on.
+func WantEachTick(t *testing.T, name string, jobs []api.Delivery, first time.Time, every time.Duration, least int) {
+	t.Helper()
+	for i, d := range jobs {
+		if want := first.Add(time.Duration(i) * every); !TimeOf(t, name, d).Equal(want) || d.EnqueuedAt.Before(want) {
+			t.Fatalf("job %d is %s, published at %v; want the tick of %v", i, d.ID, d.EnqueuedAt, want)
+		}
+	}
+	if len(jobs) < least {
+		t.Errorf("%s has %d jobs, want %d or more", name, len(jobs), least)
+	}
+}
+
+func ScheduledFleet(t *testing.T, yaml string, n int) (*NATSServer, []*Agent) {
+	t.Helper()
+	server := StartNATS(t)
+	var fleet []*Agent
+	for i := range n {
+		fleet = append(fleet, StartAgent(t, Settings{ID: fmt.Sprint("agent-", i), NATS: server.URL, YAML: yaml}))
+	}
+	return server, fleet
+}
+
+// ListSchedules follows all pages of a list.
+func (a *Agent) ListSchedules(query string) string {
+	a.T.Helper()
+	var all []string
+	for after := ""; ; {
+		var page api.ScheduleList
+		a.Get("/v1/queues/jobs/schedules?"+query+"&after="+after, &page)
+		for _, s := range page.Schedules {
+			all = append(all, s.Key+"/"+s.Name)
+		}
+		if after = page.Next; after == "" {
+			return strings.Join(all, " ")
+		}
+	}
+}

@@ -1,0 +1,72 @@
+package harness
+
+import (
+	"bufio"
+	"encoding/json"
+	"io"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// SessionApp returns an app that pulls in a new session.
+func (a *Agent) SessionApp(capsule string) (*App, *Session) {
+	s, p := a.Session(), a.App(capsule)
+	p.Query = "&session=" + s.ID
+	return p, s
+}
+
+// AwaitRevoked waits for the next revocation, which must be this one.
+func (s *Session) AwaitRevoked(t *testing.T, d api.Delivery, reason string) {
+	t.Helper()
+	for {
+		select {
+		case e := <-s.Events:
+			if e.Event != "draining" {
+				Equal(t, "the event", e, api.Event{Event: "revoked", Token: d.Token, Reason: reason})
+				return
+			}
+		case <-time.After(Patience):
+			t.Fatal("the app was not told of: " + reason)
+		}
+	}
+}
+
+// A Session is held open until it is closed.
+type Session struct {
+	ID     string
+	Events chan api.Event // pings left out; closed when the connection has ended
+	body   io.ReadCloser
+}
+
+// Session opens one.
+func (a *Agent) Session() *Session {
+	a.T.Helper()
+	answer, err := a.Client().Get("http://agent/v1/session")
+	if err != nil || answer.StatusCode != http.StatusOK {
+		a.T.Fatalf("session: %v %s", err, Status(answer))
+	}
+	s := &Session{Events: make(chan api.Event, 1024), body: answer.Body}
+	a.T.Cleanup(s.Close)
+	lines := bufio.NewScanner(answer.Body)
+	var first api.Event
+	if !lines.Scan() || json.Unmarshal(lines.Bytes(), &first) != nil || first.Session == "" {
+		a.T.Fatalf("session begins with %q, want its id", lines.Text())
+	}
+	s.ID = first.Session
+	go func() {
+		defer close(s.Events)
+		for lines.Scan() {
+			var e api.Event
+			if json.Unmarshal(lines.Bytes(), &e) == nil && e.Event != "ping" {
+				s.Events <- e
+			}
+		}
+	}()
+	return s
+}
+
+// Close ends the session's connection.
+func (s *Session) Close() { _ = s.body.Close() }

@@ -1,0 +1,94 @@
+package harness
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// Place is what the status of an agent says of queue jobs.
+func (a *Agent) Place() api.CapsuleQueue {
+	a.T.Helper()
+	queues := a.Capsule("main").Queues
+	i := slices.IndexFunc(queues, func(q api.CapsuleQueue) bool { return q.Name == "jobs" })
+	if i < 0 {
+		a.T.Fatal("the status does not have the queue")
+	}
+	return queues[i]
+}
+
+// TermsOf counts how often these agents have begun to lead.
+func TermsOf(agents ...*Agent) (n int) {
+	for _, a := range agents {
+		n += strings.Count(a.Errs.String(), "this agent leads the queue")
+	}
+	return n
+}
+
+// Queue returns a queue's status.
+func (a *Agent) Queue(name string) api.QueueStatus {
+	a.T.Helper()
+	var q api.QueueStatus
+	a.Get("/v1/queues/"+name, &q)
+	return q
+}
+
+// Capsule returns a capsule's status.
+func (a *Agent) Capsule(name string) api.CapsuleStatus {
+	a.T.Helper()
+	var s api.AgentStatus
+	a.Get("/v1/status", &s)
+	for _, c := range s.Capsules {
+		if c.Name == name {
+			return c
+		}
+	}
+	a.T.Fatalf("status has no capsule %s", name)
+	return api.CapsuleStatus{}
+}
+
+// Warns reports whether the agent's status has a warning with all the words.
+func (a *Agent) Warns(words ...string) bool {
+	a.T.Helper()
+	var s api.AgentStatus
+	a.Get("/v1/status", &s)
+	return slices.ContainsFunc(s.Warnings, func(warning string) bool {
+		return !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(warning, word) })
+	})
+}
+
+// SaysWhy waits until the status, as a table and as JSON, says in one line why an agent does not work on queue jobs: with
+// these words. Without words: that it does.
+func (a *Agent) SaysWhy(words ...string) {
+	a.T.Helper()
+	has := func(text string) bool {
+		for _, w := range words {
+			if !strings.Contains(text, w) {
+				return false
+			}
+		}
+		return true
+	}
+	var why string
+	Eventually(a.T, fmt.Sprintf("the status says %q", words), Patience, func() bool {
+		why = a.Place().Why
+		return has(why) && (len(words) > 0 || why == "")
+	})
+	if len(words) == 0 {
+		return
+	}
+	Eventually(a.T, fmt.Sprintf("a line of the table says %q", words), Patience, func() bool {
+		table, stderr, code := Command(a.T, a, "status")
+		if code != 0 {
+			a.T.Fatalf("status: exit code %d: %s", code, stderr)
+		}
+		for line := range strings.Lines(table) {
+			if strings.Contains(line, "jobs") && has(line) {
+				return true
+			}
+		}
+		return false
+	})
+}

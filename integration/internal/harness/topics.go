@@ -1,0 +1,28 @@
+package harness
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// A Subscriber reads a topic only when it is asked for the next line.
+type Subscriber struct {
+	T     *testing.T
+	Lines *json.Decoder
+}
+
+// Next returns the next line that is no ping.
+func (s *Subscriber) Next() api.TopicLine {
+	s.T.Helper()
+	for {
+		var line api.TopicLine
+		if err := s.Lines.Decode(&line); err != nil {
+			s.T.Fatalf("the subscription: %v", err)
+		}
+		if line.Event != api.TopicPing {
+			return line
+		}
+	}
+}

@@ -1,0 +1,74 @@
+package harness
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// A WrappedApp is scriptedApp under "fairlead run", in a session of its own.
+type WrappedApp struct {
+	*Process
+	Keyboard *os.File
+}
+
+func (w *WrappedApp) Await(text string) {
+	w.t.Helper()
+	Eventually(w.t, "the app prints "+text, Patience, func() bool { return strings.Contains(w.Out.String(), text) })
+}
+
+// Agent waits until the app has started, and returns the agent that it was told of.
+func (w *WrappedApp) Agent() *Agent {
+	w.t.Helper()
+	w.Await(".sock\n")
+	line, _, _ := strings.Cut(w.Out.String(), "\n")
+	socket, ok := strings.CutPrefix(line, "started unix://")
+	Equal(w.t, "stdout begins with the app's first line", ok, true)
+	return NewAgent(w.t, filepath.Dir(socket), socket)
+}
+
+// Shell has the app run a line that must succeed, and returns what it printed.
+func (w *WrappedApp) Shell(line string) string {
+	w.t.Helper()
+	before := len(w.Out.String())
+	fmt.Fprintln(w.Keyboard, line)
+	Eventually(w.t, line, Patience, func() bool { return strings.Contains(w.Out.String()[before:], "ran with code") })
+	printed, code, _ := strings.Cut(w.Out.String()[before:], "\nran with code ")
+	if code != "0\n" {
+		w.t.Fatalf("%s: exit code %s", line, code)
+	}
+	return printed
+}
+
+func (w *WrappedApp) Exit() int {
+	w.t.Helper()
+	fmt.Fprintln(w.Keyboard, "exit")
+	return w.Wait(Patience)
+}
+
+// WantOnce checks that the app gets a signal exactly once. Signals are passed on in order, so a second copy would come before the fence.
+func (w *WrappedApp) WantOnce(s, fence syscall.Signal) {
+	w.t.Helper()
+	w.Await("got " + unix.SignalName(s))
+	w.Signal(fence)
+	w.Await("got " + unix.SignalName(fence))
+	w.Shell("true")
+	Equal(w.t, "copies of "+unix.SignalName(s), strings.Count(w.Out.String(), "got "+unix.SignalName(s)), 1)
+}
+
+// Members lists the other processes in the wrapper's group.
+func (w *WrappedApp) Members() (pids []int) {
+	folders, _ := filepath.Glob("/proc/[0-9]*")
+	for _, folder := range folders {
+		pid, _ := strconv.Atoi(filepath.Base(folder))
+		if group, _ := syscall.Getpgid(pid); group == w.Cmd.Process.Pid && pid != group {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}

@@ -1,0 +1,70 @@
+package manual
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// The limits of the manual, in visible words. When a guide outgrows its limit, split it by task. Do not compress its sentences.
+const (
+	mostWordsInGuide  = 950
+	mostWordsInManual = 41_000
+)
+
+// referencePages are looked up and not read through, so only the manual's limit applies to them.
+var referencePages = []string{
+	"benchmarks.md", "celery-reference.md", "clients.md", "configuration-reference.md", "guarantees.md", "logs.md", "metrics.md",
+	"operations.md", "protocol.md",
+}
+
+var (
+	htmlComment = regexp.MustCompile(`(?s)<!--.*?-->`)
+	closedTab   = regexp.MustCompile(`(?s)<details>.*?</details>`)
+	markup      = regexp.MustCompile("(?m)^ *```.*$|\\]\\([^)]*\\)|</?(details|summary|picture|source|img)\\b[^>]*>")
+	wordLike    = regexp.MustCompile(`[\pL\pN]`)
+)
+
+// visibleWords counts what a reader of a page sees, in prose, tables and code. Of an example in several languages, that is one tab.
+func visibleWords(text string) int {
+	for _, hidden := range []*regexp.Regexp{htmlComment, closedTab, markup} {
+		text = hidden.ReplaceAllString(text, "")
+	}
+	return len(slices.DeleteFunc(strings.Fields(text), func(word string) bool { return !wordLike.MatchString(word) }))
+}
+
+func TestVisibleWords(t *testing.T) {
+	text := "# One\n\n| [two](a.md#b) | three |\n| --- | --- |\n<!-- doc: run\nls\n-->\n" +
+		"<details open><summary>four</summary>\n\n```python\nfive = 6\n```\n</details>\n<details><summary>Go</summary>\n\nhidden\n</details>\n"
+	if got := visibleWords(text); got != 6 {
+		t.Errorf("%d words, want 6", got)
+	}
+}
+
+// With -v, this prints the length of each page.
+func TestPageLengths(t *testing.T) {
+	files, err := filepath.Glob("../../docs/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	total := 0
+	for _, file := range append(files, "../../README.md") {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		words := visibleWords(string(text))
+		total += words
+		t.Logf("%5d %s", words, file)
+		if words > mostWordsInGuide && !slices.Contains(referencePages, filepath.Base(file)) {
+			t.Errorf("%s has %d words, and a guide may have %d", file, words, mostWordsInGuide)
+		}
+	}
+	t.Logf("%5d in all", total)
+	if total > mostWordsInManual {
+		t.Errorf("the manual has %d words, and may have %d", total, mostWordsInManual)
+	}
+}

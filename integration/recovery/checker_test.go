@@ -1,0 +1,190 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/integration/internal/checker"
+	"github.com/fairlead/fairlead/integration/internal/harness"
+	"github.com/fairlead/fairlead/internal/longtest"
+)
+
+// TestChecker runs the checker on the binary, and is part of make check. FAIRLEAD_SEED is its first seed, FAIRLEAD_SEEDS their number,
+// and FAIRLEAD_RELEASE a commit to test instead. With -artifacts, go test keeps the whole trace of every queue.
+func TestChecker(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	binary, draw := harness.Fairlead, checker.Draw
+	if release := os.Getenv("FAIRLEAD_RELEASE"); release != "" {
+		binary, draw = harness.ReleasedAgent(t, release), checker.DrawForRelease
+	}
+	forSeeds(t, 2, func(t *testing.T, seed int) {
+		harness.Parallel(t)
+		checkPlan(t, draw(seed), binary)
+	})
+}
+
+func TestCheckerInVirtualTime(t *testing.T) {
+	forSeeds(t, longtest.Size(1, 8), func(t *testing.T, seed int) {
+		harness.Virtually(t, func(t *testing.T) { checkPlan(t, checker.Draw(seed), "") })
+	})
+}
+
+func TestCheckerOverADay(t *testing.T) {
+	harness.Slow(t)
+	forSeeds(t, 2, func(t *testing.T, seed int) {
+		harness.Virtually(t, func(t *testing.T) { checkPlan(t, checker.DrawDay(seed), "") })
+	})
+}
+
+// forSeeds runs a subtest for each of n seeds, unless FAIRLEAD_SEEDS gives another number.
+func forSeeds(t *testing.T, n int, run func(t *testing.T, seed int)) {
+	if text := os.Getenv("FAIRLEAD_SEEDS"); text != "" {
+		var err error
+		if n, err = strconv.Atoi(text); err != nil || n < 1 {
+			t.Fatalf("FAIRLEAD_SEEDS is %q, and not a number above 0", text)
+		}
+	}
+	test := t.Name()
+	for i := range n {
+		next := int(harness.Seed()) + i
+		t.Run(fmt.Sprint("seed", next), func(t *testing.T) {
+			t.Cleanup(func() {
+				if t.Failed() {
+					t.Logf("repeat it with: make check TEST=%s SEED=%d SEEDS=1 RELEASE=%s", test, next, os.Getenv("FAIRLEAD_RELEASE"))
+				}
+			})
+			run(t, next)
+		})
+	}
+}
+
+func checkPlan(t *testing.T, plan checker.Plan, binary string) {
+	fleet := startCheckedFleet(t, plan, binary)
+	var jobs, deliveries int
+	for _, report := range plan.Run(t.Context(), fleet) {
+		jobs, deliveries = jobs+report.Jobs, deliveries+report.Deliveries
+		if err := os.WriteFile(filepath.Join(t.ArtifactDir(), report.Queue+".trace"), []byte(report.Trace+"\n"), 0o600); err != nil {
+			t.Error(err)
+		}
+		for _, v := range report.Violations {
+			t.Errorf("%s %s: BROKEN: %s: %s\n%s", t.Name(), report.Queue, v.Promise, v.Text, v.Trace)
+		}
+	}
+	for i := range fleet.agents {
+		fleet.alive(i)
+	}
+	if deliveries == 0 {
+		t.Errorf("none of %d jobs was delivered, so hardly anything was checked", jobs)
+	}
+	t.Logf("%d jobs, %d deliveries", jobs, deliveries)
+}
+
+// A checkedFleet is the agents and the server that the checker disturbs.
+type checkedFleet struct {
+	t      *testing.T
+	server *harness.NATSServer
+	js     jetstream.JetStream
+	files  [checker.Agents]harness.Settings
+	agents [checker.Agents]*harness.Agent
+}
+
+func startCheckedFleet(t *testing.T, plan checker.Plan, binary string) *checkedFleet {
+	f := &checkedFleet{t: t, server: harness.StartNATS(t)}
+	var err error
+	if f.js, err = jetstream.New(f.server.Connect()); err != nil {
+		t.Fatal(err)
+	}
+	for i := range f.agents {
+		url := f.server.URL
+		if plan.Distance > 0 {
+			network := f.server.Link(t)
+			network.Change(harness.LinkState{Delay: plan.Distance})
+			url = network.URL
+		}
+		f.files[i] = harness.Settings{NATS: url, Dir: harness.Folder(t), Binary: binary,
+			YAML: fmt.Sprintf("agent: {id: %s, drain_timeout: 100ms}\n%s", checker.AgentID(i), plan.Settings())}
+		f.agents[i] = harness.StartAgent(t, f.files[i])
+	}
+	return f
+}
+
+func (f *checkedFleet) Virtual() bool { return harness.IsVirtual() }
+
+func (f *checkedFleet) Dial(ctx context.Context, agent int, admin bool) (net.Conn, error) {
+	name := "agent.sock"
+	if admin {
+		name = "admin.sock"
+	}
+	return harness.Dial(ctx, "unix", filepath.Join(f.files[agent].Dir, name))
+}
+
+// alive fails the test if an agent has ended without being told to.
+func (f *checkedFleet) alive(agent int) bool {
+	running := f.agents[agent].Running()
+	if !running {
+		f.t.Errorf("%s has ended by itself", checker.AgentID(agent))
+	}
+	return running
+}
+
+func (f *checkedFleet) Restart(agent int, kill bool) {
+	a := f.agents[agent]
+	if !f.alive(agent) || kill {
+		a.Kill()
+	} else {
+		a.Signal(harness.SIGTERM)
+		a.Wait(harness.Patience) // its exit code says whether apps still held jobs
+	}
+	f.agents[agent] = harness.StartAgent(f.t, f.files[agent])
+}
+
+func (f *checkedFleet) StopUntil(end time.Time) {
+	for i, a := range f.agents {
+		if f.alive(i) {
+			a.Stop()
+		}
+	}
+	time.Sleep(time.Until(end))
+	for i := range f.agents {
+		f.agents[i] = harness.StartAgent(f.t, f.files[i])
+	}
+}
+
+func (f *checkedFleet) Payloads(ctx context.Context, queue string) (payloads []string, err error) {
+	stream, err := f.js.Stream(ctx, "FL_Q_"+queue)
+	if err != nil {
+		return nil, err
+	}
+	for seq := uint64(1); ; {
+		m, err := stream.GetMsg(ctx, seq, jetstream.WithGetMsgSubject(">"))
+		if errors.Is(err, jetstream.ErrMsgNotFound) {
+			return payloads, nil
+		} else if err != nil {
+			return nil, err
+		}
+		payloads, seq = append(payloads, string(m.Data)), m.Sequence+1
+	}
+}
+
+func (f *checkedFleet) RestartNATS() {
+	f.server.Signal(harness.SIGTERM)
+	f.server.Wait(harness.Patience)
+	f.server.Start()
+}
+
+func (f *checkedFleet) FreezeNATS(d time.Duration) {
+	f.server.Signal(syscall.SIGSTOP)
+	time.Sleep(d)
+	f.server.Signal(syscall.SIGCONT)
+}
