@@ -14,7 +14,7 @@
 //
 // go test ./integration/... builds the binary and the server once, and runs the quick tests. Two variables add more:
 //
-//   - LONG_TESTS=1, which CI sets, adds the tests that call harness.Slow. They run in parallel, so harness.Shared widens their time limits.
+//   - LONG_TESTS=1, which CI sets, adds the tests that call harness.Slow. They run in parallel, so harness.TimeLimit widens their time limits.
 //   - FAIRLEAD_SLOW=1, which make faults and make scale set, also adds those that call harness.BenchmarkOnly. Every test then runs at its
 //     full size and asserts the promised times, which needs a quiet machine, one suite at a time, and -parallel=1.
 //

@@ -33,12 +33,12 @@ func useEveryStream(t *testing.T, a *harness.Agent) {
 	worker, queue := a.App(status.Capsules[0].Name), status.Capsules[0].Queues[0].Name
 	large := strings.Repeat("x", 250<<10)
 	a.Publish(queue, large, "Fairlead-Delay", "100ms")
-	harness.Equal(t, "the reject", a.Say(worker.Hold(1)[0], api.Settlement{Result: "reject"}), api.StatusOK)
-	harness.Eventually(t, "there is a dead letter", harness.Patience, func() bool { return a.Queue(queue).Dead == 1 })
-	a.Must("pause", queue)
-	a.Must("dead", "retry", queue, "--all")
-	a.Must("resume", queue)
-	harness.Equal(t, "the retried job's size", len(harness.Data(worker.Take(1, 1))[0]), len(large))
+	harness.Equal(t, "the reject", a.SettleOne(worker.Hold(1)[0], api.Settlement{Result: "reject"}), api.StatusOK)
+	harness.Eventually(t, "there is a dead letter", harness.Timeout, func() bool { return a.Queue(queue).Dead == 1 })
+	a.MustRun("pause", queue)
+	a.MustRun("dead", "retry", queue, "--all")
+	a.MustRun("resume", queue)
+	harness.Equal(t, "the retried job's size", len(harness.Payloads(worker.Take(1, 1))[0]), len(large))
 	a.Get("/v1/status", &status)
 	if len(status.Warnings) > 0 {
 		t.Errorf("warnings: %q", status.Warnings)
@@ -56,12 +56,12 @@ func TestTheQuickstartInALimitedAccount(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			harness.Parallel(t)
 			server := harness.StartNATSWith(t, "max_payload: 256KB\n"+limits)
-			file := harness.FileWith(t, "url: "+server.URL, quickstartQueues(t))
+			file := harness.NewIdentity(t, "url: "+server.URL, quickstartQueues(t))
 			a := file.RunWithSetup(t)
 			useEveryStream(t, a)
-			a.Must("validate", "--connect", "--config", file.File)
+			a.MustRun("validate", "--connect", "--config", file.File)
 			a.Stop()
-			if log := file.RunWithSetup(t).Errs.String(); strings.Contains(log, "updated a stream") {
+			if log := file.RunWithSetup(t).Stderr.String(); strings.Contains(log, "updated a stream") {
 				t.Errorf("a restart changed a stream:\n%s", log)
 			}
 		})
@@ -87,9 +87,9 @@ func TestValidateFailsWhereSetupDoes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			harness.Parallel(t)
 			server := harness.StartNATSWith(t, c.server)
-			file := harness.FileWith(t, "url: "+server.URL, "queues: [{name: q, "+c.queue+"}]").File
+			file := harness.NewIdentity(t, "url: "+server.URL, "queues: [{name: q, "+c.queue+"}]").File
 			stdout, stderr, validated := harness.Command(t, nil, "validate", "--connect", "--config", file)
-			if info, err := server.AccountClient().AccountInfo(t.Context()); err != nil || info.Streams > 0 {
+			if info, err := server.JetStream().AccountInfo(t.Context()); err != nil || info.Streams > 0 {
 				t.Errorf("after validate: %+v, %v", info, err)
 			}
 			_, log, setUp := harness.Command(t, nil, "setup", "--config", file)
@@ -105,14 +105,14 @@ func TestTheBucketFollowsTheQueuesReplicas(t *testing.T) {
 	harness.Parallel(t)
 	server := harness.StartCluster(t).MetaLeader()
 	for _, replicas := range []int{1, 3, 5} {
-		file := harness.FileWith(t, "url: "+server.URL, fmt.Sprintf("queues: [{name: q, storage: {replicas: %d}}]", replicas)).File
+		file := harness.NewIdentity(t, "url: "+server.URL, fmt.Sprintf("queues: [{name: q, storage: {replicas: %d}}]", replicas)).File
 		for _, args := range [][]string{{"validate", "--connect"}, {"setup"}} {
 			if _, stderr, code := harness.Command(t, nil, append(args, "--config", file)...); (code == 0) != (replicas <= 3) {
 				t.Fatalf("%s with %d replicas: exit code %d, %s", args[0], replicas, code, stderr)
 			}
 		}
-		harness.Eventually(t, "the bucket has its replicas", harness.Patience, func() bool {
-			bucket, err := server.AccountClient().Stream(t.Context(), "KV_fairlead")
+		harness.Eventually(t, "the bucket has its replicas", harness.Timeout, func() bool {
+			bucket, err := server.JetStream().Stream(t.Context(), "KV_fairlead")
 			return err == nil && bucket.CachedInfo().Config.Replicas == min(replicas, 3)
 		})
 	}
@@ -130,9 +130,9 @@ func TestADefinitionLargerThanTheServerTakes(t *testing.T) {
 		fmt.Fprintf(&list, "%d: p,", i)
 	}
 	server := harness.StartNATSWith(t, "max_payload: "+limit)
-	harness.FileWith(t, "url: "+server.URL, "queues: [{name: q, revision: 1, priority_levels: 2, plans: {p: {in_flight: 1}}, tenants: {"+list.String()+"}}]").RunWithSetup(t)
-	follower := harness.FileWith(t, "url: "+server.URL, "queues: [{name: q}]").RunWithSetup(t)
-	harness.Eventually(t, "the other agent follows it", harness.Patience, func() bool {
+	harness.NewIdentity(t, "url: "+server.URL, "queues: [{name: q, revision: 1, priority_levels: 2, plans: {p: {in_flight: 1}}, tenants: {"+list.String()+"}}]").RunWithSetup(t)
+	follower := harness.NewIdentity(t, "url: "+server.URL, "queues: [{name: q}]").RunWithSetup(t)
+	harness.Eventually(t, "the other agent follows it", harness.Timeout, func() bool {
 		_, refused := follower.TryPublish("q", "x", "Fairlead-Priority", "1")
 		return refused == nil
 	})
@@ -143,27 +143,27 @@ func TestAnAgentWithoutABucketConsumerDoesNotLead(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	server := harness.StartNATSWith(t, accountWith("max_consumers: 1"))
-	file := harness.FileWith(t, "url: "+server.URL, "queues: [{name: q}]")
+	file := harness.NewIdentity(t, "url: "+server.URL, "queues: [{name: q}]")
 	first := file.RunWithSetup(t)
-	first.Must("pause", "q")
+	first.MustRun("pause", "q")
 	first.Publish("q", "paused")
 	first.Stop()
-	js := server.AccountClient()
-	harness.Eventually(t, "somebody else has the one consumer", harness.Patience, func() bool {
+	js := server.JetStream()
+	harness.Eventually(t, "somebody else has the one consumer", harness.Timeout, func() bool {
 		_, err := js.CreateConsumer(t.Context(), "KV_fairlead", jetstream.ConsumerConfig{Durable: "other"})
 		return err == nil
 	})
 	a := file.Run(t)
-	harness.Eventually(t, "status names the limit", harness.Patience, func() bool { return strings.Contains(a.Must("status"), "max_consumers") })
+	harness.Eventually(t, "status names the limit", harness.Timeout, func() bool { return strings.Contains(a.MustRun("status"), "max_consumers") })
 	worker := a.App("q")
 	if got, _ := worker.TryPull(1, time.Second); len(got) > 0 || file.IsReady() {
-		t.Errorf("it has served %q; ready: %v", harness.Data(got), file.IsReady())
+		t.Errorf("it has served %q; ready: %v", harness.Payloads(got), file.IsReady())
 	}
 	if err := js.DeleteConsumer(t.Context(), "KV_fairlead", "other"); err != nil {
 		t.Fatal(err)
 	}
-	harness.Eventually(t, "the agent is ready", harness.Patience, file.IsReady)
-	a.Must("resume", "q")
+	harness.Eventually(t, "the agent is ready", harness.Timeout, file.IsReady)
+	a.MustRun("resume", "q")
 	worker.Take(1, 1)
 }
 
@@ -171,13 +171,13 @@ func TestAnAgentWithoutABucketConsumerDoesNotLead(t *testing.T) {
 func TestAServerWithoutSchedulesRefusesDelays(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	server := &harness.NATSServer{T: t, Port: harness.FreePort(t), Dir: harness.Folder(t), Binary: os.Getenv("NATS_SERVER_2_11")}
+	server := &harness.NATSServer{T: t, Port: harness.FreePort(t), Dir: harness.TempDir(t), Binary: os.Getenv("NATS_SERVER_2_11")}
 	if server.Binary == "" {
-		harness.Unavailable(t, "NATS_SERVER_2_11 names no server")
+		harness.SkipUnlessCI(t, "NATS_SERVER_2_11 names no server")
 	}
 	server.URL = fmt.Sprintf("nats://127.0.0.1:%d", server.Port)
 	server.Start()
-	a := harness.FileWith(t, "url: "+server.URL, "queues: [{name: q}]").RunWithSetup(t)
+	a := harness.NewIdentity(t, "url: "+server.URL, "queues: [{name: q}]").RunWithSetup(t)
 	if _, refused := a.TryPublish("q", "later", "Fairlead-Delay", "1s"); refused == nil || !strings.Contains(refused.Message, "2.12") {
 		t.Errorf("a delay: %v", refused)
 	}

@@ -20,13 +20,13 @@ func TestStatusSaysWhenTenantsQueueBehindEachOther(t *testing.T) {
 			a.Publish(queue, "late", "Fairlead-Key", "globex")
 		}
 		const advice = "13 jobs of 2 tenants are waiting in order of arrival, so one tenant's backlog delays the others. Set fair_share: true"
-		harness.Eventually(t, "the queue gives advice", harness.Patience, func() bool { return strings.Contains(a.Must("queues", "plain"), advice) })
+		harness.Eventually(t, "the queue gives advice", harness.Timeout, func() bool { return strings.Contains(a.MustRun("queues", "plain"), advice) })
 		for _, command := range []string{"status", "queues"} {
-			if out := a.Must(command); !strings.Contains(out, "plain: "+advice) || strings.Count(out, "fair_share") != 1 {
+			if out := a.MustRun(command); !strings.Contains(out, "plain: "+advice) || strings.Count(out, "fair_share") != 1 {
 				t.Errorf("%s prints\n%s", command, out)
 			}
 		}
-		if out := a.Must("status", "-o", "json"); strings.Contains(out, "fair_share") {
+		if out := a.MustRun("status", "-o", "json"); strings.Contains(out, "fair_share") {
 			t.Errorf("the advice is a warning, and would raise an alert:\n%s", out)
 		}
 	})

@@ -14,11 +14,11 @@ import (
 func TestALineOfABatchSeesTheEarlierLinesOfItsID(t *testing.T) {
 	cancelID := func(a *harness.Agent, id string) {
 		a.Publish("q", "cancelled", api.HeaderID, id)
-		a.Operate("POST", "/v1/queues/q/cancel", fmt.Sprintf(`{"id":%q}`, id), new(api.Cancelled))
+		a.AdminCall("POST", "/v1/queues/q/cancel", fmt.Sprintf(`{"id":%q}`, id), new(api.Cancelled))
 	}
 	fillQueue := func(a *harness.Agent, id string) {
 		a.Publish("q", strings.Repeat("x", 6000), api.HeaderID, "finished-"+id)
-		a.Say(a.App("q").Hold(1)[0], api.Settlement{Result: api.Ack})
+		a.SettleOne(a.App("q").Hold(1)[0], api.Settlement{Result: api.Ack})
 	}
 	large := fmt.Sprintf(`"headers":{"padding":%q}`, strings.Repeat("x", 3000))
 	for name, c := range map[string]struct {
@@ -43,9 +43,9 @@ func TestALineOfABatchSeesTheEarlierLinesOfItsID(t *testing.T) {
 				for _, result := range a.BatchText("q", []byte(lines)) {
 					harness.Equal(t, "the error of a line", result.Error, nil)
 				}
-				harness.Eventually(t, "no job is delayed", harness.Patience, func() bool { return a.Queue("q").Delayed == 0 })
+				harness.Eventually(t, "no job is delayed", harness.Timeout, func() bool { return a.Queue("q").Delayed == 0 })
 				for _, d := range wantStarts(a, "after the batch", c.runs) {
-					a.Say(d, api.Settlement{Result: api.Ack})
+					a.SettleOne(d, api.Settlement{Result: api.Ack})
 				}
 			}
 		})

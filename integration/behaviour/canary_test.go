@@ -53,20 +53,20 @@ func TestNoSecretIsShown(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			harness.Parallel(t)
 			server := harness.StartNATSWith(t, way.server, way.auth...)
-			w := watched{t: t, secret: way.secret}
+			w := secretScanner{t: t, secret: way.secret}
 			w.agent(server, fmt.Sprintf("nats://%s127.0.0.1:%d", way.url, server.Port), way.signIn, !way.refuse)
 		})
 	}
 }
 
-// watched looks for a secret in all that an agent shows.
-type watched struct {
+// secretScanner looks for a secret in all that an agent shows.
+type secretScanner struct {
 	t      *testing.T
 	secret string
 }
 
 // look fails the test when a text has the secret.
-func (w *watched) look(where, text string) {
+func (w *secretScanner) look(where, text string) {
 	w.t.Helper()
 	if strings.Contains(text, w.secret) || strings.Contains(text, canary) {
 		w.t.Errorf("%s shows the secret: %.600s", where, text)
@@ -74,9 +74,9 @@ func (w *watched) look(where, text string) {
 }
 
 // agent runs one through what it does, and looks everywhere.
-func (w *watched) agent(server *harness.NATSServer, address, signIn string, may bool) {
+func (w *secretScanner) agent(server *harness.NATSServer, address, signIn string, may bool) {
 	t := w.t
-	dir := harness.Folder(t)
+	dir := harness.TempDir(t)
 	file, secretFile := filepath.Join(dir, "fairlead.yaml"), filepath.Join(dir, "secret")
 	if signIn != "" {
 		signIn = ", " + fmt.Sprintf(signIn, secretFile)
@@ -101,7 +101,7 @@ func (w *watched) agent(server *harness.NATSServer, address, signIn string, may 
 		w.look(strings.Join(args, " "), string(out))
 	}
 	a.Process = harness.Start(t, "agent", exec.Command(harness.Fairlead, "run", "--config", file))
-	a.Ready()
+	a.AwaitSocket()
 	if may {
 		run("publish", "jobs", "--key", "acme", "hello")
 		run("pull", "work", "--wait", "0s")
@@ -127,15 +127,15 @@ func (w *watched) agent(server *harness.NATSServer, address, signIn string, may 
 		w.stored(server)
 	}
 	a.Stop()
-	w.look("the agent's log", a.Errs.String())
-	w.look("the agent's output", a.Out.String())
-	if may && !strings.Contains(a.Errs.String(), "connected to NATS") || !may && strings.Contains(a.Errs.String(), "connected to NATS") {
-		t.Errorf("the agent signed in, or did not, against the test's intention: %s", harness.Tail(a.Errs.String()))
+	w.look("the agent's log", a.Stderr.String())
+	w.look("the agent's output", a.Stdout.String())
+	if may && !strings.Contains(a.Stderr.String(), "connected to NATS") || !may && strings.Contains(a.Stderr.String(), "connected to NATS") {
+		t.Errorf("the agent signed in, or did not, against the test's intention: %s", harness.Tail(a.Stderr.String()))
 	}
 }
 
 // stored looks at what is kept in NATS.
-func (w *watched) stored(server *harness.NATSServer) {
+func (w *secretScanner) stored(server *harness.NATSServer) {
 	t := w.t
 	js, err := jetstream.New(server.Connect())
 	if err != nil {

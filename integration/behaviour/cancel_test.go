@@ -32,13 +32,13 @@ func TestCancel(t *testing.T) {
 			})
 		}()
 		<-began
-		harness.Equal(t, "what the command says", one.Must("cancel", "jobs", "--id", "order-17", "--key", "acme"), "cancelled 0 waiting jobs and 1 running\n")
+		harness.Equal(t, "what the command says", one.MustRun("cancel", "jobs", "--id", "order-17", "--key", "acme"), "cancelled 0 waiting jobs and 1 running\n")
 		select {
 		case cause := <-ended:
 			if !errors.Is(cause, client.ErrRevoked) {
 				t.Errorf("the handler's context ended with %v", cause)
 			}
-		case <-time.After(harness.Patience):
+		case <-time.After(harness.Timeout):
 			t.Fatal("the handler was not told")
 		}
 		stop()
@@ -50,22 +50,22 @@ func TestCancel(t *testing.T) {
 		for i := range 3 {
 			one.Publish("jobs", fmt.Sprint(i), api.HeaderKey, "acme")
 		}
-		held := two.App("main").Pull(1, harness.Patience)
-		harness.Equal(t, "what the command says", one.Must("cancel", "jobs", "--seq", fmt.Sprint(held[0].Seq)), "cancelled 0 waiting jobs and 1 running\n")
-		harness.Equal(t, "what the command says of it again", one.Must("cancel", "jobs", "--seq", fmt.Sprint(held[0].Seq)), "cancelled 0 waiting jobs and 0 running\n")
+		held := two.App("main").Pull(1, harness.Timeout)
+		harness.Equal(t, "what the command says", one.MustRun("cancel", "jobs", "--seq", fmt.Sprint(held[0].Seq)), "cancelled 0 waiting jobs and 1 running\n")
+		harness.Equal(t, "what the command says of it again", one.MustRun("cancel", "jobs", "--seq", fmt.Sprint(held[0].Seq)), "cancelled 0 waiting jobs and 0 running\n")
 		for _, a := range []*harness.Agent{two, one, two} {
-			harness.Equal(t, "the ack", a.Say(held[0], api.Settlement{Result: api.Ack}), api.StatusCancelled)
+			harness.Equal(t, "the ack", a.SettleOne(held[0], api.Settlement{Result: api.Ack}), api.StatusCancelled)
 		}
 
 		const many = 3000
-		one.Batch("jobs", harness.Notes(many, "x", harness.Note{Key: "acme"})...)
+		one.Batch("jobs", harness.BatchJobs(many, "x", harness.BatchJob{Key: "acme"})...)
 		one.Publish("jobs", "other", api.HeaderKey, "globex")
 		from := time.Now()
-		harness.Equal(t, "what the command says", one.Must("cancel", "jobs", "--key", "acme"), fmt.Sprintf("cancelled %d waiting jobs and 0 running\n", many+2))
+		harness.Equal(t, "what the command says", one.MustRun("cancel", "jobs", "--key", "acme"), fmt.Sprintf("cancelled %d waiting jobs and 0 running\n", many+2))
 		t.Logf("%d were cancelled in %v", many+2, time.Since(from))
-		got := two.App("main").Pull(10, harness.Patience)
+		got := two.App("main").Pull(10, harness.Timeout)
 		if len(got) != 1 || string(got[0].Payload()) != "other" {
-			t.Errorf("left are %q", harness.Data(got))
+			t.Errorf("left are %q", harness.Payloads(got))
 		}
 	})
 }

@@ -91,7 +91,7 @@ func texts(list []*common.KeyValue) map[string]string {
 func (c *collector) await(trace string, names ...string) map[string]span {
 	c.t.Helper()
 	var found map[string]span
-	harness.Eventually(c.t, "the collector has "+strings.Join(names, ", ")+" of trace "+trace, harness.Patience, func() bool {
+	harness.Eventually(c.t, "the collector has "+strings.Join(names, ", ")+" of trace "+trace, harness.Timeout, func() bool {
 		found = map[string]span{}
 		c.mu.Lock()
 		defer c.mu.Unlock()

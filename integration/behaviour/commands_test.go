@@ -19,7 +19,7 @@ func TestAKilledWorkGivesItsMessagesBack(t *testing.T) {
 	a.Publish("default", "m")
 	work := harness.Start(t, "work", exec.Command(harness.Fairlead, "work", "default", "--concurrency", "2", "--", "sh", "-c", "echo begun; exec sleep 600"), a.Env()...)
 	// What its agent has not written yet when it dies does not count as an attempt.
-	harness.Eventually(t, "the message is worked on", harness.Patience, func() bool { return strings.Contains(work.Out.String(), "begun") })
+	harness.Eventually(t, "the message is worked on", harness.Timeout, func() bool { return strings.Contains(work.Stdout.String(), "begun") })
 	work.Kill()
 	d := a.App("default").Take(1, 1)[0]
 	harness.Equal(t, "attempt", d.Attempt, 2)
@@ -30,9 +30,9 @@ func TestTheLinesThatRunDevPrints(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	a := harness.StartDev(t)
-	harness.Eventually(t, "the hints are complete", harness.Patience, func() bool { return strings.Contains(a.Out.String(), "/v1/settle\n") })
+	harness.Eventually(t, "the hints are complete", harness.Timeout, func() bool { return strings.Contains(a.Stdout.String(), "/v1/settle\n") })
 	hints, export := 0, ""
-	for _, line := range strings.Split(a.Out.String(), "\n") {
+	for _, line := range strings.Split(a.Stdout.String(), "\n") {
 		hint, typed := strings.CutPrefix(line, "  ")
 		switch {
 		case !typed:
@@ -53,7 +53,7 @@ func TestTheLinesThatRunDevPrints(t *testing.T) {
 		}
 	}
 	if hints < 6 {
-		t.Errorf("%d lines to type in\n%s", hints, a.Out.String())
+		t.Errorf("%d lines to type in\n%s", hints, a.Stdout.String())
 	}
 }
 
@@ -62,7 +62,7 @@ func TestNothingStaysOfACommandThatNobodyReads(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	for _, args := range [][]string{{"demo"}, {"bench", "--messages", "2", "--run", "plain$"}} {
-		dir := harness.Folder(t)
+		dir := harness.TempDir(t)
 		read, write, err := os.Pipe()
 		if err != nil {
 			t.Fatal(err)

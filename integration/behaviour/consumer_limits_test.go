@@ -19,7 +19,7 @@ const (
 
 func limitBucketConsumers(s *harness.NATSServer, limit int) {
 	s.T.Helper()
-	js := s.AccountClient()
+	js := s.JetStream()
 	stream, err := js.Stream(s.T.Context(), "KV_fairlead")
 	if err == nil {
 		config := stream.CachedInfo().Config
@@ -35,8 +35,8 @@ func limitBucketConsumers(s *harness.NATSServer, limit int) {
 func runRefused(i harness.Identity, t *testing.T, advice string) {
 	t.Helper()
 	a := i.Run(t)
-	harness.Eventually(t, "the agent says: "+advice, harness.Patience, func() bool {
-		return strings.Contains(a.Must("status"), advice) && strings.Contains(a.Errs.String(), advice)
+	harness.Eventually(t, "the agent says: "+advice, harness.Timeout, func() bool {
+		return strings.Contains(a.MustRun("status"), advice) && strings.Contains(a.Stderr.String(), advice)
 	})
 	harness.Equal(t, "ready", i.IsReady(), false)
 }
@@ -53,8 +53,8 @@ func TestAMixedFleetOutgrowsTheDefaultConsumerLimit(t *testing.T) {
 				a.Publish("q", "x")
 				a.App("q").Take(1, 1)
 			}
-			js := server.AccountClient()
-			harness.Eventually(t, "each agent has one consumer, on the bucket", harness.Patience, func() bool {
+			js := server.JetStream()
+			harness.Eventually(t, "each agent has one consumer, on the bucket", harness.Timeout, func() bool {
 				account, err := js.AccountInfo(t.Context())
 				bucket, missing := js.Stream(t.Context(), "KV_fairlead")
 				return err == nil && missing == nil && account.Consumers == len(binaries) && bucket.CachedInfo().State.Consumers == len(binaries)
@@ -70,7 +70,7 @@ func TestSetupLiftsOnlyTheDefaultConsumerLimit(t *testing.T) {
 		"authorization: {users: [{user: owner, password: owner}, {user: setup, password: setup, %s}, {user: a, password: a, %[2]s}, "+
 			"{user: b, password: b, %[2]s}, {user: c, password: c, %[2]s}, {user: d, password: d, %[2]s}]}",
 		harness.PermissionsOf(t, fleetQueues, "--setup"), harness.PermissionsOf(t, fleetQueues)), nats.UserInfo("owner", "owner"))
-	as := func(user string) harness.Identity { return harness.SignedIn(t, user, server.URL, fleetQueues) }
+	as := func(user string) harness.Identity { return harness.NewUserIdentity(t, user, server.URL, fleetQueues) }
 	as("setup").MustSetUp(t)
 	limitBucketConsumers(server, -1) // as earlier releases made it
 	as("a").RunWithSetup(t)          // they may not change the bucket, and still work
@@ -78,7 +78,7 @@ func TestSetupLiftsOnlyTheDefaultConsumerLimit(t *testing.T) {
 	third := as("c")
 	runRefused(third, t, "run fairlead setup to raise the server's default limit")
 	as("setup").MustSetUp(t)
-	harness.Eventually(t, "the third agent is ready", harness.Patience, third.IsReady)
+	harness.Eventually(t, "the third agent is ready", harness.Timeout, third.IsReady)
 
 	limitBucketConsumers(server, 1)
 	as("setup").MustSetUp(t)
@@ -89,7 +89,9 @@ func TestAnAccountGetsAConsumerLimitLater(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	server := harness.StartNATSWith(t, accountWith("max_streams: 10"))
-	file := func(more string) harness.Identity { return harness.FileWith(t, "url: "+server.URL, fleetQueues+more) }
+	file := func(more string) harness.Identity {
+		return harness.NewIdentity(t, "url: "+server.URL, fleetQueues+more)
+	}
 	file("").MustSetUp(t)
 	server.Kill()
 	if err := os.WriteFile(server.Flags[1], []byte(accountWith("max_consumers: 1")), 0o600); err != nil {

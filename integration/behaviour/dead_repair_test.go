@@ -50,7 +50,7 @@ func rejectOne(a *harness.Agent, key, kind, why string) string {
 
 func deadSummary(a *harness.Agent, filters ...string) (summary api.DeadSummary) {
 	a.T.Helper()
-	if err := json.Unmarshal([]byte(a.Must(append([]string{"dead", "summary", "q", "-o", "json"}, filters...)...)), &summary); err != nil {
+	if err := json.Unmarshal([]byte(a.MustRun(append([]string{"dead", "summary", "q", "-o", "json"}, filters...)...)), &summary); err != nil {
 		a.T.Fatal(err)
 	}
 	return summary
@@ -60,7 +60,7 @@ func deadSummary(a *harness.Agent, filters ...string) (summary api.DeadSummary) 
 func deadKeys(a *harness.Agent, filters ...string) (keys string) {
 	a.T.Helper()
 	var list api.DeadList
-	if err := json.Unmarshal([]byte(a.Must(append([]string{"dead", "list", "q", "-o", "json"}, filters...)...)), &list); err != nil {
+	if err := json.Unmarshal([]byte(a.MustRun(append([]string{"dead", "list", "q", "-o", "json"}, filters...)...)), &list); err != nil {
 		a.T.Fatal(err)
 	}
 	for _, d := range list.Dead {
@@ -84,10 +84,10 @@ func TestDeadLettersAreSelectedByTimeErrorAndGroup(t *testing.T) {
 	harness.Equal(t, "the summary", fmt.Sprint(summary.Matched, summary.GroupsTotal), "5 4")
 	harness.Equal(t, "the largest group", fmt.Sprintln(g.Kind, g.Error, g.Count, g.Tenants, g.FirstAt.Format(time.RFC3339Nano), g.LastAt.Format(time.RFC3339Nano)),
 		fmt.Sprintln("mail timeout 2 2", first, third))
-	table := a.Must("dead", "summary", "q")
+	table := a.MustRun("dead", "summary", "q")
 	harness.WantText(t, table, "2 (a, c)")
 	harness.Equal(t, "the table has an escape character", strings.Contains(table, "\x1b"), false)
-	harness.WantText(t, a.Must("dead", "summary", "q", "--max", "1"), "and 3 dead letters in 3 more groups")
+	harness.WantText(t, a.MustRun("dead", "summary", "q", "--max", "1"), "and 3 dead letters in 3 more groups")
 	for _, c := range [][]string{
 		{"abcde", "--since", "1h"}, {"", "--until", "1h"}, {"bc", "--since", second, "--until", third}, {"abcd", "--error", "timeout"},
 		{"", "--error", "Timeout"}, {"c", "--error", "at connect"}, {"e", "--error", "% \x1b[31mfull &"}, {"ac", "--group", g.ID},
@@ -97,9 +97,9 @@ func TestDeadLettersAreSelectedByTimeErrorAndGroup(t *testing.T) {
 		harness.Equal(t, fmt.Sprintf("the summary with %q", c[1:]), deadSummary(a, c[1:]...).Matched, uint64(len(c[0])))
 	}
 
-	harness.WantText(t, a.Must("dead", "retry", "q", "--group", g.ID, "--since", second), `"retried":1,`)
+	harness.WantText(t, a.MustRun("dead", "retry", "q", "--group", g.ID, "--since", second), `"retried":1,`)
 	harness.Equal(t, "the retried job", a.RunNext(api.Settlement{Result: api.Ack}).Key, "c")
-	harness.WantText(t, a.Must("dead", "purge", "q", "--error", "timeout", "--until", second), `{"purged":2}`)
+	harness.WantText(t, a.MustRun("dead", "purge", "q", "--error", "timeout", "--until", second), `{"purged":2}`)
 	harness.Equal(t, "what is left", deadKeys(a), "de")
 }
 
@@ -111,8 +111,8 @@ func TestARetryThatContinuesKeepsToItsTimeLimit(t *testing.T) {
 	until := rejectOne(a, "b", "", "down")
 	rejectOne(a, "c", "", "down")
 	var first, second api.DeadRetried
-	a.Operate("POST", "/v1/queues/q/dead/retry", fmt.Sprintf(`{"all":true,"max":1,"until":%q}`, until), &first)
-	a.Operate("POST", "/v1/queues/q/dead/retry", fmt.Sprintf(`{"all":true,"from":%d,"until":%d}`, first.Next, first.Until), &second)
+	a.AdminCall("POST", "/v1/queues/q/dead/retry", fmt.Sprintf(`{"all":true,"max":1,"until":%q}`, until), &first)
+	a.AdminCall("POST", "/v1/queues/q/dead/retry", fmt.Sprintf(`{"all":true,"from":%d,"until":%d}`, first.Next, first.Until), &second)
 	harness.Equal(t, "retried by each call", fmt.Sprint(first.Retried, second.Retried), "1 1")
 	harness.Equal(t, "what is left", deadKeys(a), "c")
 }
@@ -126,11 +126,11 @@ func TestErrorsThatDifferInNumbersAreOneGroup(t *testing.T) {
 	summary := deadSummary(a)
 	g := summary.Groups[0]
 	harness.Equal(t, "the groups", fmt.Sprintf("%d|%d|%s|%s", summary.GroupsTotal, g.Count, g.Error, g.Pattern), "4|3|endpoint 17 not found|endpoint <*> not found")
-	harness.WantText(t, a.Must("dead", "summary", "q"), "endpoint <*> not found")
+	harness.WantText(t, a.MustRun("dead", "summary", "q"), "endpoint <*> not found")
 
 	ofOlderAgent := fmt.Sprintf("%.8x", sha256.Sum256([]byte("endpoint 17 not found\nhook")))
-	harness.WantText(t, a.Must("dead", "purge", "q", "--group", ofOlderAgent), `{"purged":1}`)
-	harness.WantText(t, a.Must("dead", "retry", "q", "--group", g.ID), `"retried":2,`)
+	harness.WantText(t, a.MustRun("dead", "purge", "q", "--group", ofOlderAgent), `{"purged":1}`)
+	harness.WantText(t, a.MustRun("dead", "retry", "q", "--group", g.ID), `"retried":2,`)
 	harness.Equal(t, "what is left", strings.ReplaceAll(deadKeys(a), " ", ""), "def")
 }
 
@@ -141,12 +141,12 @@ func TestFilteredRepairsSpanPages(t *testing.T) {
 	rejectMany(a, 1800, func(i int) (string, string, string) {
 		return fmt.Sprint(i % 7), "", []string{"gone", "gone", "down"}[i%3]
 	})
-	harness.Eventually(t, "all are dead", harness.Patience, func() bool { return a.Queue("q").Dead == 1800 })
+	harness.Eventually(t, "all are dead", harness.Timeout, func() bool { return a.Queue("q").Dead == 1800 })
 	until := deadSummary(a, "--error", "down").Groups[0].LastAt.Format(time.RFC3339Nano)
 	rejectMany(a, 1, func(int) (string, string, string) { return "late", "", "down" })
-	harness.Eventually(t, "the late one is dead", harness.Patience, func() bool { return a.Queue("q").Dead == 1801 })
-	harness.WantText(t, a.Must("dead", "purge", "q", "--error", "gone"), `{"purged":1200}`)
-	harness.WantText(t, a.Must("dead", "retry", "q", "--error", "down", "--until", until), `"retried":600,`)
+	harness.Eventually(t, "the late one is dead", harness.Timeout, func() bool { return a.Queue("q").Dead == 1801 })
+	harness.WantText(t, a.MustRun("dead", "purge", "q", "--error", "gone"), `{"purged":1200}`)
+	harness.WantText(t, a.MustRun("dead", "retry", "q", "--error", "down", "--until", until), `"retried":600,`)
 	harness.Equal(t, "what is left", deadKeys(a), "late")
 }
 
@@ -158,7 +158,7 @@ func TestABadFilterChangesNoDeadLetter(t *testing.T) {
 	const known = "max_attempts, rejected, evicted"
 	refused := func(method, path, body, says string) {
 		t.Helper()
-		if e := a.Operate(method, "/v1/queues/q/dead"+path, body, new(any)); e == nil || e.Code != api.CodeBadRequest || !strings.Contains(e.Message, says) {
+		if e := a.AdminCall(method, "/v1/queues/q/dead"+path, body, new(any)); e == nil || e.Code != api.CodeBadRequest || !strings.Contains(e.Message, says) {
 			t.Errorf("%s %s %s: %v, want a bad request with %q", method, path, body, e, says)
 		}
 	}
@@ -188,7 +188,7 @@ func TestABadFilterChangesNoDeadLetter(t *testing.T) {
 	}
 	_, stderr, _ := harness.Command(t, a, "dead", "retry", "q", "--reason", "some error text")
 	harness.WantText(t, stderr, known)
-	if _, err := a.Operator().PurgeDeadMatching(t.Context(), "q", api.DeadQuery{Max: 10}); err == nil {
+	if _, err := a.AdminClient().PurgeDeadMatching(t.Context(), "q", api.DeadQuery{Max: 10}); err == nil {
 		t.Error("the client purges without a filter")
 	}
 	harness.Equal(t, "what is left", deadKeys(a), "a")
@@ -209,13 +209,13 @@ func TestASummaryOfManyDeadLetters(t *testing.T) {
 		}
 		return fmt.Sprint("tenant-", i%10_000), "billing.invoice", line + traceback
 	})
-	harness.Eventually(t, "all are dead", harness.Patience, func() bool { return writer.Queue("q").Dead == uint64(letters) })
+	harness.Eventually(t, "all are dead", harness.Timeout, func() bool { return writer.Queue("q").Dead == uint64(letters) })
 	a := harness.StartAgent(t, s)
-	agentBefore, serverBefore := harness.CPU(t, a.Process), harness.CPU(t, server.Process)
+	agentBefore, serverBefore := harness.CPUTime(t, a.Process), harness.CPUTime(t, server.Process)
 	began := time.Now()
 	summary := deadSummary(a)
 	took, memory := time.Since(began), harness.HighWaterMiB(a)
-	t.Logf("processor time: %v in the agent, %v in NATS", harness.CPU(t, a.Process)-agentBefore, harness.CPU(t, server.Process)-serverBefore)
+	t.Logf("processor time: %v in the agent, %v in NATS", harness.CPUTime(t, a.Process)-agentBefore, harness.CPUTime(t, server.Process)-serverBefore)
 	scaletest.Report(t, "%.1f s and %d MiB", took.Seconds(), memory)
 	harness.Equal(t, "dead letters, groups and the largest", fmt.Sprint(summary.Matched, summary.GroupsTotal, summary.Groups[0].Count), fmt.Sprint(letters, letters/2+1, letters/2))
 	harness.Equal(t, "it stays under 5 s and 200 MiB", took < 5*time.Second && memory < 200, true)

@@ -33,15 +33,15 @@ func TestAFailingMessageEndsInTheDeadLetters(t *testing.T) {
 	app := a.App("main")
 	var nacked time.Time
 	for attempt := 1; attempt <= 3; attempt++ {
-		got := app.Pull(1, harness.Patience)
+		got := app.Pull(1, harness.Timeout)
 		if len(got) != 1 || got[0].Attempt != attempt {
 			t.Fatalf("attempt %d: %+v", attempt, got)
 		}
-		if waited, least := time.Since(nacked), []time.Duration{0, 200, 400}[attempt-1]*time.Millisecond; attempt > 1 && (waited < least || waited > harness.Shared(least+time.Second)) {
+		if waited, least := time.Since(nacked), []time.Duration{0, 200, 400}[attempt-1]*time.Millisecond; attempt > 1 && (waited < least || waited > harness.TimeLimit(least+time.Second)) {
 			t.Errorf("attempt %d came after %v, want %v", attempt, waited, least)
 		}
 		nacked = time.Now()
-		harness.Equal(t, "nack", a.Say(got[0], api.Settlement{Result: api.Nack, Reason: fmt.Sprintf("boom %d", attempt)}), api.StatusOK)
+		harness.Equal(t, "nack", a.SettleOne(got[0], api.Settlement{Result: api.Nack, Reason: fmt.Sprintf("boom %d", attempt)}), api.StatusOK)
 	}
 	// The last nack was answered after the move: it is there now, and out of the queue.
 	list := a.Dead("jobs")
@@ -57,7 +57,7 @@ func TestAFailingMessageEndsInTheDeadLetters(t *testing.T) {
 		}
 	}
 	check("listed", list[0])
-	d, err := a.Operator().DeadLetter(t.Context(), "jobs", sent.Seq)
+	d, err := a.AdminClient().DeadLetter(t.Context(), "jobs", sent.Seq)
 	if err != nil || !bytes.Equal(d.Payload(), payload) {
 		t.Fatalf("%v, %d bytes", err, len(d.Payload()))
 	}
@@ -84,7 +84,7 @@ func TestAFailingMessageEndsInTheDeadLetters(t *testing.T) {
 		again.ContentType != "image/png" || !maps.Equal(again.Headers, headers) || !bytes.Equal(again.Payload(), payload) {
 		t.Errorf("the copy: seq %d, attempt %d, priority %d, key %q, %v, %d bytes", again.Seq, again.Attempt, again.Priority, again.Key, again.Headers, len(again.Payload()))
 	}
-	app.Empty()
+	app.WantEmpty()
 	harness.Equal(t, "dead letters left", len(a.Dead("jobs")), 0)
 }
 
@@ -97,7 +97,7 @@ func TestAHangingHandlerEndsInTheDeadLetters(t *testing.T) {
 		app.Query = "&lease=150ms"
 		var last time.Time
 		for attempt := 1; attempt <= 3; attempt++ {
-			if got := app.Pull(1, harness.Patience); len(got) != 1 || got[0].Attempt != attempt {
+			if got := app.Pull(1, harness.Timeout); len(got) != 1 || got[0].Attempt != attempt {
 				t.Fatalf("attempt %d: %+v", attempt, got)
 			}
 			if attempt > 1 && harness.IsVirtual() {
@@ -109,7 +109,7 @@ func TestAHangingHandlerEndsInTheDeadLetters(t *testing.T) {
 		if d.Seq != sent.Seq || d.Reason != "max_attempts" || d.Attempts != 3 || d.LastError != "the lease expired" || d.Key != "k" || !d.Unprioritised || d.Priority != 1 {
 			t.Errorf("%+v", d)
 		}
-		app.Empty()
+		app.WantEmpty()
 	})
 }
 
@@ -117,11 +117,11 @@ func TestAHangingHandlerEndsInTheDeadLetters(t *testing.T) {
 func TestAFailingHeadOfAnOrderedQueueDies(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		a := harness.StartAgent(t, harness.Settings{YAML: strings.Replace(harness.ThreeAttempts, "fair_share: true", "single_active_consumer: true", 1)})
-		a.Batch("jobs", harness.Note{Data: "poison"}, harness.Note{Data: "a"}, harness.Note{Data: "b"}, harness.Note{Data: "rejected"}, harness.Note{Data: "c"})
+		a.Batch("jobs", harness.BatchJob{Data: "poison"}, harness.BatchJob{Data: "a"}, harness.BatchJob{Data: "b"}, harness.BatchJob{Data: "rejected"}, harness.BatchJob{Data: "c"})
 		app := a.App("main")
 		var order []string
 		for len(order) < 7 {
-			for _, d := range app.Pull(1, harness.Patience) {
+			for _, d := range app.Pull(1, harness.Timeout) {
 				text := string(d.Payload())
 				order = append(order, fmt.Sprint(text, d.Attempt))
 				how := api.Settlement{Result: api.Ack}
@@ -131,12 +131,12 @@ func TestAFailingHeadOfAnOrderedQueueDies(t *testing.T) {
 				case "rejected":
 					how.Result = api.Reject
 				}
-				harness.Equal(t, text, a.Say(d, how), api.StatusOK)
+				harness.Equal(t, text, a.SettleOne(d, how), api.StatusOK)
 			}
 		}
 		harness.Equal(t, "order", strings.Join(order, " "), "poison1 poison2 poison3 a1 b1 rejected1 c1")
 		harness.Equal(t, "dead letters", len(a.Dead("jobs")), 2)
-		app.Empty()
+		app.WantEmpty()
 	})
 }
 
@@ -154,8 +154,8 @@ func TestRejectAndTheCommands(t *testing.T) {
 				headers = []string{api.HeaderPriority, priority}
 			}
 			seqs = append(seqs, strconv.FormatUint(a.Publish("jobs", fmt.Sprintf("line 1\nmessage %d", i), append(headers, api.HeaderKey, "acme")...).Seq, 10))
-			d := app.Pull(1, harness.Patience)
-			harness.Equal(t, "reject", a.Say(d[0], api.Settlement{Result: api.Reject, Reason: "bad \x1b[2J data"}), api.StatusOK)
+			d := app.Pull(1, harness.Timeout)
+			harness.Equal(t, "reject", a.SettleOne(d[0], api.Settlement{Result: api.Reject, Reason: "bad \x1b[2J data"}), api.StatusOK)
 		}
 		harness.Equal(t, "subjects", strings.Join(server.Subjects("FL_DEAD_jobs"), " "),
 			fmt.Sprintf("fl.dead.jobs.d.acme.%s fl.dead.jobs.p0.acme.%s fl.dead.jobs.p1.acme.%s", seqs[2], seqs[0], seqs[1]))
@@ -199,7 +199,7 @@ func TestRejectAndTheCommands(t *testing.T) {
 		}
 
 		a.Publish("jobs", "x")
-		harness.Equal(t, "reject", a.Say(app.Pull(1, harness.Patience)[0], api.Settlement{Result: api.Reject}), api.StatusOK)
+		harness.Equal(t, "reject", a.SettleOne(app.Pull(1, harness.Timeout)[0], api.Settlement{Result: api.Reject}), api.StatusOK)
 		out, _, code = harness.Command(t, a, "dead", "purge", "jobs")
 		harness.Equal(t, "dead purge", fmt.Sprint(code, " ", out), "0 {\"purged\":1}\n")
 		harness.Equal(t, "dead letters", len(a.Dead("jobs")), 0)

@@ -40,7 +40,7 @@ func TestAnExplicitWindowCoversJobsWithAndWithoutADelay(t *testing.T) {
 			}
 		}
 		a.Publish("jobs", "soon", "Fairlead-Id", "ran", "Fairlead-Delay", "50ms")
-		harness.Equal(t, "what runs", harness.Data(a.App("jobs").Take(1, 10))[0], "soon")
+		harness.Equal(t, "what runs", harness.Payloads(a.App("jobs").Take(1, 10))[0], "soon")
 		harness.Equal(t, "a duplicate of a delayed job that is done", b.Publish("jobs", "again", "Fairlead-Id", "ran", "Fairlead-Dedup", "window").Duplicate, true)
 		var expired api.JobList
 		a.Get("/v1/queues/jobs/jobs?state=expired", &expired)
@@ -73,13 +73,13 @@ func TestAnIDHasOneUnfinishedJob(t *testing.T) {
 		harness.Equal(t, "another tenant's id", a.Publish("jobs", "y", "Fairlead-Id", "sync", "Fairlead-Dedup", "unfinished", "Fairlead-Delay", "1h").Duplicate, false)
 		d := a.App("jobs").Hold(1)[0]
 		blocked("running", job)
-		a.Say(d, api.Settlement{Result: api.Nack})
+		a.SettleOne(d, api.Settlement{Result: api.Nack})
 		blocked("retrying", job)
 		cancelID(a, "sync")
 		for _, result := range []api.Result{api.Ack, api.Ack, api.Reject} {
 			harness.Equal(t, "a duplicate of a job that has ended", sync().Duplicate, false)
 			d = a.App("jobs").Hold(1)[0]
-			harness.Equal(t, "the settlement", a.Say(d, api.Settlement{Result: result}), api.StatusOK)
+			harness.Equal(t, "the settlement", a.SettleOne(d, api.Settlement{Result: result}), api.StatusOK)
 		}
 		a.AwaitDead("jobs", 1)
 		if _, stderr, code := harness.Command(t, a, "dead", "retry", "jobs", "--all"); code != 0 {
@@ -98,7 +98,7 @@ func TestADeadLetterIsNotRetriedBesideAnUnfinishedJobOfItsID(t *testing.T) {
 		}
 		for _, data := range []string{"first", "second"} {
 			sync(data, "0s")
-			a.Say(a.App("jobs").Hold(1)[0], api.Settlement{Result: api.Reject})
+			a.SettleOne(a.App("jobs").Hold(1)[0], api.Settlement{Result: api.Reject})
 		}
 		a.AwaitDead("jobs", 2)
 		retry := func(refused int) {
@@ -115,7 +115,7 @@ func TestADeadLetterIsNotRetriedBesideAnUnfinishedJobOfItsID(t *testing.T) {
 		}
 		for i, want := range []string{"first", "second"} {
 			retry(1 - i)
-			harness.Equal(t, "what runs", harness.Data(a.App("jobs").Take(1, 10))[0], want)
+			harness.Equal(t, "what runs", harness.Payloads(a.App("jobs").Take(1, 10))[0], want)
 		}
 	})
 }
@@ -139,7 +139,7 @@ func TestConcurrentPublishersMakeOneUnfinishedJob(t *testing.T) {
 			d := agents[round%3].App("jobs").Hold(1)[0]
 			publishers.Wait()
 			harness.Equal(t, "jobs that were stored", stored.Load(), 1)
-			harness.Equal(t, "the ack", agents[0].Say(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+			harness.Equal(t, "the ack", agents[0].SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
 		}
 	})
 }
@@ -156,7 +156,7 @@ func TestJobsShowTheirKindInEveryState(t *testing.T) {
 		for _, result := range []api.Result{api.Ack, api.Reject, api.Nack, api.Extend} {
 			publish(string(result))
 			for _, d := range a.App("jobs").Hold(2) {
-				harness.Equal(t, "the settlement", a.Say(d, api.Settlement{Result: result}), api.StatusOK)
+				harness.Equal(t, "the settlement", a.SettleOne(d, api.Settlement{Result: result}), api.StatusOK)
 			}
 		}
 		publish("gone", "Fairlead-Delay", "1h")

@@ -26,7 +26,7 @@ func TestDelayedMessagesComeOnceThroughCrashes(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	server := harness.StartNATS(t)
-	dirs := []string{harness.Folder(t), harness.Folder(t)}
+	dirs := []string{harness.TempDir(t), harness.TempDir(t)}
 	run := func(i int) *harness.Agent {
 		return harness.StartAgent(t, harness.Settings{ID: fmt.Sprint("agent-", i), NATS: server.URL, YAML: harness.ThreeLevels, Dir: dirs[i]})
 	}
@@ -60,7 +60,7 @@ func TestDelayedMessagesComeOnceThroughCrashes(t *testing.T) {
 	came := map[string]int{}
 	app := agents[0].App("main")
 	for len(came) < n {
-		got := app.Pull(64, harness.Patience)
+		got := app.Pull(64, harness.Timeout)
 		if len(got) == 0 {
 			t.Fatalf("%d of %d came", len(came), n)
 		}
@@ -74,8 +74,8 @@ func TestDelayedMessagesComeOnceThroughCrashes(t *testing.T) {
 		}
 	}
 	app.Flush()
-	harness.Eventually(t, "the originals follow their copies", harness.Patience, func() bool { return harness.DelayedList(t, agents[0], "jobs").Total == 0 })
-	app.Empty()
+	harness.Eventually(t, "the originals follow their copies", harness.Timeout, func() bool { return harness.DelayedList(t, agents[0], "jobs").Total == 0 })
+	app.WantEmpty()
 	for name, times := range came {
 		mayDouble := due[name].Before(died) // it may have been on its way into the queue
 		if times > 2 || times == 2 && !mayDouble {
@@ -124,7 +124,7 @@ func TestDelayedMessagesAreListedAndCancelled(t *testing.T) {
 		harness.Equal(t, "left", harness.DelayedList(t, a, "jobs").Total, 0)
 		app := a.App("main")
 		harness.Equal(t, "what waits", string(app.Take(1, 1)[0].Payload()), "past")
-		app.Empty()
+		app.WantEmpty()
 	})
 }
 
@@ -153,8 +153,8 @@ capsules: [{name: main, queues: [jobs], concurrency: 10}]
 	defer publishers.Wait()
 	defer stop()
 	app, before := a.App("main"), 0
-	for end := time.Now().Add(harness.Patience); time.Now().Before(end); {
-		for _, d := range app.Pull(1, harness.Patience) {
+	for end := time.Now().Add(harness.Timeout); time.Now().Before(end); {
+		for _, d := range app.Pull(1, harness.Timeout) {
 			if string(d.Payload()) == "due" {
 				t.Logf("%d newer ones came before it, and it was %v late", before, time.Since(due))
 				if before > 1000 {

@@ -20,7 +20,7 @@ func startDomains(t *testing.T) (hub, edge *harness.NATSServer) {
 	hub = harness.StartNATSWith(t, fmt.Sprintf("server_name: hub\nmax_payload: 256KB\njetstream: {domain: hub}\nleafnodes: {listen: '127.0.0.1:%d'}", port))
 	edge = harness.StartNATSWith(t, fmt.Sprintf("server_name: edge\nmax_payload: 256KB\njetstream: {domain: edge}\nleafnodes: {remotes: [{url: 'nats://127.0.0.1:%d'}]}", port))
 	nc := edge.Connect()
-	harness.Eventually(t, "the leaf node is linked", harness.Patience, func() bool {
+	harness.Eventually(t, "the leaf node is linked", harness.Timeout, func() bool {
 		_, err := nc.Request("$JS.hub.API.INFO", nil, time.Second)
 		return err == nil
 	})
@@ -31,11 +31,11 @@ func TestTheQuickstartBehindALeafNode(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	_, edge := startDomains(t)
-	file := harness.FileWith(t, "domain: hub, url: "+edge.URL, quickstartQueues(t))
+	file := harness.NewIdentity(t, "domain: hub, url: "+edge.URL, quickstartQueues(t))
 	a := file.RunWithSetup(t)
 	useEveryStream(t, a)
-	a.Must("validate", "--connect", "--config", file.File)
-	if info, err := edge.AccountClient().AccountInfo(t.Context()); err != nil || info.Streams > 0 {
+	a.MustRun("validate", "--connect", "--config", file.File)
+	if info, err := edge.JetStream().AccountInfo(t.Context()); err != nil || info.Streams > 0 {
 		t.Errorf("the leaf node's own JetStream: %+v, %v", info, err)
 	}
 }
@@ -44,12 +44,12 @@ func TestManyDelayedJobsBehindALeafNode(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	_, edge := startDomains(t)
-	a := harness.FileWith(t, "domain: hub, url: "+edge.URL, "queues: [{name: q}]").RunWithSetup(t)
+	a := harness.NewIdentity(t, "domain: hub, url: "+edge.URL, "queues: [{name: q}]").RunWithSetup(t)
 	const n = 2000 // their subjects exceed max_payload
 	a.BatchText("q", []byte(strings.Repeat(`{"data":"x","delay":"1h","key":"`+strings.Repeat("k", 120)+`"}`+"\n", n)))
-	a.Must("delayed", "list", "q")
+	a.MustRun("delayed", "list", "q")
 	harness.Equal(t, "delayed jobs", a.Queue("q").Delayed, n)
-	if log := edge.Errs.String(); strings.Contains(log, "Leafnode connection closed") {
+	if log := edge.Stderr.String(); strings.Contains(log, "Leafnode connection closed") {
 		t.Errorf("the link was cut:\n%s", harness.Tail(log))
 	}
 }
@@ -59,19 +59,19 @@ func TestTwoDomainsCannotShareAPrefix(t *testing.T) {
 	harness.Parallel(t)
 	const queues = "queues: [{name: q}]"
 	hub, edge := startDomains(t)
-	first := harness.FileWith(t, "url: "+hub.URL, queues).RunWithSetup(t)
+	first := harness.NewIdentity(t, "url: "+hub.URL, queues).RunWithSetup(t)
 	first.Publish("q", "of the hub")
-	file := harness.FileWith(t, "url: "+edge.URL, queues).File
+	file := harness.NewIdentity(t, "url: "+edge.URL, queues).File
 	for _, args := range [][]string{{"validate", "--connect"}, {"setup"}, {"run"}} {
 		if stdout, stderr, code := harness.Command(t, nil, append(args, "--config", file)...); code == 0 || !strings.Contains(stdout+stderr, "nats.prefix") {
 			t.Errorf("%s: exit code %d, %s", args[0], code, stderr)
 		}
 	}
-	second := harness.FileWith(t, "prefix: edge, url: "+edge.URL, queues).RunWithSetup(t)
+	second := harness.NewIdentity(t, "prefix: edge, url: "+edge.URL, queues).RunWithSetup(t)
 	second.Publish("q", "of the edge")
-	harness.Equal(t, "the edge's job", harness.Data(second.App("q").Take(1, 1))[0], "of the edge")
-	harness.Equal(t, "the hub's job", harness.Data(first.App("q").Take(1, 1))[0], "of the hub")
-	first.Must("validate", "--connect", "--config", first.Dir+"/fairlead.yaml") // the refused agent has left no journal
+	harness.Equal(t, "the edge's job", harness.Payloads(second.App("q").Take(1, 1))[0], "of the edge")
+	harness.Equal(t, "the hub's job", harness.Payloads(first.App("q").Take(1, 1))[0], "of the hub")
+	first.MustRun("validate", "--connect", "--config", first.Dir+"/fairlead.yaml") // the refused agent has left no journal
 }
 
 func TestTLSHandshakeFirst(t *testing.T) {
@@ -83,7 +83,7 @@ func TestTLSHandshakeFirst(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files, port := harness.Identity{Dir: harness.Folder(t)}, harness.FreePort(t)
+	files, port := harness.Identity{Dir: harness.TempDir(t)}, harness.FreePort(t)
 	files.Write(t, "cert", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: donor.Certificate().Raw})))
 	files.Write(t, "key", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
 	files.Write(t, "nats.conf", fmt.Sprintf(`listen: "127.0.0.1:%d"
@@ -91,7 +91,7 @@ jetstream: {store_dir: "%[2]s"}
 tls: {cert_file: "%[2]s/cert", key_file: "%[2]s/key", handshake_first: true}`, port, files.Dir))
 	harness.Start(t, "nats-server", exec.Command(harness.NATSBinary, "-c", files.Dir+"/nats.conf"))
 	nats := fmt.Sprintf("url: 'tls://127.0.0.1:%d', tls: {ca: %s/cert, handshake_first: true}", port, files.Dir)
-	a := harness.FileWith(t, nats, "queues: [{name: q}]").RunWithSetup(t)
+	a := harness.NewIdentity(t, nats, "queues: [{name: q}]").RunWithSetup(t)
 	a.Publish("q", "x")
 	a.App("q").Take(1, 1)
 }

@@ -47,7 +47,7 @@ func TestAnErasedTenantsPayloadsLeaveTheFiles(t *testing.T) {
 	a.Publish("q", "payload of stays", api.HeaderKey, "stays")
 	for _, d := range a.App("q").Hold(4) {
 		if d.Key == "gone" {
-			a.Say(d, api.Settlement{Result: api.Reject})
+			a.SettleOne(d, api.Settlement{Result: api.Reject})
 		}
 	}
 	a.Publish("q", "payload of stays", api.HeaderKey, "stays")
@@ -61,11 +61,11 @@ func TestAnErasedTenantsPayloadsLeaveTheFiles(t *testing.T) {
 	harness.Equal(t, "files with the payload", len(filesWith(q.Server, "payload of gone")), 3)
 
 	var erased api.Erased
-	if err := a.Operate("POST", "/v1/queues/q/keys/gone/erase", "", &erased); err != nil || erased.Waiting != 100 || erased.Dead != 2 || erased.NotOverwritten {
+	if err := a.AdminCall("POST", "/v1/queues/q/keys/gone/erase", "", &erased); err != nil || erased.Waiting != 100 || erased.Dead != 2 || erased.NotOverwritten {
 		t.Fatalf("%+v, %v", erased, err)
 	}
 	harness.Equal(t, "delayed jobs after the call", harness.DelayedList(t, a, "q").Total, 50)
-	harness.Eventually(t, "no file has the payload", harness.Patience, func() bool { return len(filesWith(q.Server, "payload of gone")) == 0 })
+	harness.Eventually(t, "no file has the payload", harness.Timeout, func() bool { return len(filesWith(q.Server, "payload of gone")) == 0 })
 	harness.Equal(t, "files with the other tenant's", len(filesWith(q.Server, "payload of stays")), 3)
 }
 
@@ -74,10 +74,10 @@ func TestTheUsualCleaningLeavesAnErasedTenantsJobsAlone(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	q := harness.StartTracked(t, "fair_share: true, dedup_window: 2s")
-	q.Member.Batch("q", harness.Notes(300, "payload of gone", harness.Note{Key: "gone"})...)
+	q.Member.Batch("q", harness.BatchJobs(300, "payload of gone", harness.BatchJob{Key: "gone"})...)
 	q.Member.Publish("q", "payload of gone", api.HeaderKey, "gone", api.HeaderID, "kept for its id")
 	q.Member.Publish("q", "payload of stays", api.HeaderKey, "stays")
-	q.Member.Must("erase", "q", "gone", "--yes")
+	q.Member.MustRun("erase", "q", "gone", "--yes")
 	q.Leader.Stop()
 	q.StartLeader()
 	q.Server.AwaitStored("FL_Q_q", 1)
@@ -99,13 +99,13 @@ func TestAnErasureCancelsWaitingJobsBeforeItWaitsForOverwrites(t *testing.T) {
 	for range delayed {
 		a.Publish("q", "later", api.HeaderKey, "gone", api.HeaderDelay, "1h")
 	}
-	harness.Eventually(t, "the leader knows the waiting job", harness.Patience, func() bool { return a.Queue("q").Waiting == 1 })
+	harness.Eventually(t, "the leader knows the waiting job", harness.Timeout, func() bool { return a.Queue("q").Waiting == 1 })
 	// Each overwrite takes a round trip. On this network, they cannot all end while the test waits for the cancellation.
-	network.Change(harness.LinkState{Delay: harness.Patience / delayed / 2})
+	network.Change(harness.LinkState{Delay: harness.Timeout / delayed / 2})
 	var counts api.Erased
 	erased := make(chan *api.Error, 1)
-	go func() { erased <- a.Operate("POST", "/v1/queues/q/keys/gone/erase", "", &counts) }()
-	harness.Eventually(t, "the waiting job is cancelled", harness.Patience, func() bool { return a.Queue("q").Waiting == 0 })
+	go func() { erased <- a.AdminCall("POST", "/v1/queues/q/keys/gone/erase", "", &counts) }()
+	harness.Eventually(t, "the waiting job is cancelled", harness.Timeout, func() bool { return a.Queue("q").Waiting == 0 })
 	if harness.DelayedList(t, a, "q").Total == 0 {
 		t.Error("the job could start until all delayed ones were overwritten")
 	}
@@ -123,7 +123,7 @@ func TestAnErasureSaysWhenItOverwritesNothing(t *testing.T) {
 	harness.Parallel(t)
 	q := harness.StartTracked(t, "fair_share: true")
 	q.Server.Flood(10_001, func(int) string { return "fl.q.q.d.gone" }, func(int) string { return "payload" })
-	if said := q.Member.Must("erase", "q", "gone", "--yes"); !strings.Contains(said, "10001 waiting") || !strings.Contains(said, "but not overwritten") {
+	if said := q.Member.MustRun("erase", "q", "gone", "--yes"); !strings.Contains(said, "10001 waiting") || !strings.Contains(said, "but not overwritten") {
 		t.Errorf("erase says: %s", said)
 	}
 	q.Server.AwaitStored("FL_Q_q", 0)

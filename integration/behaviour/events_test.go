@@ -30,7 +30,7 @@ func TestAnEventBecomesAJobOfEachSubscriber(t *testing.T) {
 		a.Emit("orders.created", "first", api.HeaderKey, "a.b%20c", api.HeaderID, "order-17", api.HeaderWeight, "2", api.HeaderCost, "7",
 			api.HeaderLock, "doc%2017", api.HeaderLockLimit, "3", "Content-Type", "text/plain", "Traceparent", trace, api.HeaderPrefix+"Region", "eu")
 		for queue, level := range map[string]int{"mail": 0, "audit": 1} {
-			harness.Eventually(t, "the tenant has the event's weight", harness.Patience, func() bool {
+			harness.Eventually(t, "the tenant has the event's weight", harness.Timeout, func() bool {
 				keys := a.Queue(queue).Keys
 				return len(keys) == 1 && keys[0].Weight == 2
 			})
@@ -46,10 +46,10 @@ func TestAnEventBecomesAJobOfEachSubscriber(t *testing.T) {
 			a.Emit(topic, audited[i])
 			a.Emit("users.created", "nobody subscribes")
 		}
-		a.Must("emit", "orders.created", "last")
+		a.MustRun("emit", "orders.created", "last")
 		a.WantJobs("audit", append(audited, "last")...)
 		a.WantJobs("mail", "last")
-		harness.Equal(t, "status", strings.Contains(a.Must("status"), "mail: orders.created; no lag"), true)
+		harness.Equal(t, "status", strings.Contains(a.MustRun("status"), "mail: orders.created; no lag"), true)
 	})
 }
 
@@ -124,13 +124,13 @@ func TestAnEventWithoutSubscribersIsStored(t *testing.T) {
 		harness.Equal(t, "subjects", fmt.Sprint(server.Subjects("FL_EVENTS")), "[fl.e.acme.orders.created]")
 
 		var erased api.Erased
-		a.Operate(http.MethodPost, "/v1/queues/mail/keys/acme/erase", "", &erased)
+		a.AdminCall(http.MethodPost, "/v1/queues/mail/keys/acme/erase", "", &erased)
 		harness.Equal(t, "hours until the tenant is gone", int(time.Until(erased.GoneBy).Hours()), 72)
 
 		a.Reload("queues: [{name: mail}]", "events: {max_age: 5h}\nqueues: [{name: mail, subscribe: [orders.created]}]", "configuration was reloaded")
 		a.Emit("orders.created", "next", api.HeaderKey, "acme")
 		a.WantJobs("mail", "next")
-		a.Operate(http.MethodPost, "/v1/queues/mail/keys/acme/erase", "", &erased)
+		a.AdminCall(http.MethodPost, "/v1/queues/mail/keys/acme/erase", "", &erased)
 		harness.Equal(t, "hours with another max_age", int(time.Until(erased.GoneBy).Hours()), 5)
 	})
 }
@@ -144,7 +144,7 @@ func TestAFullSubscriberDelaysOnlyItself(t *testing.T) {
 		a.WantJobs("audit", append(all, "paid")...)
 		time.Sleep(90 * time.Second)
 		a.AwaitSubscription("mail", "seven events wait", func(s *api.Subscription) bool { return s.Lag == 7 && s.LagSeconds >= 90 && s.AgedOutAt.IsZero() })
-		harness.Equal(t, "the warning", a.Warns("queue mail lags behind"), true)
+		harness.Equal(t, "the warning", a.HasWarning("queue mail lags behind"), true)
 		harness.Equal(t, "the lag of audit", a.Queue("audit").Subscription.Lag, 0)
 
 		// The events that wait survive a change of the patterns.
@@ -172,7 +172,7 @@ func TestEventsThatAgeOutAreReported(t *testing.T) {
 				a = harness.StartAgent(t, s)
 			}
 			a.AwaitSubscription("mail", "seven events are lost", func(s *api.Subscription) bool { return s.Lag == 0 && s.AgedOut == 7 })
-			harness.Equal(t, "the warning", a.Warns("queue mail has lost events: 7 aged out"), true)
+			harness.Equal(t, "the warning", a.HasWarning("queue mail has lost events: 7 aged out"), true)
 			harness.Equal(t, "audit has lost nothing", a.Queue("audit").Subscription.AgedOutAt.IsZero(), true)
 			a.Emit("orders.created", "later")
 			a.WantJobs("mail", append(all[:3], "later")...)
@@ -189,7 +189,7 @@ func TestEventsThatTheSizeLimitDropsAreReported(t *testing.T) {
 		for range 30 { // all between two measurements
 			a.Emit("orders.created", strings.Repeat("x", 100<<10))
 		}
-		harness.Eventually(t, "the warning", harness.Patience, func() bool { return a.Warns("queue mail may have lost events") })
+		harness.Eventually(t, "the warning", harness.Timeout, func() bool { return a.HasWarning("queue mail may have lost events") })
 	})
 }
 
@@ -214,8 +214,8 @@ func TestASubscriptionThatWasRemovedUnderneathContinues(t *testing.T) {
 func TestAStreamOfTheSameNameIsLeftAlone(t *testing.T) {
 	harness.Parallel(t)
 	server := harness.StartNATS(t)
-	server.Events("FL_EVENTS", "theirs.>")
-	if _, stderr, code := harness.Command(t, nil, "setup", "--config", harness.ConfigFor(t, harness.Settings{NATS: server.URL, YAML: subscribedQueues})); code == 0 || !strings.Contains(stderr, "Fairlead did not create it") {
+	server.CreateStream("FL_EVENTS", "theirs.>")
+	if _, stderr, code := harness.Command(t, nil, "setup", "--config", harness.WriteConfig(t, harness.Settings{NATS: server.URL, YAML: subscribedQueues})); code == 0 || !strings.Contains(stderr, "Fairlead did not create it") {
 		t.Errorf("setup: exit code %d, %s", code, stderr)
 	}
 }

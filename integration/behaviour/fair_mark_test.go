@@ -13,7 +13,7 @@ func TestAnAgentThatDeliversNothingKnowsTheWeightsOfJobs(t *testing.T) {
 		q := harness.StartTracked(t, "fair_share: true")
 		q.Leader.Publish("q", "job", api.HeaderKey, "acme", api.HeaderWeight, "3")
 		q.Leader.Publish("q", "job", api.HeaderKey, "globex")
-		harness.Eventually(t, "the member shows the fair shares", harness.Patience, func() bool {
+		harness.Eventually(t, "the member shows the fair shares", harness.Timeout, func() bool {
 			var o api.Overview
 			q.Member.Get("/v1/overview", &o)
 			fair := map[string]float64{}

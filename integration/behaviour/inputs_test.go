@@ -25,7 +25,7 @@ func gzipOf(text string) string {
 func awaitLog(a *harness.Agent, wants ...string) {
 	a.T.Helper()
 	for _, want := range wants {
-		harness.Eventually(a.T, "the log says "+want, harness.Patience, func() bool { return strings.Contains(a.Errs.String(), want) })
+		harness.Eventually(a.T, "the log says "+want, harness.Timeout, func() bool { return strings.Contains(a.Stderr.String(), want) })
 	}
 }
 
@@ -65,12 +65,12 @@ func TestInputOfBatchFiles(t *testing.T) {
 		}
 	}
 	harness.WantText(t, publish("default", array), "one job on each line")
-	a.App("default").Empty()
+	a.App("default").WantEmpty()
 
 	long := strings.Repeat("a", 50_000)
 	publish("packed", `{"compress":"gzip","data":"`+long+`"}`)
 	harness.Equal(t, "stored compressed", a.Queue("packed").Bytes < 5_000, true)
-	harness.Equal(t, "delivered whole", harness.Data(a.App("packed").Take(1, 1))[0] == long, true)
+	harness.Equal(t, "delivered whole", harness.Payloads(a.App("packed").Take(1, 1))[0] == long, true)
 
 	due := time.Now().Add(48 * time.Hour).Truncate(time.Second).Add(250 * time.Millisecond)
 	publish("default", `{"data":"a","at":"`+due.In(time.FixedZone("", 7200)).Format("2006-01-02 15:04:05.000000-07:00")+`"}`)
@@ -124,21 +124,21 @@ func TestInputOfPlainNATSPublishers(t *testing.T) {
 		t.Errorf("attempt %d of %q came after %v", d.Attempt, d.Payload(), waited)
 	}
 	harness.Equal(t, "delayed", a.Queue("q").Delayed, 1)
-	harness.Equal(t, "warnings of headers that work", strings.Count(a.Errs.String(), "has no effect"), 0)
+	harness.Equal(t, "warnings of headers that work", strings.Count(a.Stderr.String(), "has no effect"), 0)
 
 	for name, value := range map[string]string{
 		"Delay": "-1h", "At": "2999-01-01T00:00:00Z", "Priority": "0", "Key": "b", "Replace": "true", "Compress": "gzip", "Plan": "none",
 		"Expires": "2020-01-01", "TTL": "30", "Weight": "1,5", "Cost": "-1", "Timeout": "soon", "Prority": "0",
 	} {
 		publish("fl.q.q.d.a", name, "Fairlead-"+name, value)
-		harness.Equal(t, "payload", harness.Data(a.App("q").Take(1, 1))[0], name)
+		harness.Equal(t, "payload", harness.Payloads(a.App("q").Take(1, 1))[0], name)
 		awaitLog(a, "header=Fairlead-"+name)
 	}
 }
 
 func TestInputOfCommands(t *testing.T) {
 	harness.Parallel(t)
-	file := filepath.Join(harness.Folder(t), "f.yaml")
+	file := filepath.Join(harness.TempDir(t), "f.yaml")
 	if err := os.WriteFile(file, []byte("nats: {embedded: {}}\nqueues: [{name: q}]\nlisten: {socket: 'tcp://localhost:80'}"), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -58,8 +58,8 @@ func TestJobCancelledIsToldAtEveryAgent(t *testing.T) {
 		q := harness.StartTracked(t, "fair_share: true")
 		q.Member.Submit("x")
 		d := q.Member.App("q").Hold(1)[0]
-		q.Member.Must("cancel", "q", "--id", "x", "--key", "acme")
-		harness.Equal(t, "an extension at another agent", q.Leader.Say(d, api.Settlement{Result: api.Extend}), api.StatusCancelled)
+		q.Member.MustRun("cancel", "q", "--id", "x", "--key", "acme")
+		harness.Equal(t, "an extension at another agent", q.Leader.SettleOne(d, api.Settlement{Result: api.Extend}), api.StatusCancelled)
 	})
 }
 
@@ -68,8 +68,8 @@ func TestJobPastItsTimeoutIsListedAsRunning(t *testing.T) {
 		q := harness.StartTracked(t, "timeout: 1s")
 		q.Member.Submit("hung")
 		d := q.Member.App("q").Hold(1)[0]
-		harness.Eventually(t, "the leader revokes it", harness.Patience, func() bool {
-			return q.Leader.Say(d, api.Settlement{Result: api.Extend}) == api.StatusExpired
+		harness.Eventually(t, "the leader revokes it", harness.Timeout, func() bool {
+			return q.Leader.SettleOne(d, api.Settlement{Result: api.Extend}) == api.StatusExpired
 		})
 		harness.Equal(t, "the list", q.Member.States("state=running"), "hung:running")
 	})

@@ -24,8 +24,8 @@ func historyStream(q *harness.TrackedQueue) *jetstream.StreamInfo {
 	return stream.CachedInfo()
 }
 
-// overhearTracked counts the messages on a subject that contain a text, and their bytes.
-func overhearTracked(q *harness.TrackedQueue, subject, text string) (messages, bytes *atomic.Int64) {
+// countMessages counts the messages on a subject that contain a text, and their bytes.
+func countMessages(q *harness.TrackedQueue, subject, text string) (messages, bytes *atomic.Int64) {
 	nc := q.Server.Connect()
 	messages, bytes = new(atomic.Int64), new(atomic.Int64)
 	_, err := nc.Subscribe(subject, func(m *nats.Msg) {
@@ -52,7 +52,7 @@ func TestJobStorySurvivesAllAgents(t *testing.T) {
 		q.Member.RunNext(api.Settlement{Result: api.Nack, Reason: "second failure\n\x1b[2Jtraceback"})
 		last := q.Member.App("q").Hold(1)[0]
 		q.Crash()
-		harness.Equal(t, "the ack", q.Member.Say(last, api.Settlement{Result: api.Ack, Output: `{"url":"s3://17"}`}), api.StatusOK)
+		harness.Equal(t, "the ack", q.Member.SettleOne(last, api.Settlement{Result: api.Ack, Output: `{"url":"s3://17"}`}), api.StatusOK)
 		q.Crash()
 
 		job := q.Member.JobBySeq(seq)
@@ -64,14 +64,14 @@ func TestJobStorySurvivesAllAgents(t *testing.T) {
 				t.Errorf("attempt %+v", a)
 			}
 		}
-		story := q.Member.Must("job", "q", "--id", "order-17")
+		story := q.Member.MustRun("job", "q", "--id", "order-17")
 		for _, want := range []string{"done", "acme", long, "second failure", "traceback", "attempt 3", "at member", `{"url":"s3://17"}`} {
 			if !strings.Contains(story, want) || strings.Contains(story, "\x1b") {
 				t.Errorf("want %q, and no escape sequence, in\n%s", want, story)
 			}
 		}
-		harness.Equal(t, "at the other agent", q.Leader.Must("job", "q", fmt.Sprint(seq), "--wait"), story)
-		harness.Equal(t, "listed", strings.Count(q.Leader.Must("jobs", "q", "--state", "done", "--key", "acme"), "order-17"), 1)
+		harness.Equal(t, "at the other agent", q.Leader.MustRun("job", "q", fmt.Sprint(seq), "--wait"), story)
+		harness.Equal(t, "listed", strings.Count(q.Leader.MustRun("jobs", "q", "--state", "done", "--key", "acme"), "order-17"), 1)
 	})
 }
 
@@ -98,15 +98,15 @@ func TestJobHistoryHasEveryEnd(t *testing.T) {
 		}
 		harness.Equal(t, "a list that is larger than a message", len(a.ListJobs("state=done")), 5)
 		a.Submit("expired", api.HeaderTTL, "1ms")
-		harness.Eventually(t, "it expires", harness.Patience, func() bool { return a.States("id=expired") == "expired:expired" })
+		harness.Eventually(t, "it expires", harness.Timeout, func() bool { return a.States("id=expired") == "expired:expired" })
 		a.Submit("v")
 		a.Submit("v", api.HeaderReplace, "true")
 		a.Submit("x")
 		a.Submit("y")
-		a.Must("purge", "q")
+		a.MustRun("purge", "q")
 		harness.Equal(t, "the versions", a.States("id=v"), "v:evicted v:replaced")
 		harness.Equal(t, "purged", a.States("state=purged"), "y:purged x:purged")
-		a.Must("dead", "retry", "q", "--id", "dead")
+		a.MustRun("dead", "retry", "q", "--id", "dead")
 		harness.Equal(t, "a retried dead letter", a.States("id=dead"), "dead:waiting dead:dead")
 	})
 }
@@ -131,7 +131,7 @@ func TestFullJobHistoryDropsItsOldest(t *testing.T) {
 			if len(kept) < 10 || name == "jobs" && len(kept) != 10 || kept[0].ID != "49" || a.States("id=0") != "" {
 				t.Errorf("%d jobs are kept, want the newest", len(kept))
 			}
-			harness.Eventually(t, "the stream has shrunk", harness.Patience, func() bool { return historyStream(q).State.Bytes < uint64(len(kept)+1)*61_000 })
+			harness.Eventually(t, "the stream has shrunk", harness.Timeout, func() bool { return historyStream(q).State.Bytes < uint64(len(kept)+1)*61_000 })
 		})
 	}
 }
@@ -147,17 +147,17 @@ func TestMissingJobHistoryStopsNothing(t *testing.T) {
 		if err := q.JetStream().DeleteStream(t.Context(), config.Name); err != nil {
 			t.Fatal(err)
 		}
-		harness.Equal(t, "an ack", a.Say(held[0], api.Settlement{Result: api.Ack}), api.StatusOK)
-		harness.Equal(t, "an ack with an output", a.Say(held[1], api.Settlement{Result: api.Ack, Output: "17"}), api.StatusUnavailable)
-		harness.Eventually(t, "the log says why", harness.Patience, func() bool { return strings.Contains(q.Leader.Errs.String(), "history cannot be written") })
-		warns := func() bool { return strings.Contains(a.Must("status"), "history cannot be written") }
-		harness.Eventually(t, "the status says why", harness.Patience, warns)
+		harness.Equal(t, "an ack", a.SettleOne(held[0], api.Settlement{Result: api.Ack}), api.StatusOK)
+		harness.Equal(t, "an ack with an output", a.SettleOne(held[1], api.Settlement{Result: api.Ack, Output: "17"}), api.StatusUnavailable)
+		harness.Eventually(t, "the log says why", harness.Timeout, func() bool { return strings.Contains(q.Leader.Stderr.String(), "history cannot be written") })
+		warns := func() bool { return strings.Contains(a.MustRun("status"), "history cannot be written") }
+		harness.Eventually(t, "the status says why", harness.Timeout, warns)
 		if _, err := q.JetStream().CreateOrUpdateStream(t.Context(), config); err != nil {
 			t.Fatal(err)
 		}
-		harness.Eventually(t, "the history catches up", harness.Patience, func() bool { return a.States("state=done") == "output:done plain:done" })
+		harness.Eventually(t, "the history catches up", harness.Timeout, func() bool { return a.States("state=done") == "output:done plain:done" })
 		harness.Equal(t, "the output", string(a.JobBySeq(held[1].Seq).Output), "17")
-		harness.Eventually(t, "the warning is gone", harness.Patience, func() bool { return !warns() })
+		harness.Eventually(t, "the warning is gone", harness.Timeout, func() bool { return !warns() })
 	})
 }
 
@@ -168,19 +168,19 @@ func TestJobOutputsSurviveTheLeader(t *testing.T) {
 		const jobs, workers = 600, 6
 		q := harness.StartTracked(t, "history: 1h")
 		a := q.Member
-		a.Batch("q", withIDs(harness.Notes(jobs, "job", harness.Note{}))...)
+		a.Batch("q", withIDs(harness.BatchJobs(jobs, "job", harness.BatchJob{}))...)
 		held := a.App("q").Hold(jobs)
 		var acks sync.WaitGroup
 		var next atomic.Int64
 		for range workers {
 			acks.Go(func() {
 				for i := next.Add(1) - 1; i < jobs; i = next.Add(1) - 1 {
-					a.Say(held[i], api.Settlement{Result: api.Ack, Output: api.JSON(strconv.Quote(held[i].ID))})
+					a.SettleOne(held[i], api.Settlement{Result: api.Ack, Output: api.JSON(strconv.Quote(held[i].ID))})
 				}
 			})
 		}
 		for _, after := range []int64{50, 200, 400} {
-			harness.Eventually(t, "acks go on", harness.Patience, func() bool { return next.Load() > after })
+			harness.Eventually(t, "acks go on", harness.Timeout, func() bool { return next.Load() > after })
 			q.Leader.Kill()
 			q.Leader = harness.Launch(t, harness.Settings{ID: "leader", NATS: q.Server.URL, YAML: q.YAML})
 		}
@@ -195,7 +195,7 @@ func TestJobOutputsSurviveTheLeader(t *testing.T) {
 	})
 }
 
-func withIDs(all []harness.Note) []harness.Note {
+func withIDs(all []harness.BatchJob) []harness.BatchJob {
 	for i := range all {
 		all[i].ID = all[i].Data
 	}
@@ -207,10 +207,10 @@ func TestThousandJobWaitersDoNotPoll(t *testing.T) {
 	harness.Parallel(t)
 	const waiters = 1000
 	q := harness.StartTracked(t, "history: 1h")
-	all := withIDs(harness.Notes(waiters, "job", harness.Note{}))
+	all := withIDs(harness.BatchJobs(waiters, "job", harness.BatchJob{}))
 	q.Member.Batch("q", all...)
-	queries, _ := overhearTracked(q, "fl.lead.q", `"jobs"`)
-	reads, _ := overhearTracked(q, "$JS.API.STREAM.MSG.GET.FL_Q_q", "")
+	queries, _ := countMessages(q, "fl.lead.q", `"jobs"`)
+	reads, _ := countMessages(q, "$JS.API.STREAM.MSG.GET.FL_Q_q", "")
 	var answers atomic.Int64 // one message can carry several
 	nc := q.Server.Connect()
 	_, err := nc.Subscribe("_INBOX.>", func(m *nats.Msg) {
@@ -232,8 +232,8 @@ func TestThousandJobWaitersDoNotPoll(t *testing.T) {
 			}
 		})
 	}
-	harness.Eventually(t, "all have looked", harness.Patience, func() bool { return answers.Load() >= waiters })
-	harness.Eventually(t, "three seconds pass without a query", harness.Patience, func() bool {
+	harness.Eventually(t, "all have looked", harness.Timeout, func() bool { return answers.Load() >= waiters })
+	harness.Eventually(t, "three seconds pass without a query", harness.Timeout, func() bool {
 		before := queries.Load() + reads.Load()
 		time.Sleep(3 * time.Second)
 		return queries.Load()+reads.Load() == before
@@ -253,15 +253,15 @@ func TestJobWaitOutlastsTheLeaderAndADelay(t *testing.T) {
 		a.Submit("soon", api.HeaderDelay, "2s")
 		handle := a.Submit("later", api.HeaderDelay, "1h").Delayed
 		harness.Equal(t, "when the time is up", a.States("id=later&wait=50ms"), "later:delayed")
-		answers, _ := overhearTracked(q, "_INBOX.>", `"jobs":"eyJmb3VuZC`) // base64 of a result that has found something
+		answers, _ := countMessages(q, "_INBOX.>", `"jobs":"eyJmb3VuZC`) // base64 of a result that has found something
 		ends := make(chan string, 2)
 		wait := func(id string) {
 			before := answers.Load()
 			go func() { ends <- a.States("wait=5m&id=" + id) }()
-			harness.Eventually(t, "the caller waits", harness.Patience, func() bool { return answers.Load() > before })
+			harness.Eventually(t, "the caller waits", harness.Timeout, func() bool { return answers.Load() > before })
 		}
 		end := func(want string) {
-			harness.Eventually(t, "the wait ends", harness.Patience, func() bool { return len(ends) > 0 })
+			harness.Eventually(t, "the wait ends", harness.Timeout, func() bool { return len(ends) > 0 })
 			harness.Equal(t, "the end", <-ends, want)
 		}
 		wait("soon")
@@ -272,8 +272,8 @@ func TestJobWaitOutlastsTheLeaderAndADelay(t *testing.T) {
 		q.Leader.Kill()
 		before := answers.Load()
 		q.StartLeader()
-		harness.Eventually(t, "the caller has asked the new leader", harness.Patience, func() bool { return answers.Load() > before })
-		a.Must("delayed", "cancel", "q", handle)
+		harness.Eventually(t, "the caller has asked the new leader", harness.Timeout, func() bool { return answers.Load() > before })
+		a.MustRun("delayed", "cancel", "q", handle)
 		end("later:cancelled")
 	})
 }
@@ -285,8 +285,8 @@ func TestJobHistoryWithPrintedPermissions(t *testing.T) {
 	server := harness.StartNATSWith(t, fmt.Sprintf(
 		"authorization: {users: [{user: owner, password: owner}, {user: setup, password: setup, %s}, {user: worker, password: worker, %s}]}",
 		harness.PermissionsOf(t, yaml, "--setup"), harness.PermissionsOf(t, yaml)), nats.UserInfo("owner", "owner"))
-	q, worker := &harness.TrackedQueue{T: t, Server: server}, harness.SignedIn(t, "worker", server.URL, yaml)
-	for _, args := range [][]string{{"setup", "--config", harness.SignedIn(t, "setup", server.URL, yaml).File}, {"validate", "--connect", "--config", worker.File}} {
+	q, worker := &harness.TrackedQueue{T: t, Server: server}, harness.NewUserIdentity(t, "worker", server.URL, yaml)
+	for _, args := range [][]string{{"setup", "--config", harness.NewUserIdentity(t, "setup", server.URL, yaml).File}, {"validate", "--connect", "--config", worker.File}} {
 		if _, stderr, code := harness.Command(t, nil, args...); code != 0 {
 			t.Fatalf("%s: exit code %d, %s", args[0], code, stderr)
 		}
@@ -295,14 +295,14 @@ func TestJobHistoryWithPrintedPermissions(t *testing.T) {
 		a := worker.Run(t)
 		harness.Equal(t, "jobs in the history", len(a.ListJobs("state=done")), 10*round)
 		a.Submit("later", api.HeaderDelay, "1h")
-		a.Must("cancel", "q", "--id", "later")
+		a.MustRun("cancel", "q", "--id", "later")
 		for i := range 12 {
 			a.Submit(fmt.Sprint(round, "-", i))
 			a.RunNext(api.Settlement{Result: api.Ack, Output: "1"})
 		}
-		harness.Eventually(t, "the history is trimmed", harness.Patience, func() bool { return historyStream(q).State.Msgs <= 20 })
+		harness.Eventually(t, "the history is trimmed", harness.Timeout, func() bool { return historyStream(q).State.Msgs <= 20 })
 		a.Stop()
-		if log := a.Errs.String(); strings.Contains(strings.ToLower(log), "permissions violation") {
+		if log := a.Stderr.String(); strings.Contains(strings.ToLower(log), "permissions violation") {
 			t.Errorf("a right is missing:\n%s", harness.Tail(log))
 		}
 	}
@@ -329,7 +329,7 @@ func TestJobHistoryOnAClusterThatLosesAServer(t *testing.T) {
 	}
 	q.Crash()
 	var list api.JobList
-	harness.Eventually(t, "the history answers", harness.Patience, func() bool { return q.Member.Operate("GET", harness.JobsPath+"?state=done", "", &list) == nil })
+	harness.Eventually(t, "the history answers", harness.Timeout, func() bool { return q.Member.AdminCall("GET", harness.JobsPath+"?state=done", "", &list) == nil })
 	harness.Equal(t, "jobs in the history", len(list.Jobs), 30)
 }
 
@@ -352,7 +352,7 @@ func TestAHistoryAddsNoSerialWriteBeforeTheHandler(t *testing.T) {
 			harness.Equal(t, "the time to the handler", time.Since(began), roundTrip)
 
 			began = time.Now()
-			a.Say(second, api.Settlement{Result: api.Ack})
+			a.SettleOne(second, api.Settlement{Result: api.Ack})
 			writes := map[bool]time.Duration{false: 1, true: 2}[settingsOfQueue != ""] // an end enters the history before the journal
 			harness.Equal(t, "the time of the ack", time.Since(began), writes*roundTrip)
 		})

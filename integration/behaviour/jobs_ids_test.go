@@ -23,33 +23,33 @@ func TestJobIDsAreFreeAfterCancelAndPurge(t *testing.T) {
 		}
 		once("x")
 		for _, removal := range [][]string{{"cancel", "q", "--id", "x"}, {"purge", "q"}, {"cancel", "q", "--key", "acme"}, {"purge", "q", "--key", "acme"}} {
-			a.Must(removal...)
+			a.MustRun(removal...)
 			once("x")
 		}
 		a.Submit("x", api.HeaderReplace, "true")
 		harness.Equal(t, "after a replacement", a.States("id=x"), "x:waiting")
-		a.Must("cancel", "q", "--id", "x", "--key", "acme")
+		a.MustRun("cancel", "q", "--id", "x", "--key", "acme")
 		q.Leader.Stop() // it writes a snapshot
 		q.StartLeader()
 		once("x")
 		harness.Equal(t, "what runs", a.RunNext(api.Settlement{Result: api.Ack}).ID, "x")
 		harness.Equal(t, "a duplicate of a job that ran", a.Submit("x").Duplicate, true)
 
-		a.Must("delayed", "cancel", "q", a.Submit("y", api.HeaderDelay, "1h").Delayed)
+		a.MustRun("delayed", "cancel", "q", a.Submit("y", api.HeaderDelay, "1h").Delayed)
 		once("y", api.HeaderDelay, "1h")
-		a.Must("cancel", "q", "--id", "y")
+		a.MustRun("cancel", "q", "--id", "y")
 		once("y", api.HeaderDelay, "1h")
-		a.Must("cancel", "q", "--key", "acme")
+		a.MustRun("cancel", "q", "--key", "acme")
 		once("y", api.HeaderDelay, "1s")
-		harness.Eventually(t, "it enters the queue", harness.Patience, func() bool { return a.States("id=y") == "y:waiting" && a.Queue("q").Delayed == 0 })
-		a.Must("purge", "q")
+		harness.Eventually(t, "it enters the queue", harness.Timeout, func() bool { return a.States("id=y") == "y:waiting" && a.Queue("q").Delayed == 0 })
+		a.MustRun("purge", "q")
 		once("y", api.HeaderDelay, "1s")
 		harness.Equal(t, "what runs", a.RunNext(api.Settlement{Result: api.Ack}).ID, "y")
 		harness.Equal(t, "a duplicate of a delayed job that ran", a.Submit("y", api.HeaderDelay, "1h").Duplicate, true)
 
-		batch := withIDs(harness.Notes(200, "job", harness.Note{}))
+		batch := withIDs(harness.BatchJobs(200, "job", harness.BatchJob{}))
 		a.Batch("q", batch...)
-		a.Must("purge", "q")
+		a.MustRun("purge", "q")
 		a.Batch("q", batch...)
 		for i, d := range a.App("q").Hold(len(batch)) {
 			harness.Equal(t, "the order of a batch that was published again", d.ID, batch[i].ID)
@@ -66,14 +66,14 @@ func TestJobIDsAreFreeAfterCancellingASuccessor(t *testing.T) {
 			harness.Equal(t, "a duplicate before its retry", a.Submit("retried").Duplicate, false)
 			a.RunNext(api.Settlement{Result: api.Reject})
 			a.AwaitDead("q", 1)
-			a.Must("dead", "retry", "q", "--id", "retried")
+			a.MustRun("dead", "retry", "q", "--id", "retried")
 			harness.Equal(t, "a duplicate of the copy", a.Submit("retried").Duplicate, true)
-			a.Must("cancel", "q", "--id", "retried")
+			a.MustRun("cancel", "q", "--id", "retried")
 
 			harness.Equal(t, "a duplicate before its replacement", a.Submit("replaced").Duplicate, false)
 			a.Submit("replaced", api.HeaderReplace, "true", api.HeaderDelay, "1h")
 			harness.Equal(t, "a duplicate of the replacement", a.Submit("replaced").Duplicate, true)
-			a.Must("cancel", "q", "--id", "replaced")
+			a.MustRun("cancel", "q", "--id", "replaced")
 		}
 		q.Leader.Stop() // it writes a snapshot
 		q.StartLeader()
@@ -92,18 +92,18 @@ func TestDeadRetrySkipsReplacedVersions(t *testing.T) {
 		a.Submit("while-running", api.HeaderReplace, "true")
 		running := a.App("q").Hold(1)[0]
 		a.Submit("while-running", api.HeaderReplace, "true")
-		a.Say(running, reject)
+		a.SettleOne(running, reject)
 		a.RunNext(ack)
 
 		a.Submit("when-dead")
 		a.RunNext(reject)
-		marks, _ := overhearTracked(q, "fl.j.q", `"stale"`)
+		marks, _ := countMessages(q, "fl.j.q", `"stale"`)
 		a.Submit("when-dead", api.HeaderReplace, "true")
 		a.RunNext(ack)
-		if e := a.Operate("POST", "/v1/queues/q/dead/retry", `{"id":"when-dead"}`, nil); e == nil || e.Code != api.CodeReplaced {
+		if e := a.AdminCall("POST", "/v1/queues/q/dead/retry", `{"id":"when-dead"}`, nil); e == nil || e.Code != api.CodeReplaced {
 			t.Errorf("retry of a replaced version: %v", e)
 		}
-		harness.Eventually(t, "the journal has the mark", harness.Patience, func() bool { return marks.Load() > 0 })
+		harness.Eventually(t, "the journal has the mark", harness.Timeout, func() bool { return marks.Load() > 0 })
 
 		a.Submit("newest", api.HeaderReplace, "true")
 		a.RunNext(reject)
@@ -131,10 +131,10 @@ func TestADelayedVersionSupersedesOnlyEarlierDeadLetters(t *testing.T) {
 		later := a.Submit("report", api.HeaderDedup, "none")
 		a.RunNext(reject)
 		a.AwaitDead("q", 2)
-		harness.Eventually(t, "the version enters the queue", harness.Patience, func() bool { return a.States("state=waiting") == "report:waiting" })
+		harness.Eventually(t, "the version enters the queue", harness.Timeout, func() bool { return a.States("state=waiting") == "report:waiting" })
 
 		retry := func(seq uint64) *api.Error {
-			return a.Operate("POST", "/v1/queues/q/dead/retry", fmt.Sprintf(`{"seqs":[%d]}`, seq), new(api.DeadRetried))
+			return a.AdminCall("POST", "/v1/queues/q/dead/retry", fmt.Sprintf(`{"seqs":[%d]}`, seq), new(api.DeadRetried))
 		}
 		if e := retry(earlier.Seq); e == nil || e.Code != api.CodeReplaced {
 			t.Errorf("retry of the earlier job: %v", e)
@@ -148,8 +148,8 @@ func TestDeadLettersByIDPageAndFilter(t *testing.T) {
 	harness.Slow(t)
 	harness.Virtually(t, func(t *testing.T) {
 		a := harness.StartTracked(t, "retry: {max_attempts: 1}").Member
-		a.Batch("q", withIDs(harness.Notes(1050, "job", harness.Note{Key: "acme"}))...)
-		a.Batch("q", withIDs(harness.Notes(10, "job", harness.Note{Key: "a b"}))...)
+		a.Batch("q", withIDs(harness.BatchJobs(1050, "job", harness.BatchJob{Key: "acme"}))...)
+		a.Batch("q", withIDs(harness.BatchJobs(10, "job", harness.BatchJob{Key: "a b"}))...)
 		var ends []api.Settlement
 		for _, d := range a.App("q").Hold(1060) {
 			ends = append(ends, api.Settlement{Token: d.Token, Result: api.Nack})
@@ -158,11 +158,11 @@ func TestDeadLettersByIDPageAndFilter(t *testing.T) {
 			}
 		}
 		a.Settle(ends...)
-		harness.Eventually(t, "all are dead", harness.Patience, func() bool { return a.Queue("q").Dead == 1060 })
+		harness.Eventually(t, "all are dead", harness.Timeout, func() bool { return a.Queue("q").Dead == 1060 })
 		listed := func(q api.DeadQuery) int {
 			seen := map[uint64]bool{}
 			for more := true; more; more = q.After != "" {
-				page, err := a.Operator().DeadPage(t.Context(), "q", q)
+				page, err := a.AdminClient().DeadPage(t.Context(), "q", q)
 				if err != nil || len(page.Dead) == 0 {
 					t.Fatalf("%+v: an empty page, or %v", q, err)
 				}
@@ -178,15 +178,15 @@ func TestDeadLettersByIDPageAndFilter(t *testing.T) {
 		harness.Equal(t, "of a tenant", listed(api.DeadQuery{Key: new("a b"), Max: 5}), 10)
 		harness.Equal(t, "of a reason", listed(api.DeadQuery{Reason: "rejected"}), 106)
 		harness.Equal(t, "of an id", listed(api.DeadQuery{ID: "job3", Max: 1}), 2)
-		if e := a.Operate("GET", "/v1/queues/q/dead?after=17", "", nil); e == nil || !strings.Contains(e.Message, "cursor") {
+		if e := a.AdminCall("GET", "/v1/queues/q/dead?after=17", "", nil); e == nil || !strings.Contains(e.Message, "cursor") {
 			t.Errorf("a malformed cursor: %v", e)
 		}
-		harness.Equal(t, "show", a.Must("dead", "show", "q", "--id", "job1049", "--data"), "job1049")
+		harness.Equal(t, "show", a.MustRun("dead", "show", "q", "--id", "job1049", "--data"), "job1049")
 		if _, stderr, code := harness.Command(t, a, "dead", "show", "q", "--id", "job3"); code != 2 || !strings.Contains(stderr, "--key") {
 			t.Errorf("an id of two tenants: %d, %s", code, stderr)
 		}
 		retries := func(n int, flags ...string) {
-			harness.Equal(t, fmt.Sprint(flags), a.Must(append([]string{"dead", "retry", "q"}, flags...)...), fmt.Sprintf(`{"retried":%d,"failed":0}`+"\n", n))
+			harness.Equal(t, fmt.Sprint(flags), a.MustRun(append([]string{"dead", "retry", "q"}, flags...)...), fmt.Sprintf(`{"retried":%d,"failed":0}`+"\n", n))
 		}
 		retries(1, "--id", "job3", "--key", "a b")
 		retries(105, "--all", "--key", "acme", "--reason", "rejected")
@@ -206,10 +206,10 @@ func TestCancelByIDReadsOneJob(t *testing.T) {
 		}
 		a.BatchText("q", []byte(lines.String()))
 		harness.Equal(t, "the first lookup", a.States("id=later999"), "later999:delayed")
-		reads, _ := overhearTracked(q, "$JS.API.STREAM.MSG.GET.*", "")
-		consumers, _ := overhearTracked(q, "$JS.API.CONSUMER.CREATE.>", "")
+		reads, _ := countMessages(q, "$JS.API.STREAM.MSG.GET.*", "")
+		consumers, _ := countMessages(q, "$JS.API.CONSUMER.CREATE.>", "")
 		for _, id := range []string{"now990", "later990"} {
-			says := a.Must("cancel", "q", "--id", id)
+			says := a.MustRun("cancel", "q", "--id", id)
 			if !strings.Contains(says, "1 waiting job") || !strings.Contains(says, "every tenant") {
 				t.Errorf("cancel says %q", says)
 			}

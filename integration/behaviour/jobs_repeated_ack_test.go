@@ -18,7 +18,7 @@ func TestARepeatedAckWaitsForItsOutput(t *testing.T) {
 			q.Member.Submit("report")
 			held := q.Member.App("q").Hold(1)[0]
 			ack := func(a *harness.Agent, output api.JSON) api.Status {
-				return a.Say(held, api.Settlement{Result: api.Ack, Output: output})
+				return a.SettleOne(held, api.Settlement{Result: api.Ack, Output: output})
 			}
 			if err := q.JetStream().DeleteStream(t.Context(), config.Name); err != nil {
 				t.Fatal(err)
@@ -29,9 +29,9 @@ func TestARepeatedAckWaitsForItsOutput(t *testing.T) {
 			if _, err := q.JetStream().CreateOrUpdateStream(t.Context(), config); err != nil {
 				t.Fatal(err)
 			}
-			harness.Eventually(t, "the ack is confirmed", harness.Patience, func() bool { return ack(q.Member, "17") == api.StatusAlreadySettled })
+			harness.Eventually(t, "the ack is confirmed", harness.Timeout, func() bool { return ack(q.Member, "17") == api.StatusAlreadySettled })
 			harness.Equal(t, "the output", string(q.Member.JobBySeq(held.Seq).Output), "17")
-			harness.Eventually(t, "another output is answered", harness.Patience, func() bool { return ack(q.Leader, "18") == api.StatusAlreadySettled })
+			harness.Eventually(t, "another output is answered", harness.Timeout, func() bool { return ack(q.Leader, "18") == api.StatusAlreadySettled })
 			harness.Equal(t, "the output after that", string(q.Member.JobBySeq(held.Seq).Output), "17")
 		})
 	}
@@ -49,16 +49,16 @@ func TestAReplacedLeaderStillWritesItsHistory(t *testing.T) {
 	q.Member.Submit("report")
 	held := q.Member.RunNext(api.Settlement{Result: api.Ack})
 	q.Leader.Signal(syscall.SIGSTOP)
-	harness.Eventually(t, "another agent leads", harness.Patience, func() bool {
+	harness.Eventually(t, "another agent leads", harness.Timeout, func() bool {
 		var status api.QueueStatus
-		return q.Member.Operate("GET", "/v1/queues/q", "", &status) == nil && status.Leader == "next"
+		return q.Member.AdminCall("GET", "/v1/queues/q", "", &status) == nil && status.Leader == "next"
 	})
 	q.Leader.Signal(syscall.SIGCONT)
-	harness.Eventually(t, "the first leader knows", harness.Patience, func() bool { return strings.Contains(q.Leader.Errs.String(), "does not lead the queue any more") })
+	harness.Eventually(t, "the first leader knows", harness.Timeout, func() bool { return strings.Contains(q.Leader.Stderr.String(), "does not lead the queue any more") })
 	if _, err := q.JetStream().CreateOrUpdateStream(t.Context(), config); err != nil {
 		t.Fatal(err)
 	}
-	harness.Eventually(t, "the history has the job", harness.Patience, func() bool {
+	harness.Eventually(t, "the history has the job", harness.Timeout, func() bool {
 		done := q.Member.ListJobs("state=done")
 		return len(done) == 1 && done[0].Seq == held.Seq && done[0].ID == "report"
 	})
@@ -79,7 +79,7 @@ func TestTheHistoryOutlivesAnOutageAndItsLeader(t *testing.T) {
 			q.Member.Submit("report")
 			q.Member.RunNext(api.Settlement{Result: api.Nack})
 			held, ack := q.Member.App("q").Hold(1)[0], api.Settlement{Result: api.Ack, Output: "17"}
-			harness.Equal(t, "the ack", q.Member.Say(held, ack), api.StatusUnavailable)
+			harness.Equal(t, "the ack", q.Member.SettleOne(held, ack), api.StatusUnavailable)
 			if x.killed {
 				q.Leader.Kill()
 			}
@@ -90,7 +90,7 @@ func TestTheHistoryOutlivesAnOutageAndItsLeader(t *testing.T) {
 				q.Leader.Stop()
 			}
 			q.StartLeader()
-			harness.Eventually(t, "the ack is confirmed", harness.Patience, func() bool { return q.Member.Say(held, ack) == api.StatusAlreadySettled })
+			harness.Eventually(t, "the ack is confirmed", harness.Timeout, func() bool { return q.Member.SettleOne(held, ack) == api.StatusAlreadySettled })
 			harness.Equal(t, "the attempts", q.Member.JobBySeq(held.Seq).Attempt, x.attempts)
 		})
 	}

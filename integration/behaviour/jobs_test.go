@@ -28,7 +28,7 @@ func TestJobsAreFoundInEveryStateWithoutHistory(t *testing.T) {
 		run := a.RunNext(api.Settlement{Result: api.Extend, Progress: `{"pct":40}`})
 		a.Submit("later", api.HeaderDelay, "1h")
 		q.Server.Publisher()("fl.q.q.d.globex", "plain", "fairlead-id", "second")
-		harness.Eventually(t, "the progress shows", harness.Patience, func() bool { return string(a.JobBySeq(run.Seq).Progress) == `{"pct":40}` })
+		harness.Eventually(t, "the progress shows", harness.Timeout, func() bool { return string(a.JobBySeq(run.Seq).Progress) == `{"pct":40}` })
 		harness.Equal(t, "the agent of the attempt", a.JobBySeq(run.Seq).Attempts[0].Agent, "member")
 
 		check := func(a *harness.Agent) {
@@ -48,7 +48,7 @@ func TestJobsAreFoundInEveryStateWithoutHistory(t *testing.T) {
 			if j := a.JobBySeq(retry.Seq); time.Until(j.NextAt) < 50*time.Minute || j.Attempts[0].Error != "boom" {
 				t.Errorf("a retrying job: %+v", j)
 			}
-			a.RefusesJobCall("GET", fmt.Sprintf("%s/%d", harness.JobsPath, done.Seq), "", api.CodeUnknownJob, "history")
+			a.WantJobCallError("GET", fmt.Sprintf("%s/%d", harness.JobsPath, done.Seq), "", api.CodeUnknownJob, "history")
 		}
 		check(q.Leader)
 		check(a)
@@ -56,11 +56,11 @@ func TestJobsAreFoundInEveryStateWithoutHistory(t *testing.T) {
 		q.StartLeader()
 		check(a)
 
-		a.RefusesJobCall("GET", harness.JobsPath+"/18446744073709551615", "", api.CodeUnknownJob, "no job")
-		a.RefusesJobCall("GET", harness.JobsPath+"?after=17", "", api.CodeBadRequest, "cursor")
-		a.RefusesJobCall("GET", harness.JobsPath+"?state=busy", "", api.CodeBadRequest, "state")
-		a.RefusesJobCall("POST", "/v1/messages/"+run.Token+"/ack?output=%7B", "", api.CodeBadRequest, "output")
-		a.RefusesJobCall("POST", harness.JobsPath+"/cancel", `{"seq":1}`, api.CodeForbidden, "app_cancel")
+		a.WantJobCallError("GET", harness.JobsPath+"/18446744073709551615", "", api.CodeUnknownJob, "no job")
+		a.WantJobCallError("GET", harness.JobsPath+"?after=17", "", api.CodeBadRequest, "cursor")
+		a.WantJobCallError("GET", harness.JobsPath+"?state=busy", "", api.CodeBadRequest, "state")
+		a.WantJobCallError("POST", "/v1/messages/"+run.Token+"/ack?output=%7B", "", api.CodeBadRequest, "output")
+		a.WantJobCallError("POST", harness.JobsPath+"/cancel", `{"seq":1}`, api.CodeForbidden, "app_cancel")
 		if _, err := q.JetStream().Stream(t.Context(), "FL_HISTORY_q"); err == nil {
 			t.Error("a queue without history has a stream for it")
 		}
@@ -71,8 +71,8 @@ func TestJobsAheadAndPagesInABacklog(t *testing.T) {
 	harness.Slow(t)
 	harness.Virtually(t, func(t *testing.T) {
 		a := harness.StartTracked(t, "priority_levels: 2").Member
-		a.Batch("q", harness.Notes(1100, "x", harness.Note{Key: "acme", Priority: 1})...)
-		a.Batch("q", harness.Notes(30, "y", harness.Note{Key: "globex", Priority: 1})...)
+		a.Batch("q", harness.BatchJobs(1100, "x", harness.BatchJob{Key: "acme", Priority: 1})...)
+		a.Batch("q", harness.BatchJobs(30, "y", harness.BatchJob{Key: "globex", Priority: 1})...)
 		harness.Equal(t, "ahead in another level", *a.JobBySeq(a.Submit("high", api.HeaderPriority, "0").Seq).Ahead, 0)
 		all := a.ListJobs("state=waiting&key=acme&max=367")
 		if len(all) != 1101 || !slices.IsSortedFunc(all, func(a, b api.Job) int { return cmp.Compare(a.Seq, b.Seq) }) {

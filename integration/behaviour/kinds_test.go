@@ -29,17 +29,17 @@ func TestAKindStaysWithItsJob(t *testing.T) {
 		a.Get("/v1/queues/q/peek", &peeked)
 		harness.Equal(t, "peek", peeked.Messages[0].Kind, "mail.send")
 		var delayed api.DelayedList
-		a.Operate("GET", "/v1/queues/q/delayed", "", &delayed)
+		a.AdminCall("GET", "/v1/queues/q/delayed", "", &delayed)
 		harness.Equal(t, "the delayed list", delayed.Delayed[0].Kind, "later")
 
 		harness.Equal(t, "a pull", a.RunNext(api.Settlement{Result: api.Reject}).Kind, "mail.send")
 		harness.Equal(t, "a pull of a batch's line", a.RunNext(api.Settlement{Result: api.Reject}).Kind, "Reports::Día")
 		var dead api.DeadList
-		harness.Eventually(t, "both are dead", harness.Patience, func() bool { return a.Operate("GET", "/v1/queues/q/dead", "", &dead) == nil && len(dead.Dead) == 2 })
-		a.Operate("GET", "/v1/queues/q/dead?kind=mail.send", "", &dead)
+		harness.Eventually(t, "both are dead", harness.Timeout, func() bool { return a.AdminCall("GET", "/v1/queues/q/dead", "", &dead) == nil && len(dead.Dead) == 2 })
+		a.AdminCall("GET", "/v1/queues/q/dead?kind=mail.send", "", &dead)
 		harness.Equal(t, "dead letters of one kind", fmt.Sprint(len(dead.Dead), dead.Dead[0].Kind), "1mail.send")
 		var retried api.DeadRetried
-		a.Operate("POST", "/v1/queues/q/dead/retry", `{"all":true,"kind":"Reports::Día"}`, &retried)
+		a.AdminCall("POST", "/v1/queues/q/dead/retry", `{"all":true,"kind":"Reports::Día"}`, &retried)
 		harness.Equal(t, "retried", retried.Retried, 1)
 		answer, text, err := a.Call(a.HTTP, http.MethodPost, "/v1/capsules/q/next?wait=20s", nil)
 		if err != nil {
@@ -84,7 +84,7 @@ func TestAppsPurgeWhereTheyMayCancel(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	purge := func(a *harness.Agent, queue string) (*http.Response, []byte) {
-		a.Batch(queue, harness.Notes(3, "n", harness.Note{})...)
+		a.Batch(queue, harness.BatchJobs(3, "n", harness.BatchJob{})...)
 		answer, text, err := a.Call(a.HTTP, http.MethodPost, "/v1/queues/"+queue+"/jobs/purge", nil)
 		if err != nil {
 			t.Fatal(err)
@@ -92,7 +92,7 @@ func TestAppsPurgeWhereTheyMayCancel(t *testing.T) {
 		return answer, text
 	}
 	a := harness.StartAgent(t, harness.Settings{YAML: "queues: [{name: q}]"})
-	harness.WantText(t, a.Refusal(purge(a, "q")).Message, "app_cancel: true")
+	harness.WantText(t, a.DecodeError(purge(a, "q")).Message, "app_cancel: true")
 	harness.Equal(t, "waiting after a refusal", a.Queue("q").Waiting, 3)
 
 	dev := harness.StartDev(t, "--no-dashboard")
@@ -108,29 +108,29 @@ func TestCommandsShowAndFilterKinds(t *testing.T) {
 	harness.Parallel(t)
 	a := harness.StartAgent(t, harness.Settings{YAML: "queues: [{name: q}, {name: r}]"})
 	for _, job := range [][]string{{"acme", "mail"}, {"acme", "report"}, {"a.*", "mail"}, {"", "report"}} {
-		harness.WantText(t, a.Must("publish", "q", "--key", job[0], "--kind", job[1], "--id", "task", "--dedup", "none", "x"), `"duplicate":false`)
+		harness.WantText(t, a.MustRun("publish", "q", "--key", job[0], "--kind", job[1], "--id", "task", "--dedup", "none", "x"), `"duplicate":false`)
 	}
-	a.Must("publish", "q", "--kind", "later", "--delay", "1h", "x")
-	harness.WantText(t, a.Must("peek", "q"), "KIND", "report")
-	harness.WantText(t, a.Must("delayed", "list", "q"), "KIND", "later")
-	if listed := a.Must("jobs", "q", "--kind", "mail"); strings.Count(listed, "mail") != 2 || strings.Contains(listed, "report") {
+	a.MustRun("publish", "q", "--kind", "later", "--delay", "1h", "x")
+	harness.WantText(t, a.MustRun("peek", "q"), "KIND", "report")
+	harness.WantText(t, a.MustRun("delayed", "list", "q"), "KIND", "later")
+	if listed := a.MustRun("jobs", "q", "--kind", "mail"); strings.Count(listed, "mail") != 2 || strings.Contains(listed, "report") {
 		t.Errorf("jobs of one kind:\n%s", listed)
 	}
-	harness.WantText(t, a.Must("job", "q", "--id", "task", "--key", ""), "kind        report")
+	harness.WantText(t, a.MustRun("job", "q", "--id", "task", "--key", ""), "kind        report")
 	for range 4 {
 		a.RunNext(api.Settlement{Result: api.Reject})
 	}
 	rows := func(args ...string) int {
-		return strings.Count(a.Must(append([]string{"dead", "list", "q"}, args...)...), "rejected")
+		return strings.Count(a.MustRun(append([]string{"dead", "list", "q"}, args...)...), "rejected")
 	}
-	harness.Eventually(t, "all are dead", harness.Patience, func() bool { return rows() == 4 })
+	harness.Eventually(t, "all are dead", harness.Timeout, func() bool { return rows() == 4 })
 	harness.Equal(t, "dead letters of one kind", rows("--kind", "mail"), 2)
-	harness.WantText(t, a.Must("dead", "show", "q", "--id", "task", "--key", "a.*"), "kind          mail")
+	harness.WantText(t, a.MustRun("dead", "show", "q", "--id", "task", "--key", "a.*"), "kind          mail")
 
-	harness.WantText(t, a.Must("dead", "purge", "q", "--key", "a.*"), `"purged":1`)
-	harness.WantText(t, a.Must("dead", "purge", "q", "--key", ""), `"purged":1`)
+	harness.WantText(t, a.MustRun("dead", "purge", "q", "--key", "a.*"), `"purged":1`)
+	harness.WantText(t, a.MustRun("dead", "purge", "q", "--key", ""), `"purged":1`)
 	harness.Equal(t, "the other tenant's dead letters", rows("--key", "acme"), 2)
 	harness.Equal(t, "dead jobs of the id", len(a.ListJobs("id=task&state=dead")), 2)
-	harness.WantText(t, a.Must("dead", "retry", "q", "--kind", "report"), `"retried":1`)
-	harness.WantText(t, a.Must("work", "queues:q,r", "--exit-when-empty", "--", "sh", "-c", "echo kind=$FAIRLEAD_KIND"), "kind=report")
+	harness.WantText(t, a.MustRun("dead", "retry", "q", "--kind", "report"), `"retried":1`)
+	harness.WantText(t, a.MustRun("work", "queues:q,r", "--exit-when-empty", "--", "sh", "-c", "echo kind=$FAIRLEAD_KIND"), "kind=report")
 }

@@ -19,7 +19,7 @@ func startBareLeaf(t *testing.T) *harness.NATSServer {
 	harness.StartNATSWith(t, fmt.Sprintf("leafnodes {listen: \"127.0.0.1:%d\"}\ndefault_js_domain {\"$G\": \"\"}\n", link))
 	leaf := &harness.NATSServer{T: t, Port: harness.FreePort(t)}
 	leaf.URL = fmt.Sprintf("nats://127.0.0.1:%d", leaf.Port)
-	file := filepath.Join(harness.Folder(t), "leaf.conf")
+	file := filepath.Join(harness.TempDir(t), "leaf.conf")
 	text := fmt.Sprintf("listen: \"127.0.0.1:%d\"\nleafnodes {remotes: [{url: \"nats://127.0.0.1:%d\"}]}\ndefault_js_domain {\"$G\": \"\"}\n", leaf.Port, link)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
@@ -34,7 +34,7 @@ func TestLargeJobsBehindALeafNode(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	leaf := startBareLeaf(t)
-	s := harness.Settings{NATS: leaf.URL, Dir: harness.Folder(t), YAML: `
+	s := harness.Settings{NATS: leaf.URL, Dir: harness.TempDir(t), YAML: `
 queues: [{name: q, retry: {backoff: [10ms]}}]
 capsules: [{name: main, queues: [q]}]
 `}
@@ -51,13 +51,13 @@ capsules: [{name: main, queues: [q]}]
 	receive := func(payload string, result api.Settlement) {
 		t.Helper()
 		got := app.Hold(1)
-		harness.Equal(t, "size", len(harness.Data(got)[0]), len(payload))
-		harness.Equal(t, "settlement", a.Say(got[0], result), api.StatusOK)
+		harness.Equal(t, "size", len(harness.Payloads(got)[0]), len(payload))
+		harness.Equal(t, "settlement", a.SettleOne(got[0], result), api.StatusOK)
 	}
 	receive(large, api.Settlement{Result: api.Reject})
 	app.Take(small, small)
-	harness.Eventually(t, "the dead letter is stored", harness.Patience, func() bool { return len(leaf.Subjects("FL_DEAD_q")) == 1 })
-	a.Must("dead", "retry", "q", "--all")
+	harness.Eventually(t, "the dead letter is stored", harness.Timeout, func() bool { return len(leaf.Subjects("FL_DEAD_q")) == 1 })
+	a.MustRun("dead", "retry", "q", "--all")
 	receive(large, api.Settlement{Result: api.Nack})
 	receive(large, api.Settlement{Result: api.Ack})
 	for _, payload := range []string{"small", large} {
@@ -67,7 +67,7 @@ capsules: [{name: main, queues: [q]}]
 	publish("fl.q.q.d._", largest)
 	receive(largest, api.Settlement{Result: api.Nack})
 	receive(largest, api.Settlement{Result: api.Ack})
-	if log := leaf.Errs.String(); strings.Contains(strings.ToLower(log), "maximum payload") {
+	if log := leaf.Stderr.String(); strings.Contains(strings.ToLower(log), "maximum payload") {
 		t.Errorf("the link was closed:\n%s", log)
 	}
 }

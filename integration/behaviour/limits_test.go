@@ -31,7 +31,7 @@ func (s *slots) begin(key string) {
 	s.now++
 	s.most = max(s.most, s.now)
 	if s.begun++; s.begun > s.total && len(s.free) > 0 {
-		s.refill = append(s.refill, harness.Ran()-s.free[0])
+		s.refill = append(s.refill, harness.Uptime()-s.free[0])
 		s.free = s.free[1:]
 	}
 }
@@ -41,7 +41,7 @@ func (s *slots) end(key string) {
 	defer s.mu.Unlock()
 	s.keys.Add(key, -1)
 	s.now--
-	s.free = append(s.free, harness.Ran())
+	s.free = append(s.free, harness.Uptime())
 }
 
 func (s *slots) running() (now, finished int) {
@@ -106,7 +106,7 @@ capsules: [{name: main, queues: [jobs], concurrency: 100}]
 `, c.queue)}))
 				}
 				for key := range c.keys {
-					all := harness.Notes(600, key, harness.Note{Key: key, Plan: c.plans[key]})
+					all := harness.BatchJobs(600, key, harness.BatchJob{Key: key, Plan: c.plans[key]})
 					for i := range all {
 						if i%2 == 1 && len(c.keys) > 2 {
 							all[i].Priority = 1
@@ -119,8 +119,8 @@ capsules: [{name: main, queues: [jobs], concurrency: 100}]
 				for i := range 200 {
 					apps.Go(func() { s.work(agents[i%3], stop) })
 				}
-				harness.Eventually(t, "400 are done", harness.Patience, func() bool { _, done := s.running(); return done >= 400 })
-				harness.Eventually(t, "all slots are taken, although apps have died", harness.Patience, func() bool { now, _ := s.running(); return now == total })
+				harness.Eventually(t, "400 are done", harness.Timeout, func() bool { _, done := s.running(); return done >= 400 })
+				harness.Eventually(t, "all slots are taken, although apps have died", harness.Timeout, func() bool { now, _ := s.running(); return now == total })
 				close(stop)
 				apps.Wait()
 				harness.Equal(t, "the most at once", s.most, total)
@@ -148,7 +148,7 @@ func TestPlansAreLive(t *testing.T) {
 		const plans = "plans: {default: {in_flight: 1}"
 		file := "\nqueues: [{name: jobs, fair_share: true, ack_wait: 5s, " + plans + ", premium: {in_flight: 3}}}]\ncapsules: [{name: main, queues: [jobs], concurrency: 100}]\n"
 		first, second := harness.StartAgent(t, harness.Settings{ID: "first", NATS: server.URL, YAML: file}), harness.StartAgent(t, harness.Settings{ID: "second", NATS: server.URL, YAML: file})
-		first.Batch("jobs", harness.Notes(20, "m", harness.Note{Key: "acme"})...)
+		first.Batch("jobs", harness.BatchJobs(20, "m", harness.BatchJob{Key: "acme"})...)
 		app := second.App("main")
 		more := func(what string, want int) {
 			t.Helper()
@@ -163,17 +163,17 @@ func TestPlansAreLive(t *testing.T) {
 		if table, _, _ := harness.Command(t, second, "queues", "jobs"); !strings.Contains(table, "\nacme has 18 jobs waiting: 3 of 3 in flight\n") {
 			t.Errorf("it is not said why work waits:\n%s", table)
 		}
-		harness.Eventually(t, "a pull has heard that there is nothing", harness.Patience, func() bool { // on a busy machine the leader may answer none in time
+		harness.Eventually(t, "a pull has heard that there is nothing", harness.Timeout, func() bool { // on a busy machine the leader may answer none in time
 			harness.Equal(t, "messages beyond the limit", len(app.Pull(20, 0)), 0)
-			return strings.Contains(second.Place().Why, "held back by a limit")
+			return strings.Contains(second.CapsuleQueue().Why, "held back by a limit")
 		})
-		second.SaysWhy("held back by a limit", "acme has 18 jobs waiting: 3 of 3 in flight")
+		second.AwaitIdleReason("held back by a limit", "acme has 18 jobs waiting: 3 of 3 in flight")
 		_, complaint, code := harness.Command(t, first, "publish", "jobs", "--key", "acme", "--plan", "gold", "m")
 		if code == 0 || !strings.Contains(complaint, "default, premium") {
 			t.Errorf("a plan that there is not: exit code %d, %s", code, complaint)
 		}
 		first.Kill()
-		harness.Eventually(t, "another leader knows the plan", harness.Patience, func() bool {
+		harness.Eventually(t, "another leader knows the plan", harness.Timeout, func() bool {
 			keys := second.Queue("jobs").Keys
 			return len(keys) == 1 && keys[0].Plan == "premium"
 		})
@@ -197,8 +197,8 @@ queues: [{name: jobs, fair_share: true, ack_wait: 5s, plans: {free: {rate: 100/m
 capsules: [{name: main, queues: [jobs], concurrency: 100}]
 `})
 	}
-	agents["one"].Batch("jobs", harness.Notes(200, "m", harness.Note{Key: "slow"})...)
-	agents["one"].Batch("jobs", harness.Notes(1000, "m", harness.Note{Key: "other"})...)
+	agents["one"].Batch("jobs", harness.BatchJobs(200, "m", harness.BatchJob{Key: "slow"})...)
+	agents["one"].Batch("jobs", harness.BatchJobs(1000, "m", harness.BatchJob{Key: "other"})...)
 	var mu sync.Mutex
 	var starts []time.Time
 	count, stop := harness.NewKeyCount(), make(chan struct{})
@@ -221,10 +221,10 @@ capsules: [{name: main, queues: [jobs], concurrency: 100}]
 	started := func(n int) func() bool {
 		return func() bool { mu.Lock(); defer mu.Unlock(); return len(starts) >= n }
 	}
-	harness.Eventually(t, "some have started", harness.Patience, started(5))
+	harness.Eventually(t, "some have started", harness.Timeout, started(5))
 	agents[agents["one"].Queue("jobs").Leader].Kill()
-	harness.Eventually(t, "others are done", harness.Patience, func() bool { return strings.Count(strings.Join(count.Finished(), " "), "other") >= 1000 })
-	harness.Eventually(t, "more have started", harness.Patience, started(20))
+	harness.Eventually(t, "others are done", harness.Timeout, func() bool { return strings.Count(strings.Join(count.Finished(), " "), "other") >= 1000 })
+	harness.Eventually(t, "more have started", harness.Timeout, started(20))
 	took := time.Since(began)
 	close(stop)
 	apps.Wait()
@@ -235,7 +235,7 @@ capsules: [{name: main, queues: [jobs], concurrency: 100}]
 			}
 		}
 	}
-	if took > harness.Shared(20*time.Second) {
+	if took > harness.TimeLimit(20*time.Second) {
 		t.Errorf("20 have started in %v", took)
 	}
 }

@@ -21,7 +21,7 @@ func TestAQuarantinedTenantsJobObeysItsLockLimit(t *testing.T) {
 			session.Close()
 		}
 	}
-	harness.Eventually(t, "both jobs are given up", harness.Patience, func() bool { return a.Queue("q").InFlight == 0 })
+	harness.Eventually(t, "both jobs are given up", harness.Timeout, func() bool { return a.Queue("q").InFlight == 0 })
 
 	busy, _ := a.SessionApp("q")
 	a.Publish("q", "keeps the worker busy", api.HeaderKey, "globex")
@@ -30,13 +30,13 @@ func TestAQuarantinedTenantsJobObeysItsLockLimit(t *testing.T) {
 	harness.Equal(t, "acme's jobs at a busy worker", len(busy.Pull(1, time.Second)), 0)
 	harness.Equal(t, "why the job waits", a.JobBySeq(isolated.Seq).HeldBack.Because, api.HeldByIsolation)
 
-	a.Must("pause", "q", "--key", "acme")
-	harness.Eventually(t, "acme is paused", harness.Patience, func() bool { return a.JobBySeq(isolated.Seq).HeldBack.Because == "paused" })
+	a.MustRun("pause", "q", "--key", "acme")
+	harness.Eventually(t, "acme is paused", harness.Timeout, func() bool { return a.JobBySeq(isolated.Seq).HeldBack.Because == "paused" })
 	a.Publish("q", "holder", api.HeaderKey, "globex", api.HeaderLock, "doc", api.HeaderLockLimit, "3")
 	holder := a.App("q").Hold(1)[0]
 	a.Submit("follower", api.HeaderLock, "doc", api.HeaderLockLimit, "3")
 	a.Submit("free")
-	a.Must("resume", "q", "--key", "acme")
+	a.MustRun("resume", "q", "--key", "acme")
 
 	ack := api.Settlement{Result: api.Ack}
 	wantNext := func(payload string) {
@@ -48,7 +48,7 @@ func TestAQuarantinedTenantsJobObeysItsLockLimit(t *testing.T) {
 	q.Leader.Kill()
 	q.StartLeader()
 	wantStarts(a, "while another job holds the lock", "")
-	harness.Equal(t, "the holder's settlement", a.Say(holder, ack), api.StatusOK)
+	harness.Equal(t, "the holder's settlement", a.SettleOne(holder, ack), api.StatusOK)
 	wantNext("isolated")
 	wantNext("follower")
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
-// starts returns the payloads of the jobs that start within a second, and the deliveries.
-func starts(a *harness.Agent) (string, []api.Delivery) {
+// pullStarted returns the payloads of the jobs that start within a second, and the deliveries.
+func pullStarted(a *harness.Agent) (string, []api.Delivery) {
 	a.T.Helper()
 	var all []api.Delivery
 	var payloads []string
@@ -27,7 +27,7 @@ func starts(a *harness.Agent) (string, []api.Delivery) {
 
 func wantStarts(a *harness.Agent, when, want string) []api.Delivery {
 	a.T.Helper()
-	got, deliveries := starts(a)
+	got, deliveries := pullStarted(a)
 	if got != want {
 		a.T.Fatalf("%s, these jobs start: %q, want %q", when, got, want)
 	}
@@ -43,7 +43,7 @@ func TestALockIsHeldUntilItsJobEnds(t *testing.T) {
 		a.Submit("third", api.HeaderLock, "doc")
 		a.Submit("free")
 		held := wantStarts(a, "at first", "first free")
-		a.Say(held[1], api.Settlement{Result: api.Ack})
+		a.SettleOne(held[1], api.Settlement{Result: api.Ack})
 
 		job := a.JobBySeq(second.Seq)
 		harness.Equal(t, "the blocked job", fmt.Sprintln(job.State, job.Attempt, job.Lock, job.HeldBack.Because, job.HeldBack.Holder == first.Seq), "waiting 0 doc lock true\n")
@@ -52,25 +52,25 @@ func TestALockIsHeldUntilItsJobEnds(t *testing.T) {
 
 		for range 10 { // a lock has no lifetime of its own
 			time.Sleep(20 * time.Second)
-			harness.Equal(t, "an extension", a.Say(held[0], api.Settlement{Result: api.Extend, Lease: "1m"}), api.StatusOK)
+			harness.Equal(t, "an extension", a.SettleOne(held[0], api.Settlement{Result: api.Extend, Lease: "1m"}), api.StatusOK)
 		}
 		wantStarts(a, "while the holder runs", "")
-		a.Say(held[0], api.Settlement{Result: api.Nack, Delay: "1m"})
+		a.SettleOne(held[0], api.Settlement{Result: api.Nack, Delay: "1m"})
 		q.Crash()
 		a = q.Member
 		wantStarts(a, "during its backoff, under a new leader", "")
 		time.Sleep(time.Minute)
-		a.Say(wantStarts(a, "after its backoff", "first")[0], api.Settlement{Result: api.Snooze, Delay: "10s"})
+		a.SettleOne(wantStarts(a, "after its backoff", "first")[0], api.Settlement{Result: api.Snooze, Delay: "10s"})
 		wantStarts(a, "during its snooze", "")
 		time.Sleep(10 * time.Second)
 		running := wantStarts(a, "after its snooze", "first")[0]
 
-		a.Operate("POST", "/v1/queues/q/cancel", fmt.Sprintf(`{"seq":%d}`, first.Seq), new(api.Cancelled))
+		a.AdminCall("POST", "/v1/queues/q/cancel", fmt.Sprintf(`{"seq":%d}`, first.Seq), new(api.Cancelled))
 		wantStarts(a, "while the cancelled holder has its slot", "")
 		for range 2 { // a second settlement frees nothing
-			a.Say(running, api.Settlement{Result: api.Ack})
+			a.SettleOne(running, api.Settlement{Result: api.Ack})
 		}
-		a.Say(wantStarts(a, "after it has stopped", "second")[0], api.Settlement{Result: api.Ack})
+		a.SettleOne(wantStarts(a, "after it has stopped", "second")[0], api.Settlement{Result: api.Ack})
 		wantStarts(a, "in the end", "third")
 	})
 }
@@ -87,10 +87,10 @@ func TestAWaitingPullGetsAFreedLock(t *testing.T) {
 			next := make(chan []api.Delivery)
 			go func() { got, _ := agents[(i+1)%2].App("q").TryPull(9, 20*time.Second); next <- got }()
 			time.Sleep(time.Duration(i%3) * 3 * time.Second)
-			agents[i%2].Say(d, api.Settlement{Result: api.Ack})
+			agents[i%2].SettleOne(d, api.Settlement{Result: api.Ack})
 			freed, got := time.Now(), <-next
 			if len(got) != 1 || got[0].ID != fmt.Sprint(i+1) || time.Since(freed) > 100*time.Millisecond {
-				t.Fatalf("after job %d, the pull got %q in %v", i, harness.Data(got), time.Since(freed))
+				t.Fatalf("after job %d, the pull got %q in %v", i, harness.Payloads(got), time.Since(freed))
 			}
 			d = got[0]
 		}
@@ -107,7 +107,7 @@ func TestALockStaysWithItsJob(t *testing.T) {
 		q.Server.Publisher()("fl.q.q.d.globex", "plain", api.HeaderLock, encoded)
 		var delayed api.DelayedList
 		var peeked api.PeekList
-		a.Operate("GET", "/v1/queues/q/delayed", "", &delayed)
+		a.AdminCall("GET", "/v1/queues/q/delayed", "", &delayed)
 		a.Get("/v1/queues/q/peek", &peeked)
 		harness.Equal(t, "lists", delayed.Delayed[0].Lock+peeked.Messages[0].Lock+a.ListJobs("id=later")[0].Lock, name+name+name)
 		harness.Equal(t, "a handle", later.Delayed != "", true)
@@ -115,15 +115,15 @@ func TestALockStaysWithItsJob(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		d := wantStarts(a, "at first", "single")[0]
 		harness.Equal(t, "the delivery", fmt.Sprint(d.Lock, d.LockLimit), name+"2")
-		a.Say(d, api.Settlement{Result: api.Reject})
+		a.SettleOne(d, api.Settlement{Result: api.Reject})
 		dead := a.AwaitDead("q", 1)[0]
 		harness.Equal(t, "the dead letter and its job", fmt.Sprint(dead.Lock, dead.LockLimit, a.JobBySeq(d.Seq).Lock), name+"2"+name)
 		d = wantStarts(a, "after its death", "plain")[0]
-		a.Say(d, api.Settlement{Result: api.Ack})
+		a.SettleOne(d, api.Settlement{Result: api.Ack})
 		harness.Equal(t, "the history", a.JobBySeq(d.Seq).Lock, name)
 
 		wantStarts(a, "after that", "later")
-		a.Operate("POST", "/v1/queues/q/dead/retry", `{"all":true}`, new(api.DeadRetried))
+		a.AdminCall("POST", "/v1/queues/q/dead/retry", `{"all":true}`, new(api.DeadRetried))
 		answer, text, err := a.Call(a.HTTP, http.MethodPost, "/v1/capsules/q/next?wait=5s", nil)
 		if err != nil {
 			t.Fatal(err)
@@ -139,10 +139,10 @@ func TestACompletionJobStartsAfterAllChildren(t *testing.T) {
 		a.BatchText("q", []byte(strings.Repeat(child, 200)+`{"data":"notice","key":"acme","lock":"import-17"}`))
 		children := wantStarts(a, "at first", strings.TrimSpace(strings.Repeat("child ", 200)))
 		for _, d := range children[1:] {
-			a.Say(d, api.Settlement{Result: api.Ack})
+			a.SettleOne(d, api.Settlement{Result: api.Ack})
 		}
 		wantStarts(a, "while one child runs", "")
-		a.Say(children[0], api.Settlement{Result: api.Reject})
+		a.SettleOne(children[0], api.Settlement{Result: api.Reject})
 		wantStarts(a, "after the last one", "notice")
 	})
 }
@@ -183,7 +183,7 @@ func TestADelayedJobKeepsItsLockInTheHistory(t *testing.T) {
 		a.Submit("cancelled", later...)
 		a.Submit("replaced", append(later, api.HeaderReplace, "true")...)
 		a.Submit("replaced", append(later, api.HeaderReplace, "true")...)
-		a.Operate("POST", "/v1/queues/q/cancel", `{"id":"cancelled"}`, new(api.Cancelled))
+		a.AdminCall("POST", "/v1/queues/q/cancel", `{"id":"cancelled"}`, new(api.Cancelled))
 		for _, state := range []string{"cancelled", "replaced"} {
 			if jobs := a.ListJobs("state=" + state); len(jobs) != 1 || jobs[0].Lock != "doc" || jobs[0].LockLimit != 3 {
 				t.Errorf("%s: %+v", state, jobs)

@@ -36,7 +36,7 @@ func TestMetricsCountExactly(t *testing.T) {
 			t.Fatalf("over the limit: %v", refusal)
 		}
 	}
-	a.Shows(address, harness.Numbers{
+	a.AwaitMetrics(address, harness.Metrics{
 		"fairlead_published_total{queue=jobs,result=stored}":     12,
 		"fairlead_published_total{queue=jobs,result=queue_full}": 2,
 		"fairlead_refused_total{queue=jobs,reason=max_messages}": 2,
@@ -47,30 +47,30 @@ func TestMetricsCountExactly(t *testing.T) {
 	})
 
 	app := a.App("main")
-	held := app.Pull(4, harness.Patience)
+	held := app.Pull(4, harness.Timeout)
 	for len(held) < 7 {
-		held = append(held, app.Pull(7-len(held), harness.Patience)...)
+		held = append(held, app.Pull(7-len(held), harness.Timeout)...)
 	}
-	harness.Equal(t, "ack", a.Say(held[0], api.Settlement{Result: api.Ack}), api.StatusOK)
-	harness.Equal(t, "ack", a.Say(held[1], api.Settlement{Result: api.Ack}), api.StatusOK)
-	harness.Equal(t, "ack again", a.Say(held[1], api.Settlement{Result: api.Ack}), api.StatusAlreadySettled)
-	harness.Equal(t, "nack", a.Say(held[2], api.Settlement{Result: api.Nack, Delay: "1h"}), api.StatusOK)
-	harness.Equal(t, "reject", a.Say(held[3], api.Settlement{Result: api.Reject, Reason: "no"}), api.StatusOK)
-	harness.Equal(t, "extend", a.Say(held[4], api.Settlement{Result: api.Extend, Lease: "60s"}), api.StatusOK)
+	harness.Equal(t, "ack", a.SettleOne(held[0], api.Settlement{Result: api.Ack}), api.StatusOK)
+	harness.Equal(t, "ack", a.SettleOne(held[1], api.Settlement{Result: api.Ack}), api.StatusOK)
+	harness.Equal(t, "ack again", a.SettleOne(held[1], api.Settlement{Result: api.Ack}), api.StatusAlreadySettled)
+	harness.Equal(t, "nack", a.SettleOne(held[2], api.Settlement{Result: api.Nack, Delay: "1h"}), api.StatusOK)
+	harness.Equal(t, "reject", a.SettleOne(held[3], api.Settlement{Result: api.Reject, Reason: "no"}), api.StatusOK)
+	harness.Equal(t, "extend", a.SettleOne(held[4], api.Settlement{Result: api.Extend, Lease: "60s"}), api.StatusOK)
 	short := a.App("main")
 	short.Query = "&lease=1s" // which does not end before the answer is written, wherever the agent stands still
-	late := short.Pull(1, harness.Patience)
-	a.Shows(address, harness.Numbers{"fairlead_settled_total{queue=jobs,result=expired}": 1})
+	late := short.Pull(1, harness.Timeout)
+	a.AwaitMetrics(address, harness.Metrics{"fairlead_settled_total{queue=jobs,result=expired}": 1})
 	session := a.Session()
 	lost := a.App("main")
 	lost.Query = "&session=" + session.ID
-	gone := lost.Pull(1, harness.Patience)
+	gone := lost.Pull(1, harness.Timeout)
 	// What is lost before the agent knows that its answer was written counts as that.
-	a.Shows(address, harness.Numbers{"fairlead_delivered_total{priority=1,queue=jobs}": 5})
+	a.AwaitMetrics(address, harness.Metrics{"fairlead_delivered_total{priority=1,queue=jobs}": 5})
 	session.Close()
-	a.Shows(address, harness.Numbers{"fairlead_settled_total{queue=jobs,result=session_lost}": float64(len(gone))})
+	a.AwaitMetrics(address, harness.Metrics{"fairlead_settled_total{queue=jobs,result=session_lost}": float64(len(gone))})
 
-	a.Shows(address, harness.Numbers{
+	a.AwaitMetrics(address, harness.Metrics{
 		"fairlead_delivered_total{priority=0,queue=jobs}":        4,
 		"fairlead_delivered_total{priority=1,queue=jobs}":        5,
 		"fairlead_settled_total{queue=jobs,result=ack}":          2,
@@ -108,5 +108,5 @@ func TestMetricsCountExactly(t *testing.T) {
 
 	a.Reload("max_messages: 12", "max_messages: -1", "the file was not reloaded")
 	a.Reload("max_messages: -1", "max_messages: 13", "reloaded")
-	a.Shows(address, harness.Numbers{"fairlead_reloads_total{result=refused}": 1, "fairlead_reloads_total{result=applied}": 1})
+	a.AwaitMetrics(address, harness.Metrics{"fairlead_reloads_total{result=refused}": 1, "fairlead_reloads_total{result=applied}": 1})
 }

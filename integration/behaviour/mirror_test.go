@@ -50,7 +50,7 @@ capsules: [{name: main, queues: [q], concurrency: 256}]
 			t.Fatal(err)
 		}
 	}
-	n := harness.Often(40_000, 3000)
+	n := harness.BySize(40_000, 3000)
 	published := make(chan struct{})
 	defer func() { <-published }()
 	go func() {
@@ -59,7 +59,7 @@ capsules: [{name: main, queues: [q], concurrency: 256}]
 	}()
 	app, done, newest := a.App("main"), map[uint64]bool{}, map[string]uint64{}
 	for len(done) < n {
-		got := app.Pull(64, harness.Patience)
+		got := app.Pull(64, harness.Timeout)
 		if len(got) == 0 {
 			t.Fatalf("%d of %d jobs arrived", len(done), n)
 		}
@@ -67,12 +67,12 @@ capsules: [{name: main, queues: [q], concurrency: 256}]
 			if done[d.Seq] {
 				t.Fatalf("job %d came twice", d.Seq)
 			}
-			if d.Attempt == 1 && d.Seq < newest[d.Key] && !tookBack(server, d.Seq) {
+			if d.Attempt == 1 && d.Seq < newest[d.Key] && !wasTakenBack(server, d.Seq) {
 				t.Fatalf("job %d of %q was overtaken by %d", d.Seq, d.Key, newest[d.Key])
 			}
 			newest[d.Key] = max(newest[d.Key], d.Seq)
 			if d.Attempt == 1 && d.Seq%failEvery == 0 {
-				harness.Equal(t, "nack", a.Say(d, api.Settlement{Result: api.Nack}), api.StatusOK)
+				harness.Equal(t, "nack", a.SettleOne(d, api.Settlement{Result: api.Nack}), api.StatusOK)
 				continue
 			}
 			done[d.Seq] = true
@@ -81,14 +81,14 @@ capsules: [{name: main, queues: [q], concurrency: 256}]
 	}
 	app.Flush()
 	harness.Equal(t, "tenants", len(newest), tenants)
-	if strings.Contains(a.Errs.String(), "a read has skipped") {
+	if strings.Contains(a.Stderr.String(), "a read has skipped") {
 		t.Error("only the search at the stream's leader has saved a job")
 	}
 }
 
-// tookBack reports whether the journal of queue q has taken a job back. A hand-out that does not reach the app in time is no
+// wasTakenBack reports whether the journal of queue q has taken a job back. A hand-out that does not reach the app in time is no
 // attempt, and is the only legitimate reason for a first attempt to come late.
-func tookBack(s *harness.NATSServer, seq uint64) bool {
+func wasTakenBack(s *harness.NATSServer, seq uint64) bool {
 	s.T.Helper()
 	js, err := jetstream.New(s.Connect())
 	if err != nil {
@@ -116,14 +116,14 @@ queues: [{name: jobs, priority_levels: 2, retry: {backoff: [1h]}, limits: {max_m
 capsules: [{name: main, queues: [jobs]}]
 `})
 		for range 2 {
-			harness.Equal(t, "a low job", offer(a, 1, "t", "low"), "")
+			harness.Equal(t, "a low job", tryPublishAtLevel(a, 1, "t", "low"), "")
 		}
 		for _, d := range a.App("main").Hold(2) {
-			harness.Equal(t, "nack", a.Say(d, api.Settlement{Result: api.Nack}), api.StatusOK)
+			harness.Equal(t, "nack", a.SettleOne(d, api.Settlement{Result: api.Nack}), api.StatusOK)
 		}
 		for _, name := range []string{"x", "y", "z"} {
-			harness.Equal(t, "a high job", offer(a, 0, "t", name), "")
+			harness.Equal(t, "a high job", tryPublishAtLevel(a, 0, "t", name), "")
 		}
-		harness.Equal(t, "waiting", waiting(a), "x y z")
+		harness.Equal(t, "waiting", listWaiting(a), "x y z")
 	})
 }

@@ -20,14 +20,14 @@ func startDistantLeader(t *testing.T, queue string) *harness.TrackedQueue {
 	network := q.Server.Link(t)
 	q.Leader = harness.StartAgent(t, harness.Settings{ID: "distant", NATS: network.URL, YAML: q.YAML})
 	q.StartMember()
-	harness.Eventually(t, "the queue has a leader", harness.Patience, func() bool { return q.Member.Operate("GET", "/v1/queues/q", "", new(api.QueueStatus)) == nil })
+	harness.Eventually(t, "the queue has a leader", harness.Timeout, func() bool { return q.Member.AdminCall("GET", "/v1/queues/q", "", new(api.QueueStatus)) == nil })
 	network.Set(harness.LinkState{Delay: 25 * time.Millisecond})
 	return q
 }
 
 // cancelUntilAnswered cancels an id of the tenant acme, and repeats that after an error. It is for goroutines.
 func cancelUntilAnswered(a *harness.Agent, id string) (done api.Cancelled, tries int) {
-	for end := harness.Ran() + harness.Patience; harness.Ran() < end; time.Sleep(50 * time.Millisecond) {
+	for end := harness.Uptime() + harness.Timeout; harness.Uptime() < end; time.Sleep(50 * time.Millisecond) {
 		tries++
 		answer, text, err := a.Call(a.HTTP, http.MethodPost, harness.JobsPath+"/cancel", fmt.Appendf(nil, `{"id":%q,"key":"acme"}`, id))
 		if err == nil && answer.StatusCode == http.StatusOK && json.Unmarshal(text, &done) == nil {
@@ -85,13 +85,13 @@ func TestCancelByIDDuringAFailoverLeavesAHistory(t *testing.T) {
 		q := startDistantLeader(t, "app_cancel: true, history: 1h")
 		a, ids := q.Member, harness.Numbered(8, "job")
 		a.DelayFrom(time.Now().Add(time.Hour), 0, ids)
-		deletes, _ := overhearTracked(q, "$JS.API.STREAM.MSG.DELETE.FL_DELAY_q", "")
+		deletes, _ := countMessages(q, "$JS.API.STREAM.MSG.DELETE.FL_DELAY_q", "")
 		var cancels sync.WaitGroup
 		defer cancels.Wait()
 		for _, id := range ids {
 			cancels.Go(func() { cancelUntilAnswered(a, id) })
 		}
-		harness.Eventually(t, "the leader deletes the first job", harness.Patience, func() bool { return deletes.Load() > 0 })
+		harness.Eventually(t, "the leader deletes the first job", harness.Timeout, func() bool { return deletes.Load() > 0 })
 		q.Leader.Kill()
 		q.StartLeader()
 		cancels.Wait()

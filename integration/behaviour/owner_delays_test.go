@@ -16,7 +16,7 @@ func TestADueJobThatDoesNotFitHoldsUpNobodyElse(t *testing.T) {
 		harness.RunVirtually(t, name, func(t *testing.T) {
 			q := harness.StartTracked(t, "fair_share: true, limits: {max_bytes: 64KiB}")
 			a := q.Member
-			q.Leader.Must("pause", "q", "--key", "filler")
+			q.Leader.MustRun("pause", "q", "--key", "filler")
 			a.Publish("q", harness.Padded("filler", 40_000), api.HeaderKey, "filler")
 			_, refused := a.TryPublish("q", harness.Padded("large", bytes), api.HeaderKey, "globex", api.HeaderDelay, "2s")
 			if refused == nil {
@@ -29,7 +29,7 @@ func TestADueJobThatDoesNotFitHoldsUpNobodyElse(t *testing.T) {
 				harness.Equal(t, "what runs", fmt.Sprint(runThrough(a, 200*time.Millisecond)), fmt.Sprintf("[small%d]", round))
 			}
 			if name == "not now" {
-				a.Must("cancel", "q", "--key", "filler")
+				a.MustRun("cancel", "q", "--key", "filler")
 				harness.Equal(t, "what runs when there is room", a.RunNext(api.Settlement{Result: api.Ack}).Key, "globex")
 			}
 		})
@@ -55,7 +55,7 @@ func TestAStoreFullOfDelayedJobsDrains(t *testing.T) {
 				t.Fatalf("a store of 4 MiB took only %d jobs of 32 KiB", accepted)
 			}
 			seen := map[string]bool{}
-			for _, text := range harness.Data(a.App("q").Take(accepted, 16)) {
+			for _, text := range harness.Payloads(a.App("q").Take(accepted, 16)) {
 				seen[strings.TrimSpace(text)] = true
 			}
 			harness.Equal(t, "different jobs", len(seen), accepted)
@@ -71,7 +71,7 @@ func TestADueJobDoesNotBringBackItsOldPlan(t *testing.T) {
 			wantPlan := func(when, want string) {
 				t.Helper()
 				var w api.KeyWeight
-				if e := q.Member.Operate("GET", "/v1/queues/q/keys/acme/weight", "", &w); e != nil {
+				if e := q.Member.AdminCall("GET", "/v1/queues/q/keys/acme/weight", "", &w); e != nil {
 					t.Fatal(e)
 				}
 				harness.Equal(t, "the plan "+when, w.Plan, want)

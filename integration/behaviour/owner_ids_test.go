@@ -19,12 +19,12 @@ func runThrough(a *harness.Agent, delay time.Duration) (ran []string) {
 	a.Publish("q", marker, api.HeaderKey, "acme", api.HeaderDelay, harness.Seconds(delay))
 	app := a.App("q")
 	for came := false; !came; {
-		got := app.Pull(100, harness.Patience)
+		got := app.Pull(100, harness.Timeout)
 		if len(got) == 0 {
 			a.T.Fatalf("the marker did not come, after %.40q", ran)
 		}
 		app.Ack(got...)
-		for _, text := range harness.Data(got) {
+		for _, text := range harness.Payloads(got) {
 			if text == marker {
 				came = true
 			} else {
@@ -33,7 +33,7 @@ func runThrough(a *harness.Agent, delay time.Duration) (ran []string) {
 		}
 	}
 	app.Flush()
-	app.Empty()
+	app.WantEmpty()
 	return ran
 }
 
@@ -56,11 +56,11 @@ func TestAReplacedDelayedVersionStaysReplacedAfterARestart(t *testing.T) {
 				q.AwaitDue(1)
 			}
 			publishVersion(a, "v2")
-			harness.Equal(t, "what runs first", harness.Data([]api.Delivery{a.RunNext(api.Settlement{Result: api.Ack})})[0], "v2")
+			harness.Equal(t, "what runs first", harness.Payloads([]api.Delivery{a.RunNext(api.Settlement{Result: api.Ack})})[0], "v2")
 			q.Leader.Stop()
 			q.StartLeader()
 			publishVersion(a, "v3", api.HeaderDelay, "3s")
-			harness.Equal(t, "the filler's ack", a.Say(filler, api.Settlement{Result: api.Ack}), api.StatusOK)
+			harness.Equal(t, "the filler's ack", a.SettleOne(filler, api.Settlement{Result: api.Ack}), api.StatusOK)
 			harness.Equal(t, "what runs then", fmt.Sprint(runThrough(a, 3*time.Second)), "[v3]")
 		})
 	}
@@ -89,14 +89,14 @@ func TestDelayedIDsStayTakenThroughARestartOfNATS(t *testing.T) {
 		a.App("q").Hold(1)
 		a.Submit("waiting", api.HeaderDelay, "100ms")
 		a.Submit("delayed", api.HeaderDelay, "1h")
-		harness.Eventually(t, "only one is still delayed", harness.Patience, func() bool { return harness.DelayedList(t, a, "q").Total == 1 })
+		harness.Eventually(t, "only one is still delayed", harness.Timeout, func() bool { return harness.DelayedList(t, a, "q").Total == 1 })
 
 		q.Server.Signal(harness.SIGTERM)
-		q.Server.Wait(harness.Patience)
+		q.Server.Wait(harness.Timeout)
 		q.Server.Start()
 		for _, id := range []string{"done", "running", "waiting", "delayed"} {
 			var again api.Published
-			harness.Eventually(t, "the publish is answered", harness.Patience, func() bool {
+			harness.Eventually(t, "the publish is answered", harness.Timeout, func() bool {
 				var refused *api.Error
 				again, refused = a.TryPublish("q", id, api.HeaderKey, "acme", api.HeaderID, id, api.HeaderDelay, "1h")
 				return refused == nil
@@ -119,7 +119,7 @@ func TestAnAnsweredPublishHasEndedItsReservation(t *testing.T) {
 	a.Submit("second", api.HeaderDedup, "unfinished")
 	link.BreakAll()
 	a.Kill()
-	if reserved := server.Finished("FL_Q_q").IDs.Reserved; len(reserved) > 0 {
+	if reserved := server.JournalState("FL_Q_q").IDs.Reserved; len(reserved) > 0 {
 		t.Errorf("the journal still has %v", reserved)
 	}
 }

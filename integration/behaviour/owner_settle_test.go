@@ -9,11 +9,11 @@ import (
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
-// sayUntilAnswered settles a delivery, and repeats that while the answer is "unavailable".
-func sayUntilAnswered(a *harness.Agent, d api.Delivery, s api.Settlement) (status api.Status) {
+// settleUntilAnswered settles a delivery, and repeats that while the answer is "unavailable".
+func settleUntilAnswered(a *harness.Agent, d api.Delivery, s api.Settlement) (status api.Status) {
 	a.T.Helper()
-	harness.Eventually(a.T, "the settlement is answered", harness.Patience, func() bool {
-		status = a.Say(d, s)
+	harness.Eventually(a.T, "the settlement is answered", harness.Timeout, func() bool {
+		status = a.SettleOne(d, s)
 		return status != api.StatusUnavailable
 	})
 	return status
@@ -45,7 +45,7 @@ func TestAnAckInTimeCountsThoughNATSFreezes(t *testing.T) {
 	q.Server.Signal(syscall.SIGSTOP)
 	thaw := time.AfterFunc(3500*time.Millisecond, func() { _ = q.Server.Cmd.Process.Signal(syscall.SIGCONT) })
 	defer thaw.Stop()
-	if status := sayUntilAnswered(a, held, api.Settlement{Result: api.Ack}); status != api.StatusOK && status != api.StatusAlreadySettled {
+	if status := settleUntilAnswered(a, held, api.Settlement{Result: api.Ack}); status != api.StatusOK && status != api.StatusAlreadySettled {
 		t.Errorf("the ack: %s, want it confirmed", status)
 	}
 	harness.Equal(t, "the job", a.States("id=job"), "job:done")
@@ -67,7 +67,7 @@ func TestTheFirstOutputStandsThroughAFailover(t *testing.T) {
 		q.StartLeader() // meanwhile the agent repeats the ack
 		<-answered
 		// It is "ok" if the agent had to repeat this one too.
-		if third := sayUntilAnswered(a, held, api.Settlement{Result: api.Ack, Output: `"third"`}); third != api.StatusAlreadySettled && third != api.StatusOK {
+		if third := settleUntilAnswered(a, held, api.Settlement{Result: api.Ack, Output: `"third"`}); third != api.StatusAlreadySettled && third != api.StatusOK {
 			t.Errorf("a third ack: %s, want it confirmed", third)
 		}
 		harness.Equal(t, "the output", string(a.JobBySeq(held.Seq).Output), `"first"`)
@@ -83,12 +83,12 @@ func TestSnoozingATenantOfADefaultQueueWritesLittle(t *testing.T) {
 		q.Server.Flood(jobs, func(int) string { return "fl.q.q.d.acme" }, func(int) string { return "x" })
 		a.Publish("q", "behind them", api.HeaderKey, "globex")
 		held := a.App("q").Hold(1)[0]
-		records, bytes := overhearTracked(q, "fl.j.q", "")
-		ends, _ := overhearTracked(q, "fl.j.q", `"acked"`)
-		harness.Equal(t, "the snooze", a.Say(held, api.Settlement{Result: api.Snooze, Delay: "1h", Scope: "key"}), api.StatusOK)
+		records, bytes := countMessages(q, "fl.j.q", "")
+		ends, _ := countMessages(q, "fl.j.q", `"acked"`)
+		harness.Equal(t, "the snooze", a.SettleOne(held, api.Settlement{Result: api.Snooze, Delay: "1h", Scope: "key"}), api.StatusOK)
 		harness.Equal(t, "whose job runs", a.RunNext(api.Settlement{Result: api.Ack}).Key, "globex")
-		a.App("q").Empty()
-		harness.Eventually(t, "the ack's record is overheard", harness.Patience, func() bool { return ends.Load() > 0 })
+		a.App("q").WantEmpty()
+		harness.Eventually(t, "the ack's record is overheard", harness.Timeout, func() bool { return ends.Load() > 0 })
 		if bytes.Load() > jobs {
 			t.Errorf("%d records with %d bytes for %d snoozed jobs, want less than a byte for each", records.Load(), bytes.Load(), jobs)
 		}

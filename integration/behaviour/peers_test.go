@@ -22,7 +22,7 @@ func TestUsersDoWhatTheyMay(t *testing.T) {
 		t.Skip("only root can be several users")
 	}
 	const web, worker, stranger, outsider = 12001, 12002, 12003, 12004
-	dir := harness.Folder(t)
+	dir := harness.TempDir(t)
 	a := harness.NewAgent(t, dir, filepath.Join(dir, "agent.sock"))
 	file := filepath.Join(dir, "fairlead.yaml")
 	if err := os.WriteFile(file, fmt.Appendf(nil, `nats: {embedded: {store_dir: %s}}
@@ -36,7 +36,7 @@ capsules: [{name: work, queues: [jobs], allow_gids: [%d]}]
 		t.Fatal(err)
 	}
 	a.Process = harness.Start(t, "agent", exec.Command(harness.Fairlead, "run", "--config", file))
-	a.Ready()
+	a.AwaitSocket()
 
 	const publish, next, peek, status = "POST /v1/queues/jobs/messages", "POST /v1/capsules/work/next", "GET /v1/queues/jobs/peek", "GET /v1/queues/jobs"
 	as := func(user uint32, call string) (code, body string) {
@@ -78,6 +78,6 @@ capsules: [{name: work, queues: [jobs], allow_gids: [%d]}]
 		}
 	}
 	var shown api.Schedule
-	a.Operate("GET", "/v1/queues/jobs/schedules/sync", "", &shown)
+	a.AdminCall("GET", "/v1/queues/jobs/schedules/sync", "", &shown)
 	harness.Equal(t, "what an operator sees", shown.Options["fairlead-header-token"], "secret")
 }

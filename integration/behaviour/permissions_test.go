@@ -50,8 +50,8 @@ authorization: {users: [
   {user: setup, password: setup, %s}
   {user: worker, password: worker, %s}
 ]}`, permissions(t, "--setup"), permissions(t)), nats.UserInfo("owner", "owner"))
-	server.Events("EVENTS", "events.>")
-	setup, worker := harness.SignedIn(t, "setup", server.URL, allFeatures), harness.SignedIn(t, "worker", server.URL, allFeatures)
+	server.CreateStream("EVENTS", "events.>")
+	setup, worker := harness.NewUserIdentity(t, "setup", server.URL, allFeatures), harness.NewUserIdentity(t, "worker", server.URL, allFeatures)
 
 	for range 2 { // again changes nothing
 		if _, stderr, code := harness.Command(t, nil, "setup", "--config", setup.File); code != 0 || strings.Contains(stderr, "permissions violation") {
@@ -70,10 +70,10 @@ authorization: {users: [
 		t.Fatalf("setup of what has changed: exit code %d, %s", code, stderr)
 	}
 
-	before := len(server.Errs.String()) // validate uses all
+	before := len(server.Stderr.String()) // validate uses all
 	a := worker.Run(t)
-	everything(t, server, a, worker.Probes)
-	other := harness.SignedIn(t, "worker", server.URL, allFeatures)
+	useEveryFeature(t, server, a, worker.Probes)
+	other := harness.NewUserIdentity(t, "worker", server.URL, allFeatures)
 	raise(other)
 	other.Write(t, "fairlead.yaml", strings.Replace(harness.ReadText(t, other.File), "agent: {id: worker}", "agent: {id: other}", 1))
 	b := other.Run(t)
@@ -81,12 +81,12 @@ authorization: {users: [
 	b.App("main").Take(1, 1) // it asks the leader, which is the first one
 	for _, agent := range []*harness.Agent{b, a} {
 		agent.Stop()
-		if log := agent.Errs.String(); strings.Contains(strings.ToLower(log), "permissions violation") {
+		if log := agent.Stderr.String(); strings.Contains(strings.ToLower(log), "permissions violation") {
 			t.Errorf("something is missing:\n%s", harness.Tail(log))
 		}
 	}
 	unused := map[string]harness.Permission{}
-	for _, p := range harness.LinesOf(permissions(t)) {
+	for _, p := range harness.ParsePermissions(permissions(t)) {
 		unused[p.Direction+" "+anyQueue(p.Subject)] = p
 	}
 	if len(unused) < 35 {
@@ -106,7 +106,7 @@ authorization: {users: [
 		delete(unused, "publish "+seldom)
 	}
 	forget := func() (left int) {
-		used := traced(server.Errs.String()[before:])
+		used := tracedSubjects(server.Stderr.String()[before:])
 		for what, p := range unused {
 			if slices.ContainsFunc(used, func(u harness.Permission) bool { return u.Direction == p.Direction && covers(p.Subject, u.Subject) }) {
 				delete(unused, what)
@@ -114,7 +114,7 @@ authorization: {users: [
 		}
 		return len(unused)
 	}
-	for end := harness.Ran() + 5*time.Second; forget() > 0 && harness.Ran() < end; { // the last lines of the server's log may still be on their way
+	for end := harness.Uptime() + 5*time.Second; forget() > 0 && harness.Uptime() < end; { // the last lines of the server's log may still be on their way
 		time.Sleep(50 * time.Millisecond)
 	}
 	for _, what := range slices.Sorted(maps.Keys(unused)) {
@@ -128,13 +128,13 @@ func TestAnAgentThatNeverLeads(t *testing.T) {
 	harness.Parallel(t)
 	follows := "coordination: {lead: false}" + allFeatures
 	rights := harness.PermissionsOf(t, follows)
-	if few, all := len(harness.LinesOf(rights)), len(harness.LinesOf(permissions(t))); few > all-25 {
+	if few, all := len(harness.ParsePermissions(rights)), len(harness.ParsePermissions(permissions(t))); few > all-25 {
 		t.Errorf("%d permissions instead of %d", few, all)
 	}
 	server := harness.StartNATSWith(t, fmt.Sprintf("trace: true\nmax_traced_msg_len: 16\nauthorization: {users: [{user: owner, password: owner}, {user: follower, password: follower, %s}]}", rights),
 		nats.UserInfo("owner", "owner"))
-	server.Events("EVENTS", "events.>")
-	owner, follower := harness.SignedIn(t, "owner", server.URL, allFeatures), harness.SignedIn(t, "follower", server.URL, follows)
+	server.CreateStream("EVENTS", "events.>")
+	owner, follower := harness.NewUserIdentity(t, "owner", server.URL, allFeatures), harness.NewUserIdentity(t, "follower", server.URL, follows)
 	if _, stderr, code := harness.Command(t, nil, "setup", "--config", owner.File); code != 0 {
 		t.Fatalf("setup: exit code %d, %s", code, stderr)
 	}
@@ -144,16 +144,16 @@ func TestAnAgentThatNeverLeads(t *testing.T) {
 	a := follower.Run(t)
 	a.Publish("jobs", "first")
 	if got, _ := a.App("main").TryPull(1, 3*time.Second); len(got) > 0 {
-		t.Errorf("%q came although nobody leads", harness.Data(got))
+		t.Errorf("%q came although nobody leads", harness.Payloads(got))
 	}
-	a.SaysWhy("no agent leads the queue")
+	a.AwaitIdleReason("no agent leads the queue")
 	leader := owner.Run(t)
 	a.App("main").Take(1, 1)
 	harness.Equal(t, "who leads", a.Queue("jobs").Leader, "owner")
-	everything(t, server, a, follower.Probes)
+	useEveryFeature(t, server, a, follower.Probes)
 	a.Stop()
 	leader.Stop()
-	if log := a.Errs.String(); strings.Contains(strings.ToLower(log), "permissions violation") {
+	if log := a.Stderr.String(); strings.Contains(strings.ToLower(log), "permissions violation") {
 		t.Errorf("something is missing:\n%s", harness.Tail(log))
 	}
 }
@@ -180,8 +180,8 @@ func covers(pattern, subject string) bool {
 	return len(p) == len(s)
 }
 
-// traced are the subjects that the worker's identity has used, as the server saw it.
-func traced(log string) (list []harness.Permission) {
+// tracedSubjects are the subjects that the worker's identity has used, as the server saw it.
+func tracedSubjects(log string) (list []harness.Permission) {
 	seen := map[harness.Permission]bool{}
 	for _, m := range traceLine.FindAllStringSubmatch(log, -1) {
 		p := harness.Permission{Direction: "publish", Subject: m[2]}
@@ -196,8 +196,8 @@ func traced(log string) (list []harness.Permission) {
 	return list
 }
 
-// everything does all that apps and operators can do.
-func everything(t *testing.T, server *harness.NATSServer, a *harness.Agent, probes string) {
+// useEveryFeature does all that apps and operators can do.
+func useEveryFeature(t *testing.T, server *harness.NATSServer, a *harness.Agent, probes string) {
 	t.Helper()
 	publish := server.Publisher()
 	app := a.App("main")
@@ -205,7 +205,7 @@ func everything(t *testing.T, server *harness.NATSServer, a *harness.Agent, prob
 	for i := range many {
 		a.Publish("jobs", "indexed", api.HeaderID, fmt.Sprint("indexed-", i))
 	}
-	a.Must("job", "jobs", "--id", "indexed-0")
+	a.MustRun("job", "jobs", "--id", "indexed-0")
 	a.Get("/v1/queues/jobs/jobs?id=indexed-0&payload=true", new(api.JobList))
 	news := subscribe(a, "news")
 	broadcast(a, "news", "x")
@@ -220,78 +220,78 @@ func everything(t *testing.T, server *harness.NATSServer, a *harness.Agent, prob
 	app.Take(5, 1)
 
 	// A tenant has messages of plain publishers and of an agent at the default level.
-	a.Must("pause", "jobs")
+	a.MustRun("pause", "jobs")
 	publish("fl.q.jobs.d.acme", "older")
 	a.Publish("jobs", "newer", api.HeaderPriority, "1", api.HeaderKey, "acme")
-	a.Must("resume", "jobs")
+	a.MustRun("resume", "jobs")
 	app.Take(2, 1)
 
 	a.Publish("jobs", "later", api.HeaderDelay, "1h", api.HeaderID, "later")
 	a.Publish("jobs", "later", api.HeaderDelay, "1h", api.HeaderID, "later")
 	a.Publish("jobs", "soon", api.HeaderDelay, "200ms")
 	harness.Equal(t, "delayed", string(app.Take(1, 1)[0].Payload()), "soon")
-	list := a.Must("delayed", "list", "jobs", "-o", "json")
+	list := a.MustRun("delayed", "list", "jobs", "-o", "json")
 	handle := regexp.MustCompile(`"handle":\s*"([^"]+)"`).FindStringSubmatch(list)
 	if handle == nil {
 		t.Fatalf("delayed list: %s", list)
 	}
-	a.Must("delayed", "cancel", "jobs", handle[1])
+	a.MustRun("delayed", "cancel", "jobs", handle[1])
 
 	a.Publish("jobs", "again")
-	d := app.Pull(1, harness.Patience)
-	harness.Equal(t, "extend", a.Say(d[0], api.Settlement{Result: api.Extend}), api.StatusOK)
-	harness.Equal(t, "nack", a.Say(d[0], api.Settlement{Result: api.Nack, Delay: "50ms"}), api.StatusOK)
+	d := app.Pull(1, harness.Timeout)
+	harness.Equal(t, "extend", a.SettleOne(d[0], api.Settlement{Result: api.Extend}), api.StatusOK)
+	harness.Equal(t, "nack", a.SettleOne(d[0], api.Settlement{Result: api.Nack, Delay: "50ms"}), api.StatusOK)
 	harness.Equal(t, "attempt", app.Take(1, 1)[0].Attempt, 2)
 	for range 2 {
 		dead := a.Publish("jobs", "dead")
-		harness.Equal(t, "reject", a.Say(app.Pull(1, harness.Patience)[0], api.Settlement{Result: api.Reject}), api.StatusOK)
+		harness.Equal(t, "reject", a.SettleOne(app.Pull(1, harness.Timeout)[0], api.Settlement{Result: api.Reject}), api.StatusOK)
 		a.AwaitDead("jobs", 1)
-		a.Must("dead", "show", "jobs", fmt.Sprint(dead.Seq))
-		a.Must("dead", "retry", "jobs", "--all")
+		a.MustRun("dead", "show", "jobs", fmt.Sprint(dead.Seq))
+		a.MustRun("dead", "retry", "jobs", "--all")
 		harness.Equal(t, "tried again", string(app.Take(1, 1)[0].Payload()), "dead")
 	}
 	a.Publish("jobs", "dead")
-	harness.Equal(t, "reject", a.Say(app.Pull(1, harness.Patience)[0], api.Settlement{Result: api.Reject}), api.StatusOK)
+	harness.Equal(t, "reject", a.SettleOne(app.Pull(1, harness.Timeout)[0], api.Settlement{Result: api.Reject}), api.StatusOK)
 	a.AwaitDead("jobs", 1)
-	a.Must("dead", "purge", "jobs", "--yes")
+	a.MustRun("dead", "purge", "jobs", "--yes")
 
 	for _, level := range []string{"1", "2", "1", "1", "0"} { // the limit was changed to 4; the second one has to go
 		a.Publish("ring", "of level "+level, api.HeaderPriority, level)
 	}
-	a.Must("peek", "ring")
-	a.Must("weight", "ring", "acme", "3")
-	a.Must("weight", "ring", "acme", "--unset")
-	a.Must("plan", "ring", "acme", "free")
-	a.Must("plan", "ring", "acme", "--unset")
+	a.MustRun("peek", "ring")
+	a.MustRun("weight", "ring", "acme", "3")
+	a.MustRun("weight", "ring", "acme", "--unset")
+	a.MustRun("plan", "ring", "acme", "free")
+	a.MustRun("plan", "ring", "acme", "--unset")
 	a.Publish("jobs", "erased", api.HeaderKey, "gone", api.HeaderDelay, "1h")
 	for _, queue := range []string{"jobs", "strict"} { // with dead letters, and without
-		a.Must("tenant", queue, "gone")
-		a.Must("erase", queue, "gone", "--yes")
+		a.MustRun("tenant", queue, "gone")
+		a.MustRun("erase", queue, "gone", "--yes")
 	}
 	for _, name := range []string{"deleted", "erased"} {
-		a.Must("schedules", "set", "ring", name, "--key", "gone", "--cron", "0 0 29 2 *")
+		a.MustRun("schedules", "set", "ring", name, "--key", "gone", "--cron", "0 0 29 2 *")
 	}
-	a.Must("schedules", "delete", "ring", "deleted", "--key", "gone")
-	a.Must("erase", "ring", "gone", "--yes")
-	a.Must("purge", "ring", "--yes")
-	app.Empty()
+	a.MustRun("schedules", "delete", "ring", "deleted", "--key", "gone")
+	a.MustRun("erase", "ring", "gone", "--yes")
+	a.MustRun("purge", "ring", "--yes")
+	app.WantEmpty()
 
 	// A message becomes due while its queue is full.
-	before := len(server.Errs.String())
+	before := len(server.Stderr.String())
 	a.Publish("strict", "1")
 	a.Publish("strict", "2")
 	a.Publish("strict", "3", api.HeaderDelay, "2s")
-	harness.Eventually(t, "its copy is refused, and sent again", harness.Patience, func() bool {
-		return strings.Count(server.Errs.String()[before:], "[HPUB fl.q.strict.") > 3
+	harness.Eventually(t, "its copy is refused, and sent again", harness.Timeout, func() bool {
+		return strings.Count(server.Stderr.String()[before:], "[HPUB fl.q.strict.") > 3
 	})
 	strict := a.App("strict")
 	strict.Take(3, 1)
 
-	a.Must("status")
-	a.Must("queues")
-	a.Must("queues", "jobs")
-	a.Shows(probes, harness.Numbers{"fairlead_ready": 1, "fairlead_tenants{queue=jobs}": 0, "fairlead_dead_letters{queue=jobs}": 0, "fairlead_sample_failures_total": 0})
-	if warnings := a.Must("status"); strings.Contains(warnings, "warning") {
+	a.MustRun("status")
+	a.MustRun("queues")
+	a.MustRun("queues", "jobs")
+	a.AwaitMetrics(probes, harness.Metrics{"fairlead_ready": 1, "fairlead_tenants{queue=jobs}": 0, "fairlead_dead_letters{queue=jobs}": 0, "fairlead_sample_failures_total": 0})
+	if warnings := a.MustRun("status"); strings.Contains(warnings, "warning") {
 		t.Errorf("status: %s", warnings)
 	}
 }
@@ -301,13 +301,13 @@ func everything(t *testing.T, server *harness.NATSServer, a *harness.Agent, prob
 func TestWhoeverMeetsAMissingPermissionIsTold(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	all := harness.LinesOf(permissions(t))
+	all := harness.ParsePermissions(permissions(t))
 	may := func(user string, not ...string) string {
 		left := slices.DeleteFunc(slices.Clone(all), func(p harness.Permission) bool { return slices.Contains(not, p.Direction+" "+p.Subject) })
 		if len(left) != len(all)-len(not) {
 			t.Fatalf("there are no permissions %q", not)
 		}
-		return fmt.Sprintf("  {user: %s, password: %s, permissions: {publish: %s, subscribe: %s}}\n", user, user, harness.Subjects("publish", left), harness.Subjects("subscribe", left))
+		return fmt.Sprintf("  {user: %s, password: %s, permissions: {publish: %s, subscribe: %s}}\n", user, user, harness.FormatSubjects("publish", left), harness.FormatSubjects("subscribe", left))
 	}
 	server := harness.StartNATSWith(t, "authorization: {users: [\n  {user: owner, password: owner}\n"+
 		may("publisher", "publish fl.q.jobs.>")+
@@ -316,16 +316,18 @@ func TestWhoeverMeetsAMissingPermissionIsTold(t *testing.T) {
 		may("reader", "publish $JS.API.DIRECT.GET.FL_Q_jobs", "subscribe fl.lead.jobs")+
 		may("purger", "publish $JS.API.STREAM.PURGE.FL_DEAD_jobs", "publish $KV.fairlead.>")+
 		"]}", nats.UserInfo("owner", "owner"))
-	server.Events("EVENTS", "events.>")
-	if _, stderr, code := harness.Command(t, nil, "setup", "--config", harness.SignedIn(t, "owner", server.URL, allFeatures).File); code != 0 {
+	server.CreateStream("EVENTS", "events.>")
+	if _, stderr, code := harness.Command(t, nil, "setup", "--config", harness.NewUserIdentity(t, "owner", server.URL, allFeatures).File); code != 0 {
 		t.Fatalf("setup: exit code %d, %s", code, stderr)
 	}
 	told := func(a *harness.Agent, subject string) {
 		t.Helper()
-		harness.Eventually(t, "status names "+subject, harness.Patience, func() bool { return strings.Contains(a.Must("status"), subject) })
-		harness.Eventually(t, "the log names "+subject, harness.Patience, func() bool { return strings.Contains(a.Errs.String(), subject) })
+		harness.Eventually(t, "status names "+subject, harness.Timeout, func() bool { return strings.Contains(a.MustRun("status"), subject) })
+		harness.Eventually(t, "the log names "+subject, harness.Timeout, func() bool { return strings.Contains(a.Stderr.String(), subject) })
 	}
-	agentOf := func(user string) *harness.Agent { return harness.SignedIn(t, user, server.URL, allFeatures).Run(t) }
+	agentOf := func(user string) *harness.Agent {
+		return harness.NewUserIdentity(t, user, server.URL, allFeatures).Run(t)
+	}
 
 	a := agentOf("publisher")
 	_, refused := a.TryPublish("jobs", "x")

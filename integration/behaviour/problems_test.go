@@ -17,12 +17,12 @@ func TestAQueueThatNeverHadALeaderSaysSo(t *testing.T) {
 	harness.StartAgent(t, harness.Settings{ID: "leads", NATS: server.URL, YAML: "queues: [{name: jobs}]\n"})
 	a := harness.StartAgent(t, harness.Settings{ID: "follows", NATS: server.URL, Probes: address, YAML: both + "coordination: {lead: false}\n"})
 	a.Publish("jobs", "x")
-	a.Shows(address, harness.Numbers{
+	a.AwaitMetrics(address, harness.Metrics{
 		"fairlead_queue_problem{queue=orphan,reason=no_leader}": 1, "fairlead_queue_serving{queue=orphan}": 0,
 		"fairlead_queue_serving{queue=jobs}": 1, "fairlead_waiting_messages{priority=0,queue=jobs}": 1,
 	})
-	harness.Mentions(t, "status", a.Must("status"), "queue orphan cannot serve", "coordination.lead")
-	harness.Mentions(t, "queues", a.Must("queues"), "orphan cannot serve", "jobs")
+	harness.WantMentions(t, "status", a.MustRun("status"), "queue orphan cannot serve", "coordination.lead")
+	harness.WantMentions(t, "queues", a.MustRun("queues"), "orphan cannot serve", "jobs")
 	awaitLog(a, "reason=no_leader")
 	var list api.QueueList
 	a.Get("/v1/queues", &list)
@@ -32,9 +32,9 @@ func TestAQueueThatNeverHadALeaderSaysSo(t *testing.T) {
 	}
 
 	last := harness.StartAgent(t, harness.Settings{ID: "last", NATS: server.URL, YAML: both})
-	a.Shows(address, harness.Numbers{"fairlead_queue_serving{queue=orphan}": 1})
+	a.AwaitMetrics(address, harness.Metrics{"fairlead_queue_serving{queue=orphan}": 1})
 	last.Kill()
-	a.Shows(address, harness.Numbers{"fairlead_queue_serving{queue=orphan}": 0})
+	a.AwaitMetrics(address, harness.Metrics{"fairlead_queue_serving{queue=orphan}": 0})
 }
 
 func TestDeepJSONDoesNotKillTheAgent(t *testing.T) {
@@ -42,14 +42,14 @@ func TestDeepJSONDoesNotKillTheAgent(t *testing.T) {
 	harness.Parallel(t)
 	a := harness.StartAgent(t, harness.Settings{YAML: "queues: [{name: jobs, limits: {max_payload: 8MiB}, fair_share: {enabled: true, key_from: {json: tenant}}}]\n"})
 	_, refused := a.TryPublish("jobs", strings.Repeat("[", 6_000_000))
-	harness.Mentions(t, "the refusal", fmt.Sprint(refused), "nested deeper than 10000")
+	harness.WantMentions(t, "the refusal", fmt.Sprint(refused), "nested deeper than 10000")
 	harness.Equal(t, "the next key", a.Publish("jobs", `{"tenant":"acme"}`).Key, "acme")
 }
 
 func TestStatusNamesTheConcurrencyThatLimitsWorkers(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		a := harness.StartAgent(t, harness.Settings{YAML: "queues: [{name: jobs}]\n"})
-		a.Batch("jobs", harness.Notes(50, "m", harness.Note{})...)
+		a.Batch("jobs", harness.BatchJobs(50, "m", harness.BatchJob{})...)
 		a.App("jobs").Hold(10)
 		answer, _, err := a.Call(a.HTTP, "POST", "/v1/capsules/jobs/pull?max=40", nil)
 		if err != nil {
@@ -57,7 +57,7 @@ func TestStatusNamesTheConcurrencyThatLimitsWorkers(t *testing.T) {
 		}
 		harness.Equal(t, "the concurrency", answer.Header.Get(api.HeaderConcurrency), "10")
 		harness.Equal(t, "the limit", answer.Header.Get(api.HeaderLimited), "concurrency")
-		harness.Mentions(t, "status", a.Must("status"), "all 10 slots", "capsules[].concurrency")
+		harness.WantMentions(t, "status", a.MustRun("status"), "all 10 slots", "capsules[].concurrency")
 	})
 }
 
@@ -81,11 +81,11 @@ func TestMetricsLeaveOutWorkThatCannotRun(t *testing.T) {
 	const runnable = "fairlead_runnable_messages{priority=0,queue=jobs}"
 	address := fmt.Sprint("127.0.0.1:", harness.FreePort(t))
 	a := harness.StartAgent(t, harness.Settings{Probes: address, YAML: "queues: [{name: jobs, fair_share: true, concurrency_per_key: 2}]\n"})
-	a.Must("pause", "jobs", "--key", "paused")
-	a.Batch("jobs", harness.Notes(10, "m", harness.Note{Key: "paused"})...)
-	a.Batch("jobs", harness.Notes(10, "m", harness.Note{Key: "capped"})...)
-	a.Shows(address, harness.Numbers{runnable: 2, "fairlead_waiting_messages{priority=0,queue=jobs}": 20})
+	a.MustRun("pause", "jobs", "--key", "paused")
+	a.Batch("jobs", harness.BatchJobs(10, "m", harness.BatchJob{Key: "paused"})...)
+	a.Batch("jobs", harness.BatchJobs(10, "m", harness.BatchJob{Key: "capped"})...)
+	a.AwaitMetrics(address, harness.Metrics{runnable: 2, "fairlead_waiting_messages{priority=0,queue=jobs}": 20})
 	held := a.App("jobs").Hold(2)
-	a.Must("cancel", "jobs", "--seq", fmt.Sprint(held[0].Seq))
-	a.Shows(address, harness.Numbers{runnable: 0, "fairlead_oldest_runnable_age_seconds{queue=jobs}": 0, "fairlead_overdue_messages{queue=jobs}": 1})
+	a.MustRun("cancel", "jobs", "--seq", fmt.Sprint(held[0].Seq))
+	a.AwaitMetrics(address, harness.Metrics{runnable: 0, "fairlead_oldest_runnable_age_seconds{queue=jobs}": 0, "fairlead_overdue_messages{queue=jobs}": 1})
 }

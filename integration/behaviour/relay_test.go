@@ -12,7 +12,7 @@ import (
 
 // heartbeatWatchers counts the consumers that watch the whole bucket.
 func heartbeatWatchers(s *harness.NATSServer) (n int) {
-	bucket, err := s.AccountClient().Stream(s.T.Context(), "KV_fairlead")
+	bucket, err := s.JetStream().Stream(s.T.Context(), "KV_fairlead")
 	if err != nil {
 		s.T.Fatal(err)
 	}
@@ -40,13 +40,13 @@ capsules: [{name: main, queues: [plain, strict], consumer_priority: %d}]`, prior
 		follower = join(fmt.Sprint("new", i), "", 0)
 	}
 	old := join("old", released, 10)
-	harness.Eventually(t, "only relay, standbys and the released agent watch heartbeats", harness.Patience, func() bool { return heartbeatWatchers(server) == 4 })
+	harness.Eventually(t, "only relay, standbys and the released agent watch heartbeats", harness.Timeout, func() bool { return heartbeatWatchers(server) == 4 })
 	low := follower.App("main")
 	follower.Publish("strict", "first")
 	low.Take(1, 1)
 	low.Flush()
 	high := old.App("main")
-	harness.Eventually(t, "the follower yields both queues", harness.Patience, func() bool {
+	harness.Eventually(t, "the follower yields both queues", harness.Timeout, func() bool {
 		high.Pull(1, 0)
 		queues := follower.Capsule("main").Queues
 		return strings.Contains(queues[0].Why, "backs off") && strings.Contains(queues[1].Why, "stands by")
@@ -55,7 +55,7 @@ capsules: [{name: main, queues: [plain, strict], consumer_priority: %d}]`, prior
 	high.Take(1, 1)
 	high.Flush()
 	old.Kill()
-	harness.Eventually(t, "the follower knows that it is gone", harness.Patience, func() bool {
+	harness.Eventually(t, "the follower knows that it is gone", harness.Timeout, func() bool {
 		var status api.AgentStatus
 		follower.Get("/v1/status", &status)
 		return len(status.Peers) == 6 && !slices.ContainsFunc(status.Peers, func(p api.Peer) bool { return p.Agent == "old" })

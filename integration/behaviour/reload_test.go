@@ -16,22 +16,22 @@ func TestReload(t *testing.T) {
 queues: [{name: jobs, priority_levels: 1}]
 capsules: [{name: main, queues: [jobs], concurrency: 4}]
 `})
-	a.Batch("jobs", harness.Notes(1000, "old", harness.Note{})...)
+	a.Batch("jobs", harness.BatchJobs(1000, "old", harness.BatchJob{})...)
 	held := a.App("main").Hold(2)
 	if _, refused := a.TryPublish("jobs", "x", api.HeaderPriority, "2"); refused == nil || refused.Code != api.CodePriority {
 		t.Fatalf("level 2 with one level: %v", refused)
 	}
 
 	a.Reload("priority_levels: 1", "priority_levels: 3", "reloaded")
-	harness.Eventually(t, "there are three levels", harness.Patience, func() bool { return a.Queue("jobs").Levels == 3 })
+	harness.Eventually(t, "there are three levels", harness.Timeout, func() bool { return a.Queue("jobs").Levels == 3 })
 	a.Publish("jobs", "low", api.HeaderPriority, "2")
 	a.Publish("jobs", "high", api.HeaderPriority, "0")
 	for i, d := range held {
-		harness.Equal(t, fmt.Sprintf("ack of delivery %d from before", i), a.Say(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+		harness.Equal(t, fmt.Sprintf("ack of delivery %d from before", i), a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
 	}
 	app := a.App("main")
 	got := app.Take(4, 1)
-	harness.Equal(t, "order", strings.Join(harness.Data(got), " "), "high old2 old3 old4")
+	harness.Equal(t, "order", strings.Join(harness.Payloads(got), " "), "high old2 old3 old4")
 	harness.Equal(t, "level of what has none", got[1].Priority, 1)
 
 	a.Reload("priority_levels: 3", "priority_levels: 3, colour: red", "was not reloaded")
@@ -39,7 +39,7 @@ capsules: [{name: main, queues: [jobs], concurrency: 4}]
 	a.Reload("concurrency: 4", "concurrency: 500", "reloaded")
 	all := app.Take(996, 500)
 	harness.Equal(t, "the low one comes last", string(all[995].Payload()), "low")
-	app.Empty()
+	app.WantEmpty()
 	a.Reload("name: jobs", "name: other", "was not reloaded")
 	a.Publish("jobs", "still served")
 	app.Take(1, 1)

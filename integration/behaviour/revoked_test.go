@@ -13,20 +13,20 @@ const cleanup = 2500 * time.Millisecond
 
 func TestATimeoutFreesAnOrderedKey(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
-		_, a := harness.TwoAgents(t, "ordered_keys: true, timeout: 1h, retry: {max_attempts: 2, backoff: [10ms]}")
-		a.Must("publish", "jobs", "--key", "acme", "--timeout", "500ms", "hangs")
+		_, a := harness.StartTwoAgents(t, "ordered_keys: true, timeout: 1h, retry: {max_attempts: 2, backoff: [10ms]}")
+		a.MustRun("publish", "jobs", "--key", "acme", "--timeout", "500ms", "hangs")
 		a.Publish("jobs", "next", api.HeaderKey, "acme")
 		worker, s := a.SessionApp("jobs")
 		for i, lingers := range []time.Duration{cleanup, 0} {
 			d := worker.Hold(1)[0]
 			harness.Equal(t, "the attempt", d.Attempt, i+1)
 			s.AwaitRevoked(t, d, api.RevokedTimeout)
-			harness.Equal(t, "an extension", a.Say(d, api.Settlement{Result: api.Extend}), api.StatusExpired)
+			harness.Equal(t, "an extension", a.SettleOne(d, api.Settlement{Result: api.Extend}), api.StatusExpired)
 			harness.Equal(t, "jobs beside the hung handler", len(worker.Pull(1, lingers)), 0)
-			harness.Equal(t, "its ack", a.Say(d, api.Settlement{Result: api.Ack}), api.StatusExpired)
+			harness.Equal(t, "its ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusExpired)
 		}
-		harness.Equal(t, "the next job", harness.Data(worker.Hold(1))[0], "next")
-		harness.Mentions(t, "the dead letters", a.Must("dead", "list", "jobs"), "timeout")
+		harness.Equal(t, "the next job", harness.Payloads(worker.Hold(1))[0], "next")
+		harness.WantMentions(t, "the dead letters", a.MustRun("dead", "list", "jobs"), "timeout")
 		awaitLog(a, "reached its timeout")
 	})
 }
@@ -35,19 +35,19 @@ func TestACancelledJobNeverOverlapsItsSuccessor(t *testing.T) {
 	harness.Slow(t)
 	for name, queue := range map[string]string{"ordered": "ordered_keys: true", "capped": "limits: {in_flight: 1}"} {
 		harness.RunVirtually(t, name, func(t *testing.T) {
-			p, a := harness.TwoAgents(t, queue)
+			p, a := harness.StartTwoAgents(t, queue)
 			a.Publish("jobs", "first", api.HeaderKey, "acme", api.HeaderID, "first")
 			a.Publish("jobs", "next", api.HeaderKey, "acme")
 			worker, s := a.SessionApp("jobs")
 			d := worker.Hold(1)[0]
-			a.Must("cancel", "jobs", "--id", "first", "--key", "acme")
+			a.MustRun("cancel", "jobs", "--id", "first", "--key", "acme")
 			s.AwaitRevoked(t, d, api.RevokedCancelled)
 			harness.Equal(t, "jobs during the cleanup", len(worker.Pull(1, cleanup)), 0)
 			p.Kill(p.Leader())
 			p.Leader()
 			harness.Equal(t, "jobs during the cleanup, under the next leader", len(worker.Pull(1, cleanup)), 0)
-			harness.Equal(t, "its nack", a.Say(d, api.Settlement{Result: api.Nack}), api.StatusCancelled)
-			harness.Equal(t, "the next job", harness.Data(worker.Hold(1))[0], "next")
+			harness.Equal(t, "its nack", a.SettleOne(d, api.Settlement{Result: api.Nack}), api.StatusCancelled)
+			harness.Equal(t, "the next job", harness.Payloads(worker.Hold(1))[0], "next")
 		})
 	}
 }
@@ -78,7 +78,7 @@ func TestADrainUsesNoAttempt(t *testing.T) {
 			stops.Stop()
 		}
 		d := stays.App("jobs").Hold(1)[0]
-		harness.Equal(t, "the nack of the first attempt that counts", stays.Say(d, api.Settlement{Result: api.Nack}), api.StatusOK)
-		harness.Eventually(t, "it is a dead letter", harness.Patience, func() bool { return stays.Queue("jobs").Dead == 1 })
+		harness.Equal(t, "the nack of the first attempt that counts", stays.SettleOne(d, api.Settlement{Result: api.Nack}), api.StatusOK)
+		harness.Eventually(t, "it is a dead letter", harness.Timeout, func() bool { return stays.Queue("jobs").Dead == 1 })
 	})
 }

@@ -50,7 +50,7 @@ func wrapAppOn(t *testing.T, stdin, keyboard *os.File, args []string) *harness.W
 
 func configFile(t *testing.T, text string) string {
 	t.Helper()
-	file := filepath.Join(harness.Folder(t), "fairlead.yaml")
+	file := filepath.Join(harness.TempDir(t), "fairlead.yaml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func TestRunCommandPublishesAndSettlesUntilItExits(t *testing.T) {
 			if pulled := w.Shell(curl + `-X POST http://agent/v1/capsules/q/pull || true`); strings.Contains(pulled, "token") {
 				t.Errorf("a delivery after SIGTERM: %s", pulled)
 			}
-			harness.Eventually(t, "the first job is done, and the second waits", harness.Patience, func() bool {
+			harness.Eventually(t, "the first job is done, and the second waits", harness.Timeout, func() bool {
 				return len(a.ListJobs("state=done")) == 1 && a.Queue("q").Waiting == 1
 			})
 			harness.Equal(t, "exit code", w.Exit(), 7)
@@ -113,7 +113,7 @@ func TestRunCommandCountsOneCtrlCOnce(t *testing.T) {
 func TestRunCommandGetsOtherSignalsAndSIGHUPReloads(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	file := configFile(t, fmt.Sprintf("nats: {embedded: {store_dir: %s}}\nqueues: [{name: a}]", harness.Folder(t)))
+	file := configFile(t, fmt.Sprintf("nats: {embedded: {store_dir: %s}}\nqueues: [{name: a}]", harness.TempDir(t)))
 	w := wrapApp(t, "--config", file)
 	w.Agent()
 	for _, s := range []syscall.Signal{syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGQUIT} {
@@ -124,10 +124,10 @@ func TestRunCommandGetsOtherSignalsAndSIGHUPReloads(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.Signal(syscall.SIGHUP)
-	harness.Eventually(t, "the reload", harness.Patience, func() bool { return strings.Contains(w.Errs.String(), `"reloaded"`) })
+	harness.Eventually(t, "the reload", harness.Timeout, func() bool { return strings.Contains(w.Stderr.String(), `"reloaded"`) })
 	w.Shell(`$FL publish b x`)
 	harness.Equal(t, "health", w.Shell(`$FL health`), "healthy\n")
-	harness.Equal(t, "the app got SIGHUP", strings.Contains(w.Out.String(), "SIGHUP"), false)
+	harness.Equal(t, "the app got SIGHUP", strings.Contains(w.Stdout.String(), "SIGHUP"), false)
 }
 
 func TestRunCommandExitCodes(t *testing.T) {
@@ -173,12 +173,12 @@ func TestRunCommandWaitsForNATS(t *testing.T) {
 	file := configFile(t, "nats: {url: "+server.URL+"}\nqueues: [{name: q}]")
 	patient, interrupted := wrapApp(t, "--config", file, "--ready-timeout", "5m"), wrapApp(t, "--config", file, "--ready-timeout", "5m")
 	for _, w := range []*harness.WrappedApp{patient, interrupted} {
-		harness.Eventually(t, "the sockets answer", harness.Patience, func() bool { return strings.Contains(w.Errs.String(), `"listening"`) })
+		harness.Eventually(t, "the sockets answer", harness.Timeout, func() bool { return strings.Contains(w.Stderr.String(), `"listening"`) })
 	}
 	interrupted.Signal(syscall.SIGTERM)
-	harness.Equal(t, "exit code after a signal", interrupted.Wait(harness.Patience), 143)
-	harness.WantText(t, interrupted.Errs.String(), "the command was not started")
-	harness.Equal(t, "what the apps printed without NATS", patient.Out.String()+interrupted.Out.String(), "")
+	harness.Equal(t, "exit code after a signal", interrupted.Wait(harness.Timeout), 143)
+	harness.WantText(t, interrupted.Stderr.String(), "the command was not started")
+	harness.Equal(t, "what the apps printed without NATS", patient.Stdout.String()+interrupted.Stdout.String(), "")
 	server.Start()
 	patient.Agent()
 	patient.Shell(`$FL publish q x`)
@@ -192,9 +192,9 @@ func TestRunCommandTwiceOnOneHostWithCredentialsFromTheEnvironment(t *testing.T)
 	const inner = `test "$FAIRLEAD_SOCKET" != "$OUTER" && "$FL" publish q x && "$FL" pause q && "$FL" dashboard`
 	p := harness.Start(t, "fairlead run", exec.Command(harness.Fairlead, "run", "--config", file, "--", "sh", "-c",
 		`OUTER=$FAIRLEAD_SOCKET exec "$FL" run --config "$0" -- sh -c "$1"`, file, inner), "NATS_PASSWORD=hush-hush", "FL="+harness.Fairlead)
-	harness.Equal(t, "exit code", p.Wait(harness.Patience), 0)
+	harness.Equal(t, "exit code", p.Wait(harness.Timeout), 0)
 	for _, unwanted := range []string{"hush-hush", "in use", "127.0.0.1:9465"} {
-		harness.Equal(t, "the output has "+unwanted, strings.Contains(p.Out.String()+p.Errs.String(), unwanted), false)
+		harness.Equal(t, "the output has "+unwanted, strings.Contains(p.Stdout.String()+p.Stderr.String(), unwanted), false)
 	}
 }
 
@@ -218,9 +218,9 @@ func TestRunCommandGetsSIGTERMWhenTheAgentDies(t *testing.T) {
 		second.Agent()
 		first.Signal(syscall.SIGCONT)
 		var loser *harness.WrappedApp
-		harness.Eventually(t, "an app gets SIGTERM", harness.Patience, func() bool {
+		harness.Eventually(t, "an app gets SIGTERM", harness.Timeout, func() bool {
 			for _, loser = range []*harness.WrappedApp{first, second} {
-				if strings.Contains(loser.Out.String(), "got SIGTERM") {
+				if strings.Contains(loser.Stdout.String(), "got SIGTERM") {
 					return true
 				}
 			}
@@ -228,8 +228,8 @@ func TestRunCommandGetsSIGTERMWhenTheAgentDies(t *testing.T) {
 		})
 		loser.Shell("true")    // the wrapper waits for it
 		loser.Keyboard.Close() // the app exits with 0
-		harness.Equal(t, "exit code", loser.Wait(harness.Patience), 1)
-		harness.WantText(t, loser.Errs.String(), "the agent has failed")
+		harness.Equal(t, "exit code", loser.Wait(harness.Timeout), 1)
+		harness.WantText(t, loser.Stderr.String(), "the agent has failed")
 	})
 }
 
@@ -249,5 +249,5 @@ trap 'exit 7' TERM
 kill 1
 while :; do sleep 0.01; done`
 	p := harness.Start(t, "process 1", exec.Command("unshare", append(namespace, harness.Fairlead, "run", "--dev", "--", "sh", "-c", script)...))
-	harness.Equal(t, "exit code", p.Wait(harness.Patience), 7)
+	harness.Equal(t, "exit code", p.Wait(harness.Timeout), 7)
 }

@@ -36,7 +36,7 @@ def handle(job):
 func TestRunCommandLosesNothingUnderLoad(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	server, dir := harness.StartNATS(t), harness.Folder(t)
+	server, dir := harness.StartNATS(t), harness.TempDir(t)
 	const queues = "queues: [{name: q, history: 1h}]"
 	file := configFile(t, "nats: {url: "+server.URL+"}\n"+queues)
 	client, _ := filepath.Abs("../../clients/python")
@@ -53,7 +53,7 @@ func TestRunCommandLosesNothingUnderLoad(t *testing.T) {
 	browser := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", dir+"/web.sock")
 	}}}
-	harness.Eventually(t, "gunicorn listens", harness.Patience, func() bool { return strings.Count(web.Errs.String(), "Booting worker") == 3 })
+	harness.Eventually(t, "gunicorn listens", harness.Timeout, func() bool { return strings.Count(web.Stderr.String(), "Booting worker") == 3 })
 	var accepted, failed atomic.Int64
 	var load sync.WaitGroup
 	for range 6 {
@@ -72,18 +72,18 @@ func TestRunCommandLosesNothingUnderLoad(t *testing.T) {
 			}
 		})
 	}
-	harness.Eventually(t, "jobs flow", harness.Patience, func() bool { return strings.Count(worker.Out.String(), "worked") >= 12 })
+	harness.Eventually(t, "jobs flow", harness.Timeout, func() bool { return strings.Count(worker.Stdout.String(), "worked") >= 12 })
 	for _, w := range []*harness.WrappedApp{web, worker} {
 		for _, pid := range append(w.Members(), w.Cmd.Process.Pid) {
 			_ = syscall.Kill(pid, syscall.SIGTERM)
 		}
 	}
-	harness.Equal(t, "gunicorn's exit code", web.Wait(harness.Patience), 0)
-	harness.Equal(t, "the worker's exit code", worker.Wait(harness.Patience), 0)
+	harness.Equal(t, "gunicorn's exit code", web.Wait(harness.Timeout), 0)
+	harness.Equal(t, "the worker's exit code", worker.Wait(harness.Timeout), 0)
 	load.Wait()
 	harness.Equal(t, "failed requests", failed.Load(), 0)
-	worked := strings.Count(worker.Out.String(), "worked")
-	harness.Eventually(t, "every accepted job is done or waits", harness.Patience, func() bool {
+	worked := strings.Count(worker.Stdout.String(), "worked")
+	harness.Eventually(t, "every accepted job is done or waits", harness.Timeout, func() bool {
 		return len(observer.ListJobs("state=done")) == worked && int(observer.Queue("q").Waiting) == int(accepted.Load())-worked
 	})
 	harness.Equal(t, "jobs that lost an attempt", len(observer.ListJobs("state=retrying")), 0)

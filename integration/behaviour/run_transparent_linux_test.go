@@ -40,11 +40,11 @@ while True:
 	}
 	p := harness.Start(t, "fairlead run", exec.Command(harness.Fairlead, args...))
 	want := "started\n"
-	harness.Eventually(t, "the app starts", harness.Patience, func() bool { return p.Out.String() == want })
+	harness.Eventually(t, "the app starts", harness.Timeout, func() bool { return p.Stdout.String() == want })
 	for _, s := range signals {
 		p.Signal(s)
 		want += fmt.Sprintf("got %d\n", s)
-		harness.Eventually(t, "the app gets "+s.String()+" once", harness.Patience, func() bool { return p.Out.String() == want })
+		harness.Eventually(t, "the app gets "+s.String()+" once", harness.Timeout, func() bool { return p.Stdout.String() == want })
 		harness.Equal(t, "the agent is stopped", isStopped(t, p.Cmd.Process.Pid), false)
 	}
 }
@@ -64,7 +64,7 @@ func TestRunCommandStopsAtCtrlZAndContinuesInTheForeground(t *testing.T) {
 	w.Shell(`kill -USR1 $(cut -d' ' -f4 /proc/$PPID/stat)`) // signals are passed on in order, so a late SIGTSTP would come first
 	w.Await("got SIGUSR1")
 	harness.Equal(t, "exit code of the shell", w.Exit(), 0)
-	harness.WantText(t, w.Out.String(), "job ended with 7")
+	harness.WantText(t, w.Stdout.String(), "job ended with 7")
 }
 
 func TestRunCommandSurvivesAHangupUnderNohup(t *testing.T) {
@@ -84,13 +84,13 @@ func TestRunCommandSurvivesAHangupUnderNohup(t *testing.T) {
 			cmd := exec.Command("setsid", append(append([]string{"nohup", harness.Fairlead, "run", "--dev"}, flags...), "--", "sh", "-c", app, harness.Fairlead)...)
 			cmd.Stdin = stdin
 			p := harness.Start(t, "fairlead run", cmd)
-			harness.Eventually(t, "the app survives", harness.Patience, func() bool { return p.Out.String() == "healthy\nsurvived\n" })
-			harness.Eventually(t, "SIGHUP still reloads a file", harness.Patience, func() bool {
+			harness.Eventually(t, "the app survives", harness.Timeout, func() bool { return p.Stdout.String() == "healthy\nsurvived\n" })
+			harness.Eventually(t, "SIGHUP still reloads a file", harness.Timeout, func() bool {
 				p.Signal(syscall.SIGHUP)
-				return flags == nil || strings.Contains(p.Errs.String(), "reloaded")
+				return flags == nil || strings.Contains(p.Stderr.String(), "reloaded")
 			})
 			fmt.Fprintln(keyboard)
-			harness.Equal(t, "exit code", p.Wait(harness.Patience), 0)
+			harness.Equal(t, "exit code", p.Wait(harness.Timeout), 0)
 		})
 	}
 }
@@ -98,7 +98,7 @@ func TestRunCommandSurvivesAHangupUnderNohup(t *testing.T) {
 func TestRunCommandIsFoundAsEnvFindsIt(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	dir := harness.Folder(t)
+	dir := harness.TempDir(t)
 	if err := os.Mkdir(filepath.Join(dir, "bin"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -113,23 +113,23 @@ func TestRunCommandIsFoundAsEnvFindsIt(t *testing.T) {
 		cmd := exec.Command("env", args...)
 		cmd.Dir = dir
 		p := harness.Start(t, "fairlead run", cmd)
-		harness.Equal(t, "exit code with "+args[0], p.Wait(harness.Patience), 0)
-		harness.Equal(t, "stdout", p.Out.String(), "ran here\n")
+		harness.Equal(t, "exit code with "+args[0], p.Wait(harness.Timeout), 0)
+		harness.Equal(t, "stdout", p.Stdout.String(), "ran here\n")
 	}
 }
 
 func TestRunCommandNeedsATemporaryFolderOnlyForItsSockets(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	dir := harness.Folder(t)
+	dir := harness.TempDir(t)
 	run := func(listen string) *harness.Process {
-		file := configFile(t, fmt.Sprintf("nats: {embedded: {store_dir: %s}}\nlisten: {%s}\nqueues: [{name: q}]", harness.Folder(t), listen))
+		file := configFile(t, fmt.Sprintf("nats: {embedded: {store_dir: %s}}\nlisten: {%s}\nqueues: [{name: q}]", harness.TempDir(t), listen))
 		return harness.Start(t, "fairlead run", exec.Command(harness.Fairlead, "run", "--config", file, "--", harness.Fairlead, "publish", "q", "x"), "TMPDIR="+dir+"/missing")
 	}
-	harness.Equal(t, "exit code with a socket in the file", run("socket: "+dir+"/agent.sock").Wait(harness.Patience), 0)
+	harness.Equal(t, "exit code with a socket in the file", run("socket: "+dir+"/agent.sock").Wait(harness.Timeout), 0)
 	without := run("")
-	harness.Equal(t, "exit code without one", without.Wait(harness.Patience), 1)
-	harness.WantText(t, without.Errs.String(), "set listen.socket")
+	harness.Equal(t, "exit code without one", without.Wait(harness.Timeout), 1)
+	harness.WantText(t, without.Stderr.String(), "set listen.socket")
 }
 
 func TestRunCommandSaysWhyItIsNotReady(t *testing.T) {

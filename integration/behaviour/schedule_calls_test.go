@@ -17,7 +17,7 @@ import (
 func TestSettingAScheduleAtEveryBootMovesNoTick(t *testing.T) {
 	harness.Slow(t)
 	harness.Virtually(t, func(t *testing.T) {
-		_, fleet := harness.ScheduledFleet(t, harness.ScheduledQueue, 2)
+		_, fleet := harness.StartAgents(t, harness.ScheduledQueue, 2)
 		first, answered := *fleet[1].SetSchedule("acme", "sync", "0", api.HeaderEvery, "1s").NextAt, []time.Time{time.Now()}
 		for version := 1; version <= 40; version++ {
 			time.Sleep(130 * time.Millisecond)
@@ -29,10 +29,10 @@ func TestSettingAScheduleAtEveryBootMovesNoTick(t *testing.T) {
 			answered = append(answered, time.Now())
 		}
 		fleet[0].AwaitTick("acme", "sync", time.Now())
-		jobs := fleet[0].Ticks()["sync"]
+		jobs := fleet[0].TakeTicks()["sync"]
 		harness.WantEachTick(t, "sync", jobs, first, time.Second, 6)
 		for _, d := range jobs {
-			version, _ := slices.BinarySearchFunc(answered, harness.TimeOf(t, "sync", d), time.Time.Compare)
+			version, _ := slices.BinarySearchFunc(answered, harness.TickTime(t, "sync", d), time.Time.Compare)
 			if got := string(d.Payload()); got != fmt.Sprint(version-1) && got != fmt.Sprint(version) {
 				t.Errorf("%s has the payload %s, and %d was set before it", d.ID, got, version-1)
 			}
@@ -42,13 +42,13 @@ func TestSettingAScheduleAtEveryBootMovesNoTick(t *testing.T) {
 
 func TestADeletedScheduleStopsAndCanBeSetAgain(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
-		_, fleet := harness.ScheduledFleet(t, harness.ScheduledQueue, 2)
+		_, fleet := harness.StartAgents(t, harness.ScheduledQueue, 2)
 		for _, pause := range []time.Duration{0, 0, 5 * time.Second} {
 			first := *fleet[1].SetSchedule("acme", "sync", "", api.HeaderEvery, "1s").NextAt
 			time.Sleep(time.Until(first.Add(2500 * time.Millisecond)))
 			fleet[1].DeleteSchedule("acme", "sync")
 			time.Sleep(pause)
-			jobs := fleet[0].Ticks()["sync"]
+			jobs := fleet[0].TakeTicks()["sync"]
 			harness.WantEachTick(t, "sync", jobs, first, time.Second, 3)
 			harness.Equal(t, "jobs", len(jobs), 3)
 		}
@@ -58,12 +58,12 @@ func TestADeletedScheduleStopsAndCanBeSetAgain(t *testing.T) {
 func TestAScheduledJobIsAnOrdinaryPublish(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		inFile := `{name: file, every: 1s, key: acme, priority: low, kind: report, headers: {Region: eu}, cost: 7, data: "text"}, `
-		_, fleet := harness.ScheduledFleet(t, strings.Replace(harness.ScheduledQueue, "schedules: [", "schedules: ["+inFile, 1), 1)
+		_, fleet := harness.StartAgents(t, strings.Replace(harness.ScheduledQueue, "schedules: [", "schedules: ["+inFile, 1), 1)
 		a := fleet[0]
 		a.SetSchedule("a/b é", "call", "\xff\x00", api.HeaderCron, "* * * * *", api.HeaderTimezone, "Asia/Kolkata", api.HeaderPriority, "low",
 			api.HeaderKind, "report", api.HeaderPrefix+"Region", "eu", api.HeaderCost, "7", "Content-Type", "image/png", api.HeaderTTL, "30s")
 		a.AwaitTick("a/b é", "call", time.Now())
-		all := a.Ticks()
+		all := a.TakeTicks()
 		for name, want := range map[string]string{"call": `a/b é 1 report eu 7 image/png "\xff\x00"`, "file": `acme 1 report eu 7  "text"`} {
 			d := all[name][0]
 			harness.Equal(t, name, fmt.Sprintf("%s %d %s %s %d %s %q", d.Key, d.Priority, d.Kind, d.Headers["region"], d.Cost, d.ContentType, d.Payload()), want)
@@ -75,13 +75,13 @@ func TestAScheduledJobIsAnOrdinaryPublish(t *testing.T) {
 func TestTheJobsOfSchedulesShareALock(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		inFile := `{name: file, every: 1s, key: acme, lock: "crm 100%", lock_limit: 2}, `
-		_, fleet := harness.ScheduledFleet(t, strings.Replace(harness.ScheduledQueue, "schedules: [", "schedules: ["+inFile, 1), 1)
+		_, fleet := harness.StartAgents(t, strings.Replace(harness.ScheduledQueue, "schedules: [", "schedules: ["+inFile, 1), 1)
 		a := fleet[0]
 		set := a.SetSchedule("globex", "call", "", api.HeaderEvery, "1s", api.HeaderLock, "crm%20100%25", api.HeaderLockLimit, "2.0")
 		harness.Equal(t, "the stored limit, which older leaders must read", set.Options["fairlead-lock-limit"], "2")
 		a.AwaitTick("globex", "call", time.Now().Add(3*time.Second))
 		held := a.App("main").Hold(2)
-		a.App("main").Empty()
+		a.App("main").WantEmpty()
 		for _, d := range held {
 			harness.Equal(t, d.ID, fmt.Sprint(d.Lock, " ", d.LockLimit), "crm 100% 2")
 		}
@@ -93,7 +93,7 @@ func TestTheJobsOfSchedulesShareALock(t *testing.T) {
 func TestAfterAnOutageOnlyTheLatestTickPublishes(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		yaml := strings.Replace(harness.ScheduledQueue, "schedules: [", "schedules: [{name: file, every: 1h}, ", 1)
-		server, fleet := harness.ScheduledFleet(t, yaml, 1)
+		server, fleet := harness.StartAgents(t, yaml, 1)
 		a := fleet[0]
 		a.SetSchedule("acme", "call", "", api.HeaderCron, "@hourly")
 		time.Sleep(2 * time.Second)
@@ -102,7 +102,7 @@ func TestAfterAnOutageOnlyTheLatestTickPublishes(t *testing.T) {
 			server.Restart(func() { time.Sleep(outage) })
 			a = harness.StartAgent(t, harness.Settings{ID: "agent-0", NATS: server.URL, YAML: yaml})
 			time.Sleep(10 * time.Second)
-			all := a.Ticks()
+			all := a.TakeTicks()
 			for _, name := range []string{"file", "call"} {
 				harness.WantEachTick(t, name, all[name], time.Now().Truncate(time.Hour), time.Hour, 1)
 			}
@@ -114,7 +114,7 @@ func TestAllTicksPublishOnceWhileLeadersAreKilled(t *testing.T) {
 	harness.Slow(t)
 	harness.Virtually(t, func(t *testing.T) {
 		const tenants = 250 // more than a new leader reads one by one
-		_, fleet := harness.ScheduledFleet(t, harness.ScheduledQueue, 3)
+		_, fleet := harness.StartAgents(t, harness.ScheduledQueue, 3)
 		first := map[string]time.Time{}
 		for i := range tenants {
 			name := fmt.Sprint("s", i)
@@ -132,7 +132,7 @@ func TestAllTicksPublishOnceWhileLeadersAreKilled(t *testing.T) {
 			fleet = slices.Delete(fleet, i, i+1)
 		}
 		time.Sleep(10 * time.Second)
-		all := fleet[0].Ticks()
+		all := fleet[0].TakeTicks()
 		for name, at := range first {
 			harness.WantEachTick(t, name, all[name], at, 4*time.Second, 4)
 		}
@@ -142,7 +142,7 @@ func TestAllTicksPublishOnceWhileLeadersAreKilled(t *testing.T) {
 
 func TestATickIsSkippedWhileThePreviousJobIsUnfinished(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
-		_, fleet := harness.ScheduledFleet(t, harness.ScheduledQueue, 1)
+		_, fleet := harness.StartAgents(t, harness.ScheduledQueue, 1)
 		a := fleet[0]
 		first := *a.SetSchedule("acme", "sync", "", api.HeaderEvery, "1s", api.HeaderDedup, "unfinished").NextAt
 		time.Sleep(time.Until(first.Add(3500 * time.Millisecond)))
@@ -150,14 +150,14 @@ func TestATickIsSkippedWhileThePreviousJobIsUnfinished(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		harness.Equal(t, "jobs behind the running one", a.Queue("jobs").Waiting, 0)
 		harness.Equal(t, "the error of a skipped tick", a.ShowSchedule("acme", "sync").LastError, "")
-		a.Say(running, api.Settlement{Result: api.Ack})
+		a.SettleOne(running, api.Settlement{Result: api.Ack})
 		harness.WantEachTick(t, "sync", a.App("main").Take(1, 1), first.Add(7*time.Second), time.Second, 1)
 	})
 }
 
 func TestARefusedTickIsReportedAndDelaysNoOther(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
-		_, fleet := harness.ScheduledFleet(t, strings.Replace(harness.ScheduledQueue, "max_messages_per_key: 1000", "max_messages_per_key: 12", 1), 2)
+		_, fleet := harness.StartAgents(t, strings.Replace(harness.ScheduledQueue, "max_messages_per_key: 1000", "max_messages_per_key: 12", 1), 2)
 		a := fleet[1]
 		for range 12 {
 			a.Publish("jobs", "", api.HeaderKey, "full")
@@ -168,22 +168,22 @@ func TestARefusedTickIsReportedAndDelaysNoOther(t *testing.T) {
 		if s := a.ShowSchedule("full", "refused"); s.LastAt != nil || !strings.Contains(s.LastError, "max_messages_per_key") {
 			t.Errorf("the refused schedule: %+v", s)
 		}
-		harness.Equal(t, "status warns", a.Warns("1 of its schedules cannot publish"), true)
-		others := a.Ticks()["other"]
+		harness.Equal(t, "status warns", a.HasWarning("1 of its schedules cannot publish"), true)
+		others := a.TakeTicks()["other"]
 		harness.WantEachTick(t, "other", others, first, time.Second, 9)
-		harness.Equal(t, "the delay of the last other tick", others[8].EnqueuedAt.Sub(harness.TimeOf(t, "other", others[8])), 0)
+		harness.Equal(t, "the delay of the last other tick", others[8].EnqueuedAt.Sub(harness.TickTime(t, "other", others[8])), 0)
 		room := time.Now()
 		a.AwaitTick("full", "refused", room)
-		if jobs := a.Ticks()["refused"]; len(jobs) > 2 || a.ShowSchedule("full", "refused").LastError != "" {
+		if jobs := a.TakeTicks()["refused"]; len(jobs) > 2 || a.ShowSchedule("full", "refused").LastError != "" {
 			t.Errorf("with room again, %d jobs came, and the schedule is %+v", len(jobs), a.ShowSchedule("full", "refused"))
 		}
-		harness.Eventually(t, "the warning goes", harness.Patience, func() bool { return !a.Warns("schedules") })
+		harness.Eventually(t, "the warning goes", harness.Timeout, func() bool { return !a.HasWarning("schedules") })
 	})
 }
 
 func TestErasingATenantDeletesItsSchedules(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
-		_, fleet := harness.ScheduledFleet(t, harness.ScheduledQueue, 2)
+		_, fleet := harness.StartAgents(t, harness.ScheduledQueue, 2)
 		a := fleet[1]
 		for _, key := range []string{"gone", "gone-2"} {
 			a.SetSchedule(key, key, "", api.HeaderEvery, "1s")
@@ -191,18 +191,18 @@ func TestErasingATenantDeletesItsSchedules(t *testing.T) {
 		}
 		a.AwaitTick("gone", "gone", time.Now())
 		var erased api.Erased
-		if err := a.Operate(http.MethodPost, "/v1/queues/jobs/keys/gone/erase", "", &erased); err != nil || erased.Schedules != 2 {
+		if err := a.AdminCall(http.MethodPost, "/v1/queues/jobs/keys/gone/erase", "", &erased); err != nil || erased.Schedules != 2 {
 			t.Fatalf("%+v, %v", erased, err)
 		}
 		time.Sleep(3 * time.Second)
-		harness.Equal(t, "jobs of the erased tenant", len(a.Ticks()["gone"]), 0)
+		harness.Equal(t, "jobs of the erased tenant", len(a.TakeTicks()["gone"]), 0)
 		harness.Equal(t, "what is left", a.ListSchedules("max=100"), "acme/yearly gone-2/gone-2 gone-2/later")
 	})
 }
 
 func TestSchedulesAreListedAndLimitedByTenant(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
-		_, fleet := harness.ScheduledFleet(t, harness.ScheduledQueue, 2)
+		_, fleet := harness.StartAgents(t, harness.ScheduledQueue, 2)
 		a := fleet[0]
 		harness.Equal(t, "before the first call", a.ListSchedules("max=1"), "acme/yearly")
 		for _, ref := range []string{"b/x.y", "acme/zebra", "/plain", "acme/daily", "a b/*"} {
@@ -233,7 +233,7 @@ func TestSchedulesAreListedAndLimitedByTenant(t *testing.T) {
 
 func TestBadSchedulesAreRefused(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
-		_, fleet := harness.ScheduledFleet(t, harness.ScheduledQueue, 1)
+		_, fleet := harness.StartAgents(t, harness.ScheduledQueue, 1)
 		a := fleet[0]
 		for _, c := range []struct {
 			name, data, headers string
@@ -284,18 +284,18 @@ func TestBadSchedulesAreRefused(t *testing.T) {
 // An absence is no proof: NATS may have failed to load the stream.
 func TestALostStreamOfSchedulesIsReported(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
-		server, fleet := harness.ScheduledFleet(t, harness.ScheduledQueue, 1)
+		server, fleet := harness.StartAgents(t, harness.ScheduledQueue, 1)
 		a := fleet[0]
 		a.SetSchedule("acme", "sync", "", api.HeaderEvery, "1h")
-		harness.Eventually(t, "status counts it", harness.Patience, func() bool { return a.Queue("jobs").APISchedules == 1 })
-		if _, err := server.Connect().Request("$JS.API.STREAM.DELETE.FL_SCHEDULES_jobs", nil, harness.Patience); err != nil {
+		harness.Eventually(t, "status counts it", harness.Timeout, func() bool { return a.Queue("jobs").APISchedules == 1 })
+		if _, err := server.Connect().Request("$JS.API.STREAM.DELETE.FL_SCHEDULES_jobs", nil, harness.Timeout); err != nil {
 			t.Fatal(err)
 		}
-		harness.Eventually(t, "status warns", harness.Patience, func() bool { return a.Warns("schedules cannot be read", "run fairlead setup") })
+		harness.Eventually(t, "status warns", harness.Timeout, func() bool { return a.HasWarning("schedules cannot be read", "run fairlead setup") })
 		code, _ := a.ScheduleCall(http.MethodGet, "/sync?key=acme", "")
 		harness.Equal(t, "the status of a GET", code, 503)
 		a.SetSchedule("acme", "sync", "", api.HeaderEvery, "1s")
 		a.AwaitTick("acme", "sync", time.Now())
-		harness.Equal(t, "status still warns", a.Warns("schedules"), false)
+		harness.Equal(t, "status still warns", a.HasWarning("schedules"), false)
 	})
 }

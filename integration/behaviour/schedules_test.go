@@ -20,13 +20,13 @@ func TestASchedulePublishesOnceWhateverAgentsDo(t *testing.T) {
 		agents[i] = harness.StartAgent(t, harness.Settings{ID: fmt.Sprint("agent-", i), NATS: server.URL, YAML: harness.EverySecond, Dir: dir})
 	}
 	for i := range agents {
-		run(i, harness.Folder(t))
+		run(i, harness.TempDir(t))
 	}
-	rounds := harness.Often(7, 2)
+	rounds := harness.BySize(7, 2)
 	for round := range rounds {
 		time.Sleep(3 * time.Second)
 		leader := -1
-		harness.Eventually(t, "an agent leads the queue", harness.Patience, func() bool {
+		harness.Eventually(t, "an agent leads the queue", harness.Timeout, func() bool {
 			var q api.QueueStatus
 			out, _, _ := harness.Command(t, agents[0], "queues", "jobs", "-o", "json")
 			_ = json.Unmarshal([]byte(out), &q)
@@ -45,13 +45,13 @@ func TestASchedulePublishesOnceWhateverAgentsDo(t *testing.T) {
 	came := map[time.Time]int{}
 	first, last := over, time.Time{}
 	for last.Before(over) {
-		got := app.Pull(64, harness.Patience)
+		got := app.Pull(64, harness.Timeout)
 		if len(got) == 0 {
 			t.Fatalf("none came after %v", last)
 		}
 		app.Ack(got...)
 		for _, d := range got {
-			at := harness.TimeOf(t, "tick", d)
+			at := harness.TickTime(t, "tick", d)
 			came[at]++
 			if at.Before(first) {
 				first = at

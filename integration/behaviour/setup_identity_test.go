@@ -21,7 +21,7 @@ func TestValidateChecksASetupIdentityForSetup(t *testing.T) {
   {user: partial, password: partial, %s}
   {user: older, password: older, %s}
 ]}`, shipped, strings.Replace(shipped, update, "unused", 1), strings.Replace(shipped, purge, "unused", 1)), nats.UserInfo("owner", "owner"))
-	setup := harness.SignedIn(t, "setup", server.URL, queues)
+	setup := harness.NewUserIdentity(t, "setup", server.URL, queues)
 	validate := func(when string) {
 		t.Helper()
 		_, stderr, code := harness.Command(t, nil, "validate", "--connect", "--config", setup.File)
@@ -33,7 +33,7 @@ func TestValidateChecksASetupIdentityForSetup(t *testing.T) {
 	if _, stderr, code := harness.Command(t, nil, "setup", "--config", setup.File); code != 0 {
 		t.Fatalf("setup: exit code %d\n%s", code, stderr)
 	}
-	if _, err := server.Connect().Request("fl.q.orders.p0.acme", []byte("x"), harness.Patience); err != nil {
+	if _, err := server.Connect().Request("fl.q.orders.p0.acme", []byte("x"), harness.Timeout); err != nil {
 		t.Fatal(err)
 	}
 	validate("after setup")
@@ -43,7 +43,7 @@ func TestValidateChecksASetupIdentityForSetup(t *testing.T) {
 		code    int
 		missing string
 	}{"partial": {1, update}, "older": {0, purge}} {
-		_, stderr, code := harness.Command(t, nil, "validate", "--connect", "--config", harness.SignedIn(t, user, server.URL, queues).File)
+		_, stderr, code := harness.Command(t, nil, "validate", "--connect", "--config", harness.NewUserIdentity(t, user, server.URL, queues).File)
 		if code != want.code || strings.Count(stderr, "\n") != 2 || !strings.Contains(stderr, want.missing) {
 			t.Errorf("without %s: exit code %d\n%s", want.missing, code, stderr)
 		}

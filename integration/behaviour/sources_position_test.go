@@ -19,7 +19,7 @@ type sourcedQueue struct {
 
 func startSourced(t *testing.T, s *harness.NATSServer, more string) *sourcedQueue {
 	t.Helper()
-	s.Events("EVENTS", "events.>")
+	s.CreateStream("EVENTS", "events.>")
 	yaml := `queues: [{name: q, priority_levels: 2, fair_share: true, dedup_window: 1s, ` + more +
 		`sources: [{stream: EVENTS, subject: "events.*.>", key: "{{wildcard(1)}}", priority: 1}]}]
 capsules: [{name: q, queues: [q], concurrency: 1000}]
@@ -33,15 +33,15 @@ capsules: [{name: q, queues: [q], concurrency: 1000}]
 // earlier event would come first.
 func (q *sourcedQueue) runOnly(n int, name string) {
 	q.T.Helper()
-	events := harness.Notes(n, name, harness.Note{})
+	events := harness.BatchJobs(n, name, harness.BatchJob{})
 	q.Flood(n, func(i int) string { return fmt.Sprintf("events.t%d.created", i%3) }, func(i int) string { return events[i].Data })
 	app, missing := q.agent.App("q"), map[string]bool{}
 	for _, e := range events {
 		missing[e.Data] = true
 	}
-	harness.Eventually(q.T, "the events have run", 2*harness.Patience, func() bool {
+	harness.Eventually(q.T, "the events have run", 2*harness.Timeout, func() bool {
 		got, _ := app.TryPull(100, time.Second)
-		for _, text := range harness.Data(got) {
+		for _, text := range harness.Payloads(got) {
 			if !missing[text] {
 				q.T.Fatalf("%s runs again", text)
 			}
@@ -81,7 +81,7 @@ func TestASourceKeepsItsPosition(t *testing.T) {
 		// The new stream gives the same sequences to other events.
 		"source created anew": func(q *sourcedQueue) {
 			q.Operator().Request("$JS.API.STREAM.DELETE.EVENTS", nil)
-			q.Events("EVENTS", "events.>")
+			q.CreateStream("EVENTS", "events.>")
 			q.Restart(func() {})
 		},
 	} {
@@ -110,7 +110,7 @@ func TestPurgedEventsStayPurged(t *testing.T) {
 			q.Flood(5000, func(int) string { return "events.t0.created" }, func(int) string { return "purged" })
 			q.AwaitStored("FL_Q_q", 5000)
 		})
-		q.agent.Must("purge", "q", "--yes")
+		q.agent.MustRun("purge", "q", "--yes")
 		q.AwaitStored("FL_Q_q", 0)
 		q.whileStopped(func() { o := q.Operator(); o.Restore(o.Backup("FL_Q_q")) })
 		q.runOnly(6, "after")
@@ -125,7 +125,7 @@ func TestASourceKeepsItsPositionUnderAnotherStreamLeader(t *testing.T) {
 	q.runOnly(500, "before")
 	before := c.Leader("FL_Q_q")
 	c.Operator().Request("$JS.API.STREAM.LEADER.STEPDOWN.FL_Q_q", nil)
-	harness.Eventually(t, "another server leads the stream", harness.Patience, func() bool { return c.Leader("FL_Q_q") != before })
+	harness.Eventually(t, "another server leads the stream", harness.Timeout, func() bool { return c.Leader("FL_Q_q") != before })
 	q.runOnly(6, "after")
 }
 
@@ -137,7 +137,7 @@ func TestFinishedJobsDoNotStopASourceAtATenantsLimit(t *testing.T) {
 		q := startSourced(t, s, "limits: {max_messages_per_key: 5}, ")
 		q.agent.Publish("q", "long", api.HeaderKey, "other")
 		q.agent.App("q").Hold(1)
-		events := harness.Notes(8, "event", harness.Note{})
+		events := harness.BatchJobs(8, "event", harness.BatchJob{})
 		q.Flood(len(events), func(int) string { return "events.acme.created" }, func(i int) string { return events[i].Data })
 		harness.Equal(t, "other jobs", len(q.agent.WantRun(events)), 0)
 	})

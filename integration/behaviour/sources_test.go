@@ -24,14 +24,14 @@ capsules: [{name: main, queues: [jobs], concurrency: 1000}]
 func TestEventStreamsAreSharedFairly(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		server := harness.StartNATS(t)
-		server.Events("EVENTS", "events.>")
+		server.CreateStream("EVENTS", "events.>")
 		server.Flood(500, func(int) string { return "events.noisy.order.created" }, func(i int) string { return fmt.Sprint(i) })
 		server.Flood(5, func(int) string { return "events.quiet.order.created" }, func(i int) string { return fmt.Sprint(i) })
 		a := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: "agent: {poll_interval: 1m}\n" + eventQueue})
-		harness.Eventually(t, "all events are in the queue", harness.Patience, func() bool { return a.Queue("jobs").Waiting == 505 })
+		harness.Eventually(t, "all events are in the queue", harness.Timeout, func() bool { return a.Queue("jobs").Waiting == 505 })
 		app := a.App("main")
 		first := app.Take(14, 1)
-		harness.Equal(t, "quiet ones among the first 14", harness.Count(first)["quiet"], 5)
+		harness.Equal(t, "quiet ones among the first 14", harness.CountByKey(first)["quiet"], 5)
 		for _, d := range first {
 			harness.Equal(t, "level", d.Priority, 1)
 			harness.Equal(t, "stream of "+string(d.Payload()), d.Headers["fairlead-source-stream"], "EVENTS")
@@ -43,7 +43,7 @@ func TestEventStreamsAreSharedFairly(t *testing.T) {
 				t.Fatalf("noisy event %d is %s", i, d.Payload())
 			}
 		}
-		app.Empty()
+		app.WantEmpty()
 
 		// An event that comes while a pull waits wakes it: by itself it would look too late.
 		woken := make(chan []api.Delivery, 1)
@@ -51,7 +51,7 @@ func TestEventStreamsAreSharedFairly(t *testing.T) {
 			all, _ := app.TryPull(1, 30*time.Second)
 			woken <- all
 		}()
-		harness.Eventually(t, "the pull waits", harness.Patience, func() bool { return a.Capsule("main").Pulls == 1 })
+		harness.Eventually(t, "the pull waits", harness.Timeout, func() bool { return a.Capsule("main").Pulls == 1 })
 		server.Publisher()("events.late.x", "now", "Traceparent", "00-1", "X-Kept", "yes")
 		got := <-woken
 		if len(got) == 0 {
@@ -77,7 +77,7 @@ func TestSourcesSurviveACrashOfTheServer(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	server := harness.StartNATS(t)
-	server.Events("EVENTS", "events.>")
+	server.CreateStream("EVENTS", "events.>")
 	a := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: eventQueue})
 	emit := func(from, to int) {
 		publish := server.Publisher()
@@ -94,7 +94,7 @@ func TestSourcesSurviveACrashOfTheServer(t *testing.T) {
 	server.Kill()
 	server.Start()
 	emit(20, 25)
-	harness.Eventually(t, "everything has come", harness.Patience, func() bool {
+	harness.Eventually(t, "everything has come", harness.Timeout, func() bool {
 		ds := app.Pull(100, time.Second)
 		for _, d := range ds {
 			times[string(d.Payload())]++

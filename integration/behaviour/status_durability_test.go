@@ -10,9 +10,9 @@ import (
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
-// atRisk returns the durability in an agent's status, without the sentences.
-func atRisk(a *harness.Agent) (groups []string) {
-	a.Must("wait")
+// durabilityGroups returns the durability in an agent's status, without the sentences.
+func durabilityGroups(a *harness.Agent) (groups []string) {
+	a.MustRun("wait")
 	var s api.AgentStatus
 	a.Get("/v1/status", &s)
 	for _, d := range s.Durability {
@@ -25,8 +25,8 @@ func TestStatusSaysWhatAnEmbeddedServerCanLose(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	a := harness.StartAgent(t, harness.Settings{YAML: "queues: [{name: orders}, {name: cache, storage: {type: memory}}, {name: mail}]\n"})
-	harness.Equal(t, "the groups", fmt.Sprint(atRisk(a)), "[[orders mail] file 1 recent_writes 120 [cache] memory 1 everything 0]")
-	harness.Mentions(t, "status", a.Must("status"), "2 queues (orders, mail): a power cut can lose the writes of the last 2m", "1 queue (cache): jobs are stored in memory")
+	harness.Equal(t, "the groups", fmt.Sprint(durabilityGroups(a)), "[[orders mail] file 1 recent_writes 120 [cache] memory 1 everything 0]")
+	harness.WantMentions(t, "status", a.MustRun("status"), "2 queues (orders, mail): a power cut can lose the writes of the last 2m", "1 queue (cache): jobs are stored in memory")
 	var s api.AgentStatus
 	a.Get("/v1/status", &s)
 	harness.Equal(t, "the warnings", fmt.Sprint(s.Warnings), "[]")
@@ -45,8 +45,8 @@ func TestStatusSaysWhatAnOutsideServerShowsOfItsStreams(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: "queues: [{name: orders}, {name: hasty}]\n"})
-	harness.Equal(t, "the groups", fmt.Sprint(atRisk(a)), "[[orders] file 1 unknown 0 [hasty] file 1 recent_writes 0]")
-	harness.Mentions(t, "status", a.Must("status"), "with the server's default sync_interval", "persist_mode: async")
+	harness.Equal(t, "the groups", fmt.Sprint(durabilityGroups(a)), "[[orders] file 1 unknown 0 [hasty] file 1 recent_writes 0]")
+	harness.WantMentions(t, "status", a.MustRun("status"), "with the server's default sync_interval", "persist_mode: async")
 }
 
 func TestStatusCountsTheReplicasThatAStreamHas(t *testing.T) {
@@ -54,13 +54,13 @@ func TestStatusCountsTheReplicasThatAStreamHas(t *testing.T) {
 	harness.Parallel(t)
 	c := harness.StartCluster(t)
 	a := harness.StartAgent(t, harness.Settings{NATS: c.URL, YAML: "queues: [{name: orders, storage: {replicas: 3}}]\n"})
-	harness.Equal(t, "the groups", fmt.Sprint(atRisk(a)), "[[orders] file 3 unknown 0]")
+	harness.Equal(t, "the groups", fmt.Sprint(durabilityGroups(a)), "[[orders] file 3 unknown 0]")
 	js, err := jetstream.New(c.Connect())
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, replicas := range []int{1, 3} {
-		harness.Eventually(t, "an operator changes the replicas", harness.Patience, func() bool {
+		harness.Eventually(t, "an operator changes the replicas", harness.Timeout, func() bool {
 			stream, err := js.Stream(t.Context(), "FL_Q_orders")
 			if err != nil {
 				return false
@@ -71,6 +71,6 @@ func TestStatusCountsTheReplicasThatAStreamHas(t *testing.T) {
 			return err == nil
 		})
 		want := fmt.Sprintf("[[orders] file %d unknown 0]", replicas)
-		harness.Eventually(t, "status says "+want, 2*harness.Patience, func() bool { return fmt.Sprint(atRisk(a)) == want })
+		harness.Eventually(t, "status says "+want, 2*harness.Timeout, func() bool { return fmt.Sprint(durabilityGroups(a)) == want })
 	}
 }

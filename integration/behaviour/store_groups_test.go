@@ -19,30 +19,30 @@ func TestEachJobOfAGroupHasItsOwnAnswer(t *testing.T) {
 	t.Run("duplicates, at an agent that never leads", func(t *testing.T) {
 		harness.Parallel(t)
 		q := harness.StartTrackedOn(t, harness.StartSlowDisk(t), "fair_share: true")
-		_, from := q.Member.UntilGrouping(q.Server)
+		_, from := q.Member.PublishUntilGrouped(q.Server)
 		names := harness.Numbered(3000, "job")
 		names[700], names[701], names[2500] = names[3], names[699], names[2499]
 		results := q.Member.BatchText("q", harness.NamedLines(names, harness.OneKey, 0))
 		stored := q.Server.StoredJobs(from)
-		harness.Matches(t, names, results, stored)
-		harness.Equal(t, "the errors", fmt.Sprint(harness.CodesOf(results)), "map[]")
-		if n := harness.GroupedOf(stored); n < len(stored)/2 {
+		harness.WantStoredInOrder(t, names, results, stored)
+		harness.Equal(t, "the errors", fmt.Sprint(harness.CountErrorCodes(results)), "map[]")
+		if n := harness.CountGrouped(stored); n < len(stored)/2 {
 			t.Errorf("%d of %d jobs were in groups", n, len(stored))
 		}
 	})
 	t.Run("a full queue", func(t *testing.T) {
 		harness.Parallel(t)
 		q := harness.StartTrackedOn(t, harness.StartSlowDisk(t), "limits: {max_messages: 1500}")
-		before, from := q.Leader.UntilGrouping(q.Server)
+		before, from := q.Leader.PublishUntilGrouped(q.Server)
 		names := harness.Numbered(1600, "job")
 		results := q.Leader.BatchText("q", harness.NamedLines(names, harness.OneKey, 0))
-		harness.Matches(t, names, results, q.Server.StoredJobs(from))
-		harness.Equal(t, "the errors", fmt.Sprint(harness.CodesOf(results)), fmt.Sprint(map[api.Code]int{api.CodeQueueFull: 100 + before}))
+		harness.WantStoredInOrder(t, names, results, q.Server.StoredJobs(from))
+		harness.Equal(t, "the errors", fmt.Sprint(harness.CountErrorCodes(results)), fmt.Sprint(map[api.Code]int{api.CodeQueueFull: 100 + before}))
 	})
 	t.Run("a full tenant among others", func(t *testing.T) {
 		harness.Parallel(t)
 		q := harness.StartTrackedOn(t, harness.StartSlowDisk(t), "fair_share: true, limits: {max_messages: 100000, max_messages_per_key: 400}")
-		_, from := q.Leader.UntilGrouping(q.Server)
+		_, from := q.Leader.PublishUntilGrouped(q.Server)
 		names := harness.Numbered(700, "job")
 		results := q.Leader.BatchText("q", harness.NamedLines(names, func(i int) string {
 			if i%50 == 49 {
@@ -52,7 +52,7 @@ func TestEachJobOfAGroupHasItsOwnAnswer(t *testing.T) {
 		}, 0))
 		stored := q.Server.StoredJobs(from)
 		harness.Equal(t, "the stored jobs", len(stored), 400+14)
-		harness.Equal(t, "the errors", fmt.Sprint(harness.CodesOf(results)), fmt.Sprint(map[api.Code]int{api.CodeQueueFull: 700 - 414}))
+		harness.Equal(t, "the errors", fmt.Sprint(harness.CountErrorCodes(results)), fmt.Sprint(map[api.Code]int{api.CodeQueueFull: 700 - 414}))
 	})
 }
 
@@ -61,18 +61,18 @@ func TestAJobOfAGroupCanDieAndComeBack(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	q := harness.StartTrackedOn(t, harness.StartSlowDisk(t), "priority_levels: 2, default_priority: 1")
-	q.Leader.UntilGrouping(q.Server)
+	q.Leader.PublishUntilGrouped(q.Server)
 	var urgent []harness.StoredJob
-	harness.Eventually(t, "urgent jobs are stored in a group", harness.Patience, func() bool {
+	harness.Eventually(t, "urgent jobs are stored in a group", harness.Timeout, func() bool {
 		results := q.Leader.BatchText("q", []byte(strings.Repeat(`{"data":"urgent","priority":0}`+"\n", 30)))
 		urgent = append(urgent, q.Server.StoredJobs(results[0].Seq)...)
-		return harness.GroupedOf(urgent) > 0
+		return harness.CountGrouped(urgent) > 0
 	})
 	for range urgent {
 		harness.Equal(t, "the job's headers", fmt.Sprint(q.Member.RunNext(api.Settlement{Result: api.Reject}).Headers), "map[]")
 	}
 	q.Leader.AwaitDead("q", len(urgent))
-	if e := q.Leader.Operate("POST", "/v1/queues/q/dead/retry", `{"all":true}`, new(struct{})); e != nil {
+	if e := q.Leader.AdminCall("POST", "/v1/queues/q/dead/retry", `{"all":true}`, new(struct{})); e != nil {
 		t.Fatal(e)
 	}
 	for range urgent {
@@ -85,10 +85,10 @@ func TestAGroupThatFillsTheStoreIsNeitherConfirmedNorRefused(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	q := harness.StartTrackedOn(t, harness.StartSlowDisk(t, "max_file_store: 2MB"), "")
-	_, from := q.Leader.UntilGrouping(q.Server)
+	_, from := q.Leader.PublishUntilGrouped(q.Server)
 	names := harness.Numbered(3000, "job")
 	results := q.Leader.BatchText("q", harness.NamedLines(names, harness.OneKey, 1000))
-	if codes := harness.CodesOf(results); codes[api.CodeBroker] == 0 {
+	if codes := harness.CountErrorCodes(results); codes[api.CodeBroker] == 0 {
 		t.Fatalf("nothing was refused: %v", codes)
 	}
 	q.Server.Kill()
@@ -100,7 +100,7 @@ func TestAGroupThatFillsTheStoreIsNeitherConfirmedNorRefused(t *testing.T) {
 			t.Fatalf("%s was answered with %d and %v, and is stored as %d", names[i], r.Seq, r.Error, seqOf[names[i]])
 		}
 	}
-	t.Log(harness.CodesOf(results))
+	t.Log(harness.CountErrorCodes(results))
 }
 
 // confirmedUntil publishes a batch, calls fault once so many lines are confirmed, and returns the sequences of all that are.
@@ -136,7 +136,7 @@ func TestAKillInTheMiddleOfAGroup(t *testing.T) {
 			harness.Parallel(t)
 			q := harness.StartTrackedOn(t, harness.StartSlowDisk(t), "")
 			for round := range 5 {
-				_, from := q.Member.UntilGrouping(q.Server)
+				_, from := q.Member.PublishUntilGrouped(q.Server)
 				names := harness.Numbered(4000, fmt.Sprint("round", round, "-"))
 				kill, start := restart(q)
 				confirmed := confirmedUntil(q.Member, names, 1000, func() {
@@ -146,9 +146,9 @@ func TestAKillInTheMiddleOfAGroup(t *testing.T) {
 				start()
 
 				var results []api.BatchResult
-				harness.Eventually(t, "the batch is published again", 4*harness.Patience, func() bool {
+				harness.Eventually(t, "the batch is published again", 4*harness.Timeout, func() bool {
 					results = q.Member.BatchText("q", harness.NamedLines(names, harness.OneKey, 0))
-					return len(harness.CodesOf(results)) == 0
+					return len(harness.CountErrorCodes(results)) == 0
 				})
 				seqOf := harness.SequencesOf(t, q.Server.StoredJobs(from))
 				harness.Equal(t, "the stored jobs", len(seqOf), len(names))
@@ -170,12 +170,12 @@ func TestABrokenGroupIsAbandonedOnceThereIsRoom(t *testing.T) {
 		found, _ := filepath.Glob(filepath.Join(q.Server.Dir, "jetstream", "*", "streams", "FL_Q_q", "batches", "*"))
 		return len(found)
 	}
-	q.Leader.UntilGrouping(q.Server)
+	q.Leader.PublishUntilGrouped(q.Server)
 	results := q.Leader.BatchText("q", harness.NamedLines(harness.Numbered(3000, "job"), harness.OneKey, 1000))
 	// On a busy machine the store can be full between two groups, and then none is broken.
-	harness.Equal(t, "whether the server keeps a group", staged() > 0, harness.CodesOf(results)[api.CodeOutcomeUnknown] > 0)
+	harness.Equal(t, "whether the server keeps a group", staged() > 0, harness.CountErrorCodes(results)[api.CodeOutcomeUnknown] > 0)
 	app := q.Leader.App("q")
-	harness.Eventually(t, "work makes room, and the server keeps no group", 2*harness.Patience, func() bool {
+	harness.Eventually(t, "work makes room, and the server keeps no group", 2*harness.Timeout, func() bool {
 		if got, _ := app.TryPull(256, 100*time.Millisecond); len(got) > 0 {
 			app.Ack(got...)
 		}

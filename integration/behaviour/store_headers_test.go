@@ -45,7 +45,7 @@ capsules: [{name: q, queues: [q], concurrency: 100}]
 			harness.Equal(t, "what runs", a.RunNext(api.Settlement{Result: api.Ack}).ID, "finished")
 			a.Publish("newer", "v1", api.HeaderKey, "acme", api.HeaderID, "doc")
 			a.Publish("newer", "v2", api.HeaderKey, "acme", api.HeaderID, "doc", api.HeaderReplace, "true")
-			harness.Eventually(t, "the newer version is copied", harness.Patience, func() bool {
+			harness.Eventually(t, "the newer version is copied", harness.Timeout, func() bool {
 				stream, err := js.Stream(t.Context(), "FL_Q_q")
 				if err != nil {
 					return false
@@ -56,11 +56,11 @@ capsules: [{name: q, queues: [q], concurrency: 100}]
 			a.Stop() // it writes a snapshot
 
 			s.Binary = ""
-			for _, wanted := range [][]harness.Note{{{Data: "waiting"}, {Data: "v2"}}, nil} {
+			for _, wanted := range [][]harness.BatchJob{{{Data: "waiting"}, {Data: "v2"}}, nil} {
 				a = harness.StartAgent(t, s)
-				harness.Eventually(t, "the queue has a leader", harness.Patience, func() bool { return a.Operate("GET", "/v1/queues/q", "", new(api.QueueStatus)) == nil })
+				harness.Eventually(t, "the queue has a leader", harness.Timeout, func() bool { return a.AdminCall("GET", "/v1/queues/q", "", new(api.QueueStatus)) == nil })
 				a.Publish("q", "new")
-				others := a.WantRun(append(wanted, harness.Note{Data: "new"}))
+				others := a.WantRun(append(wanted, harness.BatchJob{Data: "new"}))
 				harness.Equal(t, "repeats of the finished job", others["finished"], 0)
 				a.Stop()
 			}

@@ -23,7 +23,7 @@ type serviceManager struct {
 
 func newServiceManager(t *testing.T) *serviceManager {
 	t.Helper()
-	path := filepath.Join(harness.Folder(t), "notify")
+	path := filepath.Join(harness.TempDir(t), "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)
@@ -32,12 +32,12 @@ func newServiceManager(t *testing.T) *serviceManager {
 	return &serviceManager{t, path, conn}
 }
 
-// hears returns the next message that begins with a line, passing over signs of life.
-func (m *serviceManager) hears(first string) string {
+// awaitMessage returns the next message that begins with a line, passing over signs of life.
+func (m *serviceManager) awaitMessage(first string) string {
 	m.t.Helper()
 	buffer := make([]byte, 4096)
 	for {
-		if err := m.conn.SetReadDeadline(time.Now().Add(harness.Patience)); err != nil {
+		if err := m.conn.SetReadDeadline(time.Now().Add(harness.Timeout)); err != nil {
 			m.t.Fatal(err)
 		}
 		n, err := m.conn.Read(buffer)
@@ -58,7 +58,7 @@ func TestTheServiceManagerIsTold(t *testing.T) {
 	harness.Parallel(t)
 	server := harness.StartNATS(t)
 	manager := newServiceManager(t)
-	dir := harness.Folder(t)
+	dir := harness.TempDir(t)
 	a := harness.NewAgent(t, dir, filepath.Join(dir, "agent.sock"))
 	file := filepath.Join(dir, "fairlead.yaml")
 	write := func(more string) {
@@ -70,30 +70,30 @@ func TestTheServiceManagerIsTold(t *testing.T) {
 	}
 	write("")
 	a.Process = harness.Start(t, "agent", exec.Command(harness.Fairlead, "run", "--config", file), "NOTIFY_SOCKET="+manager.path, "WATCHDOG_USEC=300000")
-	if said := manager.hears("READY=1"); !strings.Contains(said, "\nSTATUS=serving 1 queue and 1 capsule") {
+	if said := manager.awaitMessage("READY=1"); !strings.Contains(said, "\nSTATUS=serving 1 queue and 1 capsule") {
 		t.Errorf("ready: %q", said)
 	}
 	if _, err := net.Dial("unix", a.Socket); err != nil {
 		t.Errorf("ready, and the socket does not answer: %v", err)
 	}
-	manager.hears("WATCHDOG=1")
+	manager.awaitMessage("WATCHDOG=1")
 
 	reloading := regexp.MustCompile(`^RELOADING=1\nMONOTONIC_USEC=[1-9][0-9]{5,}$`)
 	for more, status := range map[string]string{"": "STATUS=serving 1 queue", "nonsense: 1\n": "the new configuration was refused"} {
 		write(more)
 		a.Signal(syscall.SIGHUP)
-		if said := manager.hears("RELOADING=1"); !reloading.MatchString(said) {
+		if said := manager.awaitMessage("RELOADING=1"); !reloading.MatchString(said) {
 			t.Errorf("reloading: %q", said)
 		}
-		if said := manager.hears("READY=1"); !strings.Contains(said, status) {
+		if said := manager.awaitMessage("READY=1"); !strings.Contains(said, status) {
 			t.Errorf("after a reload: %q, want %s", said, status)
 		}
 	}
 	a.Signal(harness.SIGTERM)
-	if said := manager.hears("STOPPING=1"); !strings.Contains(said, "\nEXTEND_TIMEOUT_USEC=27000000\n") {
+	if said := manager.awaitMessage("STOPPING=1"); !strings.Contains(said, "\nEXTEND_TIMEOUT_USEC=27000000\n") {
 		t.Errorf("stopping: %q", said)
 	}
-	if code := a.Wait(harness.Patience); code != 0 {
+	if code := a.Wait(harness.Timeout); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
 }

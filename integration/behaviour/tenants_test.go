@@ -40,18 +40,18 @@ func TestACustomerFromSignUpToErasure(t *testing.T) {
 			b.Kill()
 			a, b = harness.StartAgent(t, s), harness.StartAgent(t, s)
 		}
-		tenant := func() api.Tenant { return harness.Operate[api.Tenant](b, 200, http.MethodGet, "/keys/acme", "") }
+		tenant := func() api.Tenant { return harness.AdminQueueCall[api.Tenant](b, 200, http.MethodGet, "/keys/acme", "") }
 		follows := func(plan, from string) {
 			t.Helper()
 			for range 2 {
-				harness.Eventually(t, "the plan is "+plan, harness.Patience, func() bool { p := tenant(); return p.Plan == plan && p.PlanFrom == from })
+				harness.Eventually(t, "the plan is "+plan, harness.Timeout, func() bool { p := tenant(); return p.Plan == plan && p.PlanFrom == from })
 				killAll()
 			}
 		}
-		refusal := harness.Operate[struct{ Error api.Error }](a, 400, http.MethodPut, "/keys/acme/plan", `{"plan":"gold"}`)
+		refusal := harness.AdminQueueCall[struct{ Error api.Error }](a, 400, http.MethodPut, "/keys/acme/plan", `{"plan":"gold"}`)
 		harness.Equal(t, "an unknown plan", refusal.Error.Message, `queue jobs has no plan "gold": use one of default, free, premium`)
 
-		harness.Operate[api.KeyPlan](a, 200, http.MethodPut, "/keys/acme/plan", `{"plan":"premium"}`)
+		harness.AdminQueueCall[api.KeyPlan](a, 200, http.MethodPut, "/keys/acme/plan", `{"plan":"premium"}`)
 		for range 8 {
 			a.Publish("jobs", "secret", "Fairlead-Key", "acme", "Fairlead-Plan", "free", "Fairlead-Cost", "50000")
 		}
@@ -60,33 +60,33 @@ func TestACustomerFromSignUpToErasure(t *testing.T) {
 		if p := tenant(); p.Weight != 5 || p.InFlight != 6 || p.Waiting != 2 || len(p.HeldBack) != 1 || p.HeldBack[0].Because != api.HeldByInFlight {
 			t.Errorf("on premium: %+v", p)
 		}
-		a.Say(running[0], api.Settlement{Result: api.Ack, Output: `"secret"`})
-		a.Say(running[1], api.Settlement{Result: api.Reject, Reason: "secret"})
-		a.Say(running[2], api.Settlement{Result: api.Nack, Reason: "secret"})
+		a.SettleOne(running[0], api.Settlement{Result: api.Ack, Output: `"secret"`})
+		a.SettleOne(running[1], api.Settlement{Result: api.Reject, Reason: "secret"})
+		a.SettleOne(running[2], api.Settlement{Result: api.Nack, Reason: "secret"})
 
-		harness.Equal(t, "without the assignment", harness.Operate[api.KeyPlan](a, 200, http.MethodDelete, "/keys/acme/plan", "").From, api.PlanMessages)
+		harness.Equal(t, "without the assignment", harness.AdminQueueCall[api.KeyPlan](a, 200, http.MethodDelete, "/keys/acme/plan", "").From, api.PlanMessages)
 		follows("free", api.PlanMessages)
 		if p := tenant(); p.Budgets[0].Left < -100 || p.Budgets[0].Left > -90 || time.Until(p.Budgets[0].FullAt) > 2*time.Hour {
 			t.Errorf("after the downgrade: %+v", p.Budgets)
 		}
 
-		harness.Operate[api.KeyPlan](a, 200, http.MethodPut, "/keys/acme/plan", `{"plan":"free"}`)
-		harness.Operate[api.Paused](a, 200, http.MethodPost, "/keys/acme/pause", "")
+		harness.AdminQueueCall[api.KeyPlan](a, 200, http.MethodPut, "/keys/acme/plan", `{"plan":"free"}`)
+		harness.AdminQueueCall[api.Paused](a, 200, http.MethodPost, "/keys/acme/pause", "")
 		a.Publish("jobs", "secret", "Fairlead-Key", "acme", "Fairlead-Delay", "1h")
 		a.Publish("jobs", "kept", "Fairlead-Key", "other", "Fairlead-Delay", "1h")
 		a.Publish("jobs", "kept", "Fairlead-Key", "other")
-		erased := harness.Operate[api.Erased](b, 200, http.MethodPost, "/keys/acme/erase", "")
+		erased := harness.AdminQueueCall[api.Erased](b, 200, http.MethodPost, "/keys/acme/erase", "")
 		if erased.Waiting+erased.Running != 7 || erased.Dead != 1 || time.Until(erased.GoneBy).Round(5*time.Minute) != time.Hour {
 			t.Errorf("erased: %+v", erased)
 		}
 		for range 2 {
 			follows("default", api.PlanDefault)
-			jobs := harness.Operate[api.JobList](a, 200, http.MethodGet, "/jobs", "").Jobs
+			jobs := harness.AdminQueueCall[api.JobList](a, 200, http.MethodGet, "/jobs", "").Jobs
 			if p := tenant(); len(jobs) != 2 || jobs[0].Key != "other" || jobs[1].Key != "other" || p.Paused || p.Waiting+p.Delayed+p.Dead != 0 {
 				t.Fatalf("after the erasure: %+v, and the jobs %+v", p, jobs)
 			}
-			harness.Operate[any](a, 404, http.MethodGet, fmt.Sprint("/jobs/", running[0].Seq), "")
-			harness.Equal(t, "what a repeated erasure finds", harness.Operate[api.Erased](a, 200, http.MethodPost, "/keys/acme/erase", "").Waiting, 0)
+			harness.AdminQueueCall[any](a, 404, http.MethodGet, fmt.Sprint("/jobs/", running[0].Seq), "")
+			harness.Equal(t, "what a repeated erasure finds", harness.AdminQueueCall[api.Erased](a, 200, http.MethodPost, "/keys/acme/erase", "").Waiting, 0)
 		}
 	})
 }
@@ -108,10 +108,10 @@ func TestAnErasedTenantLeavesTheStreams(t *testing.T) {
 				a.Publish("jobs", "secret", headers...)
 			}
 			for i, d := range a.App("jobs").Hold(4) {
-				a.Say(d, []api.Settlement{{Result: api.Ack, Output: `"secret"`}, {Result: api.Reject}}[i%2])
+				a.SettleOne(d, []api.Settlement{{Result: api.Ack, Output: `"secret"`}, {Result: api.Reject}}[i%2])
 			}
-			harness.Operate[api.Erased](a, 200, http.MethodPost, "/keys/acme/erase", "")
-			harness.Eventually(t, "no stream has its payloads or outputs", harness.Patience, func() bool { return len(streamsWith(server, "secret")) == 0 })
+			harness.AdminQueueCall[api.Erased](a, 200, http.MethodPost, "/keys/acme/erase", "")
+			harness.Eventually(t, "no stream has its payloads or outputs", harness.Timeout, func() bool { return len(streamsWith(server, "secret")) == 0 })
 			harness.Equal(t, "the streams with the other tenant's job", strings.Join(streamsWith(server, "holds up"), " "), "FL_Q_jobs")
 		})
 	}
@@ -129,13 +129,13 @@ func TestAnIDThatAnErasureHasFreedHoldsOverARestartOfNATS(t *testing.T) {
 	a.Publish("jobs", "has no id", "Fairlead-Key", "acme")
 	publish()
 	a.App("jobs").Take(2, 2)
-	erased := harness.Operate[api.Erased](a, 200, http.MethodPost, "/keys/acme/erase", "")
+	erased := harness.AdminQueueCall[api.Erased](a, 200, http.MethodPost, "/keys/acme/erase", "")
 	harness.Equal(t, "gone_by", time.Until(erased.GoneBy).Truncate(time.Hour), 3*time.Hour)
-	harness.Eventually(t, "the erasure has removed what it may", harness.Patience, func() bool { return len(streamsWith(server, "has no id")) == 0 })
+	harness.Eventually(t, "the erasure has removed what it may", harness.Timeout, func() bool { return len(streamsWith(server, "has no id")) == 0 })
 	harness.Equal(t, "a duplicate of the job that was done", publish(), false)
 	server.Kill()
 	server.Start()
-	harness.Eventually(t, "a publish is answered", harness.Patience, func() bool {
+	harness.Eventually(t, "a publish is answered", harness.Timeout, func() bool {
 		again, refusal := a.TryPublish("jobs", "x", "Fairlead-Key", "acme", "Fairlead-Id", "sync")
 		if refusal == nil {
 			harness.Equal(t, "a duplicate after the restart", again.Duplicate, true)
@@ -154,7 +154,7 @@ func TestErasingFreesAnIDWhoseDelayedVersionWasReplaced(t *testing.T) {
 		publish("Fairlead-Replace", "true")
 		a.App("jobs").Take(1, 1)
 		harness.Equal(t, "a duplicate of the version that is done", publish().Duplicate, true)
-		harness.Operate[api.Erased](a, 200, http.MethodPost, "/keys/acme/erase", "")
+		harness.AdminQueueCall[api.Erased](a, 200, http.MethodPost, "/keys/acme/erase", "")
 		harness.Equal(t, "a duplicate after the erasure", publish().Duplicate, false)
 	})
 }
@@ -167,7 +167,7 @@ func TestAnIDThatAnErasureHasFreedStaysTakenWhenItsNewJobIsReplaced(t *testing.T
 		}
 		publish()
 		publish("Fairlead-Replace", "true")
-		harness.Operate[api.Erased](a, 200, http.MethodPost, "/keys/acme/erase", "")
+		harness.AdminQueueCall[api.Erased](a, 200, http.MethodPost, "/keys/acme/erase", "")
 		harness.Equal(t, "a duplicate after the erasure", publish().Duplicate, false)
 		publish("Fairlead-Replace", "true")
 		harness.Equal(t, "a duplicate after the replacement", publish().Duplicate, true)
@@ -180,7 +180,7 @@ func TestASnoozedQueueWaitsUntilItIsResumed(t *testing.T) {
 		a, b := harness.StartAgent(t, s), harness.StartAgent(t, s)
 		for _, scope := range []string{api.ScopeQueue, api.ScopeKey} {
 			a.Publish("jobs", "refused", "Fairlead-Key", "acme")
-			harness.Equal(t, "the snooze", b.Say(b.App("jobs").Hold(1)[0], api.Settlement{Result: api.Snooze, Delay: "8760h", Scope: scope}), api.StatusOK)
+			harness.Equal(t, "the snooze", b.SettleOne(b.App("jobs").Hold(1)[0], api.Settlement{Result: api.Snooze, Delay: "8760h", Scope: scope}), api.StatusOK)
 			key, path := "other", "/resume"
 			if scope == api.ScopeKey {
 				key, path = "acme", "/keys/acme/resume"
@@ -190,7 +190,7 @@ func TestASnoozedQueueWaitsUntilItIsResumed(t *testing.T) {
 			a = harness.StartAgent(t, s)
 			harness.Equal(t, "what holds the jobs", b.Queue("jobs").HeldBack[0].Because, api.HeldBySnooze)
 			harness.Equal(t, "jobs that start", len(b.App("jobs").Pull(2, 0)), 0)
-			harness.Equal(t, "the resume ends the snooze", harness.Operate[api.Paused](b, 200, http.MethodPost, path, "").Unsnoozed, true)
+			harness.Equal(t, "the resume ends the snooze", harness.AdminQueueCall[api.Paused](b, 200, http.MethodPost, path, "").Unsnoozed, true)
 			harness.Equal(t, "jobs that start then", len(b.App("jobs").Take(2, 2)), 2)
 		}
 	})
@@ -209,9 +209,9 @@ func TestATenantHasOnlySoManyDelayedJobs(t *testing.T) {
 			}
 		}
 		a.Publish("jobs", "at once", "Fairlead-Key", "t0")
-		harness.Operate[api.Cancelled](a, 200, http.MethodPost, "/cancel", `{"key":"t1"}`)
+		harness.AdminQueueCall[api.Cancelled](a, 200, http.MethodPost, "/cancel", `{"key":"t1"}`)
 		a.Publish("jobs", "room again", "Fairlead-Key", "t1", "Fairlead-Delay", "1h", "Fairlead-Weight", "3")
-		harness.Equal(t, "the delayed jobs of t0", harness.Operate[api.Tenant](a, 200, http.MethodGet, "/keys/t0", "").Delayed, 3)
+		harness.Equal(t, "the delayed jobs of t0", harness.AdminQueueCall[api.Tenant](a, 200, http.MethodGet, "/keys/t0", "").Delayed, 3)
 	})
 }
 
@@ -222,6 +222,6 @@ func TestStatusShowsThePublishedWeight(t *testing.T) {
 		a.Publish("jobs", "x", "Fairlead-Key", "acme", "Fairlead-Weight", "3")
 		harness.Equal(t, "while the job waits", a.Queue("jobs").Keys[0].Weight, 3)
 		a.App("jobs").Take(1, 1)
-		harness.Equal(t, "afterwards", harness.Operate[api.Tenant](a, 200, http.MethodGet, "/keys/acme", "").Weight, 3)
+		harness.Equal(t, "afterwards", harness.AdminQueueCall[api.Tenant](a, 200, http.MethodGet, "/keys/acme", "").Weight, 3)
 	})
 }

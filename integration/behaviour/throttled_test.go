@@ -12,7 +12,7 @@ import (
 // awaitHeldBack waits until the status of queue jobs gives this reason.
 func awaitHeldBack(a *harness.Agent, because string) {
 	a.T.Helper()
-	harness.Eventually(a.T, "held_back says "+because, harness.Patience, func() bool {
+	harness.Eventually(a.T, "held_back says "+because, harness.Timeout, func() bool {
 		return slices.ContainsFunc(a.Queue("jobs").HeldBack, func(h api.HeldBack) bool { return h.Because == because })
 	})
 }
@@ -20,28 +20,28 @@ func awaitHeldBack(a *harness.Agent, because string) {
 func TestASnoozedTenantThroughAKillOfTheLeader(t *testing.T) {
 	harness.Slow(t)
 	harness.Virtually(t, func(t *testing.T) {
-		p, a := harness.TwoAgents(t, "retry: {max_attempts: 1}")
+		p, a := harness.StartTwoAgents(t, "retry: {max_attempts: 1}")
 		worker := a.App("jobs")
-		a.Batch("jobs", harness.Notes(5, "long", harness.Note{Key: "long"})...)
-		a.Must("snooze", worker.Hold(1)[0].Token, "--delay", "1h", "--scope", "key")
-		a.Batch("jobs", harness.Notes(5, "short", harness.Note{Key: "short"})...)
+		a.Batch("jobs", harness.BatchJobs(5, "long", harness.BatchJob{Key: "long"})...)
+		a.MustRun("snooze", worker.Hold(1)[0].Token, "--delay", "1h", "--scope", "key")
+		a.Batch("jobs", harness.BatchJobs(5, "short", harness.BatchJob{Key: "short"})...)
 		delay := time.Minute
 		d, from := worker.Hold(1)[0], time.Now()
-		harness.Equal(t, "the snooze", a.Say(d, api.Settlement{Result: api.Snooze, Delay: delay.String(), Scope: api.ScopeKey}), api.StatusOK)
+		harness.Equal(t, "the snooze", a.SettleOne(d, api.Settlement{Result: api.Snooze, Delay: delay.String(), Scope: api.ScopeKey}), api.StatusOK)
 
 		p.Kill(p.Leader())
 		awaitHeldBack(a, api.HeldBySnooze)
-		a.Batch("jobs", harness.Notes(20, "other", harness.Note{Key: "other"})...)
+		a.Batch("jobs", harness.BatchJobs(20, "other", harness.BatchJob{Key: "other"})...)
 		for range 25 {
-			got := worker.Pull(1, delay+harness.Patience)
+			got := worker.Pull(1, delay+harness.Timeout)
 			if len(got) == 0 || got[0].Key == "long" || got[0].Key == "short" && time.Since(from) != delay {
-				t.Fatalf("%v after the snooze came %q", time.Since(from), harness.Data(got))
+				t.Fatalf("%v after the snooze came %q", time.Since(from), harness.Payloads(got))
 			}
 			harness.Equal(t, "the attempt", got[0].Attempt, 1)
 			harness.Equal(t, "it counts a snooze", got[0].Snoozes == 1, got[0].Seq == d.Seq)
 			worker.Ack(got...)
 		}
-		worker.Empty()
+		worker.WantEmpty()
 		harness.Equal(t, "dead letters", a.Queue("jobs").Dead, 0)
 	})
 }
@@ -58,20 +58,20 @@ func TestWhatWasSpentStaysSpentThroughRestarts(t *testing.T) {
 		"corrected cost": {"plans: {default: {cost_rate: 1000/d}}", api.HeldByCostRate, 2, true},
 	} {
 		harness.RunVirtually(t, name, func(t *testing.T) {
-			p, a := harness.TwoAgents(t, c.queue)
-			a.Batch("jobs", harness.Notes(5, "m", harness.Note{Key: "acme"})...)
+			p, a := harness.StartTwoAgents(t, c.queue)
+			a.Batch("jobs", harness.BatchJobs(5, "m", harness.BatchJob{Key: "acme"})...)
 			for range c.starts {
 				d := a.App("jobs").Hold(1)[0]
-				harness.Equal(t, "the ack", a.Say(d, api.Settlement{Result: api.Ack, Cost: new(int64(700))}), api.StatusOK)
+				harness.Equal(t, "the ack", a.SettleOne(d, api.Settlement{Result: api.Ack, Cost: new(int64(700))}), api.StatusOK)
 			}
 			for how, end := range map[string]func(*harness.Agent){"stop": (*harness.Agent).Stop, "kill": (*harness.Agent).Kill} {
 				end(p.At(0))
 				end(p.At(1))
-				p.Again(0)
-				p.Again(1)
+				p.Restart(0)
+				p.Restart(1)
 				a = p.At(p.Leader() + 1)
 				awaitHeldBack(a, c.because)
-				a.App("jobs").Empty()
+				a.App("jobs").WantEmpty()
 				if c.newcomers {
 					a.Publish("jobs", "first", api.HeaderKey, how)
 					harness.Equal(t, "who starts", a.App("jobs").Take(1, 1)[0].Key, how)
@@ -91,11 +91,11 @@ func TestCostAndTimeoutReachTheAppOnEveryPath(t *testing.T) {
 			if d.Cost != 1200 || d.MaxAttempts != 5 || time.Until(d.TimeoutAt).Round(10*time.Minute) != time.Hour {
 				t.Errorf("%s: %+v", path, d)
 			}
-			harness.Equal(t, path, a.Say(d, api.Settlement{Result: result}), api.StatusOK)
+			harness.Equal(t, path, a.SettleOne(d, api.Settlement{Result: result}), api.StatusOK)
 		}
-		a.Must("publish", "jobs", "--cost", "1200", "--timeout", "1h", "x")
+		a.MustRun("publish", "jobs", "--cost", "1200", "--timeout", "1h", "x")
 		arrives("flags", "jobs", api.Reject)
-		a.Must("dead", "retry", "jobs", "--all")
+		a.MustRun("dead", "retry", "jobs", "--all")
 		arrives("dead retry", "jobs", api.Ack)
 		a.BatchText("jobs", []byte(`{"data":"x","cost":1200,"timeout":"1h","delay":"100ms"}`))
 		arrives("a delayed batch line", "jobs", api.Ack)

@@ -18,10 +18,10 @@ import (
 func subscribe(a *harness.Agent, topic string) *harness.Subscriber {
 	a.T.Helper()
 	client := a.Client()
-	client.Timeout = 4 * harness.Patience
+	client.Timeout = 4 * harness.Timeout
 	answer, err := client.Get("http://agent/v1/topics/" + url.PathEscape(topic))
 	if err != nil || answer.StatusCode != http.StatusOK {
-		a.T.Fatalf("subscribe: %v %s", err, harness.Status(answer))
+		a.T.Fatalf("subscribe: %v %s", err, harness.StatusText(answer))
 	}
 	a.T.Cleanup(func() { _ = answer.Body.Close() })
 	s := &harness.Subscriber{T: a.T, Lines: json.NewDecoder(answer.Body)}
@@ -38,7 +38,7 @@ func tryBroadcast(a *harness.Agent, topic, payload string, headers ...string) *a
 	if answer.StatusCode == http.StatusNoContent {
 		return nil
 	}
-	return a.Refusal(answer, text)
+	return a.DecodeError(answer, text)
 }
 
 func broadcast(a *harness.Agent, topic, payload string, headers ...string) {
@@ -71,13 +71,13 @@ func TestBroadcastsReachEveryAgentThroughAnOutage(t *testing.T) {
 	harness.Equal(t, "what a topic that looks like a wildcard gets", *wildcard.Next().Data, "its own")
 
 	server.Kill()
-	harness.Eventually(t, "a broadcast is refused", harness.Patience, func() bool {
+	harness.Eventually(t, "a broadcast is refused", harness.Timeout, func() bool {
 		refused := tryBroadcast(b, "other", "x")
 		return refused != nil && refused.Code == api.CodeBroker
 	})
 	server.Start()
 	for _, agent := range []*harness.Agent{a, b} {
-		harness.Eventually(t, "the agent is back", harness.Patience, func() bool { return tryBroadcast(agent, "other", "x") == nil })
+		harness.Eventually(t, "the agent is back", harness.Timeout, func() bool { return tryBroadcast(agent, "other", "x") == nil })
 	}
 	broadcast(a, topic, "after")
 	for _, s := range all {
@@ -126,7 +126,7 @@ func TestTopicsNameTheirMissingPermission(t *testing.T) {
   {user: worker, password: worker, permissions: {publish: {deny: ["fl.topic.>"]}, subscribe: {deny: ["fl.topic.>"]}}}
 ]}`, nats.UserInfo("owner", "owner"))
 	const queues = "\nqueues: [{name: q}]\n"
-	owner, worker := harness.SignedIn(t, "owner", server.URL, queues), harness.SignedIn(t, "worker", server.URL, queues)
+	owner, worker := harness.NewUserIdentity(t, "owner", server.URL, queues), harness.NewUserIdentity(t, "worker", server.URL, queues)
 	for _, args := range [][]string{{"setup", "--config", owner.File}, {"validate", "--connect", "--config", worker.File}} {
 		if _, stderr, code := harness.Command(t, nil, args...); code != 0 {
 			t.Fatalf("%s: exit code %d, %s", args[0], code, stderr)
@@ -138,6 +138,6 @@ func TestTopicsNameTheirMissingPermission(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		harness.WantText(t, a.Refusal(answer, text).Message, "permissions violation", `"fl.topic.*"`)
+		harness.WantText(t, a.DecodeError(answer, text).Message, "permissions violation", `"fl.topic.*"`)
 	}
 }

@@ -31,8 +31,8 @@ func TestTraces(t *testing.T) {
 
 	header, trace := traceparent("1")
 	a.Publish("jobs", "canary-payload", "traceparent", header, "tracestate", "vendor=1", api.HeaderKey, "canary-tenant", api.HeaderID, "canary-id", api.HeaderPrefix+"X", "canary-header")
-	d := app.Pull(1, harness.Patience)[0]
-	harness.Equal(t, "ack", a.Say(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+	d := app.Pull(1, harness.Timeout)[0]
+	harness.Equal(t, "ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
 	all := c.await(trace, "publish jobs", "wait jobs", "deliver jobs", "settle jobs")
 	publish, wait, deliver, settle := all["publish jobs"], all["wait jobs"], all["deliver jobs"], all["settle jobs"]
 	harness.Equal(t, "publish's parent", publish.parent, appSpan)
@@ -51,28 +51,28 @@ func TestTraces(t *testing.T) {
 	// A line of a batch, a failure and its second try, and next.
 	header, trace = traceparent("2")
 	a.BatchText("jobs", []byte(`{"data":"m","headers":{"traceparent":"`+header+`"}}`))
-	d = app.Pull(1, harness.Patience)[0]
-	harness.Equal(t, "nack", a.Say(d, api.Settlement{Result: api.Nack, Delay: "0s", Reason: "canary-reason"}), api.StatusOK)
+	d = app.Pull(1, harness.Timeout)[0]
+	harness.Equal(t, "nack", a.SettleOne(d, api.Settlement{Result: api.Nack, Delay: "0s", Reason: "canary-reason"}), api.StatusOK)
 	first := c.await(trace, "publish jobs", "wait jobs", "deliver jobs", "settle jobs")
 	if !first["deliver jobs"].failed || first["publish jobs"].failed {
 		t.Errorf("a nack is no failure: %+v", first)
 	}
-	d = app.Pull(1, harness.Patience)[0]
+	d = app.Pull(1, harness.Timeout)[0]
 	harness.Equal(t, "attempt", d.Attempt, 2)
 	harness.Equal(t, "the second try's context", d.Headers["traceparent"], "00-"+trace+"-"+first["publish jobs"].id+"-01")
-	harness.Equal(t, "ack", a.Say(d, api.Settlement{Result: api.Ack}), api.StatusOK)
-	harness.Eventually(t, "the second try is a span of the same trace", harness.Patience, func() bool {
+	harness.Equal(t, "ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+	harness.Eventually(t, "the second try is a span of the same trace", harness.Timeout, func() bool {
 		return c.await(trace, "publish jobs", "wait jobs", "deliver jobs", "settle jobs")["settle jobs"].attributes["fairlead.result"] == "ack"
 	})
 
 	// Without a context, the publish begins a trace.
 	a.Publish("jobs", "m")
-	d = app.Pull(1, harness.Patience)[0]
+	d = app.Pull(1, harness.Timeout)[0]
 	parts := strings.Split(d.Headers["traceparent"], "-")
 	if len(parts) != 4 {
 		t.Fatalf("the app gets the context %q", d.Headers["traceparent"])
 	}
-	harness.Equal(t, "ack", a.Say(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+	harness.Equal(t, "ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
 	own := c.await(parts[1], "publish jobs", "wait jobs", "deliver jobs", "settle jobs")
 	harness.Equal(t, "its parent", own["publish jobs"].parent, "")
 	harness.Equal(t, "its id", own["publish jobs"].id, parts[2])
@@ -80,11 +80,11 @@ func TestTraces(t *testing.T) {
 	// A trace that is not recorded stays so.
 	header = "00-" + appTrace[:31] + "3-" + appSpan + "-00"
 	a.Publish("jobs", "m", "traceparent", header)
-	d = app.Pull(1, harness.Patience)[0]
+	d = app.Pull(1, harness.Timeout)[0]
 	if got := d.Headers["traceparent"]; !strings.HasPrefix(got, header[:35]) || !strings.HasSuffix(got, "-00") {
 		t.Errorf("the app gets the context %q of an unrecorded trace", got)
 	}
-	harness.Equal(t, "ack", a.Say(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+	harness.Equal(t, "ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
 
 	// The last spans are sent before the agent ends.
 	header, trace = traceparent("4")
@@ -101,7 +101,7 @@ func TestTraces(t *testing.T) {
 	if strings.Contains(string(c.raw), "canary") {
 		t.Error("a span has a payload, a key, an id, a header or a reason in it")
 	}
-	if text := a.Errs.String(); strings.Contains(text, "canary-token") {
+	if text := a.Stderr.String(); strings.Contains(text, "canary-token") {
 		t.Error("the log has credentials in it")
 	}
 	for _, s := range c.spans {

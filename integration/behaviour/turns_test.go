@@ -26,8 +26,8 @@ queues: [{name: a}, {name: b}, {name: c}]
 capsules: [{name: main, queues: [a, b], order: turns}]
 `})
 	for _, queue := range []string{"a", "b", "c"} {
-		a.Batch(queue, harness.Notes(20, queue, harness.Note{})...)
-		harness.Eventually(t, queue+" has a leader", harness.Patience, func() bool { return a.Queue(queue).Leader != "" })
+		a.Batch(queue, harness.BatchJobs(20, queue, harness.BatchJob{})...)
+		harness.Eventually(t, queue+" has a leader", harness.Timeout, func() bool { return a.Queue(queue).Leader != "" })
 	}
 	harness.Equal(t, "a written capsule", queuesOf(a.App("main").Take(4, 1)), "abab")
 	harness.Equal(t, "a list of queues", queuesOf(a.App("queues:c,a").Take(4, 1)), "acac")
@@ -37,7 +37,7 @@ capsules: [{name: main, queues: [a, b], order: turns}]
 	a.Reload("order: turns", "order: strict", "fairlead: reloaded")
 	harness.Equal(t, "the written capsule, in place of its list", queuesOf(a.App("queues:b,a").Take(3, 1)), "aaa")
 	harness.Equal(t, "in flight across the reload", a.Capsule("queues:a,c").InFlight, 1)
-	a.Shows(address, harness.Numbers{"fairlead_capsule_in_flight_messages{capsule=queues:*}": 1, "fairlead_capsule_concurrency{capsule=queues:*}": 20})
+	a.AwaitMetrics(address, harness.Metrics{"fairlead_capsule_in_flight_messages{capsule=queues:*}": 1, "fairlead_capsule_concurrency{capsule=queues:*}": 20})
 	if _, text := a.Scrape(address); strings.Contains(text, "queues:a") {
 		t.Error("a list of queues is a label of the metrics")
 	}
@@ -45,7 +45,7 @@ capsules: [{name: main, queues: [a, b], order: turns}]
 	_, _, code := harness.Command(t, a, "drain", "--wait", "0s")
 	harness.Equal(t, "exit code of drain", code, 0)
 	harness.Equal(t, "jobs for a new list during a drain", len(a.App("queues:a,b,c").Pull(1, 0)), 0)
-	harness.Equal(t, "ack during the drain", a.Say(held[0], api.Settlement{Result: api.Ack}), api.StatusOK)
+	harness.Equal(t, "ack during the drain", a.SettleOne(held[0], api.Settlement{Result: api.Ack}), api.StatusOK)
 	a.Stop()
 }
 
@@ -55,13 +55,13 @@ func TestAListOfQueuesKeepsToLeasesAndPriorities(t *testing.T) {
 		const queues = "queues: [{name: solo, single_active_consumer: true}, {name: jobs}, {name: more}]\n"
 		first := harness.StartAgent(t, harness.Settings{ID: "first", NATS: server.URL, YAML: queues})
 		spare := harness.StartAgent(t, harness.Settings{ID: "spare", NATS: server.URL, YAML: queues + "capsules: [{name: standby, queues: [jobs], consumer_priority: -1}]"})
-		first.Batch("solo", harness.Notes(2, "solo", harness.Note{})...)
+		first.Batch("solo", harness.BatchJobs(2, "solo", harness.BatchJob{})...)
 		const list = "queues:jobs,more,solo"
 		held := first.App(list).Hold(1)
 		harness.Equal(t, "it has a fence", held[0].Fence > 0, true)
 
 		worker := spare.App(list)
-		harness.Eventually(t, "the spare agent stands by for two queues only", harness.Patience, func() bool {
+		harness.Eventually(t, "the spare agent stands by for two queues only", harness.Timeout, func() bool {
 			harness.Equal(t, "jobs beside the single active consumer", len(worker.Pull(1, 0)), 0)
 			roles := map[string]string{}
 			for _, q := range spare.Capsule(list).Queues {
@@ -69,7 +69,7 @@ func TestAListOfQueuesKeepsToLeasesAndPriorities(t *testing.T) {
 			}
 			return fmt.Sprint(roles) == "map[jobs:true more:false solo:falsestandby]"
 		})
-		first.Say(held[0], api.Settlement{Result: api.Ack})
+		first.SettleOne(held[0], api.Settlement{Result: api.Ack})
 		first.Stop()
 		harness.Equal(t, "the next tenure", worker.Take(1, 1)[0].Fence > held[0].Fence, true)
 	})
@@ -78,11 +78,11 @@ func TestAListOfQueuesKeepsToLeasesAndPriorities(t *testing.T) {
 func TestSlotsRaiseAnUnwrittenConcurrency(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		a := harness.StartAgent(t, harness.Settings{YAML: "queues: [{name: a}, {name: b}]\ncapsules: [{name: fixed, queues: [a], concurrency: 3}]"})
-		a.Batch("a", harness.Notes(100, "a", harness.Note{})...)
-		a.Batch("b", harness.Notes(100, "b", harness.Note{})...)
+		a.Batch("a", harness.BatchJobs(100, "a", harness.BatchJob{})...)
+		a.Batch("b", harness.BatchJobs(100, "b", harness.BatchJob{})...)
 		for capsule, want := range map[string]int{"fixed": 3, "b": 32, "queues:a,b": 32} {
 			s := a.Session()
-			harness.Eventually(t, capsule+" is full", harness.Patience, func() bool {
+			harness.Eventually(t, capsule+" is full", harness.Timeout, func() bool {
 				answer, text, err := a.Call(a.HTTP, http.MethodPost, "/v1/capsules/"+capsule+"/pull?max=40&wait=100ms&session="+s.ID, nil, api.HeaderSlots, "32")
 				if err != nil || answer.Header.Get(api.HeaderConcurrency) != fmt.Sprint(want) {
 					t.Fatalf("%s: %v %v %s", capsule, err, answer, text)
@@ -91,7 +91,7 @@ func TestSlotsRaiseAnUnwrittenConcurrency(t *testing.T) {
 			})
 			harness.Equal(t, "jobs of "+capsule, a.Capsule(capsule).InFlight, want)
 			s.Close()
-			harness.Eventually(t, "the slots go with their session", harness.Patience, func() bool { return a.Capsule(capsule).Concurrency == min(want, 10) })
+			harness.Eventually(t, "the slots go with their session", harness.Timeout, func() bool { return a.Capsule(capsule).Concurrency == min(want, 10) })
 		}
 	})
 }
@@ -100,7 +100,7 @@ func TestDevCreatesTheQueuesOfAList(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	a := harness.StartDev(t, "--no-dashboard")
-	a.App("queues:mail,reports").Empty()
+	a.App("queues:mail,reports").WantEmpty()
 	harness.Equal(t, "levels of a queue that the pull created", a.Queue("reports").Levels, 3)
 	a.Publish("mail", "x")
 	harness.Equal(t, "the job", queuesOf(a.App("queues:mail,reports").Take(1, 1)), "mail")

@@ -57,7 +57,7 @@ func TestTheMatrixAsksForThePromisedTimes(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, test := range regexp.MustCompile(`(?ms)^func (Test\w+)\(.*?^}`).FindAllSubmatch(text, -1) {
-			if !regexp.MustCompile(`\b(Shared|Within|within|BenchmarkOnly|slowAndQuick)\(`).Match(test[0]) {
+			if !regexp.MustCompile(`\b(TimeLimit|WantRoundsWithin|wantBetween|BenchmarkOnly|slowAndQuick)\(`).Match(test[0]) {
 				continue
 			}
 			if found++; !slices.Contains(strict, string(test[1])) {

@@ -50,7 +50,7 @@ func TestClientsInstall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tmp := harness.Folder(t)
+	tmp := harness.TempDir(t)
 	shell := func(t *testing.T, dir, script string) string {
 		t.Helper()
 		cmd := testbinary.Adopt(exec.CommandContext(t.Context(), "sh", "-ec", script))
@@ -84,7 +84,7 @@ git init -q; git add .; git -c user.name=test -c user.email=test@example.com -c 
 				harness.Slow(t)
 			}
 			if _, err := exec.LookPath(strings.Fields(way.install)[0]); err != nil {
-				harness.Unavailable(t, err.Error())
+				harness.SkipUnlessCI(t, err.Error())
 			}
 			dir := t.TempDir()
 			shell(t, dir, way.install)

@@ -17,7 +17,7 @@ var version = regexp.MustCompile(`\bversion (devel|v?\d[^,\s]*)`)
 func (b block) Compare(printed string) string {
 	shown := b.Text
 	if b.Like {
-		shown, printed = alike(shown), alike(printed)
+		shown, printed = maskVarying(shown), maskVarying(printed)
 	}
 	want, got := lines(shown), lines(printed)
 	if len(want) > 0 && strings.HasPrefix(want[0], "HTTP/1.1 ") {
@@ -26,8 +26,8 @@ func (b block) Compare(printed string) string {
 	return compareLines(want, got)
 }
 
-// alike blanks what differs from run to run on a page with numbers that vary.
-func alike(text string) string {
+// maskVarying blanks what differs from run to run on a page with numbers that vary.
+func maskVarying(text string) string {
 	return number.ReplaceAllString(version.ReplaceAllString(text, "version of this build"), "0")
 }
 

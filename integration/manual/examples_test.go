@@ -56,10 +56,10 @@ func TestExampleWorkers(t *testing.T) {
 			if _, err := exec.LookPath(cmd.Args[0]); err != nil {
 				t.Skipf("no %s on this machine", cmd.Args[0])
 			}
-			s := harness.Settings{Dir: harness.Folder(t), Probes: fmt.Sprintf("127.0.0.1:%d", harness.FreePort(t)), YAML: strings.NewReplacer("main", "default").Replace(harness.FairLevels)}
+			s := harness.Settings{Dir: harness.TempDir(t), Probes: fmt.Sprintf("127.0.0.1:%d", harness.FreePort(t)), YAML: strings.NewReplacer("main", "default").Replace(harness.FairLevels)}
 			a := harness.StartAgent(t, s)
-			a.Batch("jobs", harness.Notes(5, "low", harness.Note{Priority: "low", Key: "acme"})...)
-			a.Batch("jobs", harness.Notes(5, "high", harness.Note{Priority: "high", Key: "acme"})...)
+			a.Batch("jobs", harness.BatchJobs(5, "low", harness.BatchJob{Priority: "low", Key: "acme"})...)
+			a.Batch("jobs", harness.BatchJobs(5, "high", harness.BatchJob{Priority: "high", Key: "acme"})...)
 			p := harness.Start(t, name, cmd, append(a.Env(), "PYTHONPATH=../clients/python")...)
 			var want []string
 			for _, level := range []string{"high", "low"} {
@@ -67,25 +67,25 @@ func TestExampleWorkers(t *testing.T) {
 					want = append(want, fmt.Sprintf("jobs p%d acme: %s%d", map[string]int{"high": 0, "low": 2}[level], level, i))
 				}
 			}
-			lines := func() []string { return strings.Split(strings.TrimSpace(p.Out.String()), "\n") }
-			harness.Eventually(t, "ten messages are handled", harness.Patience, func() bool { return len(lines()) >= 10 })
+			lines := func() []string { return strings.Split(strings.TrimSpace(p.Stdout.String()), "\n") }
+			harness.Eventually(t, "ten messages are handled", harness.Timeout, func() bool { return len(lines()) >= 10 })
 			if got := slices.Sorted(slices.Values(lines())); !slices.Equal(got, want) {
 				t.Errorf("handled %q, want %q", got, want)
 			}
-			harness.Eventually(t, "all are settled", harness.Patience, func() bool {
+			harness.Eventually(t, "all are settled", harness.Timeout, func() bool {
 				q := a.Queue("jobs")
 				return q.Waiting == 0 && q.InFlight == 0
 			})
 			// The status shows an ack before the journal has it. A kill in between would rightly bring its job back.
-			a.Shows(s.Probes, harness.Numbers{"fairlead_settled_total{queue=jobs,result=ack}": 10})
+			a.AwaitMetrics(s.Probes, harness.Metrics{"fairlead_settled_total{queue=jobs,result=ack}": 10})
 
 			a.Kill()
 			a = harness.StartAgent(t, s)
 			a.Publish("jobs", "after the restart", "Fairlead-Key", "acme")
-			harness.Eventually(t, "the worker is back", harness.Patience, func() bool { return slices.Contains(lines(), "jobs p1 acme: after the restart") })
-			harness.Eventually(t, "it waits again", harness.Patience, func() bool { return a.Capsule("default").Pulls == 1 && a.Queue("jobs").InFlight == 0 })
+			harness.Eventually(t, "the worker is back", harness.Timeout, func() bool { return slices.Contains(lines(), "jobs p1 acme: after the restart") })
+			harness.Eventually(t, "it waits again", harness.Timeout, func() bool { return a.Capsule("default").Pulls == 1 && a.Queue("jobs").InFlight == 0 })
 			p.Signal(syscall.SIGTERM)
-			harness.Equal(t, "exit code after SIGTERM", p.Wait(harness.Patience), 0)
+			harness.Equal(t, "exit code after SIGTERM", p.Wait(harness.Timeout), 0)
 			harness.Equal(t, "messages handled", len(lines()), 11)
 		})
 	}

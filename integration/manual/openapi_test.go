@@ -60,11 +60,11 @@ func (c *caller) call(want int, method, path, body string, headers ...string) st
 	if err != nil {
 		c.t.Fatalf("%s %s: %v", method, path, err)
 	}
-	c.judge(op, method, path, answer, text, want)
+	c.checkResponse(op, method, path, answer, text, want)
 	return string(text)
 }
 
-func (c *caller) judge(op apitest.Operation, method, path string, answer *http.Response, text []byte, want int) {
+func (c *caller) checkResponse(op apitest.Operation, method, path string, answer *http.Response, text []byte, want int) {
 	c.t.Helper()
 	if answer.StatusCode != want {
 		c.t.Errorf("%s %s: status %d, want %d: %s", method, path, answer.StatusCode, want, text)
@@ -217,7 +217,7 @@ func (c *caller) taking(a *harness.Agent) {
 	c.call(200, "POST", next+"?wait=5s", "")
 	c.call(201, "POST", "/v1/queues/orders/messages", "soon over", "Fairlead-Key", "acme")
 	token := c.tokens(c.call(200, "POST", pull+"?wait=5s&lease=10ms", ""))[0]
-	harness.Eventually(c.t, "the lease ends: one delivery is left, that of next", harness.Patience, func() bool { return a.Capsule("primary").InFlight == 1 })
+	harness.Eventually(c.t, "the lease ends: one delivery is left, that of next", harness.Timeout, func() bool { return a.Capsule("primary").InFlight == 1 })
 	c.call(409, "POST", "/v1/messages/"+token+"/ack", "")
 }
 

@@ -93,7 +93,7 @@ func goProgram(examples []block) string {
 func (r *reader) runInEachLanguage(at string, b block, printed *string) bool {
 	needGems(r.t)
 	if _, err := exec.LookPath("esbuild"); err != nil {
-		harness.Unavailable(r.t, "esbuild is missing: run .ci/hosts")
+		harness.SkipUnlessCI(r.t, "esbuild is missing: run .ci/hosts")
 	}
 	for i, language := range exampleLanguages {
 		out, err := r.shell.Run(block{Text: "language=" + language + "\n" + beforeEachLanguage + b.Text + afterEachLanguage})
@@ -112,7 +112,7 @@ func (r *reader) runInEachLanguage(at string, b block, printed *string) bool {
 
 // An each directive runs every example, so that no tab is left untested.
 func TestPageExamplesAreRun(t *testing.T) {
-	for _, p := range documented(t) {
+	for _, p := range testedPages(t) {
 		for i, b := range p.Blocks {
 			runs := func(later block) bool { return later.Each && strings.Contains(later.Text, "example "+b.Example) }
 			if b.Example != "" && !slices.ContainsFunc(p.Blocks[i:], runs) {
@@ -132,7 +132,7 @@ func TestPageExamplesHaveValidTypes(t *testing.T) {
 	}
 	tsc := filepath.Join(client, "node_modules/.bin/tsc")
 	if _, err := os.Stat(tsc); err != nil {
-		harness.Unavailable(t, "TypeScript is missing: run npm install in clients/node")
+		harness.SkipUnlessCI(t, "TypeScript is missing: run npm install in clients/node")
 	}
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "node_modules"), 0o700); err != nil {
@@ -142,7 +142,7 @@ func TestPageExamplesHaveValidTypes(t *testing.T) {
 		t.Fatal(err)
 	}
 	args := []string{"--noEmit", "--strict", "--skipLibCheck", "--target", "es2022", "--module", "node16", "--typeRoots", client + "/node_modules/@types", "--types", "node"}
-	for _, p := range documented(t) {
+	for _, p := range testedPages(t) {
 		for _, b := range p.Blocks {
 			if b.Lang != "ts" {
 				continue

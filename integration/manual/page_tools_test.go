@@ -17,7 +17,7 @@ func givenFramework(t *testing.T, extra string) []string {
 	t.Helper()
 	python := os.Getenv("FRAMEWORKS_PYTHON")
 	if python == "" {
-		harness.Unavailable(t, "no Python with Celery and Django 6: export FRAMEWORKS_PYTHON=$(.ci/frameworks)")
+		harness.SkipUnlessCI(t, "no Python with Celery and Django 6: export FRAMEWORKS_PYTHON=$(.ci/frameworks)")
 	}
 	return []string{
 		`pip install --no-index --find-links "$DIST" fairlead-bin 'fairlead-client[` + extra + "]'",
@@ -32,7 +32,7 @@ func givenPostgres(t *testing.T) []string {
 	if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb"); len(found) > 0 {
 		initdb = found[0]
 	} else if err != nil {
-		harness.Unavailable(t, "PostgreSQL is missing: run .ci/hosts")
+		harness.SkipUnlessCI(t, "PostgreSQL is missing: run .ci/hosts")
 	}
 	python := ""
 	for _, candidate := range []string{"/usr/bin/python3", "python3"} { // the system's packages are not for every python3
@@ -41,9 +41,9 @@ func givenPostgres(t *testing.T) []string {
 		}
 	}
 	if python == "" {
-		harness.Unavailable(t, "no Python has psycopg2: run .ci/hosts")
+		harness.SkipUnlessCI(t, "no Python has psycopg2: run .ci/hosts")
 	}
-	dir := harness.Folder(t)
+	dir := harness.TempDir(t)
 	var owner *syscall.Credential
 	if os.Geteuid() == 0 { // PostgreSQL refuses root
 		const nobody = 65534
@@ -63,9 +63,9 @@ func givenPostgres(t *testing.T) []string {
 	server := harness.Start(t, "postgres", tool("postgres", "-D", "data", "-k", dir, "-h", "", "-F"))
 	t.Cleanup(func() {
 		server.Signal(syscall.SIGINT) // a kill would leave its shared memory behind
-		server.Wait(harness.Patience)
+		server.Wait(harness.Timeout)
 	})
-	harness.Eventually(t, "PostgreSQL is ready", harness.Patience, func() bool { return tool("pg_isready", "-h", dir, "-U", "app", "-d", "postgres").Run() == nil })
+	harness.Eventually(t, "PostgreSQL is ready", harness.Timeout, func() bool { return tool("pg_isready", "-h", dir, "-U", "app", "-d", "postgres").Run() == nil })
 	return []string{
 		"postgresql://localhost/shop", "'postgresql://app@/postgres?host=" + dir + "'",
 		"pip install psycopg2-binary", ":",

@@ -26,8 +26,8 @@ import (
 // a new one is worth a second thought.
 const mostNotRun = 6
 
-// documented lists the pages whose blocks are run.
-func documented(t *testing.T) []*page {
+// testedPages lists the pages whose blocks are run.
+func testedPages(t *testing.T) []*page {
 	t.Helper()
 	files := []string{"../../README.md"}
 	for _, pattern := range []string{"../../docs/*.md", "../../examples/README.md", "../../examples/*/README.md", "../../clients/*/README.md"} {
@@ -52,7 +52,7 @@ func documented(t *testing.T) []*page {
 // Every block of every page runs, is compared or is checked, and the few that are for reading only say why.
 func TestPages(t *testing.T) {
 	harness.Parallel(t)
-	all := documented(t)
+	all := testedPages(t)
 	var notRun []string
 	for _, p := range all {
 		for _, b := range p.Blocks {
@@ -90,7 +90,7 @@ type reader struct {
 
 // read types a page from top to bottom.
 func read(t *testing.T, p *page) {
-	r := &reader{t: t, page: p, dir: harness.Folder(t)}
+	r := &reader{t: t, page: p, dir: harness.TempDir(t)}
 	// The names that pages use and a test cannot have. The folder stands for the repository's root.
 	replaced := []string{
 		"unix:///tmp/fairlead-…/agent.sock", "unix://" + r.dir + "/run/agent.sock",
@@ -119,7 +119,7 @@ func read(t *testing.T, p *page) {
 			replaced = append(replaced, givenPostgres(t)...)
 		case "flask":
 			if _, err := exec.LookPath("flask"); err != nil {
-				harness.Unavailable(t, err.Error())
+				harness.SkipUnlessCI(t, err.Error())
 			}
 			port := harness.FreePort(t)
 			replaced = append(replaced, "--port 5000", fmt.Sprint("--port ", port), "127.0.0.1:5000", fmt.Sprint("127.0.0.1:", port))
@@ -159,7 +159,7 @@ func read(t *testing.T, p *page) {
 func needGems(t *testing.T, names ...string) {
 	t.Helper()
 	if out, err := exec.CommandContext(t.Context(), "ruby", append([]string{"-e", "ARGV.each { |name| gem name }"}, names...)...).CombinedOutput(); err != nil {
-		harness.Unavailable(t, fmt.Sprintf("run .ci/ruby: %v\n%.300s", err, out))
+		harness.SkipUnlessCI(t, fmt.Sprintf("run .ci/ruby: %v\n%.300s", err, out))
 	}
 }
 
@@ -177,7 +177,7 @@ func pageEnvironment(t *testing.T, dir, natsURL string) []string {
 // pageShell starts a shell for such a reader, and ends it, and all that was started in it, with the test.
 func pageShell(t *testing.T, dir, natsURL string) *shell {
 	t.Helper()
-	shell, err := newShell(t.Context(), dir, pageEnvironment(t, dir, natsURL), 4*harness.Patience)
+	shell, err := newShell(t.Context(), dir, pageEnvironment(t, dir, natsURL), 4*harness.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -221,7 +221,7 @@ func (r *reader) block(b block, printed *string) bool {
 			r.t.Errorf("%s: what is printed %s", at, problem)
 		}
 	case b.Schema != "":
-		r.follows(at, b)
+		r.checkSchema(at, b)
 	case b.Lang == "yaml":
 		r.validate(at, b.Text)
 	}
@@ -231,8 +231,8 @@ func (r *reader) block(b block, printed *string) bool {
 // openAPI opens the description of the socket API.
 var openAPI = sync.OnceValues(func() (*apitest.Document, error) { return apitest.Open("../../docs/openapi.yaml") })
 
-// follows checks JSON against a schema of the API; where the page has …, members may be missing.
-func (r *reader) follows(at string, b block) {
+// checkSchema checks JSON against a schema of the API; where the page has …, members may be missing.
+func (r *reader) checkSchema(at string, b block) {
 	d, err := openAPI()
 	if err != nil {
 		r.t.Fatal(err)

@@ -31,7 +31,7 @@ func saasInTypeScript(t *testing.T) []string {
 	client, err := filepath.Abs("../../clients/node")
 	tsc, dir := filepath.Join(client, "node_modules/.bin/tsc"), t.TempDir()
 	if _, err := os.Stat(tsc); err != nil {
-		harness.Unavailable(t, "TypeScript is missing: run npm install in clients/node")
+		harness.SkipUnlessCI(t, "TypeScript is missing: run npm install in clients/node")
 	}
 	source := harness.ReadText(t, "../../examples/saas/typescript/app.ts")
 	if err := errors.Join(err, os.WriteFile(dir+"/app.mts", []byte(source), 0o600), os.Mkdir(dir+"/node_modules", 0o700), os.Symlink(client, dir+"/node_modules/fairlead")); err != nil {
@@ -55,7 +55,7 @@ func TestTheSaaSExample(t *testing.T) {
 			args := []string{"run", "--dev", "--config", "../../examples/saas/fairlead.yaml", "--", "sh", "-c", `echo "started $FAIRLEAD_SOCKET"; exec "$@"`, "sh"}
 			app := &harness.WrappedApp{Process: harness.Start(t, language, exec.Command(harness.Fairlead, append(args, build(t)...)...))}
 			a := app.Agent()
-			lines := func() []string { return strings.Split(strings.TrimSpace(app.Out.String()), "\n")[1:] }
+			lines := func() []string { return strings.Split(strings.TrimSpace(app.Stdout.String()), "\n")[1:] }
 			inOrder := []string{"acme: exporting doc-17.pdf", "acme: exported doc-17.pdf", "acme: exporting doc-17.docx", "acme: exported doc-17.docx"}
 			want := append([]string{
 				"hobby: exporting doc-17.pdf", "hobby: exported doc-17.pdf", "acme: import-1 has ended, and 200 of 200 parts succeeded",
@@ -65,18 +65,18 @@ func TestTheSaaSExample(t *testing.T) {
 			withoutReports := func() []string { // the test may run at the hour of a report
 				return slices.DeleteFunc(lines(), func(line string) bool { return strings.Contains(line, "daily-report@") })
 			}
-			harness.Eventually(t, "all jobs have run", 2*harness.Patience, func() bool { return len(withoutReports()) >= len(want) })
+			harness.Eventually(t, "all jobs have run", 2*harness.Timeout, func() bool { return len(withoutReports()) >= len(want) })
 
-			harness.WantText(t, a.Must("schedules", "list", "exports", "--key", "acme"), "0 8 * * *", "Europe/Berlin")
-			harness.WantText(t, a.Must("schedules", "list", "exports", "--key", "hobby"), "0 18 * * *", "America/New_York")
+			harness.WantText(t, a.MustRun("schedules", "list", "exports", "--key", "acme"), "0 8 * * *", "Europe/Berlin")
+			harness.WantText(t, a.MustRun("schedules", "list", "exports", "--key", "hobby"), "0 18 * * *", "America/New_York")
 			for _, queue := range []string{"exports", "webhooks"} {
-				harness.WantText(t, a.Must("tenant", queue, "acme"), "pro", "of 8 in use")
-				harness.WantText(t, a.Must("tenant", queue, "hobby"), "default", "of 2 in use")
+				harness.WantText(t, a.MustRun("tenant", queue, "acme"), "pro", "of 8 in use")
+				harness.WantText(t, a.MustRun("tenant", queue, "hobby"), "default", "of 2 in use")
 			}
-			a.Must("schedules", "set", "exports", "daily-report", "--key", "acme", "--kind", "report", "--every", "1s")
+			a.MustRun("schedules", "set", "exports", "daily-report", "--key", "acme", "--kind", "report", "--every", "1s")
 			app.Await("acme: sent daily-report@")
 			app.Signal(syscall.SIGTERM)
-			harness.Equal(t, "exit code", app.Wait(harness.Patience), 0)
+			harness.Equal(t, "exit code", app.Wait(harness.Timeout), 0)
 
 			harness.Equal(t, "what ran", strings.Join(slices.Sorted(slices.Values(withoutReports())), "\n"), strings.Join(slices.Sorted(slices.Values(want)), "\n"))
 			exports := slices.DeleteFunc(lines(), func(line string) bool { return !strings.HasPrefix(line, "acme: export") })

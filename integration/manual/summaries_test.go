@@ -65,22 +65,22 @@ func TestExampleApplication(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	if _, err := exec.LookPath("python3"); err != nil {
-		harness.Unavailable(t, err.Error())
+		harness.SkipUnlessCI(t, err.Error())
 	}
 	p := harness.Start(t, "summaries", exec.Command("../../examples/summaries/run"), "PORT=0", "PATH="+filepath.Dir(harness.Fairlead)+":"+os.Getenv("PATH"))
 	t.Cleanup(func() { // a kill would leave the script's children running
 		_ = p.Cmd.Process.Signal(harness.SIGTERM)
-		p.Wait(harness.Patience)
+		p.Wait(harness.Timeout)
 	})
 	app := summaries{t: t}
 	address := regexp.MustCompile(`http://127\S+\n`)
-	harness.Eventually(t, "the application prints its address", harness.Patience, func() bool {
-		app.url = strings.TrimSpace(address.FindString(p.Out.String()))
+	harness.Eventually(t, "the application prints its address", harness.Timeout, func() bool {
+		app.url = strings.TrimSpace(address.FindString(p.Stdout.String()))
 		return app.url != ""
 	})
 
 	large := app.submit("initech", strings.Repeat("word ", 5000))
-	harness.Eventually(t, "progress", harness.Patience, func() bool { return app.get(large).Progress.Words > 0 })
+	harness.Eventually(t, "progress", harness.Timeout, func() bool { return app.get(large).Progress.Words > 0 })
 	app.submit("initech", "Over budget.")
 	overBudget := app.submit("initech", "Over budget.")
 
@@ -88,7 +88,7 @@ func TestExampleApplication(t *testing.T) {
 	for range 10 {
 		flood = append(flood, app.submit("globex", "Short. And more."))
 	}
-	harness.Eventually(t, "a 429 holds the tenant back", harness.Patience, func() bool {
+	harness.Eventually(t, "a 429 holds the tenant back", harness.Timeout, func() bool {
 		var jobs []summaryJob
 		app.call("GET", "globex/jobs", "", http.StatusOK, &jobs)
 		return slices.ContainsFunc(jobs, func(j summaryJob) bool { return j.HeldBack == "snoozed" })
@@ -106,5 +106,5 @@ func TestExampleApplication(t *testing.T) {
 	app.call("DELETE", overBudget, "", http.StatusOK, new(any))
 	harness.Equal(t, "after DELETE", app.get(overBudget).State, "cancelled")
 	p.Signal(harness.SIGTERM)
-	harness.Equal(t, "exit code", p.Wait(harness.Patience), 0)
+	harness.Equal(t, "exit code", p.Wait(harness.Timeout), 0)
 }

@@ -38,7 +38,7 @@ func TestAHolderThatIsCutOff(t *testing.T) {
 			harness.Parallel(t)
 			server, log := harness.StartNATS(t), newHistory()
 			held, release := make(chan api.Delivery, 1), make(chan struct{})
-			first := habits{handle: func(ctx context.Context, d api.Delivery) api.Settlement {
+			first := workerOptions{handle: func(ctx context.Context, d api.Delivery) api.Settlement {
 				select {
 				case held <- d:
 					<-release
@@ -47,14 +47,14 @@ func TestAHolderThatIsCutOff(t *testing.T) {
 				return api.Settlement{Result: api.Ack}
 			}}
 			l := server.Link(t)
-			s := withTTL(ordered(server, "a", "", ""), leaseTTL)
+			s := withTTL(orderedSettings(server, "a", "", ""), leaseTTL)
 			s.NATS = l.URL
 			a := join(t, log, s, first)
-			rolesOf(t, a)
-			store(server, log, "jobs", "fl.q.jobs.d._", harness.Numbered(200, "m")...)
+			awaitRoles(t, a)
+			publishAndRecord(server, log, "jobs", "fl.q.jobs.d._", harness.Numbered(200, "m")...)
 			d := <-held
-			b := join(t, log, withTTL(ordered(server, "b", "", ""), leaseTTL), busyFor(5*time.Millisecond))
-			rolesOf(t, a, b)
+			b := join(t, log, withTTL(orderedSettings(server, "b", "", ""), leaseTTL), busyFor(5*time.Millisecond))
+			awaitRoles(t, a, b)
 
 			l.Set(c.cut)
 			if c.reset {
@@ -62,22 +62,22 @@ func TestAHolderThatIsCutOff(t *testing.T) {
 			}
 			cut := log.now()
 			log.cut(a.Name, cut+trust+100*time.Millisecond) // its goroutines need a moment to say so
-			harness.Eventually(t, "the app is told when the trust ends, not when the lease does", trust+min(harness.Shared(time.Second), leaseTTL/4), func() bool { return a.app.wasRevoked(d.Token, "lease_lost") })
+			harness.Eventually(t, "the app is told when the trust ends, not when the lease does", trust+min(harness.TimeLimit(time.Second), leaseTTL/4), func() bool { return a.app.wasRevoked(d.Token, "lease_lost") })
 			told := log.now() - cut
-			next := b.came(cut)
+			next := b.awaitHandover(cut)
 			t.Logf("the app was told %v after the cut, the other one went on after %v", told, next.Got-cut)
-			if took := next.Got - cut; took > harness.Shared(c.takeover+time.Second) || took < trust {
+			if took := next.Got - cut; took > harness.TimeLimit(c.takeover+time.Second) || took < trust {
 				t.Errorf("the other one went on after %v, want between %v and %v", took, trust, c.takeover)
 			}
 			harness.Equal(t, "message", next.ID, string(d.Payload()))
 			close(release)
-			harness.Eventually(t, "the late ack is answered", harness.Patience, func() bool { return by(log, a.Agent)[0].Status != "" })
-			harness.Equal(t, "answer to the late ack", by(log, a.Agent)[0].Status, string(api.StatusLeaseLost))
+			harness.Eventually(t, "the late ack is answered", harness.Timeout, func() bool { return handoversAt(log, a.Agent)[0].Status != "" })
+			harness.Equal(t, "answer to the late ack", handoversAt(log, a.Agent)[0].Status, string(api.StatusLeaseLost))
 
 			l.Set(harness.LinkState{})
-			rolesOf(t, a, b)
-			harness.Eventually(t, "everything is handled", harness.Patience, func() bool { return len(by(log, b.Agent)) >= 200 })
-			harness.Equal(t, "messages that the one that was cut off had", len(by(log, a.Agent)), 1)
+			awaitRoles(t, a, b)
+			harness.Eventually(t, "everything is handled", harness.Timeout, func() bool { return len(handoversAt(log, b.Agent)) >= 200 })
+			harness.Equal(t, "messages that the one that was cut off had", len(handoversAt(log, a.Agent)), 1)
 			finish(t, server, log, a, b)
 		})
 	}
@@ -88,23 +88,23 @@ func TestTheServerStandsStill(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	server, log := harness.StartNATS(t), newHistory()
-	a := join(t, log, ordered(server, "a", "", ""), busyFor(2*time.Millisecond))
-	b := join(t, log, ordered(server, "b", "", ""), busyFor(2*time.Millisecond))
-	store(server, log, "jobs", "fl.q.jobs.d._", harness.Numbered(10_000, "m")...)
+	a := join(t, log, orderedSettings(server, "a", "", ""), busyFor(2*time.Millisecond))
+	b := join(t, log, orderedSettings(server, "b", "", ""), busyFor(2*time.Millisecond))
+	publishAndRecord(server, log, "jobs", "fl.q.jobs.d._", harness.Numbered(10_000, "m")...)
 	var gaps []time.Duration
 	for _, still := range []time.Duration{leaseTTL / 4, leaseTTL * 9 / 10, leaseTTL * 3 / 2} {
-		rolesOf(t, a, b)
-		before := len(log.hands())
-		harness.Eventually(t, "work flows", harness.Patience, func() bool { return len(log.hands()) > before+100 })
+		awaitRoles(t, a, b)
+		before := len(log.handovers())
+		harness.Eventually(t, "work flows", harness.Timeout, func() bool { return len(log.handovers()) > before+100 })
 		server.Signal(syscall.SIGSTOP)
 		time.Sleep(still)
 		server.Signal(syscall.SIGCONT)
 		back := log.now()
-		harness.Eventually(t, "work goes on", harness.Patience, func() bool {
+		harness.Eventually(t, "work goes on", harness.Timeout, func() bool {
 			return log.last().Got > back
 		})
 		gaps = append(gaps, log.record().silence(back, log.now()))
 	}
-	harness.Within(t, "nobody at work after the server went on", leaseTTL+time.Second, gaps)
+	harness.WantRoundsWithin(t, "nobody at work after the server went on", leaseTTL+time.Second, gaps)
 	finish(t, server, log, a, b)
 }

@@ -17,7 +17,7 @@ func (m *member) crashLoop(life, pause time.Duration) (stop func()) {
 		for {
 			var app *worker
 			died := make(chan struct{}, 1)
-			app = work(m.Agent, m.log, habits{name: "crashes", handle: func(ctx context.Context, _ api.Delivery) api.Settlement {
+			app = startWorker(m.Agent, m.log, workerOptions{name: "crashes", handle: func(ctx context.Context, _ api.Delivery) api.Settlement {
 				select {
 				case <-time.After(life):
 				case <-ctx.Done():
@@ -71,21 +71,21 @@ func TestAnAppThatCrashesInALoopLosesTheLease(t *testing.T) {
 				}
 				server, log := harness.StartNATS(t), newHistory()
 				more := ", retry: {max_attempts: 0}"
-				a := join(t, log, calm(server, "a", more, ", consumer_priority: 5"), habits{})
-				b := join(t, log, calm(server, "b", more, ""), habits{})
-				harness.Eventually(t, "the one with the higher priority holds the lease", harness.Patience, func() bool { return holds(a.Agent) })
-				rolesOf(t, a, b)
+				a := join(t, log, calmSettings(server, "a", more, ", consumer_priority: 5"), workerOptions{})
+				b := join(t, log, calmSettings(server, "b", more, ""), workerOptions{})
+				harness.Eventually(t, "the one with the higher priority holds the lease", harness.Timeout, func() bool { return holdsLease(a.Agent) })
+				awaitRoles(t, a, b)
 				a.app.crash()
 				a.crashLoop(c.life, c.pause)
-				store(server, log, "jobs", "fl.q.jobs.d._", harness.Numbered(50, "m")...)
+				publishAndRecord(server, log, "jobs", "fl.q.jobs.d._", harness.Numbered(50, "m")...)
 				began := log.now()
-				next := b.came(began)
-				if took := next.Got - began; took > harness.Shared(6*time.Second+500*time.Millisecond) {
+				next := b.awaitHandover(began)
+				if took := next.Got - began; took > harness.TimeLimit(6*time.Second+500*time.Millisecond) {
 					t.Errorf("the standby was active after %v", took)
 				} else {
 					t.Logf("the standby was active after %v", took)
 				}
-				harness.Eventually(t, "everything is handled", harness.Patience, func() bool { return byID(log, "m00049") > 0 })
+				harness.Eventually(t, "everything is handled", harness.Timeout, func() bool { return countHandovers(log, "m00049") > 0 })
 			})
 		})
 	}
@@ -97,21 +97,21 @@ func TestTwoAppsThatCrashAreNotNobody(t *testing.T) {
 	harness.VirtualUnlessFullSize(t, func(t *testing.T) {
 		server, log := harness.StartNATS(t), newHistory()
 		more := ", retry: {max_attempts: 0}"
-		a := join(t, log, calm(server, "a", more, ""), habits{})
-		b := join(t, log, calm(server, "b", more, ""), habits{})
-		rolesOf(t, a, b)
+		a := join(t, log, calmSettings(server, "a", more, ""), workerOptions{})
+		b := join(t, log, calmSettings(server, "b", more, ""), workerOptions{})
+		awaitRoles(t, a, b)
 		for _, m := range []*member{a, b} {
 			m.app.crash()
 			m.crashLoop(50*time.Millisecond, 300*time.Millisecond)
 		}
-		store(server, log, "jobs", "fl.q.jobs.d._", "m")
+		publishAndRecord(server, log, "jobs", "fl.q.jobs.d._", "m")
 		from := log.now()
-		harness.Eventually(t, "it is tried ten times", harness.Patience, func() bool { return byID(log, "m") >= 10 })
-		if longest := log.record().silence(from, log.now()); longest > harness.Shared(6*time.Second) {
+		harness.Eventually(t, "it is tried ten times", harness.Timeout, func() bool { return countHandovers(log, "m") >= 10 })
+		if longest := log.record().silence(from, log.now()); longest > harness.TimeLimit(6*time.Second) {
 			t.Errorf("nobody had it for %v", longest)
 		}
 		attempts := 0
-		for _, h := range log.hands() {
+		for _, h := range log.handovers() {
 			if h.Attempt < attempts {
 				t.Errorf("%s came after attempt %d", &h, attempts)
 			}

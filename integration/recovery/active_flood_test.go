@@ -15,12 +15,12 @@ func TestAFloodedActiveConsumerYieldsToAnIdleOne(t *testing.T) {
 		busy := harness.StartAgent(t, harness.Settings{ID: "busy", NATS: server.URL, YAML: queues + "capsules: [{name: main, queues: [flood, jobs], consumer_priority: 5}]\n"})
 		idle := harness.StartAgent(t, harness.Settings{ID: "idle", NATS: server.URL, YAML: queues})
 		flooded, standby := busy.App("main"), idle.App("jobs")
-		harness.Eventually(t, "the first agent holds the lease", harness.Patience, func() bool {
-			flooded.Empty()
+		harness.Eventually(t, "the first agent holds the lease", harness.Timeout, func() bool {
+			flooded.WantEmpty()
 			return busy.Capsule("main").Queues[1].Lease == api.LeaseHolder
 		})
 		const flood = 160 // at least eight seconds
-		busy.Batch("flood", harness.Notes(flood, "m", harness.Note{})...)
+		busy.Batch("flood", harness.BatchJobs(flood, "m", harness.BatchJob{})...)
 		busy.Publish("jobs", "waits")
 		for i := range flood {
 			flooded.Take(1, 1)

@@ -16,9 +16,9 @@ import (
 // leaseTTL is short, so that takeovers can be waited for.
 const leaseTTL = 2 * time.Second
 
-// ordered is the configuration of an agent on a queue with a single active consumer, whose acknowledgement wait is so long that it is the
+// orderedSettings is the configuration of an agent on a queue with a single active consumer, whose acknowledgement wait is so long that it is the
 // lease that brings a message back. more goes into the queue, and rest behind its capsule's queues.
-func ordered(server *harness.NATSServer, id, more, rest string) harness.Settings {
+func orderedSettings(server *harness.NATSServer, id, more, rest string) harness.Settings {
 	return harness.Settings{ID: id, NATS: server.URL, YAML: fmt.Sprintf(`
 coordination: {heartbeat_interval: 200ms, stale_after: 1s, lease_ttl: %v}
 queues: [{name: jobs, single_active_consumer: true, ack_wait: 5m%s}]
@@ -32,10 +32,10 @@ func withTTL(s harness.Settings, ttl time.Duration) harness.Settings {
 	return s
 }
 
-// calm is ordered for tests in which nobody is to lose a lease, or to be taken for dead, because its process stood still for a
+// calmSettings is ordered for tests in which nobody is to lose a lease, or to be taken for dead, because its process stood still for a
 // moment.
-func calm(server *harness.NATSServer, id, more, rest string) harness.Settings {
-	s := withTTL(ordered(server, id, more, rest), 10*time.Second)
+func calmSettings(server *harness.NATSServer, id, more, rest string) harness.Settings {
+	s := withTTL(orderedSettings(server, id, more, rest), 10*time.Second)
 	s.YAML = strings.Replace(s.YAML, "stale_after: 1s", "stale_after: 5s", 1)
 	return s
 }
@@ -47,7 +47,7 @@ type member struct {
 	run atomic.Pointer[harness.Agent] // the same agent, for other goroutines
 	s   harness.Settings
 	log *history
-	h   habits
+	h   workerOptions
 	app *worker
 	// pool starts the apps of other capsules; nil is none.
 	pool    func(m *member) []*worker
@@ -55,25 +55,25 @@ type member struct {
 }
 
 // join starts an agent and its app.
-func join(t *testing.T, log *history, s harness.Settings, h habits) *member {
+func join(t *testing.T, log *history, s harness.Settings, h workerOptions) *member {
 	t.Helper()
-	s.Dir = harness.Folder(t)
+	s.Dir = harness.TempDir(t)
 	m := &member{t: t, s: s, log: log, h: h}
-	m.again()
+	m.restart()
 	return m
 }
 
-// again starts the agent and its app again.
-func (m *member) again() {
+// restart starts the agent and its app again.
+func (m *member) restart() {
 	m.t.Helper()
 	m.Agent = harness.StartAgent(m.t, m.s)
 	m.run.Store(m.Agent)
-	m.app = work(m.Agent, m.log, m.h)
-	m.staff()
+	m.app = startWorker(m.Agent, m.log, m.h)
+	m.startPoolWorkers()
 }
 
-// staff starts the apps of other capsules.
-func (m *member) staff() {
+// startPoolWorkers starts the apps of other capsules.
+func (m *member) startPoolWorkers() {
 	if m.pool != nil {
 		m.workers = m.pool(m)
 	}
@@ -93,18 +93,18 @@ func (m *member) crash() {
 	}
 }
 
-// now is the agent as it was started last.
-func (m *member) now() *harness.Agent { return m.run.Load() }
+// current is the agent as it was started last.
+func (m *member) current() *harness.Agent { return m.run.Load() }
 
-func holds(a *harness.Agent) bool { return a.Place().Lease == "holder" }
+func holdsLease(a *harness.Agent) bool { return a.CapsuleQueue().Lease == "holder" }
 
-// rolesOf waits until one member holds the lease and all others stand by with an app, and returns them in this order.
-func rolesOf(t *testing.T, all ...*member) (holder *member, others []*member) {
+// awaitRoles waits until one member holds the lease and all others stand by with an app, and returns them in this order.
+func awaitRoles(t *testing.T, all ...*member) (holder *member, others []*member) {
 	t.Helper()
-	harness.Eventually(t, "one agent holds the lease and the others stand by", harness.Patience, func() bool {
+	harness.Eventually(t, "one agent holds the lease and the others stand by", harness.Timeout, func() bool {
 		holder, others = nil, nil
 		for _, m := range all {
-			switch p := m.Place(); {
+			switch p := m.CapsuleQueue(); {
 			case p.Lease == "holder" && holder == nil:
 				holder = m
 			case p.Lease == "standby" && m.Capsule("main").Demand:
@@ -116,10 +116,10 @@ func rolesOf(t *testing.T, all ...*member) (holder *member, others []*member) {
 	return holder, others
 }
 
-// by are the hand-overs at some agents, in order.
-func by(log *history, agents ...*harness.Agent) []hand {
-	var some []hand
-	for _, h := range log.hands() {
+// handoversAt are the hand-overs at some agents, in order.
+func handoversAt(log *history, agents ...*harness.Agent) []handover {
+	var some []handover
+	for _, h := range log.handovers() {
 		if slices.ContainsFunc(agents, func(a *harness.Agent) bool { return a.Name == h.Agent }) {
 			some = append(some, h)
 		}
@@ -127,12 +127,12 @@ func by(log *history, agents ...*harness.Agent) []hand {
 	return some
 }
 
-// came waits for a hand-over at an agent after a time, and returns it.
-func (m *member) came(after time.Duration) hand {
+// awaitHandover waits for a hand-over at an agent after a time, and returns it.
+func (m *member) awaitHandover(after time.Duration) handover {
 	m.t.Helper()
-	var found hand
-	harness.Eventually(m.t, "work comes to "+m.Name, harness.Patience, func() bool {
-		for _, h := range by(m.log, m.Agent) {
+	var found handover
+	harness.Eventually(m.t, "work comes to "+m.Name, harness.Timeout, func() bool {
+		for _, h := range handoversAt(m.log, m.Agent) {
 			if h.Got > after {
 				found = h
 				return true
@@ -144,8 +144,8 @@ func (m *member) came(after time.Duration) hand {
 }
 
 // busyFor handles every message for a time.
-func busyFor(d time.Duration) habits {
-	return habits{handle: func(ctx context.Context, _ api.Delivery) api.Settlement {
+func busyFor(d time.Duration) workerOptions {
+	return workerOptions{handle: func(ctx context.Context, _ api.Delivery) api.Settlement {
 		select {
 		case <-time.After(d):
 		case <-ctx.Done():
@@ -160,7 +160,7 @@ func TestRoundsFailIfTheyAreLateOrTooFew(t *testing.T) {
 		"[1ns 6ns 9ns], half of them above 5ns": {1, 6, 9},
 		"2 rounds are too few to judge":         {1, 1},
 	} {
-		harness.Equal(t, "the judgement", fmt.Sprint(harness.JudgeRounds(rounds, 5)), want)
+		harness.Equal(t, "the judgement", fmt.Sprint(harness.CheckRounds(rounds, 5)), want)
 	}
 }
 
@@ -170,28 +170,28 @@ func finish(t *testing.T, server *harness.NATSServer, log *history, all ...*memb
 	for _, m := range all {
 		m.app.leave()
 	}
-	judge(t, log, ending{Left: left(server, "FL_Q_jobs")})
+	checkHistory(t, log, finalState{Left: remainingPayloads(server, "FL_Q_jobs")})
 }
 
 // stopHolder stops whoever holds the lease in good order and starts it again. It returns the time from its last settlement
 // to the first message of the one that follows.
 func stopHolder(t *testing.T, log *history, a, b *member) time.Duration {
 	t.Helper()
-	holder, others := rolesOf(t, a, b)
-	holder.came(log.now())
+	holder, others := awaitRoles(t, a, b)
+	holder.awaitHandover(log.now())
 	holder.Stop()
 	stopped := log.now()
-	hands := by(log, holder.Agent)
+	hands := handoversAt(log, holder.Agent)
 	last := hands[len(hands)-1]
-	next := others[0].came(last.Got)
+	next := others[0].awaitHandover(last.Got)
 	if next.Fence <= last.Fence {
 		t.Errorf("fence %d after %d", next.Fence, last.Fence)
 	}
-	if took := next.Got - stopped; took > harness.Shared(2*time.Second) { // what is promised is for the middle of all rounds
+	if took := next.Got - stopped; took > harness.TimeLimit(2*time.Second) { // what is promised is for the middle of all rounds
 		t.Errorf("the other went on %v after the holder's process had ended", took)
 	}
 	holder.app.crash()
-	holder.again()
+	holder.restart()
 	return next.Got - last.Ended
 }
 
@@ -200,16 +200,16 @@ func TestAStoppedHolderIsFollowedAtOnce(t *testing.T) {
 	harness.Slow(t)
 	harness.VirtualUnlessFullSize(t, func(t *testing.T) {
 		server, log := harness.StartNATS(t), newHistory()
-		a := join(t, log, calm(server, "a", "", ""), busyFor(2*time.Millisecond))
-		b := join(t, log, calm(server, "b", "", ""), busyFor(2*time.Millisecond))
-		store(server, log, "jobs", "fl.q.jobs.d._", harness.Numbered(10_000, "m")...)
+		a := join(t, log, calmSettings(server, "a", "", ""), busyFor(2*time.Millisecond))
+		b := join(t, log, calmSettings(server, "b", "", ""), busyFor(2*time.Millisecond))
+		publishAndRecord(server, log, "jobs", "fl.q.jobs.d._", harness.Numbered(10_000, "m")...)
 		var gaps []time.Duration
 		for range 3 {
 			gaps = append(gaps, stopHolder(t, log, a, b))
 		}
-		harness.Within(t, "from the last settlement of the one that stops to the first message of the other", 250*time.Millisecond, gaps)
+		harness.WantRoundsWithin(t, "from the last settlement of the one that stops to the first message of the other", 250*time.Millisecond, gaps)
 		finish(t, server, log, a, b)
-		for _, h := range log.hands() {
+		for _, h := range log.handovers() {
 			if h.Attempt != 1 {
 				t.Errorf("%s: a clean stop costs an attempt", &h)
 			}
@@ -221,21 +221,21 @@ func TestAStoppedHolderIsFollowedAtOnce(t *testing.T) {
 func TestAnIdleHolderIsFollowedAtOnce(t *testing.T) {
 	harness.VirtualUnlessFullSize(t, func(t *testing.T) {
 		server, log := harness.StartNATS(t), newHistory()
-		a := join(t, log, calm(server, "a", "", ""), habits{})
-		b := join(t, log, calm(server, "b", "", ""), habits{})
+		a := join(t, log, calmSettings(server, "a", "", ""), workerOptions{})
+		b := join(t, log, calmSettings(server, "b", "", ""), workerOptions{})
 		var gaps []time.Duration
 		for range 3 {
-			holder, others := rolesOf(t, a, b)
-			harness.Eventually(t, "its app waits", harness.Patience, func() bool { return holder.Capsule("main").Pulls > 0 })
+			holder, others := awaitRoles(t, a, b)
+			harness.Eventually(t, "its app waits", harness.Timeout, func() bool { return holder.Capsule("main").Pulls > 0 })
 			stopped := time.Now()
 			holder.Signal(harness.SIGTERM)
-			harness.Eventually(t, "the other holds the lease", harness.Patience, func() bool { return holds(others[0].Agent) })
+			harness.Eventually(t, "the other holds the lease", harness.Timeout, func() bool { return holdsLease(others[0].Agent) })
 			gaps = append(gaps, time.Since(stopped))
-			harness.Equal(t, "exit code", holder.Wait(harness.Patience), 0)
+			harness.Equal(t, "exit code", holder.Wait(harness.Timeout), 0)
 			holder.app.crash()
-			holder.again()
+			holder.restart()
 		}
-		harness.Within(t, "from the signal to the other's tenure", 250*time.Millisecond, gaps)
+		harness.WantRoundsWithin(t, "from the signal to the other's tenure", 250*time.Millisecond, gaps)
 	})
 }
 
@@ -244,22 +244,22 @@ func TestAKilledHolderIsFollowedWithinTheLease(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	server, log := harness.StartNATS(t), newHistory()
-	a := join(t, log, ordered(server, "a", "", ""), busyFor(2*time.Millisecond))
-	b := join(t, log, ordered(server, "b", "", ""), busyFor(2*time.Millisecond))
-	store(server, log, "jobs", "fl.q.jobs.d._", harness.Numbered(10_000, "m")...)
+	a := join(t, log, orderedSettings(server, "a", "", ""), busyFor(2*time.Millisecond))
+	b := join(t, log, orderedSettings(server, "b", "", ""), busyFor(2*time.Millisecond))
+	publishAndRecord(server, log, "jobs", "fl.q.jobs.d._", harness.Numbered(10_000, "m")...)
 	var gaps []time.Duration
 	for range 3 {
-		holder, others := rolesOf(t, a, b)
-		holder.came(log.now())
+		holder, others := awaitRoles(t, a, b)
+		holder.awaitHandover(log.now())
 		killed := log.now()
 		holder.Kill()
-		took := others[0].came(killed).Got - killed
-		if gaps = append(gaps, took); took > harness.Shared(leaseTTL+2*time.Second) {
+		took := others[0].awaitHandover(killed).Got - killed
+		if gaps = append(gaps, took); took > harness.TimeLimit(leaseTTL+2*time.Second) {
 			t.Errorf("the other went on after %v", took)
 		}
 		holder.app.crash()
-		holder.again()
+		holder.restart()
 	}
-	harness.Within(t, "from the kill to the first message of the other", leaseTTL+500*time.Millisecond, gaps)
+	harness.WantRoundsWithin(t, "from the kill to the first message of the other", leaseTTL+500*time.Millisecond, gaps)
 	finish(t, server, log, a, b)
 }

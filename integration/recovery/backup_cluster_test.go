@@ -68,7 +68,7 @@ func keepBusy(a *harness.Agent) *busyQueue {
 		}
 	})
 	repeat(func(int) {
-		a.Operate("POST", "/v1/queues/q/dead/retry", `{"all":true,"key":"acme","max":10}`, new(api.DeadRetried))
+		a.AdminCall("POST", "/v1/queues/q/dead/retry", `{"all":true,"key":"acme","max":10}`, new(api.DeadRetried))
 		time.Sleep(50 * time.Millisecond) // leaves some dead letters behind
 	})
 	return b
@@ -97,22 +97,22 @@ func TestABusyClusterIsRestoredOntoANewOne(t *testing.T) {
   - {name: q, fair_share: true, history: 1h, ack_wait: 3s, dedup_window: 1s, storage: {replicas: 3}, limits: {max_messages: %d}, plans: {default: {weight: 1}, gold: {weight: 5}}}
 capsules: [{name: q, queues: [q], concurrency: 1000}]
 `, parked+300)}
-			dir, waiting := harness.Folder(t), harness.Notes(parked, "parked", harness.Note{Key: "globex"})
+			dir, waiting := harness.TempDir(t), harness.BatchJobs(parked, "parked", harness.BatchJob{Key: "globex"})
 			var accepted, acked []string
 			if !t.Run("backup", func(t *testing.T) { // the cluster ends with this test
 				c := harness.StartClusterOf(t, binaries[0])
 				createYearOldQueue(c.NATSServer)
 				s.NATS = c.URL
 				a := harness.StartAgent(t, s)
-				a.Must("plan", "q", "acme", "gold")
-				a.Must("pause", "q", "--key", "globex")
+				a.MustRun("plan", "q", "acme", "gold")
+				a.MustRun("pause", "q", "--key", "globex")
 				a.Batch("q", waiting...)
 				busy := keepBusy(a)
-				harness.Eventually(t, "delayed jobs are running", 2*harness.Patience, func() bool {
+				harness.Eventually(t, "delayed jobs are running", 2*harness.Timeout, func() bool {
 					accepted, acked = busy.soFar()
 					return len(acked) > 300 && strings.Contains(strings.Join(acked, " "), "delayed")
 				})
-				a.Must("backup", "create", dir, "--config", file(a))
+				a.MustRun("backup", "create", dir, "--config", configPath(a))
 				busy.stop()
 			}) {
 				return
@@ -123,14 +123,14 @@ capsules: [{name: q, queues: [q], concurrency: 1000}]
 			restoreWith(t, s, dir)
 			c.Leader("FL_Q_q").Kill() // the other replicas must be complete
 			a := harness.StartAgent(t, s)
-			harness.Eventually(t, "the queue has a leader", 2*harness.Patience, func() bool { return a.Operate("GET", "/v1/queues/q", "", new(api.QueueStatus)) == nil })
-			a.Must("resume", "q", "--key", "globex")
+			harness.Eventually(t, "the queue has a leader", 2*harness.Timeout, func() bool { return a.AdminCall("GET", "/v1/queues/q", "", new(api.QueueStatus)) == nil })
+			a.MustRun("resume", "q", "--key", "globex")
 			wantAllEnded(a, waiting, accepted, acked)
 			var tenant api.Tenant
-			a.Operate("GET", "/v1/queues/q/keys/acme", "", &tenant)
+			a.AdminCall("GET", "/v1/queues/q/keys/acme", "", &tenant)
 			harness.Equal(t, "the plan", tenant.Plan, "gold")
-			a.Batch("q", harness.Note{Data: "new"})
-			a.WantRun([]harness.Note{{Data: "new"}})
+			a.Batch("q", harness.BatchJob{Data: "new"})
+			a.WantRun([]harness.BatchJob{{Data: "new"}})
 			a = passSkippedSequences(c.NATSServer, a, s)
 			harness.Equal(t, "lost jobs", a.Queue("q").Lost, 0)
 		})
@@ -139,18 +139,18 @@ capsules: [{name: q, queues: [q], concurrency: 1000}]
 
 // wantAllEnded runs the restored jobs until none is left. Each job that was accepted before the backup must have a result or a dead
 // letter, and one that was acked by then must not run again.
-func wantAllEnded(a *harness.Agent, waiting []harness.Note, accepted, acked []string) {
+func wantAllEnded(a *harness.Agent, waiting []harness.BatchJob, accepted, acked []string) {
 	a.T.Helper()
 	ran, app := a.WantRun(waiting), a.App("q")
-	harness.Eventually(a.T, "no job is left", 2*harness.Patience, func() bool {
+	harness.Eventually(a.T, "no job is left", 2*harness.Timeout, func() bool {
 		got, _ := app.TryPull(100, 200*time.Millisecond)
-		for _, id := range harness.Data(got) {
+		for _, id := range harness.Payloads(got) {
 			ran[id]++
 		}
 		app.Ack(got...)
 		app.Flush()
 		var tenant api.Tenant
-		return a.Operate("GET", "/v1/queues/q/keys/acme", "", &tenant) == nil && tenant.Waiting+tenant.Delayed == 0 && a.States("key=acme&state=running") == ""
+		return a.AdminCall("GET", "/v1/queues/q/keys/acme", "", &tenant) == nil && tenant.Waiting+tenant.Delayed == 0 && a.States("key=acme&state=running") == ""
 	})
 	results, dead := map[string]string{}, map[string]bool{}
 	for _, job := range a.ListJobs("key=acme&state=done") {

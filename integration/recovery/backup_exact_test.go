@@ -29,16 +29,16 @@ queues:
 
 const restlessSchedules, restlessPlans, restlessEdits = 100, 10, 5
 
-// A restlessApp keeps everything moving that a backup has to catch: schedules that tick, plans that change, debounced jobs, a job that
+// A churningApp keeps everything moving that a backup has to catch: schedules that tick, plans that change, debounced jobs, a job that
 // publishes its successor, and events for a fast and a slow subscriber.
-type restlessApp struct {
+type churningApp struct {
 	stop    func()
 	links   atomic.Int64 // of the chain, so far
 	emitted atomic.Int64
 }
 
-func startRestless(a *harness.Agent) *restlessApp {
-	r, done := new(restlessApp), make(chan struct{})
+func startChurningApp(a *harness.Agent) *churningApp {
+	r, done := new(churningApp), make(chan struct{})
 	var all sync.WaitGroup
 	repeat := func(pause time.Duration, step func(i int)) {
 		all.Go(func() {
@@ -68,7 +68,7 @@ func startRestless(a *harness.Agent) *restlessApp {
 		a.SetSchedule("acme", fmt.Sprint("s", i), "", api.HeaderEvery, "1s")
 	}
 	assign := func(i int) {
-		a.Operate(http.MethodPut, fmt.Sprintf("/v1/queues/jobs/keys/t%d/plan", i%restlessPlans), `{"plan":"`+[]string{"a", "b"}[i%3%2]+`"}`, new(any))
+		a.AdminCall(http.MethodPut, fmt.Sprintf("/v1/queues/jobs/keys/t%d/plan", i%restlessPlans), `{"plan":"`+[]string{"a", "b"}[i%3%2]+`"}`, new(any))
 	}
 	for i := range restlessPlans {
 		assign(i)
@@ -95,18 +95,18 @@ func startRestless(a *harness.Agent) *restlessApp {
 		a.Emit("a", strconv.Itoa(i))
 		r.emitted.Add(1)
 	})
-	harness.Eventually(a.T, "everything moves", harness.Patience, func() bool { return r.links.Load() > 20 && r.emitted.Load() > 20 })
+	harness.Eventually(a.T, "everything moves", harness.Timeout, func() bool { return r.links.Load() > 20 && r.emitted.Load() > 20 })
 	return r
 }
 
-// backUpFromAfar runs "backup create" with a round trip of 60 ms to NATS.
-func backUpFromAfar(t *testing.T, server *harness.NATSServer, user string) (dir, stderr string, code int) {
+// backUpOverSlowLink runs "backup create" with a round trip of 60 ms to NATS.
+func backUpOverSlowLink(t *testing.T, server *harness.NATSServer, user string) (dir, stderr string, code int) {
 	t.Helper()
 	network := server.Link(t)
 	network.Change(harness.LinkState{Delay: 30 * time.Millisecond})
-	dir = filepath.Join(harness.Folder(t), "backup")
+	dir = filepath.Join(harness.TempDir(t), "backup")
 	url := strings.Replace(network.URL, "//", "//"+user, 1)
-	_, stderr, code = harness.Command(t, nil, "backup", "create", dir, "--config", harness.ConfigFor(t, harness.Settings{NATS: `"` + url + `"`, YAML: restlessQueues}))
+	_, stderr, code = harness.Command(t, nil, "backup", "create", dir, "--config", harness.WriteConfig(t, harness.Settings{NATS: `"` + url + `"`, YAML: restlessQueues}))
 	return dir, stderr, code
 }
 
@@ -116,9 +116,9 @@ func TestADistantBackupHoldsEverythingThatMoves(t *testing.T) {
 	harness.OnEachServer(t, func(t *testing.T, server *harness.NATSServer) {
 		s := harness.Settings{NATS: server.URL, YAML: restlessQueues}
 		a := harness.StartAgent(t, s)
-		app := startRestless(a)
+		app := startChurningApp(a)
 		emitted := int(app.emitted.Load())
-		dir, stderr, code := backUpFromAfar(t, server, "")
+		dir, stderr, code := backUpOverSlowLink(t, server, "")
 		if code != 0 {
 			t.Fatalf("exit code %d: %s", code, stderr)
 		}
@@ -126,12 +126,12 @@ func TestADistantBackupHoldsEverythingThatMoves(t *testing.T) {
 		a.Kill()
 		server.Kill()
 
-		s.NATS = another(server).URL
+		s.NATS = startEmptyServer(server).URL
 		restoreWith(t, s, dir)
 		a = harness.StartAgent(t, s)
 		harness.Equal(t, "schedules", len(strings.Fields(a.ListSchedules("max=1000"))), restlessSchedules)
 		for i := range restlessPlans {
-			if says := a.Must("plan", "jobs", fmt.Sprint("t", i)); !strings.Contains(says, "has plan") {
+			if says := a.MustRun("plan", "jobs", fmt.Sprint("t", i)); !strings.Contains(says, "has plan") {
 				t.Errorf("a plan is lost: %s", says)
 			}
 		}
@@ -159,11 +159,11 @@ func TestADistantBackupHoldsEverythingThatMoves(t *testing.T) {
 func payloadsUntil(a *harness.Agent, queue, last string) (payloads []string) {
 	a.T.Helper()
 	app := a.App(queue)
-	harness.Eventually(a.T, queue+" has run all its jobs", 2*harness.Patience, func() bool {
+	harness.Eventually(a.T, queue+" has run all its jobs", 2*harness.Timeout, func() bool {
 		got, _ := app.TryPull(10, 100*time.Millisecond)
 		app.Ack(got...)
 		app.Flush()
-		payloads = append(payloads, harness.Data(got)...)
+		payloads = append(payloads, harness.Payloads(got)...)
 		q := a.Queue(queue)
 		return slices.Contains(payloads, last) && q.Waiting+q.InFlight == 0
 	})
@@ -173,7 +173,7 @@ func payloadsUntil(a *harness.Agent, queue, last string) (payloads []string) {
 func TestABackupThatMayBeIncompleteSaysSo(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	printed, _, _ := harness.Command(t, nil, "permissions", "--config", harness.ConfigFor(t, harness.Settings{NATS: "nats://127.0.0.1:1", YAML: restlessQueues}), "--backup")
+	printed, _, _ := harness.Command(t, nil, "permissions", "--config", harness.WriteConfig(t, harness.Settings{NATS: "nats://127.0.0.1:1", YAML: restlessQueues}), "--backup")
 	users := fmt.Sprintf("authorization: {users: [{user: owner, password: owner}\n{user: new, password: new, %s}\n{user: old, password: old, %s}\n]}\n",
 		printed, strings.Replace(printed, "$KV.", "unused.", 1))
 	for name, c := range map[string]struct{ release, user, says string }{
@@ -187,16 +187,16 @@ func TestABackupThatMayBeIncompleteSaysSo(t *testing.T) {
 			if c.release != "" {
 				s.Binary = harness.ReleasedAgent(t, c.release)
 			}
-			app := startRestless(harness.StartAgent(t, s))
-			dir, stderr, code := backUpFromAfar(t, server, c.user)
+			app := startChurningApp(harness.StartAgent(t, s))
+			dir, stderr, code := backUpOverSlowLink(t, server, c.user)
 			if code != 1 || !strings.Contains(stderr, "may lack jobs") || !strings.Contains(stderr, c.says) {
 				t.Errorf("exit code %d: %s", code, stderr)
 			}
 			app.stop()
-			if _, stderr, code = backUpFromAfar(t, server, c.user); code != 0 {
+			if _, stderr, code = backUpOverSlowLink(t, server, c.user); code != 0 {
 				t.Errorf("with only the schedules at work, the exit code is %d: %s", code, stderr)
 			}
-			file := harness.ConfigFor(t, harness.Settings{NATS: another(server).URL, YAML: restlessQueues})
+			file := harness.WriteConfig(t, harness.Settings{NATS: startEmptyServer(server).URL, YAML: restlessQueues})
 			if _, stderr, code = harness.Command(t, nil, "backup", "restore", dir, "--config", file); code != 0 || !strings.Contains(stderr, "may lack jobs") {
 				t.Errorf("restore: exit code %d: %s", code, stderr)
 			}
@@ -213,7 +213,7 @@ func TestABackupsHoldExpires(t *testing.T) {
 		a.Publish("q", "now")
 		a.Publish("q", "later", api.HeaderDelay, "1s")
 		a.Publish("q", "never", api.HeaderDelay, "1h", api.HeaderID, "never")
-		a.Operate(http.MethodPost, "/v1/queues/q/cancel", `{"id":"never"}`, new(api.Cancelled))
+		a.AdminCall(http.MethodPost, "/v1/queues/q/cancel", `{"id":"never"}`, new(api.Cancelled))
 		a.WantJobs("q", "now", "later")
 		for range 10 { // a publisher that needs room does not wait for the backup
 			a.Publish("small", "x")

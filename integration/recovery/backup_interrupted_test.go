@@ -17,7 +17,7 @@ func TestAnInterruptedRestoreOntoAClusterCanBeRepeated(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	const jobs, size = 80, 512 << 10
-	server, dir := harness.StartNATS(t), harness.Folder(t)
+	server, dir := harness.StartNATS(t), harness.TempDir(t)
 	s := harness.Settings{NATS: server.URL, YAML: "queues: [{name: a}, {name: q, storage: {compression: none}}]\n"}
 	harness.StartAgent(t, s).Stop()
 	publish, noise := server.Publisher(), make([]byte, size)
@@ -26,7 +26,7 @@ func TestAnInterruptedRestoreOntoAClusterCanBeRepeated(t *testing.T) {
 		_, _ = rand.Read(noise) // compression must not shrink it
 		publish("fl.q.q.d._", string(noise))
 	}
-	if _, stderr, code := harness.Command(t, nil, "backup", "create", dir, "--config", harness.ConfigFor(t, s)); code != 0 {
+	if _, stderr, code := harness.Command(t, nil, "backup", "create", dir, "--config", harness.WriteConfig(t, s)); code != 0 {
 		t.Fatalf("backup: exit code %d: %s", code, stderr)
 	}
 	server.Kill()
@@ -40,8 +40,8 @@ func TestAnInterruptedRestoreOntoAClusterCanBeRepeated(t *testing.T) {
 				t.Fatal(err)
 			}
 			interrupt := func() {
-				p := harness.Start(t, "restore", exec.Command(harness.Fairlead, "backup", "restore", dir, "--config", harness.ConfigFor(t, s)))
-				harness.Eventually(t, "NATS begins to restore the second queue", 4*harness.Patience, func() bool {
+				p := harness.Start(t, "restore", exec.Command(harness.Fairlead, "backup", "restore", dir, "--config", harness.WriteConfig(t, s)))
+				harness.Eventually(t, "NATS begins to restore the second queue", 4*harness.Timeout, func() bool {
 					_, err := begun.NextMsg(10 * time.Millisecond)
 					if err != nil && !p.Running() {
 						t.Fatal("the restore has ended early")
@@ -51,8 +51,8 @@ func TestAnInterruptedRestoreOntoAClusterCanBeRepeated(t *testing.T) {
 				p.Kill()
 			}
 			interrupt()
-			harness.Eventually(t, "NATS gives the restore up", harness.Patience, func() bool {
-				return slices.ContainsFunc(c.Nodes, func(n *harness.Node) bool { return strings.Contains(n.Errs.String(), "Stream restore failed") })
+			harness.Eventually(t, "NATS gives the restore up", harness.Timeout, func() bool {
+				return slices.ContainsFunc(c.Nodes, func(n *harness.Node) bool { return strings.Contains(n.Stderr.String(), "Stream restore failed") })
 			})
 			interrupt()
 			restoreWith(t, s, dir)

@@ -14,12 +14,12 @@ import (
 // withAccount starts an empty server of the same version, whose account has some limits. server has more of its JetStream settings.
 func withAccount(s *harness.NATSServer, limits, server string) *harness.NATSServer {
 	s.T.Helper()
-	file := filepath.Join(harness.Folder(s.T), "nats.conf")
+	file := filepath.Join(harness.TempDir(s.T), "nats.conf")
 	text := fmt.Sprintf("jetstream: {%s}\naccounts: {A: {jetstream: {%s}, users: [{user: a}]}}\nno_auth_user: a\n", server, limits)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		s.T.Fatal(err)
 	}
-	next := &harness.NATSServer{T: s.T, Port: harness.FreePort(s.T), Dir: harness.Folder(s.T), Binary: s.Binary, Flags: []string{"-c", file}}
+	next := &harness.NATSServer{T: s.T, Port: harness.FreePort(s.T), Dir: harness.TempDir(s.T), Binary: s.Binary, Flags: []string{"-c", file}}
 	next.URL = fmt.Sprintf("nats://127.0.0.1:%d", next.Port)
 	next.Start()
 	return next
@@ -37,7 +37,7 @@ const (
 func setUp(s *harness.NATSServer, yaml string, jobs int) harness.Settings {
 	s.T.Helper()
 	set := harness.Settings{NATS: s.URL, YAML: yaml}
-	if _, stderr, code := harness.Command(s.T, nil, "setup", "--config", harness.ConfigFor(s.T, set)); code != 0 {
+	if _, stderr, code := harness.Command(s.T, nil, "setup", "--config", harness.WriteConfig(s.T, set)); code != 0 {
 		s.T.Fatalf("setup: %s", stderr)
 	}
 	s.Flood(jobs, func(int) string { return "fl.q.q.d._" }, func(int) string { return strings.Repeat("x", 10_000) })
@@ -46,8 +46,8 @@ func setUp(s *harness.NATSServer, yaml string, jobs int) harness.Settings {
 
 func backUp(s *harness.NATSServer, yaml string) string {
 	s.T.Helper()
-	dir := harness.Folder(s.T)
-	if _, stderr, code := harness.Command(s.T, nil, "backup", "create", dir, "--config", harness.ConfigFor(s.T, setUp(s, yaml, backedUpJobs))); code != 0 {
+	dir := harness.TempDir(s.T)
+	if _, stderr, code := harness.Command(s.T, nil, "backup", "create", dir, "--config", harness.WriteConfig(s.T, setUp(s, yaml, backedUpJobs))); code != 0 {
 		s.T.Fatalf("backup: %s", stderr)
 	}
 	return dir
@@ -103,7 +103,7 @@ func TestARestoreThatCannotSucceedDeletesNothing(t *testing.T) {
 		} {
 			target := withAccount(server, c.limits, c.server)
 			setUp(target, shortWindow, 1)
-			wantRefusal(t, says, "backup", "restore", dir, "--replace", "--config", harness.ConfigFor(t, harness.Settings{NATS: target.URL, YAML: c.yaml}))
+			wantRefusal(t, says, "backup", "restore", dir, "--replace", "--config", harness.WriteConfig(t, harness.Settings{NATS: target.URL, YAML: c.yaml}))
 			if subjects := target.Subjects("FL_Q_q"); len(subjects) != 1 {
 				t.Errorf("%s: the queue has the subjects %v", says, subjects)
 			}
@@ -121,7 +121,7 @@ func TestARestoreCountsWhatOtherStreamsUse(t *testing.T) {
 		s := setUp(target, unsizedQueue, 1)
 		target.Operator().Request("$JS.API.STREAM.CREATE.OTHER", []byte(`{"name":"OTHER","subjects":["other"]}`))
 		target.Flood(2*backedUpJobs, func(int) string { return "other" }, func(int) string { return strings.Repeat("x", 10_000) })
-		wantRefusal(t, "other streams use", "backup", "restore", dir, "--replace", "--config", harness.ConfigFor(t, s))
+		wantRefusal(t, "other streams use", "backup", "restore", dir, "--replace", "--config", harness.WriteConfig(t, s))
 		target.AwaitStored("FL_Q_q", 1)
 	})
 }
@@ -136,7 +136,7 @@ func TestARestoreDoesNotLoseJobsOnTheirWayIntoMemory(t *testing.T) {
 		restoreWith(t, s, backUp(server, unsizedQueue), "--replace")
 		dir := backUp(server, unsizedQueue)
 		s.YAML = "queues: [{name: q, storage: {type: memory}}]\n"
-		wantRefusal(t, "storage.type: file", "backup", "restore", dir, "--replace", "--config", harness.ConfigFor(t, s))
+		wantRefusal(t, "storage.type: file", "backup", "restore", dir, "--replace", "--config", harness.WriteConfig(t, s))
 		server.AwaitStored("FL_Q_q", 2*backedUpJobs)
 	})
 }
@@ -150,7 +150,7 @@ func TestARestoreWarnsThatEventsHaveExpired(t *testing.T) {
 	dir := backupOf(a)
 	time.Sleep(time.Second) // the backup must be older than the shortest max_age; any longer wait gives the same result
 	for maxAge, warns := range map[string]bool{"1s": true, "1h": false} {
-		file := harness.ConfigFor(t, harness.Settings{NATS: another(server).URL, YAML: "events: {max_age: " + maxAge + "}\n" + queues})
+		file := harness.WriteConfig(t, harness.Settings{NATS: startEmptyServer(server).URL, YAML: "events: {max_age: " + maxAge + "}\n" + queues})
 		if _, stderr, code := harness.Command(t, nil, "backup", "restore", dir, "--config", file); code != 0 || strings.Contains(stderr, "events have expired") != warns {
 			t.Errorf("with a max_age of %s: exit code %d: %s", maxAge, code, stderr)
 		}

@@ -21,17 +21,17 @@ import (
 // backupOf runs "backup create" with an agent's configuration, and returns the folder.
 func backupOf(a *harness.Agent) string {
 	a.T.Helper()
-	dir := filepath.Join(harness.Folder(a.T), "backup")
-	a.Must("backup", "create", dir, "--config", file(a))
+	dir := filepath.Join(harness.TempDir(a.T), "backup")
+	a.MustRun("backup", "create", dir, "--config", configPath(a))
 	return dir
 }
 
-func file(a *harness.Agent) string { return filepath.Join(a.Dir, "fairlead.yaml") }
+func configPath(a *harness.Agent) string { return filepath.Join(a.Dir, "fairlead.yaml") }
 
 // restoreWith restores a backup onto the servers of some settings.
 func restoreWith(t *testing.T, s harness.Settings, dir string, flags ...string) {
 	t.Helper()
-	if _, stderr, code := harness.Command(t, nil, append([]string{"backup", "restore", dir, "--config", harness.ConfigFor(t, s)}, flags...)...); code != 0 {
+	if _, stderr, code := harness.Command(t, nil, append([]string{"backup", "restore", dir, "--config", harness.WriteConfig(t, s)}, flags...)...); code != 0 {
 		t.Fatalf("restore: exit code %d: %s", code, stderr)
 	}
 }
@@ -44,9 +44,9 @@ func wantRefusal(t *testing.T, words string, args ...string) {
 	}
 }
 
-// another starts an empty server of the same version.
-func another(s *harness.NATSServer) *harness.NATSServer {
-	next := &harness.NATSServer{T: s.T, Port: harness.FreePort(s.T), Dir: harness.Folder(s.T), Binary: s.Binary}
+// startEmptyServer starts an empty server of the same version.
+func startEmptyServer(s *harness.NATSServer) *harness.NATSServer {
+	next := &harness.NATSServer{T: s.T, Port: harness.FreePort(s.T), Dir: harness.TempDir(s.T), Binary: s.Binary}
 	next.URL = fmt.Sprintf("nats://127.0.0.1:%d", next.Port)
 	next.Start()
 	return next
@@ -78,8 +78,8 @@ func TestARestoreBringsEverythingBack(t *testing.T) {
 		a.Submit("retrying")
 		a.RunNext(api.Settlement{Result: api.Nack, Delay: "1h"})
 		a.Submit("delayed", api.HeaderDelay, "1h")
-		a.Must("plan", "q", "acme", "gold")
-		a.Must("pause", "q", "--key", "acme")
+		a.MustRun("plan", "q", "acme", "gold")
+		a.MustRun("pause", "q", "--key", "acme")
 		waiting := a.Submit("waiting", api.HeaderPrefix+"Trace", "its header")
 		a.Submit("soon", api.HeaderDelay, "1s")
 		a.Publish("single", "first")
@@ -90,18 +90,18 @@ func TestARestoreBringsEverythingBack(t *testing.T) {
 		for range 2 { // the second restore must also pass the sequences that followed the first
 			a.Kill()
 			server.Kill()
-			server = another(server)
+			server = startEmptyServer(server)
 			s.NATS = server.URL
 			restoreWith(t, s, dir)
 			a = harness.StartAgent(t, s)
-			harness.Eventually(t, "the job that was due has entered", harness.Patience, func() bool { return a.States("id=soon&key=acme") == "soon:waiting" })
+			harness.Eventually(t, "the job that was due has entered", harness.Timeout, func() bool { return a.States("id=soon&key=acme") == "soon:waiting" })
 			for id, state := range map[string]string{"done": "done", "dead": "dead", "retrying": "retrying", "delayed": "delayed", "waiting": "waiting"} {
 				harness.Equal(t, id, a.States("key=acme&id="+id), id+":"+state)
 			}
 			harness.Equal(t, "the result", string(a.JobBySeq(done.Seq).Output), `"its result"`)
 			harness.Equal(t, "the dead letter", a.AwaitDead("q", 1)[0].LastError, "its error")
 			var tenant api.Tenant
-			a.Operate("GET", "/v1/queues/q/keys/acme", "", &tenant)
+			a.AdminCall("GET", "/v1/queues/q/keys/acme", "", &tenant)
 			harness.Equal(t, "the plan and the pause", fmt.Sprint(tenant.Plan, " ", tenant.Paused), "gold true")
 			harness.Equal(t, "a repeated id", a.Submit("waiting").Duplicate, true)
 
@@ -111,7 +111,7 @@ func TestARestoreBringsEverythingBack(t *testing.T) {
 			}
 			newest = fresh
 			held := a.App("single").Hold(1)[0]
-			if a.Say(held, api.Settlement{Result: api.Ack}); held.Fence <= fence {
+			if a.SettleOne(held, api.Settlement{Result: api.Ack}); held.Fence <= fence {
 				t.Errorf("the fence is %d after %d", held.Fence, fence)
 			}
 			fence = held.Fence
@@ -119,11 +119,11 @@ func TestARestoreBringsEverythingBack(t *testing.T) {
 			server.Kill()
 			server.Start()
 			a = harness.StartAgent(t, s)
-			a.Must("resume", "q", "--key", "acme")
+			a.MustRun("resume", "q", "--key", "acme")
 			first := a.App("q").Hold(1)[0]
 			harness.Equal(t, "the oldest job", fmt.Sprint(first.Seq, first.Headers), fmt.Sprint(waiting.Seq, map[string]string{"trace": "its header"}))
-			harness.Equal(t, "repeats", len(a.WantRun([]harness.Note{{Data: "waiting"}, {Data: "soon"}, {Data: "fresh"}}, first)), 0)
-			a.App("q").Empty()
+			harness.Equal(t, "repeats", len(a.WantRun([]harness.BatchJob{{Data: "waiting"}, {Data: "soon"}, {Data: "fresh"}}, first)), 0)
+			a.App("q").WantEmpty()
 			wantNoLoss(a)
 		}
 	})
@@ -134,7 +134,7 @@ func TestARestoreBringsEverythingBack(t *testing.T) {
 func passSkippedSequences(s *harness.NATSServer, a *harness.Agent, next harness.Settings) *harness.Agent {
 	s.T.Helper()
 	nc := s.Connect()
-	harness.Eventually(s.T, "the restored jobs are removed", harness.Patience, func() bool {
+	harness.Eventually(s.T, "the restored jobs are removed", harness.Timeout, func() bool {
 		var info struct{ State *nats.StreamState }
 		m, err := nc.Request("$JS.API.STREAM.INFO.FL_Q_q", nil, time.Second)
 		return err == nil && json.Unmarshal(m.Data, &info) == nil && info.State != nil && info.State.LastSeq < info.State.FirstSeq+100
@@ -149,8 +149,8 @@ func passSkippedSequences(s *harness.NATSServer, a *harness.Agent, next harness.
 // wantNoLoss checks that the queue q reports no missing jobs and no error.
 func wantNoLoss(a *harness.Agent) {
 	a.T.Helper()
-	if status := a.Queue("q"); status.Lost > 0 || strings.Contains(fmt.Sprint(status.Warnings), "jobs (") || strings.Contains(a.Errs.String(), "[ERROR]") {
-		a.T.Errorf("%d lost jobs, warnings %q, and this log:\n%s", status.Lost, status.Warnings, a.Errs)
+	if status := a.Queue("q"); status.Lost > 0 || strings.Contains(fmt.Sprint(status.Warnings), "jobs (") || strings.Contains(a.Stderr.String(), "[ERROR]") {
+		a.T.Errorf("%d lost jobs, warnings %q, and this log:\n%s", status.Lost, status.Warnings, a.Stderr)
 	}
 }
 
@@ -165,22 +165,22 @@ func TestARestoreRefusesBeforeItChangesAnything(t *testing.T) {
 	a.Submit("new")
 	refuse := func(words, dir string, flags ...string) {
 		t.Helper()
-		wantRefusal(t, words, append([]string{"backup", "restore", dir, "--config", file(a)}, flags...)...)
+		wantRefusal(t, words, append([]string{"backup", "restore", dir, "--config", configPath(a)}, flags...)...)
 	}
 	refuse("is running: stop all agents", dir, "--replace")
 	a.Kill() // its heartbeat stays
 	refuse("FL_Q_q): use --replace", dir)
-	wantRefusal(t, "nats.prefix fl", "backup", "restore", dir, "--replace", "--config", harness.ConfigFor(t, harness.Settings{NATS: s.NATS, YAML: "coordination: {bucket: other}\nqueues: [{name: q}]"}))
-	wantRefusal(t, "already holds a backup", "backup", "create", dir, "--config", file(a))
-	wantRefusal(t, "is not empty", "backup", "create", a.Dir, "--config", file(a))
-	wantRefusal(t, "no streams with the prefix", "backup", "create", harness.Folder(t), "--config", harness.ConfigFor(t, harness.Settings{NATS: another(server).URL, YAML: s.YAML}))
+	wantRefusal(t, "nats.prefix fl", "backup", "restore", dir, "--replace", "--config", harness.WriteConfig(t, harness.Settings{NATS: s.NATS, YAML: "coordination: {bucket: other}\nqueues: [{name: q}]"}))
+	wantRefusal(t, "already holds a backup", "backup", "create", dir, "--config", configPath(a))
+	wantRefusal(t, "is not empty", "backup", "create", a.Dir, "--config", configPath(a))
+	wantRefusal(t, "no streams with the prefix", "backup", "create", harness.TempDir(t), "--config", harness.WriteConfig(t, harness.Settings{NATS: startEmptyServer(server).URL, YAML: s.YAML}))
 
 	for _, name := range []string{"SHA256SUMS", "manifest.json", "FL_Q_q.arc.s2", "KV_fairlead.arc.s2"} {
 		intact := []byte(harness.ReadText(t, filepath.Join(dir, name)))
 		flipped := slices.Clone(intact)
 		flipped[len(flipped)/2] ^= 1
 		for _, content := range [][]byte{nil, flipped, intact[:len(intact)-1]} {
-			broken, want := filepath.Join(harness.Folder(t), "broken"), "is damaged"
+			broken, want := filepath.Join(harness.TempDir(t), "broken"), "is damaged"
 			err := os.CopyFS(broken, os.DirFS(dir))
 			if err == nil && content == nil {
 				err, want = os.Remove(filepath.Join(broken, name)), name+" is missing"
@@ -205,15 +205,15 @@ func TestABackupFindsTheStreamsOfItsInstallation(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	harness.OnEachServer(t, func(t *testing.T, server *harness.NATSServer) {
-		server.Events("FL_INBOX", "fl.inbox.>")
-		server.Events("FL_X_Q_q", "fl_x.q.q.>")
-		server.Events("AUDIT", "fl.audit")
+		server.CreateStream("FL_INBOX", "fl.inbox.>")
+		server.CreateStream("FL_X_Q_q", "fl_x.q.q.>")
+		server.CreateStream("AUDIT", "fl.audit")
 		s := harness.Settings{NATS: server.URL, YAML: `queues: [{name: q, dedup_window: 1s, sources: [{stream: FL_INBOX, subject: "fl.inbox.*"}]}]
 capsules: [{name: q, queues: [q], concurrency: 100}]
 `}
 		a := harness.StartAgent(t, s)
 		server.Publisher()("fl.inbox.a", "finished")
-		a.WantRun([]harness.Note{{Data: "finished"}})
+		a.WantRun([]harness.BatchJob{{Data: "finished"}})
 		server.AwaitStored("FL_Q_q", 0)
 		a.Stop()
 		server.Publisher()("fl.inbox.a", "waiting")
@@ -221,12 +221,12 @@ capsules: [{name: q, queues: [q], concurrency: 100}]
 		files, _ := filepath.Glob(filepath.Join(dir, "*.arc.s2"))
 		harness.Equal(t, "the files", strings.NewReplacer(dir+"/", "", ".arc.s2", "").Replace(strings.Join(files, " ")), "FL_DEAD_q FL_DELAY_q FL_INBOX FL_J_q FL_Q_q KV_fairlead")
 
-		server = another(server)
+		server = startEmptyServer(server)
 		s.NATS = server.URL
 		restoreWith(t, s, dir)
 		server.Publisher()("fl.inbox.a", "new")
 		a = harness.StartAgent(t, s)
-		harness.Equal(t, "repeats", fmt.Sprint(a.WantRun([]harness.Note{{Data: "waiting"}, {Data: "new"}})), "map[]")
+		harness.Equal(t, "repeats", fmt.Sprint(a.WantRun([]harness.BatchJob{{Data: "waiting"}, {Data: "new"}})), "map[]")
 		wantNoLoss(passSkippedSequences(server, a, s))
 	})
 }
@@ -235,7 +235,7 @@ func TestBackupAndRestoreWorkWithTheirPermissions(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	const queues = "queues: [{name: q}]\n"
-	file, users := harness.ConfigFor(t, harness.Settings{NATS: "nats://127.0.0.1:1", YAML: queues}), ""
+	file, users := harness.WriteConfig(t, harness.Settings{NATS: "nats://127.0.0.1:1", YAML: queues}), ""
 	for _, user := range []string{"backup", "restore"} {
 		printed, _, _ := harness.Command(t, nil, "permissions", "--config", file, "--"+user)
 		users += fmt.Sprintf("{user: %s, password: %[1]s, %s}\n", user, printed)
@@ -244,7 +244,7 @@ func TestBackupAndRestoreWorkWithTheirPermissions(t *testing.T) {
 		}
 	}
 	server := harness.StartNATSWith(t, "authorization: {users: [{user: owner, password: owner}\n"+users+"]}", nats.UserInfo("owner", "owner"))
-	as := func(user string) string { return harness.SignedIn(t, user, server.URL, queues).File }
+	as := func(user string) string { return harness.NewUserIdentity(t, user, server.URL, queues).File }
 	must := func(args ...string) {
 		t.Helper()
 		if _, stderr, code := harness.Command(t, nil, args...); code != 0 {
@@ -253,7 +253,7 @@ func TestBackupAndRestoreWorkWithTheirPermissions(t *testing.T) {
 	}
 	must("setup", "--config", as("owner"))
 	server.Flood(500, func(int) string { return "fl.q.q.d._" }, func(int) string { return "job" })
-	dir := harness.Folder(t)
+	dir := harness.TempDir(t)
 	wantRefusal(t, "fairlead permissions --backup", "backup", "create", dir, "--config", as("restore"))
 	must("backup", "create", dir, "--config", as("backup"))
 	server.Publisher()("fl.q.q.d._", "later")
@@ -268,22 +268,22 @@ func TestBackupAndRestoreWorkWithTheirPermissions(t *testing.T) {
 func TestAnEmbeddedServerIsBackedUpAndRestored(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	s := harness.Settings{Dir: harness.Folder(t), YAML: "queues: [{name: q}, {name: fast, storage: {type: memory}}]\n"}
+	s := harness.Settings{Dir: harness.TempDir(t), YAML: "queues: [{name: q}, {name: fast, storage: {type: memory}}]\n"}
 	a := harness.StartAgent(t, s)
 	a.Submit("kept")
-	wantRefusal(t, "nats.embedded.listen", "backup", "create", harness.Folder(t), "--config", file(a))
+	wantRefusal(t, "nats.embedded.listen", "backup", "create", harness.TempDir(t), "--config", configPath(a))
 	a.Stop()
-	text := strings.Replace(harness.ReadText(t, file(a)), "embedded: {", fmt.Sprintf("embedded: {listen: \"127.0.0.1:%d\", ", harness.FreePort(t)), 1)
-	if err := os.WriteFile(file(a), []byte(text), 0o600); err != nil {
+	text := strings.Replace(harness.ReadText(t, configPath(a)), "embedded: {", fmt.Sprintf("embedded: {listen: \"127.0.0.1:%d\", ", harness.FreePort(t)), 1)
+	if err := os.WriteFile(configPath(a), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	a.Process = harness.Start(t, "agent", exec.Command(harness.Fairlead, "run", "--config", file(a)))
-	a.Ready()
+	a.Process = harness.Start(t, "agent", exec.Command(harness.Fairlead, "run", "--config", configPath(a)))
+	a.AwaitSocket()
 	dir := backupOf(a)
 	a.Submit("dropped")
-	wantRefusal(t, "an agent is using the store", "backup", "restore", dir, "--replace", "--config", file(a))
+	wantRefusal(t, "an agent is using the store", "backup", "restore", dir, "--replace", "--config", configPath(a))
 	a.Stop()
-	a.Must("backup", "restore", dir, "--replace", "--config", file(a))
+	a.MustRun("backup", "restore", dir, "--replace", "--config", configPath(a))
 	harness.Equal(t, "the jobs", harness.StartAgent(t, s).States("key=acme"), "kept:waiting")
 }
 
@@ -300,7 +300,7 @@ func TestAQueueInMemoryIsRestoredIntoALimitedAccount(t *testing.T) {
 	restoreWith(t, s, dir)
 	a = harness.StartAgent(t, s)
 	harness.Equal(t, "a new job passes the old receipts", a.Submit("new").Seq > lost, true)
-	harness.Equal(t, "repeats", len(a.WantRun([]harness.Note{{Data: "kept"}, {Data: "new"}})), 0)
+	harness.Equal(t, "repeats", len(a.WantRun([]harness.BatchJob{{Data: "kept"}, {Data: "new"}})), 0)
 }
 
 // The store is larger than the commands' memory, and both are killed half way.
@@ -310,7 +310,7 @@ func TestAnInterruptedBackupOrRestoreCanBeRepeated(t *testing.T) {
 	harness.OnEachServer(t, func(t *testing.T, server *harness.NATSServer) {
 		const jobs, size, mostMemory = 320, 512 << 10, 120 << 20
 		s := harness.Settings{NATS: server.URL, YAML: "queues: [{name: a}, {name: q, storage: {compression: none}}]\n"}
-		file, dir := harness.ConfigFor(t, s), filepath.Join(harness.Folder(t), "backup")
+		file, dir := harness.WriteConfig(t, s), filepath.Join(harness.TempDir(t), "backup")
 		harness.StartAgent(t, s).Stop()
 		publish, noise := server.Publisher(), make([]byte, size)
 		publish("fl.q.a.d._", "restored before the interruption")
@@ -321,15 +321,15 @@ func TestAnInterruptedBackupOrRestoreCanBeRepeated(t *testing.T) {
 		run := func(underWay func() bool, args ...string) {
 			t.Helper()
 			first := harness.Start(t, args[1], exec.Command(harness.Fairlead, args...))
-			harness.Eventually(t, "the command is under way", 4*harness.Patience, underWay)
+			harness.Eventually(t, "the command is under way", 4*harness.Timeout, underWay)
 			first.Kill()
 			p, used := harness.Start(t, args[1], exec.Command(harness.Fairlead, args...)), 0
 			for p.Running() {
 				used = max(used, peakMemoryOf(p))
 				time.Sleep(10 * time.Millisecond)
 			}
-			if code := p.Wait(harness.Patience); code != 0 {
-				t.Fatalf("%s again: exit code %d: %s", args[1], code, p.Errs)
+			if code := p.Wait(harness.Timeout); code != 0 {
+				t.Fatalf("%s again: exit code %d: %s", args[1], code, p.Stderr)
 			}
 			t.Logf("%s took %d MiB", args[1], used>>20)
 			if used > mostMemory {
@@ -342,7 +342,7 @@ func TestAnInterruptedBackupOrRestoreCanBeRepeated(t *testing.T) {
 		}, "backup", "create", dir, "--config", file)
 
 		server.Kill()
-		server = another(server)
+		server = startEmptyServer(server)
 		s.NATS = server.URL
 		begun, err := server.Connect().SubscribeSync("$JS.EVENT.ADVISORY.STREAM.RESTORE_CREATE.FL_Q_q")
 		if err != nil {
@@ -351,7 +351,7 @@ func TestAnInterruptedBackupOrRestoreCanBeRepeated(t *testing.T) {
 		run(func() bool {
 			_, err := begun.NextMsg(time.Millisecond)
 			return err == nil
-		}, "backup", "restore", dir, "--config", harness.ConfigFor(t, s))
+		}, "backup", "restore", dir, "--config", harness.WriteConfig(t, s))
 		server.AwaitStored("FL_Q_a", 1)
 		server.AwaitStored("FL_Q_q", jobs)
 	})

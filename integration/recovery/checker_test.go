@@ -112,7 +112,7 @@ func startCheckedFleet(t *testing.T, plan checker.Plan, binary string) *checkedF
 			network.Change(harness.LinkState{Delay: plan.Distance})
 			url = network.URL
 		}
-		f.files[i] = harness.Settings{NATS: url, Dir: harness.Folder(t), Binary: binary,
+		f.files[i] = harness.Settings{NATS: url, Dir: harness.TempDir(t), Binary: binary,
 			YAML: fmt.Sprintf("agent: {id: %s, drain_timeout: 100ms}\n%s", checker.AgentID(i), plan.Settings())}
 		f.agents[i] = harness.StartAgent(t, f.files[i])
 	}
@@ -144,7 +144,7 @@ func (f *checkedFleet) Restart(agent int, kill bool) {
 		a.Kill()
 	} else {
 		a.Signal(harness.SIGTERM)
-		a.Wait(harness.Patience) // its exit code says whether apps still held jobs
+		a.Wait(harness.Timeout) // its exit code says whether apps still held jobs
 	}
 	f.agents[agent] = harness.StartAgent(f.t, f.files[agent])
 }
@@ -179,7 +179,7 @@ func (f *checkedFleet) Payloads(ctx context.Context, queue string) (payloads []s
 
 func (f *checkedFleet) RestartNATS() {
 	f.server.Signal(harness.SIGTERM)
-	f.server.Wait(harness.Patience)
+	f.server.Wait(harness.Timeout)
 	f.server.Start()
 }
 

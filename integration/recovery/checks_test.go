@@ -10,16 +10,16 @@ import (
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
-// ending is what is there when everything is over, by message.
-type ending struct {
+// finalState is what is there when everything is over, by message.
+type finalState struct {
 	Left []string // waiting in its queue
 	Dead []string // a dead letter
 }
 
-// judge runs all checks of queues with a single active consumer and returns what they found: nothing if all is well.
-func (r *record) judge(e ending) (found []string) {
+// checkAll runs all checks of queues with a single active consumer and returns what they found: nothing if all is well.
+func (r *record) checkAll(e finalState) (found []string) {
 	for name, check := range map[string][]string{
-		"fences": r.fences(), "overlaps": r.overlaps(), "order": r.order(), "overtaking": r.overtaking(e), "loss": r.loss(e), "duplicates": r.duplicates(),
+		"fences": r.checkFences(), "overlaps": r.checkOverlaps(), "order": r.checkOrder(), "overtaking": r.checkOvertaking(e), "loss": r.checkLoss(e), "duplicates": r.checkDuplicates(),
 	} {
 		for _, f := range check {
 			found = append(found, name+": "+f)
@@ -28,11 +28,11 @@ func (r *record) judge(e ending) (found []string) {
 	return found
 }
 
-// fences checks that fences are there, never fall, and belong to one agent each.
-func (r *record) fences() (found []string) {
-	highest, owners := map[string]*hand{}, map[string]string{}
-	for i := range r.Hands {
-		h := &r.Hands[i]
+// checkFences checks that fences are there, never fall, and belong to one agent each.
+func (r *record) checkFences() (found []string) {
+	highest, owners := map[string]*handover{}, map[string]string{}
+	for i := range r.Handovers {
+		h := &r.Handovers[i]
 		before, name := highest[h.Queue], fmt.Sprint(h.Queue, h.Fence)
 		switch {
 		case h.Fence == 0:
@@ -51,24 +51,24 @@ func (r *record) fences() (found []string) {
 	return found
 }
 
-// overlaps checks that never two handlers of one queue run at the same time.
-func (r *record) overlaps() (found []string) {
-	last := map[string]*hand{} // of each queue, the one that runs longest
-	for i := range r.Hands {
-		h := &r.Hands[i]
+// checkOverlaps checks that never two handlers of one queue run at the same time.
+func (r *record) checkOverlaps() (found []string) {
+	last := map[string]*handover{} // of each queue, the one that runs longest
+	for i := range r.Handovers {
+		h := &r.Handovers[i]
 		before := last[h.Queue]
-		if before != nil && h.Got < r.until(before) {
+		if before != nil && h.Got < r.endOf(before) {
 			found = append(found, fmt.Sprintf("%s began while %s was still being handled", h, before))
 		}
-		if before == nil || r.until(h) > r.until(before) {
+		if before == nil || r.endOf(h) > r.endOf(before) {
 			last[h.Queue] = h
 		}
 	}
 	return found
 }
 
-// until is when a handler counts as ended.
-func (r *record) until(h *hand) time.Duration {
+// endOf is when a handler counts as ended.
+func (r *record) endOf(h *handover) time.Duration {
 	end := h.Ended
 	if end == 0 {
 		end = 1<<63 - 1
@@ -81,11 +81,11 @@ func (r *record) until(h *hand) time.Duration {
 	return end
 }
 
-// order checks that, in each lane, messages come for the first time in the order in which they were stored.
-func (r *record) order() (found []string) {
-	came, last := map[stored]bool{}, map[string]*hand{}
-	for i := range r.Hands {
-		h := &r.Hands[i]
+// checkOrder checks that, in each lane, messages come for the first time in the order in which they were stored.
+func (r *record) checkOrder() (found []string) {
+	came, last := map[stored]bool{}, map[string]*handover{}
+	for i := range r.Handovers {
+		h := &r.Handovers[i]
 		lane := h.Queue + " " + h.Lane
 		switch before := last[lane]; {
 		case came[stored{h.Queue, h.ID}]:
@@ -99,13 +99,13 @@ func (r *record) order() (found []string) {
 	return found
 }
 
-// overtaking checks that, in each lane, nothing comes while an earlier message that has come is unfinished.
-func (r *record) overtaking(e ending) (found []string) {
-	open := map[string][]*hand{} // by lane: the latest hand-over of each message that may be unfinished
-	for i := range r.Hands {
-		h := &r.Hands[i]
+// checkOvertaking checks that, in each lane, nothing comes while an earlier message that has come is unfinished.
+func (r *record) checkOvertaking(e finalState) (found []string) {
+	open := map[string][]*handover{} // by lane: the latest hand-over of each message that may be unfinished
+	for i := range r.Handovers {
+		h := &r.Handovers[i]
 		lane := h.Queue + " " + h.Lane
-		open[lane] = slices.DeleteFunc(open[lane], func(o *hand) bool {
+		open[lane] = slices.DeleteFunc(open[lane], func(o *handover) bool {
 			acked, _ := o.acked()
 			return o.ID == h.ID || (acked || o.Result == "reject") && o.Ended <= h.Got || slices.Contains(e.Dead, o.ID)
 		})
@@ -119,9 +119,9 @@ func (r *record) overtaking(e ending) (found []string) {
 	return found
 }
 
-// loss checks that what was stored was finished, is left or is a dead letter, and nothing of it twice. An ack over which an outage came is
+// checkLoss checks that what was stored was finished, is left or is a dead letter, and nothing of it twice. An ack over which an outage came is
 // repeated, and answered with ok when the message is gone, although somebody else may have finished it.
-func (r *record) loss(e ending) (found []string) {
+func (r *record) checkLoss(e finalState) (found []string) {
 	ends, maybe := map[string]int{}, map[string]bool{}
 	for _, id := range slices.Concat(e.Left, e.Dead) {
 		ends[id]++
@@ -130,8 +130,8 @@ func (r *record) loss(e ending) (found []string) {
 	for _, m := range r.Stored {
 		known[m.ID] = true
 	}
-	for i := range r.Hands {
-		h := &r.Hands[i]
+	for i := range r.Handovers {
+		h := &r.Handovers[i]
 		may, certain := h.acked()
 		maybe[h.ID] = maybe[h.ID] || may
 		if certain && !slices.ContainsFunc(r.Outages, func(o outage) bool { return h.Ended <= o.To && h.Told >= o.From }) {
@@ -151,16 +151,16 @@ func (r *record) loss(e ending) (found []string) {
 	return found
 }
 
-// duplicates checks that every hand-over of a message but its last one had a reason to be repeated, or was unfinished in an outage, and
+// checkDuplicates checks that every hand-over of a message but its last one had a reason to be repeated, or was unfinished in an outage, and
 // that nothing comes a second after it was finished.
-func (r *record) duplicates() (found []string) {
-	last := map[stored]*hand{}
-	for i := range r.Hands {
-		h := &r.Hands[i]
-		if o := last[stored{h.Queue, h.ID}]; o != nil && !o.over() {
+func (r *record) checkDuplicates() (found []string) {
+	last := map[stored]*handover{}
+	for i := range r.Handovers {
+		h := &r.Handovers[i]
+		if o := last[stored{h.Queue, h.ID}]; o != nil && !o.mayRepeat() {
 			_, done := o.acked()
 			if done && h.Got > o.Told+time.Second || !slices.ContainsFunc(r.Outages, func(x outage) bool { return o.Got <= x.To && !(done && o.Told < x.From) }) {
-				found = append(found, fmt.Sprintf("%s came again after %s, which was %s", h, o, o.fate()))
+				found = append(found, fmt.Sprintf("%s came again after %s, which was %s", h, o, o.outcome()))
 			}
 		}
 		last[stored{h.Queue, h.ID}] = h
@@ -170,14 +170,14 @@ func (r *record) duplicates() (found []string) {
 
 const ms = time.Millisecond
 
-// sound is a record in which everything that may happen happens: a nack, a lost app, an ack without an answer, a takeover, two lanes, a
+// validRecord is a record in which everything that may happen happens: a nack, a lost app, an ack without an answer, a takeover, two lanes, a
 // message that is left and a dead one.
-func sound() (*record, ending) {
+func validRecord() (*record, finalState) {
 	r := &record{Cuts: []cut{{"one", 90 * ms}}}
 	for _, id := range strings.Split("abcdefg", "") {
 		r.Stored = append(r.Stored, stored{"q", id})
 	}
-	for i, h := range []hand{
+	for i, h := range []handover{
 		{Agent: "one", ID: "a", Seq: 1, Fence: 10},
 		{Agent: "one", ID: "b", Seq: 2, Fence: 10, Result: "nack"},
 		{Agent: "one", ID: "d", Seq: 4, Fence: 10, Lane: "top"}, // of a higher level: it may come while b backs off
@@ -206,48 +206,48 @@ func sound() (*record, ending) {
 			}
 			h.Status = strings.TrimPrefix(h.Status, "none")
 		}
-		r.Hands = append(r.Hands, h)
+		r.Handovers = append(r.Handovers, h)
 	}
-	return r, ending{Left: []string{"g"}, Dead: []string{"f"}}
+	return r, finalState{Left: []string{"g"}, Dead: []string{"f"}}
 }
 
 // A sound record passes. Each check fails on one that is wrong in its way, and no other does.
 func TestTheJudgeFindsWhatIsWrong(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		spoil func(h []hand, r *record, e *ending)
+		spoil func(h []handover, r *record, e *finalState)
 		want  string // the checks that must find something
 	}{
-		{"nothing", func([]hand, *record, *ending) {}, ""},
-		{"a hand-over without a fence", func(h []hand, _ *record, _ *ending) { h[0].Fence = 0 }, "fences"},
-		{"a fence that falls", func(h []hand, _ *record, _ *ending) { h[8].Fence = 15 }, "fences"},
-		{"two agents under one fence", func(h []hand, _ *record, _ *ending) { h[8].Fence = 20 }, "fences"},
-		{"two agents at the same time", func(_ []hand, r *record, _ *ending) { r.Cuts = nil }, "overlaps"},
-		{"one agent, two handlers", func(h []hand, _ *record, _ *ending) { h[0].Ended = 25 * ms }, "overlaps overtaking"},
-		{"a handler that never ends", func(h []hand, _ *record, _ *ending) { h[5].Ended = 0 }, "overlaps"},
-		{"first deliveries out of order", func(h []hand, _ *record, _ *ending) { h[7].Seq, h[8].Seq = 2, 2 }, "order"},
-		{"overtaken while it backs off", func(h []hand, _ *record, _ *ending) { h[2].Lane = "" }, "order overtaking"},
-		{"refused and gone", func(h []hand, _ *record, _ *ending) { h[0].Status = "expired" }, "loss overtaking"},
-		{"never came", func(_ []hand, _ *record, e *ending) { e.Left = nil }, "loss"},
-		{"nacked, gone, and no dead letter", func(h []hand, _ *record, e *ending) { h[9].Result, e.Dead = "nack", nil }, "loss"},
-		{"acked and still there", func(_ []hand, _ *record, e *ending) { e.Left = append(e.Left, "a") }, "loss"},
-		{"out of nowhere", func(_ []hand, r *record, _ *ending) { r.Stored = r.Stored[1:] }, "loss"},
-		{"acked twice", func(h []hand, _ *record, _ *ending) { h[7].Status = "ok" }, "duplicates loss"},
-		{"acked twice, as an outage came over it", func(h []hand, r *record, _ *ending) {
+		{"nothing", func([]handover, *record, *finalState) {}, ""},
+		{"a hand-over without a fence", func(h []handover, _ *record, _ *finalState) { h[0].Fence = 0 }, "fences"},
+		{"a fence that falls", func(h []handover, _ *record, _ *finalState) { h[8].Fence = 15 }, "fences"},
+		{"two agents under one fence", func(h []handover, _ *record, _ *finalState) { h[8].Fence = 20 }, "fences"},
+		{"two agents at the same time", func(_ []handover, r *record, _ *finalState) { r.Cuts = nil }, "overlaps"},
+		{"one agent, two handlers", func(h []handover, _ *record, _ *finalState) { h[0].Ended = 25 * ms }, "overlaps overtaking"},
+		{"a handler that never ends", func(h []handover, _ *record, _ *finalState) { h[5].Ended = 0 }, "overlaps"},
+		{"first deliveries out of order", func(h []handover, _ *record, _ *finalState) { h[7].Seq, h[8].Seq = 2, 2 }, "order"},
+		{"overtaken while it backs off", func(h []handover, _ *record, _ *finalState) { h[2].Lane = "" }, "order overtaking"},
+		{"refused and gone", func(h []handover, _ *record, _ *finalState) { h[0].Status = "expired" }, "loss overtaking"},
+		{"never came", func(_ []handover, _ *record, e *finalState) { e.Left = nil }, "loss"},
+		{"nacked, gone, and no dead letter", func(h []handover, _ *record, e *finalState) { h[9].Result, e.Dead = "nack", nil }, "loss"},
+		{"acked and still there", func(_ []handover, _ *record, e *finalState) { e.Left = append(e.Left, "a") }, "loss"},
+		{"out of nowhere", func(_ []handover, r *record, _ *finalState) { r.Stored = r.Stored[1:] }, "loss"},
+		{"acked twice", func(h []handover, _ *record, _ *finalState) { h[7].Status = "ok" }, "duplicates loss"},
+		{"acked twice, as an outage came over it", func(h []handover, r *record, _ *finalState) {
 			h[7].Status, r.Outages = "ok", []outage{{h[7].Got, h[7].Told}}
 		}, ""},
-		{"again without a reason", func(h []hand, _ *record, _ *ending) { h[5].Lost = "" }, "duplicates"},
-		{"again by an outage", func(h []hand, r *record, _ *ending) {
+		{"again without a reason", func(h []handover, _ *record, _ *finalState) { h[5].Lost = "" }, "duplicates"},
+		{"again by an outage", func(h []handover, r *record, _ *finalState) {
 			h[5].Lost, r.Outages = "", []outage{{95 * ms, 96 * ms}, {102 * ms, 103 * ms}}
 		}, ""},
-		{"again by an outage that came later", func(h []hand, r *record, _ *ending) {
+		{"again by an outage that came later", func(h []handover, r *record, _ *finalState) {
 			h[7].Status, r.Outages = "ok", []outage{{h[7].Told + ms, h[8].Got}}
 		}, "duplicates loss"},
 	} {
-		r, e := sound()
-		c.spoil(r.Hands, r, &e)
+		r, e := validRecord()
+		c.spoil(r.Handovers, r, &e)
 		var by []string
-		found := r.judge(e)
+		found := r.checkAll(e)
 		for _, f := range found {
 			check, _, _ := strings.Cut(f, ": ")
 			by = append(by, check)
@@ -259,14 +259,14 @@ func TestTheJudgeFindsWhatIsWrong(t *testing.T) {
 	}
 }
 
-// judged is a verdict on what a checker found in a record.
-func judged(t *testing.T, h *record, promise string, found []string) {
+// reportFindings is a verdict on what a checker found in a record.
+func reportFindings(t *testing.T, h *record, promise string, found []string) {
 	t.Helper()
 	if n := len(found); n > 20 {
 		found = append(found[:20], fmt.Sprintf("… %d more", n-20))
 	}
 	if len(found) > 0 {
-		t.Errorf("the record of %d hand-overs shows\n%s", len(h.Hands), strings.Join(found, "\n"))
+		t.Errorf("the record of %d hand-overs shows\n%s", len(h.Handovers), strings.Join(found, "\n"))
 	}
-	harness.Verdict(t, promise, len(found) == 0, "%d stored, %d hand-overs, %d findings", len(h.Stored), len(h.Hands), len(found))
+	harness.CheckPromise(t, promise, len(found) == 0, "%d stored, %d hand-overs, %d findings", len(h.Stored), len(h.Handovers), len(found))
 }

@@ -33,7 +33,7 @@ const clockFile = "CLOCK_OF_THE_TEST"
 // newClock makes a clock that is right.
 func newClock(t *testing.T, who string) *clock {
 	t.Helper()
-	c := &clock{t, who, filepath.Join(harness.Folder(t), "clock")}
+	c := &clock{t, who, filepath.Join(harness.TempDir(t), "clock")}
 	c.write(0)
 	return c
 }
@@ -44,7 +44,7 @@ func (c *clock) env() []string { return []string{clockFile + "=" + c.file} }
 func (c *clock) set(d time.Duration) {
 	c.t.Helper()
 	if d != 0 {
-		harness.Injected(c.t, "clock jump", fmt.Sprintf("%s by %v", c.who, d))
+		harness.LogFault(c.t, "clock jump", fmt.Sprintf("%s by %v", c.who, d))
 	}
 	c.write(d)
 	time.Sleep(50 * time.Millisecond) // until the process has read it
@@ -163,15 +163,15 @@ func TestAgentsClocksJump(t *testing.T) {
 	server, log := harness.StartNATS(t), newHistory()
 	l := server.Link(t)
 	// Nobody may lose the lease to a busy machine, or the jumps would be blamed.
-	ttl := time.Duration(harness.Often(1, 3)) * leaseTTL
-	start := func(id, url string, h habits) (*member, *clock) {
+	ttl := time.Duration(harness.BySize(1, 3)) * leaseTTL
+	start := func(id, url string, h workerOptions) (*member, *clock) {
 		c := newClock(t, "agent "+id)
-		s := withTTL(ordered(server, id, "", ""), ttl)
+		s := withTTL(orderedSettings(server, id, "", ""), ttl)
 		s.NATS, s.Binary, s.Env = url, agentBinary, c.env()
 		return join(t, log, s, h), c
 	}
 	hold, held, release := make(chan bool), make(chan bool), make(chan bool)
-	a, clockOfA := start("a", l.URL, habits{handle: func(ctx context.Context, _ api.Delivery) api.Settlement {
+	a, clockOfA := start("a", l.URL, workerOptions{handle: func(ctx context.Context, _ api.Delivery) api.Settlement {
 		select {
 		case <-hold:
 			close(held)
@@ -181,25 +181,25 @@ func TestAgentsClocksJump(t *testing.T) {
 		}
 		return api.Settlement{Result: api.Ack}
 	}})
-	rolesOf(t, a)
+	awaitRoles(t, a)
 	b, clockOfB := start("b", server.URL, busyFor(10*time.Millisecond))
-	rolesOf(t, a, b)
-	store(server, log, "jobs", "fl.q.jobs.d._", harness.Numbered(harness.Often(6000, 12_000), "m")...)
-	a.came(log.now())
+	awaitRoles(t, a, b)
+	publishAndRecord(server, log, "jobs", "fl.q.jobs.d._", harness.Numbered(harness.BySize(6000, 12_000), "m")...)
+	a.awaitHandover(log.now())
 	began := log.now()
-	for _, jump := range []time.Duration{time.Minute, -time.Minute, 3 * time.Hour, -3 * time.Hour, 0}[harness.Often(0, 2):] {
+	for _, jump := range []time.Duration{time.Minute, -time.Minute, 3 * time.Hour, -3 * time.Hour, 0}[harness.BySize(0, 2):] {
 		for _, c := range []*clock{clockOfA, clockOfB} {
 			c.set(jump)
 			time.Sleep(ttl * 3 / 2) // a lease that is judged by the time of day is over by now, or for ever
-			a.came(log.now())
+			a.awaitHandover(log.now())
 		}
 	}
 	fences := map[uint64]bool{}
-	for _, h := range log.hands() {
+	for _, h := range log.handovers() {
 		fences[h.Fence] = true
 	}
 	longest := log.record().silence(began, log.now())
-	harness.Verdict(t, "L5", len(fences) == 1 && len(by(log, b.Agent)) == 0 && longest < harness.Shared(time.Second),
+	harness.CheckPromise(t, "L5", len(fences) == 1 && len(handoversAt(log, b.Agent)) == 0 && longest < harness.TimeLimit(time.Second),
 		"%d tenures over jumps of up to three hours, nobody at work for %v at most", len(fences), longest.Round(time.Millisecond))
 
 	hold <- true
@@ -209,19 +209,19 @@ func TestAgentsClocksJump(t *testing.T) {
 	l.Set(harness.LinkState{ToServer: true, ToAgent: true})
 	log.cut(a.Name, cut+ttl*2/3+100*time.Millisecond)
 	clockOfA.set(-2 * time.Hour)
-	next := b.came(cut)
+	next := b.awaitHandover(cut)
 	took := next.Got - cut
-	harness.Verdict(t, "L1", took <= harness.Shared(ttl+1500*time.Millisecond), "taken over %v after the holder was cut off", took.Round(time.Millisecond))
+	harness.CheckPromise(t, "L1", took <= harness.TimeLimit(ttl+1500*time.Millisecond), "taken over %v after the holder was cut off", took.Round(time.Millisecond))
 	close(release)
-	harness.Eventually(t, "the late ack is answered", harness.Patience, func() bool {
-		hands := by(log, a.Agent)
+	harness.Eventually(t, "the late ack is answered", harness.Timeout, func() bool {
+		hands := handoversAt(log, a.Agent)
 		return hands[len(hands)-1].Status == string(api.StatusLeaseLost)
 	})
 	var last time.Duration
-	for _, h := range by(log, a.Agent) {
+	for _, h := range handoversAt(log, a.Agent) {
 		last = max(last, h.Got)
 	}
-	harness.Verdict(t, "S2", last <= cut+ttl*2/3+100*time.Millisecond, "the last hand-over of the one that was cut off %v after the cut, with a TTL of %v",
+	harness.CheckPromise(t, "S2", last <= cut+ttl*2/3+100*time.Millisecond, "the last hand-over of the one that was cut off %v after the cut, with a TTL of %v",
 		max(0, last-cut).Round(time.Millisecond), ttl)
 	l.Change(harness.LinkState{})
 	finish(t, server, log, a, b)
@@ -234,24 +234,24 @@ func TestTheServersClockJumps(t *testing.T) {
 	_, serverBinary := clocks(t)
 	harness.Parallel(t)
 	c := newClock(t, "nats-server")
-	server := &harness.NATSServer{T: t, Port: harness.FreePort(t), Dir: harness.Folder(t), Binary: serverBinary, Env: c.env()}
+	server := &harness.NATSServer{T: t, Port: harness.FreePort(t), Dir: harness.TempDir(t), Binary: serverBinary, Env: c.env()}
 	server.URL = fmt.Sprintf("nats://127.0.0.1:%d", server.Port)
 	server.Start()
 	f := startFleet(t, server, 3, 1)
 	worst := time.Duration(0)
 	for _, jump := range []time.Duration{time.Minute, 0, -time.Minute, 0} {
-		f.goesOn(f.log.now(), harness.Patience)
+		f.awaitProgress(f.log.now(), harness.Timeout)
 		at := f.log.now()
 		c.set(jump)
 		if jump == 0 {
-			harness.Injected(t, "clock jump", "nats-server to the right time")
+			harness.LogFault(t, "clock jump", "nats-server to the right time")
 		}
-		fair, jobs := f.goesOn(f.log.now(), recovery)
+		fair, jobs := f.awaitProgress(f.log.now(), recovery)
 		time.Sleep(clusterTTL) // leases and acknowledgement waits have their time
-		f.catchesUp()
+		f.awaitCatchUp()
 		f.log.outage(at) // for the server everything that is in flight may have been so for too long
 		worst = max(worst, fair, jobs)
 	}
-	harness.Verdict(t, "L6", true, "work goes on %v after a jump at most", worst.Round(time.Millisecond))
+	harness.CheckPromise(t, "L6", true, "work goes on %v after a jump at most", worst.Round(time.Millisecond))
 	f.end()
 }

@@ -14,19 +14,19 @@ import (
 // killNode kills a server under load, and starts it again when work goes on without it.
 func (f *fleet) killNode(c *harness.Cluster, what string, n *harness.Node) {
 	f.t.Helper()
-	f.goesOn(f.log.now(), harness.Patience)
+	f.awaitProgress(f.log.now(), harness.Timeout)
 	from := f.log.now()
 	n.Kill()
 	// What comes in at once can have been on its way; what the promise is about is work a moment later.
-	fair, jobs := f.goesOn(from+time.Second, takeover)
+	fair, jobs := f.awaitProgress(from+time.Second, takeover)
 	f.t.Logf("%s (%s) killed: work went on %v and %v after the first second", what, n.Name, fair.Round(time.Millisecond), jobs.Round(time.Millisecond))
-	n.Again()
+	n.Relaunch()
 	c.AwaitHealthy()
 	f.log.outage(from)
 	back := f.log.now()
-	f.catchesUp()
-	harness.Verdict(f.t, "L1", jobs <= harness.Shared(takeover), "jobs on after %v, at most %v", jobs.Round(100*time.Millisecond), harness.Shared(takeover))
-	harness.Verdict(f.t, "L6", true, "no backlog %v after the end", (f.log.now() - back).Round(100*time.Millisecond))
+	f.awaitCatchUp()
+	harness.CheckPromise(f.t, "L1", jobs <= harness.TimeLimit(takeover), "jobs on after %v, at most %v", jobs.Round(100*time.Millisecond), harness.TimeLimit(takeover))
+	harness.CheckPromise(f.t, "L6", true, "no backlog %v after the end", (f.log.now() - back).Round(100*time.Millisecond))
 }
 
 // A server of three is killed, the one that leads the ordered queue, and started again.
@@ -45,11 +45,11 @@ func TestEachServerOfAClusterIsKilled(t *testing.T) {
 	harness.Parallel(t)
 	c := harness.StartCluster(t)
 	f := startFleet(t, c.NATSServer, 3, 3)
-	for _, n := range c.Nodes[:harness.Often(harness.ClusterSize, 0)] { // the leaders below are on these servers too
+	for _, n := range c.Nodes[:harness.BySize(harness.ClusterSize, 0)] { // the leaders below are on these servers too
 		f.killNode(c, "one after the other", n)
 	}
 	f.killNode(c, "the leader of the cluster", c.MetaLeader())
-	for _, stream := range []string{"KV_fairlead", "FL_Q_fair", "FL_Q_jobs"}[:harness.Often(3, 2)] { // TestAServerOfAClusterIsKilled has the last
+	for _, stream := range []string{"KV_fairlead", "FL_Q_fair", "FL_Q_jobs"}[:harness.BySize(3, 2)] { // TestAServerOfAClusterIsKilled has the last
 		f.killNode(c, "the leader of "+stream, c.Leader(stream))
 	}
 	f.end()
@@ -60,16 +60,16 @@ func TestAStoppedHolderIsFollowedWhileAServerIsDead(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	c, log := harness.StartCluster(t), newHistory()
-	a := join(t, log, ordered(c.NATSServer, "a", ", storage: {replicas: 3}", ""), busyFor(2*time.Millisecond))
-	b := join(t, log, ordered(c.NATSServer, "b", ", storage: {replicas: 3}", ""), busyFor(2*time.Millisecond))
+	a := join(t, log, orderedSettings(c.NATSServer, "a", ", storage: {replicas: 3}", ""), busyFor(2*time.Millisecond))
+	b := join(t, log, orderedSettings(c.NATSServer, "b", ", storage: {replicas: 3}", ""), busyFor(2*time.Millisecond))
 	awaitWritable(c.Nodes[0], "FL_Q_jobs") // an agent's socket can open before its streams have leaders
-	store(c.NATSServer, log, "jobs", "fl.q.jobs.d._", harness.Numbered(3000, "m")...)
-	holder, _ := rolesOf(t, a, b)
-	holder.came(log.now())
+	publishAndRecord(c.NATSServer, log, "jobs", "fl.q.jobs.d._", harness.Numbered(3000, "m")...)
+	holder, _ := awaitRoles(t, a, b)
+	holder.awaitHandover(log.now())
 	dead := c.Leader("FL_J_jobs")
 	dead.Kill()
 	killed := log.now()
-	harness.Eventually(t, "work goes on without the server", harness.Shared(takeover), func() bool {
+	harness.Eventually(t, "work goes on without the server", harness.TimeLimit(takeover), func() bool {
 		return log.last().Got > killed+time.Second
 	})
 	// A leader can hand out a job that it has read ahead while NATS is still electing the leaders that its successor needs.
@@ -80,7 +80,7 @@ func TestAStoppedHolderIsFollowedWhileAServerIsDead(t *testing.T) {
 		gaps = append(gaps, stopHolder(t, log, a, b))
 	}
 	slices.Sort(gaps)
-	harness.Verdict(t, "L1", gaps[1] <= harness.Shared(250*time.Millisecond), "with a server dead, clean takeovers take %v", gaps)
+	harness.CheckPromise(t, "L1", gaps[1] <= harness.TimeLimit(250*time.Millisecond), "with a server dead, clean takeovers take %v", gaps)
 	finish(t, c.NATSServer, log, a, b)
 }
 
@@ -99,7 +99,7 @@ func TestWithoutAQuorumThereAreNumbersAndNoLists(t *testing.T) {
 		n.Kill()
 	}
 	for _, stream := range []string{"FL_Q_q", "FL_DELAY_q", "FL_DEAD_q"} {
-		harness.Eventually(t, "the last server answers for "+stream, 2*harness.Patience, func() bool {
+		harness.Eventually(t, "the last server answers for "+stream, 2*harness.Timeout, func() bool {
 			var info struct{ Cluster *struct{ Leader string } }
 			m, err := nc.Request("$JS.API.STREAM.INFO."+stream, nil, time.Second)
 			return err == nil && json.Unmarshal(m.Data, &info) == nil && info.Cluster != nil && info.Cluster.Leader == ""
@@ -109,10 +109,10 @@ func TestWithoutAQuorumThereAreNumbersAndNoLists(t *testing.T) {
 	harness.Equal(t, "waiting", status.Waiting, 1)
 	harness.Equal(t, "delayed", status.Delayed, 1)
 	var tenant api.Tenant
-	if refused := q.Leader.Operate("GET", "/v1/queues/q/keys/acme", "", &tenant); refused != nil || tenant.Delayed != 1 {
+	if refused := q.Leader.AdminCall("GET", "/v1/queues/q/keys/acme", "", &tenant); refused != nil || tenant.Delayed != 1 {
 		t.Errorf("its tenant has %d delayed jobs: %v", tenant.Delayed, refused)
 	}
-	if q.Leader.Operate("GET", harness.JobsPath+"?state=dead", "", new(api.JobList)) == nil {
+	if q.Leader.AdminCall("GET", harness.JobsPath+"?state=dead", "", new(api.JobList)) == nil {
 		t.Error("a replica's word has made a list")
 	}
 	if _, refused := q.Leader.TryPublish("q", "later", api.HeaderDelay, "1h"); refused == nil || !strings.Contains(refused.Message, "elected a leader") {

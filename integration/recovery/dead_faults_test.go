@@ -33,7 +33,7 @@ func killAgents(t *testing.T, yaml string) {
 	sent := next.Publish("jobs", "poison", api.HeaderPriority, "0")
 	for attempt := 1; attempt <= 3; attempt++ {
 		a := next
-		got := a.App("main").Pull(1, harness.Patience)
+		got := a.App("main").Pull(1, harness.Timeout)
 		if len(got) != 1 || got[0].Attempt != attempt {
 			t.Fatalf("attempt %d: %+v", attempt, got)
 		}
@@ -44,7 +44,7 @@ func killAgents(t *testing.T, yaml string) {
 	app := next.App("main")
 	harness.Equal(t, "what still works", string(app.Take(1, 1)[0].Payload()), "behind it")
 	// The last death is known when its ack_wait is over, and somebody asks.
-	harness.Eventually(t, "it is a dead letter", harness.Patience, func() bool {
+	harness.Eventually(t, "it is a dead letter", harness.Timeout, func() bool {
 		if got := app.Pull(1, 0); len(got) > 0 {
 			t.Fatalf("handed out once more: attempt %d of %s", got[0].Attempt, got[0].Payload())
 		}
@@ -77,15 +77,15 @@ func TestTheDeadLetterStreamIsDeletedUnderneath(t *testing.T) {
 			}
 			return s.CachedInfo().Config
 		}()
-		harness.Injected(t, "deleted", "stream of dead letters")
+		harness.LogFault(t, "deleted", "stream of dead letters")
 		if err := js.DeleteStream(t.Context(), "FL_DEAD_jobs"); err != nil {
 			t.Fatal(err)
 		}
 		sent := a.Publish("jobs", "x")
 		app := a.App("main")
-		d := app.Pull(1, harness.Patience)
-		harness.Equal(t, "reject", a.Say(d[0], api.Settlement{Result: api.Reject, Reason: "bad"}), api.StatusUnavailable)
-		harness.Eventually(t, "the log tells it", harness.Patience, func() bool { return strings.Contains(a.Errs.String(), "FL_DEAD_jobs is missing") })
+		d := app.Pull(1, harness.Timeout)
+		harness.Equal(t, "reject", a.SettleOne(d[0], api.Settlement{Result: api.Reject, Reason: "bad"}), api.StatusUnavailable)
+		harness.Eventually(t, "the log tells it", harness.Timeout, func() bool { return strings.Contains(a.Stderr.String(), "FL_DEAD_jobs is missing") })
 		if got := app.Pull(1, 2500*time.Millisecond); len(got) > 0 {
 			t.Fatalf("handed out although it was rejected: attempt %d", got[0].Attempt)
 		}
@@ -95,7 +95,7 @@ func TestTheDeadLetterStreamIsDeletedUnderneath(t *testing.T) {
 		if _, err := js.CreateStream(t.Context(), config); err != nil {
 			t.Fatal(err)
 		}
-		harness.Eventually(t, "it is moved", harness.Patience, func() bool {
+		harness.Eventually(t, "it is moved", harness.Timeout, func() bool {
 			if got := app.Pull(1, 0); len(got) > 0 {
 				t.Fatalf("handed out: attempt %d", got[0].Attempt)
 			}
@@ -114,11 +114,11 @@ func TestTheServerDiesWhileMessagesDie(t *testing.T) {
 	server := harness.StartNATS(t)
 	a := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: strings.Replace(harness.ThreeAttempts, "concurrency: 10", "concurrency: 500", 1)})
 	const n = 300
-	a.Batch("jobs", harness.Notes(n, "m", harness.Note{})...)
+	a.Batch("jobs", harness.BatchJobs(n, "m", harness.BatchJob{})...)
 	app := a.App("main")
 	var held []api.Delivery
 	for len(held) < n {
-		held = append(held, app.Pull(n-len(held), harness.Patience)...)
+		held = append(held, app.Pull(n-len(held), harness.Timeout)...)
 	}
 	var rejects []api.Settlement
 	for _, d := range held {
@@ -142,7 +142,7 @@ func TestTheServerDiesWhileMessagesDie(t *testing.T) {
 		rejects, held = again, rest
 	}
 	// The app goes on to reject whatever it gets.
-	harness.Eventually(t, "all are dead letters", 2*harness.Patience, func() bool {
+	harness.Eventually(t, "all are dead letters", 2*harness.Timeout, func() bool {
 		got, err := app.TryPull(n, 200*time.Millisecond)
 		if err != nil {
 			return false
@@ -153,7 +153,7 @@ func TestTheServerDiesWhileMessagesDie(t *testing.T) {
 			}
 			app.Settle = append(app.Settle, api.Settlement{Token: d.Token, Result: api.Reject})
 		}
-		list, err := a.Operator().Dead(t.Context(), "jobs", 1000)
+		list, err := a.AdminClient().Dead(t.Context(), "jobs", 1000)
 		return err == nil && len(list.Dead) >= n
 	})
 	seen := map[uint64]bool{}
@@ -164,7 +164,7 @@ func TestTheServerDiesWhileMessagesDie(t *testing.T) {
 		seen[d.Seq] = true
 	}
 	harness.Equal(t, "dead letters", len(seen), n)
-	harness.Eventually(t, "none is left in the queue", harness.Patience, func() bool {
+	harness.Eventually(t, "none is left in the queue", harness.Timeout, func() bool {
 		_, _ = app.TryPull(1, 0)
 		q := a.Queue("jobs")
 		return q.Waiting+q.InFlight+q.Delayed == 0

@@ -29,7 +29,7 @@ func startSubscribed(t *testing.T, s *harness.NATSServer, more string) *subscrib
 // runOnly emits events, and wants them to run and nothing else.
 func (q *subscribedQueue) runOnly(topic, name string) {
 	q.T.Helper()
-	harness.Eventually(q.T, "the agent stores events", harness.Patience, func() bool {
+	harness.Eventually(q.T, "the agent stores events", harness.Timeout, func() bool {
 		_, refused := q.agent.TryEmit("not.routed", "")
 		return refused == nil
 	})
@@ -67,14 +67,14 @@ func TestASubscriptionNeitherReplaysNorStalls(t *testing.T) {
 		"an operator creates it again from sequence 1": func(q *subscribedQueue) {
 			q.agent.Stop()
 			q.Operator().Request("$JS.API.STREAM.DELETE.FL_EVENTS", nil)
-			q.Events("FL_EVENTS", "fl.e.>")
+			q.CreateStream("FL_EVENTS", "fl.e.>")
 			q.agent = harness.StartAgent(q.T, q.settings)
 		},
 		"an id is used again": func(q *subscribedQueue) {
 			q.change("queues: [{name: q, dedup_window: 100ms", "events: {max_age: 3s}\nqueues: [{name: q, dedup_window: 1h")
 			q.agent.Emit("a", "first", api.HeaderID, "17")
 			q.agent.WantJobs("q", "first")
-			harness.Eventually(q.T, "the id is free", harness.Patience, func() bool { return !q.agent.Emit("a", "second", api.HeaderID, "17").Duplicate })
+			harness.Eventually(q.T, "the id is free", harness.Timeout, func() bool { return !q.agent.Emit("a", "second", api.HeaderID, "17").Duplicate })
 			q.agent.WantJobs("q", "second")
 			q.change("events: {max_age: 3s}\nqueues: [{name: q, dedup_window: 1h", "events: {}\nqueues: [{name: q, dedup_window: 100ms")
 		},
@@ -123,7 +123,7 @@ func TestARestoreBringsEventsAndSchedulesBack(t *testing.T) {
 
 		a.Kill()
 		server.Kill()
-		s.NATS = another(server).URL
+		s.NATS = startEmptyServer(server).URL
 		restoreWith(t, s, dir)
 		a = harness.StartAgent(t, s)
 		if seq := a.Emit("a", "new").Seq; seq <= newest {
@@ -151,7 +151,7 @@ func TestEventsWorkWithExactlyTheirPermissions(t *testing.T) {
 	server := harness.StartNATSWith(t, "authorization: {users: [\n"+users+"]}", nats.UserInfo("owner", "owner"))
 	run := func(user, yaml string, args ...string) {
 		t.Helper()
-		if _, stderr, code := harness.Command(t, nil, append(args, "--config", harness.SignedIn(t, user, server.URL, yaml).File)...); code != 0 || strings.Contains(stderr, "violation") {
+		if _, stderr, code := harness.Command(t, nil, append(args, "--config", harness.NewUserIdentity(t, user, server.URL, yaml).File)...); code != 0 || strings.Contains(stderr, "violation") {
 			t.Fatalf("%s of %s: exit code %d, %s", args[0], user, code, stderr)
 		}
 	}
@@ -160,16 +160,16 @@ func TestEventsWorkWithExactlyTheirPermissions(t *testing.T) {
 	run("owner", other, "setup")
 	run("worker", harness.FullSubscriber, "validate", "--connect")
 	run("web", web, "validate", "--connect")
-	worker, emitter := harness.SignedIn(t, "worker", server.URL, harness.FullSubscriber).Run(t), harness.SignedIn(t, "web", server.URL, web).Run(t)
+	worker, emitter := harness.NewUserIdentity(t, "worker", server.URL, harness.FullSubscriber).Run(t), harness.NewUserIdentity(t, "web", server.URL, web).Run(t)
 	all := emitter.EmitAll("orders.created", "order", 4)
 	emitter.Emit("orders.created", "with an id", api.HeaderID, "17")
 	worker.AwaitSubscription("mail", "two events wait", func(s *api.Subscription) bool { return s.Lag == 2 })
 	worker.WantJobs("mail", append(all, "with an id")...)
 	run("setup", strings.Replace(harness.FullSubscriber, "[orders.created]", "[orders.paid]", 1), "setup")
-	harness.Eventually(t, "the agent warns that its stream has other patterns", harness.Patience, func() bool { return worker.Warns("queue mail does not get its events") })
-	harness.Equal(t, "a log reports a missing permission", strings.Contains(worker.Errs.String()+emitter.Errs.String(), "violation"), false)
+	harness.Eventually(t, "the agent warns that its stream has other patterns", harness.Timeout, func() bool { return worker.HasWarning("queue mail does not get its events") })
+	harness.Equal(t, "a log reports a missing permission", strings.Contains(worker.Stderr.String()+emitter.Stderr.String(), "violation"), false)
 
-	_, refused := harness.SignedIn(t, "other", server.URL, other).Run(t).TryEmit("orders.created", "")
+	_, refused := harness.NewUserIdentity(t, "other", server.URL, other).Run(t).TryEmit("orders.created", "")
 	if refused == nil || refused.Code != api.CodeBroker || !strings.Contains(refused.Message, "fl.e.") {
 		t.Errorf("an agent whose file has no events: %v", refused)
 	}

@@ -14,11 +14,11 @@ func wantJobsInAnyOrder(a *harness.Agent, queue string, payloads ...string) {
 	a.T.Helper()
 	var ran []string
 	app := a.App(queue)
-	harness.Eventually(a.T, "the queue has run its jobs", 2*harness.Patience, func() bool {
+	harness.Eventually(a.T, "the queue has run its jobs", 2*harness.Timeout, func() bool {
 		got, _ := app.TryPull(len(payloads), time.Second)
 		app.Ack(got...)
 		app.Flush()
-		ran = append(ran, harness.Data(got)...)
+		ran = append(ran, harness.Payloads(got)...)
 		return len(ran) >= len(payloads)
 	})
 	if !slices.Equal(slices.Sorted(slices.Values(ran)), slices.Sorted(slices.Values(payloads))) {
@@ -50,7 +50,7 @@ func TestEventsReachTheirQueueAfterTheEventStreamHasLostItsEnd(t *testing.T) {
 				if c.agentDies {
 					a = harness.StartAgent(t, s)
 				}
-				harness.Eventually(t, "the agent stores events", harness.Patience, func() bool {
+				harness.Eventually(t, "the agent stores events", harness.Timeout, func() bool {
 					_, refused := a.TryEmit("not.routed", "")
 					return refused == nil
 				})

@@ -69,14 +69,14 @@ func startFleetOn(t *testing.T, server *harness.NATSServer, n, replicas int, url
 	for i := range n {
 		s := fleetSettings(url(i), fmt.Sprint("agent", i), replicas)
 		s.Probes = fmt.Sprintf("127.0.0.1:%d", harness.FreePort(t))
-		m := join(t, f.log, s, mixed(uint64(i), "main", "orders"))
+		m := join(t, f.log, s, mixedWorker(uint64(i), "main", "orders"))
 		m.pool = func(m *member) (all []*worker) {
 			for j := range 4 {
-				all = append(all, work(m.Agent, f.log, mixed(uint64(100+10*i+j), "pool", fmt.Sprint("pool", j))))
+				all = append(all, startWorker(m.Agent, f.log, mixedWorker(uint64(100+10*i+j), "pool", fmt.Sprint("pool", j))))
 			}
 			return all
 		}
-		m.staff()
+		m.startPoolWorkers()
 		f.members = append(f.members, m)
 	}
 	// About a third of what three replicas on a busy machine can do one after the other: a backlog has to go away beside it.
@@ -85,10 +85,10 @@ func startFleetOn(t *testing.T, server *harness.NATSServer, n, replicas int, url
 	return f
 }
 
-// mixed handles most messages in a few milliseconds; some fail once or twice.
-func mixed(seed uint64, capsule, name string) habits {
+// mixedWorker handles most messages in a few milliseconds; some fail once or twice.
+func mixedWorker(seed uint64, capsule, name string) workerOptions {
 	rng := rand.New(rand.NewPCG(seed, 3))
-	return habits{name: name, capsule: capsule, handle: func(ctx context.Context, d api.Delivery) api.Settlement {
+	return workerOptions{name: name, capsule: capsule, handle: func(ctx context.Context, d api.Delivery) api.Settlement {
 		select {
 		case <-time.After(time.Duration(rng.Int64N(int64(10 * time.Millisecond)))):
 		case <-ctx.Done():
@@ -104,12 +104,12 @@ func mixed(seed uint64, capsule, name string) habits {
 // two seconds for that.
 const flow = 30
 
-// goesOn waits until work flows in both queues after a time, and returns how long the first message of each took.
-func (f *fleet) goesOn(since time.Duration, within time.Duration) (fair, jobs time.Duration) {
+// awaitProgress waits until work flows in both queues after a time, and returns how long the first message of each took.
+func (f *fleet) awaitProgress(since time.Duration, within time.Duration) (fair, jobs time.Duration) {
 	f.t.Helper()
-	harness.Eventually(f.t, "work goes on in both queues", harness.Shared(within), func() bool {
+	harness.Eventually(f.t, "work goes on in both queues", harness.TimeLimit(within), func() bool {
 		first, seen := map[string]time.Duration{}, map[string]int{}
-		for _, h := range f.log.hands() {
+		for _, h := range f.log.handovers() {
 			if h.Got <= since {
 				continue
 			}
@@ -137,20 +137,20 @@ func (f *fleet) backlog() (n int) {
 	return n
 }
 
-// catchesUp waits until the backlog is gone while the publishers go on. That depends on the machine, so only the fault matrix, which runs one
+// awaitCatchUp waits until the backlog is gone while the publishers go on. That depends on the machine, so only the fault matrix, which runs one
 // scene at a time, asks for it.
-func (f *fleet) catchesUp() {
+func (f *fleet) awaitCatchUp() {
 	f.t.Helper()
 	if harness.AtFullSize() {
 		harness.Eventually(f.t, "the backlog is gone, under the same load", recovery, func() bool { return f.backlog() < 20 })
 	}
 }
 
-// empties waits until nothing is left, however long that takes, as long as it gets less.
-func (f *fleet) empties() {
+// awaitEmpty waits until nothing is left, however long that takes, as long as it gets less.
+func (f *fleet) awaitEmpty() {
 	f.t.Helper()
 	for least := math.MaxInt; least > 0; {
-		harness.Eventually(f.t, fmt.Sprintf("less than %d messages are left", least), 2*harness.Patience, func() bool {
+		harness.Eventually(f.t, fmt.Sprintf("less than %d messages are left", least), 2*harness.Timeout, func() bool {
 			n := f.backlog()
 			less := n < least
 			least = min(n, least)
@@ -164,16 +164,16 @@ func (f *fleet) end() {
 	f.t.Helper()
 	f.fair.stop()
 	f.jobs.stop()
-	f.empties()
+	f.awaitEmpty()
 	for _, m := range f.members {
 		m.leave()
 	}
-	left := ending{Left: append(left(f.server, "FL_Q_fair"), left(f.server, "FL_Q_jobs")...)}
+	left := finalState{Left: append(remainingPayloads(f.server, "FL_Q_fair"), remainingPayloads(f.server, "FL_Q_jobs")...)}
 	h := f.log.record()
 	jobs := h.of("jobs")
 	jobs.Outages = nil // only one works on it: nothing of it is anybody else's
-	judged(f.t, jobs, "S1 S3 S4 S5 S6 S10", jobs.judge(left))
+	reportFindings(f.t, jobs, "S1 S3 S4 S5 S6 S10", jobs.checkAll(left))
 	fair := h.of("fair")
-	judged(f.t, fair, "S5 S6", append(fair.loss(left), fair.duplicates()...))
+	reportFindings(f.t, fair, "S5 S6", append(fair.checkLoss(left), fair.checkDuplicates()...))
 	f.t.Logf("publishers were told %v and %v otherwise", f.fair.refusals(), f.jobs.refusals())
 }

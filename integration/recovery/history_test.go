@@ -20,17 +20,17 @@ type history struct {
 
 // record is a whole history. Hands are in the order in which they were noted.
 type record struct {
-	Stored  []stored
-	Hands   []hand
-	Cuts    []cut
-	Outages []outage
+	Stored    []stored
+	Handovers []handover
+	Cuts      []cut
+	Outages   []outage
 }
 
 // stored is a message that was confirmed to its publisher.
 type stored struct{ Queue, ID string }
 
 // A hand is one hand-over of one message to one app.
-type hand struct {
+type handover struct {
 	Queue, Lane string // what is ordered: the level, and with fair share the key
 	Agent, App  string
 	ID          string // unique in the record: the payload
@@ -75,15 +75,15 @@ func (l *history) stored(queue string, ids ...string) {
 	})
 }
 
-// got notes a hand-over, now, and returns what notes its further fate.
-func (l *history) got(h hand) (note func(func(h *hand, now time.Duration))) {
+// noteHandover notes a hand-over, now, and returns what notes its further fate.
+func (l *history) noteHandover(h handover) (note func(func(h *handover, now time.Duration))) {
 	i := 0
 	l.change(func(r *record, now time.Duration) {
 		h.Got = now
-		i, r.Hands = len(r.Hands), append(r.Hands, h)
+		i, r.Handovers = len(r.Handovers), append(r.Handovers, h)
 	})
-	return func(f func(h *hand, now time.Duration)) {
-		l.change(func(r *record, now time.Duration) { f(&r.Hands[i], now) })
+	return func(f func(h *handover, now time.Duration)) {
+		l.change(func(r *record, now time.Duration) { f(&r.Handovers[i], now) })
 	}
 }
 
@@ -101,15 +101,15 @@ func (l *history) outage(from time.Duration) {
 func (l *history) record() *record {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return &record{slices.Clone(l.r.Stored), slices.Clone(l.r.Hands), slices.Clone(l.r.Cuts), slices.Clone(l.r.Outages)}
+	return &record{slices.Clone(l.r.Stored), slices.Clone(l.r.Handovers), slices.Clone(l.r.Cuts), slices.Clone(l.r.Outages)}
 }
 
-// hands returns the hand-overs so far.
-func (l *history) hands() []hand { return l.record().Hands }
+// handovers returns the hand-overs so far.
+func (l *history) handovers() []handover { return l.record().Handovers }
 
 // last is the latest hand-over so far.
-func (l *history) last() hand {
-	hands := l.hands()
+func (l *history) last() handover {
+	hands := l.handovers()
 	return hands[len(hands)-1]
 }
 
@@ -117,14 +117,14 @@ func (l *history) last() hand {
 func (r *record) of(queue string) *record {
 	return &record{
 		slices.DeleteFunc(slices.Clone(r.Stored), func(m stored) bool { return m.Queue != queue }),
-		slices.DeleteFunc(slices.Clone(r.Hands), func(h hand) bool { return h.Queue != queue }), r.Cuts, r.Outages,
+		slices.DeleteFunc(slices.Clone(r.Handovers), func(h handover) bool { return h.Queue != queue }), r.Cuts, r.Outages,
 	}
 }
 
 // silence is the longest time between from and to in which nobody got anything.
 func (r *record) silence(from, to time.Duration) (longest time.Duration) {
 	at := from
-	for _, h := range r.Hands {
+	for _, h := range r.Handovers {
 		if h.Got > from && h.Got < to {
 			longest, at = max(longest, h.Got-at), h.Got
 		}
@@ -133,11 +133,11 @@ func (r *record) silence(from, to time.Duration) (longest time.Duration) {
 }
 
 // String names a hand-over in what checks found.
-func (h *hand) String() string {
+func (h *handover) String() string {
 	return fmt.Sprintf("%s (%s, attempt %d, fence %d, at %s/%s, %v)", h.ID, h.Queue, h.Attempt, h.Fence, h.Agent, h.App, h.Got.Round(time.Millisecond))
 }
 
-func (h *hand) fate() string {
+func (h *handover) outcome() string {
 	switch {
 	case h.Status != "":
 		return h.Result + "ed: " + h.Status
@@ -148,7 +148,7 @@ func (h *hand) fate() string {
 }
 
 // acked reports whether the message may be finished by this hand-over, and whether that is certain.
-func (h *hand) acked() (maybe, certain bool) {
+func (h *handover) acked() (maybe, certain bool) {
 	if h.Result != "ack" {
 		return false, false
 	}
@@ -161,8 +161,8 @@ func (h *hand) acked() (maybe, certain bool) {
 	return false, false
 }
 
-// over reports whether there is a reason for the message to come again.
-func (h *hand) over() bool {
+// mayRepeat reports whether there is a reason for the message to come again.
+func (h *handover) mayRepeat() bool {
 	_, certain := h.acked()
 	return !certain && (h.Result != "" || h.Lost != "")
 }

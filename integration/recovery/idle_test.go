@@ -27,34 +27,34 @@ capsules: [{name: main, queues: [jobs], concurrency: %d, lease: 5s}]
 			a.Publish("jobs", fmt.Sprint("late", i), api.HeaderKey, fmt.Sprint("late", i%5))
 		}
 		for len(said) < 40 {
-			for _, d := range app.Pull(workers, harness.Patience) {
+			for _, d := range app.Pull(workers, harness.Timeout) {
 				harness.Equal(t, "attempt", d.Attempt, 1)
 				delay := soon
 				if strings.HasPrefix(d.Key, "late") {
 					delay = late
 				}
 				said[string(d.Payload())] = time.Now()
-				harness.Equal(t, "nack", a.Say(d, api.Settlement{Result: api.Nack, Delay: delay.String()}), api.StatusOK)
+				harness.Equal(t, "nack", a.SettleOne(d, api.Settlement{Result: api.Nack, Delay: delay.String()}), api.StatusOK)
 			}
 		}
-		a.Batch("jobs", harness.Notes(workers, "long", harness.Note{Key: "long"})...)
+		a.Batch("jobs", harness.BatchJobs(workers, "long", harness.BatchJob{Key: "long"})...)
 		var long []api.Delivery
 		for len(long) < workers { // before what backs off is due: soon is long enough for that
-			long = append(long, app.Pull(workers-len(long), harness.Patience)...)
+			long = append(long, app.Pull(workers-len(long), harness.Timeout)...)
 		}
 		for _, d := range long {
 			harness.Equal(t, "what the workers are busy with", d.Key, "long")
 		}
-		a.Batch("jobs", harness.Notes(20, "fresh", harness.Note{Key: "fresh"})...)
+		a.Batch("jobs", harness.BatchJobs(20, "fresh", harness.BatchJob{Key: "fresh"})...)
 		busy := time.Now()
 		for time.Since(busy) < 3*soon {
 			for _, d := range long {
-				harness.Equal(t, "extend", a.Say(d, api.Settlement{Result: api.Extend}), api.StatusOK)
+				harness.Equal(t, "extend", a.SettleOne(d, api.Settlement{Result: api.Extend}), api.StatusOK)
 			}
 			time.Sleep(time.Second)
 		}
 		for _, d := range long {
-			harness.Equal(t, "ack", a.Say(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+			harness.Equal(t, "ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
 		}
 
 		early, wrong := 0, 0
@@ -72,11 +72,11 @@ capsules: [{name: main, queues: [jobs], concurrency: %d, lease: 5s}]
 				t.Errorf("%s came at attempt %d, want %d", id, d.Attempt, want)
 				wrong++
 			}
-			harness.Equal(t, "ack", a.Say(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+			harness.Equal(t, "ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
 		}
-		app.Empty()
-		harness.Equal(t, "left", len(left(server, "FL_Q_jobs")), 0)
-		harness.Verdict(t, "attempts", early == 0 && wrong == 0, "of 60 messages %d came at a wrong attempt and %d too early, %v after all workers became busy",
+		app.WantEmpty()
+		harness.Equal(t, "left", len(remainingPayloads(server, "FL_Q_jobs")), 0)
+		harness.CheckPromise(t, "attempts", early == 0 && wrong == 0, "of 60 messages %d came at a wrong attempt and %d too early, %v after all workers became busy",
 			wrong, early, time.Since(busy).Round(time.Second))
 	})
 }

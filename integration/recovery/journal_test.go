@@ -13,7 +13,7 @@ import (
 
 func awaitLeaderProblem(a *harness.Agent, reason string, want bool) {
 	a.T.Helper()
-	harness.Eventually(a.T, fmt.Sprint("status shows ", reason, ": ", want), harness.Patience, func() bool {
+	harness.Eventually(a.T, fmt.Sprint("status shows ", reason, ": ", want), harness.Timeout, func() bool {
 		var status api.AgentStatus
 		a.Get("/v1/status", &status)
 		return slices.ContainsFunc(status.Problems, func(p api.Problem) bool { return p.Reason == reason }) == want
@@ -23,7 +23,7 @@ func awaitLeaderProblem(a *harness.Agent, reason string, want bool) {
 func TestJournalPurgedUnderItsLeader(t *testing.T) {
 	harness.Slow(t)
 	harness.Virtually(t, func(t *testing.T) {
-		s := harness.NewJournalScene(t, "", harness.JournalYAML)
+		s := harness.NewJournalFixture(t, "", harness.JournalYAML)
 		s.BackOff(s.Agent, 1, "")
 		for _, purge := range []string{`{}`, `{"keep":1}`} {
 			for _, busy := range []bool{true, false} {
@@ -41,13 +41,13 @@ func TestJournalPurgedUnderItsLeader(t *testing.T) {
 
 func TestJournalPurgedWithoutALeader(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
-		s := harness.NewJournalScene(t, "", harness.JournalYAML)
+		s := harness.NewJournalFixture(t, "", harness.JournalYAML)
 		s.BackOff(s.Agent, 3, "")
 		s.Finish(1)
 		s.Agent.Kill()
 		s.Request("$JS.API.STREAM.PURGE.FL_J_q", []byte(`{"keep":1}`))
 		a := harness.StartAgent(t, s.Settings)
-		for _, text := range harness.Data(a.App("c").Take(3, 3)) {
+		for _, text := range harness.Payloads(a.App("c").Take(3, 3)) {
 			harness.Equal(t, "a job whose backoff is forgotten", strings.HasPrefix(text, "failing"), true)
 		}
 	})
@@ -56,8 +56,8 @@ func TestJournalPurgedWithoutALeader(t *testing.T) {
 func TestJournalWithALimit(t *testing.T) {
 	harness.Slow(t)
 	harness.Virtually(t, func(t *testing.T) {
-		limit := harness.Often(1<<20, 200<<10)
-		s := harness.NewJournalScene(t, "", harness.JournalYAML)
+		limit := harness.BySize(1<<20, 200<<10)
+		s := harness.NewJournalFixture(t, "", harness.JournalYAML)
 		s.BackOff(s.Agent, 1, "")
 		s.LimitJournal(limit)
 		s.Finish(limit / 20)
@@ -74,7 +74,7 @@ func TestJournalWithALimit(t *testing.T) {
 func TestJournalThatCannotBeRead(t *testing.T) {
 	harness.Slow(t)
 	harness.Virtually(t, func(t *testing.T) {
-		s := harness.NewJournalScene(t, "", harness.JournalYAML)
+		s := harness.NewJournalFixture(t, "", harness.JournalYAML)
 		s.Finish(1)
 		s.Server.Publisher()("fl.j.q", "not a record")
 		s.Agent.Publish("q", "waits")
@@ -90,10 +90,10 @@ func TestJournalThatCannotBeRead(t *testing.T) {
 func TestJournalWithSmallPayloads(t *testing.T) {
 	harness.Slow(t)
 	harness.Virtually(t, func(t *testing.T) {
-		s := harness.NewJournalScene(t, fmt.Sprintf("max_payload: %dKB", harness.Often(256, 64)), harness.JournalYAML)
+		s := harness.NewJournalFixture(t, fmt.Sprintf("max_payload: %dKB", harness.BySize(256, 64)), harness.JournalYAML)
 		s.Finish(1)
 		b := harness.StartAgent(t, harness.Settings{ID: "b", NATS: s.Server.URL, YAML: harness.JournalYAML})
-		s.BackOff(b, harness.Often(20_000, 1500), strings.Repeat(`"<`, 400))
+		s.BackOff(b, harness.BySize(20_000, 1500), strings.Repeat(`"<`, 400))
 		b.Stop()
 		s.Request("$JS.API.STREAM.PURGE.FL_J_q", nil) // so that only a snapshot has them
 		s.AwaitWhole()

@@ -32,10 +32,10 @@ func TestOnlyTheJobsThatKillTheirWorkerDie(t *testing.T) {
 		t.Run(fmt.Sprintf("%d attempts, %d workers", c.attempts, c.workers), func(t *testing.T) {
 			harness.Parallel(t)
 			const killers, tenants = 20, 10
-			p, a := harness.TwoAgents(t, fmt.Sprintf("retry: {max_attempts: %d, backoff: [100ms]}", c.attempts))
-			a.Batch("jobs", harness.Notes(killers, "k", harness.Note{Key: "killer"})...)
+			p, a := harness.StartTwoAgents(t, fmt.Sprintf("retry: {max_attempts: %d, backoff: [100ms]}", c.attempts))
+			a.Batch("jobs", harness.BatchJobs(killers, "k", harness.BatchJob{Key: "killer"})...)
 			for tenant := range tenants {
-				a.Batch("jobs", harness.Notes(20, "m", harness.Note{Key: fmt.Sprint("healthy", tenant)})...)
+				a.Batch("jobs", harness.BatchJobs(20, "m", harness.BatchJob{Key: fmt.Sprint("healthy", tenant)})...)
 			}
 			ctx, stop := context.WithCancel(t.Context())
 			var workers sync.WaitGroup
@@ -45,13 +45,13 @@ func TestOnlyTheJobsThatKillTheirWorkerDie(t *testing.T) {
 				at := p.At(p.Leader() + 1 + w)
 				workers.Go(func() { superviseKillable(ctx, at) })
 			}
-			harness.Eventually(t, "all jobs have ended", 4*harness.Patience, func() bool {
+			harness.Eventually(t, "all jobs have ended", 4*harness.Timeout, func() bool {
 				time.Sleep(100 * time.Millisecond)
 				q := a.Queue("jobs")
 				return q.Waiting+q.InFlight+q.Delayed == 0
 			})
 			var list api.DeadList
-			if err := json.Unmarshal([]byte(a.Must("dead", "list", "jobs", "-o", "json")), &list); err != nil {
+			if err := json.Unmarshal([]byte(a.MustRun("dead", "list", "jobs", "-o", "json")), &list); err != nil {
 				t.Fatal(err)
 			}
 			harness.Equal(t, "dead letters", list.Total, killers)

@@ -29,7 +29,7 @@ queues: [{name: jobs, fair_share: true, concurrency_per_key: 2, ack_wait: 4s}]
 capsules: [{name: main, queues: [jobs], concurrency: 10}]
 `)
 	const keys = 5
-	kills := harness.Often(10, 3)
+	kills := harness.BySize(10, 3)
 	count, stop := harness.NewKeyCount(), make(chan struct{})
 	var apps sync.WaitGroup
 	for i := range 12 {
@@ -48,10 +48,10 @@ capsules: [{name: main, queues: [jobs], concurrency: 10}]
 			p.At(i).Publish("jobs", fmt.Sprint(total+i), "Fairlead-Key", fmt.Sprint("k", i%keys))
 		}
 		total += 40 * keys
-		harness.Eventually(t, "work flows", harness.Patience, func() bool { return len(count.Finished()) > total-30*keys })
+		harness.Eventually(t, "work flows", harness.Timeout, func() bool { return len(count.Finished()) > total-30*keys })
 		p.Kill(p.Leader())
 	}
-	harness.Eventually(t, "all is done", 2*harness.Patience, func() bool { return len(count.Finished()) >= total })
+	harness.Eventually(t, "all is done", 2*harness.Timeout, func() bool { return len(count.Finished()) >= total })
 	close(stop)
 	apps.Wait()
 	harness.Equal(t, "messages that were done", len(count.Finished()), total)
@@ -71,7 +71,7 @@ queues: [{name: jobs, ordered_keys: true, ack_wait: 4s}]
 capsules: [{name: main, queues: [jobs], concurrency: 10}]
 `)
 	const keys, each = 8, 40
-	kills := harness.Often(10, 3)
+	kills := harness.BySize(10, 3)
 	o := &keyOrder{running: map[string]string{}, failed: map[string]string{}, done: map[string][]string{}, tries: map[string][]int{}, fails: map[string]int{}}
 	stop := make(chan struct{})
 	var apps sync.WaitGroup
@@ -96,13 +96,13 @@ capsules: [{name: main, queues: [jobs], concurrency: 10}]
 				p.At(i).Publish("jobs", name, "Fairlead-Key", fmt.Sprint("k", k))
 			}
 		}
-		harness.Eventually(t, "work flows", 2*harness.Patience, func() bool { return o.finished() > keys*each*round+keys*each/4 })
+		harness.Eventually(t, "work flows", 2*harness.Timeout, func() bool { return o.finished() > keys*each*round+keys*each/4 })
 		p.Kill(p.Leader())
 	}
-	harness.Eventually(t, "all is done", 3*harness.Patience, func() bool { return o.finished() >= keys*each*kills })
+	harness.Eventually(t, "all is done", 3*harness.Timeout, func() bool { return o.finished() >= keys*each*kills })
 	close(stop)
 	apps.Wait()
-	o.judge(t, keys)
+	o.check(t, keys)
 }
 
 // The leader stands still, another one leads, and the first one goes on: it decides nothing more and says why. What its app had is
@@ -117,8 +117,8 @@ capsules: [{name: main, queues: [jobs], concurrency: 10}]
 	first := p.Leader()
 	frozen, other := p.At(first), p.At(first+1)
 	frozen.Publish("jobs", "held")
-	held := frozen.App("main").Pull(1, harness.Patience)
-	harness.Equal(t, "what the leader's app has", strings.Join(harness.Data(held), " "), "held")
+	held := frozen.App("main").Pull(1, harness.Timeout)
+	harness.Equal(t, "what the leader's app has", strings.Join(harness.Payloads(held), " "), "held")
 
 	frozen.Signal(syscall.SIGSTOP)
 	from := time.Now()
@@ -127,18 +127,18 @@ capsules: [{name: main, queues: [jobs], concurrency: 10}]
 	}
 	harness.Equal(t, "what others get meanwhile", len(other.App("main").Take(50, 5)), 50)
 	t.Logf("the others were served %v after the leader stood still", time.Since(from))
-	time.Sleep(time.Until(from.Add(time.Duration(harness.Often(20, 5)) * time.Second)))
+	time.Sleep(time.Until(from.Add(time.Duration(harness.BySize(20, 5)) * time.Second)))
 	frozen.Signal(syscall.SIGCONT)
 
-	harness.Equal(t, "the ack of the one who held on", frozen.Say(held[0], api.Settlement{Result: api.Ack}), api.StatusOK)
-	harness.Eventually(t, "the frozen one says why it does not lead any more", harness.Patience, func() bool {
-		return strings.Contains(frozen.Errs.String(), "this agent does not lead the queue any more")
+	harness.Equal(t, "the ack of the one who held on", frozen.SettleOne(held[0], api.Settlement{Result: api.Ack}), api.StatusOK)
+	harness.Eventually(t, "the frozen one says why it does not lead any more", harness.Timeout, func() bool {
+		return strings.Contains(frozen.Stderr.String(), "this agent does not lead the queue any more")
 	})
 	if now := p.Leader(); now == first {
-		t.Errorf("%s leads again", p.All[first].ID)
+		t.Errorf("%s leads again", p.Settings[first].ID)
 	}
 	other.Publish("jobs", "last")
-	harness.Equal(t, "what comes after that", strings.Join(harness.Data(frozen.App("main").Pull(5, harness.Patience)), " "), "last")
+	harness.Equal(t, "what comes after that", strings.Join(harness.Payloads(frozen.App("main").Pull(5, harness.Timeout)), " "), "last")
 }
 
 // An older copy of the server's folder is put back. What it has is delivered, or was acked; what comes in later is not mixed up with
@@ -154,7 +154,7 @@ capsules: [{name: main, queues: [jobs], concurrency: 100}]
 	publish := func(name string, n int) (want []string) {
 		for i := range n {
 			want = append(want, fmt.Sprint(name, i))
-			harness.Eventually(t, "the message is stored", harness.Patience, func() bool { _, refused := p.At(i).TryPublish("jobs", want[i]); return refused == nil })
+			harness.Eventually(t, "the message is stored", harness.Timeout, func() bool { _, refused := p.At(i).TryPublish("jobs", want[i]); return refused == nil })
 		}
 		return want
 	}
@@ -163,9 +163,9 @@ capsules: [{name: main, queues: [jobs], concurrency: 100}]
 	app.Take(10, 5)
 	app.Flush()
 	early := publish("early", 20)
-	harness.Eventually(t, "what was acked is noted", harness.Patience, func() bool { return p.At(0).Queue("jobs").Waiting == 20 })
+	harness.Eventually(t, "what was acked is noted", harness.Timeout, func() bool { return p.At(0).Queue("jobs").Waiting == 20 })
 
-	copied := harness.Folder(t)
+	copied := harness.TempDir(t)
 	server.Kill()
 	if out, err := exec.Command("cp", "-a", server.Dir+"/.", copied).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -176,7 +176,7 @@ capsules: [{name: main, queues: [jobs], concurrency: 100}]
 	app.Flush()
 
 	server.Kill()
-	harness.Injected(t, "older copy", "nats-server")
+	harness.LogFault(t, "older copy", "nats-server")
 	server.Dir = copied
 	server.Start()
 	more := publish("new", 40)
@@ -184,7 +184,7 @@ capsules: [{name: main, queues: [jobs], concurrency: 100}]
 	for _, name := range append(early, more...) {
 		want[name] = true
 	}
-	harness.Eventually(t, "everything that is there comes", 2*harness.Patience, func() bool {
+	harness.Eventually(t, "everything that is there comes", 2*harness.Timeout, func() bool {
 		got, err := app.TryPull(10, time.Second)
 		if err != nil {
 			return false
@@ -196,21 +196,21 @@ capsules: [{name: main, queues: [jobs], concurrency: 100}]
 		return len(want) == 0
 	})
 	app.Flush()
-	harness.Eventually(t, "nothing is left", harness.Patience, func() bool { q := p.At(1).Queue("jobs"); return q.Waiting+q.InFlight+q.Delayed == 0 })
+	harness.Eventually(t, "nothing is left", harness.Timeout, func() bool { q := p.At(1).Queue("jobs"); return q.Waiting+q.InFlight+q.Delayed == 0 })
 }
 
-// out is a hand-over, as the journal has it.
-type out struct {
+// journalHandover is a hand-over, as the journal has it.
+type journalHandover struct {
 	level int
 	key   string
 	again bool // it was handed out before
 }
 
-// handedOut follows a queue's journal: what was handed out, in this order, term by term.
-func handedOut(t *testing.T, server *harness.NATSServer) (terms func() [][]out) {
+// followHandovers follows a queue's journal: what was handed out, in this order, term by term.
+func followHandovers(t *testing.T, server *harness.NATSServer) (terms func() [][]journalHandover) {
 	t.Helper()
 	var mu sync.Mutex
-	var all [][]out
+	var all [][]journalHandover
 	seen := map[uint64]bool{}
 	if _, err := server.Connect().Subscribe("fl.j.jobs", func(m *nats.Msg) {
 		r, err := journal.Decode(m.Data)
@@ -230,14 +230,14 @@ func handedOut(t *testing.T, server *harness.NATSServer) (terms func() [][]out) 
 				if err != nil {
 					t.Errorf("the journal says that %q was handed out", op.Line)
 				}
-				all[len(all)-1] = append(all[len(all)-1], out{n, key, seen[op.Seq]})
+				all[len(all)-1] = append(all[len(all)-1], journalHandover{n, key, seen[op.Seq]})
 				seen[op.Seq] = true
 			}
 		}
 	}); err != nil {
 		t.Fatal(err)
 	}
-	return func() [][]out { mu.Lock(); defer mu.Unlock(); return slices.Clone(all) }
+	return func() [][]journalHandover { mu.Lock(); defer mu.Unlock(); return slices.Clone(all) }
 }
 
 // Four agents with pulls of 1, 8 and 64: over all together levels are strict, and shares never more than a turn off. While they are
@@ -250,11 +250,11 @@ func TestOrderOverFourAgentsAtEveryPullSize(t *testing.T) {
 queues: [{name: jobs, priority_levels: 3, fair_share: {enabled: true, weights: {heavy: 3}}}]
 capsules: [{name: main, queues: [jobs], concurrency: 1000}]
 `)
-	terms := handedOut(t, server)
+	terms := followHandovers(t, server)
 	const each = 2500
 	for level := range 3 {
 		for _, key := range []string{"heavy", "light"} {
-			p.At(level).Batch("jobs", harness.Notes(each, "x", harness.Note{Key: key, Priority: level})...)
+			p.At(level).Batch("jobs", harness.BatchJobs(each, "x", harness.BatchJob{Key: key, Priority: level})...)
 		}
 	}
 	stop := make(chan struct{})
@@ -273,32 +273,32 @@ capsules: [{name: main, queues: [jobs], concurrency: 1000}]
 					time.Sleep(10 * time.Millisecond)
 				}
 				for k := range got {
-					p.Tell(i, &got[k], api.Settlement{Result: api.Ack})
+					p.Settle(i, &got[k], api.Settlement{Result: api.Ack})
 				}
 			}
 		})
 	}
 	for i := range 4 {
 		before := p.At(i + 1).Queue("jobs").Waiting
-		harness.Eventually(t, "work flows", harness.Patience, func() bool { return p.At(i+1).Queue("jobs").Waiting+1200 < before })
+		harness.Eventually(t, "work flows", harness.Timeout, func() bool { return p.At(i+1).Queue("jobs").Waiting+1200 < before })
 		a := p.At(i)
 		a.Stop()
-		p.Again(i)
+		p.Restart(i)
 	}
 	close(stop)
 	apps.Wait()
 	looked := 0
 	for _, term := range terms() {
-		looked += inTurn(t, term)
+		looked += checkTurns(t, term)
 	}
 	if looked < 2500 {
 		t.Errorf("only %d hand-overs were looked at", looked)
 	}
 }
 
-// inTurn checks a term: no level before the one above is empty, and inside a level three heavy ones for a light one, never more than a
+// checkTurns checks a term: no level before the one above is empty, and inside a level three heavy ones for a light one, never more than a
 // turn off. The first two rounds are left out. It returns how many it looked at.
-func inTurn(t *testing.T, term []out) (looked int) {
+func checkTurns(t *testing.T, term []journalHandover) (looked int) {
 	t.Helper()
 	level, heavy, n := 0, 0, 0
 	for i, o := range term {
@@ -310,7 +310,7 @@ func inTurn(t *testing.T, term []out) (looked int) {
 		case o.level > level:
 			level, heavy, n = o.level, 0, 0
 		}
-		if i < 8 || !slices.ContainsFunc(term[i:], func(later out) bool { return later.level == level && later.key == "heavy" && !later.again }) {
+		if i < 8 || !slices.ContainsFunc(term[i:], func(later journalHandover) bool { return later.level == level && later.key == "heavy" && !later.again }) {
 			continue // one of the two has no more, but for what comes back
 		}
 		if n++; o.key == "heavy" {

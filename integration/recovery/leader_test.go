@@ -11,7 +11,7 @@ import (
 // leader waits until all members name the same leader of a queue, and returns it.
 func (f *fleet) leader(queue string) (found *member) {
 	f.t.Helper()
-	harness.Eventually(f.t, "one agent leads "+queue, harness.Patience, func() bool {
+	harness.Eventually(f.t, "one agent leads "+queue, harness.Timeout, func() bool {
 		found = nil
 		name := f.members[0].Queue(queue).Leader
 		for _, m := range f.members {
@@ -27,17 +27,17 @@ func (f *fleet) leader(queue string) (found *member) {
 	return found
 }
 
-// pause is the longest time after a moment in which no app of the other agents got a message of a queue, until work flows again.
-func (f *fleet) pause(queue string, from time.Duration, gone *member) (longest time.Duration) {
+// longestPause is the longest time after a moment in which no app of the other agents got a message of a queue, until work flows again.
+func (f *fleet) longestPause(queue string, from time.Duration, gone *member) (longest time.Duration) {
 	f.t.Helper()
-	harness.Eventually(f.t, "the others are served again", harness.Patience, func() bool {
+	harness.Eventually(f.t, "the others are served again", harness.Timeout, func() bool {
 		others := f.log.record().of(queue)
-		others.Hands = slices.DeleteFunc(others.Hands, func(h hand) bool { return h.Got <= from || h.Agent == gone.Name })
-		n := len(others.Hands)
-		if n <= 3*flow || others.Hands[n-1].Got < from+3*time.Second {
+		others.Handovers = slices.DeleteFunc(others.Handovers, func(h handover) bool { return h.Got <= from || h.Agent == gone.Name })
+		n := len(others.Handovers)
+		if n <= 3*flow || others.Handovers[n-1].Got < from+3*time.Second {
 			return false
 		}
-		longest = others.silence(from, others.Hands[n-1].Got)
+		longest = others.silence(from, others.Handovers[n-1].Got)
 		return true
 	})
 	return longest
@@ -51,24 +51,24 @@ func TestLeadersComeAndGo(t *testing.T) {
 	f := startFleet(t, harness.StartNATS(t), 4, 1)
 	var killed, stopped []time.Duration
 	for range 3 {
-		f.goesOn(f.log.now(), harness.Patience)
+		f.awaitProgress(f.log.now(), harness.Timeout)
 		m := f.leader("fair")
 		at := f.log.now()
 		m.Kill()
-		killed = append(killed, f.pause("fair", at, m))
+		killed = append(killed, f.longestPause("fair", at, m))
 		m.crash()
-		m.again()
+		m.restart()
 
-		f.goesOn(f.log.now(), harness.Patience)
+		f.awaitProgress(f.log.now(), harness.Timeout)
 		m = f.leader("fair")
 		at = f.log.now()
 		m.Signal(harness.SIGTERM)
-		stopped = append(stopped, f.pause("fair", at, m))
+		stopped = append(stopped, f.longestPause("fair", at, m))
 		m.leave()
-		m.Wait(harness.Patience)
-		m.again()
+		m.Wait(harness.Timeout)
+		m.restart()
 	}
 	f.end()
-	harness.Within(t, "without work after a kill of the leader", 1500*time.Millisecond, killed)
-	harness.Within(t, "without work after a clean stop of the leader", 400*time.Millisecond, stopped)
+	harness.WantRoundsWithin(t, "without work after a kill of the leader", 1500*time.Millisecond, killed)
+	harness.WantRoundsWithin(t, "without work after a clean stop of the leader", 400*time.Millisecond, stopped)
 }

@@ -24,7 +24,7 @@ func TestARemovalWhoseAnswerIsLostNeverCountsZero(t *testing.T) {
 			for range 3 {
 				lead.Publish("jobs", "job", "Fairlead-Key", "acme")
 			}
-			harness.Eventually(t, "the first agent leads", harness.Patience, func() bool { return lead.Queue("jobs").Leader == "lead" })
+			harness.Eventually(t, "the first agent leads", harness.Timeout, func() bool { return lead.Queue("jobs").Leader == "lead" })
 			network := server.Link(t)
 			member := harness.StartAgent(t, harness.Settings{ID: "member", NATS: network.URL, YAML: yaml})
 			harness.Equal(t, "jobs that the member knows of", member.Queue("jobs").Waiting, 3)
@@ -45,7 +45,7 @@ func TestARemovalWhoseAnswerIsLostNeverCountsZero(t *testing.T) {
 				}
 				answered <- err
 			}()
-			harness.Eventually(t, "the request reaches the leader, or has failed", harness.Patience, func() bool {
+			harness.Eventually(t, "the request reaches the leader, or has failed", harness.Timeout, func() bool {
 				m, err := requests.NextMsg(100 * time.Millisecond)
 				return len(answered) > 0 || err == nil && strings.Contains(string(m.Data), `"purge"`)
 			})

@@ -57,8 +57,8 @@ func (o *keyOrder) finished() int {
 	return o.total
 }
 
-// judge fails unless each key was done in its order, one message at a time.
-func (o *keyOrder) judge(t *testing.T, keys int) {
+// check fails unless each key was done in its order, one message at a time.
+func (o *keyOrder) check(t *testing.T, keys int) {
 	t.Helper()
 	for _, w := range o.wrong {
 		t.Error(w)

@@ -12,38 +12,38 @@ import (
 // work goes on without it and for some time more; and then heals the cut.
 func (f *fleet) split(c *harness.Cluster, what string, n *harness.Node, silently bool) {
 	f.t.Helper()
-	f.goesOn(f.log.now(), harness.Patience)
+	f.awaitProgress(f.log.now(), harness.Timeout)
 	from := f.log.now()
 	n.Cut(silently)
 	limit := takeover
 	if silently {
 		limit += unseen
 	}
-	fair, jobs := f.goesOn(from+time.Second, limit)
+	fair, jobs := f.awaitProgress(from+time.Second, limit)
 	f.t.Logf("%s (%s) cut off: work went on %v and %v after the first second", what, n.Name, fair.Round(time.Millisecond), jobs.Round(time.Millisecond))
 	time.Sleep(takeover) // by now whoever can work is on the other side
-	f.goesOn(f.log.now(), harness.Patience)
+	f.awaitProgress(f.log.now(), harness.Timeout)
 	n.Heal()
 	back := f.log.now()
-	harness.Eventually(f.t, "all agents work again", harness.Shared(2*recovery), func() bool { return f.at(back) == len(f.members) })
+	harness.Eventually(f.t, "all agents work again", harness.TimeLimit(2*recovery), func() bool { return f.countActiveAgents(back) == len(f.members) })
 	all := f.log.now() - back
-	f.catchesUp()
+	f.awaitCatchUp()
 	took := f.log.now() - back
 	c.AwaitHealthy()
 	healthy := f.log.now() - back
 	f.log.outage(from)
-	harness.Verdict(f.t, "L1", jobs <= harness.Shared(limit), "jobs on after %v, at most %v", jobs.Round(100*time.Millisecond), harness.Shared(limit))
-	harness.Verdict(f.t, "L6", took <= harness.Shared(recovery), "all agents work %v, and no backlog %v after the end", all.Round(100*time.Millisecond), took.Round(100*time.Millisecond))
+	harness.CheckPromise(f.t, "L1", jobs <= harness.TimeLimit(limit), "jobs on after %v, at most %v", jobs.Round(100*time.Millisecond), harness.TimeLimit(limit))
+	harness.CheckPromise(f.t, "L6", took <= harness.TimeLimit(recovery), "all agents work %v, and no backlog %v after the end", all.Round(100*time.Millisecond), took.Round(100*time.Millisecond))
 	f.t.Logf("all servers current %v after the end", healthy.Round(100*time.Millisecond))
 }
 
 // unseen is for how long servers may take a network that has fallen silent for one that has nothing to say.
 const unseen = 30 * time.Second
 
-// at counts the agents whose apps had something after a time.
-func (f *fleet) at(since time.Duration) int {
+// countActiveAgents counts the agents whose apps had something after a time.
+func (f *fleet) countActiveAgents(since time.Duration) int {
 	seen := map[string]bool{}
-	for _, h := range f.log.hands() {
+	for _, h := range f.log.handovers() {
 		if h.Got > since {
 			seen[h.Agent] = true
 		}

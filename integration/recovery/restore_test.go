@@ -22,8 +22,8 @@ func TestRestoredJobsRun(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			harness.Parallel(t)
-			s := harness.NewRestoreScene(t)
-			s.After(x.damage...)
+			s := harness.NewRestoreFixture(t)
+			s.RestartAfter(x.damage...)
 			if x.live {
 				s.AwaitCleaned()
 			} else {
@@ -45,7 +45,7 @@ func TestRestoredJobsRun(t *testing.T) {
 func TestRestoreKeepsFinishedJobsFinished(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	s := harness.NewRestoreScene(t)
+	s := harness.NewRestoreFixture(t)
 	s.Agent.Publish("q", "not in the backup")
 	s.Work(200)
 	s.Agent.Stop()
@@ -53,5 +53,5 @@ func TestRestoreKeepsFinishedJobsFinished(t *testing.T) {
 	s.Start()
 	s.Agent.Publish("q", "reuses a sequence")
 	s.Work(harness.RestoredJobs - 200 + 1)
-	s.Agent.App("c").Empty()
+	s.Agent.App("c").WantEmpty()
 }

@@ -44,7 +44,7 @@ func TestDeletedSchedulesStayDeletedWhenNATSIsKilled(t *testing.T) {
 		a.DeleteSchedule("deleted", "deleted")
 		a.DeleteSchedule("renewed", "renewed")
 		a.SetSchedule("renewed", "renewed", "", api.HeaderEvery, "1s")
-		a.Must("erase", "jobs", "erased", "--yes")
+		a.MustRun("erase", "jobs", "erased", "--yes")
 		ended := time.Now()
 		for range 2 { // each crash brings back one more version
 			a.Kill()
@@ -80,12 +80,12 @@ func TestRemovedSettingsStayRemovedWhenNATSRebuildsItsIndex(t *testing.T) {
 		s := harness.Settings{NATS: server.URL, YAML: harness.PlannedQueue}
 		a := harness.StartAgent(t, s)
 		for _, key := range []string{"erased", "kept"} {
-			a.Must("weight", "jobs", key, "2")
-			a.Must("weight", "jobs", key, "3")
-			a.Must("plan", "jobs", key, "premium")
-			a.Must("pause", "jobs", "--key", key)
+			a.MustRun("weight", "jobs", key, "2")
+			a.MustRun("weight", "jobs", key, "3")
+			a.MustRun("plan", "jobs", key, "premium")
+			a.MustRun("pause", "jobs", "--key", key)
 		}
-		a.Must("pause", "jobs")
+		a.MustRun("pause", "jobs")
 		write, filler := server.Publisher(), strings.Repeat("x", 500_000)
 		for i := range 8 {
 			write(fmt.Sprint("$KV.fairlead.filler", i), filler)
@@ -96,8 +96,8 @@ func TestRemovedSettingsStayRemovedWhenNATSRebuildsItsIndex(t *testing.T) {
 			}
 		}
 		fillBlock()
-		a.Must("resume", "jobs")
-		a.Must("erase", "jobs", "erased", "--yes")
+		a.MustRun("resume", "jobs")
+		a.MustRun("erase", "jobs", "erased", "--yes")
 		fillBlock()
 		for _, agentStays := range []bool{true, false} {
 			a.Stop()
@@ -114,8 +114,8 @@ func TestRemovedSettingsStayRemovedWhenNATSRebuildsItsIndex(t *testing.T) {
 			if set.Paused != nil || len(set.PausedKeys) != 1 || len(set.Weights) != 1 {
 				t.Errorf("in force: %+v", set)
 			}
-			harness.Equal(t, "the erased tenant has its plan", strings.Contains(a.Must("plan", "jobs", "erased"), "premium"), false)
-			harness.Equal(t, "the other tenant has its plan", strings.Contains(a.Must("plan", "jobs", "kept"), "premium"), true)
+			harness.Equal(t, "the erased tenant has its plan", strings.Contains(a.MustRun("plan", "jobs", "erased"), "premium"), false)
+			harness.Equal(t, "the other tenant has its plan", strings.Contains(a.MustRun("plan", "jobs", "kept"), "premium"), true)
 		}
 		a.Stop()
 		time.Sleep(markersGone)
@@ -158,7 +158,7 @@ func TestAFullStreamOfSchedulesKeepsTheirProgress(t *testing.T) {
 		for _, want := range []int{n, 0} {
 			a = harness.StartAgent(t, s)
 			time.Sleep(5 * time.Second)
-			harness.Equal(t, "the schedules that have published", len(a.Ticks()), want)
+			harness.Equal(t, "the schedules that have published", len(a.TakeTicks()), want)
 			a.Stop()
 		}
 	})
@@ -183,7 +183,7 @@ func TestErasingATenantWaitsForItsTicks(t *testing.T) {
 		network := server.Link(t)
 		yaml := strings.Replace(harness.ScheduledQueue, "max_schedules_per_key: 5, max_messages_per_key: 1000", "max_schedules_per_key: 50, max_messages: 5, overflow: ring", 1)
 		leader := harness.StartAgent(t, harness.Settings{ID: "leader", NATS: network.URL, YAML: yaml})
-		harness.Eventually(t, "it leads", harness.Patience, func() bool { return leader.Queue("jobs").Leader == "leader" })
+		harness.Eventually(t, "it leads", harness.Timeout, func() bool { return leader.Queue("jobs").Leader == "leader" })
 		a := harness.StartAgent(t, harness.Settings{ID: "member", NATS: server.URL, YAML: "coordination: {lead: false}\n" + yaml})
 		for i := range 30 {
 			a.SetSchedule("gone", fmt.Sprint("s", i), "", api.HeaderEvery, "1s")
@@ -191,7 +191,7 @@ func TestErasingATenantWaitsForItsTicks(t *testing.T) {
 		a.AwaitTick("gone", "s29", time.Now())
 		network.Change(harness.LinkState{Delay: 50 * time.Millisecond})
 		time.Sleep(3 * time.Second)
-		a.Must("erase", "jobs", "gone", "--yes")
+		a.MustRun("erase", "jobs", "gone", "--yes")
 		time.Sleep(time.Minute)
 		harness.Equal(t, "jobs of the erased tenant", a.Queue("jobs").Waiting, 0)
 	})
@@ -200,11 +200,11 @@ func TestErasingATenantWaitsForItsTicks(t *testing.T) {
 func TestTheLatestPublishOrScheduleNamesThePlan(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		yaml := strings.Replace(harness.PlannedQueue, "max_delayed_per_key: 3", "max_schedules_per_key: 3", 1)
-		_, fleet := harness.ScheduledFleet(t, yaml, 2)
+		_, fleet := harness.StartAgents(t, yaml, 2)
 		wantPlan := func(when, want string) {
 			t.Helper()
 			time.Sleep(3 * time.Second)
-			if got := fleet[0].Must("plan", "jobs", "acme"); !strings.Contains(got, want) {
+			if got := fleet[0].MustRun("plan", "jobs", "acme"); !strings.Contains(got, want) {
 				t.Errorf("%s: %s, want %s", when, got, want)
 			}
 		}

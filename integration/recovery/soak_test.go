@@ -15,24 +15,24 @@ import (
 // TestSoak injects random faults for FAIRLEAD_SOAK, into agents that work on a queue which all share and on an ordered one,
 // and judges the record at the end. Between the faults memory, goroutines and file descriptors return to their base line.
 func TestSoak(t *testing.T) {
-	long := soaking(t)
+	long := soakDuration(t)
 	server := harness.StartNATS(t)
 	s := &soak{t: t, rng: rand.New(rand.NewPCG(harness.Seed(), 11)), server: server, f: startFleet(t, server, 3, 1)}
-	s.faults = []func() string{s.anAgentStops, s.anAgentIsKilled, s.anAgentIsPaused, s.appsCrash, s.theServerIsAway, s.aNetworkIsCut, s.aNetworkIsSlow, s.theServerStands}
+	s.faults = []func() string{s.stopAgent, s.killAgent, s.pauseAgent, s.crashApps, s.interruptServer, s.cutNetwork, s.slowNetwork, s.freezeServer}
 	s.run(long)
 }
 
 // TestSoakOfACluster is TestSoak on three servers, which are killed and cut off.
 func TestSoakOfACluster(t *testing.T) {
-	long := soaking(t)
+	long := soakDuration(t)
 	c := harness.StartCluster(t)
 	s := &soak{t: t, rng: rand.New(rand.NewPCG(harness.Seed(), 12)), cluster: c, f: startFleet(t, c.NATSServer, 3, 3)}
-	s.faults = []func() string{s.anAgentStops, s.anAgentIsKilled, s.anAgentIsPaused, s.appsCrash, s.aServerIsKilled, s.aServerIsCutOff}
+	s.faults = []func() string{s.stopAgent, s.killAgent, s.pauseAgent, s.crashApps, s.killServer, s.cutOffServer}
 	s.run(long)
 }
 
-// soaking is for how long.
-func soaking(t *testing.T) time.Duration {
+// soakDuration is for how long.
+func soakDuration(t *testing.T) time.Duration {
 	t.Helper()
 	long, err := time.ParseDuration(os.Getenv("FAIRLEAD_SOAK"))
 	if err != nil || long <= 0 {
@@ -65,7 +65,7 @@ func (u usage) String() string {
 
 func (s *soak) run(long time.Duration) {
 	t := s.t
-	s.f.goesOn(s.f.log.now(), harness.Patience)
+	s.f.awaitProgress(s.f.log.now(), harness.Timeout)
 	time.Sleep(2 * time.Second)
 	for _, m := range s.f.members {
 		s.base = s.base.max(s.usage(m))
@@ -78,80 +78,80 @@ func (s *soak) run(long time.Duration) {
 			s.cluster.AwaitHealthy()
 		}
 		s.f.log.outage(at)
-		s.f.goesOn(s.f.log.now(), recovery)
+		s.f.awaitProgress(s.f.log.now(), recovery)
 		harness.Eventually(t, "the backlog is gone after "+what, recovery, func() bool { return s.f.backlog() < 50 })
-		s.settles(what)
+		s.awaitBaselineUsage(what)
 		fmt.Printf("soak: %v of %v, %d faults, %d messages stored, %d handed over; last: %s\n", time.Since(began).Round(time.Second), long, n,
-			len(s.f.log.record().Stored), len(s.f.log.hands()), what)
+			len(s.f.log.record().Stored), len(s.f.log.handovers()), what)
 	}
-	harness.Verdict(t, "L6", true, "no backlog within %v of each fault", recovery)
-	harness.Verdict(t, "S8", true, "between faults at most %v; before the first one %v", s.most, s.base)
+	harness.CheckPromise(t, "L6", true, "no backlog within %v of each fault", recovery)
+	harness.CheckPromise(t, "S8", true, "between faults at most %v; before the first one %v", s.most, s.base)
 	s.f.end()
 }
 
-func (s *soak) someone() (*member, int) {
+func (s *soak) randomMember() (*member, int) {
 	i := s.rng.IntN(len(s.f.members))
 	return s.f.members[i], i
 }
 
-func (s *soak) moment() time.Duration {
+func (s *soak) randomDuration() time.Duration {
 	return 100*time.Millisecond + time.Duration(s.rng.Int64N(int64(2*clusterTTL)))
 }
 
-func (s *soak) anAgentStops() string {
-	m, _ := s.someone()
+func (s *soak) stopAgent() string {
+	m, _ := s.randomMember()
 	m.Stop()
 	m.crash()
-	m.again()
+	m.restart()
 	return "clean stop of " + m.Name
 }
 
-func (s *soak) anAgentIsKilled() string {
-	m, _ := s.someone()
+func (s *soak) killAgent() string {
+	m, _ := s.randomMember()
 	m.Kill()
 	m.crash()
-	time.Sleep(s.moment() / 2)
-	m.again()
+	time.Sleep(s.randomDuration() / 2)
+	m.restart()
 	return "kill of " + m.Name
 }
 
-func (s *soak) anAgentIsPaused() string {
-	m, _ := s.someone()
-	d := s.moment()
+func (s *soak) pauseAgent() string {
+	m, _ := s.randomMember()
+	d := s.randomDuration()
 	m.Signal(syscall.SIGSTOP)
 	time.Sleep(d)
 	m.Signal(syscall.SIGCONT)
 	return fmt.Sprintf("pause of %s for %v", m.Name, d)
 }
 
-func (s *soak) appsCrash() string {
-	m, _ := s.someone()
+func (s *soak) crashApps() string {
+	m, _ := s.randomMember()
 	m.crash()
-	m.app = work(m.Agent, m.log, m.h)
-	m.staff()
+	m.app = startWorker(m.Agent, m.log, m.h)
+	m.startPoolWorkers()
 	return "crash of the apps of " + m.Name
 }
 
-func (s *soak) theServerIsAway() string {
-	d := s.moment()
+func (s *soak) interruptServer() string {
+	d := s.randomDuration()
 	s.server.Kill()
 	time.Sleep(d)
 	s.server.Start()
 	return fmt.Sprintf("the server away for %v", d)
 }
 
-func (s *soak) aNetworkIsCut() string {
-	m, i := s.someone()
-	d, l := s.moment(), s.f.links[i]
+func (s *soak) cutNetwork() string {
+	m, i := s.randomMember()
+	d, l := s.randomDuration(), s.f.links[i]
 	l.Set([]harness.LinkState{{ToServer: true}, {ToAgent: true}, {ToServer: true, ToAgent: true}}[s.rng.IntN(3)])
 	time.Sleep(d)
 	l.Change(harness.LinkState{})
 	return fmt.Sprintf("network of %s cut for %v", m.Name, d)
 }
 
-func (s *soak) aNetworkIsSlow() string {
-	m, i := s.someone()
-	d, l := s.moment(), s.f.links[i]
+func (s *soak) slowNetwork() string {
+	m, i := s.randomMember()
+	d, l := s.randomDuration(), s.f.links[i]
 	l.Set(harness.LinkState{Delay: 20 * time.Millisecond})
 	time.Sleep(d / 2)
 	l.Reset()
@@ -160,26 +160,26 @@ func (s *soak) aNetworkIsSlow() string {
 	return "slow network of " + m.Name + " with a reset"
 }
 
-func (s *soak) theServerStands() string {
-	d := s.moment()
+func (s *soak) freezeServer() string {
+	d := s.randomDuration()
 	s.server.Signal(syscall.SIGSTOP)
 	time.Sleep(d / 2)
 	s.server.Signal(syscall.SIGCONT)
 	return fmt.Sprintf("the server stands still for %v", d/2)
 }
 
-func (s *soak) aServerIsKilled() string {
+func (s *soak) killServer() string {
 	n := s.cluster.Nodes[s.rng.IntN(harness.ClusterSize)]
-	d := s.moment()
+	d := s.randomDuration()
 	n.Kill()
 	time.Sleep(d)
-	n.Again()
+	n.Relaunch()
 	return fmt.Sprintf("kill of server %s, away for %v", n.Name, d)
 }
 
-func (s *soak) aServerIsCutOff() string {
+func (s *soak) cutOffServer() string {
 	n := s.cluster.Nodes[s.rng.IntN(harness.ClusterSize)]
-	d, silently := 2*s.moment(), s.rng.IntN(2) == 0
+	d, silently := 2*s.randomDuration(), s.rng.IntN(2) == 0
 	n.Cut(silently)
 	time.Sleep(d)
 	n.Heal()
@@ -192,8 +192,8 @@ func (s *soak) usage(m *member) usage {
 	return usage{int(all["process_resident_memory_bytes"]) >> 20, int(all["go_goroutines"]), int(all["process_open_fds"])}
 }
 
-// settles waits until all agents use about what they used before the first fault.
-func (s *soak) settles(what string) {
+// awaitBaselineUsage waits until all agents use about what they used before the first fault.
+func (s *soak) awaitBaselineUsage(what string) {
 	s.t.Helper()
 	limit := usage{2*s.base.mebibytes + 30, s.base.goroutines*5/4 + 20, s.base.files + 15}
 	var used usage
@@ -202,7 +202,7 @@ func (s *soak) settles(what string) {
 		used = usage{}
 		for _, m := range s.f.members {
 			used = used.max(s.usage(m))
-			if strings.Contains(m.Errs.String(), "panic") {
+			if strings.Contains(m.Stderr.String(), "panic") {
 				s.t.Errorf("%s panicked", m.Name)
 			}
 		}
@@ -211,7 +211,7 @@ func (s *soak) settles(what string) {
 			return
 		}
 		if time.Now().After(within) {
-			harness.Verdict(s.t, "S8", false, "%v %v after %s; before the first fault %v", used, recovery, what, s.base)
+			harness.CheckPromise(s.t, "S8", false, "%v %v after %s; before the first fault %v", used, recovery, what, s.base)
 			return
 		}
 		time.Sleep(100 * time.Millisecond)

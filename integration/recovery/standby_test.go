@@ -20,8 +20,8 @@ capsules: [{name: main, queues: [jobs], concurrency: 10, consumer_priority: %d}]
 `, staleAfter, priority)}
 }
 
-// busy has an app work at the agent until the agent is gone. It counts what the app acked.
-func busy(a *harness.Agent) *atomic.Int64 {
+// startCountingWorker has an app work at the agent until the agent is gone. It counts what the app acked.
+func startCountingWorker(a *harness.Agent) *atomic.Int64 {
 	handled := new(atomic.Int64)
 	go func() {
 		app := a.App("main")
@@ -37,10 +37,10 @@ func busy(a *harness.Agent) *atomic.Int64 {
 	return handled
 }
 
-func backsOff(a *harness.Agent) bool { return a.Capsule("main").Queues[0].BacksOff }
+func isBackingOff(a *harness.Agent) bool { return a.Capsule("main").Queues[0].BacksOff }
 
-// handOut publishes n messages on via, one after the other, each when the one before was handled by any of the counters.
-func handOut(t *testing.T, via *harness.Agent, n int, counters ...*atomic.Int64) {
+// publishOneByOne publishes n messages on via, one after the other, each when the one before was handled by any of the counters.
+func publishOneByOne(t *testing.T, via *harness.Agent, n int, counters ...*atomic.Int64) {
 	t.Helper()
 	sum := func() (all int64) {
 		for _, c := range counters {
@@ -51,7 +51,7 @@ func handOut(t *testing.T, via *harness.Agent, n int, counters ...*atomic.Int64)
 	for range n {
 		before := sum()
 		via.Publish("jobs", "m")
-		harness.Eventually(t, "the message is handled", harness.Patience, func() bool { return sum() > before })
+		harness.Eventually(t, "the message is handled", harness.Timeout, func() bool { return sum() > before })
 	}
 }
 
@@ -62,24 +62,24 @@ func TestTheStandbyTakesOverAndBacksOffAgain(t *testing.T) {
 	harness.Parallel(t)
 	server := harness.StartNATS(t)
 	primary, standby := harness.StartAgent(t, roleSettings(server, "primary", 0)), harness.StartAgent(t, roleSettings(server, "standby", -3))
-	first, second := busy(primary), busy(standby)
-	standby.SaysWhy("backs off", "capsule main of agent primary")
-	primary.SaysWhy()
+	first, second := startCountingWorker(primary), startCountingWorker(standby)
+	standby.AwaitIdleReason("backs off", "capsule main of agent primary")
+	primary.AwaitIdleReason()
 	before, began := second.Load(), time.Now()
-	handOut(t, standby, 200, first, second)
+	publishOneByOne(t, standby, 200, first, second)
 	// It looks every third poll interval, and each look can bring one.
 	if got, looks := second.Load()-before, int64(time.Since(began)/(750*time.Millisecond))+2; got > looks {
 		t.Errorf("the standby handled %d of 200 in %d looks while the primary kept pace", got, looks)
 	}
 	primary.Stop()
-	harness.Eventually(t, "the standby is at full speed after a clean stop", min(harness.Shared(time.Second), staleAfter/2), func() bool { return !backsOff(standby) })
-	handOut(t, standby, 20, second)
+	harness.Eventually(t, "the standby is at full speed after a clean stop", min(harness.TimeLimit(time.Second), staleAfter/2), func() bool { return !isBackingOff(standby) })
+	publishOneByOne(t, standby, 20, second)
 
 	primary = harness.StartAgent(t, roleSettings(server, "primary", 0))
-	first = busy(primary)
-	harness.Eventually(t, "the standby backs off again", harness.Patience, func() bool { return backsOff(standby) })
-	harness.Eventually(t, "the primary has work again", harness.Patience, func() bool { handOut(t, standby, 1, first, second); return first.Load() > 0 })
+	first = startCountingWorker(primary)
+	harness.Eventually(t, "the standby backs off again", harness.Timeout, func() bool { return isBackingOff(standby) })
+	harness.Eventually(t, "the primary has work again", harness.Timeout, func() bool { publishOneByOne(t, standby, 1, first, second); return first.Load() > 0 })
 	primary.Kill()
-	harness.Eventually(t, "the standby is at full speed after a kill -9", harness.Shared(staleAfter+time.Second), func() bool { return !backsOff(standby) })
-	handOut(t, standby, 20, second)
+	harness.Eventually(t, "the standby is at full speed after a kill -9", harness.TimeLimit(staleAfter+time.Second), func() bool { return !isBackingOff(standby) })
+	publishOneByOne(t, standby, 20, second)
 }

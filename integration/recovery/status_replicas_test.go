@@ -36,13 +36,13 @@ func loseAServer(t *testing.T, c *harness.Cluster, frozen bool) {
 	follower.Publish("orders", "x")
 	await := func(down float64) {
 		t.Helper()
-		harness.Eventually(t, fmt.Sprint("both agents see ", down, " dead servers"), 4*harness.Patience, func() bool {
+		harness.Eventually(t, fmt.Sprint("both agents see ", down, " dead servers"), 4*harness.Timeout, func() bool {
 			return !slices.ContainsFunc([]*harness.Agent{leader, follower}, func(a *harness.Agent) bool {
 				says := map[float64]string{0: "3 servers store each job", 1: "only 2 of 3 servers"}[down]
-				return a.Warns("NATS server n3 is down") != (down > 0) || !strings.Contains(a.Must("status"), says)
+				return a.HasWarning("NATS server n3 is down") != (down > 0) || !strings.Contains(a.MustRun("status"), says)
 			})
 		})
-		leader.Shows(probes, harness.Numbers{
+		leader.AwaitMetrics(probes, harness.Metrics{
 			"fairlead_unhealthy_replicas{queue=orders,state=down}": down, "fairlead_unhealthy_replicas{queue=orders,state=behind}": 0,
 		})
 	}
@@ -54,7 +54,7 @@ func loseAServer(t *testing.T, c *harness.Cluster, frozen bool) {
 	} else {
 		victim.Kill()
 		await(1)
-		victim.Again()
+		victim.Relaunch()
 	}
 	await(0)
 }
@@ -63,5 +63,5 @@ func TestOneReplicaOnAClusterIsAWarning(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	a := harness.StartAgent(t, harness.Settings{NATS: harness.StartCluster(t).URL, YAML: "queues: [{name: safe, storage: {replicas: 3}}, {name: default}]\n"})
-	harness.Eventually(t, "status warns of one queue", harness.Patience, func() bool { return a.Warns("only one server stores the jobs of queue default.") })
+	harness.Eventually(t, "status warns of one queue", harness.Timeout, func() bool { return a.HasWarning("only one server stores the jobs of queue default.") })
 }

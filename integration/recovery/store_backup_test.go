@@ -14,10 +14,10 @@ import (
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
-// rewritten runs "fairlead backup VERB" on backups of one stream, and returns the result.
-func rewritten(t *testing.T, verb string, sources ...harness.StreamCopy) harness.StreamCopy {
+// rewriteBackups runs "fairlead backup VERB" on backups of one stream, and returns the result.
+func rewriteBackups(t *testing.T, verb string, sources ...harness.StreamCopy) harness.StreamCopy {
 	t.Helper()
-	args, target := []string{"backup", verb}, filepath.Join(harness.Folder(t), "target")
+	args, target := []string{"backup", verb}, filepath.Join(harness.TempDir(t), "target")
 	for _, c := range sources {
 		args = append(args, c.Save(t))
 	}
@@ -35,9 +35,9 @@ func restoreAll(q *harness.TrackedQueue, copies ...harness.StreamCopy) {
 	q.Leader.Stop()
 	for _, c := range copies {
 		if c.Name == "FL_Q_q" {
-			c = rewritten(q.T, "skip", c)
+			c = rewriteBackups(q.T, "skip", c)
 		}
-		harness.StreamOperator{T: q.T, Nc: q.Server.Connect()}.Restore(c)
+		harness.StreamOperator{T: q.T, Conn: q.Server.Connect()}.Restore(c)
 	}
 	q.StartLeader()
 }
@@ -47,28 +47,28 @@ func TestABackupHoldsJobsThatFallDueMeanwhile(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	q := harness.StartTracked(t, "limits: {max_messages: 50}")
-	a, operator := q.Member, harness.StreamOperator{T: t, Nc: q.Server.Connect()}
+	a, operator := q.Member, harness.StreamOperator{T: t, Conn: q.Server.Connect()}
 	noise := make([]byte, 512<<10) // compression must not shrink it
 	for range 32 {
 		_, _ = rand.Read(noise) // it never fails
 		a.Publish("q", string(noise), api.HeaderDelay, "1h")
 	}
-	accepted, ids := harness.Notes(50, "waiting", harness.Note{}), harness.Numbered(200, "due")
+	accepted, ids := harness.BatchJobs(50, "waiting", harness.BatchJob{}), harness.Numbered(200, "due")
 	a.Batch("q", accepted...)
 	first := time.Now().Add(5 * time.Second)
 	a.DelayFrom(first, 5*time.Millisecond, ids)
 	for _, id := range ids {
-		accepted = append(accepted, harness.Note{Data: id})
+		accepted = append(accepted, harness.BatchJob{Data: id})
 	}
 
 	time.Sleep(time.Until(first))
 	journal := operator.Backup("FL_J_q")
 	delayed := operator.BackupAround("FL_DELAY_q", func() { time.Sleep(time.Second) }) // a slow reader
-	delayed = rewritten(t, "merge", delayed, operator.Backup("FL_DELAY_q"))
+	delayed = rewriteBackups(t, "merge", delayed, operator.Backup("FL_DELAY_q"))
 	restoreAll(q, journal, delayed, operator.Backup("FL_Q_q"), operator.Backup("FL_DEAD_q"))
 	harness.Equal(t, "repeats", len(q.Leader.WantRun(accepted)), 0)
-	harness.Eventually(t, "only the later jobs are delayed", harness.Patience, func() bool { return harness.DelayedList(t, q.Leader, "q").Total == 32 })
-	q.Leader.App("q").Empty()
+	harness.Eventually(t, "only the later jobs are delayed", harness.Timeout, func() bool { return harness.DelayedList(t, q.Leader, "q").Total == 32 })
+	q.Leader.App("q").WantEmpty()
 }
 
 // A receipt from between the backup and the restore names a job that is gone. It must not come to name another.
@@ -86,12 +86,12 @@ func TestReceiptsNameNoOtherJobAfterARestore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			harness.Parallel(t)
 			q := harness.StartTracked(t, "fair_share: true, history: 1h, app_cancel: true")
-			q.Leader.Must("pause", "q", "--key", "initech")
-			old := harness.Notes(x.waiting, "old", harness.Note{Key: "initech"})
+			q.Leader.MustRun("pause", "q", "--key", "initech")
+			old := harness.BatchJobs(x.waiting, "old", harness.BatchJob{Key: "initech"})
 			q.Member.Batch("q", old...)
 			var backup []harness.StreamCopy
 			for _, stream := range x.streams {
-				backup = append(backup, harness.StreamOperator{T: t, Nc: q.Server.Connect()}.Backup(stream))
+				backup = append(backup, harness.StreamOperator{T: t, Conn: q.Server.Connect()}.Backup(stream))
 			}
 			var receipts []uint64
 			for _, id := range harness.Numbered(2, "acme") {
@@ -99,7 +99,7 @@ func TestReceiptsNameNoOtherJobAfterARestore(t *testing.T) {
 				q.Member.RunNext(api.Settlement{Result: api.Ack, Output: `"for acme"`})
 			}
 			restoreAll(q, backup...)
-			a, fresh := q.Leader, harness.Notes(2, "globex", harness.Note{Key: "globex"})
+			a, fresh := q.Leader, harness.BatchJobs(2, "globex", harness.BatchJob{Key: "globex"})
 			a.Batch("q", fresh...)
 			a.RunNext(api.Settlement{Result: api.Ack, Output: `"for globex"`})
 
@@ -117,7 +117,7 @@ func TestReceiptsNameNoOtherJobAfterARestore(t *testing.T) {
 
 			a.Stop() // its snapshot spans the skipped sequences
 			q.StartLeader()
-			q.Leader.Must("resume", "q", "--key", "initech")
+			q.Leader.MustRun("resume", "q", "--key", "initech")
 			harness.Equal(t, "repeats", len(q.Leader.WantRun(append(old, fresh[1]))), 0)
 		})
 	}

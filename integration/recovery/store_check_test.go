@@ -23,7 +23,7 @@ type checkedStore struct {
 func newCheckedStore(t *testing.T, server *harness.NATSServer) *checkedStore {
 	s := &checkedStore{NATSServer: server}
 	var err error
-	s.js, err = jetstream.New(server.Connect(), jetstream.WithDefaultTimeout(harness.Patience))
+	s.js, err = jetstream.New(server.Connect(), jetstream.WithDefaultTimeout(harness.Timeout))
 	s.must(err)
 	s.stream = s.create(jetstream.StreamConfig{Name: "S", Subjects: []string{"s.*"}, Compression: jetstream.S2Compression})
 	return s
@@ -64,7 +64,7 @@ func (s *checkedStore) resume() {
 	s.js.Conn().Close()
 	s.Start()
 	var err error
-	s.js, err = jetstream.New(s.Connect(), jetstream.WithDefaultTimeout(harness.Patience))
+	s.js, err = jetstream.New(s.Connect(), jetstream.WithDefaultTimeout(harness.Timeout))
 	s.must(err)
 	s.stream, err = s.js.Stream(s.T.Context(), "S")
 	s.must(err)
@@ -72,7 +72,7 @@ func (s *checkedStore) resume() {
 
 func (s *checkedStore) stopCleanly() {
 	s.Signal(harness.SIGTERM)
-	s.Wait(harness.Patience)
+	s.Wait(harness.Timeout)
 }
 
 // wantStore runs a store command, and expects an exit code and some texts.
@@ -82,7 +82,7 @@ func wantStore(t *testing.T, code int, args []string, texts ...string) {
 	if got != code {
 		t.Fatalf("store %v exits with %d, want %d: %s%s", args, got, code, stdout, stderr)
 	}
-	harness.Mentions(t, "store "+args[0], stdout+stderr, texts...)
+	harness.WantMentions(t, "store "+args[0], stdout+stderr, texts...)
 }
 
 func (s *checkedStore) check(code int, texts ...string) {
@@ -159,10 +159,10 @@ func TestStoreCheckFindsLostFiles(t *testing.T) {
 		s := newCheckedStore(t, server)
 		s.must(s.stream.DeleteMsg(t.Context(), s.fill("s.a", 100)+3))
 		s.stopCleanly()
-		blocks := blocks(s.NATSServer, "S")
+		blocks := blockFiles(s.NATSServer, "S")
 		stream := filepath.Dir(filepath.Dir(blocks[0]))
 		harness.Equal(t, "blocks", len(blocks), 4)
-		intact := harness.Folder(t)
+		intact := harness.TempDir(t)
 		s.must(os.CopyFS(intact, os.DirFS(stream)))
 		for _, c := range []struct {
 			file   string
@@ -200,6 +200,6 @@ func TestStoreCheckFindsAnEmptiedBlockAfterACrash(t *testing.T) {
 	s.fill("s.a", 100)
 	s.Kill()
 	s.check(0)
-	loseBlock(t, blocks(s.NATSServer, "S")[1])
+	loseBlock(t, blockFiles(s.NATSServer, "S")[1])
 	s.check(1, "the block is empty")
 }

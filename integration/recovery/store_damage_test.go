@@ -15,8 +15,8 @@ import (
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
-// blocks returns the files with the messages of a stream, the oldest first. There must be fewer than ten.
-func blocks(s *harness.NATSServer, stream string) []string {
+// blockFiles returns the files with the messages of a stream, the oldest first. There must be fewer than ten.
+func blockFiles(s *harness.NATSServer, stream string) []string {
 	s.T.Helper()
 	files, err := filepath.Glob(filepath.Join(s.Dir, "jetstream", "*", "streams", stream, "msgs", "*.blk"))
 	if err != nil || len(files) == 0 {
@@ -28,7 +28,7 @@ func blocks(s *harness.NATSServer, stream string) []string {
 // flipBit changes one bit of a file: at the last place that has a text, or without one in the middle.
 func flipBit(t *testing.T, file, text string) {
 	t.Helper()
-	harness.Injected(t, "damaged", "store")
+	harness.LogFault(t, "damaged", "store")
 	content, err := os.ReadFile(file)
 	at := len(content) / 2
 	if text != "" {
@@ -69,7 +69,7 @@ func startDamaged(t *testing.T, server *harness.NATSServer, more string) *damage
 }
 
 func (q *damagedQueue) fill() {
-	jobs := make([]harness.Note, damagedJobs)
+	jobs := make([]harness.BatchJob, damagedJobs)
 	for i := range jobs {
 		jobs[i].Data = fmt.Sprintf("job-%03d ", i)
 		for len(jobs[i].Data) < 50_000 {
@@ -87,7 +87,7 @@ func (q *damagedQueue) offline(do func()) {
 	q.agent.Stop()
 	q.server.Restart(do)
 	q.agent = harness.Launch(q.t, q.settings)
-	harness.Eventually(q.t, "the agent answers", harness.Patience, func() bool { _, _, code := harness.Command(q.t, q.agent, "status"); return code != exitNoAgent })
+	harness.Eventually(q.t, "the agent answers", harness.Timeout, func() bool { _, _, code := harness.Command(q.t, q.agent, "status"); return code != exitNoAgent })
 }
 
 // repair does what the manual says.
@@ -112,7 +112,7 @@ func (q *damagedQueue) repair(stream string) {
 func (q *damagedQueue) workUntil(what string, ran map[uint64]bool, done func() bool) {
 	q.t.Helper()
 	app := q.agent.App("q")
-	harness.Eventually(q.t, what, 2*harness.Patience, func() bool {
+	harness.Eventually(q.t, what, 2*harness.Timeout, func() bool {
 		got, _ := app.TryPull(50, 200*time.Millisecond)
 		for _, d := range got {
 			ran[d.Seq] = true
@@ -129,7 +129,7 @@ func (q *damagedQueue) workUntil(what string, ran map[uint64]bool, done func() b
 func (q *damagedQueue) warns(text string) func() bool {
 	return func() bool {
 		var status api.AgentStatus
-		return q.agent.Operate("GET", "/v1/status", "", &status) == nil && strings.Contains(strings.Join(status.Warnings, "\n"), text)
+		return q.agent.AdminCall("GET", "/v1/status", "", &status) == nil && strings.Contains(strings.Join(status.Warnings, "\n"), text)
 	}
 }
 
@@ -138,20 +138,20 @@ func (q *damagedQueue) accountsForAll(ran map[uint64]bool) (lost int) {
 	q.t.Helper()
 	q.workUntil("each job has run or is reported as lost", ran, func() bool {
 		var status api.QueueStatus
-		_ = q.agent.Operate("GET", "/v1/queues/q", "", &status)
+		_ = q.agent.AdminCall("GET", "/v1/queues/q", "", &status)
 		lost = int(status.Lost)
 		return lost+len(ran) == damagedJobs
 	})
 	if lost > 0 {
-		harness.Eventually(q.t, "the status has the count", harness.Patience, q.warns(fmt.Sprintf("jobs (%d)", lost)))
-		q.agent.Shows(q.settings.Probes, harness.Numbers{"fairlead_lost_jobs{queue=q}": float64(lost)})
+		harness.Eventually(q.t, "the status has the count", harness.Timeout, q.warns(fmt.Sprintf("jobs (%d)", lost)))
+		q.agent.AwaitMetrics(q.settings.Probes, harness.Metrics{"fairlead_lost_jobs{queue=q}": float64(lost)})
 	}
 	return lost
 }
 
 func loseBlock(t *testing.T, file string) {
 	t.Helper()
-	harness.Injected(t, "damaged", "store")
+	harness.LogFault(t, "damaged", "store")
 	if err := os.Truncate(file, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -165,12 +165,12 @@ func TestALostBlockIsReported(t *testing.T) {
 			harness.Parallel(t)
 			q := startDamaged(t, harness.StartNATS(t), "")
 			q.fill()
-			q.offline(func() { loseBlock(t, blocks(q.server, "FL_Q_q")[block]) })
+			q.offline(func() { loseBlock(t, blockFiles(q.server, "FL_Q_q")[block]) })
 			lost := q.accountsForAll(map[uint64]bool{})
-			harness.Eventually(t, "the log has the count", harness.Patience, func() bool { return strings.Contains(q.agent.Errs.String(), fmt.Sprint("jobs=", lost)) })
+			harness.Eventually(t, "the log has the count", harness.Timeout, func() bool { return strings.Contains(q.agent.Stderr.String(), fmt.Sprint("jobs=", lost)) })
 			q.offline(func() {})
 			q.agent.Publish("q", "afterwards")
-			q.agent.WantRun([]harness.Note{{Data: "afterwards"}})
+			q.agent.WantRun([]harness.BatchJob{{Data: "afterwards"}})
 			harness.Equal(t, "lost jobs under the next leader", q.agent.Queue("q").Lost, uint64(lost))
 		})
 	}
@@ -184,8 +184,8 @@ func TestAMissingBlockIsFoundAndRepaired(t *testing.T) {
 	q.agent.Stop()
 	q.server.Restart(func() {
 		wantStore(t, 0, []string{"check", q.server.Dir})
-		harness.Injected(t, "damaged", "store")
-		if err := os.Remove(blocks(q.server, "FL_Q_q")[1]); err != nil {
+		harness.LogFault(t, "damaged", "store")
+		if err := os.Remove(blockFiles(q.server, "FL_Q_q")[1]); err != nil {
 			t.Fatal(err)
 		}
 		wantStore(t, 1, []string{"check", q.server.Dir}, "FL_Q_q is damaged", "the block is missing")
@@ -203,9 +203,9 @@ func TestADamagedRecordCostsOneJob(t *testing.T) {
 	harness.Parallel(t)
 	q, ran := startDamaged(t, harness.StartNATS(t), ""), map[uint64]bool{}
 	q.fill()
-	q.offline(func() { flipBit(t, blocks(q.server, "FL_Q_q")[2], "job-390") })
+	q.offline(func() { flipBit(t, blockFiles(q.server, "FL_Q_q")[2], "job-390") })
 	harness.Equal(t, "lost jobs", q.accountsForAll(ran), 1)
-	harness.Eventually(t, "the status names the damage", harness.Patience, q.warns("fairlead store check"))
+	harness.Eventually(t, "the status names the damage", harness.Timeout, q.warns("fairlead store check"))
 	q.server.AwaitStored("FL_Q_q", 1)
 	q.repair("FL_Q_q")
 	q.server.AwaitStored("FL_Q_q", 0)
@@ -217,7 +217,7 @@ func TestADamagedCompressedBlockIsNamedAndRepaired(t *testing.T) {
 	harness.Parallel(t)
 	q, ran := startDamaged(t, harness.StartNATS(t), ""), map[uint64]bool{}
 	q.fill()
-	q.offline(func() { flipBit(t, blocks(q.server, "FL_Q_q")[1], "") })
+	q.offline(func() { flipBit(t, blockFiles(q.server, "FL_Q_q")[1], "") })
 	q.workUntil("the status names the damage", ran, q.warns("fairlead store check"))
 	harness.Equal(t, "NATS is called unreachable", q.warns("not reachable")(), false)
 	q.repair("FL_Q_q")
@@ -235,21 +235,21 @@ func TestADamagedDelayedJobHoldsUpNoOther(t *testing.T) {
 		q.agent.Publish("q", fmt.Sprint("job-", i), api.HeaderDelay, "100ms")
 	}
 	(&harness.TrackedQueue{T: t, Leader: q.agent}).AwaitDue(10)
-	q.offline(func() { blocks := blocks(q.server, "FL_DELAY_q"); flipBit(t, blocks[len(blocks)-1], "job-3") })
+	q.offline(func() { blocks := blockFiles(q.server, "FL_DELAY_q"); flipBit(t, blocks[len(blocks)-1], "job-3") })
 	q.workUntil("the other jobs have run", ran, func() bool { return len(ran) == 10 })
-	harness.Eventually(t, "the status names the damage", harness.Patience, q.warns("fairlead store check"))
+	harness.Eventually(t, "the status names the damage", harness.Timeout, q.warns("fairlead store check"))
 	q.repair("FL_DELAY_q")
-	harness.Eventually(t, "no job is delayed", harness.Patience, func() bool { return harness.DelayedList(t, q.agent, "q").Total == 0 })
+	harness.Eventually(t, "no job is delayed", harness.Timeout, func() bool { return harness.DelayedList(t, q.agent, "q").Total == 0 })
 }
 
 func TestADamagedJournalIsNamedAndRepaired(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	q, jobs := startDamaged(t, harness.StartNATS(t), ""), harness.Notes(20, "job", harness.Note{})
+	q, jobs := startDamaged(t, harness.StartNATS(t), ""), harness.BatchJobs(20, "job", harness.BatchJob{})
 	q.agent.Batch("q", jobs...)
 	q.agent.App("q").Take(5, 5)
-	q.offline(func() { blocks := blocks(q.server, "FL_J_q"); flipBit(t, blocks[len(blocks)-1], `"term"`) })
-	harness.Eventually(t, "the status names the damage", harness.Patience, q.warns("fairlead store check"))
+	q.offline(func() { blocks := blockFiles(q.server, "FL_J_q"); flipBit(t, blocks[len(blocks)-1], `"term"`) })
+	harness.Eventually(t, "the status names the damage", harness.Timeout, q.warns("fairlead store check"))
 	harness.Equal(t, "NATS is called unreachable", q.warns("not reachable")(), false)
 	q.repair("FL_J_q")
 	harness.Equal(t, "other jobs", len(q.agent.WantRun(jobs[5:])), 0)
@@ -266,28 +266,28 @@ func TestJobsThatOnlyAnotherReplicaHasAreNotPurged(t *testing.T) {
 	lead := func(n *harness.Node) {
 		const electionTime = 3 * time.Second
 		var asked time.Time
-		harness.Eventually(t, n.Name+" leads the stream", 2*harness.Patience, func() bool {
+		harness.Eventually(t, n.Name+" leads the stream", 2*harness.Timeout, func() bool {
 			if c.Leader("FL_Q_q") == n {
 				return true
 			}
 			if time.Since(asked) > electionTime { // asking again sooner would abort the election
 				asked = time.Now()
-				_, _ = c.Connect().Request("$JS.API.STREAM.LEADER.STEPDOWN.FL_Q_q", fmt.Appendf(nil, `{"placement":{"preferred":%q}}`, n.Name), harness.Patience)
+				_, _ = c.Connect().Request("$JS.API.STREAM.LEADER.STEPDOWN.FL_Q_q", fmt.Appendf(nil, `{"placement":{"preferred":%q}}`, n.Name), harness.Timeout)
 			}
 			return false
 		})
 	}
 	c.AwaitHealthy()
-	damaged.Restart(func() { loseBlock(t, blocks(damaged.NATSServer, "FL_Q_q")[1]) })
+	damaged.Restart(func() { loseBlock(t, blockFiles(damaged.NATSServer, "FL_Q_q")[1]) })
 	c.AwaitHealthy()
 	lead(damaged)
 	q.agent = harness.StartAgent(t, q.settings)
 	if lost := q.accountsForAll(ran); lost == 0 {
 		t.Fatal("the damage has no effect")
 	}
-	harness.Eventually(t, "the status names the replica", harness.Patience, q.warns("that another replica has"))
+	harness.Eventually(t, "the status names the replica", harness.Timeout, q.warns("that another replica has"))
 	c.AwaitStored("FL_Q_q", 0)
 	lead(c.Nodes[1])
 	q.workUntil("all jobs have run", ran, func() bool { return len(ran) == damagedJobs })
-	harness.Eventually(t, "no job counts as lost", harness.Patience, func() bool { return q.agent.Queue("q").Lost == 0 })
+	harness.Eventually(t, "no job counts as lost", harness.Timeout, func() bool { return q.agent.Queue("q").Lost == 0 })
 }

@@ -28,7 +28,7 @@ const (
 func needPrlimit(t *testing.T) {
 	t.Helper()
 	if _, err := exec.LookPath("prlimit"); err != nil {
-		harness.Unavailable(t, err.Error())
+		harness.SkipUnlessCI(t, err.Error())
 	}
 }
 
@@ -44,7 +44,7 @@ func denyFiles(s *harness.NATSServer, t *testing.T) (allow func()) {
 	}
 	usual := prlimit("--nofile", "--output=SOFT", "--noheadings")
 	prlimit("--nofile=3:")
-	harness.Injected(t, "no file descriptors", "nats-server")
+	harness.LogFault(t, "no file descriptors", "nats-server")
 	return func() { prlimit("--nofile=" + usual + ":") }
 }
 
@@ -52,13 +52,13 @@ func denyFiles(s *harness.NATSServer, t *testing.T) (allow func()) {
 type coldQueue struct {
 	*harness.TrackedQueue
 	stream jetstream.Stream
-	jobs   []harness.Note
+	jobs   []harness.BatchJob
 }
 
 func startColdQueue(t *testing.T, jobs int) *coldQueue {
 	t.Helper()
 	needPrlimit(t)
-	q := &coldQueue{jobs: harness.Notes(jobs, "job", harness.Note{Key: "acme"}), TrackedQueue: &harness.TrackedQueue{
+	q := &coldQueue{jobs: harness.BatchJobs(jobs, "job", harness.BatchJob{Key: "acme"}), TrackedQueue: &harness.TrackedQueue{
 		T: t, Server: harness.StartNATSWith(t, rareSyncs),
 		YAML: "queues: [{name: q, fair_share: true, history: 1h}]\ncapsules: [{name: q, queues: [q], concurrency: 10000}]\n",
 	}}
@@ -75,7 +75,7 @@ func startColdQueue(t *testing.T, jobs int) *coldQueue {
 // bury stores 10 MB behind the jobs, so that their block is no longer the one that is written. Their tenant is paused.
 func (q *coldQueue) bury() {
 	q.Server.Flood(100, func(int) string { return "fl.q.q.d.ballast" }, func(int) string { return strings.Repeat("x", 100_000) })
-	q.Leader.Must("pause", "q", "--key", "ballast")
+	q.Leader.MustRun("pause", "q", "--key", "ballast")
 }
 
 // failReads keeps the server from opening files while meanwhile runs and an app works, and returns what the app got. JetStream
@@ -84,7 +84,7 @@ func (q *coldQueue) failReads(meanwhile func()) (got []api.Delivery) {
 	q.T.Helper()
 	q.Member.Publish("q", "keeps the newest block open", api.HeaderKey, "ballast")
 	defer denyFiles(q.Server, q.T)()
-	ctx, cancel := context.WithTimeout(q.T.Context(), harness.Patience)
+	ctx, cancel := context.WithTimeout(q.T.Context(), harness.Timeout)
 	defer cancel()
 	if _, err := q.stream.GetMsg(ctx, q.stream.CachedInfo().Config.FirstSeq); !errors.Is(err, jetstream.ErrMsgNotFound) {
 		q.T.Fatalf("the fault has no effect: reading the first job gives %v", err)
@@ -109,7 +109,7 @@ func (q *coldQueue) wantAllRun(early []api.Delivery) {
 	}
 	q.Member.WantRun(q.jobs, early...)
 	q.Member.Publish("q", "afterwards", api.HeaderKey, "acme")
-	q.Member.WantRun([]harness.Note{{Data: "afterwards"}})
+	q.Member.WantRun([]harness.BatchJob{{Data: "afterwards"}})
 }
 
 func TestReadErrorsOnlyDelayRetries(t *testing.T) {

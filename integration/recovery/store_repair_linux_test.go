@@ -12,7 +12,7 @@ func TestStoreRepairRefusesTheStoreOfARunningServer(t *testing.T) {
 	harness.OnEachServer(t, func(t *testing.T, server *harness.NATSServer) {
 		s := newCheckedStore(t, server)
 		s.fill("s.a", 10)
-		block := blocks(s.NATSServer, "S")[0]
+		block := blockFiles(s.NATSServer, "S")[0]
 		flipBit(t, block, "s.a")
 		s.repair(1, "the store is in use")
 		s.check(1)

@@ -21,7 +21,7 @@ func TestAStoreFilledByAnotherStreamLeavesSomeHistory(t *testing.T) {
 			a.Submit(id)
 			a.RunNext(api.Settlement{Result: api.Ack, Output: harness.OutputOf(1000)})
 		}
-		q.Server.Events("OTHER", "other")
+		q.Server.CreateStream("OTHER", "other")
 		js := q.JetStream()
 		fill := func() {
 			for _, bytes := range []int{64 << 10, 1 << 10} {
@@ -61,7 +61,7 @@ func TestJobsCanBeRemovedFromAFullStore(t *testing.T) {
 				a.Publish("q", "x", "Fairlead-Key", "small")
 			}
 			a.Publish("q", "x", "Fairlead-Key", "kept")
-			q.Server.Events("OTHER", "other")
+			q.Server.CreateStream("OTHER", "other")
 			js := q.JetStream()
 			for _, step := range []struct {
 				args []string
@@ -92,8 +92,8 @@ func TestStatusSaysWhenDueJobsCannotEnter(t *testing.T) {
 		a := q.Leader
 		a.Submit("fills the queue")
 		a.Submit("later", api.HeaderDelay, "2s")
-		harness.Eventually(t, "status warns of due jobs", harness.Patience, func() bool { return a.Warns("due", "enter") })
+		harness.Eventually(t, "status warns of due jobs", harness.Timeout, func() bool { return a.HasWarning("due", "enter") })
 		a.App("q").Take(2, 1)
-		harness.Eventually(t, "the warning ends", harness.Patience, func() bool { return !a.Warns("due", "enter") })
+		harness.Eventually(t, "the warning ends", harness.Timeout, func() bool { return !a.HasWarning("due", "enter") })
 	})
 }

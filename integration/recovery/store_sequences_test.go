@@ -21,8 +21,8 @@ func copyStore(s *harness.NATSServer) string {
 	s.T.Helper()
 	s.Signal(syscall.SIGSTOP)
 	defer s.Signal(syscall.SIGCONT)
-	dir := harness.Folder(s.T)
-	harness.Eventually(s.T, "the store is copied", harness.Patience, func() bool { // a thread may still have been removing a file
+	dir := harness.TempDir(s.T)
+	harness.Eventually(s.T, "the store is copied", harness.Timeout, func() bool { // a thread may still have been removing a file
 		return os.RemoveAll(dir) == nil && os.CopyFS(dir, os.DirFS(s.Dir)) == nil
 	})
 	return dir
@@ -63,7 +63,7 @@ func startLeafQueue(t *testing.T, queue string) *leafQueue {
 	q := &leafQueue{hub: harness.StartNATSWith(t, fmt.Sprintf("leafnodes {listen: %q, no_advertise: true}\n", address)+domain), uplink: harness.NewLink(t, address)}
 	leaf := &harness.NATSServer{T: t, Port: harness.FreePort(t)}
 	leaf.URL = fmt.Sprintf("nats://127.0.0.1:%d", leaf.Port)
-	file := filepath.Join(harness.Folder(t), "leaf.conf")
+	file := filepath.Join(harness.TempDir(t), "leaf.conf")
 	text := fmt.Sprintf("listen: \"127.0.0.1:%d\"\nleafnodes {reconnect: 1, remotes: [{url: %q}]}\n", leaf.Port, q.uplink.URL) + domain
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
@@ -85,15 +85,15 @@ func (q *leafQueue) loseEnd(earlier string, atHub func(), streams ...string) {
 	q.Server.AwaitJetStream()
 }
 
-// anchor stores a job that never runs, so that the beginning of the queue's stream stays where it is.
-func anchor(a *harness.Agent) {
+// publishAnchor stores a job that never runs, so that the beginning of the queue's stream stays where it is.
+func publishAnchor(a *harness.Agent) {
 	a.T.Helper()
-	a.Must("pause", "q", "--key", "anchor")
+	a.MustRun("pause", "q", "--key", "anchor")
 	a.Publish("q", "anchor", api.HeaderKey, "anchor")
 }
 
 // publishPlain publishes jobs of the tenant acme without an agent.
-func publishPlain(s *harness.NATSServer, jobs []harness.Note) {
+func publishPlain(s *harness.NATSServer, jobs []harness.BatchJob) {
 	s.T.Helper()
 	s.Flood(len(jobs), func(int) string { return "fl.q.q.d.acme" }, func(i int) string { return jobs[i].Data })
 }
@@ -105,9 +105,9 @@ func TestJobsAcceptedAfterAPowerCutRunBehindALeafNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			harness.Parallel(t)
 			q := startLeafQueue(t, "fair_share: true")
-			anchor(q.Leader)
+			publishAnchor(q.Leader)
 			earlier := copyStore(q.hub)
-			lost, accepted := harness.Notes(50, "lost", harness.Note{Key: "acme"}), harness.Notes(jobs, "accepted", harness.Note{})
+			lost, accepted := harness.BatchJobs(50, "lost", harness.BatchJob{Key: "acme"}), harness.BatchJobs(jobs, "accepted", harness.BatchJob{})
 			q.Member.Batch("q", lost...)
 			q.Member.WantRun(lost)
 			q.loseEnd(earlier, func() { publishPlain(q.hub, accepted) }, "FL_Q_q")
@@ -124,13 +124,13 @@ func TestJobsAcceptedAfterAPowerCutRunBesideADivergedReplica(t *testing.T) {
 	const yaml = "queues: [{name: q, fair_share: true, storage: {replicas: 3}}]\ncapsules: [{name: q, queues: [q], concurrency: 10000}]\n"
 	forgetful, absent, diverged := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	a := harness.StartAgent(t, harness.Settings{ID: "before", NATS: diverged.URL, YAML: yaml})
-	harness.Eventually(t, "the queue has a leader", harness.Patience, func() bool { return a.Operate("GET", "/v1/queues/q", "", new(api.QueueStatus)) == nil })
-	anchor(a)
+	harness.Eventually(t, "the queue has a leader", harness.Timeout, func() bool { return a.AdminCall("GET", "/v1/queues/q", "", new(api.QueueStatus)) == nil })
+	publishAnchor(a)
 	moveLeaders(c, forgetful, "FL_Q_q", "FL_J_q") // no election may happen that it could forget
 	c.AwaitHealthy()
 	earlier := copyStore(forgetful.NATSServer)
 	absent.Kill()
-	lost, accepted := harness.Notes(50, "lost", harness.Note{}), harness.Notes(60, "accepted", harness.Note{})
+	lost, accepted := harness.BatchJobs(50, "lost", harness.BatchJob{}), harness.BatchJobs(60, "accepted", harness.BatchJob{})
 	publishPlain(diverged.NATSServer, lost)
 	a.WantRun(lost)
 	a.Kill()
@@ -145,7 +145,7 @@ func TestJobsAcceptedAfterAPowerCutRunBesideADivergedReplica(t *testing.T) {
 	awaitWritable(diverged, "FL_Q_q", "FL_J_q", "KV_fairlead") // it hears the others again, but may never catch up with them
 	for part := range slices.Chunk(accepted, 5) {              // the server picks a replica at random for each leader's first read
 		a = harness.StartAgent(t, harness.Settings{ID: "after", NATS: diverged.URL, YAML: yaml})
-		for i, text := range harness.Data(a.App("q").Take(len(part), len(part))) {
+		for i, text := range harness.Payloads(a.App("q").Take(len(part), len(part))) {
 			harness.Equal(t, "what runs", text, part[i].Data)
 		}
 		a.Stop()
@@ -157,7 +157,7 @@ func moveLeaders(c *harness.Cluster, to *harness.Node, streams ...string) {
 	c.T.Helper()
 	nc := to.Connect()
 	for _, name := range streams {
-		harness.Eventually(c.T, to.Name+" leads "+name, 2*harness.Patience, func() bool {
+		harness.Eventually(c.T, to.Name+" leads "+name, 2*harness.Timeout, func() bool {
 			if c.Leader(name) == to {
 				return true
 			}
@@ -173,7 +173,7 @@ func awaitWritable(n *harness.Node, streams ...string) {
 	n.T.Helper()
 	nc := n.Connect()
 	for _, name := range streams {
-		harness.Eventually(n.T, name+" has a leader", 2*harness.Patience, func() bool {
+		harness.Eventually(n.T, name+" has a leader", 2*harness.Timeout, func() bool {
 			var info struct{ Cluster struct{ Leader string } }
 			m, err := nc.Request("$JS.API.STREAM.INFO."+name, nil, time.Second)
 			return err == nil && json.Unmarshal(m.Data, &info) == nil && info.Cluster.Leader != ""
@@ -207,7 +207,7 @@ func TestLookupsFindJobsStoredAfterALostEnd(t *testing.T) {
 			a := q.Member
 			found := func(id string) {
 				t.Helper()
-				harness.Eventually(t, id+" is found as "+string(x.state), harness.Patience, func() bool {
+				harness.Eventually(t, id+" is found as "+string(x.state), harness.Timeout, func() bool {
 					var list api.JobList
 					_, text, err := a.Call(a.HTTP, http.MethodGet, harness.JobsPath+"?key=acme&id="+id, nil)
 					return err == nil && json.Unmarshal(text, &list) == nil && len(list.Jobs) == 1 && list.Jobs[0].State == x.state

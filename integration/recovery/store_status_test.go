@@ -33,15 +33,15 @@ func TestStatusSaysWhenADiskHasFailed(t *testing.T) {
 			if out, err := exec.Command("prlimit", "--fsize=1", "--pid", strconv.Itoa(q.Server.Cmd.Process.Pid)).CombinedOutput(); err != nil {
 				t.Fatalf("prlimit: %v: %s", err, out)
 			}
-			harness.Injected(t, "failed disk", "nats-server")
+			harness.LogFault(t, "failed disk", "nats-server")
 			write(a)
-			harness.Eventually(t, "status names the disk, the stream and the cause", harness.Patience, func() bool { return a.Warns("disk", stream, "file too large") })
-			harness.Eventually(t, "the log names the reason", harness.Patience, func() bool { return strings.Contains(a.Errs.String(), "reason=disk_failed") })
+			harness.Eventually(t, "status names the disk, the stream and the cause", harness.Timeout, func() bool { return a.HasWarning("disk", stream, "file too large") })
+			harness.Eventually(t, "the log names the reason", harness.Timeout, func() bool { return strings.Contains(a.Stderr.String(), "reason=disk_failed") })
 
 			q.Server.Kill()
 			q.Server.Start()
-			a.WantRun([]harness.Note{{Data: "before"}})
-			harness.Eventually(t, "the warning ends", harness.Patience, func() bool { return !a.Warns("disk") })
+			a.WantRun([]harness.BatchJob{{Data: "before"}})
+			harness.Eventually(t, "the warning ends", harness.Timeout, func() bool { return !a.HasWarning("disk") })
 		})
 	}
 }
@@ -56,15 +56,15 @@ func TestStatusSaysWhenAServerHasRunOutOfFiles(t *testing.T) {
 	a.Publish("q", "finished", api.HeaderKey, "acme")
 	held := a.App("q").Hold(1)[0]
 	allow := denyFiles(q.Server, t)
-	harness.Equal(t, "the ack", a.Say(held, api.Settlement{Result: api.Ack}), api.StatusOK)
-	harness.Eventually(t, "status names the stream and the cure", harness.Patience, func() bool { return a.Warns("FL_Q_q", "Raise the server's limit of open files", "restart") })
+	harness.Equal(t, "the ack", a.SettleOne(held, api.Settlement{Result: api.Ack}), api.StatusOK)
+	harness.Eventually(t, "status names the stream and the cure", harness.Timeout, func() bool { return a.HasWarning("FL_Q_q", "Raise the server's limit of open files", "restart") })
 	allow()
 
 	q.Server.Kill()
 	q.Server.Start()
-	harness.Eventually(t, "the warning ends", harness.Patience, func() bool { return !a.Warns("open files") })
-	publishPlain(q.Server, []harness.Note{{Data: "later"}})
-	harness.Equal(t, "jobs that ran again", len(a.WantRun([]harness.Note{{Data: "later"}})), 0)
+	harness.Eventually(t, "the warning ends", harness.Timeout, func() bool { return !a.HasWarning("open files") })
+	publishPlain(q.Server, []harness.BatchJob{{Data: "later"}})
+	harness.Equal(t, "jobs that ran again", len(a.WantRun([]harness.BatchJob{{Data: "later"}})), 0)
 }
 
 // With interest retention and no consumer, JetStream confirms each job and drops it.
@@ -75,13 +75,13 @@ func TestRetentionOtherThanLimits(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			harness.Parallel(t)
 			server := harness.StartNATS(t)
-			who := harness.FileWith(t, "url: "+server.URL, "queues: [{name: q}]\n")
+			who := harness.NewIdentity(t, "url: "+server.URL, "queues: [{name: q}]\n")
 			who.MustSetUp(t)
 			run := who.Run
 			if setsUp {
 				run = who.RunWithSetup
 			}
-			a, js := run(t), server.AccountClient()
+			a, js := run(t), server.JetStream()
 			a.Submit("job")
 			config := func() jetstream.StreamConfig {
 				stream, err := js.Stream(t.Context(), "FL_Q_q")
@@ -100,13 +100,13 @@ func TestRetentionOtherThanLimits(t *testing.T) {
 			a.RunNext(api.Settlement{Result: api.Ack})
 			retain(jetstream.InterestPolicy)
 			if setsUp {
-				harness.Eventually(t, "the log says so", harness.Patience, func() bool { return strings.Contains(a.Errs.String(), "retention: interest") })
+				harness.Eventually(t, "the log says so", harness.Timeout, func() bool { return strings.Contains(a.Stderr.String(), "retention: interest") })
 				harness.Equal(t, "the retention", config().Retention, jetstream.LimitsPolicy)
 				return
 			}
-			harness.Eventually(t, "status says so", harness.Patience, func() bool { return a.Warns("FL_Q_q", "retention: interest", "--retention limits") })
+			harness.Eventually(t, "status says so", harness.Timeout, func() bool { return a.HasWarning("FL_Q_q", "retention: interest", "--retention limits") })
 			retain(jetstream.LimitsPolicy)
-			harness.Eventually(t, "the warning ends", harness.Patience, func() bool { return !a.Warns("retention") })
+			harness.Eventually(t, "the warning ends", harness.Timeout, func() bool { return !a.HasWarning("retention") })
 		})
 	}
 }

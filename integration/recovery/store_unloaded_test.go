@@ -19,12 +19,12 @@ import (
 func restartWithout(s *harness.NATSServer, streams ...string) {
 	s.T.Helper()
 	s.Signal(harness.SIGTERM)
-	s.Wait(harness.Patience)
+	s.Wait(harness.Timeout)
 	for _, stream := range streams {
 		if err := os.Truncate(filepath.Join(s.Dir, "jetstream", "$G", "streams", stream, "meta.sum"), 0); err != nil {
 			s.T.Fatal(err)
 		}
-		harness.Injected(s.T, "not loaded", "stream "+stream)
+		harness.LogFault(s.T, "not loaded", "stream "+stream)
 	}
 	s.Start()
 }
@@ -33,9 +33,9 @@ func TestAQueueWithUnfinishedJobsIsNotCreatedAgainUnasked(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	server := harness.StartNATS(t)
-	file := harness.FileWith(t, "url: "+server.URL, "queues: [{name: q}, {name: other}]\n")
+	file := harness.NewIdentity(t, "url: "+server.URL, "queues: [{name: q}, {name: other}]\n")
 	a := file.RunWithSetup(t)
-	jobs := harness.Notes(200, "acme", harness.Note{})
+	jobs := harness.BatchJobs(200, "acme", harness.BatchJob{})
 	a.Batch("q", jobs...)
 	a.RunNext(api.Settlement{Result: api.Ack})
 	a.Stop()
@@ -43,7 +43,7 @@ func TestAQueueWithUnfinishedJobsIsNotCreatedAgainUnasked(t *testing.T) {
 
 	const cure = "--recreate q"
 	a = harness.StartAgent(t, harness.Settings{NATS: server.URL, Probes: file.Probes, YAML: "queues: [{name: q}, {name: other}]\n"})
-	harness.Eventually(t, "status says why", harness.Patience, func() bool { return a.Warns("FL_Q_q", "unfinished jobs", cure) })
+	harness.Eventually(t, "status says why", harness.Timeout, func() bool { return a.HasWarning("FL_Q_q", "unfinished jobs", cure) })
 	harness.Equal(t, "ready", file.IsReady(), false)
 	a.Publish("other", "is served")
 	for _, args := range [][]string{{"setup"}, {"validate", "--connect"}} {
@@ -51,11 +51,11 @@ func TestAQueueWithUnfinishedJobsIsNotCreatedAgainUnasked(t *testing.T) {
 			t.Errorf("%s: exit code %d: %s%s", args[0], code, stdout, stderr)
 		}
 	}
-	if _, err := server.AccountClient().Stream(t.Context(), "FL_Q_q"); !errors.Is(err, jetstream.ErrStreamNotFound) {
+	if _, err := server.JetStream().Stream(t.Context(), "FL_Q_q"); !errors.Is(err, jetstream.ErrStreamNotFound) {
 		t.Fatalf("looking for the stream: %v", err)
 	}
 
-	a.Must("setup", "--config", file.File, "--recreate", "q")
+	a.MustRun("setup", "--config", file.File, "--recreate", "q")
 	harness.Equal(t, "finished jobs that ran again", len(a.WantRun(jobs[1:])), 0)
 }
 
@@ -63,15 +63,15 @@ func TestCreatingAStreamKeepsWhatNATSHasOnDisk(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	server := harness.StartNATS(t)
-	file := harness.FileWith(t, "url: "+server.URL, "queues: [{name: q, history: 1h, limits: {max_messages_per_key: 500}}]\n")
+	file := harness.NewIdentity(t, "url: "+server.URL, "queues: [{name: q, history: 1h, limits: {max_messages_per_key: 500}}]\n")
 	a := file.RunWithSetup(t)
 	a.Submit("dead")
 	a.RunNext(api.Settlement{Result: api.Reject})
 	a.Submit("delayed", api.HeaderDelay, "1h")
-	a.Must("pause", "q")
-	jobs := harness.Notes(200, "acme", harness.Note{})
+	a.MustRun("pause", "q")
+	jobs := harness.BatchJobs(200, "acme", harness.BatchJob{})
 	a.Batch("q", jobs...)
-	harness.Eventually(t, "the history has the dead job", harness.Patience, func() bool { return server.StoredIn("FL_HISTORY_q") > 0 })
+	harness.Eventually(t, "the history has the dead job", harness.Timeout, func() bool { return server.StoredIn("FL_HISTORY_q") > 0 })
 	a.Stop()
 	stored := map[string]uint64{}
 	for _, stream := range []string{"FL_DELAY_q", "FL_DEAD_q", "FL_HISTORY_q"} {
@@ -88,7 +88,7 @@ func TestCreatingAStreamKeepsWhatNATSHasOnDisk(t *testing.T) {
 	}
 	a = file.RunWithSetup(t)
 	harness.Equal(t, "jobs of the paused queue", len(a.App("q").Pull(1, 0)), 0)
-	a.Must("resume", "q")
+	a.MustRun("resume", "q")
 	harness.Equal(t, "other jobs that ran", len(a.WantRun(jobs)), 0)
 }
 
@@ -96,9 +96,9 @@ func TestJobsThatNoLeaderSawSurviveAStreamThatIsNotLoaded(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	server := harness.StartNATS(t)
-	file := harness.FileWith(t, "url: "+server.URL, "queues: [{name: q}]\n")
+	file := harness.NewIdentity(t, "url: "+server.URL, "queues: [{name: q}]\n")
 	file.MustSetUp(t)
-	jobs := harness.Notes(200, "acme", harness.Note{})
+	jobs := harness.BatchJobs(200, "acme", harness.BatchJob{})
 	publishPlain(server, jobs)
 	restartWithout(server, "FL_Q_q")
 	a := file.RunWithSetup(t)
@@ -116,16 +116,16 @@ func TestAStreamThatHeldNothingToKeepIsCreatedAgain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			harness.Parallel(t)
 			server := harness.StartNATS(t)
-			file := harness.FileWith(t, "url: "+server.URL, "queues: [{name: q, storage: {type: "+c.storage+"}}]\n")
+			file := harness.NewIdentity(t, "url: "+server.URL, "queues: [{name: q, storage: {type: "+c.storage+"}}]\n")
 			a := file.RunWithSetup(t)
-			a.Batch("q", harness.Notes(c.unfinished+1, "acme", harness.Note{})...)
+			a.Batch("q", harness.BatchJobs(c.unfinished+1, "acme", harness.BatchJob{})...)
 			before := a.RunNext(api.Settlement{Result: api.Ack})
 			a.Stop()
-			if err := server.AccountClient().DeleteStream(t.Context(), "FL_Q_q"); err != nil {
+			if err := server.JetStream().DeleteStream(t.Context(), "FL_Q_q"); err != nil {
 				t.Fatal(err)
 			}
 			a = file.RunWithSetup(t)
-			harness.Equal(t, "the server warns of a request", strings.Contains(server.Errs.String(), "Invalid JetStream request"), false)
+			harness.Equal(t, "the server warns of a request", strings.Contains(server.Stderr.String(), "Invalid JetStream request"), false)
 			a.Submit("new")
 			if after := a.RunNext(api.Settlement{Result: api.Ack}); after.Seq <= before.Seq+1 {
 				t.Errorf("the new job has sequence %d, and an old one had %d", after.Seq, before.Seq)
@@ -146,20 +146,20 @@ func TestSetupCreatesStreamsWithoutTheRightsOfItsPrecautions(t *testing.T) {
 	server := harness.StartNATSWith(t, users, nats.UserInfo("owner", "owner"))
 	setUp := func() {
 		t.Helper()
-		if _, stderr, code := harness.Command(t, nil, "setup", "--config", harness.SignedIn(t, "setup", server.URL, queues).File); code != 0 || strings.Contains(stderr, "violation") {
+		if _, stderr, code := harness.Command(t, nil, "setup", "--config", harness.NewUserIdentity(t, "setup", server.URL, queues).File); code != 0 || strings.Contains(stderr, "violation") {
 			t.Fatalf("setup: exit code %d: %s", code, stderr)
 		}
 	}
 	setUp()
-	a := harness.SignedIn(t, "owner", server.URL, queues).Run(t)
+	a := harness.NewUserIdentity(t, "owner", server.URL, queues).Run(t)
 	a.Submit("old")
 	before := a.RunNext(api.Settlement{Result: api.Ack})
 	a.Stop()
-	if err := server.AccountClient().DeleteStream(t.Context(), "FL_Q_q"); err != nil {
+	if err := server.JetStream().DeleteStream(t.Context(), "FL_Q_q"); err != nil {
 		t.Fatal(err)
 	}
 	setUp()
-	if after := harness.SignedIn(t, "owner", server.URL, queues).Run(t).Submit("new"); after.Seq <= before.Seq+1 {
+	if after := harness.NewUserIdentity(t, "owner", server.URL, queues).Run(t).Submit("new"); after.Seq <= before.Seq+1 {
 		t.Errorf("the new job has sequence %d, and an old one had %d", after.Seq, before.Seq)
 	}
 }

@@ -38,8 +38,8 @@ var tortureFaults = []struct {
 	{"restore a queue from a backup", (*torture).restoreQueue},
 }
 
-// last lets a fault last for between half of a duration and all of it.
-func (r *torture) last(most time.Duration) {
+// waitUpTo lets a fault last for between half of a duration and all of it.
+func (r *torture) waitUpTo(most time.Duration) {
 	time.Sleep(most/2 + time.Duration(r.random.Int64N(int64(most/2))))
 }
 
@@ -53,7 +53,7 @@ func (r *torture) anyServer() *harness.Node {
 
 // leaderOf returns the index of the agent that leads a queue.
 func (r *torture) leaderOf(queue string) (index int) {
-	r.insist("finding the leader of "+queue, func(ctx context.Context) error {
+	r.mustRetry("finding the leader of "+queue, func(ctx context.Context) error {
 		q, err := r.clients[0].Queue(ctx, queue, 0)
 		if err != nil {
 			return err
@@ -67,7 +67,7 @@ func (r *torture) leaderOf(queue string) (index int) {
 }
 
 func (r *torture) onStream(name string, act func(context.Context, jetstream.Stream) error) {
-	r.insist("operating on "+name, func(ctx context.Context) error {
+	r.mustRetry("operating on "+name, func(ctx context.Context) error {
 		stream, err := r.js.Stream(ctx, name)
 		if err != nil {
 			return err
@@ -79,12 +79,12 @@ func (r *torture) onStream(name string, act func(context.Context, jetstream.Stre
 func (r *torture) killAgent(i int) {
 	r.alive(r.agents[i].Process)
 	r.agents[i].Kill()
-	r.last(time.Second)
+	r.waitUpTo(time.Second)
 	r.agents[i] = harness.StartAgent(r.t, r.files[i])
 }
 
 func (r *torture) killAllAgents() {
-	r.withoutAgents(func() { r.last(time.Second) })
+	r.withoutAgents(func() { r.waitUpTo(time.Second) })
 }
 
 func (r *torture) withoutAgents(act func()) {
@@ -101,13 +101,13 @@ func (r *torture) withoutAgents(act func()) {
 func (r *torture) restartAgent() {
 	i := r.random.IntN(len(r.agents))
 	r.agents[i].Signal(harness.SIGTERM)
-	r.agents[i].Wait(2 * harness.Patience)
+	r.agents[i].Wait(2 * harness.Timeout)
 	r.agents[i] = harness.StartAgent(r.t, r.files[i])
 }
 
 func (r *torture) freeze(p *harness.Process) {
 	p.Signal(syscall.SIGSTOP)
-	r.last(7 * time.Second) // around ack_wait
+	r.waitUpTo(7 * time.Second) // around ack_wait
 	p.Signal(syscall.SIGCONT)
 }
 
@@ -121,21 +121,21 @@ func (r *torture) killWorker() {
 func (r *torture) killServer() {
 	n := r.anyServer()
 	n.Kill()
-	r.last(4 * time.Second)
-	n.Again()
+	r.waitUpTo(4 * time.Second)
+	n.Relaunch()
 }
 
 func (r *torture) cutServer() {
 	n := r.anyServer()
 	n.Cut(r.random.IntN(2) == 0)
-	r.last(6 * time.Second)
+	r.waitUpTo(6 * time.Second)
 	n.Heal()
 }
 
 func (r *torture) stepDown() {
 	streams := []string{"FL_Q_fair", "FL_J_fair", "FL_Q_ordered", "FL_J_ordered", "FL_DELAY_fair"}
 	subject := "$JS.API.STREAM.LEADER.STEPDOWN." + streams[r.random.IntN(len(streams))]
-	r.insist(subject, func(ctx context.Context) error {
+	r.mustRetry(subject, func(ctx context.Context) error {
 		_, err := r.js.Conn().RequestWithContext(ctx, subject, nil)
 		return err
 	})
@@ -144,7 +144,7 @@ func (r *torture) stepDown() {
 // mirrorAndFlood attaches a mirror to every queue for the whole run, and publishes faster than one of them follows.
 func (r *torture) mirrorAndFlood() {
 	for _, queue := range tortureQueues {
-		r.insist("mirroring "+queue, func(ctx context.Context) error {
+		r.mustRetry("mirroring "+queue, func(ctx context.Context) error {
 			_, err := r.js.CreateStream(ctx, jetstream.StreamConfig{Name: "COPY_" + queue, Mirror: &jetstream.StreamSource{Name: "FL_Q_" + queue}})
 			return err
 		})
@@ -152,7 +152,7 @@ func (r *torture) mirrorAndFlood() {
 	const flood = 3000
 	r.cluster.Flood(flood, func(int) string { return "fl.q.plain.d.whale" }, func(i int) string { return fmt.Sprint("flood-", i, " quick") })
 	for i := range flood {
-		r.ledger.accept(ledgerJob{id: fmt.Sprint("flood-", i), kind: "quick"})
+		r.ledger.accept(acceptedJob{id: fmt.Sprint("flood-", i), kind: "quick"})
 	}
 }
 
@@ -206,7 +206,7 @@ func (r *torture) capStream(name string, room int64) {
 		})
 	}
 	limit(func(held int64) int64 { return held + room })
-	r.last(4 * time.Second)
+	r.waitUpTo(4 * time.Second)
 	limit(func(int64) int64 { return -1 })
 }
 
@@ -223,11 +223,11 @@ func (r *torture) lowerMaxPayload() {
 		}
 		n.Signal(syscall.SIGHUP)
 	}
-	r.last(time.Second)
+	r.waitUpTo(time.Second)
 	for i, c := range r.clients {
 		id := fmt.Sprint("large-", i)
 		if _, err := c.Publish(r.t.Context(), "plain", client.Message{Data: fmt.Appendf(nil, "%s %0300000d", id, 0)}); err == nil {
-			r.ledger.accept(ledgerJob{id: id, kind: "quick"})
+			r.ledger.accept(acceptedJob{id: id, kind: "quick"})
 		}
 	}
 }
@@ -238,21 +238,21 @@ func (r *torture) restoreQueue() {
 	r.cluster.AwaitHealthy()
 	r.publishing.Lock()
 	defer r.publishing.Unlock()
-	operator := harness.StreamOperator{T: r.t, Nc: r.js.Conn()}
+	operator := harness.StreamOperator{T: r.t, Conn: r.js.Conn()}
 	var saved harness.StreamCopy
 	r.withoutAgents(func() {
 		prefix := fmt.Sprint("saved-", r.random.Uint32(), "-")
 		r.cluster.Flood(100, func(int) string { return "fl.q.plain.d.saved" }, func(i int) string { return fmt.Sprint(prefix, i, " quick") })
 		for i := range 100 {
-			r.ledger.accept(ledgerJob{id: fmt.Sprint(prefix, i), kind: "quick"})
+			r.ledger.accept(acceptedJob{id: fmt.Sprint(prefix, i), kind: "quick"})
 		}
 		r.mayForget(r.stored("plain"))
 		saved = operator.Backup(stream)
 		operator.Request("$JS.API.STREAM.DELETE."+stream, nil)
 	})
-	r.agents[0].Must("setup", "--config", r.agents[0].Dir+"/fairlead.yaml", "--recreate", "plain")
+	r.agents[0].MustRun("setup", "--config", r.agents[0].Dir+"/fairlead.yaml", "--recreate", "plain")
 	id := fmt.Sprint("between-", r.random.Uint32())
-	r.insist("a job on the new stream", func(ctx context.Context) error {
+	r.mustRetry("a job on the new stream", func(ctx context.Context) error {
 		_, err := r.clients[0].Publish(ctx, "plain", client.Message{ID: id, Data: []byte(id + " quick")})
 		if err == nil && !slices.Contains(harness.SucceededJobs(r.log), id) {
 			return errors.New("it has not run")

@@ -46,8 +46,8 @@ func putSchedule(ctx context.Context, c *client.Client, name string) error {
 func (r *torture) setLastingSchedules() {
 	for i := range lastingSchedules {
 		name := fmt.Sprint(schedulePrefix, "lasting-", i)
-		r.insist("setting "+name, func(ctx context.Context) error { return putSchedule(ctx, r.clients[0], name) })
-		r.feeds.addSchedule(ledgerSchedule{name: name, set: time.Now()})
+		r.mustRetry("setting "+name, func(ctx context.Context) error { return putSchedule(ctx, r.clients[0], name) })
+		r.feeds.addSchedule(acceptedSchedule{name: name, set: time.Now()})
 	}
 }
 
@@ -56,13 +56,13 @@ func (r *torture) setLastingSchedules() {
 func (r *torture) changeSchedules(ctx context.Context, random *rand.Rand) {
 	pace := time.NewTicker(300 * time.Millisecond)
 	defer pace.Stop()
-	var live []*ledgerSchedule
+	var live []*acceptedSchedule
 	for n := 0; ctx.Err() == nil; n++ {
 		<-pace.C
 		c := r.clients[random.IntN(len(r.clients))]
 		if len(live) <= changingSchedules {
 			if name := fmt.Sprint(schedulePrefix, n); putSchedule(ctx, c, name) == nil {
-				live = append(live, r.feeds.addSchedule(ledgerSchedule{name: name, set: time.Now()}))
+				live = append(live, r.feeds.addSchedule(acceptedSchedule{name: name, set: time.Now()}))
 			}
 			continue
 		}
@@ -96,13 +96,13 @@ func (r *torture) emitEvents(ctx context.Context, random *rand.Rand) {
 func (r *torture) emit(ctx context.Context, c *client.Client, name string) error {
 	_, err := c.Emit(ctx, "torture", client.Message{ID: name, Data: []byte(name + " quick")})
 	if err == nil {
-		r.feeds.addEvent(ledgerEvent{name: name, confirmed: time.Now()})
+		r.feeds.addEvent(acceptedEvent{name: name, confirmed: time.Now()})
 	}
 	return err
 }
 
-// judgeFeeds waits for the events and for further ticks, and accounts for all of them. It completes o with what this fleet has done.
-func (r *torture) judgeFeeds(o feedOutcomes, prefix string) {
+// checkFeeds waits for the events and for further ticks, and accounts for all of them. It completes o with what this fleet has done.
+func (r *torture) checkFeeds(o feedOutcomes, prefix string) {
 	o.ticksAfter = time.Now().Add(tickInterval) // by then, a schedule that was deleted in vain has ticked too
 	var found feedAudit
 	stalled := r.retry(func(ctx context.Context) error {
@@ -121,10 +121,10 @@ func (r *torture) judgeFeeds(o feedOutcomes, prefix string) {
 		return nil
 	})
 	r.t.Logf("%s%d events, %d live schedules, %d deleted ones, %d ticks", prefix, found.events, found.live, found.deleted, found.ticks)
-	harness.Verdict(r.t, prefix+"schedules and events recover", stalled == nil, "%v", stalled)
-	harness.Verdict(r.t, prefix+"there are schedules and events to check", min(found.events, found.live, found.deleted, found.ticks) > 0, "see the counts above")
+	harness.CheckPromise(r.t, prefix+"schedules and events recover", stalled == nil, "%v", stalled)
+	harness.CheckPromise(r.t, prefix+"there are schedules and events to check", min(found.events, found.live, found.deleted, found.ticks) > 0, "see the counts above")
 	for _, promise := range feedPromises {
 		evidence := found.broken[promise]
-		harness.Verdict(r.t, prefix+promise, len(evidence) == 0, "%d cases: %s", len(evidence), strings.Join(evidence[:min(len(evidence), 20)], "; "))
+		harness.CheckPromise(r.t, prefix+promise, len(evidence) == 0, "%d cases: %s", len(evidence), strings.Join(evidence[:min(len(evidence), 20)], "; "))
 	}
 }

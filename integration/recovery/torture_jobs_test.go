@@ -48,7 +48,7 @@ func (p *torturePublisher) drawDelay() time.Duration {
 }
 
 func (p *torturePublisher) publishOne(ctx context.Context, m client.Message) {
-	job := ledgerJob{id: m.ID, kind: "quick"}
+	job := acceptedJob{id: m.ID, kind: "quick"}
 	if kinds, roll := []string{"slow", "flaky", "flaky", "bad", "snoozes", "throttled"}, p.random.IntN(30); roll < len(kinds) {
 		job.kind = kinds[roll]
 	}
@@ -69,7 +69,7 @@ func (p *torturePublisher) publishOne(ctx context.Context, m client.Message) {
 
 // publishVersions publishes one id three times. Each version may be delayed, and the first may be an ordinary publish.
 func (p *torturePublisher) publishVersions(ctx context.Context, m client.Message) {
-	var older []*ledgerJob
+	var older []*acceptedJob
 	var failed []string
 	for version := range 3 {
 		m.Delay = p.drawDelay()
@@ -78,7 +78,7 @@ func (p *torturePublisher) publishVersions(ctx context.Context, m client.Message
 		}
 		id := fmt.Sprint(m.ID, ".v", version)
 		asked := time.Now()
-		accepted := p.send(ctx, m, ledgerJob{id: id, kind: "quick", rivals: failed})
+		accepted := p.send(ctx, m, acceptedJob{id: id, kind: "quick", rivals: failed})
 		p.ledger.amend(func() {
 			for _, job := range older {
 				if !job.optional { // a publish that failed may have been stored
@@ -98,7 +98,7 @@ func (p *torturePublisher) publishVersions(ctx context.Context, m client.Message
 }
 
 // send returns nil unless the job was accepted: nothing is promised for the others.
-func (p *torturePublisher) send(ctx context.Context, m client.Message, job ledgerJob) *ledgerJob {
+func (p *torturePublisher) send(ctx context.Context, m client.Message, job acceptedJob) *acceptedJob {
 	p.publishing.RLock()
 	defer p.publishing.RUnlock()
 	m.Data = []byte(job.id + " " + job.kind)
@@ -111,7 +111,7 @@ func (p *torturePublisher) send(ctx context.Context, m client.Message, job ledge
 	return p.ledger.accept(job)
 }
 
-func (p *torturePublisher) cancel(ctx context.Context, admin *client.Client, m client.Message, job *ledgerJob) {
+func (p *torturePublisher) cancel(ctx context.Context, admin *client.Client, m client.Message, job *acceptedJob) {
 	p.publishing.RLock()
 	defer p.publishing.RUnlock()
 	if ctx.Err() != nil {

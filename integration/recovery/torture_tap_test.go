@@ -63,9 +63,9 @@ func (w *wiretap) deliveries() map[string][]tappedDelivery {
 	return all
 }
 
-// before returns a stand-in for an agent, whose socket leads to the real one's across restarts.
-func (w *wiretap) before(t *testing.T, a *harness.Agent) *harness.Agent {
-	dir := harness.Folder(t)
+// proxyFor returns a stand-in for an agent, whose socket leads to the real one's across restarts.
+func (w *wiretap) proxyFor(t *testing.T, a *harness.Agent) *harness.Agent {
+	dir := harness.TempDir(t)
 	standIn := harness.NewAgent(t, dir, filepath.Join(dir, "tap.sock"))
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "unix", standIn.Socket)
 	if err != nil {

@@ -62,9 +62,9 @@ type torture struct {
 	tap     *wiretap
 	tapped  []*harness.Agent // what each worker takes for its agent
 	log     string           // the file of successes
-	ledger  jobLedger
+	ledger  jobAccounts
 	// feeds accounts for schedules and events. It is nil if the run has neither.
-	feeds *feedLedger
+	feeds *feedAccounts
 
 	// publishing is read-locked during each publish and cancellation, so that a backup can be complete.
 	publishing sync.RWMutex
@@ -106,7 +106,7 @@ func TestTorture(t *testing.T) {
 		fault := tortureFaults[order[i%len(order)]]
 		t.Logf("%s %s", time.Now().Format(time.TimeOnly), fault.name)
 		fault.inject(r)
-		r.last(time.Second)
+		r.waitUpTo(time.Second)
 	}
 	r.cluster.AwaitHealthy()
 	if os.Getenv("FAIRLEAD_RELEASE") != harness.JournalV1 { // it cannot snooze
@@ -118,9 +118,9 @@ func TestTorture(t *testing.T) {
 	}
 	stop()
 	publishers.Wait()
-	r.judge(faults)
+	r.checkJobs(faults)
 	if backup != nil {
-		r.judgeRestore(backup)
+		r.checkRestore(backup)
 	}
 }
 
@@ -132,7 +132,7 @@ func startTorture(t *testing.T) *torture {
 	if commit == harness.JournalV1 || harness.Seed()%4 == 0 {
 		extra = tortureOldest
 	}
-	r := &torture{t: t, random: rand.New(rand.NewPCG(harness.Seed(), 0)), cluster: harness.StartCluster(t), tap: newWiretap(), log: filepath.Join(harness.Folder(t), "succeeded")}
+	r := &torture{t: t, random: rand.New(rand.NewPCG(harness.Seed(), 0)), cluster: harness.StartCluster(t), tap: newWiretap(), log: filepath.Join(harness.TempDir(t), "succeeded")}
 	r.cluster.Auth = []nats.Option{nats.MaxReconnects(-1), nats.ReconnectWait(100 * time.Millisecond)}
 	var err error
 	if r.js, err = jetstream.New(r.cluster.Connect()); err != nil {
@@ -140,7 +140,7 @@ func startTorture(t *testing.T) *torture {
 	}
 	yaml := fmt.Sprintf(tortureFile, extra, "", "")
 	if extra != tortureOldest && commit != harness.WithJobTable && commit != harness.WithErasures {
-		r.feeds = new(feedLedger)
+		r.feeds = new(feedAccounts)
 		yaml = fmt.Sprintf(tortureFile, extra, tortureFeedQueues, tickQueue+", "+strings.Join(tortureSubscribers, ", ")+", ")
 	}
 	r.startFleet(harness.Settings{NATS: r.cluster.URL, Binary: binary, YAML: yaml})
@@ -152,9 +152,9 @@ func startTorture(t *testing.T) *torture {
 func (r *torture) startFleet(file harness.Settings) {
 	t := r.t
 	for _, language := range harness.ClientLanguages {
-		file.ID, file.Dir = language, harness.Folder(t)
+		file.ID, file.Dir = language, harness.TempDir(t)
 		a := harness.StartAgent(t, file)
-		c, admin, tapped := client.New(a.Socket), client.New(a.Admin), r.tap.before(t, a)
+		c, admin, tapped := client.New(a.Socket), client.New(a.Admin), r.tap.proxyFor(t, a)
 		t.Cleanup(c.Close)
 		t.Cleanup(admin.Close)
 		r.files = append(r.files, file)
@@ -171,17 +171,17 @@ func (r *torture) probe(name string) {
 	for i, c := range r.clients {
 		for _, queue := range tortureQueues {
 			id := fmt.Sprint(name, "-", queue, "-", i)
-			r.insist("publishing "+id, func(ctx context.Context) error {
+			r.mustRetry("publishing "+id, func(ctx context.Context) error {
 				_, err := c.Publish(ctx, queue, client.Message{ID: id, Data: []byte(id + " quick")})
 				return err
 			})
-			r.ledger.accept(ledgerJob{id: id, kind: "quick"})
+			r.ledger.accept(acceptedJob{id: id, kind: "quick"})
 		}
 	}
 }
 
-// insist repeats a step that may fail while the cluster recovers from the last fault.
-func (r *torture) insist(what string, step func(context.Context) error) {
+// mustRetry repeats a step that may fail while the cluster recovers from the last fault.
+func (r *torture) mustRetry(what string, step func(context.Context) error) {
 	r.t.Helper()
 	if err := r.retry(step); err != nil {
 		r.t.Fatalf("%s: %v", what, err)
@@ -190,11 +190,11 @@ func (r *torture) insist(what string, step func(context.Context) error) {
 
 // retry returns a step's last error if it does not succeed in time.
 func (r *torture) retry(step func(context.Context) error) error {
-	for end := harness.Ran() + 2*harness.Patience; ; time.Sleep(250 * time.Millisecond) {
+	for end := harness.Uptime() + 2*harness.Timeout; ; time.Sleep(250 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(r.t.Context(), 5*time.Second)
 		err := step(ctx)
 		cancel()
-		if err == nil || harness.Ran() > end {
+		if err == nil || harness.Uptime() > end {
 			return err
 		}
 	}
@@ -225,7 +225,7 @@ func (r *torture) outcomes(ctx context.Context) (o jobOutcomes, err error) {
 
 // awaitEveryOperation keeps a short run going until it has something to check for each promise.
 func (r *torture) awaitEveryOperation() {
-	r.insist("cancelling, replacing and snoozing", func(context.Context) error {
+	r.mustRetry("cancelling, replacing and snoozing", func(context.Context) error {
 		found := r.ledger.audit(jobOutcomes{deliveries: r.tap.deliveries()})
 		if found.cancelled == 0 || found.replaced == 0 || found.snoozed == 0 {
 			return fmt.Errorf("%d jobs were cancelled, %d replaced and %d snoozed", found.cancelled, found.replaced, found.snoozed)
@@ -235,7 +235,7 @@ func (r *torture) awaitEveryOperation() {
 	if r.feeds == nil {
 		return
 	}
-	r.insist("deleting a schedule", func(context.Context) error {
+	r.mustRetry("deleting a schedule", func(context.Context) error {
 		if now := time.Now(); r.feeds.audit(feedOutcomes{began: now, finished: now}).deleted == 0 {
 			return errors.New("no DELETE was answered")
 		}
@@ -243,8 +243,8 @@ func (r *torture) awaitEveryOperation() {
 	})
 }
 
-// judge waits for the queues to empty, and accounts for every accepted job.
-func (r *torture) judge(faults int) {
+// checkJobs waits for the queues to empty, and accounts for every accepted job.
+func (r *torture) checkJobs(faults int) {
 	r.probe("last")
 	var outcomes jobOutcomes
 	var found jobAudit
@@ -258,18 +258,18 @@ func (r *torture) judge(faults int) {
 	})
 	r.t.Logf("seed %d: %d faults, %d jobs accepted, %d cancelled, %d replaced, %d snoozed, %d missing, %d repeated", harness.Seed(), faults,
 		found.accepted, found.cancelled, found.replaced, found.snoozed, len(found.broken[promiseKept]), found.repeats)
-	harness.Verdict(r.t, "every queue recovers", stalled == nil, "%v", stalled)
+	harness.CheckPromise(r.t, "every queue recovers", stalled == nil, "%v", stalled)
 	for _, promise := range torturePromises {
 		ids := found.broken[promise]
-		harness.Verdict(r.t, promise, len(ids) == 0, "%d jobs: %v", len(ids), ids[:min(len(ids), 20)])
+		harness.CheckPromise(r.t, promise, len(ids) == 0, "%d jobs: %v", len(ids), ids[:min(len(ids), 20)])
 		for _, id := range ids[:min(len(ids), 5)] {
 			r.t.Logf("%s\n  a lookup finds %s", r.ledger.describe(id, outcomes), r.lookUp(id))
 		}
 	}
-	harness.Verdict(r.t, "a fault interrupts few jobs", found.repeats-found.forgotten <= faults*tortureRepeats, "%d repeats", found.repeats-found.forgotten)
+	harness.CheckPromise(r.t, "a fault interrupts few jobs", found.repeats-found.forgotten <= faults*tortureRepeats, "%d repeats", found.repeats-found.forgotten)
 	if r.feeds != nil {
 		now := time.Now()
-		r.judgeFeeds(feedOutcomes{began: now, finished: now}, "")
+		r.checkFeeds(feedOutcomes{began: now, finished: now}, "")
 	}
 	for i := range r.agents {
 		r.alive(r.agents[i].Process)

@@ -94,9 +94,9 @@ func (p *traffic) publish(m *member, id string, headers []string) (stored bool) 
 }
 
 func (p *traffic) ask(m *member, id string, headers []string) (refusal string) {
-	ctx, cancel := context.WithTimeout(context.Background(), harness.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), harness.Timeout)
 	defer cancel()
-	a := m.now()
+	a := m.current()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://agent/v1/queues/"+p.queue+"/messages", bytes.NewReader([]byte(id)))
 	if err != nil {
 		return err.Error()

@@ -23,7 +23,7 @@ import (
 // A worker is an app that works at an agent all the time, survives that one's end, and writes down all that happens to
 // it. It keeps a session, so that what it holds comes back at once when it goes.
 type worker struct {
-	habits
+	workerOptions
 	a      *harness.Agent
 	log    *history
 	client *http.Client
@@ -37,8 +37,8 @@ type worker struct {
 	revoked []api.Event
 }
 
-// habits are how a worker works.
-type habits struct {
+// workerOptions are how a worker works.
+type workerOptions struct {
 	name    string // "" is app
 	capsule string // "" is main
 	// handle works on one message and says what is to become of it; nothing is: not to be settled. Nil acks at once. It
@@ -47,9 +47,9 @@ type habits struct {
 	lane   func(d api.Delivery) string // nil: the level
 }
 
-// work starts an app of a, and ends it with the test.
-func work(a *harness.Agent, log *history, h habits) *worker {
-	w := &worker{habits: h, a: a, log: log, done: make(chan struct{}), quit: make(chan struct{})}
+// startWorker starts an app of a, and ends it with the test.
+func startWorker(a *harness.Agent, log *history, h workerOptions) *worker {
+	w := &worker{workerOptions: h, a: a, log: log, done: make(chan struct{}), quit: make(chan struct{})}
 	if w.name == "" {
 		w.name = "app"
 	}
@@ -68,19 +68,19 @@ func work(a *harness.Agent, log *history, h habits) *worker {
 		DisableCompression: true,
 	}}
 	go w.run()
-	a.T.Cleanup(w.over)
+	a.T.Cleanup(w.stop)
 	return w
 }
 
 // crash ends the app in the middle of whatever it does, and waits until its connections are closed.
 func (w *worker) crash() {
 	if w.ctx.Err() == nil {
-		harness.Injected(w.a.T, "app crash", w.name+" of "+w.a.Name)
+		harness.LogFault(w.a.T, "app crash", w.name+" of "+w.a.Name)
 	}
-	w.over()
+	w.stop()
 }
 
-func (w *worker) over() {
+func (w *worker) stop() {
 	w.end()
 	<-w.done
 }
@@ -158,7 +158,7 @@ func (w *worker) serve(ctx context.Context, session string) {
 			return
 		}
 		for _, d := range got {
-			w.one(ctx, d)
+			w.process(ctx, d)
 		}
 	}
 }
@@ -184,9 +184,9 @@ func (w *worker) pull(ctx context.Context, session string) ([]api.Delivery, erro
 	return all, nil
 }
 
-// one handles one message.
-func (w *worker) one(ctx context.Context, d api.Delivery) {
-	note := w.log.got(hand{
+// process handles one message.
+func (w *worker) process(ctx context.Context, d api.Delivery) {
+	note := w.log.noteHandover(handover{
 		Queue: d.Queue, Lane: w.lane(d), Agent: w.a.Name, App: w.name, ID: string(d.Payload()), Seq: d.Seq, Fence: d.Fence, Attempt: d.Attempt,
 	})
 	s, lost := w.handle(ctx, d), ""
@@ -195,13 +195,13 @@ func (w *worker) one(ctx context.Context, d api.Delivery) {
 	} else if s.Result == "" {
 		lost = "not settled"
 	}
-	note(func(h *hand, now time.Duration) { h.Ended, h.Result, h.Lost = now, string(s.Result), lost })
+	note(func(h *handover, now time.Duration) { h.Ended, h.Result, h.Lost = now, string(s.Result), lost })
 	if lost != "" {
 		return
 	}
 	s.Token = d.Token
 	status, err := w.settle(s)
-	note(func(h *hand, now time.Duration) {
+	note(func(h *handover, now time.Duration) {
 		if err != nil {
 			h.Lost = err.Error()
 		} else {
@@ -249,15 +249,15 @@ func (w *worker) wasRevoked(token string, reason string) bool {
 	return slices.ContainsFunc(w.revoked, func(e api.Event) bool { return e.Token == token && e.Reason == reason })
 }
 
-// store publishes messages with the given payloads as a plain NATS client and notes them.
-func store(s *harness.NATSServer, log *history, queue, subject string, ids ...string) {
+// publishAndRecord publishes messages with the given payloads as a plain NATS client and notes them.
+func publishAndRecord(s *harness.NATSServer, log *history, queue, subject string, ids ...string) {
 	s.T.Helper()
 	s.Flood(len(ids), func(int) string { return subject }, func(i int) string { return ids[i] })
 	log.stored(queue, ids...)
 }
 
-// left reads the payloads of what a stream still has, but for messages that are finished and not removed yet.
-func left(s *harness.NATSServer, stream string) []string {
+// remainingPayloads reads the payloads of what a stream still has, but for messages that are finished and not removed yet.
+func remainingPayloads(s *harness.NATSServer, stream string) []string {
 	s.T.Helper()
 	js, err := jetstream.New(s.Connect())
 	if err != nil {
@@ -268,7 +268,7 @@ func left(s *harness.NATSServer, stream string) []string {
 		s.T.Fatal(err)
 	}
 	var ids []string
-	info, known := st.CachedInfo().State, s.Finished(stream)
+	info, known := st.CachedInfo().State, s.JournalState(stream)
 	for seq := info.FirstSeq; info.Msgs > 0 && seq <= info.LastSeq; seq++ {
 		if known.Finished.Has(seq) {
 			continue
@@ -285,9 +285,9 @@ func left(s *harness.NATSServer, stream string) []string {
 	return ids
 }
 
-// judge fails the test for everything that the record of ordered queues shows and may not be.
-func judge(t *testing.T, log *history, e ending) {
+// checkHistory fails the test for everything that the record of ordered queues shows and may not be.
+func checkHistory(t *testing.T, log *history, e finalState) {
 	t.Helper()
 	h := log.record()
-	judged(t, h, "S1 S3 S4 S5 S6 S10", h.judge(e))
+	reportFindings(t, h, "S1 S3 S4 S5 S6 S10", h.checkAll(e))
 }

@@ -15,7 +15,7 @@ func TestLargeJobsOfManyTenantsFitInMemory(t *testing.T) {
 	harness.Parallel(t)
 	tenants, each := scaletest.Size(400), 10
 	server := harness.StartNATS(t)
-	s := harness.Settings{NATS: server.URL, Dir: harness.Folder(t), YAML: harness.FairLevels}
+	s := harness.Settings{NATS: server.URL, Dir: harness.TempDir(t), YAML: harness.FairLevels}
 	harness.StartAgent(t, s).Stop()
 	publish, payload := server.Publisher(), strings.Repeat("x", 100_000)
 	for i := range tenants * each {
@@ -28,7 +28,7 @@ func TestLargeJobsOfManyTenantsFitInMemory(t *testing.T) {
 		most = max(most, residentMiB(t, a))
 	}
 	scaletest.Report(t, "%d MiB", most)
-	t.Logf("CPU: agent %v, server %v", harness.CPU(t, a.Process), harness.CPU(t, server.Process))
+	t.Logf("CPU: agent %v, server %v", harness.CPUTime(t, a.Process), harness.CPUTime(t, server.Process))
 	if most > 128 {
 		t.Errorf("%d MiB resident, want at most 128", most)
 	}
@@ -37,7 +37,7 @@ func TestLargeJobsOfManyTenantsFitInMemory(t *testing.T) {
 func TestTheNewestPlanWinsAfterAnOutage(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		server := harness.StartNATS(t)
-		s := harness.Settings{NATS: server.URL, Dir: harness.Folder(t), YAML: `
+		s := harness.Settings{NATS: server.URL, Dir: harness.TempDir(t), YAML: `
 queues: [{name: jobs, priority_levels: 2, fair_share: true, plans: {free: {in_flight: 1}, premium: {in_flight: 3}}}]
 capsules: [{name: main, queues: [jobs]}]
 `}

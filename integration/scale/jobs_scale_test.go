@@ -15,10 +15,10 @@ import (
 
 // fillWithIDs publishes jobs of 100 tenants, whose ids are their numbers.
 func fillWithIDs(q *harness.TrackedQueue, jobs int) {
-	batch := make([]harness.Note, 10_000)
+	batch := make([]harness.BatchJob, 10_000)
 	for first := 0; first < jobs; first += len(batch) {
 		for i := range batch {
-			batch[i] = harness.Note{Data: strings.Repeat("x", 256), ID: strconv.Itoa(first + i), Key: strconv.Itoa(i % 100)}
+			batch[i] = harness.BatchJob{Data: strings.Repeat("x", 256), ID: strconv.Itoa(first + i), Key: strconv.Itoa(i % 100)}
 		}
 		q.Member.Batch("q", batch...)
 	}
@@ -26,7 +26,9 @@ func fillWithIDs(q *harness.TrackedQueue, jobs int) {
 
 // cpuPerCall returns the CPU time that the leader and the server spend on one call.
 func cpuPerCall(q *harness.TrackedQueue, calls int, call func(i int)) time.Duration {
-	spent := func() time.Duration { return harness.CPU(q.T, q.Leader.Process) + harness.CPU(q.T, q.Server.Process) }
+	spent := func() time.Duration {
+		return harness.CPUTime(q.T, q.Leader.Process) + harness.CPUTime(q.T, q.Server.Process)
+	}
 	before := spent()
 	for i := range calls {
 		call(i)
@@ -67,10 +69,10 @@ func TestJobLookupsCostTheSameAmongAMillion(t *testing.T) {
 	for _, jobs := range []int{10_000, many} {
 		q := harness.StartTracked(t, "fair_share: true")
 		fillWithIDs(q, jobs)
-		if longest := warmWhileWorking(q); longest > harness.Shared(time.Second) {
+		if longest := warmWhileWorking(q); longest > harness.TimeLimit(time.Second) {
 			t.Errorf("a delivery took %v while the index was built", longest)
 		}
-		a, operator := q.Member, q.Member.Operator()
+		a, operator := q.Member, q.Member.AdminClient()
 		id := func(i int) string { return strconv.Itoa(jobs - 1 - i*104_729%(jobs*9/10)) } // scattered over those that still wait
 		lookup := cpuPerCall(q, calls, func(i int) { harness.Equal(t, "the job", a.States("id="+id(i)), id(i)+":waiting") })
 		cancel := cpuPerCall(q, calls, func(i int) {
@@ -96,10 +98,10 @@ func TestJobFromTheIndexAgreesWithTheStream(t *testing.T) {
 	q := harness.StartTracked(t, "fair_share: true")
 	a := q.Member
 	for _, id := range []string{"read", "noticed", "deleted", "last"} { // the first lookup builds the index
-		a.Batch("q", harness.Note{Data: "x", ID: id, Key: "acme"})
+		a.Batch("q", harness.BatchJob{Data: "x", ID: id, Key: "acme"})
 		indexed := a.ListJobs("id=" + id)[0]
 		var stored api.Job
-		if err := a.Operate("GET", fmt.Sprint("/v1/queues/q/jobs/", indexed.Seq), "", &stored); err != nil {
+		if err := a.AdminCall("GET", fmt.Sprint("/v1/queues/q/jobs/", indexed.Seq), "", &stored); err != nil {
 			t.Fatal(err)
 		}
 		if !reflect.DeepEqual(indexed, stored) {

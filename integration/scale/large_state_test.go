@@ -15,9 +15,9 @@ import (
 func TestAReloadOfALargeQueueDeliversEachJobOnce(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	s := harness.NewJournalScene(t, "", strings.Replace(harness.JournalYAML, "name: q", "name: q, fair_share: true, priority_levels: 2", 1))
-	a, tenants := s.Agent, harness.Often(scaletest.Size(100_000), 10_000)
-	for range harness.Often(scaletest.Size(40), 4) {
+	s := harness.NewJournalFixture(t, "", strings.Replace(harness.JournalYAML, "name: q", "name: q, fair_share: true, priority_levels: 2", 1))
+	a, tenants := s.Agent, harness.BySize(scaletest.Size(100_000), 10_000)
+	for range harness.BySize(scaletest.Size(40), 4) {
 		s.BackOff(a, 5000, "connection refused")
 	}
 	s.Server.Flood(tenants, func(i int) string { return fmt.Sprint("fl.q.q.p1.t", i) }, strconv.Itoa)
@@ -32,7 +32,7 @@ func TestAReloadOfALargeQueueDeliversEachJobOnce(t *testing.T) {
 		defer func() { acked <- ok }()
 		for _, d := range held {
 			began := time.Now()
-			if a.Say(d, api.Settlement{Result: api.Ack}) == api.StatusOK {
+			if a.SettleOne(d, api.Settlement{Result: api.Ack}) == api.StatusOK {
 				ok++
 			}
 			slowestAck = max(slowestAck, time.Since(began))
@@ -46,10 +46,10 @@ func TestAReloadOfALargeQueueDeliversEachJobOnce(t *testing.T) {
 	harness.Equal(t, "acks that were accepted", <-acked, len(held))
 	scaletest.Report(t, "slowest ack %d ms, slowest pull %d ms", slowestAck.Milliseconds(), slowestPull.Milliseconds())
 	harness.Equal(t, "levels", a.Queue("q").Levels, 3)
-	harness.Equal(t, "terms", harness.TermsOf(a), 1)
+	harness.Equal(t, "terms", harness.CountTerms(a), 1)
 	later = append(later, app.Take(tenants-len(held)-len(later), 500)...)
 	deliveries := map[string]int{}
-	for _, job := range append(harness.Data(held), harness.Data(later)...) {
+	for _, job := range append(harness.Payloads(held), harness.Payloads(later)...) {
 		deliveries[job]++
 	}
 	for i := range tenants { // as many were taken, so no retry is among them
@@ -62,7 +62,7 @@ func TestAReloadOfALargeQueueDeliversEachJobOnce(t *testing.T) {
 func TestAReloadOfLimitsDelaysNoPull(t *testing.T) {
 	harness.BenchmarkOnly(t)
 	const before, after = "plans: {default: {in_flight: 2}}", "plans: {default: {in_flight: 3, weight: 2, rate: 100/s}}"
-	s := harness.NewJournalScene(t, "", strings.Replace(harness.JournalYAML, "name: q", "name: q, fair_share: true, "+before, 1))
+	s := harness.NewJournalFixture(t, "", strings.Replace(harness.JournalYAML, "name: q", "name: q, fair_share: true, "+before, 1))
 	a, tenants := s.Agent, scaletest.Size(100_000)
 	s.Server.Flood(tenants, func(i int) string { return fmt.Sprint("fl.q.q.p0.t", i) }, strconv.Itoa)
 	app := a.App("c")
@@ -80,7 +80,7 @@ func TestAReloadOfLimitsDelaysNoPull(t *testing.T) {
 	}
 	<-reloaded
 	scaletest.Report(t, "slowest pull %d ms", slowest.Milliseconds())
-	harness.Equal(t, "the limit in force", strings.Contains(a.Must("tenant", "q", "t1", "-o", "json"), `"in_flight_limit": 3`), true)
+	harness.Equal(t, "the limit in force", strings.Contains(a.MustRun("tenant", "q", "t1", "-o", "json"), `"in_flight_limit": 3`), true)
 	harness.Equal(t, "pulls stay under 250 ms", slowest < 250*time.Millisecond, true)
 }
 
@@ -95,8 +95,8 @@ func TestAReleasedAgentTakesOverALargeSnapshot(t *testing.T) {
 
 func takeOverALargeSnapshot(t *testing.T, released string) {
 	const jobs, rounds = 12_000, 5
-	s := harness.NewJournalScene(t, "", strings.Replace(harness.JournalYAML, "name: q", "name: q, retry: {max_attempts: 100}", 1))
-	s.Agent.Batch("q", harness.Notes(jobs, "failing", harness.Note{})...)
+	s := harness.NewJournalFixture(t, "", strings.Replace(harness.JournalYAML, "name: q", "name: q, retry: {max_attempts: 100}", 1))
+	s.Agent.Batch("q", harness.BatchJobs(jobs, "failing", harness.BatchJob{})...)
 	app, attempts := s.Agent.App("c"), map[uint64]int{}
 	for range rounds * jobs / 500 {
 		for _, d := range app.Hold(500) {

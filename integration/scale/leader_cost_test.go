@@ -17,8 +17,8 @@ import (
 	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
-// overhear counts the messages that a server routes in a while, by the first tokens of their subjects.
-func overhear(t *testing.T, server *harness.NATSServer, during time.Duration) (total int, kinds map[string]int) {
+// countRoutedMessages counts the messages that a server routes in a while, by the first tokens of their subjects.
+func countRoutedMessages(t *testing.T, server *harness.NATSServer, during time.Duration) (total int, kinds map[string]int) {
 	t.Helper()
 	nc := server.Connect()
 	defer nc.Close()
@@ -44,7 +44,7 @@ func TestIdleQueuesSpreadAndStayQuiet(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	const window = 10
-	queues := harness.Often(scaletest.Size(50), 20)
+	queues := harness.BySize(scaletest.Size(50), 20)
 	var names []string
 	for i := range queues {
 		names = append(names, fmt.Sprint("q", i))
@@ -52,10 +52,10 @@ func TestIdleQueuesSpreadAndStayQuiet(t *testing.T) {
 	yaml := "queues: [{name: " + strings.Join(names, "}, {name: ") + "}]\ncapsules: [{name: c, queues: [" + strings.Join(names, ", ") + "]}]\n"
 	server := harness.StartNATS(t)
 	first := harness.StartAgent(t, harness.Settings{ID: "first", NATS: server.URL, YAML: yaml})
-	harness.Eventually(t, "the first agent leads all", harness.Patience, func() bool { return harness.TermsOf(first) >= queues })
+	harness.Eventually(t, "the first agent leads all", harness.Timeout, func() bool { return harness.CountTerms(first) >= queues })
 	var apps sync.WaitGroup
 	t.Cleanup(apps.Wait)
-	agents := append(harness.StartPool(t, server, 2, yaml).Runs, first)
+	agents := append(harness.StartPool(t, server, 2, yaml).Agents, first)
 	for _, a := range agents[:2] {
 		apps.Go(func() {
 			for app := a.App("c"); t.Context().Err() == nil; {
@@ -64,7 +64,7 @@ func TestIdleQueuesSpreadAndStayQuiet(t *testing.T) {
 		})
 	}
 	began, led := time.Now(), map[string]int{}
-	harness.Eventually(t, "leadership is even", harness.Shared(45*time.Second), func() bool {
+	harness.Eventually(t, "leadership is even", harness.TimeLimit(45*time.Second), func() bool {
 		time.Sleep(time.Second)
 		clear(led)
 		for _, name := range names {
@@ -74,14 +74,14 @@ func TestIdleQueuesSpreadAndStayQuiet(t *testing.T) {
 	})
 	scaletest.Report(t, "queues per leader after %.0f s: %v", time.Since(began).Seconds(), slices.Sorted(maps.Values(led)))
 	time.Sleep(12 * time.Second) // a moved queue counts as active for a while
-	terms := harness.TermsOf(agents...)
-	total, kinds := overhear(t, server, window*time.Second)
+	terms := harness.CountTerms(agents...)
+	total, kinds := countRoutedMessages(t, server, window*time.Second)
 	t.Log(kinds)
 	scaletest.Report(t, "%.1f messages a second per queue", float64(total)/float64(queues)/window)
 	if total >= 10*queues*window {
 		t.Error("that is not under 10")
 	}
-	harness.Equal(t, "terms after the queues have spread", harness.TermsOf(agents...), terms)
+	harness.Equal(t, "terms after the queues have spread", harness.CountTerms(agents...), terms)
 	t.Logf("%d moves", terms-queues)
 }
 
@@ -90,7 +90,7 @@ func distantPair(t *testing.T, server *harness.NATSServer, yaml string, trip tim
 	t.Helper()
 	network := server.Link(t)
 	lead = harness.StartAgent(t, harness.Settings{ID: "lead", NATS: network.URL, YAML: yaml})
-	lead.App("c").Empty()
+	lead.App("c").WantEmpty()
 	network.Change(harness.LinkState{Delay: trip / 2})
 	return lead, harness.StartAgent(t, harness.Settings{ID: "member", NATS: network.URL, YAML: yaml})
 }
@@ -105,10 +105,10 @@ func awaitParked(t *testing.T, nc *nats.Conn, a *harness.Agent) <-chan []api.Del
 	defer func() { _ = sub.Unsubscribe() }()
 	got := make(chan []api.Delivery, 1)
 	go func() {
-		all, _ := a.App("c").TryPull(1, harness.Patience)
+		all, _ := a.App("c").TryPull(1, harness.Timeout)
 		got <- all
 	}()
-	harness.Eventually(t, "a take is parked", harness.Patience, func() bool {
+	harness.Eventually(t, "a take is parked", harness.Timeout, func() bool {
 		m, err := sub.NextMsg(time.Second)
 		return err == nil && strings.Contains(string(m.Data), `"park"`)
 	})
@@ -127,12 +127,12 @@ func TestParkedTakeOfAKilledAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitParked(t, nc, member)
-	request, err := sub.NextMsg(harness.Patience)
+	request, err := sub.NextMsg(harness.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	member.Kill()
-	harness.Eventually(t, "the server has noticed", harness.Patience, func() bool {
+	harness.Eventually(t, "the server has noticed", harness.Timeout, func() bool {
 		_, err := nc.Request(request.Reply, nil, 50*time.Millisecond)
 		return errors.Is(err, nats.ErrNoResponders)
 	})
@@ -154,7 +154,7 @@ func TestParkedTakeSavesRoundTrips(t *testing.T) {
 		member.Publish("q", "job")
 		all := <-got
 		took = append(took, time.Since(began))
-		member.Say(all[0], api.Settlement{Result: api.Ack})
+		member.SettleOne(all[0], api.Settlement{Result: api.Ack})
 	}
 	scaletest.Report(t, "%d ms from publish to delivery at best", slices.Min(took).Milliseconds())
 	if slices.Min(took) > 4*trip { // the link delays packets that follow each other twice

@@ -27,10 +27,10 @@ func serveOthers(a *harness.Agent, done func(api.Delivery) bool) (slowest time.D
 	for finished := false; !finished; {
 		own, began := a.Publish("q", "x", api.HeaderKey, "other").Seq, time.Now()
 		for served := false; !served; {
-			for _, d := range a.App("q").Pull(100, harness.Patience) {
+			for _, d := range a.App("q").Pull(100, harness.Timeout) {
 				if d.Seq == own {
 					served, slowest = true, max(slowest, time.Since(began))
-					a.Say(d, api.Settlement{Result: api.Ack})
+					a.SettleOne(d, api.Settlement{Result: api.Ack})
 				} else if done(d) {
 					finished = true
 				}
@@ -56,7 +56,7 @@ func TestAFloodOfBlockedJobsHoldsNobodyUp(t *testing.T) {
 			for _, leader := range []string{"the first leader", "its successor"} {
 				free, seen, began := q.Member.Publish("q", "free", api.HeaderKey, "whale").Seq, 0, time.Now()
 				slowest := serveOthers(q.Member, func(d api.Delivery) bool {
-					q.Member.Say(d, api.Settlement{Result: api.Ack})
+					q.Member.SettleOne(d, api.Settlement{Result: api.Ack})
 					seen++
 					return d.Seq == free || seen == n/20
 				})

@@ -46,8 +46,8 @@ func TestManyAssignedPlansCostLittle(t *testing.T) {
 		t.Fatal(err)
 	}
 	knowsTheLast := func(a *harness.Agent) {
-		harness.Eventually(t, "the agent knows the last plan", harness.Patience, func() bool {
-			return harness.Operate[api.KeyPlan](a, 200, http.MethodGet, fmt.Sprintf("/keys/customer-%d/plan", plans-1), "").Plan == "premium"
+		harness.Eventually(t, "the agent knows the last plan", harness.Timeout, func() bool {
+			return harness.AdminQueueCall[api.KeyPlan](a, 200, http.MethodGet, fmt.Sprintf("/keys/customer-%d/plan", plans-1), "").Plan == "premium"
 		})
 	}
 	knowsTheLast(b)

@@ -17,15 +17,15 @@ func TestADeepBacklogCostsNothingAtTheStart(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	server := harness.StartNATS(t)
-	s := harness.Settings{NATS: server.URL, Dir: harness.Folder(t), YAML: harness.FairLevels}
+	s := harness.Settings{NATS: server.URL, Dir: harness.TempDir(t), YAML: harness.FairLevels}
 	harness.StartAgent(t, s).Stop() // makes the stream
 	const keys = 50
-	n := harness.Often(200_000, 50_000)
+	n := harness.BySize(200_000, 50_000)
 	server.Flood(n, func(i int) string { return fmt.Sprintf("fl.q.jobs.p%d.tenant%d", i%3, i/3%keys) },
 		func(i int) string {
 			return fmt.Sprintf("message %d of a backlog, with some more text to be a payload", i)
 		})
-	harness.Injected(t, "backlog", fmt.Sprint(n, " messages"))
+	harness.LogFault(t, "backlog", fmt.Sprint(n, " messages"))
 	const starts = 3
 	var a *harness.Agent
 	var app *harness.App
@@ -34,23 +34,23 @@ func TestADeepBacklogCostsNothingAtTheStart(t *testing.T) {
 		if i > 0 {
 			a.Stop()
 		}
-		began := harness.Ran()
+		began := harness.Uptime()
 		a = harness.StartAgent(t, s)
 		app = a.App("main")
-		first := app.Pull(1, harness.Patience)
-		rounds = append(rounds, harness.Ran()-began)
+		first := app.Pull(1, harness.Timeout)
+		rounds = append(rounds, harness.Uptime()-began)
 		harness.Equal(t, "deliveries", len(first), 1)
 		harness.Equal(t, "level of the first", first[0].Priority, 0)
 		app.Ack(first...)
 		app.Flush()
 	}
-	harness.Within(t, "from the start of the agent to the first delivery", time.Second, rounds)
-	if got := harness.Count(app.Take(keys*4, 8)); len(got) != keys {
+	harness.WantRoundsWithin(t, "from the start of the agent to the first delivery", time.Second, rounds)
+	if got := harness.CountByKey(app.Take(keys*4, 8)); len(got) != keys {
 		t.Errorf("%d tenants among the next %d, want all %d", len(got), keys*4, keys)
 	}
 	app.Take(2000, 64)
 	resident := residentMiB(t, a)
-	harness.Verdict(t, "S8", resident < 100, "first delivery of %d waiting after %v, %d MiB resident", n, harness.Median(rounds).Round(time.Millisecond), resident)
+	harness.CheckPromise(t, "S8", resident < 100, "first delivery of %d waiting after %v, %d MiB resident", n, harness.Median(rounds).Round(time.Millisecond), resident)
 	if resident >= 100 {
 		t.Errorf("%d MiB resident, want less than 100", resident)
 	}
@@ -86,10 +86,10 @@ type cost struct {
 // measure takes n messages.
 func (c *cost) measure(a *harness.Agent, server *harness.NATSServer, n int) {
 	a.T.Helper()
-	agent, broker := harness.CPU(a.T, a.Process), harness.CPU(a.T, server.Process)
+	agent, broker := harness.CPUTime(a.T, a.Process), harness.CPUTime(a.T, server.Process)
 	c.rates = append(c.rates, rate(a, n))
-	c.agent += harness.CPU(a.T, a.Process) - agent
-	c.server += harness.CPU(a.T, server.Process) - broker
+	c.agent += harness.CPUTime(a.T, a.Process) - agent
+	c.server += harness.CPUTime(a.T, server.Process) - broker
 }
 
 // Ten thousand tenants are served in turn, and cost nothing once they are idle.
@@ -97,22 +97,22 @@ func TestTenThousandTenants(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	server := harness.StartNATS(t)
-	s := harness.Settings{NATS: server.URL, Dir: harness.Folder(t), YAML: harness.FairLevels}
+	s := harness.Settings{NATS: server.URL, Dir: harness.TempDir(t), YAML: harness.FairLevels}
 	harness.StartAgent(t, s).Stop()
 	const tenants = 10_000
 	server.Flood(2*tenants, func(i int) string { return fmt.Sprintf("fl.q.jobs.p1.tenant%d", i%tenants) },
 		func(i int) string { return fmt.Sprint(i) })
-	harness.Injected(t, "backlog", fmt.Sprint(tenants, " tenants"))
+	harness.LogFault(t, "backlog", fmt.Sprint(tenants, " tenants"))
 	a := harness.StartAgent(t, s)
 	app := a.App("main")
 	began := time.Now()
-	got := harness.Count(app.Take(tenants, 64))
+	got := harness.CountByKey(app.Take(tenants, 64))
 	first := time.Since(began)
 	if len(got) < tenants*99/100 {
 		t.Errorf("%d tenants among the first %d deliveries", len(got), tenants)
 	}
 	app.Take(tenants, 64)
-	app.Empty()
+	app.WantEmpty()
 	c := a.Capsule("main")
 	t.Logf("first round %v, second %v; %d takes, %d of them empty", first, time.Since(began)-first, c.Takes, c.EmptyTakes)
 }
@@ -122,7 +122,7 @@ func TestAMillionWaiting(t *testing.T) {
 	harness.BenchmarkOnly(t)
 	const few, many, rounds, taken = 10_000, 1_000_000, 7, 4000
 	server := harness.StartNATS(t)
-	s := harness.Settings{NATS: server.URL, Dir: harness.Folder(t), YAML: strings.ReplaceAll(harness.FairLevels, "jobs", "deep")}
+	s := harness.Settings{NATS: server.URL, Dir: harness.TempDir(t), YAML: strings.ReplaceAll(harness.FairLevels, "jobs", "deep")}
 	shallow := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: harness.FairLevels})
 	harness.StartAgent(t, s).Stop() // makes the stream
 	subject := func(queue string) func(int) string {
@@ -132,7 +132,7 @@ func TestAMillionWaiting(t *testing.T) {
 	for range many / 50_000 { // what is not confirmed yet is kept in memory
 		server.Flood(50_000, subject("deep"), x)
 	}
-	harness.Injected(t, "backlog", fmt.Sprint(many, " messages"))
+	harness.LogFault(t, "backlog", fmt.Sprint(many, " messages"))
 	server.Flood(few, subject("jobs"), x)
 	var deep *harness.Agent
 	var first []time.Duration
@@ -155,12 +155,12 @@ func TestAMillionWaiting(t *testing.T) {
 	for i := range rounds {
 		ratios = append(ratios, withMany.rates[i]/withFew.rates[i])
 	}
-	harness.Verdict(t, "S8", harness.Median(ratios) > 0.7, "with a million waiting the rate of deliveries is %.2f of that with 10,000, the median of %.2f", harness.Median(ratios), ratios)
-	harness.Verdict(t, "S8", withMany.agent < withFew.agent*13/10, "for %d deliveries the agent needs %v with a million waiting, %v with 10,000; the server %v and %v",
+	harness.CheckPromise(t, "S8", harness.Median(ratios) > 0.7, "with a million waiting the rate of deliveries is %.2f of that with 10,000, the median of %.2f", harness.Median(ratios), ratios)
+	harness.CheckPromise(t, "S8", withMany.agent < withFew.agent*13/10, "for %d deliveries the agent needs %v with a million waiting, %v with 10,000; the server %v and %v",
 		rounds*taken, withMany.agent, withFew.agent, withMany.server, withFew.server)
-	harness.Verdict(t, "S8", harness.Median(first) < time.Second, "the first of a million comes %v after the start of the agent", first)
+	harness.CheckPromise(t, "S8", harness.Median(first) < time.Second, "the first of a million comes %v after the start of the agent", first)
 	a, b := residentMiB(t, shallow), residentMiB(t, deep)
-	harness.Verdict(t, "S8", b <= a+20, "%d MiB with a million waiting, %d MiB with 10,000", b, a)
+	harness.CheckPromise(t, "S8", b <= a+20, "%d MiB with a million waiting, %d MiB with 10,000", b, a)
 	harness.Equal(t, "waiting", deep.Queue("deep").Waiting, many-3-rounds*taken)
 }
 
@@ -187,7 +187,7 @@ capsules:
 		var held []api.Delivery
 		seen := map[string]bool{}
 		for len(held) < n {
-			held = append(held, app.Pull(n-len(held), harness.Patience)...)
+			held = append(held, app.Pull(n-len(held), harness.Timeout)...)
 		}
 		extend := make([]api.Settlement, 0, n)
 		for _, d := range held {
@@ -201,7 +201,7 @@ capsules:
 			harness.Equal(t, "extend", r.Status, api.StatusOK)
 		}
 		ends := time.Now().Add(3 * time.Second)
-		harness.Injected(t, "leases end", fmt.Sprint(n, " deliveries"))
+		harness.LogFault(t, "leases end", fmt.Sprint(n, " deliveries"))
 		for back := false; !back; back = a.Capsule("main").InFlight == 0 {
 			asked := time.Now()
 			a.Publish("other", "x")
@@ -209,7 +209,7 @@ capsules:
 			if took := time.Since(asked); time.Now().After(ends) {
 				worst = max(worst, took)
 			}
-			if time.Since(ends) > harness.Patience {
+			if time.Since(ends) > harness.Timeout {
 				t.Fatalf("%d are still in flight %v after their leases ended", a.Capsule("main").InFlight, time.Since(ends))
 			}
 			time.Sleep(5 * time.Millisecond)
@@ -217,10 +217,10 @@ capsules:
 		memory = append(memory, residentMiB(t, a))
 	}
 	harness.Equal(t, "what comes at last", len(app.Take(n, 1000)), n)
-	app.Empty()
-	harness.Verdict(t, "S6", true, "%d leases ended at once, three times: each message came again once each time", n)
-	harness.Verdict(t, "L2", worst < harness.Shared(time.Second), "what another app asked for meanwhile took %v at most", worst.Round(time.Millisecond))
-	harness.Verdict(t, "S8", memory[2] <= memory[0]*3/2+20, "%v MiB after each time", memory)
+	app.WantEmpty()
+	harness.CheckPromise(t, "S6", true, "%d leases ended at once, three times: each message came again once each time", n)
+	harness.CheckPromise(t, "L2", worst < harness.TimeLimit(time.Second), "what another app asked for meanwhile took %v at most", worst.Round(time.Millisecond))
+	harness.CheckPromise(t, "S8", memory[2] <= memory[0]*3/2+20, "%v MiB after each time", memory)
 }
 
 // rate takes n messages with pulls of 64 and returns messages per second.

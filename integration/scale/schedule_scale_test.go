@@ -50,7 +50,7 @@ func TestManySchedulesAreDueAtOnce(t *testing.T) {
 	monitor := fmt.Sprint("127.0.0.1:", harness.FreePort(t))
 	server, n := harness.StartNATSWith(t, fmt.Sprintf("http: %q\n", monitor)), scaletest.Size(100_000)
 	leader := harness.StartAgent(t, harness.Settings{ID: "first", NATS: server.URL, YAML: manySchedules})
-	harness.Eventually(t, "the first agent leads", harness.Patience, func() bool { return leader.Queue("jobs").Leader == "first" })
+	harness.Eventually(t, "the first agent leads", harness.Timeout, func() bool { return leader.Queue("jobs").Leader == "first" })
 	other := harness.StartAgent(t, harness.Settings{ID: "second", NATS: server.URL, YAML: manySchedules})
 	idle := func() float64 {
 		time.Sleep(5 * time.Second)
@@ -70,10 +70,10 @@ func TestManySchedulesAreDueAtOnce(t *testing.T) {
 		t.Fatal("setting the schedules took longer the second time, and has missed their tick")
 	}
 	time.Sleep(time.Until(due))
-	harness.Eventually(t, "a third is published", 10*harness.Patience, func() bool { return server.StoredIn("FL_Q_jobs") > uint64(n/3) })
+	harness.Eventually(t, "a third is published", 10*harness.Timeout, func() bool { return server.StoredIn("FL_Q_jobs") > uint64(n/3) })
 	first := harness.HighWaterMiB(leader)
 	leader.Kill()
-	harness.Eventually(t, "all are published", 10*harness.Patience, func() bool { return server.StoredIn("FL_Q_jobs") >= uint64(n) })
+	harness.Eventually(t, "all are published", 10*harness.Timeout, func() bool { return server.StoredIn("FL_Q_jobs") >= uint64(n) })
 	publishing := time.Since(due)
 	time.Sleep(5 * time.Second)
 	second, tenants := harness.HighWaterMiB(other), map[string]bool{}

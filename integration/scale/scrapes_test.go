@@ -18,7 +18,7 @@ import (
 func TestScrapedAgentsShareOneCount(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	agents, tenants, delayed := harness.Often(scaletest.Size(30), 4), harness.Often(scaletest.Size(100_000), 2000), harness.Often(scaletest.Size(20_000), 2000)
+	agents, tenants, delayed := harness.BySize(scaletest.Size(30), 4), harness.BySize(scaletest.Size(100_000), 2000), harness.BySize(scaletest.Size(20_000), 2000)
 	server := harness.StartNATS(t)
 	fleet := map[string]*harness.Agent{}
 	var first *harness.Agent
@@ -29,14 +29,14 @@ func TestScrapedAgentsShareOneCount(t *testing.T) {
 			first = fleet[address]
 		}
 	}
-	jobs := harness.Notes(tenants, "t", harness.Note{})
+	jobs := harness.BatchJobs(tenants, "t", harness.BatchJob{})
 	for i := range jobs {
 		jobs[i].Key = jobs[i].Data
 	}
 	first.Batch("jobs", jobs...)
 	first.BatchText("jobs", []byte(strings.Repeat(`{"data":"x","priority":0,"delay":"1h"}`+"\n", delayed)))
-	want := harness.Numbers{"fairlead_tenants{queue=jobs}": float64(tenants), "fairlead_delayed_messages{priority=0,queue=jobs}": float64(delayed)}
-	harness.Eventually(t, "everything is counted", harness.Patience, func() bool {
+	want := harness.Metrics{"fairlead_tenants{queue=jobs}": float64(tenants), "fairlead_delayed_messages{priority=0,queue=jobs}": float64(delayed)}
+	harness.Eventually(t, "everything is counted", harness.Timeout, func() bool {
 		q := first.Queue("jobs")
 		return q.KeysTotal == tenants && q.Delayed == uint64(delayed)
 	})
@@ -49,7 +49,7 @@ func TestScrapedAgentsShareOneCount(t *testing.T) {
 	}
 	scrapes.Wait()
 	for address, a := range fleet {
-		a.Shows(address, want)
+		a.AwaitMetrics(address, want)
 	}
 	scaletest.Report(t, "%d listings for %d agents", listings.Load(), agents)
 	harness.Equal(t, "listings", listings.Load(), 0)

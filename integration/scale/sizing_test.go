@@ -46,11 +46,11 @@ func (c sizingCase) yaml() string {
 func (c sizingCase) measure(t *testing.T) {
 	const idleWindow, limitMiB = 3 * time.Second, 256
 	server := harness.StartNATS(t)
-	agents := harness.StartPool(t, server, c.agents, c.yaml()).Runs
-	harness.Eventually(t, "every queue has a leader", harness.Patience, func() bool { return harness.TermsOf(agents...) >= c.queues })
+	agents := harness.StartPool(t, server, c.agents, c.yaml()).Agents
+	harness.Eventually(t, "every queue has a leader", harness.Timeout, func() bool { return harness.CountTerms(agents...) >= c.queues })
 	usage := func() (total time.Duration, mostMiB int) {
 		for _, a := range agents {
-			total += harness.CPU(t, a.Process)
+			total += harness.CPUTime(t, a.Process)
 			mostMiB = max(mostMiB, harness.HighWaterMiB(a))
 		}
 		return total, mostMiB
@@ -58,7 +58,7 @@ func (c sizingCase) measure(t *testing.T) {
 	started, _ := usage()
 	time.Sleep(idleWindow)
 	idled, idleMiB := usage()
-	serverIdled, payload := harness.CPU(t, server.Process), strings.Repeat("x", c.payload)
+	serverIdled, payload := harness.CPUTime(t, server.Process), strings.Repeat("x", c.payload)
 	subject := func(i int) string { return fmt.Sprintf("fl.q.q%d.p1.t%d", i%c.queues, i/c.queues%c.tenants) }
 	// In lots, so that large payloads do not overrun the server's inbound buffer.
 	lot := (32 << 20) / c.payload
@@ -72,6 +72,6 @@ func (c sizingCase) measure(t *testing.T) {
 	perJob := func(d time.Duration) int64 { return d.Microseconds() / int64(c.jobs) }
 	millicores := float64((idled - started).Milliseconds()) / idleWindow.Seconds() / float64(c.agents)
 	scaletest.Report(t, "| %d | %d | %d | %d | %d | %d | %d | %.0f | %d | %d |", c.agents, c.queues, c.tenants, c.payload, c.jobs,
-		idleMiB, peakMiB, millicores, perJob(worked-idled), perJob(harness.CPU(t, server.Process)-serverIdled))
+		idleMiB, peakMiB, millicores, perJob(worked-idled), perJob(harness.CPUTime(t, server.Process)-serverIdled))
 	harness.Equal(t, "the agents fit the chart's memory limit", peakMiB <= limitMiB, true)
 }

@@ -32,7 +32,7 @@ func TestEveryLineOfABatchIsConfirmedByASlowDisk(t *testing.T) {
 				}
 			}
 			harness.Equal(t, "the outcomes", fmt.Sprint(outcomes), fmt.Sprint(map[string]int{"confirmed": x.duplicates + x.lines}))
-			harness.Eventually(t, "each job is stored once", harness.Patience, func() bool { return q.Leader.Queue("q").Waiting == uint64(1+x.lines) })
+			harness.Eventually(t, "each job is stored once", harness.Timeout, func() bool { return q.Leader.Queue("q").Waiting == uint64(1+x.lines) })
 		})
 	}
 }
@@ -53,7 +53,7 @@ func TestEightAgentsShareTheSyncsOfASlowDisk(t *testing.T) {
 		for i, a := range fleet {
 			batches.Go(func() {
 				results := a.BatchText("q", harness.NamedLines(harness.Numbered(lines, fmt.Sprint(round, "-", i, "-")), harness.OneKey, 1))
-				if codes := harness.CodesOf(results); len(codes) > 0 || len(results) != lines {
+				if codes := harness.CountErrorCodes(results); len(codes) > 0 || len(results) != lines {
 					t.Errorf("agent %d gave %d answers in the %s round, with the errors %v", i, len(results), round, codes)
 				}
 			})
@@ -61,7 +61,7 @@ func TestEightAgentsShareTheSyncsOfASlowDisk(t *testing.T) {
 		batches.Wait()
 		stored := server.StoredJobs(next)
 		harness.Equal(t, "the jobs of the "+round+" round", len(harness.SequencesOf(t, stored)), agents*lines)
-		alone := len(stored) - harness.GroupedOf(stored)
+		alone := len(stored) - harness.CountGrouped(stored)
 		t.Logf("%d of %d jobs of the %s round had a sync of their own", alone, len(stored), round)
 		harness.Equal(t, "at most a tenth of the jobs had a sync of their own", alone <= len(stored)/10, true)
 		next = stored[len(stored)-1].Seq + 1
@@ -87,13 +87,13 @@ func TestARequestOfAThousandJobsTakesFewSyncs(t *testing.T) {
 	harness.Parallel(t)
 	server := harness.StartSlowDisk(t)
 	a := harness.StartAgent(t, harness.Settings{ID: "a", NATS: server.URL, YAML: "queues: [{name: q}]\n"})
-	_, next := a.UntilGrouping(server)
+	_, next := a.PublishUntilGrouped(server)
 	var syncs []int
 	for try := range 10 {
 		names := harness.Numbered(1000, fmt.Sprint(try, "-"))
 		results := a.BatchText("q", harness.NamedLines(names, harness.OneKey, 256))
 		stored := server.StoredJobs(next)
-		harness.Matches(t, names, results, stored)
+		harness.WantStoredInOrder(t, names, results, stored)
 		syncs, next = append(syncs, syncsOf(stored)), next+1000
 	}
 	t.Logf("syncs for each request: %v", syncs)

@@ -22,8 +22,8 @@ const (
 	shareSpan   = 20 * time.Second
 )
 
-// shareRig is two agents with a queue that shares time. A job's payload is how long it takes.
-type shareRig struct {
+// shareFixture is two agents with a queue that shares time. A job's payload is how long it takes.
+type shareFixture struct {
 	t      *testing.T
 	server *harness.NATSServer
 	agents []*harness.Agent // the leader first
@@ -39,8 +39,8 @@ type handlerRun struct {
 	stored, began, ended time.Time
 }
 
-func newShareRig(t *testing.T) *shareRig {
-	r := &shareRig{t: t, server: harness.StartNATS(t), ended: func(string) {}}
+func newShareFixture(t *testing.T) *shareFixture {
+	r := &shareFixture{t: t, server: harness.StartNATS(t), ended: func(string) {}}
 	for _, id := range []string{"first", "second"} {
 		a := harness.StartAgent(t, harness.Settings{ID: id, NATS: r.server.URL, YAML: `
 queues: [{name: q, fair_share: {by: time, weights: {heavy: 3}}}]
@@ -53,7 +53,7 @@ capsules: [{name: main, queues: [q], concurrency: 64}]
 }
 
 // backlog publishes jobs that take from half to one and a half times a mean.
-func (r *shareRig) backlog(key string, n int, mean time.Duration) {
+func (r *shareFixture) backlog(key string, n int, mean time.Duration) {
 	random := rand.New(rand.NewPCG(harness.Seed(), uint64(key[len(key)-1])))
 	r.server.Flood(n, func(int) string { return "fl.q.q.d." + key }, func(int) string {
 		return (mean/2 + time.Duration(random.Int64N(int64(mean)))).String()
@@ -61,7 +61,7 @@ func (r *shareRig) backlog(key string, n int, mean time.Duration) {
 }
 
 // work starts so many handlers at each agent.
-func (r *shareRig) work(handlers ...int) {
+func (r *shareFixture) work(handlers ...int) {
 	var workers sync.WaitGroup
 	r.t.Cleanup(workers.Wait)
 	for i, n := range handlers {
@@ -78,7 +78,7 @@ func (r *shareRig) work(handlers ...int) {
 	}
 }
 
-func (r *shareRig) handle(_ context.Context, m *client.Message) error {
+func (r *shareFixture) handle(_ context.Context, m *client.Message) error {
 	d, err := time.ParseDuration(string(m.Data))
 	if m.Key == "a" && r.hangs.Load() {
 		d = time.Hour
@@ -100,7 +100,7 @@ func (r *shareRig) handle(_ context.Context, m *client.Message) error {
 }
 
 // measure returns the runs within the measured span, cut to it.
-func (r *shareRig) measure(warmUp time.Duration) (runs []handlerRun) {
+func (r *shareFixture) measure(warmUp time.Duration) (runs []handlerRun) {
 	from := time.Now().Add(warmUp)
 	time.Sleep(warmUp + shareSpan)
 	r.mu.Lock()
@@ -117,7 +117,7 @@ func (r *shareRig) measure(warmUp time.Duration) (runs []handlerRun) {
 }
 
 // share checks the percentage of the tenants whose keys have a prefix.
-func (r *shareRig) share(prefix string, least, most float64) {
+func (r *shareFixture) share(prefix string, least, most float64) {
 	var own, all float64
 	for _, run := range r.measure(shareWarmUp) {
 		d := run.ended.Sub(run.began).Seconds()
@@ -128,10 +128,10 @@ func (r *shareRig) share(prefix string, least, most float64) {
 	for _, k := range r.agents[1].Queue("q").Busiest {
 		r.t.Logf("the leader counts %.1f s for %d jobs of %s", k.Usage.WorkerSeconds, k.Usage.Started, k.Key)
 	}
-	r.within("percent of worker time for "+prefix, 100*own/all, least, most)
+	r.wantBetween("percent of worker time for "+prefix, 100*own/all, least, most)
 }
 
-func (r *shareRig) within(what string, got, least, most float64) {
+func (r *shareFixture) wantBetween(what string, got, least, most float64) {
 	r.t.Logf("%s: %.1f", what, got)
 	if ok := got >= least && got <= most; !ok {
 		r.t.Errorf("want %v to %v", least, most)
@@ -139,9 +139,9 @@ func (r *shareRig) within(what string, got, least, most float64) {
 }
 
 // slowAndQuick gives tenant a jobs of a second, and another one jobs of 10 ms.
-func slowAndQuick(t *testing.T, other string) *shareRig {
+func slowAndQuick(t *testing.T, other string) *shareFixture {
 	harness.BenchmarkOnly(t)
-	r := newShareRig(t)
+	r := newShareFixture(t)
 	r.backlog("a", 500, time.Second)
 	r.backlog(other, 30_000, 10*time.Millisecond)
 	return r
@@ -169,7 +169,7 @@ func TestTimeShareWithOneHandler(t *testing.T) {
 
 func TestTimeShareOfATenantThatLeavesAfterEachJob(t *testing.T) {
 	harness.BenchmarkOnly(t)
-	r := newShareRig(t)
+	r := newShareFixture(t)
 	conn := r.server.Connect()
 	r.ended = func(key string) {
 		if key == "a" { // a publish that is lost shows in the share
@@ -192,27 +192,27 @@ func TestTimeShareByWeight(t *testing.T) {
 func TestTimeShareOfMoreTenantsThanHandlers(t *testing.T) {
 	harness.Slow(t)
 	harness.VirtualUnlessFullSize(t, func(t *testing.T) {
-		r := newShareRig(t)
+		r := newShareFixture(t)
 		for i := range 5 {
 			r.backlog(fmt.Sprint("slow", i), 100, time.Second)
 			r.backlog(fmt.Sprint("quick", i), 500, 100*time.Millisecond)
 		}
 		r.work(2, 2)
-		r.share("slow", float64(harness.Often(44, 35)), float64(harness.Often(56, 75)))
+		r.share("slow", float64(harness.BySize(44, 35)), float64(harness.BySize(56, 75)))
 	})
 }
 
 func TestTimeShareOfJobsThatHang(t *testing.T) {
 	harness.Slow(t)
 	harness.VirtualUnlessFullSize(t, func(t *testing.T) {
-		r := newShareRig(t)
+		r := newShareFixture(t)
 		r.backlog("a", 2000, 50*time.Millisecond)
 		r.backlog("b", 8000, 50*time.Millisecond)
 		r.work(8, 8)
 		time.Sleep(shareWarmUp)
 		r.hangs.Store(true)
 		hung := slices.DeleteFunc(r.measure(time.Second), func(run handlerRun) bool { return run.key != "a" })
-		r.within("slots of the tenant that hangs", float64(len(hung)), 1, 10)
+		r.wantBetween("slots of the tenant that hangs", float64(len(hung)), 1, 10)
 	})
 }
 
@@ -234,12 +234,12 @@ func TestTimeShareKeepsALightTenantsWaitShort(t *testing.T) {
 	if slices.Sort(waits); len(waits) < int(shareSpan/every)*9/10 {
 		t.Fatalf("only %d light jobs ran", len(waits))
 	}
-	r.within("p99 wait in ms", waits[(len(waits)-1)*99/100], 0, 150)
+	r.wantBetween("p99 wait in ms", waits[(len(waits)-1)*99/100], 0, 150)
 }
 
 func TestTimeShareDoesNotPunishUsingIdleWorkers(t *testing.T) {
 	harness.BenchmarkOnly(t)
-	r := newShareRig(t)
+	r := newShareFixture(t)
 	r.backlog("a", 1000, time.Second)
 	r.work(8, 8)
 	time.Sleep(3 * shareWarmUp)
@@ -254,5 +254,5 @@ func TestTimeShareDoesNotPunishUsingIdleWorkers(t *testing.T) {
 			covered = slices.MaxFunc([]time.Time{covered, run.ended}, time.Time.Compare)
 		}
 	}
-	r.within("seconds without a slot", longest.Seconds(), 0, 1.5)
+	r.wantBetween("seconds without a slot", longest.Seconds(), 0, 1.5)
 }

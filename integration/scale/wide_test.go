@@ -23,10 +23,10 @@ func TestThroughputGrowsWithFreeHandlers(t *testing.T) {
 		jobs := 40 * handlers
 		network.Set(harness.LinkState{})
 		for _, key := range harness.Numbered(10, "tenant") {
-			leads.Batch("jobs", harness.Notes(jobs/10, "m", harness.Note{Key: key})...)
+			leads.Batch("jobs", harness.BatchJobs(jobs/10, "m", harness.BatchJob{Key: key})...)
 		}
 		network.Set(harness.LinkState{Delay: 10 * time.Millisecond})
-		ctx, stop := context.WithTimeout(t.Context(), 2*harness.Patience)
+		ctx, stop := context.WithTimeout(t.Context(), 2*harness.Timeout)
 		defer stop()
 		var handled atomic.Int64
 		began := time.Now()

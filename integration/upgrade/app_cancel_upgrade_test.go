@@ -23,26 +23,26 @@ func TestAppCancelSingleDuringARollingUpgrade(t *testing.T) {
 			old.Publish("q", "x", api.HeaderID, "first")
 			old.Publish("q", "x", api.HeaderID, "second")
 			a := harness.StartAgent(t, harness.Settings{ID: "new", NATS: url, YAML: "queues: [{name: q, revision: 1, app_cancel: single}]"})
-			harness.Eventually(t, "the old agent warns", harness.Patience, func() bool { return strings.Contains(old.Errs.String(), "unknown settings: app_cancel_single") })
-			harness.Eventually(t, "the new definition is in force", harness.Patience, func() bool { return strings.Contains(a.Errs.String(), "(revision 1 set by new)") })
-			a.RefusesJobCall("POST", harness.JobsPath+"/purge", "", api.CodeForbidden, "app_cancel")
+			harness.Eventually(t, "the old agent warns", harness.Timeout, func() bool { return strings.Contains(old.Stderr.String(), "unknown settings: app_cancel_single") })
+			harness.Eventually(t, "the new definition is in force", harness.Timeout, func() bool { return strings.Contains(a.Stderr.String(), "(revision 1 set by new)") })
+			a.WantJobCallError("POST", harness.JobsPath+"/purge", "", api.CodeForbidden, "app_cancel")
 			if !before { // single must not be taken for true
-				old.RefusesJobCall("POST", harness.JobsPath+"/purge", "", api.CodeForbidden, "app_cancel")
-				old.RefusesJobCall("POST", harness.JobsPath+"/cancel", `{"id":"first"}`, api.CodeForbidden, "app_cancel")
+				old.WantJobCallError("POST", harness.JobsPath+"/purge", "", api.CodeForbidden, "app_cancel")
+				old.WantJobCallError("POST", harness.JobsPath+"/cancel", `{"id":"first"}`, api.CodeForbidden, "app_cancel")
 			}
 			cancel := func(id string) {
-				harness.Eventually(t, "the new agent cancels "+id, harness.Patience, func() bool {
+				harness.Eventually(t, "the new agent cancels "+id, harness.Timeout, func() bool {
 					answer, _, err := a.Call(a.HTTP, http.MethodPost, harness.JobsPath+"/cancel", fmt.Appendf(nil, `{"id":%q}`, id))
 					return err == nil && answer.StatusCode == http.StatusOK
 				})
 			}
 			cancel("first")
-			harness.Eventually(t, "one job is left", harness.Patience, func() bool { return old.Queue("q").Waiting == 1 })
+			harness.Eventually(t, "one job is left", harness.Timeout, func() bool { return old.Queue("q").Waiting == 1 })
 
 			old.Stop()
 			cancel("second")
-			a.RefusesJobCall("POST", harness.JobsPath+"/purge", "", api.CodeForbidden, "app_cancel")
-			harness.Eventually(t, "no job is left", harness.Patience, func() bool { return a.Queue("q").Waiting == 0 })
+			a.WantJobCallError("POST", harness.JobsPath+"/purge", "", api.CodeForbidden, "app_cancel")
+			harness.Eventually(t, "no job is left", harness.Timeout, func() bool { return a.Queue("q").Waiting == 0 })
 		})
 	}
 }

@@ -24,7 +24,7 @@ type pendingJobs struct {
 var pendingFile = strings.Replace(everyRelease, "name: jobs,", "name: jobs, dedup_window: 1h,", 1)
 
 func newPendingJobs(t *testing.T, a *harness.Agent) *pendingJobs {
-	a.Must("pause", "jobs", "--key", "paused")
+	a.MustRun("pause", "jobs", "--key", "paused")
 	return &pendingJobs{t: t, handles: map[string]string{}}
 }
 
@@ -61,7 +61,7 @@ func (p *pendingJobs) change(a *harness.Agent, name string) {
 	publishDelayed(a, name+"-replaced", name+"-replaced", 300*time.Millisecond, api.HeaderReplace, "true")
 	p.want = append(p.want, name+"-replaced")
 	harness.Equal(p.t, name+": its id is a duplicate", publishDelayed(a, name+" again", name+"-duplicate", time.Second).Duplicate, true)
-	operator := a.Operator()
+	operator := a.AdminClient()
 	cancelled, err := operator.Cancel(p.t.Context(), "jobs", api.CancelRequest{ID: name + "-cancelled", Key: new("acme")})
 	if err != nil || cancelled.Waiting != 1 {
 		p.t.Errorf("%s: cancelling by id: %+v, %v", name, cancelled, err)
@@ -79,13 +79,13 @@ func (p *pendingJobs) work(a *harness.Agent) {
 	}
 	for _, d := range got {
 		p.got = append(p.got, string(d.Payload()))
-		harness.Equal(p.t, "ack", a.Say(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+		harness.Equal(p.t, "ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
 	}
 }
 
 // finish expects each job once, and none that was replaced or cancelled.
 func (p *pendingJobs) finish(a *harness.Agent) {
-	a.Must("resume", "jobs", "--key", "paused")
+	a.MustRun("resume", "jobs", "--key", "paused")
 	p.want = append(p.want, p.newest)
 	defer func() {
 		for _, job := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.want, p.got)))) {
@@ -95,7 +95,7 @@ func (p *pendingJobs) finish(a *harness.Agent) {
 			harness.Equal(p.t, fmt.Sprintf("runs of %q", job), len(others(p.got)), len(others(p.want)))
 		}
 	}()
-	harness.Eventually(p.t, "the jobs have run, and only those for later are left", harness.Patience, func() bool {
+	harness.Eventually(p.t, "the jobs have run, and only those for later are left", harness.Timeout, func() bool {
 		p.work(a)
 		q := a.Queue("jobs")
 		return len(p.got) >= len(p.want) && q.Waiting+q.InFlight == 0 && int(q.Delayed) == p.kept
@@ -146,7 +146,7 @@ func TestARollingUpgradeAndRollbackKeepDelayedAndReplacedJobs(t *testing.T) {
 func rollWithPendingJobs(t *testing.T, commit string, end func(*harness.Agent)) {
 	server, released := harness.StartNATS(t), harness.ReleasedAgent(t, commit)
 	leader := harness.StartAgent(t, harness.Settings{ID: "first", NATS: server.URL, YAML: pendingFile, Binary: released})
-	leader.App("main").Empty()
+	leader.App("main").WantEmpty()
 	jobs := newPendingJobs(t, leader)
 	leave := func(step int, joined *harness.Agent) {
 		jobs.leave(leader, fmt.Sprint("leader", step))
@@ -170,7 +170,7 @@ func rollWithPendingJobs(t *testing.T, commit string, end func(*harness.Agent)) 
 			leader.Stop()
 		}
 		leader = joined
-		harness.Eventually(t, id+" leads", harness.Patience, func() bool { return harness.TermsOf(leader) > 0 })
+		harness.Eventually(t, id+" leads", harness.Timeout, func() bool { return harness.CountTerms(leader) > 0 })
 		jobs.work(leader)
 	}
 	change(len(steps), leader)
@@ -188,21 +188,21 @@ func TestSnoozesAndHistorySurviveAChangeOfRelease(t *testing.T) {
 		id := func(what string) string { return fmt.Sprint(what, step) }
 		settle := func(what string, s api.Settlement) {
 			a.Publish("jobs", what, api.HeaderID, id(what), api.HeaderKey, id(what))
-			harness.Equal(t, what, a.Say(a.App("main").Hold(1)[0], s), api.StatusOK)
+			harness.Equal(t, what, a.SettleOne(a.App("main").Hold(1)[0], s), api.StatusOK)
 		}
 		settle("done", api.Settlement{Result: api.Ack, Output: "17"})
 		settle("snoozed", api.Settlement{Result: api.Snooze, Delay: "1h"})
 		settle("throttled", api.Settlement{Result: api.Snooze, Delay: "1h", Scope: api.ScopeKey})
 		a.Publish("jobs", "held back", api.HeaderID, id("held"), api.HeaderKey, id("throttled"))
 		a.Publish("jobs", "cancelled", api.HeaderID, id("cancelled"))
-		a.Must("cancel", "jobs", "--id", id("cancelled"))
+		a.MustRun("cancel", "jobs", "--id", id("cancelled"))
 
 		next := harness.StartAgent(t, harness.Settings{ID: id("step"), NATS: server.URL, YAML: file, Binary: binary})
-		next.App("main").Empty()
+		next.App("main").WantEmpty()
 		a.Stop()
 		a = next
-		harness.Eventually(t, "the other release leads", harness.Patience, func() bool { return harness.TermsOf(a) > 0 })
-		a.App("main").Empty()
+		harness.Eventually(t, "the other release leads", harness.Timeout, func() bool { return harness.CountTerms(a) > 0 })
+		a.App("main").WantEmpty()
 		for what, want := range map[string]string{"done": "done17", "snoozed": "retrying", "throttled": "retrying", "held": "waiting", "cancelled": "cancelled"} {
 			var found api.JobList
 			a.Get("/v1/queues/jobs/jobs?id="+id(what), &found)

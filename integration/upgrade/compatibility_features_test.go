@@ -39,7 +39,7 @@ func TestSchedulesEventsLocksAndSourcesSurviveAChangeOfRelease(t *testing.T) {
 }
 
 func handOverFeatures(t *testing.T, server *harness.NATSServer, writer, reader string) {
-	server.Events("EVENTS", "events.>")
+	server.CreateStream("EVENTS", "events.>")
 	a := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: "agent: {id: writer, drain_timeout: 0s}" + featuresFile, Binary: writer})
 	leaves := []func(*harness.Agent, *harness.NATSServer) func(*harness.Agent){leaveSchedules, leaveEvents, leaveLocks, leaveSource}
 	var checks []func(*harness.Agent)
@@ -99,9 +99,9 @@ func leaveLocks(a *harness.Agent, _ *harness.NATSServer) func(*harness.Agent) {
 		app := a.App("locked")
 		for _, want := range []string{"[holder]", "[next]"} {
 			held := app.Hold(1)
-			harness.Equal(t, "the job with the lock", fmt.Sprint(harness.Data(held)), want)
-			app.Empty()
-			harness.Equal(t, "ack", a.Say(held[0], api.Settlement{Result: api.Ack}), api.StatusOK)
+			harness.Equal(t, "the job with the lock", fmt.Sprint(harness.Payloads(held)), want)
+			app.WantEmpty()
+			harness.Equal(t, "ack", a.SettleOne(held[0], api.Settlement{Result: api.Ack}), api.StatusOK)
 		}
 	}
 }

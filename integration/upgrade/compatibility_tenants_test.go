@@ -31,12 +31,12 @@ func TestPlansErasuresAndStandInsSurviveAChangeOfRelease(t *testing.T) {
 				}
 				next := harness.StartAgent(t, harness.Settings{ID: name, NATS: server.URL, YAML: tenantsFile, Binary: binary})
 				if way == "rolling" {
-					next.App("jobs").Empty()
+					next.App("jobs").WantEmpty()
 					leaveTenants(next, name+"-member")
 					a.Stop()
 				}
 				a = next
-				harness.Eventually(t, "the other release leads", harness.Patience, func() bool { return harness.TermsOf(a) > 0 })
+				harness.Eventually(t, "the other release leads", harness.Timeout, func() bool { return harness.CountTerms(a) > 0 })
 				findTenants(a, name, binary)
 				if way == "rolling" {
 					findTenants(a, name+"-member", binary)
@@ -48,11 +48,11 @@ func TestPlansErasuresAndStandInsSurviveAChangeOfRelease(t *testing.T) {
 
 // leaveTenants assigns a plan to one tenant, erases another, and delays jobs of a third, whose ids are held by stand-ins.
 func leaveTenants(a *harness.Agent, name string) {
-	harness.Operate[api.KeyPlan](a, 200, http.MethodPut, "/keys/"+name+"-planned/plan", `{"plan":"free"}`)
+	harness.AdminQueueCall[api.KeyPlan](a, 200, http.MethodPut, "/keys/"+name+"-planned/plan", `{"plan":"free"}`)
 
 	a.Publish("jobs", "done", api.HeaderKey, name+"-erased", api.HeaderID, "sync")
-	harness.Equal(a.T, "the job before the erasure", fmt.Sprint(harness.Data(a.App("jobs").Take(1, 1))), "[done]")
-	harness.Operate[api.Erased](a, 200, http.MethodPost, "/keys/"+name+"-erased/erase", "")
+	harness.Equal(a.T, "the job before the erasure", fmt.Sprint(harness.Payloads(a.App("jobs").Take(1, 1))), "[done]")
+	harness.AdminQueueCall[api.Erased](a, 200, http.MethodPost, "/keys/"+name+"-erased/erase", "")
 
 	for _, id := range []string{"reminder", "order"} {
 		a.Publish("jobs", "later", api.HeaderKey, name, api.HeaderID, id, api.HeaderDelay, "1h", api.HeaderDedup, string(api.DedupWindow))
@@ -65,18 +65,18 @@ func findTenants(a *harness.Agent, name, binary string) {
 	duplicate := func(key, id string, headers ...string) bool {
 		return a.Publish("jobs", id, append(headers, api.HeaderKey, key, api.HeaderID, id)...).Duplicate
 	}
-	harness.Equal(t, name+": the assigned plan", harness.Operate[api.Tenant](a, 200, http.MethodGet, "/keys/"+name+"-planned", "").Plan, "free")
+	harness.Equal(t, name+": the assigned plan", harness.AdminQueueCall[api.Tenant](a, 200, http.MethodGet, "/keys/"+name+"-planned", "").Plan, "free")
 
-	harness.Equal(t, name+": jobs of the erased tenant", len(harness.Operate[api.JobList](a, 200, http.MethodGet, "/jobs?key="+name+"-erased", "").Jobs), 0)
+	harness.Equal(t, name+": jobs of the erased tenant", len(harness.AdminQueueCall[api.JobList](a, 200, http.MethodGet, "/jobs?key="+name+"-erased", "").Jobs), 0)
 	harness.Equal(t, name+": its id is a duplicate", duplicate(name+"-erased", "sync"), false)
-	harness.Equal(t, name+": its new job", fmt.Sprint(harness.Data(app.Take(1, 1))), "[sync]")
+	harness.Equal(t, name+": its new job", fmt.Sprint(harness.Payloads(app.Take(1, 1))), "[sync]")
 
 	harness.Equal(t, name+": a second delayed job is a duplicate", duplicate(name, "reminder", api.HeaderDelay, "1h"), true)
 	harness.Equal(t, name+": a job without a delay is one under window", duplicate(name, "reminder", api.HeaderDedup, string(api.DedupWindow)), true)
 	if binary == harness.Fairlead { // the release drops this job
 		harness.Equal(t, name+": it is one without the header", duplicate(name, "order"), false)
-		harness.Equal(t, name+": that job", fmt.Sprint(harness.Data(app.Take(1, 1))), "[order]")
+		harness.Equal(t, name+": that job", fmt.Sprint(harness.Payloads(app.Take(1, 1))), "[order]")
 	}
-	harness.Equal(t, name+": delayed jobs", harness.Operate[api.Tenant](a, 200, http.MethodGet, "/keys/"+name, "").Delayed, 2)
-	app.Empty()
+	harness.Equal(t, name+": delayed jobs", harness.AdminQueueCall[api.Tenant](a, 200, http.MethodGet, "/keys/"+name, "").Delayed, 2)
+	app.WantEmpty()
 }

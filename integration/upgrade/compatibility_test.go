@@ -54,7 +54,7 @@ func handOverStore(t *testing.T, writer, reader string) {
 	server := harness.StartNATS(t)
 	a := harness.StartAgent(t, harness.Settings{ID: "writer", NATS: server.URL, YAML: everyRelease, Binary: writer})
 	settleNext := func(s api.Settlement) {
-		harness.Equal(t, "settlement", a.Say(a.App("main").Hold(1)[0], s), api.StatusOK)
+		harness.Equal(t, "settlement", a.SettleOne(a.App("main").Hold(1)[0], s), api.StatusOK)
 	}
 	a.Publish("jobs", "done")
 	settleNext(api.Settlement{Result: api.Ack})
@@ -81,10 +81,10 @@ func handOverStore(t *testing.T, writer, reader string) {
 		if d.Attempt > 1 && time.Now().Before(due) {
 			t.Error("the backoff was cut short")
 		}
-		harness.Equal(t, "ack", a.Say(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+		harness.Equal(t, "ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
 	}
 	harness.Equal(t, "attempts", fmt.Sprint(attempts), "map[delayed:1 failed twice:3 waiting:1]")
-	a.App("main").Empty()
+	a.App("main").WantEmpty()
 	harness.Equal(t, "the id is a duplicate", a.Publish("jobs", "again", api.HeaderID, "order-17").Duplicate, true)
 
 	var dead api.DeadList
@@ -94,7 +94,7 @@ func handOverStore(t *testing.T, writer, reader string) {
 	}
 	operateWith(t, reader, a, "resume", "jobs", "--key", "globex")
 	harness.Equal(t, "after the resume", string(a.App("main").Hold(1)[0].Payload()), "paused")
-	harness.Eventually(t, "the two jobs for later are still there", harness.Patience, func() bool {
+	harness.Eventually(t, "the two jobs for later are still there", harness.Timeout, func() bool {
 		q := a.Queue("jobs")
 		return q.Waiting+q.Delayed == 2
 	})
@@ -115,25 +115,25 @@ func TestAnAgentWaitsForThoseWithoutAJournal(t *testing.T) {
 				current = harness.StartAgent(t, newFile)
 			} else {
 				current = harness.StartAgent(t, newFile)
-				current.App("main").Empty()
+				current.App("main").WantEmpty()
 				old = harness.StartAgent(t, oldFile)
 			}
-			harness.Eventually(t, "status and the log name the old agent", harness.Patience, func() bool {
+			harness.Eventually(t, "status and the log name the old agent", harness.Timeout, func() bool {
 				out, _, _ := harness.Command(t, current, "status")
 				const reason = "agent veteran runs an older release of Fairlead. Sharing the queue with that agent would run jobs twice"
-				return strings.Contains(out, reason) && strings.Contains(current.Errs.String(), reason)
+				return strings.Contains(out, reason) && strings.Contains(current.Stderr.String(), reason)
 			})
-			current.Batch("jobs", harness.Notes(20, "job", harness.Note{})...)
+			current.Batch("jobs", harness.BatchJobs(20, "job", harness.BatchJob{})...)
 			if got, _ := current.App("main").TryPull(20, time.Second); len(got) > 0 {
 				t.Fatalf("the new agent handed out %d jobs beside the old one", len(got))
 			}
 			for _, d := range old.App("main").Hold(10) {
-				harness.Equal(t, "ack", old.Say(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+				harness.Equal(t, "ack", old.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
 			}
 			old.Kill()
 			app := current.App("main")
-			harness.Equal(t, "the rest", fmt.Sprint(harness.Data(app.Hold(10))), "[job10 job11 job12 job13 job14 job15 job16 job17 job18 job19]")
-			app.Empty()
+			harness.Equal(t, "the rest", fmt.Sprint(harness.Payloads(app.Hold(10))), "[job10 job11 job12 job13 job14 job15 job16 job17 job18 job19]")
+			app.WantEmpty()
 		})
 	}
 }
@@ -159,9 +159,9 @@ func mixClientsAndAgents(t *testing.T, commit string) {
 				for _, job := range []string{"a quick", "b slow", "c flaky", "d bad"} {
 					operateWith(t, harness.ReleasedAgent(t, commit), a, "publish", "jobs", job)
 				}
-				log := filepath.Join(harness.Folder(t), "succeeded")
+				log := filepath.Join(harness.TempDir(t), "succeeded")
 				harness.StartClientWorker(t, a, clients, language, log)
-				harness.Eventually(t, "three jobs succeed and one is dead", harness.Patience, func() bool {
+				harness.Eventually(t, "three jobs succeed and one is dead", harness.Timeout, func() bool {
 					q := a.Queue("jobs")
 					return q.Dead == 1 && q.Waiting+q.InFlight+q.Delayed == 0
 				})
@@ -183,25 +183,25 @@ func TestARollingUpgradeAndRollbackRunEachJobOnce(t *testing.T) {
 func rollWithHeldJobs(t *testing.T, released string) {
 	server := harness.StartNATS(t)
 	leader := harness.StartAgent(t, harness.Settings{ID: "first", NATS: server.URL, YAML: everyRelease, Binary: released})
-	leader.App("main").Empty()
+	leader.App("main").WantEmpty()
 	for step, binary := range []string{harness.Fairlead, harness.Fairlead, released, released} {
 		joined := harness.StartAgent(t, harness.Settings{ID: fmt.Sprint("step", step), NATS: server.URL, YAML: everyRelease, Binary: binary})
-		joined.Batch("jobs", harness.Notes(40, "job", harness.Note{Key: "acme"})...)
+		joined.Batch("jobs", harness.BatchJobs(40, "job", harness.BatchJob{Key: "acme"})...)
 		for _, d := range leader.App("main").Hold(10) {
-			harness.Equal(t, "an ack at the other agent", joined.Say(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+			harness.Equal(t, "an ack at the other agent", joined.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
 		}
 		held := joined.App("main").Hold(20)
 		for _, d := range held[:10] {
-			harness.Equal(t, "nack", joined.Say(d, api.Settlement{Result: api.Nack, Delay: "0s"}), api.StatusOK)
+			harness.Equal(t, "nack", joined.SettleOne(d, api.Settlement{Result: api.Nack, Delay: "0s"}), api.StatusOK)
 		}
 		leader.Stop()
 		attempts := map[int]int{}
 		for _, d := range append(held[10:], joined.App("main").Hold(20)...) {
 			attempts[d.Attempt]++
-			harness.Equal(t, "an ack under the next leader", joined.Say(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+			harness.Equal(t, "an ack under the next leader", joined.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
 		}
 		harness.Equal(t, "jobs by attempt", fmt.Sprint(attempts), "map[1:20 2:10]")
-		joined.App("main").Empty()
+		joined.App("main").WantEmpty()
 		leader = joined
 	}
 }

@@ -33,7 +33,7 @@ func TestOlderAgentsNeverIgnoreADeadLetterFilter(t *testing.T) {
 			refused("purge", "q", "--kind", "other")
 			refused("purge", "q", "--reason", "evicted")
 			refused("purge", "q", "--id", "other")
-			harness.WantText(t, a.Must("dead", "purge", "q"), `{"purged":1}`)
+			harness.WantText(t, a.MustRun("dead", "purge", "q"), `{"purged":1}`)
 		})
 	}
 }

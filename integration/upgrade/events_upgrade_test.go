@@ -20,9 +20,9 @@ func TestNoEventIsLostDuringARollingUpgrade(t *testing.T) {
 		return harness.StartAgent(t, harness.Settings{ID: "new", NATS: server.URL, YAML: "queues: [{name: q, revision: 1, subscribe: [a]}]\n"})
 	}
 	leads := func(a *harness.Agent, id string) {
-		harness.Eventually(t, id+" leads", harness.Patience, func() bool {
+		harness.Eventually(t, id+" leads", harness.Timeout, func() bool {
 			var status api.QueueStatus
-			return a.Operate(http.MethodGet, "/v1/queues/q", "", &status) == nil && status.Leader == id
+			return a.AdminCall(http.MethodGet, "/v1/queues/q", "", &status) == nil && status.Leader == id
 		})
 	}
 	old := runOld()

@@ -19,9 +19,9 @@ func TestNoLockIsIgnoredDuringARollingUpgrade(t *testing.T) {
 		return harness.StartAgent(t, harness.Settings{ID: id, NATS: server.URL, Binary: binary, YAML: "queues: [{name: q, timeout: 1h}]\ncapsules: [{name: q, queues: [q], lease: 1h}]\n"})
 	}
 	leads := func(a *harness.Agent, id string) {
-		harness.Eventually(t, id+" leads", harness.Patience, func() bool {
+		harness.Eventually(t, id+" leads", harness.Timeout, func() bool {
 			var status api.QueueStatus
-			return a.Operate("GET", "/v1/queues/q", "", &status) == nil && status.Leader == id
+			return a.AdminCall("GET", "/v1/queues/q", "", &status) == nil && status.Leader == id
 		})
 	}
 	old := run("old", binary)
@@ -42,19 +42,19 @@ func TestNoLockIsIgnoredDuringARollingUpgrade(t *testing.T) {
 	old.RunNext(api.Settlement{Result: api.Ack})
 	refused("while the older agent may lead")
 	old.Stop()
-	harness.Eventually(t, "locks are accepted", harness.Patience, func() bool { _, refusal := a.TryPublish("q", "first", api.HeaderLock, "doc"); return refusal == nil })
+	harness.Eventually(t, "locks are accepted", harness.Timeout, func() bool { _, refusal := a.TryPublish("q", "first", api.HeaderLock, "doc"); return refusal == nil })
 	a.Publish("q", "second", api.HeaderLock, "doc")
 	holder := a.App("q").Hold(1)[0]
 
 	a.Stop() // it gives the job back, which keeps the lock
 	old = harness.Launch(t, harness.Settings{ID: "old", NATS: server.URL, Binary: binary, YAML: "queues: [{name: q, timeout: 1h}]\n"})
-	harness.Eventually(t, "the older agent refuses to lead", harness.Patience, func() bool { return strings.Contains(old.Errs.String(), `requires the feature \"locks\"`) })
+	harness.Eventually(t, "the older agent refuses to lead", harness.Timeout, func() bool { return strings.Contains(old.Stderr.String(), `requires the feature \"locks\"`) })
 	old.Kill()
 	a = run("new", "")
 	again := a.App("q").Hold(1)[0]
 	harness.Equal(t, "the holder runs again", again.Seq, holder.Seq)
-	a.App("q").Empty()
-	a.Say(again, api.Settlement{Result: api.Ack})
+	a.App("q").WantEmpty()
+	a.SettleOne(again, api.Settlement{Result: api.Ack})
 	a.RunNext(api.Settlement{Result: api.Ack})
 	a.Stop()
 	leads(run("old", binary), "old") // nothing needs locks any more

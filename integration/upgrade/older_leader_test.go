@@ -21,14 +21,14 @@ func TestNewSettlementsUnderAnOlderLeader(t *testing.T) {
 	a.Publish("jobs", "throttled", api.HeaderCost, "7")
 	d := worker.Hold(1)[0]
 	harness.Equal(t, "the cost", d.Cost, 7)
-	harness.Equal(t, "progress", a.Say(d, api.Settlement{Result: api.Extend, Progress: "1"}), api.StatusOK)
-	harness.Equal(t, "a snooze", a.Say(d, api.Settlement{Result: api.Snooze, Delay: "10ms", Scope: api.ScopeKey}), api.StatusOK)
-	harness.Equal(t, "an ack", a.Say(worker.Hold(1)[0], api.Settlement{Result: api.Ack, Cost: new(int64(9)), Output: "1"}), api.StatusOK)
+	harness.Equal(t, "progress", a.SettleOne(d, api.Settlement{Result: api.Extend, Progress: "1"}), api.StatusOK)
+	harness.Equal(t, "a snooze", a.SettleOne(d, api.Settlement{Result: api.Snooze, Delay: "10ms", Scope: api.ScopeKey}), api.StatusOK)
+	harness.Equal(t, "an ack", a.SettleOne(worker.Hold(1)[0], api.Settlement{Result: api.Ack, Cost: new(int64(9)), Output: "1"}), api.StatusOK)
 
 	a.Publish("jobs", "hangs", api.HeaderTimeout, "300ms")
 	d = worker.Hold(1)[0]
 	s.AwaitRevoked(t, d, api.RevokedTimeout)
-	harness.Equal(t, "a late ack", a.Say(d, api.Settlement{Result: api.Ack}), api.StatusExpired)
+	harness.Equal(t, "a late ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusExpired)
 	harness.Equal(t, "the next attempt", old.App("jobs").Take(1, 1)[0].Attempt, 2)
 
 	a.Publish("jobs", "later", api.HeaderDelay, "1h")
@@ -49,7 +49,7 @@ func TestEraseWaitsForTheEndOfAnUpgrade(t *testing.T) {
 				released.NATS = current.NATS
 				lead := func(s harness.Settings) *harness.Agent {
 					a := harness.StartAgent(t, s)
-					harness.Eventually(t, s.ID+" leads", harness.Patience, func() bool { return a.Queue("jobs").Leader == s.ID })
+					harness.Eventually(t, s.ID+" leads", harness.Timeout, func() bool { return a.Queue("jobs").Leader == s.ID })
 					return a
 				}
 				var a, old *harness.Agent
@@ -62,23 +62,23 @@ func TestEraseWaitsForTheEndOfAnUpgrade(t *testing.T) {
 				}
 				a.Publish("jobs", "waits", api.HeaderKey, "acme")
 				a.Publish("jobs", "later", api.HeaderKey, "acme", api.HeaderDelay, "1h")
-				harness.Eventually(t, "the leader knows its members", harness.Patience, func() bool {
+				harness.Eventually(t, "the leader knows its members", harness.Timeout, func() bool {
 					_, complaint, _ := harness.Command(t, a, "erase", "jobs", "nobody", "--yes")
 					return strings.Contains(complaint, refusal)
 				})
 
 				_, complaint, code := harness.Command(t, a, "erase", "jobs", "acme", "--yes")
-				harness.Mentions(t, "the refusal", complaint, refusal, "finish the upgrade")
+				harness.WantMentions(t, "the refusal", complaint, refusal, "finish the upgrade")
 				harness.Equal(t, "it fails", code != 0, true)
 				q := a.Queue("jobs")
 				harness.Equal(t, "the waiting and the delayed jobs", [2]uint64{q.Waiting, q.Delayed}, [2]uint64{1, 1})
 
 				old.Stop()
-				harness.Eventually(t, "erasing is possible again", harness.Patience, func() bool {
+				harness.Eventually(t, "erasing is possible again", harness.Timeout, func() bool {
 					_, _, code := harness.Command(t, a, "erase", "jobs", "nobody", "--yes")
 					return code == 0
 				})
-				harness.Mentions(t, "the answer", a.Must("erase", "jobs", "acme", "--yes"), "is erased: 2 waiting")
+				harness.WantMentions(t, "the answer", a.MustRun("erase", "jobs", "acme", "--yes"), "is erased: 2 waiting")
 			})
 		}
 	}

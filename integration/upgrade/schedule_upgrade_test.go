@@ -28,9 +28,9 @@ func TestNoTickIsDoubledDuringARollingUpgrade(t *testing.T) {
 	for round, binary := range []string{"", old, ""} {
 		next := run(round+1, binary)
 		if round == 0 { // an old leader leaves it alone, and the new one finds it
-			harness.Equal(t, "a warning without such schedules", next.Warns("publish no jobs"), false)
-			next.Must("schedules", "set", "jobs", "call", "--every", "1s")
-			harness.Eventually(t, "status names the old leader", harness.Patience, func() bool { return next.Warns("publish no jobs, because the queue's leader agent-0 is older") })
+			harness.Equal(t, "a warning without such schedules", next.HasWarning("publish no jobs"), false)
+			next.MustRun("schedules", "set", "jobs", "call", "--every", "1s")
+			harness.Eventually(t, "status names the old leader", harness.Timeout, func() bool { return next.HasWarning("publish no jobs, because the queue's leader agent-0 is older") })
 		}
 		if round == 1 {
 			a.Stop()
@@ -45,7 +45,7 @@ func TestNoTickIsDoubledDuringARollingUpgrade(t *testing.T) {
 	for since := time.Now(); jobs[len(jobs)-1].Key == "acme" || jobs[len(jobs)-1].EnqueuedAt.Before(since); {
 		jobs = append(jobs, a.App("main").Take(1, 1)...)
 	}
-	harness.Equal(t, "a warning at a follower of a current leader", run(4, "").Warns("publish no jobs"), false)
+	harness.Equal(t, "a warning at a follower of a current leader", run(4, "").HasWarning("publish no jobs"), false)
 	stored := map[string]uint64{}
 	for _, d := range jobs {
 		if seq, seen := stored[d.ID]; seen && seq != d.Seq {
@@ -58,19 +58,19 @@ func TestNoTickIsDoubledDuringARollingUpgrade(t *testing.T) {
 // The record of a release that has been down for three days: one tick of "hourly" is to come, and none of "done".
 func TestTheProgressOfAnOlderReleaseIsHonoured(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
-		server, fleet := harness.ScheduledFleet(t, harness.ScheduledQueue, 1)
+		server, fleet := harness.StartAgents(t, harness.ScheduledQueue, 1)
 		fleet[0].Stop()
 		time.Sleep(time.Minute)
 		hour := time.Now().UTC().Truncate(time.Hour)
 		record := fmt.Sprintf(`{"hourly":{"times":"1h0m0s","last":%q},"done":{"times":"0 * * * * UTC","last":%q}}`,
 			hour.Add(-72*time.Hour).Format(time.RFC3339), hour.Format(time.RFC3339))
-		if _, err := server.Connect().Request("$KV.fairlead.schedule.jobs", []byte(record), harness.Patience); err != nil {
+		if _, err := server.Connect().Request("$KV.fairlead.schedule.jobs", []byte(record), harness.Timeout); err != nil {
 			t.Fatal(err)
 		}
 		yaml := strings.Replace(harness.ScheduledQueue, "schedules: [", `schedules: [{name: hourly, every: 1h}, {name: done, cron: "0 * * * *", timezone: UTC}, `, 1)
 		a := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: yaml})
 		time.Sleep(10 * time.Second)
-		all := a.Ticks()
+		all := a.TakeTicks()
 		harness.WantEachTick(t, "hourly", all["hourly"], hour, time.Hour, 1)
 		harness.Equal(t, "jobs of the schedule that was up to date", len(all["done"]), 0)
 	})
@@ -80,7 +80,7 @@ func TestTheProgressOfAnOlderReleaseIsHonoured(t *testing.T) {
 func TestEveryAgentOfALargeFleetKnowsTheProgress(t *testing.T) {
 	harness.Slow(t)
 	harness.Virtually(t, func(t *testing.T) {
-		_, fleet := harness.ScheduledFleet(t, strings.Replace(harness.ScheduledQueue, "schedules: [", "schedules: [{name: file, every: 5s}, ", 1), 7)
+		_, fleet := harness.StartAgents(t, strings.Replace(harness.ScheduledQueue, "schedules: [", "schedules: [{name: file, every: 5s}, ", 1), 7)
 		time.Sleep(30 * time.Second)
 		since := time.Now()
 		for _, a := range fleet {
@@ -94,23 +94,23 @@ func TestAnAgentWithOlderPermissionsOnlyLacksTheNewCalls(t *testing.T) {
 	harness.Parallel(t)
 	yaml := strings.Replace(harness.EverySecond, "name: jobs,", "name: jobs, fair_share: true,", 1)
 	older := func(user string, flags ...string) string {
-		list := slices.DeleteFunc(harness.LinesOf(harness.PermissionsOf(t, yaml, flags...)), func(p harness.Permission) bool { return strings.Contains(strings.ToLower(p.Subject), "schedule") })
-		return fmt.Sprintf("{user: %s, password: %[1]s, permissions: {publish: %s, subscribe: %s}}\n", user, harness.Subjects("publish", list), harness.Subjects("subscribe", list))
+		list := slices.DeleteFunc(harness.ParsePermissions(harness.PermissionsOf(t, yaml, flags...)), func(p harness.Permission) bool { return strings.Contains(strings.ToLower(p.Subject), "schedule") })
+		return fmt.Sprintf("{user: %s, password: %[1]s, permissions: {publish: %s, subscribe: %s}}\n", user, harness.FormatSubjects("publish", list), harness.FormatSubjects("subscribe", list))
 	}
 	server := harness.StartNATSWith(t, "authorization: {users: [\n{user: owner, password: owner}\n"+older("setup", "--setup")+older("worker")+"]}", nats.UserInfo("owner", "owner"))
-	worker := harness.SignedIn(t, "worker", server.URL, yaml)
-	for _, args := range [][]string{{"setup", "--config", harness.SignedIn(t, "setup", server.URL, yaml).File}, {"validate", "--connect", "--config", worker.File}} {
+	worker := harness.NewUserIdentity(t, "worker", server.URL, yaml)
+	for _, args := range [][]string{{"setup", "--config", harness.NewUserIdentity(t, "setup", server.URL, yaml).File}, {"validate", "--connect", "--config", worker.File}} {
 		if _, stderr, code := harness.Command(t, nil, args...); code != 0 || strings.Contains(stderr, "violation") {
 			t.Fatalf("%s: exit code %d, %s", args[0], code, stderr)
 		}
 	}
 	a := worker.Run(t)
 	a.App("main").Take(2, 1)
-	a.Must("erase", "jobs", "other", "--yes")
-	if list := a.Must("schedules", "list", "jobs"); !strings.Contains(list, "tick") {
+	a.MustRun("erase", "jobs", "other", "--yes")
+	if list := a.MustRun("schedules", "list", "jobs"); !strings.Contains(list, "tick") {
 		t.Errorf("the list lacks the file's schedule: %s", list)
 	}
-	if text := a.Must("status") + a.Errs.String(); strings.Contains(text, "violation") || strings.Contains(text, "schedules") {
+	if text := a.MustRun("status") + a.Stderr.String(); strings.Contains(text, "violation") || strings.Contains(text, "schedules") {
 		t.Errorf("before a new call: %s", text)
 	}
 	if _, stderr, code := harness.Command(t, a, "schedules", "set", "jobs", "s", "--every", "1s"); code != 69 || !strings.Contains(stderr, "fairlead permissions") {
@@ -125,15 +125,15 @@ func TestSchedulesWorkWithExactlyTheirPermissions(t *testing.T) {
 	server := harness.StartNATSWith(t, fmt.Sprintf("authorization: {users: [{user: owner, password: owner}, {user: worker, password: worker, %s}]}",
 		harness.PermissionsOf(t, harness.ScheduledQueue)), nats.UserInfo("owner", "owner"))
 	setup := func() {
-		if _, stderr, code := harness.Command(t, nil, "setup", "--config", harness.SignedIn(t, "owner", server.URL, harness.ScheduledQueue).File); code != 0 {
+		if _, stderr, code := harness.Command(t, nil, "setup", "--config", harness.NewUserIdentity(t, "owner", server.URL, harness.ScheduledQueue).File); code != 0 {
 			t.Fatalf("setup: exit code %d, %s", code, stderr)
 		}
 	}
 	setup()
-	if _, err := server.Connect().Request("$JS.API.STREAM.DELETE.FL_SCHEDULES_jobs", nil, harness.Patience); err != nil { // as an older release sets up
+	if _, err := server.Connect().Request("$JS.API.STREAM.DELETE.FL_SCHEDULES_jobs", nil, harness.Timeout); err != nil { // as an older release sets up
 		t.Fatal(err)
 	}
-	worker := harness.SignedIn(t, "worker", server.URL, harness.ScheduledQueue)
+	worker := harness.NewUserIdentity(t, "worker", server.URL, harness.ScheduledQueue)
 	a := worker.Run(t)
 	if code, text := a.ScheduleCall(http.MethodPut, "/s", "", api.HeaderEvery, "1h"); code != 503 || !strings.Contains(string(text), "run fairlead setup") {
 		t.Errorf("without the stream: %d %s", code, text)
@@ -146,5 +146,5 @@ func TestSchedulesWorkWithExactlyTheirPermissions(t *testing.T) {
 	a.Stop()
 	a = worker.Run(t)
 	a.AwaitTick("acme", "sync", time.Now())
-	harness.Equal(t, "the log reports a missing permission", strings.Contains(a.Errs.String(), "violation"), false)
+	harness.Equal(t, "the log reports a missing permission", strings.Contains(a.Stderr.String(), "violation"), false)
 }

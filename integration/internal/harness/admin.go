@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
-// Operate asks the admin socket.
-func (a *Agent) Operate(method, path, body string, v any) *api.Error {
+// AdminCall asks the admin socket.
+func (a *Agent) AdminCall(method, path, body string, v any) *api.Error {
 	a.T.Helper()
 	client := &http.Client{Transport: &http.Transport{DialContext: DialSocket(a.Admin)}}
 	defer client.CloseIdleConnections()
@@ -22,7 +22,7 @@ func (a *Agent) Operate(method, path, body string, v any) *api.Error {
 		a.T.Fatalf("%s %s: %v", method, path, err)
 	}
 	if answer.StatusCode != http.StatusOK {
-		return a.Refusal(answer, text)
+		return a.DecodeError(answer, text)
 	}
 	if err := json.Unmarshal(text, v); err != nil {
 		a.T.Fatalf("%s %s: %v in %s", method, path, err, text)
@@ -30,8 +30,8 @@ func (a *Agent) Operate(method, path, body string, v any) *api.Error {
 	return nil
 }
 
-// Must runs a command against a that has to succeed.
-func (a *Agent) Must(args ...string) string {
+// MustRun runs a command against a that has to succeed.
+func (a *Agent) MustRun(args ...string) string {
 	a.T.Helper()
 	stdout, stderr, code := Command(a.T, a, args...)
 	if code != 0 {
@@ -40,8 +40,8 @@ func (a *Agent) Must(args ...string) string {
 	return stdout
 }
 
-// Operator is a client of the admin socket.
-func (a *Agent) Operator() *client.Client {
+// AdminClient is a client of the admin socket.
+func (a *Agent) AdminClient() *client.Client {
 	c := ClientOf(a.Admin)
 	a.T.Cleanup(c.Close)
 	return c
@@ -61,13 +61,13 @@ func (a *Agent) Reload(old, new, says string) {
 	if err := os.WriteFile(file, []byte(strings.Replace(string(text), old, new, 1)), 0o600); err != nil {
 		a.T.Fatal(err)
 	}
-	before := strings.Count(a.Errs.String(), says)
+	before := strings.Count(a.Stderr.String(), says)
 	a.Signal(syscall.SIGHUP)
-	Eventually(a.T, "the log says "+says, Patience, func() bool { return strings.Count(a.Errs.String(), says) > before })
+	Eventually(a.T, "the log says "+says, Timeout, func() bool { return strings.Count(a.Stderr.String(), says) > before })
 }
 
-// Operate makes a call on the admin socket, and decodes its answer.
-func Operate[T any](a *Agent, status int, method, path, body string) (v T) {
+// AdminQueueCall makes a call on the admin socket, and decodes its answer.
+func AdminQueueCall[T any](a *Agent, status int, method, path, body string) (v T) {
 	a.T.Helper()
 	answer, text, err := a.Call(NewAgent(a.T, a.Dir, a.Admin).HTTP, method, "/v1/queues/jobs"+path, []byte(body))
 	if err != nil || answer.StatusCode != status || json.Unmarshal(text, &v) != nil {

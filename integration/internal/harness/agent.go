@@ -21,8 +21,8 @@ type Agent struct {
 	HTTP   *http.Client
 }
 
-// Folder is a temporary folder with a short path.
-func Folder(t *testing.T) string {
+// TempDir is a temporary folder with a short path.
+func TempDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "fl")
 	if err != nil {
@@ -50,7 +50,7 @@ type Settings struct {
 func StartAgent(t *testing.T, s Settings) *Agent {
 	t.Helper()
 	a := Launch(t, s)
-	a.Ready()
+	a.AwaitSocket()
 	return a
 }
 
@@ -58,7 +58,7 @@ func StartAgent(t *testing.T, s Settings) *Agent {
 func Launch(t *testing.T, s Settings) *Agent {
 	t.Helper()
 	if s.Dir == "" {
-		s.Dir = Folder(t)
+		s.Dir = TempDir(t)
 	}
 	broker := "embedded: {store_dir: " + filepath.Join(s.Dir, "jetstream") + "}"
 	if s.NATS != "" {
@@ -93,15 +93,15 @@ func StartDev(t *testing.T, args ...string) *Agent {
 func (p *Process) DevAgent(t *testing.T) *Agent {
 	t.Helper()
 	var socket string
-	Eventually(t, "run --dev prints FAIRLEAD_SOCKET=unix:///…", Patience, func() bool {
-		_, after, _ := strings.Cut(p.Out.String(), "FAIRLEAD_SOCKET=unix://")
+	Eventually(t, "run --dev prints FAIRLEAD_SOCKET=unix:///…", Timeout, func() bool {
+		_, after, _ := strings.Cut(p.Stdout.String(), "FAIRLEAD_SOCKET=unix://")
 		line, _, complete := strings.Cut(after, "\n")
 		socket = strings.TrimSpace(line)
 		return complete || !p.Running()
 	})
 	a := NewAgent(t, filepath.Dir(socket), socket)
 	a.Process = p
-	a.Ready()
+	a.AwaitSocket()
 	return a
 }
 
@@ -125,10 +125,10 @@ func (a *Agent) Client() *http.Client {
 // Env leads commands and workers to this agent.
 func (a *Agent) Env() []string { return []string{"FAIRLEAD_SOCKET=unix://" + a.Socket} }
 
-// Ready waits until the socket answers.
-func (a *Agent) Ready() {
+// AwaitSocket waits until the socket answers.
+func (a *Agent) AwaitSocket() {
 	a.T.Helper()
-	deadline := time.Now().Add(Patience)
+	deadline := time.Now().Add(Timeout)
 	for {
 		answer, err := a.HTTP.Get("http://agent/v1/status")
 		if err == nil {
@@ -146,7 +146,7 @@ func (a *Agent) Ready() {
 func (a *Agent) Stop() {
 	a.T.Helper()
 	a.Signal(SIGTERM)
-	if code := a.Wait(Patience); code != 0 {
+	if code := a.Wait(Timeout); code != 0 {
 		a.T.Fatalf("exit code %d after SIGTERM, want 0", code)
 	}
 }

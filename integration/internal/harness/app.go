@@ -82,9 +82,9 @@ func (p *App) Take(n, most int) []api.Delivery {
 	p.t.Helper()
 	var all []api.Delivery
 	for len(all) < n {
-		got := p.Pull(min(most, n-len(all)), Patience)
+		got := p.Pull(min(most, n-len(all)), Timeout)
 		if len(got) == 0 {
-			p.t.Fatalf("nothing came for %v after %d of %d messages", Patience, len(all), n)
+			p.t.Fatalf("nothing came for %v after %d of %d messages", Timeout, len(all), n)
 		}
 		p.Ack(got...)
 		all = append(all, got...)
@@ -98,9 +98,9 @@ func (p *App) Hold(n int) []api.Delivery {
 	p.t.Helper()
 	var all []api.Delivery
 	for len(all) < n {
-		got := p.Pull(n-len(all), Patience)
+		got := p.Pull(n-len(all), Timeout)
 		if len(got) == 0 {
-			p.t.Fatalf("nothing came for %v after %d of %d messages", Patience, len(all), n)
+			p.t.Fatalf("nothing came for %v after %d of %d messages", Timeout, len(all), n)
 		}
 		all = append(all, got...)
 	}
@@ -133,7 +133,7 @@ func (a *Agent) Settle(all ...api.Settlement) []api.SettleResult {
 	}
 	answer, text, err := a.Call(a.HTTP, http.MethodPost, "/v1/settle", body)
 	if err != nil || answer.StatusCode != http.StatusOK {
-		a.T.Fatalf("settle: %v %s %s", err, Status(answer), text)
+		a.T.Fatalf("settle: %v %s %s", err, StatusText(answer), text)
 	}
 	var response api.SettleResponse
 	if err := json.Unmarshal(text, &response); err != nil || len(response.Results) != len(all) {
@@ -142,17 +142,17 @@ func (a *Agent) Settle(all ...api.Settlement) []api.SettleResult {
 	return response.Results
 }
 
-// Say settles one delivery and returns what became of it.
-func (a *Agent) Say(d api.Delivery, s api.Settlement) api.Status {
+// SettleOne settles one delivery and returns what became of it.
+func (a *Agent) SettleOne(d api.Delivery, s api.Settlement) api.Status {
 	a.T.Helper()
 	s.Token = d.Token
 	return a.Settle(s)[0].Status
 }
 
-// Empty checks that nothing is left to deliver.
-func (p *App) Empty() {
+// WantEmpty checks that nothing is left to deliver.
+func (p *App) WantEmpty() {
 	p.t.Helper()
 	if got := p.Pull(64, 0); len(got) > 0 {
-		p.t.Errorf("there is more to deliver: %q", Data(got))
+		p.t.Errorf("there is more to deliver: %q", Payloads(got))
 	}
 }

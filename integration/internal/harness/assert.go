@@ -14,7 +14,7 @@ func WantText(t *testing.T, got string, wants ...string) {
 	}
 }
 
-func Mentions(t *testing.T, what, text string, words ...string) {
+func WantMentions(t *testing.T, what, text string, words ...string) {
 	t.Helper()
 	for _, word := range words {
 		if !strings.Contains(text, word) {

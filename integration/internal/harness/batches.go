@@ -30,7 +30,7 @@ func (s *NATSServer) StoredJobs(from uint64) (jobs []StoredJob) {
 	if err != nil {
 		s.T.Fatal(err)
 	}
-	Eventually(s.T, "the stream is read", Patience, func() bool {
+	Eventually(s.T, "the stream is read", Timeout, func() bool {
 		batch, err := c.FetchNoWait(5000)
 		if err != nil {
 			s.T.Fatal(err)
@@ -44,7 +44,7 @@ func (s *NATSServer) StoredJobs(from uint64) (jobs []StoredJob) {
 	return jobs
 }
 
-func GroupedOf(jobs []StoredJob) (n int) {
+func CountGrouped(jobs []StoredJob) (n int) {
 	for _, j := range jobs {
 		if j.Group != "" {
 			n++
@@ -77,19 +77,19 @@ func NamedLines(names []string, key func(i int) string, size int) []byte {
 
 func OneKey(int) string { return "acme" }
 
-// UntilGrouping publishes until an agent has found out that the server syncs. It returns how many jobs that took, and the next sequence.
-func (a *Agent) UntilGrouping(s *NATSServer) (jobs int, next uint64) {
+// PublishUntilGrouped publishes until an agent has found out that the server syncs. It returns how many jobs that took, and the next sequence.
+func (a *Agent) PublishUntilGrouped(s *NATSServer) (jobs int, next uint64) {
 	a.T.Helper()
-	Eventually(a.T, "the agent groups its publishes", 2*Patience, func() bool {
+	Eventually(a.T, "the agent groups its publishes", 2*Timeout, func() bool {
 		results := a.BatchText("q", []byte(strings.Repeat(`{"data":"first","key":"first"}`+"\n", 40)))
 		jobs, next = jobs+len(results), results[len(results)-1].Seq+1
-		return GroupedOf(s.StoredJobs(results[0].Seq)) > 0
+		return CountGrouped(s.StoredJobs(results[0].Seq)) > 0
 	})
 	return jobs, next
 }
 
-// Matches checks that exactly the confirmed lines are stored, once each, under their sequences and in their order.
-func Matches(t *testing.T, names []string, results []api.BatchResult, stored []StoredJob) {
+// WantStoredInOrder checks that exactly the confirmed lines are stored, once each, under their sequences and in their order.
+func WantStoredInOrder(t *testing.T, names []string, results []api.BatchResult, stored []StoredJob) {
 	t.Helper()
 	Equal(t, "the answers", len(results), len(names))
 	seqOf, next := map[string]uint64{}, 0
@@ -110,7 +110,7 @@ func Matches(t *testing.T, names []string, results []api.BatchResult, stored []S
 	Equal(t, "the stored jobs", len(stored), next)
 }
 
-func CodesOf(results []api.BatchResult) map[api.Code]int {
+func CountErrorCodes(results []api.BatchResult) map[api.Code]int {
 	codes := map[api.Code]int{}
 	for _, r := range results {
 		if r.Error != nil {

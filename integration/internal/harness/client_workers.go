@@ -30,7 +30,7 @@ func StartClientWorker(t *testing.T, a *Agent, tree, language, log string) *Proc
 		cmd = exec.Command("node", "../testdata/worker/worker.mjs", log, filepath.Join(tree, "clients/node"))
 	}
 	if cmd.Err != nil {
-		Unavailable(t, cmd.Err.Error())
+		SkipUnlessCI(t, cmd.Err.Error())
 	}
 	return Start(t, language+" worker", cmd, append(a.Env(), "PYTHONPATH="+filepath.Join(tree, "clients/python"))...)
 }

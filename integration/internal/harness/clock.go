@@ -10,17 +10,17 @@ import (
 
 var processTime = running.Start() // until the tests have ended
 
-// Ran is a clock that stands still when this process does, and so the machine. What an agent or a server is late by alone counts in
+// Uptime is a clock that stands still when this process does, and so the machine. What an agent or a server is late by alone counts in
 // full.
-func Ran() time.Duration {
+func Uptime() time.Duration {
 	if IsVirtual() {
 		return time.Since(bubble.Epoch)
 	}
 	return processTime.Now()
 }
 
-// Patience is how long tests wait for what has no promised time.
-const Patience = time.Minute
+// Timeout is how long tests wait for what has no promised time.
+const Timeout = time.Minute
 
 // Eventually waits until condition holds. What is asked last is asked when the time is over, and times in which this process
 // stood still are none.
@@ -31,8 +31,8 @@ func Eventually(t *testing.T, what string, within time.Duration, condition func(
 		return
 	}
 	// Most conditions are requests. A long wait asks less often, so that it leaves the processors to what it waits for.
-	for began := Ran(); ; time.Sleep(min(max((Ran()-began)/20, 2*time.Millisecond), 25*time.Millisecond)) {
-		over := Ran() > began+within
+	for began := Uptime(); ; time.Sleep(min(max((Uptime()-began)/20, 2*time.Millisecond), 25*time.Millisecond)) {
+		over := Uptime() > began+within
 		if condition() {
 			return
 		}

@@ -61,14 +61,14 @@ func StartClusterOf(t *testing.T, binary string) *Cluster {
 		}
 		monitor := FreePort(t)
 		n.monitor = fmt.Sprintf("http://127.0.0.1:%d", monitor)
-		file := filepath.Join(Folder(t), "nats.conf")
+		file := filepath.Join(TempDir(t), "nats.conf")
 		// What it tells others of its own address leads nowhere: they are to use their network to it.
 		text := fmt.Sprintf("server_name: %s\nhttp: \"127.0.0.1:%d\"\ncluster: {name: test, listen: \"127.0.0.1:%d\", advertise: \"127.0.0.1:1\", routes: [%s]}\n",
 			n.Name, monitor, ports[i], strings.Join(routes, ", "))
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		n.NATSServer = &NATSServer{T: t, Port: FreePort(t), Dir: Folder(t), Flags: []string{"-c", file}, Binary: binary}
+		n.NATSServer = &NATSServer{T: t, Port: FreePort(t), Dir: TempDir(t), Flags: []string{"-c", file}, Binary: binary}
 		n.URL = fmt.Sprintf("nats://127.0.0.1:%d", n.Port)
 		urls = append(urls, n.URL)
 		n.Launch()
@@ -84,7 +84,7 @@ func StartClusterOf(t *testing.T, binary string) *Cluster {
 // Cut keeps a server from hearing the others, and them from hearing it. Silently, or so that both sides see that connections
 // break. What agents have to it is not touched.
 func (n *Node) Cut(silently bool) {
-	Injected(n.T, "partition", "nats-server "+n.Name)
+	LogFault(n.T, "partition", "nats-server "+n.Name)
 	for _, l := range n.routes {
 		if silently {
 			l.Change(LinkState{ToServer: true, ToAgent: true})
@@ -102,8 +102,8 @@ func (n *Node) Heal() {
 	}
 }
 
-// Again starts a node that was killed, and waits until it has caught up.
-func (n *Node) Again() {
+// Relaunch starts a node that was killed, and waits until it has caught up.
+func (n *Node) Relaunch() {
 	n.T.Helper()
 	n.Launch()
 	n.AwaitJetStream()
@@ -123,7 +123,7 @@ func (n *Node) healthy() bool {
 // AwaitHealthy waits until all nodes run and are current.
 func (c *Cluster) AwaitHealthy() {
 	c.T.Helper()
-	Eventually(c.T, "all servers of the cluster are current", 4*Patience, func() bool {
+	Eventually(c.T, "all servers of the cluster are current", 4*Timeout, func() bool {
 		for _, n := range c.Nodes {
 			if !n.healthy() {
 				time.Sleep(100 * time.Millisecond) // the servers log each question that they answer with no
@@ -154,7 +154,7 @@ func (c *Cluster) Leader(stream string) *Node {
 		c.T.Fatal(err)
 	}
 	var name string
-	Eventually(c.T, stream+" has a leader", Patience, func() bool {
+	Eventually(c.T, stream+" has a leader", Timeout, func() bool {
 		s, err := js.Stream(c.T.Context(), stream)
 		if err != nil || s.CachedInfo().Cluster == nil {
 			return false
@@ -170,7 +170,7 @@ func (c *Cluster) MetaLeader() *Node {
 	c.T.Helper()
 	var name string
 	client := http.Client{Timeout: time.Second}
-	Eventually(c.T, "the cluster has a leader", Patience, func() bool {
+	Eventually(c.T, "the cluster has a leader", Timeout, func() bool {
 		for _, n := range c.Nodes {
 			answer, err := client.Get(n.monitor + "/jsz")
 			if err != nil {

@@ -17,8 +17,8 @@ queues:
 capsules: [{name: main, queues: [jobs], concurrency: 10}]
 `
 
-// TwoAgents starts two agents with one queue, jobs, and returns them with the one that does not lead.
-func TwoAgents(t *testing.T, queue string) (p *Pool, follower *Agent) {
+// StartTwoAgents starts two agents with one queue, jobs, and returns them with the one that does not lead.
+func StartTwoAgents(t *testing.T, queue string) (p *Pool, follower *Agent) {
 	t.Helper()
 	p = StartPool(t, StartNATS(t), 2, "queues: [{name: jobs, fair_share: true, "+queue+"}]\n")
 	return p, p.At(p.Leader() + 1)

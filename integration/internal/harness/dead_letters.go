@@ -9,7 +9,7 @@ import (
 // Dead lists a queue's dead letters.
 func (a *Agent) Dead(queue string) []api.DeadLetter {
 	a.T.Helper()
-	list, err := a.Operator().Dead(a.T.Context(), queue, 1000)
+	list, err := a.AdminClient().Dead(a.T.Context(), queue, 1000)
 	if err != nil {
 		a.T.Fatal(err)
 	}
@@ -20,7 +20,7 @@ func (a *Agent) Dead(queue string) []api.DeadLetter {
 func (a *Agent) AwaitDead(queue string, n int) []api.DeadLetter {
 	a.T.Helper()
 	var list []api.DeadLetter
-	Eventually(a.T, fmt.Sprintf("%s has %d dead letters", queue, n), Patience, func() bool {
+	Eventually(a.T, fmt.Sprintf("%s has %d dead letters", queue, n), Timeout, func() bool {
 		list = a.Dead(queue)
 		return len(list) >= n
 	})

@@ -17,7 +17,7 @@ func (a *Agent) TryEmit(topic, payload string, headers ...string) (e api.Emitted
 		return e, &api.Error{Code: api.CodeInternal, Message: err.Error()}
 	}
 	if answer.StatusCode != http.StatusCreated {
-		return e, a.Refusal(answer, text)
+		return e, a.DecodeError(answer, text)
 	}
 	if err := json.Unmarshal(text, &e); err != nil {
 		a.T.Errorf("emit %s: %s", topic, text)
@@ -39,15 +39,15 @@ func (a *Agent) Emit(topic, payload string, headers ...string) api.Emitted {
 func (a *Agent) WantJobs(queue string, payloads ...string) (jobs []api.Delivery) {
 	a.T.Helper()
 	app := a.App(queue)
-	Eventually(a.T, fmt.Sprint(queue, " has run ", payloads), 2*Patience, func() bool {
+	Eventually(a.T, fmt.Sprint(queue, " has run ", payloads), 2*Timeout, func() bool {
 		got, _ := app.TryPull(len(payloads)-len(jobs), time.Second)
 		app.Ack(got...)
 		app.Flush()
 		jobs = append(jobs, got...)
 		return len(jobs) == len(payloads)
 	})
-	if !slices.Equal(Data(jobs), payloads) {
-		a.T.Fatalf("%s ran %q, want %q", queue, Data(jobs), payloads)
+	if !slices.Equal(Payloads(jobs), payloads) {
+		a.T.Fatalf("%s ran %q, want %q", queue, Payloads(jobs), payloads)
 	}
 	return jobs
 }
@@ -64,7 +64,7 @@ func (a *Agent) EmitAll(topic, name string, n int) (payloads []string) {
 
 func (a *Agent) AwaitSubscription(queue, what string, ok func(*api.Subscription) bool) {
 	a.T.Helper()
-	Eventually(a.T, what, Patience, func() bool {
+	Eventually(a.T, what, Timeout, func() bool {
 		var s api.AgentStatus
 		a.Get("/v1/status", &s)
 		return slices.ContainsFunc(s.Subscriptions, func(s api.Subscription) bool { return s.Queue == queue && ok(&s) })

@@ -23,7 +23,7 @@ type event struct {
 
 var eventLog sync.Mutex
 
-func logged(t *testing.T, e event) {
+func logEvent(t *testing.T, e event) {
 	name := os.Getenv("FAIRLEAD_FAULT_LOG")
 	if name == "" {
 		return
@@ -47,16 +47,16 @@ func logged(t *testing.T, e event) {
 	}
 }
 
-// Injected notes that a fault was injected, just now.
-func Injected(t *testing.T, fault, target string) {
-	logged(t, event{Fault: fault, Target: target})
+// LogFault notes that a fault was injected, just now.
+func LogFault(t *testing.T, fault, target string) {
+	logEvent(t, event{Fault: fault, Target: target})
 }
 
-// Verdict notes whether a promise was held, with figures, and fails the test if not.
-func Verdict(t *testing.T, promise string, held bool, format string, args ...any) {
+// CheckPromise notes whether a promise was held, with figures, and fails the test if not.
+func CheckPromise(t *testing.T, promise string, held bool, format string, args ...any) {
 	t.Helper()
 	figures := fmt.Sprintf(format, args...)
-	logged(t, event{Promise: promise, Held: held, Figures: figures})
+	logEvent(t, event{Promise: promise, Held: held, Figures: figures})
 	if !held {
 		t.Errorf("%s was not held: %s", promise, figures)
 	}

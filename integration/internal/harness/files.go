@@ -16,18 +16,18 @@ func ReadText(t *testing.T, file string) string {
 	return string(text)
 }
 
-// FileWith writes a configuration file, given the members of its nats mapping and its queues.
-func FileWith(t *testing.T, nats, rest string) Identity {
+// NewIdentity writes a configuration file, given the members of its nats mapping and its queues.
+func NewIdentity(t *testing.T, nats, rest string) Identity {
 	t.Helper()
-	i := Identity{Dir: Folder(t), Probes: fmt.Sprintf("127.0.0.1:%d", FreePort(t))}
+	i := Identity{Dir: TempDir(t), Probes: fmt.Sprintf("127.0.0.1:%d", FreePort(t))}
 	i.File, i.socket = filepath.Join(i.Dir, "fairlead.yaml"), filepath.Join(i.Dir, "agent.sock")
 	i.Write(t, "fairlead.yaml", fmt.Sprintf("nats: {%s}\nlisten: {socket: %s, probes_http: %q, dashboard_http: ''}\nlog: {format: text}\n%s", nats, i.socket, i.Probes, rest))
 	return i
 }
 
-func ConfigFor(t *testing.T, s Settings) string {
+func WriteConfig(t *testing.T, s Settings) string {
 	t.Helper()
-	file := filepath.Join(Folder(t), "fairlead.yaml")
+	file := filepath.Join(TempDir(t), "fairlead.yaml")
 	if err := os.WriteFile(file, []byte("nats: {url: ["+s.NATS+"]}\n"+s.YAML), 0o600); err != nil {
 		t.Fatal(err)
 	}

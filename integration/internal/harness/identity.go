@@ -12,10 +12,10 @@ import (
 // An Identity is a file whose agent signs in as one user of a server.
 type Identity struct{ Dir, File, socket, Probes string }
 
-// SignedIn writes the file of a user; its password is its name.
-func SignedIn(t *testing.T, user, url, rest string) Identity {
+// NewUserIdentity writes the file of a user; its password is its name.
+func NewUserIdentity(t *testing.T, user, url, rest string) Identity {
 	t.Helper()
-	i := Identity{Dir: Folder(t), Probes: fmt.Sprintf("127.0.0.1:%d", FreePort(t))}
+	i := Identity{Dir: TempDir(t), Probes: fmt.Sprintf("127.0.0.1:%d", FreePort(t))}
 	i.File, i.socket = filepath.Join(i.Dir, "fairlead.yaml"), filepath.Join(i.Dir, "agent.sock")
 	i.Write(t, "password", user)
 	i.Write(t, "fairlead.yaml", fmt.Sprintf(`agent: {id: %s}
@@ -38,7 +38,7 @@ func (i Identity) Run(t *testing.T) *Agent {
 	t.Helper()
 	a := NewAgent(t, i.Dir, i.socket)
 	a.Process = Start(t, "agent", exec.Command(Fairlead, "run", "--config", i.File, "--no-setup"))
-	a.Ready()
+	a.AwaitSocket()
 	return a
 }
 
@@ -47,8 +47,8 @@ func (i Identity) RunWithSetup(t *testing.T) *Agent {
 	t.Helper()
 	a := NewAgent(t, i.Dir, i.socket)
 	a.Process = Start(t, "agent", exec.Command(Fairlead, "run", "--config", i.File))
-	a.Ready()
-	Eventually(t, "the agent is ready", Patience, i.IsReady)
+	a.AwaitSocket()
+	Eventually(t, "the agent is ready", Timeout, i.IsReady)
 	return a
 }
 

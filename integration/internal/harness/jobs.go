@@ -22,7 +22,7 @@ func (a *Agent) Submit(id string, headers ...string) api.Published {
 func (a *Agent) RunNext(s api.Settlement) api.Delivery {
 	a.T.Helper()
 	d := a.App("q").Hold(1)[0]
-	Equal(a.T, "the settlement", a.Say(d, s), api.StatusOK)
+	Equal(a.T, "the settlement", a.SettleOne(d, s), api.StatusOK)
 	return d
 }
 
@@ -58,14 +58,14 @@ func (a *Agent) States(query string) string {
 	return strings.Join(words, " ")
 }
 
-// RefusesJobCall wants an error of the app socket that mentions a word.
-func (a *Agent) RefusesJobCall(method, path, body string, code api.Code, word string) {
+// WantJobCallError wants an error of the app socket that mentions a word.
+func (a *Agent) WantJobCallError(method, path, body string, code api.Code, word string) {
 	a.T.Helper()
 	answer, text, err := a.Call(a.HTTP, method, path, []byte(body))
 	if err != nil {
 		a.T.Fatal(err)
 	}
-	if e := a.Refusal(answer, text); e.Code != code || !strings.Contains(e.Message, word) {
+	if e := a.DecodeError(answer, text); e.Code != code || !strings.Contains(e.Message, word) {
 		a.T.Errorf("%s: %v, want %s with %q", path, e, code, word)
 	}
 }
@@ -99,7 +99,7 @@ func (a *Agent) DelayFrom(first time.Time, apart time.Duration, ids []string) {
 }
 
 // WantRun acks jobs until each of the wanted ones has run, and returns how often the others did.
-func (a *Agent) WantRun(wanted []Note, early ...api.Delivery) (others map[string]int) {
+func (a *Agent) WantRun(wanted []BatchJob, early ...api.Delivery) (others map[string]int) {
 	a.T.Helper()
 	missing, others := map[string]bool{}, map[string]int{}
 	for _, n := range wanted {
@@ -107,7 +107,7 @@ func (a *Agent) WantRun(wanted []Note, early ...api.Delivery) (others map[string
 	}
 	app := a.App("q")
 	for got := early; ; app.Ack(got...) {
-		for _, text := range Data(got) {
+		for _, text := range Payloads(got) {
 			if !missing[text] {
 				others[text]++
 			}
@@ -117,7 +117,7 @@ func (a *Agent) WantRun(wanted []Note, early ...api.Delivery) (others map[string
 			a.Settle(app.Settle...)
 			return others
 		}
-		if got = app.Pull(100, Patience); len(got) == 0 {
+		if got = app.Pull(100, Timeout); len(got) == 0 {
 			a.T.Fatalf("%d of %d jobs never ran", len(missing), len(wanted))
 		}
 	}

@@ -11,26 +11,26 @@ import (
 
 const JournalYAML = "queues: [{name: q}]\ncapsules: [{name: c, queues: [q], concurrency: 1000}]\n"
 
-// JournalScene is an agent whose journal an operator tampers with.
-type JournalScene struct {
+// JournalFixture is an agent whose journal an operator tampers with.
+type JournalFixture struct {
 	StreamOperator
 	Server   *NATSServer
 	Settings Settings
 	Agent    *Agent
 }
 
-func NewJournalScene(t *testing.T, natsConfig, yaml string) *JournalScene {
+func NewJournalFixture(t *testing.T, natsConfig, yaml string) *JournalFixture {
 	t.Helper()
 	server := StartNATSWith(t, natsConfig)
-	s := &JournalScene{StreamOperator: StreamOperator{t, server.Connect()}, Server: server, Settings: Settings{ID: "a", NATS: server.URL, YAML: yaml}}
+	s := &JournalFixture{StreamOperator: StreamOperator{t, server.Connect()}, Server: server, Settings: Settings{ID: "a", NATS: server.URL, YAML: yaml}}
 	s.Agent = StartAgent(t, s.Settings)
 	return s
 }
 
 // BackOff has n new jobs fail at an agent, and wait for an hour. Finished jobs behind them stay in the stream.
-func (s *JournalScene) BackOff(a *Agent, n int, reason string) {
+func (s *JournalFixture) BackOff(a *Agent, n int, reason string) {
 	s.T.Helper()
-	a.Batch("q", Notes(n, "failing", Note{})...)
+	a.Batch("q", BatchJobs(n, "failing", BatchJob{})...)
 	app := a.App("c")
 	for n > 0 {
 		for _, d := range app.Hold(min(n, 500)) {
@@ -41,21 +41,21 @@ func (s *JournalScene) BackOff(a *Agent, n int, reason string) {
 	}
 }
 
-func (s *JournalScene) Finish(n int) {
+func (s *JournalFixture) Finish(n int) {
 	s.T.Helper()
-	s.Agent.Batch("q", Notes(n, "done", Note{})...)
+	s.Agent.Batch("q", BatchJobs(n, "done", BatchJob{})...)
 	s.Agent.App("c").Take(n, 100)
 }
 
 // record returns the first record that a request to MSG.GET finds, or nil.
-func (s *JournalScene) record(query string) (*journal.Record, uint64) {
+func (s *JournalFixture) record(query string) (*journal.Record, uint64) {
 	var answer struct {
 		Message struct {
 			Seq  uint64
 			Data []byte
 		}
 	}
-	m, err := s.Nc.Request("$JS.API.STREAM.MSG.GET.FL_J_q", []byte(query), Patience)
+	m, err := s.Conn.Request("$JS.API.STREAM.MSG.GET.FL_J_q", []byte(query), Timeout)
 	if err != nil || json.Unmarshal(m.Data, &answer) != nil {
 		return nil, 0
 	}
@@ -63,15 +63,15 @@ func (s *JournalScene) record(query string) (*journal.Record, uint64) {
 	return r, answer.Message.Seq
 }
 
-func (s *JournalScene) LastRecord() *journal.Record {
+func (s *JournalFixture) LastRecord() *journal.Record {
 	r, _ := s.record(`{"last_by_subj":"fl.j.q"}`)
 	return r
 }
 
 // AwaitWhole waits until the journal has the snapshot that its last record names.
-func (s *JournalScene) AwaitWhole() {
+func (s *JournalFixture) AwaitWhole() {
 	s.T.Helper()
-	Eventually(s.T, "the journal is whole", Patience, func() bool {
+	Eventually(s.T, "the journal is whole", Timeout, func() bool {
 		last := s.LastRecord()
 		if last == nil || last.Part != nil {
 			return last != nil && last.Part.Of == 1
@@ -82,15 +82,15 @@ func (s *JournalScene) AwaitWhole() {
 }
 
 // FailOver kills the leader, and checks that its successor repeats nothing.
-func (s *JournalScene) FailOver() {
+func (s *JournalFixture) FailOver() {
 	s.T.Helper()
 	s.Agent.Kill()
 	s.Agent = StartAgent(s.T, s.Settings)
 	s.Agent.Publish("q", "newest")
-	Equal(s.T, "the first job of the next leader", Data(s.Agent.App("c").Take(1, 1))[0], "newest")
+	Equal(s.T, "the first job of the next leader", Payloads(s.Agent.App("c").Take(1, 1))[0], "newest")
 }
 
-func (s *JournalScene) LimitJournal(bytes int) {
+func (s *JournalFixture) LimitJournal(bytes int) {
 	s.T.Helper()
 	var config map[string]json.RawMessage
 	if err := json.Unmarshal(s.Request("$JS.API.STREAM.INFO.FL_J_q", nil)["config"], &config); err != nil {

@@ -59,7 +59,7 @@ func NewLink(t *testing.T, target string) *Link {
 // Set changes what is lost. What was held up goes on when it is healed, as TCP would repeat it.
 func (l *Link) Set(s LinkState) {
 	if s != (LinkState{}) {
-		Injected(l.t, "network", fmt.Sprintf("cut: %+v", s))
+		LogFault(l.t, "network", fmt.Sprintf("cut: %+v", s))
 	}
 	l.Change(s)
 }
@@ -74,7 +74,7 @@ func (l *Link) Change(s LinkState) {
 
 // Reset breaks all connections.
 func (l *Link) Reset() {
-	Injected(l.t, "network", "reset")
+	LogFault(l.t, "network", "reset")
 	l.BreakAll()
 }
 
@@ -137,9 +137,9 @@ func (l *Link) pipe(from, to net.Conn, greeting *atomic.Bool, held func(LinkStat
 	buffer := make([]byte, 64<<10)
 	for {
 		n, err := from.Read(buffer)
-		for l.heldUp(held) {
+		for l.waitIfBlocked(held) {
 		}
-		p := packet{data: bytes.Clone(buffer[:n]), arrives: time.Now().Add(l.slowness())}
+		p := packet{data: bytes.Clone(buffer[:n]), arrives: time.Now().Add(l.delay())}
 		if greeting.Load() {
 			p.arrives = time.Time{}
 			greeting.Store(!bytes.Contains(p.data, []byte("PONG\r\n")))
@@ -168,14 +168,14 @@ func (l *Link) deliver(transit <-chan packet, from, to net.Conn) {
 	}
 }
 
-func (l *Link) slowness() time.Duration {
+func (l *Link) delay() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.state.Delay
 }
 
-// heldUp waits for a change while there is something in the way, and tells whether to look again.
-func (l *Link) heldUp(held func(LinkState) bool) bool {
+// waitIfBlocked waits for a change while there is something in the way, and tells whether to look again.
+func (l *Link) waitIfBlocked(held func(LinkState) bool) bool {
 	l.mu.Lock()
 	wait, changed := held(l.state) && !l.closed, l.changed
 	l.mu.Unlock()

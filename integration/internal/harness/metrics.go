@@ -13,12 +13,12 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// Numbers are an agent's metrics by name and labels, written name{a=b,c=d} in the order of the labels' names. A histogram
+// Metrics are an agent's metrics by name and labels, written name{a=b,c=d} in the order of the labels' names. A histogram
 // has the number of its observations.
-type Numbers map[string]float64
+type Metrics map[string]float64
 
 // Scrape reads /metrics as Prometheus does.
-func (a *Agent) Scrape(address string) (all Numbers, text string) {
+func (a *Agent) Scrape(address string) (all Metrics, text string) {
 	a.T.Helper()
 	status, text, err := Probe(address, "/metrics")
 	if err != nil || status != 200 {
@@ -29,7 +29,7 @@ func (a *Agent) Scrape(address string) (all Numbers, text string) {
 	if err != nil {
 		a.T.Fatalf("/metrics cannot be read: %v\n%s", err, text)
 	}
-	all = Numbers{}
+	all = Metrics{}
 	for name, family := range families {
 		for _, m := range family.Metric {
 			all[name+series(m)] = m.GetCounter().GetValue() + m.GetGauge().GetValue() + float64(m.GetHistogram().GetSampleCount())
@@ -50,11 +50,11 @@ func series(m *dto.Metric) string {
 	return "{" + strings.Join(labels, ",") + "}"
 }
 
-// Shows waits until the metrics have these values.
-func (a *Agent) Shows(address string, want Numbers) {
+// AwaitMetrics waits until the metrics have these values.
+func (a *Agent) AwaitMetrics(address string, want Metrics) {
 	a.T.Helper()
 	var missing []string
-	for deadline := time.Now().Add(Patience); ; time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(Timeout); ; time.Sleep(50 * time.Millisecond) {
 		all, _ := a.Scrape(address)
 		missing = nil
 		for name, n := range want {

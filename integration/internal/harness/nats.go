@@ -43,9 +43,9 @@ func StartNATS(t *testing.T) *NATSServer {
 // StartNATSWith runs a server with lines of configuration, and tells how to sign in to it if they ask for that.
 func StartNATSWith(t *testing.T, lines string, auth ...nats.Option) *NATSServer {
 	t.Helper()
-	s := &NATSServer{T: t, Port: FreePort(t), Dir: Folder(t), Auth: auth}
+	s := &NATSServer{T: t, Port: FreePort(t), Dir: TempDir(t), Auth: auth}
 	if lines != "" {
-		file := filepath.Join(Folder(t), "nats.conf")
+		file := filepath.Join(TempDir(t), "nats.conf")
 		if err := os.WriteFile(file, []byte(lines), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -89,7 +89,7 @@ func (s *NATSServer) AwaitJetStream() {
 	if err != nil {
 		s.T.Fatal(err)
 	}
-	Eventually(s.T, "JetStream answers", Patience, func() bool {
+	Eventually(s.T, "JetStream answers", Timeout, func() bool {
 		_, err := js.AccountInfo(s.T.Context())
 		return err == nil
 	})
@@ -99,7 +99,7 @@ func (s *NATSServer) AwaitJetStream() {
 func (s *NATSServer) Connect() *nats.Conn {
 	s.T.Helper()
 	var nc *nats.Conn
-	Eventually(s.T, "nats-server accepts connections", Patience, func() (ok bool) {
+	Eventually(s.T, "nats-server accepts connections", Timeout, func() (ok bool) {
 		var err error
 		options := append(slices.Clone(s.Auth), nats.Timeout(time.Second))
 		if s.virtual != nil {
@@ -112,7 +112,7 @@ func (s *NATSServer) Connect() *nats.Conn {
 	return nc
 }
 
-func (s *NATSServer) AccountClient() jetstream.JetStream {
+func (s *NATSServer) JetStream() jetstream.JetStream {
 	s.T.Helper()
 	js, err := jetstream.New(s.Connect())
 	if err != nil {
@@ -125,7 +125,7 @@ func (s *NATSServer) AccountClient() jetstream.JetStream {
 func (s *NATSServer) Restart(meanwhile func()) {
 	s.T.Helper()
 	s.Signal(SIGTERM)
-	s.Wait(Patience)
+	s.Wait(Timeout)
 	meanwhile()
 	s.Start()
 }

@@ -11,7 +11,7 @@ import (
 func Padded(text string, bytes int) string { return text + strings.Repeat(" ", bytes-len(text)) }
 
 // A Note is what tests publish in a batch.
-type Note struct {
+type BatchJob struct {
 	Data     string `json:"data"`
 	Priority any    `json:"priority,omitempty"` // a number or a name; nil is none
 	Key      string `json:"key,omitempty"`
@@ -20,9 +20,9 @@ type Note struct {
 	ID       string `json:"id,omitempty"`
 }
 
-// Notes makes n messages alike, numbered from 0 after the name.
-func Notes(n int, name string, like Note) []Note {
-	all := make([]Note, n)
+// BatchJobs makes n messages alike, numbered from 0 after the name.
+func BatchJobs(n int, name string, like BatchJob) []BatchJob {
+	all := make([]BatchJob, n)
 	for i := range all {
 		all[i] = like
 		all[i].Data = fmt.Sprintf("%s%d", name, i)
@@ -30,8 +30,8 @@ func Notes(n int, name string, like Note) []Note {
 	return all
 }
 
-// Data returns the payloads.
-func Data(all []api.Delivery) []string {
+// Payloads returns the payloads.
+func Payloads(all []api.Delivery) []string {
 	texts := make([]string, len(all))
 	for i := range all {
 		texts[i] = string(all[i].Payload())
@@ -39,8 +39,8 @@ func Data(all []api.Delivery) []string {
 	return texts
 }
 
-// Count tells how many of all belong to each key.
-func Count(all []api.Delivery) map[string]int {
+// CountByKey tells how many of all belong to each key.
+func CountByKey(all []api.Delivery) map[string]int {
 	byKey := map[string]int{}
 	for _, d := range all {
 		byKey[d.Key]++

@@ -11,7 +11,7 @@ import (
 
 func PermissionsOf(t *testing.T, yaml string, flags ...string) string {
 	t.Helper()
-	dir := Folder(t)
+	dir := TempDir(t)
 	file := filepath.Join(dir, "fairlead.yaml")
 	if err := os.WriteFile(file, []byte("nats: {url: nats://127.0.0.1}\n"+yaml), 0o600); err != nil {
 		t.Fatal(err)
@@ -28,8 +28,8 @@ type Permission struct{ Direction, Subject, Why string }
 
 var permissionLine = regexp.MustCompile(`^ +"([^"]+)" +# (.*)$`)
 
-// LinesOf are the permissions in what the command prints.
-func LinesOf(text string) (list []Permission) {
+// ParsePermissions are the permissions in what the command prints.
+func ParsePermissions(text string) (list []Permission) {
 	direction := "publish"
 	for line := range strings.Lines(text) {
 		line = strings.TrimRight(line, "\n")
@@ -43,8 +43,8 @@ func LinesOf(text string) (list []Permission) {
 	return list
 }
 
-// Subjects writes a list of the server's configuration.
-func Subjects(direction string, all []Permission) string {
+// FormatSubjects writes a list of the server's configuration.
+func FormatSubjects(direction string, all []Permission) string {
 	var list []string
 	for _, p := range all {
 		if p.Direction == direction {

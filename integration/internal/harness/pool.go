@@ -13,18 +13,18 @@ import (
 
 // Pool is agents of one queue that are killed and started again.
 type Pool struct {
-	t    *testing.T
-	All  []Settings
-	mu   sync.Mutex
-	Runs []*Agent
+	t        *testing.T
+	Settings []Settings
+	mu       sync.Mutex
+	Agents   []*Agent
 }
 
 func StartPool(t *testing.T, server *NATSServer, n int, yaml string) *Pool {
 	t.Helper()
 	p := &Pool{t: t}
 	for i := range n {
-		s := Settings{ID: fmt.Sprint("agent", i), NATS: server.URL, YAML: yaml, Dir: Folder(t)}
-		p.All, p.Runs = append(p.All, s), append(p.Runs, StartAgent(t, s))
+		s := Settings{ID: fmt.Sprint("agent", i), NATS: server.URL, YAML: yaml, Dir: TempDir(t)}
+		p.Settings, p.Agents = append(p.Settings, s), append(p.Agents, StartAgent(t, s))
 	}
 	return p
 }
@@ -33,15 +33,15 @@ func StartPool(t *testing.T, server *NATSServer, n int, yaml string) *Pool {
 func (p *Pool) At(i int) *Agent {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.Runs[i%len(p.Runs)]
+	return p.Agents[i%len(p.Agents)]
 }
 
 // Leader is the place of the queue's leader.
 func (p *Pool) Leader() (place int) {
 	p.t.Helper()
-	Eventually(p.t, "one of the agents leads", Patience, func() bool {
+	Eventually(p.t, "one of the agents leads", Timeout, func() bool {
 		name := p.At(0).Queue("jobs").Leader
-		for i, s := range p.All {
+		for i, s := range p.Settings {
 			if s.ID == name {
 				place = i
 				return true
@@ -52,18 +52,18 @@ func (p *Pool) Leader() (place int) {
 	return place
 }
 
-// Again starts the agent of a place that has ended.
-func (p *Pool) Again(i int) {
-	a := StartAgent(p.t, p.All[i])
+// Restart starts the agent of a place that has ended.
+func (p *Pool) Restart(i int) {
+	a := StartAgent(p.t, p.Settings[i])
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.Runs[i] = a
+	p.Agents[i] = a
 }
 
 // Kill ends the agent of a place with SIGKILL and starts it again.
 func (p *Pool) Kill(i int) {
 	p.At(i).Kill()
-	p.Again(i)
+	p.Restart(i)
 }
 
 // Work runs an app beside an agent until stop is closed. It outlives the agent, and tells what it did to whichever is there.
@@ -79,12 +79,12 @@ func (p *Pool) Work(i int, stop <-chan struct{}, handle func(d *api.Delivery) ap
 			time.Sleep(10 * time.Millisecond)
 		}
 		for k := range got {
-			p.Tell(i, &got[k], handle(&got[k]))
+			p.Settle(i, &got[k], handle(&got[k]))
 		}
 	}
 }
 
-func (p *Pool) Tell(i int, d *api.Delivery, s api.Settlement) {
+func (p *Pool) Settle(i int, d *api.Delivery, s api.Settlement) {
 	path := fmt.Sprintf("/v1/messages/%s/%s", d.Token, s.Result)
 	if s.Delay != "" {
 		path += "?delay=" + s.Delay

@@ -22,7 +22,7 @@ type Process struct {
 	exited <-chan struct{} // closed when it has ended
 	code   func() int      // its exit code, once it has
 
-	Out, Errs *output
+	Stdout, Stderr *output
 }
 
 type output = testbinary.Output
@@ -32,9 +32,9 @@ func Start(t *testing.T, name string, cmd *exec.Cmd, extra ...string) *Process {
 	t.Helper()
 	needsRealTime(t, name)
 	// Dev agents are found through TMPDIR. Processes share one only where a test says so.
-	cmd.Env = Environment(append([]string{"TMPDIR=" + Folder(t)}, extra...)...)
+	cmd.Env = Environment(append([]string{"TMPDIR=" + TempDir(t)}, extra...)...)
 	p := testbinary.Start(t, name, cmd)
-	return &Process{t: t, Name: name, Cmd: cmd, send: p.Signal, exited: p.Done(), code: p.ExitCode, Out: &p.Stdout, Errs: &p.Stderr}
+	return &Process{t: t, Name: name, Cmd: cmd, send: p.Signal, exited: p.Done(), code: p.ExitCode, Stdout: &p.Stdout, Stderr: &p.Stderr}
 }
 
 func Environment(extra ...string) []string {
@@ -56,14 +56,14 @@ func (p *Process) Signal(s syscall.Signal) {
 		p.t.Fatalf("%s: %v: %v", p.Name, s, err)
 	}
 	if s != syscall.SIGCONT && s != syscall.SIGHUP {
-		Injected(p.t, s.String(), p.Name)
+		LogFault(p.t, s.String(), p.Name)
 	}
 }
 
 // Kill is a kill -9, and waits until the process is gone.
 func (p *Process) Kill() {
 	if p.Running() {
-		Injected(p.t, "kill -9", p.Name)
+		LogFault(p.t, "kill -9", p.Name)
 	}
 	p.End()
 }

@@ -26,7 +26,7 @@ func ReleaseTree(t *testing.T, commit string) string {
 	t.Helper()
 	Slow(t)
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		Unavailable(t, "commit "+commit+" is not in this checkout")
+		SkipUnlessCI(t, "commit "+commit+" is not in this checkout")
 	}
 	release := buildSlot.hold(t) // so that parallel tests do not build the same release twice
 	defer release()

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// RestoreScene is a queue with waiting jobs, and backups of its two streams.
-type RestoreScene struct {
+// RestoreFixture is a queue with waiting jobs, and backups of its two streams.
+type RestoreFixture struct {
 	StreamOperator
 	Settings       Settings
 	Agent          *Agent
@@ -18,26 +18,26 @@ type RestoreScene struct {
 
 const RestoredJobs = 500
 
-func NewRestoreScene(t *testing.T) *RestoreScene {
+func NewRestoreFixture(t *testing.T) *RestoreFixture {
 	t.Helper()
 	server := StartNATS(t)
-	s := &RestoreScene{StreamOperator: StreamOperator{t, server.Connect()}}
+	s := &RestoreFixture{StreamOperator: StreamOperator{t, server.Connect()}}
 	s.Settings = Settings{ID: "a", NATS: server.URL, YAML: "queues: [{name: q}]\ncapsules: [{name: c, queues: [q], concurrency: 100}]\n"}
 	s.Start()
-	s.Agent.Batch("q", Notes(RestoredJobs, "old", Note{})...)
+	s.Agent.Batch("q", BatchJobs(RestoredJobs, "old", BatchJob{})...)
 	s.Queue, s.Journal = s.Backup("FL_Q_q"), s.Backup("FL_J_q")
 	return s
 }
 
-func (s *RestoreScene) Start() { s.Agent = StartAgent(s.T, s.Settings) }
+func (s *RestoreFixture) Start() { s.Agent = StartAgent(s.T, s.Settings) }
 
 // Work finishes exactly n different jobs.
-func (s *RestoreScene) Work(n int) {
+func (s *RestoreFixture) Work(n int) {
 	s.T.Helper()
 	app, seen := s.Agent.App("c"), map[string]bool{}
-	Eventually(s.T, fmt.Sprint(n, " jobs arrive"), Patience, func() bool {
+	Eventually(s.T, fmt.Sprint(n, " jobs arrive"), Timeout, func() bool {
 		got, _ := app.TryPull(min(n-len(seen), 100), time.Second)
-		for _, text := range Data(got) {
+		for _, text := range Payloads(got) {
 			seen[text] = true
 		}
 		app.Ack(got...)
@@ -46,14 +46,14 @@ func (s *RestoreScene) Work(n int) {
 	})
 }
 
-// After restarts the agent around an operator's requests, and has it finish one new job.
-func (s *RestoreScene) After(requests ...string) {
+// RestartAfter restarts the agent around an operator's requests, and has it finish one new job.
+func (s *RestoreFixture) RestartAfter(requests ...string) {
 	s.Agent.Stop()
 	for _, r := range requests {
 		s.Request("$JS.API.STREAM."+r, nil)
 	}
 	if slices.Equal(requests, []string{"DELETE.FL_Q_q"}) { // the journal knows of unfinished jobs, so no agent creates the stream
-		s.Agent.Must("setup", "--config", s.Agent.Dir+"/fairlead.yaml", "--recreate", "q")
+		s.Agent.MustRun("setup", "--config", s.Agent.Dir+"/fairlead.yaml", "--recreate", "q")
 	}
 	s.Start()
 	s.Agent.Publish("q", "new")
@@ -61,9 +61,9 @@ func (s *RestoreScene) After(requests ...string) {
 }
 
 // AwaitCleaned waits until the finished jobs are removed. A purge that is under way during a restore can meet the restored ones.
-func (s *RestoreScene) AwaitCleaned() {
+func (s *RestoreFixture) AwaitCleaned() {
 	s.T.Helper()
-	Eventually(s.T, "the finished jobs are removed", Patience, func() bool {
+	Eventually(s.T, "the finished jobs are removed", Timeout, func() bool {
 		var state struct{ Messages uint64 }
 		return json.Unmarshal(s.Request("$JS.API.STREAM.INFO.FL_Q_q", nil)["state"], &state) == nil && state.Messages == 0
 	})

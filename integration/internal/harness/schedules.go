@@ -19,8 +19,8 @@ capsules:
   - {name: main, queues: [jobs], concurrency: 10000}
 `
 
-// TimeOf returns the time of a schedule that a message stands for, as its id says.
-func TimeOf(t *testing.T, schedule string, d api.Delivery) time.Time {
+// TickTime returns the time of a schedule that a message stands for, as its id says.
+func TickTime(t *testing.T, schedule string, d api.Delivery) time.Time {
 	t.Helper()
 	text, ok := strings.CutPrefix(d.ID, schedule+"@")
 	at, err := time.Parse(time.RFC3339, text)
@@ -80,14 +80,14 @@ func (a *Agent) DeleteSchedule(key, name string) {
 // AwaitTick waits until a schedule has published a tick that is later than a time.
 func (a *Agent) AwaitTick(key, name string, after time.Time) {
 	a.T.Helper()
-	Eventually(a.T, fmt.Sprint(name, " ticks after ", after), Patience, func() bool {
+	Eventually(a.T, fmt.Sprint(name, " ticks after ", after), Timeout, func() bool {
 		last := a.ShowSchedule(key, name).LastAt
 		return last != nil && last.After(after)
 	})
 }
 
-// Ticks finishes the jobs that wait, and returns them by the names of their schedules.
-func (a *Agent) Ticks() map[string][]api.Delivery {
+// TakeTicks finishes the jobs that wait, and returns them by the names of their schedules.
+func (a *Agent) TakeTicks() map[string][]api.Delivery {
 	a.T.Helper()
 	all := map[string][]api.Delivery{}
 	for _, d := range a.App("main").Take(int(a.Queue("jobs").Waiting), 100) {
@@ -101,7 +101,7 @@ func (a *Agent) Ticks() map[string][]api.Delivery {
 func WantEachTick(t *testing.T, name string, jobs []api.Delivery, first time.Time, every time.Duration, least int) {
 	t.Helper()
 	for i, d := range jobs {
-		if want := first.Add(time.Duration(i) * every); !TimeOf(t, name, d).Equal(want) || d.EnqueuedAt.Before(want) {
+		if want := first.Add(time.Duration(i) * every); !TickTime(t, name, d).Equal(want) || d.EnqueuedAt.Before(want) {
 			t.Fatalf("job %d is %s, published at %v; want the tick of %v", i, d.ID, d.EnqueuedAt, want)
 		}
 	}
@@ -110,7 +110,7 @@ func WantEachTick(t *testing.T, name string, jobs []api.Delivery, first time.Tim
 	}
 }
 
-func ScheduledFleet(t *testing.T, yaml string, n int) (*NATSServer, []*Agent) {
+func StartAgents(t *testing.T, yaml string, n int) (*NATSServer, []*Agent) {
 	t.Helper()
 	server := StartNATS(t)
 	var fleet []*Agent

@@ -11,7 +11,7 @@ func OldestNATS(t *testing.T) string {
 	t.Helper()
 	binary := os.Getenv("NATS_SERVER_OLDEST")
 	if binary == "" {
-		Unavailable(t, "NATS_SERVER_OLDEST names no server")
+		SkipUnlessCI(t, "NATS_SERVER_OLDEST names no server")
 	}
 	return binary
 }
@@ -21,7 +21,7 @@ func OnEachServer(t *testing.T, test func(*testing.T, *NATSServer)) {
 	for name, binary := range map[string]func(*testing.T) string{"oldest": OldestNATS, "newest": func(*testing.T) string { return NATSBinary }} {
 		t.Run(name, func(t *testing.T) {
 			Parallel(t)
-			s := &NATSServer{T: t, Port: FreePort(t), Dir: Folder(t), Binary: binary(t)}
+			s := &NATSServer{T: t, Port: FreePort(t), Dir: TempDir(t), Binary: binary(t)}
 			s.URL = fmt.Sprintf("nats://127.0.0.1:%d", s.Port)
 			s.Start()
 			test(t, s)

@@ -28,7 +28,7 @@ func (s *Session) AwaitRevoked(t *testing.T, d api.Delivery, reason string) {
 				Equal(t, "the event", e, api.Event{Event: "revoked", Token: d.Token, Reason: reason})
 				return
 			}
-		case <-time.After(Patience):
+		case <-time.After(Timeout):
 			t.Fatal("the app was not told of: " + reason)
 		}
 	}
@@ -46,7 +46,7 @@ func (a *Agent) Session() *Session {
 	a.T.Helper()
 	answer, err := a.Client().Get("http://agent/v1/session")
 	if err != nil || answer.StatusCode != http.StatusOK {
-		a.T.Fatalf("session: %v %s", err, Status(answer))
+		a.T.Fatalf("session: %v %s", err, StatusText(answer))
 	}
 	s := &Session{Events: make(chan api.Event, 1024), body: answer.Body}
 	a.T.Cleanup(s.Close)

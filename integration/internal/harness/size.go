@@ -9,8 +9,8 @@ import (
 	"github.com/fairlead/fairlead/internal/longtest"
 )
 
-// Often is how many times something is done: fewer times unless tests run at full size.
-func Often(slow, quick int) int {
+// BySize is how many times something is done: fewer times unless tests run at full size.
+func BySize(slow, quick int) int {
 	if AtFullSize() {
 		return slow
 	}
@@ -43,18 +43,18 @@ func BenchmarkOnly(t *testing.T) {
 	}
 }
 
-// Shared returns the time within which something has to happen that is promised within d. Other tests run beside this one, on a machine that
+// TimeLimit returns the time within which something has to happen that is promised within d. Other tests run beside this one, on a machine that
 // stands still now and then: only the fault matrix, which runs one scene at a time, asks for the promise itself. What is asked for here still
 // tells "at once" from "when the lease ends". In virtual time, the promise itself holds.
-func Shared(d time.Duration) time.Duration {
+func TimeLimit(d time.Duration) time.Duration {
 	if AtFullSize() || IsVirtual() {
 		return d
 	}
 	return 4*d + 2*time.Second
 }
 
-// Unavailable skips a test that lacks something. CI must have everything, so there it fails.
-func Unavailable(t *testing.T, why string) {
+// SkipUnlessCI skips a test that lacks something. CI must have everything, so there it fails.
+func SkipUnlessCI(t *testing.T, why string) {
 	t.Helper()
 	if os.Getenv("CI") != "" {
 		t.Fatal(why)

@@ -20,18 +20,18 @@ func StartSlowDisk(t *testing.T, settings ...string) *NATSServer {
 func NeedStrace(t *testing.T) {
 	t.Helper()
 	if out, err := exec.Command("strace", "-o", os.DevNull, "true").CombinedOutput(); err != nil {
-		Unavailable(t, fmt.Sprintf("strace does not work here: %v %s", err, out))
+		SkipUnlessCI(t, fmt.Sprintf("strace does not work here: %v %s", err, out))
 	}
 }
 
 func StartDiskWithSyncsOf(t *testing.T, sync time.Duration, settings ...string) *NATSServer {
 	t.Helper()
 	NeedStrace(t)
-	file := filepath.Join(Folder(t), "nats.conf")
+	file := filepath.Join(TempDir(t), "nats.conf")
 	if err := os.WriteFile(file, []byte("jetstream {sync_interval: always\n"+strings.Join(settings, "\n")+"}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s := &NATSServer{T: t, Port: FreePort(t), Dir: Folder(t), Binary: "strace", Flags: []string{
+	s := &NATSServer{T: t, Port: FreePort(t), Dir: TempDir(t), Binary: "strace", Flags: []string{
 		"-D", "-f", "--seccomp-bpf", "-o", os.DevNull, "-e", "trace=fsync", "-e", fmt.Sprint("inject=fsync:delay_enter=", sync.Microseconds()), NATSBinary, "-c", file,
 	}} // with -D the server is the child, so that it ends with the test
 	s.URL = fmt.Sprintf("nats://127.0.0.1:%d", s.Port)

@@ -39,14 +39,14 @@ func (a *Agent) Get(path string, v any) {
 	a.T.Helper()
 	answer, text, err := a.Call(a.HTTP, http.MethodGet, path, nil)
 	if err != nil || answer.StatusCode != http.StatusOK {
-		a.T.Fatalf("GET %s: %v %s %s", path, err, Status(answer), text)
+		a.T.Fatalf("GET %s: %v %s %s", path, err, StatusText(answer), text)
 	}
 	if err := json.Unmarshal(text, v); err != nil {
 		a.T.Fatalf("GET %s: %v in %s", path, err, text)
 	}
 }
 
-func Status(answer *http.Response) string {
+func StatusText(answer *http.Response) string {
 	if answer == nil {
 		return "no answer"
 	}
@@ -67,11 +67,11 @@ func (a *Agent) TryPublish(queue, payload string, headers ...string) (api.Publis
 		}
 		return stored, nil
 	}
-	return api.Published{}, a.Refusal(answer, text)
+	return api.Published{}, a.DecodeError(answer, text)
 }
 
-// Refusal reads an error's body, and checks that it has the form of all errors.
-func (a *Agent) Refusal(answer *http.Response, text []byte) *api.Error {
+// DecodeError reads an error's body, and checks that it has the form of all errors.
+func (a *Agent) DecodeError(answer *http.Response, text []byte) *api.Error {
 	a.T.Helper()
 	var body api.ErrorBody
 	if err := json.Unmarshal(text, &body); err != nil || body.Error == nil || body.Error.Code == "" || body.Error.Message == "" {
@@ -94,7 +94,7 @@ func (a *Agent) Publish(queue, payload string, headers ...string) api.Published 
 }
 
 // Batch publishes all, each of which must be stored.
-func (a *Agent) Batch(queue string, all ...Note) {
+func (a *Agent) Batch(queue string, all ...BatchJob) {
 	a.T.Helper()
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)
@@ -119,7 +119,7 @@ func (a *Agent) BatchText(queue string, body []byte) []api.BatchResult {
 	a.T.Helper()
 	answer, text, err := a.Call(a.HTTP, http.MethodPost, "/v1/queues/"+queue+"/batch", body)
 	if err != nil || answer.StatusCode != http.StatusOK {
-		a.T.Fatalf("batch: %v %s %s", err, Status(answer), text)
+		a.T.Fatalf("batch: %v %s %s", err, StatusText(answer), text)
 	}
 	var results []api.BatchResult
 	for lines := json.NewDecoder(bytes.NewReader(text)); lines.More(); {

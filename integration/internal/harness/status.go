@@ -8,8 +8,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Place is what the status of an agent says of queue jobs.
-func (a *Agent) Place() api.CapsuleQueue {
+// CapsuleQueue is what the status of an agent says of queue jobs.
+func (a *Agent) CapsuleQueue() api.CapsuleQueue {
 	a.T.Helper()
 	queues := a.Capsule("main").Queues
 	i := slices.IndexFunc(queues, func(q api.CapsuleQueue) bool { return q.Name == "jobs" })
@@ -19,10 +19,10 @@ func (a *Agent) Place() api.CapsuleQueue {
 	return queues[i]
 }
 
-// TermsOf counts how often these agents have begun to lead.
-func TermsOf(agents ...*Agent) (n int) {
+// CountTerms counts how often these agents have begun to lead.
+func CountTerms(agents ...*Agent) (n int) {
 	for _, a := range agents {
-		n += strings.Count(a.Errs.String(), "this agent leads the queue")
+		n += strings.Count(a.Stderr.String(), "this agent leads the queue")
 	}
 	return n
 }
@@ -49,8 +49,8 @@ func (a *Agent) Capsule(name string) api.CapsuleStatus {
 	return api.CapsuleStatus{}
 }
 
-// Warns reports whether the agent's status has a warning with all the words.
-func (a *Agent) Warns(words ...string) bool {
+// HasWarning reports whether the agent's status has a warning with all the words.
+func (a *Agent) HasWarning(words ...string) bool {
 	a.T.Helper()
 	var s api.AgentStatus
 	a.Get("/v1/status", &s)
@@ -59,9 +59,9 @@ func (a *Agent) Warns(words ...string) bool {
 	})
 }
 
-// SaysWhy waits until the status, as a table and as JSON, says in one line why an agent does not work on queue jobs: with
+// AwaitIdleReason waits until the status, as a table and as JSON, says in one line why an agent does not work on queue jobs: with
 // these words. Without words: that it does.
-func (a *Agent) SaysWhy(words ...string) {
+func (a *Agent) AwaitIdleReason(words ...string) {
 	a.T.Helper()
 	has := func(text string) bool {
 		for _, w := range words {
@@ -72,14 +72,14 @@ func (a *Agent) SaysWhy(words ...string) {
 		return true
 	}
 	var why string
-	Eventually(a.T, fmt.Sprintf("the status says %q", words), Patience, func() bool {
-		why = a.Place().Why
+	Eventually(a.T, fmt.Sprintf("the status says %q", words), Timeout, func() bool {
+		why = a.CapsuleQueue().Why
 		return has(why) && (len(words) > 0 || why == "")
 	})
 	if len(words) == 0 {
 		return
 	}
-	Eventually(a.T, fmt.Sprintf("a line of the table says %q", words), Patience, func() bool {
+	Eventually(a.T, fmt.Sprintf("a line of the table says %q", words), Timeout, func() bool {
 		table, stderr, code := Command(a.T, a, "status")
 		if code != 0 {
 			a.T.Fatalf("status: exit code %d: %s", code, stderr)

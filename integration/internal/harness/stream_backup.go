@@ -21,8 +21,8 @@ type StreamCopy struct {
 
 // StreamOperator does to streams what the nats command does.
 type StreamOperator struct {
-	T  *testing.T
-	Nc *nats.Conn
+	T    *testing.T
+	Conn *nats.Conn
 }
 
 // Request repeats a request that nobody received. In a cluster, a server can name a subject, such as the one for the chunks
@@ -31,8 +31,8 @@ func (o StreamOperator) Request(subject string, body []byte) map[string]json.Raw
 	o.T.Helper()
 	var m *nats.Msg
 	var err error
-	Eventually(o.T, "a server receives "+subject, Patience, func() bool {
-		m, err = o.Nc.Request(subject, body, Patience)
+	Eventually(o.T, "a server receives "+subject, Timeout, func() bool {
+		m, err = o.Conn.Request(subject, body, Timeout)
 		return !errors.Is(err, nats.ErrNoResponders)
 	})
 	if err != nil {
@@ -47,14 +47,14 @@ func (o StreamOperator) Request(subject string, body []byte) map[string]json.Raw
 
 func (o StreamOperator) Backup(name string) StreamCopy {
 	o.T.Helper()
-	sub, err := o.Nc.SubscribeSync(o.Nc.NewInbox())
+	sub, err := o.Conn.SubscribeSync(o.Conn.NewInbox())
 	if err != nil {
 		o.T.Fatal(err)
 	}
 	answer := o.Request("$JS.API.STREAM.SNAPSHOT."+name, fmt.Appendf(nil, `{"deliver_subject":%q,"no_consumers":true}`, sub.Subject))
 	c := StreamCopy{Name: name, Header: fmt.Appendf(nil, `{"config":%s,"state":%s}`, answer["config"], answer["state"])}
 	for {
-		m, err := sub.NextMsg(Patience)
+		m, err := sub.NextMsg(Timeout)
 		if err != nil {
 			o.T.Fatal(err)
 		}
@@ -81,7 +81,7 @@ func (o StreamOperator) Restore(c StreamCopy) {
 // Save writes a backup into a new folder, as the nats command does.
 func (c StreamCopy) Save(t *testing.T) string {
 	t.Helper()
-	dir := Folder(t)
+	dir := TempDir(t)
 	for name, content := range map[string][]byte{"backup.json": c.Header, "stream.arc.s2": bytes.Join(c.Chunks, nil)} {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			t.Fatal(err)
@@ -93,14 +93,14 @@ func (c StreamCopy) Save(t *testing.T) string {
 // BackupAround is backup, and calls meanwhile when the first chunk has come. The server sends only a few more until it is answered.
 func (o StreamOperator) BackupAround(name string, meanwhile func()) StreamCopy {
 	o.T.Helper()
-	sub, err := o.Nc.SubscribeSync(o.Nc.NewInbox())
+	sub, err := o.Conn.SubscribeSync(o.Conn.NewInbox())
 	if err != nil {
 		o.T.Fatal(err)
 	}
 	answer := o.Request("$JS.API.STREAM.SNAPSHOT."+name, fmt.Appendf(nil, `{"deliver_subject":%q,"no_consumers":true,"window_size":262144}`, sub.Subject))
 	c := StreamCopy{Name: name, Header: fmt.Appendf(nil, `{"config":%s,"state":%s}`, answer["config"], answer["state"])}
 	for {
-		m, err := sub.NextMsg(Patience)
+		m, err := sub.NextMsg(Timeout)
 		if err != nil {
 			o.T.Fatal(err)
 		}

@@ -83,16 +83,16 @@ func (s *NATSServer) Subjects(stream string) []string {
 func (s *NATSServer) AwaitStored(stream string, n uint64) {
 	s.T.Helper()
 	o := s.Operator()
-	Eventually(s.T, fmt.Sprint(stream, " holds ", n, " messages"), Patience, func() bool {
+	Eventually(s.T, fmt.Sprint(stream, " holds ", n, " messages"), Timeout, func() bool {
 		var state struct{ Messages uint64 }
-		m, err := o.Nc.Request("$JS.API.STREAM.INFO."+stream, nil, time.Second)
+		m, err := o.Conn.Request("$JS.API.STREAM.INFO."+stream, nil, time.Second)
 		var answer struct{ State json.RawMessage }
 		return err == nil && json.Unmarshal(m.Data, &answer) == nil && json.Unmarshal(answer.State, &state) == nil && state.Messages == n
 	})
 }
 
-// Events makes a plain stream, as any application has them.
-func (s *NATSServer) Events(name string, subjects ...string) {
+// CreateStream makes a plain stream, as any application has them.
+func (s *NATSServer) CreateStream(name string, subjects ...string) {
 	s.T.Helper()
 	js, err := jetstream.New(s.Connect())
 	if err != nil {
@@ -106,15 +106,15 @@ func (s *NATSServer) Events(name string, subjects ...string) {
 // StoredIn returns how many messages a stream holds.
 func (s *NATSServer) StoredIn(stream string) uint64 {
 	s.T.Helper()
-	found, err := s.AccountClient().Stream(s.T.Context(), stream)
+	found, err := s.JetStream().Stream(s.T.Context(), stream)
 	if err != nil {
 		s.T.Fatalf("stream %s: %v", stream, err)
 	}
 	return found.CachedInfo().State.Msgs
 }
 
-// Finished returns what the journal of a queue says of its messages; it is empty for other streams than queues'.
-func (s *NATSServer) Finished(stream string) *journal.State {
+// JournalState returns what the journal of a queue says of its messages; it is empty for other streams than queues'.
+func (s *NATSServer) JournalState(stream string) *journal.State {
 	s.T.Helper()
 	js, err := jetstream.New(s.Connect())
 	if err != nil {

@@ -32,7 +32,7 @@ func StartTrackedOn(t *testing.T, server *NATSServer, queue string) *TrackedQueu
 
 func (q *TrackedQueue) StartLeader() {
 	q.Leader = StartAgent(q.T, Settings{ID: "leader", NATS: q.Server.URL, YAML: q.YAML})
-	Eventually(q.T, "the queue has a leader", Patience, func() bool { return q.Leader.Operate("GET", "/v1/queues/q", "", new(api.QueueStatus)) == nil })
+	Eventually(q.T, "the queue has a leader", Timeout, func() bool { return q.Leader.AdminCall("GET", "/v1/queues/q", "", new(api.QueueStatus)) == nil })
 }
 
 func (q *TrackedQueue) StartMember() {
@@ -58,9 +58,9 @@ func (q *TrackedQueue) JetStream() jetstream.JetStream {
 // AwaitDue waits until JetStream has found n delayed jobs due that have not entered the queue.
 func (q *TrackedQueue) AwaitDue(n int) {
 	q.T.Helper()
-	Eventually(q.T, fmt.Sprint(n, " delayed jobs are due"), Patience, func() bool {
+	Eventually(q.T, fmt.Sprint(n, " delayed jobs are due"), Timeout, func() bool {
 		var list api.DelayedList
-		if q.Leader.Operate("GET", "/v1/queues/q/delayed", "", &list) != nil {
+		if q.Leader.AdminCall("GET", "/v1/queues/q/delayed", "", &list) != nil {
 			return false
 		}
 		due := 0

@@ -22,8 +22,8 @@ func HighWaterMiB(a *Agent) int {
 	return kib >> 10
 }
 
-// CPU is the processor time that a process has used, from the kernel.
-func CPU(t *testing.T, p *Process) time.Duration {
+// CPUTime is the processor time that a process has used, from the kernel.
+func CPUTime(t *testing.T, p *Process) time.Duration {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Cmd.Process.Pid))
 	if err != nil {

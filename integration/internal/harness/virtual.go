@@ -107,8 +107,8 @@ func listenOnLoopback(t *testing.T) (net.Listener, string) {
 func startVirtualAgent(t *testing.T, name, file string) *Process {
 	t.Helper()
 	exited, code := make(chan struct{}), 0
-	p := &Process{t: t, Name: name, exited: exited, code: func() int { return code }, Out: new(output), Errs: new(output)}
-	a, err := inprocess.Start(virtualNetwork, file, p.Errs)
+	p := &Process{t: t, Name: name, exited: exited, code: func() int { return code }, Stdout: new(output), Stderr: new(output)}
+	a, err := inprocess.Start(virtualNetwork, file, p.Stderr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +120,7 @@ func startVirtualAgent(t *testing.T, name, file string) *Process {
 			code = -1
 		case <-a.Done():
 			if err := a.Err(); err != nil {
-				fmt.Fprintln(p.Errs, err)
+				fmt.Fprintln(p.Stderr, err)
 				code = 1
 			}
 		}
@@ -145,7 +145,7 @@ func startVirtualAgent(t *testing.T, name, file string) *Process {
 		a.Abort()
 		<-a.Done()
 		if t.Failed() {
-			t.Logf("%s:\n%s", name, Tail(p.Errs.String()))
+			t.Logf("%s:\n%s", name, Tail(p.Stderr.String()))
 		}
 	})
 	return p
@@ -162,7 +162,7 @@ func (s *NATSServer) launchVirtually() {
 		s.virtual.Start()
 	}
 	exited := make(chan struct{})
-	p := &Process{t: s.T, Name: "nats-server", exited: exited, code: func() int { return 0 }, Out: new(output), Errs: new(output)}
+	p := &Process{t: s.T, Name: "nats-server", exited: exited, code: func() int { return 0 }, Stdout: new(output), Stderr: new(output)}
 	p.send = func(signal os.Signal) error {
 		switch signal {
 		case syscall.SIGSTOP:

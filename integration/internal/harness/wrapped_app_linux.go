@@ -19,14 +19,14 @@ type WrappedApp struct {
 
 func (w *WrappedApp) Await(text string) {
 	w.t.Helper()
-	Eventually(w.t, "the app prints "+text, Patience, func() bool { return strings.Contains(w.Out.String(), text) })
+	Eventually(w.t, "the app prints "+text, Timeout, func() bool { return strings.Contains(w.Stdout.String(), text) })
 }
 
 // Agent waits until the app has started, and returns the agent that it was told of.
 func (w *WrappedApp) Agent() *Agent {
 	w.t.Helper()
 	w.Await(".sock\n")
-	line, _, _ := strings.Cut(w.Out.String(), "\n")
+	line, _, _ := strings.Cut(w.Stdout.String(), "\n")
 	socket, ok := strings.CutPrefix(line, "started unix://")
 	Equal(w.t, "stdout begins with the app's first line", ok, true)
 	return NewAgent(w.t, filepath.Dir(socket), socket)
@@ -35,10 +35,10 @@ func (w *WrappedApp) Agent() *Agent {
 // Shell has the app run a line that must succeed, and returns what it printed.
 func (w *WrappedApp) Shell(line string) string {
 	w.t.Helper()
-	before := len(w.Out.String())
+	before := len(w.Stdout.String())
 	fmt.Fprintln(w.Keyboard, line)
-	Eventually(w.t, line, Patience, func() bool { return strings.Contains(w.Out.String()[before:], "ran with code") })
-	printed, code, _ := strings.Cut(w.Out.String()[before:], "\nran with code ")
+	Eventually(w.t, line, Timeout, func() bool { return strings.Contains(w.Stdout.String()[before:], "ran with code") })
+	printed, code, _ := strings.Cut(w.Stdout.String()[before:], "\nran with code ")
 	if code != "0\n" {
 		w.t.Fatalf("%s: exit code %s", line, code)
 	}
@@ -48,7 +48,7 @@ func (w *WrappedApp) Shell(line string) string {
 func (w *WrappedApp) Exit() int {
 	w.t.Helper()
 	fmt.Fprintln(w.Keyboard, "exit")
-	return w.Wait(Patience)
+	return w.Wait(Timeout)
 }
 
 // WantOnce checks that the app gets a signal exactly once. Signals are passed on in order, so a second copy would come before the fence.
@@ -58,7 +58,7 @@ func (w *WrappedApp) WantOnce(s, fence syscall.Signal) {
 	w.Signal(fence)
 	w.Await("got " + unix.SignalName(fence))
 	w.Shell("true")
-	Equal(w.t, "copies of "+unix.SignalName(s), strings.Count(w.Out.String(), "got "+unix.SignalName(s)), 1)
+	Equal(w.t, "copies of "+unix.SignalName(s), strings.Count(w.Stdout.String(), "got "+unix.SignalName(s)), 1)
 }
 
 // Members lists the other processes in the wrapper's group.

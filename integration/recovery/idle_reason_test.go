@@ -14,28 +14,28 @@ func TestWhyAnAgentDoesNotWorkOnAQueue(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	server, log := harness.StartNATS(t), newHistory()
-	a := join(t, log, calm(server, "a", "", ", consumer_priority: 5"), habits{})
-	a.SaysWhy()
-	b := join(t, log, calm(server, "b", "", ""), habits{})
-	holder, _ := rolesOf(t, a, b)
+	a := join(t, log, calmSettings(server, "a", "", ", consumer_priority: 5"), workerOptions{})
+	a.AwaitIdleReason()
+	b := join(t, log, calmSettings(server, "b", "", ""), workerOptions{})
+	holder, _ := awaitRoles(t, a, b)
 	harness.Equal(t, "holder", holder.Name, a.Name)
-	b.SaysWhy("stands by", "a/main", fmt.Sprintf("fence %d", a.Place().Fence))
-	a.SaysWhy()
-	standby := b.Place()
+	b.AwaitIdleReason("stands by", "a/main", fmt.Sprintf("fence %d", a.CapsuleQueue().Fence))
+	a.AwaitIdleReason()
+	standby := b.CapsuleQueue()
 	harness.Equal(t, "holder that the standby shows", standby.LeaseHolder, "a/main")
 	if standby.Fence == 0 || standby.LeaseAgeSeconds <= 0 {
 		t.Errorf("the standby shows fence %d, held for %v s", standby.Fence, standby.LeaseAgeSeconds)
 	}
-	a.Must("pause", "jobs") // by one, for all
+	a.MustRun("pause", "jobs") // by one, for all
 	for _, m := range []*member{a, b} {
-		m.SaysWhy("paused by an operator")
+		m.AwaitIdleReason("paused by an operator")
 	}
-	b.Must("resume", "jobs")
-	a.SaysWhy()
-	b.SaysWhy("stands by")
+	b.MustRun("resume", "jobs")
+	a.AwaitIdleReason()
+	b.AwaitIdleReason("stands by")
 	b.app.crash()
-	b.SaysWhy("no app")
-	b.app = work(b.Agent, log, habits{})
+	b.AwaitIdleReason("no app")
+	b.app = startWorker(b.Agent, log, workerOptions{})
 
 	js, err := jetstream.New(server.Connect())
 	if err != nil {
@@ -45,10 +45,10 @@ func TestWhyAnAgentDoesNotWorkOnAQueue(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range []*member{a, b} {
-		m.SaysWhy("bucket is missing", "setup")
+		m.AwaitIdleReason("bucket is missing", "setup")
 	}
 	server.Kill()
 	for _, m := range []*member{a, b} {
-		m.SaysWhy("NATS cannot be reached")
+		m.AwaitIdleReason("NATS cannot be reached")
 	}
 }

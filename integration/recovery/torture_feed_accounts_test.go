@@ -27,8 +27,8 @@ const (
 
 var feedPromises = []string{promiseFannedOut, promiseListed, promiseTicking, promiseUnlisted, promiseSilent, promiseOneJob, promiseOnTime, promiseTickKept}
 
-// A ledgerSchedule is a schedule whose PUT was answered. Its name is the first word of its payload.
-type ledgerSchedule struct {
+// A acceptedSchedule is a schedule whose PUT was answered. Its name is the first word of its payload.
+type acceptedSchedule struct {
 	name        string
 	set         time.Time // when the PUT was answered
 	deleteAsked time.Time // when the first DELETE was sent; zero without one
@@ -36,30 +36,30 @@ type ledgerSchedule struct {
 	found       bool      // that DELETE found the schedule
 }
 
-// A ledgerEvent is a confirmed event. Its name is the first word of its payload.
-type ledgerEvent struct {
+// A acceptedEvent is a confirmed event. Its name is the first word of its payload.
+type acceptedEvent struct {
 	name      string
 	confirmed time.Time
 }
 
-// A feedLedger accounts for the schedules and events of a torture run.
-type feedLedger struct {
+// A feedAccounts accounts for the schedules and events of a torture run.
+type feedAccounts struct {
 	mu        sync.Mutex
-	schedules []*ledgerSchedule
-	events    []ledgerEvent
+	schedules []*acceptedSchedule
+	events    []acceptedEvent
 }
 
 // addSchedule adds a schedule. Only amend may change it afterwards.
-func (l *feedLedger) addSchedule(s ledgerSchedule) *ledgerSchedule {
+func (l *feedAccounts) addSchedule(s acceptedSchedule) *acceptedSchedule {
 	l.amend(func() { l.schedules = append(l.schedules, &s) })
 	return &s
 }
 
-func (l *feedLedger) addEvent(e ledgerEvent) {
+func (l *feedAccounts) addEvent(e acceptedEvent) {
 	l.amend(func() { l.events = append(l.events, e) })
 }
 
-func (l *feedLedger) amend(change func()) {
+func (l *feedAccounts) amend(change func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	change()
@@ -97,7 +97,7 @@ func (a *feedAudit) check(promise string, held bool, format string, args ...any)
 	}
 }
 
-func (l *feedLedger) audit(o feedOutcomes) feedAudit {
+func (l *feedAccounts) audit(o feedOutcomes) feedAudit {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	found := feedAudit{broken: map[string][]string{}}
@@ -118,7 +118,7 @@ func (l *feedLedger) audit(o feedOutcomes) feedAudit {
 	return found
 }
 
-func (a *feedAudit) addSchedule(s *ledgerSchedule, o feedOutcomes) {
+func (a *feedAudit) addSchedule(s *acceptedSchedule, o feedOutcomes) {
 	var latest time.Time
 	for _, d := range o.deliveries[s.name] {
 		if d.tick().After(latest) {
@@ -177,12 +177,12 @@ func TestTheFeedLedgerFindsEachKindOfViolation(t *testing.T) {
 		return tappedDelivery{queue: queue, seen: at(delivered), acks: acks}
 	}
 	type seen = []tappedDelivery
-	live, deleted := ledgerSchedule{set: at(1)}, ledgerSchedule{set: at(1), deleteAsked: at(4), deleted: at(5)}
+	live, deleted := acceptedSchedule{set: at(1)}, acceptedSchedule{set: at(1), deleteAsked: at(4), deleted: at(5)}
 	fresh := tick(9, 40, 40)
 	// The backup lasts from second 10 to second 20.
 	for name, c := range map[string]struct {
 		emitted              int64 // 0 is a case about the schedule
-		schedule             ledgerSchedule
+		schedule             acceptedSchedule
 		original, deliveries seen
 		listed               bool
 		want                 string
@@ -204,14 +204,14 @@ func TestTheFeedLedgerFindsEachKindOfViolation(t *testing.T) {
 		"a late job of a deleted one":   {schedule: deleted, deliveries: seen{tick(1, 5, 8)}},
 		"a tick after the DELETE":       {schedule: deleted, deliveries: seen{tick(1, 6, 8)}, want: promiseSilent},
 		"listed again":                  {schedule: deleted, listed: true, want: promiseUnlisted},
-		"a DELETE without an answer":    {schedule: ledgerSchedule{set: at(1), deleteAsked: at(4)}},
-		"set during the backup":         {schedule: ledgerSchedule{set: at(11)}},
-		"deleted during the backup":     {schedule: ledgerSchedule{set: at(1), deleteAsked: at(11), deleted: at(12)}, listed: true, deliveries: seen{fresh}},
-		"deleted after the backup":      {schedule: ledgerSchedule{set: at(1), deleteAsked: at(21), deleted: at(22)}, deliveries: seen{fresh}, want: promiseListed},
+		"a DELETE without an answer":    {schedule: acceptedSchedule{set: at(1), deleteAsked: at(4)}},
+		"set during the backup":         {schedule: acceptedSchedule{set: at(11)}},
+		"deleted during the backup":     {schedule: acceptedSchedule{set: at(1), deleteAsked: at(11), deleted: at(12)}, listed: true, deliveries: seen{fresh}},
+		"deleted after the backup":      {schedule: acceptedSchedule{set: at(1), deleteAsked: at(21), deleted: at(22)}, deliveries: seen{fresh}, want: promiseListed},
 	} {
-		var l feedLedger
+		var l feedAccounts
 		if c.emitted > 0 {
-			l.addEvent(ledgerEvent{name: "x", confirmed: at(c.emitted)})
+			l.addEvent(acceptedEvent{name: "x", confirmed: at(c.emitted)})
 		} else {
 			c.schedule.name = "x"
 			l.addSchedule(c.schedule)

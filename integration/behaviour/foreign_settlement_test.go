@@ -35,32 +35,32 @@ func settleRevokedJobsElsewhere(t *testing.T, holder, other *harness.Agent) {
 		harness.Equal(t, "the job", string(d.Payload()), name)
 		return d
 	}
-	cancel := func() { other.Must("cancel", "jobs", "--key", "acme") }
+	cancel := func() { other.MustRun("cancel", "jobs", "--key", "acme") }
 	ack := api.Settlement{Result: api.Ack}
 
 	d := start("cancelled")
 	cancel()
 	s.AwaitRevoked(t, d, api.RevokedCancelled)
-	harness.Equal(t, "its ack", other.Say(d, ack), api.StatusCancelled)
+	harness.Equal(t, "its ack", other.SettleOne(d, ack), api.StatusCancelled)
 
 	d = start("erased")
-	other.Must("erase", "jobs", "acme", "--yes")
+	other.MustRun("erase", "jobs", "acme", "--yes")
 	s.AwaitRevoked(t, d, api.RevokedCancelled)
-	harness.Equal(t, "its nack", other.Say(d, api.Settlement{Result: api.Nack}), api.StatusCancelled)
+	harness.Equal(t, "its nack", other.SettleOne(d, api.Settlement{Result: api.Nack}), api.StatusCancelled)
 
 	d = start("timed out", api.HeaderTimeout, "200ms")
 	s.AwaitRevoked(t, d, api.RevokedTimeout)
-	other.Say(d, api.Settlement{Result: api.Nack}) // the answer depends on whether the leader's limit has passed too
+	other.SettleOne(d, api.Settlement{Result: api.Nack}) // the answer depends on whether the leader's limit has passed too
 	d = worker.Hold(1)[0]
 	harness.Equal(t, "its next attempt", d.Attempt, 2)
 	s.AwaitRevoked(t, d, api.RevokedTimeout)
 	cancel()
-	harness.Equal(t, "its ack after a timeout and a cancellation", other.Say(d, ack), api.StatusCancelled)
+	harness.Equal(t, "its ack after a timeout and a cancellation", other.SettleOne(d, ack), api.StatusCancelled)
 
 	// The holder learns of the settlement and of the cancellation together, unless a heartbeat comes between them.
 	d = start("cancelled after its nack")
-	harness.Equal(t, "its nack", other.Say(d, api.Settlement{Result: api.Nack, Delay: "1h"}), api.StatusOK)
+	harness.Equal(t, "its nack", other.SettleOne(d, api.Settlement{Result: api.Nack, Delay: "1h"}), api.StatusOK)
 	cancel()
 
-	harness.Equal(t, "the last ack", holder.Say(start("last"), ack), api.StatusOK)
+	harness.Equal(t, "the last ack", holder.SettleOne(start("last"), ack), api.StatusOK)
 }

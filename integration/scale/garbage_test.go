@@ -13,13 +13,13 @@ import (
 	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
-// litterFlood is jobs that are published and finished as fast as the machine allows, behind one that stays.
-type litterFlood struct {
+// garbageFlood is jobs that are published and finished as fast as the machine allows, behind one that stays.
+type garbageFlood struct {
 	jobs, bytes, tenants int
 }
 
 // run returns the most that the stream has held, and the jobs a second.
-func (f litterFlood) run(t *testing.T, server *harness.NATSServer, a *harness.Agent) (most jetstream.StreamState, rate int) {
+func (f garbageFlood) run(t *testing.T, server *harness.NATSServer, a *harness.Agent) (most jetstream.StreamState, rate int) {
 	const rounds = 40
 	js, err := jetstream.New(server.Connect())
 	if err != nil {
@@ -38,8 +38,8 @@ func (f litterFlood) run(t *testing.T, server *harness.NATSServer, a *harness.Ag
 			most = state
 		}
 	}
-	t.Logf("CPU: agent %v, server %v", harness.CPU(t, a.Process), harness.CPU(t, server.Process))
-	harness.Equal(t, "terms", harness.TermsOf(a), 1)
+	t.Logf("CPU: agent %v, server %v", harness.CPUTime(t, a.Process), harness.CPUTime(t, server.Process))
+	harness.Equal(t, "terms", harness.CountTerms(a), 1)
 	return most, int(float64(rounds*each) / time.Since(began).Seconds())
 }
 
@@ -50,13 +50,13 @@ func TestAFloodBehindAPausedJobIsCleaned(t *testing.T) {
 		t.Run(fmt.Sprint(tenants, " tenants"), func(t *testing.T) {
 			server := harness.StartNATS(t)
 			a := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: harness.FairLevels})
-			a.Must("pause", "jobs", "--key", "paused")
+			a.MustRun("pause", "jobs", "--key", "paused")
 			a.Publish("jobs", "first", api.HeaderKey, "paused", api.HeaderPriority, "1")
-			most, rate := litterFlood{jobs: harness.Often(scaletest.Size(640_000), 100_000), bytes: 1000, tenants: tenants}.run(t, server, a)
+			most, rate := garbageFlood{jobs: harness.BySize(scaletest.Size(640_000), 100_000), bytes: 1000, tenants: tenants}.run(t, server, a)
 			scaletest.Report(t, "%d-tenant flood: %d stored, at %d a second", tenants, most.Msgs, rate)
 			harness.Equal(t, "at most 80,000 were stored at once", most.Msgs <= 80_000, true)
-			a.Must("resume", "jobs", "--key", "paused")
-			harness.Equal(t, "the paused job", harness.Data(a.App("main").Take(1, 1))[0], "first")
+			a.MustRun("resume", "jobs", "--key", "paused")
+			harness.Equal(t, "the paused job", harness.Payloads(a.App("main").Take(1, 1))[0], "first")
 		})
 	}
 }
@@ -72,9 +72,9 @@ func TestAFloodBehindItsOwnTenantsJobStaysWithinTheBound(t *testing.T) {
 	a := harness.StartAgent(t, harness.Settings{NATS: network.URL, YAML: strings.Replace(harness.FairLevels, "concurrency:", "lease: 1h, concurrency:", 1)})
 	a.Publish("jobs", "first", api.HeaderKey, "t0", api.HeaderPriority, "1")
 	hung := a.App("main").Hold(1)[0]
-	most, rate := litterFlood{jobs: harness.Often(scaletest.Size(1_000_000), 30_000), bytes: 2000, tenants: 1}.run(t, server, a)
+	most, rate := garbageFlood{jobs: harness.BySize(scaletest.Size(1_000_000), 30_000), bytes: 2000, tenants: 1}.run(t, server, a)
 	scaletest.Report(t, "%d MiB stored, at %d a second", most.Bytes>>20, rate)
 	harness.Equal(t, "at most 1 GiB was stored at once", most.Bytes <= 1<<30, true)
-	harness.Equal(t, "giving the hung job back", a.Say(hung, api.Settlement{Result: api.Nack}), api.StatusOK)
-	harness.Equal(t, "the hung job", harness.Data(a.App("main").Take(1, 1))[0], "first")
+	harness.Equal(t, "giving the hung job back", a.SettleOne(hung, api.Settlement{Result: api.Nack}), api.StatusOK)
+	harness.Equal(t, "the hung job", harness.Payloads(a.App("main").Take(1, 1))[0], "first")
 }

@@ -30,8 +30,8 @@ var torturePromises = []string{promiseKept, promiseDead, promiseOrder, promiseOn
 
 const ledgerClock = "15:04:05.000"
 
-// A ledgerJob is a job whose publish was accepted. Each version of a replaced job is one.
-type ledgerJob struct {
+// A acceptedJob is a job whose publish was accepted. Each version of a replaced job is one.
+type acceptedJob struct {
 	id   string // the first word of its payload
 	kind string // tells testdata/worker what to do
 	lane string // jobs of one lane must first succeed in the order of their acceptance; "" is no order
@@ -51,20 +51,20 @@ type lostRecord struct {
 	first, last uint64
 }
 
-// A jobLedger accounts for the jobs of a torture run.
-type jobLedger struct {
+// A jobAccounts accounts for the jobs of a torture run.
+type jobAccounts struct {
 	mu       sync.Mutex
-	accepted []*ledgerJob
+	accepted []*acceptedJob
 	losses   []lostRecord
 }
 
 // accept adds a job. Only amend may change it afterwards.
-func (l *jobLedger) accept(job ledgerJob) *ledgerJob {
+func (l *jobAccounts) accept(job acceptedJob) *acceptedJob {
 	l.amend(func() { l.accepted = append(l.accepted, &job) })
 	return &job
 }
 
-func (l *jobLedger) amend(change func()) {
+func (l *jobAccounts) amend(change func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	change()
@@ -86,7 +86,7 @@ type jobAudit struct {
 	broken    map[string][]string // ids, by promise
 }
 
-func (l *jobLedger) audit(o jobOutcomes) jobAudit {
+func (l *jobAccounts) audit(o jobOutcomes) jobAudit {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	first, successes := map[string]int{}, map[string]int{}
@@ -133,7 +133,7 @@ func (a *jobAudit) add(c jobCase) {
 
 // A jobCase is all the evidence about one job.
 type jobCase struct {
-	*ledgerJob
+	*acceptedJob
 	deliveries []tappedDelivery
 	successes  int
 	dead       bool
@@ -141,8 +141,8 @@ type jobCase struct {
 	outdone    bool // one of its rivals was delivered
 }
 
-func (l *jobLedger) caseOf(job *ledgerJob, deliveries []tappedDelivery) jobCase {
-	c := jobCase{ledgerJob: job, deliveries: deliveries}
+func (l *jobAccounts) caseOf(job *acceptedJob, deliveries []tappedDelivery) jobCase {
+	c := jobCase{acceptedJob: job, deliveries: deliveries}
 	for _, loss := range l.losses {
 		if c.count(func(d tappedDelivery) bool { return d.queue == loss.queue && d.seq >= loss.first && d.seq <= loss.last }) > 0 {
 			c.losses++
@@ -197,10 +197,10 @@ func (d tappedDelivery) interrupted() bool {
 }
 
 // describe lists the evidence about a job, for a failure's message.
-func (l *jobLedger) describe(id string, o jobOutcomes) string {
+func (l *jobAccounts) describe(id string, o jobOutcomes) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	job := l.accepted[slices.IndexFunc(l.accepted, func(job *ledgerJob) bool { return job.id == id })]
+	job := l.accepted[slices.IndexFunc(l.accepted, func(job *acceptedJob) bool { return job.id == id })]
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s (%s): due %s, replaced %s, cancellation %q, dead %v", id, job.kind, job.due.Format(ledgerClock), job.replaced.Format(ledgerClock), job.cancellation, o.dead[id])
 	for _, d := range o.deliveries[id] {
@@ -217,7 +217,7 @@ func TestTheLedgerFindsEachKindOfViolation(t *testing.T) {
 	}
 	type seen = []tappedDelivery
 	for name, c := range map[string]struct {
-		job        ledgerJob
+		job        acceptedJob
 		deliveries seen
 		successes  int
 		dead       bool
@@ -225,8 +225,8 @@ func TestTheLedgerFindsEachKindOfViolation(t *testing.T) {
 	}{
 		"done":                       {deliveries: seen{acked(1, 1, 10)}, successes: 1},
 		"lost":                       {want: []string{promiseKept}},
-		"rejected":                   {job: ledgerJob{kind: "bad"}, dead: true},
-		"rejected and gone":          {job: ledgerJob{kind: "bad"}, want: []string{promiseKept}},
+		"rejected":                   {job: acceptedJob{kind: "bad"}, dead: true},
+		"rejected and gone":          {job: acceptedJob{kind: "bad"}, want: []string{promiseKept}},
 		"healthy and dead":           {dead: true, want: []string{promiseDead}},
 		"run without a delivery":     {successes: 1, want: []string{promiseOnce}},
 		"again after its ack":        {deliveries: seen{acked(1, 1, 10), acked(1, 1, 20)}, successes: 2, want: []string{promiseAcked, promiseOnce}},
@@ -237,19 +237,19 @@ func TestTheLedgerFindsEachKindOfViolation(t *testing.T) {
 		"late from a frozen agent":   {deliveries: seen{acked(1, 2, 10), {seq: 1, round: 1, seen: at(20), revoked: true}}, successes: 2},
 		"again after a lost record":  {deliveries: seen{acked(50, 1, 10), acked(50, 1, 20)}, successes: 2},
 		"twice after a lost record":  {deliveries: seen{acked(50, 1, 10), acked(50, 1, 20), acked(50, 1, 30)}, successes: 3, want: []string{promiseAcked, promiseOnce}},
-		"entered twice":              {job: ledgerJob{due: at(5)}, deliveries: seen{acked(1, 1, 110), acked(2, 1, 120)}, successes: 2, want: []string{promiseAcked, promiseOnce}},
-		"cancelled":                  {job: ledgerJob{optional: true, cancelled: true}},
-		"replaced by a late version": {job: ledgerJob{rivals: []string{"late"}}},
-		"lost beside a lost version": {job: ledgerJob{rivals: []string{"lost"}}, want: []string{promiseKept}},
-		"cancelled, but not counted": {job: ledgerJob{cancellation: "0 jobs"}, want: []string{promiseCounted}},
-		"cancelled and acked":        {job: ledgerJob{optional: true, cancelled: true}, deliveries: seen{acked(1, 1, 10)}, successes: 1, want: []string{promiseCancelled}},
-		"replaced too late":          {job: ledgerJob{optional: true, due: at(5), replaced: at(6)}, deliveries: seen{acked(1, 1, 10)}, successes: 1},
-		"replaced in time, yet run":  {job: ledgerJob{optional: true, due: at(5), replaced: at(4)}, deliveries: seen{acked(1, 1, 10)}, successes: 1, want: []string{promiseReplaced}},
-		"before its delay is over":   {job: ledgerJob{due: at(11)}, deliveries: seen{acked(1, 1, 10)}, successes: 1, want: []string{promiseNotEarly}},
+		"entered twice":              {job: acceptedJob{due: at(5)}, deliveries: seen{acked(1, 1, 110), acked(2, 1, 120)}, successes: 2, want: []string{promiseAcked, promiseOnce}},
+		"cancelled":                  {job: acceptedJob{optional: true, cancelled: true}},
+		"replaced by a late version": {job: acceptedJob{rivals: []string{"late"}}},
+		"lost beside a lost version": {job: acceptedJob{rivals: []string{"lost"}}, want: []string{promiseKept}},
+		"cancelled, but not counted": {job: acceptedJob{cancellation: "0 jobs"}, want: []string{promiseCounted}},
+		"cancelled and acked":        {job: acceptedJob{optional: true, cancelled: true}, deliveries: seen{acked(1, 1, 10)}, successes: 1, want: []string{promiseCancelled}},
+		"replaced too late":          {job: acceptedJob{optional: true, due: at(5), replaced: at(6)}, deliveries: seen{acked(1, 1, 10)}, successes: 1},
+		"replaced in time, yet run":  {job: acceptedJob{optional: true, due: at(5), replaced: at(4)}, deliveries: seen{acked(1, 1, 10)}, successes: 1, want: []string{promiseReplaced}},
+		"before its delay is over":   {job: acceptedJob{due: at(11)}, deliveries: seen{acked(1, 1, 10)}, successes: 1, want: []string{promiseNotEarly}},
 		"before its snooze is over":  {deliveries: seen{{seq: 1, round: 1, wakes: at(11)}, acked(1, 2, 10)}, successes: 1, want: []string{promiseNotEarly}},
 		"just as its snooze is over": {deliveries: seen{{seq: 1, round: 1, wakes: at(10)}, acked(1, 2, 10)}, successes: 1},
 	} {
-		l := jobLedger{losses: []lostRecord{{"q", 40, 60}, {"other", 1, 2}}}
+		l := jobAccounts{losses: []lostRecord{{"q", 40, 60}, {"other", 1, 2}}}
 		c.job.id = "job"
 		l.accept(c.job)
 		found := l.audit(jobOutcomes{slices.Repeat([]string{"job"}, c.successes), map[string]bool{"job": c.dead}, map[string]seen{"job": c.deliveries, "late": {{}}}})
@@ -258,10 +258,10 @@ func TestTheLedgerFindsEachKindOfViolation(t *testing.T) {
 }
 
 func TestTheLedgerFindsAnOvertakenJob(t *testing.T) {
-	var l jobLedger
-	l.accept(ledgerJob{id: "first", lane: "acme"})
-	l.accept(ledgerJob{id: "second", lane: "acme"})
-	l.accept(ledgerJob{id: "other", lane: "globex"})
+	var l jobAccounts
+	l.accept(acceptedJob{id: "first", lane: "acme"})
+	l.accept(acceptedJob{id: "second", lane: "acme"})
+	l.accept(acceptedJob{id: "other", lane: "globex"})
 	found := l.audit(jobOutcomes{succeeded: strings.Fields("other second first second")})
 	harness.Equal(t, "out of order", fmt.Sprint(found.broken[promiseOrder]), "[second]")
 }
