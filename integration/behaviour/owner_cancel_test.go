@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
-// startDistantLeader is startTracked with a leader whose requests to NATS take so long that its steps can be overtaken.
+// startDistantLeader is harness.StartTracked with a leader whose requests to NATS take so long that its steps can be overtaken.
 func startDistantLeader(t *testing.T, queue string) *harness.TrackedQueue {
 	t.Helper()
 	q := &harness.TrackedQueue{T: t, Server: harness.StartNATS(t), YAML: "queues: [{name: q, " + queue + "}]\ncapsules: [{name: q, queues: [q], concurrency: 10000}]\n"}

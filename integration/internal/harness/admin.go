@@ -12,7 +12,8 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
-// AdminCall asks the admin socket.
+// AdminCall sends a request to the admin socket and decodes the response into v. It returns the API's error if the
+// status is not 200.
 func (a *Agent) AdminCall(method, path, body string, v any) *api.Error {
 	a.T.Helper()
 	client := &http.Client{Transport: &http.Transport{DialContext: DialSocket(a.Admin)}}
@@ -30,7 +31,8 @@ func (a *Agent) AdminCall(method, path, body string, v any) *api.Error {
 	return nil
 }
 
-// MustRun runs a command against a that has to succeed.
+// MustRun runs a fairlead command against the agent and returns its stdout. It fails the test unless the exit code is
+// 0.
 func (a *Agent) MustRun(args ...string) string {
 	a.T.Helper()
 	stdout, stderr, code := Command(a.T, a, args...)
@@ -40,14 +42,15 @@ func (a *Agent) MustRun(args ...string) string {
 	return stdout
 }
 
-// AdminClient is a client of the admin socket.
+// AdminClient returns the project's own client for the admin socket. The client is closed when the test ends.
 func (a *Agent) AdminClient() *client.Client {
 	c := ClientOf(a.Admin)
 	a.T.Cleanup(c.Close)
 	return c
 }
 
-// Reload writes the agent's file anew and sends SIGHUP; it waits until the log says what came of it.
+// Reload replaces the first occurrence of old with new in the agent's configuration file, and sends SIGHUP. It waits
+// until the agent logs the text says once more.
 func (a *Agent) Reload(old, new, says string) {
 	a.T.Helper()
 	file := filepath.Join(a.Dir, "fairlead.yaml")
@@ -66,7 +69,8 @@ func (a *Agent) Reload(old, new, says string) {
 	Eventually(a.T, "the log says "+says, Timeout, func() bool { return strings.Count(a.Stderr.String(), says) > before })
 }
 
-// AdminQueueCall makes a call on the admin socket, and decodes its answer.
+// AdminQueueCall sends a request to the admin socket, with a path below the queue "jobs", and returns the decoded
+// response. It fails the test unless the response has the given status.
 func AdminQueueCall[T any](a *Agent, status int, method, path, body string) (v T) {
 	a.T.Helper()
 	answer, text, err := a.Call(NewAgent(a.T, a.Dir, a.Admin).HTTP, method, "/v1/queues/jobs"+path, []byte(body))

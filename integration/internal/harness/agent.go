@@ -11,17 +11,20 @@ import (
 	"time"
 )
 
-// An Agent is a running binary and a client of its app socket.
+// An Agent is a running agent, together with an HTTP client for its app socket.
 type Agent struct {
 	*Process
-	T      *testing.T
-	Dir    string // short, since a socket's path is; holds the socket, the configuration and the embedded store
+	T *testing.T
+	// Dir holds the sockets, the configuration and the embedded store. Its path is short, because a socket's path must
+	// be.
+	Dir    string
 	Socket string
 	Admin  string
 	HTTP   *http.Client
 }
 
-// TempDir is a temporary folder with a short path.
+// TempDir creates a folder that is removed when the test ends. Unlike that of t.TempDir, its path is short enough for a
+// socket.
 func TempDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "fl")
@@ -32,18 +35,23 @@ func TempDir(t *testing.T) string {
 	return dir
 }
 
-// Settings is an agent's configuration: where NATS is ("" is embedded) and the rest of the file.
+// Settings describes how to start an agent: its configuration file, its environment and its binary.
 type Settings struct {
-	ID   string
-	NATS string // several are separated by commas
-	YAML string // queues, capsules and what else
-	Dir  string // of an agent that ran before; "" is a new one
-	// Probes is the address of /livez, /readyz and /metrics; "" is none.
+	ID string
+	// NATS lists the servers' URLs, separated by commas. If it is empty, the agent runs an embedded server.
+	NATS string
+	// YAML is the rest of the configuration file, such as queues and capsules.
+	YAML string
+	// Dir is the folder of an earlier agent to reuse. If it is empty, the agent gets a new folder.
+	Dir string
+	// Probes is the address of /livez, /readyz and /metrics. If it is empty, they are not served.
 	Probes string
-	// Dashboard is the address of the dashboard; "" is none.
+	// Dashboard is the address of the dashboard. If it is empty, the dashboard is not served.
 	Dashboard string
-	Env       []string // NAME=value, beside the test's own
-	Binary    string   // another one than the binary under test; "" is that
+	// Env lists NAME=value pairs to add to the test's environment.
+	Env []string
+	// Binary is the program to run. The default is the binary under test.
+	Binary string
 }
 
 // StartAgent runs an agent and waits until its socket answers.
@@ -54,7 +62,7 @@ func StartAgent(t *testing.T, s Settings) *Agent {
 	return a
 }
 
-// Launch runs an agent and does not wait.
+// Launch starts an agent without waiting for its socket to answer.
 func Launch(t *testing.T, s Settings) *Agent {
 	t.Helper()
 	if s.Dir == "" {
@@ -82,14 +90,15 @@ func Launch(t *testing.T, s Settings) *Agent {
 	return a
 }
 
-// StartDev runs an agent as run --dev does.
+// StartDev runs "fairlead run --dev" with args, and waits until its socket answers.
 func StartDev(t *testing.T, args ...string) *Agent {
 	t.Helper()
 	p := Start(t, "run --dev", exec.Command(Fairlead, append([]string{"run", "--dev"}, args...)...))
 	return p.DevAgent(t)
 }
 
-// DevAgent waits until p, a run --dev, has said where its socket is.
+// DevAgent waits until p, which must be "fairlead run --dev", has printed its socket's path and the socket answers. It
+// returns that agent.
 func (p *Process) DevAgent(t *testing.T) *Agent {
 	t.Helper()
 	var socket string
@@ -105,13 +114,14 @@ func (p *Process) DevAgent(t *testing.T) *Agent {
 	return a
 }
 
+// NewAgent returns a client for the agent that listens on socket. It starts nothing, so the result has no Process.
 func NewAgent(t *testing.T, dir, socket string) *Agent {
 	a := &Agent{T: t, Dir: dir, Socket: socket, Admin: filepath.Join(filepath.Dir(socket), "admin.sock")}
 	a.HTTP = a.Client()
 	return a
 }
 
-// Client returns an HTTP client of the app socket with connections of its own.
+// Client returns a new HTTP client for the app socket, with its own connections.
 func (a *Agent) Client() *http.Client {
 	transport := &http.Transport{
 		DialContext:         DialSocket(a.Socket),
@@ -122,10 +132,10 @@ func (a *Agent) Client() *http.Client {
 	return &http.Client{Transport: transport}
 }
 
-// Env leads commands and workers to this agent.
+// Env returns the environment variables that point commands and workers to this agent.
 func (a *Agent) Env() []string { return []string{"FAIRLEAD_SOCKET=unix://" + a.Socket} }
 
-// AwaitSocket waits until the socket answers.
+// AwaitSocket waits until the app socket answers. It fails the test if the agent exits first.
 func (a *Agent) AwaitSocket() {
 	a.T.Helper()
 	deadline := time.Now().Add(Timeout)
@@ -142,7 +152,7 @@ func (a *Agent) AwaitSocket() {
 	}
 }
 
-// Stop drains the agent with SIGTERM and wants exit code 0.
+// Stop drains the agent with SIGTERM. It fails the test unless the agent exits with code 0.
 func (a *Agent) Stop() {
 	a.T.Helper()
 	a.Signal(SIGTERM)

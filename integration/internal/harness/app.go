@@ -11,23 +11,29 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// An App is one keep-alive client of a capsule: it pulls, and settles in the body of its next pull.
+// An App pulls jobs from one capsule over a keep-alive connection. It sends its settlements in the body of its next
+// pull.
 type App struct {
 	a       *Agent
 	t       *testing.T
 	Client  *http.Client
 	capsule string
-	Query   string           // further parameters of a pull, each with a leading &
-	Settle  []api.Settlement // of the next body
-	Failed  []api.SettleResult
-	State   string // Fairlead-State of the last answer
+	// Query holds more parameters for each pull, each with a leading &.
+	Query string
+	// Settle holds the settlements to send with the next pull.
+	Settle []api.Settlement
+	Failed []api.SettleResult
+	// State is the Fairlead-State header of the last response.
+	State string
 }
 
+// App returns a new app that pulls from the named capsule.
 func (a *Agent) App(capsule string) *App {
 	return &App{a: a, t: a.T, Client: a.Client(), capsule: capsule}
 }
 
-// Pull asks for up to most messages and waits up to wait for the first. It returns none after a 204.
+// Pull requests up to most jobs, and waits up to wait for the first one. It returns nil if none came, and fails the
+// test on an error.
 func (p *App) Pull(most int, wait time.Duration) []api.Delivery {
 	p.t.Helper()
 	all, err := p.TryPull(most, wait)
@@ -37,7 +43,8 @@ func (p *App) Pull(most int, wait time.Duration) []api.Delivery {
 	return all
 }
 
-// TryPull is pull for goroutines, and for agents that may be gone. What it was to settle is kept after an error.
+// TryPull is like Pull but returns errors, so it suits other goroutines and agents that may be gone. After an error,
+// the pending settlements are kept for the next pull.
 func (p *App) TryPull(most int, wait time.Duration) ([]api.Delivery, error) {
 	var body []byte
 	if len(p.Settle) > 0 {
@@ -70,14 +77,14 @@ func (p *App) TryPull(most int, wait time.Duration) ([]api.Delivery, error) {
 	return all, nil
 }
 
-// Ack notes messages as done, for the next pull's body.
+// Ack queues an acknowledgement of each delivery. The next pull or Flush sends them.
 func (p *App) Ack(all ...api.Delivery) {
 	for _, d := range all {
 		p.Settle = append(p.Settle, api.Settlement{Token: d.Token, Result: api.Ack})
 	}
 }
 
-// Take pulls most at a time and acks everything, until n messages came, and returns them in order.
+// Take pulls and acknowledges n jobs, up to most in each pull, and returns them in delivery order.
 func (p *App) Take(n, most int) []api.Delivery {
 	p.t.Helper()
 	var all []api.Delivery
@@ -93,7 +100,8 @@ func (p *App) Take(n, most int) []api.Delivery {
 	return all
 }
 
-// Hold pulls until n messages are in the app's hands, and settles none of them: one pull may bring fewer than there are.
+// Hold pulls until the app has n jobs, and returns them unsettled. It may need several pulls, because a pull can return
+// fewer jobs than are waiting.
 func (p *App) Hold(n int) []api.Delivery {
 	p.t.Helper()
 	var all []api.Delivery
@@ -107,7 +115,8 @@ func (p *App) Hold(n int) []api.Delivery {
 	return all
 }
 
-// Flush says what is left to be settled; every settlement must be ok.
+// Flush sends the pending settlements. It fails the test if one of them, or one sent with an earlier pull, did not
+// succeed.
 func (p *App) Flush() {
 	p.t.Helper()
 	for _, r := range p.a.Settle(p.Settle...) {
@@ -121,7 +130,7 @@ func (p *App) Flush() {
 	}
 }
 
-// Settle settles at once.
+// Settle sends settlements in a request of their own, and returns the result of each.
 func (a *Agent) Settle(all ...api.Settlement) []api.SettleResult {
 	a.T.Helper()
 	if len(all) == 0 {
@@ -142,14 +151,14 @@ func (a *Agent) Settle(all ...api.Settlement) []api.SettleResult {
 	return response.Results
 }
 
-// SettleOne settles one delivery and returns what became of it.
+// SettleOne applies the settlement s to the delivery d, and returns the resulting status.
 func (a *Agent) SettleOne(d api.Delivery, s api.Settlement) api.Status {
 	a.T.Helper()
 	s.Token = d.Token
 	return a.Settle(s)[0].Status
 }
 
-// WantEmpty checks that nothing is left to deliver.
+// WantEmpty fails the test if a pull returns any job.
 func (p *App) WantEmpty() {
 	p.t.Helper()
 	if got := p.Pull(64, 0); len(got) > 0 {

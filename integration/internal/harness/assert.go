@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+// WantText fails the test unless got contains each of wants.
 func WantText(t *testing.T, got string, wants ...string) {
 	t.Helper()
 	for _, want := range wants {
@@ -14,6 +15,7 @@ func WantText(t *testing.T, got string, wants ...string) {
 	}
 }
 
+// WantMentions fails the test unless text contains each of words. The failure calls the text what.
 func WantMentions(t *testing.T, what, text string, words ...string) {
 	t.Helper()
 	for _, word := range words {
@@ -23,6 +25,7 @@ func WantMentions(t *testing.T, what, text string, words ...string) {
 	}
 }
 
+// Equal fails the test unless got equals want. The failure calls the value what.
 func Equal[T comparable](t *testing.T, what string, got, want T) {
 	t.Helper()
 	if got != want {

@@ -10,14 +10,15 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// A StoredJob is a message of the queue q, whose payload is its name.
+// A StoredJob is a message in the stream of the queue "q". Its payload serves as its name.
 type StoredJob struct {
-	Seq   uint64
-	name  string
-	Group string // the id of its atomic batch; "" if it was stored by itself
+	Seq  uint64
+	name string
+	// Group is the id of the job's atomic batch. It is empty if the job was stored alone.
+	Group string
 }
 
-// StoredJobs reads the stream of the queue q from a sequence on.
+// StoredJobs returns the jobs in the stream of the queue "q", starting at the sequence from.
 func (s *NATSServer) StoredJobs(from uint64) (jobs []StoredJob) {
 	s.T.Helper()
 	js, err := jetstream.New(s.Connect())
@@ -44,6 +45,7 @@ func (s *NATSServer) StoredJobs(from uint64) (jobs []StoredJob) {
 	return jobs
 }
 
+// CountGrouped returns how many of the jobs were stored in atomic batches.
 func CountGrouped(jobs []StoredJob) (n int) {
 	for _, j := range jobs {
 		if j.Group != "" {
@@ -53,7 +55,7 @@ func CountGrouped(jobs []StoredJob) (n int) {
 	return n
 }
 
-// SequencesOf returns the sequences of jobs by their names, and fails if one is stored twice.
+// SequencesOf maps each job's name to its sequence. It fails the test if a name is stored twice.
 func SequencesOf(t *testing.T, jobs []StoredJob) map[string]uint64 {
 	t.Helper()
 	seqOf := map[string]uint64{}
@@ -66,7 +68,8 @@ func SequencesOf(t *testing.T, jobs []StoredJob) map[string]uint64 {
 	return seqOf
 }
 
-// NamedLines returns a batch of jobs whose payloads and ids are their names.
+// NamedLines returns the body of a batch with one job for each name. The name is the job's id and, padded to size
+// bytes, its payload. The function key returns the tenant of each line.
 func NamedLines(names []string, key func(i int) string, size int) []byte {
 	var body []byte
 	for i, name := range names {
@@ -75,9 +78,11 @@ func NamedLines(names []string, key func(i int) string, size int) []byte {
 	return body
 }
 
+// OneKey is a key function for NamedLines that gives every job the tenant "acme".
 func OneKey(int) string { return "acme" }
 
-// PublishUntilGrouped publishes until an agent has found out that the server syncs. It returns how many jobs that took, and the next sequence.
+// PublishUntilGrouped publishes to the queue "q" until the agent notices that the server syncs its writes, and starts
+// to use atomic batches. It returns the number of jobs published and the next sequence.
 func (a *Agent) PublishUntilGrouped(s *NATSServer) (jobs int, next uint64) {
 	a.T.Helper()
 	Eventually(a.T, "the agent groups its publishes", 2*Timeout, func() bool {
@@ -88,7 +93,8 @@ func (a *Agent) PublishUntilGrouped(s *NATSServer) (jobs int, next uint64) {
 	return jobs, next
 }
 
-// WantStoredInOrder checks that exactly the confirmed lines are stored, once each, under their sequences and in their order.
+// WantStoredInOrder checks that stored holds exactly the confirmed lines of a batch: once each, in order, and under the
+// sequences in results. A repeated name must have been answered as a duplicate.
 func WantStoredInOrder(t *testing.T, names []string, results []api.BatchResult, stored []StoredJob) {
 	t.Helper()
 	Equal(t, "the answers", len(results), len(names))
@@ -110,6 +116,7 @@ func WantStoredInOrder(t *testing.T, names []string, results []api.BatchResult, 
 	Equal(t, "the stored jobs", len(stored), next)
 }
 
+// CountErrorCodes counts the failed lines of a batch by error code.
 func CountErrorCodes(results []api.BatchResult) map[api.Code]int {
 	codes := map[api.Code]int{}
 	for _, r := range results {

@@ -10,6 +10,7 @@ import (
 	"testing"
 )
 
+// ClientLanguages lists the languages that StartClientWorker supports.
 var ClientLanguages = []string{"go", "python", "node"}
 
 // StartClientWorker runs testdata/worker beside an agent, with one language's client from a source tree.
@@ -65,7 +66,7 @@ func buildGoWorker(t *testing.T, tree string) string {
 	return binary
 }
 
-// SucceededJobs reads the log of client workers.
+// SucceededJobs returns the job ids that workers from StartClientWorker have written to the file log.
 func SucceededJobs(log string) []string {
 	text, _ := os.ReadFile(log) // absent until a worker has started
 	return strings.Fields(string(text))

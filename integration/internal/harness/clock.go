@@ -10,8 +10,9 @@ import (
 
 var processTime = running.Start() // until the tests have ended
 
-// Uptime is a clock that stands still when this process does, and so the machine. What an agent or a server is late by alone counts in
-// full.
+// Uptime returns how long this process has been running, without the periods in which it was stalled, such as when the
+// whole machine paused. A delay in an agent or a server alone counts in full. In virtual time, it returns the time
+// since the virtual clock started.
 func Uptime() time.Duration {
 	if IsVirtual() {
 		return time.Since(bubble.Epoch)
@@ -19,11 +20,12 @@ func Uptime() time.Duration {
 	return processTime.Now()
 }
 
-// Timeout is how long tests wait for what has no promised time.
+// Timeout is how long tests wait for an event that has no promised time.
 const Timeout = time.Minute
 
-// Eventually waits until condition holds. What is asked last is asked when the time is over, and times in which this process
-// stood still are none.
+// Eventually polls condition until it is true. If it is still false after within, Eventually fails the test with the
+// description what. Periods in which this process was stalled do not count, and the last poll starts after the
+// deadline.
 func Eventually(t *testing.T, what string, within time.Duration, condition func() bool) {
 	t.Helper()
 	if IsVirtual() {

@@ -13,10 +13,11 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// A Cluster is three servers on loopback that replicate what they store.
+// A Cluster is three NATS servers on the loopback interface that replicate their streams.
 type Cluster struct {
-	*NATSServer // a client's view of all of them; it has no process of its own
-	Nodes       []*Node
+	// NATSServer connects clients to all three servers. It has no process of its own.
+	*NATSServer
+	Nodes []*Node
 }
 
 // A Node is one server of a cluster.
@@ -27,16 +28,17 @@ type Node struct {
 	routes  []*Link
 }
 
+// ClusterSize is the number of servers in a Cluster.
 const ClusterSize = 3
 
-// StartCluster runs three servers and waits until they have found each other. Each reaches each other one by a network of
-// its own.
+// StartCluster starts three servers and waits until they have formed a healthy cluster. Each route between two servers
+// passes through its own Link. If too many clusters are running, it first waits for one to end.
 func StartCluster(t *testing.T) *Cluster {
 	t.Helper()
 	return StartClusterOf(t, NATSBinary)
 }
 
-// StartClusterOf is startCluster with a binary of nats-server.
+// StartClusterOf is like StartCluster, but runs the given nats-server binary.
 func StartClusterOf(t *testing.T, binary string) *Cluster {
 	t.Helper()
 	clusterSlots.hold(t) // released after the servers have been cleaned up
@@ -62,7 +64,7 @@ func StartClusterOf(t *testing.T, binary string) *Cluster {
 		monitor := FreePort(t)
 		n.monitor = fmt.Sprintf("http://127.0.0.1:%d", monitor)
 		file := filepath.Join(TempDir(t), "nats.conf")
-		// What it tells others of its own address leads nowhere: they are to use their network to it.
+		// The server advertises an unreachable address, so that the others can reach it only through their links.
 		text := fmt.Sprintf("server_name: %s\nhttp: \"127.0.0.1:%d\"\ncluster: {name: test, listen: \"127.0.0.1:%d\", advertise: \"127.0.0.1:1\", routes: [%s]}\n",
 			n.Name, monitor, ports[i], strings.Join(routes, ", "))
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -81,8 +83,8 @@ func StartClusterOf(t *testing.T, binary string) *Cluster {
 	return c
 }
 
-// Cut keeps a server from hearing the others, and them from hearing it. Silently, or so that both sides see that connections
-// break. What agents have to it is not touched.
+// Cut partitions the server from the other servers, in both directions. If silently is true, traffic just stops.
+// Otherwise the connections break and new ones are refused. Connections from agents are not affected.
 func (n *Node) Cut(silently bool) {
 	LogFault(n.T, "partition", "nats-server "+n.Name)
 	for _, l := range n.routes {
@@ -95,21 +97,21 @@ func (n *Node) Cut(silently bool) {
 	}
 }
 
-// Heal ends a cut.
+// Heal ends the partition that Cut began.
 func (n *Node) Heal() {
 	for _, l := range n.routes {
 		l.Change(LinkState{})
 	}
 }
 
-// Relaunch starts a node that was killed, and waits until it has caught up.
+// Relaunch starts a server that was killed, and waits until it answers JetStream requests.
 func (n *Node) Relaunch() {
 	n.T.Helper()
 	n.Launch()
 	n.AwaitJetStream()
 }
 
-// healthy asks a node whether it is current with all streams and consumers that it has a part in.
+// healthy reports whether the server is up to date with all of its streams and consumers.
 func (n *Node) healthy() bool {
 	client := http.Client{Timeout: time.Second}
 	answer, err := client.Get(n.monitor + "/healthz")
@@ -120,7 +122,7 @@ func (n *Node) healthy() bool {
 	return answer.StatusCode == http.StatusOK
 }
 
-// AwaitHealthy waits until all nodes run and are current.
+// AwaitHealthy waits until all servers are running and up to date.
 func (c *Cluster) AwaitHealthy() {
 	c.T.Helper()
 	Eventually(c.T, "all servers of the cluster are current", 4*Timeout, func() bool {
@@ -134,7 +136,7 @@ func (c *Cluster) AwaitHealthy() {
 	})
 }
 
-// named finds a node.
+// named returns the server with the given name, or fails the test.
 func (c *Cluster) named(name string) *Node {
 	c.T.Helper()
 	for _, n := range c.Nodes {
@@ -146,7 +148,7 @@ func (c *Cluster) named(name string) *Node {
 	return nil
 }
 
-// Leader is the server that leads a stream.
+// Leader waits until the stream has a leader, and returns that server.
 func (c *Cluster) Leader(stream string) *Node {
 	c.T.Helper()
 	js, err := jetstream.New(c.Connect())
@@ -165,7 +167,7 @@ func (c *Cluster) Leader(stream string) *Node {
 	return c.named(name)
 }
 
-// MetaLeader is the server that decides where streams and consumers live.
+// MetaLeader waits for the cluster's meta leader, the server that places streams and consumers, and returns it.
 func (c *Cluster) MetaLeader() *Node {
 	c.T.Helper()
 	var name string

@@ -11,12 +11,14 @@ import (
 	"github.com/fairlead/fairlead/internal/testbinary"
 )
 
-// Command runs fairlead to its end, against a's socket unless a is nil, and returns stdout, stderr and the exit code.
+// Command runs fairlead with args, waits for it to exit, and returns its output and exit code. If a is not nil, the
+// command talks to that agent.
 func Command(t *testing.T, a *Agent, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	return CommandWithInput(t, a, "", args...)
 }
 
+// CommandWithInput is like Command, and passes input to the command's stdin.
 func CommandWithInput(t *testing.T, a *Agent, input string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	ctx := t.Context()

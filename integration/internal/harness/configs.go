@@ -4,8 +4,10 @@ import (
 	"testing"
 )
 
+// RepairQueue configures a default queue "q" and a capsule "q", for tests of dead letters.
 const RepairQueue = "queues: [{name: q}]\ncapsules: [{name: q, queues: [q], concurrency: 10000}]\n"
 
+// ThreeAttempts configures a queue "jobs" whose jobs become dead letters after three quick attempts.
 const ThreeAttempts = `
 queues:
   - name: jobs
@@ -17,14 +19,15 @@ queues:
 capsules: [{name: main, queues: [jobs], concurrency: 10}]
 `
 
-// StartTwoAgents starts two agents with one queue, jobs, and returns them with the one that does not lead.
+// StartTwoAgents starts a server and two agents with the fair-share queue "jobs", to which it adds the YAML fields in
+// queue. It returns the pool and the agent that does not lead.
 func StartTwoAgents(t *testing.T, queue string) (p *Pool, follower *Agent) {
 	t.Helper()
 	p = StartPool(t, StartNATS(t), 2, "queues: [{name: jobs, fair_share: true, "+queue+"}]\n")
 	return p, p.At(p.Leader() + 1)
 }
 
-// One queue with three levels, without fair share.
+// ThreeLevels configures a queue "jobs" with three priority levels and no fair share, and a capsule "main".
 const ThreeLevels = `
 queues:
   - {name: jobs, priority_levels: [high, medium, low]}
@@ -32,7 +35,7 @@ capsules:
   - {name: main, queues: [jobs], concurrency: 10000}
 `
 
-// The same with fair share.
+// FairLevels is ThreeLevels with fair share.
 const FairLevels = `
 queues:
   - {name: jobs, priority_levels: [high, medium, low], fair_share: true}
@@ -40,6 +43,7 @@ capsules:
   - {name: main, queues: [jobs], concurrency: 10000}
 `
 
+// PlannedQueue configures a fair-share queue "jobs" with the plans default, free and premium.
 const PlannedQueue = `
 queues:
   - name: jobs

@@ -6,7 +6,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Dead lists a queue's dead letters.
+// Dead returns up to 1,000 dead letters of a queue.
 func (a *Agent) Dead(queue string) []api.DeadLetter {
 	a.T.Helper()
 	list, err := a.AdminClient().Dead(a.T.Context(), queue, 1000)
@@ -16,7 +16,7 @@ func (a *Agent) Dead(queue string) []api.DeadLetter {
 	return list.Dead
 }
 
-// AwaitDead waits until a queue has n dead letters.
+// AwaitDead waits until a queue has n dead letters, and returns them. It fails the test if there are more.
 func (a *Agent) AwaitDead(queue string, n int) []api.DeadLetter {
 	a.T.Helper()
 	var list []api.DeadLetter

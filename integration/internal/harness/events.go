@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
+// TryEmit emits an event and returns the response or the API's error. It reports a failed request as an internal error.
 func (a *Agent) TryEmit(topic, payload string, headers ...string) (e api.Emitted, refused *api.Error) {
 	a.T.Helper()
 	answer, text, err := a.Call(a.HTTP, http.MethodPost, "/v1/events/"+topic, []byte(payload), headers...)
@@ -25,6 +26,7 @@ func (a *Agent) TryEmit(topic, payload string, headers ...string) (e api.Emitted
 	return e, nil
 }
 
+// Emit emits an event, and fails the test if the agent refuses it.
 func (a *Agent) Emit(topic, payload string, headers ...string) api.Emitted {
 	a.T.Helper()
 	e, refused := a.TryEmit(topic, payload, headers...)
@@ -34,8 +36,9 @@ func (a *Agent) Emit(topic, payload string, headers ...string) api.Emitted {
 	return e
 }
 
-// WantJobs finishes the next jobs of a queue, which must have these payloads in this order. A tenant's jobs run in order, so a job that
-// should not exist shows up if it is older than the last one.
+// WantJobs finishes the next jobs of a queue, which must have these payloads in this order. The capsule must have the
+// queue's name. A tenant's jobs run in order, so an unexpected job is noticed if it is older than the last expected
+// one.
 func (a *Agent) WantJobs(queue string, payloads ...string) (jobs []api.Delivery) {
 	a.T.Helper()
 	app := a.App(queue)
@@ -52,7 +55,7 @@ func (a *Agent) WantJobs(queue string, payloads ...string) (jobs []api.Delivery)
 	return jobs
 }
 
-// EmitAll emits events with numbered payloads, and returns those.
+// EmitAll emits n events whose payloads are name followed by a number, and returns the payloads.
 func (a *Agent) EmitAll(topic, name string, n int) (payloads []string) {
 	a.T.Helper()
 	for i := range n {
@@ -62,6 +65,8 @@ func (a *Agent) EmitAll(topic, name string, n int) (payloads []string) {
 	return payloads
 }
 
+// AwaitSubscription waits until the agent's status has a subscription of the queue for which ok is true. The text what
+// describes that condition.
 func (a *Agent) AwaitSubscription(queue, what string, ok func(*api.Subscription) bool) {
 	a.T.Helper()
 	Eventually(a.T, what, Timeout, func() bool {
@@ -71,6 +76,7 @@ func (a *Agent) AwaitSubscription(queue, what string, ok func(*api.Subscription)
 	})
 }
 
+// FullSubscriber configures two queues that subscribe to events. The queue "mail" is full at three jobs.
 const FullSubscriber = `
 queues:
   - {name: mail, limits: {max_messages: 3}, subscribe: [orders.created]}

@@ -47,12 +47,13 @@ func logEvent(t *testing.T, e event) {
 	}
 }
 
-// LogFault notes that a fault was injected, just now.
+// LogFault records in the event log of integration/faults that a fault has just been injected into target.
 func LogFault(t *testing.T, fault, target string) {
 	logEvent(t, event{Fault: fault, Target: target})
 }
 
-// CheckPromise notes whether a promise was held, with figures, and fails the test if not.
+// CheckPromise records in the event log whether a promise was held, with figures that format and args describe. It
+// fails the test if held is false.
 func CheckPromise(t *testing.T, promise string, held bool, format string, args ...any) {
 	t.Helper()
 	figures := fmt.Sprintf(format, args...)

@@ -7,6 +7,7 @@ import (
 	"testing"
 )
 
+// ReadText returns the contents of a file, or fails the test.
 func ReadText(t *testing.T, file string) string {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -16,7 +17,8 @@ func ReadText(t *testing.T, file string) string {
 	return string(text)
 }
 
-// NewIdentity writes a configuration file, given the members of its nats mapping and its queues.
+// NewIdentity writes a configuration file into a new folder. The argument nats holds the fields of its nats mapping,
+// and rest is appended to the file.
 func NewIdentity(t *testing.T, nats, rest string) Identity {
 	t.Helper()
 	i := Identity{Dir: TempDir(t), Probes: fmt.Sprintf("127.0.0.1:%d", FreePort(t))}
@@ -25,6 +27,7 @@ func NewIdentity(t *testing.T, nats, rest string) Identity {
 	return i
 }
 
+// WriteConfig writes a configuration file with the NATS URLs and the YAML of s, and returns its path.
 func WriteConfig(t *testing.T, s Settings) string {
 	t.Helper()
 	file := filepath.Join(TempDir(t), "fairlead.yaml")

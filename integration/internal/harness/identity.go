@@ -9,10 +9,12 @@ import (
 	"testing"
 )
 
-// An Identity is a file whose agent signs in as one user of a server.
+// An Identity is a configuration file with which an agent signs in to NATS as one user, together with that agent's
+// folder and addresses.
 type Identity struct{ Dir, File, socket, Probes string }
 
-// NewUserIdentity writes the file of a user; its password is its name.
+// NewUserIdentity writes a configuration file that signs in to the server at url as user, with the user's name as the
+// password. The text rest is appended to the file.
 func NewUserIdentity(t *testing.T, user, url, rest string) Identity {
 	t.Helper()
 	i := Identity{Dir: TempDir(t), Probes: fmt.Sprintf("127.0.0.1:%d", FreePort(t))}
@@ -26,6 +28,7 @@ log: {format: text}
 	return i
 }
 
+// Write writes a file into the identity's folder.
 func (i Identity) Write(t *testing.T, name, text string) {
 	t.Helper()
 	if err := os.WriteFile(filepath.Join(i.Dir, name), []byte(text), 0o600); err != nil {
@@ -33,7 +36,7 @@ func (i Identity) Write(t *testing.T, name, text string) {
 	}
 }
 
-// Run starts the agent of an identity that may not make streams.
+// Run starts the agent with --no-setup, so that it creates no streams, and waits until its socket answers.
 func (i Identity) Run(t *testing.T) *Agent {
 	t.Helper()
 	a := NewAgent(t, i.Dir, i.socket)
@@ -42,7 +45,7 @@ func (i Identity) Run(t *testing.T) *Agent {
 	return a
 }
 
-// RunWithSetup starts an agent that makes its own streams, and waits until it is ready.
+// RunWithSetup starts an agent that creates its own streams, and waits until it is ready.
 func (i Identity) RunWithSetup(t *testing.T) *Agent {
 	t.Helper()
 	a := NewAgent(t, i.Dir, i.socket)
@@ -52,6 +55,7 @@ func (i Identity) RunWithSetup(t *testing.T) *Agent {
 	return a
 }
 
+// IsReady reports whether the agent's /readyz answers with 200.
 func (i Identity) IsReady() bool {
 	answer, err := http.Get("http://" + i.Probes + "/readyz")
 	if err != nil {
@@ -61,6 +65,7 @@ func (i Identity) IsReady() bool {
 	return answer.StatusCode == http.StatusOK
 }
 
+// MustSetUp runs "fairlead setup" with the identity's file, and fails the test if the command fails.
 func (i Identity) MustSetUp(t *testing.T) {
 	t.Helper()
 	if _, stderr, code := Command(t, nil, "setup", "--config", i.File); code != 0 {

@@ -10,15 +10,16 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
+// JobsPath is the API path of the jobs of the queue "q".
 const JobsPath = "/v1/queues/q/jobs"
 
-// Submit publishes a job of the tenant acme, whose payload is its id.
+// Submit publishes a job of the tenant "acme" to the queue "q". Both its id and its payload are id.
 func (a *Agent) Submit(id string, headers ...string) api.Published {
 	a.T.Helper()
 	return a.Publish("q", id, append([]string{api.HeaderKey, "acme", api.HeaderID, id}, headers...)...)
 }
 
-// RunNext takes the next job, and settles it.
+// RunNext pulls the next job from the capsule "q", settles it with s, and returns its delivery.
 func (a *Agent) RunNext(s api.Settlement) api.Delivery {
 	a.T.Helper()
 	d := a.App("q").Hold(1)[0]
@@ -26,13 +27,15 @@ func (a *Agent) RunNext(s api.Settlement) api.Delivery {
 	return d
 }
 
+// JobBySeq looks up a job of the queue "q" by its sequence.
 func (a *Agent) JobBySeq(seq uint64) (job api.Job) {
 	a.T.Helper()
 	a.Get(fmt.Sprintf("%s/%d", JobsPath, seq), &job)
 	return job
 }
 
-// ListJobs follows a list to its last page.
+// ListJobs returns the jobs of the queue "q" that match query, from all pages. It fails the test if a list of several
+// pages has an empty one.
 func (a *Agent) ListJobs(query string) (all []api.Job) {
 	a.T.Helper()
 	for after := ""; ; {
@@ -48,7 +51,7 @@ func (a *Agent) ListJobs(query string) (all []api.Job) {
 	}
 }
 
-// States describes a list as "id:state id:state".
+// States returns the jobs that match query in the form "id:state id:state".
 func (a *Agent) States(query string) string {
 	a.T.Helper()
 	var words []string
@@ -58,7 +61,8 @@ func (a *Agent) States(query string) string {
 	return strings.Join(words, " ")
 }
 
-// WantJobCallError wants an error of the app socket that mentions a word.
+// WantJobCallError sends a request to the app socket. It fails the test unless the response is an error with this code,
+// whose message contains word.
 func (a *Agent) WantJobCallError(method, path, body string, code api.Code, word string) {
 	a.T.Helper()
 	answer, text, err := a.Call(a.HTTP, method, path, []byte(body))
@@ -70,7 +74,7 @@ func (a *Agent) WantJobCallError(method, path, body string, code api.Code, word 
 	}
 }
 
-// DelayedList is what `delayed list -o json` prints.
+// DelayedList runs "fairlead delayed list" for a queue, and returns its decoded output.
 func DelayedList(t *testing.T, a *Agent, queue string) api.DelayedList {
 	t.Helper()
 	out, stderr, code := Command(t, a, "delayed", "list", queue, "-o", "json")
@@ -81,9 +85,11 @@ func DelayedList(t *testing.T, a *Agent, queue string) api.DelayedList {
 	return list
 }
 
+// OutputOf returns a job output of exactly the given size in bytes.
 func OutputOf(bytes int) api.JSON { return api.JSON(`"` + strings.Repeat("x", bytes-2) + `"`) }
 
-// DelayFrom publishes a job of the tenant acme for each id, which is also its payload. They fall due one after the other.
+// DelayFrom publishes a delayed job of the tenant "acme" to the queue "q" for each id, which is also its payload. The
+// first job is due at first, and the others follow at intervals of apart.
 func (a *Agent) DelayFrom(first time.Time, apart time.Duration, ids []string) {
 	a.T.Helper()
 	var lines strings.Builder
@@ -98,7 +104,8 @@ func (a *Agent) DelayFrom(first time.Time, apart time.Duration, ids []string) {
 	}
 }
 
-// WantRun acks jobs until each of the wanted ones has run, and returns how often the others did.
+// WantRun acknowledges jobs of the capsule "q" until each wanted job has run. The deliveries in early count as already
+// run. It returns how often each other payload ran, including repeats of wanted jobs.
 func (a *Agent) WantRun(wanted []BatchJob, early ...api.Delivery) (others map[string]int) {
 	a.T.Helper()
 	missing, others := map[string]bool{}, map[string]int{}

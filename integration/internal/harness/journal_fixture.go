@@ -9,9 +9,10 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
+// JournalYAML configures the queue "q" and the capsule "c" that a JournalFixture expects.
 const JournalYAML = "queues: [{name: q}]\ncapsules: [{name: c, queues: [q], concurrency: 1000}]\n"
 
-// JournalFixture is an agent whose journal an operator tampers with.
+// A JournalFixture is an agent and its server, with helpers that read and tamper with the journal of the queue "q".
 type JournalFixture struct {
 	StreamOperator
 	Server   *NATSServer
@@ -19,6 +20,7 @@ type JournalFixture struct {
 	Agent    *Agent
 }
 
+// NewJournalFixture starts a server with natsConfig and an agent with yaml.
 func NewJournalFixture(t *testing.T, natsConfig, yaml string) *JournalFixture {
 	t.Helper()
 	server := StartNATSWith(t, natsConfig)
@@ -27,7 +29,8 @@ func NewJournalFixture(t *testing.T, natsConfig, yaml string) *JournalFixture {
 	return s
 }
 
-// BackOff has n new jobs fail at an agent, and wait for an hour. Finished jobs behind them stay in the stream.
+// BackOff publishes n jobs at the agent a, and fails each one with a delay of an hour. While they wait, later jobs stay
+// in the stream even when finished.
 func (s *JournalFixture) BackOff(a *Agent, n int, reason string) {
 	s.T.Helper()
 	a.Batch("q", BatchJobs(n, "failing", BatchJob{})...)
@@ -41,6 +44,7 @@ func (s *JournalFixture) BackOff(a *Agent, n int, reason string) {
 	}
 }
 
+// Finish publishes n jobs and acknowledges them.
 func (s *JournalFixture) Finish(n int) {
 	s.T.Helper()
 	s.Agent.Batch("q", BatchJobs(n, "done", BatchJob{})...)
@@ -63,12 +67,13 @@ func (s *JournalFixture) record(query string) (*journal.Record, uint64) {
 	return r, answer.Message.Seq
 }
 
+// LastRecord returns the journal's last record, or nil if it cannot be read.
 func (s *JournalFixture) LastRecord() *journal.Record {
 	r, _ := s.record(`{"last_by_subj":"fl.j.q"}`)
 	return r
 }
 
-// AwaitWhole waits until the journal has the snapshot that its last record names.
+// AwaitWhole waits until the journal contains the snapshot that its last record refers to.
 func (s *JournalFixture) AwaitWhole() {
 	s.T.Helper()
 	Eventually(s.T, "the journal is whole", Timeout, func() bool {
@@ -81,7 +86,8 @@ func (s *JournalFixture) AwaitWhole() {
 	})
 }
 
-// FailOver kills the leader, and checks that its successor repeats nothing.
+// FailOver kills the agent and starts a new one. It checks that the new leader delivers a new job first, and so repeats
+// no finished job.
 func (s *JournalFixture) FailOver() {
 	s.T.Helper()
 	s.Agent.Kill()
@@ -90,6 +96,7 @@ func (s *JournalFixture) FailOver() {
 	Equal(s.T, "the first job of the next leader", Payloads(s.Agent.App("c").Take(1, 1))[0], "newest")
 }
 
+// LimitJournal sets max_bytes of the journal's stream.
 func (s *JournalFixture) LimitJournal(bytes int) {
 	s.T.Helper()
 	var config map[string]json.RawMessage

@@ -7,16 +7,20 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// KeyCount is what is in the hands of apps, by key.
+// A KeyCount counts the jobs that apps are running for each tenant. Most holds the highest count that each tenant has
+// reached.
 type KeyCount struct {
 	mu   sync.Mutex
 	now  map[string]int
 	Most map[string]int
-	done []string // keys, in the order in which their messages were finished
+	// done lists the tenant of each finished job, in the order of finishing.
+	done []string
 }
 
+// NewKeyCount returns an empty KeyCount.
 func NewKeyCount() *KeyCount { return &KeyCount{now: map[string]int{}, Most: map[string]int{}} }
 
+// Add adds n to the number of running jobs of the tenant key. A negative n also records a finished job.
 func (c *KeyCount) Add(key string, n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -27,13 +31,15 @@ func (c *KeyCount) Add(key string, n int) {
 	}
 }
 
+// Finished returns the tenant of each finished job, in the order of finishing.
 func (c *KeyCount) Finished() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return append([]string(nil), c.done...)
 }
 
-// Work handles messages one at a time until stop is closed, each for a time that depends on its key.
+// Work handles and counts jobs of the capsule "main", one at a time, until stop is closed or a pull fails. The function
+// takes returns how long a tenant's job runs.
 func (c *KeyCount) Work(a *Agent, stop <-chan struct{}, takes func(key string) time.Duration) {
 	app := a.App("main")
 	for {
@@ -55,7 +61,8 @@ func (c *KeyCount) Work(a *Agent, stop <-chan struct{}, takes func(key string) t
 	}
 }
 
-// PullKey takes up to most messages of a key, and acks those of others.
+// PullKey pulls until it has most jobs of the tenant key, or wait has passed, and returns them unsettled. It
+// acknowledges the jobs of other tenants.
 func (p *App) PullKey(key string, most int, wait time.Duration) (all []api.Delivery) {
 	p.t.Helper()
 	for end := time.Now().Add(wait); len(all) < most && time.Now().Before(end); {

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// A Link is a network between one agent and the server, or from one server of a cluster to another: a proxy that can lose what goes one way, or both, without
-// telling anybody, and refuse connections.
+// A Link is a TCP proxy that stands for the network between an agent and a server, or between two servers. It can delay
+// traffic, silently block it in either direction, and refuse connections.
 type Link struct {
 	t       *testing.T
 	URL     string
@@ -27,16 +27,20 @@ type Link struct {
 	closed  bool
 }
 
+// LinkState describes the faults of a Link. The zero value is a healthy network.
 type LinkState struct {
-	ToServer, ToAgent bool          // what goes there is held up
-	Refused           bool          // no new connections
-	Delay             time.Duration // of everything that passes, each way
+	// ToServer and ToAgent block the traffic in that direction.
+	ToServer, ToAgent bool
+	// Refused makes the link close new connections.
+	Refused bool
+	// Delay is added to all traffic, in each direction.
+	Delay time.Duration
 }
 
-// Link opens a network to the server.
+// Link starts a proxy to the server. Agents connect to its URL.
 func (s *NATSServer) Link(t *testing.T) *Link { return NewLink(t, s.URL[len("nats://"):]) }
 
-// NewLink opens a network to an address.
+// NewLink starts a proxy to the TCP address target. It is closed when the test ends.
 func NewLink(t *testing.T, target string) *Link {
 	t.Helper()
 	listen, address := listenOnLoopback(t)
@@ -56,7 +60,8 @@ func NewLink(t *testing.T, target string) *Link {
 	return l
 }
 
-// Set changes what is lost. What was held up goes on when it is healed, as TCP would repeat it.
+// Set changes the link's faults, and logs any fault for integration/faults. Blocked data is delivered once the link is
+// healthy again, as TCP would retransmit it.
 func (l *Link) Set(s LinkState) {
 	if s != (LinkState{}) {
 		LogFault(l.t, "network", fmt.Sprintf("cut: %+v", s))
@@ -64,6 +69,7 @@ func (l *Link) Set(s LinkState) {
 	l.Change(s)
 }
 
+// Change is like Set, but logs no fault.
 func (l *Link) Change(s LinkState) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -72,12 +78,13 @@ func (l *Link) Change(s LinkState) {
 	l.changed = make(chan struct{})
 }
 
-// Reset breaks all connections.
+// Reset closes all current connections, and logs that as a fault.
 func (l *Link) Reset() {
 	LogFault(l.t, "network", "reset")
 	l.BreakAll()
 }
 
+// BreakAll is like Reset, but logs no fault.
 func (l *Link) BreakAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -174,7 +181,8 @@ func (l *Link) delay() time.Duration {
 	return l.state.Delay
 }
 
-// waitIfBlocked waits for a change while there is something in the way, and tells whether to look again.
+// waitIfBlocked waits for the next change of state if held reports that traffic is blocked. It returns true if it
+// waited, and the caller must then check again.
 func (l *Link) waitIfBlocked(held func(LinkState) bool) bool {
 	l.mu.Lock()
 	wait, changed := held(l.state) && !l.closed, l.changed

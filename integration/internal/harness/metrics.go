@@ -13,11 +13,11 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// Metrics are an agent's metrics by name and labels, written name{a=b,c=d} in the order of the labels' names. A histogram
-// has the number of its observations.
+// Metrics maps each series of an agent to its value. A key has the form name{a=b,c=d}, with sorted labels. The value of
+// a histogram is its number of observations.
 type Metrics map[string]float64
 
-// Scrape reads /metrics as Prometheus does.
+// Scrape reads /metrics at address with Prometheus's parser, and returns the values and the raw text.
 func (a *Agent) Scrape(address string) (all Metrics, text string) {
 	a.T.Helper()
 	status, text, err := Probe(address, "/metrics")
@@ -50,7 +50,7 @@ func series(m *dto.Metric) string {
 	return "{" + strings.Join(labels, ",") + "}"
 }
 
-// AwaitMetrics waits until the metrics have these values.
+// AwaitMetrics waits until each series in want has the wanted value at address.
 func (a *Agent) AwaitMetrics(address string, want Metrics) {
 	a.T.Helper()
 	var missing []string
@@ -72,7 +72,7 @@ func (a *Agent) AwaitMetrics(address string, want Metrics) {
 	}
 }
 
-// Probe asks an agent's TCP address.
+// Probe sends a GET request for path to an agent's TCP address, and returns the response.
 func Probe(address, path string) (status int, body string, err error) {
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: Dial}, Timeout: 10 * time.Second}
 	answer, err := client.Get("http://" + address + path)

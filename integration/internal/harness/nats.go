@@ -18,7 +18,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testport"
 )
 
-// A NATSServer is a standalone server with JetStream on loopback.
+// A NATSServer is a standalone NATS server with JetStream, on the loopback interface.
 type NATSServer struct {
 	*Process
 	T    *testing.T
@@ -26,10 +26,14 @@ type NATSServer struct {
 	Dir  string
 	URL  string
 
-	Flags  []string      // besides port and store
-	Auth   []nats.Option // of the tests' own connections
-	Binary string        // another nats-server; "" is the one of go.mod
-	Env    []string      // NAME=value, beside the test's own
+	// Flags are passed to the server besides its port and store.
+	Flags []string
+	// Auth holds the options with which the test's own connections sign in.
+	Auth []nats.Option
+	// Binary is the program to run. The default is the nats-server of go.mod.
+	Binary string
+	// Env lists NAME=value pairs to add to the test's environment.
+	Env []string
 
 	virtual *bubble.NATS // nil on the real clock
 }
@@ -40,7 +44,8 @@ func StartNATS(t *testing.T) *NATSServer {
 	return StartNATSWith(t, "")
 }
 
-// StartNATSWith runs a server with lines of configuration, and tells how to sign in to it if they ask for that.
+// StartNATSWith is like StartNATS, with lines as the server's configuration file. The test's own connections sign in
+// with auth.
 func StartNATSWith(t *testing.T, lines string, auth ...nats.Option) *NATSServer {
 	t.Helper()
 	s := &NATSServer{T: t, Port: FreePort(t), Dir: TempDir(t), Auth: auth}
@@ -56,20 +61,21 @@ func StartNATSWith(t *testing.T, lines string, auth ...nats.Option) *NATSServer 
 	return s
 }
 
-// FreePort finds a port that stays the same when the server is started again.
+// FreePort reserves a TCP port for the rest of the test, so that a server can be restarted on it.
 func FreePort(t *testing.T) int {
 	t.Helper()
 	return testport.Reserve(t)
 }
 
-// Start runs the server, again after a kill, on the same port and store.
+// Start starts the server and waits until JetStream answers. After a kill, it restarts the server on the same port and
+// store.
 func (s *NATSServer) Start() {
 	s.T.Helper()
 	s.Launch()
 	s.AwaitJetStream()
 }
 
-// Launch runs the server and does not wait.
+// Launch starts the server without waiting for it to answer.
 func (s *NATSServer) Launch() {
 	s.T.Helper()
 	if IsVirtual() {
@@ -95,7 +101,8 @@ func (s *NATSServer) AwaitJetStream() {
 	})
 }
 
-// Connect returns a plain NATS client, as a publisher without an agent has.
+// Connect waits until the server accepts connections, and returns a plain NATS connection. The connection is closed
+// when the test ends.
 func (s *NATSServer) Connect() *nats.Conn {
 	s.T.Helper()
 	var nc *nats.Conn
@@ -112,6 +119,7 @@ func (s *NATSServer) Connect() *nats.Conn {
 	return nc
 }
 
+// JetStream returns a JetStream client on a new connection.
 func (s *NATSServer) JetStream() jetstream.JetStream {
 	s.T.Helper()
 	js, err := jetstream.New(s.Connect())
@@ -121,7 +129,7 @@ func (s *NATSServer) JetStream() jetstream.JetStream {
 	return js
 }
 
-// Restart stops the server cleanly, does something, and starts it again.
+// Restart stops the server cleanly, calls meanwhile, and starts the server again.
 func (s *NATSServer) Restart(meanwhile func()) {
 	s.T.Helper()
 	s.Signal(SIGTERM)
@@ -130,4 +138,5 @@ func (s *NATSServer) Restart(meanwhile func()) {
 	s.Start()
 }
 
+// Operator returns a StreamOperator on a new connection.
 func (s *NATSServer) Operator() StreamOperator { return StreamOperator{s.T, s.Connect()} }

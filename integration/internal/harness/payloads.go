@@ -7,20 +7,21 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Padded fills a payload with spaces.
+// Padded appends spaces to text until it has the given size in bytes.
 func Padded(text string, bytes int) string { return text + strings.Repeat(" ", bytes-len(text)) }
 
-// A Note is what tests publish in a batch.
+// A BatchJob is one line of a batch that a test publishes.
 type BatchJob struct {
-	Data     string `json:"data"`
-	Priority any    `json:"priority,omitempty"` // a number or a name; nil is none
+	Data string `json:"data"`
+	// Priority is a number, a level's name, or nil for the default.
+	Priority any    `json:"priority,omitempty"`
 	Key      string `json:"key,omitempty"`
 	Plan     string `json:"plan,omitempty"`
 	Weight   any    `json:"weight,omitempty"`
 	ID       string `json:"id,omitempty"`
 }
 
-// BatchJobs makes n messages alike, numbered from 0 after the name.
+// BatchJobs returns n copies of like, whose payloads are name followed by a number from 0.
 func BatchJobs(n int, name string, like BatchJob) []BatchJob {
 	all := make([]BatchJob, n)
 	for i := range all {
@@ -30,7 +31,7 @@ func BatchJobs(n int, name string, like BatchJob) []BatchJob {
 	return all
 }
 
-// Payloads returns the payloads.
+// Payloads returns the payload of each delivery.
 func Payloads(all []api.Delivery) []string {
 	texts := make([]string, len(all))
 	for i := range all {
@@ -39,7 +40,7 @@ func Payloads(all []api.Delivery) []string {
 	return texts
 }
 
-// CountByKey tells how many of all belong to each key.
+// CountByKey counts the deliveries of each tenant.
 func CountByKey(all []api.Delivery) map[string]int {
 	byKey := map[string]int{}
 	for _, d := range all {
@@ -48,7 +49,7 @@ func CountByKey(all []api.Delivery) map[string]int {
 	return byKey
 }
 
-// Numbered makes n payloads that sort as they are numbered.
+// Numbered returns n payloads, each name followed by a zero-padded number, so that they sort in numeric order.
 func Numbered(n int, name string) []string {
 	ids := make([]string, n)
 	for i := range ids {

@@ -9,6 +9,7 @@ import (
 	"testing"
 )
 
+// PermissionsOf returns what "fairlead permissions" prints for the configuration yaml.
 func PermissionsOf(t *testing.T, yaml string, flags ...string) string {
 	t.Helper()
 	dir := TempDir(t)
@@ -23,12 +24,13 @@ func PermissionsOf(t *testing.T, yaml string, flags ...string) string {
 	return text
 }
 
-// Permission is a line of what the command prints.
+// A Permission is one subject that "fairlead permissions" prints, with its direction (publish or subscribe) and its
+// reason.
 type Permission struct{ Direction, Subject, Why string }
 
 var permissionLine = regexp.MustCompile(`^ +"([^"]+)" +# (.*)$`)
 
-// ParsePermissions are the permissions in what the command prints.
+// ParsePermissions returns the permissions in the output of "fairlead permissions".
 func ParsePermissions(text string) (list []Permission) {
 	direction := "publish"
 	for line := range strings.Lines(text) {
@@ -43,7 +45,7 @@ func ParsePermissions(text string) (list []Permission) {
 	return list
 }
 
-// FormatSubjects writes a list of the server's configuration.
+// FormatSubjects returns the subjects of one direction as a list for a NATS server's configuration file.
 func FormatSubjects(direction string, all []Permission) string {
 	var list []string
 	for _, p := range all {

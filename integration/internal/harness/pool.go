@@ -11,7 +11,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Pool is agents of one queue that are killed and started again.
+// A Pool is a group of agents that serve the queue "jobs", and that a test kills and restarts. Each agent keeps its
+// index across restarts.
 type Pool struct {
 	t        *testing.T
 	Settings []Settings
@@ -19,6 +20,7 @@ type Pool struct {
 	Agents   []*Agent
 }
 
+// StartPool starts n agents with the same configuration.
 func StartPool(t *testing.T, server *NATSServer, n int, yaml string) *Pool {
 	t.Helper()
 	p := &Pool{t: t}
@@ -29,14 +31,14 @@ func StartPool(t *testing.T, server *NATSServer, n int, yaml string) *Pool {
 	return p
 }
 
-// At is the agent that runs in a place now.
+// At returns the current agent at index i, modulo the size of the pool.
 func (p *Pool) At(i int) *Agent {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.Agents[i%len(p.Agents)]
 }
 
-// Leader is the place of the queue's leader.
+// Leader waits until one of the agents leads the queue "jobs", and returns its index.
 func (p *Pool) Leader() (place int) {
 	p.t.Helper()
 	Eventually(p.t, "one of the agents leads", Timeout, func() bool {
@@ -52,7 +54,7 @@ func (p *Pool) Leader() (place int) {
 	return place
 }
 
-// Restart starts the agent of a place that has ended.
+// Restart starts the agent at index i again, after it has exited.
 func (p *Pool) Restart(i int) {
 	a := StartAgent(p.t, p.Settings[i])
 	p.mu.Lock()
@@ -60,13 +62,14 @@ func (p *Pool) Restart(i int) {
 	p.Agents[i] = a
 }
 
-// Kill ends the agent of a place with SIGKILL and starts it again.
+// Kill kills the agent at index i with SIGKILL, and restarts it.
 func (p *Pool) Kill(i int) {
 	p.At(i).Kill()
 	p.Restart(i)
 }
 
-// Work runs an app beside an agent until stop is closed. It outlives the agent, and tells what it did to whichever is there.
+// Work pulls jobs from the agent at index i and passes each to handle, until stop is closed. It survives restarts of
+// that agent, and settles through any agent that answers.
 func (p *Pool) Work(i int, stop <-chan struct{}, handle func(d *api.Delivery) api.Settlement) {
 	for {
 		select {
@@ -84,6 +87,7 @@ func (p *Pool) Work(i int, stop <-chan struct{}, handle func(d *api.Delivery) ap
 	}
 }
 
+// Settle settles d through the agent at index i. While agents are unreachable or unavailable, it tries the next one.
 func (p *Pool) Settle(i int, d *api.Delivery, s api.Settlement) {
 	path := fmt.Sprintf("/v1/messages/%s/%s", d.Token, s.Result)
 	if s.Delay != "" {

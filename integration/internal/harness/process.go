@@ -13,7 +13,8 @@ import (
 	"github.com/fairlead/fairlead/internal/testbinary"
 )
 
-// A Process is something that a test started. It is killed when the test ends, and its output printed if that failed.
+// A Process is a program that a test has started. It is killed when the test ends, and its output is logged if the test
+// has failed.
 type Process struct {
 	t      *testing.T
 	Name   string
@@ -27,7 +28,8 @@ type Process struct {
 
 type output = testbinary.Output
 
-// Start runs cmd. Its environment is the test's, without the variables that lead to some other agent or collector, and extra.
+// Start starts cmd under a name for logs. The process gets the variables of Environment, its own TMPDIR, and the
+// NAME=value pairs in extra.
 func Start(t *testing.T, name string, cmd *exec.Cmd, extra ...string) *Process {
 	t.Helper()
 	needsRealTime(t, name)
@@ -37,6 +39,8 @@ func Start(t *testing.T, name string, cmd *exec.Cmd, extra ...string) *Process {
 	return &Process{t: t, Name: name, Cmd: cmd, send: p.Signal, exited: p.Done(), code: p.ExitCode, Stdout: &p.Stdout, Stderr: &p.Stderr}
 }
 
+// Environment returns the test's environment with the NAME=value pairs in extra. It leaves out the variables that could
+// lead a process to another agent or trace collector.
 func Environment(extra ...string) []string {
 	var env []string
 	for _, e := range os.Environ() {
@@ -48,8 +52,10 @@ func Environment(extra ...string) []string {
 	return append(env, extra...)
 }
 
+// Tail shortens a log to its end, to keep a failed test's output readable.
 func Tail(text string) string { return testbinary.Tail(text) }
 
+// Signal sends s to the process. It logs every signal except SIGCONT and SIGHUP as an injected fault.
 func (p *Process) Signal(s syscall.Signal) {
 	p.t.Helper()
 	if err := p.send(s); err != nil {
@@ -60,7 +66,7 @@ func (p *Process) Signal(s syscall.Signal) {
 	}
 }
 
-// Kill is a kill -9, and waits until the process is gone.
+// Kill sends SIGKILL, logs that as an injected fault, and waits until the process has exited.
 func (p *Process) Kill() {
 	if p.Running() {
 		LogFault(p.t, "kill -9", p.Name)
@@ -68,7 +74,7 @@ func (p *Process) Kill() {
 	p.End()
 }
 
-// End ends it, if it still runs, and waits until it is gone.
+// End is like Kill, but logs no fault. It does nothing if the process has already exited.
 func (p *Process) End() {
 	if !p.Running() {
 		return
@@ -79,7 +85,7 @@ func (p *Process) End() {
 	<-p.exited
 }
 
-// Wait waits until it ends and returns the exit code.
+// Wait waits for the process to exit, and returns its exit code. It fails the test if that takes longer than within.
 func (p *Process) Wait(within time.Duration) int {
 	p.t.Helper()
 	select {
@@ -91,7 +97,7 @@ func (p *Process) Wait(within time.Duration) int {
 	}
 }
 
-// Running reports whether it has not ended yet.
+// Running reports whether the process has not exited yet.
 func (p *Process) Running() bool {
 	select {
 	case <-p.exited:

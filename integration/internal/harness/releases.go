@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The commits whose programs and stored data must keep working.
+// These are the commits of earlier releases, whose programs and stored data must keep working.
 const (
 	BeforeJournal = "65bc27f"
 	JournalV1     = "e89be54"
@@ -17,7 +17,8 @@ const (
 	WithEvents    = "355ce08d"
 )
 
-// JournalReleases can share a queue with the code under test. They are the commits of .ci/releases.
+// JournalReleases lists the releases that can share a queue with the code under test. They are the commits in
+// .ci/releases.
 var JournalReleases = []string{JournalV1, WithJobTable, WithErasures, WithEvents}
 
 // ReleaseTree returns a folder with the source of an earlier commit and its agent, named fairlead.

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// RestoreFixture is a queue with waiting jobs, and backups of its two streams.
+// A RestoreFixture is an agent whose queue "q" has waiting jobs, together with backups of the queue's stream and of its
+// journal.
 type RestoreFixture struct {
 	StreamOperator
 	Settings       Settings
@@ -16,8 +17,10 @@ type RestoreFixture struct {
 	Queue, Journal StreamCopy
 }
 
+// RestoredJobs is the number of jobs in the backup of a RestoreFixture.
 const RestoredJobs = 500
 
+// NewRestoreFixture starts a server and an agent, publishes RestoredJobs jobs, and takes both backups.
 func NewRestoreFixture(t *testing.T) *RestoreFixture {
 	t.Helper()
 	server := StartNATS(t)
@@ -29,9 +32,10 @@ func NewRestoreFixture(t *testing.T) *RestoreFixture {
 	return s
 }
 
+// Start starts a new agent with the fixture's settings.
 func (s *RestoreFixture) Start() { s.Agent = StartAgent(s.T, s.Settings) }
 
-// Work finishes exactly n different jobs.
+// Work acknowledges jobs until exactly n different ones have run.
 func (s *RestoreFixture) Work(n int) {
 	s.T.Helper()
 	app, seen := s.Agent.App("c"), map[string]bool{}
@@ -46,7 +50,8 @@ func (s *RestoreFixture) Work(n int) {
 	})
 }
 
-// RestartAfter restarts the agent around an operator's requests, and has it finish one new job.
+// RestartAfter stops the agent, sends stream requests such as "DELETE.FL_Q_q" to JetStream, and starts the agent again.
+// It then publishes and finishes one job.
 func (s *RestoreFixture) RestartAfter(requests ...string) {
 	s.Agent.Stop()
 	for _, r := range requests {
@@ -60,7 +65,8 @@ func (s *RestoreFixture) RestartAfter(requests ...string) {
 	s.Work(1)
 }
 
-// AwaitCleaned waits until the finished jobs are removed. A purge that is under way during a restore can meet the restored ones.
+// AwaitCleaned waits until the finished jobs have been removed from the stream. A purge that is still running during a
+// restore could remove restored jobs.
 func (s *RestoreFixture) AwaitCleaned() {
 	s.T.Helper()
 	Eventually(s.T, "the finished jobs are removed", Timeout, func() bool {

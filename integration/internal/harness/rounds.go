@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// WantRoundsWithin fails unless at least half of the rounds kept a promise: a busy machine may spoil some. It needs three rounds to tell.
-// In virtual time, every round must keep it.
+// WantRoundsWithin fails the test unless the median of the measured rounds is within TimeLimit(promise), because a busy
+// machine may delay some of them. It needs at least three rounds. In virtual time, every round must be within promise.
 func WantRoundsWithin(t *testing.T, what string, promise time.Duration, rounds []time.Duration) {
 	t.Helper()
 	t.Logf("%s: %v", what, rounds)
@@ -19,6 +19,7 @@ func WantRoundsWithin(t *testing.T, what string, promise time.Duration, rounds [
 	}
 }
 
+// CheckRounds returns an error if there are fewer than three rounds, or if their median exceeds limit.
 func CheckRounds(rounds []time.Duration, limit time.Duration) error {
 	if len(rounds) < 3 {
 		return fmt.Errorf("%d rounds are too few to judge", len(rounds))

@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
+// EverySecond configures a queue "jobs" with a schedule "tick" that publishes every second.
 const EverySecond = `
 queues:
   - {name: jobs, schedules: [{name: tick, every: 1s, key: acme, data: tock}]}
@@ -19,7 +20,8 @@ capsules:
   - {name: main, queues: [jobs], concurrency: 10000}
 `
 
-// TickTime returns the time of a schedule that a message stands for, as its id says.
+// TickTime returns the scheduled time in the id of a job. It fails the test if the job does not come from the named
+// schedule.
 func TickTime(t *testing.T, schedule string, d api.Delivery) time.Time {
 	t.Helper()
 	text, ok := strings.CutPrefix(d.ID, schedule+"@")
@@ -30,6 +32,8 @@ func TickTime(t *testing.T, schedule string, d api.Delivery) time.Time {
 	return at
 }
 
+// ScheduledQueue configures a queue "jobs" that accepts schedules through the API, and a queue "closed" with default
+// settings.
 const ScheduledQueue = `
 queues:
   - name: jobs
@@ -43,7 +47,8 @@ capsules:
   - {name: main, queues: [jobs], concurrency: 10000}
 `
 
-// ScheduleCall sends a request about the schedules of queue jobs, and returns the status and the body.
+// ScheduleCall sends a request with a path below the schedules of the queue "jobs", and returns the response's status
+// and body.
 func (a *Agent) ScheduleCall(method, path, body string, headers ...string) (int, []byte) {
 	a.T.Helper()
 	answer, text, err := a.Call(a.HTTP, method, "/v1/queues/jobs/schedules"+path, []byte(body), headers...)
@@ -54,7 +59,8 @@ func (a *Agent) ScheduleCall(method, path, body string, headers ...string) (int,
 	return answer.StatusCode, text
 }
 
-// SetSchedule sets a schedule that must be accepted.
+// SetSchedule creates or replaces a schedule of the tenant key, with data as its payload. It fails the test if the
+// agent refuses.
 func (a *Agent) SetSchedule(key, name, data string, headers ...string) (s api.Schedule) {
 	a.T.Helper()
 	code, text := a.ScheduleCall(http.MethodPut, "/"+url.PathEscape(name), data, append(headers, api.HeaderKey, url.PathEscape(key))...)
@@ -64,12 +70,14 @@ func (a *Agent) SetSchedule(key, name, data string, headers ...string) (s api.Sc
 	return s
 }
 
+// ShowSchedule returns a schedule of the tenant key.
 func (a *Agent) ShowSchedule(key, name string) (s api.Schedule) {
 	a.T.Helper()
 	a.Get("/v1/queues/jobs/schedules/"+url.PathEscape(name)+"?key="+url.QueryEscape(key), &s)
 	return s
 }
 
+// DeleteSchedule deletes a schedule of the tenant key, and fails the test if the agent refuses.
 func (a *Agent) DeleteSchedule(key, name string) {
 	a.T.Helper()
 	if code, text := a.ScheduleCall(http.MethodDelete, "/"+name+"?key="+key, ""); code != http.StatusNoContent {
@@ -77,7 +85,7 @@ func (a *Agent) DeleteSchedule(key, name string) {
 	}
 }
 
-// AwaitTick waits until a schedule has published a tick that is later than a time.
+// AwaitTick waits until a schedule of the tenant key has published a tick later than after.
 func (a *Agent) AwaitTick(key, name string, after time.Time) {
 	a.T.Helper()
 	Eventually(a.T, fmt.Sprint(name, " ticks after ", after), Timeout, func() bool {
@@ -86,7 +94,7 @@ func (a *Agent) AwaitTick(key, name string, after time.Time) {
 	})
 }
 
-// TakeTicks finishes the jobs that wait, and returns them by the names of their schedules.
+// TakeTicks finishes all waiting jobs of the queue "jobs", and returns them grouped by schedule name.
 func (a *Agent) TakeTicks() map[string][]api.Delivery {
 	a.T.Helper()
 	all := map[string][]api.Delivery{}
@@ -97,7 +105,8 @@ func (a *Agent) TakeTicks() map[string][]api.Delivery {
 	return all
 }
 
-// WantEachTick checks that the jobs are those of consecutive ticks, from the first one on.
+// WantEachTick checks that jobs are consecutive ticks of the named schedule, starting at first and spaced by every.
+// None may have been published early, and there must be no fewer than least.
 func WantEachTick(t *testing.T, name string, jobs []api.Delivery, first time.Time, every time.Duration, least int) {
 	t.Helper()
 	for i, d := range jobs {
@@ -110,6 +119,7 @@ func WantEachTick(t *testing.T, name string, jobs []api.Delivery, first time.Tim
 	}
 }
 
+// StartAgents starts a server and n agents with the same configuration.
 func StartAgents(t *testing.T, yaml string, n int) (*NATSServer, []*Agent) {
 	t.Helper()
 	server := StartNATS(t)
@@ -120,7 +130,7 @@ func StartAgents(t *testing.T, yaml string, n int) (*NATSServer, []*Agent) {
 	return server, fleet
 }
 
-// ListSchedules follows all pages of a list.
+// ListSchedules returns the schedules that match query, from all pages, in the form "tenant/name tenant/name".
 func (a *Agent) ListSchedules(query string) string {
 	a.T.Helper()
 	var all []string

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// OldestNATS returns the binary of the oldest supported server.
+// OldestNATS returns the binary of the oldest supported server, which NATS_SERVER_OLDEST names. Without it, the test is
+// skipped, except in CI.
 func OldestNATS(t *testing.T) string {
 	t.Helper()
 	binary := os.Getenv("NATS_SERVER_OLDEST")
@@ -16,7 +17,7 @@ func OldestNATS(t *testing.T) string {
 	return binary
 }
 
-// OnEachServer runs a test on the oldest supported server and on the newest one.
+// OnEachServer runs test in two parallel subtests: on the oldest supported server, and on the newest one.
 func OnEachServer(t *testing.T, test func(*testing.T, *NATSServer)) {
 	for name, binary := range map[string]func(*testing.T) string{"oldest": OldestNATS, "newest": func(*testing.T) string { return NATSBinary }} {
 		t.Run(name, func(t *testing.T) {

@@ -18,7 +18,8 @@ func (a *Agent) SessionApp(capsule string) (*App, *Session) {
 	return p, s
 }
 
-// AwaitRevoked waits for the next revocation, which must be this one.
+// AwaitRevoked waits for the session's next event other than "draining". That event must revoke d with the given
+// reason.
 func (s *Session) AwaitRevoked(t *testing.T, d api.Delivery, reason string) {
 	t.Helper()
 	for {
@@ -34,14 +35,15 @@ func (s *Session) AwaitRevoked(t *testing.T, d api.Delivery, reason string) {
 	}
 }
 
-// A Session is held open until it is closed.
+// A Session is an app's open session with an agent. It lasts until Close is called or the test ends.
 type Session struct {
-	ID     string
-	Events chan api.Event // pings left out; closed when the connection has ended
+	ID string
+	// Events receives every event except pings. It is closed when the connection ends.
+	Events chan api.Event
 	body   io.ReadCloser
 }
 
-// Session opens one.
+// Session opens a session on a new connection.
 func (a *Agent) Session() *Session {
 	a.T.Helper()
 	answer, err := a.Client().Get("http://agent/v1/session")

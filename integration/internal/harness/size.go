@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/internal/longtest"
 )
 
-// BySize is how many times something is done: fewer times unless tests run at full size.
+// BySize returns slow if tests run at full size (see AtFullSize), and otherwise quick.
 func BySize(slow, quick int) int {
 	if AtFullSize() {
 		return slow
@@ -17,7 +17,7 @@ func BySize(slow, quick int) int {
 	return quick
 }
 
-// Seed is what chance begins with: FAIRLEAD_SEED, or 1.
+// Seed returns the seed for random choices: FAIRLEAD_SEED, or 1 by default.
 func Seed() (n uint64) {
 	if _, err := fmt.Sscan(os.Getenv("FAIRLEAD_SEED"), &n); err != nil {
 		return 1
@@ -35,7 +35,8 @@ func Slow(t *testing.T) {
 	longtest.Only(t)
 }
 
-// BenchmarkOnly marks a measurement that means nothing on a busy machine. A table in integration/faults must list it.
+// BenchmarkOnly skips the test unless tests run at full size. It marks a measurement that means nothing on a busy
+// machine. A table in integration/faults must list the test.
 func BenchmarkOnly(t *testing.T) {
 	t.Helper()
 	if !AtFullSize() {
@@ -43,9 +44,9 @@ func BenchmarkOnly(t *testing.T) {
 	}
 }
 
-// TimeLimit returns the time within which something has to happen that is promised within d. Other tests run beside this one, on a machine that
-// stands still now and then: only the fault matrix, which runs one scene at a time, asks for the promise itself. What is asked for here still
-// tells "at once" from "when the lease ends". In virtual time, the promise itself holds.
+// TimeLimit returns the time that a test allows for an event that is promised within d. At full size and in virtual
+// time, that is d itself. Otherwise the limit is wider, because other tests share the machine and it sometimes stalls.
+// The wider limit still distinguishes "at once" from "when the lease ends".
 func TimeLimit(d time.Duration) time.Duration {
 	if AtFullSize() || IsVirtual() {
 		return d
@@ -53,7 +54,8 @@ func TimeLimit(d time.Duration) time.Duration {
 	return 4*d + 2*time.Second
 }
 
-// SkipUnlessCI skips a test that lacks something. CI must have everything, so there it fails.
+// SkipUnlessCI skips a test that lacks a tool or a file, with why as the reason. CI must have everything, so there it
+// fails the test instead.
 func SkipUnlessCI(t *testing.T, why string) {
 	t.Helper()
 	if os.Getenv("CI") != "" {

@@ -17,6 +17,7 @@ func StartSlowDisk(t *testing.T, settings ...string) *NATSServer {
 	return StartDiskWithSyncsOf(t, 7*time.Millisecond, settings...)
 }
 
+// NeedStrace skips the test if strace does not work here. In CI it fails the test instead.
 func NeedStrace(t *testing.T) {
 	t.Helper()
 	if out, err := exec.Command("strace", "-o", os.DevNull, "true").CombinedOutput(); err != nil {
@@ -24,6 +25,8 @@ func NeedStrace(t *testing.T) {
 	}
 }
 
+// StartDiskWithSyncsOf starts a server that syncs after every write, and uses strace to delay each fsync by sync. The
+// settings are added to its jetstream block.
 func StartDiskWithSyncsOf(t *testing.T, sync time.Duration, settings ...string) *NATSServer {
 	t.Helper()
 	NeedStrace(t)

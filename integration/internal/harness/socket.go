@@ -14,9 +14,11 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
+// SIGTERM is the signal that drains an agent or stops a server cleanly.
 const SIGTERM = syscall.SIGTERM
 
-// Call does one request and returns the whole answer.
+// Call sends one request with client, and returns the response and its whole body. The headers alternate between names
+// and values.
 func (a *Agent) Call(client *http.Client, method, path string, body []byte, headers ...string) (*http.Response, []byte, error) {
 	request, err := http.NewRequestWithContext(a.T.Context(), method, "http://agent"+path, bytes.NewReader(body))
 	if err != nil {
@@ -34,7 +36,8 @@ func (a *Agent) Call(client *http.Client, method, path string, body []byte, head
 	return answer, text, err
 }
 
-// Get reads path into v.
+// Get sends a GET request to the app socket and decodes the response into v. It fails the test unless the status is
+// 200.
 func (a *Agent) Get(path string, v any) {
 	a.T.Helper()
 	answer, text, err := a.Call(a.HTTP, http.MethodGet, path, nil)
@@ -46,6 +49,7 @@ func (a *Agent) Get(path string, v any) {
 	}
 }
 
+// StatusText returns the status of a response, or "no answer" if it is nil.
 func StatusText(answer *http.Response) string {
 	if answer == nil {
 		return "no answer"
@@ -53,7 +57,7 @@ func StatusText(answer *http.Response) string {
 	return answer.Status
 }
 
-// TryPublish publishes one message and returns the answer: what was stored, or the error.
+// TryPublish publishes one job, and returns the receipt or the API's error.
 func (a *Agent) TryPublish(queue, payload string, headers ...string) (api.Published, *api.Error) {
 	a.T.Helper()
 	answer, text, err := a.Call(a.HTTP, http.MethodPost, "/v1/queues/"+queue+"/messages", []byte(payload), headers...)
@@ -70,7 +74,8 @@ func (a *Agent) TryPublish(queue, payload string, headers ...string) (api.Publis
 	return api.Published{}, a.DecodeError(answer, text)
 }
 
-// DecodeError reads an error's body, and checks that it has the form of all errors.
+// DecodeError decodes the error in a response's body. It checks that the error has a code and a message, and that the
+// status matches the code.
 func (a *Agent) DecodeError(answer *http.Response, text []byte) *api.Error {
 	a.T.Helper()
 	var body api.ErrorBody
@@ -83,7 +88,7 @@ func (a *Agent) DecodeError(answer *http.Response, text []byte) *api.Error {
 	return body.Error
 }
 
-// Publish publishes one message that must be stored.
+// Publish publishes one job, and fails the test if the agent refuses it.
 func (a *Agent) Publish(queue, payload string, headers ...string) api.Published {
 	a.T.Helper()
 	stored, refused := a.TryPublish(queue, payload, headers...)
@@ -93,7 +98,7 @@ func (a *Agent) Publish(queue, payload string, headers ...string) api.Published 
 	return stored
 }
 
-// Batch publishes all, each of which must be stored.
+// Batch publishes the jobs in one batch, and fails the test unless all of them are stored.
 func (a *Agent) Batch(queue string, all ...BatchJob) {
 	a.T.Helper()
 	var body bytes.Buffer
@@ -114,7 +119,7 @@ func (a *Agent) Batch(queue string, all ...BatchJob) {
 	}
 }
 
-// BatchText publishes lines as they are.
+// BatchText publishes body as a batch without changing it, and returns the result of each line.
 func (a *Agent) BatchText(queue string, body []byte) []api.BatchResult {
 	a.T.Helper()
 	answer, text, err := a.Call(a.HTTP, http.MethodPost, "/v1/queues/"+queue+"/batch", body)
@@ -132,8 +137,10 @@ func (a *Agent) BatchText(queue string, body []byte) []api.BatchResult {
 	return results
 }
 
+// Seconds formats d in seconds, as in "0.5s".
 func Seconds(d time.Duration) string { return fmt.Sprintf("%gs", d.Seconds()) }
 
+// Median returns the middle value. Of an even number of values, it returns the higher of the middle two.
 func Median[T cmp.Ordered](of []T) T {
 	sorted := slices.Sorted(slices.Values(of))
 	return sorted[len(sorted)/2]

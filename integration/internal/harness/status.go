@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// CapsuleQueue is what the status of an agent says of queue jobs.
+// CapsuleQueue returns the status of the queue "jobs" within the agent's capsule "main".
 func (a *Agent) CapsuleQueue() api.CapsuleQueue {
 	a.T.Helper()
 	queues := a.Capsule("main").Queues
@@ -19,7 +19,7 @@ func (a *Agent) CapsuleQueue() api.CapsuleQueue {
 	return queues[i]
 }
 
-// CountTerms counts how often these agents have begun to lead.
+// CountTerms returns how often these agents have become a queue's leader, according to their logs.
 func CountTerms(agents ...*Agent) (n int) {
 	for _, a := range agents {
 		n += strings.Count(a.Stderr.String(), "this agent leads the queue")
@@ -49,7 +49,7 @@ func (a *Agent) Capsule(name string) api.CapsuleStatus {
 	return api.CapsuleStatus{}
 }
 
-// HasWarning reports whether the agent's status has a warning with all the words.
+// HasWarning reports whether the agent's status has a warning that contains all the words.
 func (a *Agent) HasWarning(words ...string) bool {
 	a.T.Helper()
 	var s api.AgentStatus
@@ -59,8 +59,8 @@ func (a *Agent) HasWarning(words ...string) bool {
 	})
 }
 
-// AwaitIdleReason waits until the status, as a table and as JSON, says in one line why an agent does not work on queue jobs: with
-// these words. Without words: that it does.
+// AwaitIdleReason waits until the status explains why the agent does not work on the queue "jobs", with all the words.
+// It checks both the JSON and one line of the table. Without words, it waits until the status gives no such reason.
 func (a *Agent) AwaitIdleReason(words ...string) {
 	a.T.Helper()
 	has := func(text string) bool {

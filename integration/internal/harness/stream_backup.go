@@ -12,21 +12,22 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// StreamCopy is a backup of a stream, as `nats stream backup` makes it.
+// A StreamCopy is a backup of one stream, as "nats stream backup" makes it.
 type StreamCopy struct {
 	Name   string
 	Header []byte
 	Chunks [][]byte
 }
 
-// StreamOperator does to streams what the nats command does.
+// A StreamOperator changes streams directly through the JetStream API, as an operator does with the nats command.
 type StreamOperator struct {
 	T    *testing.T
 	Conn *nats.Conn
 }
 
-// Request repeats a request that nobody received. In a cluster, a server can name a subject, such as the one for the chunks
-// of a restore, before its subscription to that subject has reached the connected server.
+// Request sends a request and returns the fields of the response. It fails the test if JetStream returns an error. It
+// retries while there are no responders: in a cluster, a server can name a subject, such as the one for the chunks of a
+// restore, before its subscription has reached the connected server.
 func (o StreamOperator) Request(subject string, body []byte) map[string]json.RawMessage {
 	o.T.Helper()
 	var m *nats.Msg
@@ -45,6 +46,7 @@ func (o StreamOperator) Request(subject string, body []byte) map[string]json.Raw
 	return answer
 }
 
+// Backup takes a backup of the named stream, without its consumers.
 func (o StreamOperator) Backup(name string) StreamCopy {
 	o.T.Helper()
 	sub, err := o.Conn.SubscribeSync(o.Conn.NewInbox())
@@ -66,6 +68,7 @@ func (o StreamOperator) Backup(name string) StreamCopy {
 	}
 }
 
+// Restore deletes the stream and restores it from c.
 func (o StreamOperator) Restore(c StreamCopy) {
 	o.T.Helper()
 	o.Request("$JS.API.STREAM.DELETE."+c.Name, nil)
@@ -78,7 +81,7 @@ func (o StreamOperator) Restore(c StreamCopy) {
 	}
 }
 
-// Save writes a backup into a new folder, as the nats command does.
+// Save writes the backup into a new folder, in the format of the nats command, and returns the folder.
 func (c StreamCopy) Save(t *testing.T) string {
 	t.Helper()
 	dir := TempDir(t)
@@ -90,7 +93,8 @@ func (c StreamCopy) Save(t *testing.T) string {
 	return dir
 }
 
-// BackupAround is backup, and calls meanwhile when the first chunk has come. The server sends only a few more until it is answered.
+// BackupAround is like Backup, but calls meanwhile after the first chunk has arrived. The server sends only a few more
+// chunks until meanwhile returns.
 func (o StreamOperator) BackupAround(name string, meanwhile func()) StreamCopy {
 	o.T.Helper()
 	sub, err := o.Conn.SubscribeSync(o.Conn.NewInbox())

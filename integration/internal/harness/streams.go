@@ -15,7 +15,8 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Publisher publishes as a plain NATS client does, and waits for the server's word.
+// Publisher returns a function that publishes a message directly to JetStream, without an agent, and waits for the
+// acknowledgement.
 func (s *NATSServer) Publisher() func(subject, data string, headers ...string) {
 	s.T.Helper()
 	js, err := jetstream.New(s.Connect())
@@ -34,7 +35,8 @@ func (s *NATSServer) Publisher() func(subject, data string, headers ...string) {
 	}
 }
 
-// Flood publishes n messages quickly; subject and data are made from a number.
+// Flood publishes n messages directly to JetStream, asynchronously, and waits until all are stored. The functions
+// subject and data build message i.
 func (s *NATSServer) Flood(n int, subject, data func(i int) string) {
 	s.T.Helper()
 	js, err := jetstream.New(s.Connect(), jetstream.WithPublishAsyncMaxPending(4000))
@@ -61,7 +63,7 @@ func (s *NATSServer) Flood(n int, subject, data func(i int) string) {
 	}
 }
 
-// Subjects lists a stream's subjects that hold messages.
+// Subjects returns the sorted subjects on which a stream holds messages.
 func (s *NATSServer) Subjects(stream string) []string {
 	s.T.Helper()
 	js, err := jetstream.New(s.Connect())
@@ -79,7 +81,7 @@ func (s *NATSServer) Subjects(stream string) []string {
 	return slices.Sorted(maps.Keys(info.State.Subjects))
 }
 
-// AwaitStored waits until a stream holds so many messages.
+// AwaitStored waits until a stream holds exactly n messages.
 func (s *NATSServer) AwaitStored(stream string, n uint64) {
 	s.T.Helper()
 	o := s.Operator()
@@ -91,7 +93,7 @@ func (s *NATSServer) AwaitStored(stream string, n uint64) {
 	})
 }
 
-// CreateStream makes a plain stream, as any application has them.
+// CreateStream creates a plain stream, such as another application might own.
 func (s *NATSServer) CreateStream(name string, subjects ...string) {
 	s.T.Helper()
 	js, err := jetstream.New(s.Connect())
@@ -113,7 +115,8 @@ func (s *NATSServer) StoredIn(stream string) uint64 {
 	return found.CachedInfo().State.Msgs
 }
 
-// JournalState returns what the journal of a queue says of its messages; it is empty for other streams than queues'.
+// JournalState replays the journal of the queue that is stored in stream. The state is empty if the stream is not a
+// queue's, or has no journal.
 func (s *NATSServer) JournalState(stream string) *journal.State {
 	s.T.Helper()
 	js, err := jetstream.New(s.Connect())

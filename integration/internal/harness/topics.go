@@ -7,13 +7,13 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// A Subscriber reads a topic only when it is asked for the next line.
+// A Subscriber is a subscription to a topic. It reads from its connection only when Next is called.
 type Subscriber struct {
 	T     *testing.T
 	Lines *json.Decoder
 }
 
-// Next returns the next line that is no ping.
+// Next returns the next line that is not a ping.
 func (s *Subscriber) Next() api.TopicLine {
 	s.T.Helper()
 	for {

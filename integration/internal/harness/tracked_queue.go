@@ -9,7 +9,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// A tracked queue is q at two agents, of which only one may lead.
+// A TrackedQueue is the queue "q" served by two agents. Only Leader may lead it, so calls at Member must go through
+// NATS.
 type TrackedQueue struct {
 	T              *testing.T
 	Server         *NATSServer
@@ -17,11 +18,13 @@ type TrackedQueue struct {
 	Leader, Member *Agent
 }
 
+// StartTracked starts a server and a TrackedQueue. The argument queue holds more YAML fields for the queue.
 func StartTracked(t *testing.T, queue string) *TrackedQueue {
 	t.Helper()
 	return StartTrackedOn(t, StartNATS(t), queue)
 }
 
+// StartTrackedOn is like StartTracked, on an existing server.
 func StartTrackedOn(t *testing.T, server *NATSServer, queue string) *TrackedQueue {
 	t.Helper()
 	q := &TrackedQueue{T: t, Server: server, YAML: "queues: [{name: q, " + queue + "}]\ncapsules: [{name: q, queues: [q], concurrency: 10000}]\n"}
@@ -30,11 +33,13 @@ func StartTrackedOn(t *testing.T, server *NATSServer, queue string) *TrackedQueu
 	return q
 }
 
+// StartLeader starts a new Leader, and waits until the queue's status is available.
 func (q *TrackedQueue) StartLeader() {
 	q.Leader = StartAgent(q.T, Settings{ID: "leader", NATS: q.Server.URL, YAML: q.YAML})
 	Eventually(q.T, "the queue has a leader", Timeout, func() bool { return q.Leader.AdminCall("GET", "/v1/queues/q", "", new(api.QueueStatus)) == nil })
 }
 
+// StartMember starts a new Member.
 func (q *TrackedQueue) StartMember() {
 	q.Member = StartAgent(q.T, Settings{ID: "member", NATS: q.Server.URL, YAML: q.YAML + "coordination: {lead: false}\n"})
 }
@@ -47,6 +52,7 @@ func (q *TrackedQueue) Crash() {
 	q.StartMember()
 }
 
+// JetStream returns a JetStream client on a new connection to the queue's server.
 func (q *TrackedQueue) JetStream() jetstream.JetStream {
 	js, err := jetstream.New(q.Server.Connect())
 	if err != nil {
@@ -55,7 +61,7 @@ func (q *TrackedQueue) JetStream() jetstream.JetStream {
 	return js
 }
 
-// AwaitDue waits until JetStream has found n delayed jobs due that have not entered the queue.
+// AwaitDue waits until exactly n delayed jobs are due but have not entered the queue.
 func (q *TrackedQueue) AwaitDue(n int) {
 	q.T.Helper()
 	Eventually(q.T, fmt.Sprint(n, " delayed jobs are due"), Timeout, func() bool {

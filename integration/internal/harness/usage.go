@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// HighWaterMiB returns the most memory that an agent has had resident.
+// HighWaterMiB returns the agent's peak resident memory in MiB. It skips the test on systems without /proc.
 func HighWaterMiB(a *Agent) int {
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", a.Cmd.Process.Pid))
 	found := regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(text)
@@ -22,7 +22,7 @@ func HighWaterMiB(a *Agent) int {
 	return kib >> 10
 }
 
-// CPUTime is the processor time that a process has used, from the kernel.
+// CPUTime returns the processor time that a process has used. It skips the test on systems without /proc.
 func CPUTime(t *testing.T, p *Process) time.Duration {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Cmd.Process.Pid))

@@ -18,15 +18,15 @@ import (
 	"github.com/fairlead/fairlead/internal/memnet"
 )
 
-// These belong to the running virtual test, and are nil outside one. No other test runs beside a virtual one, so the harness can
-// read them without a lock.
+// These belong to the running virtual test, and are nil outside one. No other test of the same suite runs beside a
+// virtual one, so the harness can read them without a lock.
 var (
 	virtualNetwork  *memnet.Network // connects its agents, servers and apps
 	virtualCommands *commandRelay
 )
 
-// Virtually runs f in virtual time. There, startNATS and startAgent start no process, and all connections are in memory. Commands
-// work if they only talk to an agent. Clusters are not available. t must not be parallel.
+// Virtually runs f in virtual time. There, StartNATS and StartAgent start no process, and all connections are in
+// memory. Commands work if they only talk to an agent. Clusters are not available. The test t must not be parallel.
 func Virtually(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	virtualCommands = startCommandRelay()
@@ -46,8 +46,8 @@ func RunVirtually(t *testing.T, name string, f func(t *testing.T)) {
 	t.Run(name, func(t *testing.T) { Virtually(t, f) })
 }
 
-// VirtualUnlessFullSize is for the scenes of make faults and make scale, which must see real processes. In all other runs, f runs
-// in virtual time.
+// VirtualUnlessFullSize runs f in virtual time, except at full size: make faults and make scale must test real
+// processes.
 func VirtualUnlessFullSize(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	if AtFullSize() {
@@ -57,6 +57,7 @@ func VirtualUnlessFullSize(t *testing.T, f func(t *testing.T)) {
 	Virtually(t, f)
 }
 
+// IsVirtual reports whether the running test is in virtual time.
 func IsVirtual() bool { return virtualNetwork != nil }
 
 // needsRealTime fails a virtual test, whose clock would stand still while it waited for a process.
@@ -67,7 +68,7 @@ func needsRealTime(t *testing.T, what string) {
 	}
 }
 
-// Dial connects to a socket or a TCP address.
+// Dial connects to a socket or a TCP address. In virtual time, it uses the in-memory network.
 func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	if IsVirtual() {
 		return virtualNetwork.Dial(address)

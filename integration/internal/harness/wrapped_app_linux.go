@@ -11,18 +11,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A WrappedApp is scriptedApp under "fairlead run", in a session of its own.
+// A WrappedApp is an app that runs under "fairlead run", in its own session. Keyboard writes to its stdin. Most methods
+// expect the scripted app of the behaviour suite.
 type WrappedApp struct {
 	*Process
 	Keyboard *os.File
 }
 
+// Await waits until the app has printed text.
 func (w *WrappedApp) Await(text string) {
 	w.t.Helper()
 	Eventually(w.t, "the app prints "+text, Timeout, func() bool { return strings.Contains(w.Stdout.String(), text) })
 }
 
-// Agent waits until the app has started, and returns the agent that it was told of.
+// Agent waits until the app has started, and returns a client for the socket that the app was given.
 func (w *WrappedApp) Agent() *Agent {
 	w.t.Helper()
 	w.Await(".sock\n")
@@ -32,7 +34,7 @@ func (w *WrappedApp) Agent() *Agent {
 	return NewAgent(w.t, filepath.Dir(socket), socket)
 }
 
-// Shell has the app run a line that must succeed, and returns what it printed.
+// Shell makes the app run a shell command, and returns its output. It fails the test if the command fails.
 func (w *WrappedApp) Shell(line string) string {
 	w.t.Helper()
 	before := len(w.Stdout.String())
@@ -45,13 +47,15 @@ func (w *WrappedApp) Shell(line string) string {
 	return printed
 }
 
+// Exit tells the app to exit, and returns the exit code of "fairlead run".
 func (w *WrappedApp) Exit() int {
 	w.t.Helper()
 	fmt.Fprintln(w.Keyboard, "exit")
 	return w.Wait(Timeout)
 }
 
-// WantOnce checks that the app gets a signal exactly once. Signals are passed on in order, so a second copy would come before the fence.
+// WantOnce checks that the app receives the signal s exactly once. It sends the signal fence afterwards: signals are
+// forwarded in order, so a second s would arrive before fence.
 func (w *WrappedApp) WantOnce(s, fence syscall.Signal) {
 	w.t.Helper()
 	w.Await("got " + unix.SignalName(s))
@@ -61,7 +65,7 @@ func (w *WrappedApp) WantOnce(s, fence syscall.Signal) {
 	Equal(w.t, "copies of "+unix.SignalName(s), strings.Count(w.Stdout.String(), "got "+unix.SignalName(s)), 1)
 }
 
-// Members lists the other processes in the wrapper's group.
+// Members returns the ids of the other processes in the process group of "fairlead run".
 func (w *WrappedApp) Members() (pids []int) {
 	folders, _ := filepath.Glob("/proc/[0-9]*")
 	for _, folder := range folders {
