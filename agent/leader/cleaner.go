@@ -9,63 +9,63 @@ import (
 
 // cleaner removes finished messages from the stream, afterwards and together.
 type cleaner struct {
-	cleaning  bool
-	again     bool      // as soon as the present removal is over
-	askedAges time.Time // see askAges
-	scrubbed  time.Time // when the journal was last told to
-	waiting   []func()  // publishers that were refused for want of room
+	cleaning      bool
+	cleanAgain    bool      // as soon as the present removal is over
+	agesQueriedAt time.Time // see queryMessageAges
+	scrubbedAt    time.Time // when the journal was last told to
+	afterCleanup  []func()  // publishers that were refused for want of room
 }
 
 const (
-	// mostLitter and mostLitterBytes are how many finished messages may lie among unfinished ones, and how much room they may take.
-	mostLitter      = 1_000_000
-	mostLitterBytes = 1 << 30
+	// maxGarbageMessages and maxGarbageBytes are how many finished messages may lie among unfinished ones, and how much room they may take.
+	maxGarbageMessages = 1_000_000
+	maxGarbageBytes    = 1 << 30
 	// One removal deletes at most so many single ones: the first number while there are few, the second one at the bound.
-	leastBatch = 256
-	mostBatch  = 4096
+	minDeleteBatch = 256
+	maxDeleteBatch = 4096
 )
 
-// litterBound returns from how many finished messages on the cleaner does all that it can. That leaves a quarter of the bound for what
+// garbageThreshold returns from how many finished messages on the cleaner does all that it can. That leaves a quarter of the bound for what
 // is finished meanwhile.
-func litterBound(ends Ends) int {
+func garbageThreshold(ends Ends) int {
 	size := max(ends.Bytes/max(ends.Messages, 1), 1)
-	return max(int(min(mostLitter, mostLitterBytes/size))/4*3, 1)
+	return max(int(min(maxGarbageMessages, maxGarbageBytes/size))/4*3, 1)
 }
 
-// batchFor returns how many of so many finished messages to delete in one removal. A [World] works harder on a larger one, so the
+// deleteBatchSize returns how many of so many finished messages to delete in one removal. A [World] works harder on a larger one, so the
 // deletes speed up until they match the rate at which jobs are finished.
-func batchFor(finished, bound int) int {
-	return min(max(finished/max(bound/mostBatch, 1), leastBatch), mostBatch)
+func deleteBatchSize(finished, bound int) int {
+	return min(max(finished/max(bound/maxDeleteBatch, 1), minDeleteBatch), maxDeleteBatch)
 }
 
-// tidy removes finished messages from the stream, twice a second.
-func (l *leader) tidy() {
-	if l.stopped() {
+// collectGarbage removes finished messages from the stream, twice a second.
+func (l *leader) collectGarbage() {
+	if l.isStopped() {
 		l.share.Update(l.m.o.ReadAhead, false)
 		return
 	}
-	l.w.After(l.m.o.Beat/2, l.tidy)
+	l.w.After(l.m.o.Beat/2, l.collectGarbage)
 	l.q.NoteBegins(l.m.o.Litter)
 	l.q.Audit()
-	l.sweepStream(l.q.BlocksASubject())
+	l.startCleanup(l.q.BlocksASubject())
 	l.removeDelayed() // a backup's hold may have ended
-	l.askAges()
+	l.queryMessageAges()
 	l.scrub()
 	l.commit(nil)
-	l.pump()
+	l.makeProgress()
 }
 
-// agesEvery is the time between two questions about the ages of messages.
-const agesEvery = 5 * time.Second
+// ageQueryInterval is the time between two questions about the ages of messages.
+const ageQueryInterval = 5 * time.Second
 
-// askAges finds out which messages of earlier terms are older than the dedup window. Without that, finished jobs with ids would stay for
+// queryMessageAges finds out which messages of earlier terms are older than the dedup window. Without that, finished jobs with ids would stay for
 // ever while leaders change more often than the window. Only the server's clock is compared with the stored times.
-func (l *leader) askAges() {
+func (l *leader) queryMessageAges() {
 	now := l.w.Now()
-	if !l.q.NeedsAges(now) || now.Sub(l.askedAges) < agesEvery || l.ends.Now.IsZero() {
+	if !l.q.NeedsAges(now) || now.Sub(l.agesQueriedAt) < ageQueryInterval || l.ends.Now.IsZero() {
 		return
 	}
-	l.askedAges = now
+	l.agesQueriedAt = now
 	window, seen := l.q.Definition().DedupWindow, l.q.State().Seen
 	began := l.ends.Now.Add(-window) // the last look was a moment ago, which can only keep a message longer
 	if !seen.At.After(began) {
@@ -73,77 +73,77 @@ func (l *leader) askAges() {
 		return
 	}
 	l.w.Since(began, func(first journal.Mark, err error) {
-		if err == nil && first.Seq > 0 && !l.stopped() { // "no such message" may be a read error, so it proves nothing
+		if err == nil && first.Seq > 0 && !l.isStopped() { // "no such message" may be a read error, so it proves nothing
 			l.q.NoteAge(journal.Mark{Seq: min(first.Seq-1, seen.Seq), At: now.Add(-window)})
 		}
 	})
 }
 
-// sweepStream chooses finished messages, writes their removal into the journal, and then removes them. all is for a stream at its limit.
-func (l *leader) sweepStream(all bool) {
+// startCleanup chooses finished messages, writes their removal into the journal, and then removes them. all is for a stream at its limit.
+func (l *leader) startCleanup(all bool) {
 	if l.cleaning || l.listing {
-		l.again = l.again || all
+		l.cleanAgain = l.cleanAgain || all
 		return
 	}
-	if len(l.waiting) == 0 && l.heldForBackup() { // a publisher that waits for room goes before a backup
-		l.cleaned()
+	if len(l.afterCleanup) == 0 && l.isHeldForBackup() { // a publisher that waits for room goes before a backup
+		l.finishCleanup()
 		return
 	}
-	all, l.again = all || l.again, false
-	litter := queue.Litter{Some: l.m.o.Litter, Most: litterBound(l.ends), NoPurges: !l.mayPurge()}
-	batch := min(batchFor(l.q.State().Remains.Len(), litter.Most), litter.Some, journal.SeqsIn(l.log.OpBytes()))
-	op, more := l.q.Clean(l.w.Now(), all || l.tight(), litter, batch)
+	all, l.cleanAgain = all || l.cleanAgain, false
+	limits := queue.Litter{Some: l.m.o.Litter, Most: garbageThreshold(l.ends), NoPurges: !l.mayPurge()}
+	batch := min(deleteBatchSize(l.q.State().Remains.Len(), limits.Most), limits.Some, journal.SeqsIn(l.log.OpBytes()))
+	op, more := l.q.Clean(l.w.Now(), all || l.isNearLimit(), limits, batch)
 	if op.Kind != journal.Clean {
-		l.cleaned()
+		l.finishCleanup()
 		return
 	}
 	l.cleaning = true
 	l.commit(func() {
-		l.clean(op, func() {
+		l.executeCleanup(op, func() {
 			l.cleaning = false
-			if l.again || more {
-				l.sweepStream(false)
+			if l.cleanAgain || more {
+				l.startCleanup(false)
 				return
 			}
-			l.cleaned()
+			l.finishCleanup()
 		})
 	})
 }
 
-// heldForBackup reports whether removals are put off, so that a backup can read every message. A full store cannot wait for that.
-func (l *leader) heldForBackup() bool {
+// isHeldForBackup reports whether removals are put off, so that a backup can read every message. A full store cannot wait for that.
+func (l *leader) isHeldForBackup() bool {
 	return l.m.o.BackupHold != nil && !l.log.StoreFull() && l.m.o.BackupHold()
 }
 
-// clean carries out a removal that the journal has, until it is done.
-func (l *leader) clean(op journal.Op, then func()) {
+// executeCleanup carries out a removal that the journal has, until it is done.
+func (l *leader) executeCleanup(op journal.Op, then func()) {
 	if op.Kind != journal.Clean {
 		then()
 		return
 	}
 	l.w.Remove(op, func(err error) {
 		switch {
-		case l.stopped():
+		case l.isStopped():
 		case err != nil:
-			l.w.After(l.m.pause(), l.unless(func() { l.clean(op, then) }))
+			l.w.After(l.m.retryDelay(), l.unlessStopped(func() { l.executeCleanup(op, then) }))
 		default:
 			then()
 		}
 	})
 }
 
-// cleaned lets publishers try again that were refused.
-func (l *leader) cleaned() {
-	waiting := l.waiting
-	l.waiting = nil
+// finishCleanup lets publishers try again that were refused.
+func (l *leader) finishCleanup() {
+	waiting := l.afterCleanup
+	l.afterCleanup = nil
 	for _, f := range waiting {
 		f()
 	}
-	l.makeRoom()
+	l.freeCapacity()
 }
 
-// tight reports whether the stream is near a limit, or the store is full: then everything that is finished goes at once.
-func (l *leader) tight() bool {
+// isNearLimit reports whether the stream is near a limit, or the store is full: then everything that is finished goes at once.
+func (l *leader) isNearLimit() bool {
 	if l.log.StoreFull() {
 		return true
 	}

@@ -19,20 +19,20 @@ func TestEachRuleIsNeeded(t *testing.T) {
 		name   string
 		broken rule
 		seed   int64
-		change func(*weather)
+		change func(*faultProfile)
 	}{
-		{"ahead", ruleAhead, 0, func(*weather) {}},
-		{"open", ruleOpen, 0, func(*weather) {}},
-		{"trust", ruleTrust, 42, func(w *weather) { w.only, w.wait, w.credit, w.slow, w.messages = "pause", sec, 1, 0, 15 }},
-		{"intent", ruleIntent, 95, func(w *weather) { w.only, w.nack, w.busy, w.messages = "crash", 0.8, 0.8, 3 }},
-		{"resolve", ruleResolve, 0, func(w *weather) { calm(w); w.tempo, w.unsure, w.calm = fast, 0.02, false }},
-		{"cut", ruleCut, 8, func(w *weather) { w.power = true }},
-		{"starting", ruleStarting, 0, calm},
-		{"barrier", ruleBarrier, 7, func(w *weather) { w.nack = 0.5 }},
-		{"by", ruleBy, 37, func(*weather) {}},
-		{"backoff", ruleBackoff, 8, func(w *weather) { w.ban = true }},
-		{"room", ruleRoom, 0, func(w *weather) { w.room, w.messages, w.loss, w.late, w.only = 12, 4, 0, 0, "none" }},
-		{"trim", ruleTrim, 2, func(w *weather) { w.power, w.only, w.messages = true, "server", 6 }},
+		{"ahead", ruleWriteAhead, 0, func(*faultProfile) {}},
+		{"open", ruleOpenTakes, 0, func(*faultProfile) {}},
+		{"trust", ruleDropLateAnswers, 42, func(w *faultProfile) { w.only, w.wait, w.credit, w.slow, w.messages = "pause", sec, 1, 0, 15 }},
+		{"intent", ruleDeadLetterIntent, 95, func(w *faultProfile) { w.only, w.nack, w.busy, w.messages = "crash", 0.8, 0.8, 3 }},
+		{"resolve", ruleResolve, 0, func(w *faultProfile) { calm(w); w.simTiming, w.unsure, w.calm = fast, 0.02, false }},
+		{"cut", ruleDetectTruncation, 8, func(w *faultProfile) { w.power = true }},
+		{"starting", ruleAskNewerLeader, 0, calm},
+		{"barrier", ruleBarrier, 7, func(w *faultProfile) { w.nack = 0.5 }},
+		{"by", ruleAckOwner, 37, func(*faultProfile) {}},
+		{"backoff", ruleBackoff, 8, func(w *faultProfile) { w.ban = true }},
+		{"room", ruleFullStore, 0, func(w *faultProfile) { w.room, w.messages, w.loss, w.late, w.only = 12, 4, 0, 0, "none" }},
+		{"trim", ruleTrim, 2, func(w *faultProfile) { w.power, w.only, w.messages = true, "server", 6 }},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			t.Parallel()
@@ -54,7 +54,7 @@ func TestEachRuleIsNeeded(t *testing.T) {
 }
 
 // depose has a rival begin a term behind the leader's back, and hand out message 1. It returns the deposed leader.
-func (s scene) depose(to journal.Delivery) *leader {
+func (s fixture) depose(to journal.Delivery) *leader {
 	l := s.leading().member.lead
 	out := journal.Op{Kind: journal.Out, Seq: 1, Line: "p0.k1", Delivery: to, Attempt: 1}
 	rival := journal.Record{Term: l.term + 1, Lead: true, Seen: l.q.State().Seen, Ops: []journal.Op{out}}
@@ -67,22 +67,22 @@ func (s scene) depose(to journal.Delivery) *leader {
 // Random runs need these rules only once in hundreds of seeds, so each has a directed scene that reports whether harm was done.
 func TestEachRareRuleIsNeeded(t *testing.T) {
 	elsewhere := journal.Delivery{Boot: "z", Take: 1}
-	for broken, harm := range map[rule]func(scene) bool{
-		ruleSweep: func(s scene) bool { // a message waits for ever
+	for broken, harm := range map[rule]func(fixture) bool{
+		rulePoll: func(s fixture) bool { // a message waits for ever
 			s.agents[0].cut[core][in] = s.now + ms
 			s.store(1, "p0.k1")
 			s.run(5 * sec)
 			r, _ := s.take(s.agents[0], Take{Max: 1})
 			return len(r.Taken) == 0
 		},
-		ruleRefusal: func(s scene) (refused bool) { // a good ack is refused
+		ruleRefusalProof: func(s fixture) (refused bool) { // a good ack is refused
 			s.store(1, "p0.k1")
 			ack := &Request{Boot: "z", Settle: []queue.Settlement{{Seq: 1, Delivery: elsewhere, Result: queue.Ack}}}
 			s.depose(elsewhere).Handle(ack, func(a *Answer) { refused = a.Statuses[0] == queue.Expired }, nil)
 			s.run(sec)
 			return refused
 		},
-		ruleEntry: func(s scene) (copied bool) { // a job is copied, and the next leader would still cancel its original
+		ruleDelayedEntry: func(s fixture) (copied bool) { // a job is copied, and the next leader would still cancel its original
 			a := s.agents[0]
 			a.cut[js][out] = s.now + time.Hour
 			job := queue.DelayedJob{Job: delayed.Job{Handle: names.NewHandle(a.Now()), Line: "p0.k1", Due: true}}
@@ -90,7 +90,7 @@ func TestEachRareRuleIsNeeded(t *testing.T) {
 			s.run(sec)
 			return copied
 		},
-		ruleProof: func(s scene) bool { // a holder is reassured while another one has its message
+		ruleHeartbeatProof: func(s fixture) bool { // a holder is reassured while another one has its message
 			s.store(1, "p0.k1")
 			s.hold(s.agents[0], 1, queue.Ack)
 			l := s.depose(elsewhere)
@@ -99,8 +99,8 @@ func TestEachRareRuleIsNeeded(t *testing.T) {
 		},
 	} {
 		for _, without := range []rule{0, broken} {
-			s := newScene(t, 1)
-			s.agents[0].member.o.broken = without
+			s := newFixture(t, 1)
+			s.agents[0].member.o.disabledRules = without
 			if got := harm(s); got != (without != 0) {
 				t.Errorf("rule %#x, broken %#x: harm is %t", broken, without, got)
 			}

@@ -29,32 +29,32 @@ type Ruling struct {
 	Enter []bool `json:"enter,omitempty"` // for each of Delays.Due
 }
 
-// delays answers once the journal has the ruling, and the jobs that it has ended are removed.
-func (l *leader) delays(d *Delays, reply func(*Answer)) {
-	now, ruling := l.w.Now(), new(Ruling)
+// handleDelays answers once the journal has the ruling, and the jobs that it has ended are removed.
+func (l *leader) handleDelays(d *Delays, reply func(*Answer)) {
+	now, decision := l.w.Now(), new(Ruling)
 	switch {
 	case d.Published != nil:
-		ruling.Claim = l.q.Publish(now, d.Published, l.notices.last.Seq)
+		decision.Claim = l.q.Publish(now, d.Published, l.notices.last.Seq)
 	case d.Suppressed != nil:
-		ruling.Claim = l.q.IDs(now).ClaimOn(d.Suppressed.ID, d.Suppressed.First)
+		decision.Claim = l.q.IDs(now).ClaimOn(d.Suppressed.ID, d.Suppressed.First)
 	}
 	for i := range d.Due {
-		ruling.Enter = append(ruling.Enter, l.q.Enter(now, &d.Due[i]))
+		decision.Enter = append(decision.Enter, l.q.Enter(now, &d.Due[i]))
 	}
 	for _, handle := range d.Moved {
 		l.q.Delayed(now).Moved(handle)
 	}
-	answer := func() { reply(l.answer(Answer{Ruling: ruling})) }
-	if len(d.Moved) > 0 || l.m.breaks(ruleEntry) { // nothing rests on the first
+	answer := func() { reply(l.stampAnswer(Answer{Ruling: decision})) }
+	if len(d.Moved) > 0 || l.m.isDisabled(ruleDelayedEntry) { // nothing rests on the first
 		answer()
 		return
 	}
-	l.carryOut(answer)
+	l.commitAndAwaitRemovals(answer)
 }
 
-// withDelayed returns a reply function that adds the count of delayed messages, if the request asks for it. Only the leader's agent
+// withDelayedCounts returns a reply function that adds the count of delayed messages, if the request asks for it. Only the leader's agent
 // counts them, so that all agents share one count.
-func (l *leader) withDelayed(d *Do, reply func(*Answer)) func(*Answer) {
+func (l *leader) withDelayedCounts(d *Do, reply func(*Answer)) func(*Answer) {
 	count := l.m.o.CountDelayed
 	if !d.Delayed || count == nil {
 		return reply

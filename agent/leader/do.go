@@ -5,45 +5,45 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// do carries out a request of an operator or a publisher.
-func (l *leader) do(d *Do, reply func(*Answer)) {
+// handleDo carries out a request of an operator or a publisher.
+func (l *leader) handleDo(d *Do, reply func(*Answer)) {
 	switch {
 	case d.Room != nil:
 		if l.cleaning { // there will be some in a moment
-			l.waiting = append(l.waiting, func() { reply(l.answer(Answer{})) })
+			l.afterCleanup = append(l.afterCleanup, func() { reply(l.stampAnswer(Answer{})) })
 			return
 		}
-		l.rooms = append(l.rooms, &roomFor{Room: *d.Room, reply: reply})
-		l.makeRoom()
+		l.capacityRequests = append(l.capacityRequests, &capacityRequest{Room: *d.Room, reply: reply})
+		l.freeCapacity()
 	case d.Numbers != nil:
-		l.numbers(*d.Numbers, l.withDelayed(d, reply))
+		l.handleNumbers(*d.Numbers, l.withDelayedCounts(d, reply))
 	case d.Progress != nil:
-		l.noteProgress(d.Progress)
-		reply(l.answer(Answer{}))
+		l.recordProgress(d.Progress)
+		reply(l.stampAnswer(Answer{}))
 	case d.Jobs != nil && l.q.Indexing():
-		l.w.After(noticePause, l.unless(func() { l.do(d, reply) }))
+		l.w.After(noticePause, l.unlessStopped(func() { l.handleDo(d, reply) }))
 	case d.Jobs != nil:
-		l.tracked().Ask(d.Jobs, func(result []byte) { reply(l.answer(Answer{Jobs: result})) })
+		l.trackerOrNoop().Ask(d.Jobs, func(result []byte) { reply(l.stampAnswer(Answer{Jobs: result})) })
 	case d.Standings != nil:
-		l.standings(d.Standings, reply)
+		l.handleIDStatuses(d.Standings, reply)
 	case d.Delays != nil:
-		l.delays(d.Delays, reply)
+		l.handleDelays(d.Delays, reply)
 	case d.Tenant != nil:
-		l.tenant(d.Tenant, reply)
+		l.handleTenant(d.Tenant, reply)
 	case d.Locks:
 		l.permit(locksFeature, Answer{Locks: true}, reply)
 	case d.Plan != nil && d.Unassigned:
 		plan, from := l.q.UnassignedPlan(*d.Plan)
-		reply(l.answer(Answer{Plan: plan, PlanFrom: from}))
+		reply(l.stampAnswer(Answer{Plan: plan, PlanFrom: from}))
 	case d.Plan != nil: // after all that can be Optional
-		reply(l.answer(Answer{Plan: l.q.PlanOf(*d.Plan)}))
+		reply(l.stampAnswer(Answer{Plan: l.q.PlanOf(*d.Plan)}))
 	case d.Peek != nil && d.Peek.Sure:
 		l.whenCounted(reply, func(Ends) { l.peek(d.Peek, 0, nil, reply) })
 	case d.Peek != nil:
 		l.peek(d.Peek, 0, nil, reply)
 	case d.Newest != nil:
 		newest := l.q.IDs(l.w.Now()).Newest(*d.Newest)
-		reply(l.answer(Answer{Newest: &newest}))
+		reply(l.stampAnswer(Answer{Newest: &newest}))
 	case d.Where > 0:
 		l.readOne(d.Where, func(m *queue.Message) {
 			var found journal.Newest
@@ -53,12 +53,12 @@ func (l *leader) do(d *Do, reply func(*Answer)) {
 			} else if m != nil {
 				found = journal.Newest{Seq: m.Seq, Line: m.Line, Since: m.Stored}
 			}
-			reply(l.answer(Answer{Newest: &found}))
+			reply(l.stampAnswer(Answer{Newest: &found}))
 		})
 	case d.Replace != nil:
-		l.newer = append(l.newer, replacing{d.Replace, reply})
+		l.pendingVersions = append(l.pendingVersions, pendingVersion{d.Replace, reply})
 	case d.Purge != nil:
-		l.purge(d.Purge, reply)
+		l.handlePurge(d.Purge, reply)
 	}
 }
 
@@ -66,13 +66,13 @@ func (l *leader) do(d *Do, reply func(*Answer)) {
 func (l *leader) readOne(seq uint64, then func(*queue.Message)) {
 	l.w.Read(queue.Read{From: seq, Max: 1}, func(m []*queue.Message, complete bool, err error) {
 		switch {
-		case l.stopped():
+		case l.isStopped():
 		case err == nil && len(m) > 0:
 			then(m[0])
 		case err == nil && complete:
 			then(nil)
 		default:
-			l.w.After(l.m.pause(), l.unless(func() { l.readOne(seq, then) }))
+			l.w.After(l.m.retryDelay(), l.unlessStopped(func() { l.readOne(seq, then) }))
 		}
 	})
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// electing is a world whose clock the test advances, in which every pause is the longest, and which counts the campaigns.
-type electing struct {
-	answering
+// electionWorld is a world whose clock the test advances, in which every pause is the longest, and which counts the campaigns.
+type electionWorld struct {
+	answeringWorld
 	due       []timer
 	campaigns int
 }
@@ -20,11 +20,13 @@ type timer struct {
 	f  func()
 }
 
-func (w *electing) After(d time.Duration, f func())      { w.due = append(w.due, timer{w.now.Add(d), f}) }
-func (w *electing) Chance(d time.Duration) time.Duration { return d }
-func (w *electing) Last(func([]byte, uint64, error))     { w.campaigns++ }
+func (w *electionWorld) After(d time.Duration, f func()) {
+	w.due = append(w.due, timer{w.now.Add(d), f})
+}
+func (w *electionWorld) Chance(d time.Duration) time.Duration { return d }
+func (w *electionWorld) Last(func([]byte, uint64, error))     { w.campaigns++ }
 
-func (w *electing) advance(d time.Duration) {
+func (w *electionWorld) advance(d time.Duration) {
 	end := w.now.Add(d)
 	for {
 		slices.SortStableFunc(w.due, func(a, b timer) int { return a.at.Compare(b.at) })
@@ -39,24 +41,24 @@ func (w *electing) advance(d time.Duration) {
 }
 
 // reply has the member ask the leader, and gives it an answer.
-func (w *electing) reply(m *Member, a *Answer, err error) {
+func (w *electionWorld) reply(m *Member, a *Answer, err error) {
 	m.ask(Request{Beat: &queue.Beat{}}, func(*Answer) {}, nil)
 	w.answers[len(w.answers)-1](a, err)
 }
 
 func TestACampaignFromAnOutageDoesNotDelayTheNextOne(t *testing.T) {
-	for name, news := range map[string]func(*electing, *Member){
-		"another agent leads":    func(w *electing, m *Member) { w.reply(m, &Answer{Term: 2, Leader: "new"}, nil) },
-		"the leader is back":     func(w *electing, m *Member) { w.reply(m, &Answer{Term: 1, Leader: "old"}, nil) },
-		"the connection is back": func(_ *electing, m *Member) { m.Reconnected() },
-		"a hold is lifted":       func(_ *electing, m *Member) { m.Hold("cause", "why"); m.Hold("cause", "") },
+	for name, news := range map[string]func(*electionWorld, *Member){
+		"another agent leads":    func(w *electionWorld, m *Member) { w.reply(m, &Answer{Term: 2, Leader: "new"}, nil) },
+		"the leader is back":     func(w *electionWorld, m *Member) { w.reply(m, &Answer{Term: 1, Leader: "old"}, nil) },
+		"the connection is back": func(_ *electionWorld, m *Member) { m.Reconnected() },
+		"a hold is lifted":       func(_ *electionWorld, m *Member) { m.Hold("cause", "why"); m.Hold("cause", "") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := &electing{answering: answering{now: time.Unix(1e9, 0)}}
+			w := &electionWorld{answeringWorld: answeringWorld{now: time.Unix(1e9, 0)}}
 			m := NewMember(Options{World: w, Boot: "b"})
 			w.due = nil // no beats
-			m.learn(1)
-			m.election.tries = mostTries
+			m.learnTerm(1)
+			m.election.tries = maxBackoffDoublings
 			w.reply(m, nil, ErrNobody)
 			w.reply(m, nil, ErrNobody)
 			w.advance(m.o.Beat)

@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// rollCall is for how many beats a leader listens before it believes that it has heard every member.
-	rollCall = 2
-	// requiredBeats is for how many beats features stay required after the last need, because dropping that costs a snapshot.
-	requiredBeats = 5
+	// discoveryHeartbeats is for how many beats a leader listens before it believes that it has heard every member.
+	discoveryHeartbeats = 2
+	// featureLingerHeartbeats is for how many beats features stay required after the last need, because dropping that costs a snapshot.
+	featureLingerHeartbeats = 5
 )
 
 // feature is an extension of the journal's format that older agents do not understand. To add one, give it a name in package journal,
@@ -107,12 +107,12 @@ func (l *leader) negotiate(now time.Time) {
 		if !f.isNegotiated() {
 			continue
 		}
-		older, state := l.fleet.lacking(f.name), &l.features.of[i]
+		older, state := l.fleet.countLacking(f.name), &l.features.of[i]
 		if older > 0 {
 			notices = append(notices, fmt.Sprintf(
 				"the journal feature %q is off, because some agents (%d) run an older version. Upgrade those agents. Until then, %s", f.name, older, f.without))
 		}
-		state.understood = older == 0 && (state.understood || l.heardFleet(now))
+		state.understood = older == 0 && (state.understood || l.hasDiscoveredFleet(now))
 		f.enable(l.q, state.understood)
 	}
 	notice := strings.Join(notices, "; ")
@@ -123,8 +123,10 @@ func (l *leader) negotiate(now time.Time) {
 	l.requireFeatures(l.w.Now())
 }
 
-// heardFleet reports whether every member has had time for a beat.
-func (l *leader) heardFleet(now time.Time) bool { return now.Sub(l.fleet.began) >= rollCall*l.m.o.Beat }
+// hasDiscoveredFleet reports whether every member has had time for a beat.
+func (l *leader) hasDiscoveredFleet(now time.Time) bool {
+	return now.Sub(l.fleet.listeningSince) >= discoveryHeartbeats*l.m.o.Beat
+}
 
 // requireFeatures keeps older agents out of the journal while the queue depends on a feature. It runs before each record, so that begins
 // with the first operation that needs it.
@@ -138,7 +140,7 @@ func (l *leader) requireFeatures(now time.Time) {
 		if f.inUse(l.q, now) {
 			state.neededAt = now
 		}
-		needed := now.Sub(state.neededAt) < requiredBeats*l.m.o.Beat
+		needed := now.Sub(state.neededAt) < featureLingerHeartbeats*l.m.o.Beat
 		named := needed
 		if f.isNegotiated() {
 			named = state.understood
@@ -167,16 +169,16 @@ func (s *featureStates) listNames() (names []string) {
 func (l *leader) permit(row int, granted Answer, reply func(*Answer)) {
 	now, name, state := l.w.Now(), features[row].name, &l.features.of[row]
 	switch {
-	case l.fleet.lacking(name) > 0:
-		reply(l.answer(Answer{}))
-	case !state.understood && !l.heardFleet(now):
-		reply(l.answer(Answer{State: Wait}))
+	case l.fleet.countLacking(name) > 0:
+		reply(l.stampAnswer(Answer{}))
+	case !state.understood && !l.hasDiscoveredFleet(now):
+		reply(l.stampAnswer(Answer{State: Wait}))
 	default:
 		if !slices.Contains(l.log.Features().Names, name) {
 			l.log.Force()
 		}
 		state.neededAt = now
 		l.requireFeatures(now)
-		l.commit(func() { reply(l.answer(granted)) })
+		l.commit(func() { reply(l.stampAnswer(granted)) })
 	}
 }

@@ -24,7 +24,7 @@ func TestHandOver(t *testing.T) {
 			t.Parallel()
 			var gaps []time.Duration
 			for seed := int64(0); len(gaps) < longtest.Size(5, 20); seed++ {
-				w := weather{}
+				w := faultProfile{}
 				calm(&w)
 				w.only, w.steady, w.messages, w.sole = x.how, false, 30, x.how == "server"
 				c := simulate(seed, 0, w, nil)
@@ -45,10 +45,10 @@ func TestHandOver(t *testing.T) {
 
 // The simulation notices a limit that nobody keeps.
 func TestLimitsAreNeeded(t *testing.T) {
-	for what, change := range map[string]func(*weather){
-		"too many":   func(w *weather) { w.total = 3 },
-		"cap broken": func(w *weather) { w.plans = true },
-		"too fast":   func(w *weather) { w.rates, w.backlog = true, true },
+	for what, change := range map[string]func(*faultProfile){
+		"too many":   func(w *faultProfile) { w.total = 3 },
+		"cap broken": func(w *faultProfile) { w.plans = true },
+		"too fast":   func(w *faultProfile) { w.rates, w.backlog = true, true },
 	} {
 		w := fair()
 		change(&w)
@@ -66,7 +66,7 @@ func TestLimitsAreNeeded(t *testing.T) {
 // Over all agents, at any size of pulls, levels are strict and shares exact, and again after each change of leader.
 func TestShares(t *testing.T) {
 	shares := func(seed int64, credit int, define func(*config.Queue)) []string {
-		w := weather{}
+		w := faultProfile{}
 		calm(&w)
 		w.only, w.steady, w.backlog, w.messages, w.credit, w.define = "crash", false, true, 15, credit, define
 		if seed%2 > 0 {

@@ -16,7 +16,7 @@ import (
 
 // listingWorld lets a test answer listings and fire timers.
 type listingWorld struct {
-	still
+	stubWorld
 	answer func(*Listing, error)
 	timers []func()
 }
@@ -48,11 +48,11 @@ func TestAFailedListingKeepsTheOrder(t *testing.T) {
 		if reload {
 			l.q.Define(config.Queue{Levels: 1, OrderedKeys: true})
 		}
-		l.list()
+		l.startListing()
 		w.answer(nil, errors.New("timeout"))
-		l.stored(w.has[2])
-		l.take(&Request{Boot: "b", Take: &Take{Max: 1}}, func(*Answer) {}, nil)
-		l.pump()
+		l.handleNotice(w.has[2])
+		l.handleTake(&Request{Boot: "b", Take: &Take{Max: 1}}, func(*Answer) {}, nil)
+		l.makeProgress()
 		if served := len(l.q.State().Out) > 0; served == reload {
 			t.Errorf("reload %t: served from the old listing: %t", reload, served)
 		}
@@ -72,7 +72,7 @@ func TestALongListingTakesStepsAndSurvivesAReload(t *testing.T) {
 		list.Lines[fmt.Sprint("p0.t", i)] = 1
 	}
 	l := leaderOf(w, journal.NewState())
-	l.list()
+	l.startListing()
 	w.answer(list, nil)
 	if n := l.q.Size(); n == 0 || n > 1024 || l.q.HasListing() {
 		t.Errorf("one step has taken in %d subjects", n)
@@ -107,15 +107,15 @@ func TestNoticesBehindAListingAreTakenInDespiteAFlood(t *testing.T) {
 	w, last := &listingWorld{}, uint64(0)
 	l := leaderOf(w, journal.NewState())
 	flood := func() {
-		for range 3 * noticeStep {
+		for range 3 * noticesPerStep {
 			last++
-			l.stored(&queue.Message{Seq: last, Line: "p0.a"})
+			l.handleNotice(&queue.Message{Seq: last, Line: "p0.a"})
 		}
 	}
-	l.list()
+	l.startListing()
 	flood()
 	w.answer(&Listing{Ends: Ends{First: 1}}, nil)
-	if n := l.q.Size(); n != noticeStep {
+	if n := l.q.Size(); n != noticesPerStep {
 		t.Errorf("one step has taken in %d notices", n)
 	}
 	for range 2 {
@@ -131,8 +131,8 @@ func TestNoticesBehindAListingAreTakenInDespiteAFlood(t *testing.T) {
 func TestAReplacementIsDecidedInTheStepThatSeesIt(t *testing.T) {
 	w := &listingWorld{}
 	l := leaderOf(w, journal.NewState())
-	l.list()
-	for seq := uint64(1); seq <= 2*noticeStep; seq++ {
+	l.startListing()
+	for seq := uint64(1); seq <= 2*noticesPerStep; seq++ {
 		m := &queue.Message{Seq: seq, Line: "p0.a"}
 		if seq <= 2 {
 			m.ID, m.Replaces = "x", &queue.Replacement{ID: "a:x", Newest: journal.Newest{Turn: seq, Seq: seq, Line: m.Line}}
@@ -140,19 +140,19 @@ func TestAReplacementIsDecidedInTheStepThatSeesIt(t *testing.T) {
 		l.Stored(m)
 	}
 	w.answer(&Listing{Ends: Ends{First: 1}}, nil)
-	if s := l.q.State(); s.Seen.Seq != noticeStep || !s.Finished.Has(1) {
+	if s := l.q.State(); s.Seen.Seq != noticesPerStep || !s.Finished.Has(1) {
 		t.Errorf("%d are seen; the first one is replaced: %t", s.Seen.Seq, s.Finished.Has(1))
 	}
 }
 
 func TestATakeOfNothingHoldsUpNobody(t *testing.T) {
-	w := &still{has: []*queue.Message{{Seq: 1, Line: "p0.a", Content: "text"}}}
+	w := &stubWorld{has: []*queue.Message{{Seq: 1, Line: "p0.a", Content: "text"}}}
 	l := leaderOf(w, journal.NewState())
 	l.q.Begin(w.Now(), queue.NewListing(1, 1, map[string]int{"p0.a": 1}))
 	for most := range 2 {
-		l.take(&Request{Boot: fmt.Sprint(most), Take: &Take{Max: most}}, func(*Answer) {}, nil)
+		l.handleTake(&Request{Boot: fmt.Sprint(most), Take: &Take{Max: most}}, func(*Answer) {}, nil)
 	}
-	if l.pump(); len(l.q.State().Out) != 1 {
+	if l.makeProgress(); len(l.q.State().Out) != 1 {
 		t.Error("the second take got nothing")
 	}
 }

@@ -17,10 +17,10 @@ import (
 const (
 	// The reads of a search grow from the first size to the second, and start over at each gap.
 	firstSearchPage, lastSearchPage = 16, 1024
-	// probeBeats is the time between two looks at the replicas, in beats.
-	probeBeats = 5
-	// markBeats is how long the newest message may stay unknown to the journal, in beats. Nobody could tell if it were lost.
-	markBeats = 5
+	// replicaProbeHeartbeats is the time between two looks at the replicas, in beats.
+	replicaProbeHeartbeats = 5
+	// markHeartbeats is how long the newest message may stay unknown to the journal, in beats. Nobody could tell if it were lost.
+	markHeartbeats = 5
 )
 
 // Location says which of a stream's servers has a message.
@@ -33,20 +33,20 @@ const (
 	AtStreamLeader                 // it can be read
 )
 
-// lossWatch is the leader's state for noticing lost jobs.
-type lossWatch struct {
-	search   *gapSearch // nil unless one is under way
-	again    bool       // another search is needed after that
-	estimate uint64     // by the latest listing; see [journal.Losses]
+// lossDetector is the leader's state for noticing lost jobs.
+type lossDetector struct {
+	search      *gapSearch // nil unless one is under way
+	searchAgain bool       // another search is needed after that
+	estimate    uint64     // by the latest listing; see [journal.Losses]
 	// recountFrom is zero unless a listing that begins after it is due, and then a search.
 	recountFrom time.Time
 	// salvaged is true if this leader found the store full. Its predecessor may then have removed finished jobs without a record.
 	salvaged bool
 
-	logged  uint64 // the count of lost jobs that the log has
-	probing bool
-	found   int  // looks in a row that have found a lost job on another replica
-	back    bool // the stream's leader has lost jobs again, and a recount was asked for
+	logged      uint64 // the count of lost jobs that the log has
+	probing     bool
+	replicaHits int  // looks in a row that have found a lost job on another replica
+	reappeared  bool // the stream's leader has lost jobs again, and a recount was asked for
 }
 
 // gapSearch reads the whole stream, and collects the ranges in which unfinished jobs are missing.
@@ -64,7 +64,7 @@ func (l *leader) checkListing() {
 	stored := uint64(max(l.q.Size()-state.Remains.Len(), 0))
 	l.losses.estimate = unfinished - min(stored, unfinished)
 	switch from := l.losses.recountFrom; {
-	case !from.IsZero() && !l.listed.Before(from):
+	case !from.IsZero() && !l.listedAt.Before(from):
 		l.losses.recountFrom = time.Time{}
 		l.searchGaps()
 	case l.losses.estimate != known.Estimate:
@@ -75,24 +75,24 @@ func (l *leader) checkListing() {
 	}
 }
 
-// recount has the stream listed and then searched. A search alone would be compared with the counts of an old listing.
-func (l *leader) recount() {
+// requestRecount has the stream listed and then searched. A search alone would be compared with the counts of an old listing.
+func (l *leader) requestRecount() {
 	l.losses.recountFrom = l.w.Now()
 }
 
-// counting reports whether the leader is about to learn which jobs are missing.
-func (w *lossWatch) counting() bool { return w.search != nil || !w.recountFrom.IsZero() }
+// isCounting reports whether the leader is about to learn which jobs are missing.
+func (w *lossDetector) isCounting() bool { return w.search != nil || !w.recountFrom.IsZero() }
 
-// noteWriteOff starts a recount if the reads have given up on a job.
-func (l *leader) noteWriteOff() {
+// recountIfWrittenOff starts a recount if the reads have given up on a job.
+func (l *leader) recountIfWrittenOff() {
 	if l.q.TakeWriteOff() {
-		l.recount()
+		l.requestRecount()
 	}
 }
 
 func (l *leader) searchGaps() {
 	if l.losses.search != nil {
-		l.losses.again = true
+		l.losses.searchAgain = true
 		return
 	}
 	first := max(l.q.State().Finished.Floor(), l.ends.First, 1)
@@ -106,26 +106,26 @@ func (l *leader) continueSearch() {
 		l.q.State().CountGaps(s.first, s.gaps, l.losses.estimate, l.w.Now())
 		l.log.Force()
 		l.losses.search = nil
-		if l.losses.again {
-			l.losses.again = false
+		if l.losses.searchAgain {
+			l.losses.searchAgain = false
 			l.searchGaps()
 		}
 		return
 	}
 	l.w.Read(queue.Read{Filter: ">", From: s.next, Max: s.page, Sure: s.page == 1}, func(messages []*queue.Message, complete bool, err error) {
 		switch {
-		case l.stopped():
+		case l.isStopped():
 		case err != nil || len(messages) == 0 && !complete:
-			l.w.After(l.m.pause(), l.unless(l.continueSearch))
+			l.w.After(l.m.retryDelay(), l.unlessStopped(l.continueSearch))
 		default:
-			s.take(&l.q.State().Finished, messages)
+			s.advance(&l.q.State().Finished, messages)
 			l.continueSearch()
 		}
 	})
 }
 
-// take advances the search over the result of a read. No messages means that the stream has no more.
-func (s *gapSearch) take(finished *journal.Set, messages []*queue.Message) {
+// advance advances the search over the result of a read. No messages means that the stream has no more.
+func (s *gapSearch) advance(finished *journal.Set, messages []*queue.Message) {
 	confirmed := s.page == 1
 	s.page = min(max(2*s.page, firstSearchPage), lastSearchPage)
 	for i := 0; i < max(len(messages), 1) && s.next <= s.last; i++ {
@@ -147,15 +147,15 @@ func (s *gapSearch) take(finished *journal.Set, messages []*queue.Message) {
 // watchLosses does the periodic work, once a beat.
 func (l *leader) watchLosses(now time.Time) {
 	state, w := l.q.State(), &l.losses
-	if l.noteWriteOff(); !w.recountFrom.IsZero() && !l.relisting {
-		l.list()
+	if l.recountIfWrittenOff(); !w.recountFrom.IsZero() && !l.relisting {
+		l.startListing()
 	}
-	if written := l.log.Proven(); l.ticks%markBeats == 0 && (l.notices.led.After(written) || l.listed.After(written) && l.q.Size() > 0) {
+	if written := l.log.Proven(); l.ticks%markHeartbeats == 0 && (l.notices.extendedAt.After(written) || l.listedAt.After(written) && l.q.Size() > 0) {
 		l.log.Force() // each record names the newest message
 	}
 	if lost := state.Losses().Recent(now); lost != w.logged {
 		added := lost - min(w.logged, lost)
-		w.logged, w.back = lost, w.back && added == 0
+		w.logged, w.reappeared = lost, w.reappeared && added == 0
 		l.log.Force() // a replaced leader sees its successor's removals as losses, and must not get to report them
 		l.commit(func() {
 			if added > 0 {
@@ -165,8 +165,8 @@ func (l *leader) watchLosses(now time.Time) {
 		})
 	}
 	if samples := state.Losses().Samples; len(samples) == 0 {
-		w.found, w.back = 0, false
-	} else if !w.probing && (l.ticks%probeBeats == 0 || w.found == 1 || l.ends.Replicas <= 1) {
+		w.replicaHits, w.reappeared = 0, false
+	} else if !w.probing && (l.ticks%replicaProbeHeartbeats == 0 || w.replicaHits == 1 || l.ends.Replicas <= 1) {
 		l.probeReplicas(samples[0])
 	}
 }
@@ -178,15 +178,15 @@ func (l *leader) probeReplicas(seq uint64) {
 	l.w.Locate(seq, func(found Location, err error) {
 		w.probing = false
 		switch {
-		case l.stopped() || err != nil:
+		case l.isStopped() || err != nil:
 		case found == OnlyOnReplica:
-			w.found, w.back = w.found+1, false
-		case found == AtStreamLeader && !w.back: // the reads have passed it, so a purge could remove it until the stream is listed again
-			w.found, w.back = 0, true
-			l.recount()
-		case found == AtStreamLeader && w.counting():
+			w.replicaHits, w.reappeared = w.replicaHits+1, false
+		case found == AtStreamLeader && !w.reappeared: // the reads have passed it, so a purge could remove it until the stream is listed again
+			w.replicaHits, w.reappeared = 0, true
+			l.requestRecount()
+		case found == AtStreamLeader && w.isCounting():
 		default:
-			w.found = 0
+			w.replicaHits = 0
 			l.q.State().DropSample(seq)
 			if samples := l.q.State().Losses().Samples; len(samples) > 0 {
 				l.probeReplicas(samples[0])
@@ -197,9 +197,9 @@ func (l *leader) probeReplicas(seq uint64) {
 
 // mayPurge reports whether a purge is safe. It is not if it may meet a damaged record, or a job that only another replica has.
 func (l *leader) mayPurge() bool {
-	l.noteWriteOff()
+	l.recountIfWrittenOff()
 	losses := l.q.State().Losses()
-	return !losses.Unreadable() && (l.ends.Replicas <= 1 || !l.losses.counting() && len(losses.Samples) == 0)
+	return !losses.Unreadable() && (l.ends.Replicas <= 1 || !l.losses.isCounting() && len(losses.Samples) == 0)
 }
 
 // lossWarning returns a sentence about lost jobs for the status; "" if there are none.
@@ -207,7 +207,7 @@ func (l *leader) lossWarning() string {
 	losses := l.q.State().Losses()
 	lost := losses.Recent(l.w.Now())
 	switch {
-	case l.losses.found > 1: // one find may be a replica that lags behind an operator's deletion
+	case l.losses.replicaHits > 1: // one find may be a replica that lags behind an operator's deletion
 		return fmt.Sprintf("the NATS server that leads the queue's stream is missing jobs (%d) that another replica "+
 			"has. Make another server the stream's leader. Then rebuild the damaged replica", losses.Lost)
 	case losses.Unreadable():

@@ -11,7 +11,7 @@ import (
 )
 
 // lose takes messages out of the stream, as a server does that cannot load their block.
-func (s scene) lose(from, to uint64) {
+func (s fixture) lose(from, to uint64) {
 	for _, m := range s.srv.msgs {
 		if from <= m.seq && m.seq <= to {
 			m.gone = s.now
@@ -42,34 +42,34 @@ func (v *simServer) locate(seq uint64) Location {
 	return Nowhere
 }
 
-func (s scene) lost() uint64 {
+func (s fixture) lost() uint64 {
 	if a := s.leading(); a != nil && a.member.Leads() {
 		return a.member.lead.q.State().Losses().Recent(a.Now())
 	}
 	return 0
 }
 
-func (s scene) failOver() {
+func (s fixture) failOver() {
 	terms := s.check.terms
 	s.agents[0].reconnected()
 	s.until("a new term serves", func() bool { return s.check.terms > terms && s.agents[0].member.Leads() })
 	s.run(10 * sec)
 }
 
-func (s scene) ack(n int) {
+func (s fixture) ack(n int) {
 	s.agents[0].member.Settle(s.hold(s.agents[0], n, queue.Ack), func([]queue.Status) {})
 	s.run(10 * sec)
 }
 
 func TestEachLostJobIsCountedOnce(t *testing.T) {
-	for name, lose := range map[string]func(scene){
-		"the first ones":  func(s scene) { s.lose(1, 30) },
-		"in the middle":   func(s scene) { s.lose(41, 70) },
-		"the newest ones": func(s scene) { s.lose(71, 100) },
-		"scattered":       func(s scene) { s.lose(1, 10); s.lose(21, 21); s.lose(51, 69) },
+	for name, lose := range map[string]func(fixture){
+		"the first ones":  func(s fixture) { s.lose(1, 30) },
+		"in the middle":   func(s fixture) { s.lose(41, 70) },
+		"the newest ones": func(s fixture) { s.lose(71, 100) },
+		"scattered":       func(s fixture) { s.lose(1, 10); s.lose(21, 21); s.lose(51, 69) },
 	} {
 		for _, newLeader := range []bool{false, true} {
-			s := newScene(t, 1)
+			s := newFixture(t, 1)
 			s.store(100, "p0.k1")
 			s.run(10 * sec)
 			if lose(s); newLeader {
@@ -88,7 +88,7 @@ func TestEachLostJobIsCountedOnce(t *testing.T) {
 }
 
 func TestNoPurgePassesAJobThatAnotherReplicaHas(t *testing.T) {
-	s := newScene(t, 1)
+	s := newFixture(t, 1)
 	s.srv.elsewhere = map[uint64]bool{}
 	s.store(100, "p0.k1")
 	s.lose(41, 70)
@@ -106,7 +106,7 @@ func TestNoPurgePassesAJobThatAnotherReplicaHas(t *testing.T) {
 
 // A busy queue never compares its counts with the stream's, so only the look at the replicas shows that the jobs are back.
 func TestPurgesWaitUntilReturnedJobsAreListed(t *testing.T) {
-	s := newScene(t, 1)
+	s := newFixture(t, 1)
 	s.srv.elsewhere = map[uint64]bool{}
 	s.store(1, "p1.k1") // it stays, so that the stream's first message does not change
 	s.store(100, "p0.k1")
@@ -116,7 +116,7 @@ func TestPurgesWaitUntilReturnedJobsAreListed(t *testing.T) {
 	l := s.agents[0].member.lead
 	s.srv.stepDown()
 	s.until("purges go on", func() bool {
-		l.miscount = 0
+		l.lastCountDiff = 0
 		return l.mayPurge()
 	})
 	if l.q.Size() < 31 || s.lost() != 0 {
@@ -126,7 +126,7 @@ func TestPurgesWaitUntilReturnedJobsAreListed(t *testing.T) {
 }
 
 func TestADeletedJobIsNoSignOfDamage(t *testing.T) {
-	s := newScene(t, 1)
+	s := newFixture(t, 1)
 	s.store(1, "p0.k1")
 	s.failOver()
 	s.hold(s.agents[0], 1, queue.Nack) // it stays, so that the stream's first message does not change
@@ -138,7 +138,7 @@ func TestADeletedJobIsNoSignOfDamage(t *testing.T) {
 	s.run(100 * ms)
 	s.agents[0].member.Settle(s.hold(s.agents[0], 99, queue.Ack), func([]queue.Status) {})
 	s.until("the job is counted", func() bool {
-		l.miscount = 0
+		l.lastCountDiff = 0
 		return s.lost() == 1
 	})
 	if warning := l.warning(); strings.Contains(warning, "damaged") {
@@ -147,7 +147,7 @@ func TestADeletedJobIsNoSignOfDamage(t *testing.T) {
 }
 
 func TestTheJournalGivesUpAnErasedTenantsErrors(t *testing.T) {
-	s := newScene(t, 1)
+	s := newFixture(t, 1)
 	a := s.agents[0]
 	inJournal := func() bool {
 		return slices.ContainsFunc(s.srv.recs, func(r simRecord) bool { return bytes.Contains(r.data, []byte("secret")) })

@@ -64,37 +64,37 @@ type Options struct {
 	// Litter is how many finished messages among unfinished ones are not worth being removed. Defaults to 10,000.
 	Litter int
 
-	aside  func(work, done func()) // see Member.aside
-	broken rule                    // in tests: which rules of the protocol do not hold
+	background    func(work, done func()) // see Member.aside
+	disabledRules rule                    // in tests: which rules of the protocol do not hold
 }
 
 // Member is an agent's part in a queue. All methods are to be called on the goroutine of its World.
 type Member struct {
-	o       Options
-	w       World
-	log     hclog.Logger
-	lead    *leader // nil when another agent leads, or nobody
-	term    int64   // the newest that is known
-	learned time.Time
-	greeted int64       // the term whose leader was sent a beat
-	name    string      // who leads, as far as is known
-	pulse   queue.Pulse // as of the last beat
+	o             Options
+	w             World
+	log           hclog.Logger
+	lead          *leader // nil when another agent leads, or nobody
+	term          int64   // the newest that is known
+	termLearnedAt time.Time
+	greetedTerm   int64       // the term whose leader was sent a beat
+	leaderID      string      // who leads, as far as is known
+	pulse         queue.Pulse // as of the last beat
 
-	stored   uint64          // the newest message that this agent has stored since its last take
-	takes    uint64          // the number of the last one
-	open     map[uint64]bool // those that are not answered; true if they may be parked
-	held     inflight.Table
-	advice   queue.Advice        // the last one
-	progress map[uint64]Progress // not sent yet, by sequence
-	asked    []*question         // in the order of their deadlines
-	sweeping bool
-	outbox   outbox
-	lull     lull
-	distance time.Duration // the shortest round trip to this leader; 0: not measured
-	defined  int           // changes of the definition
-	setUp    bool          // Define was called, so the agent has checked the streams
-	controls api.QueueControls
-	odd      map[string]bool // subjects that were warned of
+	lastStored        uint64          // the newest message that this agent has stored since its last take
+	lastTakeNo        uint64          // the number of the last one
+	openTakes         map[uint64]bool // those that are not answered; true if they may be parked
+	held              inflight.Table
+	advice            queue.Advice        // the last one
+	progress          map[uint64]Progress // not sent yet, by sequence
+	requests          []*pendingRequest   // in the order of their deadlines
+	expiryScheduled   bool
+	outbox            outbox
+	idle              idlePeriod
+	minRoundTrip      time.Duration // the shortest round trip to this leader; 0: not measured
+	definitionVersion int           // changes of the definition
+	setUp             bool          // Define was called, so the agent has checked the streams
+	controls          api.QueueControls
+	invalidSubjects   map[string]bool // subjects that were warned of
 
 	election election
 	failures failures
@@ -102,12 +102,12 @@ type Member struct {
 	closed   bool
 }
 
-// question is a request that is not answered.
-type question struct {
-	slow  bool // looking at a large queue may take its time: silence says nothing of the leader
-	until time.Time
-	sent  time.Time
-	done  func(*Answer) // nil once it was called
+// pendingRequest is a request that is not answered.
+type pendingRequest struct {
+	slow     bool // looking at a large queue may take its time: silence says nothing of the leader
+	deadline time.Time
+	sent     time.Time
+	done     func(*Answer) // nil once it was called
 }
 
 // NewMember makes a member, which begins to beat.
@@ -129,10 +129,10 @@ func NewMember(o Options) *Member {
 	if o.Logger == nil {
 		o.Logger = hclog.NewNullLogger()
 	}
-	m := &Member{o: o, w: o.World, log: o.Logger, open: map[uint64]bool{}, odd: map[string]bool{}}
+	m := &Member{o: o, w: o.World, log: o.Logger, openTakes: map[uint64]bool{}, invalidSubjects: map[string]bool{}}
 	m.election.holds = map[string]string{}
 	maps.Copy(m.election.holds, o.Holds)
-	m.w.After(m.w.Chance(o.Beat/10), m.beat)
+	m.w.After(m.w.Chance(o.Beat/10), m.tick)
 	return m
 }
 
@@ -143,13 +143,13 @@ func (m *Member) ask(r Request, done func(*Answer), work func()) {
 	}
 	r.Term, r.Boot = m.term, m.o.Boot
 	now := m.w.Now()
-	led := m.name != "" // then a leader may carry it out, although a later request finds nobody
-	q := &question{until: now.Add(m.o.Patience), sent: now, slow: r.Do != nil, done: done}
-	for len(m.asked) > 0 && m.asked[0].done == nil {
-		m.asked = m.asked[1:]
+	hadLeader := m.leaderID != "" // then a leader may carry it out, although a later request finds nobody
+	q := &pendingRequest{deadline: now.Add(m.o.Patience), sent: now, slow: r.Do != nil, done: done}
+	for len(m.requests) > 0 && m.requests[0].done == nil {
+		m.requests = m.requests[1:]
 	}
-	m.asked = append(m.asked, q)
-	m.sweepLater()
+	m.requests = append(m.requests, q)
+	m.ensureExpiryTimer()
 	answer := func(a *Answer, err error) {
 		if q.done == nil || m.closed {
 			return
@@ -157,16 +157,16 @@ func (m *Member) ask(r Request, done func(*Answer), work func()) {
 		done := q.done
 		q.done = nil
 		if err != nil || a.State == Gone {
-			m.unanswered(q.sent)
-			if r.Do != nil && !led && (a != nil || errors.Is(err, ErrNobody)) {
+			m.scheduleCampaign(q.sent)
+			if r.Do != nil && !hadLeader && (a != nil || errors.Is(err, ErrNobody)) {
 				done(&Answer{State: Wait}) // it has had no effect
 			} else {
 				done(nil)
 			}
-			m.abandon()
+			m.abandonRequests()
 			return
 		}
-		m.heard(a, q.sent)
+		m.recordAnswer(a, q.sent)
 		done(a)
 	}
 	if m.lead != nil {
@@ -177,151 +177,151 @@ func (m *Member) ask(r Request, done func(*Answer), work func()) {
 	m.w.Ask(&r, answer, work)
 }
 
-// heard notes which agent leads, and how far away it is.
-func (m *Member) heard(a *Answer, sent time.Time) {
+// recordAnswer notes which agent leads, and how far away it is.
+func (m *Member) recordAnswer(a *Answer, sent time.Time) {
 	if a.Term > m.term {
 		if m.term > 0 { // later requests have reached the new leader too, and so have a new member's first ones
-			defer m.redirect(sent)
+			defer m.redirectRequests(sent)
 		}
-		m.learn(a.Term)
+		m.learnTerm(a.Term)
 	}
-	m.name = a.Leader
+	m.leaderID = a.Leader
 	if m.lead != nil {
 		return
 	}
-	m.election.afresh()
+	m.election.resetBackoff()
 	if a.State != Wait {
 		m.failures.clear(leading)
-		m.greet()
+		m.sendFirstHeartbeat()
 	}
-	if took := m.w.Now().Sub(sent); m.distance == 0 || took < m.distance {
-		m.distance = took
-	}
-}
-
-// greet sends a serving leader its first beat without delay: the leader pushes revocations by way of the latest beat.
-func (m *Member) greet() {
-	if m.greeted != m.term {
-		m.greeted = m.term
-		m.w.Soon(m.sendBeat)
+	if took := m.w.Now().Sub(sent); m.minRoundTrip == 0 || took < m.minRoundTrip {
+		m.minRoundTrip = took
 	}
 }
 
-// learn notes a newer term.
-func (m *Member) learn(term int64) {
-	m.term, m.learned = term, m.w.Now()
-	m.leaderChanged()
+// sendFirstHeartbeat sends a serving leader its first beat without delay: the leader pushes revocations by way of the latest beat.
+func (m *Member) sendFirstHeartbeat() {
+	if m.greetedTerm != m.term {
+		m.greetedTerm = m.term
+		m.w.Soon(m.sendHeartbeat)
+	}
 }
 
-// leaderChanged has everybody ask again: a new leader does not know who waits.
-func (m *Member) leaderChanged() {
-	m.distance = 0
-	m.work()
+// learnTerm notes a newer term.
+func (m *Member) learnTerm(term int64) {
+	m.term, m.termLearnedAt = term, m.w.Now()
+	m.notifyLeaderChange()
+}
+
+// notifyLeaderChange has everybody ask again: a new leader does not know who waits.
+func (m *Member) notifyLeaderChange() {
+	m.minRoundTrip = 0
+	m.notifyWork()
 	if m.o.NewLeader != nil {
 		m.o.NewLeader()
 	}
 }
 
-// aside runs a long computation beside the member's goroutine, if it has a [Seat], and then done on it.
-func (m *Member) aside(work, done func()) {
-	if m.o.aside != nil {
-		m.o.aside(work, done)
+// runInBackground runs a long computation beside the member's goroutine, if it has a [Seat], and then done on it.
+func (m *Member) runInBackground(work, done func()) {
+	if m.o.background != nil {
+		m.o.background(work, done)
 		return
 	}
 	work()
 	done()
 }
 
-// abandon gives up all open requests, because the agent that was asked leads no more.
-func (m *Member) abandon() {
-	for _, q := range m.askedBefore(m.w.Now().Add(1)) {
-		q.giveUp()
+// abandonRequests gives up all open requests, because the agent that was asked leads no more.
+func (m *Member) abandonRequests() {
+	for _, q := range m.popRequestsBefore(m.w.Now().Add(1)) {
+		q.abandon()
 	}
 }
 
-// redirect gives up the open requests that were sent before a time, so that a new leader is asked. That one may have them already. An
+// redirectRequests gives up the open requests that were sent before a time, so that a new leader is asked. That one may have them already. An
 // operator's request gets a moment more for its answer: a repetition could not say what the first try has done.
-func (m *Member) redirect(before time.Time) {
-	for _, q := range m.askedBefore(before) {
+func (m *Member) redirectRequests(before time.Time) {
+	for _, q := range m.popRequestsBefore(before) {
 		if q.slow && q.done != nil {
-			m.w.After(m.o.Beat/4, q.giveUp)
+			m.w.After(m.o.Beat/4, q.abandon)
 		} else {
-			q.giveUp()
+			q.abandon()
 		}
 	}
 }
 
-// askedBefore removes the requests that were sent before a time from the list, and returns them.
-func (m *Member) askedBefore(t time.Time) []*question {
+// popRequestsBefore removes the requests that were sent before a time from the list, and returns them.
+func (m *Member) popRequestsBefore(t time.Time) []*pendingRequest {
 	n := 0
-	for n < len(m.asked) && m.asked[n].sent.Before(t) {
+	for n < len(m.requests) && m.requests[n].sent.Before(t) {
 		n++
 	}
-	asked := m.asked[:n:n]
-	m.asked = m.asked[n:]
+	asked := m.requests[:n:n]
+	m.requests = m.requests[n:]
 	return asked
 }
 
-// giveUp ends a request without an answer, unless it has one.
-func (q *question) giveUp() {
+// abandon ends a request without an answer, unless it has one.
+func (q *pendingRequest) abandon() {
 	if done := q.done; done != nil {
 		q.done = nil
 		done(nil)
 	}
 }
 
-func (m *Member) sweepLater() {
-	if !m.sweeping {
-		m.sweeping = true
-		m.sweepIn(m.o.Patience)
+func (m *Member) ensureExpiryTimer() {
+	if !m.expiryScheduled {
+		m.expiryScheduled = true
+		m.scheduleExpiry(m.o.Patience)
 	}
 }
 
-// sweepIn schedules the next sweep. If its timer fires late, this agent stood still or is flooded, and the answers may be waiting
+// scheduleExpiry schedules the next sweep. If its timer fires late, this agent stood still or is flooded, and the answers may be waiting
 // behind it: they get a moment more.
-func (m *Member) sweepIn(d time.Duration) {
+func (m *Member) scheduleExpiry(d time.Duration) {
 	due, grace := m.w.Now().Add(d), m.o.Beat/4
 	m.w.After(d, func() {
 		if m.w.Now().Sub(due) > grace {
-			m.w.After(grace, m.sweep)
+			m.w.After(grace, m.expireRequests)
 			return
 		}
-		m.sweep()
+		m.expireRequests()
 	})
 }
 
-// sweep gives up requests that were not answered in time.
-func (m *Member) sweep() {
-	m.sweeping = false
+// expireRequests gives up requests that were not answered in time.
+func (m *Member) expireRequests() {
+	m.expiryScheduled = false
 	if m.closed {
 		return
 	}
 	now, n := m.w.Now(), 0
-	for _, q := range m.asked {
-		if q.done != nil && q.until.After(now) {
+	for _, q := range m.requests {
+		if q.done != nil && q.deadline.After(now) {
 			break
 		}
 		n++
 	}
-	late := m.asked[:n:n]
-	m.asked = append([]*question(nil), m.asked[n:]...)
+	late := m.requests[:n:n]
+	m.requests = append([]*pendingRequest(nil), m.requests[n:]...)
 	for _, q := range late {
 		if done := q.done; done != nil {
 			q.done = nil
-			if !q.slow && now.Sub(m.outbox.answered) > m.o.Patience/2 { // a leader that confirms settlements is busy, not gone
-				m.unanswered(q.sent)
+			if !q.slow && now.Sub(m.outbox.answeredAt) > m.o.Patience/2 { // a leader that confirms settlements is busy, not gone
+				m.scheduleCampaign(q.sent)
 			}
 			done(nil)
 		}
 	}
-	if len(m.asked) > 0 && !m.sweeping {
-		m.sweeping = true
-		m.sweepIn(max(m.asked[0].until.Sub(m.w.Now()), time.Millisecond))
+	if len(m.requests) > 0 && !m.expiryScheduled {
+		m.expiryScheduled = true
+		m.scheduleExpiry(max(m.requests[0].deadline.Sub(m.w.Now()), time.Millisecond))
 	}
 }
 
-// advise passes on a change of the leader's advice.
-func (m *Member) advise(a queue.Advice) {
+// reportAdvice passes on a change of the leader's advice.
+func (m *Member) reportAdvice(a queue.Advice) {
 	if a != m.advice && m.o.Advised != nil {
 		m.advice = a
 		m.o.Advised(a)
@@ -330,19 +330,19 @@ func (m *Member) advise(a queue.Advice) {
 
 // Adopt lets this agent speak for a delivery that was made by another run of an agent. The token stays good.
 func (m *Member) Adopt(seq uint64, token journal.Delivery, done func(queue.Status)) {
-	m.takes++
-	no := m.takes
-	m.open[no] = false // until there is an answer: the leader may have agreed, and only the answer was lost
-	m.adopt(&Adopt{Seq: seq, Token: token, No: no}, done)
+	m.lastTakeNo++
+	no := m.lastTakeNo
+	m.openTakes[no] = false // until there is an answer: the leader may have agreed, and only the answer was lost
+	m.sendAdopt(&Adopt{Seq: seq, Token: token, No: no}, done)
 }
 
-func (m *Member) adopt(r *Adopt, done func(queue.Status)) {
+func (m *Member) sendAdopt(r *Adopt, done func(queue.Status)) {
 	m.ask(Request{Adopt: r}, func(a *Answer) {
 		if a == nil || a.State == Wait {
-			m.w.After(m.pause(), func() { m.adopt(r, done) })
+			m.w.After(m.retryDelay(), func() { m.sendAdopt(r, done) })
 			return
 		}
-		delete(m.open, r.No)
+		delete(m.openTakes, r.No)
 		if a.Statuses[0] == queue.OK {
 			m.held.Adopt(r.Seq, r.Token, r.No)
 		}
@@ -352,11 +352,11 @@ func (m *Member) adopt(r *Adopt, done func(queue.Status)) {
 
 // Do asks for something that operators or publishers want. done gets nil when nobody answered.
 func (m *Member) Do(d Do, done func(*Answer)) {
-	m.try(d, func(a *Answer, _ error) { done(a) })
+	m.sendDo(d, func(a *Answer, _ error) { done(a) })
 }
 
-// try is Do with the reason for a missing answer.
-func (m *Member) try(d Do, done func(*Answer, error)) {
+// sendDo is Do with the reason for a missing answer.
+func (m *Member) sendDo(d Do, done func(*Answer, error)) {
 	if m.closed {
 		done(nil, ErrNoAnswer)
 		return
@@ -378,7 +378,7 @@ func (m *Member) Control(set api.QueueControls) {
 	m.controls = set
 	if m.lead != nil && m.lead.q != nil {
 		m.lead.q.Control(set)
-		m.lead.pump()
+		m.lead.makeProgress()
 	}
 }
 
@@ -392,17 +392,17 @@ func (m *Member) Define(def config.Queue) {
 		return
 	}
 	m.o.Definition = def
-	m.defined++
+	m.definitionVersion++
 	if m.lead != nil && m.lead.q != nil {
-		m.lead.define(def)
+		m.lead.reloadDefinition(def)
 	}
 }
 
 // Leads reports whether this agent leads the queue.
-func (m *Member) Leads() bool { return m.lead != nil && m.lead.ready() }
+func (m *Member) Leads() bool { return m.lead != nil && m.lead.isReady() }
 
 // Leader returns the id of the agent that leads, as far as is known; "" when nobody does.
-func (m *Member) Leader() string { return m.name }
+func (m *Member) Leader() string { return m.leaderID }
 
 // Close ends the member. If it leads, another one can at once. What it still waits for is not answered any more. done is called
 // when the others know.
@@ -411,7 +411,7 @@ func (m *Member) Close(done func()) {
 	m.Unpark()
 	m.closed = true
 	m.resign(func() {
-		m.abandon() // nobody waits for ever
+		m.abandonRequests() // nobody waits for ever
 		done()
 	})
 }

@@ -10,29 +10,31 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// asked is a world that keeps what the leader is asked.
-type asked struct {
-	still
+// recordingWorld is a world that keeps what the leader is asked.
+type recordingWorld struct {
+	stubWorld
 	requests []*Request
 }
 
 // Ask implements World.
-func (w *asked) Ask(r *Request, _ func(*Answer, error), _ func()) { w.requests = append(w.requests, r) }
+func (w *recordingWorld) Ask(r *Request, _ func(*Answer, error), _ func()) {
+	w.requests = append(w.requests, r)
+}
 
 // Chance implements World.
-func (w *asked) Chance(time.Duration) time.Duration { return 0 }
+func (w *recordingWorld) Chance(time.Duration) time.Duration { return 0 }
 
 // The beat of an agent whose apps have very many messages fits into one of NATS, and the leader takes none of the others for lost.
 func TestBeatsAreBounded(t *testing.T) {
 	const all = 50_000
-	w, state := &asked{}, journal.NewState()
+	w, state := &recordingWorld{}, journal.NewState()
 	m := NewMember(Options{World: w, Boot: "b"})
-	m.takes = 1
+	m.lastTakeNo = 1
 	for seq := uint64(1); seq <= all; seq++ {
 		m.held.Adopt(seq, journal.Delivery{Boot: "b", Take: 1}, 1)
 		state.Out[seq] = journal.Running{Line: "p0.a", Delivery: journal.Delivery{Boot: "b", Take: 1}, Attempt: 1}
 	}
-	m.beat()
+	m.tick()
 	beat := w.requests[0].Beat
 	if text, _ := json.Marshal(beat); len(text) > 1<<19 {
 		t.Errorf("it has %d bytes", len(text))
@@ -44,7 +46,7 @@ func TestBeatsAreBounded(t *testing.T) {
 }
 
 func TestClosingEndsThoughTheOwnTermIsNotReady(t *testing.T) {
-	s := newScene(t, 1)
+	s := newFixture(t, 1)
 	s.store(1, "p0.k1")
 	a := s.agents[0]
 	held := s.hold(a, 1, queue.Ack)
@@ -55,28 +57,28 @@ func TestClosingEndsThoughTheOwnTermIsNotReady(t *testing.T) {
 	s.until("it is closed", func() bool { return closed })
 }
 
-// answering is a world whose answers and timers the test gives.
-type answering struct {
-	asked
+// answeringWorld is a world whose answers and timers the test gives.
+type answeringWorld struct {
+	recordingWorld
 	now     time.Time
 	answers []func(*Answer, error)
 	timers  map[time.Duration]func()
 }
 
-func (w *answering) Now() time.Time                  { return w.now }
-func (w *answering) After(d time.Duration, f func()) { w.timers[d] = f }
-func (w *answering) Soon(func())                     {}
+func (w *answeringWorld) Now() time.Time                  { return w.now }
+func (w *answeringWorld) After(d time.Duration, f func()) { w.timers[d] = f }
+func (w *answeringWorld) Soon(func())                     {}
 
-func (w *answering) Ask(_ *Request, done func(*Answer, error), _ func()) {
+func (w *answeringWorld) Ask(_ *Request, done func(*Answer, error), _ func()) {
 	w.answers, w.now = append(w.answers, done), w.now.Add(time.Millisecond)
 }
 
 // A cancel waits for the journal, so the answer to a later beat can bring the news of its leader first.
 func TestTheNewsOfALeaderDoesNotDropItsAnswerToAnOperator(t *testing.T) {
 	for _, answered := range []bool{true, false} {
-		w := &answering{now: time.Unix(1e9, 0), timers: map[time.Duration]func(){}}
+		w := &answeringWorld{now: time.Unix(1e9, 0), timers: map[time.Duration]func(){}}
 		m := NewMember(Options{World: w, Boot: "b", Watch: true})
-		m.learn(1)
+		m.learnTerm(1)
 		var got []*Answer
 		m.Do(Do{Purge: &Purge{}}, func(a *Answer) { got = append(got, a) })
 		m.ask(Request{Beat: &queue.Beat{}}, func(*Answer) {}, nil)

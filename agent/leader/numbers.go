@@ -13,12 +13,12 @@ const (
 	noticePause = 5 * time.Millisecond
 )
 
-// numbers answers from memory.
-func (l *leader) numbers(keys int, reply func(*Answer)) {
+// handleNumbers answers from memory.
+func (l *leader) handleNumbers(keys int, reply func(*Answer)) {
 	l.whenCounted(reply, func(ends Ends) {
 		n := l.q.Numbers(l.w.Now(), keys)
 		n.Bytes, n.Lost = ends.Bytes, l.q.State().Losses().Recent(l.w.Now())
-		l.addAges(n, func() { reply(l.answer(Answer{Numbers: n})) })
+		l.addAges(n, func() { reply(l.stampAnswer(Answer{Numbers: n})) })
 	})
 }
 
@@ -27,18 +27,18 @@ func (l *leader) whenCounted(reply func(*Answer), then func(Ends)) {
 	l.w.Look(func(ends Ends, err error) {
 		// A replica's ends do for numbers, which decide nothing. After any other error the asker times out and asks again.
 		if err == nil || errors.Is(err, ErrReplica) {
-			l.countUpTo(ends, noticeTries, reply, then)
+			l.awaitCounts(ends, noticeTries, reply, then)
 		}
 	})
 }
 
-func (l *leader) countUpTo(ends Ends, tries int, reply func(*Answer), then func(Ends)) {
+func (l *leader) awaitCounts(ends Ends, tries int, reply func(*Answer), then func(Ends)) {
 	switch {
-	case l.stopped():
+	case l.isStopped():
 	case tries > 0 && (l.q.Known() < ends.Last || l.listing):
-		l.w.After(noticePause, func() { l.countUpTo(ends, tries-1, reply, then) })
+		l.w.After(noticePause, func() { l.awaitCounts(ends, tries-1, reply, then) })
 	case !l.q.HasListing():
-		reply(l.answer(Answer{State: Wait}))
+		reply(l.stampAnswer(Answer{State: Wait}))
 	default:
 		then(ends)
 	}

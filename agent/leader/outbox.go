@@ -11,8 +11,8 @@ import (
 const (
 	// MaxSettle bounds how many settlements one request to the leader has.
 	MaxSettle = 512
-	// maxFlights bounds how many requests of a lane are under way. What comes meanwhile goes together.
-	maxFlights = 4
+	// maxRequestsPerLane bounds how many requests of a lane are under way. What comes meanwhile goes together.
+	maxRequestsPerLane = 4
 	// settlementBytes bounds a settlement in a packet, without its texts; requestBytes bounds the rest of a request.
 	settlementBytes = 160
 	requestBytes    = 1024
@@ -22,17 +22,17 @@ const (
 // failure may wait for its dead letter, and an ack must not wait with it.
 type outbox struct {
 	acks, rejects, others lane
-	soon                  bool      // a flush is scheduled
-	answered              time.Time // when the leader last confirmed some
+	flushScheduled        bool      // a flush is scheduled
+	answeredAt            time.Time // when the leader last confirmed some
 }
 
 type lane struct {
-	waiting []settling
-	flights int
+	waiting  []settleCall
+	inFlight int
 }
 
-// settling is one call of Settle, or a part of it that fits into a request.
-type settling struct {
+// settleCall is one call of Settle, or a part of it that fits into a request.
+type settleCall struct {
 	list []queue.Settlement
 	size int
 	done func([]queue.Status)
@@ -48,15 +48,15 @@ func (o *outbox) laneOf(list []queue.Settlement) *lane {
 	return &o.others
 }
 
-// next removes the calls that go into one request of at most room bytes.
-func (n *lane) next(room int) (calls []settling, list []queue.Settlement) {
-	list, room = slices.Clip(n.waiting[0].list), room-n.waiting[0].size
+// popBatch removes the calls that go into one request of at most room bytes.
+func (n *lane) popBatch(maxBytes int) (calls []settleCall, list []queue.Settlement) {
+	list, maxBytes = slices.Clip(n.waiting[0].list), maxBytes-n.waiting[0].size
 	count := 1
 	for _, c := range n.waiting[1:] {
-		if c.size > room || len(list)+len(c.list) > MaxSettle {
+		if c.size > maxBytes || len(list)+len(c.list) > MaxSettle {
 			break
 		}
-		list, room = append(list, c.list...), room-c.size
+		list, maxBytes = append(list, c.list...), maxBytes-c.size
 		count++
 	}
 	calls, n.waiting = n.waiting[:count:count], n.waiting[count:]
@@ -67,18 +67,18 @@ func (n *lane) next(room int) (calls []settling, list []queue.Settlement) {
 }
 
 // add queues a call, in as many parts as it takes.
-func (n *lane) add(list []queue.Settlement, room int, done func([]queue.Status)) {
+func (n *lane) add(list []queue.Settlement, maxBytes int, done func([]queue.Status)) {
 	size, fit := 0, 0
 	for fit < min(len(list), MaxSettle) {
-		more := shrinkTo(&list[fit], room)
-		if fit > 0 && size+more > room {
+		more := fitSettlement(&list[fit], maxBytes)
+		if fit > 0 && size+more > maxBytes {
 			break
 		}
 		size += more
 		fit++
 	}
 	if fit == len(list) {
-		n.waiting = append(n.waiting, settling{list, size, done})
+		n.waiting = append(n.waiting, settleCall{list, size, done})
 		return
 	}
 	statuses, open := make([]queue.Status, len(list)), 2
@@ -91,15 +91,15 @@ func (n *lane) add(list []queue.Settlement, room int, done func([]queue.Status))
 			}
 		}
 	}
-	n.waiting = append(n.waiting, settling{list[:fit], size, part(statuses[:fit])})
-	n.add(list[fit:], room, part(statuses[fit:]))
+	n.waiting = append(n.waiting, settleCall{list[:fit], size, part(statuses[:fit])})
+	n.add(list[fit:], maxBytes, part(statuses[fit:]))
 }
 
-// shrinkTo drops an output that no request has room for, and returns the size of the settlement.
-func shrinkTo(s *queue.Settlement, room int) int {
+// fitSettlement drops an output that no request has room for, and returns the size of the settlement.
+func fitSettlement(s *queue.Settlement, maxBytes int) int {
 	size := settlementBytes + len(s.Boot) + len(s.By) + len(s.Reason)
 	output := base64.StdEncoding.EncodedLen(len(s.Output))
-	if output > 0 && size+output > room {
+	if output > 0 && size+output > maxBytes {
 		s.Output, s.OutputDropped = "", true
 		return size
 	}
@@ -111,17 +111,17 @@ func (m *Member) Settle(list []queue.Settlement, done func([]queue.Status)) {
 	for i := range list {
 		m.held.Settling(list[i].Seq, list[i].Delivery)
 	}
-	m.lull.end(m.w.Now())
+	m.idle.reset(m.w.Now())
 	m.outbox.laneOf(list).add(list, m.w.MaxPayload()-requestBytes, done)
-	if !m.outbox.soon {
-		m.outbox.soon = true
+	if !m.outbox.flushScheduled {
+		m.outbox.flushScheduled = true
 		m.w.Soon(m.flush)
 	}
 }
 
 func (m *Member) flush() {
-	m.outbox.soon = false
-	m.flushUpTo(maxFlights)
+	m.outbox.flushScheduled = false
+	m.flushUpTo(maxRequestsPerLane)
 }
 
 // flushUpTo sends settlements until each lane has a number of requests under way.
@@ -132,22 +132,22 @@ func (m *Member) flushUpTo(flights int) {
 			most = max(most, MaxSettle)
 		}
 		// A leader in this process may answer at once that it is not ready, which puts the calls back.
-		for left := len(n.waiting); left > 0 && len(n.waiting) > 0 && n.flights < most && !m.closed; {
-			calls, list := n.next(m.w.MaxPayload() - requestBytes)
-			n.flights++
+		for left := len(n.waiting); left > 0 && len(n.waiting) > 0 && n.inFlight < most && !m.closed; {
+			calls, list := n.popBatch(m.w.MaxPayload() - requestBytes)
+			n.inFlight++
 			left -= len(calls)
-			m.ask(Request{Settle: list}, func(a *Answer) { m.settled(n, calls, len(list), a) }, nil)
+			m.ask(Request{Settle: list}, func(a *Answer) { m.handleSettleAnswer(n, calls, len(list), a) }, nil)
 		}
 	}
 }
 
-func (m *Member) settled(n *lane, calls []settling, count int, a *Answer) {
+func (m *Member) handleSettleAnswer(n *lane, calls []settleCall, count int, a *Answer) {
 	if a == nil || a.State == Wait || len(a.Statuses) != count {
 		m.resend(n, calls)
 		return
 	}
-	n.flights--
-	m.outbox.answered = m.w.Now()
+	n.inFlight--
+	m.outbox.answeredAt = m.w.Now()
 	answers := a.Statuses
 	for _, c := range calls {
 		for i := range c.list {
@@ -156,12 +156,12 @@ func (m *Member) settled(n *lane, calls []settling, count int, a *Answer) {
 		c.done(answers[:len(c.list)])
 		answers = answers[len(c.list):]
 	}
-	m.flushUpTo(maxFlights)
+	m.flushUpTo(maxRequestsPerLane)
 }
 
 // resend puts unanswered calls back at the front. Their request counts as under way for a pause, which paces the lane. They are cut
 // to size again, since the server's limit may have fallen.
-func (m *Member) resend(n *lane, calls []settling) {
+func (m *Member) resend(n *lane, calls []settleCall) {
 	later := n.waiting
 	n.waiting = nil
 	for _, c := range calls {
@@ -171,8 +171,8 @@ func (m *Member) resend(n *lane, calls []settling) {
 		n.add(c.list, m.w.MaxPayload()-requestBytes, c.done)
 	}
 	n.waiting = append(n.waiting, later...)
-	m.w.After(m.pause(), func() {
-		n.flights--
-		m.flushUpTo(maxFlights)
+	m.w.After(m.retryDelay(), func() {
+		n.inFlight--
+		m.flushUpTo(maxRequestsPerLane)
 	})
 }

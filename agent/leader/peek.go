@@ -27,7 +27,7 @@ func (l *leader) peek(p *Peek, level int, found []queue.Taken, reply func(*Answe
 		level++
 	}
 	if level >= l.q.Definition().Levels || len(found) >= p.Max {
-		reply(l.answer(Answer{Taken: found}))
+		reply(l.stampAnswer(Answer{Taken: found}))
 		return
 	}
 	reads := l.q.Unfinished(level, p.Key)
@@ -42,16 +42,16 @@ func (l *leader) peek(p *Peek, level int, found []queue.Taken, reply func(*Answe
 	}
 	for _, r := range reads {
 		r.Max = p.Max
-		l.peekOn(p, r, peekPages, nil, done)
+		l.peekPaged(p, r, peekPages, nil, done)
 	}
 	done(nil)
 }
 
-// peekOn reads on until there are enough messages that wait.
-func (l *leader) peekOn(p *Peek, r queue.Read, pages int, found []queue.Taken, done func([]queue.Taken)) {
+// peekPaged reads on until there are enough messages that wait.
+func (l *leader) peekPaged(p *Peek, r queue.Read, pages int, found []queue.Taken, done func([]queue.Taken)) {
 	r.Max = min(2*r.Max, peekPage)
 	l.w.Read(r, func(messages []*queue.Message, complete bool, err error) {
-		if l.stopped() || err != nil {
+		if l.isStopped() || err != nil {
 			return // whoever asked asks again
 		}
 		now := l.w.Now()
@@ -67,6 +67,6 @@ func (l *leader) peekOn(p *Peek, r queue.Read, pages int, found []queue.Taken, d
 			done(found)
 			return
 		}
-		l.peekOn(p, r, pages-1, found, done)
+		l.peekPaged(p, r, pages-1, found, done)
 	})
 }

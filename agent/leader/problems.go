@@ -22,32 +22,32 @@ const (
 	leading activity = iota
 	writingJournal
 	readingJournal
-	lookingAtStream
+	readingStreamInfo
 	listingStream
 	readingStream
 	cleaningStream
 	removingDelayed
-	storingDead
-	activities
+	storingDeadLetters
+	activityCount
 )
 
 // problemOf has the reason of each activity's problem, and the beginning of its message.
-var problemOf = [activities]Problem{
-	leading:         {"cannot_lead", "this agent cannot lead the queue: "},
-	writingJournal:  {"journal_write", "the queue's journal cannot be written: "},
-	readingJournal:  {"journal_read", "the queue's journal cannot be read: "},
-	lookingAtStream: {"stream_info", "the state of the queue's stream cannot be read: "},
-	listingStream:   {"stream_list", "the queue's stream cannot be listed: "},
-	readingStream:   {"stream_read", "the queue's jobs cannot be read: "},
-	cleaningStream:  {"stream_clean", "finished jobs cannot be removed: "},
-	removingDelayed: {"delayed_clean", "delayed jobs that have ended cannot be removed: "},
-	storingDead:     {"dead_letters", "dead letters cannot be stored: "},
+var problemOf = [activityCount]Problem{
+	leading:            {"cannot_lead", "this agent cannot lead the queue: "},
+	writingJournal:     {"journal_write", "the queue's journal cannot be written: "},
+	readingJournal:     {"journal_read", "the queue's journal cannot be read: "},
+	readingStreamInfo:  {"stream_info", "the state of the queue's stream cannot be read: "},
+	listingStream:      {"stream_list", "the queue's stream cannot be listed: "},
+	readingStream:      {"stream_read", "the queue's jobs cannot be read: "},
+	cleaningStream:     {"stream_clean", "finished jobs cannot be removed: "},
+	removingDelayed:    {"delayed_clean", "delayed jobs that have ended cannot be removed: "},
+	storingDeadLetters: {"dead_letters", "dead letters cannot be stored: "},
 }
 
 var journalTooSmall = Problem{"journal_full", "the queue's journal is too small to hold the state of all jobs. Jobs could run again if another agent becomes the queue's leader. Raise storage.journal_bytes"}
 
 // failures are the activities whose latest try has failed.
-type failures [activities]failure
+type failures [activityCount]failure
 
 type failure struct {
 	why         string // "": none
@@ -55,16 +55,16 @@ type failure struct {
 }
 
 const (
-	// graceBeats is how long an activity fails before that is a problem.
-	graceBeats = 2
-	// forgetAfter ends a failure that nothing has repeated. It exceeds the longest pause between two elections.
-	forgetAfter = 70 * time.Second
-	// backoffShare is the part of a failure's age that a retry waits.
-	backoffShare = 16
+	// problemGraceHeartbeats is how long an activity fails before that is a problem.
+	problemGraceHeartbeats = 2
+	// failureExpiry ends a failure that nothing has repeated. It exceeds the longest pause between two elections.
+	failureExpiry = 70 * time.Second
+	// backoffDivisor is the part of a failure's age that a retry waits.
+	backoffDivisor = 16
 )
 
-func (f *failures) note(a activity, why string, now time.Time) {
-	if !f[a].current(now) {
+func (f *failures) record(a activity, why string, now time.Time) {
+	if !f[a].isCurrent(now) {
 		f[a].first = now
 	}
 	f[a].why, f[a].last = why, now
@@ -72,11 +72,13 @@ func (f *failures) note(a activity, why string, now time.Time) {
 
 func (f *failures) clear(a activity) { f[a] = failure{} }
 
-func (f *failure) current(now time.Time) bool { return f.why != "" && now.Sub(f.last) < forgetAfter }
+func (f *failure) isCurrent(now time.Time) bool {
+	return f.why != "" && now.Sub(f.last) < failureExpiry
+}
 
-// lasted returns the time between the first and the latest of an activity's failures in a row.
-func (f *failures) lasted(a activity, now time.Time) time.Duration {
-	if !f[a].current(now) {
+// duration returns the time between the first and the latest of an activity's failures in a row.
+func (f *failures) duration(a activity, now time.Time) time.Duration {
+	if !f[a].isCurrent(now) {
 		return 0
 	}
 	return f[a].last.Sub(f[a].first)
@@ -84,24 +86,24 @@ func (f *failures) lasted(a activity, now time.Time) time.Duration {
 
 // backoff returns an extra pause that grows with the oldest failure, up to half a beat. Dead letters have a pause of their own.
 func (f *failures) backoff(now time.Time, beat time.Duration) (pause time.Duration) {
-	for a := range storingDead {
-		pause = max(pause, f.lasted(a, now)/backoffShare)
+	for a := range storingDeadLetters {
+		pause = max(pause, f.duration(a, now)/backoffDivisor)
 	}
 	return min(pause, beat/2)
 }
 
 func (f *failures) problems(now time.Time, beat time.Duration) (list []Problem) {
-	for a := range activities {
+	for a := range activityCount {
 		// An election is repeated only after a long pause, so one failure counts.
-		if f.lasted(a, now) >= graceBeats*beat || a == leading && f[a].current(now) && now.Sub(f[a].first) >= graceBeats*beat {
+		if f.duration(a, now) >= problemGraceHeartbeats*beat || a == leading && f[a].isCurrent(now) && now.Sub(f[a].first) >= problemGraceHeartbeats*beat {
 			list = append(list, Problem{problemOf[a].Reason, problemOf[a].Message + f[a].why})
 		}
 	}
 	return list
 }
 
-// observe notes the outcome of one try.
-func (l *leader) observe(a activity, err error) {
+// recordResult notes the outcome of one try.
+func (l *leader) recordResult(a activity, err error) {
 	if err == nil {
 		l.failures.clear(a)
 		return
@@ -113,7 +115,7 @@ func (l *leader) observe(a activity, err error) {
 	if l.failures[a].why == "" {
 		l.m.log.Debug(problemOf[a].Message + why + "; trying again")
 	}
-	l.failures.note(a, why, l.w.Now())
+	l.failures.record(a, why, l.w.Now())
 }
 
 func (l *leader) problems() []Problem {
@@ -126,10 +128,10 @@ func (l *leader) problems() []Problem {
 
 // reports are the problems that a member passes on to its agent.
 type reports struct {
-	relayed  []Problem // by the leader, in its latest answer to a beat
-	notice   string    // likewise
-	planless bool      // the leader ignores assigned plans
-	told     []Problem
+	relayed      []Problem // by the leader, in its latest answer to a beat
+	notice       string    // likewise
+	ignoresPlans bool      // the leader ignores assigned plans
+	reported     []Problem
 }
 
 // reportProblems tells the agent the current problems, and which ones are over.
@@ -137,78 +139,78 @@ func (m *Member) reportProblems() {
 	if m.lead != nil { // its answers may be stuck behind the very problem
 		m.reports.relayed = m.lead.problems()
 	}
-	before := m.reports.told
-	m.reports.told = m.reports.relayed
+	before := m.reports.reported
+	m.reports.reported = m.reports.relayed
 	if m.setUp { // until then the agent says what it is waiting for
-		m.reports.told = append(m.failures.problems(m.w.Now(), m.o.Beat), m.reports.relayed...)
+		m.reports.reported = append(m.failures.problems(m.w.Now(), m.o.Beat), m.reports.relayed...)
 	}
 	if m.o.Problem == nil {
 		return
 	}
 	for _, old := range before {
-		if !slices.ContainsFunc(m.reports.told, func(p Problem) bool { return p.Reason == old.Reason }) {
+		if !slices.ContainsFunc(m.reports.reported, func(p Problem) bool { return p.Reason == old.Reason }) {
 			m.o.Problem(old.Reason, "")
 		}
 	}
-	for _, p := range m.reports.told {
+	for _, p := range m.reports.reported {
 		m.o.Problem(p.Reason, p.Message)
 	}
 }
 
-// shortPause is the least time before something is tried again.
-func (m *Member) shortPause() time.Duration { return m.o.Beat/100 + m.w.Chance(m.o.Beat/50) }
+// minRetryDelay is the least time before something is tried again.
+func (m *Member) minRetryDelay() time.Duration { return m.o.Beat/100 + m.w.Chance(m.o.Beat/50) }
 
-// pause is how long to wait before trying again. It grows while a failure lasts.
-func (m *Member) pause() time.Duration {
+// retryDelay is how long to wait before trying again. It grows while a failure lasts.
+func (m *Member) retryDelay() time.Duration {
 	f := &m.failures
 	if m.lead != nil {
 		f = &m.lead.failures
 	}
-	return m.shortPause() + f.backoff(m.w.Now(), m.o.Beat)
+	return m.minRetryDelay() + f.backoff(m.w.Now(), m.o.Beat)
 }
 
-// observed is a World that notes the outcome of every call to the queue's stream, so that no retry loop is silent.
-type observed struct {
+// monitoredWorld is a World that notes the outcome of every call to the queue's stream, so that no retry loop is silent.
+type monitoredWorld struct {
 	World
 	l *leader
 }
 
 // Look implements World.
-func (o observed) Look(done func(Ends, error)) {
+func (o monitoredWorld) Look(done func(Ends, error)) {
 	o.World.Look(func(ends Ends, err error) {
-		o.l.observe(lookingAtStream, err)
+		o.l.recordResult(readingStreamInfo, err)
 		done(ends, err)
 	})
 }
 
 // List implements World.
-func (o observed) List(done func(*Listing, error)) {
+func (o monitoredWorld) List(done func(*Listing, error)) {
 	o.World.List(func(list *Listing, err error) {
-		o.l.observe(listingStream, err)
+		o.l.recordResult(listingStream, err)
 		done(list, err)
 	})
 }
 
 // Since implements World.
-func (o observed) Since(at time.Time, done func(journal.Mark, error)) {
+func (o monitoredWorld) Since(at time.Time, done func(journal.Mark, error)) {
 	o.World.Since(at, func(found journal.Mark, err error) {
-		o.l.observe(readingStream, err)
+		o.l.recordResult(readingStream, err)
 		done(found, err)
 	})
 }
 
 // Read implements World.
-func (o observed) Read(r queue.Read, done func([]*queue.Message, bool, error)) {
+func (o monitoredWorld) Read(r queue.Read, done func([]*queue.Message, bool, error)) {
 	o.World.Read(r, func(messages []*queue.Message, complete bool, err error) {
-		o.l.observe(readingStream, err)
+		o.l.recordResult(readingStream, err)
 		done(messages, complete, err)
 	})
 }
 
 // Remove implements World.
-func (o observed) Remove(op journal.Op, done func(error)) {
+func (o monitoredWorld) Remove(op journal.Op, done func(error)) {
 	o.World.Remove(op, func(err error) {
-		o.l.observe(cleaningStream, err)
+		o.l.recordResult(cleaningStream, err)
 		done(err)
 	})
 }

@@ -36,31 +36,31 @@ func (m *Member) sendProgress() {
 	}
 }
 
-// noteProgress keeps the progress of deliveries that still run. It sweeps out the others once they are the majority, so the cost per
+// recordProgress keeps the progress of deliveries that still run. It sweeps out the others once they are the majority, so the cost per
 // report is constant.
-func (l *leader) noteProgress(list []Progress) {
+func (l *leader) recordProgress(list []Progress) {
 	if l.progress == nil {
 		l.progress = map[uint64]Progress{}
 	}
 	for _, p := range list {
-		if l.stillRuns(p) {
+		if l.isStillRunning(p) {
 			l.progress[p.Seq] = p
 		}
 	}
 	if len(l.progress) > 2*len(l.q.State().Out) {
-		maps.DeleteFunc(l.progress, func(_ uint64, p Progress) bool { return !l.stillRuns(p) })
+		maps.DeleteFunc(l.progress, func(_ uint64, p Progress) bool { return !l.isStillRunning(p) })
 	}
 }
 
 // progressOf returns the progress of a job's current attempt, or "".
 func (l *leader) progressOf(seq uint64) api.JSON {
-	if p, ok := l.progress[seq]; ok && l.stillRuns(p) {
+	if p, ok := l.progress[seq]; ok && l.isStillRunning(p) {
 		return api.JSON(p.Value)
 	}
 	return ""
 }
 
-func (l *leader) stillRuns(p Progress) bool {
+func (l *leader) isStillRunning(p Progress) bool {
 	r, out := l.q.State().Out[p.Seq]
 	return out && r.Token() == p.Delivery
 }

@@ -27,7 +27,7 @@ func (l *leader) purgeRead(p *Purge) queue.Read {
 	if p.From == p.Until {
 		r.Max = 1
 	}
-	if p.Key != nil && *p.Key != "" && len(l.m.odd) == 0 {
+	if p.Key != nil && *p.Key != "" && len(l.m.invalidSubjects) == 0 {
 		if token, err := names.EncodeKey(*p.Key); err == nil {
 			r.Filter = "*." + token
 		}
@@ -35,7 +35,7 @@ func (l *leader) purgeRead(p *Purge) queue.Read {
 	return r
 }
 
-func (l *leader) purge(p *Purge, reply func(*Answer)) {
+func (l *leader) handlePurge(p *Purge, reply func(*Answer)) {
 	if p.Until == 0 {
 		p.Until = l.q.Known()
 	}
@@ -43,7 +43,7 @@ func (l *leader) purge(p *Purge, reply func(*Answer)) {
 		p.From = l.q.State().Finished.Floor()
 	}
 	l.w.Read(l.purgeRead(p), func(messages []*queue.Message, complete bool, err error) {
-		if l.stopped() || err != nil {
+		if l.isStopped() || err != nil {
 			return // whoever asked asks again
 		}
 		a := Answer{Until: p.Until}
@@ -53,7 +53,7 @@ func (l *leader) purge(p *Purge, reply func(*Answer)) {
 				break
 			}
 			a.Next = m.Seq + 1
-			l.saw(m)
+			l.admit(m)
 			switch {
 			case p.Key != nil && queue.AddressOf(l.q.Definition(), m.Line).Key != *p.Key, p.ID != "" && m.ID != p.ID:
 			case !p.Cancel:
@@ -73,9 +73,9 @@ func (l *leader) purge(p *Purge, reply func(*Answer)) {
 			a.Next = 0
 		}
 		if a.Next == 0 && a.Removed+a.Running == 0 { // a replaced leader must not answer before its successor
-			l.refuse()
+			l.proveLeadership()
 		}
-		l.commit(func() { reply(l.answer(a)) })
-		l.pump()
+		l.commit(func() { reply(l.stampAnswer(a)) })
+		l.makeProgress()
 	})
 }

@@ -15,29 +15,29 @@ import (
 // A candidate that finds no room for its first record reads and inspects before it has won. That state stays valid, because the first
 // record directly follows the last one read.
 type recovery struct {
-	head    wal.Head
-	records *wal.Recovery
-	read    int            // their bytes so far
-	state   *journal.State // nil until it is inspected
-	cut     *journal.Op    // that the inspection has applied
-	then    func()         // waits for the state
+	head      wal.Head
+	records   *wal.Recovery
+	bytesRead int            // their bytes so far
+	state     *journal.State // nil until it is inspected
+	cut       *journal.Op    // that the inspection has applied
+	then      func()         // waits for the state
 }
 
 // recoveryLimit is how long a first try to recover may take, in units of Options.Patience; then others may try. It doubles each time.
 const recoveryLimit = 16
 
-// longJournal is how many bytes of records must have arrived in that time to extend it.
-const longJournal = 1 << 20
+// minRecoveryProgress is how many bytes of records must have arrived in that time to extend it.
+const minRecoveryProgress = 1 << 20
 
-// giveUp ends a term that leads to nothing. Others come first from now on.
+// abandon ends a term that leads to nothing. Others come first from now on.
 func (l *leader) giveUp(why string) {
-	l.m.election.tries = min(l.m.election.tries+1, mostTries)
-	l.m.election.failed = l.w.Now()
+	l.m.election.tries = min(l.m.election.tries+1, maxBackoffDoublings)
+	l.m.election.gaveUpAt = l.w.Now()
 	l.stop(why)
 }
 
-// begin writes the first record of the term.
-func (l *leader) begin() {
+// beginTerm writes the first record of the term.
+func (l *leader) beginTerm() {
 	l.limitRecovery()
 	l.log.Lead(l.w.Now(), l.m.o.Agent)
 	l.watchDeadlines()
@@ -45,11 +45,11 @@ func (l *leader) begin() {
 
 // limitRecovery gives up a recovery that has stopped making progress. A slow one goes on: a successor would have to start over.
 func (l *leader) limitRecovery() {
-	before := l.recovery.read
+	before := l.recovery.bytesRead
 	l.w.After(recoveryLimit*l.m.o.Patience<<l.m.election.tries, func() {
 		switch {
 		case l.phase >= serving:
-		case l.recovery.read > before+longJournal:
+		case l.recovery.bytesRead > before+minRecoveryProgress:
 			l.limitRecovery()
 		default:
 			l.giveUp("the leader could not read the queue's state in time")
@@ -57,20 +57,20 @@ func (l *leader) limitRecovery() {
 	})
 }
 
-// won is called when the first record is stored.
-func (l *leader) won() {
-	l.enter(recovering)
-	l.m.election.tries = min(l.m.election.tries+1, mostTries)
+// handleElectionWon is called when the first record is stored.
+func (l *leader) handleElectionWon() {
+	l.setPhase(recovering)
+	l.m.election.tries = min(l.m.election.tries+1, maxBackoffDoublings)
 	l.m.term = l.term
 	if l.m.lead == nil { // only without the rule that it is set before
 		l.m.lead = l
 		l.w.Serve(l, func(error) {})
 	}
-	l.recover(l.build)
+	l.recoverState(l.buildQueue)
 }
 
-// recover calls then when the state is known.
-func (l *leader) recover(then func()) {
+// recoverState calls then when the state is known.
+func (l *leader) recoverState(then func()) {
 	if l.recovery.state != nil {
 		then()
 		return
@@ -83,18 +83,18 @@ func (l *leader) readRecords() {
 	records := l.recovery.records
 	switch {
 	case max(records.Next(), 1) <= l.log.Last():
-		l.w.Records(records.Next(), l.log.Last(), l.gotRecords)
-	case l.m.breaks(ruleCut):
-		l.inspected(records.State(), nil)
+		l.w.Records(records.Next(), l.log.Last(), l.handleRecords)
+	case l.m.isDisabled(ruleDetectTruncation):
+		l.finishInspection(records.State(), nil)
 	default:
 		(&inspection{l: l, state: records.State()}).begin()
 	}
 }
 
-func (l *leader) gotRecords(list []Raw, err error) {
-	l.observe(readingJournal, err)
+func (l *leader) handleRecords(list []Raw, err error) {
+	l.recordResult(readingJournal, err)
 	switch {
-	case l.stopped():
+	case l.isStopped():
 	case errors.Is(err, ErrForbidden):
 		l.giveUp(err.Error())
 	case len(list) > 0:
@@ -103,22 +103,22 @@ func (l *leader) gotRecords(list []Raw, err error) {
 		l.stop("the journal was purged or deleted while it was being read")
 	default:
 		l.log.Doubt()
-		l.w.After(l.m.pause(), l.unless(l.readRecords))
+		l.w.After(l.m.retryDelay(), l.unlessStopped(l.readRecords))
 	}
 }
 
 // replay decodes records beside the member's goroutine, which keeps answering: a large snapshot takes a while.
 func (l *leader) replay(list []Raw) {
 	for _, r := range list {
-		l.recovery.read += len(r.Data)
+		l.recovery.bytesRead += len(r.Data)
 	}
 	var err error
 	records := l.recovery.records
-	l.m.aside(func() {
+	l.m.runInBackground(func() {
 		for i := 0; i < len(list) && err == nil; i++ {
 			err = records.Add(list[i].Seq, list[i].Data)
 		}
-	}, l.unless(func() {
+	}, l.unlessStopped(func() {
 		if err != nil {
 			l.stop(err.Error())
 			return
@@ -127,7 +127,7 @@ func (l *leader) replay(list []Raw) {
 	}))
 }
 
-func (l *leader) inspected(state *journal.State, cut *journal.Op) {
+func (l *leader) finishInspection(state *journal.State, cut *journal.Op) {
 	r := &l.recovery
 	r.state, r.cut = state, cut
 	if cut == nil { // otherwise the inspection may have added to the count
@@ -143,26 +143,26 @@ func (l *leader) inspected(state *journal.State, cut *journal.Op) {
 	r.then()
 }
 
-// build indexes the state, also beside the member's goroutine.
-func (l *leader) build() {
+// buildQueue indexes the state, also beside the member's goroutine.
+func (l *leader) buildQueue() {
 	var q *queue.Queue
-	def, defined, assigned, state, now := l.m.o.Definition, l.m.defined, l.m.o.Assigned, l.recovery.state, l.w.Now()
-	l.m.aside(func() { q = queue.NewAssigned(def, state, now, assigned) }, l.unless(func() {
-		if l.m.defined != defined {
+	def, defined, assigned, state, now := l.m.o.Definition, l.m.definitionVersion, l.m.o.Assigned, l.recovery.state, l.w.Now()
+	l.m.runInBackground(func() { q = queue.NewAssigned(def, state, now, assigned) }, l.unlessStopped(func() {
+		if l.m.definitionVersion != defined {
 			q.Define(l.m.o.Definition)
 		}
-		l.open(q)
+		l.installQueue(q)
 	}))
 }
 
-// open begins to decide.
-func (l *leader) open(q *queue.Queue) {
+// installQueue begins to decide.
+func (l *leader) installQueue(q *queue.Queue) {
 	state := q.State()
 	if l.losses.salvaged {
 		state.RestartLosses()
 	}
 	l.q = q
-	l.track()
+	l.startTracker()
 	l.q.Control(l.m.controls)
 	l.q.ReplanAll() // for what was assigned while it was built
 	l.log.Open(state)
@@ -170,15 +170,15 @@ func (l *leader) open(q *queue.Queue) {
 		l.log.Add(*cut)
 	}
 	l.inheritFeatures(l.recovery.head)
-	l.collect()      // what the previous leader has left undone
-	l.listing = true // so that what is stored meanwhile is only noted
+	l.collectEffects() // what the previous leader has left undone
+	l.listing = true   // so that what is stored meanwhile is only noted
 	list := func() {
 		l.listing = false
-		l.list()
+		l.startListing()
 	}
-	l.clean(state.Cleaning, func() { // the previous leader may not have got to it
+	l.executeCleanup(state.Cleaning, func() { // the previous leader may not have got to it
 		if l.ends.Last > state.Seen.Seq && l.ends.Messages > 0 {
-			l.hear(state.Seen, list)
+			l.catchUp(state.Seen, list)
 			return
 		}
 		list()
@@ -187,7 +187,7 @@ func (l *leader) open(q *queue.Queue) {
 
 // salvage removes finished messages for a candidate that has no room for its first record.
 func (l *leader) salvage(done func(error)) {
-	l.recover(func() {
+	l.recoverState(func() {
 		state := l.recovery.state
 		l.losses.salvaged = true
 		op := journal.Op{Kind: journal.Clean, Seq: state.Finished.Floor()}

@@ -7,16 +7,16 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// replacing is a version whose publisher waits for an answer.
-type replacing struct {
+// pendingVersion is a version whose publisher waits for an answer.
+type pendingVersion struct {
 	*queue.Replacement
 	reply func(*Answer)
 }
 
-// replace decides about the versions that the leader has heard of. Each is answered when the journal has what it replaces.
-func (l *leader) replace() {
-	var heard []replacing
-	l.newer = slices.DeleteFunc(l.newer, func(r replacing) bool {
+// applyVersions decides about the versions that the leader has heard of. Each is answered when the journal has what it replaces.
+func (l *leader) applyVersions() {
+	var heard []pendingVersion
+	l.pendingVersions = slices.DeleteFunc(l.pendingVersions, func(r pendingVersion) bool {
 		if r.Seq <= l.q.Known() {
 			heard = append(heard, r)
 		}
@@ -27,27 +27,27 @@ func (l *leader) replace() {
 		steps := 2
 		arrive := func() {
 			if steps--; steps == 0 {
-				l.commit(func() { r.reply(l.answer(Answer{})) })
+				l.commit(func() { r.reply(l.stampAnswer(Answer{})) })
 			}
 		}
-		l.carryOut(arrive)
-		l.tracked().WhenSwept(r.ID, arrive)
+		l.commitAndAwaitRemovals(arrive)
+		l.trackerOrNoop().WhenSwept(r.ID, arrive)
 	}
 }
 
-// unheard bounds how many messages a new leader reads that were stored after the last record of the one before.
-const unheard = 1024
+// maxCatchUpMessages bounds how many messages a new leader reads that were stored after the last record of the one before.
+const maxCatchUpMessages = 1024
 
-// hear shows those messages to the queue: a version among them replaces jobs that would start first. When they cannot be read, their
+// catchUp shows those messages to the queue: a version among them replaces jobs that would start first. When they cannot be read, their
 // publishers say it.
-func (l *leader) hear(seen journal.Mark, then func()) {
-	l.w.Read(queue.Read{Filter: ">", From: seen.Seq + 1, Max: unheard}, func(messages []*queue.Message, _ bool, _ error) {
-		if l.stopped() {
+func (l *leader) catchUp(seen journal.Mark, then func()) {
+	l.w.Read(queue.Read{Filter: ">", From: seen.Seq + 1, Max: maxCatchUpMessages}, func(messages []*queue.Message, _ bool, _ error) {
+		if l.isStopped() {
 			return
 		}
 		for _, m := range messages {
 			if m.Replaces != nil || m.Delayed != "" {
-				l.saw(m)
+				l.admit(m)
 			}
 		}
 		then()

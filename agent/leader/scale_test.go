@@ -24,10 +24,10 @@ func cpuTime(f func()) time.Duration {
 	return time.Duration(after.Nano() - before.Nano())
 }
 
-// beatRound returns what the leader spends on one second of beats from agents that hold 64 jobs each.
-func beatRound(t *testing.T, agents int) time.Duration {
+// heartbeatRound returns what the leader spends on one second of beats from agents that hold 64 jobs each.
+func heartbeatRound(t *testing.T, agents int) time.Duration {
 	const each = 64
-	w, state := &still{}, journal.NewState()
+	w, state := &stubWorld{}, journal.NewState()
 	var beats []*Request
 	for i := range uint64(agents) {
 		b := &queue.Beat{Boot: fmt.Sprint("agent", i), Open: 2}
@@ -56,7 +56,7 @@ func beatRound(t *testing.T, agents int) time.Duration {
 // Ten times the agents would cost a hundred times as much if each beat looked at all deliveries.
 func TestBeatsOfAThousandAgents(t *testing.T) {
 	agents := scaletest.Size(1000)
-	tenth, full := beatRound(t, agents/10), beatRound(t, agents)
+	tenth, full := heartbeatRound(t, agents/10), heartbeatRound(t, agents)
 	scaletest.Report(t, "%v of CPU a second", full.Round(ms/100))
 	if full > 50*tenth && full > 50*ms {
 		t.Error("the cost of a beat grows with the fleet")

@@ -17,16 +17,16 @@ var ErrNoAnswer = errors.New("the queue's leader did not answer")
 // Seat is a [Member] for several goroutines. Functions that it or the member is given are called on the member's goroutine, and must not
 // block.
 type Seat struct {
-	loop *loop.Loop
-	m    *Member
-	busy sync.WaitGroup // computations beside the loop
+	loop       *loop.Loop
+	m          *Member
+	background sync.WaitGroup // computations beside the loop
 }
 
 // Sit makes a member on a loop, which is the seat's from now on.
 func Sit(loop *loop.Loop, o Options) *Seat {
 	s := &Seat{loop: loop}
-	o.aside = func(work, done func()) {
-		s.busy.Go(func() {
+	o.background = func(work, done func()) {
+		s.background.Go(func() {
 			work()
 			loop.Post(done)
 		})
@@ -61,7 +61,7 @@ func (s *Seat) Do(ctx context.Context, d Do) (*Answer, error) {
 		err    error
 	}
 	answered := make(chan result, 1)
-	if !s.Post(func(m *Member) { m.try(d, func(a *Answer, err error) { answered <- result{a, err} }) }) {
+	if !s.Post(func(m *Member) { m.sendDo(d, func(a *Answer, err error) { answered <- result{a, err} }) }) {
 		return nil, ErrNoAnswer
 	}
 	select {
@@ -86,7 +86,7 @@ type Position struct {
 func (s *Seat) Position() Position {
 	c := make(chan Position, 1)
 	tell := func(m *Member) {
-		c <- Position{m.Leader(), m.Leads(), m.pulse, m.reports.told, m.reports.notice, m.reports.planless}
+		c <- Position{m.Leader(), m.Leads(), m.pulse, m.reports.reported, m.reports.notice, m.reports.ignoresPlans}
 	}
 	if !s.Post(tell) {
 		return Position{}
@@ -104,7 +104,7 @@ func (s *Seat) Close() {
 		}
 	}
 	s.loop.Close()
-	s.busy.Wait()
+	s.background.Wait()
 }
 
 // resignWait is how long the other members may take to hear of a resignation.

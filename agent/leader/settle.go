@@ -8,8 +8,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// verdict is the answer to a request with settlements. It is sent once.
-type verdict struct {
+// settleReply is the answer to a request with settlements. It is sent once.
+type settleReply struct {
 	l        *leader
 	list     []queue.Settlement
 	statuses []queue.Status
@@ -18,20 +18,20 @@ type verdict struct {
 	reply    func(*Answer) // nil once it is sent
 }
 
-func (l *leader) settle(r *Request, reply func(*Answer)) {
+func (l *leader) handleSettle(r *Request, reply func(*Answer)) {
 	now := l.w.Now()
 	l.q.Heard(now, r.Boot)
-	v := &verdict{l: l, list: r.Settle, statuses: make([]queue.Status, len(r.Settle)), reply: reply}
+	v := &settleReply{l: l, list: r.Settle, statuses: make([]queue.Status, len(r.Settle)), reply: reply}
 	timed := !l.fleet.lacks(r.Boot, journal.FeatureIsolation)
 	for i := range r.Settle {
 		s := &r.Settle[i]
 		s.Timed = timed && s.Boot == r.Boot
 		status := l.q.Settle(now, s)
 		switch {
-		case status == queue.AlreadySettled && l.m.breaks(ruleBy):
+		case status == queue.AlreadySettled && l.m.isDisabled(ruleAckOwner):
 			status = queue.OK
 		case status == queue.Expired:
-			l.refuse()
+			l.proveLeadership()
 		case s.Result == queue.Ack:
 			v.acks = true
 		case status == queue.OK && l.q.State().Back[s.Seq].Final != "":
@@ -39,26 +39,26 @@ func (l *leader) settle(r *Request, reply func(*Answer)) {
 		}
 		v.statuses[i] = status
 	}
-	l.commit(l.tracked().Secure(r.Settle, v.statuses, v.committed))
+	l.commit(l.trackerOrNoop().Secure(r.Settle, v.statuses, v.handleCommitted))
 	if !l.q.HasListing() {
-		l.redefined()
+		l.afterReload()
 	}
 }
 
-// committed sends the answer, which the journal now backs. As a courtesy it first waits for the dead letters, so that the app finds
+// handleCommitted sends the answer, which the journal now backs. As a courtesy it first waits for the dead letters, so that the app finds
 // them, but never with an ack, behind a flood, or for so long that the leader seems gone.
-func (v *verdict) committed() {
-	if len(v.dead) == 0 || v.acks || v.l.dead.flooded() {
+func (v *settleReply) handleCommitted() {
+	if len(v.dead) == 0 || v.acks || v.l.dead.isBacklogged() {
 		v.send()
 		return
 	}
-	v.l.whenGone(&gone{seqs: v.dead, then: v.send, failed: v.failed})
-	v.l.w.After(v.l.m.o.Patience/2, v.l.unless(v.send))
+	v.l.whenFinished(&finishWaiter{seqs: v.dead, then: v.send, failed: v.handleDeadLetterFailure})
+	v.l.w.After(v.l.m.o.Patience/2, v.l.unlessStopped(v.send))
 }
 
-// failed ends the wait for the dead letters, and tells the app if NATS refuses them or has no stream that takes them. A connection
+// handleDeadLetterFailure ends the wait for the dead letters, and tells the app if NATS refuses them or has no stream that takes them. A connection
 // that breaks or falls silent changes no answer: the journal has the settlements, and the dead letters follow.
-func (v *verdict) failed(why error) {
+func (v *settleReply) handleDeadLetterFailure(why error) {
 	if v.reply == nil || errors.Is(why, ErrUnanswered) {
 		v.send()
 		return
@@ -71,14 +71,14 @@ func (v *verdict) failed(why error) {
 	v.send()
 }
 
-func (v *verdict) send() {
+func (v *settleReply) send() {
 	if reply := v.reply; reply != nil {
 		v.reply = nil
-		reply(v.l.answer(Answer{Statuses: v.statuses}))
+		reply(v.l.stampAnswer(Answer{Statuses: v.statuses}))
 	}
 }
 
-func (l *leader) adopt(r *Request, reply func(*Answer)) {
+func (l *leader) handleAdopt(r *Request, reply func(*Answer)) {
 	status := queue.OK
 	if !l.q.Adopt(l.w.Now(), r.Adopt.Seq, r.Adopt.Token, journal.Delivery{Boot: r.Boot, Take: r.Adopt.No}) {
 		status = queue.Expired
@@ -88,7 +88,7 @@ func (l *leader) adopt(r *Request, reply func(*Answer)) {
 		if by, why := l.q.State().FinishedBy(r.Adopt.Seq); by == r.Adopt.Token && why == journal.Cancelled {
 			status = queue.Cancelled
 		}
-		l.refuse()
+		l.proveLeadership()
 	}
-	l.commit(func() { reply(l.answer(Answer{Statuses: []queue.Status{status}})) })
+	l.commit(func() { reply(l.stampAnswer(Answer{Statuses: []queue.Status{status}})) })
 }

@@ -47,7 +47,7 @@ type simAgent struct {
 type simHeld struct {
 	a          *simAgent // who speaks for it
 	at         *simAgent // where its app is
-	of         *fate
+	of         *jobRecord
 	seq        uint64
 	key        string
 	token      journal.Delivery
@@ -65,7 +65,7 @@ type simHeld struct {
 	excused    bool // handed out before the power failed
 }
 
-func (w *weather) definition() config.Queue {
+func (w *faultProfile) definition() config.Queue {
 	def := config.Queue{
 		Name: "q", Levels: 2, FairShare: config.FairShare{Enabled: true, Weights: map[string]config.Weight{"k0": 3000}}, AckWait: w.wait,
 		ConcurrencyPerKey: w.limit, OrderedKeys: w.ordered, SingleActiveConsumer: w.sac, Retry: config.Retry{MaxAttempts: simAttempts},
@@ -88,7 +88,7 @@ func (w *weather) definition() config.Queue {
 const simRate, simTenantRate, simTenantBurst = 7, 2, 6
 
 // named is the plan that the messages of a line name.
-func (w *weather) named(line string) string {
+func (w *faultProfile) named(line string) string {
 	if w.plans && line[3:] == "k1" {
 		return "premium"
 	}
@@ -96,7 +96,7 @@ func (w *weather) named(line string) string {
 }
 
 // most is how many messages of a key may be in flight; 0 is any number.
-func (w *weather) most(key string) int {
+func (w *faultProfile) most(key string) int {
 	switch {
 	case w.plans && (key == "k0" || key == "k1"):
 		return 3
@@ -120,7 +120,7 @@ func (s *sim) start(name int) {
 	s.agents[name] = a
 	a.member = NewMember(Options{
 		Definition: s.def, Agent: a.boot, Boot: a.boot, World: a, Beat: s.w.beat, Patience: s.w.patience, Sync: s.w.sync, Snapshot: 2000, Litter: 3,
-		Watch: s.w.sole && name > 0, Revoked: a.revoke, Work: a.work, broken: s.broken, Logger: s.logger(a),
+		Watch: s.w.sole && name > 0, Revoked: a.revoke, Work: a.work, disabledRules: s.broken, Logger: s.logger(a),
 		BackupHold: func() bool { return s.w.backups && s.now/(3*s.w.beat)%2 == 1 },
 	})
 	a.member.Control(s.controls)
@@ -234,7 +234,7 @@ func (a *simAgent) pull() {
 
 func (a *simAgent) deliver(m queue.Taken, take uint64, sent time.Duration, fence uint64) {
 	s := a.s
-	h := &simHeld{a: a, at: a, of: m.Content.(*fate), seq: m.Seq, key: m.Key, token: journal.Delivery{Boot: a.boot, Take: take}, fence: fence, since: s.now,
+	h := &simHeld{a: a, at: a, of: m.Content.(*jobRecord), seq: m.Seq, key: m.Key, token: journal.Delivery{Boot: a.boot, Take: take}, fence: fence, since: s.now,
 		asked: sent, result: queue.Ack, excused: s.check.power > sent}
 	if a.draining || s.w.sac && (!s.lease.trusted(a) || s.lease.fence != fence) {
 		h.result = queue.Unused

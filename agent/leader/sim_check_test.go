@@ -14,8 +14,8 @@ import (
 // check remembers what really happened, and judges it.
 type check struct {
 	s         *sim
-	all       []*fate
-	bySeq     map[uint64]*fate
+	all       []*jobRecord
+	bySeq     map[uint64]*jobRecord
 	times     map[uint64]time.Time // of the latest message with a sequence
 	spare     map[uint64]bool      // copies that the journal has refused
 	holds     []*simHeld           // what apps have
@@ -28,11 +28,11 @@ type check struct {
 	snoozes   map[string]simSnooze
 	erasing   map[string]int           // erasures of a key that are not confirmed
 	erased    map[string]time.Duration // when the latest one was
-	turns
+	turnChecker
 }
 
-// fate is what becomes of a message.
-type fate struct {
+// jobRecord is what becomes of a message.
+type jobRecord struct {
 	id        int
 	seq       uint64
 	at        time.Duration
@@ -61,7 +61,7 @@ type fate struct {
 
 func newCheck(s *sim) *check {
 	return &check{
-		s: s, snoozes: map[string]simSnooze{}, bySeq: map[uint64]*fate{}, times: map[uint64]time.Time{}, spare: map[uint64]bool{},
+		s: s, snoozes: map[string]simSnooze{}, bySeq: map[uint64]*jobRecord{}, times: map[uint64]time.Time{}, spare: map[uint64]bool{},
 		lastFirst: map[string]int{}, starts: map[string][]time.Duration{}, erasing: map[string]int{}, erased: map[string]time.Duration{},
 	}
 }
@@ -71,8 +71,8 @@ func (c *check) fail(what, f string, a ...any) {
 	c.fails = append(c.fails, what)
 }
 
-func (c *check) published(line string, h headers) *fate {
-	f := &fate{id: len(c.all) + 1, at: c.s.now, line: line, headers: h}
+func (c *check) published(line string, h headers) *jobRecord {
+	f := &jobRecord{id: len(c.all) + 1, at: c.s.now, line: line, headers: h}
 	f.poison = !c.s.w.calm && c.s.w.only != "none" && c.s.p(0.005)
 	if c.all = append(c.all, f); c.s.w.mixed {
 		c.s.log("message %d is published on %s: %+v", f.id, line, h)
@@ -82,7 +82,7 @@ func (c *check) published(line string, h headers) *fate {
 
 func (c *check) stored(m *simMessage) {
 	m.of.seq, c.bySeq[m.seq], c.times[m.seq] = m.seq, m.of, m.when
-	c.turns.stored(m.of)
+	c.turnChecker.stored(m.of)
 }
 
 func (c *check) removed(m *simMessage) {
@@ -104,7 +104,7 @@ func (c *check) done(o *journal.Op, in uint64) {
 		c.spare[o.Seq] = true
 		return
 	}
-	c.judgeEnd(f, o.Why)
+	c.checkEnd(f, o.Why)
 	switch {
 	case o.Why == journal.Acked && !f.acked:
 		c.fail("lost", "message %d finished, but no app has acked it", f.id)
@@ -122,7 +122,7 @@ func (c *check) done(o *journal.Op, in uint64) {
 	f.finished, f.doneIn, f.firstIn = true, in, cmp.Or(f.firstIn, in)
 }
 
-func (c *check) buried(f *fate) {
+func (c *check) deadLettered(f *jobRecord) {
 	switch {
 	case f.dead:
 		c.fail("dead twice", "message %d", f.id)
@@ -152,8 +152,8 @@ func (c *check) deliver(h *simHeld, m *queue.Taken, sent time.Duration) {
 	}
 	s.log("   -> %s message %d (seq %d %s) take %d attempt %d", h.a.boot, f.id, m.Seq, m.Line, h.token.Take, m.Attempt)
 	f.given++
-	c.judgeSnooze(h)
-	c.judgeStart(f, sent)
+	c.checkSnooze(h)
+	c.checkStart(f, sent)
 	switch since, paused := s.paused[m.Key]; {
 	case f.ok:
 		c.fail("delivered after ok", "message %d", f.id)
@@ -237,7 +237,7 @@ func (c *check) begun() {
 	if c.terms++; c.s.w.steady && (c.s.now > 2*sec || c.s.w.calm && c.terms > 1) {
 		c.fail("flaps", "there is another leader, and the first one is well")
 	}
-	c.turns.begun(c.s.now)
+	c.turnChecker.begun(c.s.now)
 }
 
 func (c *check) left() (list []int) {
@@ -251,7 +251,7 @@ func (c *check) left() (list []int) {
 
 // powerFailed forgets what nobody can know any more.
 func (c *check) powerFailed(v *simServer) {
-	there := map[*fate]bool{}
+	there := map[*jobRecord]bool{}
 	for _, m := range v.msgs {
 		there[m.of] = m.gone == 0
 	}

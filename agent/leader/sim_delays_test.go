@@ -19,7 +19,7 @@ const (
 )
 
 // mixed is a weather in which jobs are delayed, have ids and TTLs, replace each other, and are cancelled while they are delayed.
-func mixed(w *weather) {
+func mixed(w *faultProfile) {
 	w.mixed, w.messages = true, 2
 	w.alsoDefine(func(def *config.Queue) { def.DedupWindow = simDedup })
 }
@@ -27,7 +27,7 @@ func mixed(w *weather) {
 // simOriginal is a job in the stream of delayed ones.
 type simOriginal struct {
 	job queue.DelayedJob
-	of  *fate
+	of  *jobRecord
 }
 
 // headers is what a publisher has said about a job, and what it was answered.
@@ -83,7 +83,7 @@ func (s *sim) publishMixed(line string) {
 // store stores a job, and tells the leader as a publisher does.
 func (a *simAgent) store(line string, h headers) {
 	published := a.Now()
-	call(a, func(v *simServer) (*fate, error) {
+	call(a, func(v *simServer) (*jobRecord, error) {
 		if h.due == 0 {
 			return v.storeFor(line, v.s.check.published(line, h)).of, nil
 		}
@@ -97,7 +97,7 @@ func (a *simAgent) store(line string, h headers) {
 			v.s.at(h.due+v.s.between(0, 200*ms)-100*ms, func() { v.s.cancelDelayed(f) })
 		}
 		return f, nil
-	}, func(f *fate, err error) {
+	}, func(f *jobRecord, err error) {
 		switch {
 		case err != nil:
 		case h.replaces != nil:
@@ -112,7 +112,7 @@ func (a *simAgent) store(line string, h headers) {
 	})
 }
 
-func (a *simAgent) announceVersion(f *fate) {
+func (a *simAgent) announceVersion(f *jobRecord) {
 	version := *f.replaces
 	version.Seq, version.Handle = f.seq, f.handle
 	if f.handle != "" {
@@ -126,7 +126,7 @@ func (a *simAgent) announceVersion(f *fate) {
 }
 
 // cancelDelayed does what a tracker does: it reads an original, and has the leader end the job.
-func (s *sim) cancelDelayed(f *fate) {
+func (s *sim) cancelDelayed(f *jobRecord) {
 	a := s.leading()
 	if a == nil || a.dead || !a.member.Leads() {
 		return
@@ -135,11 +135,11 @@ func (s *sim) cancelDelayed(f *fate) {
 	f.cancelled = true
 	call(a, func(v *simServer) (bool, error) { return slices.Contains(v.delayed, f.original), nil }, func(stored bool, _ error) {
 		job := f.original.job
-		if job.Due = began >= f.due; !stored || !l.ready() || s.now-began >= delayed.Memory {
+		if job.Due = began >= f.due; !stored || !l.isReady() || s.now-began >= delayed.Memory {
 			return
 		}
 		if l.q.IDs(a.Now()).EndDelayed(&job.Job, journal.Cancelled) {
-			l.carryOut(func() { f.barred = s.now })
+			l.commitAndAwaitRemovals(func() { f.barred = s.now })
 		}
 	})
 }
@@ -215,18 +215,18 @@ func (v *simServer) forgetCopies() {
 	}
 }
 
-func (f *fate) sameID(other *fate) bool {
+func (f *jobRecord) sameID(other *jobRecord) bool {
 	return f != other && f.name != "" && f.name == other.name && f.line[3:] == other.line[3:]
 }
 
 // claimed is called when a delayed job's publisher hears that its id was free.
-func (c *check) claimed(f *fate) {
+func (c *check) claimed(f *jobRecord) {
 	if c.s.now >= f.due || f.cancelled { // it may have entered or ended before anybody asked
 		return
 	}
 	f.claimed = c.s.now
 	for _, other := range c.all {
-		versions := func(v *fate) bool { return v.sameID(f) && v.replaces != nil }
+		versions := func(v *jobRecord) bool { return v.sameID(f) && v.replaces != nil }
 		if other.sameID(f) && other.claimed > 0 && c.s.now < other.at+simDedup/2 && !other.cancelled && other.expires == 0 && !slices.ContainsFunc(c.all, versions) &&
 			!c.inheritedWindowEnded(other) {
 			c.fail("id held twice", "messages %d and %d", other.id, f.id)
@@ -236,8 +236,8 @@ func (c *check) claimed(f *fate) {
 
 // inheritedWindowEnded reports whether a job has reused the id of a withdrawn job whose window has ended since. An id's window counts
 // from its first publish.
-func (c *check) inheritedWindowEnded(f *fate) bool {
-	return slices.ContainsFunc(c.all, func(first *fate) bool {
+func (c *check) inheritedWindowEnded(f *jobRecord) bool {
+	return slices.ContainsFunc(c.all, func(first *jobRecord) bool {
 		if !first.sameID(f) || first.original == nil || !first.cancelled && first.expires == 0 {
 			return false
 		}
@@ -247,7 +247,7 @@ func (c *check) inheritedWindowEnded(f *fate) bool {
 }
 
 // replacedBy is called when a version's publisher is answered. Jobs that were stored before that one was published must not start.
-func (c *check) replacedBy(version *fate) {
+func (c *check) replacedBy(version *jobRecord) {
 	if version.finished && version.given == 0 { // it has ended before the leader heard of its wish
 		return
 	}
@@ -258,8 +258,8 @@ func (c *check) replacedBy(version *fate) {
 	}
 }
 
-// judgeStart is called for a delivery of a take that was sent at a time.
-func (c *check) judgeStart(f *fate, sent time.Duration) {
+// checkStart is called for a delivery of a take that was sent at a time.
+func (c *check) checkStart(f *jobRecord, sent time.Duration) {
 	switch {
 	case c.s.now < f.due:
 		c.fail("early", "message %d", f.id)
@@ -270,9 +270,9 @@ func (c *check) judgeStart(f *fate, sent time.Duration) {
 	}
 }
 
-// judgeEnd is called when the journal ends a job that no app has finished.
-func (c *check) judgeEnd(f *fate, why string) {
-	newer := func(v *fate) bool {
+// checkEnd is called when the journal ends a job that no app has finished.
+func (c *check) checkEnd(f *jobRecord, why string) {
+	newer := func(v *jobRecord) bool {
 		return v.sameID(f) && v.replaces != nil && (f.replaces != nil || f.at <= v.at+simConcurrent+4*sec)
 	}
 	switch {
@@ -284,13 +284,13 @@ func (c *check) judgeEnd(f *fate, why string) {
 	}
 }
 
-// ruled is called for each entry of a delayed job in the journal.
-func (c *check) ruled(handle string, d *journal.Delayed) {
+// recordDecision is called for each entry of a delayed job in the journal.
+func (c *check) recordDecision(handle string, d *journal.Delayed) {
 	if d == nil || d.Why == "" {
 		return
 	}
-	f := c.all[slices.IndexFunc(c.all, func(f *fate) bool { return f.handle == handle })]
-	if c.judgeEnd(f, d.Why); f.outs > 0 {
+	f := c.all[slices.IndexFunc(c.all, func(f *jobRecord) bool { return f.handle == handle })]
+	if c.checkEnd(f, d.Why); f.outs > 0 {
 		c.fail("ended twice", "message %d has run, and is %s among the delayed ones", f.id, d.Why)
 	}
 	f.finished = true

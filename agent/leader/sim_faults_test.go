@@ -82,7 +82,7 @@ func (s *sim) fault() {
 			a.pause(long)
 		}
 	case "cut":
-		what, dir := way(s.r.Intn(2)), way(s.r.Intn(2))
+		what, dir := direction(s.r.Intn(2)), direction(s.r.Intn(2))
 		s.log("%s is cut: %v %v for %v", a.boot, [...]string{"core", "js"}[what], [...]string{"out", "in"}[dir], long)
 		a.cut[what][dir] = s.now + long
 		if s.p(0.5) {

@@ -15,8 +15,8 @@ func (s *sim) drawLock() (h headers) {
 	return h
 }
 
-// judgeLock judges a first start by the unfinished jobs that have started. It does not use the locks that the journal names.
-func (c *check) judgeLock(op *journal.Op, r *journal.Record) {
+// checkLock judges a first start by the unfinished jobs that have started. It does not use the locks that the journal names.
+func (c *check) checkLock(op *journal.Op, r *journal.Record) {
 	f := c.bySeq[op.Seq]
 	if f.lock == "" || f.outs > 0 || c.s.w.losesJobs() {
 		return
@@ -40,7 +40,7 @@ func (c *check) judgeLock(op *journal.Op, r *journal.Record) {
 }
 
 // overtakes reports whether a job starts before an older one of its tenant and level. A job that a ring has given up never starts.
-func (c *check) overtakes(f, other *fate) bool {
+func (c *check) overtakes(f, other *jobRecord) bool {
 	def := &c.s.def
 	plain := c.s.w.ring == 0
 	return plain && other.seq != 0 && other.seq < f.seq && !c.spare[other.seq] && queue.AddressOf(def, other.line) == queue.AddressOf(def, f.line)

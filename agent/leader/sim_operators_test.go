@@ -32,7 +32,7 @@ func (s *sim) purgeJournals() {
 		if v := s.srv; s.leading() != nil {
 			v.recs = v.recs[len(v.recs)-s.r.Intn(2):]
 			s.log("the journal is purged, and keeps %d", len(v.recs))
-			s.at(s.now+2*idleAnchor*s.w.beat, s.crashLeader)
+			s.at(s.now+2*idleAnchorHeartbeats*s.w.beat, s.crashLeader)
 		}
 	})
 }
@@ -78,6 +78,6 @@ func (s *sim) holdLeaders() {
 }
 
 // tampered returns a weather in which an operator's fault is the only one that ends a term.
-func tampered(fault func(*sim)) func(*weather) {
-	return func(w *weather) { w.only, w.loss, w.late, w.unsure, w.script = "none", 0, 0, 0.01, fault }
+func tampered(fault func(*sim)) func(*faultProfile) {
+	return func(w *faultProfile) { w.only, w.loss, w.late, w.unsure, w.script = "none", 0, 0, 0.01, fault }
 }

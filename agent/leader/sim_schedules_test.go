@@ -10,7 +10,7 @@ import (
 )
 
 // scheduled is a weather in which schedules publish jobs too, until the faults end. Package recurring simulates the calls that change them.
-func scheduled(w *weather) {
+func scheduled(w *faultProfile) {
 	w.scheduled = true
 	w.alsoDefine(func(def *config.Queue) { def.DedupWindow = simDedup })
 }
@@ -21,14 +21,14 @@ type simSchedule struct {
 	headers  headers // of its jobs; the name is the schedule's
 	times    timetable.Times
 	progress timetable.Progress
-	jobs     map[time.Time]*fate // by tick
-	stuck    time.Duration       // until when its progress cannot be stored
+	jobs     map[time.Time]*jobRecord // by tick
+	stuck    time.Duration            // until when its progress cannot be stored
 }
 
 // drawSchedules stores a few schedules, which may share tenants and locks with each other and with other jobs.
 func (s *sim) drawSchedules() {
 	for i := range 3 {
-		x := &simSchedule{line: s.drawLine(), headers: s.drawLock(), progress: timetable.Progress{Through: epoch}, jobs: map[time.Time]*fate{}}
+		x := &simSchedule{line: s.drawLine(), headers: s.drawLock(), progress: timetable.Progress{Through: epoch}, jobs: map[time.Time]*jobRecord{}}
 		x.headers.name = fmt.Sprint("schedule", i)
 		x.times = timetable.Spread(s.between(1*sec, 3*sec).Truncate(ms), timetable.Ref{Key: x.line[3:], Name: x.headers.name})
 		s.srv.schedules = append(s.srv.schedules, x)

@@ -19,17 +19,17 @@ type simServer struct {
 	lastQ   uint64
 	recs    []simRecord
 	lastJ   uint64
-	dead    map[uint64]*fate // dead letters, by sequence
-	leading int64            // the term of the last record that began one
-	syncedQ func()           // goes back to what was synced
+	dead    map[uint64]*jobRecord // dead letters, by sequence
+	leading int64                 // the term of the last record that began one
+	syncedQ func()                // goes back to what was synced
 	syncedJ func()
 
 	schedules []*simSchedule
 
 	source  simSource
 	delayed []*simOriginal
-	copied  map[*fate]time.Duration // when: the window of ids
-	skew    time.Duration           // of its clock
+	copied  map[*jobRecord]time.Duration // when: the window of ids
+	skew    time.Duration                // of its clock
 
 	elsewhere map[uint64]bool // messages that only another replica has; nil: there is one replica
 
@@ -44,7 +44,7 @@ type simMessage struct {
 	when time.Time // by the server's clock
 	line string
 	gone time.Duration // when it was removed; 0: there
-	of   *fate
+	of   *jobRecord
 
 	origin sources.Origin
 }
@@ -57,7 +57,7 @@ type simRecord struct {
 }
 
 func newServer(s *sim) *simServer {
-	v := &simServer{s: s, dead: map[uint64]*fate{}, copied: map[*fate]time.Duration{}, lastJ: 2}
+	v := &simServer{s: s, dead: map[uint64]*jobRecord{}, copied: map[*jobRecord]time.Duration{}, lastJ: 2}
 	v.recs = []simRecord{{seq: 1, data: journal.Reserve()}, {seq: 2, data: journal.Beginning(2)}}
 	v.syncQ()
 	v.syncJ()
@@ -81,7 +81,7 @@ func (v *simServer) store(line string) *simMessage {
 }
 
 // storeFor stores a job, or a copy of a delayed one.
-func (v *simServer) storeFor(line string, f *fate) *simMessage {
+func (v *simServer) storeFor(line string, f *jobRecord) *simMessage {
 	v.lastQ++
 	m := &simMessage{seq: v.lastQ, at: v.s.now, when: v.clock(), line: line, of: f}
 	v.s.check.stored(m)
@@ -156,7 +156,7 @@ func (v *simServer) append(last uint64, data []byte) (uint64, error) {
 		case journal.Done:
 			v.s.check.done(op, v.lastJ)
 		case journal.Out:
-			v.s.check.judgeLock(op, r)
+			v.s.check.checkLock(op, r)
 			v.s.check.out(op)
 		case journal.Back:
 			v.s.check.back(op)
@@ -164,7 +164,7 @@ func (v *simServer) append(last uint64, data []byte) (uint64, error) {
 			v.s.check.cut(op.Seq)
 			last = 0
 		case journal.Delay:
-			v.s.check.ruled(op.Line, op.Delayed)
+			v.s.check.recordDecision(op.Line, op.Delayed)
 		case journal.Begin, journal.Clean:
 			last = max(last, 1) - 1
 		default:

@@ -9,14 +9,14 @@ import (
 )
 
 // sourced is a weather in which jobs come from another stream. That is created anew now and then.
-func sourced(w *weather) {
+func sourced(w *faultProfile) {
 	w.sourced, w.messages = true, 2
 	w.alsoDefine(func(def *config.Queue) { def.Sources = []config.Source{{Stream: "EVENTS", Subject: "events.>"}} })
 }
 
 // simSource is a stream that feeds the queue. Its sequences begin at 1.
 type simSource struct {
-	events  []*fate
+	events  []*jobRecord
 	copied  int // JetStream's position
 	copying bool
 }
@@ -67,7 +67,7 @@ func (v *simServer) forgetPosition() {
 // SourceSince implements World. The real one repeats its request, so this one does too.
 func (a *simAgent) SourceSince(stream string, at time.Time, done func(sources.Reply, error)) {
 	call(a, func(v *simServer) (sources.Reply, error) {
-		first := slices.IndexFunc(v.source.events, func(f *fate) bool { return timeOf(f.at).After(at) }) + 1
+		first := slices.IndexFunc(v.source.events, func(f *jobRecord) bool { return timeOf(f.at).After(at) }) + 1
 		return sources.Reply{First: uint64(first), HasOlder: len(v.source.events) > 0 && first != 1}, nil
 	}, func(reply sources.Reply, err error) {
 		if err != nil {

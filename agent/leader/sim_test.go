@@ -25,18 +25,18 @@ const (
 	simEnd    = 150 * sec // everything must be done by then
 )
 
-// tempo is how long things take.
-type tempo struct{ wait, beat, patience, sync time.Duration }
+// simTiming is how long things take.
+type simTiming struct{ wait, beat, patience, sync time.Duration }
 
 var (
 	// fast has seconds that last a tenth of real ones: more happens in a run.
-	fast = tempo{wait: 3 * sec, beat: 100 * ms, patience: 200 * ms, sync: 4 * sec}
-	real = tempo{wait: 30 * sec, beat: 1 * sec, patience: 2 * sec, sync: 120 * sec}
+	fast = simTiming{wait: 3 * sec, beat: 100 * ms, patience: 200 * ms, sync: 4 * sec}
+	real = simTiming{wait: 30 * sec, beat: 1 * sec, patience: 2 * sec, sync: 120 * sec}
 )
 
-// weather is what a run is like, and what goes wrong in it.
-type weather struct {
-	tempo
+// faultProfile is what a run is like, and what goes wrong in it.
+type faultProfile struct {
+	simTiming
 	loss, late      float64 // packets: lost, seconds late
 	unsure          float64 // answers to records that are lost
 	busy            float64 // records that are refused for a moment
@@ -78,12 +78,12 @@ type weather struct {
 }
 
 // losesJobs reports whether the server, or its journal, can lose what it has confirmed.
-func (w *weather) losesJobs() bool {
+func (w *faultProfile) losesJobs() bool {
 	return w.power || w.script != nil || w.only == "none" && !w.steady
 }
 
 // alsoDefine adds a change of the queue's definition to those that a weather has already.
-func (w *weather) alsoDefine(change func(*config.Queue)) {
+func (w *faultProfile) alsoDefine(change func(*config.Queue)) {
 	earlier := w.define
 	w.define = func(def *config.Queue) {
 		if earlier != nil {
@@ -94,18 +94,18 @@ func (w *weather) alsoDefine(change func(*config.Queue)) {
 }
 
 // fair is the weather of most runs.
-func fair() weather {
-	return weather{tempo: fast, messages: 1, credit: 3, nack: 0.12, slow: 0.05, loss: 0.003, late: 0.002, busy: 0.001, orphans: 0.3, stale: true}
+func fair() faultProfile {
+	return faultProfile{simTiming: fast, messages: 1, credit: 3, nack: 0.12, slow: 0.05, loss: 0.003, late: 0.002, busy: 0.001, orphans: 0.3, stale: true}
 }
 
 // calm is a weather in which nothing goes wrong.
-func calm(w *weather) {
-	*w = weather{tempo: real, messages: 4, credit: 3, calm: true, steady: true, only: "none"}
+func calm(w *faultProfile) {
+	*w = faultProfile{simTiming: real, messages: 4, credit: 3, calm: true, steady: true, only: "none"}
 }
 
 // combined is a weather with schedules, events and locks, beside all kinds of published jobs and all ways in which a delivery can end.
-func combined(w *weather) {
-	for _, add := range []func(*weather){mixed, sourced, scheduled, unruly} {
+func combined(w *faultProfile) {
+	for _, add := range []func(*faultProfile){mixed, sourced, scheduled, unruly} {
 		add(w)
 	}
 	w.locked = true
@@ -114,75 +114,77 @@ func combined(w *weather) {
 // weathers are those in which everything must hold.
 var weathers = []struct {
 	name   string
-	change func(*weather)
+	change func(*faultProfile)
 }{
-	{"all", func(*weather) {}},
+	{"all", func(*faultProfile) {}},
 	{"calm", calm},
-	{"unsure", func(w *weather) { calm(w); w.tempo, w.unsure, w.busy, w.calm = fast, 0.02, 0.02, false }},
-	{"deadLettersFull", func(w *weather) { calm(w); w.tempo, w.deadLettersFull, w.nack, w.calm = fast, 0.9, 0.3, false }},
-	{"crashes", func(w *weather) { w.only, w.nack = "crash", 0.5 }},
-	{"orphans", func(w *weather) { w.only, w.orphans, w.slow = "crash", 1, 0.3 }},
-	{"pauses", func(w *weather) { w.only = "pause" }},
-	{"sole", func(w *weather) { w.only, w.sole, w.slow = "pause", true, 0.3 }},
-	{"cuts", func(w *weather) { w.only, w.nack = "cut", 0.5 }},
-	{"islands", func(w *weather) { w.only, w.slow = "island", 0.3 }},
-	{"banned", func(w *weather) { w.ban = true }},
-	{"capped", func(w *weather) { w.limit = 2 }},
-	{"in total", func(w *weather) { w.total, w.messages = 3, 2 }},
-	{"in total, calm", func(w *weather) { calm(w); w.total = 4 }},
-	{"plans", func(w *weather) { w.plans, w.total, w.messages = true, 6, 2 }},
-	{"rates", func(w *weather) { w.rates, w.only, w.messages = true, "crash", 4 }},
-	{"rates, pauses", func(w *weather) { w.rates, w.only, w.messages = true, "pause", 4 }},
-	{"ordered", func(w *weather) { w.ordered = true }},
-	{"unruly, ordered", func(w *weather) { unruly(w); w.ordered = true }},
-	{"unruly, capped", func(w *weather) { unruly(w); w.limit, w.total = 2, 5 }},
-	{"unruly, unkeyed", func(w *weather) {
+	{"unsure", func(w *faultProfile) { calm(w); w.simTiming, w.unsure, w.busy, w.calm = fast, 0.02, 0.02, false }},
+	{"deadLettersFull", func(w *faultProfile) { calm(w); w.simTiming, w.deadLettersFull, w.nack, w.calm = fast, 0.9, 0.3, false }},
+	{"crashes", func(w *faultProfile) { w.only, w.nack = "crash", 0.5 }},
+	{"orphans", func(w *faultProfile) { w.only, w.orphans, w.slow = "crash", 1, 0.3 }},
+	{"pauses", func(w *faultProfile) { w.only = "pause" }},
+	{"sole", func(w *faultProfile) { w.only, w.sole, w.slow = "pause", true, 0.3 }},
+	{"cuts", func(w *faultProfile) { w.only, w.nack = "cut", 0.5 }},
+	{"islands", func(w *faultProfile) { w.only, w.slow = "island", 0.3 }},
+	{"banned", func(w *faultProfile) { w.ban = true }},
+	{"capped", func(w *faultProfile) { w.limit = 2 }},
+	{"in total", func(w *faultProfile) { w.total, w.messages = 3, 2 }},
+	{"in total, calm", func(w *faultProfile) { calm(w); w.total = 4 }},
+	{"plans", func(w *faultProfile) { w.plans, w.total, w.messages = true, 6, 2 }},
+	{"rates", func(w *faultProfile) { w.rates, w.only, w.messages = true, "crash", 4 }},
+	{"rates, pauses", func(w *faultProfile) { w.rates, w.only, w.messages = true, "pause", 4 }},
+	{"ordered", func(w *faultProfile) { w.ordered = true }},
+	{"unruly, ordered", func(w *faultProfile) { unruly(w); w.ordered = true }},
+	{"unruly, capped", func(w *faultProfile) { unruly(w); w.limit, w.total = 2, 5 }},
+	{"unruly, unkeyed", func(w *faultProfile) {
 		unruly(w)
 		w.define = func(def *config.Queue) { def.Timeout, def.FairShare.Enabled = simTimeout, false }
 	}},
 	{"mixed", mixed},
-	{"mixed, crashes", func(w *weather) { mixed(w); w.only, w.nack = "crash", 0.4 }},
-	{"mixed, restarts", func(w *weather) { mixed(w); w.only = "server" }},
-	{"mixed, capped", func(w *weather) { mixed(w); w.limit, w.nack, w.slow = 1, 0.4, 0.15 }},
-	{"locked", func(w *weather) { w.locked, w.messages = true, 2 }},
-	{"locked, mixed", func(w *weather) { mixed(w); w.locked, w.limit = true, 2 }},
-	{"locked, unruly", func(w *weather) { unruly(w); w.locked = true }},
-	{"locked, operators", func(w *weather) { w.locked, w.operators, w.plans, w.messages = true, true, true, 2 }},
-	{"locked, ring", func(w *weather) { w.locked, w.ring, w.slow, w.messages = true, 8, 0.3, 3 }},
-	{"locked, unreadable", func(w *weather) { w.locked, w.unreadable, w.nack = true, 0.5, 0.4 }},
-	{"locked, power", func(w *weather) { w.locked, w.power = true, true }},
+	{"mixed, crashes", func(w *faultProfile) { mixed(w); w.only, w.nack = "crash", 0.4 }},
+	{"mixed, restarts", func(w *faultProfile) { mixed(w); w.only = "server" }},
+	{"mixed, capped", func(w *faultProfile) { mixed(w); w.limit, w.nack, w.slow = 1, 0.4, 0.15 }},
+	{"locked", func(w *faultProfile) { w.locked, w.messages = true, 2 }},
+	{"locked, mixed", func(w *faultProfile) { mixed(w); w.locked, w.limit = true, 2 }},
+	{"locked, unruly", func(w *faultProfile) { unruly(w); w.locked = true }},
+	{"locked, operators", func(w *faultProfile) { w.locked, w.operators, w.plans, w.messages = true, true, true, 2 }},
+	{"locked, ring", func(w *faultProfile) { w.locked, w.ring, w.slow, w.messages = true, 8, 0.3, 3 }},
+	{"locked, unreadable", func(w *faultProfile) { w.locked, w.unreadable, w.nack = true, 0.5, 0.4 }},
+	{"locked, power", func(w *faultProfile) { w.locked, w.power = true, true }},
 	{"sourced", sourced},
-	{"sourced, restarts", func(w *weather) { sourced(w); w.only = "server" }},
-	{"sourced, locked", func(w *weather) { sourced(w); w.locked = true }},
-	{"sourced, locked, restarts", func(w *weather) { sourced(w); w.locked, w.only = true, "server" }},
-	{"sourced, locked, operators", func(w *weather) { sourced(w); w.locked, w.operators, w.plans = true, true, true }},
-	{"sourced, locked, plans", func(w *weather) { sourced(w); w.locked, w.plans, w.total = true, true, 6 }},
-	{"scheduled, restarts", func(w *weather) { scheduled(w); w.only = "server" }},
-	{"scheduled, locked, operators", func(w *weather) { scheduled(w); w.locked, w.operators, w.plans = true, true, true }},
-	{"scheduled, locked, power", func(w *weather) { scheduled(w); w.locked, w.power = true, true }},
+	{"sourced, restarts", func(w *faultProfile) { sourced(w); w.only = "server" }},
+	{"sourced, locked", func(w *faultProfile) { sourced(w); w.locked = true }},
+	{"sourced, locked, restarts", func(w *faultProfile) { sourced(w); w.locked, w.only = true, "server" }},
+	{"sourced, locked, operators", func(w *faultProfile) { sourced(w); w.locked, w.operators, w.plans = true, true, true }},
+	{"sourced, locked, plans", func(w *faultProfile) { sourced(w); w.locked, w.plans, w.total = true, true, 6 }},
+	{"scheduled, restarts", func(w *faultProfile) { scheduled(w); w.only = "server" }},
+	{"scheduled, locked, operators", func(w *faultProfile) { scheduled(w); w.locked, w.operators, w.plans = true, true, true }},
+	{"scheduled, locked, power", func(w *faultProfile) { scheduled(w); w.locked, w.power = true, true }},
 	{"combined", combined},
-	{"combined, restarts", func(w *weather) { combined(w); w.only = "server" }},
-	{"combined, plans", func(w *weather) { combined(w); w.plans, w.total = true, 6 }},
-	{"combined, backups", func(w *weather) { combined(w); w.backups = true }},
-	{"backups, ring", func(w *weather) { w.backups, w.ring, w.slow, w.messages = true, 8, 0.3, 3 }},
-	{"backups, full", func(w *weather) { w.backups, w.room, w.messages, w.loss, w.late, w.only = true, 12, 4, 0, 0, "none" }},
-	{"unreadable", func(w *weather) { w.unreadable, w.nack = 0.5, 0.4 }},
-	{"single", func(w *weather) { w.sac = true }},
-	{"single banned", func(w *weather) { w.sac, w.ban = true, true }},
-	{"operators", func(w *weather) { w.operators, w.limit, w.messages = true, 2, 2 }},
-	{"ring", func(w *weather) { w.ring, w.slow, w.messages = 8, 0.3, 3 }},
+	{"combined, restarts", func(w *faultProfile) { combined(w); w.only = "server" }},
+	{"combined, plans", func(w *faultProfile) { combined(w); w.plans, w.total = true, 6 }},
+	{"combined, backups", func(w *faultProfile) { combined(w); w.backups = true }},
+	{"backups, ring", func(w *faultProfile) { w.backups, w.ring, w.slow, w.messages = true, 8, 0.3, 3 }},
+	{"backups, full", func(w *faultProfile) {
+		w.backups, w.room, w.messages, w.loss, w.late, w.only = true, 12, 4, 0, 0, "none"
+	}},
+	{"unreadable", func(w *faultProfile) { w.unreadable, w.nack = 0.5, 0.4 }},
+	{"single", func(w *faultProfile) { w.sac = true }},
+	{"single banned", func(w *faultProfile) { w.sac, w.ban = true, true }},
+	{"operators", func(w *faultProfile) { w.operators, w.limit, w.messages = true, 2, 2 }},
+	{"ring", func(w *faultProfile) { w.ring, w.slow, w.messages = 8, 0.3, 3 }},
 	{"journal purged", tampered((*sim).purgeJournals)},
 	{"journal capped", tampered((*sim).capJournal)},
 	{"restored", tampered((*sim).restoreBackups)},
-	{"held", func(w *weather) { w.script = (*sim).holdLeaders }},
-	{"parked", func(w *weather) { w.distance = ms }},
-	{"parked, calm", func(w *weather) { calm(w); w.distance = ms }},
-	{"power", func(w *weather) { w.power = true }},
-	{"power only", func(w *weather) { w.power, w.only, w.nack = true, "server", 0.5 }},
-	{"power behind a leaf", func(w *weather) { w.power, w.only, w.leaf = true, "server", true }},
-	{"power and clock", func(w *weather) { w.power, w.only, w.clock = true, "server", true }},
-	{"full", func(w *weather) { w.room, w.messages, w.loss, w.late, w.only = 12, 4, 0, 0, "none" }},
-	{"full before anybody leads", func(w *weather) { w.room, w.backlog, w.loss, w.late, w.only = 12, true, 0, 0, "none" }},
+	{"held", func(w *faultProfile) { w.script = (*sim).holdLeaders }},
+	{"parked", func(w *faultProfile) { w.distance = ms }},
+	{"parked, calm", func(w *faultProfile) { calm(w); w.distance = ms }},
+	{"power", func(w *faultProfile) { w.power = true }},
+	{"power only", func(w *faultProfile) { w.power, w.only, w.nack = true, "server", 0.5 }},
+	{"power behind a leaf", func(w *faultProfile) { w.power, w.only, w.leaf = true, "server", true }},
+	{"power and clock", func(w *faultProfile) { w.power, w.only, w.clock = true, "server", true }},
+	{"full", func(w *faultProfile) { w.room, w.messages, w.loss, w.late, w.only = 12, 4, 0, 0, "none" }},
+	{"full before anybody leads", func(w *faultProfile) { w.room, w.backlog, w.loss, w.late, w.only = 12, true, 0, 0, "none" }},
 }
 
 type event struct {
@@ -209,7 +211,7 @@ func (e *events) Pop() any {
 
 // sim is one run.
 type sim struct {
-	w        weather
+	w        faultProfile
 	r        *rand.Rand
 	now      time.Duration
 	n        int
@@ -241,7 +243,7 @@ func (s *sim) log(f string, a ...any) {
 }
 
 // simulate runs one seed in a weather.
-func simulate(seed int64, broken rule, w weather, trace func(string)) *check {
+func simulate(seed int64, broken rule, w faultProfile, trace func(string)) *check {
 	s := &sim{r: rand.New(rand.NewSource(seed)), broken: broken, w: w, trace: trace, paused: map[string]time.Duration{}}
 	s.def = w.definition()
 	s.check = newCheck(s)

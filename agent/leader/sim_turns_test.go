@@ -7,9 +7,9 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// turns judges in calm weathers who comes first, over all agents, and how long work and credit wait for each other.
-type turns struct {
-	waiting [2][]*fate         // by level, those that nobody has had, in the order in which they were stored
+// turnChecker judges in calm weathers who comes first, over all agents, and how long work and credit wait for each other.
+type turnChecker struct {
+	waiting [2][]*jobRecord    // by level, those that nobody has had, in the order in which they were stored
 	count   map[string]int     // of those, by line
 	served  map[string]float64 // by line, in this term, by weight; nothing for lines that ran dry
 	ended   time.Duration      // when the leader ended; 0: it did not
@@ -24,7 +24,7 @@ const (
 	idle = 100 * ms
 )
 
-func (t *turns) stored(f *fate) {
+func (t *turnChecker) stored(f *jobRecord) {
 	if t.count == nil {
 		t.count, t.served = map[string]int{}, map[string]float64{}
 	}
@@ -33,7 +33,7 @@ func (t *turns) stored(f *fate) {
 }
 
 // first returns the oldest message of a level that nobody has had.
-func (t *turns) first(level int) *fate {
+func (t *turnChecker) first(level int) *jobRecord {
 	w := &t.waiting[level]
 	for len(*w) > 0 && ((*w)[0].outs > 0 || (*w)[0].finished) {
 		*w = (*w)[1:]
@@ -44,7 +44,7 @@ func (t *turns) first(level int) *fate {
 	return (*w)[0]
 }
 
-func (t *turns) begun(now time.Duration) {
+func (t *turnChecker) begun(now time.Duration) {
 	clear(t.served)
 	t.began = now
 }
@@ -87,7 +87,7 @@ func (c *check) out(op *journal.Op) {
 }
 
 // share compares what tenants of a level have had since the term began, as long as they have more.
-func (c *check) share(f *fate) {
+func (c *check) share(f *jobRecord) {
 	weight := func(line string) float64 {
 		if line[3:] == "k0" {
 			return 3

@@ -11,7 +11,7 @@ const simTimeout = 500 * ms
 
 // unruly is a weather in which jobs snooze, crash, time out, are cancelled and erased. Revoked handlers run to their end, so the checks of
 // overlaps and caps show that they keep their slots.
-func unruly(w *weather) {
+func unruly(w *faultProfile) {
 	w.unruly, w.slow = true, 0.15
 	w.alsoDefine(func(def *config.Queue) { def.Timeout, def.FairShare.By = simTimeout, config.ShareByTime })
 }
@@ -74,7 +74,7 @@ func (c *check) noteSnooze(h *simHeld, status queue.Status) {
 	}
 }
 
-func (c *check) judgeSnooze(h *simHeld) {
+func (c *check) checkSnooze(h *simHeld) {
 	for _, key := range []string{"", h.key} {
 		if z := c.snoozes[key]; h.asked > z.known && c.s.now < z.until && c.erasing[key] == 0 && c.erased[key] < z.asked {
 			c.fail("snoozed", "message %d of %s", h.of.id, h.key)

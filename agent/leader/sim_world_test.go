@@ -54,17 +54,17 @@ func (s *sim) lat() time.Duration {
 	return s.w.distance + s.between(50*time.Microsecond, 400*time.Microsecond)
 }
 
-// way is what an agent cannot reach, and in which direction.
-type way int
+// direction is what an agent cannot reach, and in which direction.
+type direction int
 
 const (
-	core way = iota // other agents
-	js              // JetStream
-	out  way = 0
-	in   way = 1
+	core direction = iota // other agents
+	js                    // JetStream
+	out  direction = 0
+	in   direction = 1
 )
 
-func (a *simAgent) up(what, dir way) bool {
+func (a *simAgent) up(what, dir direction) bool {
 	return a.s.now >= a.cut[what][dir] && (what == core || a.s.now >= a.island)
 }
 
@@ -313,14 +313,14 @@ var errGraves = errors.New("the dead letters cannot be stored")
 
 // DeadLetter implements World. A dead letter is that of a sequence and a time: a server that lost its end gives sequences again.
 func (a *simAgent) DeadLetter(m *queue.Message, _ journal.Returned, done func(error)) {
-	f := m.Content.(*fate)
+	f := m.Content.(*jobRecord)
 	call(a, func(v *simServer) (bool, error) {
 		if v.s.p(v.s.w.deadLettersFull) {
 			return false, errGraves
 		}
 		if v.dead[m.Seq] != f {
 			v.dead[m.Seq] = f
-			v.s.check.buried(f)
+			v.s.check.deadLettered(f)
 		}
 		return true, nil
 	}, func(_ bool, err error) {

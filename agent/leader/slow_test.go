@@ -57,16 +57,16 @@ func TestASlowReadKeepsTheOrder(t *testing.T) {
 }
 
 func TestLaggingNoticesCostNoListing(t *testing.T) {
-	w := &listingWorld{still: still{ends: Ends{First: 1, Last: 9}}}
+	w := &listingWorld{stubWorld: stubWorld{ends: Ends{First: 1, Last: 9}}}
 	l := leaderOf(w, journal.NewState())
 	l.q.Begin(w.Now(), queue.NewListing(1, 0, nil))
-	l.look()
+	l.pollStream()
 	l.Stored(&queue.Message{Seq: 1, Line: "p0.a"})
 	w.fire()
 	if l.listing {
 		t.Fatal("the stream is listed while notices arrive")
 	}
-	l.look()
+	l.pollStream()
 	w.fire()
 	if !l.listing {
 		t.Error("the stream is not listed when they have stopped")
@@ -85,11 +85,11 @@ func (w *blindWorld) Look(done func(Ends, error)) {
 }
 
 func TestANewcomerLooksOncePerPause(t *testing.T) {
-	w, r := &blindWorld{}, &roomFor{}
+	w, r := &blindWorld{}, &capacityRequest{}
 	l := leaderOf(w, journal.NewState())
 	for range 2 {
 		for range 10 {
-			l.heardAll(r)
+			l.isCaughtUpFor(r)
 		}
 		w.fire()
 	}

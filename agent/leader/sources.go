@@ -33,42 +33,42 @@ func (l *leader) followSources() {
 
 func (l *leader) askSource(table *sources.Table, question *sources.Question) {
 	l.w.SourceSince(question.Stream, question.After, func(reply sources.Reply, err error) {
-		if l.stopped() {
+		if l.isStopped() {
 			return
 		}
 		l.logRestart(question.Stream, table.Answer(question, reply), err)
-		l.pump()
+		l.makeProgress()
 	})
 }
 
 func (l *leader) readForScan(from uint64) {
 	l.scan.reading = true
 	known := l.q.Known()
-	again := l.unless(func() {
+	again := l.unlessStopped(func() {
 		l.scan.reading = false
-		l.pump()
+		l.makeProgress()
 	})
 	l.w.Read(queue.Read{Filter: ">", From: from, Max: scanPage}, func(messages []*queue.Message, complete bool, err error) {
 		switch {
-		case l.stopped():
+		case l.isStopped():
 		case err != nil || len(messages) == 0 && !complete:
-			l.w.After(l.m.pause(), again)
+			l.w.After(l.m.retryDelay(), again)
 		default:
-			l.scanRead(from, known, messages, complete)
+			l.scanMessages(from, known, messages, complete)
 			again()
 		}
 	})
 }
 
-// scanRead scans the result of a read, which began when the messages up to known were stored. It leaves later ones to their notices.
-func (l *leader) scanRead(from, known uint64, messages []*queue.Message, complete bool) {
+// scanMessages scans the result of a read, which began when the messages up to known were stored. It leaves later ones to their notices.
+func (l *leader) scanMessages(from, known uint64, messages []*queue.Message, complete bool) {
 	table := l.q.Sources()
 	for _, m := range messages {
 		if m.Seq > known {
 			complete = true
 			break
 		}
-		l.saw(m)
+		l.admit(m)
 		table.Scan(from, m.Mark(), &m.Source)
 		from = m.Seq + 1
 	}

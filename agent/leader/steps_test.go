@@ -19,7 +19,7 @@ func timed() bool { return os.Getenv("FAIRLEAD_SLOW") != "" }
 
 // stopwatch is a scene with one agent, which takes over a large queue. It times each of that agent's steps.
 type stopwatch struct {
-	scene
+	fixture
 	state *journal.State // that the agent finds in the journal
 	m     *Member
 
@@ -32,7 +32,7 @@ func newStopwatch(t *testing.T) *stopwatch {
 	if !timed() {
 		t.Skip("it bounds processor time; set FAIRLEAD_SLOW=1")
 	}
-	return &stopwatch{scene: emptyScene(t), state: journal.NewState()}
+	return &stopwatch{fixture: emptyFixture(t), state: journal.NewState()}
 }
 
 // takeOver writes the state into the journal, and has an agent recover it.
@@ -47,7 +47,7 @@ func (s *stopwatch) takeOver() {
 	s.start(0)
 	a, aside := s.agents[0], time.Duration(0)
 	s.m = a.member
-	s.m.o.aside = func(work, done func()) {
+	s.m.o.background = func(work, done func()) {
 		aside += cpuTime(work)
 		a.after(0, done)
 	}
@@ -88,7 +88,7 @@ func (s *stopwatch) routine() {
 	anchor := l.log.Anchor()
 	s.measure("snapshot", l.log.RequestSnapshot, func() bool { return l.log.Anchor() != anchor })
 	listed := func() bool { return !l.listing }
-	s.measure("listing", l.list, listed)
+	s.measure("listing", l.startListing, listed)
 	s.def.Levels++
 	s.measure("reload", func() { s.m.Define(s.def) }, listed)
 	end := s.now + 3*sec
@@ -137,7 +137,7 @@ func tenantsThatWaitForTheirRates(t *testing.T) {
 	l := s.m.lead
 	s.measure("rates refilling", func() {}, func() bool { return len(l.q.State().Ledger.Tenants) == 0 })
 	s.srv.msgs = nil
-	s.measure("a purge by hand", l.list, func() bool { return !l.listing && l.q.Size() == 0 })
+	s.measure("a purge by hand", l.startListing, func() bool { return !l.listing && l.q.Size() == 0 })
 	s.report("tenants")
 }
 

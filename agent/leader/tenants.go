@@ -7,15 +7,15 @@ import (
 )
 
 const (
-	// scrubBeats is the least time between two snapshots for the sake of erased tenants.
-	scrubBeats = 10
+	// scrubHeartbeats is the least time between two snapshots for the sake of erased tenants.
+	scrubHeartbeats = 10
 	// eraseMargin covers that, the snapshot itself, and the removal of a tenant's messages.
 	eraseMargin = time.Minute
 	// overwriteTime is a generous estimate of how long it takes to overwrite one message.
 	overwriteTime = 100 * time.Millisecond
-	// knowsErasures is among the features of a member that would keep an erased tenant hidden if it led. Records do not name it, because
+	// erasuresFeature is among the features of a member that would keep an erased tenant hidden if it led. Records do not name it, because
 	// an older agent must still be able to lead after a rollback.
-	knowsErasures = "erasures"
+	erasuresFeature = "erasures"
 )
 
 // Tenant is a request about one tenant. Send it as [Do.Optional]. Without another field it asks for the tenant's profile.
@@ -57,14 +57,14 @@ type TenantAnswer struct {
 	Ticks int `json:"ticks,omitempty"`
 }
 
-func (l *leader) tenant(t *Tenant, reply func(*Answer)) {
+func (l *leader) handleTenant(t *Tenant, reply func(*Answer)) {
 	answer := func(a TenantAnswer) {
-		l.commit(func() { reply(l.answer(Answer{Tenant: &a})) })
-		l.pump()
+		l.commit(func() { reply(l.stampAnswer(Answer{Tenant: &a})) })
+		l.makeProgress()
 	}
 	switch {
 	case t.Unsnooze:
-		l.refuse() // a replaced leader must not answer before its successor
+		l.proveLeadership() // a replaced leader must not answer before its successor
 		answer(TenantAnswer{Unsnoozed: l.q.Unsnooze(l.w.Now(), t.Key)})
 	case t.TicksOf != nil && l.m.o.TicksUnderWay != nil:
 		answer(TenantAnswer{Ticks: l.m.o.TicksUnderWay(*t.TicksOf)})
@@ -75,7 +75,7 @@ func (l *leader) tenant(t *Tenant, reply func(*Answer)) {
 		l.q.NamePlan(l.w.Now(), t.Plan.Key, t.Plan.Plan, t.Plan.SetAt, l.notices.last.Seq)
 		answer(TenantAnswer{})
 	case t.Key == nil:
-		older := l.fleet.lacking(knowsErasures)
+		older := l.fleet.countLacking(erasuresFeature)
 		if t.Erasing == nil || older > 0 {
 			answer(TenantAnswer{Older: older})
 			return
@@ -91,27 +91,29 @@ func (l *leader) tenant(t *Tenant, reply func(*Answer)) {
 			margin := max(eraseMargin, eraseMargin/2+time.Duration(pending)*overwriteTime)
 			answer(TenantAnswer{GoneIn: max(2*l.m.o.Sync, l.q.Definition().DedupWindow) + margin, Overwrites: overwrites})
 		}
-		l.whenGone(&gone{seqs: l.q.GivenUpOf(*t.Key), then: l.unless(erase), failed: func(error) { answer(TenantAnswer{}) }})
+		l.whenFinished(&finishWaiter{seqs: l.q.GivenUpOf(*t.Key), then: l.unlessStopped(erase), failed: func(error) { answer(TenantAnswer{}) }})
 	default:
-		l.whenCounted(reply, func(Ends) { reply(l.answer(Answer{Tenant: &TenantAnswer{Profile: l.q.Profile(l.w.Now(), *t.Key)}})) })
+		l.whenCounted(reply, func(Ends) {
+			reply(l.stampAnswer(Answer{Tenant: &TenantAnswer{Profile: l.q.Profile(l.w.Now(), *t.Key)}}))
+		})
 	}
 }
 
 // scrub has the journal give up the records of erased tenants.
 func (l *leader) scrub() {
 	now := l.w.Now()
-	if now.Sub(l.scrubbed) >= scrubBeats*l.m.o.Beat && l.q.TakeScrub() {
-		l.scrubbed = now
+	if now.Sub(l.scrubbedAt) >= scrubHeartbeats*l.m.o.Beat && l.q.TakeScrub() {
+		l.scrubbedAt = now
 		l.log.Scrub()
 	}
 	l.log.Tidy(now)
-	l.drive()
+	l.runLogEffects()
 }
 
 // Replan says that an operator has changed the plan of a tenant.
 func (m *Member) Replan(key string) {
 	if m.lead != nil && m.lead.q != nil {
 		m.lead.q.Replan(m.w.Now(), key)
-		m.lead.pump()
+		m.lead.makeProgress()
 	}
 }

@@ -14,12 +14,12 @@ func TestTheLongestWaiterThatCanRunTheJobIsWoken(t *testing.T) {
 	ws.add("empty", queue.AcceptsAlone, nil)
 	ws.add("again", queue.AcceptsSuspect, nil)
 	ws.drop("gone")
-	got := ws.pop(queue.AcceptsSuspect).boot
+	got := ws.pop(queue.AcceptsSuspect).incarnation
 	if w := ws.pop(queue.AcceptsAlone); w != nil {
-		t.Errorf("%s cannot run a job alone", w.boot)
+		t.Errorf("%s cannot run a job alone", w.incarnation)
 	}
 	for ws.len() > 0 {
-		got += " " + ws.pop(queue.AcceptsShared).boot
+		got += " " + ws.pop(queue.AcceptsShared).incarnation
 	}
 	if got != "empty busy again" {
 		t.Errorf("woken were %s", got)

@@ -11,13 +11,13 @@ import (
 
 // writer feeds the queue's decisions to the log, and carries out the log's effects.
 type writer struct {
-	log       *wal.Log
-	onRelease barriers
-	onStore   barriers
-	flushing  bool      // a flush is scheduled
-	decided   time.Time // when the latest operation was
-	gated     time.Time // when the record under way was announced; zero if there is none
-	anchored  time.Time // when the log's anchor was looked for
+	log             *wal.Log
+	onRelease       barriers
+	onStore         barriers
+	flushing        bool      // a flush is scheduled
+	lastDecision    time.Time // when the latest operation was
+	gatedAt         time.Time // when the record under way was announced; zero if there is none
+	anchorCheckedAt time.Time // when the log's anchor was looked for
 }
 
 // barriers are calls that wait for positions of the log, in ascending order.
@@ -41,10 +41,10 @@ func (b *barriers) pop(reached wal.Ticket) func() {
 
 // commit writes the queue's decisions into the journal, and calls then when the journal has them and all earlier ones.
 func (l *leader) commit(then func()) {
-	decided := len(l.collect().Ops) > 0
+	decided := len(l.collectEffects().Ops) > 0
 	switch {
 	case then == nil:
-	case !decided && l.m.breaks(ruleBarrier):
+	case !decided && l.m.isDisabled(ruleBarrier):
 		then()
 	default:
 		l.whenReleased(then)
@@ -52,8 +52,8 @@ func (l *leader) commit(then func()) {
 	l.flushSoon()
 }
 
-// collect moves the queue's decisions to the log, and has their other effects wait for that. It returns them all.
-func (l *leader) collect() queue.Effects {
+// collectEffects moves the queue's decisions to the log, and has their other effects wait for that. It returns them all.
+func (l *leader) collectEffects() queue.Effects {
 	e := l.q.Effects()
 	for i := range e.Ops {
 		if o := &e.Ops[i]; o.Kind == journal.Done && o.Why != journal.Acked && !o.Unseen && l.m.o.Finished != nil {
@@ -62,19 +62,19 @@ func (l *leader) collect() queue.Effects {
 	}
 	l.log.Add(e.Ops...)
 	if len(e.Ops) > 0 {
-		l.decided = l.w.Now()
+		l.lastDecision = l.w.Now()
 	}
 	l.pushRevocations(e.Revocations)
 	if e.Resume {
-		l.resume()
+		l.scheduleResume()
 	}
 	if removals := e.Removals; len(removals) > 0 {
-		l.removals.plan(removals)
+		l.removals.addPending(removals)
 		l.whenReleased(func() { l.beginRemovals(removals) })
 	}
 	switch givenUp := e.GivenUp; {
 	case len(givenUp) == 0:
-	case l.log.Stored() == l.log.Added() || l.m.breaks(ruleIntent):
+	case l.log.Stored() == l.log.Added() || l.m.isDisabled(ruleDeadLetterIntent):
 		l.dead.add(givenUp...)
 	default:
 		l.onStore = append(l.onStore, barrier{l.log.Added(), func() { l.dead.add(givenUp...) }})
@@ -91,10 +91,10 @@ func (l *leader) whenReleased(then func()) {
 	l.onRelease = append(l.onRelease, barrier{l.log.Added(), then})
 }
 
-// refuse forces a record before an app is told that it has lost a message. A leader that was replaced does not know what its
+// proveLeadership forces a record before an app is told that it has lost a message. A leader that was replaced does not know what its
 // successor has handed out.
-func (l *leader) refuse() {
-	if !l.m.breaks(ruleRefusal) {
+func (l *leader) proveLeadership() {
+	if !l.m.isDisabled(ruleRefusalProof) {
 		l.log.Force()
 	}
 }
@@ -110,32 +110,32 @@ func (l *leader) flushSoon() {
 
 func (l *leader) flush() {
 	l.flushing = false
-	if l.stopped() {
+	if l.isStopped() {
 		return
 	}
 	now := l.w.Now()
-	if l.phase == serving && l.stoodStill(now) {
+	if l.phase == serving && l.wasFrozen(now) {
 		l.log.Doubt()
 	}
-	l.collect()
+	l.collectEffects()
 	l.requireFeatures(now)
 	l.log.Flush(now)
-	l.drive()
+	l.runLogEffects()
 }
 
-// drive carries out the log's effects.
-func (l *leader) drive() {
-	for e, ok := l.log.Next(); ok && !l.stopped(); e, ok = l.log.Next() {
-		l.perform(e)
+// runLogEffects carries out the log's effects.
+func (l *leader) runLogEffects() {
+	for e, ok := l.log.Next(); ok && !l.isStopped(); e, ok = l.log.Next() {
+		l.performEffect(e)
 	}
 }
 
-func (l *leader) perform(e wal.Effect) {
-	o := outcome{l, e.ID}
+func (l *leader) performEffect(e wal.Effect) {
+	o := effectReporter{l, e.ID}
 	switch e.Kind {
 	case wal.Gate:
-		l.gated = l.w.Now()
-		l.tracked().Before(o.proceed)
+		l.gatedAt = l.w.Now()
+		l.trackerOrNoop().Before(o.proceed)
 	case wal.Append:
 		l.w.Append(e.Seq, e.Data, o.written)
 	case wal.ReadNext:
@@ -151,20 +151,20 @@ func (l *leader) perform(e wal.Effect) {
 	case wal.Salvage:
 		l.salvage(o.done)
 	case wal.Pause:
-		l.w.After(l.pauseAfter(e.Err), o.proceed)
+		l.w.After(l.writeRetryDelay(e.Err), o.proceed)
 	case wal.Advance:
-		l.advanced()
+		l.handleLogAdvance()
 	case wal.Warn:
 		l.m.log.Error(e.Err.Error())
 	case wal.Close:
-		l.logClosed(e.Err)
+		l.handleLogClosed(e.Err)
 	}
 }
 
 // readLast reads the journal's last record. A write that has gone missing may be the only sign of a power cut, so then it looks at the
 // stream first: that ends the term if the record is about lost messages. It waits only briefly, because acks do too, and the stream's servers
 // may be choosing a leader.
-func (l *leader) readLast(missing bool, o outcome) {
+func (l *leader) readLast(missing bool, o effectReporter) {
 	if !missing || l.q == nil {
 		l.w.Last(o.read)
 		return
@@ -180,95 +180,95 @@ func (l *leader) readLast(missing bool, o outcome) {
 	l.w.Look(func(Ends, error) { read() })
 }
 
-// outcome reports the result of one effect to the log.
-type outcome struct {
+// effectReporter reports the result of one effect to the log.
+type effectReporter struct {
 	l  *leader
 	id uint64
 }
 
-func (o outcome) proceed()                      { o.read(nil, 0, nil) }
-func (o outcome) done(err error)                { o.read(nil, 0, err) }
-func (o outcome) written(seq uint64, err error) { o.read(nil, seq, err) }
+func (o effectReporter) proceed()                      { o.read(nil, 0, nil) }
+func (o effectReporter) done(err error)                { o.read(nil, 0, err) }
+func (o effectReporter) written(seq uint64, err error) { o.read(nil, seq, err) }
 
-func (o outcome) read(data []byte, seq uint64, err error) {
-	if !o.l.stopped() {
+func (o effectReporter) read(data []byte, seq uint64, err error) {
+	if !o.l.isStopped() {
 		o.l.log.Step(o.l.w.Now(), wal.Result{ID: o.id, Seq: seq, Data: data, Err: err})
-		o.l.drive()
+		o.l.runLogEffects()
 	}
 }
 
 // busyPause bounds the first pause after ErrBusy: replicas agree on a write within milliseconds.
 const busyPause = 2 * time.Millisecond
 
-// pauseAfter notes why a record is not stored, and returns the pause before the next try.
-func (l *leader) pauseAfter(err error) time.Duration {
-	l.observe(writingJournal, err)
+// writeRetryDelay notes why a record is not stored, and returns the pause before the next try.
+func (l *leader) writeRetryDelay(err error) time.Duration {
+	l.recordResult(writingJournal, err)
 	switch {
 	case errors.Is(err, ErrBusy):
 		return l.w.Chance(busyPause) + l.failures.backoff(l.w.Now(), l.m.o.Beat)
 	case errors.Is(err, ErrNoRoom): // acks wait for the next try, and only they make room
-		return l.m.shortPause()
+		return l.m.minRetryDelay()
 	}
-	return l.m.pause()
+	return l.m.retryDelay()
 }
 
-// advanced makes the calls that waited for the log.
-func (l *leader) advanced() {
-	l.observe(writingJournal, l.log.Failure())
+// handleLogAdvance makes the calls that waited for the log.
+func (l *leader) handleLogAdvance() {
+	l.recordResult(writingJournal, l.log.Failure())
 	if l.phase == candidate {
-		l.won()
+		l.handleElectionWon()
 		return
 	}
-	l.forgiveHistory()
-	l.pass(&l.onStore, l.log.Stored())
-	l.pass(&l.onRelease, l.log.Released())
+	l.retryHistoryAfterStall()
+	l.runBarriers(&l.onStore, l.log.Stored())
+	l.runBarriers(&l.onRelease, l.log.Released())
 	l.moveDeadLetters()
 	l.flushSoon()
 }
 
-// forgiveHistory has the history tried again at once after a record that was held up as well. Then NATS stood still, and the next record
+// retryHistoryAfterStall has the history tried again at once after a record that was held up as well. Then NATS stood still, and the next record
 // must not go ahead without its entries.
-func (l *leader) forgiveHistory() {
-	if l.gated.IsZero() || l.log.Failure() != nil {
+func (l *leader) retryHistoryAfterStall() {
+	if l.gatedAt.IsZero() || l.log.Failure() != nil {
 		return
 	}
-	if l.w.Now().Sub(l.gated) > l.m.o.Beat {
-		l.tracked().Drain(func() {})
+	if l.w.Now().Sub(l.gatedAt) > l.m.o.Beat {
+		l.trackerOrNoop().Drain(func() {})
 	}
-	l.gated = time.Time{}
+	l.gatedAt = time.Time{}
 }
 
-func (l *leader) pass(b *barriers, reached wal.Ticket) {
+func (l *leader) runBarriers(b *barriers, reached wal.Ticket) {
 	for then := b.pop(reached); then != nil; then = b.pop(reached) {
 		then()
 	}
 }
 
-func (l *leader) logClosed(why error) {
+func (l *leader) handleLogClosed(why error) {
 	switch {
 	case errors.Is(why, ErrForbidden):
 		l.giveUp(why.Error())
-	case errors.Is(why, wal.ErrDeposed) && !l.ready():
-		l.stop(faster)
+	case errors.Is(why, wal.ErrDeposed) && !l.isReady():
+		l.stop(lostElection)
 	default:
 		l.stop(why.Error())
 	}
 }
 
 const (
-	// idleAnchor is the number of beats between two looks for the anchor while the journal knows of no stored message.
-	idleAnchor = 10
-	// heavyAnchor is the size from which an idle leader writes a new anchor rather than keep reading the old one.
-	heavyAnchor = 4 * wal.AnchorBytes
+	// idleAnchorHeartbeats is the number of beats between two looks for the anchor while the journal knows of no stored message.
+	idleAnchorHeartbeats = 10
+	// largeAnchorBytes is the size from which an idle leader writes a new anchor rather than keep reading the old one.
+	largeAnchorBytes = 4 * wal.AnchorBytes
 )
 
 // checkAnchor finds out whether somebody has purged the journal, while this leader can still write it again.
 func (l *leader) checkAnchor(now time.Time) {
 	anchor, s := l.log.Anchor(), l.q.State()
-	if anchor == 0 || len(s.Out)+len(s.Back)+s.Remains.Len() == 0 && now.Sub(l.anchored) < idleAnchor*l.m.o.Beat {
+	if anchor == 0 || len(s.Out)+len(s.Back)+s.Remains.Len() == 0 && now.Sub(l.anchorCheckedAt) < idleAnchorHeartbeats*l.m.o.Beat {
 		return
 	}
-	l.anchored = now
+	l.anchorCheckedAt = now
 	l.w.Next(anchor-1, func(data []byte, seq uint64, err error) {
 		switch {
 		case errors.Is(err, ErrNoStream):
@@ -276,10 +276,10 @@ func (l *leader) checkAnchor(now time.Time) {
 		case err != nil:
 		case seq != anchor:
 			l.log.Missing(anchor)
-		case len(data) > heavyAnchor && now.Sub(l.decided) > idleAnchor*l.m.o.Beat && anchor == l.log.Anchor():
+		case len(data) > largeAnchorBytes && now.Sub(l.lastDecision) > idleAnchorHeartbeats*l.m.o.Beat && anchor == l.log.Anchor():
 			l.log.RequestSnapshot()
 		}
-		l.drive()
+		l.runLogEffects()
 		l.flushSoon()
 	})
 }

@@ -13,14 +13,14 @@ import (
 )
 
 // Append implements World.
-func (w *still) Append(last uint64, record []byte, done func(uint64, error)) {
+func (w *stubWorld) Append(last uint64, record []byte, done func(uint64, error)) {
 	r, _ := journal.Decode(record)
 	w.records = append(w.records, journal.Entry{Seq: last + 1, Record: r})
 	w.soon = append(w.soon, func() { done(last+1, nil) })
 }
 
 // Last implements World.
-func (w *still) Last(done func([]byte, uint64, error)) {
+func (w *stubWorld) Last(done func([]byte, uint64, error)) {
 	var data []byte
 	if n := len(w.records); n > 0 {
 		data = w.records[n-1].Encode(nil)
@@ -30,13 +30,13 @@ func (w *still) Last(done func([]byte, uint64, error)) {
 }
 
 // Soon implements World.
-func (w *still) Soon(f func()) { w.soon = append(w.soon, f) }
+func (w *stubWorld) Soon(f func()) { w.soon = append(w.soon, f) }
 
 // MaxPayload implements World.
-func (w *still) MaxPayload() int { return 1 << 20 }
+func (w *stubWorld) MaxPayload() int { return 1 << 20 }
 
 // settle makes the calls that are due at once.
-func (w *still) settle() {
+func (w *stubWorld) settle() {
 	for len(w.soon) > 0 {
 		f := w.soon[0]
 		w.soon = w.soon[1:]
@@ -53,30 +53,30 @@ func leaderOf(w World, state *journal.State) *leader {
 	return l
 }
 
-// drained counts how often the history is tried again.
-type drained struct {
-	untracked
+// drainCounter counts how often the history is tried again.
+type drainCounter struct {
+	noopTracker
 	times int
 }
 
-func (d *drained) Drain(func()) { d.times++ }
+func (d *drainCounter) Drain(func()) { d.times++ }
 
-// slowed is a still world whose records take a while.
-type slowed struct {
-	still
+// slowAppendWorld is a still world whose records take a while.
+type slowAppendWorld struct {
+	stubWorld
 	takes, passed time.Duration
 }
 
-func (w *slowed) Now() time.Time { return w.still.Now().Add(w.passed) }
+func (w *slowAppendWorld) Now() time.Time { return w.stubWorld.Now().Add(w.passed) }
 
-func (w *slowed) Append(last uint64, record []byte, done func(uint64, error)) {
+func (w *slowAppendWorld) Append(last uint64, record []byte, done func(uint64, error)) {
 	w.passed += w.takes
-	w.still.Append(last, record, done)
+	w.stubWorld.Append(last, record, done)
 }
 
 func TestTheHistoryIsTriedAgainAfterNATSStoodStill(t *testing.T) {
 	for takes, want := range map[time.Duration]int{ms: 0, 3 * sec: 1} {
-		w, history := &slowed{takes: takes}, &drained{}
+		w, history := &slowAppendWorld{takes: takes}, &drainCounter{}
 		l := leaderOf(w, journal.NewState())
 		l.tracker = history
 		l.log.Force()

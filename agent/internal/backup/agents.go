@@ -16,7 +16,7 @@ func (in *Installation) checkNoAgents(ctx context.Context, bucket stream) error 
 	for next, began := uint64(1), time.Now(); ; {
 		var m *wire.Stored
 		look := wire.Look{Seq: next, Filter: "$KV." + in.names.Bucket() + "." + group.HeartbeatKeys}
-		err := persist(ctx, func() (err error) {
+		err := retry(ctx, func() (err error) {
 			m, err = in.wire.Read(ctx, bucket.name, look)
 			return err
 		})
@@ -26,10 +26,10 @@ func (in *Installation) checkNoAgents(ctx context.Context, bucket stream) error 
 		case m == nil && time.Since(began) >= wait:
 			return nil
 		case m == nil:
-			if in.reportDue() {
+			if in.isReportDue() {
 				in.report("waiting to see whether the agents have stopped")
 			}
-			if err := sleep(ctx, pause); err != nil {
+			if err := sleep(ctx, retryDelay); err != nil {
 				return err
 			}
 			continue

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// singleReads is how many messages take fewer round trips one by one than through a consumer.
-	singleReads = 4
+	// maxSingleReads is how many messages take fewer round trips one by one than through a consumer.
+	maxSingleReads = 4
 	// pullMessages and pullBytes bound one pull, and thereby the memory of a backup.
 	pullMessages, pullBytes = 4096, 4 << 20
 	// consumerTries is how often a cluster is asked for a consumer. It puts each on a replica of its own choice.
@@ -35,21 +35,21 @@ type copier struct {
 	file *os.File
 	out  *streamfile.Writer
 
-	position uint64 // every message up to this sequence is copied, or was removed
-	firstEnd uint64 // the stream's end when the first pass began
-	passFrom uint64 // the position before the latest pass
-	passes   int
-	missed   uint64 // the sequences without a message that the latest pass has found, and cannot explain
-	delays   shortDelays
-	copied   uint64
-	newest   streamfile.Entry // only of a journal
+	position   uint64 // every message up to this sequence is copied, or was removed
+	firstEnd   uint64 // the stream's end when the first pass began
+	passFrom   uint64 // the position before the latest pass
+	passes     int
+	missed     uint64 // the sequences without a message that the latest pass has found, and cannot explain
+	dueMatcher dueMatcher
+	copied     uint64
+	newest     streamfile.Entry // only of a journal
 }
 
-// pass copies the messages that the stream holds now.
-func (c *copier) pass(ctx context.Context) error {
-	c.passFrom, c.missed, c.delays.unannounced = c.position, 0, 0
-	var now description
-	err := persist(ctx, func() (err error) {
+// copyNew copies the messages that the stream holds now.
+func (c *copier) copyNew(ctx context.Context) error {
+	c.passFrom, c.missed, c.dueMatcher.unmatched = c.position, 0, 0
+	var now streamInfo
+	err := retry(ctx, func() (err error) {
 		now, err = c.in.describe(ctx, c.name)
 		return err
 	})
@@ -57,9 +57,9 @@ func (c *copier) pass(ctx context.Context) error {
 		err = errReplaced
 	}
 	for end := now.State.LastSeq; err == nil && c.position < end; {
-		err = persist(ctx, func() error {
+		err = retry(ctx, func() error {
 			from := c.position
-			if err := c.copyUpTo(ctx, end); !transient(err) || c.position == from {
+			if err := c.copyUpTo(ctx, end); !isTransient(err) || c.position == from {
 				return err
 			}
 			return nil // it has made progress, so patience starts over
@@ -80,7 +80,7 @@ func (c *copier) pass(ctx context.Context) error {
 
 // copyUpTo reads in bulk, and then asks the stream's leader for the rest. Only its answer proves that there is no more.
 func (c *copier) copyUpTo(ctx context.Context, end uint64) error {
-	if end-c.position > singleReads {
+	if end-c.position > maxSingleReads {
 		if _, err := c.consume(ctx, end, time.Time{}); err != nil {
 			return err
 		}
@@ -105,12 +105,12 @@ func (c *copier) add(m *wire.Stored, end uint64) error {
 		return nil
 	}
 	if c.role == roleDelayed {
-		c.delays.note(c.in.names.DelayPrefix(c.queue), m)
+		c.dueMatcher.record(c.in.names.DelayPrefix(c.queue), m)
 	}
 	c.missed += m.Seq - c.position - 1
 	c.position = m.Seq
 	c.copied++
-	if c.in.reportDue() {
+	if c.in.isReportDue() {
 		c.in.report("reading %s: %d of about %d messages", c.name, c.copied, max(c.State.Messages, c.copied))
 	}
 	e := entryOf(m)
@@ -158,7 +158,7 @@ func (c *copier) consume(ctx context.Context, end uint64, deadline time.Time) (d
 		if err := nc.PublishRequest(subject, sub.Subject, request); err != nil {
 			return false, wire.Translate(err)
 		}
-		got, err := wire.Permitted(ctx, c.in.wire, subject, func(ctx context.Context) (pulled, error) { return c.receive(ctx, sub, delivered, end) })
+		got, err := wire.Permitted(ctx, c.in.wire, subject, func(ctx context.Context) (pullResult, error) { return c.receive(ctx, sub, delivered, end) })
 		delivered += got.messages
 		switch {
 		case err != nil:
@@ -176,16 +176,16 @@ func (c *copier) consume(ctx context.Context, end uint64, deadline time.Time) (d
 	return false, nil
 }
 
-// pulled describes the answer to one pull.
-type pulled struct {
+// pullResult describes the answer to one pull.
+type pullResult struct {
 	messages  uint64
 	exhausted bool // it has ended because the consumer had no more messages
 }
 
 // receive copies the answer to one pull. delivered counts the messages of the earlier pulls.
-func (c *copier) receive(ctx context.Context, sub *nats.Subscription, delivered, end uint64) (got pulled, err error) {
+func (c *copier) receive(ctx context.Context, sub *nats.Subscription, delivered, end uint64) (got pullResult, err error) {
 	for got.messages < pullMessages && c.position < end {
-		wait, cancel := context.WithTimeout(ctx, requestWait+wire.Wait(c.in.wire.NC.MaxPayload()))
+		wait, cancel := context.WithTimeout(ctx, requestTimeout+wire.Wait(c.in.wire.NC.MaxPayload()))
 		m, err := sub.NextMsgWithContext(wait)
 		cancel()
 		if err != nil {
@@ -218,10 +218,10 @@ func (c *copier) createConsumer(ctx context.Context) (name string, err error) {
 		name = rand.Text()
 		request := map[string]any{"stream_name": c.name, "config": jetstream.ConsumerConfig{
 			Name: name, Description: "Fairlead backup", DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: c.position + 1,
-			AckPolicy: jetstream.AckNonePolicy, MemoryStorage: true, Replicas: 1, InactiveThreshold: c.consumerLife(),
+			AckPolicy: jetstream.AckNonePolicy, MemoryStorage: true, Replicas: 1, InactiveThreshold: c.consumerIdleTimeout(),
 		}}
 		var created jetstream.ConsumerInfo
-		if err := c.in.wire.API(ctx, requestWait, "CONSUMER.CREATE."+c.name+"."+name, request, &created); err != nil {
+		if err := c.in.wire.API(ctx, requestTimeout, "CONSUMER.CREATE."+c.name+"."+name, request, &created); err != nil {
 			return "", err
 		}
 		if c.Config.Replicas <= 1 || now.Cluster == nil || created.Cluster == nil || created.Cluster.Leader == now.Cluster.Leader {
@@ -232,12 +232,12 @@ func (c *copier) createConsumer(ctx context.Context) (name string, err error) {
 	return "", wire.Explain(wire.ErrUnavailable, "no consumer could be created on the server that leads the stream")
 }
 
-// consumerLife is how long the server keeps a consumer of a backup that was killed.
-func (c *copier) consumerLife() time.Duration {
+// consumerIdleTimeout is how long the server keeps a consumer of a backup that was killed.
+func (c *copier) consumerIdleTimeout() time.Duration {
 	if limit := c.Config.ConsumerLimits.InactiveThreshold; limit > 0 {
-		return min(limit, patience)
+		return min(limit, retryTimeout)
 	}
-	return patience
+	return retryTimeout
 }
 
 // deleteConsumer does not wait for an answer: the consumer expires anyway.

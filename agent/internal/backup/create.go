@@ -31,7 +31,7 @@ func (in *Installation) Create(ctx context.Context, dir string) (Summary, error)
 		return Summary{}, fmt.Errorf("the backup failed: %w", err)
 	}
 	if len(m.Inexact) > 0 {
-		return m.summary(), fmt.Errorf("the backup in %s %s. %s. The folder is kept, and can be restored", dir, m.caveat(), r.advice())
+		return m.summary(), fmt.Errorf("the backup in %s %s. %s. The folder is kept, and can be restored", dir, m.inexactWarning(), r.advice())
 	}
 	return m.summary(), nil
 }
@@ -43,7 +43,7 @@ func (r *rounds) save(ctx context.Context, m *manifest) error {
 			c.file.Close()
 		}
 	}()
-	found, err := r.in.streams(ctx)
+	found, err := r.in.listStreams(ctx)
 	if err == nil {
 		err = r.in.checkComplete(found)
 	}
@@ -82,7 +82,7 @@ func (in *Installation) checkComplete(streams []stream) error {
 func (in *Installation) newCopier(ctx context.Context, f folder, s stream) (*copier, error) {
 	c := &copier{stream: s, in: in, position: max(s.State.FirstSeq, 1) - 1}
 	if s.role == roleJournal && s.State.Messages > 0 {
-		if err := persist(ctx, func() error { return c.skipToSnapshot(ctx) }); err != nil {
+		if err := retry(ctx, func() error { return c.skipToSnapshot(ctx) }); err != nil {
 			return nil, err
 		}
 	}
@@ -115,8 +115,8 @@ func (all copiers) find(r role, queue string) *copier {
 	return nil
 }
 
-// raw reads what the copier has written.
-func (c *copier) raw(ctx context.Context, f folder) streamfile.Entries {
+// rawEntries reads what the copier has written.
+func (c *copier) rawEntries(ctx context.Context, f folder) streamfile.Entries {
 	return f.entries(ctx, c.name+rawSuffix)
 }
 

@@ -32,22 +32,22 @@ const (
 
 // manifest describes a backup.
 type manifest struct {
-	Format  int       `json:"format"`
-	Began   time.Time `json:"began"`
-	Prefix  string    `json:"prefix"`
-	Bucket  string    `json:"bucket"`
-	Streams []saved   `json:"streams"` // in the order of restoring
+	Format  int           `json:"format"`
+	Began   time.Time     `json:"began"`
+	Prefix  string        `json:"prefix"`
+	Bucket  string        `json:"bucket"`
+	Streams []savedStream `json:"streams"` // in the order of restoring
 	// Inexact names the streams from which messages were removed before the last round could read them. Backups before 0.6.0 do not say.
 	Inexact []string `json:"inexact,omitempty"`
 }
 
-// caveat says what is wrong with a backup that is not exact.
-func (m *manifest) caveat() string {
+// inexactWarning says what is wrong with a backup that is not exact.
+func (m *manifest) inexactWarning() string {
 	return "may lack jobs, because messages were removed from " + strings.Join(m.Inexact, ", ") + " before they could be read"
 }
 
-// saved describes one stream of a backup.
-type saved struct {
+// savedStream describes one stream of a backup.
+type savedStream struct {
 	Name   string   `json:"name"`
 	Config settings `json:"config"`
 	contents
@@ -57,11 +57,11 @@ type saved struct {
 
 // contents sums up the messages of a file.
 type contents struct {
-	Messages uint64 `json:"messages"`
-	Bytes    uint64 `json:"bytes"`     // as a file store counts them
-	FirstSeq uint64 `json:"first_seq"` // 0 without messages
-	Largest  int64  `json:"largest"`   // the bytes of the largest message's headers and payload
-	fullest  int64  // the most messages on one subject, if the stream limits that
+	Messages      uint64 `json:"messages"`
+	Bytes         uint64 `json:"bytes"`     // as a file store counts them
+	FirstSeq      uint64 `json:"first_seq"` // 0 without messages
+	Largest       int64  `json:"largest"`   // the bytes of the largest message's headers and payload
+	maxPerSubject int64  // the most messages on one subject, if the stream limits that
 }
 
 // Summary is what a backup holds.
@@ -246,14 +246,14 @@ func Verify(ctx context.Context, dir string) (*Verified, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("the backup cannot be read: %w", err)
 	}
-	if sums, err = b.folder.check(ctx, manifestFile, sums); err != nil {
+	if sums, err = b.folder.verifyFile(ctx, manifestFile, sums); err != nil {
 		return nil, err
 	}
 	if err := b.readManifest(); err != nil {
 		return nil, err
 	}
 	for _, name := range b.files()[1:] {
-		if sums, err = b.folder.check(ctx, name, sums); err != nil {
+		if sums, err = b.folder.verifyFile(ctx, name, sums); err != nil {
 			return nil, err
 		}
 	}
@@ -263,8 +263,8 @@ func Verify(ctx context.Context, dir string) (*Verified, error) {
 	return b, nil
 }
 
-// check compares a file with the first line of the checksums, and returns the other lines.
-func (f folder) check(ctx context.Context, name string, sums []byte) ([]byte, error) {
+// verifyFile compares a file with the first line of the checksums, and returns the other lines.
+func (f folder) verifyFile(ctx context.Context, name string, sums []byte) ([]byte, error) {
 	line, err := f.checksumLine(ctx, name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("the backup in %s is incomplete: %s is missing", f, name)

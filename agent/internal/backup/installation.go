@@ -20,13 +20,13 @@ import (
 )
 
 const (
-	// patience is how long a request is repeated while NATS cannot answer it. A cluster's election takes about six seconds.
-	patience = 30 * time.Second
-	// requestWait is how long one try may take.
-	requestWait = 5 * time.Second
-	pause       = 250 * time.Millisecond
-	// reportEvery is the time between two reports about one long step.
-	reportEvery = 2 * time.Second
+	// retryTimeout is how long a request is repeated while NATS cannot answer it. A cluster's election takes about six seconds.
+	retryTimeout = 30 * time.Second
+	// requestTimeout is how long one try may take.
+	requestTimeout = 5 * time.Second
+	retryDelay     = 250 * time.Millisecond
+	// reportInterval is the time between two reports about one long step.
+	reportInterval = 2 * time.Second
 )
 
 // JetStream's error codes.
@@ -86,11 +86,11 @@ func (in *Installation) report(format string, args ...any) {
 	in.progress(fmt.Sprintf(format, args...))
 }
 
-// reportDue reports whether the operator has heard nothing for a while.
-func (in *Installation) reportDue() bool {
+// isReportDue reports whether the operator has heard nothing for a while.
+func (in *Installation) isReportDue() bool {
 	in.reporting.Lock()
 	defer in.reporting.Unlock()
-	return time.Since(in.reported) >= reportEvery
+	return time.Since(in.reported) >= reportInterval
 }
 
 func (in *Installation) bucketStream() string { return "KV_" + in.names.Bucket() }
@@ -111,11 +111,11 @@ type stream struct {
 	name  string
 	role  role
 	queue string
-	description
+	streamInfo
 }
 
-// description is the part of JetStream's answer that a backup needs.
-type description struct {
+// streamInfo is the part of JetStream's answer that a backup needs.
+type streamInfo struct {
 	Config  settings  `json:"config"`
 	Created time.Time `json:"created"`
 	Now     time.Time `json:"ts"`
@@ -135,16 +135,16 @@ type description struct {
 }
 
 // describe asks a stream's leader, once.
-func (in *Installation) describe(ctx context.Context, name string) (d description, err error) {
-	if err = in.wire.API(ctx, requestWait, "STREAM.INFO."+name, struct{}{}, &d); err == nil && d.Cluster != nil && d.Cluster.Leader == "" {
+func (in *Installation) describe(ctx context.Context, name string) (d streamInfo, err error) {
+	if err = in.wire.API(ctx, requestTimeout, "STREAM.INFO."+name, struct{}{}, &d); err == nil && d.Cluster != nil && d.Cluster.Leader == "" {
 		err = wire.ErrLeaderless
 	}
 	return d, err
 }
 
-// streams describes the installation's streams, in the order of their roles. It asks the server instead of the configuration, so it also
+// listStreams describes the installation's streams, in the order of their roles. It asks the server instead of the configuration, so it also
 // finds the queues of other files, and the kinds of streams that this package does not know.
-func (in *Installation) streams(ctx context.Context) ([]stream, error) {
+func (in *Installation) listStreams(ctx context.Context) ([]stream, error) {
 	found, err := in.streamNames(ctx)
 	if err != nil {
 		return nil, err
@@ -167,8 +167,8 @@ func (in *Installation) describeAll(ctx context.Context, list []string) ([]strea
 	for _, name := range list {
 		s := stream{name: name}
 		s.role, s.queue = in.classify(name)
-		err := persist(ctx, func() (err error) {
-			s.description, err = in.describe(ctx, name)
+		err := retry(ctx, func() (err error) {
+			s.streamInfo, err = in.describe(ctx, name)
 			return err
 		})
 		if errors.Is(err, wire.ErrStreamMissing) {
@@ -190,7 +190,7 @@ func (in *Installation) namesUnder(ctx context.Context, filter string) (all []st
 			Streams []string `json:"streams"`
 		}
 		request := map[string]any{"subject": filter, "offset": len(all)}
-		if err := persist(ctx, func() error { return in.wire.API(ctx, requestWait, "STREAM.NAMES", request, &page) }); err != nil {
+		if err := retry(ctx, func() error { return in.wire.API(ctx, requestTimeout, "STREAM.NAMES", request, &page) }); err != nil {
 			return nil, err
 		}
 		if all = append(all, page.Streams...); len(all) >= page.Total || len(page.Streams) == 0 {
@@ -199,20 +199,20 @@ func (in *Installation) namesUnder(ctx context.Context, filter string) (all []st
 	}
 }
 
-// persist repeats a request while its failure may pass, for as long as patience allows.
-func persist(ctx context.Context, try func() error) error {
+// retry repeats a request while its failure may pass, for as long as patience allows.
+func retry(ctx context.Context, try func() error) error {
 	for began := time.Now(); ; {
 		err := try()
-		if !transient(err) || time.Since(began) > patience {
+		if !isTransient(err) || time.Since(began) > retryTimeout {
 			return err
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := sleep(ctx, retryDelay); err != nil {
 			return err
 		}
 	}
 }
 
-func transient(err error) bool {
+func isTransient(err error) bool {
 	if refusal, ok := errors.AsType[*wire.APIError](err); ok {
 		return slices.Contains([]int{codeNoPeers, codeUnavailable, codeNotLeader, codeStreamOffline, codeStreamExists}, refusal.ErrCode)
 	}

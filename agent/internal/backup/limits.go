@@ -18,7 +18,7 @@ import (
 func (in *Installation) adaptSettings(ctx context.Context, b *Verified, uploads []*upload, replaced []stream) error {
 	list := make([]*streams.Restored, len(uploads))
 	for i, u := range uploads {
-		list[i] = &streams.Restored{Config: u.Config.StreamConfig, Bytes: int64(u.Bytes), LeastSize: u.Config.leastSize(&u.contents)}
+		list[i] = &streams.Restored{Config: u.Config.StreamConfig, Bytes: int64(u.Bytes), LeastSize: u.Config.minSize(&u.contents)}
 	}
 	var deleted []streams.Replaced
 	for _, s := range replaced {
@@ -58,7 +58,9 @@ func (in *Installation) setFinalSizes(ctx context.Context, uploads []*upload) er
 			continue
 		}
 		u.Config.set("max_bytes", u.Config.MaxBytes)
-		if err := persist(ctx, func() error { return in.wire.API(ctx, 2*requestWait, "STREAM.UPDATE."+u.Name, u.Config, &struct{}{}) }); err != nil {
+		if err := retry(ctx, func() error {
+			return in.wire.API(ctx, 2*requestTimeout, "STREAM.UPDATE."+u.Name, u.Config, &struct{}{})
+		}); err != nil {
 			return fmt.Errorf("stream %s cannot be given its size: %w", u.Name, err)
 		}
 		u.undersized = false

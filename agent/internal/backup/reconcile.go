@@ -16,19 +16,19 @@ import (
 	"github.com/fairlead/fairlead/internal/streamfile"
 )
 
-// moveTime is how long the original of a delayed job usually outlives its copy, at most. The journal knows of those that stay longer.
-const moveTime = time.Minute
+// maxMoveTime is how long the original of a delayed job usually outlives its copy, at most. The journal knows of those that stay longer.
+const maxMoveTime = time.Minute
 
 // reconciler turns the copies of the streams into the files of the backup.
 type reconciler struct {
 	folder folder
 	all    copiers
-	saved  map[*copier]saved
+	saved  map[*copier]savedStream
 }
 
 // reconcile writes the file of each stream without the messages that were removed during the backup, as far as the copies show that.
-func reconcile(ctx context.Context, f folder, all copiers) ([]saved, error) {
-	r := &reconciler{folder: f, all: all, saved: map[*copier]saved{}}
+func reconcile(ctx context.Context, f folder, all copiers) ([]savedStream, error) {
+	r := &reconciler{folder: f, all: all, saved: map[*copier]savedStream{}}
 	for _, c := range all {
 		if c.role != roleQueue {
 			continue
@@ -37,7 +37,7 @@ func reconcile(ctx context.Context, f folder, all copiers) ([]saved, error) {
 			return nil, fmt.Errorf("queue %s: %w", c.queue, err)
 		}
 	}
-	var list []saved
+	var list []savedStream
 	for _, c := range all {
 		if _, done := r.saved[c]; !done {
 			if err := r.saveLatest(ctx, c, nil); err != nil {
@@ -52,22 +52,22 @@ func reconcile(ctx context.Context, f folder, all copiers) ([]saved, error) {
 // saveQueue writes the files of a queue's jobs, its journal and its delayed jobs, so that they agree.
 func (r *reconciler) saveQueue(ctx context.Context, queue *copier) error {
 	journal := r.all.find(roleJournal, queue.queue)
-	account, err := newAccount(ctx, r.folder, journal, queue)
+	audit, err := newJournalAudit(ctx, r.folder, journal, queue)
 	if err != nil {
 		return err
 	}
 	entered := map[string]bool{} // the delayed jobs that have moved during the backup, by line and handle
-	recent, prefix := queue.Now.Add(-moveTime).UnixNano(), queue.in.names.SubjectPrefix(queue.queue)
-	err = r.save(queue, filter(queue.raw(ctx, r.folder), func(e streamfile.Entry) bool {
+	recent, prefix := queue.Now.Add(-maxMoveTime).UnixNano(), queue.in.names.SubjectPrefix(queue.queue)
+	err = r.save(queue, filter(queue.rawEntries(ctx, r.folder), func(e streamfile.Entry) bool {
 		if e.Timestamp >= recent && e.HeaderSize > 0 {
 			if h, err := nats.DecodeHeadersMsg(e.Headers()); err == nil && h.Get(headers.Delayed) != "" {
 				entered[strings.TrimPrefix(e.Name, prefix)+"."+h.Get(headers.Delayed)] = true
 			}
 		}
-		return account == nil || account.keep(e)
+		return audit == nil || audit.keep(e)
 	}))
-	if err == nil && account != nil {
-		err = r.save(journal, account.records(journal.raw(ctx, r.folder)))
+	if err == nil && audit != nil {
+		err = r.save(journal, audit.records(journal.rawEntries(ctx, r.folder)))
 	}
 	if delayed := r.all.find(roleDelayed, queue.queue); err == nil && delayed != nil {
 		prefix := queue.in.names.DelayPrefix(queue.queue)
@@ -92,7 +92,7 @@ func (r *reconciler) saveLatest(ctx context.Context, c *copier, gone func(subjec
 	if err != nil {
 		return err
 	}
-	return r.save(c, filter(c.raw(ctx, r.folder), func(e streamfile.Entry) bool {
+	return r.save(c, filter(c.rawEntries(ctx, r.folder), func(e streamfile.Entry) bool {
 		return e.Sequence >= newest[e.Name] && (gone == nil || !gone(e.Name))
 	}))
 }
@@ -104,7 +104,7 @@ func (r *reconciler) newestBySubject(ctx context.Context, c *copier) (map[string
 		return newest, nil
 	}
 	prefix := c.in.names.DelayPrefix(c.queue)
-	return newest, c.raw(ctx, r.folder)(func(e streamfile.Entry) error {
+	return newest, c.rawEntries(ctx, r.folder)(func(e streamfile.Entry) error {
 		if e.Sequence <= c.firstEnd {
 			return nil
 		}
@@ -130,7 +130,7 @@ func filter(all streamfile.Entries, keep func(streamfile.Entry) bool) streamfile
 
 // save writes a stream's file, and removes its raw copy.
 func (r *reconciler) save(c *copier, messages streamfile.Entries) error {
-	s := saved{Name: c.name, Config: c.Config, LastSeq: c.position}
+	s := savedStream{Name: c.name, Config: c.Config, LastSeq: c.position}
 	onSubject := map[string]int64{}
 	err := r.folder.write(c.name+streamSuffix, func(w io.Writer) error {
 		out := streamfile.NewWriter(w)
@@ -142,9 +142,9 @@ func (r *reconciler) save(c *copier, messages streamfile.Entries) error {
 			s.LastSeq, s.Largest = max(s.LastSeq, e.Sequence), max(s.Largest, int64(len(e.Body)))
 			if c.Config.DiscardNewPerSubject {
 				onSubject[e.Name]++
-				s.fullest = max(s.fullest, onSubject[e.Name])
+				s.maxPerSubject = max(s.maxPerSubject, onSubject[e.Name])
 			}
-			if c.in.reportDue() {
+			if c.in.isReportDue() {
 				c.in.report("writing %s: %d messages", c.name, s.Messages)
 			}
 			return out.Add(e)
@@ -157,7 +157,7 @@ func (r *reconciler) save(c *copier, messages streamfile.Entries) error {
 	if err != nil {
 		return err
 	}
-	s.Config.makeRoom(&s.contents)
+	s.Config.raiseLimits(&s.contents)
 	r.saved[c] = s
 	c.in.report("saved %s (messages: %d)", c.name, s.Messages)
 	return c.removeRaw(r.folder)

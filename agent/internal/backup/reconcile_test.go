@@ -21,19 +21,19 @@ import (
 var began = time.Unix(1e9, 0)
 
 // A scene has the copies of some streams, as rounds have left them.
-type scene struct {
+type fixture struct {
 	t      *testing.T
 	in     *Installation
 	folder folder
 	all    copiers
 }
 
-func newScene(t *testing.T) *scene {
+func newFixture(t *testing.T) *fixture {
 	cfg := &config.Config{NATS: config.NATS{Prefix: "fl"}, Coordination: config.Coordination{Bucket: "b"}}
-	return &scene{t: t, in: New(nil, nil, cfg, func(string) {}), folder: folder(t.TempDir())}
+	return &fixture{t: t, in: New(nil, nil, cfg, func(string) {}), folder: folder(t.TempDir())}
 }
 
-func (s *scene) check(err error) {
+func (s *fixture) check(err error) {
 	s.t.Helper()
 	if err != nil {
 		s.t.Fatal(err)
@@ -41,7 +41,7 @@ func (s *scene) check(err error) {
 }
 
 // copied adds a stream whose messages up to settled were copied before the last round.
-func (s *scene) copied(name, settings string, settled, last uint64, messages ...wire.Stored) *copier {
+func (s *fixture) copied(name, settings string, settled, last uint64, messages ...wire.Stored) *copier {
 	st := stream{name: name}
 	st.role, st.queue = s.in.classify(name)
 	st.Now = began
@@ -59,13 +59,13 @@ func (s *scene) copied(name, settings string, settled, last uint64, messages ...
 	return c
 }
 
-func (s *scene) reconcile() []saved {
+func (s *fixture) reconcile() []savedStream {
 	list, err := reconcile(s.t.Context(), s.folder, s.all)
 	s.check(err)
 	return list
 }
 
-func (s *scene) wantSequences(name string, want ...uint64) {
+func (s *fixture) wantSequences(name string, want ...uint64) {
 	s.t.Helper()
 	var got []uint64
 	s.check(s.folder.entries(s.t.Context(), name+streamSuffix)(func(e streamfile.Entry) error {
@@ -95,7 +95,7 @@ func finishing(origin uint64) wire.Stored {
 }
 
 func TestAJournalAndItsStreamAgree(t *testing.T) {
-	s := newScene(t)
+	s := newFixture(t)
 	s.copied("FL_J_q", `{}`, 0, 1, finishing(1))
 	s.copied("FL_Q_q", `{"first_seq":1}`, 5, 8, jobs(1, 2, 3, 5, 7)...) // the last round has missed 6 and 8
 	s.reconcile()
@@ -125,7 +125,7 @@ func TestAJournalThatMayDescribeOtherJobsDropsNone(t *testing.T) {
 		"no leader":      func(records, _ *copier) { records.State.LastSeq = 1 },
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newScene(t)
+			s := newFixture(t)
 			change(s.copied("FL_J_q", `{}`, 0, 1, finishing(1)), s.copied("FL_Q_q", `{"first_seq":1}`, 3, 3, jobs(1, 2, 3)...))
 			s.reconcile()
 			s.wantSequences("FL_Q_q", 1, 2, 3)
@@ -134,7 +134,7 @@ func TestAJournalThatMayDescribeOtherJobsDropsNone(t *testing.T) {
 }
 
 func TestADelayedJobIsSavedOnce(t *testing.T) {
-	s := newScene(t)
+	s := newFixture(t)
 	entered, due, later := names.NewHandle(began), names.NewHandle(began), names.NewHandle(began)
 	s.copied("FL_DELAY_q", `{"max_msgs_per_subject":1}`, 3, 4,
 		wire.Stored{Seq: 1, Subject: "fl.delay.q.at.d._." + entered}, wire.Stored{Seq: 2, Subject: "fl.delay.q.at.d._." + due},
@@ -147,7 +147,7 @@ func TestADelayedJobIsSavedOnce(t *testing.T) {
 }
 
 func TestTheBucketKeepsTheLatestRecordsAndNoHeartbeats(t *testing.T) {
-	s := newScene(t)
+	s := newFixture(t)
 	s.copied("KV_b", `{"max_msgs_per_subject":1}`, 4, 5,
 		wire.Stored{Seq: 1, Subject: "$KV.b.pause.q"}, wire.Stored{Seq: 2, Subject: "$KV.b.plan.q.acme"},
 		wire.Stored{Seq: 3, Subject: "$KV.b.hb.a"}, wire.Stored{Seq: 4, Subject: "$KV.b.peers"}, wire.Stored{Seq: 5, Subject: "$KV.b.pause.q"})
@@ -156,7 +156,7 @@ func TestTheBucketKeepsTheLatestRecordsAndNoHeartbeats(t *testing.T) {
 }
 
 func TestLimitsMakeRoomForTheCopy(t *testing.T) {
-	s := newScene(t)
+	s := newFixture(t)
 	s.copied("FL_Q_q", `{"max_msgs":2,"max_bytes":100,"max_msgs_per_subject":2,"discard_new_per_subject":true,"future":true}`, 0, 3, jobs(1, 2, 3)...)
 	got, _ := json.Marshal(s.reconcile()[0].Config)
 	if want := `{"discard_new_per_subject":true,"future":true,"max_bytes":120,"max_msgs":3,"max_msgs_per_subject":3}`; string(got) != want {

@@ -38,7 +38,7 @@ func (in *Installation) Restore(ctx context.Context, b *Verified, replace bool) 
 		return Summary{}, fmt.Errorf("%w; the restore is incomplete, so run it again before you start agents", err)
 	}
 	if len(b.Inexact) > 0 {
-		in.report("warning: this backup %s", b.caveat())
+		in.report("warning: this backup %s", b.inexactWarning())
 	}
 	summary := Summary{Began: b.Began, Streams: len(uploads)}
 	for _, u := range uploads {
@@ -53,7 +53,7 @@ func (in *Installation) prepare(ctx context.Context, b *Verified, replace bool) 
 		return nil, nil, fmt.Errorf("the backup in %s has nats.prefix %s and coordination.bucket %s, but the configuration has nats.prefix %s and coordination.bucket %s",
 			b.folder, b.Prefix, b.Bucket, in.config.NATS.Prefix, in.names.Bucket())
 	}
-	existing, err := in.streams(ctx)
+	existing, err := in.listStreams(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -62,10 +62,10 @@ func (in *Installation) prepare(ctx context.Context, b *Verified, replace bool) 
 			return nil, nil, err
 		}
 	}
-	if uploads, err = in.plan(ctx, b, existing); err != nil {
+	if uploads, err = in.planUploads(ctx, b, existing); err != nil {
 		return nil, nil, err
 	}
-	interrupted := b.interrupted(existing)
+	interrupted := b.wasInterrupted(existing)
 	existing = slices.DeleteFunc(existing, func(s stream) bool {
 		stays := s.role != roleBucket && !slices.ContainsFunc(uploads, func(u *upload) bool { return u.Name == s.name })
 		if stays {
@@ -73,7 +73,7 @@ func (in *Installation) prepare(ctx context.Context, b *Verified, replace bool) 
 		}
 		return stays
 	})
-	if held := b.holdingJobs(existing, interrupted); len(held) > 0 && !replace {
+	if held := b.streamsWithJobs(existing, interrupted); len(held) > 0 && !replace {
 		return nil, nil, fmt.Errorf("the restore would overwrite streams that hold jobs or their results (%s): use --replace to delete that data", strings.Join(held, ", "))
 	}
 	if interrupted || replace {
@@ -93,14 +93,14 @@ func (in *Installation) prepare(ctx context.Context, b *Verified, replace bool) 
 	return uploads, obsolete, in.adaptSettings(ctx, b, uploads, existing)
 }
 
-// plan decides which streams are restored, in which format, and with which sequences.
-func (in *Installation) plan(ctx context.Context, b *Verified, existing []stream) (uploads []*upload, err error) {
+// planUploads decides which streams are restored, in which format, and with which sequences.
+func (in *Installation) planUploads(ctx context.Context, b *Verified, existing []stream) (uploads []*upload, err error) {
 	var account jetstream.AccountInfo
-	if err := persist(ctx, func() error { return in.wire.API(ctx, requestWait, "INFO", struct{}{}, &account) }); err != nil {
+	if err := retry(ctx, func() error { return in.wire.API(ctx, requestTimeout, "INFO", struct{}{}, &account) }); err != nil {
 		return nil, err
 	}
 	for _, s := range b.Streams {
-		u := &upload{saved: s, messages: b.folder.entries(ctx, s.Name+streamSuffix)}
+		u := &upload{savedStream: s, messages: b.folder.entries(ctx, s.Name+streamSuffix)}
 		// The archive format also refuses messages above the server's max_payload, which a header of the server's own can cause.
 		u.oldServer = account.API.Level < archiveLevel
 		u.asBlocks = u.oldServer || s.Largest > in.wire.MaxPayload()
@@ -185,16 +185,16 @@ func (b *Verified) restoredEnd(s stream) (last uint64, ok bool) {
 	return last, err == nil
 }
 
-// interrupted reports whether the bucket is missing or partly restored. Then no agent has led a queue since a restore began.
-func (b *Verified) interrupted(existing []stream) bool {
+// wasInterrupted reports whether the bucket is missing or partly restored. Then no agent has led a queue since a restore began.
+func (b *Verified) wasInterrupted(existing []stream) bool {
 	return !slices.ContainsFunc(existing, func(s stream) bool {
 		last, restored := b.restoredEnd(s)
 		return s.role == roleBucket && (!restored || s.State.LastSeq >= last)
 	})
 }
 
-// holdingJobs returns the streams with messages that the backup may not have. What an interrupted restore has left does not count.
-func (b *Verified) holdingJobs(existing []stream, interrupted bool) (held []string) {
+// streamsWithJobs returns the streams with messages that the backup may not have. What an interrupted restore has left does not count.
+func (b *Verified) streamsWithJobs(existing []stream, interrupted bool) (held []string) {
 	for _, s := range existing {
 		last, restored := b.restoredEnd(s)
 		grows := s.Config.AllowMsgSchedules || len(s.Config.Sources) > 0 // without any publisher
@@ -225,7 +225,7 @@ func (in *Installation) checkRights(ctx context.Context, uploads []*upload) erro
 // overwrite deletes the existing streams, the bucket first, and restores the new ones, the bucket last.
 func (in *Installation) overwrite(ctx context.Context, uploads []*upload, obsolete []string) error {
 	for _, name := range slices.Backward(obsolete) {
-		err := persist(ctx, func() error { return in.request(ctx, 2*requestWait, "$JS.API.STREAM.DELETE."+name, nil) })
+		err := retry(ctx, func() error { return in.request(ctx, 2*requestTimeout, "$JS.API.STREAM.DELETE."+name, nil) })
 		if err != nil && !errors.Is(err, wire.ErrStreamMissing) {
 			return fmt.Errorf("stream %s cannot be deleted: %w", name, err)
 		}
@@ -239,7 +239,7 @@ func (in *Installation) overwrite(ctx context.Context, uploads []*upload, obsole
 		messages, sent := u.messages, 0
 		u.messages = func(visit func(streamfile.Entry) error) error {
 			return messages(func(e streamfile.Entry) error {
-				if sent++; in.reportDue() {
+				if sent++; in.isReportDue() {
 					in.report("restoring %s: %d of %d messages", u.Name, sent, u.Messages)
 				}
 				return visit(e)

@@ -15,14 +15,14 @@ import (
 const (
 	// shortRound is the length of a round from which on a hold is short too.
 	shortRound = 2 * time.Second
-	// mostFreeRounds bounds the rounds before the hold, which are done while they get shorter.
-	mostFreeRounds = 6
-	// The search for an exact round ends after heldRounds and shortestHold, or after leastHeldRounds and longestHold. The first round
+	// maxUnheldRounds bounds the rounds before the hold, which are done while they get shorter.
+	maxUnheldRounds = 6
+	// The search for an exact round ends after maxHeldRounds and minHoldTime, or after minHeldRounds and maxHoldTime. The first round
 	// under a hold still misses what was removed before it.
-	heldRounds, leastHeldRounds = 8, 3
-	shortestHold, longestHold   = 3 * time.Second, time.Minute
-	// streamsAtOnce bounds the streams that are read together.
-	streamsAtOnce = 8
+	maxHeldRounds, minHeldRounds = 8, 3
+	minHoldTime, maxHoldTime     = 3 * time.Second, time.Minute
+	// maxParallelStreams bounds the streams that are read together.
+	maxParallelStreams = 8
 )
 
 // stages is the order of a round; see the package comment. The streams of one stage are read together.
@@ -39,7 +39,7 @@ type rounds struct {
 // add begins to copy the streams that are not being copied yet.
 func (r *rounds) add(ctx context.Context, streams []stream) error {
 	for _, s := range streams {
-		if r.copies(s.name) {
+		if r.isCopying(s.name) {
 			continue
 		}
 		c, err := r.in.newCopier(ctx, r.folder, s)
@@ -52,13 +52,13 @@ func (r *rounds) add(ctx context.Context, streams []stream) error {
 	return nil
 }
 
-func (r *rounds) copies(stream string) bool {
+func (r *rounds) isCopying(stream string) bool {
 	return slices.ContainsFunc(r.all, func(c *copier) bool { return c.name == stream })
 }
 
 // copy runs the rounds, and closes the files. It returns the streams in which the last round has missed messages.
 func (r *rounds) copy(ctx context.Context) (inexact []string, err error) {
-	inexact, err = r.repeat(ctx)
+	inexact, err = r.repeatUntilExact(ctx)
 	r.hold.release()
 	if err != nil {
 		return nil, err
@@ -67,19 +67,19 @@ func (r *rounds) copy(ctx context.Context) (inexact []string, err error) {
 	if len(inexact) > 0 { // a job that was missed may have become a dead letter
 		last = append(last, roleDead)
 	}
-	err = r.pass(ctx, last)
+	err = r.copyRoles(ctx, last)
 	for _, c := range r.all {
 		err = errors.Join(err, c.out.Finish(), c.file.Close())
 	}
 	return inexact, err
 }
 
-// repeat runs rounds until one is exact, or until a hold has not helped.
-func (r *rounds) repeat(ctx context.Context) (inexact []string, err error) {
+// repeatUntilExact runs rounds until one is exact, or until a hold has not helped.
+func (r *rounds) repeatUntilExact(ctx context.Context) (inexact []string, err error) {
 	var previous time.Duration
 	for round, held := 1, 0; ; round++ {
 		began := time.Now()
-		if inexact, err = r.round(ctx); err != nil || len(inexact) == 0 {
+		if inexact, err = r.runRound(ctx); err != nil || len(inexact) == 0 {
 			return nil, err
 		}
 		took := time.Since(began)
@@ -87,12 +87,12 @@ func (r *rounds) repeat(ctx context.Context) (inexact []string, err error) {
 		case r.hold != nil:
 			held++
 			lasted := time.Since(r.hold.began)
-			if held >= heldRounds && lasted >= shortestHold || held >= leastHeldRounds && lasted >= longestHold {
+			if held >= maxHeldRounds && lasted >= minHoldTime || held >= minHeldRounds && lasted >= maxHoldTime {
 				return inexact, nil
 			}
 		case round == 1: // it finds every earlier gap. Long histories must not stretch the later rounds.
-			err = r.pass(ctx, []role{roleHistory})
-		case took < shortRound || took > previous*3/4 || round == mostFreeRounds:
+			err = r.copyRoles(ctx, []role{roleHistory})
+		case took < shortRound || took > previous*3/4 || round == maxUnheldRounds:
 			r.hold = r.in.requestHold(ctx)
 		}
 		if err != nil {
@@ -102,15 +102,15 @@ func (r *rounds) repeat(ctx context.Context) (inexact []string, err error) {
 	}
 }
 
-// round reads what is new in every stream but the histories, and returns the streams in which it has missed messages.
-func (r *rounds) round(ctx context.Context) (inexact []string, err error) {
+// runRound reads what is new in every stream but the histories, and returns the streams in which it has missed messages.
+func (r *rounds) runRound(ctx context.Context) (inexact []string, err error) {
 	for _, roles := range stages {
-		if err := r.pass(ctx, roles); err != nil {
+		if err := r.copyRoles(ctx, roles); err != nil {
 			return nil, err
 		}
 	}
 	for _, c := range r.all {
-		if c.missed > 0 && c.mustMissNothing() {
+		if c.missed > 0 && c.mustBeGapless() {
 			inexact = append(inexact, c.name)
 		}
 	}
@@ -119,7 +119,7 @@ func (r *rounds) round(ctx context.Context) (inexact []string, err error) {
 	}
 	// A job that has ended may have a successor in a stream that was created meanwhile.
 	names, err := r.in.streamNames(ctx)
-	inexact = slices.DeleteFunc(names, r.copies)
+	inexact = slices.DeleteFunc(names, r.isCopying)
 	if err != nil || len(inexact) == 0 {
 		return nil, err
 	}
@@ -130,13 +130,13 @@ func (r *rounds) round(ctx context.Context) (inexact []string, err error) {
 	return inexact, r.add(ctx, added)
 }
 
-// pass copies the new messages of the streams with some roles.
-func (r *rounds) pass(ctx context.Context, roles []role) error {
+// copyRoles copies the new messages of the streams with some roles.
+func (r *rounds) copyRoles(ctx context.Context, roles []role) error {
 	passes, ctx := errgroup.WithContext(ctx)
-	passes.SetLimit(streamsAtOnce)
+	passes.SetLimit(maxParallelStreams)
 	for _, c := range r.all {
 		if slices.Contains(roles, c.role) {
-			passes.Go(func() error { return c.pass(ctx) })
+			passes.Go(func() error { return c.copyNew(ctx) })
 		}
 	}
 	return passes.Wait()

@@ -47,8 +47,8 @@ func (s *settings) adopt(c jetstream.StreamConfig) {
 	}
 }
 
-// leastSize returns the lowest max_bytes under which a stream keeps all of its contents.
-func (s settings) leastSize(c *contents) int64 {
+// minSize returns the lowest max_bytes under which a stream keeps all of its contents.
+func (s settings) minSize(c *contents) int64 {
 	bytes := int64(c.Bytes)
 	if s.AllowMsgSchedules { // a job that falls due is stored twice for a moment
 		bytes += bytes/16 + c.Largest
@@ -56,16 +56,16 @@ func (s settings) leastSize(c *contents) int64 {
 	return bytes
 }
 
-// makeRoom raises the limits that a copy exceeds. A copy spans some time, so it can hold more than the stream ever did, and the server
+// raiseLimits raises the limits that a copy exceeds. A copy spans some time, so it can hold more than the stream ever did, and the server
 // would drop the oldest messages in silence. The next setup lowers the limits again, and drops nothing.
-func (s settings) makeRoom(c *contents) {
-	if bytes := s.leastSize(c); s.MaxBytes > 0 && bytes > s.MaxBytes {
+func (s settings) raiseLimits(c *contents) {
+	if bytes := s.minSize(c); s.MaxBytes > 0 && bytes > s.MaxBytes {
 		s.set("max_bytes", bytes)
 	}
 	if s.MaxMsgs > 0 && int64(c.Messages) > s.MaxMsgs {
 		s.set("max_msgs", c.Messages)
 	}
-	if s.DiscardNewPerSubject && c.fullest > s.MaxMsgsPerSubject {
-		s.set("max_msgs_per_subject", c.fullest)
+	if s.DiscardNewPerSubject && c.maxPerSubject > s.MaxMsgsPerSubject {
+		s.set("max_msgs_per_subject", c.maxPerSubject)
 	}
 }

@@ -19,9 +19,9 @@ func (c *copier) supersedesItself() bool {
 	return c.role == roleBucket || c.role == roleSchedules || c.role == roleDelayed
 }
 
-// mustMissNothing reports whether a round is inexact if it misses a message of the stream. A history is no more than a record, and a
+// mustBeGapless reports whether a round is inexact if it misses a message of the stream. A history is no more than a record, and a
 // stream that Fairlead does not know follows its own rules.
-func (c *copier) mustMissNothing() bool {
+func (c *copier) mustBeGapless() bool {
 	return c.role != roleHistory && (c.role != roleOther || c.name == c.in.names.EventStream())
 }
 
@@ -32,10 +32,10 @@ func (c *copier) mustMissNothing() bool {
 // gap counts as explained only if a due message has turned up whose scheduled one was never seen.
 func (c *copier) findSuccessors(ctx context.Context) error {
 	for began, drained := time.Now(), false; !drained; {
-		if time.Since(began) > patience {
+		if time.Since(began) > retryTimeout {
 			return nil // the writers are faster than the backup, and the gaps stand
 		}
-		err := persist(ctx, func() error {
+		err := retry(ctx, func() error {
 			m, err := c.in.wire.Read(ctx, c.name, wire.Look{Seq: c.position + 1, Filter: ">"})
 			if m == nil {
 				drained = err == nil
@@ -44,7 +44,7 @@ func (c *copier) findSuccessors(ctx context.Context) error {
 			if err := c.add(m, math.MaxUint64); err != nil {
 				return err
 			}
-			drained, err = c.consume(ctx, math.MaxUint64, began.Add(patience))
+			drained, err = c.consume(ctx, math.MaxUint64, began.Add(retryTimeout))
 			return err
 		})
 		if err != nil {
@@ -55,19 +55,19 @@ func (c *copier) findSuccessors(ctx context.Context) error {
 	case c.role != roleDelayed:
 		c.missed = 0
 	case c.passes > 0: // in the first pass, a due message may have been scheduled before the stream's first sequence
-		c.missed -= min(c.missed, c.delays.unannounced)
+		c.missed -= min(c.missed, c.dueMatcher.unmatched)
 	}
 	return nil
 }
 
-// shortDelays matches the due messages of a stream of delayed jobs with the scheduled ones that came before them.
-type shortDelays struct {
-	scheduled   map[string]bool // the handles of those that were copied, and are not yet due
-	unannounced uint64          // the due messages of the present pass whose scheduled one was missed
+// dueMatcher matches the due messages of a stream of delayed jobs with the scheduled ones that came before them.
+type dueMatcher struct {
+	scheduled map[string]bool // the handles of those that were copied, and are not yet due
+	unmatched uint64          // the due messages of the present pass whose scheduled one was missed
 }
 
-// note takes the stream's next message. It ignores jobs with a long delay, so that its memory follows the traffic and not the backlog.
-func (d *shortDelays) note(prefix string, m *wire.Stored) {
+// record takes the stream's next message. It ignores jobs with a long delay, so that its memory follows the traffic and not the backlog.
+func (d *dueMatcher) record(prefix string, m *wire.Stored) {
 	job, ok := names.ParseDelayed(strings.TrimPrefix(m.Subject, prefix))
 	published, err := time.Parse(time.RFC3339Nano, m.Header.Get(headers.Published))
 	switch {
@@ -80,6 +80,6 @@ func (d *shortDelays) note(prefix string, m *wire.Stored) {
 	case d.scheduled[job.Handle]:
 		delete(d.scheduled, job.Handle)
 	default:
-		d.unannounced++
+		d.unmatched++
 	}
 }

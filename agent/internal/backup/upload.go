@@ -18,15 +18,15 @@ import (
 
 const (
 	chunkBytes = 128 << 10
-	// loadWait is how long the server may take to load a stream after its last chunk.
-	loadWait = 30 * time.Minute
-	// stallWait is how long the server waits for a chunk before it gives a restore up.
-	stallWait = 5 * time.Second
+	// loadTimeout is how long the server may take to load a stream after its last chunk.
+	loadTimeout = 30 * time.Minute
+	// stallTimeout is how long the server waits for a chunk before it gives a restore up.
+	stallTimeout = 5 * time.Second
 )
 
 // upload is one stream as it is sent to the server.
 type upload struct {
-	saved
+	savedStream
 	messages   streamfile.Entries
 	asBlocks   bool
 	oldServer  bool // the server is older than 2.15
@@ -67,7 +67,7 @@ func (in *Installation) send(ctx context.Context, u *upload) error {
 	if err := buffered.Flush(); err != nil {
 		return err
 	}
-	if err := in.request(ctx, loadWait, subject, nil); err != nil { // an empty chunk is the last
+	if err := in.request(ctx, loadTimeout, subject, nil); err != nil { // an empty chunk is the last
 		return err
 	}
 	return in.awaitReplicas(ctx, u)
@@ -79,7 +79,7 @@ func (in *Installation) beginRestore(ctx context.Context, u *upload) (string, er
 		Subject string `json:"deliver_subject"`
 	}
 	request := map[string]any{"config": u.Config, "state": u.state()}
-	err := persist(ctx, func() error { return in.wire.API(ctx, 2*requestWait, "STREAM.RESTORE."+u.Name, request, &answer) })
+	err := retry(ctx, func() error { return in.wire.API(ctx, 2*requestTimeout, "STREAM.RESTORE."+u.Name, request, &answer) })
 	return answer.Subject, err
 }
 
@@ -126,12 +126,12 @@ func (w *chunkWriter) Write(p []byte) (n int, err error) {
 // So the first chunk is repeated while nobody receives it.
 func (w *chunkWriter) send(chunk []byte) error {
 	for began := time.Now(); ; {
-		err := w.in.request(w.ctx, patience, w.subject, chunk)
-		if w.begun || !errors.Is(err, nats.ErrNoResponders) || time.Since(began) > stallWait {
+		err := w.in.request(w.ctx, retryTimeout, w.subject, chunk)
+		if w.begun || !errors.Is(err, nats.ErrNoResponders) || time.Since(began) > stallTimeout {
 			w.begun = true
 			return err
 		}
-		if err := sleep(w.ctx, pause); err != nil {
+		if err := sleep(w.ctx, retryDelay); err != nil {
 			return err
 		}
 	}
@@ -140,7 +140,7 @@ func (w *chunkWriter) send(chunk []byte) error {
 // awaitReplicas returns when the stream has its last sequence and no replica lags. It gives up if they stop making progress.
 func (in *Installation) awaitReplicas(ctx context.Context, u *upload) error {
 	for previous, done := uint64(0), false; !done; {
-		err := persist(ctx, func() error {
+		err := retry(ctx, func() error {
 			d, err := in.describe(ctx, u.Name)
 			if err != nil {
 				return err
@@ -158,7 +158,7 @@ func (in *Installation) awaitReplicas(ctx context.Context, u *upload) error {
 		if err != nil {
 			return err
 		}
-		if !done && in.reportDue() {
+		if !done && in.isReportDue() {
 			in.report("waiting for the replicas of %s", u.Name)
 		}
 	}
@@ -166,7 +166,7 @@ func (in *Installation) awaitReplicas(ctx context.Context, u *upload) error {
 }
 
 // lag is 0 if all replicas are current. Otherwise it changes while they catch up.
-func (d *description) lag() (lag uint64) {
+func (d *streamInfo) lag() (lag uint64) {
 	if d.Cluster != nil {
 		for _, replica := range d.Cluster.Replicas {
 			if !replica.Current || replica.Lag > 0 {

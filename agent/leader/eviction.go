@@ -24,34 +24,34 @@ const (
 
 // evictor makes room for publishers that a limit has refused.
 type evictor struct {
-	rooms    []*roomFor
-	evicting bool
+	capacityRequests []*capacityRequest
+	evicting         bool
 }
 
-// roomFor is a newcomer that waits for room.
-type roomFor struct {
+// capacityRequest is a newcomer that waits for room.
+type capacityRequest struct {
 	Room
 	reply func(*Answer)
 	last  uint64 // the end of the stream when there seemed to be no victim; 0: not looked at
 	busy  bool   // a look or a pause is under way
 }
 
-// makeRoom removes finished messages or, if there are none, evicts waiting ones.
-func (l *leader) makeRoom() {
-	for len(l.rooms) > 0 && !l.cleaning && !l.evicting && !l.listing {
+// freeCapacity removes finished messages or, if there are none, evicts waiting ones.
+func (l *leader) freeCapacity() {
+	for len(l.capacityRequests) > 0 && !l.cleaning && !l.evicting && !l.listing {
 		if l.q.State().Remains.Len() > 0 {
-			rooms := l.rooms
-			l.rooms = nil
-			for _, r := range rooms {
-				l.waiting = append(l.waiting, func() { r.reply(l.answer(Answer{})) })
+			requests := l.capacityRequests
+			l.capacityRequests = nil
+			for _, r := range requests {
+				l.afterCleanup = append(l.afterCleanup, func() { r.reply(l.stampAnswer(Answer{})) })
 			}
-			l.sweepStream(true)
+			l.startCleanup(true)
 			return
 		}
-		r := l.rooms[0]
+		r := l.capacityRequests[0]
 		refused := func(why Refusal) {
-			l.rooms = l.rooms[1:]
-			r.reply(l.answer(Answer{Refused: why}))
+			l.capacityRequests = l.capacityRequests[1:]
+			r.reply(l.stampAnswer(Answer{Refused: why}))
 		}
 		if !r.Evict {
 			refused(Full)
@@ -61,23 +61,23 @@ func (l *leader) makeRoom() {
 		switch verdict {
 		case queue.Freed: // the next round removes it
 		case queue.Unread:
-			l.read()
+			l.prefetch()
 			return
 		case queue.Ranked, queue.AllInHand:
-			if !l.heardAll(r) {
+			if !l.isCaughtUpFor(r) {
 				return
 			}
 			refused(map[queue.Verdict]Refusal{queue.Ranked: LowerThanAll, queue.AllInHand: Full}[verdict])
 		default:
-			l.rooms = l.rooms[1:]
+			l.capacityRequests = l.capacityRequests[1:]
 			l.evict(victims, r.reply)
 		}
 	}
 }
 
-// heardAll reports whether the leader has heard of all messages that were stored when it looked for a victim, and found none. If not, it
+// isCaughtUpFor reports whether the leader has heard of all messages that were stored when it looked for a victim, and found none. If not, it
 // looks again.
-func (l *leader) heardAll(r *roomFor) bool {
+func (l *leader) isCaughtUpFor(r *capacityRequest) bool {
 	if r.last > 0 && l.q.Known() >= r.last {
 		return true
 	}
@@ -85,9 +85,9 @@ func (l *leader) heardAll(r *roomFor) bool {
 		return false
 	}
 	r.busy = true
-	again := l.unless(func() {
+	again := l.unlessStopped(func() {
 		r.busy = false
-		l.makeRoom()
+		l.freeCapacity()
 	})
 	if r.last > 0 {
 		l.w.After(time.Millisecond, again)
@@ -95,7 +95,7 @@ func (l *leader) heardAll(r *roomFor) bool {
 	}
 	l.w.Look(func(ends Ends, err error) {
 		if err != nil {
-			l.w.After(l.m.pause(), again)
+			l.w.After(l.m.retryDelay(), again)
 			return
 		}
 		r.last = max(ends.Last, 1)
@@ -117,9 +117,9 @@ func (l *leader) evict(victims []*queue.Message, reply func(*Answer)) {
 		}
 	}
 	l.commit(nil)
-	l.whenGone(&gone{seqs: seqs, then: func() {
+	l.whenFinished(&finishWaiter{seqs: seqs, then: func() {
 		l.evicting = false
-		l.waiting = append(l.waiting, func() { reply(l.answer(Answer{})) })
-		l.sweepStream(true)
+		l.afterCleanup = append(l.afterCleanup, func() { reply(l.stampAnswer(Answer{})) })
+		l.startCleanup(true)
 	}})
 }

@@ -18,7 +18,7 @@ type Tracker interface {
 	// Interrupted says that JetStream did not answer: its server may have restarted, and lost writes.
 	Interrupted()
 	// Heard notes the name of a run of an agent.
-	Heard(now time.Time, boot, agent string)
+	Heard(now time.Time, incarnation, agent string)
 	// Settle is [queue.Queue.Settle].
 	//
 	// Deprecated: The leader settles with the queue itself, and a tracker sees each settlement in a [queue.Transition].
@@ -63,56 +63,58 @@ type Term struct {
 	Progress func(seq uint64) api.JSON
 }
 
-// track starts the tracker, before the queue decides anything.
-func (l *leader) track() {
+// startTracker starts the tracker, before the queue decides anything.
+func (l *leader) startTracker() {
 	if l.m.o.Track == nil {
 		return
 	}
 	commit := func(then func()) {
-		l.carryOut(then)
-		l.pump()
+		l.commitAndAwaitRemovals(then)
+		l.makeProgress()
 	}
-	l.tracker = l.m.o.Track(Term{Number: l.term, Queue: l.q, Commit: commit, Prove: l.refuse, Progress: l.progressOf})
+	l.tracker = l.m.o.Track(Term{Number: l.term, Queue: l.q, Commit: commit, Prove: l.proveLeadership, Progress: l.progressOf})
 }
 
-// tracked returns the tracker, or a stand-in that keeps nothing.
-func (l *leader) tracked() Tracker {
+// trackerOrNoop returns the tracker, or a stand-in that keeps nothing.
+func (l *leader) trackerOrNoop() Tracker {
 	if l.tracker == nil {
-		return untracked{l.q}
+		return noopTracker{l.q}
 	}
 	return l.tracker
 }
 
 // warning returns what every agent's status should say about a queue that still serves; "" is nothing.
 func (l *leader) warning() string {
-	all := []string{l.lossWarning(), l.tracked().Warning(), l.features.notice}
+	all := []string{l.lossWarning(), l.trackerOrNoop().Warning(), l.features.notice}
 	return strings.Join(slices.DeleteFunc(all, func(one string) bool { return one == "" }), "; ")
 }
 
-type untracked struct{ *queue.Queue }
+type noopTracker struct{ *queue.Queue }
 
-func (untracked) Stored(*queue.Message)            {}
-func (untracked) Heard(time.Time, string, string)  {}
-func (untracked) Before(proceed func())            { proceed() }
-func (untracked) Ask(_ []byte, reply func([]byte)) { reply(nil) }
-func (untracked) Warning() string                  { return "" }
-func (untracked) Interrupted()                     {}
-func (untracked) Drain(then func())                { then() }
-func (untracked) Stop()                            {}
+func (noopTracker) Stored(*queue.Message)            {}
+func (noopTracker) Heard(time.Time, string, string)  {}
+func (noopTracker) Before(proceed func())            { proceed() }
+func (noopTracker) Ask(_ []byte, reply func([]byte)) { reply(nil) }
+func (noopTracker) Warning() string                  { return "" }
+func (noopTracker) Interrupted()                     {}
+func (noopTracker) Drain(then func())                { then() }
+func (noopTracker) Stop()                            {}
 
-func (untracked) DelayedEnded(_ delayed.Removal, then func()) { then() }
-func (untracked) WhenSwept(_ string, then func())             { then() }
+func (noopTracker) DelayedEnded(_ delayed.Removal, then func()) { then() }
+func (noopTracker) WhenSwept(_ string, then func())             { then() }
 
-func (untracked) Secure(_ []queue.Settlement, _ []queue.Status, answer func()) func() { return answer }
+func (noopTracker) Secure(_ []queue.Settlement, _ []queue.Status, answer func()) func() {
+	return answer
+}
 
-// standings tells what has become of the holders of ids, once the journal has it.
-func (l *leader) standings(holders []queue.Holder, reply func(*Answer)) {
+// handleIDStatuses tells what has become of the holders of ids, once the journal has it.
+func (l *leader) handleIDStatuses(holders []queue.Holder, reply func(*Answer)) {
 	list := make([]queue.Standing, len(holders))
 	for i, h := range holders {
 		list[i] = l.q.IDs(l.w.Now()).StandingOf(h)
-		list[i].Unread = !list[i].Superseded && l.q.Waits(h.Seq) && !l.notices.admitted(h.Seq)
+		list[i].Unread = !list[i].Superseded && l.q.Waits(h.Seq) && !l.notices.wasAdmitted(h.Seq)
 	}
-	l.commit(func() { reply(l.answer(Answer{Standings: list})) })
+	l.commit(func() { reply(l.stampAnswer(Answer{Standings: list})) })
 }
 
 // Optional returns the request so that a leader of an older version answers it at once, with nothing, instead of staying silent: that

@@ -9,7 +9,7 @@ import (
 // Very many messages can be given up at once. When one of them has become a dead letter, those that wait for others are not looked through.
 func TestWhoWaitsForManyIsCheap(t *testing.T) {
 	const each = 500
-	w := &still{}
+	w := &stubWorld{}
 	l := leaderOf(w, journal.NewState())
 	over := 0
 	for first := range uint64(100) {
@@ -17,13 +17,13 @@ func TestWhoWaitsForManyIsCheap(t *testing.T) {
 		for i := range seqs {
 			seqs[i] = first*each + uint64(i) + 1
 		}
-		l.whenGone(&gone{seqs: seqs, then: func() { over++ }})
+		l.whenFinished(&finishWaiter{seqs: seqs, then: func() { over++ }})
 	}
-	if allocated := testing.AllocsPerRun(1, func() { l.moved(0, nil) }); allocated > 50 {
+	if allocated := testing.AllocsPerRun(1, func() { l.notifyFinishWaiters(0, nil) }); allocated > 50 {
 		t.Errorf("it allocates %v times", allocated)
 	}
 	l.q.State().Finished.Raise(10*each + 1)
-	if l.moved(0, nil); over != 10 || len(l.dead.moves) != 90 {
-		t.Errorf("%d are over, and %d wait", over, len(l.dead.moves))
+	if l.notifyFinishWaiters(0, nil); over != 10 || len(l.dead.waiters) != 90 {
+		t.Errorf("%d are over, and %d wait", over, len(l.dead.waiters))
 	}
 }

@@ -11,21 +11,21 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// scene is a simulation without faults or apps, which a test directs. Its first agent leads.
-type scene struct {
+// fixture is a simulation without faults or apps, which a test directs. Its first agent leads.
+type fixture struct {
 	*sim
 	t *testing.T
 }
 
-func emptyScene(t *testing.T) scene {
-	s := &sim{r: rand.New(rand.NewSource(1)), w: weather{tempo: real, only: "none"}}
+func emptyFixture(t *testing.T) fixture {
+	s := &sim{r: rand.New(rand.NewSource(1)), w: faultProfile{simTiming: real, only: "none"}}
 	s.def, s.check = s.w.definition(), newCheck(s)
 	s.srv = newServer(s)
-	return scene{s, t}
+	return fixture{s, t}
 }
 
-func newScene(t *testing.T, agents int) scene {
-	s := emptyScene(t)
+func newFixture(t *testing.T, agents int) fixture {
+	s := emptyFixture(t)
 	s.start(0)
 	s.run(sec)
 	for i := 1; i < agents; i++ {
@@ -35,14 +35,14 @@ func newScene(t *testing.T, agents int) scene {
 	return s
 }
 
-func (s scene) step() {
+func (s fixture) step() {
 	e := heap.Pop(&s.q).(event)
 	s.now = e.at
 	e.f()
 }
 
 // until plays until a condition holds, and returns how long that took.
-func (s scene) until(what string, holds func() bool) time.Duration {
+func (s fixture) until(what string, holds func() bool) time.Duration {
 	s.t.Helper()
 	began := s.now
 	for !holds() {
@@ -54,46 +54,46 @@ func (s scene) until(what string, holds func() bool) time.Duration {
 	return s.now - began
 }
 
-func (s scene) run(d time.Duration) {
+func (s fixture) run(d time.Duration) {
 	s.t.Helper()
 	over := false
 	s.at(s.now+d, func() { over = true })
 	s.until("time has passed", func() bool { return over })
 }
 
-func (s scene) store(n int, line string) {
+func (s fixture) store(n int, line string) {
 	for range n {
 		s.srv.store(line)
 	}
 	s.run(100 * ms)
 }
 
-func (s scene) take(a *simAgent, t Take) (r TakeResult, took time.Duration) {
+func (s fixture) take(a *simAgent, t Take) (r TakeResult, took time.Duration) {
 	a.member.Take(t, func(got TakeResult) { r = got })
 	took = s.until("a take is answered", func() bool { return r.No > 0 })
 	return r, took
 }
 
 // hold takes n messages, and returns settlements for them.
-func (s scene) hold(a *simAgent, n int, result queue.Result) (list []queue.Settlement) {
+func (s fixture) hold(a *simAgent, n int, result queue.Result) (list []queue.Settlement) {
 	for len(list) < n {
 		r, _ := s.take(a, Take{Max: n - len(list)})
 		for _, m := range r.Taken {
-			m.Content.(*fate).acked = result == queue.Ack
+			m.Content.(*jobRecord).acked = result == queue.Ack
 			list = append(list, queue.Settlement{Seq: m.Seq, Delivery: journal.Delivery{Boot: a.boot, Take: r.No}, Result: result})
 		}
 	}
 	return list
 }
 
-// sluggish is a World whose reads of one level, and dead letters, take long.
-type sluggish struct {
+// slowLevelWorld is a World whose reads of one level, and dead letters, take long.
+type slowLevelWorld struct {
 	World
 	level string
 	err   error
 }
 
-func (w *sluggish) Read(r queue.Read, done func([]*queue.Message, bool, error)) {
+func (w *slowLevelWorld) Read(r queue.Read, done func([]*queue.Message, bool, error)) {
 	switch {
 	case w.err != nil:
 		w.After(ms, func() { done(nil, false, w.err) })
@@ -104,19 +104,19 @@ func (w *sluggish) Read(r queue.Read, done func([]*queue.Message, bool, error)) 
 	}
 }
 
-func (w *sluggish) DeadLetter(m *queue.Message, given journal.Returned, done func(error)) {
+func (w *slowLevelWorld) DeadLetter(m *queue.Message, given journal.Returned, done func(error)) {
 	w.After(sec, func() { w.World.DeadLetter(m, given, done) })
 }
 
-func (s scene) slowDown(level string) *sluggish {
+func (s fixture) slowDown(level string) *slowLevelWorld {
 	l := s.leading().member.lead
-	w := &sluggish{World: s.leading(), level: level}
-	l.w = observed{w, l}
+	w := &slowLevelWorld{World: s.leading(), level: level}
+	l.w = monitoredWorld{w, l}
 	return w
 }
 
 func TestAFloodDelaysNoUrgentJobAndCostsNoLeader(t *testing.T) {
-	s := newScene(t, 2)
+	s := newFixture(t, 2)
 	s.slowDown("p1.>")
 	s.store(100, "p1.k1")
 	for s.now < 10*sec {
@@ -132,7 +132,7 @@ func TestAFloodDelaysNoUrgentJobAndCostsNoLeader(t *testing.T) {
 
 func TestAcksPassDeadLetters(t *testing.T) {
 	for who := range 2 {
-		s := newScene(t, 2)
+		s := newFixture(t, 2)
 		s.slowDown("")
 		s.store(201, "p0.k1")
 		a := s.agents[who]
@@ -149,13 +149,13 @@ func TestAcksPassDeadLetters(t *testing.T) {
 	}
 }
 
-// failingLetters is a World in which a dead letter fails once.
-type failingLetters struct {
+// failingDeadLetterWorld is a World in which a dead letter fails once.
+type failingDeadLetterWorld struct {
 	World
 	err error
 }
 
-func (w *failingLetters) DeadLetter(m *queue.Message, given journal.Returned, done func(error)) {
+func (w *failingDeadLetterWorld) DeadLetter(m *queue.Message, given journal.Returned, done func(error)) {
 	if err := w.err; err != nil {
 		w.err = nil
 		w.After(ms, func() { done(err) })
@@ -167,9 +167,9 @@ func (w *failingLetters) DeadLetter(m *queue.Message, given journal.Returned, do
 func TestOnlyARefusedDeadLetterFailsItsReject(t *testing.T) {
 	for err, want := range map[error]queue.Status{errGraves: queue.Unavailable, ErrUnanswered: queue.OK} {
 		for who := range 2 {
-			s := newScene(t, 2)
+			s := newFixture(t, 2)
 			l := s.leading().member.lead
-			l.w = observed{&failingLetters{s.leading(), err}, l}
+			l.w = monitoredWorld{&failingDeadLetterWorld{s.leading(), err}, l}
 			s.store(1, "p0.k1")
 			a := s.agents[who]
 			var status queue.Status
@@ -184,7 +184,7 @@ func TestOnlyARefusedDeadLetterFailsItsReject(t *testing.T) {
 }
 
 func TestRevocationsArePushed(t *testing.T) {
-	s := newScene(t, 2)
+	s := newFixture(t, 2)
 	for i := range 6 {
 		a, told := s.agents[i%2], false
 		a.member.o.Revoked = func([]queue.Holding) { told = true }
@@ -199,17 +199,17 @@ func TestRevocationsArePushed(t *testing.T) {
 }
 
 func TestALostMessageDelaysOneTakeOnly(t *testing.T) {
-	s := newScene(t, 2)
+	s := newFixture(t, 2)
 	s.agents[1].member.Stored(1000)
 	_, first := s.take(s.agents[1], Take{Max: 1})
 	_, second := s.take(s.agents[1], Take{Max: 1})
-	if wait := s.leading().member.lead.unheardWait(); first < wait || second >= wait/2 {
+	if wait := s.leading().member.lead.noticeTimeout(); first < wait || second >= wait/2 {
 		t.Errorf("the takes took %v and %v", first, second)
 	}
 }
 
 func TestEveryAgentReportsTheLeadersProblem(t *testing.T) {
-	s := newScene(t, 2)
+	s := newFixture(t, 2)
 	problems := map[string]string{}
 	s.agents[1].member.o.Problem = func(reason, message string) { problems[reason] = message }
 	w := s.slowDown("")
@@ -217,20 +217,20 @@ func TestEveryAgentReportsTheLeadersProblem(t *testing.T) {
 	s.store(10, "p0.k1")
 	s.until("the problem is reported", func() bool { return problems["stream_read"] != "" })
 	s.run(10 * sec)
-	if pause := s.leading().member.pause(); pause < sec/2 {
+	if pause := s.leading().member.retryDelay(); pause < sec/2 {
 		t.Errorf("it still retries every %v", pause)
 	}
 	w.err = nil
 	s.until("the problem is over", func() bool { return problems["stream_read"] == "" })
 }
 
-// counting is a World that counts the takes that leave the agent.
-type counting struct {
+// countingWorld is a World that counts the takes that leave the agent.
+type countingWorld struct {
 	World
 	takes int
 }
 
-func (w *counting) Ask(r *Request, done func(*Answer, error), work func()) {
+func (w *countingWorld) Ask(r *Request, done func(*Answer, error), work func()) {
 	if r.Take != nil {
 		w.takes++
 	}
@@ -238,9 +238,9 @@ func (w *counting) Ask(r *Request, done func(*Answer, error), work func()) {
 }
 
 func TestAnIdleMemberStopsPolling(t *testing.T) {
-	s := newScene(t, 2)
+	s := newFixture(t, 2)
 	a := s.agents[1]
-	w := &counting{World: a}
+	w := &countingWorld{World: a}
 	a.member.w = w
 	for range 80 {
 		s.take(a, Take{Max: 1})
@@ -255,9 +255,9 @@ func TestAnIdleMemberStopsPolling(t *testing.T) {
 // Fifty queues are fifty simulations in step, whose agents share their balances.
 func TestLeadershipSpreads(t *testing.T) {
 	balances := make([]agentwide.Balance, 3)
-	var scenes []scene
+	var scenes []fixture
 	for seed := range int64(50) {
-		s := emptyScene(t)
+		s := emptyFixture(t)
 		s.r = rand.New(rand.NewSource(seed))
 		for i := range balances {
 			s.start(i)
@@ -287,7 +287,7 @@ func TestLeadershipSpreads(t *testing.T) {
 
 // A publisher can reuse the sequences of a restored stream, and pass its old end, before the leader looks at it again.
 func TestARestoreBetweenTwoLooks(t *testing.T) {
-	s := newScene(t, 1)
+	s := newFixture(t, 1)
 	a := s.agents[0]
 	s.store(1, "p0.k1")
 	s.hold(a, 1, queue.Nack)
@@ -304,7 +304,7 @@ func TestARestoreBetweenTwoLooks(t *testing.T) {
 }
 
 func TestAnIdleLeaderHearsOfItsSuccessor(t *testing.T) {
-	s := newScene(t, 2)
+	s := newFixture(t, 2)
 	old, next := s.agents[0], s.agents[1]
 	next.cut[core][in] = s.now + time.Hour // it hears no answers, so it takes over; what it sends arrives
 	s.until("the other agent leads", next.member.Leads)

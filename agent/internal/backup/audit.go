@@ -12,30 +12,30 @@ import (
 const (
 	// seqsPerRecord keeps a record of corrections far below the smallest usual max_payload.
 	seqsPerRecord = 1000
-	// longestRun bounds a run of missed jobs. A longer one is a jump of the sequences, which needs no correction.
-	longestRun = 1 << 20
+	// maxMissedRun bounds a run of missed jobs. A longer one is a jump of the sequences, which needs no correction.
+	maxMissedRun = 1 << 20
 )
 
-// account compares the copy of a queue's stream with the copy of its journal.
+// journalAudit compares the copy of a queue's stream with the copy of its journal.
 //
 // The stream's copy has jobs that the journal has since finished and removed: a leader would count them as waiting. And it lacks the
 // jobs that were finished and removed during the last round, which the journal's copy does not know yet: a leader would miss them.
-type account struct {
-	head    wal.Head
-	newest  streamfile.Entry // the journal's last record
-	state   *journal.State
-	remains []uint64 // the finished jobs that the journal counts as stored, from next on
-	next    uint64   // the sequence behind the latest message that was compared
+type journalAudit struct {
+	head      wal.Head
+	newest    streamfile.Entry // the journal's last record
+	state     *journal.State
+	undeleted []uint64 // the finished jobs that the journal counts as stored, from next on
+	next      uint64   // the sequence behind the latest message that was compared
 	// A sequence between these two was given since the round before the last.
-	settled, last uint64
+	lastPassFrom, last uint64
 
 	ended   []uint64 // missed jobs that the journal has not finished
 	removed []uint64 // finished jobs that are not in the copy, and that the journal counts as stored
 }
 
-// newAccount replays a journal's copy. It returns nil if there is no journal, or if no leader has vouched for the stream during the backup.
+// newJournalAudit replays a journal's copy. It returns nil if there is no journal, or if no leader has vouched for the stream during the backup.
 // Then nothing was removed meanwhile, and the next leader compares the two itself.
-func newAccount(ctx context.Context, f folder, records, queue *copier) (*account, error) {
+func newJournalAudit(ctx context.Context, f folder, records, queue *copier) (*journalAudit, error) {
 	if records == nil || records.newest.Sequence <= records.State.LastSeq {
 		return nil, nil
 	}
@@ -44,7 +44,7 @@ func newAccount(ctx context.Context, f folder, records, queue *copier) (*account
 		return nil, err
 	}
 	recovery := wal.Recover(head.From)
-	err = records.raw(ctx, f)(func(e streamfile.Entry) error {
+	err = records.rawEntries(ctx, f)(func(e streamfile.Entry) error {
 		if e.Sequence < head.From {
 			return nil
 		}
@@ -53,35 +53,35 @@ func newAccount(ctx context.Context, f folder, records, queue *copier) (*account
 	if err != nil {
 		return nil, err
 	}
-	a := &account{head: head, newest: records.newest, state: recovery.State(), settled: queue.passFrom, last: queue.position}
+	a := &journalAudit{head: head, newest: records.newest, state: recovery.State(), lastPassFrom: queue.passFrom, last: queue.position}
 	if known := a.state.Stream; recovery.Damaged() || known != nil && known.Origin != queue.Config.FirstSeq {
 		return nil, nil
 	}
 	for seq := range a.state.Remains.All() {
-		a.remains = append(a.remains, seq)
+		a.undeleted = append(a.undeleted, seq)
 	}
 	return a, nil
 }
 
 // keep reports whether a message belongs in the backup. Call it for each one, in order.
-func (a *account) keep(e streamfile.Entry) bool {
-	a.passOver(e.Sequence)
+func (a *journalAudit) keep(e streamfile.Entry) bool {
+	a.recordGap(e.Sequence)
 	a.next = e.Sequence + 1
-	if len(a.remains) > 0 && a.remains[0] == e.Sequence {
-		a.remains = a.remains[1:]
+	if len(a.undeleted) > 0 && a.undeleted[0] == e.Sequence {
+		a.undeleted = a.undeleted[1:]
 		return true
 	}
 	// A message that is newer than all that the journal has seen may have a finished one's sequence, after the server has lost writes.
 	return !a.state.Finished.Has(e.Sequence) || e.Timestamp > a.state.Seen.At.UnixNano()
 }
 
-// passOver notes that the copy has no message from next up to a sequence.
-func (a *account) passOver(seq uint64) {
-	for len(a.remains) > 0 && a.remains[0] < seq {
-		a.removed, a.remains = append(a.removed, a.remains[0]), a.remains[1:]
+// recordGap notes that the copy has no message from next up to a sequence.
+func (a *journalAudit) recordGap(seq uint64) {
+	for len(a.undeleted) > 0 && a.undeleted[0] < seq {
+		a.removed, a.undeleted = append(a.removed, a.undeleted[0]), a.undeleted[1:]
 	}
-	from := max(a.next, a.settled+1)
-	if from >= seq || seq-from > longestRun {
+	from := max(a.next, a.lastPassFrom+1)
+	if from >= seq || seq-from > maxMissedRun {
 		return
 	}
 	for ; from < seq; from++ {
@@ -92,8 +92,8 @@ func (a *account) passOver(seq uint64) {
 }
 
 // records returns the records that recovery needs, followed by the corrections.
-func (a *account) records(raw streamfile.Entries) streamfile.Entries {
-	a.passOver(a.last + 1)
+func (a *journalAudit) records(raw streamfile.Entries) streamfile.Entries {
+	a.recordGap(a.last + 1)
 	return func(visit func(streamfile.Entry) error) error {
 		if err := filter(raw, func(e streamfile.Entry) bool { return e.Sequence >= a.head.From })(visit); err != nil {
 			return err
@@ -117,7 +117,7 @@ func (a *account) records(raw streamfile.Entries) streamfile.Entries {
 }
 
 // appendRecord returns the journal's next record.
-func (a *account) appendRecord(ops []journal.Op) streamfile.Entry {
+func (a *journalAudit) appendRecord(ops []journal.Op) streamfile.Entry {
 	e := &a.newest
 	e.Sequence++
 	record := journal.Record{

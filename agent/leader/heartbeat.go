@@ -1,0 +1,75 @@
+package leader
+
+import (
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+const (
+	// maxHoldingsPerHeartbeat bounds how many messages a beat names.
+	maxHoldingsPerHeartbeat = 10_000
+	// holdingBytes bounds one of them in a beat or its answer, which must fit the server's max_payload.
+	holdingBytes = 100
+)
+
+// tick does the member's periodic work.
+func (m *Member) tick() {
+	if m.closed {
+		return
+	}
+	m.w.After(m.o.Beat, m.tick)
+	m.reportProblems()
+	if m.idle.skipHeartbeat && m.lead == nil && m.held.Len() == 0 {
+		m.idle.skipHeartbeat = false
+		return
+	}
+	m.sendHeartbeat()
+}
+
+// sendHeartbeat tells the leader that this agent lives, and which messages its apps have. The leader can ask for the next one early.
+func (m *Member) sendHeartbeat() {
+	b := &queue.Beat{Boot: m.o.Boot, Open: m.lastTakeNo + 1}
+	for no := range m.openTakes {
+		b.Open = min(b.Open, no)
+	}
+	if m.isDisabled(ruleOpenTakes) {
+		b.Open = m.lastTakeNo + 1
+	}
+	var all bool
+	b.Held, all = m.held.Holdings(min(maxHoldingsPerHeartbeat, m.w.MaxPayload()/holdingBytes))
+	if !all {
+		b.Open = 0 // so that none is taken for lost
+	}
+	self := Peer{Features: append(journal.KnownFeatures(), erasuresFeature), Watch: m.o.Watch, Leads: m.o.Balance.Add(0)}
+	self.Willing = m.mayLead() && m.setUp && m.w.Now().Sub(m.election.gaveUpAt) > handOverCooldownHeartbeats*m.o.Beat
+	m.ask(Request{Beat: b, Agent: m.o.Agent, Peer: self}, m.handleHeartbeatAnswer, m.sendHeartbeat)
+}
+
+func (m *Member) handleHeartbeatAnswer(a *Answer) {
+	if a == nil {
+		m.reportAdvice(queue.NoAdvice)
+		return
+	}
+	m.reportAdvice(a.Advice)
+	m.reports.relayed, m.reports.notice = a.Problems, a.Notice
+	m.idle.skipHeartbeat = a.Dormant
+	if a.Succeed {
+		m.campaignAsSuccessor()
+	}
+	if a.State == Wait {
+		return
+	}
+	m.reports.ignoresPlans = !a.Plans
+	if !a.Modern {
+		m.reports.notice = "the queue's leader, " + a.Leader + ", is an older agent: new features are off until that agent is upgraded"
+	}
+	if a.Pulse != nil {
+		m.pulse = *a.Pulse
+	}
+	if revoked := m.held.Revoke(a.Revoked); len(revoked) > 0 && m.o.Revoked != nil {
+		m.o.Revoked(revoked)
+	}
+	if a.Work && !m.isDisabled(rulePoll) {
+		m.notifyWork()
+	}
+}
