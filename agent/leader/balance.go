@@ -5,24 +5,29 @@ import (
 )
 
 const (
-	// handOversPerHeartbeat paces the hand-overs of one agent.
+	// handOversPerHeartbeat limits how many queues one agent hands over per heartbeat interval.
 	handOversPerHeartbeat = 16
-	// handOverIdleHeartbeats is how long a queue must be idle before it moves: a new leader resets the shares of tenants.
+	// handOverIdleHeartbeats is how long a queue must be idle before it is handed over. Busy queues stay, because a
+	// change of leader resets the tenants' fair shares.
 	handOverIdleHeartbeats = 5
-	// handOverCooldownHeartbeats is how long a member keeps a queue that has come back after a hand-over.
+	// handOverCooldownHeartbeats is how long a member waits after handing a queue over before it does so again, should
+	// the queue come back. A member that has given up a term waits equally long before it offers to take the queue
+	// over.
 	handOverCooldownHeartbeats = 300
-	// maxHandOverMessages bounds the messages of a queue that moves, so that its recovery is short.
+	// maxHandOverMessages is the size of the largest queue that is handed over. It keeps the successor's recovery
+	// short.
 	maxHandOverMessages = 10_000
 )
 
-// tryHandOver resigns in favour of the sender of a beat, if the queue is idle and that agent leads fewer. Should the successor fail, an
+// tryHandOver resigns in favour of the sender of the heartbeat r, if the queue is idle and that agent leads fewer
+// queues. It reports whether it has resigned, in which case it also answers r. If the successor fails to take over, an
 // ordinary election follows.
 func (l *leader) tryHandOver(r *Request, reply func(*Answer)) bool {
 	now, beat, e := l.w.Now(), l.m.o.Beat, &l.m.election
 	switch {
 	case r.Near || !r.Peer.Willing || !understandsAll(r.Peer):
 		return false
-	case r.Peer.Leads > l.fleet.fewestLeads+agentwide.Imbalance/2: // it would have to pass the queue on
+	case r.Peer.Leads > l.fleet.fewestLeads+agentwide.Imbalance/2: // another agent leads still fewer, so the queue would move again
 		return false
 	case now.Sub(l.lastDecision) < handOverIdleHeartbeats*beat || now.Sub(e.handedOverAt) < handOverCooldownHeartbeats*beat:
 		return false
@@ -38,7 +43,8 @@ func (l *leader) tryHandOver(r *Request, reply func(*Answer)) bool {
 	return true
 }
 
-// campaignAsSuccessor campaigns at once, because the leader has resigned in this member's favour.
+// campaignAsSuccessor starts a campaign without the usual delay, because the leader has resigned in this member's
+// favour.
 func (m *Member) campaignAsSuccessor() {
 	if !m.election.running && m.lead == nil {
 		m.campaign(m.w.Now())

@@ -7,38 +7,42 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// cleaner removes finished messages from the stream, afterwards and together.
+// cleaner holds the leader's state for garbage collection, which removes finished messages from the stream in batches.
 type cleaner struct {
 	cleaning      bool
-	cleanAgain    bool      // as soon as the present removal is over
-	agesQueriedAt time.Time // see queryMessageAges
-	scrubbedAt    time.Time // when the journal was last told to
-	afterCleanup  []func()  // publishers that were refused for want of room
+	cleanAgain    bool      // run a full cleanup as soon as the current one ends
+	agesQueriedAt time.Time // when queryMessageAges last ran a query
+	scrubbedAt    time.Time // when the leader last had the journal scrubbed
+	afterCleanup  []func()  // replies to publishers that wait for free capacity
 }
 
 const (
-	// maxGarbageMessages and maxGarbageBytes are how many finished messages may lie among unfinished ones, and how much room they may take.
+	// maxGarbageMessages and maxGarbageBytes limit the number and the total size of the finished messages that may stay
+	// in the stream among unfinished ones.
 	maxGarbageMessages = 1_000_000
 	maxGarbageBytes    = 1 << 30
-	// One removal deletes at most so many single ones: the first number while there are few, the second one at the bound.
+	// minDeleteBatch and maxDeleteBatch bound the limit on single deletes in one cleanup. The limit grows with the
+	// amount of garbage; see deleteBatchSize.
 	minDeleteBatch = 256
 	maxDeleteBatch = 4096
 )
 
-// garbageThreshold returns from how many finished messages on the cleaner does all that it can. That leaves a quarter of the bound for what
-// is finished meanwhile.
+// garbageThreshold returns the number of finished messages at which the cleaner works at full speed. It is three
+// quarters of the garbage limit, which leaves headroom for the jobs that finish during a cleanup.
 func garbageThreshold(ends Ends) int {
 	size := max(ends.Bytes/max(ends.Messages, 1), 1)
 	return max(int(min(maxGarbageMessages, maxGarbageBytes/size))/4*3, 1)
 }
 
-// deleteBatchSize returns how many of so many finished messages to delete in one removal. A [World] works harder on a larger one, so the
-// deletes speed up until they match the rate at which jobs are finished.
+// deleteBatchSize returns how many messages one cleanup may delete, given the number of finished messages and the
+// result of garbageThreshold as bound. A [World] deletes a larger batch with more concurrency, so deletion speeds up
+// until it keeps pace with the jobs that finish.
 func deleteBatchSize(finished, bound int) int {
 	return min(max(finished/max(bound/maxDeleteBatch, 1), minDeleteBatch), maxDeleteBatch)
 }
 
-// collectGarbage removes finished messages from the stream, twice a second.
+// collectGarbage runs twice per heartbeat interval until the term ends. It removes finished messages and the originals
+// of delayed jobs, and scrubs erased tenants from the journal.
 func (l *leader) collectGarbage() {
 	if l.isStopped() {
 		l.share.Update(l.m.o.ReadAhead, false)
@@ -55,11 +59,12 @@ func (l *leader) collectGarbage() {
 	l.makeProgress()
 }
 
-// ageQueryInterval is the time between two questions about the ages of messages.
+// ageQueryInterval is the minimum time between two queries of queryMessageAges.
 const ageQueryInterval = 5 * time.Second
 
-// queryMessageAges finds out which messages of earlier terms are older than the dedup window. Without that, finished jobs with ids would stay for
-// ever while leaders change more often than the window. Only the server's clock is compared with the stored times.
+// queryMessageAges finds out which messages from earlier terms are older than the dedup window, and tells the queue.
+// Without it, finished jobs with ids would never be removed while leaders change more often than the window lasts. It
+// compares stored times only with the server's clock, so clock skew between agent and server does not matter.
 func (l *leader) queryMessageAges() {
 	now := l.w.Now()
 	if !l.q.NeedsAges(now) || now.Sub(l.agesQueriedAt) < ageQueryInterval || l.ends.Now.IsZero() {
@@ -67,7 +72,7 @@ func (l *leader) queryMessageAges() {
 	}
 	l.agesQueriedAt = now
 	window, seen := l.q.Definition().DedupWindow, l.q.State().Seen
-	began := l.ends.Now.Add(-window) // the last look was a moment ago, which can only keep a message longer
+	began := l.ends.Now.Add(-window) // ends.Now is slightly old, which only keeps messages longer
 	if !seen.At.After(began) {
 		l.q.NoteAge(journal.Mark{Seq: seen.Seq, At: now.Add(-window)})
 		return
@@ -79,13 +84,18 @@ func (l *leader) queryMessageAges() {
 	})
 }
 
-// startCleanup chooses finished messages, writes their removal into the journal, and then removes them. all is for a stream at its limit.
+// startCleanup selects a batch of finished messages, records their removal in the journal, and then deletes them from
+// the stream. Set all to remove every finished message, as a stream at its limit needs. No cleanup starts while another
+// one or a listing is in progress.
+//
+// The record comes first for two reasons: a deposed leader cannot write it and so deletes nothing, and a successor can
+// complete an interrupted cleanup.
 func (l *leader) startCleanup(all bool) {
 	if l.cleaning || l.listing {
 		l.cleanAgain = l.cleanAgain || all
 		return
 	}
-	if len(l.afterCleanup) == 0 && l.isHeldForBackup() { // a publisher that waits for room goes before a backup
+	if len(l.afterCleanup) == 0 && l.isHeldForBackup() { // a waiting publisher takes precedence over a backup
 		l.finishCleanup()
 		return
 	}
@@ -110,12 +120,14 @@ func (l *leader) startCleanup(all bool) {
 	})
 }
 
-// isHeldForBackup reports whether removals are put off, so that a backup can read every message. A full store cannot wait for that.
+// isHeldForBackup reports whether removals are postponed so that a running backup can read every message. A full store
+// overrides the backup's hold.
 func (l *leader) isHeldForBackup() bool {
 	return l.m.o.BackupHold != nil && !l.log.StoreFull() && l.m.o.BackupHold()
 }
 
-// executeCleanup carries out a removal that the journal has, until it is done.
+// executeCleanup deletes the messages that op names, retries until that succeeds, and calls then. The journal must
+// already contain op. If op is not a Clean operation, it just calls then.
 func (l *leader) executeCleanup(op journal.Op, then func()) {
 	if op.Kind != journal.Clean {
 		then()
@@ -132,7 +144,8 @@ func (l *leader) executeCleanup(op journal.Op, then func()) {
 	})
 }
 
-// finishCleanup lets publishers try again that were refused.
+// finishCleanup tells the publishers that waited for the cleanup to retry, and goes on with the remaining requests for
+// capacity.
 func (l *leader) finishCleanup() {
 	waiting := l.afterCleanup
 	l.afterCleanup = nil
@@ -142,7 +155,8 @@ func (l *leader) finishCleanup() {
 	l.freeCapacity()
 }
 
-// isNearLimit reports whether the stream is near a limit, or the store is full: then everything that is finished goes at once.
+// isNearLimit reports whether the store is full, or the stream is above 90% of its message or byte limit. A cleanup
+// then removes all finished messages.
 func (l *leader) isNearLimit() bool {
 	if l.log.StoreFull() {
 		return true

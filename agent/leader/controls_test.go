@@ -64,7 +64,7 @@ func (s fixture) depose(to journal.Delivery) *leader {
 	return l
 }
 
-// Random runs need these rules only once in hundreds of seeds, so each has a directed scene that reports whether harm was done.
+// Random runs need these rules only once in hundreds of seeds, so each has a directed scenario that reports whether harm was done.
 func TestEachRareRuleIsNeeded(t *testing.T) {
 	elsewhere := journal.Delivery{Boot: "z", Take: 1}
 	for broken, harm := range map[rule]func(fixture) bool{

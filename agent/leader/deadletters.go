@@ -8,19 +8,20 @@ import (
 )
 
 const (
-	// maxDeadLetterWrites bounds how many dead letters are being stored.
+	// maxDeadLetterWrites limits how many dead letters are stored concurrently.
 	maxDeadLetterWrites = 16
-	// maxAwaitedDeadLetters is the backlog from which settlements no longer wait for their dead letters.
+	// maxAwaitedDeadLetters is the backlog of dead letters above which the answer to a settlement no longer waits until
+	// its dead letter is stored.
 	maxAwaitedDeadLetters = 256
-	// maxDeadLetterBackoff bounds the pause before a refused dead letter is tried again.
+	// maxDeadLetterBackoff caps the delay before a failed write of a dead letter is retried.
 	maxDeadLetterBackoff = 10 * time.Second
 )
 
-// deadLetters is the line of messages that the journal has given up, and that are yet to be moved.
+// deadLetters queues the jobs whose final failure is in the journal, but whose dead letter is not stored yet.
 type deadLetters struct {
 	waiting []uint64
 	storing int
-	backoff time.Duration // grows with each refusal in a row
+	backoff time.Duration // grows with each consecutive failure
 	waiters []*finishWaiter
 }
 
@@ -28,7 +29,8 @@ func (d *deadLetters) add(seqs ...uint64) { d.waiting = append(d.waiting, seqs..
 
 func (d *deadLetters) isBacklogged() bool { return len(d.waiting) > maxAwaitedDeadLetters }
 
-// next returns a message to move, if there is a free slot. done frees it.
+// next dequeues a job and reserves a write slot for it, which done releases. ok is false if no job waits or all slots
+// are in use.
 func (d *deadLetters) next() (seq uint64, ok bool) {
 	if len(d.waiting) == 0 || d.storing == maxDeadLetterWrites {
 		return 0, false
@@ -38,7 +40,7 @@ func (d *deadLetters) next() (seq uint64, ok bool) {
 	return seq, true
 }
 
-// done ends a move, and returns the pause before a failed one is repeated.
+// done releases the slot of a write that ended with err. It returns the backoff before a retry, or 0 after a success.
 func (d *deadLetters) done(err error) time.Duration {
 	d.storing--
 	d.backoff = min(d.backoff+time.Second, maxDeadLetterBackoff)
@@ -48,7 +50,8 @@ func (d *deadLetters) done(err error) time.Duration {
 	return d.backoff
 }
 
-// moveDeadLetters stores the dead letters of messages that were given up, now that the journal says so, and then finishes them.
+// moveDeadLetters starts storing the dead letters of the queued jobs, as far as write slots are free. A job is queued
+// only after the journal has its final failure, so no later leader delivers a job that has a dead letter.
 func (l *leader) moveDeadLetters() {
 	for l.isReady() {
 		seq, ok := l.dead.next()
@@ -71,6 +74,8 @@ func (l *leader) moveDeadLetters() {
 	}
 }
 
+// handleDeadLetterResult marks job seq as finished once its dead letter is stored. If the write failed, it tells the
+// waiters and schedules a retry.
 func (l *leader) handleDeadLetterResult(seq uint64, err error) {
 	if l.isStopped() {
 		return
@@ -93,16 +98,18 @@ func (l *leader) handleDeadLetterResult(seq uint64, err error) {
 	l.moveDeadLetters()
 }
 
-// finishWaiter waits until messages are finished.
+// finishWaiter holds the callbacks of a request that waits until all jobs in seqs are finished.
 type finishWaiter struct {
-	seqs   []uint64
-	then   func()
-	failed func(error) // one of them cannot be moved to the dead letters for now; nil: it waits on
+	seqs []uint64
+	then func()
+	// failed is called instead of then if a job's dead letter cannot be stored. If it is nil, the wait continues.
+	failed func(error)
 }
 
-// whenFinished calls then when the journal says that all of these messages are finished.
+// whenFinished calls g.then once the journal has recorded all jobs in g.seqs as finished.
 func (l *leader) whenFinished(g *finishWaiter) {
-	for len(g.seqs) > 0 && l.q.State().Finished.Has(g.seqs[0]) { // it is called for each one of perhaps very many
+	// This runs after every dead letter, so drop the finished prefix instead of rescanning a long list.
+	for len(g.seqs) > 0 && l.q.State().Finished.Has(g.seqs[0]) {
 		g.seqs = g.seqs[1:]
 	}
 	if len(g.seqs) == 0 {
@@ -112,8 +119,8 @@ func (l *leader) whenFinished(g *finishWaiter) {
 	l.dead.waiters = append(l.dead.waiters, g)
 }
 
-// notifyFinishWaiters checks again the newcomers that wait until finished messages are gone. failed is a message that could not be moved, and why
-// is the reason; 0 is none.
+// notifyFinishWaiters rechecks all finish waiters after an attempt to store a dead letter. If the attempt failed,
+// failed is the job's sequence and why is the error. Otherwise failed is 0.
 func (l *leader) notifyFinishWaiters(failed uint64, why error) {
 	waiters := l.dead.waiters
 	l.dead.waiters = nil

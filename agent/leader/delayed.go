@@ -5,31 +5,34 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Delays is a request about delayed jobs. One of its fields is set. Send it as [Do.Optional].
+// Delays is a request to the leader about delayed jobs. Set exactly one field, and send the request with [Do.Optional].
 type Delays struct {
-	// Published is a job that was just stored. It is answered with a Claim.
+	// Published reports a delayed job that was just stored. The answer has a Claim.
 	Published *queue.DelayedJob `json:"published,omitempty"`
-	// Suppressed asks for the Claim on an id, after JetStream has taken a delayed job for a duplicate.
+	// Suppressed asks for the Claim on an id, after JetStream has reported a delayed job as a duplicate.
 	Suppressed *Suppressed `json:"suppressed,omitempty"`
 	// Due asks which of these jobs are to be copied into the queue. The leader removes the others.
 	Due []queue.DelayedJob `json:"due,omitempty"`
-	// Moved has the handles of jobs that were copied, and whose originals were deleted.
+	// Moved lists the handles of jobs that were copied into the queue, and whose originals were deleted.
 	Moved []string `json:"moved,omitempty"`
 }
 
-// Suppressed names an id, and the job that JetStream has stored under it.
+// Suppressed describes a delayed publish that JetStream reported as a duplicate: the id, and the earlier job with that
+// id.
 type Suppressed struct {
-	ID    string `json:"id"`              // of the tenant and of the job
-	First string `json:"first,omitempty"` // its handle; "" if it is not stored any more
+	ID    string `json:"id"`              // combines the tenant and the job's id
+	First string `json:"first,omitempty"` // the earlier job's handle; "" if it is no longer stored
 }
 
-// Ruling answers a request about delayed jobs.
+// Ruling is the leader's decision on a [Delays] request.
 type Ruling struct {
 	ids.Claim
-	Enter []bool `json:"enter,omitempty"` // for each of Delays.Due
+	Enter []bool `json:"enter,omitempty"` // for each job in Delays.Due: whether to copy it into the queue
 }
 
-// handleDelays answers once the journal has the ruling, and the jobs that it has ended are removed.
+// handleDelays decides a request about delayed jobs. It replies once the decision is in the journal, and waits briefly
+// for the removal of any delayed jobs that the decision ended. If a job were copied into the queue before that record,
+// the next leader could confirm its cancellation and still run the copy.
 func (l *leader) handleDelays(d *Delays, reply func(*Answer)) {
 	now, decision := l.w.Now(), new(Ruling)
 	switch {
@@ -45,15 +48,15 @@ func (l *leader) handleDelays(d *Delays, reply func(*Answer)) {
 		l.q.Delayed(now).Moved(handle)
 	}
 	answer := func() { reply(l.stampAnswer(Answer{Ruling: decision})) }
-	if len(d.Moved) > 0 || l.m.isDisabled(ruleDelayedEntry) { // nothing rests on the first
+	if len(d.Moved) > 0 || l.m.isDisabled(ruleDelayedEntry) { // no action depends on the answer to Moved
 		answer()
 		return
 	}
 	l.commitAndAwaitRemovals(answer)
 }
 
-// withDelayedCounts returns a reply function that adds the count of delayed messages, if the request asks for it. Only the leader's agent
-// counts them, so that all agents share one count.
+// withDelayedCounts wraps reply so that it adds the number of delayed jobs in each level to the answer, if d asks for
+// them. Only the leader's agent counts them, so that all agents share one count.
 func (l *leader) withDelayedCounts(d *Do, reply func(*Answer)) func(*Answer) {
 	count := l.m.o.CountDelayed
 	if !d.Delayed || count == nil {

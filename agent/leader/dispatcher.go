@@ -9,44 +9,48 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// dispatcher matches takes with messages. A take waits only while it has nothing: it is answered as soon as it has one message,
-// whatever else is still being read.
+// dispatcher holds the leader's state for matching takes (requests for jobs) with jobs. A take is answered as soon as
+// it has one job, even if more jobs are still being read.
 type dispatcher struct {
-	takes       []*pendingTake // wait for a message to be read or heard of
-	parked      []*pendingTake // found nothing, and wait for a new message
+	takes       []*pendingTake // waiting for a read or a notice
+	parked      []*pendingTake // found the queue empty, and wait for a new job
 	waiters     waiters
-	waking      bool // one was woken, and has not come yet
+	waking      bool // a member was woken, and no take has arrived since
 	dispatching bool
-	timerAt     time.Time // when due looks next
+	timerAt     time.Time // when the timer of armTimer is due; zero if none is set
 }
 
-// pendingTake is a take that is being served.
+// pendingTake is a member's request for jobs that the leader has not answered yet.
 type pendingTake struct {
 	Take
 	incarnation    string
 	local          bool
-	maxPark        time.Duration // how long it may be parked
-	parkedAt       time.Time     // zero if it never was
-	noticeDeadline time.Time     // it waits for Take.After to be heard of
-	deadline       time.Time     // it is answered then, also with nothing
+	maxPark        time.Duration // how long the take may stay parked
+	parkedAt       time.Time     // zero if it was never parked
+	noticeDeadline time.Time     // when to stop waiting for the notice of Take.After
+	deadline       time.Time     // when to answer even without jobs
 	taken          []queue.Taken
 	reply          func(*Answer)
 	wake           func()
 }
 
 const (
-	// topUpWait is how long a take waits for a read when its pull already has messages.
+	// topUpWait is how long a take waits for a stream read if the app's pull already has some jobs.
 	topUpWait = 30 * time.Millisecond
-	// wakeTimeout is how long a member that was woken has to come before the next one is.
+	// wakeTimeout is how long the leader waits for a take from a woken member before it wakes the next member.
 	wakeTimeout = 50 * time.Millisecond
-	// maxRemoteAnswerBytes bounds an answer to another agent, as does half of the server's max_payload. A larger message travels alone.
+	// maxRemoteAnswerBytes limits the size of the jobs in an answer to another agent. Half of the server's max_payload
+	// is a second limit. The job that crosses the limit is the answer's last, so a larger job is still delivered.
 	maxRemoteAnswerBytes = 512 << 10
 )
 
-// noticeTimeout is how long a take waits for a message that the member knows of, and the leader does not yet. It must end before the
-// take's deadline: the server may have lost that message, and the member goes on naming it until a take has been tried.
+// noticeTimeout returns how long a take waits for the notice of a message that its member has stored. The wait must end
+// before the take's deadline. The server may have lost the message, and the member keeps naming it until the leader has
+// tried to fill a take.
 func (l *leader) noticeTimeout() time.Duration { return l.m.o.Patience / 20 }
 
+// handleTake queues a member's request for jobs, which dispatch then serves. It answers LeaseLost if the request has a
+// stale fencing token of a single active consumer.
 func (l *leader) handleTake(r *Request, reply func(*Answer), work func()) {
 	now := l.w.Now()
 	l.markAlive(now, r)
@@ -69,11 +73,13 @@ func (l *leader) handleTake(r *Request, reply func(*Answer), work func()) {
 	l.takes = append(l.takes, t)
 }
 
-// stalledKinds says which kinds of takes have just found that their next job is not at hand. Others of that kind need not look: each look
-// may work off a step of a flood, and a large fleet's would add up to a long one.
+// stalledKinds records, for each value of Take.Accepts, that a take has just found its next job not to be in memory.
+// dispatch skips the other takes of that kind. Each attempt may process a batch of a large backlog, so attempts for a
+// large fleet would together block the leader for long.
 type stalledKinds [queue.AcceptsShared + 1]bool
 
-// dispatch serves the takes that can be served. An answer to this agent can bring its next take at once; the loop picks that up.
+// dispatch tries to serve each pending take, in order. An answer to the local member can trigger its next take
+// synchronously. The nested call of dispatch then returns at once, and the running loop serves that take.
 func (l *leader) dispatch(now time.Time) {
 	if l.dispatching {
 		return
@@ -93,7 +99,8 @@ func (l *leader) dispatch(now time.Time) {
 	l.takes, l.dispatching = waiting, false
 }
 
-// resumeParked moves the oldest parked take back into line if there is work. It is not parked a second time.
+// resumeParked moves the oldest parked take back to the pending takes if the queue has work, and reports whether it
+// did. That take is not parked again.
 func (l *leader) resumeParked(now time.Time) bool {
 	if len(l.parked) == 0 || !l.q.HasWork(now) {
 		return false
@@ -105,10 +112,11 @@ func (l *leader) resumeParked(now time.Time) bool {
 	return true
 }
 
-// tryServe answers or parks a take. It returns false if the take has to wait.
+// tryServe answers or parks the take t. It returns false if t must stay pending, because it waits for a notice or a
+// read. If t waits for a read, tryServe marks its kind in stuck.
 func (l *leader) tryServe(t *pendingTake, now time.Time, stuck *stalledKinds) bool {
 	if t.After > l.q.Known() && now.Before(t.noticeDeadline) {
-		return false // the member has stored something that is yet to be heard of
+		return false // the notice of a message that the member stored is still due
 	}
 	empty := l.fillTake(t, now)
 	switch {
@@ -129,7 +137,8 @@ func (l *leader) tryServe(t *pendingTake, now time.Time, stuck *stalledKinds) bo
 	return true
 }
 
-// fillTake gives a take the messages that are in memory, and reports whether the queue has nothing more for it.
+// fillTake assigns jobs that are in memory to t, up to its limits on count and size. It reports whether the queue has
+// no more jobs for t.
 func (l *leader) fillTake(t *pendingTake, now time.Time) (empty bool) {
 	bytesLeft := math.MaxInt
 	if !t.local {
@@ -143,7 +152,7 @@ func (l *leader) fillTake(t *pendingTake, now time.Time) (empty bool) {
 		}
 		t.taken = append(t.taken, got)
 		bytesLeft -= got.Size + len(got.Line) + len(got.Key)
-		if got.Isolation != journal.Shared { // the only job of its take
+		if got.Isolation != journal.Shared { // an isolated job is delivered alone
 			break
 		}
 	}
@@ -154,17 +163,20 @@ func (t *pendingTake) delivery() journal.Delivery {
 	return journal.Delivery{Boot: t.incarnation, Take: t.No}
 }
 
-// awaitStreamEnd has a take wait until the leader has heard of all that the stream holds now.
+// awaitStreamEnd fetches the stream's last sequence, and makes t wait until the leader knows all messages up to it. The
+// wait ends after noticeTimeout at the latest.
 func (l *leader) awaitStreamEnd(t *pendingTake, now time.Time) {
 	t.Sure, t.After, t.noticeDeadline = false, math.MaxUint64, now.Add(l.noticeTimeout())
-	l.w.Look(func(ends Ends, _ error) { // without an answer, what is known has to do
+	l.w.Look(func(ends Ends, _ error) { // after an error, the take goes on with the known messages
 		t.After = ends.Last
 		l.makeProgress()
 	})
 	l.w.After(l.noticeTimeout(), l.makeProgress)
 }
 
-// commitTake answers a take once the journal and the history have the starts of its jobs.
+// commitTake answers t once the journal and the history have recorded the starts of its jobs. If the answer went out
+// first and the leader then died, its successor would deliver the same jobs again. empty says that the queue has no
+// more jobs for t.
 func (l *leader) commitTake(t *pendingTake, empty bool) {
 	now := l.w.Now()
 	a := Answer{Tight: l.q.Tight(), Advice: l.q.Advise(now, t.incarnation)}
@@ -187,7 +199,8 @@ func (l *leader) commitTake(t *pendingTake, empty bool) {
 	l.commit(deliver)
 }
 
-// answerTake answers a take. Its member is woken only afterwards, because older agents drop a wake-up that overtakes the answer.
+// answerTake sends the answer a with the jobs of t. If the queue was empty, it then registers the member for a wake-up.
+// That order matters, because older agents ignore a wake-up that arrives before the answer.
 func (l *leader) answerTake(t *pendingTake, a Answer) {
 	a.Taken = t.taken
 	t.reply(l.stampAnswer(a))
@@ -197,21 +210,22 @@ func (l *leader) answerTake(t *pendingTake, a Answer) {
 	}
 }
 
-// returnUndelivered returns the messages of an answer that reached nobody: the agent ended while its take was parked.
+// returnUndelivered returns the jobs of t to the queue after NATS has reported that nobody received the answer. That
+// happens if the agent exited while its take was parked. No app has seen the jobs, so they need not wait for ack_wait.
 func (l *leader) returnUndelivered(t *pendingTake) {
 	l.returnUnused(t, t.taken)
 	l.waiters.drop(t.incarnation)
 	l.makeProgress()
 }
 
-// returnUnused puts messages of a take back without counting an attempt.
+// returnUnused returns jobs that were assigned to t to the queue, without counting an attempt.
 func (l *leader) returnUnused(t *pendingTake, messages []queue.Taken) {
 	for _, m := range messages {
 		l.q.Settle(l.w.Now(), &queue.Settlement{Seq: m.Seq, Delivery: t.delivery(), Result: queue.Unused, Reason: "it did not arrive", By: t.incarnation})
 	}
 }
 
-// extractTakes removes the takes that match from a list, and returns them.
+// extractTakes removes the takes for which match is true from list, and returns them.
 func extractTakes(list *[]*pendingTake, match func(*pendingTake) bool) (found []*pendingTake) {
 	*list = slices.DeleteFunc(*list, func(t *pendingTake) bool {
 		if !match(t) {
@@ -223,8 +237,9 @@ func extractTakes(list *[]*pendingTake, match func(*pendingTake) bool) (found []
 	return found
 }
 
-// expireTakes answers overdue takes with nothing, so that a leader that reads through a flood is not taken for dead. A leader that can
-// no longer read or write stays silent, and is replaced.
+// expireTakes sends an empty answer to each take that is past its deadline, so that members do not replace a leader
+// that is just busy reading a large backlog. A leader that can no longer read or write sends no answer, and is
+// replaced.
 func (l *leader) expireTakes() {
 	if l.phase != serving {
 		return
@@ -245,7 +260,8 @@ func (l *leader) expireTakes() {
 	}
 }
 
-// unpark answers the parked takes of a member whose apps no longer wait for them.
+// unpark answers the parked takes of one member, and keeps its pending takes from being parked. The member asks for
+// this when its apps stop waiting.
 func (l *leader) unpark(incarnation string) {
 	for _, t := range l.takes {
 		if t.incarnation == incarnation {
@@ -257,7 +273,7 @@ func (l *leader) unpark(incarnation string) {
 	}
 }
 
-// dismissTakes sends all takes away to the next leader.
+// dismissTakes answers all pending and parked takes with Gone, so that their members turn to the next leader.
 func (l *leader) dismissTakes() {
 	all := slices.Concat(l.takes, l.parked)
 	l.takes, l.parked = nil, nil
@@ -266,7 +282,8 @@ func (l *leader) dismissTakes() {
 	}
 }
 
-// wakeOne tells one member that there is work.
+// wakeOne tells the longest-waiting member that can run an available job that there is work. If no take arrives within
+// wakeTimeout, it wakes the next member.
 func (l *leader) wakeOne() {
 	if l.phase != serving || l.listing || l.waking || l.dispatching || l.waiters.len() == 0 || len(l.takes) > 0 {
 		return
@@ -275,13 +292,13 @@ func (l *leader) wakeOne() {
 	if !l.q.HasWork(now) {
 		return
 	}
-	weakest := queue.AcceptsShared // that gets a job
+	weakest := queue.AcceptsShared // the most restrictive kind of take that would get a job
 	for weakest > queue.AcceptsAlone && !l.q.HasWorkFor(now, weakest) {
 		weakest--
 	}
 	w := l.waiters.pop(weakest)
 	if w == nil {
-		return // the answers to their beats tell them
+		return // the members learn of the work from their next heartbeats
 	}
 	l.waking = true
 	w.wake()
@@ -293,21 +310,23 @@ func (l *leader) wakeOne() {
 	})
 }
 
-// wakeAll has every waiting member ask again, and so find the next leader.
+// wakeAll wakes every waiting member after a resignation. Each then sends a take, and so finds the next leader.
 func (l *leader) wakeAll() {
 	for w := l.waiters.pop(queue.AcceptsShared); w != nil; w = l.waiters.pop(queue.AcceptsShared) {
 		w.wake()
 	}
 }
 
-// armTimer arms a timer for messages that wait to be tried again, or for a rate.
+// armTimer schedules makeProgress for the time at which the queue next has something due, such as a retry or a job that
+// waits for a rate limit.
 func (l *leader) armTimer(now time.Time) {
 	next := l.q.Due(now)
 	if next.IsZero() || !l.timerAt.IsZero() && !next.Before(l.timerAt) {
 		return
 	}
 	l.timerAt = next
-	l.w.After(min(next.Sub(now), l.m.o.Beat), func() { // a longer one would keep this leader in memory when it has stopped
+	// A longer timer would keep this leader in memory after it has stopped.
+	l.w.After(min(next.Sub(now), l.m.o.Beat), func() {
 		if l.timerAt.Equal(next) {
 			l.timerAt = time.Time{}
 		}

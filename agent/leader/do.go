@@ -5,11 +5,11 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// handleDo carries out a request of an operator or a publisher.
+// handleDo routes a request from an operator or a publisher to its handler.
 func (l *leader) handleDo(d *Do, reply func(*Answer)) {
 	switch {
 	case d.Room != nil:
-		if l.cleaning { // there will be some in a moment
+		if l.cleaning { // the running cleanup is about to free capacity
 			l.afterCleanup = append(l.afterCleanup, func() { reply(l.stampAnswer(Answer{})) })
 			return
 		}
@@ -35,7 +35,7 @@ func (l *leader) handleDo(d *Do, reply func(*Answer)) {
 	case d.Plan != nil && d.Unassigned:
 		plan, from := l.q.UnassignedPlan(*d.Plan)
 		reply(l.stampAnswer(Answer{Plan: plan, PlanFrom: from}))
-	case d.Plan != nil: // after all that can be Optional
+	case d.Plan != nil: // must follow all cases that Do.Optional can wrap
 		reply(l.stampAnswer(Answer{Plan: l.q.PlanOf(*d.Plan)}))
 	case d.Peek != nil && d.Peek.Sure:
 		l.whenCounted(reply, func(Ends) { l.peek(d.Peek, 0, nil, reply) })
@@ -62,7 +62,8 @@ func (l *leader) handleDo(d *Do, reply func(*Answer)) {
 	}
 }
 
-// readOne reads a message by its sequence, and repeats that until the stream answers. nil means that there is none.
+// readOne reads the message seq and passes it to then, or nil if the stream does not have it. It retries until the
+// stream gives a definite answer.
 func (l *leader) readOne(seq uint64, then func(*queue.Message)) {
 	l.w.Read(queue.Read{From: seq, Max: 1}, func(m []*queue.Message, complete bool, err error) {
 		switch {

@@ -1,42 +1,58 @@
-// Package leader has one agent at a time decide for a queue, and lets all others ask it.
+// Package leader elects one agent to make the scheduling decisions for a queue, and forwards the requests of all other
+// agents to it.
+//
+// # Terms
+//
+// Package queue defines take, delivery, incarnation and line. This package adds these terms:
+//
+//   - A [Member] is one agent's participant in one queue. Every agent whose configuration names the queue has one.
+//   - A term is one period of leadership. Each term has a higher number than the terms before it.
+//   - A heartbeat is a member's periodic request. It says that the agent is alive, and which jobs its apps are running.
+//     Exported names call it a beat. Constants whose names end in Heartbeats are durations, in units of Options.Beat.
+//   - A notice is the notification that NATS has stored a new message in the queue's stream. Notices can be lost.
+//   - A listing is a count of the stream's messages by subject. The leader builds its view of the backlog from it.
+//   - A mark is a message's sequence together with the time at which it was stored. A server that has lost writes
+//     reuses sequences, so a sequence alone does not identify a message.
+//   - The stream's leader is the NATS server that leads a replicated stream. It is unrelated to the queue's leader.
 //
 // # Members and leaders
 //
-// Each agent whose file names a queue is a [Member] of it. A member passes on what its apps ask for: takes, settlements, and once
-// a second a beat, which says that the agent lives and what its apps have. Requests go to whoever leads. When nobody answers, a
-// member stands for election; it leads when it has written the journal's next record.
+// A member sends its apps' takes and settlements to the current leader, and a heartbeat once a second. If no leader
+// answers, the member starts an election. It wins by writing the journal's next record.
 //
-//	capsule ──take, settle──> Member ──request──> leader ──> queue.Queue   who is next
-//	                             │                  ├─────> journal         what was decided
-//	                             └─ nobody? leads   └─────> stream          reads, removals
+//	capsule ──take, settle──> Member ──request──> leader ──> queue.Queue   picks the next job
+//	                             │                  ├─────> journal         records decisions
+//	                             │                  └─────> stream          reads, removals
+//	                             └─ campaigns if no leader answers
 //
-// A term passes through named phases. DESIGN.md lists the parts that act in them.
+// A term passes through these phases. DESIGN.md lists the parts that act in them.
 //
 //	candidate ──> recovering ──> serving ──> resigning ──> resigned
 //	    └─────────────┴─────────────┴────────────┴───────> stopped
 //
-// # The fence
+// # Fencing
 //
-// Each record of the journal says which one it follows, and JetStream refuses it when that is not the last one. So whoever is not
-// the last writer cannot write; and what is not written does not happen: messages are handed out, and settlements answered, only
-// when their record is confirmed. No clock is needed for it. A leader that stood still finds itself refused, and stops.
+// Each journal record names its predecessor, and JetStream refuses the record if that predecessor is no longer the last
+// one. So once a new leader has written a record, the old leader cannot write any more. The leader delivers jobs and
+// answers settlements only after their record is confirmed, so a leader that cannot write cannot act either. This
+// argument needs no clock. A leader that was frozen and replaced has its next write refused, and stops.
 //
 // # Guarantees
 //
-//   - A message is handed out only after the journal says so, to one app at a time. It goes to another one only when it came back,
-//     or when nobody has heard the agent that has it for the queue's ack_wait.
-//   - An ack that was answered ok is in the journal: the message is not handed out again, whoever leads.
-//   - A repeated request has the effect of one.
-//   - When a leader ends, another one leads; what apps have in hand stays theirs.
-//   - Nothing is removed from the stream before the journal says that it is finished.
+//   - A job is delivered only after the journal has recorded the delivery, and to one app at a time. It goes to another
+//     app only after it was returned, or after its agent has been silent for the queue's ack_wait.
+//   - An ack that was answered ok is in the journal, so no leader delivers that job again.
+//   - Repeating a request has the same effect as sending it once.
+//   - When a leader's term ends, another agent takes over, and apps keep the jobs that they are running.
+//   - No message is removed from the stream before the journal has recorded it as finished.
 //
 // # Non-guarantees
 //
-//   - A server that loses confirmed writes can bring back what was finished since then. What it gives again under an old number is
-//     taken for the new message that it is.
-//   - Two agents can both believe to lead, for a moment. Only one of them can do anything.
+//   - If a server loses confirmed writes, the jobs that those writes had finished can run again. A new message that the
+//     server stores under a reused sequence is recognized as new.
+//   - For a moment, two agents can both believe that they lead. Only one of them can act.
 //
-// Everything here runs on one goroutine for each member, which the [World] provides, together with the time, the network and
-// JetStream. So a simulation can provide them, and does: see sim_test.go, where each rule of the protocol has a run without it
-// that fails.
+// Each member runs on one goroutine. The [World] provides that goroutine, and also the clock, the network and
+// JetStream. This lets sim_test.go run the protocol in a simulation. For each rule of the protocol, it has a run that
+// fails when the rule is disabled.
 package leader

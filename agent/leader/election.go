@@ -9,34 +9,37 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/wal"
 )
 
-// election is a member's standing as a candidate.
+// election holds a member's state for campaigning to become the leader.
 type election struct {
-	scheduled    bool              // a campaign is scheduled, and the reasons for its pause still hold
-	running      bool              // one is under way
-	generation   int               // campaigns so far: each makes those void that are still scheduled
-	tries        int               // own terms since another leader last answered
-	notBefore    time.Time         // a chosen successor comes first
+	scheduled    bool              // a campaign is scheduled, and its backoff still applies
+	running      bool              // a campaign is in progress
+	generation   int               // counts campaigns; each cancels those scheduled before it
+	tries        int               // this member's terms since another leader last answered
+	notBefore    time.Time         // no campaign before this time, so a chosen successor can win
 	handedOverAt time.Time         // when this member last handed the queue over
-	holds        map[string]string // why it must not lead, by cause
-	gaveUpAt     time.Time         // when it last gave up a term
-	loggedReason string            // the last reason why it could not
+	holds        map[string]string // the reasons why this member must not lead, by cause
+	gaveUpAt     time.Time         // when this member last gave up a term
+	loggedReason string            // the last logged reason why it could not lead
 }
 
 const (
-	// lostElection is why an agent does not lead that lost an election.
+	// lostElection is the reason that a candidate gives when another agent has won. It is not reported as a problem.
 	lostElection = "another agent was faster"
-	// maxBackoffDoublings bounds the doubling of the pause between terms.
+	// maxBackoffDoublings limits how often the backoff between a member's terms doubles.
 	maxBackoffDoublings = 5
-	// restoreGraceHeartbeats is how long a deleted journal is left alone, in case a restore follows.
+	// restoreGraceHeartbeats is how long a member waits before it recreates a deleted journal, in case a restore is
+	// about to bring the journal back.
 	restoreGraceHeartbeats = 3
 )
 
-// resetBackoff forgets the reasons to pause. A campaign that was scheduled with them does not keep a sooner one from being scheduled.
+// resetBackoff clears the election backoff. It also allows a new campaign to be scheduled ahead of one that still has
+// the old, longer delay.
 func (e *election) resetBackoff() { e.tries, e.scheduled = 0, false }
 
 func (m *Member) mayLead() bool { return !m.closed && !m.o.Watch && len(m.election.holds) == 0 }
 
-// Hold keeps the member from leading, and has it resign if it leads. why is a sentence for operators; "" lifts the hold of that cause.
+// Hold keeps the member from leading, and makes it resign if it leads now. cause identifies the hold, and why explains
+// it to operators. An empty why lifts the hold with that cause.
 func (m *Member) Hold(cause, why string) {
 	holds := m.election.holds
 	switch {
@@ -47,11 +50,11 @@ func (m *Member) Hold(cause, why string) {
 		delete(holds, cause)
 		m.election.resetBackoff()
 		m.failures.clear(leading)
-		m.sendHeartbeat() // finds out whether anybody leads
+		m.sendHeartbeat() // starts an election if no leader answers
 	}
 }
 
-// resign ends this member's term, if it has one, and tells those who wait for work.
+// resign ends this member's term, if it leads, and wakes the members that wait for work. It then calls done.
 func (m *Member) resign(done func()) {
 	l := m.lead
 	if l == nil {
@@ -64,8 +67,9 @@ func (m *Member) resign(done func()) {
 	})
 }
 
-// scheduleCampaign is called when a request that was sent at a time got no answer. Only the leader that was asked is replaced: a newer one
-// is asked first.
+// scheduleCampaign schedules a campaign, after a random backoff, because a request that was sent at the time sent got
+// no answer. It does nothing if the member has since learned of a newer leader. That leader must be asked first, or
+// members that start together would keep replacing each other.
 func (m *Member) scheduleCampaign(sent time.Time) {
 	e, now := &m.election, m.w.Now()
 	m.idle.reset(now)
@@ -92,12 +96,13 @@ func (m *Member) scheduleCampaign(sent time.Time) {
 	})
 }
 
-// hasNewLeaderSince reports whether the member has learnt of another leader since it sent a request.
+// hasNewLeaderSince reports whether the member has learned of a newer term after the time sent.
 func (m *Member) hasNewLeaderSince(sent time.Time) bool {
 	return sent.Before(m.termLearnedAt) && !m.isDisabled(ruleAskNewerLeader)
 }
 
-// reportCannotLead reports why this agent cannot lead although nobody else does. It logs each reason once.
+// reportCannotLead records why this agent cannot lead a queue that has no leader. It logs the reason unless that is the
+// same as last time.
 func (m *Member) reportCannotLead(why string) {
 	if why == lostElection {
 		return
@@ -109,7 +114,9 @@ func (m *Member) reportCannotLead(why string) {
 	m.failures.record(leading, why, m.w.Now())
 }
 
-// campaign reads the journal's last record, to write the next one.
+// campaign reads the journal's last record, and makes the member a candidate that tries to write the next one. asked is
+// when the unanswered request was sent. If the record shows a term that the member did not know, the member asks that
+// term's leader instead of deposing it.
 func (m *Member) campaign(asked time.Time) {
 	if m.closed {
 		return
@@ -120,7 +127,7 @@ func (m *Member) campaign(asked time.Time) {
 	begun := e.generation
 	m.w.Last(func(data []byte, last uint64, err error) {
 		if e.generation != begun {
-			return // see Reconnected
+			return // Reconnected has cancelled this campaign
 		}
 		head, unreadable := wal.ReadHead(last, data)
 		e.running = false
@@ -132,7 +139,7 @@ func (m *Member) campaign(asked time.Time) {
 			m.failures.record(leading, "the journal cannot be read: "+err.Error(), m.w.Now())
 		case unreadable != nil:
 			m.reportCannotLead(unreadable.Error())
-		case head.Term > m.term && !m.isDisabled(ruleAskNewerLeader): // news: ask that one first
+		case head.Term > m.term && !m.isDisabled(ruleAskNewerLeader): // a newer leader exists: ask it first
 			m.learnTerm(head.Term)
 			m.redirectRequests(m.w.Now().Add(1))
 		default:
@@ -141,7 +148,8 @@ func (m *Member) campaign(asked time.Time) {
 	})
 }
 
-// handleMissingJournal makes a journal again that was deleted together with its leader. The first one is made with the queue's other streams.
+// handleMissingJournal reports that the journal does not exist, and recreates it after a grace period. It does so only
+// if the member has seen an earlier term, because the first journal is created with the queue's other streams.
 func (m *Member) handleMissingJournal() {
 	const missing = "the queue's journal does not exist: restore the journal from a backup, or run fairlead setup"
 	if m.term == 0 || m.failures.duration(leading, m.w.Now()) < restoreGraceHeartbeats*m.o.Beat {
@@ -153,7 +161,8 @@ func (m *Member) handleMissingJournal() {
 	m.w.MakeJournal(func(error) { m.election.running = false }) // the next campaign sees whether it worked
 }
 
-// newLeader returns a candidate for the term behind a head.
+// newLeader returns a candidate for the term that follows head, the journal's last record. The term's number is the
+// current time in microseconds, raised if necessary to exceed every known term.
 func (m *Member) newLeader(head wal.Head) *leader {
 	l := &leader{m: m, w: m.w, term: max(m.w.Now().UnixMicro(), head.Term+1, m.term+1)}
 	l.recovery = recovery{head: head, records: wal.Recover(head.From)}
@@ -164,7 +173,8 @@ func (m *Member) newLeader(head wal.Head) *leader {
 	return l
 }
 
-// becomeCandidate begins a term. It answers requests from now on, so that others need not campaign as well.
+// becomeCandidate subscribes to the queue's requests, and then tries to write the first record of a new term. The
+// candidate answers Wait from the start, so that other members do not campaign too.
 func (m *Member) becomeCandidate(head wal.Head) {
 	m.election.running = true
 	l := m.newLeader(head)
@@ -188,7 +198,8 @@ func (m *Member) becomeCandidate(head wal.Head) {
 	})
 }
 
-// handleElected notes that this member's own term has begun to serve.
+// handleElected updates the member when its own term starts serving. It abandons the requests that were sent to the
+// previous leader, so that their callers retry.
 func (m *Member) handleElected() {
 	m.election.running = false
 	m.leaderID = m.o.Agent
@@ -198,8 +209,9 @@ func (m *Member) handleElected() {
 	m.sendFirstHeartbeat()
 }
 
-// Reconnected tells the member that its connection was broken, and stands again. What a leader knows of the streams may be wrong
-// then: it recovers in a new term, or another one leads. The last term was not in vain: nobody else began one.
+// Reconnected tells the member that its NATS connection was lost and is back. If the member leads, its term ends,
+// because the server may have lost writes meanwhile. The next leader, on this agent or another one, then checks the
+// streams in its recovery. The election backoff is reset, because no other agent has deposed this one.
 func (m *Member) Reconnected() {
 	m.election.resetBackoff()
 	if m.lead != nil && !m.isDisabled(ruleDetectTruncation) {
@@ -207,7 +219,8 @@ func (m *Member) Reconnected() {
 	}
 	m.failures.clear(leading)
 	m.idle.reset(m.w.Now())
-	if m.lead == nil && m.leaderID == "" && !m.closed { // a campaign may wait for an answer that was lost with the connection
+	// A campaign may be waiting for an answer that was lost with the connection.
+	if m.lead == nil && m.leaderID == "" && !m.closed {
 		m.election.generation++
 		m.election.running = false
 		m.sendHeartbeat()

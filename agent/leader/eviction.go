@@ -7,36 +7,38 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Room asks for room in a queue that has refused a message.
+// Room is a publisher's request for free capacity, after the queue has refused its message because of a limit.
 type Room struct {
 	queue.Newcomer
-	Evict bool `json:"evict,omitempty"` // waiting messages may have to go
+	Evict bool `json:"evict,omitempty"` // the leader may evict waiting jobs
 }
 
-// Refusal says why there can be no room.
+// Refusal says why the leader cannot free capacity for a message.
 type Refusal string
 
-// The reasons of a refusal.
+// Full means that eviction is not allowed, or that no job is waiting. LowerThanAll means that all waiting jobs have a
+// higher priority than the new one.
 const (
 	Full         Refusal = "full"
 	LowerThanAll Refusal = "lower_than_all"
 )
 
-// evictor makes room for publishers that a limit has refused.
+// evictor holds the leader's state for freeing capacity for publishers whose messages exceeded a queue limit.
 type evictor struct {
 	capacityRequests []*capacityRequest
 	evicting         bool
 }
 
-// capacityRequest is a newcomer that waits for room.
+// capacityRequest is a [Room] request that has not been answered yet.
 type capacityRequest struct {
 	Room
 	reply func(*Answer)
-	last  uint64 // the end of the stream when there seemed to be no victim; 0: not looked at
-	busy  bool   // a look or a pause is under way
+	last  uint64 // the stream's last sequence when no job could be evicted; 0 if not fetched
+	busy  bool   // a stream request or a timer is pending
 }
 
-// freeCapacity removes finished messages or, if there are none, evicts waiting ones.
+// freeCapacity serves the pending requests for capacity, in order. It removes finished messages if there are any.
+// Otherwise it evicts waiting jobs if the request allows that, or refuses the request.
 func (l *leader) freeCapacity() {
 	for len(l.capacityRequests) > 0 && !l.cleaning && !l.evicting && !l.listing {
 		if l.q.State().Remains.Len() > 0 {
@@ -59,7 +61,7 @@ func (l *leader) freeCapacity() {
 		}
 		victims, verdict := l.q.Evictable(l.w.Now(), r.Newcomer)
 		switch verdict {
-		case queue.Freed: // the next round removes it
+		case queue.Freed: // the next iteration removes the finished message
 		case queue.Unread:
 			l.prefetch()
 			return
@@ -75,13 +77,14 @@ func (l *leader) freeCapacity() {
 	}
 }
 
-// isCaughtUpFor reports whether the leader has heard of all messages that were stored when it looked for a victim, and found none. If not, it
-// looks again.
+// isCaughtUpFor reports whether the leader knows all messages that were stored when it found nothing to evict for r.
+// Only then may r be refused, because an unknown message might be evictable. If the result is false, freeCapacity is
+// scheduled to run again.
 func (l *leader) isCaughtUpFor(r *capacityRequest) bool {
 	if r.last > 0 && l.q.Known() >= r.last {
 		return true
 	}
-	if r.busy { // every event comes here, and must not start a loop of its own
+	if r.busy { // this runs after every event, and only one retry loop may exist
 		return false
 	}
 	r.busy = true
@@ -104,7 +107,8 @@ func (l *leader) isCaughtUpFor(r *capacityRequest) bool {
 	return false
 }
 
-// evict finishes waiting messages, and removes them from the stream.
+// evict ends the waiting jobs in victims, with dead letters if the queue is configured so. It replies once they are
+// removed from the stream.
 func (l *leader) evict(victims []*queue.Message, reply func(*Answer)) {
 	l.evicting = true
 	dead := l.q.Definition().DeadLetters

@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	// discoveryHeartbeats is for how many beats a leader listens before it believes that it has heard every member.
+	// discoveryHeartbeats is how long a leader listens before it assumes that every member has sent it a heartbeat.
 	discoveryHeartbeats = 2
-	// featureLingerHeartbeats is for how many beats features stay required after the last need, because dropping that costs a snapshot.
+	// featureLingerHeartbeats is how long a feature stays required after the queue last needed it. Dropping the
+	// requirement costs a snapshot, so it should not happen often.
 	featureLingerHeartbeats = 5
 )
 
@@ -22,21 +23,23 @@ const (
 // list it in [journal.KnownFeatures], and add a row to features.
 type feature struct {
 	name string
-	// inUse reports whether the queue depends on the feature now. While it does, the journal keeps agents without it from leading.
+	// inUse reports whether the queue depends on the feature now. While it does, an agent without the feature cannot
+	// become the leader.
 	inUse func(q *queue.Queue, now time.Time) bool
 
-	// A feature is one of two kinds. The queue can do without a negotiated one: enable switches it off while an older agent may lead, and
-	// without describes what is lost meanwhile.
+	// There are two kinds of feature. A negotiated feature is one that the queue can work without. enable turns it on
+	// or off, and it is off while an older agent could become the leader. without tells operators what they lose
+	// meanwhile.
 	enable  func(q *queue.Queue, on bool)
 	without string
-	// Any other feature cannot wait, so publishers must ask before they use it; see [leader.permit]. inherit tells a new leader's queue
-	// that the stream may have jobs that use the feature, up to the sequence last.
+	// A feature that is not negotiated cannot be turned off, so publishers must ask before they use it; see
+	// [leader.permit]. inherit tells a new leader's queue that jobs up to the sequence last may use the feature.
 	inherit func(q *queue.Queue, last uint64)
 }
 
 func (f *feature) isNegotiated() bool { return f.enable != nil }
 
-// The positions of the rows of features.
+// These constants are the indexes into the features table.
 const (
 	isolationFeature = iota
 	locksFeature
@@ -60,21 +63,23 @@ var features = [featureCount]feature{
 
 // featureState is what one leader knows about one feature.
 type featureState struct {
-	// understood is true if the leader may assume that every member that may lead understands the feature. For a feature that is not
-	// negotiated, it only says that the inherited journal vouches for that, so that publishers need not wait for the roll call.
+	// understood is true if the leader may assume that every member that could lead supports the feature. For a feature
+	// that is not negotiated, it only means that the inherited journal shows this, so publishers need not wait until
+	// all members have sent a heartbeat.
 	understood bool
 	neededAt   time.Time // when the queue last depended on the feature, or a publisher asked for it
-	named      bool      // records name the feature
+	named      bool      // journal records list the feature
 }
 
-// featureStates holds the state of each row of features.
+// featureStates holds a leader's state for each row of the features table.
 type featureStates struct {
-	of     [featureCount]featureState
-	names  []string // of the named features; records share the slice, so it is replaced and never changed
-	notice string   // says which features wait for older agents
+	of [featureCount]featureState
+	// names lists the features whose named flag is set. Records share the slice, so it is replaced, never modified.
+	names  []string
+	notice string // says which features wait for older agents
 }
 
-// forgetNeeds makes the next record require only the features that are in use at that moment.
+// forgetNeeds ends the linger period of all features, so that the next record requires only those that are in use then.
 func (s *featureStates) forgetNeeds() {
 	for i := range s.of {
 		s.of[i].neededAt = time.Time{}
@@ -85,8 +90,9 @@ func understandsAll(p Peer) bool {
 	return !slices.ContainsFunc(journal.KnownFeatures(), func(name string) bool { return !slices.Contains(p.Features, name) })
 }
 
-// inheritFeatures goes on with the previous leader's features until a beat objects. A journal that nobody has led begins with all of
-// them: an older agent that was there first would have led it.
+// inheritFeatures starts a term with the features that the previous leader's last record lists. They stay on until a
+// heartbeat reveals an older agent. A journal without an earlier term starts with all features. That is safe because an
+// older agent, had it been there first, would have led the queue.
 func (l *leader) inheritFeatures(head wal.Head) {
 	for i, f := range features {
 		named := slices.Contains(head.Features.Names, f.name)
@@ -100,7 +106,8 @@ func (l *leader) inheritFeatures(head wal.Head) {
 	l.requireFeatures(l.w.Now())
 }
 
-// negotiate switches each negotiated feature on if every member that may lead understands it, and off otherwise.
+// negotiate turns each negotiated feature on if every member that could lead supports it, and off otherwise. It also
+// updates the status notice about features that are off.
 func (l *leader) negotiate(now time.Time) {
 	var notices []string
 	for i, f := range features {
@@ -123,16 +130,17 @@ func (l *leader) negotiate(now time.Time) {
 	l.requireFeatures(l.w.Now())
 }
 
-// hasDiscoveredFleet reports whether every member has had time for a beat.
+// hasDiscoveredFleet reports whether the leader has listened long enough for every member to have sent a heartbeat.
 func (l *leader) hasDiscoveredFleet(now time.Time) bool {
 	return now.Sub(l.fleet.listeningSince) >= discoveryHeartbeats*l.m.o.Beat
 }
 
-// requireFeatures keeps older agents out of the journal while the queue depends on a feature. It runs before each record, so that begins
-// with the first operation that needs it.
+// requireFeatures tells the log which features its next records list, and whether they are required. An older agent
+// cannot lead from a record with required features. requireFeatures runs before each record, so the requirement starts
+// with the first operation that depends on it.
 //
-// A record requires all of its features or none. So a feature that is not negotiated is named only while it is in use. Otherwise an
-// agent that lacks only that feature could not lead a queue that needs another one.
+// A record requires either all of its features or none. So a feature that is not negotiated is listed only while it is
+// in use. Otherwise an agent that lacks only that feature could not lead a queue that needs a different one.
 func (l *leader) requireFeatures(now time.Time) {
 	required, changed := false, false
 	for i := range features {
@@ -164,8 +172,9 @@ func (s *featureStates) listNames() (names []string) {
 	return names
 }
 
-// permit tells a publisher whether it may store jobs that use the feature in a row of features. granted is the answer for yes. Before
-// the leader sends that, the journal keeps agents without the feature from leading.
+// permit tells a publisher whether it may store jobs that use the feature features[row]. The answer is empty if a
+// member lacks the feature, Wait if that is not known yet, and granted otherwise. The leader sends granted only after
+// the journal requires the feature, so no agent without it can take over and mishandle those jobs.
 func (l *leader) permit(row int, granted Answer, reply func(*Answer)) {
 	now, name, state := l.w.Now(), features[row].name, &l.features.of[row]
 	switch {

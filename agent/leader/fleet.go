@@ -8,30 +8,31 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Peer is what a member says about its agent in each beat. Older agents say nothing, which reads as "may lead, and knows no feature".
+// Peer describes a member's agent to the leader, in each heartbeat. Older agents send no Peer. The zero value therefore
+// means an agent that may lead and supports no feature.
 type Peer struct {
-	Features []string `json:"features,omitempty"` // of the journal, that it understands, and erasuresFeature
+	Features []string `json:"features,omitempty"` // the journal features that it supports, and "erasures"
 	Watch    bool     `json:"watch,omitempty"`    // it never leads
-	Willing  bool     `json:"willing,omitempty"`  // it would take the queue over now
+	Willing  bool     `json:"willing,omitempty"`  // it would accept a hand-over of the queue now
 	Leads    int      `json:"leads,omitempty"`    // how many queues it leads
 }
 
-// fleet is the members that a leader hears.
+// fleet tracks the members that send heartbeats to the leader.
 type fleet struct {
-	peers          map[string]*peer // by boot
-	listeningSince time.Time        // to hear them
-	fewestLeads    int              // queues that any willing one leads
-	pulse          *queue.Pulse     // shared by the answers to beats
+	peers          map[string]*peer // by incarnation id
+	listeningSince time.Time        // the start of the term, or the end of the last freeze
+	fewestLeads    int              // the fewest queues that any willing member leads
+	pulse          *queue.Pulse     // cached for the answers to heartbeats
 	pulseAt        time.Time
 }
 
 type peer struct {
 	Peer
 	lastSeen         time.Time
-	requestHeartbeat func() // has it beat at once; nil when that was done since its last beat
+	requestHeartbeat func() // asks for an early heartbeat; nil once it was used
 }
 
-// recordHeartbeat notes a beat, and reports whether it is that member's first.
+// recordHeartbeat stores the data of a member's latest heartbeat, and reports whether the member is new to the fleet.
 func (f *fleet) recordHeartbeat(incarnation string, p peer) (first bool) {
 	if f.peers == nil {
 		f.peers = map[string]*peer{}
@@ -41,7 +42,8 @@ func (f *fleet) recordHeartbeat(incarnation string, p peer) (first bool) {
 	return first
 }
 
-// resetLiveness counts everybody as heard, after the leader could hear nobody.
+// resetLiveness treats every member as seen at now. Call it after the leader was frozen, because it could not receive
+// heartbeats during that time.
 func (f *fleet) resetLiveness(now time.Time) {
 	f.listeningSince = now
 	for _, p := range f.peers {
@@ -49,7 +51,7 @@ func (f *fleet) resetLiveness(now time.Time) {
 	}
 }
 
-// expire forgets the members that were last heard before a time, and returns them.
+// expire removes the members whose last heartbeat is older than before, and returns their incarnation ids.
 func (f *fleet) expire(before time.Time) (incarnations []string) {
 	for incarnation, p := range f.peers {
 		if p.lastSeen.Before(before) {
@@ -60,7 +62,7 @@ func (f *fleet) expire(before time.Time) (incarnations []string) {
 	return incarnations
 }
 
-// countLacking counts the members that may lead and do not understand a feature.
+// countLacking returns the number of members that could become the leader but do not support feature.
 func (f *fleet) countLacking(feature string) (n int) {
 	for _, p := range f.peers {
 		if !p.Watch && !slices.Contains(p.Features, feature) {
@@ -70,18 +72,21 @@ func (f *fleet) countLacking(feature string) (n int) {
 	return n
 }
 
-// lacks reports whether a member is known not to understand a feature.
+// lacks reports whether a member's heartbeat has shown that it does not support feature. It is false for an unknown
+// member.
 func (f *fleet) lacks(incarnation, feature string) bool {
 	p := f.peers[incarnation]
 	return p != nil && !slices.Contains(p.Features, feature)
 }
 
-// peerExpiryHeartbeats is after how many missed beats a member no longer counts as part of the fleet.
+// peerExpiryHeartbeats is how long a member may be silent before the leader drops it from the fleet.
 const peerExpiryHeartbeats = 5
 
+// reviewFleet drops the members that have fallen silent. It then updates the data for hand-overs, and renegotiates the
+// features.
 func (l *leader) reviewFleet(now time.Time) {
 	for _, incarnation := range l.fleet.expire(now.Add(-peerExpiryHeartbeats * l.m.o.Beat)) {
-		l.waiters.drop(incarnation) // should it come back, the answer to its beat says that there is work
+		l.waiters.drop(incarnation) // if it returns, its next heartbeat tells it about work
 	}
 	l.fleet.fewestLeads = math.MaxInt32
 	for _, p := range l.fleet.peers {
@@ -92,6 +97,12 @@ func (l *leader) reviewFleet(now time.Time) {
 	l.negotiate(now)
 }
 
+// handleHeartbeat records that a member is alive, and compares its running jobs with the queue's state. The answer
+// lists the jobs that the member has lost, and carries the queue's status.
+//
+// The member takes the answer as confirmation that it still owns its other jobs. A deposed leader must not confirm that
+// while its successor reassigns them. So if the member has jobs, the leader writes a record first, unless it has
+// written one within a third of ack_wait.
 func (l *leader) handleHeartbeat(r *Request, reply func(*Answer), requestHeartbeat func()) {
 	now, f := l.w.Now(), &l.fleet
 	if f.recordHeartbeat(r.Boot, peer{r.Peer, now, requestHeartbeat}) && !understandsAll(r.Peer) {
@@ -102,7 +113,8 @@ func (l *leader) handleHeartbeat(r *Request, reply func(*Answer), requestHeartbe
 	if len(revoked) == 0 && l.tryHandOver(r, reply) {
 		return
 	}
-	if now.Sub(f.pulseAt) >= l.m.o.Beat/2 && l.q.HasListing() { // all agents share one, and counts are partial during a listing
+	// All agents share one cached pulse. It is not refreshed without a listing, because the counts are partial then.
+	if now.Sub(f.pulseAt) >= l.m.o.Beat/2 && l.q.HasListing() {
 		f.pulse, f.pulseAt = l.q.Pulse(now), now
 	}
 	a := Answer{Revoked: revoked, Work: l.q.HasWork(now), Pulse: f.pulse, Advice: l.q.Advise(now, r.Boot)}
@@ -112,13 +124,13 @@ func (l *leader) handleHeartbeat(r *Request, reply func(*Answer), requestHeartbe
 		l.proveLeadership()
 	}
 	if len(r.Beat.Held) > 0 && now.Sub(l.log.Proven()) > l.q.Definition().AckWait/3 && !l.m.isDisabled(ruleHeartbeatProof) {
-		l.log.Force() // the member trusts this answer, so the leader must still be able to write
+		l.log.Force() // prove that this agent still leads
 	}
 	l.commit(func() { reply(l.stampAnswer(a)) })
 }
 
-// pushRevocations has the holders of revoked jobs beat at once. The answer to a beat names them, and waits for the journal, so a lost
-// or repeated nudge does no harm.
+// pushRevocations asks the members that run revoked jobs to send a heartbeat at once. The answer to that heartbeat
+// lists the revoked jobs, and waits for the journal. So it does no harm if this request is lost or repeated.
 func (l *leader) pushRevocations(list []queue.Revocation) {
 	for _, r := range list {
 		if p := l.fleet.peers[r.Boot]; p != nil && p.requestHeartbeat != nil {
@@ -128,7 +140,7 @@ func (l *leader) pushRevocations(list []queue.Revocation) {
 	}
 }
 
-// markAlive notes that the sender of a request lives.
+// markAlive tells the queue that the sender of r is alive, and gives the tracker the sender's agent id.
 func (l *leader) markAlive(now time.Time, r *Request) {
 	l.q.Heard(now, r.Boot)
 	if r.Agent != "" {

@@ -6,13 +6,15 @@ import (
 )
 
 const (
-	// maxHoldingsPerHeartbeat bounds how many messages a beat names.
+	// maxHoldingsPerHeartbeat limits how many running jobs one heartbeat lists.
 	maxHoldingsPerHeartbeat = 10_000
-	// holdingBytes bounds one of them in a beat or its answer, which must fit the server's max_payload.
+	// holdingBytes is an upper bound on the encoded size of one job in a heartbeat or its answer. Both must fit the
+	// server's max_payload.
 	holdingBytes = 100
 )
 
-// tick does the member's periodic work.
+// tick runs once per heartbeat interval. It reports the current problems to the agent, and sends a heartbeat. While the
+// queue is dormant, a follower without running jobs skips every other heartbeat.
 func (m *Member) tick() {
 	if m.closed {
 		return
@@ -26,7 +28,11 @@ func (m *Member) tick() {
 	m.sendHeartbeat()
 }
 
-// sendHeartbeat tells the leader that this agent lives, and which messages its apps have. The leader can ask for the next one early.
+// sendHeartbeat tells the leader that this agent is alive, and which jobs its apps are running. The leader can request
+// the next heartbeat early.
+//
+// The heartbeat also names the oldest unanswered take. Jobs of that take or a later one may still be in transit, so the
+// leader must not conclude that they are lost.
 func (m *Member) sendHeartbeat() {
 	b := &queue.Beat{Boot: m.o.Boot, Open: m.lastTakeNo + 1}
 	for no := range m.openTakes {
@@ -38,13 +44,15 @@ func (m *Member) sendHeartbeat() {
 	var all bool
 	b.Held, all = m.held.Holdings(min(maxHoldingsPerHeartbeat, m.w.MaxPayload()/holdingBytes))
 	if !all {
-		b.Open = 0 // so that none is taken for lost
+		b.Open = 0 // the list is incomplete, so no missing job may count as lost
 	}
 	self := Peer{Features: append(journal.KnownFeatures(), erasuresFeature), Watch: m.o.Watch, Leads: m.o.Balance.Add(0)}
 	self.Willing = m.mayLead() && m.setUp && m.w.Now().Sub(m.election.gaveUpAt) > handOverCooldownHeartbeats*m.o.Beat
 	m.ask(Request{Beat: b, Agent: m.o.Agent, Peer: self}, m.handleHeartbeatAnswer, m.sendHeartbeat)
 }
 
+// handleHeartbeatAnswer applies the leader's answer to a heartbeat: it updates the member's status, reports revoked
+// jobs, and wakes the agent if there is work. a is nil if no leader answered.
 func (m *Member) handleHeartbeatAnswer(a *Answer) {
 	if a == nil {
 		m.reportAdvice(queue.NoAdvice)

@@ -8,16 +8,19 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// inspection compares a recovered state with the stream that now has the queue's name.
+// inspection checks a recovered journal state against the queue's stream. Since the journal was written, the stream may
+// have been replaced, restored or truncated, and its sequences may now belong to other messages.
 type inspection struct {
 	l        *leader
 	state    *journal.State
 	evidence journal.Evidence
 }
 
-// begin asks for the ends first: a message stored from now on is later than all that the journal has seen.
+// begin starts the inspection. It fetches the stream's bounds first, and then the first message that was stored after
+// the journal's newest one. With that order, new messages cannot hide a truncation: either the bounds still show it, or
+// the second request finds a new message under a reused sequence.
 func (i *inspection) begin() {
-	i.l.bufferedNotices = nil // they may be of a lost end, and the listing has the others
+	i.l.bufferedNotices = nil // they may describe lost messages; the listing covers the rest
 	asked := i.l.w.Now()
 	i.l.w.Look(func(ends Ends, err error) {
 		if i.handleError(err) {
@@ -30,6 +33,8 @@ func (i *inspection) begin() {
 	})
 }
 
+// handleLaterMessage records the first message that was stored after the journal's newest one, and starts the reads
+// that the journal state asks for.
 func (i *inspection) handleLaterMessage(later journal.Mark, err error) {
 	if i.handleError(err) {
 		return
@@ -39,10 +44,11 @@ func (i *inspection) handleLaterMessage(later journal.Mark, err error) {
 	i.probe(seen, &i.evidence.AtSeen, func() { i.probe(fork, &i.evidence.AtFork, i.probeVanished) })
 }
 
-// probeVanished looks for a message that had vanished, one run of them at a time.
+// probeVanished checks whether messages that left the stream unfinished have reappeared. It reads once for each range
+// of such messages, and then makes the inspection's last read.
 func (i *inspection) probeVanished() {
 	suspect := i.state.Suspect(&i.evidence)
-	if suspect == 0 || suspect == i.evidence.Gone { // that one is stored
+	if suspect == 0 || suspect == i.evidence.Gone { // the suspect is in the stream again
 		i.probe(i.state.Kept(&i.evidence), &i.evidence.AtKept, i.conclude)
 		return
 	}
@@ -55,7 +61,8 @@ func (i *inspection) probeVanished() {
 
 var errInconclusiveRead = errors.New("NATS did not report whether a message is still in the stream")
 
-// probe finds the first message from a sequence on; 0 skips the read.
+// probe stores in found the mark of the first message at or after the sequence from, and then calls next. It leaves
+// found unchanged if there is no such message, or if from is 0.
 func (i *inspection) probe(from uint64, found *journal.Mark, next func()) {
 	if from == 0 {
 		next()
@@ -75,6 +82,7 @@ func (i *inspection) probe(from uint64, found *journal.Mark, next func()) {
 	})
 }
 
+// conclude reconciles the journal state with the collected evidence, and resumes the recovery.
 func (i *inspection) conclude() {
 	cut, why := i.state.Bind(&i.evidence)
 	if cut != nil {
@@ -83,7 +91,8 @@ func (i *inspection) conclude() {
 	i.l.finishInspection(i.state, cut)
 }
 
-// handleError reports whether the inspection cannot go on. It begins again if that may help.
+// handleError reports whether the current step of the inspection must stop, because of err or because the term has
+// ended. A missing stream or permission ends the term. Any other error restarts the inspection after a delay.
 func (i *inspection) handleError(err error) bool {
 	switch l := i.l; {
 	case l.isStopped():

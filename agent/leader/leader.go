@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// phase is how far a term has come. It only moves forward.
+// phase is a stage in the life of a term. A term never returns to an earlier phase.
 type phase uint8
 
 const (
@@ -19,7 +19,8 @@ const (
 	stopped   // was deposed or gave up, and answers nothing
 )
 
-// leader decides for a queue for one term. It runs on its member's goroutine. Each part has a file of its own.
+// leader makes the decisions for one queue during one term. It runs on its member's goroutine. Each of its components
+// is defined in a separate file.
 type leader struct {
 	m           *Member
 	w           World
@@ -28,9 +29,9 @@ type leader struct {
 	q           *queue.Queue // nil until the state is recovered
 	lastTick    time.Time
 	ticks       int
-	afterResign []func() // wait for a resignation
+	afterResign []func() // called when the resignation is complete
 
-	backgroundScheduled bool // their next step is scheduled
+	backgroundScheduled bool // the next step of runBackgroundWork is scheduled
 
 	writer
 	dispatcher
@@ -45,17 +46,17 @@ type leader struct {
 	fleet    fleet
 	features featureStates
 	failures failures
-	tracker  Tracker             // see tracked
+	tracker  Tracker             // may be nil; see trackerOrNoop
 	progress map[uint64]Progress // of running jobs, by sequence
 }
 
-// isReady reports whether the leader has recovered, and still writes.
+// isReady reports whether the leader has finished its recovery, and its term has not ended.
 func (l *leader) isReady() bool { return l.phase == serving || l.phase == resigning }
 
 // isStopped reports whether the term is over.
 func (l *leader) isStopped() bool { return l.phase >= resigned }
 
-// unlessStopped calls f unless the leader has stopped.
+// unlessStopped wraps f in a callback that does nothing once the term has ended.
 func (l *leader) unlessStopped(f func()) func() {
 	return func() {
 		if !l.isStopped() {
@@ -64,8 +65,9 @@ func (l *leader) unlessStopped(f func()) func() {
 	}
 }
 
-// setPhase is the only place where the phase changes. A queue counts as this agent's from the election on, or peers would hand it more
-// while it recovers.
+// setPhase changes the phase, and updates the count of queues that this agent leads. All phase changes go through it. A
+// queue counts as soon as the election is won. Otherwise other agents would hand this one more queues during the
+// recovery.
 func (l *leader) setPhase(next phase) {
 	if next == recovering {
 		l.m.o.Balance.Add(1)
@@ -75,7 +77,8 @@ func (l *leader) setPhase(next phase) {
 	l.phase = next
 }
 
-// startServing serves from now on.
+// startServing ends the recovery. It starts the periodic work, resumes the pending dead letters and removals, and
+// announces the term.
 func (l *leader) startServing() {
 	l.setPhase(serving)
 	l.lastTick = l.w.Now()
@@ -89,13 +92,14 @@ func (l *leader) startServing() {
 	l.announceTerm()
 }
 
-// announceTerm ends the term of a leader that was only slow. If it is idle, it writes nothing, and would go on answering from its old state.
-// Any request with a newer term does that; this one has no other effect.
+// announceTerm sends a harmless request with the new term's number, which stops a previous leader that was only slow.
+// An idle leader writes nothing, so it would not notice that it was deposed, and would keep answering from stale state.
 func (l *leader) announceTerm() {
 	l.w.Ask(&Request{Term: l.term, Boot: l.m.o.Boot, Do: &Do{Plan: new(string)}}, func(*Answer, error) {}, nil)
 }
 
-// stop ends the term: another one leads, or nobody can.
+// stop ends the term at once, without writing pending decisions, and reports why. It is used when the leader was
+// deposed or cannot go on.
 func (l *leader) stop(why string) {
 	switch {
 	case l.isStopped():
@@ -108,7 +112,9 @@ func (l *leader) stop(why string) {
 	l.endTerm(stopped)
 }
 
-// resign ends the term cleanly: what was decided is written and answered. done is called when requests no longer reach this leader.
+// resign ends the term gracefully: it writes the pending decisions and sends their answers first. It calls done once
+// requests no longer reach this leader. If the last write is not confirmed within Options.Patience, the leader stops
+// anyway.
 func (l *leader) resign(done func()) {
 	l.afterResign = append(l.afterResign, done)
 	if l.phase < serving {
@@ -123,6 +129,7 @@ func (l *leader) resign(done func()) {
 	}
 }
 
+// endTerm moves the leader to the final phase how, stops the tracker, and unsubscribes from the queue's requests.
 func (l *leader) endTerm(how phase) {
 	if l.isStopped() {
 		return
@@ -139,13 +146,14 @@ func (l *leader) endTerm(how phase) {
 			done()
 		}
 	})
-	l.m.abandonRequests() // what this agent has asked itself
+	l.m.abandonRequests() // the local member's requests to this leader
 }
 
-// stampAnswer fills in the fields that all answers have.
+// stampAnswer returns a with the leader's agent id and term filled in.
 func (l *leader) stampAnswer(a Answer) *Answer {
 	a.Leader = l.m.o.Agent
-	if !l.log.Proven().IsZero() { // a term that is not in the journal yet may never be, and must not end another one
+	// A candidate may still lose. If it named its term, members would pass the number on and stop a healthy leader.
+	if !l.log.Proven().IsZero() {
 		a.Term = l.term
 	}
 	return &a
@@ -178,7 +186,9 @@ func (l *leader) Handle(r *Request, reply func(*Answer), work func()) {
 	l.makeProgress()
 }
 
-// makeProgress serves takes with the messages in memory, reads more, and wakes agents that wait for work. It follows every event.
+// makeProgress does all work that an event may have made possible. It serves takes from memory, frees capacity, wakes a
+// waiting member, starts reads, and commits the decisions. The leader calls it after every event. It does nothing
+// during a listing.
 func (l *leader) makeProgress() {
 	if l.phase != serving || l.listing {
 		return
@@ -194,7 +204,9 @@ func (l *leader) makeProgress() {
 	l.commit(nil)
 }
 
-// tick does the leader's periodic work, once a beat.
+// tick does the leader's periodic work, once per heartbeat interval. It returns the jobs of silent agents to the queue,
+// and checks the fleet, the journal and the stream. If this process was frozen, it first restarts all agents' timeouts,
+// because their silence proves nothing.
 func (l *leader) tick() {
 	if l.phase != serving {
 		return
@@ -222,22 +234,25 @@ func (l *leader) tick() {
 	l.makeProgress()
 }
 
-// wasFrozen reports whether this agent was frozen since its last tick.
+// wasFrozen reports whether the last tick was more than two heartbeat intervals ago, which means that this process was
+// paused.
 func (l *leader) wasFrozen(now time.Time) bool { return now.Sub(l.lastTick) > 2*l.m.o.Beat }
 
 const (
-	// dormantHeartbeats is after how long without a decision an empty queue is dormant.
+	// dormantHeartbeats is how long an empty queue must go without a decision before it counts as dormant.
 	dormantHeartbeats = 10
-	// dormantPollHeartbeats is the number of beats between two looks at its stream. They only make up for a lost notice.
+	// dormantPollHeartbeats is the interval at which the stream of a dormant queue is polled. Polling only makes up for
+	// lost notices.
 	dormantPollHeartbeats = 3
 )
 
-// isDormant reports whether the queue has been empty for long enough to be checked less often.
+// isDormant reports whether the queue has been empty and idle for long enough to be polled less often.
 func (l *leader) isDormant(now time.Time) bool {
 	return now.Sub(l.lastDecision) >= dormantHeartbeats*l.m.o.Beat && l.q.Size() == 0
 }
 
-// watchDeadlines acts on overdue records and takes four times a beat: members that wait much longer believe that nobody leads.
+// watchDeadlines handles overdue journal writes and takes, four times per heartbeat interval. It runs that often
+// because a member that waits much longer for an answer assumes that there is no leader.
 func (l *leader) watchDeadlines() {
 	if l.isStopped() {
 		return
@@ -248,15 +263,16 @@ func (l *leader) watchDeadlines() {
 	l.expireTakes()
 }
 
-// reloadDefinition follows another definition.
+// reloadDefinition applies a changed queue definition.
 func (l *leader) reloadDefinition(def config.Queue) {
 	l.q.Reload(l.w.Now(), def)
 	l.afterReload()
 }
 
-// afterReload does what [queue.Queue.Reload] asks for.
+// afterReload does the work that a changed definition leaves to the leader: it lists the stream again if the queue has
+// dropped its listing, and resumes background work and dispatching.
 func (l *leader) afterReload() {
-	if !l.isReady() { // it is about to be listed
+	if !l.isReady() { // the recovery is about to list the stream
 		return
 	}
 	if !l.q.HasListing() {
@@ -266,8 +282,9 @@ func (l *leader) afterReload() {
 	l.w.Soon(l.unlessStopped(l.makeProgress)) // a higher limit may let jobs start
 }
 
-// runBackgroundWork lets the queue do its long work in steps, behind the events that arrive meanwhile. Each step waits until the journal has
-// the last one, or an urgent job's record would queue behind all of them.
+// runBackgroundWork runs the queue's long tasks one step at a time, and lets other events run between the steps. Each
+// step waits until the journal has the previous one. Otherwise the record of an urgent job would queue behind all the
+// steps.
 func (l *leader) runBackgroundWork() {
 	if l.backgroundScheduled || l.phase != serving || !l.q.Chores(l.w.Now()) {
 		return

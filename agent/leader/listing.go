@@ -8,15 +8,17 @@ import (
 )
 
 const (
-	// noticesPerStep is how many of the notices that waited for a listing are taken in before other events get their turn.
+	// noticesPerStep is how far one step reduces the buffer of notices after a listing, before other events get a turn.
 	noticesPerStep = 1024
-	// A listing looks so often, so far apart, whether the removal under way has ended. If it has not, the counts are too high
-	// until look notices.
+	// Before a listing, the leader waits for a running cleanup to end. It checks up to maxCleanupPolls times, at
+	// cleanupPollInterval. If the cleanup takes longer, the listing's counts are too high until pollStream detects
+	// that.
 	maxCleanupPolls     = 100
 	cleanupPollInterval = 5 * time.Millisecond
 )
 
-// startListing lists the waiting messages anew. Nothing is handed out or removed meanwhile.
+// startListing rebuilds the queue's view of the backlog from the stream's message counts by subject. Until that is
+// done, the leader delivers no jobs, starts no cleanup, and buffers the notices of new messages.
 func (l *leader) startListing() {
 	if l.listing {
 		return
@@ -25,6 +27,8 @@ func (l *leader) startListing() {
 	l.requestListing(maxCleanupPolls)
 }
 
+// requestListing asks JetStream for the message counts by subject. While a cleanup is running, it first waits for up to
+// polls intervals.
 func (l *leader) requestListing(polls int) {
 	if l.cleaning && polls > 0 {
 		l.w.After(cleanupPollInterval, l.unlessStopped(func() { l.requestListing(polls - 1) }))
@@ -45,10 +49,10 @@ func (l *leader) requestListing(polls int) {
 	})
 }
 
-// retryListing tries again after a pause. The last listing serves meanwhile; without one, nothing is handed out, because
-// new messages would overtake those that are not known.
+// retryListing schedules another attempt after a failed listing. Meanwhile the leader serves from the previous listing.
+// If there is none, it delivers nothing, because new jobs would overtake the jobs that it does not know about.
 func (l *leader) retryListing() {
-	l.bufferedNotices = nil // the next listing has them
+	l.bufferedNotices = nil // the next listing includes these messages
 	if !l.isReady() || !l.q.HasListing() {
 		l.w.After(l.m.retryDelay(), l.unlessStopped(func() { l.requestListing(maxCleanupPolls) }))
 		return
@@ -61,7 +65,8 @@ func (l *leader) retryListing() {
 	l.makeProgress()
 }
 
-// prepareListing does what needs no queue beside the member's goroutine.
+// prepareListing converts list into the queue's format on a background goroutine, and then applies it. The conversion
+// does not touch the queue, so it can run while the leader handles other events.
 func (l *leader) prepareListing(list *Listing) {
 	var prepared *queue.Listing
 	var invalid []string
@@ -82,7 +87,8 @@ func (l *leader) prepareListing(list *Listing) {
 	}))
 }
 
-// applyListing takes in a listing, and lets other events have their turn between its steps.
+// applyListing passes list to the queue in steps, and lets other events run between the steps. It then applies the
+// buffered notices.
 func (l *leader) applyListing(list *queue.Listing) {
 	if l.q.TakeIn(l.w.Now(), list) {
 		l.checkListing()
@@ -95,12 +101,13 @@ func (l *leader) applyListing(list *queue.Listing) {
 	l.w.After(0, l.unlessStopped(func() { l.applyListing(list) }))
 }
 
-// applyBufferedNotices takes in the notices that have waited for the listing, of which there were so many after the last step. Each step takes
-// more than have come since, so that a flood of publishes cannot keep it from ending.
+// applyBufferedNotices passes the notices that arrived during a listing to the queue, in steps, and then ends the
+// listing. before is the buffer's length after the previous step. Each step shrinks the buffer to noticesPerStep below
+// that length, so the work ends however fast new notices arrive.
 func (l *leader) applyBufferedNotices(before int) {
 	for len(l.bufferedNotices) > max(before-noticesPerStep, 0) {
 		m := l.bufferedNotices[0]
-		if !l.q.HasListing() || l.hasGapBefore(m) { // the definition has changed, or some were not heard of
+		if !l.q.HasListing() || l.hasGapBefore(m) { // the definition has changed, or notices were lost
 			l.listing = false
 			l.startListing()
 			return

@@ -8,55 +8,62 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// NATS can lose jobs without a word: it drops a block that it cannot load, and skips a record with a bad checksum. The leader notices
-// that in three ways. The stream begins behind unfinished jobs, a listing has too few, or the reads pass one that was counted. In the
-// last two cases it searches the stream for the gaps, because counts are not exact enough to raise an alarm.
+// NATS can lose jobs silently: it drops a block that it cannot load, and skips a record with a bad checksum. The leader
+// detects that in three ways: the stream's first sequence passes unfinished jobs, a listing has too few messages, or
+// the reads skip a message that was counted. In the last two cases it searches the stream for the gaps, because counts
+// are not exact enough to raise an alarm.
 //
-// The damage may be that of one replica. A purge would remove the jobs from the others too, so finished messages are deleted one by one
-// until no replica is found to have them.
+// The damage may be limited to one replica, and a purge would remove the jobs from the healthy replicas too. So the
+// leader deletes finished messages one by one until it finds that no replica has the missing jobs.
 const (
-	// The reads of a search grow from the first size to the second, and start over at each gap.
+	// A gap search doubles its page size from firstSearchPage up to lastSearchPage, and starts small again after each
+	// gap.
 	firstSearchPage, lastSearchPage = 16, 1024
-	// replicaProbeHeartbeats is the time between two looks at the replicas, in beats.
+	// replicaProbeHeartbeats is the interval at which the replicas are checked for a missing job.
 	replicaProbeHeartbeats = 5
-	// markHeartbeats is how long the newest message may stay unknown to the journal, in beats. Nobody could tell if it were lost.
+	// markHeartbeats is how long the journal may go without recording the stream's newest message. Until it is
+	// recorded, the loss of that message could not be detected.
 	markHeartbeats = 5
 )
 
-// Location says which of a stream's servers has a message.
+// Location says which of a stream's servers has a copy of a message.
 type Location int
 
-// The locations.
+// These are the results of [World.Locate].
 const (
-	Nowhere        Location = iota // or the stream has no other replica that could be asked
-	OnlyOnReplica                  // the stream's leader lacks it
-	AtStreamLeader                 // it can be read
+	Nowhere        Location = iota // no server has it, or there is no other replica to ask
+	OnlyOnReplica                  // a replica has it, but the stream's leader does not
+	AtStreamLeader                 // the stream's leader has it, so it can be read
 )
 
-// lossDetector is the leader's state for noticing lost jobs.
+// lossDetector holds the leader's state for detecting jobs that the stream has lost.
 type lossDetector struct {
-	search      *gapSearch // nil unless one is under way
-	searchAgain bool       // another search is needed after that
-	estimate    uint64     // by the latest listing; see [journal.Losses]
-	// recountFrom is zero unless a listing that begins after it is due, and then a search.
+	search      *gapSearch // nil unless a search is running
+	searchAgain bool       // start another search when this one ends
+	estimate    uint64     // jobs missing from the latest listing; see [journal.Losses]
+	// recountFrom is the time at which a recount was requested, or zero. The first listing that starts after it
+	// triggers a search.
 	recountFrom time.Time
-	// salvaged is true if this leader found the store full. Its predecessor may then have removed finished jobs without a record.
+	// salvaged is true if this leader found the store full. The previous leader may then have removed finished jobs
+	// without recording that.
 	salvaged bool
 
-	logged      uint64 // the count of lost jobs that the log has
+	logged      uint64 // the number of lost jobs that was last logged
 	probing     bool
-	replicaHits int  // looks in a row that have found a lost job on another replica
-	reappeared  bool // the stream's leader has lost jobs again, and a recount was asked for
+	replicaHits int  // consecutive probes that found a lost job on another replica
+	reappeared  bool // a lost job is readable again, and a recount was requested
 }
 
-// gapSearch reads the whole stream, and collects the ranges in which unfinished jobs are missing.
+// gapSearch is a scan of the stream that collects the sequence ranges in which unfinished jobs are missing.
 type gapSearch struct {
 	first, next, last uint64
-	page              int // 1 asks the stream's leader, which has to confirm each gap
-	gaps              []journal.Span
+	// page is the size of the next read. A read of 1 goes to the stream's leader, which must confirm each gap.
+	page int
+	gaps []journal.Span
 }
 
-// checkListing starts a search if a listing that was just taken in has other gaps than the journal knows of.
+// checkListing compares a new listing with the journal. It starts a gap search if the number of missing jobs differs
+// from the journal's estimate, or if a recount was requested.
 func (l *leader) checkListing() {
 	state := l.q.State()
 	known := state.Losses()
@@ -75,21 +82,24 @@ func (l *leader) checkListing() {
 	}
 }
 
-// requestRecount has the stream listed and then searched. A search alone would be compared with the counts of an old listing.
+// requestRecount requests a new listing, followed by a gap search. Without the listing, the search's result would be
+// compared with stale counts.
 func (l *leader) requestRecount() {
 	l.losses.recountFrom = l.w.Now()
 }
 
-// isCounting reports whether the leader is about to learn which jobs are missing.
+// isCounting reports whether a gap search is running or requested, so that the set of missing jobs is not known yet.
 func (w *lossDetector) isCounting() bool { return w.search != nil || !w.recountFrom.IsZero() }
 
-// recountIfWrittenOff starts a recount if the reads have given up on a job.
+// recountIfWrittenOff requests a recount if the queue has given up on a job that it had counted but no read could find.
 func (l *leader) recountIfWrittenOff() {
 	if l.q.TakeWriteOff() {
 		l.requestRecount()
 	}
 }
 
+// searchGaps starts a gap search from the oldest unfinished job to the newest known one. If a search is already
+// running, another one follows it.
 func (l *leader) searchGaps() {
 	if l.losses.search != nil {
 		l.losses.searchAgain = true
@@ -100,6 +110,7 @@ func (l *leader) searchGaps() {
 	l.continueSearch()
 }
 
+// continueSearch reads the next page of the gap search. After the last page, it records the gaps in the journal.
 func (l *leader) continueSearch() {
 	s := l.losses.search
 	if s.next > s.last {
@@ -124,7 +135,9 @@ func (l *leader) continueSearch() {
 	})
 }
 
-// advance advances the search over the result of a read. No messages means that the stream has no more.
+// advance moves the search past messages, the result of one read. An empty result means that the stream has no more
+// messages. A lagging replica can show a false gap, so a gap is recorded only after a read at the stream's leader has
+// confirmed it.
 func (s *gapSearch) advance(finished *journal.Set, messages []*queue.Message) {
 	confirmed := s.page == 1
 	s.page = min(max(2*s.page, firstSearchPage), lastSearchPage)
@@ -144,7 +157,8 @@ func (s *gapSearch) advance(finished *journal.Set, messages []*queue.Message) {
 	}
 }
 
-// watchLosses does the periodic work, once a beat.
+// watchLosses runs once per heartbeat interval. It starts a requested recount, has the journal record the newest
+// message, logs newly lost jobs, and checks whether a replica still has a lost job.
 func (l *leader) watchLosses(now time.Time) {
 	state, w := l.q.State(), &l.losses
 	if l.recountIfWrittenOff(); !w.recountFrom.IsZero() && !l.relisting {
@@ -156,7 +170,8 @@ func (l *leader) watchLosses(now time.Time) {
 	if lost := state.Losses().Recent(now); lost != w.logged {
 		added := lost - min(w.logged, lost)
 		w.logged, w.reappeared = lost, w.reappeared && added == 0
-		l.log.Force() // a replaced leader sees its successor's removals as losses, and must not get to report them
+		// A deposed leader sees its successor's removals as losses. The forced write fails, so it does not report them.
+		l.log.Force()
 		l.commit(func() {
 			if added > 0 {
 				l.m.log.Warn("jobs have left the queue's stream without ending: NATS has lost them or cannot read them, or somebody has deleted them",
@@ -171,7 +186,8 @@ func (l *leader) watchLosses(now time.Time) {
 	}
 }
 
-// probeReplicas finds out whether a missing job is a reason not to purge.
+// probeReplicas checks whether any server still has the missing job seq. While one does, purges stay disabled.
+// Otherwise the leader drops seq from its samples of missing jobs, and checks the next one.
 func (l *leader) probeReplicas(seq uint64) {
 	w := &l.losses
 	w.probing = true
@@ -181,7 +197,8 @@ func (l *leader) probeReplicas(seq uint64) {
 		case l.isStopped() || err != nil:
 		case found == OnlyOnReplica:
 			w.replicaHits, w.reappeared = w.replicaHits+1, false
-		case found == AtStreamLeader && !w.reappeared: // the reads have passed it, so a purge could remove it until the stream is listed again
+		// The reads have skipped this job, so a purge could remove it until the stream is listed again.
+		case found == AtStreamLeader && !w.reappeared:
 			w.replicaHits, w.reappeared = 0, true
 			l.requestRecount()
 		case found == AtStreamLeader && w.isCounting():
@@ -195,19 +212,20 @@ func (l *leader) probeReplicas(seq uint64) {
 	})
 }
 
-// mayPurge reports whether a purge is safe. It is not if it may meet a damaged record, or a job that only another replica has.
+// mayPurge reports whether a cleanup may purge a range of messages instead of deleting them one by one. A purge is
+// unsafe if the range may contain a damaged record, or a job that only another replica still has.
 func (l *leader) mayPurge() bool {
 	l.recountIfWrittenOff()
 	losses := l.q.State().Losses()
 	return !losses.Unreadable() && (l.ends.Replicas <= 1 || !l.losses.isCounting() && len(losses.Samples) == 0)
 }
 
-// lossWarning returns a sentence about lost jobs for the status; "" if there are none.
+// lossWarning returns a warning about lost jobs for the queue's status, or "" if there are none.
 func (l *leader) lossWarning() string {
 	losses := l.q.State().Losses()
 	lost := losses.Recent(l.w.Now())
 	switch {
-	case l.losses.replicaHits > 1: // one find may be a replica that lags behind an operator's deletion
+	case l.losses.replicaHits > 1: // a single hit may be a replica that lags behind a deletion
 		return fmt.Sprintf("the NATS server that leads the queue's stream is missing jobs (%d) that another replica "+
 			"has. Make another server the stream's leader. Then rebuild the damaged replica", losses.Lost)
 	case losses.Unreadable():

@@ -16,85 +16,92 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Options configure a member. Its functions are called on the member's goroutine, and must not block.
+// Options configures a [Member]. Its callbacks run on the member's goroutine, and must not block.
 type Options struct {
 	Definition config.Queue
-	Agent      string // its id, for people
-	Boot       string // unique to this run of the agent
+	Agent      string // the agent's id, as shown to operators
+	Boot       string // the incarnation id, unique to this run of the agent
 	Watch      bool   // never lead
 	World      World
 	Logger     hclog.Logger
-	// Revoked tells of deliveries that are not this agent's any more.
+	// Revoked is called with the deliveries that the leader has taken away from this agent.
 	Revoked func([]queue.Holding)
-	// Finished tells why a message ended that no app has acked, while this agent leads; nil is nobody.
+	// Finished is called on the leader's agent when a job ends without an ack. why is the reason. It may be nil.
 	Finished func(why string, a queue.Address)
-	// Work tells that there is something to take.
+	// Work is called when the queue may have jobs to take.
 	Work func()
-	// Track starts the tracker of a term that this agent leads; nil is none.
+	// Track creates the [Tracker] for each term that this agent leads. It may be nil.
 	Track func(Term) Tracker
-	// NewLeader tells that a new term has begun, here or elsewhere; nil is nobody.
+	// NewLeader is called when a new term has begun, on this agent or another one. It may be nil.
 	NewLeader func()
-	// CountDelayed counts the delayed messages by level, and calls done on the member's goroutine, with nil if that fails. It may be nil.
+	// CountDelayed counts the delayed jobs in each level. It calls done on the member's goroutine, with nil if the
+	// count fails. CountDelayed may be nil.
 	CountDelayed func(done func([]uint64))
-	// Assigned returns the plan that an operator has assigned to a tenant, or ""; nil is none. Any goroutine may call it. See [Member.Replan].
+	// Assigned returns the plan that an operator has assigned to a tenant, or "". It may be nil, and may be called from
+	// any goroutine. See [Member.Replan].
 	Assigned func(key string) string
-	// TicksUnderWay counts the ticks of a tenant's schedules that this agent may be about to publish; nil is none.
+	// TicksUnderWay returns how many ticks of a tenant's schedules this agent may be about to publish. It may be nil.
 	TicksUnderWay func(key string) int
-	// BackupHold reports whether a backup wants finished messages to stay for now; nil is never.
+	// BackupHold reports whether a running backup has asked leaders to keep finished messages. It may be nil.
 	BackupHold func() bool
-	// Advised tells that the leader's advice about isolated jobs has changed; nil is nobody.
+	// Advised is called when the leader's advice about isolated jobs changes. It may be nil.
 	Advised func(queue.Advice)
 
-	// Problem tells, once a beat, why the queue cannot be led or served; a message of "" ends that reason. nil is nobody.
+	// Problem is called once per heartbeat interval for each reason why the queue cannot be led or served. An empty
+	// message means that the problem has ended. Problem may be nil.
 	Problem func(reason, message string)
-	// Holds are those in place from the start, by cause: see [Member.Hold].
+	// Holds lists the initial reasons why the member must not lead, by cause; see [Member.Hold].
 	Holds map[string]string
-	// Balance is shared by the members of one agent; nil keeps every queue where it was elected.
+	// Balance counts the queues that this agent leads, and is shared by all its members. If it is nil, the member never
+	// hands its queue over to another agent.
 	Balance *agentwide.Balance
-	// ReadAhead is likewise shared; nil bounds each queue by itself.
+	// ReadAhead is the read-ahead memory that all members of this agent share. If it is nil, only the queue's own limit
+	// applies.
 	ReadAhead *agentwide.ReadAhead
 
-	// Times; the zero value means the default.
-	Beat     time.Duration // between beats. Defaults to 1 second.
-	Patience time.Duration // for an answer. Defaults to 2 seconds.
-	Sync     time.Duration // how long the server may take to have a write on its disk. Defaults to 2 minutes.
+	// A zero duration selects the default.
+	Beat     time.Duration // the heartbeat interval. Defaults to 1 second.
+	Patience time.Duration // the timeout for the leader's answer. Defaults to 2 seconds.
+	Sync     time.Duration // how long the server may take to sync a write to disk. Defaults to 2 minutes.
 
-	// Snapshot is how many bytes of records there are at least between two snapshots in the journal. Defaults to 4 MiB.
+	// Snapshot is the minimum size, in bytes, of the records between two snapshots in the journal. Defaults to 4 MiB.
 	Snapshot int
-	// Litter is how many finished messages among unfinished ones are not worth being removed. Defaults to 10,000.
+	// Litter is the amount of garbage that is not worth a cleanup: the number of finished messages that may stay in the
+	// stream among unfinished ones. Defaults to 10,000.
 	Litter int
 
-	background    func(work, done func()) // see Member.aside
-	disabledRules rule                    // in tests: which rules of the protocol do not hold
+	background    func(work, done func()) // see Member.runInBackground
+	disabledRules rule                    // the protocol rules that a test has turned off
 }
 
-// Member is an agent's part in a queue. All methods are to be called on the goroutine of its World.
+// Member is one agent's participant in one queue. It sends the agent's requests to the queue's leader, and campaigns to
+// become the leader if none answers. Call its methods only on the goroutine of its [World].
 type Member struct {
 	o             Options
 	w             World
 	log           hclog.Logger
-	lead          *leader // nil when another agent leads, or nobody
-	term          int64   // the newest that is known
+	lead          *leader // nil unless this agent leads or is a candidate
+	term          int64   // the newest known term
 	termLearnedAt time.Time
-	greetedTerm   int64       // the term whose leader was sent a beat
-	leaderID      string      // who leads, as far as is known
-	pulse         queue.Pulse // as of the last beat
+	greetedTerm   int64       // the last term whose leader was sent a first heartbeat
+	leaderID      string      // the agent id of the leader; "" if unknown
+	pulse         queue.Pulse // from the last answer to a heartbeat
 
 	lastStored        uint64          // the newest message that this agent has stored since its last take
-	lastTakeNo        uint64          // the number of the last one
-	openTakes         map[uint64]bool // those that are not answered; true if they may be parked
+	lastTakeNo        uint64          // the number of the latest take or adoption
+	openTakes         map[uint64]bool // the unanswered takes; true if the take may be parked
 	held              inflight.Table
-	advice            queue.Advice        // the last one
+	advice            queue.Advice        // the advice that was last reported
 	progress          map[uint64]Progress // not sent yet, by sequence
-	requests          []*pendingRequest   // in the order of their deadlines
+	requests          []*pendingRequest   // pending, in order of deadline
 	expiryScheduled   bool
 	outbox            outbox
 	idle              idlePeriod
-	minRoundTrip      time.Duration // the shortest round trip to this leader; 0: not measured
-	definitionVersion int           // changes of the definition
+	minRoundTrip      time.Duration // the shortest round trip to this leader; 0 if not measured
+	definitionVersion int           // counts the changes of the definition
 	setUp             bool          // Define was called, so the agent has checked the streams
 	controls          api.QueueControls
-	invalidSubjects   map[string]bool // subjects that were warned of
+	invalidSubjects   map[string]bool // the subjects that a warning was logged for
 
 	election election
 	failures failures
@@ -102,15 +109,16 @@ type Member struct {
 	closed   bool
 }
 
-// pendingRequest is a request that is not answered.
+// pendingRequest is a request to the leader that has not been answered yet.
 type pendingRequest struct {
-	slow     bool // looking at a large queue may take its time: silence says nothing of the leader
+	// slow is set for a [Do], which can take long on a large queue. Its timeout does not start an election.
+	slow     bool
 	deadline time.Time
 	sent     time.Time
 	done     func(*Answer) // nil once it was called
 }
 
-// NewMember makes a member, which begins to beat.
+// NewMember returns a member, and schedules its first heartbeat.
 func NewMember(o Options) *Member {
 	def := func(d *time.Duration, v time.Duration) {
 		if *d == 0 {
@@ -136,14 +144,17 @@ func NewMember(o Options) *Member {
 	return m
 }
 
-// ask sends a request to the leader. done gets nil when there was no answer in time.
+// ask sends r to the leader, with a direct call if this agent leads. done receives the answer, or nil if none came in
+// time or the leader has gone. The leader may still have executed a request that ends with nil. work is the wake-up
+// callback of [World.Ask]. A closed member sends nothing, and does not call done.
 func (m *Member) ask(r Request, done func(*Answer), work func()) {
 	if m.closed {
 		return
 	}
 	r.Term, r.Boot = m.term, m.o.Boot
 	now := m.w.Now()
-	hadLeader := m.leaderID != "" // then a leader may carry it out, although a later request finds nobody
+	// If a leader was known, it may execute this request, even if a later request finds no leader.
+	hadLeader := m.leaderID != ""
 	q := &pendingRequest{deadline: now.Add(m.o.Patience), sent: now, slow: r.Do != nil, done: done}
 	for len(m.requests) > 0 && m.requests[0].done == nil {
 		m.requests = m.requests[1:]
@@ -159,7 +170,7 @@ func (m *Member) ask(r Request, done func(*Answer), work func()) {
 		if err != nil || a.State == Gone {
 			m.scheduleCampaign(q.sent)
 			if r.Do != nil && !hadLeader && (a != nil || errors.Is(err, ErrNobody)) {
-				done(&Answer{State: Wait}) // it has had no effect
+				done(&Answer{State: Wait}) // the request has had no effect
 			} else {
 				done(nil)
 			}
@@ -177,10 +188,13 @@ func (m *Member) ask(r Request, done func(*Answer), work func()) {
 	m.w.Ask(&r, answer, work)
 }
 
-// recordAnswer notes which agent leads, and how far away it is.
+// recordAnswer updates the member's knowledge of the leader from the answer a: its term, its agent id and the
+// round-trip time. sent is when the request was sent.
 func (m *Member) recordAnswer(a *Answer, sent time.Time) {
 	if a.Term > m.term {
-		if m.term > 0 { // later requests have reached the new leader too, and so have a new member's first ones
+		// Only older requests need to be repeated. Later ones have reached the new leader too, and so have the first
+		// requests of a new member.
+		if m.term > 0 {
 			defer m.redirectRequests(sent)
 		}
 		m.learnTerm(a.Term)
@@ -199,7 +213,8 @@ func (m *Member) recordAnswer(a *Answer, sent time.Time) {
 	}
 }
 
-// sendFirstHeartbeat sends a serving leader its first beat without delay: the leader pushes revocations by way of the latest beat.
+// sendFirstHeartbeat sends a heartbeat at once to a leader that has started serving, once per term. The leader needs a
+// heartbeat from this member before it can push revocations to it.
 func (m *Member) sendFirstHeartbeat() {
 	if m.greetedTerm != m.term {
 		m.greetedTerm = m.term
@@ -207,13 +222,14 @@ func (m *Member) sendFirstHeartbeat() {
 	}
 }
 
-// learnTerm notes a newer term.
+// learnTerm records that a newer term has begun, and notifies the agent.
 func (m *Member) learnTerm(term int64) {
 	m.term, m.termLearnedAt = term, m.w.Now()
 	m.notifyLeaderChange()
 }
 
-// notifyLeaderChange has everybody ask again: a new leader does not know who waits.
+// notifyLeaderChange tells the agent that there is a new leader, and wakes its consumers. They must send their takes
+// again, because the new leader does not know which members are waiting.
 func (m *Member) notifyLeaderChange() {
 	m.minRoundTrip = 0
 	m.notifyWork()
@@ -222,7 +238,8 @@ func (m *Member) notifyLeaderChange() {
 	}
 }
 
-// runInBackground runs a long computation beside the member's goroutine, if it has a [Seat], and then done on it.
+// runInBackground runs work on another goroutine, and then done on the member's goroutine. A member without a [Seat]
+// runs both synchronously.
 func (m *Member) runInBackground(work, done func()) {
 	if m.o.background != nil {
 		m.o.background(work, done)
@@ -232,15 +249,16 @@ func (m *Member) runInBackground(work, done func()) {
 	done()
 }
 
-// abandonRequests gives up all open requests, because the agent that was asked leads no more.
+// abandonRequests fails all pending requests, because the leader that they were sent to no longer leads.
 func (m *Member) abandonRequests() {
 	for _, q := range m.popRequestsBefore(m.w.Now().Add(1)) {
 		q.abandon()
 	}
 }
 
-// redirectRequests gives up the open requests that were sent before a time, so that a new leader is asked. That one may have them already. An
-// operator's request gets a moment more for its answer: a repetition could not say what the first try has done.
+// redirectRequests fails the pending requests that were sent earlier than before, so that their callers retry with the
+// new leader. That leader may already have received them. So a [Do] gets another quarter of a heartbeat interval for
+// its answer, because a retry could not report what the first attempt did.
 func (m *Member) redirectRequests(before time.Time) {
 	for _, q := range m.popRequestsBefore(before) {
 		if q.slow && q.done != nil {
@@ -251,7 +269,7 @@ func (m *Member) redirectRequests(before time.Time) {
 	}
 }
 
-// popRequestsBefore removes the requests that were sent before a time from the list, and returns them.
+// popRequestsBefore removes the pending requests that were sent before t, and returns them.
 func (m *Member) popRequestsBefore(t time.Time) []*pendingRequest {
 	n := 0
 	for n < len(m.requests) && m.requests[n].sent.Before(t) {
@@ -262,7 +280,7 @@ func (m *Member) popRequestsBefore(t time.Time) []*pendingRequest {
 	return asked
 }
 
-// abandon ends a request without an answer, unless it has one.
+// abandon calls the request's callback with nil, unless the callback has already run.
 func (q *pendingRequest) abandon() {
 	if done := q.done; done != nil {
 		q.done = nil
@@ -277,8 +295,8 @@ func (m *Member) ensureExpiryTimer() {
 	}
 }
 
-// scheduleExpiry schedules the next sweep. If its timer fires late, this agent stood still or is flooded, and the answers may be waiting
-// behind it: they get a moment more.
+// scheduleExpiry runs expireRequests after d. If the timer fires late, this agent was frozen or overloaded, and the
+// answers may already be queued behind the timer. The requests then get a short grace period.
 func (m *Member) scheduleExpiry(d time.Duration) {
 	due, grace := m.w.Now().Add(d), m.o.Beat/4
 	m.w.After(d, func() {
@@ -290,7 +308,8 @@ func (m *Member) scheduleExpiry(d time.Duration) {
 	})
 }
 
-// expireRequests gives up requests that were not answered in time.
+// expireRequests fails the requests that are past their deadline, and schedules a campaign if the leader seems to be
+// gone.
 func (m *Member) expireRequests() {
 	m.expiryScheduled = false
 	if m.closed {
@@ -308,7 +327,8 @@ func (m *Member) expireRequests() {
 	for _, q := range late {
 		if done := q.done; done != nil {
 			q.done = nil
-			if !q.slow && now.Sub(m.outbox.answeredAt) > m.o.Patience/2 { // a leader that confirms settlements is busy, not gone
+			// A leader that still confirms settlements is only busy.
+			if !q.slow && now.Sub(m.outbox.answeredAt) > m.o.Patience/2 {
 				m.scheduleCampaign(q.sent)
 			}
 			done(nil)
@@ -320,7 +340,7 @@ func (m *Member) expireRequests() {
 	}
 }
 
-// reportAdvice passes on a change of the leader's advice.
+// reportAdvice calls Options.Advised if the leader's advice about isolated jobs has changed.
 func (m *Member) reportAdvice(a queue.Advice) {
 	if a != m.advice && m.o.Advised != nil {
 		m.advice = a
@@ -328,11 +348,14 @@ func (m *Member) reportAdvice(a queue.Advice) {
 	}
 }
 
-// Adopt lets this agent speak for a delivery that was made by another run of an agent. The token stays good.
+// Adopt transfers the running job seq to this agent from the agent incarnation that delivered it. token identifies that
+// delivery, and stays valid. Adopt retries until the leader answers, and passes the result to done.
 func (m *Member) Adopt(seq uint64, token journal.Delivery, done func(queue.Status)) {
 	m.lastTakeNo++
 	no := m.lastTakeNo
-	m.openTakes[no] = false // until there is an answer: the leader may have agreed, and only the answer was lost
+	// The adoption counts as an open take until it is answered. The leader may have agreed although its answer was
+	// lost, and a heartbeat would then make it take the job back.
+	m.openTakes[no] = false
 	m.sendAdopt(&Adopt{Seq: seq, Token: token, No: no}, done)
 }
 
@@ -350,12 +373,14 @@ func (m *Member) sendAdopt(r *Adopt, done func(queue.Status)) {
 	}, nil)
 }
 
-// Do asks for something that operators or publishers want. done gets nil when nobody answered.
+// Do sends an operator's or a publisher's request to the leader. done receives the answer, or nil if no leader
+// answered.
 func (m *Member) Do(d Do, done func(*Answer)) {
 	m.sendDo(d, func(a *Answer, _ error) { done(a) })
 }
 
-// sendDo is Do with the reason for a missing answer.
+// sendDo is like [Member.Do], but also tells done why there was no answer. The error is [ErrAnswerLost] if the request
+// may have been executed, and [ErrNoAnswer] if it was not.
 func (m *Member) sendDo(d Do, done func(*Answer, error)) {
 	if m.closed {
 		done(nil, ErrNoAnswer)
@@ -373,7 +398,7 @@ func (m *Member) sendDo(d Do, done func(*Answer, error)) {
 	}, nil)
 }
 
-// Control sets the operators' pauses and weights. The member applies them while it leads.
+// Control sets the pauses and weights that operators have chosen. The member applies them whenever it leads.
 func (m *Member) Control(set api.QueueControls) {
 	m.controls = set
 	if m.lead != nil && m.lead.q != nil {
@@ -382,13 +407,14 @@ func (m *Member) Control(set api.QueueControls) {
 	}
 }
 
-// Define changes the definition that is in force.
+// Define sets the queue definition that is in force, and applies it at once if this member leads.
 func (m *Member) Define(def config.Queue) {
-	if !m.setUp && m.term == 0 { // the streams were missing only because they were still being made
+	if !m.setUp && m.term == 0 { // earlier failures only meant that the streams were being created
 		m.failures.clear(leading)
 	}
 	m.setUp = true
-	if def.Hash() == m.o.Definition.Hash() { // as at every start; a change can make a leader index all its jobs again
+	// This is the case at every start. A reload can make the leader index all its jobs again, so avoid it.
+	if def.Hash() == m.o.Definition.Hash() {
 		return
 	}
 	m.o.Definition = def
@@ -401,17 +427,17 @@ func (m *Member) Define(def config.Queue) {
 // Leads reports whether this agent leads the queue.
 func (m *Member) Leads() bool { return m.lead != nil && m.lead.isReady() }
 
-// Leader returns the id of the agent that leads, as far as is known; "" when nobody does.
+// Leader returns the id of the agent that this member believes to lead the queue, or "" if it knows of none.
 func (m *Member) Leader() string { return m.leaderID }
 
-// Close ends the member. If it leads, another one can at once. What it still waits for is not answered any more. done is called
-// when the others know.
+// Close shuts the member down. If it leads, it resigns, so that another agent can take over at once. Pending requests
+// get no answer from the leader. done is called once the other members can see that this one no longer leads.
 func (m *Member) Close(done func()) {
-	m.flushUpTo(math.MaxInt) // what apps have said is not lost
+	m.flushUpTo(math.MaxInt) // send the apps' remaining settlements
 	m.Unpark()
 	m.closed = true
 	m.resign(func() {
-		m.abandonRequests() // nobody waits for ever
+		m.abandonRequests() // so that no caller waits forever
 		done()
 	})
 }

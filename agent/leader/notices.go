@@ -6,29 +6,34 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// minRestartTime is for how long after a notice the stream is taken to be the same. No server restarts in less.
+// minRestartTime is a lower bound on the time that a NATS server needs to restart. For this long after a notice of a
+// new message, the leader can assume that the stream has lost no writes.
 const minRestartTime = 100 * time.Millisecond
 
-// noticeTracker follows the notices of new messages, and says when they cannot vouch for the stream.
+// noticeTracker follows the notices of new messages, to detect that the stream may have lost its newest writes. The
+// zero value has seen no notice.
 //
-// A stream that has lost its end gives sequences again. The evidence is the journal's newest mark, so that must not move past the old
-// end before the term has ended. The zero value has heard nothing.
+// A stream that has lost writes reuses their sequences. The leader detects that by comparing the stream with the
+// journal's newest mark (a sequence and its stored time). So the mark must not advance past the lost messages before
+// the term has ended, or the evidence would be gone.
 type noticeTracker struct {
 	last       journal.Mark
 	extendedAt time.Time // when a notice last extended the known messages
-	// The queue has been shown every message from first up to and with next-1.
+	// The queue has been shown every message in the range [first, next).
 	first, next uint64
-	unverified  bool // something may have gone unheard since the stream was last checked
+	unverified  bool // notices may have been missed since the stream was last checked
 }
 
-// record takes a notice, and reports whether it proves that sequences are given again. newest is the journal's mark.
+// record takes the mark m from a notice, and reports whether it proves that the stream is reusing sequences. newest is
+// the newest mark in the journal.
 func (n *noticeTracker) record(m, newest journal.Mark) (reused bool) {
 	before := n.last
 	n.last = m
 	switch {
 	case m.Seq <= before.Seq && !m.Is(before):
 		return true
-	case m.Seq < newest.Seq: // a read was faster, or it is another message: the notice of the newest one will tell
+	// Either a read was faster than this notice, or the sequence was reused. The notice for newest.Seq will decide.
+	case m.Seq < newest.Seq:
 		n.unverified = true
 	case m.Seq == newest.Seq:
 		n.unverified = false
@@ -37,10 +42,12 @@ func (n *noticeTracker) record(m, newest journal.Mark) (reused bool) {
 	return false
 }
 
-// isFlowing reports whether notices come so steadily that a read may run ahead of them.
+// isFlowing reports whether a notice of a new message has arrived within minRestartTime. If so, the server cannot have
+// restarted since, and the leader may accept messages from a read before their notices arrive.
 func (n *noticeTracker) isFlowing(now time.Time) bool { return now.Sub(n.extendedAt) < minRestartTime }
 
-// markAdmitted notes that the queue is shown a message.
+// markAdmitted records that the message seq is being passed to the queue. Only the latest run of consecutive sequences
+// is remembered.
 func (n *noticeTracker) markAdmitted(seq uint64) {
 	if seq != n.next {
 		n.first = seq

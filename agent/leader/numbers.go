@@ -7,13 +7,15 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// The numbers wait for notices of stored messages so many times, for so long each.
+// A request for counts waits for outstanding notices of new messages. It checks up to noticeTries times, noticePause
+// apart.
 const (
 	noticeTries = 50
 	noticePause = 5 * time.Millisecond
 )
 
-// handleNumbers answers from memory.
+// handleNumbers replies with the queue's statistics, including those of up to keys tenants. The counts come from the
+// leader's memory.
 func (l *leader) handleNumbers(keys int, reply func(*Answer)) {
 	l.whenCounted(reply, func(ends Ends) {
 		n := l.q.Numbers(l.w.Now(), keys)
@@ -22,16 +24,20 @@ func (l *leader) handleNumbers(keys int, reply func(*Answer)) {
 	})
 }
 
-// whenCounted looks at the end of the stream, and calls then when the queue's counts include every publish that has been answered.
+// whenCounted fetches the stream's bounds, and calls then once the queue's counts include every publish that was
+// confirmed before. The wait is bounded; see awaitCounts.
 func (l *leader) whenCounted(reply func(*Answer), then func(Ends)) {
 	l.w.Look(func(ends Ends, err error) {
-		// A replica's ends do for numbers, which decide nothing. After any other error the asker times out and asks again.
+		// A replica's bounds are good enough for statistics, because no decision depends on them. After any other
+		// error, the requester times out and retries.
 		if err == nil || errors.Is(err, ErrReplica) {
 			l.awaitCounts(ends, noticeTries, reply, then)
 		}
 	})
 }
 
+// awaitCounts calls then once the leader knows all messages up to ends.Last, or after tries more checks. If the queue
+// has no listing by then, it replies Wait instead.
 func (l *leader) awaitCounts(ends Ends, tries int, reply func(*Answer), then func(Ends)) {
 	switch {
 	case l.isStopped():
@@ -44,7 +50,8 @@ func (l *leader) awaitCounts(ends Ends, tries int, reply func(*Answer), then fun
 	}
 }
 
-// addAges fills in when the oldest messages were stored, and reads those that are not in memory. After a failed read the age stays unknown.
+// addAges fills in the times at which the oldest waiting jobs in n were stored, and calls then. It reads the jobs that
+// are not in memory. If a read fails, that time stays unknown.
 func (l *leader) addAges(n *queue.Numbers, then func()) {
 	open := 1
 	done := func() {

@@ -9,29 +9,32 @@ import (
 )
 
 const (
-	// MaxSettle bounds how many settlements one request to the leader has.
+	// MaxSettle is the maximum number of settlements in one request to the leader.
 	MaxSettle = 512
-	// maxRequestsPerLane bounds how many requests of a lane are under way. What comes meanwhile goes together.
+	// maxRequestsPerLane limits the requests in flight for each lane of the outbox. Settlements that arrive at the
+	// limit are batched into a later request.
 	maxRequestsPerLane = 4
-	// settlementBytes bounds a settlement in a packet, without its texts; requestBytes bounds the rest of a request.
+	// settlementBytes is an upper bound on the encoded size of a settlement, without its strings. requestBytes is an
+	// upper bound on the rest of a request.
 	settlementBytes = 160
 	requestBytes    = 1024
 )
 
-// outbox holds a member's settlements until the leader has answered them. Each kind has a lane of its own, because the answer to a
-// failure may wait for its dead letter, and an ack must not wait with it.
+// outbox holds a member's settlements until the leader has answered them. Acks, rejects and other results use separate
+// lanes, because the answer to a failure may wait for its dead letter, and acks must not be delayed by that.
 type outbox struct {
 	acks, rejects, others lane
-	flushScheduled        bool      // a flush is scheduled
-	answeredAt            time.Time // when the leader last confirmed some
+	flushScheduled        bool
+	answeredAt            time.Time // when the leader last confirmed settlements
 }
 
+// lane is a queue of settlements that are waiting to be sent, with a count of its requests in flight.
 type lane struct {
 	waiting  []settleCall
 	inFlight int
 }
 
-// settleCall is one call of Settle, or a part of it that fits into a request.
+// settleCall is one call of [Member.Settle], or a part of a call that was split to fit into requests.
 type settleCall struct {
 	list []queue.Settlement
 	size int
@@ -48,7 +51,8 @@ func (o *outbox) laneOf(list []queue.Settlement) *lane {
 	return &o.others
 }
 
-// popBatch removes the calls that go into one request of at most room bytes.
+// popBatch removes as many calls from the front of the lane as fit into one request of maxBytes. It returns the calls
+// and their combined settlements. The lane must not be empty.
 func (n *lane) popBatch(maxBytes int) (calls []settleCall, list []queue.Settlement) {
 	list, maxBytes = slices.Clip(n.waiting[0].list), maxBytes-n.waiting[0].size
 	count := 1
@@ -66,7 +70,8 @@ func (n *lane) popBatch(maxBytes int) (calls []settleCall, list []queue.Settleme
 	return calls, list
 }
 
-// add queues a call, in as many parts as it takes.
+// add queues the settlements in list, split into parts that each fit into a request of maxBytes. done is called once,
+// when all parts have been answered.
 func (n *lane) add(list []queue.Settlement, maxBytes int, done func([]queue.Status)) {
 	size, fit := 0, 0
 	for fit < min(len(list), MaxSettle) {
@@ -95,7 +100,8 @@ func (n *lane) add(list []queue.Settlement, maxBytes int, done func([]queue.Stat
 	n.add(list[fit:], maxBytes, part(statuses[fit:]))
 }
 
-// fitSettlement drops an output that no request has room for, and returns the size of the settlement.
+// fitSettlement drops the job's output from s if s would exceed maxBytes with it. It returns an upper bound on the
+// encoded size of s.
 func fitSettlement(s *queue.Settlement, maxBytes int) int {
 	size := settlementBytes + len(s.Boot) + len(s.By) + len(s.Reason)
 	output := base64.StdEncoding.EncodedLen(len(s.Output))
@@ -106,7 +112,8 @@ func fitSettlement(s *queue.Settlement, maxBytes int) int {
 	return size + output
 }
 
-// Settle sends settlements to the leader, and repeats them until there are answers. The list is the member's from now on.
+// Settle sends settlements to the leader, and retries until they are answered. done receives one status for each
+// settlement. The member takes ownership of list.
 func (m *Member) Settle(list []queue.Settlement, done func([]queue.Status)) {
 	for i := range list {
 		m.held.Settling(list[i].Seq, list[i].Delivery)
@@ -124,14 +131,15 @@ func (m *Member) flush() {
 	m.flushUpTo(maxRequestsPerLane)
 }
 
-// flushUpTo sends settlements until each lane has a number of requests under way.
+// flushUpTo sends the waiting settlements, until each lane is empty or has flights requests in flight.
 func (m *Member) flushUpTo(flights int) {
 	for _, n := range []*lane{&m.outbox.acks, &m.outbox.others, &m.outbox.rejects} {
 		most := flights
-		if m.Leads() && n == &m.outbox.acks { // a request costs nothing here
+		if m.Leads() && n == &m.outbox.acks { // a request to the local leader is just a function call
 			most = max(most, MaxSettle)
 		}
-		// A leader in this process may answer at once that it is not ready, which puts the calls back.
+		// A leader in this process may answer synchronously that it is not ready, which puts the calls back. left keeps
+		// the loop from sending them again.
 		for left := len(n.waiting); left > 0 && len(n.waiting) > 0 && n.inFlight < most && !m.closed; {
 			calls, list := n.popBatch(m.w.MaxPayload() - requestBytes)
 			n.inFlight++
@@ -141,6 +149,8 @@ func (m *Member) flushUpTo(flights int) {
 	}
 }
 
+// handleSettleAnswer passes the statuses in a to the calls that made up the request, and releases their jobs. It
+// resends the calls unless a has a status for each of the count settlements.
 func (m *Member) handleSettleAnswer(n *lane, calls []settleCall, count int, a *Answer) {
 	if a == nil || a.State == Wait || len(a.Statuses) != count {
 		m.resend(n, calls)
@@ -159,8 +169,9 @@ func (m *Member) handleSettleAnswer(n *lane, calls []settleCall, count int, a *A
 	m.flushUpTo(maxRequestsPerLane)
 }
 
-// resend puts unanswered calls back at the front. Their request counts as under way for a pause, which paces the lane. They are cut
-// to size again, since the server's limit may have fallen.
+// resend puts unanswered calls back at the front of the lane n, marked as repeats. Their request keeps counting as in
+// flight during the retry delay, which slows the lane down. The calls are split again, because the server's max_payload
+// may have shrunk.
 func (m *Member) resend(n *lane, calls []settleCall) {
 	later := n.waiting
 	n.waiting = nil

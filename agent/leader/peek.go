@@ -7,21 +7,23 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Peek asks to look at messages that wait, without taking them: level by level, and in the order of arrival inside a level.
+// Peek is a request to list waiting jobs without taking them. The jobs are ordered by level, and by arrival within a
+// level.
 type Peek struct {
 	Max   int     `json:"max"`
-	Level *int    `json:"level,omitempty"` // only this one; nil: all
-	Key   *string `json:"key,omitempty"`   // only this tenant; nil: all
-	Sure  bool    `json:"sure,omitempty"`  // waits until the leader has heard of every publish that was answered
+	Level *int    `json:"level,omitempty"` // only this level; nil means all
+	Key   *string `json:"key,omitempty"`   // only this tenant; nil means all
+	Sure  bool    `json:"sure,omitempty"`  // first wait until the leader knows of every confirmed publish
 }
 
-// peekPage is how many messages one read of a peek brings at most, and peekPages how many reads there are at most for a class.
+// peekPage limits the messages in one read of a peek. peekPages limits the reads for each subject filter.
 const (
 	peekPage  = 256
 	peekPages = 40
 )
 
-// peek looks at one level after the other until there are enough.
+// peek appends the waiting jobs of level and of the following levels to found, until it has p.Max jobs. It then replies
+// with them.
 func (l *leader) peek(p *Peek, level int, found []queue.Taken, reply func(*Answer)) {
 	for p.Level != nil && level != *p.Level && level < l.q.Definition().Levels {
 		level++
@@ -47,12 +49,13 @@ func (l *leader) peek(p *Peek, level int, found []queue.Taken, reply func(*Answe
 	done(nil)
 }
 
-// peekPaged reads on until there are enough messages that wait.
+// peekPaged reads the stream from r on, and appends the waiting jobs that match p to found. It calls done when it has
+// p.Max jobs, reaches the end of the stream, or has made pages reads.
 func (l *leader) peekPaged(p *Peek, r queue.Read, pages int, found []queue.Taken, done func([]queue.Taken)) {
 	r.Max = min(2*r.Max, peekPage)
 	l.w.Read(r, func(messages []*queue.Message, complete bool, err error) {
 		if l.isStopped() || err != nil {
-			return // whoever asked asks again
+			return // the requester times out and retries
 		}
 		now := l.w.Now()
 		for _, m := range messages {

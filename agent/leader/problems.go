@@ -15,7 +15,7 @@ type Problem struct {
 	Message string `json:"message"`
 }
 
-// activity is something that a member or a leader repeats until it works.
+// activity identifies a kind of operation that a member or a leader retries until it succeeds.
 type activity uint8
 
 const (
@@ -31,7 +31,7 @@ const (
 	activityCount
 )
 
-// problemOf has the reason of each activity's problem, and the beginning of its message.
+// problemOf maps each activity to the reason and the message prefix with which its failure is reported.
 var problemOf = [activityCount]Problem{
 	leading:            {"cannot_lead", "this agent cannot lead the queue: "},
 	writingJournal:     {"journal_write", "the queue's journal cannot be written: "},
@@ -46,20 +46,21 @@ var problemOf = [activityCount]Problem{
 
 var journalTooSmall = Problem{"journal_full", "the queue's journal is too small to hold the state of all jobs. Jobs could run again if another agent becomes the queue's leader. Raise storage.journal_bytes"}
 
-// failures are the activities whose latest try has failed.
+// failures holds the current run of consecutive failures for each activity.
 type failures [activityCount]failure
 
 type failure struct {
-	why         string // "": none
+	why         string // the latest error; "" if the activity is not failing
 	first, last time.Time
 }
 
 const (
-	// problemGraceHeartbeats is how long an activity fails before that is a problem.
+	// problemGraceHeartbeats is how long an activity must keep failing before it is reported as a problem.
 	problemGraceHeartbeats = 2
-	// failureExpiry ends a failure that nothing has repeated. It exceeds the longest pause between two elections.
+	// failureExpiry is how long a failure is remembered if it does not recur. It exceeds the longest backoff between
+	// two elections.
 	failureExpiry = 70 * time.Second
-	// backoffDivisor is the part of a failure's age that a retry waits.
+	// backoffDivisor sets the retry backoff: the time for which an activity has been failing, divided by this number.
 	backoffDivisor = 16
 )
 
@@ -76,7 +77,7 @@ func (f *failure) isCurrent(now time.Time) bool {
 	return f.why != "" && now.Sub(f.last) < failureExpiry
 }
 
-// duration returns the time between the first and the latest of an activity's failures in a row.
+// duration returns the time from the first to the latest consecutive failure of activity a, or 0 if a is not failing.
 func (f *failures) duration(a activity, now time.Time) time.Duration {
 	if !f[a].isCurrent(now) {
 		return 0
@@ -84,7 +85,8 @@ func (f *failures) duration(a activity, now time.Time) time.Duration {
 	return f[a].last.Sub(f[a].first)
 }
 
-// backoff returns an extra pause that grows with the oldest failure, up to half a beat. Dead letters have a pause of their own.
+// backoff returns an extra retry delay that grows with the longest-lasting failure, up to half of the heartbeat
+// interval beat. It ignores failures to store dead letters, which have their own backoff.
 func (f *failures) backoff(now time.Time, beat time.Duration) (pause time.Duration) {
 	for a := range storingDeadLetters {
 		pause = max(pause, f.duration(a, now)/backoffDivisor)
@@ -92,9 +94,10 @@ func (f *failures) backoff(now time.Time, beat time.Duration) (pause time.Durati
 	return min(pause, beat/2)
 }
 
+// problems returns a [Problem] for each activity that has been failing for at least problemGraceHeartbeats.
 func (f *failures) problems(now time.Time, beat time.Duration) (list []Problem) {
 	for a := range activityCount {
-		// An election is repeated only after a long pause, so one failure counts.
+		// Elections are retried only after a long backoff, so a single failed one is enough.
 		if f.duration(a, now) >= problemGraceHeartbeats*beat || a == leading && f[a].isCurrent(now) && now.Sub(f[a].first) >= problemGraceHeartbeats*beat {
 			list = append(list, Problem{problemOf[a].Reason, problemOf[a].Message + f[a].why})
 		}
@@ -102,7 +105,7 @@ func (f *failures) problems(now time.Time, beat time.Duration) (list []Problem) 
 	return list
 }
 
-// recordResult notes the outcome of one try.
+// recordResult records the result of one attempt at activity a. A nil err clears the activity's failure.
 func (l *leader) recordResult(a activity, err error) {
 	if err == nil {
 		l.failures.clear(a)
@@ -126,22 +129,23 @@ func (l *leader) problems() []Problem {
 	return list
 }
 
-// reports are the problems that a member passes on to its agent.
+// reports holds the problems and warnings that a member passes on to its agent.
 type reports struct {
-	relayed      []Problem // by the leader, in its latest answer to a beat
-	notice       string    // likewise
+	relayed      []Problem // from the leader's latest answer to a heartbeat
+	notice       string    // the warning in that answer
 	ignoresPlans bool      // the leader ignores assigned plans
 	reported     []Problem
 }
 
-// reportProblems tells the agent the current problems, and which ones are over.
+// reportProblems passes each current problem to Options.Problem, and reports the problems that have ended with an empty
+// message.
 func (m *Member) reportProblems() {
-	if m.lead != nil { // its answers may be stuck behind the very problem
+	if m.lead != nil { // the problem itself may be blocking the leader's answers
 		m.reports.relayed = m.lead.problems()
 	}
 	before := m.reports.reported
 	m.reports.reported = m.reports.relayed
-	if m.setUp { // until then the agent says what it is waiting for
+	if m.setUp { // before that, the agent itself reports what it is waiting for
 		m.reports.reported = append(m.failures.problems(m.w.Now(), m.o.Beat), m.reports.relayed...)
 	}
 	if m.o.Problem == nil {
@@ -157,10 +161,10 @@ func (m *Member) reportProblems() {
 	}
 }
 
-// minRetryDelay is the least time before something is tried again.
+// minRetryDelay returns the shortest delay before a retry: a random 1% to 3% of the heartbeat interval.
 func (m *Member) minRetryDelay() time.Duration { return m.o.Beat/100 + m.w.Chance(m.o.Beat/50) }
 
-// retryDelay is how long to wait before trying again. It grows while a failure lasts.
+// retryDelay returns how long to wait before retrying a failed operation. The delay grows while the failures continue.
 func (m *Member) retryDelay() time.Duration {
 	f := &m.failures
 	if m.lead != nil {
@@ -169,7 +173,8 @@ func (m *Member) retryDelay() time.Duration {
 	return m.minRetryDelay() + f.backoff(m.w.Now(), m.o.Beat)
 }
 
-// monitoredWorld is a World that notes the outcome of every call to the queue's stream, so that no retry loop is silent.
+// monitoredWorld wraps a [World], and records the result of each call to the queue's stream. A retry loop that keeps
+// failing therefore always shows up as a problem.
 type monitoredWorld struct {
 	World
 	l *leader

@@ -8,18 +8,18 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Progress is an app's latest word on how far a running job is. It lives only in the leader's memory.
+// Progress is an app's latest progress report for a running job. The leader keeps it only in memory.
 type Progress struct {
 	Seq      uint64           `json:"seq"`
-	Delivery journal.Delivery `json:"delivery"` // the token's
+	Delivery journal.Delivery `json:"delivery"` // the delivery in the job's token
 	Value    []byte           `json:"value"`    // JSON of at most api.MaxProgress bytes
 }
 
-// progressBatch keeps a request with progress under 48 KiB.
+// progressBatch is the maximum number of progress reports in one request. It keeps the request under 48 KiB.
 const progressBatch = 32
 
-// Report sends a job's progress to the leader within a quarter of a beat. Only the latest value of that time is sent, and it is not
-// repeated.
+// Report sends a job's progress to the leader within a quarter of a heartbeat interval. If the job reports several
+// times in that period, only the latest value is sent. A lost report is not retried.
 func (m *Member) Report(p Progress) {
 	if m.progress == nil {
 		m.progress = map[uint64]Progress{}
@@ -36,8 +36,8 @@ func (m *Member) sendProgress() {
 	}
 }
 
-// recordProgress keeps the progress of deliveries that still run. It sweeps out the others once they are the majority, so the cost per
-// report is constant.
+// recordProgress stores the reports in list whose deliveries are still running. It deletes stale reports once they are
+// the majority, so the amortized cost per report is constant.
 func (l *leader) recordProgress(list []Progress) {
 	if l.progress == nil {
 		l.progress = map[uint64]Progress{}

@@ -6,22 +6,23 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Purge asks to finish messages. A leader does a part of it at a time.
+// Purge is a request to remove or cancel jobs. The leader handles one page of the stream per request, and Answer.Next
+// says where to continue.
 type Purge struct {
-	Key    *string `json:"key,omitempty"`    // only this tenant's; nil: all
-	ID     string  `json:"id,omitempty"`     // only those with this id of their publisher's; "": all
-	Cancel bool    `json:"cancel,omitempty"` // also those that apps work on; else only those that wait
-	From   uint64  `json:"from"`             // where to begin
-	Until  uint64  `json:"until"`            // the newest message to remove; 0: the newest there is
-	Most   int     `json:"most"`             // 0: all
+	Key    *string `json:"key,omitempty"`    // only this tenant's jobs; nil means all
+	ID     string  `json:"id,omitempty"`     // only jobs that were published with this id; "" means all
+	Cancel bool    `json:"cancel,omitempty"` // include running jobs, not just waiting ones
+	From   uint64  `json:"from"`             // the first sequence to look at
+	Until  uint64  `json:"until"`            // the last sequence to remove; 0 means the newest
+	Most   int     `json:"most"`             // the maximum number of jobs; 0 means no limit
 }
 
-// purgePage is how many messages one part of a purge looks at. A part whose answer comes too late is asked for again, and what it removed the
-// first time is not counted: so it is small.
+// purgePage is how many messages one purge request examines. It is small so that the answer arrives in time. A request
+// that times out is repeated, and the jobs that its first attempt removed are then missing from the count.
 const purgePage = 512
 
-// purgeRead returns the read for the next part. One tenant's messages are read by their subjects, unless a publisher has written a key
-// in a way of its own.
+// purgeRead returns the stream read for the next page of p. For a single tenant it filters by subject, unless the
+// member has seen an invalid subject, which the filter could miss.
 func (l *leader) purgeRead(p *Purge) queue.Read {
 	r := queue.Read{Filter: ">", From: p.From, Max: purgePage}
 	if p.From == p.Until {
@@ -35,6 +36,8 @@ func (l *leader) purgeRead(p *Purge) queue.Read {
 	return r
 }
 
+// handlePurge removes or cancels the matching jobs in one page of the stream. It replies once the journal has recorded
+// that.
 func (l *leader) handlePurge(p *Purge, reply func(*Answer)) {
 	if p.Until == 0 {
 		p.Until = l.q.Known()
@@ -44,7 +47,7 @@ func (l *leader) handlePurge(p *Purge, reply func(*Answer)) {
 	}
 	l.w.Read(l.purgeRead(p), func(messages []*queue.Message, complete bool, err error) {
 		if l.isStopped() || err != nil {
-			return // whoever asked asks again
+			return // the requester times out and retries
 		}
 		a := Answer{Until: p.Until}
 		for _, m := range messages {
@@ -72,7 +75,7 @@ func (l *leader) handlePurge(p *Purge, reply func(*Answer)) {
 		if complete || a.Next > p.Until {
 			a.Next = 0
 		}
-		if a.Next == 0 && a.Removed+a.Running == 0 { // a replaced leader must not answer before its successor
+		if a.Next == 0 && a.Removed+a.Running == 0 { // a deposed leader must not be the one to report "nothing found"
 			l.proveLeadership()
 		}
 		l.commit(func() { reply(l.stampAnswer(a)) })

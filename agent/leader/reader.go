@@ -10,30 +10,31 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// reader is the leader's state for listing and reading the stream.
+// reader holds the leader's state for listing, polling and reading the queue's stream.
 type reader struct {
 	skipLoggedAt    time.Time // when a skipped message was last logged
 	ends            Ends
 	notices         noticeTracker
-	polling         bool   // at the ends of the stream
-	awaitedSeq      uint64 // the last message of the stream when it was looked at, if nothing had been heard of that
-	noticed         bool   // a notice has arrived since unheard was set
+	polling         bool   // a request of pollStream is in flight
+	awaitedSeq      uint64 // the stream's last sequence at the last poll, if its notice was missing
+	noticed         bool   // a notice has arrived since awaitedSeq was set
 	listing         bool
-	listedAt        time.Time        // when the stream was, last
-	bufferedNotices []*queue.Message // stored meanwhile
-	pendingVersions []pendingVersion // versions whose publishers were faster than their notices
+	listedAt        time.Time        // when the latest listing started
+	bufferedNotices []*queue.Message // arrived during a listing or the recovery
+	pendingVersions []pendingVersion // replace requests that arrived before their notices
 
-	lastNotice      *queue.Message // that was heard of last; nil once it is read
-	awaitingContent *queue.Message // that can be handed out, but whose content is being read
-	afterContent    []func()       // wait for that
+	lastNotice      *queue.Message // from the latest notice; nil once it has answered a read
+	awaitingContent *queue.Message // passed to the queue while its content is being read
+	afterContent    []func()       // called when that read ends
 
 	share         agentwide.ReadShare
 	relisting     bool // a listing has failed, and the next try is scheduled
-	resuming      bool // see resume
-	lastCountDiff int  // see miscounted
+	resuming      bool // see scheduleResume
+	lastCountDiff int  // see confirmMiscount
 }
 
-// minRelistInterval bounds how often the stream is listed because somebody else has removed messages from it.
+// minRelistInterval is the minimum time between two listings that are caused by a wrong message count, as when another
+// client deletes messages from the stream.
 const minRelistInterval = 5 * time.Second
 
 // Stored implements Server.
@@ -47,6 +48,8 @@ func (l *leader) Stored(m *queue.Message) {
 	l.handleNotice(m)
 }
 
+// handleNotice passes the newly stored message m to the queue. During a listing or the recovery, it buffers m instead.
+// If earlier notices were lost, it lists the stream again.
 func (l *leader) handleNotice(m *queue.Message) {
 	if l.isStopped() || l.q == nil || l.listing {
 		l.bufferedNotices = append(l.bufferedNotices, m)
@@ -54,7 +57,7 @@ func (l *leader) handleNotice(m *queue.Message) {
 	}
 	if l.hasGapBefore(m) {
 		if !l.relisting {
-			l.startListing() // some were not heard of
+			l.startListing() // some notices were lost
 			l.bufferedNotices = append(l.bufferedNotices, m)
 		}
 		return
@@ -65,12 +68,12 @@ func (l *leader) handleNotice(m *queue.Message) {
 	}
 }
 
-// hasGapBefore reports whether messages before a new one may have gone unheard.
+// hasGapBefore reports whether the leader may have missed the notices of messages that were stored before m.
 func (l *leader) hasGapBefore(m *queue.Message) bool {
 	return m.Seq > l.q.Known()+1 || l.notices.unverified && m.Seq > l.q.State().Seen.Seq
 }
 
-// applyNotice tells the queue of a message that leaves no gap behind the known ones.
+// applyNotice adds the new message m to the queue. The caller must have checked that no notice before m is missing.
 func (l *leader) applyNotice(m *queue.Message) {
 	l.warnIfInvalid(m.Line)
 	now := l.w.Now()
@@ -84,10 +87,10 @@ func (l *leader) applyNotice(m *queue.Message) {
 	l.lastNotice = m
 }
 
-// maxInvalidSubjects bounds how many subjects are warned of.
+// maxInvalidSubjects limits how many different invalid subjects a member logs a warning for.
 const maxInvalidSubjects = 100
 
-// warnIfInvalid logs, once for each, a subject that nobody should publish to.
+// warnIfInvalid logs a warning if subject has an unknown level or a wrongly encoded tenant. It warns once per subject.
 func (l *leader) warnIfInvalid(subject string) {
 	a := queue.AddressOf(l.q.Definition(), subject)
 	if !a.Odd || l.m.invalidSubjects[subject] || len(l.m.invalidSubjects) >= maxInvalidSubjects {
@@ -98,7 +101,7 @@ func (l *leader) warnIfInvalid(subject string) {
 		"subject", subject, "level", a.Level, "key", a.Key)
 }
 
-// prefetch has messages read that will be needed soon.
+// prefetch starts the stream reads that the queue requests, and passes each result to the queue.
 func (l *leader) prefetch() {
 	l.q.LimitReadAhead(l.share.Update(l.m.o.ReadAhead, l.q.ReadsAhead()))
 	for _, r := range l.q.Reads() {
@@ -111,10 +114,11 @@ func (l *leader) prefetch() {
 				return
 			}
 			if heard := l.dropUnannounced(messages); len(heard) < len(messages) {
-				messages, complete = heard, true // the read has passed all that is known
+				messages, complete = heard, true // the read has covered all known messages
 			}
 			if err != nil || len(messages) == 0 && !complete {
-				// A replica may be behind. What is asked for again is asked for after a moment.
+				// A replica may be lagging. Report the failure after a delay, because the queue then repeats the read
+				// at once.
 				l.w.After(l.m.retryDelay(), l.unlessStopped(func() {
 					l.q.Got(r, nil, false)
 					l.makeProgress()
@@ -122,7 +126,7 @@ func (l *leader) prefetch() {
 				return
 			}
 			for _, m := range messages {
-				if m.Seq > l.q.State().Seen.Seq { // the next leader catches up only on what is newer
+				if m.Seq > l.q.State().Seen.Seq { // the next leader only catches up on messages after Seen
 					l.admit(m)
 				}
 				l.warnIfSkipped(r, m)
@@ -133,7 +137,9 @@ func (l *leader) prefetch() {
 	}
 }
 
-// dropUnannounced leaves out the messages of a read that are newer than all known ones, unless their notices are evidently on the way.
+// dropUnannounced returns messages without those that are newer than every message the leader knows. The server could
+// have stored them after losing writes, and accepting them would hide that loss. While notices are arriving steadily,
+// the server cannot have restarted, so nothing is dropped.
 func (l *leader) dropUnannounced(messages []*queue.Message) []*queue.Message {
 	if l.notices.isFlowing(l.w.Now()) {
 		return messages
@@ -145,7 +151,8 @@ func (l *leader) dropUnannounced(messages []*queue.Message) []*queue.Message {
 	return messages
 }
 
-// scheduleResume pumps again, behind the events that have arrived, after the queue has stopped early.
+// scheduleResume schedules makeProgress to run after the events that are already waiting. The queue asks for that when
+// it has interrupted a long piece of work.
 func (l *leader) scheduleResume() {
 	if l.resuming {
 		return
@@ -157,7 +164,8 @@ func (l *leader) scheduleResume() {
 	})
 }
 
-// confirmMiscount reports whether two looks in a row have found the same difference between the stream and the leader's count.
+// confirmMiscount compares the stream's message count with the queue's, and remembers the difference. It reports
+// whether two consecutive polls have found the same nonzero difference.
 func (l *leader) confirmMiscount(ends Ends) bool {
 	before := l.lastCountDiff
 	l.lastCountDiff = 0
@@ -167,7 +175,8 @@ func (l *leader) confirmMiscount(ends Ends) bool {
 	return l.lastCountDiff != 0 && l.lastCountDiff == before
 }
 
-// warnIfSkipped logs, at most once a minute, that a search has found a message that the reads had passed.
+// warnIfSkipped logs a warning if the verifying read r has found a waiting job m that earlier reads had skipped. It
+// logs at most once a minute.
 func (l *leader) warnIfSkipped(r queue.Read, m *queue.Message) {
 	if r.Sure && m.Seq <= r.Last && l.q.Waits(m.Seq) && l.w.Now().Sub(l.skipLoggedAt) > time.Minute {
 		l.skipLoggedAt = l.w.Now()
@@ -175,12 +184,15 @@ func (l *leader) warnIfSkipped(r queue.Read, m *queue.Message) {
 	}
 }
 
-// admit shows the queue a message that was read, and that nobody may have heard of. It is to be called before anything is decided about it.
+// admit passes a message that was read from the stream to [queue.Queue.Admit]. The leader may never have received its
+// notice, so call admit before making any decision about the message.
 func (l *leader) admit(m *queue.Message) { l.q.Admit(l.w.Now(), m) }
 
-// answerFromNotice answers a read of the message that was heard of last. Its headers say all that a decision needs, so that its content is read while
-// the journal is written. It does so for one message at a time: of many, several are read together. A message that this agent has
-// published may have come with its content.
+// answerFromNotice answers the read r from the latest notice, if r asks for exactly that message, and reports whether
+// it did. The notice has all headers that a decision needs, so the content can be read while the journal is written. A
+// message that this agent published may already have its content.
+//
+// Only one such content read runs at a time, because batched reads are better when many messages arrive.
 func (l *leader) answerFromNotice(r queue.Read) bool {
 	m := l.lastNotice
 	if m == nil || l.awaitingContent != nil && m.Content == nil || r.Max != 1 || r.From != m.Seq || r.Filter == "" || !journal.Covers(r.Filter, m.Line) {
@@ -195,12 +207,13 @@ func (l *leader) answerFromNotice(r queue.Read) bool {
 	return true
 }
 
-// readContent completes a message that the queue has already.
+// readContent fetches the content of m, a message that the queue knows only from its notice. Takes that wait for the
+// content are released when the read ends, or after a quarter of Options.Patience.
 func (l *leader) readContent(m *queue.Message) {
 	l.awaitingContent = m
 	over := func(found []*queue.Message, _ bool, _ error) {
-		if len(found) > 0 && found[0].Stored.Equal(m.Stored) { // else it is gone, or another one has its number
-			m.Content = found[0].Content // also after the timeout: the message may still be waiting
+		if len(found) > 0 && found[0].Stored.Equal(m.Stored) { // otherwise it was removed, or its sequence was reused
+			m.Content = found[0].Content // useful even after the timeout: the job may still be waiting
 		}
 		if l.awaitingContent != m {
 			return
@@ -215,15 +228,16 @@ func (l *leader) readContent(m *queue.Message) {
 	l.w.After(l.m.o.Patience/4, func() { over(nil, false, nil) })
 }
 
-// awaitContent calls then when the contents of messages are there. A message that could not be read goes back at once, with those
-// behind it in the take, so that later takes do not overtake it. It is then read again.
+// awaitContent calls then once the jobs of the take t have their content. If a job's content could not be read, that
+// job and the later ones in t return to the queue at once, so that later takes do not overtake it. The queue then reads
+// it again.
 func (l *leader) awaitContent(t *pendingTake, then func()) {
 	if l.awaitingContent != nil && slices.ContainsFunc(t.taken, func(x queue.Taken) bool { return x.Message == l.awaitingContent }) {
 		l.afterContent = append(l.afterContent, func() { l.awaitContent(t, then) })
 		return
 	}
 	if i := slices.IndexFunc(t.taken, func(x queue.Taken) bool { return x.Content == nil }); i >= 0 {
-		if l.phase == serving { // otherwise a beat tells the next leader
+		if l.phase == serving { // otherwise the next leader finds out from a heartbeat
 			l.returnUnused(t, t.taken[i:])
 			l.w.Soon(l.makeProgress)
 		}
@@ -232,7 +246,9 @@ func (l *leader) awaitContent(t *pendingTake, then func()) {
 	then()
 }
 
-// pollStream compares the known messages with the stream's first and last sequence, because a notice of a new message can be lost.
+// pollStream fetches the stream's bounds and message count, and compares them with the leader's view, because notices
+// can be lost. It lists the stream again if they disagree, and ends the term if the stream is gone or has lost its
+// newest messages.
 func (l *leader) pollStream() {
 	if l.polling || l.listing {
 		return
@@ -248,14 +264,15 @@ func (l *leader) pollStream() {
 		case err != nil || l.m.isDisabled(rulePoll):
 		case ends.Last < known && !l.m.isDisabled(ruleDetectTruncation):
 			l.stop("the NATS server has lost the end of the queue's stream")
-		case l.awaitedSeq > l.q.Known() && !l.noticed: // notices that only lag reveal a gap by themselves
+		case l.awaitedSeq > l.q.Known() && !l.noticed: // if notices are arriving, they reveal any gap themselves
 			l.awaitedSeq = 0
 			l.startListing()
-		case ends.First > l.q.State().Finished.Floor() && l.w.Now().Sub(l.listedAt) > time.Minute: // others have removed messages that waited
+		// Another client has removed waiting messages.
+		case ends.First > l.q.State().Finished.Floor() && l.w.Now().Sub(l.listedAt) > time.Minute:
 			l.startListing()
 		case l.confirmMiscount(ends) && l.w.Now().Sub(l.listedAt) > minRelistInterval:
 			l.startListing()
-		case ends.Last > l.q.Known() && l.awaitedSeq == 0: // it may be on its way
+		case ends.Last > l.q.Known() && l.awaitedSeq == 0: // the notice may still be on its way
 			l.awaitedSeq, l.noticed = ends.Last, false
 			l.w.After(l.m.o.Beat/10, l.unlessStopped(l.pollStream))
 		default:

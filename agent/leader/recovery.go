@@ -8,42 +8,47 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// recovery takes a term from its first record to serving:
+// recovery holds the state of a new leader while it rebuilds the queue from the journal. The steps are:
 //
-//	begin ─> won ─> readRecords ─> inspection ─> build ─> open ─> list ─> start
+//	beginTerm ─> handleElectionWon ─> readRecords ─> inspection ─> buildQueue ─> installQueue ─> startListing ─> startServing
 //
-// A candidate that finds no room for its first record reads and inspects before it has won. That state stays valid, because the first
-// record directly follows the last one read.
+// If the store is too full for the term's first record, the candidate reads and inspects the journal before it has won;
+// see salvage. That state is still valid after the election, because the first record can only be stored directly after
+// the last record that was read.
 type recovery struct {
 	head      wal.Head
 	records   *wal.Recovery
-	bytesRead int            // their bytes so far
-	state     *journal.State // nil until it is inspected
-	cut       *journal.Op    // that the inspection has applied
-	then      func()         // waits for the state
+	bytesRead int            // the size of the records read so far
+	state     *journal.State // nil until the inspection is done
+	cut       *journal.Op    // the Cut that the inspection has applied, or nil
+	then      func()         // called when state is ready
 }
 
-// recoveryLimit is how long a first try to recover may take, in units of Options.Patience; then others may try. It doubles each time.
+// recoveryLimit is the timeout for a recovery, as a multiple of Options.Patience. When it expires, other agents get a
+// chance to lead. It doubles with each consecutive term of this member.
 const recoveryLimit = 16
 
-// minRecoveryProgress is how many bytes of records must have arrived in that time to extend it.
+// minRecoveryProgress is how many bytes of records a recovery must read within its timeout to get an extension.
 const minRecoveryProgress = 1 << 20
 
-// abandon ends a term that leads to nothing. Others come first from now on.
+// giveUp ends a term in which this agent cannot serve. It raises the member's election backoff, so that other agents
+// campaign first.
 func (l *leader) giveUp(why string) {
 	l.m.election.tries = min(l.m.election.tries+1, maxBackoffDoublings)
 	l.m.election.gaveUpAt = l.w.Now()
 	l.stop(why)
 }
 
-// beginTerm writes the first record of the term.
+// beginTerm starts writing the term's first record. The candidate has won the election if JetStream accepts that
+// record.
 func (l *leader) beginTerm() {
 	l.limitRecovery()
 	l.log.Lead(l.w.Now(), l.m.o.Agent)
 	l.watchDeadlines()
 }
 
-// limitRecovery gives up a recovery that has stopped making progress. A slow one goes on: a successor would have to start over.
+// limitRecovery sets a timer that gives up the term if the recovery stops making progress. A slow recovery may
+// continue, because a successor would have to start from the beginning.
 func (l *leader) limitRecovery() {
 	before := l.recovery.bytesRead
 	l.w.After(recoveryLimit*l.m.o.Patience<<l.m.election.tries, func() {
@@ -57,19 +62,21 @@ func (l *leader) limitRecovery() {
 	})
 }
 
-// handleElectionWon is called when the first record is stored.
+// handleElectionWon starts the recovery, once JetStream has stored the term's first record. From here on no earlier
+// leader can write, so the journal that is read is complete.
 func (l *leader) handleElectionWon() {
 	l.setPhase(recovering)
 	l.m.election.tries = min(l.m.election.tries+1, maxBackoffDoublings)
 	l.m.term = l.term
-	if l.m.lead == nil { // only without the rule that it is set before
+	if l.m.lead == nil { // only in tests that disable ruleAskNewerLeader
 		l.m.lead = l
 		l.w.Serve(l, func(error) {})
 	}
 	l.recoverState(l.buildQueue)
 }
 
-// recoverState calls then when the state is known.
+// recoverState replays the journal and checks the result against the stream, unless that has been done already. It then
+// calls then.
 func (l *leader) recoverState(then func()) {
 	if l.recovery.state != nil {
 		then()
@@ -79,6 +86,7 @@ func (l *leader) recoverState(then func()) {
 	l.readRecords()
 }
 
+// readRecords requests the next batch of journal records. After the last batch, it starts the inspection of the stream.
 func (l *leader) readRecords() {
 	records := l.recovery.records
 	switch {
@@ -107,7 +115,8 @@ func (l *leader) handleRecords(list []Raw, err error) {
 	}
 }
 
-// replay decodes records beside the member's goroutine, which keeps answering: a large snapshot takes a while.
+// replay applies a batch of journal records to the recovered state, and then reads the next batch. It decodes on a
+// background goroutine, so that the member keeps answering requests during a large snapshot.
 func (l *leader) replay(list []Raw) {
 	for _, r := range list {
 		l.recovery.bytesRead += len(r.Data)
@@ -127,10 +136,12 @@ func (l *leader) replay(list []Raw) {
 	}))
 }
 
+// finishInspection stores the recovered state, and continues the recovery. cut is the operation with which the
+// inspection discarded part of the state, or nil. After a cut or a damaged journal, it requests a new snapshot.
 func (l *leader) finishInspection(state *journal.State, cut *journal.Op) {
 	r := &l.recovery
 	r.state, r.cut = state, cut
-	if cut == nil { // otherwise the inspection may have added to the count
+	if cut == nil { // a cut may have added losses, which must still be logged
 		l.losses.logged = state.Losses().Recent(l.w.Now())
 	}
 	if r.records.Damaged() || r.head.Last == 0 && l.ends.Messages > 0 {
@@ -143,7 +154,8 @@ func (l *leader) finishInspection(state *journal.State, cut *journal.Op) {
 	r.then()
 }
 
-// buildQueue indexes the state, also beside the member's goroutine.
+// buildQueue builds the queue and its indexes from the recovered state on a background goroutine, and then installs it.
+// If the definition changes meanwhile, the new one is applied first.
 func (l *leader) buildQueue() {
 	var q *queue.Queue
 	def, defined, assigned, state, now := l.m.o.Definition, l.m.definitionVersion, l.m.o.Assigned, l.recovery.state, l.w.Now()
@@ -155,7 +167,8 @@ func (l *leader) buildQueue() {
 	}))
 }
 
-// installQueue begins to decide.
+// installQueue installs the recovered queue, and opens the journal for its decisions. It finishes the previous leader's
+// deletions, and then lists the stream.
 func (l *leader) installQueue(q *queue.Queue) {
 	state := q.State()
 	if l.losses.salvaged {
@@ -164,19 +177,19 @@ func (l *leader) installQueue(q *queue.Queue) {
 	l.q = q
 	l.startTracker()
 	l.q.Control(l.m.controls)
-	l.q.ReplanAll() // for what was assigned while it was built
+	l.q.ReplanAll() // plans may have been assigned while the queue was built
 	l.log.Open(state)
 	if cut := l.recovery.cut; cut != nil {
 		l.log.Add(*cut)
 	}
 	l.inheritFeatures(l.recovery.head)
-	l.collectEffects() // what the previous leader has left undone
-	l.listing = true   // so that what is stored meanwhile is only noted
+	l.collectEffects() // the work that the previous leader left undone
+	l.listing = true   // buffer the notices until the stream is listed
 	list := func() {
 		l.listing = false
 		l.startListing()
 	}
-	l.executeCleanup(state.Cleaning, func() { // the previous leader may not have got to it
+	l.executeCleanup(state.Cleaning, func() { // the previous leader may not have completed it
 		if l.ends.Last > state.Seen.Seq && l.ends.Messages > 0 {
 			l.catchUp(state.Seen, list)
 			return
@@ -185,13 +198,15 @@ func (l *leader) installQueue(q *queue.Queue) {
 	})
 }
 
-// salvage removes finished messages for a candidate that has no room for its first record.
+// salvage frees storage for a candidate whose first record does not fit into the full store. It recovers the state, and
+// deletes finished messages from the stream. That is safe before the election is won, because the journal already
+// records those jobs as finished.
 func (l *leader) salvage(done func(error)) {
 	l.recoverState(func() {
 		state := l.recovery.state
 		l.losses.salvaged = true
 		op := journal.Op{Kind: journal.Clean, Seq: state.Finished.Floor()}
-		if samples := state.Losses().Samples; len(samples) > 0 { // another replica may have those jobs
+		if samples := state.Losses().Samples; len(samples) > 0 { // another replica may still have the missing jobs
 			op.Seq = min(op.Seq, samples[0])
 		}
 		for seq := range state.Remains.All() {

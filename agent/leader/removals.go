@@ -7,15 +7,17 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// These bound how many delayed jobs are being deleted, and how many are being overwritten. An agent overwrites one at a time.
+// maxDelayedDeletes and maxDelayedOverwrites limit the concurrent deletes and overwrites of delayed jobs. The second
+// limit is low because an agent overwrites only one message at a time.
 const maxDelayedDeletes, maxDelayedOverwrites = 64, 2
 
-// removals is the line of delayed jobs that the journal has ended or let enter, and whose originals are yet to be deleted.
+// removals queues the delayed jobs that must be deleted from the stream of delayed jobs, because the journal has
+// recorded that they ended or entered the queue.
 type removals struct {
-	// Overwriting is slow, so it has its own lane and holds up no other tenant's jobs.
+	// Overwrites are slow, so they use a separate lane and do not delay other tenants' jobs.
 	deletes, overwrites removalLane
 
-	pending map[string]int // by handle: decided, and not done
+	pending map[string]int // counts the removals that are decided but not done, by handle
 	waiters []*removalWaiter
 }
 
@@ -33,10 +35,10 @@ func (r *removals) laneOf(one *delayed.Removal) *removalLane {
 
 type removal struct {
 	delayed.Removal
-	recorded bool // the tracker knows
+	recorded bool // the history needs no further entry for this job
 }
 
-// removalWaiter waits until some jobs are removed.
+// removalWaiter is a callback that waits until the delayed jobs with the given handles are removed.
 type removalWaiter struct {
 	handles []string
 	then    func() // nil once it was called
@@ -49,7 +51,7 @@ func (c *removalWaiter) call() {
 	}
 }
 
-// addPending notes removals that wait for the journal.
+// addPending registers removals that were just decided, before the journal has confirmed them.
 func (r *removals) addPending(list []delayed.Removal) {
 	if r.pending == nil {
 		r.pending = map[string]int{}
@@ -59,7 +61,7 @@ func (r *removals) addPending(list []delayed.Removal) {
 	}
 }
 
-// done ends a removal, and returns the callers that have nothing left to wait for.
+// done marks one removal of the job handle as complete. It returns the waiters whose jobs are now all removed.
 func (r *removals) done(handle string) (ready []*removalWaiter) {
 	if r.pending[handle]--; r.pending[handle] == 0 {
 		delete(r.pending, handle)
@@ -76,8 +78,9 @@ func (r *removals) done(handle string) (ready []*removalWaiter) {
 	return ready
 }
 
-// commitAndAwaitRemovals is commit for a request that may have ended delayed jobs. As a courtesy it also waits for their removal, so that lists and
-// counts agree with the answer, but not for so long that the leader seems gone.
+// commitAndAwaitRemovals is like commit, but also waits for the removal of any delayed jobs that the decisions have
+// ended. Lists and counts then agree with the answer. That wait is best effort, and ends after a quarter of
+// Options.Patience, so that the requester does not think that the leader is gone.
 func (l *leader) commitAndAwaitRemovals(then func()) {
 	c := &removalWaiter{then: then}
 	for _, r := range l.collectEffects().Removals {
@@ -91,7 +94,8 @@ func (l *leader) commitAndAwaitRemovals(then func()) {
 	l.commit(func() { l.w.After(l.m.o.Patience/4, l.unlessStopped(c.call)) })
 }
 
-// beginRemovals carries out removals that the journal has.
+// beginRemovals queues and starts the removal of the delayed jobs in list. The journal must already have recorded the
+// decisions.
 func (l *leader) beginRemovals(list []delayed.Removal) {
 	for _, r := range list {
 		lane := l.removals.laneOf(&r)
@@ -100,12 +104,13 @@ func (l *leader) beginRemovals(list []delayed.Removal) {
 	l.removeDelayed()
 }
 
-// removeDelayed deletes originals. The history comes first: once the journal has the deletion, nobody tells it again.
+// removeDelayed starts the queued removals of delayed jobs, up to the concurrency limits. A job's end is written to the
+// history before the job is deleted, because no leader reports that end again once the journal has the deletion.
 func (l *leader) removeDelayed() {
 	if len(l.removals.deletes.waiting) > 0 && !l.isHeldForBackup() {
 		l.removeFrom(&l.removals.deletes, maxDelayedDeletes)
 	}
-	l.removeFrom(&l.removals.overwrites, maxDelayedOverwrites) // an erasure goes before a backup
+	l.removeFrom(&l.removals.overwrites, maxDelayedOverwrites) // an erasure takes precedence over a backup
 }
 
 func (l *leader) removeFrom(lane *removalLane, limit int) {
@@ -122,6 +127,8 @@ func (l *leader) removeFrom(lane *removalLane, limit int) {
 	}
 }
 
+// handleRemovalResult records in the journal that a delayed job was deleted, and then runs the callbacks that waited
+// for it. If the deletion failed, it schedules a retry.
 func (l *leader) handleRemovalResult(r delayed.Removal, err error) {
 	if l.isStopped() {
 		return
@@ -139,7 +146,7 @@ func (l *leader) handleRemovalResult(r delayed.Removal, err error) {
 	lane.active--
 	l.q.Delayed(l.w.Now()).Removed(r.Handle)
 	ready := l.removals.done(r.Handle)
-	l.commit(func() { // a successor would record the end again
+	l.commit(func() { // without this record, a successor would report the end again
 		for _, c := range ready {
 			c.call()
 		}

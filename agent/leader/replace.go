@@ -7,13 +7,14 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// pendingVersion is a version whose publisher waits for an answer.
+// pendingVersion is a publisher's unanswered request to let a newly stored job replace the older jobs with its id.
 type pendingVersion struct {
 	*queue.Replacement
 	reply func(*Answer)
 }
 
-// applyVersions decides about the versions that the leader has heard of. Each is answered when the journal has what it replaces.
+// applyVersions handles the pending replace requests whose messages the leader now knows. It answers each request once
+// the journal has recorded which jobs were replaced.
 func (l *leader) applyVersions() {
 	var heard []pendingVersion
 	l.pendingVersions = slices.DeleteFunc(l.pendingVersions, func(r pendingVersion) bool {
@@ -35,11 +36,12 @@ func (l *leader) applyVersions() {
 	}
 }
 
-// maxCatchUpMessages bounds how many messages a new leader reads that were stored after the last record of the one before.
+// maxCatchUpMessages limits how many messages a new leader reads in catchUp.
 const maxCatchUpMessages = 1024
 
-// catchUp shows those messages to the queue: a version among them replaces jobs that would start first. When they cannot be read, their
-// publishers say it.
+// catchUp reads the messages that were stored after seen, the newest message in the journal, and then calls then. It
+// admits replacements and copies of delayed jobs early, because otherwise a replaced job could start before its
+// replacement is read. A failed read is ignored, because the publishers also report their replacements.
 func (l *leader) catchUp(seen journal.Mark, then func()) {
 	l.w.Read(queue.Read{Filter: ">", From: seen.Seq + 1, Max: maxCatchUpMessages}, func(messages []*queue.Message, _ bool, _ error) {
 		if l.isStopped() {

@@ -1,26 +1,27 @@
 package leader
 
-// rule is a rule of the protocol that a test can break, to see that its simulation notices.
+// rule is a bit that stands for one rule of the protocol. Tests disable each rule to show that the simulation detects
+// the resulting failure. DESIGN.md explains the rules.
 type rule uint32
 
 const (
-	ruleWriteAhead       rule = 1 << iota // nothing is handed out before the journal says so
-	ruleOpenTakes                         // what is under way to an agent is not taken for lost
-	ruleDropLateAnswers                   // an answer that comes late is not used
-	ruleResolve                           // after a refusal, what stands behind the last own record decides
-	ruleHeartbeatProof                    // who trusts the answer to a beat needs a leader that can still write
-	ruleRefusalProof                      // and so does who is told that a message is not his any more
-	ruleDetectTruncation                  // what a server lost is noticed
-	ruleAskNewerLeader                    // only the leader that did not answer is replaced
-	rulePoll                              // hints can be lost: each second everybody looks
-	ruleDeadLetterIntent                  // a last failure is in the journal before its message is moved
-	ruleBarrier                           // an answer waits for the records that it rests on
-	ruleAckOwner                          // an ack that is repeated is ok only for whose it was
-	ruleBackoff                           // who led in vain waits longer each time
-	ruleFullStore                         // a full store does not stop acks
-	ruleTrim                              // states are kept until they are on the disk
-	ruleDelayedEntry                      // a delayed job is copied only when the journal says so
+	ruleWriteAhead       rule = 1 << iota // a job is delivered only after the journal records it
+	ruleOpenTakes                         // a job in transit to an agent does not count as lost
+	ruleDropLateAnswers                   // a member drops jobs that arrive too late
+	ruleResolve                           // after a refused write, the leader reads which record follows its last one
+	ruleHeartbeatProof                    // only a leader that can still write answers a heartbeat
+	ruleRefusalProof                      // only such a leader tells an app that it has lost a job
+	ruleDetectTruncation                  // the leader detects writes that the server has lost
+	ruleAskNewerLeader                    // a member replaces only the leader that did not answer
+	rulePoll                              // polls and heartbeats make up for lost notices and wake-ups
+	ruleDeadLetterIntent                  // a final failure is in the journal before its dead letter is stored
+	ruleBarrier                           // an answer waits for the records that it depends on
+	ruleAckOwner                          // a repeated ack is ok only for the delivery that finished the job
+	ruleBackoff                           // a member whose terms serve nobody backs off further each time
+	ruleFullStore                         // a full store does not block acks
+	ruleTrim                              // old snapshots are kept until a newer one is on disk
+	ruleDelayedEntry                      // a delayed job enters the queue only after the journal records it
 )
 
-// isDisabled reports whether a test has broken a rule.
+// isDisabled reports whether a test has turned off the protocol rule r.
 func (m *Member) isDisabled(r rule) bool { return m.o.disabledRules&r != 0 }

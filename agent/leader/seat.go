@@ -11,18 +11,19 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// ErrNoAnswer says that nobody leads the queue at the moment, or that the leader did not answer in time.
+// ErrNoAnswer means that the queue has no leader at the moment, or that the leader did not answer in time.
 var ErrNoAnswer = errors.New("the queue's leader did not answer")
 
-// Seat is a [Member] for several goroutines. Functions that it or the member is given are called on the member's goroutine, and must not
-// block.
+// Seat is a handle to a [Member] that is safe for concurrent use. Callbacks that are passed to it or to the member run
+// on the member's goroutine, and must not block.
 type Seat struct {
 	loop       *loop.Loop
 	m          *Member
-	background sync.WaitGroup // computations beside the loop
+	background sync.WaitGroup // the goroutines of Member.runInBackground
 }
 
-// Sit makes a member on a loop, which is the seat's from now on.
+// Sit starts a member on loop, and returns a handle to it. The handle takes ownership of loop, and closes it in
+// [Seat.Close].
 func Sit(loop *loop.Loop, o Options) *Seat {
 	s := &Seat{loop: loop}
 	o.background = func(work, done func()) {
@@ -37,24 +38,26 @@ func Sit(loop *loop.Loop, o Options) *Seat {
 	return s
 }
 
-// Post has f called with the member. After Close it does nothing, and returns false.
+// Post schedules f to run on the member's goroutine. After Close it does nothing, and returns false.
 func (s *Seat) Post(f func(*Member)) bool { return s.loop.Post(func() { f(s.m) }) }
 
-// Take is [Member.Take].
+// Take calls [Member.Take] on the member's goroutine.
 func (s *Seat) Take(t Take, done func(TakeResult)) {
 	s.Post(func(m *Member) { m.Take(t, done) })
 }
 
-// Stored is [Member.Stored]. Only the next take or beat needs to know, so it saves waking the member for each publish.
+// Stored calls [Member.Stored] on the member's goroutine, but does not wake that goroutine. Only the next take or
+// heartbeat needs the value, so this saves a wake-up per publish.
 func (s *Seat) Stored(seq uint64) { s.loop.Leave(func() { s.m.Stored(seq) }) }
 
-// Unpark is [Member.Unpark].
+// Unpark calls [Member.Unpark] on the member's goroutine.
 func (s *Seat) Unpark() { s.Post((*Member).Unpark) }
 
-// ErrAnswerLost is an [ErrNoAnswer] after which the request may have been carried out.
+// ErrAnswerLost means that a request got no answer, but the leader may have executed it. It wraps [ErrNoAnswer].
 var ErrAnswerLost = fmt.Errorf("%w in time", ErrNoAnswer)
 
-// Do asks the leader for something, and blocks until there is an answer, or ctx ends. Errors wrap [ErrNoAnswer].
+// Do sends the request d to the leader, and blocks until it is answered, times out, or ctx ends. All errors wrap
+// [ErrNoAnswer].
 func (s *Seat) Do(ctx context.Context, d Do) (*Answer, error) {
 	type result struct {
 		answer *Answer
@@ -72,17 +75,18 @@ func (s *Seat) Do(ctx context.Context, d Do) (*Answer, error) {
 	}
 }
 
-// Position is what a member knows of its queue without asking.
+// Position is a member's local view of its queue's leader and health.
 type Position struct {
-	Leader      string    // the id of the agent that leads; "" when nobody does
-	Leads       bool      // it is this one
-	queue.Pulse           // as the leader said last: once a second
+	Leader      string    // the id of the leading agent; "" if there is none
+	Leads       bool      // this agent is the leader
+	queue.Pulse           // from the leader's last answer to a heartbeat
 	Problems    []Problem // why the queue cannot be led or served
-	Notice      string    // what is wrong although the queue serves, such as a feature that waits for older agents; "": none
+	Notice      string    // a warning about a queue that still serves, such as a disabled feature; or ""
 	Planless    bool      // the leader is an older agent, which ignores assigned plans
 }
 
-// Position returns what is known here now.
+// Position returns the member's current view of the queue, without contacting the leader. After Close it returns the
+// zero value.
 func (s *Seat) Position() Position {
 	c := make(chan Position, 1)
 	tell := func(m *Member) {
@@ -94,7 +98,8 @@ func (s *Seat) Position() Position {
 	return <-c
 }
 
-// Close ends the member and its loop. If it leads, another agent can at once.
+// Close shuts down the member and its loop, and waits for their goroutines. If the member leads, it resigns first, so
+// that another agent can take over at once.
 func (s *Seat) Close() {
 	told := make(chan struct{})
 	if s.Post(func(m *Member) { m.Close(func() { close(told) }) }) {
@@ -107,5 +112,5 @@ func (s *Seat) Close() {
 	s.background.Wait()
 }
 
-// resignWait is how long the other members may take to hear of a resignation.
+// resignWait is how long [Seat.Close] waits for a resignation to complete.
 const resignWait = time.Second

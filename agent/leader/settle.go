@@ -8,16 +8,19 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// settleReply is the answer to a request with settlements. It is sent once.
+// settleReply is the pending answer to a request with settlements. Several events can trigger it, but it is sent only
+// once.
 type settleReply struct {
 	l        *leader
 	list     []queue.Settlement
 	statuses []queue.Status
-	dead     []uint64      // the messages that the settlements gave up
-	acks     bool          // there are some among the settlements
+	dead     []uint64      // the jobs that these settlements have failed permanently
+	acks     bool          // the request includes an ack
 	reply    func(*Answer) // nil once it is sent
 }
 
+// handleSettle applies the settlements in r, and replies with their statuses once they are committed. If it replied
+// earlier, an app could hear ok for an ack that is never written.
 func (l *leader) handleSettle(r *Request, reply func(*Answer)) {
 	now := l.w.Now()
 	l.q.Heard(now, r.Boot)
@@ -45,8 +48,9 @@ func (l *leader) handleSettle(r *Request, reply func(*Answer)) {
 	}
 }
 
-// handleCommitted sends the answer, which the journal now backs. As a courtesy it first waits for the dead letters, so that the app finds
-// them, but never with an ack, behind a flood, or for so long that the leader seems gone.
+// handleCommitted sends the answer once the journal has the settlements. It first waits for their dead letters, so that
+// the app can find those immediately. It skips that wait if the request includes an ack or many dead letters are
+// queued. It ends the wait after half of Options.Patience, so that the member does not think that the leader is gone.
 func (v *settleReply) handleCommitted() {
 	if len(v.dead) == 0 || v.acks || v.l.dead.isBacklogged() {
 		v.send()
@@ -56,8 +60,9 @@ func (v *settleReply) handleCommitted() {
 	v.l.w.After(v.l.m.o.Patience/2, v.l.unlessStopped(v.send))
 }
 
-// handleDeadLetterFailure ends the wait for the dead letters, and tells the app if NATS refuses them or has no stream that takes them. A connection
-// that breaks or falls silent changes no answer: the journal has the settlements, and the dead letters follow.
+// handleDeadLetterFailure sends the answer after a dead letter could not be stored. If NATS refused the dead letter or
+// has no stream for it, the affected jobs get the status Unavailable. A broken or silent connection changes no status,
+// because the journal has the settlements and the dead letters follow later.
 func (v *settleReply) handleDeadLetterFailure(why error) {
 	if v.reply == nil || errors.Is(why, ErrUnanswered) {
 		v.send()
@@ -78,6 +83,8 @@ func (v *settleReply) send() {
 	}
 }
 
+// handleAdopt transfers a running job to the sender of r, or replies why the delivery has ended. A refusal waits for a
+// journal write, because a deposed leader does not know about its successor's deliveries.
 func (l *leader) handleAdopt(r *Request, reply func(*Answer)) {
 	status := queue.OK
 	if !l.q.Adopt(l.w.Now(), r.Adopt.Seq, r.Adopt.Token, journal.Delivery{Boot: r.Boot, Take: r.Adopt.No}) {

@@ -84,7 +84,7 @@ func (w *faultProfile) definition() config.Queue {
 	return def
 }
 
-// In a weather with rates, how many messages may start a second: of all, of each tenant; and of that at once.
+// In a fault profile with rates, how many messages may start a second: of all, of each tenant; and of that at once.
 const simRate, simTenantRate, simTenantBurst = 7, 2, 6
 
 // named is the plan that the messages of a line name.

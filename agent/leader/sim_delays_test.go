@@ -18,7 +18,7 @@ const (
 	simConcurrent = 500 * ms
 )
 
-// mixed is a weather in which jobs are delayed, have ids and TTLs, replace each other, and are cancelled while they are delayed.
+// mixed is a fault profile in which jobs are delayed, have ids and TTLs, replace each other, and are cancelled while they are delayed.
 func mixed(w *faultProfile) {
 	w.mixed, w.messages = true, 2
 	w.alsoDefine(func(def *config.Queue) { def.DedupWindow = simDedup })

@@ -77,7 +77,7 @@ func (s *sim) holdLeaders() {
 	})
 }
 
-// tampered returns a weather in which an operator's fault is the only one that ends a term.
+// tampered returns a fault profile in which an operator's fault is the only one that ends a term.
 func tampered(fault func(*sim)) func(*faultProfile) {
 	return func(w *faultProfile) { w.only, w.loss, w.late, w.unsure, w.script = "none", 0, 0, 0.01, fault }
 }

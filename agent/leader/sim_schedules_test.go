@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// scheduled is a weather in which schedules publish jobs too, until the faults end. Package recurring simulates the calls that change them.
+// scheduled is a fault profile in which schedules publish jobs too, until the faults end. Package recurring simulates the calls that change them.
 func scheduled(w *faultProfile) {
 	w.scheduled = true
 	w.alsoDefine(func(def *config.Queue) { def.DedupWindow = simDedup })

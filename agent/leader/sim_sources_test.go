@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// sourced is a weather in which jobs come from another stream. That is created anew now and then.
+// sourced is a fault profile in which jobs come from another stream. That is created anew now and then.
 func sourced(w *faultProfile) {
 	w.sourced, w.messages = true, 2
 	w.alsoDefine(func(def *config.Queue) { def.Sources = []config.Source{{Stream: "EVENTS", Subject: "events.>"}} })

@@ -82,7 +82,7 @@ func (w *faultProfile) losesJobs() bool {
 	return w.power || w.script != nil || w.only == "none" && !w.steady
 }
 
-// alsoDefine adds a change of the queue's definition to those that a weather has already.
+// alsoDefine adds a change of the queue's definition to those that a fault profile has already.
 func (w *faultProfile) alsoDefine(change func(*config.Queue)) {
 	earlier := w.define
 	w.define = func(def *config.Queue) {
@@ -93,17 +93,17 @@ func (w *faultProfile) alsoDefine(change func(*config.Queue)) {
 	}
 }
 
-// fair is the weather of most runs.
+// fair is the fault profile of most runs.
 func fair() faultProfile {
 	return faultProfile{simTiming: fast, messages: 1, credit: 3, nack: 0.12, slow: 0.05, loss: 0.003, late: 0.002, busy: 0.001, orphans: 0.3, stale: true}
 }
 
-// calm is a weather in which nothing goes wrong.
+// calm is a fault profile in which nothing goes wrong.
 func calm(w *faultProfile) {
 	*w = faultProfile{simTiming: real, messages: 4, credit: 3, calm: true, steady: true, only: "none"}
 }
 
-// combined is a weather with schedules, events and locks, beside all kinds of published jobs and all ways in which a delivery can end.
+// combined is a fault profile with schedules, events and locks, beside all kinds of published jobs and all ways in which a delivery can end.
 func combined(w *faultProfile) {
 	for _, add := range []func(*faultProfile){mixed, sourced, scheduled, unruly} {
 		add(w)
@@ -111,7 +111,7 @@ func combined(w *faultProfile) {
 	w.locked = true
 }
 
-// weathers are those in which everything must hold.
+// profiles are those in which everything must hold.
 var weathers = []struct {
 	name   string
 	change func(*faultProfile)
@@ -242,7 +242,7 @@ func (s *sim) log(f string, a ...any) {
 	}
 }
 
-// simulate runs one seed in a weather.
+// simulate runs one seed in a fault profile.
 func simulate(seed int64, broken rule, w faultProfile, trace func(string)) *check {
 	s := &sim{r: rand.New(rand.NewSource(seed)), broken: broken, w: w, trace: trace, paused: map[string]time.Duration{}}
 	s.def = w.definition()
@@ -292,7 +292,7 @@ func simulate(seed int64, broken rule, w faultProfile, trace func(string)) *chec
 // drawLine returns one of two levels and one of four tenants.
 func (s *sim) drawLine() string { return fmt.Sprintf("p%d.k%d", s.r.Intn(2), s.r.Intn(4)) }
 
-// publishAny publishes one job, in a way that the weather has.
+// publishAny publishes one job, in a way that the fault profile has.
 func (s *sim) publishAny() {
 	switch line := s.drawLine(); {
 	case s.w.sourced && (!s.w.mixed || s.p(0.4)):
@@ -339,7 +339,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// Everything that users are promised holds in all weathers.
+// Everything that users are promised holds in all profiles.
 func TestProtocol(t *testing.T) {
 	for _, x := range weathers {
 		t.Run(x.name, func(t *testing.T) {

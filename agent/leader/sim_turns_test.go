@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// turnChecker judges in calm weathers who comes first, over all agents, and how long work and credit wait for each other.
+// turnChecker judges in calm profiles who comes first, over all agents, and how long work and credit wait for each other.
 type turnChecker struct {
 	waiting [2][]*jobRecord    // by level, those that nobody has had, in the order in which they were stored
 	count   map[string]int     // of those, by line

@@ -9,7 +9,7 @@ import (
 
 const simTimeout = 500 * ms
 
-// unruly is a weather in which jobs snooze, crash, time out, are cancelled and erased. Revoked handlers run to their end, so the checks of
+// unruly is a fault profile in which jobs snooze, crash, time out, are cancelled and erased. Revoked handlers run to their end, so the checks of
 // overlaps and caps show that they keep their slots.
 func unruly(w *faultProfile) {
 	w.unruly, w.slow = true, 0.15

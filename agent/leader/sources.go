@@ -8,19 +8,21 @@ import (
 )
 
 const (
-	// scanPage is how many messages one read of the scan asks for.
+	// scanPage is how many messages one read of the source scan requests.
 	scanPage = 1024
-	// sourceWarningPause is the least time between two log lines about a source that has started over.
+	// sourceWarningPause is the minimum time between two log lines about repeated copies that are dropped.
 	sourceWarningPause = time.Minute
 )
 
-// sourceScan is the leader's state for following the queue's sources; see package sources.
+// sourceScan holds the leader's state for scanning the messages that JetStream copies into the queue from other
+// streams. The scan detects repeated copies; see package sources.
 type sourceScan struct {
 	reading bool
 	logged  time.Time
 }
 
-// followSources asks a source about copies that are in doubt, or reads the messages that the scan has missed.
+// followSources advances the scan for repeated copies. It queries a source stream if some copies may be repeats, and
+// reads the messages that the scan has not seen yet.
 func (l *leader) followSources() {
 	table := l.q.Sources()
 	if question, open := table.Ask(l.q.Known()); open {
@@ -60,7 +62,8 @@ func (l *leader) readForScan(from uint64) {
 	})
 }
 
-// scanMessages scans the result of a read, which began when the messages up to known were stored. It leaves later ones to their notices.
+// scanMessages passes the result of a read that started at the sequence from to the source scan. known was the newest
+// known sequence when the read began. Newer messages are skipped, because they are scanned when their notices arrive.
 func (l *leader) scanMessages(from, known uint64, messages []*queue.Message, complete bool) {
 	table := l.q.Sources()
 	for _, m := range messages {
@@ -77,8 +80,8 @@ func (l *leader) scanMessages(from, known uint64, messages []*queue.Message, com
 	}
 }
 
-// logRestart logs that JetStream has copied sequences of a source that it had copied before. countAsNew says whether they are delivered.
-// err is why the source could not be asked.
+// logRestart logs that JetStream is copying sequences of the source stream that it has copied before. countAsNew says
+// whether the copies are delivered as new jobs or dropped. err is the error from querying the source, if any.
 func (l *leader) logRestart(stream string, countAsNew bool, err error) {
 	now := l.w.Now()
 	if !countAsNew && now.Sub(l.scan.logged) < sourceWarningPause {

@@ -17,7 +17,7 @@ import (
 // timed reports whether tests may put bounds on processor time.
 func timed() bool { return os.Getenv("FAIRLEAD_SLOW") != "" }
 
-// stopwatch is a scene with one agent, which takes over a large queue. It times each of that agent's steps.
+// stopwatch is a fixture with one agent, which takes over a large queue. It times each of that agent's steps.
 type stopwatch struct {
 	fixture
 	state *journal.State // that the agent finds in the journal

@@ -7,18 +7,22 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// streamGuard is the World of one term. It ties the term to the copy of the stream that the leader saw first, and ends the term when
-// another one appears: the next leader inspects that before it removes anything. A connection can outlive the server that has the
-// stream, so every look and every listing checks again.
+// streamGuard wraps the [World] for one term, and ends the term if the queue's stream is replaced, restored or
+// truncated. The leader's state would then describe other messages. The next leader inspects the stream before it
+// removes anything.
+//
+// A NATS connection can survive a restart of the server that has the stream, so the guard checks on every Look and
+// List.
 type streamGuard struct {
 	World
 	l    *leader
-	seen *Ends // nil before the first look
+	seen *Ends // the bounds at the last successful check; nil before the first
 }
 
 var errReplaced = errors.New("the queue's stream was replaced or restored")
 
-// streamBaseline is what was known of the stream when a request was sent. Answers can overtake each other, so each is held against its own.
+// streamBaseline is what the leader knew about the stream when it sent a request. Answers can arrive out of order, so
+// each answer is compared with the baseline of its own request.
 type streamBaseline struct {
 	ends   *Ends
 	newest journal.Mark
@@ -31,7 +35,7 @@ func (p *streamGuard) baseline() streamBaseline {
 	return streamBaseline{p.seen, p.l.q.State().Seen}
 }
 
-// Look implements World.
+// Look implements [World]. It also checks that the stream is still the same.
 func (p *streamGuard) Look(done func(Ends, error)) {
 	before := p.baseline()
 	p.World.Look(func(ends Ends, err error) {
@@ -39,8 +43,8 @@ func (p *streamGuard) Look(done func(Ends, error)) {
 	})
 }
 
-// List implements World. It also has the leader see the listing's last message: then no read of the backlog can replace the journal's
-// newest mark with one that nothing vouches for.
+// List implements [World]. It also checks that the stream is still the same, and makes the listing's last message the
+// journal's newest mark. Later reads of the backlog then cannot replace that mark with an unverified one.
 func (p *streamGuard) List(done func(*Listing, error)) {
 	before := p.baseline()
 	p.World.List(func(list *Listing, err error) {
@@ -66,8 +70,9 @@ func endsOf(list *Listing) Ends {
 	return list.Ends
 }
 
-// Remove implements World. It looks first, because a purge names only a sequence and would empty an older stream. JetStream has no
-// conditional purge, so a whole restore between the look and the purge would go unnoticed.
+// Remove implements [World]. It checks the stream first, because a purge names only a sequence, and would empty an
+// older stream that was restored. JetStream has no conditional purge, so a complete restore between the check and the
+// purge would go unnoticed.
 func (p *streamGuard) Remove(op journal.Op, done func(error)) {
 	p.Look(func(_ Ends, err error) {
 		if err != nil {
@@ -78,7 +83,9 @@ func (p *streamGuard) Remove(op journal.Op, done func(error)) {
 	})
 }
 
-// check holds the answer to a request against its premise. It reads the newest known message, unless the ends show that or have passed it.
+// check verifies that now, the stream's current bounds, belongs to the same stream as before, and passes the result to
+// done. err is the error of the request that fetched now. check also reads the newest known message to compare its
+// stored time, unless the bounds already confirm it or show that it was removed.
 func (p *streamGuard) check(before streamBaseline, now Ends, err error, done func(error)) {
 	newest := before.newest
 	switch was := before.ends; {
@@ -98,7 +105,8 @@ func (p *streamGuard) check(before streamBaseline, now Ends, err error, done fun
 	}
 }
 
-// readMark asks the stream's leader for the message with a sequence. The zero mark means that it was removed.
+// readMark reads the message seq from the stream's leader, and passes its sequence and stored time to done. The mark is
+// zero if the message was removed.
 func (p *streamGuard) readMark(seq uint64, done func(journal.Mark, error)) {
 	p.World.Read(queue.Read{From: seq, Max: 1, Sure: true}, func(m []*queue.Message, complete bool, err error) {
 		switch {
@@ -112,6 +120,9 @@ func (p *streamGuard) readMark(seq uint64, done func(journal.Mark, error)) {
 	})
 }
 
+// conclude acts on the result of a check, and passes it to done. A replaced stream ends the term. Any other error may
+// hide a server restart, so the leader stops trusting its notices and the journal's last record until they are
+// verified.
 func (p *streamGuard) conclude(now Ends, err error, done func(error)) {
 	p.l.notices.unverified = err != nil
 	switch {

@@ -8,51 +8,57 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// TakeResult is the result of a take.
+// TakeResult is the result of [Member.Take].
 type TakeResult struct {
 	Taken []queue.Taken
-	Jobs  []inflight.Job // their slots, in the same order
-	No    uint64         // of the take, for tokens
-	Asked time.Time      // later by the time for which the take was parked
-	// State is Dry also with messages, when there were no more, and Wait also when nobody answered. Without a state there may be more,
-	// even if nothing was taken.
+	Jobs  []inflight.Job // the in-flight entry of each job in Taken
+	No    uint64         // the take's number, which is part of each job's token
+	Asked time.Time      // when the take was sent, plus the time for which it was parked
+	// State is Dry if the queue has no more jobs, even if Taken has some. It is Wait if the leader is not ready or did
+	// not answer. An empty State means that there may be more jobs, even if Taken is empty.
 	State State
-	Tight bool // a settlement may make room for more
-	Parks bool // with Dry: a take with Park would wait at the leader, so there is no need to pause before it
+	Tight bool // a settlement may allow more jobs to start
+	Parks bool // with Dry: a take with Park would wait at the leader, so it can be sent at once
 }
 
 const (
-	// idleHeartbeats is after how long without work a member answers polls itself. The leader's wake-up ends that, and so does the answer
-	// to a beat if the wake-up is lost.
+	// idleHeartbeats is how long the queue must have had no work for a member before the member answers takes itself,
+	// as empty. The leader's wake-up ends that. If the wake-up is lost, the answer to the next heartbeat does.
 	idleHeartbeats = 2
-	// renewHeartbeats is how often a poll goes to the leader all the same: NATS lets the right to answer a request expire.
+	// renewHeartbeats is how often an idle member still sends a take to the leader. The wake-up is a reply to that
+	// take, and NATS lets the permission to reply expire.
 	renewHeartbeats = 30
-	// parkHeartbeats is for how long after its last work a member parks takes, which it has to renew with every beat.
+	// parkHeartbeats is how long after its last work a member still lets its takes be parked at the leader. It then
+	// stops, because a parked take must be renewed every heartbeat interval.
 	parkHeartbeats = 30
-	// minParkRoundTrip is the round trip to the leader from which takes are parked. A parked take can give a job to an agent that has
-	// just frozen, and that job waits for ack_wait. Nearer than this, the saving is not worth it.
+	// minParkRoundTrip is the shortest round-trip time to the leader at which takes are parked. A parked take can
+	// deliver a job to an agent that has just frozen, and that job then waits for ack_wait. With a closer leader, the
+	// time saved is not worth that risk.
 	minParkRoundTrip = time.Millisecond
 )
 
-// idlePeriod tracks a time in which the leader has nothing for a member.
+// idlePeriod tracks a period in which the leader has had no jobs for a member. The member uses it to send fewer takes
+// and heartbeats.
 type idlePeriod struct {
-	since         time.Time // the last sign of work
-	emptyAt       time.Time // when the last take was sent that found nothing
-	take          Take      // that take
+	since         time.Time // when the member last saw a sign of work
+	emptyAt       time.Time // when the last take that found no jobs was sent
+	take          Take      // the take that was sent at emptyAt
 	tight         bool
-	skipHeartbeat bool // the next beat
+	skipHeartbeat bool // the next heartbeat may be skipped
 }
 
 func (l *idlePeriod) reset(now time.Time) { *l = idlePeriod{since: now} }
 
-// covers reports whether the leader's last answer also holds for a take.
+// covers reports whether the leader's last empty answer still applies to the take t, so that the member need not send
+// t. beat is the heartbeat interval.
 func (l *idlePeriod) covers(t Take, now time.Time, beat time.Duration) bool {
 	same := !t.Sure && t.After == 0 && t.Fence == l.take.Fence && t.Accepts == l.take.Accepts
 	return same && l.emptyAt.After(l.since.Add(idleHeartbeats*beat)) && now.Sub(l.emptyAt) < renewHeartbeats*beat
 }
 
-// Take asks for messages; t.No and t.After are set here. The answer comes at once unless t.Park is set. After Dry, Options.Work reports
-// when there is work.
+// Take requests jobs from the leader, and passes the result to done. It sets t.No and t.After itself. Unless t.Park is
+// set, the leader does not wait for new jobs. After a result with the state Dry, Options.Work is called when there is
+// work again.
 func (m *Member) Take(t Take, done func(TakeResult)) {
 	m.lastTakeNo++
 	sent := m.w.Now()
@@ -69,14 +75,19 @@ func (m *Member) Take(t Take, done func(TakeResult)) {
 	m.ask(r, func(a *Answer) { done(m.handleTakeAnswer(t, sent, a)) }, m.notifyWork)
 }
 
+// shouldPark reports whether a take should wait at the leader for a new job. That pays off only if the leader is far
+// away and the member has had work recently.
 func (m *Member) shouldPark(now time.Time) bool {
 	return m.lead == nil && m.minRoundTrip >= minParkRoundTrip && now.Sub(m.idle.since) < parkHeartbeats*m.o.Beat
 }
 
+// handleTakeAnswer registers the jobs in the leader's answer a as in flight, and returns the result of the take t. a is
+// nil if no leader answered.
 func (m *Member) handleTakeAnswer(t Take, sent time.Time, a *Answer) TakeResult {
 	delete(m.openTakes, t.No)
 	now := m.w.Now()
-	// The leader may have given up what comes late. The next beat says that it is not here.
+	// Drop jobs that arrive late, because the leader may already have given them to another agent. The next heartbeat
+	// tells it that this agent does not have them.
 	if a == nil || len(a.Taken) > 0 && now.Sub(sent) > m.o.Definition.AckWait/2 && !m.isDisabled(ruleDropLateAnswers) {
 		m.idle.reset(now)
 		return TakeResult{No: t.No, Asked: sent, State: Wait}
@@ -87,14 +98,14 @@ func (m *Member) handleTakeAnswer(t Take, sent time.Time, a *Answer) TakeResult 
 		m.idle.reset(now)
 	}
 	if (a.State == Dry || len(a.Taken) > 0) && m.lastStored == t.After {
-		m.lastStored = 0 // the leader has heard of it, or has waited in vain because the server lost it
+		m.lastStored = 0 // the leader knows the message, or timed out because the server lost it
 	}
 	jobs := m.held.Add(journal.Delivery{Boot: m.o.Boot, Take: t.No}, a.Taken)
 	m.reportAdvice(a.Advice)
 	return TakeResult{Taken: a.Taken, Jobs: jobs, No: t.No, Asked: sent.Add(a.Parked), State: a.State, Tight: a.Tight, Parks: a.Modern && m.shouldPark(now)}
 }
 
-// Unpark has the leader answer this member's parked takes now.
+// Unpark asks the leader to answer this member's parked takes now, instead of waiting for new jobs.
 func (m *Member) Unpark() {
 	for _, parked := range m.openTakes {
 		if parked {
@@ -104,12 +115,14 @@ func (m *Member) Unpark() {
 	}
 }
 
-// Stored notes that this agent has stored a message: the next take finds it, also when the leader has not heard of it yet.
+// Stored records that this agent has published the message seq. The next take then makes the leader wait briefly for
+// that message, if it does not know it yet.
 func (m *Member) Stored(seq uint64) {
 	m.lastStored = max(m.lastStored, seq)
 	m.idle.skipHeartbeat = false
 }
 
+// notifyWork ends the idle period, and tells the agent that the queue may have jobs to take.
 func (m *Member) notifyWork() {
 	m.idle.reset(m.w.Now())
 	if !m.closed && m.o.Work != nil {

@@ -7,53 +7,61 @@ import (
 )
 
 const (
-	// scrubHeartbeats is the least time between two snapshots for the sake of erased tenants.
+	// scrubHeartbeats is the minimum time between two snapshots that are written to remove erased tenants from the
+	// journal.
 	scrubHeartbeats = 10
-	// eraseMargin covers that, the snapshot itself, and the removal of a tenant's messages.
+	// eraseMargin is added to the estimate of when an erased tenant's data is gone. It covers the wait for the next
+	// snapshot, writing it, and removing the tenant's messages.
 	eraseMargin = time.Minute
 	// overwriteTime is a generous estimate of how long it takes to overwrite one message.
 	overwriteTime = 100 * time.Millisecond
-	// erasuresFeature is among the features of a member that would keep an erased tenant hidden if it led. Records do not name it, because
-	// an older agent must still be able to lead after a rollback.
+	// erasuresFeature appears in Peer.Features if the member would keep an erased tenant hidden as the leader. Journal
+	// records do not list it, because an older agent must still be able to lead after a rollback.
 	erasuresFeature = "erasures"
 )
 
-// Tenant is a request about one tenant. Send it as [Do.Optional]. Without another field it asks for the tenant's profile.
+// Tenant is a request to the leader about one tenant. Send it with [Do.Optional]. If only Key is set, it asks for the
+// tenant's profile.
 type Tenant struct {
-	Key *string `json:"key,omitempty"` // nil: the whole queue, with Unsnooze
-	// Unsnooze ends a snooze.
+	Key *string `json:"key,omitempty"` // with Unsnooze, nil means the whole queue
+	// Unsnooze ends the tenant's snooze.
 	Unsnooze bool `json:"unsnooze,omitempty"`
-	// Erasing is sent without Key before the jobs of a tenant are cancelled for an erasure. Older leaders ignore it.
+	// Erasing names a tenant whose jobs are about to be cancelled for an erasure. Send it without Key. Older leaders
+	// ignore it.
 	Erasing *string `json:"erasing,omitempty"`
-	// Erase forgets the tenant, whose jobs up to this sequence have been cancelled.
+	// Erase makes the leader forget the tenant. Its value is the sequence up to which the tenant's jobs have been
+	// cancelled.
 	Erase *uint64 `json:"erase,omitempty"`
-	// TicksOf is sent without Key, and asks how many ticks of a tenant's schedules are under way. Older leaders ignore it.
+	// TicksOf names a tenant, and asks how many ticks of its schedules are being published. Send it without Key. Older
+	// leaders ignore it.
 	TicksOf *string `json:"ticks_of,omitempty"`
-	// Plan is sent without Key. Older leaders ignore it, because their ticks name the plan themselves.
+	// Plan reports the plan that a schedule names. Send it without Key. Older leaders ignore it, because their ticks
+	// name the plan themselves.
 	Plan *SchedulePlan `json:"plan,omitempty"`
 }
 
-// SchedulePlan is a plan that a schedule names. Like a delayed job's, it counts from when the schedule was set, and not from each tick.
+// SchedulePlan is the plan that a schedule names for its tenant. As with a delayed job, the choice dates from when the
+// schedule was set, not from each tick.
 type SchedulePlan struct {
 	Key   string    `json:"key"`
 	Plan  string    `json:"plan"`
-	SetAt time.Time `json:"set_at,omitzero"` // zero: unknown, so any other publish counts as later
+	SetAt time.Time `json:"set_at,omitzero"` // zero if unknown; any other publish then counts as later
 	// Tick is true if a tick repeats the plan, in case the leader was not told when the schedule was set.
 	Tick bool `json:"tick,omitempty"`
 }
 
-// TenantAnswer answers a [Tenant]. An older leader gives none.
+// TenantAnswer is the answer to a [Tenant] request. An older leader does not send one.
 type TenantAnswer struct {
 	Profile *queue.Profile `json:"profile,omitempty"`
-	// Older counts the members that may lead, and would forget an erasure.
+	// Older is the number of members that could become the leader but do not support erasures.
 	Older     int  `json:"older,omitempty"`
 	Unsnoozed bool `json:"unsnoozed,omitempty"`
-	// GoneIn is how long an erased tenant's messages and records can stay. It is 0 if the tenant is not erased, because one of its jobs
-	// cannot be moved to the dead letters.
+	// GoneIn is the longest time for which an erased tenant's messages and records can remain stored. It is 0 if the
+	// erasure failed because one of the tenant's jobs cannot be moved to the dead letters.
 	GoneIn time.Duration `json:"gone_in,omitempty"`
 	// Overwrites is true if the erased tenant's messages will be overwritten on the server's disk.
 	Overwrites bool `json:"overwrites,omitempty"`
-	// Ticks answers TicksOf.
+	// Ticks is the count that Tenant.TicksOf asks for.
 	Ticks int `json:"ticks,omitempty"`
 }
 
@@ -64,7 +72,7 @@ func (l *leader) handleTenant(t *Tenant, reply func(*Answer)) {
 	}
 	switch {
 	case t.Unsnooze:
-		l.proveLeadership() // a replaced leader must not answer before its successor
+		l.proveLeadership() // a deposed leader must not answer before its successor
 		answer(TenantAnswer{Unsnoozed: l.q.Unsnooze(l.w.Now(), t.Key)})
 	case t.TicksOf != nil && l.m.o.TicksUnderWay != nil:
 		answer(TenantAnswer{Ticks: l.m.o.TicksUnderWay(*t.TicksOf)})
@@ -99,7 +107,8 @@ func (l *leader) handleTenant(t *Tenant, reply func(*Answer)) {
 	}
 }
 
-// scrub has the journal give up the records of erased tenants.
+// scrub removes the records of erased tenants from the journal. It requests a new snapshot after an erasure, and lets
+// the log delete the older records once that snapshot is on disk.
 func (l *leader) scrub() {
 	now := l.w.Now()
 	if now.Sub(l.scrubbedAt) >= scrubHeartbeats*l.m.o.Beat && l.q.TakeScrub() {
@@ -110,7 +119,8 @@ func (l *leader) scrub() {
 	l.runLogEffects()
 }
 
-// Replan says that an operator has changed the plan of a tenant.
+// Replan tells the member that an operator has changed the plan of the tenant key. If the member leads, it applies the
+// new plan.
 func (m *Member) Replan(key string) {
 	if m.lead != nil && m.lead.q != nil {
 		m.lead.q.Replan(m.w.Now(), key)

@@ -10,60 +10,67 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Tracker follows single jobs for a leader: it writes the history and answers questions. It is called on the member's goroutine, and
-// calls back there.
+// Tracker follows individual jobs for a leader: it writes the job history, and answers queries about jobs. The leader
+// calls it on the member's goroutine, and it must run its callbacks there too.
 type Tracker interface {
-	// Stored takes the notice of a new message.
+	// Stored tells the tracker that m was stored in the queue's stream.
 	Stored(m *queue.Message)
-	// Interrupted says that JetStream did not answer: its server may have restarted, and lost writes.
+	// Interrupted reports that a request to JetStream has failed. The server may have restarted and lost writes.
 	Interrupted()
-	// Heard notes the name of a run of an agent.
+	// Heard records that the incarnation id boot belongs to the agent with the id agent.
 	Heard(now time.Time, incarnation, agent string)
 	// Settle is [queue.Queue.Settle].
 	//
 	// Deprecated: The leader settles with the queue itself, and a tracker sees each settlement in a [queue.Transition].
 	Settle(now time.Time, s *queue.Settlement) queue.Status
-	// Secure wraps the answer to settlements that were just decided, so that it waits for their outputs. It may change statuses.
+	// Secure wraps answer, the reply to settlements that were just decided, so that it waits until their outputs are
+	// stored. It may change the entries of statuses.
 	Secure(list []queue.Settlement, statuses []queue.Status, answer func()) func()
-	// Before calls proceed when the journal may write what was decided so far, within half a second.
+	// Before is called before each journal record. It calls proceed, within half a second, when the leader may write
+	// the decisions made so far.
 	Before(proceed func())
-	// DelayedEnded records the end of a delayed job, and calls then when the history has it or is in trouble.
+	// DelayedEnded records the end of a delayed job in the history. It calls then once the entry is stored, or if the
+	// history cannot be written.
 	DelayedEnded(r delayed.Removal, then func())
-	// WhenSwept calls then when the newest version of an id has replaced all older jobs, within [ids.SweepPatience].
+	// WhenSwept calls then once the newest job with id has replaced all older jobs with that id, or after
+	// [ids.SweepPatience] at the latest.
 	WhenSwept(id string, then func())
-	// Ask answers a query. Both are opaque to the leader.
+	// Ask answers a query about jobs. The leader interprets neither the query nor the result.
 	Ask(query []byte, reply func(result []byte))
-	// Warning returns a sentence for status while the history cannot be written or due jobs cannot enter, or "".
+	// Warning returns a sentence for the queue's status while the history cannot be written, or due jobs cannot enter
+	// the queue. Otherwise it returns "".
 	Warning() string
-	// Drain tries to write the history now, even if that has just failed. It calls then within half a second.
+	// Drain tries to write the pending history now, even if a write has just failed. It calls then within half a
+	// second.
 	Drain(then func())
-	// Stop ends the tracker with the term.
+	// Stop stops the tracker at the end of the term.
 	Stop()
 }
 
-// StartRecorder is a [Tracker] whose Before does not wait until the history has the starts of jobs. The leader then holds back the
-// delivery of those jobs instead, so that the history and the journal are written at the same time. It is a separate interface so that
-// existing implementations of Tracker keep compiling.
+// StartRecorder is an optional interface for a [Tracker] whose Before does not wait until job starts are in the
+// history. The leader delays the delivery of those jobs instead, so the history and the journal can be written in
+// parallel. It is a separate interface so that existing implementations of Tracker keep compiling.
 type StartRecorder interface {
-	// AfterStarts wraps the answer to a take that was just decided, so that it waits until the history has the starts of its jobs.
-	// The wait lasts half a second at most.
+	// AfterStarts wraps deliver, the answer to a take that was just decided, so that it waits until the history has
+	// recorded the starts of its jobs. The wait lasts half a second at most.
 	AfterStarts(deliver func()) func()
 }
 
-// Term is a leader as its tracker sees it. It is for the member's goroutine.
+// Term gives a [Tracker] access to the leader that it works for. Use it only on the member's goroutine.
 type Term struct {
 	Number int64
 	Queue  *queue.Queue
-	// Commit writes the queue's decisions into the journal, and calls then when all so far are confirmed. If they end delayed jobs,
-	// it also waits briefly for their removal.
+	// Commit writes the queue's pending decisions to the journal, and calls then once all decisions so far are
+	// confirmed. If they end delayed jobs, it also waits briefly for the removal of those jobs.
 	Commit func(then func())
-	// Prove has the next Commit write a record in any case, which only the true leader can.
+	// Prove makes the next Commit write a record even if there are no decisions. A deposed leader cannot write, so the
+	// Commit then proves that this agent still leads.
 	Prove func()
-	// Progress returns that of a running job, or "".
+	// Progress returns the last progress that was reported for the running job seq, or "".
 	Progress func(seq uint64) api.JSON
 }
 
-// startTracker starts the tracker, before the queue decides anything.
+// startTracker creates the term's tracker, if Options.Track is set. It must run before the queue makes any decision.
 func (l *leader) startTracker() {
 	if l.m.o.Track == nil {
 		return
@@ -75,7 +82,7 @@ func (l *leader) startTracker() {
 	l.tracker = l.m.o.Track(Term{Number: l.term, Queue: l.q, Commit: commit, Prove: l.proveLeadership, Progress: l.progressOf})
 }
 
-// trackerOrNoop returns the tracker, or a stand-in that keeps nothing.
+// trackerOrNoop returns the term's tracker, or a noopTracker if there is none.
 func (l *leader) trackerOrNoop() Tracker {
 	if l.tracker == nil {
 		return noopTracker{l.q}
@@ -83,12 +90,14 @@ func (l *leader) trackerOrNoop() Tracker {
 	return l.tracker
 }
 
-// warning returns what every agent's status should say about a queue that still serves; "" is nothing.
+// warning returns the warnings about lost jobs, the history and disabled features as one text, or "". These problems do
+// not stop the queue, and every agent shows them in its status.
 func (l *leader) warning() string {
 	all := []string{l.lossWarning(), l.trackerOrNoop().Warning(), l.features.notice}
 	return strings.Join(slices.DeleteFunc(all, func(one string) bool { return one == "" }), "; ")
 }
 
+// noopTracker is a [Tracker] that records nothing, and runs every callback at once.
 type noopTracker struct{ *queue.Queue }
 
 func (noopTracker) Stored(*queue.Message)            {}
@@ -107,7 +116,8 @@ func (noopTracker) Secure(_ []queue.Settlement, _ []queue.Status, answer func())
 	return answer
 }
 
-// handleIDStatuses tells what has become of the holders of ids, once the journal has it.
+// handleIDStatuses replies with the current status of each job in holders, which are jobs that were published with an
+// id. The reply waits until the journal has all decisions that it reflects.
 func (l *leader) handleIDStatuses(holders []queue.Holder, reply func(*Answer)) {
 	list := make([]queue.Standing, len(holders))
 	for i, h := range holders {
@@ -117,8 +127,8 @@ func (l *leader) handleIDStatuses(holders []queue.Holder, reply func(*Answer)) {
 	l.commit(func() { reply(l.stampAnswer(Answer{Standings: list})) })
 }
 
-// Optional returns the request so that a leader of an older version answers it at once, with nothing, instead of staying silent: that
-// leader sees only a question about a plan.
+// Optional returns a copy of d that is safe to send to an older leader that does not know the request. It adds an empty
+// Plan query, so that such a leader answers at once without a result, instead of staying silent.
 func (d Do) Optional() Do {
 	d.Plan = new(string)
 	return d

@@ -6,7 +6,7 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// waiter is a member that wants to know when there is work.
+// waiter is a member that waits to be woken when the queue has work.
 type waiter struct {
 	incarnation string
 	accepts     queue.Accepts
@@ -14,16 +14,17 @@ type waiter struct {
 	arrival     uint64
 }
 
-// waiters are the members that were told that there is nothing, each once. The zero value has none.
+// waiters holds the members whose last take found the queue empty, each at most once. The zero value is empty.
 type waiters struct {
-	lists         [queue.AcceptsShared + 1]list.List // by what they accept, in the order of arrival
+	lists         [queue.AcceptsShared + 1]list.List // one for each value of Take.Accepts, in order of arrival
 	byIncarnation map[string]*list.Element
 	arrivals      uint64
 }
 
 func (ws *waiters) len() int { return len(ws.byIncarnation) }
 
-// add puts a member behind all others.
+// add appends a member to the waiters, and replaces any earlier entry of that member. work is the callback that wakes
+// it.
 func (ws *waiters) add(incarnation string, accepts queue.Accepts, work func()) {
 	if ws.byIncarnation == nil {
 		ws.byIncarnation = map[string]*list.Element{}
@@ -40,7 +41,8 @@ func (ws *waiters) drop(incarnation string) {
 	}
 }
 
-// pop removes the member that has waited longest of those that accept at least so much; nil if there is none.
+// pop removes and returns the longest-waiting member whose accepts value is at most weakest, which means that it
+// accepts at least the same jobs. It returns nil if there is none.
 func (ws *waiters) pop(weakest queue.Accepts) (first *waiter) {
 	for accepts := range weakest + 1 {
 		if e := ws.lists[accepts].Front(); e != nil && (first == nil || e.Value.(*waiter).arrival < first.arrival) {

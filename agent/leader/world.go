@@ -11,11 +11,11 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// What a World reports. Any other error means that the outcome is unknown.
+// These are the errors that a [World] reports. Any other error means that the operation's outcome is unknown.
 var (
-	// ErrNobody says that nobody leads: the request reached no one.
+	// ErrNobody means that a request reached no agent, because the queue has no leader.
 	ErrNobody = errors.New("the queue has no leader")
-	// ErrRefused says that a record was not written because another one stands where it should, or may do so.
+	// ErrRefused means that JetStream refused a record, because another record is, or may be, in its place.
 	ErrRefused = wal.ErrRefused
 	// ErrBusy says that a record was not written, and can be sent again as it is.
 	ErrBusy = wal.ErrBusy
@@ -23,112 +23,124 @@ var (
 	ErrNoRoom = wal.ErrNoRoom
 	// ErrAtLimit says that the journal's stream is at a limit of its own. Nothing was written.
 	ErrAtLimit = wal.ErrAtLimit
-	// ErrTooLarge says that a record exceeds the size of a message. Nothing was written.
+	// ErrTooLarge says that a record exceeds the maximum message size. Nothing was written.
 	ErrTooLarge = wal.ErrTooLarge
-	// ErrForbidden says that NATS does not let this agent do what a leader must.
+	// ErrForbidden means that this agent lacks a NATS permission that a leader needs.
 	ErrForbidden = wal.ErrForbidden
 	// ErrNoStream says that the queue's stream or its journal does not exist.
 	ErrNoStream = wal.ErrNoStream
-	// ErrReplica says that a replica has answered for a stream without a leader. It may lack messages that were confirmed.
+	// ErrReplica means that a replica answered because the stream has no leader. The replica may lack confirmed
+	// messages.
 	ErrReplica = errors.New("the stream's servers have not elected a leader")
 	// ErrUnanswered says that NATS neither confirmed a dead letter nor refused it.
 	ErrUnanswered = errors.New("NATS did not answer")
 )
 
-// World is everything outside of a member: the time, the network, JetStream. Its methods return at once. Each calls done once,
-// later, on the member's goroutine, or never when the member was closed; where it does not say how long that may take, it is a few
-// seconds at most.
+// World is a member's environment: the clock, the network and JetStream. Its methods do not block. A method with a done
+// callback calls it once, later, on the member's goroutine, unless the member was closed. That takes a few seconds at
+// most, unless the method says otherwise.
 type World interface {
 	Now() time.Time
-	// After calls f after a while.
+	// After calls f once d has passed.
 	After(d time.Duration, f func())
-	// Soon calls f when everything that has arrived by now was handled.
+	// Soon calls f after all events that have already arrived are handled.
 	Soon(f func())
-	// Chance returns a random number in [0, n).
+	// Chance returns a random duration in [0, n).
 	Chance(n time.Duration) time.Duration
-	// MaxPayload returns the size of the largest message that the server takes, in bytes.
+	// MaxPayload returns the size of the largest message that the server accepts, in bytes.
 	MaxPayload() int
 
-	// Ask sends a request to whoever leads. done may never be called; the error is ErrNobody at once when there is nobody. After an
-	// answer that is dry, work is called whenever the leader says that there is work; after a beat, when it wants the next one early.
+	// Ask sends r to the current leader. If there is none, done gets ErrNobody at once. If the answer is lost, done is
+	// never called. After a take that was answered Dry, work is called whenever the leader reports new jobs. After a
+	// heartbeat, work is called when the leader wants the next heartbeat early.
 	Ask(r *Request, done func(*Answer, error), work func())
-	// Serve begins to answer requests and to hear what is stored, or ends it. It calls done when the server knows of it.
+	// Serve starts passing the queue's requests and the notices of new messages to l, or stops if l is nil. It calls
+	// done once the NATS server has registered the change.
 	Serve(l Server, done func(error))
 
-	// Append writes a record behind the one with sequence last, and returns its sequence.
+	// Append writes record to the journal, provided that the journal's last sequence is last. done gets the new
+	// record's sequence.
 	Append(last uint64, record []byte, done func(seq uint64, err error))
-	// Last returns the journal's last record, and its sequence; nil when it is empty. It asks the stream's leader.
+	// Last fetches the journal's last record and its sequence from the stream's leader. The record is nil if the
+	// journal is empty.
 	Last(done func(record []byte, seq uint64, err error))
-	// Next returns the first record behind a sequence, as Last does.
+	// Next is like Last, but fetches the first record whose sequence is greater than after.
 	Next(after uint64, done func(record []byte, seq uint64, err error))
-	// Records returns those from one sequence to another, in order. It skips those that are gone. It may return fewer, but none
-	// only with an error or when all are gone.
+	// Records fetches the journal records in the sequence range [from, to], in order, and skips deleted ones. It may
+	// return only the first part of the range. It returns no records only with an error, or if all of them were
+	// deleted.
 	Records(from, to uint64, done func(records []Raw, err error))
-	// MakeJournal makes the journal if there is none.
+	// MakeJournal creates the journal's stream if it does not exist.
 	MakeJournal(done func(error))
-	// Trim removes the records before one.
+	// Trim deletes the journal records whose sequences are lower than before.
 	Trim(before uint64, done func(error))
 
-	// List returns how many messages there are of each subject of the queue's stream.
+	// List fetches the number of messages on each subject of the queue's stream.
 	List(done func(*Listing, error))
-	// Look returns the ends of the stream. With ErrReplica they are the replica's.
+	// Look fetches the bounds of the queue's stream. With ErrReplica, they are the bounds that a replica reported.
 	Look(done func(Ends, error))
-	// Since returns the first message that was stored after a time; its Seq is 0 when there is none.
+	// Since finds the first message that was stored after the time at. The mark's Seq is 0 if there is none.
 	Since(at time.Time, done func(journal.Mark, error))
-	// SourceSince asks a stream that feeds the queue what it has stored before and after a time. With an error, the reply is zero.
+	// SourceSince asks stream, a source of the queue, what it stored before and after the time at. With an error, the
+	// reply is zero.
 	SourceSince(stream string, at time.Time, done func(sources.Reply, error))
-	// Locate finds out which of the stream's servers has a message. It fails if one of them cannot be asked.
+	// Locate finds out which of the stream's servers has the message seq. It fails if one of the servers cannot be
+	// asked.
 	Locate(seq uint64, done func(Location, error))
-	// Read reads messages; see queue.Got.
+	// Read fetches messages from the queue's stream. [queue.Queue.Got] explains complete.
 	Read(r queue.Read, done func(messages []*queue.Message, complete bool, err error))
-	// Remove deletes what a journal.Clean names. The more single messages that is, the more it deletes at a time.
+	// Remove deletes the messages that op, a journal.Clean operation, names. The more single messages op lists, the
+	// more deletes run in parallel.
 	Remove(op journal.Op, done func(error))
-	// RemoveDelayed deletes a job from the stream of delayed ones, if it is there.
+	// RemoveDelayed deletes a job from the stream of delayed jobs, if it is still there.
 	RemoveDelayed(r delayed.Removal, done func(error))
-	// DeadLetter stores the dead letter of a message, once however often it is asked to, if the queue keeps any. Here an error
-	// counts as a refusal unless it is ErrUnanswered.
+	// DeadLetter stores a dead letter for m, if the queue keeps dead letters. Repeated calls store it only once. Unlike
+	// with the other methods, every error except ErrUnanswered counts as a refusal.
 	DeadLetter(m *queue.Message, given journal.Returned, done func(error))
 }
 
-// Server is a leader as a World sees it.
+// Server is the interface through which a [World] passes requests and notices to a leader.
 type Server interface {
-	// Handle answers a request. reply may be called from then on, on the member's goroutine. work tells a member that had nothing
-	// that there is work.
+	// Handle processes the request r. The leader calls reply on the member's goroutine, during the call or later. It
+	// may call work later, to tell the sender that there are new jobs or that it should send a heartbeat.
 	Handle(r *Request, reply func(*Answer), work func())
-	// Stored tells that a message was stored. It has its content only if this agent has just published it.
+	// Stored reports that m was stored in the queue's stream. m includes its content only if this agent has just
+	// published it.
 	Stored(m *queue.Message)
 }
 
-// Raw is a record as it is stored.
+// Raw is an undecoded journal record with its sequence.
 type Raw struct {
 	Seq  uint64
 	Data []byte
 }
 
-// Ends are the first and the last sequence of a stream. Of an empty one the first is behind the last.
+// Ends describes the bounds of a stream: its first and last sequence, with its size and identity. In an empty stream,
+// First is greater than Last.
 type Ends struct {
 	First, Last     uint64
 	Messages, Bytes uint64
 	// Origin and Created identify the stream; see journal.Stream.
 	Origin  uint64
 	Created int64
-	// LastAt is when the message at Last was stored, if it still is; otherwise any time. Now is the time by the server's clock.
+	// LastAt is when the message at Last was stored. It is arbitrary if that message was deleted. Now is the current
+	// time on the server's clock.
 	LastAt, Now time.Time
 	Replicas    int
 }
 
-// Listing lists the messages of a stream.
+// Listing holds a stream's bounds, and its number of messages on each subject.
 type Listing struct {
 	Ends
-	Lines map[string]int // by subject behind the queue's prefix
+	Lines map[string]int // message counts by subject, without the queue's prefix
 }
 
-// Request is a member's request to the leader. One of its fields from Take on is set. A World sends those that are not for JSON by
-// themselves, as with Answer.
+// Request is a member's request to the leader. Exactly one of Take, Settle, Beat, Adopt, Do and Unpark is set. A
+// [World] encodes the fields that are excluded from JSON separately, as it does for [Answer].
 type Request struct {
-	Term   int64              `json:"-"` // the newest that the member knows of
+	Term   int64              `json:"-"` // the newest term that the member knows of
 	Boot   string             `json:"-"`
-	Agent  string             `json:"agent,omitempty"` // its id, with takes and beats
+	Agent  string             `json:"agent,omitempty"` // the agent's id; set in takes and heartbeats
 	Take   *Take              `json:"-"`
 	Settle []queue.Settlement `json:"-"`
 	Beat   *queue.Beat        `json:"beat,omitempty"`
@@ -137,114 +149,119 @@ type Request struct {
 
 	Unpark bool `json:"unpark,omitempty"` // asks to answer the member's parked takes now
 
-	Peer  Peer          `json:"peer,omitzero"`    // with a beat
+	Peer  Peer          `json:"peer,omitzero"`    // with a heartbeat
 	Park  time.Duration `json:"park,omitempty"`   // with a take: how long it may wait for a message
 	TopUp bool          `json:"top_up,omitempty"` // carries Take.TopUp
 
-	// Near is true when the member is in the leader's process: large answers cost nothing.
+	// Near is true if the member runs in the leader's process, so the size of the answer needs no limit.
 	Near bool `json:"-"`
 }
 
-// Take asks for messages.
+// Take is a member's request for up to Max jobs.
 type Take struct {
 	No    uint64
 	Max   int
 	Fence uint64
-	After uint64 // a message that is known to be stored
-	// Sure has the leader look at the stream before it says that there is nothing: it may not have heard of the last messages yet.
+	After uint64 // a stored message that the leader should wait for, if it does not know it yet
+	// Sure makes the leader check the stream before it reports an empty queue, because the notices of the newest
+	// messages may not have arrived yet.
 	Sure bool
-	// Accepts says which isolated jobs the sessions behind the take can run.
+	// Accepts says which isolated jobs the workers behind this take can run.
 	Accepts queue.Accepts
-	// Park lets the take wait at a distant leader for up to a beat, which saves the next message two round trips. See [Member.Unpark].
+	// Park lets the take wait at a distant leader for up to one heartbeat interval, which saves the next job two round
+	// trips. See [Member.Unpark].
 	Park bool
-	// TopUp says that the take fills a pull that already has messages, so it waits only briefly for a read.
+	// TopUp says that the app's pull already has some jobs, so the take waits only briefly for a stream read.
 	TopUp bool
 }
 
-// Adopt asks to let a member speak for a delivery that another run of an agent made.
+// Adopt is a request to transfer a running job to the sending member, from the agent incarnation that delivered it.
 type Adopt struct {
 	Seq   uint64           `json:"seq"`
 	Token journal.Delivery `json:"token"`
 	No    uint64           `json:"no"`
 }
 
-// Do is a request of an operator or a publisher. One of its fields is set.
+// Do is a request to the leader on behalf of an operator or a publisher. One of its fields selects the operation.
 type Do struct {
-	// Room is for a publisher that a limit has refused.
+	// Room asks for free capacity, after a queue limit has refused a message.
 	Room *Room `json:"room,omitempty"`
-	// Numbers asks for the queue's numbers, with this many tenants.
+	// Numbers asks for the queue's statistics. Its value is how many tenants to include.
 	Numbers *int    `json:"numbers,omitempty"`
 	Plan    *string `json:"plan,omitempty"` // asks for the plan of a tenant
 	Peek    *Peek   `json:"peek,omitempty"`
 	Purge   *Purge  `json:"purge,omitempty"`
-	Newest  *string `json:"newest,omitempty"` // asks for the newest message of an id
-	Where   uint64  `json:"where,omitempty"`  // asks for a message: its line, and when it was stored
-	// Replace has a stored message replace others. It is answered when the journal has that.
+	Newest  *string `json:"newest,omitempty"` // asks for the newest job with this id
+	Where   uint64  `json:"where,omitempty"`  // asks for the subject and stored time of this sequence
+	// Replace makes a stored job replace older jobs with its id. The answer comes once the journal has recorded that.
 	Replace *queue.Replacement `json:"replace,omitempty"`
-	// Delayed goes with Numbers, and asks for the delayed messages too. Older leaders ignore it.
+	// Delayed, together with Numbers, also asks for the counts of delayed jobs. Older leaders ignore it.
 	Delayed bool `json:"delayed,omitempty"`
-	// Unassigned goes with Plan, from an agent that knows of no assigned plan. The leader's may not have heard of a deletion yet.
+	// Unassigned, together with Plan, asks the leader to ignore any plan that an operator has assigned. The sender
+	// knows of no assignment, and the leader's agent may not have seen its deletion yet.
 	Unassigned bool `json:"unassigned,omitempty"`
-	// Progress reports how far running jobs are.
+	// Progress reports the progress of running jobs.
 	Progress []Progress `json:"progress,omitempty"`
-	// Jobs is a query for the [Tracker], and Standings asks about the holders of ids. Send both as [Do.Optional].
+	// Jobs is a query for the [Tracker]. Standings asks for the status of jobs that hold ids. Send either with
+	// [Do.Optional].
 	Jobs      []byte         `json:"jobs,omitempty"`
 	Standings []queue.Holder `json:"standings,omitempty"`
 	Delays    *Delays        `json:"delays,omitempty"`
 	Tenant    *Tenant        `json:"tenant,omitempty"`
-	// Locks asks whether jobs with locks may be published. Send it as [Do.Optional].
+	// Locks asks whether jobs with locks may be published. Send it with [Do.Optional].
 	Locks bool `json:"locks,omitempty"`
 }
 
-// State says how a leader answers.
+// State marks an [Answer] that is not an ordinary result, such as a request to retry.
 type State string
 
-// The states of an answer. Without one it is what was asked for.
+// These are the states of an answer. An ordinary answer has the empty state.
 const (
-	Wait      State = "wait"       // the leader is about to begin: ask again in a moment
-	Dry       State = "dry"        // there is nothing more to take
-	Gone      State = "gone"       // the leader has just stopped: another one can lead
-	LeaseLost State = "lease_lost" // the fence is an old one
+	Wait      State = "wait"       // the leader is not ready yet: retry shortly
+	Dry       State = "dry"        // the queue is empty: there are no more jobs to take
+	Gone      State = "gone"       // the leader has resigned, so another agent can take over
+	LeaseLost State = "lease_lost" // the take's fencing token is stale
 )
 
 // Answer is the leader's answer to a request.
 type Answer struct {
 	Term     int64           `json:"-"`
-	Leader   string          `json:"-"` // the agent's id
+	Leader   string          `json:"-"` // the id of the leader's agent
 	State    State           `json:"-"`
 	Taken    []queue.Taken   `json:"-"`
 	Statuses []queue.Status  `json:"-"`
 	Revoked  []queue.Holding `json:"revoked,omitempty"`
 	Work     bool            `json:"work,omitempty"`
-	Tight    bool            `json:"-"`                 // to a take: a settlement may make room for more
-	Pulse    *queue.Pulse    `json:"pulse,omitempty"`   // to a beat
-	Delayed  []uint64        `json:"delayed,omitempty"` // by level; nil if they were not counted
-	Advice   queue.Advice    `json:"advice,omitempty"`  // to a take and a beat
+	Tight    bool            `json:"-"`                 // to a take: a settlement may allow more jobs to start
+	Pulse    *queue.Pulse    `json:"pulse,omitempty"`   // to a heartbeat
+	Delayed  []uint64        `json:"delayed,omitempty"` // delayed jobs by level; nil if they were not counted
+	Advice   queue.Advice    `json:"advice,omitempty"`  // to a take or a heartbeat
 	Numbers  *queue.Numbers  `json:"numbers,omitempty"`
 	Plan     string          `json:"plan,omitempty"`
 	PlanFrom string          `json:"plan_from,omitempty"` // with Do.Unassigned
 	Refused  Refusal         `json:"refused,omitempty"`
-	Removed  int             `json:"removed,omitempty"` // by this part of a purge
-	Running  int             `json:"running,omitempty"` // taken from apps by this part of a cancellation
-	Until    uint64          `json:"until,omitempty"`   // the newest message that the purge is to remove
-	Next     uint64          `json:"next,omitempty"`    // where it goes on; 0: it has ended
+	Removed  int             `json:"removed,omitempty"` // jobs removed by this page of a purge
+	Running  int             `json:"running,omitempty"` // running jobs cancelled by this page
+	Until    uint64          `json:"until,omitempty"`   // the last sequence that the purge covers
+	Next     uint64          `json:"next,omitempty"`    // where the purge continues; 0 if it is complete
 	Newest   *journal.Newest `json:"newest,omitempty"`
-	Replaced string          `json:"replaced,omitempty"` // from an older leader: a delayed version that the publisher is to remove
+	Replaced string          `json:"replaced,omitempty"` // from an older leader: a replaced delayed job that the publisher must remove
 
-	// Modern is true, to a beat and a dry take, if the leader negotiates features and parks takes.
+	// Modern is true if the leader negotiates features and parks takes. It is set in the answers to heartbeats, and to
+	// takes that leave the queue empty.
 	Modern   bool          `json:"modern,omitempty"`
-	Plans    bool          `json:"plans,omitempty"`    // to a beat: the leader reads assigned plans
-	Problems []Problem     `json:"problems,omitempty"` // to a beat, and with Wait
-	Notice   string        `json:"notice,omitempty"`   // to a beat: see Position
-	Succeed  bool          `json:"succeed,omitempty"`  // to a beat: the leader has resigned, and this member is to campaign
-	Parked   time.Duration `json:"parked,omitempty"`   // to a take: how long it was
-	Dormant  bool          `json:"dormant,omitempty"`  // to a beat: the queue has long been empty, so the next beat may be skipped
-	// Undelivered, unless nil, is for the World to call if it is certain that the answer has reached nobody.
+	Plans    bool          `json:"plans,omitempty"`    // to a heartbeat: the leader applies assigned plans
+	Problems []Problem     `json:"problems,omitempty"` // to a heartbeat, and with Wait
+	Notice   string        `json:"notice,omitempty"`   // to a heartbeat: see Position.Notice
+	Succeed  bool          `json:"succeed,omitempty"`  // to a heartbeat: the leader has resigned, and this member should campaign
+	Parked   time.Duration `json:"parked,omitempty"`   // to a take: how long it was parked
+	Dormant  bool          `json:"dormant,omitempty"`  // to a heartbeat: the queue has long been empty, so skip the next one
+	// Undelivered may be nil. Otherwise the [World] calls it if it is certain that nobody received the answer.
 	Undelivered func() `json:"-"`
 
 	Jobs      []byte           `json:"jobs,omitempty"`
 	Standings []queue.Standing `json:"standings,omitempty"`
 	Ruling    *Ruling          `json:"ruling,omitempty"` // to Do.Delays; nil from an older leader
 	Tenant    *TenantAnswer    `json:"tenant,omitempty"`
-	Locks     bool             `json:"locks,omitempty"` // to Do.Locks: every agent that may lead understands them
+	Locks     bool             `json:"locks,omitempty"` // to Do.Locks: every agent that could lead supports locks
 }

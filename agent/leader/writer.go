@@ -9,18 +9,19 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// writer feeds the queue's decisions to the log, and carries out the log's effects.
+// writer holds the leader's state for writing the journal. The leader adds the queue's decisions to log, a state
+// machine without I/O, and performs the I/O that log requests.
 type writer struct {
 	log             *wal.Log
 	onRelease       barriers
 	onStore         barriers
 	flushing        bool      // a flush is scheduled
-	lastDecision    time.Time // when the latest operation was
-	gatedAt         time.Time // when the record under way was announced; zero if there is none
-	anchorCheckedAt time.Time // when the log's anchor was looked for
+	lastDecision    time.Time // when the queue last produced an operation
+	gatedAt         time.Time // when the log asked to write the current record; zero if there is none
+	anchorCheckedAt time.Time // when checkAnchor last read the journal
 }
 
-// barriers are calls that wait for positions of the log, in ascending order.
+// barriers is a list of callbacks that each wait for the log to reach a position. It is sorted by position.
 type barriers []barrier
 
 type barrier struct {
@@ -28,7 +29,7 @@ type barrier struct {
 	then func()
 }
 
-// pop removes the first call if its position is reached.
+// pop removes and returns the first callback if its position is at most reached. Otherwise it returns nil.
 func (b *barriers) pop(reached wal.Ticket) func() {
 	list := *b
 	if len(list) == 0 || list[0].at > reached {
@@ -39,7 +40,9 @@ func (b *barriers) pop(reached wal.Ticket) func() {
 	return then
 }
 
-// commit writes the queue's decisions into the journal, and calls then when the journal has them and all earlier ones.
+// commit writes the queue's pending decisions to the journal, and calls then once they and all earlier decisions may
+// take effect. then may be nil. It waits even if there is no new decision, because an answer may depend on an earlier
+// one that is not confirmed yet.
 func (l *leader) commit(then func()) {
 	decided := len(l.collectEffects().Ops) > 0
 	switch {
@@ -52,7 +55,8 @@ func (l *leader) commit(then func()) {
 	l.flushSoon()
 }
 
-// collectEffects moves the queue's decisions to the log, and has their other effects wait for that. It returns them all.
+// collectEffects moves the queue's pending operations to the log, and returns all of the queue's effects. It holds back
+// dead letters and removals of delayed jobs until the journal has those operations, because neither can be undone.
 func (l *leader) collectEffects() queue.Effects {
 	e := l.q.Effects()
 	for i := range e.Ops {
@@ -82,7 +86,8 @@ func (l *leader) collectEffects() queue.Effects {
 	return e
 }
 
-// whenReleased calls then when all operations in the log may take effect.
+// whenReleased calls then once all operations that are now in the log may take effect. That is normally when JetStream
+// has confirmed them, but can be earlier while the store is full.
 func (l *leader) whenReleased(then func()) {
 	if l.log.Released() == l.log.Added() && len(l.onRelease) == 0 {
 		then()
@@ -91,16 +96,17 @@ func (l *leader) whenReleased(then func()) {
 	l.onRelease = append(l.onRelease, barrier{l.log.Added(), then})
 }
 
-// proveLeadership forces a record before an app is told that it has lost a message. A leader that was replaced does not know what its
-// successor has handed out.
+// proveLeadership makes the next commit write a record even if there are no decisions. A deposed leader cannot write
+// it, and so never sends the answer that waits for it. Call it before a negative answer, such as telling an app that it
+// has lost a job: a deposed leader does not know what its successor has delivered.
 func (l *leader) proveLeadership() {
 	if !l.m.isDisabled(ruleRefusalProof) {
 		l.log.Force()
 	}
 }
 
-// flushSoon writes what is pending together with the decisions about everything else that has arrived: apps settle and ask for more
-// at the same time.
+// flushSoon schedules a journal write for after the events that have already arrived, so that their decisions share one
+// record. Apps typically settle jobs and request new ones at the same time.
 func (l *leader) flushSoon() {
 	if !l.flushing && l.log.Due() {
 		l.flushing = true
@@ -108,6 +114,8 @@ func (l *leader) flushSoon() {
 	}
 }
 
+// flush makes the log write its pending operations. If this process was frozen, the server may have restarted
+// unnoticed, so the log first verifies the journal's last record.
 func (l *leader) flush() {
 	l.flushing = false
 	if l.isStopped() {
@@ -123,7 +131,7 @@ func (l *leader) flush() {
 	l.runLogEffects()
 }
 
-// runLogEffects carries out the log's effects.
+// runLogEffects starts each action that the log has requested, such as a write, a read or a timer.
 func (l *leader) runLogEffects() {
 	for e, ok := l.log.Next(); ok && !l.isStopped(); e, ok = l.log.Next() {
 		l.performEffect(e)
@@ -161,9 +169,10 @@ func (l *leader) performEffect(e wal.Effect) {
 	}
 }
 
-// readLast reads the journal's last record. A write that has gone missing may be the only sign of a power cut, so then it looks at the
-// stream first: that ends the term if the record is about lost messages. It waits only briefly, because acks do too, and the stream's servers
-// may be choosing a leader.
+// readLast reads the journal's last record, and reports it to o. missing says that a write got no answer, which may be
+// the only sign that the server lost power. readLast then checks the queue's stream first, which ends the term if the
+// pending record refers to lost messages. It waits only briefly for that check, because acks are waiting too, and the
+// stream's servers may be electing a leader.
 func (l *leader) readLast(missing bool, o effectReporter) {
 	if !missing || l.q == nil {
 		l.w.Last(o.read)
@@ -180,7 +189,8 @@ func (l *leader) readLast(missing bool, o effectReporter) {
 	l.w.Look(func(Ends, error) { read() })
 }
 
-// effectReporter reports the result of one effect to the log.
+// effectReporter passes the result of one I/O action back to the log. id identifies the effect that requested the
+// action.
 type effectReporter struct {
 	l  *leader
 	id uint64
@@ -197,22 +207,24 @@ func (o effectReporter) read(data []byte, seq uint64, err error) {
 	}
 }
 
-// busyPause bounds the first pause after ErrBusy: replicas agree on a write within milliseconds.
+// busyPause caps the first retry delay after ErrBusy. It is short because replicas agree on a write within
+// milliseconds.
 const busyPause = 2 * time.Millisecond
 
-// writeRetryDelay notes why a record is not stored, and returns the pause before the next try.
+// writeRetryDelay records err as the reason why a journal write failed, and returns the delay before the retry.
 func (l *leader) writeRetryDelay(err error) time.Duration {
 	l.recordResult(writingJournal, err)
 	switch {
 	case errors.Is(err, ErrBusy):
 		return l.w.Chance(busyPause) + l.failures.backoff(l.w.Now(), l.m.o.Beat)
-	case errors.Is(err, ErrNoRoom): // acks wait for the next try, and only they make room
+	case errors.Is(err, ErrNoRoom): // no backoff: acks wait for the retry, and only acks free storage
 		return l.m.minRetryDelay()
 	}
 	return l.m.retryDelay()
 }
 
-// handleLogAdvance makes the calls that waited for the log.
+// handleLogAdvance runs the callbacks that waited for the log's new position. For a candidate, an advance means that it
+// has won the election.
 func (l *leader) handleLogAdvance() {
 	l.recordResult(writingJournal, l.log.Failure())
 	if l.phase == candidate {
@@ -226,8 +238,9 @@ func (l *leader) handleLogAdvance() {
 	l.flushSoon()
 }
 
-// retryHistoryAfterStall has the history tried again at once after a record that was held up as well. Then NATS stood still, and the next record
-// must not go ahead without its entries.
+// retryHistoryAfterStall makes the tracker retry its history writes at once if the last journal record took longer than
+// a heartbeat interval. That delay shows that NATS as a whole had stalled, not just the history. The next record must
+// then not go ahead without its history entries.
 func (l *leader) retryHistoryAfterStall() {
 	if l.gatedAt.IsZero() || l.log.Failure() != nil {
 		return
@@ -244,6 +257,7 @@ func (l *leader) runBarriers(b *barriers, reached wal.Ticket) {
 	}
 }
 
+// handleLogClosed ends the term because the log can no longer write, for the reason why.
 func (l *leader) handleLogClosed(why error) {
 	switch {
 	case errors.Is(why, ErrForbidden):
@@ -256,13 +270,15 @@ func (l *leader) handleLogClosed(why error) {
 }
 
 const (
-	// idleAnchorHeartbeats is the number of beats between two looks for the anchor while the journal knows of no stored message.
+	// idleAnchorHeartbeats is the interval between two runs of checkAnchor while the journal tracks no stored message.
 	idleAnchorHeartbeats = 10
-	// largeAnchorBytes is the size from which an idle leader writes a new anchor rather than keep reading the old one.
+	// largeAnchorBytes is the size above which an idle leader replaces the anchor record with a new snapshot, instead
+	// of reading it again for every check.
 	largeAnchorBytes = 4 * wal.AnchorBytes
 )
 
-// checkAnchor finds out whether somebody has purged the journal, while this leader can still write it again.
+// checkAnchor verifies that the journal still has its anchor, the oldest record that a recovery needs. If the journal
+// was purged, this leader can still rewrite the state from memory, which a successor could not.
 func (l *leader) checkAnchor(now time.Time) {
 	anchor, s := l.log.Anchor(), l.q.State()
 	if anchor == 0 || len(s.Out)+len(s.Back)+s.Remains.Len() == 0 && now.Sub(l.anchorCheckedAt) < idleAnchorHeartbeats*l.m.o.Beat {
@@ -272,7 +288,7 @@ func (l *leader) checkAnchor(now time.Time) {
 	l.w.Next(anchor-1, func(data []byte, seq uint64, err error) {
 		switch {
 		case errors.Is(err, ErrNoStream):
-			l.log.Force() // the write finds out the rest
+			l.log.Force() // the failing write handles the missing journal
 		case err != nil:
 		case seq != anchor:
 			l.log.Missing(anchor)

@@ -61,7 +61,7 @@ type drainCounter struct {
 
 func (d *drainCounter) Drain(func()) { d.times++ }
 
-// slowAppendWorld is a still world whose records take a while.
+// slowAppendWorld is a stubWorld whose records take a while.
 type slowAppendWorld struct {
 	stubWorld
 	takes, passed time.Duration

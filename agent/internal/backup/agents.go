@@ -9,8 +9,8 @@ import (
 	"github.com/fairlead/fairlead/agent/group"
 )
 
-// checkNoAgents returns an error if an agent is running. An agent that has crashed leaves its heartbeat behind, so only a new heartbeat
-// counts. The check waits for one until all the old ones are stale.
+// checkNoAgents returns an error if an agent is running. A crashed agent leaves its last heartbeat in the bucket, so
+// only a new heartbeat counts. The check waits for a new one until all existing heartbeats are stale.
 func (in *Installation) checkNoAgents(ctx context.Context, bucket stream) error {
 	var wait time.Duration
 	for next, began := uint64(1), time.Now(); ; {

@@ -10,31 +10,37 @@ import (
 )
 
 const (
-	// seqsPerRecord keeps a record of corrections far below the smallest usual max_payload.
+	// seqsPerRecord limits the sequences in one correcting journal record. It keeps the record far below the smallest
+	// usual max_payload.
 	seqsPerRecord = 1000
-	// maxMissedRun bounds a run of missed jobs. A longer one is a jump of the sequences, which needs no correction.
+	// maxMissedRun is the longest gap that is treated as missed jobs. A longer gap is a jump in the stream's sequences,
+	// and needs no correction.
 	maxMissedRun = 1 << 20
 )
 
-// journalAudit compares the copy of a queue's stream with the copy of its journal.
+// journalAudit compares the copy of a queue's stream with the copy of its journal, and computes the corrections that
+// make them agree.
 //
-// The stream's copy has jobs that the journal has since finished and removed: a leader would count them as waiting. And it lacks the
-// jobs that were finished and removed during the last round, which the journal's copy does not know yet: a leader would miss them.
+// They can differ in two ways. The stream's copy can have jobs that were later finished and removed, which a leader
+// would count as waiting. It can also lack jobs that were finished and removed during the last round, after the journal
+// was copied. A leader would report those as lost.
 type journalAudit struct {
 	head      wal.Head
 	newest    streamfile.Entry // the journal's last record
 	state     *journal.State
-	undeleted []uint64 // the finished jobs that the journal counts as stored, from next on
-	next      uint64   // the sequence behind the latest message that was compared
-	// A sequence between these two was given since the round before the last.
+	undeleted []uint64 // finished jobs that the journal counts as stored, from next on
+	next      uint64   // the sequence after the last message that was compared
+	// The last round covered the sequences after lastPassFrom, up to and including last.
 	lastPassFrom, last uint64
 
 	ended   []uint64 // missed jobs that the journal has not finished
 	removed []uint64 // finished jobs that are not in the copy, and that the journal counts as stored
 }
 
-// newJournalAudit replays a journal's copy. It returns nil if there is no journal, or if no leader has vouched for the stream during the backup.
-// Then nothing was removed meanwhile, and the next leader compares the two itself.
+// newJournalAudit replays records, the copy of a journal, to compare it with queue, the copy of the queue's stream. It
+// returns nil if there is no journal, or if the journal is damaged or belongs to another stream. It also returns nil if
+// no leader wrote to the journal during the backup. Nothing was removed in that case, and the next leader compares the
+// two itself.
 func newJournalAudit(ctx context.Context, f folder, records, queue *copier) (*journalAudit, error) {
 	if records == nil || records.newest.Sequence <= records.State.LastSeq {
 		return nil, nil
@@ -63,7 +69,7 @@ func newJournalAudit(ctx context.Context, f folder, records, queue *copier) (*jo
 	return a, nil
 }
 
-// keep reports whether a message belongs in the backup. Call it for each one, in order.
+// keep reports whether the queue's message e belongs in the backup. Call it for every message, in order of sequence.
 func (a *journalAudit) keep(e streamfile.Entry) bool {
 	a.recordGap(e.Sequence)
 	a.next = e.Sequence + 1
@@ -71,11 +77,13 @@ func (a *journalAudit) keep(e streamfile.Entry) bool {
 		a.undeleted = a.undeleted[1:]
 		return true
 	}
-	// A message that is newer than all that the journal has seen may have a finished one's sequence, after the server has lost writes.
+	// If the server has lost writes, a new message may reuse a finished job's sequence. So keep a message that is newer
+	// than every message in the journal.
 	return !a.state.Finished.Has(e.Sequence) || e.Timestamp > a.state.Seen.At.UnixNano()
 }
 
-// recordGap notes that the copy has no message from next up to a sequence.
+// recordGap records that the stream's copy has no messages in the range [a.next, seq), and collects the corrections for
+// the jobs in that range.
 func (a *journalAudit) recordGap(seq uint64) {
 	for len(a.undeleted) > 0 && a.undeleted[0] < seq {
 		a.removed, a.undeleted = append(a.removed, a.undeleted[0]), a.undeleted[1:]
@@ -91,7 +99,8 @@ func (a *journalAudit) recordGap(seq uint64) {
 	}
 }
 
-// records returns the records that recovery needs, followed by the corrections.
+// records returns the contents of the journal's backup file: the records in raw that a recovery needs, followed by new
+// records with the corrections.
 func (a *journalAudit) records(raw streamfile.Entries) streamfile.Entries {
 	a.recordGap(a.last + 1)
 	return func(visit func(streamfile.Entry) error) error {
@@ -116,7 +125,7 @@ func (a *journalAudit) records(raw streamfile.Entries) streamfile.Entries {
 	}
 }
 
-// appendRecord returns the journal's next record.
+// appendRecord returns a new journal record that contains ops, and advances the journal's last sequence.
 func (a *journalAudit) appendRecord(ops []journal.Op) streamfile.Entry {
 	e := &a.newest
 	e.Sequence++

@@ -17,21 +17,22 @@ import (
 	"github.com/fairlead/fairlead/internal/streamfile"
 )
 
-// A server before 2.15 restores only a tar archive of a stream's folder. It rebuilds its indexes from the blocks, which are series of
-// records. The fields are in little-endian order, and only a record with headers has their length:
+// A server before 2.15 can only restore a tar archive of a stream's folder. It rebuilds its indexes from the block
+// files, each of which is a series of records in the format below. Integers are little-endian, and the headers' length
+// is present only if there are headers:
 //
 //	length (4)  sequence (8)  time (8)  subject's length (2)  subject  [headers' length (4)]  headers  payload  checksum (8)
 const (
 	recordOverhead = 30
 	hasHeaders     = 1 << 31 // a flag in the length
-	placeholder    = 1 << 63 // a flag in the sequence: the record only says that the sequence is used up
+	placeholder    = 1 << 63 // a flag in the sequence: the record only marks the sequence as used
 
 	blockBytes = 4 << 20
-	// blockSpan bounds the sequences of a block, because the server spends memory on each gap within one.
+	// blockSpan limits the range of sequences in one block, because the server uses memory for each gap within a block.
 	blockSpan = 1 << 17
 )
 
-// recordSize returns the bytes that a message takes in a file store.
+// recordSize returns the number of bytes that the message e occupies in a NATS file store.
 func recordSize(e streamfile.Entry) int {
 	size := recordOverhead + len(e.Name) + len(e.Body)
 	if e.HeaderSize > 0 {
@@ -40,17 +41,17 @@ func recordSize(e streamfile.Entry) int {
 	return size
 }
 
-// blockWriter writes the folder of one stream.
+// blockWriter writes a stream's messages into a tar archive, as the block files of a NATS file store.
 type blockWriter struct {
 	stream string
 	files  *tar.Writer
-	number int // of the open block
+	number int // the number of the current block
 	first  uint64
 	block  []byte
 	sum    hash.Hash64
 }
 
-// writeBlocks writes an archive that a server before 2.15 can restore.
+// writeBlocks writes the stream u to w as a compressed tar archive, the format that a server before 2.15 can restore.
 func writeBlocks(w io.Writer, u *upload) error {
 	packed := s2.NewWriter(w, s2.WriterConcurrency(1))
 	b := &blockWriter{stream: u.Name, files: tar.NewWriter(packed)}

@@ -18,17 +18,19 @@ import (
 )
 
 const (
-	// maxSingleReads is how many messages take fewer round trips one by one than through a consumer.
+	// maxSingleReads is the largest number of messages that are read one by one. For so few, creating a consumer would
+	// cost more round trips.
 	maxSingleReads = 4
-	// pullMessages and pullBytes bound one pull, and thereby the memory of a backup.
+	// pullMessages and pullBytes limit the size of one pull request, and so the memory that a backup uses.
 	pullMessages, pullBytes = 4096, 4 << 20
-	// consumerTries is how often a cluster is asked for a consumer. It puts each on a replica of its own choice.
+	// consumerTries limits the attempts to create a consumer on the stream's leader. A cluster places each new consumer
+	// on a replica of its own choice.
 	consumerTries = 16
 )
 
 var errReplaced = errors.New("during the backup, the stream lost messages or was replaced: run the backup again")
 
-// copier appends the new messages of one stream to a file, pass by pass.
+// copier copies one stream into a file. Each pass appends the messages that were stored since the previous pass.
 type copier struct {
 	stream
 	in   *Installation
@@ -36,16 +38,17 @@ type copier struct {
 	out  *streamfile.Writer
 
 	position   uint64 // every message up to this sequence is copied, or was removed
-	firstEnd   uint64 // the stream's end when the first pass began
+	firstEnd   uint64 // the stream's last sequence when the first pass began
 	passFrom   uint64 // the position before the latest pass
 	passes     int
-	missed     uint64 // the sequences without a message that the latest pass has found, and cannot explain
+	missed     uint64 // the unexplained gaps that the latest pass found, in sequences
 	dueMatcher dueMatcher
 	copied     uint64
-	newest     streamfile.Entry // only of a journal
+	newest     streamfile.Entry // the last copied record; set only for a journal
 }
 
-// copyNew copies the messages that the stream holds now.
+// copyNew runs one pass: it copies the messages from the current position to the stream's current end, and counts the
+// gaps in c.missed. It fails if the stream was replaced or has lost its newest messages.
 func (c *copier) copyNew(ctx context.Context) error {
 	c.passFrom, c.missed, c.dueMatcher.unmatched = c.position, 0, 0
 	var now streamInfo
@@ -62,7 +65,7 @@ func (c *copier) copyNew(ctx context.Context) error {
 			if err := c.copyUpTo(ctx, end); !isTransient(err) || c.position == from {
 				return err
 			}
-			return nil // it has made progress, so patience starts over
+			return nil // the attempt made progress, so restart the retry timeout
 		})
 	}
 	if c.passes == 0 {
@@ -78,7 +81,8 @@ func (c *copier) copyNew(ctx context.Context) error {
 	return nil
 }
 
-// copyUpTo reads in bulk, and then asks the stream's leader for the rest. Only its answer proves that there is no more.
+// copyUpTo copies the messages up to the sequence end. It reads most of them through a consumer, and the rest one by
+// one from the stream's leader. Only the leader's answer proves that no message is left.
 func (c *copier) copyUpTo(ctx context.Context, end uint64) error {
 	if end-c.position > maxSingleReads {
 		if _, err := c.consume(ctx, end, time.Time{}); err != nil {
@@ -97,7 +101,8 @@ func (c *copier) copyUpTo(ctx context.Context, end uint64) error {
 	return nil
 }
 
-// add takes the stream's next message, or nil if there is none.
+// add appends m, the stream's next message, to the file, and counts the sequences that it skips as missed. If m is nil
+// or lies after end, add just advances the position to end.
 func (c *copier) add(m *wire.Stored, end uint64) error {
 	if m == nil || m.Seq > end {
 		c.missed += end - c.position
@@ -137,8 +142,9 @@ func entryOf(m *wire.Stored) streamfile.Entry {
 	return e
 }
 
-// consume copies messages through a consumer, until it reaches end, has no more, or a deadline has passed; the zero time is none.
-// drained is true if the server has reached the end of the stream while it delivered them.
+// consume copies messages through a temporary consumer, until it reaches the sequence end, runs out of messages, or
+// passes deadline. A zero deadline means no limit. drained is true if the server reached the end of the stream while it
+// was delivering messages.
 func (c *copier) consume(ctx context.Context, end uint64, deadline time.Time) (drained bool, err error) {
 	name, err := c.createConsumer(ctx)
 	if err != nil {
@@ -152,7 +158,7 @@ func (c *copier) consume(ctx context.Context, end uint64, deadline time.Time) (d
 	}
 	defer func() { _ = sub.Unsubscribe() }()
 	subject := "$JS.API.CONSUMER.MSG.NEXT." + c.name + "." + name
-	const largestMessage = 72 << 20 // the server's highest max_payload, and the subjects
+	const largestMessage = 72 << 20 // the server's highest max_payload, plus space for the subjects
 	for delivered, bytes := uint64(0), pullBytes; c.position < end && (deadline.IsZero() || time.Now().Before(deadline)); {
 		request := fmt.Appendf(nil, `{"batch":%d,"max_bytes":%d,"no_wait":true}`, pullMessages, bytes)
 		if err := nc.PublishRequest(subject, sub.Subject, request); err != nil {
@@ -163,7 +169,7 @@ func (c *copier) consume(ctx context.Context, end uint64, deadline time.Time) (d
 		switch {
 		case err != nil:
 			return false, wire.Translate(err)
-		case got.exhausted: // without any message, the server has only consulted a counter that can lag
+		case got.exhausted: // an empty answer proves nothing: it comes from a counter that can lag
 			return got.messages > 0, nil
 		case got.messages > 0:
 			bytes = pullBytes
@@ -176,13 +182,14 @@ func (c *copier) consume(ctx context.Context, end uint64, deadline time.Time) (d
 	return false, nil
 }
 
-// pullResult describes the answer to one pull.
+// pullResult describes the server's answer to one pull request.
 type pullResult struct {
 	messages  uint64
-	exhausted bool // it has ended because the consumer had no more messages
+	exhausted bool // the pull ended because the consumer had no more messages
 }
 
-// receive copies the answer to one pull. delivered counts the messages of the earlier pulls.
+// receive copies the messages that arrive on sub in answer to one pull request, up to the sequence end. delivered is
+// the number of messages in earlier pulls, which lets it detect a message that was lost in transit.
 func (c *copier) receive(ctx context.Context, sub *nats.Subscription, delivered, end uint64) (got pullResult, err error) {
 	for got.messages < pullMessages && c.position < end {
 		wait, cancel := context.WithTimeout(ctx, requestTimeout+wire.Wait(c.in.wire.NC.MaxPayload()))
@@ -208,7 +215,8 @@ func (c *copier) receive(ctx context.Context, sub *nats.Subscription, delivered,
 	return got, nil
 }
 
-// createConsumer creates a consumer on the stream's leader, because another replica may lack messages.
+// createConsumer creates a temporary consumer that starts after the current position, and returns its name. It retries
+// until the consumer is on the stream's leader, because another replica may lack messages.
 func (c *copier) createConsumer(ctx context.Context) (name string, err error) {
 	now, err := c.in.describe(ctx, c.name)
 	if err != nil {
@@ -232,7 +240,8 @@ func (c *copier) createConsumer(ctx context.Context) (name string, err error) {
 	return "", wire.Explain(wire.ErrUnavailable, "no consumer could be created on the server that leads the stream")
 }
 
-// consumerIdleTimeout is how long the server keeps a consumer of a backup that was killed.
+// consumerIdleTimeout returns how long the server keeps an unused consumer, such as one left by a backup that was
+// killed.
 func (c *copier) consumerIdleTimeout() time.Duration {
 	if limit := c.Config.ConsumerLimits.InactiveThreshold; limit > 0 {
 		return min(limit, retryTimeout)
@@ -240,7 +249,8 @@ func (c *copier) consumerIdleTimeout() time.Duration {
 	return retryTimeout
 }
 
-// deleteConsumer does not wait for an answer: the consumer expires anyway.
+// deleteConsumer asks the server to delete a consumer. It does not wait for the answer, because the consumer expires
+// anyway.
 func (c *copier) deleteConsumer(name string) {
 	nc := c.in.wire.NC
 	_ = nc.PublishRequest("$JS.API.CONSUMER.DELETE."+c.name+"."+name, nc.NewInbox(), nil)

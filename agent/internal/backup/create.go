@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/internal/streamfile"
 )
 
-// Create writes a backup into a folder. The folder must be new or empty, or hold an interrupted backup. If the backup cannot be shown
-// to be exact, Create completes it all the same, and returns its summary together with an error.
+// Create writes a backup into the folder dir, which must be new, empty, or hold an interrupted backup. If the backup
+// may have missed jobs, Create still completes it, and returns its summary together with an error.
 func (in *Installation) Create(ctx context.Context, dir string) (Summary, error) {
 	f := folder(dir)
 	draft, err := f.claim()
@@ -36,7 +36,7 @@ func (in *Installation) Create(ctx context.Context, dir string) (Summary, error)
 	return m.summary(), nil
 }
 
-// save writes the file of each stream, and describes them in the manifest.
+// save copies all streams, writes one file for each, and lists them in the manifest m.
 func (r *rounds) save(ctx context.Context, m *manifest) error {
 	defer func() {
 		for _, c := range r.all {
@@ -59,7 +59,8 @@ func (r *rounds) save(ctx context.Context, m *manifest) error {
 	return err
 }
 
-// checkComplete refuses an installation that lacks a stream whose absence may hide jobs.
+// checkComplete returns an error if there are no streams, or if a configured queue has a journal but no stream, because
+// its jobs would be missing from the backup. It only warns about a queue that was never set up.
 func (in *Installation) checkComplete(streams []stream) error {
 	if len(streams) == 0 {
 		return fmt.Errorf("NATS has no streams with the prefix %s: check the configuration's server, account and nats.prefix", in.config.NATS.Prefix)
@@ -94,7 +95,7 @@ func (in *Installation) newCopier(ctx context.Context, f folder, s stream) (*cop
 	return c, nil
 }
 
-// skipToSnapshot leaves out the records of a journal that recovery does not need.
+// skipToSnapshot moves the start of a journal's copy forward to the oldest record that a recovery needs.
 func (c *copier) skipToSnapshot(ctx context.Context) error {
 	last, err := c.in.wire.Read(ctx, c.name, wire.Look{Seq: c.State.LastSeq})
 	if err != nil || last == nil {
@@ -105,7 +106,7 @@ func (c *copier) skipToSnapshot(ctx context.Context) error {
 	return err
 }
 
-// copiers are those of all streams, in the order of their roles.
+// copiers holds one copier for each stream, sorted by role.
 type copiers []*copier
 
 func (all copiers) find(r role, queue string) *copier {
@@ -115,7 +116,7 @@ func (all copiers) find(r role, queue string) *copier {
 	return nil
 }
 
-// rawEntries reads what the copier has written.
+// rawEntries returns an iterator over the messages that the copier has written to its temporary file.
 func (c *copier) rawEntries(ctx context.Context, f folder) streamfile.Entries {
 	return f.entries(ctx, c.name+rawSuffix)
 }

@@ -2,51 +2,60 @@
 //
 // # Copying
 //
-// JetStream's snapshots do not fit. Each covers one stream at its own moment, while jobs move between streams. Before 2.15 a snapshot
-// also fails when a block is removed meanwhile, and cannot be restored with a higher last sequence. So the messages are read with their
-// sequences and times, in rounds. Each round adds what was stored since the previous one:
+// JetStream's own snapshots are unsuitable. Each captures one stream at a different moment, while jobs move between
+// streams. Before NATS 2.15, a snapshot also fails if a block is removed meanwhile, and cannot be restored with a
+// higher last sequence. So this package reads the messages, with their sequences and times, in rounds. Each round
+// copies the messages that were stored since the previous round, in this order:
 //
 //	journals ──> bucket, schedules, dead letters and delayed jobs ──> queues ──> events and other streams
 //
-// A job leaves a stream only after its successor is stored: its copy in the queue, its dead letter, its newer version, or whatever its
-// handler has published. The journals come first, so whatever they call finished has its successors in the same round. In the same way, a
-// schedule's progress comes before the job of its tick, and a queue's copy of an event comes before the event. So a round that misses
-// no message is exact, and is the last one. A missed message shows as a gap in the sequences.
+// A job leaves a stream only after its successor is stored. The successor is its copy in the queue, its dead letter,
+// its newer version, or a job that its handler has published. The journals are read first, so the same round finds the
+// successors of every job that they record as finished. Likewise, a schedule's progress is read before the job of its
+// tick, and a queue's copy of an event before the event.
 //
-// Under load, leaders remove messages faster than a round takes. So the backup asks them to stop that for a moment; see package
-// backuphold. The proof stays the same, and a backup without an exact round says so.
+// A round is exact if it misses no message, and the first exact round ends the backup. A missed message shows as a gap
+// in the sequences.
 //
-// Some messages are superseded within their own stream, and no hold stops that: a record of the bucket, a schedule, and a delayed job
-// that falls due. After a gap, such a stream is read on until it has no more messages, which finds every successor.
+// Under load, leaders remove messages before a round can read them. So the backup requests a hold, during which leaders
+// postpone removals; see package backuphold. Exactness is still proved by the absence of gaps, and a backup without an
+// exact round reports that.
 //
-// The copies then hold messages that were removed during the backup. Reconciling drops those. If the last round was not exact, it also
-// tells each journal of the jobs that were missed.
+// Some messages are superseded within their own stream, even during a hold: a record in the bucket, a schedule, and a
+// delayed job that falls due. After a gap, such a stream is read to its very end, which finds every successor.
+//
+// After the rounds, the copies still contain messages that were removed during the backup. Reconciliation drops them.
+// If the last round was not exact, it also records the missed jobs as finished in each journal.
 //
 // # Restoring
 //
-// The bucket is deleted first and restored last. Its absence shows that a restore was interrupted, and keeps agents from leading. Each
-// queue continues at the present time in microseconds, as a new stream does, so no sequence is given twice.
+// The bucket is deleted first and restored last. Its absence shows that a restore was interrupted, and keeps agents
+// from leading. Each queue's sequences continue at the current time in microseconds, as in a new stream, so no sequence
+// is used twice.
 //
 // # Guarantees
 //
-//   - If Create returns no error, a job that was accepted before the backup began runs after the restore, or has ended. What its handler
-//     had published by then is in the backup too.
-//   - Restoring checks the account's limits and the server's before it deletes anything.
-//   - A backup without its checksum file is incomplete. Restoring checks every file before it changes anything.
+//   - If Create returns no error, every job that was accepted before the backup began either runs after the restore, or
+//     has ended. The backup also has the jobs that an ended job's handler had published.
+//   - A restore checks the limits of the account and the server before it deletes anything.
+//   - A backup without its checksum file is incomplete. A restore checks every file before it changes anything.
 //   - Both operations can be repeated after an interruption. A complete backup is never overwritten.
-//   - Memory follows a journal's state and the traffic during the backup, not the size of the streams.
+//   - Memory use depends on the size of a journal's state and on the traffic during the backup, not on the size of the
+//     streams.
 //
 // # Non-guarantees
 //
 //   - A job that moves or ends during the backup can run again, and can have a dead letter too.
-//   - A queue that is full, and whose jobs end within a round, never has an exact round: its publishers need the room.
-//   - A cluster does not say how much room its servers have, and an identity without the rights to create and update streams cannot
-//     ask a single server either. Nor does an account without tiers report how many replicas other applications' reservations have. A
-//     restore can then still fail after it has deleted streams.
-//   - Events keep their times, because leaders recognize repeated copies by them. So an event can expire in the backup before each of its
-//     subscribers has copied it. A restore warns if the backup is older than events.max_age.
+//   - A full queue whose jobs end within one round never has an exact round, because its publishers need the space of
+//     the finished jobs.
+//   - A restore can still fail after it has deleted streams, if the free storage cannot be determined. A cluster does
+//     not report the free storage of its servers. A user without the rights to create and update streams cannot ask a
+//     single server either. An account without tiers does not report how many replicas other applications' reservations
+//     have.
+//   - Events keep their times, because leaders use those to recognize repeated copies. So an event in the backup can
+//     expire before all of its subscribers have copied it. A restore warns if the backup is older than events.max_age.
 //   - A queue in memory skips only ten million sequences, because the server keeps a record of each.
-//   - The backup of a busy queue can slightly exceed the queue's size limits. Restoring it raises the limits, and the queue's next setup
-//     resets them.
+//   - The backup of a busy queue can slightly exceed the queue's size limits. Restoring it raises the limits, and the
+//     queue's next setup resets them.
 //   - An agent that cannot write heartbeats does not count as running.
 package backup

@@ -19,11 +19,11 @@ import (
 	"github.com/fairlead/fairlead/internal/streamfile"
 )
 
-// The files of a backup. Each stream has one, under its name.
+// These are the file names in a backup folder. Each stream has one file, named after the stream.
 const (
 	manifestFile = "manifest.json"
 	sumsFile     = "SHA256SUMS" // in the format of sha256sum; it is written last
-	draftFile    = "INCOMPLETE" // is locked while a backup is written, and becomes sumsFile
+	draftFile    = "INCOMPLETE" // locked while a backup is written, then renamed to sumsFile
 	streamSuffix = ".arc.s2"
 	rawSuffix    = ".part" // a stream's copy before it is reconciled
 
@@ -36,12 +36,13 @@ type manifest struct {
 	Began   time.Time     `json:"began"`
 	Prefix  string        `json:"prefix"`
 	Bucket  string        `json:"bucket"`
-	Streams []savedStream `json:"streams"` // in the order of restoring
-	// Inexact names the streams from which messages were removed before the last round could read them. Backups before 0.6.0 do not say.
+	Streams []savedStream `json:"streams"` // in the order in which they are restored
+	// Inexact names the streams from which messages were removed before the last round could read them. Backups from
+	// versions before 0.6.0 lack this field.
 	Inexact []string `json:"inexact,omitempty"`
 }
 
-// inexactWarning says what is wrong with a backup that is not exact.
+// inexactWarning returns the part of a message that explains why the backup may lack jobs.
 func (m *manifest) inexactWarning() string {
 	return "may lack jobs, because messages were removed from " + strings.Join(m.Inexact, ", ") + " before they could be read"
 }
@@ -51,20 +52,20 @@ type savedStream struct {
 	Name   string   `json:"name"`
 	Config settings `json:"config"`
 	contents
-	// LastSeq is the highest sequence that the stream had given. Its message may have been removed.
+	// LastSeq is the highest sequence that the stream had assigned. That message may have been removed.
 	LastSeq uint64 `json:"last_seq"`
 }
 
-// contents sums up the messages of a file.
+// contents holds statistics about the messages in one stream's backup file.
 type contents struct {
 	Messages      uint64 `json:"messages"`
 	Bytes         uint64 `json:"bytes"`     // as a file store counts them
 	FirstSeq      uint64 `json:"first_seq"` // 0 without messages
-	Largest       int64  `json:"largest"`   // the bytes of the largest message's headers and payload
+	Largest       int64  `json:"largest"`   // the size of the largest message's headers and payload
 	maxPerSubject int64  // the most messages on one subject, if the stream limits that
 }
 
-// Summary is what a backup holds.
+// Summary says when a backup began, and how many streams and messages it holds.
 type Summary struct {
 	Began    time.Time
 	Streams  int
@@ -79,12 +80,13 @@ func (m *manifest) summary() Summary {
 	return s
 }
 
-// folder is the path of a backup.
+// folder is the path of a backup's directory.
 type folder string
 
 func (f folder) path(name string) string { return filepath.Join(string(f), name) }
 
-// claim prepares the folder for a new backup, and removes what an interrupted one has left. It returns the locked draft file.
+// claim prepares the folder for a new backup, and removes the files of an interrupted one. It returns the draft file,
+// which marks the backup as incomplete. The file is locked, to keep other backups out of the folder.
 func (f folder) claim() (*os.File, error) {
 	if err := os.MkdirAll(string(f), 0o700); err != nil {
 		return nil, err
@@ -99,7 +101,7 @@ func (f folder) claim() (*os.File, error) {
 	if err = unix.Flock(int(draft.Fd()), unix.LOCK_EX|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
 		draft.Close()
 		return nil, fmt.Errorf("another backup is being written to %s", f)
-	} // a file system without locks is no reason to refuse
+	} // go on if the file system does not support locks
 	if err := errors.Join(f.clear(), draft.Truncate(0)); err != nil {
 		draft.Close()
 		return nil, err
@@ -144,7 +146,7 @@ func (f folder) create(name string) (*os.File, error) {
 	return os.OpenFile(f.path(name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 }
 
-// write creates a file, and syncs it.
+// write creates the file name, calls fill to write its content, and syncs it to disk.
 func (f folder) write(name string, fill func(io.Writer) error) error {
 	file, err := f.create(name)
 	if err != nil {
@@ -153,7 +155,7 @@ func (f folder) write(name string, fill func(io.Writer) error) error {
 	return errors.Join(fill(file), file.Sync(), file.Close())
 }
 
-// entries reads the messages in a file.
+// entries returns an iterator over the messages in the file name.
 func (f folder) entries(ctx context.Context, name string) streamfile.Entries {
 	return func(visit func(streamfile.Entry) error) error {
 		file, err := os.Open(f.path(name))
@@ -179,7 +181,8 @@ func (r interruptible) Read(p []byte) (int, error) {
 	return r.Reader.Read(p)
 }
 
-// seal completes a backup: it writes the manifest, and turns the draft file into the checksums.
+// seal completes a backup. It writes the manifest, writes all checksums to the draft file, and renames that to
+// sumsFile. The rename is the step that marks the backup as complete.
 func (f folder) seal(ctx context.Context, m *manifest, draft *os.File) error {
 	err := f.write(manifestFile, func(w io.Writer) error {
 		encoder := json.NewEncoder(w)
@@ -234,7 +237,7 @@ type Verified struct {
 	manifest
 }
 
-// Verify reads every file of a backup, and compares it with its checksum.
+// Verify checks every file of the backup in dir against its checksum, and returns the backup if all are intact.
 func Verify(ctx context.Context, dir string) (*Verified, error) {
 	b := &Verified{folder: folder(dir)}
 	if _, err := os.Stat(dir); err != nil {
@@ -263,7 +266,7 @@ func Verify(ctx context.Context, dir string) (*Verified, error) {
 	return b, nil
 }
 
-// verifyFile compares a file with the first line of the checksums, and returns the other lines.
+// verifyFile checks the file name against the first line of sums, and returns the remaining lines.
 func (f folder) verifyFile(ctx context.Context, name string, sums []byte) ([]byte, error) {
 	line, err := f.checksumLine(ctx, name)
 	if errors.Is(err, fs.ErrNotExist) {

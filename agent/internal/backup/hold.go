@@ -12,16 +12,16 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/member/backuphold"
 )
 
-// hold is this backup's request that the leaders remove nothing; see package backuphold.
+// hold is a backup's active request that queue leaders postpone the removal of messages; see package backuphold.
 type hold struct {
 	began time.Time
 	stop  context.CancelFunc
 	ended chan struct{}
-	err   error // of the latest write that was to renew it; read it only after release
+	err   error // the result of the latest renewal; read it only after release
 }
 
-// requestHold writes the record of a hold, and renews it until release is called or ctx ends. The backup goes on if that fails, because
-// a round can be exact without a hold.
+// requestHold asks the leaders to postpone removals, by writing a record to the bucket. It renews the record until
+// release is called or ctx ends. A failed write does not stop the backup, because a round can be exact without a hold.
 func (in *Installation) requestHold(ctx context.Context) *hold {
 	in.report("asking the agents to keep finished jobs for a moment")
 	subject := "$KV." + in.names.Bucket() + "." + backuphold.Prefix + rand.Text()
@@ -41,13 +41,13 @@ func (in *Installation) requestHold(ctx context.Context) *hold {
 			h.err = write(nats.Header{})
 		}
 		if h.err == nil {
-			_ = write(nats.Header{"KV-Operation": {"DEL"}}) // otherwise it expires
+			_ = write(nats.Header{"KV-Operation": {"DEL"}}) // if this fails, the record expires
 		}
 	}()
 	return h
 }
 
-// release ends a hold, which may be nil.
+// release ends the hold, and waits for its renewal goroutine to exit. It does nothing if h is nil.
 func (h *hold) release() {
 	if h != nil {
 		h.stop()

@@ -20,12 +20,13 @@ import (
 )
 
 const (
-	// retryTimeout is how long a request is repeated while NATS cannot answer it. A cluster's election takes about six seconds.
+	// retryTimeout is how long a request is retried while NATS is unavailable. A cluster's election takes about six
+	// seconds.
 	retryTimeout = 30 * time.Second
-	// requestTimeout is how long one try may take.
+	// requestTimeout is the timeout for a single attempt of a request.
 	requestTimeout = 5 * time.Second
 	retryDelay     = 250 * time.Millisecond
-	// reportInterval is the time between two reports about one long step.
+	// reportInterval is the time between two progress reports during a long step.
 	reportInterval = 2 * time.Second
 )
 
@@ -38,7 +39,7 @@ const (
 	codeStreamExists  = 10130
 )
 
-// role is what a stream holds. Streams are restored in this order.
+// role classifies a stream by its contents. Streams are restored in the order of their roles.
 type role int
 
 const (
@@ -62,19 +63,21 @@ var kindRoles = map[rights.Kind]role{
 	rights.KindSchedules:   roleSchedules,
 }
 
-// Installation is everything that Fairlead keeps in NATS under one prefix. It runs one operation at a time.
+// Installation backs up and restores everything that Fairlead keeps in NATS under one prefix. It runs one operation at
+// a time.
 type Installation struct {
 	wire   *wire.Wire
 	plans  *streams.Streams
 	config *config.Config
 	names  names.Names
 
-	reporting sync.Mutex // streams are read together
+	reporting sync.Mutex // streams are copied concurrently, and each reports progress
 	progress  func(line string)
 	reported  time.Time
 }
 
-// New returns the installation that a configuration describes. progress gets lines for the operator, one at a time.
+// New returns the installation that cfg describes. progress is called with each line of output for the operator, never
+// concurrently.
 func New(w *wire.Wire, plans *streams.Streams, cfg *config.Config, progress func(line string)) *Installation {
 	return &Installation{wire: w, plans: plans, config: cfg, names: names.New(cfg.NATS.Prefix, cfg.Coordination.Bucket), progress: progress, reported: time.Now()}
 }
@@ -86,7 +89,7 @@ func (in *Installation) report(format string, args ...any) {
 	in.progress(fmt.Sprintf(format, args...))
 }
 
-// isReportDue reports whether the operator has heard nothing for a while.
+// isReportDue reports whether reportInterval has passed since the last progress report.
 func (in *Installation) isReportDue() bool {
 	in.reporting.Lock()
 	defer in.reporting.Unlock()
@@ -106,7 +109,7 @@ func (in *Installation) classify(stream string) (role, string) {
 	return roleOther, ""
 }
 
-// stream is a stream as the server has described it.
+// stream is one of the installation's streams, with its role and the information that the server reported about it.
 type stream struct {
 	name  string
 	role  role
@@ -114,7 +117,7 @@ type stream struct {
 	streamInfo
 }
 
-// streamInfo is the part of JetStream's answer that a backup needs.
+// streamInfo holds the fields of JetStream's STREAM.INFO response that a backup needs.
 type streamInfo struct {
 	Config  settings  `json:"config"`
 	Created time.Time `json:"created"`
@@ -134,7 +137,8 @@ type streamInfo struct {
 	} `json:"cluster"`
 }
 
-// describe asks a stream's leader, once.
+// describe fetches the information about a stream, without retrying. It returns wire.ErrLeaderless if a replicated
+// stream has no leader.
 func (in *Installation) describe(ctx context.Context, name string) (d streamInfo, err error) {
 	if err = in.wire.API(ctx, requestTimeout, "STREAM.INFO."+name, struct{}{}, &d); err == nil && d.Cluster != nil && d.Cluster.Leader == "" {
 		err = wire.ErrLeaderless
@@ -142,8 +146,9 @@ func (in *Installation) describe(ctx context.Context, name string) (d streamInfo
 	return d, err
 }
 
-// listStreams describes the installation's streams, in the order of their roles. It asks the server instead of the configuration, so it also
-// finds the queues of other files, and the kinds of streams that this package does not know.
+// listStreams returns all of the installation's streams, sorted by role. It asks the server instead of reading the
+// configuration. So it also finds queues from other configuration files, and kinds of streams that this package does
+// not know.
 func (in *Installation) listStreams(ctx context.Context) ([]stream, error) {
 	found, err := in.streamNames(ctx)
 	if err != nil {
@@ -161,7 +166,8 @@ func (in *Installation) streamNames(ctx context.Context) ([]string, error) {
 	return slices.DeleteFunc(found, func(name string) bool { return !strings.HasPrefix(name, strings.ToUpper(in.config.NATS.Prefix)+"_") }), nil
 }
 
-// describeAll describes the streams with some names that exist, in the order of their roles.
+// describeAll fetches the information about each stream in list, and returns the streams sorted by role. It skips
+// streams that do not exist.
 func (in *Installation) describeAll(ctx context.Context, list []string) ([]stream, error) {
 	var all []stream
 	for _, name := range list {
@@ -182,7 +188,7 @@ func (in *Installation) describeAll(ctx context.Context, list []string) ([]strea
 	return all, nil
 }
 
-// namesUnder returns the names of the streams with subjects under a filter.
+// namesUnder returns the names of all streams that have a subject that matches filter.
 func (in *Installation) namesUnder(ctx context.Context, filter string) (all []string, err error) {
 	for {
 		var page struct {
@@ -199,7 +205,7 @@ func (in *Installation) namesUnder(ctx context.Context, filter string) (all []st
 	}
 }
 
-// retry repeats a request while its failure may pass, for as long as patience allows.
+// retry calls try until it succeeds or fails with a permanent error, for up to retryTimeout. It returns the last error.
 func retry(ctx context.Context, try func() error) error {
 	for began := time.Now(); ; {
 		err := try()

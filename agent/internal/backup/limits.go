@@ -13,8 +13,8 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// adaptSettings gives the uploads the settings that suit the target, and returns an error if NATS would refuse them. replaced are the
-// streams that the restore deletes.
+// adaptSettings adjusts each upload's stream configuration to the target server and account. It returns an error if
+// NATS would refuse the streams. replaced lists the existing streams that the restore will delete.
 func (in *Installation) adaptSettings(ctx context.Context, b *Verified, uploads []*upload, replaced []stream) error {
 	list := make([]*streams.Restored, len(uploads))
 	for i, u := range uploads {
@@ -51,7 +51,8 @@ func (in *Installation) adaptSettings(ctx context.Context, b *Verified, uploads 
 	return nil
 }
 
-// setFinalSizes gives streams their sizes that were restored with smaller ones, to leave room for the uploads.
+// setFinalSizes raises max_bytes to its final value for each stream that was restored with a lower limit. The lower
+// limit left storage free for the uploads.
 func (in *Installation) setFinalSizes(ctx context.Context, uploads []*upload) error {
 	for _, u := range uploads {
 		if !u.undersized {

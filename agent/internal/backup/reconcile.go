@@ -16,17 +16,19 @@ import (
 	"github.com/fairlead/fairlead/internal/streamfile"
 )
 
-// maxMoveTime is how long the original of a delayed job usually outlives its copy, at most. The journal knows of those that stay longer.
+// maxMoveTime is how long a delayed job's original normally remains after the job was copied into its queue, at most.
+// The journal keeps track of the originals that remain longer.
 const maxMoveTime = time.Minute
 
-// reconciler turns the copies of the streams into the files of the backup.
+// reconciler turns the raw copies of the streams into the backup's final files.
 type reconciler struct {
 	folder folder
 	all    copiers
 	saved  map[*copier]savedStream
 }
 
-// reconcile writes the file of each stream without the messages that were removed during the backup, as far as the copies show that.
+// reconcile writes the final file of each stream, and returns the streams' manifest entries. It leaves out the messages
+// that, according to the copies, were removed during the backup.
 func reconcile(ctx context.Context, f folder, all copiers) ([]savedStream, error) {
 	r := &reconciler{folder: f, all: all, saved: map[*copier]savedStream{}}
 	for _, c := range all {
@@ -49,14 +51,15 @@ func reconcile(ctx context.Context, f folder, all copiers) ([]savedStream, error
 	return list, nil
 }
 
-// saveQueue writes the files of a queue's jobs, its journal and its delayed jobs, so that they agree.
+// saveQueue writes the files for a queue's stream, its journal and its delayed jobs, and makes the three consistent
+// with each other.
 func (r *reconciler) saveQueue(ctx context.Context, queue *copier) error {
 	journal := r.all.find(roleJournal, queue.queue)
 	audit, err := newJournalAudit(ctx, r.folder, journal, queue)
 	if err != nil {
 		return err
 	}
-	entered := map[string]bool{} // the delayed jobs that have moved during the backup, by line and handle
+	entered := map[string]bool{} // delayed jobs that entered the queue recently, by subject and handle
 	recent, prefix := queue.Now.Add(-maxMoveTime).UnixNano(), queue.in.names.SubjectPrefix(queue.queue)
 	err = r.save(queue, filter(queue.rawEntries(ctx, r.folder), func(e streamfile.Entry) bool {
 		if e.Timestamp >= recent && e.HeaderSize > 0 {
@@ -79,8 +82,8 @@ func (r *reconciler) saveQueue(ctx context.Context, queue *copier) error {
 	return err
 }
 
-// saveLatest writes a stream's file without the messages that later ones have superseded. It also leaves out the subjects that gone
-// reports, unless that is nil, and the bucket's records of running agents and backups.
+// saveLatest writes a stream's file without the messages that later ones have superseded. It also omits the subjects
+// for which gone returns true; gone may be nil. For the bucket, it omits the records of running agents and backups.
 func (r *reconciler) saveLatest(ctx context.Context, c *copier, gone func(subject string) bool) error {
 	if c.role == roleBucket {
 		gone = func(subject string) bool {
@@ -97,7 +100,8 @@ func (r *reconciler) saveLatest(ctx context.Context, c *copier, gone func(subjec
 	}))
 }
 
-// newestBySubject returns the subjects that were overwritten during the backup, each with the sequence of the message that did it.
+// newestBySubject returns the newest sequence of each subject that was overwritten during the backup. The result is
+// empty unless the stream keeps only the latest message per subject.
 func (r *reconciler) newestBySubject(ctx context.Context, c *copier) (map[string]uint64, error) {
 	newest := map[string]uint64{}
 	if c.Config.MaxMsgsPerSubject != 1 || c.Config.DiscardNewPerSubject || c.position == c.firstEnd {
@@ -128,7 +132,7 @@ func filter(all streamfile.Entries, keep func(streamfile.Entry) bool) streamfile
 	}
 }
 
-// save writes a stream's file, and removes its raw copy.
+// save writes messages to the stream's final file, records its manifest entry, and deletes the raw copy.
 func (r *reconciler) save(c *copier, messages streamfile.Entries) error {
 	s := savedStream{Name: c.name, Config: c.Config, LastSeq: c.position}
 	onSubject := map[string]int64{}

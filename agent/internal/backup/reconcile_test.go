@@ -20,7 +20,7 @@ import (
 
 var began = time.Unix(1e9, 0)
 
-// A scene has the copies of some streams, as rounds have left them.
+// A fixture has the copies of some streams, as rounds have left them.
 type fixture struct {
 	t      *testing.T
 	in     *Installation

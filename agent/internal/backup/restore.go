@@ -19,16 +19,19 @@ import (
 const (
 	// archiveLevel is the API level of nats-server 2.15, the first to restore archives of messages.
 	archiveLevel = 5
-	// memorySkip is how many sequences a stream in memory skips behind its messages.
+	// memorySkip limits how many sequences a restored in-memory stream skips, because the server keeps a record of
+	// each.
 	memorySkip = 10_000_000
-	// restoredKey is the entry in a stream's metadata that names its backup, and the last sequence that it was restored with.
+	// restoredKey is the stream metadata key that marks a restored stream. Its value is the backup's id and the
+	// stream's last sequence at the restore.
 	restoredKey = "fairlead.restored"
 	// catchUpWait is how long a replica may take to ask for the messages of a restored stream. It usually takes milliseconds.
 	catchUpWait = 2 * time.Second
 )
 
-// Restore replaces the installation's streams with those of a backup. It changes nothing if an agent is running, if NATS is known
-// to refuse the streams, or if a stream holds jobs and replace is false. Streams that the backup does not have stay as they are.
+// Restore replaces the installation's streams with those in the backup b. It changes nothing if an agent is running, if
+// NATS is known to refuse the streams, or if a stream holds jobs and replace is false. Streams that are not in the
+// backup stay unchanged.
 func (in *Installation) Restore(ctx context.Context, b *Verified, replace bool) (Summary, error) {
 	uploads, obsolete, err := in.prepare(ctx, b, replace)
 	if err != nil {
@@ -47,7 +50,8 @@ func (in *Installation) Restore(ctx context.Context, b *Verified, replace bool) 
 	return summary, nil
 }
 
-// prepare makes every check, and returns what to send and the names of the streams that are in its way.
+// prepare runs all checks for a restore, without changing anything. It returns the streams to upload, and the names of
+// the streams to delete first.
 func (in *Installation) prepare(ctx context.Context, b *Verified, replace bool) (uploads []*upload, obsolete []string, err error) {
 	if b.Prefix != in.config.NATS.Prefix || b.Bucket != in.names.Bucket() {
 		return nil, nil, fmt.Errorf("the backup in %s has nats.prefix %s and coordination.bucket %s, but the configuration has nats.prefix %s and coordination.bucket %s",
@@ -93,7 +97,8 @@ func (in *Installation) prepare(ctx context.Context, b *Verified, replace bool) 
 	return uploads, obsolete, in.adaptSettings(ctx, b, uploads, existing)
 }
 
-// planUploads decides which streams are restored, in which format, and with which sequences.
+// planUploads decides which of the backup's streams are restored, in which format, and at which sequence each
+// continues.
 func (in *Installation) planUploads(ctx context.Context, b *Verified, existing []stream) (uploads []*upload, err error) {
 	var account jetstream.AccountInfo
 	if err := retry(ctx, func() error { return in.wire.API(ctx, requestTimeout, "INFO", struct{}{}, &account) }); err != nil {
@@ -126,7 +131,7 @@ func (in *Installation) planUploads(ctx context.Context, b *Verified, existing [
 	return uploads, nil
 }
 
-// consumerLimit returns the lowest limit of consumers that an account or one of its tiers has, or 0.
+// consumerLimit returns the lowest consumer limit of the account and its tiers, or 0 if there is no limit.
 func consumerLimit(account jetstream.AccountInfo) int {
 	most := max(account.Limits.MaxConsumers, 0)
 	for _, tier := range account.Tiers { // order does not matter: it is a minimum
@@ -137,13 +142,15 @@ func consumerLimit(account jetstream.AccountInfo) int {
 	return most
 }
 
-// continueAt keeps a stream from giving sequences again that have left the installation, in receipts or as revisions.
+// continueAt makes the restored stream continue at the sequence next, if its role r needs that. Clients may still hold
+// sequences that were assigned after the backup, in receipts or as revisions, so those must not be reused. An in-memory
+// stream with messages skips at most memorySkip sequences.
 func (u *upload) continueAt(next uint64, r role) {
 	if next <= u.LastSeq+1 {
 		return
 	}
 	switch skip := next - u.LastSeq - 1; r {
-	case roleBucket: // its records stay for years, so they are renumbered instead of leaving a gap
+	case roleBucket: // its records stay for years, so renumber them instead of leaving a gap
 		messages := u.messages
 		u.messages = func(visit func(streamfile.Entry) error) error {
 			return messages(func(e streamfile.Entry) error {
@@ -160,12 +167,14 @@ func (u *upload) continueAt(next uint64, r role) {
 	}
 }
 
-// canMoveIntoMemory reports whether a stream in memory can take the messages. It keeps a record of each sequence between them.
+// canMoveIntoMemory reports whether the upload can be restored as an in-memory stream. Such a stream cannot load block
+// files, and uses memory for every gap between its messages.
 func (u *upload) canMoveIntoMemory() bool {
 	return u.Messages == 0 || !u.asBlocks && u.LastSeq-u.FirstSeq+1-u.Messages <= memorySkip
 }
 
-// storageOf returns the type of storage that the configuration gives a queue's streams. Any other stream keeps the one that it has.
+// storageOf returns the storage type that the configuration sets for queue. If that is not a configured queue, it
+// returns saved, the type in the backup.
 func (in *Installation) storageOf(queue string, saved jetstream.StorageType) jetstream.StorageType {
 	i := slices.IndexFunc(in.config.Queues, func(q config.Queue) bool { return q.Name == queue })
 	switch {
@@ -179,13 +188,15 @@ func (in *Installation) storageOf(queue string, saved jetstream.StorageType) jet
 
 func (b *Verified) id() string { return b.Began.Format(time.RFC3339Nano) }
 
-// restoredEnd returns the last sequence with which a stream was restored from this backup; ok is false if it is not from there.
+// restoredEnd returns the last sequence that s had when it was restored from this backup. ok is false if s was not
+// restored from this backup.
 func (b *Verified) restoredEnd(s stream) (last uint64, ok bool) {
 	_, err := fmt.Sscanf(s.Config.Metadata[restoredKey], b.id()+" %d", &last)
 	return last, err == nil
 }
 
-// wasInterrupted reports whether the bucket is missing or partly restored. Then no agent has led a queue since a restore began.
+// wasInterrupted reports whether an earlier restore may have been interrupted, which shows as a missing or partly
+// restored bucket. In that case no agent has led a queue since that restore began.
 func (b *Verified) wasInterrupted(existing []stream) bool {
 	return !slices.ContainsFunc(existing, func(s stream) bool {
 		last, restored := b.restoredEnd(s)
@@ -193,11 +204,12 @@ func (b *Verified) wasInterrupted(existing []stream) bool {
 	})
 }
 
-// streamsWithJobs returns the streams with messages that the backup may not have. What an interrupted restore has left does not count.
+// streamsWithJobs returns the names of the existing streams that hold messages that the backup may lack. It ignores the
+// bucket, the journals, and the streams that an interrupted restore of this backup has left.
 func (b *Verified) streamsWithJobs(existing []stream, interrupted bool) (held []string) {
 	for _, s := range existing {
 		last, restored := b.restoredEnd(s)
-		grows := s.Config.AllowMsgSchedules || len(s.Config.Sources) > 0 // without any publisher
+		grows := s.Config.AllowMsgSchedules || len(s.Config.Sources) > 0 // the server itself adds messages to such a stream
 		left := interrupted && restored && (s.State.LastSeq <= last || grows)
 		if s.State.Messages > 0 && s.role != roleBucket && s.role != roleJournal && !left {
 			held = append(held, s.name)
@@ -206,7 +218,8 @@ func (b *Verified) streamsWithJobs(existing []stream, interrupted bool) (held []
 	return held
 }
 
-// checkRights sends requests that JetStream refuses, so that a missing permission shows before anything is deleted.
+// checkRights returns an error if the NATS user lacks a permission that the restore needs. It sends invalid requests,
+// which have no effect, so a missing permission shows before anything is deleted.
 func (in *Installation) checkRights(ctx context.Context, uploads []*upload) error {
 	for _, u := range uploads {
 		for subject, body := range map[string]string{ // order does not matter: none has an effect
@@ -222,7 +235,8 @@ func (in *Installation) checkRights(ctx context.Context, uploads []*upload) erro
 	return context.Cause(ctx)
 }
 
-// overwrite deletes the existing streams, the bucket first, and restores the new ones, the bucket last.
+// overwrite deletes the obsolete streams, and restores the uploads. The bucket is deleted first and restored last, so
+// that its absence marks an interrupted restore.
 func (in *Installation) overwrite(ctx context.Context, uploads []*upload, obsolete []string) error {
 	for _, name := range slices.Backward(obsolete) {
 		err := retry(ctx, func() error { return in.request(ctx, 2*requestTimeout, "$JS.API.STREAM.DELETE."+name, nil) })
@@ -256,8 +270,9 @@ func (in *Installation) overwrite(ctx context.Context, uploads []*upload, obsole
 	return in.confirmReplicas(ctx, uploads)
 }
 
-// confirmReplicas waits for the replicas once more, after a pause. A leader reports a replica as current until that replica has asked for
-// the messages, so the first answer can be wrong.
+// confirmReplicas pauses, and then waits again until the replicas of all restored streams have caught up. The first
+// wait can end too early, because a stream's leader reports a replica as current until that replica has asked for the
+// messages.
 func (in *Installation) confirmReplicas(ctx context.Context, uploads []*upload) error {
 	replicated := slices.DeleteFunc(slices.Clone(uploads), func(u *upload) bool { return u.Config.Replicas == 1 })
 	if len(replicated) == 0 {

@@ -13,22 +13,26 @@ import (
 )
 
 const (
-	// shortRound is the length of a round from which on a hold is short too.
+	// shortRound is the duration below which a round is short enough to run under a hold, which postpones the leaders'
+	// removals.
 	shortRound = 2 * time.Second
-	// maxUnheldRounds bounds the rounds before the hold, which are done while they get shorter.
+	// maxUnheldRounds limits the rounds before the backup requests a hold. Such rounds continue only while they get
+	// shorter.
 	maxUnheldRounds = 6
-	// The search for an exact round ends after maxHeldRounds and minHoldTime, or after minHeldRounds and maxHoldTime. The first round
-	// under a hold still misses what was removed before it.
+	// The backup stops trying for an exact round after both maxHeldRounds and minHoldTime, or after both minHeldRounds
+	// and maxHoldTime. It needs several rounds, because the first one under a hold still misses the messages that were
+	// removed before the hold.
 	maxHeldRounds, minHeldRounds = 8, 3
 	minHoldTime, maxHoldTime     = 3 * time.Second, time.Minute
-	// maxParallelStreams bounds the streams that are read together.
+	// maxParallelStreams limits how many streams are copied concurrently.
 	maxParallelStreams = 8
 )
 
-// stages is the order of a round; see the package comment. The streams of one stage are read together.
+// stages lists the order in which a round copies the streams; the package comment explains why. The streams of one
+// stage are copied concurrently.
 var stages = [][]role{{roleJournal}, {roleBucket, roleSchedules, roleDead, roleDelayed}, {roleQueue}, {roleOther}}
 
-// rounds copies an installation's streams until a round is exact.
+// rounds copies an installation's streams repeatedly, until one round is exact, which means that it misses no message.
 type rounds struct {
 	in     *Installation
 	folder folder
@@ -36,7 +40,7 @@ type rounds struct {
 	hold   *hold // nil until one is needed
 }
 
-// add begins to copy the streams that are not being copied yet.
+// add creates a copier for each of the streams that does not have one yet.
 func (r *rounds) add(ctx context.Context, streams []stream) error {
 	for _, s := range streams {
 		if r.isCopying(s.name) {
@@ -56,7 +60,8 @@ func (r *rounds) isCopying(stream string) bool {
 	return slices.ContainsFunc(r.all, func(c *copier) bool { return c.name == stream })
 }
 
-// copy runs the rounds, and closes the files. It returns the streams in which the last round has missed messages.
+// copy runs the rounds, copies the histories, and closes the files. It returns the names of the streams in which the
+// last round missed messages.
 func (r *rounds) copy(ctx context.Context) (inexact []string, err error) {
 	inexact, err = r.repeatUntilExact(ctx)
 	r.hold.release()
@@ -74,7 +79,9 @@ func (r *rounds) copy(ctx context.Context) (inexact []string, err error) {
 	return inexact, err
 }
 
-// repeatUntilExact runs rounds until one is exact, or until a hold has not helped.
+// repeatUntilExact runs rounds until one misses no message. Once the rounds are short or stop getting shorter, it asks
+// the leaders to postpone removals. If that does not help either, it gives up and returns the streams with missed
+// messages.
 func (r *rounds) repeatUntilExact(ctx context.Context) (inexact []string, err error) {
 	var previous time.Duration
 	for round, held := 1, 0; ; round++ {
@@ -90,7 +97,9 @@ func (r *rounds) repeatUntilExact(ctx context.Context) (inexact []string, err er
 			if held >= maxHeldRounds && lasted >= minHoldTime || held >= minHeldRounds && lasted >= maxHoldTime {
 				return inexact, nil
 			}
-		case round == 1: // it finds every earlier gap. Long histories must not stretch the later rounds.
+		// The first round also counts all gaps from before the backup. Copy the histories now, so that long ones do not
+		// lengthen the later rounds.
+		case round == 1:
 			err = r.copyRoles(ctx, []role{roleHistory})
 		case took < shortRound || took > previous*3/4 || round == maxUnheldRounds:
 			r.hold = r.in.requestHold(ctx)
@@ -102,7 +111,8 @@ func (r *rounds) repeatUntilExact(ctx context.Context) (inexact []string, err er
 	}
 }
 
-// runRound reads what is new in every stream but the histories, and returns the streams in which it has missed messages.
+// runRound copies the new messages of every stream except the histories. It returns the streams in which it missed
+// messages, or else those that were created meanwhile. An empty result means that the round was exact.
 func (r *rounds) runRound(ctx context.Context) (inexact []string, err error) {
 	for _, roles := range stages {
 		if err := r.copyRoles(ctx, roles); err != nil {
@@ -130,7 +140,7 @@ func (r *rounds) runRound(ctx context.Context) (inexact []string, err error) {
 	return inexact, r.add(ctx, added)
 }
 
-// copyRoles copies the new messages of the streams with some roles.
+// copyRoles concurrently copies the new messages of all streams that have one of the given roles.
 func (r *rounds) copyRoles(ctx context.Context, roles []role) error {
 	passes, ctx := errgroup.WithContext(ctx)
 	passes.SetLimit(maxParallelStreams)
@@ -142,7 +152,7 @@ func (r *rounds) copyRoles(ctx context.Context, roles []role) error {
 	return passes.Wait()
 }
 
-// advice says why no round was exact, as far as that is known.
+// advice returns a text for the operator that gives the likely reason why every round missed messages.
 func (r *rounds) advice() string {
 	switch {
 	case errors.Is(r.hold.err, nats.ErrPermissionViolation):

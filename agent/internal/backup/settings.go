@@ -11,7 +11,7 @@ import (
 
 // settings is a stream's configuration. It keeps the fields that this version does not know, so that they are restored too.
 type settings struct {
-	jetstream.StreamConfig // as it was read or adopted; set does not change it
+	jetstream.StreamConfig // as it was read or adopted; set does not update it
 	fields                 map[string]json.RawMessage
 }
 
@@ -27,7 +27,7 @@ func (s settings) set(field string, value any) {
 	s.fields[field], _ = json.Marshal(value) // cannot fail: numbers and strings
 }
 
-// setMetadata adds an entry to the metadata, and drops those that a server sets for itself.
+// setMetadata adds an entry to the stream's metadata, and removes the "_nats." entries, which the server sets itself.
 func (s settings) setMetadata(key, value string) {
 	metadata := map[string]string{}
 	maps.Copy(metadata, s.Metadata)
@@ -36,7 +36,8 @@ func (s settings) setMetadata(key, value string) {
 	s.set("metadata", metadata)
 }
 
-// adopt takes over what [streams.Streams.PlanRestore] has decided.
+// adopt replaces the configuration with c, the result of [streams.Streams.PlanRestore]. It also updates the JSON fields
+// that the plan can change.
 func (s *settings) adopt(c jetstream.StreamConfig) {
 	s.StreamConfig = c
 	for field, value := range map[string]any{ // order does not matter: the fields are independent
@@ -47,7 +48,7 @@ func (s *settings) adopt(c jetstream.StreamConfig) {
 	}
 }
 
-// minSize returns the lowest max_bytes under which a stream keeps all of its contents.
+// minSize returns the lowest max_bytes with which the stream can hold all messages that c describes.
 func (s settings) minSize(c *contents) int64 {
 	bytes := int64(c.Bytes)
 	if s.AllowMsgSchedules { // a job that falls due is stored twice for a moment
@@ -56,8 +57,9 @@ func (s settings) minSize(c *contents) int64 {
 	return bytes
 }
 
-// raiseLimits raises the limits that a copy exceeds. A copy spans some time, so it can hold more than the stream ever did, and the server
-// would drop the oldest messages in silence. The next setup lowers the limits again, and drops nothing.
+// raiseLimits raises each stream limit that the copied messages c exceed. A copy is made over a period of time, so it
+// can hold more than the stream ever did, and a restore would then silently drop the oldest messages. The next setup
+// lowers the limits again without dropping any.
 func (s settings) raiseLimits(c *contents) {
 	if bytes := s.minSize(c); s.MaxBytes > 0 && bytes > s.MaxBytes {
 		s.set("max_bytes", bytes)

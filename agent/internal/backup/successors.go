@@ -14,26 +14,28 @@ import (
 // shortDelay is the longest delay with which a job can plausibly be published and fall due within one round.
 const shortDelay = time.Minute
 
-// supersedesItself reports whether the stream removes a message when a later one of the stream takes its place.
+// supersedesItself reports whether the stream removes a message when a newer message in the same stream replaces it.
 func (c *copier) supersedesItself() bool {
 	return c.role == roleBucket || c.role == roleSchedules || c.role == roleDelayed
 }
 
-// mustBeGapless reports whether a round is inexact if it misses a message of the stream. A history is no more than a record, and a
-// stream that Fairlead does not know follows its own rules.
+// mustBeGapless reports whether a missed message in this stream makes a round inexact. That is not so for a history,
+// which only records past jobs, or for a stream that Fairlead does not know.
 func (c *copier) mustBeGapless() bool {
 	return c.role != roleHistory && (c.role != roleOther || c.name == c.in.names.EventStream())
 }
 
-// findSuccessors reads on after a gap until the stream has no more messages, and discounts the gaps that this explains.
+// findSuccessors reads the stream to its very end after a pass has found gaps. It then subtracts from c.missed the
+// messages that were only superseded by newer ones.
 //
-// At that moment, each subject's newest message lies at or before the position. It was not yet superseded when the copier passed it, so it
-// is copied. That explains every gap in the bucket and among the schedules. A delayed job can also have left for its queue, so there a
-// gap counts as explained only if a due message has turned up whose scheduled one was never seen.
+// At the end of the stream, each subject's newest message lies at or before the position. That message was not
+// superseded when the copier passed it, so it was copied. This explains every gap in the bucket and in the schedules. A
+// delayed job may instead have moved to its queue. So in that stream, a gap is explained only by a due message whose
+// scheduled message was never seen.
 func (c *copier) findSuccessors(ctx context.Context) error {
 	for began, drained := time.Now(), false; !drained; {
 		if time.Since(began) > retryTimeout {
-			return nil // the writers are faster than the backup, and the gaps stand
+			return nil // the writers are faster than the backup, so the gaps still count
 		}
 		err := retry(ctx, func() error {
 			m, err := c.in.wire.Read(ctx, c.name, wire.Look{Seq: c.position + 1, Filter: ">"})
@@ -60,13 +62,15 @@ func (c *copier) findSuccessors(ctx context.Context) error {
 	return nil
 }
 
-// dueMatcher matches the due messages of a stream of delayed jobs with the scheduled ones that came before them.
+// dueMatcher pairs the two messages of a delayed job: the scheduled message, and the due message that replaces it. A
+// due message without a partner explains one gap in the stream.
 type dueMatcher struct {
-	scheduled map[string]bool // the handles of those that were copied, and are not yet due
-	unmatched uint64          // the due messages of the present pass whose scheduled one was missed
+	scheduled map[string]bool // the handles of copied jobs that are not due yet
+	unmatched uint64          // due messages in this pass whose scheduled message was missed
 }
 
-// record takes the stream's next message. It ignores jobs with a long delay, so that its memory follows the traffic and not the backlog.
+// record processes m, the next message in the stream of delayed jobs. It ignores jobs with a long delay, so that memory
+// use depends on the traffic and not on the backlog.
 func (d *dueMatcher) record(prefix string, m *wire.Stored) {
 	job, ok := names.ParseDelayed(strings.TrimPrefix(m.Subject, prefix))
 	published, err := time.Parse(time.RFC3339Nano, m.Header.Get(headers.Published))

@@ -20,17 +20,17 @@ const (
 	chunkBytes = 128 << 10
 	// loadTimeout is how long the server may take to load a stream after its last chunk.
 	loadTimeout = 30 * time.Minute
-	// stallTimeout is how long the server waits for a chunk before it gives a restore up.
+	// stallTimeout is how long the server waits for a chunk before it aborts a restore.
 	stallTimeout = 5 * time.Second
 )
 
-// upload is one stream as it is sent to the server.
+// upload is one stream of a backup, prepared for sending to the server.
 type upload struct {
 	savedStream
 	messages   streamfile.Entries
 	asBlocks   bool
 	oldServer  bool // the server is older than 2.15
-	undersized bool // it is restored with a smaller size than Config's, and has yet to get that
+	undersized bool // it is restored with a lower max_bytes, which setFinalSizes must raise
 }
 
 func (u *upload) state() server.StreamState {
@@ -48,7 +48,7 @@ func (u *upload) writeTo(w io.Writer) error {
 	return streamfile.Write(w, u.state(), u.messages)
 }
 
-// send restores one stream, which must not exist, and waits for its replicas.
+// send uploads one stream, which must not exist yet, and waits until its replicas have caught up.
 func (in *Installation) send(ctx context.Context, u *upload) error {
 	subject, err := in.beginRestore(ctx, u)
 	if refusal, ok := errors.AsType[*wire.APIError](err); ok && refusal.ErrCode == codeNoPeers && u.Config.Placement != nil {
@@ -73,7 +73,8 @@ func (in *Installation) send(ctx context.Context, u *upload) error {
 	return in.awaitReplicas(ctx, u)
 }
 
-// beginRestore returns the subject for the chunks.
+// beginRestore asks the server to start restoring u, and returns the subject to which the archive's chunks must be
+// sent.
 func (in *Installation) beginRestore(ctx context.Context, u *upload) (string, error) {
 	var answer struct {
 		Subject string `json:"deliver_subject"`
@@ -83,7 +84,8 @@ func (in *Installation) beginRestore(ctx context.Context, u *upload) (string, er
 	return answer.Subject, err
 }
 
-// request sends raw bytes. The answer is empty, or is one of JetStream's API.
+// request sends data to subject, and waits up to limit for the response. It returns the JetStream API error in the
+// response, if there is one. An empty response means success.
 func (in *Installation) request(ctx context.Context, limit time.Duration, subject string, data []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -122,8 +124,8 @@ func (w *chunkWriter) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// send sends one chunk. In a cluster, the subject can arrive here before the subscription to it has reached the connected server.
-// So the first chunk is repeated while nobody receives it.
+// send sends one chunk, and waits for the server's confirmation. It retries the first chunk while there are no
+// responders, because in a cluster the subscription to the subject may not have reached the connected server yet.
 func (w *chunkWriter) send(chunk []byte) error {
 	for began := time.Now(); ; {
 		err := w.in.request(w.ctx, retryTimeout, w.subject, chunk)
@@ -137,7 +139,8 @@ func (w *chunkWriter) send(chunk []byte) error {
 	}
 }
 
-// awaitReplicas returns when the stream has its last sequence and no replica lags. It gives up if they stop making progress.
+// awaitReplicas waits until the restored stream has reached its last sequence and no replica lags. It returns an error
+// if the replicas stop making progress.
 func (in *Installation) awaitReplicas(ctx context.Context, u *upload) error {
 	for previous, done := uint64(0), false; !done; {
 		err := retry(ctx, func() error {
@@ -165,7 +168,7 @@ func (in *Installation) awaitReplicas(ctx context.Context, u *upload) error {
 	return nil
 }
 
-// lag is 0 if all replicas are current. Otherwise it changes while they catch up.
+// lag returns 0 if all replicas are current. Otherwise it returns a positive number that changes as they catch up.
 func (d *streamInfo) lag() (lag uint64) {
 	if d.Cluster != nil {
 		for _, replica := range d.Cluster.Replicas {
