@@ -8,29 +8,31 @@ import (
 )
 
 const (
-	// deadLettersAtOnce bounds how many dead letters are being stored.
-	deadLettersAtOnce = 16
-	// deadLetterFlood is the backlog from which settlements no longer wait for their dead letters.
-	deadLetterFlood = 256
-	// longestRefusal bounds the pause before a refused dead letter is tried again.
-	longestRefusal = 10 * time.Second
+	// maxDeadLetterWrites limits how many dead letters are stored concurrently.
+	maxDeadLetterWrites = 16
+	// maxAwaitedDeadLetters is the backlog of dead letters above which the answer to a settlement no longer waits until
+	// its dead letter is stored.
+	maxAwaitedDeadLetters = 256
+	// maxDeadLetterBackoff caps the delay before a failed write of a dead letter is retried.
+	maxDeadLetterBackoff = 10 * time.Second
 )
 
-// deadLetters is the line of messages that the journal has given up, and that are yet to be moved.
+// deadLetters queues the jobs whose final failure is in the journal, but whose dead letter is not stored yet.
 type deadLetters struct {
 	waiting []uint64
 	storing int
-	pause   time.Duration // grows with each refusal in a row
-	moves   []*gone
+	backoff time.Duration // grows with each consecutive failure
+	waiters []*finishWaiter
 }
 
 func (d *deadLetters) add(seqs ...uint64) { d.waiting = append(d.waiting, seqs...) }
 
-func (d *deadLetters) flooded() bool { return len(d.waiting) > deadLetterFlood }
+func (d *deadLetters) isBacklogged() bool { return len(d.waiting) > maxAwaitedDeadLetters }
 
-// next returns a message to move, if there is a free slot. done frees it.
+// next dequeues a job and reserves a write slot for it, which done releases. ok is false if no job waits or all slots
+// are in use.
 func (d *deadLetters) next() (seq uint64, ok bool) {
-	if len(d.waiting) == 0 || d.storing == deadLettersAtOnce {
+	if len(d.waiting) == 0 || d.storing == maxDeadLetterWrites {
 		return 0, false
 	}
 	seq, d.waiting = d.waiting[0], d.waiting[1:]
@@ -38,19 +40,20 @@ func (d *deadLetters) next() (seq uint64, ok bool) {
 	return seq, true
 }
 
-// done ends a move, and returns the pause before a failed one is repeated.
+// done releases the slot of a write that ended with err. It returns the backoff before a retry, or 0 after a success.
 func (d *deadLetters) done(err error) time.Duration {
 	d.storing--
-	d.pause = min(d.pause+time.Second, longestRefusal)
+	d.backoff = min(d.backoff+time.Second, maxDeadLetterBackoff)
 	if err == nil {
-		d.pause = 0
+		d.backoff = 0
 	}
-	return d.pause
+	return d.backoff
 }
 
-// moveDeadLetters stores the dead letters of messages that were given up, now that the journal says so, and then finishes them.
+// moveDeadLetters starts storing the dead letters of the queued jobs, as far as write slots are free. A job is queued
+// only after the journal has its final failure, so no later leader delivers a job that has a dead letter.
 func (l *leader) moveDeadLetters() {
-	for l.ready() {
+	for l.isReady() {
 		seq, ok := l.dead.next()
 		if !ok {
 			return
@@ -60,7 +63,7 @@ func (l *leader) moveDeadLetters() {
 			l.dead.done(nil)
 			continue
 		}
-		done := func(err error) { l.deadLetterStored(seq, err) }
+		done := func(err error) { l.handleDeadLetterResult(seq, err) }
 		l.readOne(seq, func(m *queue.Message) {
 			if m == nil {
 				done(nil)
@@ -71,57 +74,61 @@ func (l *leader) moveDeadLetters() {
 	}
 }
 
-func (l *leader) deadLetterStored(seq uint64, err error) {
-	if l.stopped() {
+// handleDeadLetterResult marks job seq as finished once its dead letter is stored. If the write failed, it tells the
+// waiters and schedules a retry.
+func (l *leader) handleDeadLetterResult(seq uint64, err error) {
+	if l.isStopped() {
 		return
 	}
 	pause := l.dead.done(err)
-	l.observe(storingDead, err)
+	l.recordResult(storingDeadLetters, err)
 	if err != nil {
 		l.m.log.Warn("a failed job cannot be moved to the dead letters yet", "seq", seq, "error", err)
-		l.moved(seq, err)
-		l.w.After(pause+l.m.shortPause(), func() {
+		l.notifyFinishWaiters(seq, err)
+		l.w.After(pause+l.m.minRetryDelay(), func() {
 			l.dead.add(seq)
 			l.moveDeadLetters()
 		})
 		return
 	}
 	l.q.DeadLettered(seq)
-	l.moved(0, nil)
+	l.notifyFinishWaiters(0, nil)
 	l.commit(nil)
-	l.pump()
+	l.makeProgress()
 	l.moveDeadLetters()
 }
 
-// gone waits until messages are finished.
-type gone struct {
-	seqs   []uint64
-	then   func()
-	failed func(error) // one of them cannot be moved to the dead letters for now; nil: it waits on
+// finishWaiter holds the callbacks of a request that waits until all jobs in seqs are finished.
+type finishWaiter struct {
+	seqs []uint64
+	then func()
+	// failed is called instead of then if a job's dead letter cannot be stored. If it is nil, the wait continues.
+	failed func(error)
 }
 
-// whenGone calls then when the journal says that all of these messages are finished.
-func (l *leader) whenGone(g *gone) {
-	for len(g.seqs) > 0 && l.q.State().Finished.Has(g.seqs[0]) { // it is called for each one of perhaps very many
+// whenFinished calls g.then once the journal has recorded all jobs in g.seqs as finished.
+func (l *leader) whenFinished(g *finishWaiter) {
+	// This runs after every dead letter, so drop the finished prefix instead of rescanning a long list.
+	for len(g.seqs) > 0 && l.q.State().Finished.Has(g.seqs[0]) {
 		g.seqs = g.seqs[1:]
 	}
 	if len(g.seqs) == 0 {
 		l.commit(g.then)
 		return
 	}
-	l.dead.moves = append(l.dead.moves, g)
+	l.dead.waiters = append(l.dead.waiters, g)
 }
 
-// moved checks again the newcomers that wait until finished messages are gone. failed is a message that could not be moved, and why
-// is the reason; 0 is none.
-func (l *leader) moved(failed uint64, why error) {
-	moves := l.dead.moves
-	l.dead.moves = nil
-	for _, g := range moves {
+// notifyFinishWaiters rechecks all finish waiters after an attempt to store a dead letter. If the attempt failed,
+// failed is the job's sequence and why is the error. Otherwise failed is 0.
+func (l *leader) notifyFinishWaiters(failed uint64, why error) {
+	waiters := l.dead.waiters
+	l.dead.waiters = nil
+	for _, g := range waiters {
 		if g.failed != nil && slices.Contains(g.seqs, failed) {
 			g.failed(why)
 			continue
 		}
-		l.whenGone(g)
+		l.whenFinished(g)
 	}
 }

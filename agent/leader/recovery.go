@@ -8,48 +8,53 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// recovery takes a term from its first record to serving:
+// recovery holds the state of a new leader while it rebuilds the queue from the journal. The steps are:
 //
-//	begin ─> won ─> readRecords ─> inspection ─> build ─> open ─> list ─> start
+//	beginTerm ─> handleElectionWon ─> readRecords ─> inspection ─> buildQueue ─> installQueue ─> startListing ─> startServing
 //
-// A candidate that finds no room for its first record reads and inspects before it has won. That state stays valid, because the first
-// record directly follows the last one read.
+// If the store is too full for the term's first record, the candidate reads and inspects the journal before it has won;
+// see salvage. That state is still valid after the election, because the first record can only be stored directly after
+// the last record that was read.
 type recovery struct {
-	head    wal.Head
-	records *wal.Recovery
-	read    int            // their bytes so far
-	state   *journal.State // nil until it is inspected
-	cut     *journal.Op    // that the inspection has applied
-	then    func()         // waits for the state
+	head      wal.Head
+	records   *wal.Recovery
+	bytesRead int            // the size of the records read so far
+	state     *journal.State // nil until the inspection is done
+	cut       *journal.Op    // the Cut that the inspection has applied, or nil
+	then      func()         // called when state is ready
 }
 
-// recoveryLimit is how long a first try to recover may take, in units of Options.Patience; then others may try. It doubles each time.
+// recoveryLimit is the timeout for a recovery, as a multiple of Options.Patience. When it expires, other agents get a
+// chance to lead. It doubles with each consecutive term of this member.
 const recoveryLimit = 16
 
-// longJournal is how many bytes of records must have arrived in that time to extend it.
-const longJournal = 1 << 20
+// minRecoveryProgress is how many bytes of records a recovery must read within its timeout to get an extension.
+const minRecoveryProgress = 1 << 20
 
-// giveUp ends a term that leads to nothing. Others come first from now on.
+// giveUp ends a term in which this agent cannot serve. It raises the member's election backoff, so that other agents
+// campaign first.
 func (l *leader) giveUp(why string) {
-	l.m.election.tries = min(l.m.election.tries+1, mostTries)
-	l.m.election.failed = l.w.Now()
+	l.m.election.tries = min(l.m.election.tries+1, maxBackoffDoublings)
+	l.m.election.gaveUpAt = l.w.Now()
 	l.stop(why)
 }
 
-// begin writes the first record of the term.
-func (l *leader) begin() {
+// beginTerm starts writing the term's first record. The candidate has won the election if JetStream accepts that
+// record.
+func (l *leader) beginTerm() {
 	l.limitRecovery()
 	l.log.Lead(l.w.Now(), l.m.o.Agent)
 	l.watchDeadlines()
 }
 
-// limitRecovery gives up a recovery that has stopped making progress. A slow one goes on: a successor would have to start over.
+// limitRecovery sets a timer that gives up the term if the recovery stops making progress. A slow recovery may
+// continue, because a successor would have to start from the beginning.
 func (l *leader) limitRecovery() {
-	before := l.recovery.read
+	before := l.recovery.bytesRead
 	l.w.After(recoveryLimit*l.m.o.Patience<<l.m.election.tries, func() {
 		switch {
 		case l.phase >= serving:
-		case l.recovery.read > before+longJournal:
+		case l.recovery.bytesRead > before+minRecoveryProgress:
 			l.limitRecovery()
 		default:
 			l.giveUp("the leader could not read the queue's state in time")
@@ -57,20 +62,22 @@ func (l *leader) limitRecovery() {
 	})
 }
 
-// won is called when the first record is stored.
-func (l *leader) won() {
-	l.enter(recovering)
-	l.m.election.tries = min(l.m.election.tries+1, mostTries)
+// handleElectionWon starts the recovery, once JetStream has stored the term's first record. From here on no earlier
+// leader can write, so the journal that is read is complete.
+func (l *leader) handleElectionWon() {
+	l.setPhase(recovering)
+	l.m.election.tries = min(l.m.election.tries+1, maxBackoffDoublings)
 	l.m.term = l.term
-	if l.m.lead == nil { // only without the rule that it is set before
+	if l.m.lead == nil { // only in tests that disable ruleAskNewerLeader
 		l.m.lead = l
 		l.w.Serve(l, func(error) {})
 	}
-	l.recover(l.build)
+	l.recoverState(l.buildQueue)
 }
 
-// recover calls then when the state is known.
-func (l *leader) recover(then func()) {
+// recoverState replays the journal and checks the result against the stream, unless that has been done already. It then
+// calls then.
+func (l *leader) recoverState(then func()) {
 	if l.recovery.state != nil {
 		then()
 		return
@@ -79,22 +86,23 @@ func (l *leader) recover(then func()) {
 	l.readRecords()
 }
 
+// readRecords requests the next batch of journal records. After the last batch, it starts the inspection of the stream.
 func (l *leader) readRecords() {
 	records := l.recovery.records
 	switch {
 	case max(records.Next(), 1) <= l.log.Last():
-		l.w.Records(records.Next(), l.log.Last(), l.gotRecords)
-	case l.m.breaks(ruleCut):
-		l.inspected(records.State(), nil)
+		l.w.Records(records.Next(), l.log.Last(), l.handleRecords)
+	case l.m.isDisabled(ruleDetectTruncation):
+		l.finishInspection(records.State(), nil)
 	default:
 		(&inspection{l: l, state: records.State()}).begin()
 	}
 }
 
-func (l *leader) gotRecords(list []Raw, err error) {
-	l.observe(readingJournal, err)
+func (l *leader) handleRecords(list []Raw, err error) {
+	l.recordResult(readingJournal, err)
 	switch {
-	case l.stopped():
+	case l.isStopped():
 	case errors.Is(err, ErrForbidden):
 		l.giveUp(err.Error())
 	case len(list) > 0:
@@ -103,22 +111,23 @@ func (l *leader) gotRecords(list []Raw, err error) {
 		l.stop("the journal was purged or deleted while it was being read")
 	default:
 		l.log.Doubt()
-		l.w.After(l.m.pause(), l.unless(l.readRecords))
+		l.w.After(l.m.retryDelay(), l.unlessStopped(l.readRecords))
 	}
 }
 
-// replay decodes records beside the member's goroutine, which keeps answering: a large snapshot takes a while.
+// replay applies a batch of journal records to the recovered state, and then reads the next batch. It decodes on a
+// background goroutine, so that the member keeps answering requests during a large snapshot.
 func (l *leader) replay(list []Raw) {
 	for _, r := range list {
-		l.recovery.read += len(r.Data)
+		l.recovery.bytesRead += len(r.Data)
 	}
 	var err error
 	records := l.recovery.records
-	l.m.aside(func() {
+	l.m.runInBackground(func() {
 		for i := 0; i < len(list) && err == nil; i++ {
 			err = records.Add(list[i].Seq, list[i].Data)
 		}
-	}, l.unless(func() {
+	}, l.unlessStopped(func() {
 		if err != nil {
 			l.stop(err.Error())
 			return
@@ -127,10 +136,12 @@ func (l *leader) replay(list []Raw) {
 	}))
 }
 
-func (l *leader) inspected(state *journal.State, cut *journal.Op) {
+// finishInspection stores the recovered state, and continues the recovery. cut is the operation with which the
+// inspection discarded part of the state, or nil. After a cut or a damaged journal, it requests a new snapshot.
+func (l *leader) finishInspection(state *journal.State, cut *journal.Op) {
 	r := &l.recovery
 	r.state, r.cut = state, cut
-	if cut == nil { // otherwise the inspection may have added to the count
+	if cut == nil { // a cut may have added losses, which must still be logged
 		l.losses.logged = state.Losses().Recent(l.w.Now())
 	}
 	if r.records.Damaged() || r.head.Last == 0 && l.ends.Messages > 0 {
@@ -143,55 +154,59 @@ func (l *leader) inspected(state *journal.State, cut *journal.Op) {
 	r.then()
 }
 
-// build indexes the state, also beside the member's goroutine.
-func (l *leader) build() {
+// buildQueue builds the queue and its indexes from the recovered state on a background goroutine, and then installs it.
+// If the definition changes meanwhile, the new one is applied first.
+func (l *leader) buildQueue() {
 	var q *queue.Queue
-	def, defined, assigned, state, now := l.m.o.Definition, l.m.defined, l.m.o.Assigned, l.recovery.state, l.w.Now()
-	l.m.aside(func() { q = queue.NewAssigned(def, state, now, assigned) }, l.unless(func() {
-		if l.m.defined != defined {
+	def, defined, assigned, state, now := l.m.o.Definition, l.m.definitionVersion, l.m.o.Assigned, l.recovery.state, l.w.Now()
+	l.m.runInBackground(func() { q = queue.NewAssigned(def, state, now, assigned) }, l.unlessStopped(func() {
+		if l.m.definitionVersion != defined {
 			q.Define(l.m.o.Definition)
 		}
-		l.open(q)
+		l.installQueue(q)
 	}))
 }
 
-// open begins to decide.
-func (l *leader) open(q *queue.Queue) {
+// installQueue installs the recovered queue, and opens the journal for its decisions. It finishes the previous leader's
+// deletions, and then lists the stream.
+func (l *leader) installQueue(q *queue.Queue) {
 	state := q.State()
 	if l.losses.salvaged {
 		state.RestartLosses()
 	}
 	l.q = q
-	l.track()
+	l.startTracker()
 	l.q.Control(l.m.controls)
-	l.q.ReplanAll() // for what was assigned while it was built
+	l.q.ReplanAll() // plans may have been assigned while the queue was built
 	l.log.Open(state)
 	if cut := l.recovery.cut; cut != nil {
 		l.log.Add(*cut)
 	}
 	l.inheritFeatures(l.recovery.head)
-	l.collect()      // what the previous leader has left undone
-	l.listing = true // so that what is stored meanwhile is only noted
+	l.collectEffects() // the work that the previous leader left undone
+	l.listing = true   // buffer the notices until the stream is listed
 	list := func() {
 		l.listing = false
-		l.list()
+		l.startListing()
 	}
-	l.clean(state.Cleaning, func() { // the previous leader may not have got to it
+	l.executeCleanup(state.Cleaning, func() { // the previous leader may not have completed it
 		if l.ends.Last > state.Seen.Seq && l.ends.Messages > 0 {
-			l.hear(state.Seen, list)
+			l.catchUp(state.Seen, list)
 			return
 		}
 		list()
 	})
 }
 
-// salvage removes finished messages for a candidate that has no room for its first record.
+// salvage frees storage for a candidate whose first record does not fit into the full store. It recovers the state, and
+// deletes finished messages from the stream. That is safe before the election is won, because the journal already
+// records those jobs as finished.
 func (l *leader) salvage(done func(error)) {
-	l.recover(func() {
+	l.recoverState(func() {
 		state := l.recovery.state
 		l.losses.salvaged = true
 		op := journal.Op{Kind: journal.Clean, Seq: state.Finished.Floor()}
-		if samples := state.Losses().Samples; len(samples) > 0 { // another replica may have those jobs
+		if samples := state.Losses().Samples; len(samples) > 0 { // another replica may still have the missing jobs
 			op.Seq = min(op.Seq, samples[0])
 		}
 		for seq := range state.Remains.All() {

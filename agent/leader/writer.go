@@ -9,18 +9,19 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// writer feeds the queue's decisions to the log, and carries out the log's effects.
+// writer holds the leader's state for writing the journal. The leader adds the queue's decisions to log, a state
+// machine without I/O, and performs the I/O that log requests.
 type writer struct {
-	log       *wal.Log
-	onRelease barriers
-	onStore   barriers
-	flushing  bool      // a flush is scheduled
-	decided   time.Time // when the latest operation was
-	gated     time.Time // when the record under way was announced; zero if there is none
-	anchored  time.Time // when the log's anchor was looked for
+	log             *wal.Log
+	onRelease       barriers
+	onStore         barriers
+	flushing        bool      // a flush is scheduled
+	lastDecision    time.Time // when the queue last produced an operation
+	gatedAt         time.Time // when the log asked to write the current record; zero if there is none
+	anchorCheckedAt time.Time // when checkAnchor last read the journal
 }
 
-// barriers are calls that wait for positions of the log, in ascending order.
+// barriers is a list of callbacks that each wait for the log to reach a position. It is sorted by position.
 type barriers []barrier
 
 type barrier struct {
@@ -28,7 +29,7 @@ type barrier struct {
 	then func()
 }
 
-// pop removes the first call if its position is reached.
+// pop removes and returns the first callback if its position is at most reached. Otherwise it returns nil.
 func (b *barriers) pop(reached wal.Ticket) func() {
 	list := *b
 	if len(list) == 0 || list[0].at > reached {
@@ -39,12 +40,14 @@ func (b *barriers) pop(reached wal.Ticket) func() {
 	return then
 }
 
-// commit writes the queue's decisions into the journal, and calls then when the journal has them and all earlier ones.
+// commit writes the queue's pending decisions to the journal, and calls then once they and all earlier decisions may
+// take effect. then may be nil. It waits even if there is no new decision, because an answer may depend on an earlier
+// one that is not confirmed yet.
 func (l *leader) commit(then func()) {
-	decided := len(l.collect().Ops) > 0
+	decided := len(l.collectEffects().Ops) > 0
 	switch {
 	case then == nil:
-	case !decided && l.m.breaks(ruleBarrier):
+	case !decided && l.m.isDisabled(ruleBarrier):
 		then()
 	default:
 		l.whenReleased(then)
@@ -52,8 +55,9 @@ func (l *leader) commit(then func()) {
 	l.flushSoon()
 }
 
-// collect moves the queue's decisions to the log, and has their other effects wait for that. It returns them all.
-func (l *leader) collect() queue.Effects {
+// collectEffects moves the queue's pending operations to the log, and returns all of the queue's effects. It holds back
+// dead letters and removals of delayed jobs until the journal has those operations, because neither can be undone.
+func (l *leader) collectEffects() queue.Effects {
 	e := l.q.Effects()
 	for i := range e.Ops {
 		if o := &e.Ops[i]; o.Kind == journal.Done && o.Why != journal.Acked && !o.Unseen && l.m.o.Finished != nil {
@@ -62,19 +66,19 @@ func (l *leader) collect() queue.Effects {
 	}
 	l.log.Add(e.Ops...)
 	if len(e.Ops) > 0 {
-		l.decided = l.w.Now()
+		l.lastDecision = l.w.Now()
 	}
 	l.pushRevocations(e.Revocations)
 	if e.Resume {
-		l.resume()
+		l.scheduleResume()
 	}
 	if removals := e.Removals; len(removals) > 0 {
-		l.removals.plan(removals)
+		l.removals.addPending(removals)
 		l.whenReleased(func() { l.beginRemovals(removals) })
 	}
 	switch givenUp := e.GivenUp; {
 	case len(givenUp) == 0:
-	case l.log.Stored() == l.log.Added() || l.m.breaks(ruleIntent):
+	case l.log.Stored() == l.log.Added() || l.m.isDisabled(ruleDeadLetterIntent):
 		l.dead.add(givenUp...)
 	default:
 		l.onStore = append(l.onStore, barrier{l.log.Added(), func() { l.dead.add(givenUp...) }})
@@ -82,7 +86,8 @@ func (l *leader) collect() queue.Effects {
 	return e
 }
 
-// whenReleased calls then when all operations in the log may take effect.
+// whenReleased calls then once all operations that are now in the log may take effect. That is normally when JetStream
+// has confirmed them, but can be earlier while the store is full.
 func (l *leader) whenReleased(then func()) {
 	if l.log.Released() == l.log.Added() && len(l.onRelease) == 0 {
 		then()
@@ -91,16 +96,17 @@ func (l *leader) whenReleased(then func()) {
 	l.onRelease = append(l.onRelease, barrier{l.log.Added(), then})
 }
 
-// refuse forces a record before an app is told that it has lost a message. A leader that was replaced does not know what its
-// successor has handed out.
-func (l *leader) refuse() {
-	if !l.m.breaks(ruleRefusal) {
+// proveLeadership makes the next commit write a record even if there are no decisions. A deposed leader cannot write
+// it, and so never sends the answer that waits for it. Call it before a negative answer, such as telling an app that it
+// has lost a job: a deposed leader does not know what its successor has delivered.
+func (l *leader) proveLeadership() {
+	if !l.m.isDisabled(ruleRefusalProof) {
 		l.log.Force()
 	}
 }
 
-// flushSoon writes what is pending together with the decisions about everything else that has arrived: apps settle and ask for more
-// at the same time.
+// flushSoon schedules a journal write for after the events that have already arrived, so that their decisions share one
+// record. Apps typically settle jobs and request new ones at the same time.
 func (l *leader) flushSoon() {
 	if !l.flushing && l.log.Due() {
 		l.flushing = true
@@ -108,34 +114,36 @@ func (l *leader) flushSoon() {
 	}
 }
 
+// flush makes the log write its pending operations. If this process was frozen, the server may have restarted
+// unnoticed, so the log first verifies the journal's last record.
 func (l *leader) flush() {
 	l.flushing = false
-	if l.stopped() {
+	if l.isStopped() {
 		return
 	}
 	now := l.w.Now()
-	if l.phase == serving && l.stoodStill(now) {
+	if l.phase == serving && l.wasFrozen(now) {
 		l.log.Doubt()
 	}
-	l.collect()
+	l.collectEffects()
 	l.requireFeatures(now)
 	l.log.Flush(now)
-	l.drive()
+	l.runLogEffects()
 }
 
-// drive carries out the log's effects.
-func (l *leader) drive() {
-	for e, ok := l.log.Next(); ok && !l.stopped(); e, ok = l.log.Next() {
-		l.perform(e)
+// runLogEffects starts each action that the log has requested, such as a write, a read or a timer.
+func (l *leader) runLogEffects() {
+	for e, ok := l.log.Next(); ok && !l.isStopped(); e, ok = l.log.Next() {
+		l.performEffect(e)
 	}
 }
 
-func (l *leader) perform(e wal.Effect) {
-	o := outcome{l, e.ID}
+func (l *leader) performEffect(e wal.Effect) {
+	o := effectReporter{l, e.ID}
 	switch e.Kind {
 	case wal.Gate:
-		l.gated = l.w.Now()
-		l.tracked().Before(o.proceed)
+		l.gatedAt = l.w.Now()
+		l.trackerOrNoop().Before(o.proceed)
 	case wal.Append:
 		l.w.Append(e.Seq, e.Data, o.written)
 	case wal.ReadNext:
@@ -151,20 +159,21 @@ func (l *leader) perform(e wal.Effect) {
 	case wal.Salvage:
 		l.salvage(o.done)
 	case wal.Pause:
-		l.w.After(l.pauseAfter(e.Err), o.proceed)
+		l.w.After(l.writeRetryDelay(e.Err), o.proceed)
 	case wal.Advance:
-		l.advanced()
+		l.handleLogAdvance()
 	case wal.Warn:
 		l.m.log.Error(e.Err.Error())
 	case wal.Close:
-		l.logClosed(e.Err)
+		l.handleLogClosed(e.Err)
 	}
 }
 
-// readLast reads the journal's last record. A write that has gone missing may be the only sign of a power cut, so then it looks at the
-// stream first: that ends the term if the record is about lost messages. It waits only briefly, because acks do too, and the stream's servers
-// may be choosing a leader.
-func (l *leader) readLast(missing bool, o outcome) {
+// readLast reads the journal's last record, and reports it to o. missing says that a write got no answer, which may be
+// the only sign that the server lost power. readLast then checks the queue's stream first, which ends the term if the
+// pending record refers to lost messages. It waits only briefly for that check, because acks are waiting too, and the
+// stream's servers may be electing a leader.
+func (l *leader) readLast(missing bool, o effectReporter) {
 	if !missing || l.q == nil {
 		l.w.Last(o.read)
 		return
@@ -180,106 +189,113 @@ func (l *leader) readLast(missing bool, o outcome) {
 	l.w.Look(func(Ends, error) { read() })
 }
 
-// outcome reports the result of one effect to the log.
-type outcome struct {
+// effectReporter passes the result of one I/O action back to the log. id identifies the effect that requested the
+// action.
+type effectReporter struct {
 	l  *leader
 	id uint64
 }
 
-func (o outcome) proceed()                      { o.read(nil, 0, nil) }
-func (o outcome) done(err error)                { o.read(nil, 0, err) }
-func (o outcome) written(seq uint64, err error) { o.read(nil, seq, err) }
+func (o effectReporter) proceed()                      { o.read(nil, 0, nil) }
+func (o effectReporter) done(err error)                { o.read(nil, 0, err) }
+func (o effectReporter) written(seq uint64, err error) { o.read(nil, seq, err) }
 
-func (o outcome) read(data []byte, seq uint64, err error) {
-	if !o.l.stopped() {
+func (o effectReporter) read(data []byte, seq uint64, err error) {
+	if !o.l.isStopped() {
 		o.l.log.Step(o.l.w.Now(), wal.Result{ID: o.id, Seq: seq, Data: data, Err: err})
-		o.l.drive()
+		o.l.runLogEffects()
 	}
 }
 
-// busyPause bounds the first pause after ErrBusy: replicas agree on a write within milliseconds.
+// busyPause caps the first retry delay after ErrBusy. It is short because replicas agree on a write within
+// milliseconds.
 const busyPause = 2 * time.Millisecond
 
-// pauseAfter notes why a record is not stored, and returns the pause before the next try.
-func (l *leader) pauseAfter(err error) time.Duration {
-	l.observe(writingJournal, err)
+// writeRetryDelay records err as the reason why a journal write failed, and returns the delay before the retry.
+func (l *leader) writeRetryDelay(err error) time.Duration {
+	l.recordResult(writingJournal, err)
 	switch {
 	case errors.Is(err, ErrBusy):
 		return l.w.Chance(busyPause) + l.failures.backoff(l.w.Now(), l.m.o.Beat)
-	case errors.Is(err, ErrNoRoom): // acks wait for the next try, and only they make room
-		return l.m.shortPause()
+	case errors.Is(err, ErrNoRoom): // no backoff: acks wait for the retry, and only acks free storage
+		return l.m.minRetryDelay()
 	}
-	return l.m.pause()
+	return l.m.retryDelay()
 }
 
-// advanced makes the calls that waited for the log.
-func (l *leader) advanced() {
-	l.observe(writingJournal, l.log.Failure())
+// handleLogAdvance runs the callbacks that waited for the log's new position. For a candidate, an advance means that it
+// has won the election.
+func (l *leader) handleLogAdvance() {
+	l.recordResult(writingJournal, l.log.Failure())
 	if l.phase == candidate {
-		l.won()
+		l.handleElectionWon()
 		return
 	}
-	l.forgiveHistory()
-	l.pass(&l.onStore, l.log.Stored())
-	l.pass(&l.onRelease, l.log.Released())
+	l.retryHistoryAfterStall()
+	l.runBarriers(&l.onStore, l.log.Stored())
+	l.runBarriers(&l.onRelease, l.log.Released())
 	l.moveDeadLetters()
 	l.flushSoon()
 }
 
-// forgiveHistory has the history tried again at once after a record that was held up as well. Then NATS stood still, and the next record
-// must not go ahead without its entries.
-func (l *leader) forgiveHistory() {
-	if l.gated.IsZero() || l.log.Failure() != nil {
+// retryHistoryAfterStall makes the tracker retry its history writes at once if the last journal record took longer than
+// a heartbeat interval. That delay shows that NATS as a whole had stalled, not just the history. The next record must
+// then not go ahead without its history entries.
+func (l *leader) retryHistoryAfterStall() {
+	if l.gatedAt.IsZero() || l.log.Failure() != nil {
 		return
 	}
-	if l.w.Now().Sub(l.gated) > l.m.o.Beat {
-		l.tracked().Drain(func() {})
+	if l.w.Now().Sub(l.gatedAt) > l.m.o.Beat {
+		l.trackerOrNoop().Drain(func() {})
 	}
-	l.gated = time.Time{}
+	l.gatedAt = time.Time{}
 }
 
-func (l *leader) pass(b *barriers, reached wal.Ticket) {
+func (l *leader) runBarriers(b *barriers, reached wal.Ticket) {
 	for then := b.pop(reached); then != nil; then = b.pop(reached) {
 		then()
 	}
 }
 
-func (l *leader) logClosed(why error) {
+// handleLogClosed ends the term because the log can no longer write, for the reason why.
+func (l *leader) handleLogClosed(why error) {
 	switch {
 	case errors.Is(why, ErrForbidden):
 		l.giveUp(why.Error())
-	case errors.Is(why, wal.ErrDeposed) && !l.ready():
-		l.stop(faster)
+	case errors.Is(why, wal.ErrDeposed) && !l.isReady():
+		l.stop(lostElection)
 	default:
 		l.stop(why.Error())
 	}
 }
 
 const (
-	// idleAnchor is the number of beats between two looks for the anchor while the journal knows of no stored message.
-	idleAnchor = 10
-	// heavyAnchor is the size from which an idle leader writes a new anchor rather than keep reading the old one.
-	heavyAnchor = 4 * wal.AnchorBytes
+	// idleAnchorHeartbeats is the interval between two runs of checkAnchor while the journal tracks no stored message.
+	idleAnchorHeartbeats = 10
+	// largeAnchorBytes is the size above which an idle leader replaces the anchor record with a new snapshot, instead
+	// of reading it again for every check.
+	largeAnchorBytes = 4 * wal.AnchorBytes
 )
 
-// checkAnchor finds out whether somebody has purged the journal, while this leader can still write it again.
+// checkAnchor verifies that the journal still has its anchor, the oldest record that a recovery needs. If the journal
+// was purged, this leader can still rewrite the state from memory, which a successor could not.
 func (l *leader) checkAnchor(now time.Time) {
 	anchor, s := l.log.Anchor(), l.q.State()
-	if anchor == 0 || len(s.Out)+len(s.Back)+s.Remains.Len() == 0 && now.Sub(l.anchored) < idleAnchor*l.m.o.Beat {
+	if anchor == 0 || len(s.Out)+len(s.Back)+s.Remains.Len() == 0 && now.Sub(l.anchorCheckedAt) < idleAnchorHeartbeats*l.m.o.Beat {
 		return
 	}
-	l.anchored = now
+	l.anchorCheckedAt = now
 	l.w.Next(anchor-1, func(data []byte, seq uint64, err error) {
 		switch {
 		case errors.Is(err, ErrNoStream):
-			l.log.Force() // the write finds out the rest
+			l.log.Force() // the failing write handles the missing journal
 		case err != nil:
 		case seq != anchor:
 			l.log.Missing(anchor)
-		case len(data) > heavyAnchor && now.Sub(l.decided) > idleAnchor*l.m.o.Beat && anchor == l.log.Anchor():
+		case len(data) > largeAnchorBytes && now.Sub(l.lastDecision) > idleAnchorHeartbeats*l.m.o.Beat && anchor == l.log.Anchor():
 			l.log.RequestSnapshot()
 		}
-		l.drive()
+		l.runLogEffects()
 		l.flushSoon()
 	})
 }

@@ -9,14 +9,14 @@ import (
 	"github.com/fairlead/fairlead/agent/group"
 )
 
-// checkNoAgents returns an error if an agent is running. An agent that has crashed leaves its heartbeat behind, so only a new heartbeat
-// counts. The check waits for one until all the old ones are stale.
+// checkNoAgents returns an error if an agent is running. A crashed agent leaves its last heartbeat in the bucket, so
+// only a new heartbeat counts. The check waits for a new one until all existing heartbeats are stale.
 func (in *Installation) checkNoAgents(ctx context.Context, bucket stream) error {
 	var wait time.Duration
 	for next, began := uint64(1), time.Now(); ; {
 		var m *wire.Stored
 		look := wire.Look{Seq: next, Filter: "$KV." + in.names.Bucket() + "." + group.HeartbeatKeys}
-		err := persist(ctx, func() (err error) {
+		err := retry(ctx, func() (err error) {
 			m, err = in.wire.Read(ctx, bucket.name, look)
 			return err
 		})
@@ -26,10 +26,10 @@ func (in *Installation) checkNoAgents(ctx context.Context, bucket stream) error 
 		case m == nil && time.Since(began) >= wait:
 			return nil
 		case m == nil:
-			if in.reportDue() {
+			if in.isReportDue() {
 				in.report("waiting to see whether the agents have stopped")
 			}
-			if err := sleep(ctx, pause); err != nil {
+			if err := sleep(ctx, retryDelay); err != nil {
 				return err
 			}
 			continue

@@ -20,13 +20,14 @@ import (
 )
 
 const (
-	// patience is how long a request is repeated while NATS cannot answer it. A cluster's election takes about six seconds.
-	patience = 30 * time.Second
-	// requestWait is how long one try may take.
-	requestWait = 5 * time.Second
-	pause       = 250 * time.Millisecond
-	// reportEvery is the time between two reports about one long step.
-	reportEvery = 2 * time.Second
+	// retryTimeout is how long a request is retried while NATS is unavailable. A cluster's election takes about six
+	// seconds.
+	retryTimeout = 30 * time.Second
+	// requestTimeout is the timeout for a single attempt of a request.
+	requestTimeout = 5 * time.Second
+	retryDelay     = 250 * time.Millisecond
+	// reportInterval is the time between two progress reports during a long step.
+	reportInterval = 2 * time.Second
 )
 
 // JetStream's error codes.
@@ -38,7 +39,7 @@ const (
 	codeStreamExists  = 10130
 )
 
-// role is what a stream holds. Streams are restored in this order.
+// role classifies a stream by its contents. Streams are restored in the order of their roles.
 type role int
 
 const (
@@ -62,19 +63,21 @@ var kindRoles = map[rights.Kind]role{
 	rights.KindSchedules:   roleSchedules,
 }
 
-// Installation is everything that Fairlead keeps in NATS under one prefix. It runs one operation at a time.
+// Installation backs up and restores everything that Fairlead keeps in NATS under one prefix. It runs one operation at
+// a time.
 type Installation struct {
 	wire   *wire.Wire
 	plans  *streams.Streams
 	config *config.Config
 	names  names.Names
 
-	reporting sync.Mutex // streams are read together
+	reporting sync.Mutex // streams are copied concurrently, and each reports progress
 	progress  func(line string)
 	reported  time.Time
 }
 
-// New returns the installation that a configuration describes. progress gets lines for the operator, one at a time.
+// New returns the installation that cfg describes. progress is called with each line of output for the operator, never
+// concurrently.
 func New(w *wire.Wire, plans *streams.Streams, cfg *config.Config, progress func(line string)) *Installation {
 	return &Installation{wire: w, plans: plans, config: cfg, names: names.New(cfg.NATS.Prefix, cfg.Coordination.Bucket), progress: progress, reported: time.Now()}
 }
@@ -86,11 +89,11 @@ func (in *Installation) report(format string, args ...any) {
 	in.progress(fmt.Sprintf(format, args...))
 }
 
-// reportDue reports whether the operator has heard nothing for a while.
-func (in *Installation) reportDue() bool {
+// isReportDue reports whether reportInterval has passed since the last progress report.
+func (in *Installation) isReportDue() bool {
 	in.reporting.Lock()
 	defer in.reporting.Unlock()
-	return time.Since(in.reported) >= reportEvery
+	return time.Since(in.reported) >= reportInterval
 }
 
 func (in *Installation) bucketStream() string { return "KV_" + in.names.Bucket() }
@@ -106,16 +109,16 @@ func (in *Installation) classify(stream string) (role, string) {
 	return roleOther, ""
 }
 
-// stream is a stream as the server has described it.
+// stream is one of the installation's streams, with its role and the information that the server reported about it.
 type stream struct {
 	name  string
 	role  role
 	queue string
-	description
+	streamInfo
 }
 
-// description is the part of JetStream's answer that a backup needs.
-type description struct {
+// streamInfo holds the fields of JetStream's STREAM.INFO response that a backup needs.
+type streamInfo struct {
 	Config  settings  `json:"config"`
 	Created time.Time `json:"created"`
 	Now     time.Time `json:"ts"`
@@ -134,17 +137,19 @@ type description struct {
 	} `json:"cluster"`
 }
 
-// describe asks a stream's leader, once.
-func (in *Installation) describe(ctx context.Context, name string) (d description, err error) {
-	if err = in.wire.API(ctx, requestWait, "STREAM.INFO."+name, struct{}{}, &d); err == nil && d.Cluster != nil && d.Cluster.Leader == "" {
+// describe fetches the information about a stream, without retrying. It returns wire.ErrLeaderless if a replicated
+// stream has no leader.
+func (in *Installation) describe(ctx context.Context, name string) (d streamInfo, err error) {
+	if err = in.wire.API(ctx, requestTimeout, "STREAM.INFO."+name, struct{}{}, &d); err == nil && d.Cluster != nil && d.Cluster.Leader == "" {
 		err = wire.ErrLeaderless
 	}
 	return d, err
 }
 
-// streams describes the installation's streams, in the order of their roles. It asks the server instead of the configuration, so it also
-// finds the queues of other files, and the kinds of streams that this package does not know.
-func (in *Installation) streams(ctx context.Context) ([]stream, error) {
+// listStreams returns all of the installation's streams, sorted by role. It asks the server instead of reading the
+// configuration. So it also finds queues from other configuration files, and kinds of streams that this package does
+// not know.
+func (in *Installation) listStreams(ctx context.Context) ([]stream, error) {
 	found, err := in.streamNames(ctx)
 	if err != nil {
 		return nil, err
@@ -161,14 +166,15 @@ func (in *Installation) streamNames(ctx context.Context) ([]string, error) {
 	return slices.DeleteFunc(found, func(name string) bool { return !strings.HasPrefix(name, strings.ToUpper(in.config.NATS.Prefix)+"_") }), nil
 }
 
-// describeAll describes the streams with some names that exist, in the order of their roles.
+// describeAll fetches the information about each stream in list, and returns the streams sorted by role. It skips
+// streams that do not exist.
 func (in *Installation) describeAll(ctx context.Context, list []string) ([]stream, error) {
 	var all []stream
 	for _, name := range list {
 		s := stream{name: name}
 		s.role, s.queue = in.classify(name)
-		err := persist(ctx, func() (err error) {
-			s.description, err = in.describe(ctx, name)
+		err := retry(ctx, func() (err error) {
+			s.streamInfo, err = in.describe(ctx, name)
 			return err
 		})
 		if errors.Is(err, wire.ErrStreamMissing) {
@@ -182,7 +188,7 @@ func (in *Installation) describeAll(ctx context.Context, list []string) ([]strea
 	return all, nil
 }
 
-// namesUnder returns the names of the streams with subjects under a filter.
+// namesUnder returns the names of all streams that have a subject that matches filter.
 func (in *Installation) namesUnder(ctx context.Context, filter string) (all []string, err error) {
 	for {
 		var page struct {
@@ -190,7 +196,7 @@ func (in *Installation) namesUnder(ctx context.Context, filter string) (all []st
 			Streams []string `json:"streams"`
 		}
 		request := map[string]any{"subject": filter, "offset": len(all)}
-		if err := persist(ctx, func() error { return in.wire.API(ctx, requestWait, "STREAM.NAMES", request, &page) }); err != nil {
+		if err := retry(ctx, func() error { return in.wire.API(ctx, requestTimeout, "STREAM.NAMES", request, &page) }); err != nil {
 			return nil, err
 		}
 		if all = append(all, page.Streams...); len(all) >= page.Total || len(page.Streams) == 0 {
@@ -199,20 +205,20 @@ func (in *Installation) namesUnder(ctx context.Context, filter string) (all []st
 	}
 }
 
-// persist repeats a request while its failure may pass, for as long as patience allows.
-func persist(ctx context.Context, try func() error) error {
+// retry calls try until it succeeds or fails with a permanent error, for up to retryTimeout. It returns the last error.
+func retry(ctx context.Context, try func() error) error {
 	for began := time.Now(); ; {
 		err := try()
-		if !transient(err) || time.Since(began) > patience {
+		if !isTransient(err) || time.Since(began) > retryTimeout {
 			return err
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := sleep(ctx, retryDelay); err != nil {
 			return err
 		}
 	}
 }
 
-func transient(err error) bool {
+func isTransient(err error) bool {
 	if refusal, ok := errors.AsType[*wire.APIError](err); ok {
 		return slices.Contains([]int{codeNoPeers, codeUnavailable, codeNotLeader, codeStreamOffline, codeStreamExists}, refusal.ErrCode)
 	}

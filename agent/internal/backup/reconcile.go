@@ -16,19 +16,21 @@ import (
 	"github.com/fairlead/fairlead/internal/streamfile"
 )
 
-// moveTime is how long the original of a delayed job usually outlives its copy, at most. The journal knows of those that stay longer.
-const moveTime = time.Minute
+// maxMoveTime is how long a delayed job's original normally remains after the job was copied into its queue, at most.
+// The journal keeps track of the originals that remain longer.
+const maxMoveTime = time.Minute
 
-// reconciler turns the copies of the streams into the files of the backup.
+// reconciler turns the raw copies of the streams into the backup's final files.
 type reconciler struct {
 	folder folder
 	all    copiers
-	saved  map[*copier]saved
+	saved  map[*copier]savedStream
 }
 
-// reconcile writes the file of each stream without the messages that were removed during the backup, as far as the copies show that.
-func reconcile(ctx context.Context, f folder, all copiers) ([]saved, error) {
-	r := &reconciler{folder: f, all: all, saved: map[*copier]saved{}}
+// reconcile writes the final file of each stream, and returns the streams' manifest entries. It leaves out the messages
+// that, according to the copies, were removed during the backup.
+func reconcile(ctx context.Context, f folder, all copiers) ([]savedStream, error) {
+	r := &reconciler{folder: f, all: all, saved: map[*copier]savedStream{}}
 	for _, c := range all {
 		if c.role != roleQueue {
 			continue
@@ -37,7 +39,7 @@ func reconcile(ctx context.Context, f folder, all copiers) ([]saved, error) {
 			return nil, fmt.Errorf("queue %s: %w", c.queue, err)
 		}
 	}
-	var list []saved
+	var list []savedStream
 	for _, c := range all {
 		if _, done := r.saved[c]; !done {
 			if err := r.saveLatest(ctx, c, nil); err != nil {
@@ -49,25 +51,26 @@ func reconcile(ctx context.Context, f folder, all copiers) ([]saved, error) {
 	return list, nil
 }
 
-// saveQueue writes the files of a queue's jobs, its journal and its delayed jobs, so that they agree.
+// saveQueue writes the files for a queue's stream, its journal and its delayed jobs, and makes the three consistent
+// with each other.
 func (r *reconciler) saveQueue(ctx context.Context, queue *copier) error {
 	journal := r.all.find(roleJournal, queue.queue)
-	account, err := newAccount(ctx, r.folder, journal, queue)
+	audit, err := newJournalAudit(ctx, r.folder, journal, queue)
 	if err != nil {
 		return err
 	}
-	entered := map[string]bool{} // the delayed jobs that have moved during the backup, by line and handle
-	recent, prefix := queue.Now.Add(-moveTime).UnixNano(), queue.in.names.SubjectPrefix(queue.queue)
-	err = r.save(queue, filter(queue.raw(ctx, r.folder), func(e streamfile.Entry) bool {
+	entered := map[string]bool{} // delayed jobs that entered the queue recently, by subject and handle
+	recent, prefix := queue.Now.Add(-maxMoveTime).UnixNano(), queue.in.names.SubjectPrefix(queue.queue)
+	err = r.save(queue, filter(queue.rawEntries(ctx, r.folder), func(e streamfile.Entry) bool {
 		if e.Timestamp >= recent && e.HeaderSize > 0 {
 			if h, err := nats.DecodeHeadersMsg(e.Headers()); err == nil && h.Get(headers.Delayed) != "" {
 				entered[strings.TrimPrefix(e.Name, prefix)+"."+h.Get(headers.Delayed)] = true
 			}
 		}
-		return account == nil || account.keep(e)
+		return audit == nil || audit.keep(e)
 	}))
-	if err == nil && account != nil {
-		err = r.save(journal, account.records(journal.raw(ctx, r.folder)))
+	if err == nil && audit != nil {
+		err = r.save(journal, audit.records(journal.rawEntries(ctx, r.folder)))
 	}
 	if delayed := r.all.find(roleDelayed, queue.queue); err == nil && delayed != nil {
 		prefix := queue.in.names.DelayPrefix(queue.queue)
@@ -79,8 +82,8 @@ func (r *reconciler) saveQueue(ctx context.Context, queue *copier) error {
 	return err
 }
 
-// saveLatest writes a stream's file without the messages that later ones have superseded. It also leaves out the subjects that gone
-// reports, unless that is nil, and the bucket's records of running agents and backups.
+// saveLatest writes a stream's file without the messages that later ones have superseded. It also omits the subjects
+// for which gone returns true; gone may be nil. For the bucket, it omits the records of running agents and backups.
 func (r *reconciler) saveLatest(ctx context.Context, c *copier, gone func(subject string) bool) error {
 	if c.role == roleBucket {
 		gone = func(subject string) bool {
@@ -92,19 +95,20 @@ func (r *reconciler) saveLatest(ctx context.Context, c *copier, gone func(subjec
 	if err != nil {
 		return err
 	}
-	return r.save(c, filter(c.raw(ctx, r.folder), func(e streamfile.Entry) bool {
+	return r.save(c, filter(c.rawEntries(ctx, r.folder), func(e streamfile.Entry) bool {
 		return e.Sequence >= newest[e.Name] && (gone == nil || !gone(e.Name))
 	}))
 }
 
-// newestBySubject returns the subjects that were overwritten during the backup, each with the sequence of the message that did it.
+// newestBySubject returns the newest sequence of each subject that was overwritten during the backup. The result is
+// empty unless the stream keeps only the latest message per subject.
 func (r *reconciler) newestBySubject(ctx context.Context, c *copier) (map[string]uint64, error) {
 	newest := map[string]uint64{}
 	if c.Config.MaxMsgsPerSubject != 1 || c.Config.DiscardNewPerSubject || c.position == c.firstEnd {
 		return newest, nil
 	}
 	prefix := c.in.names.DelayPrefix(c.queue)
-	return newest, c.raw(ctx, r.folder)(func(e streamfile.Entry) error {
+	return newest, c.rawEntries(ctx, r.folder)(func(e streamfile.Entry) error {
 		if e.Sequence <= c.firstEnd {
 			return nil
 		}
@@ -128,9 +132,9 @@ func filter(all streamfile.Entries, keep func(streamfile.Entry) bool) streamfile
 	}
 }
 
-// save writes a stream's file, and removes its raw copy.
+// save writes messages to the stream's final file, records its manifest entry, and deletes the raw copy.
 func (r *reconciler) save(c *copier, messages streamfile.Entries) error {
-	s := saved{Name: c.name, Config: c.Config, LastSeq: c.position}
+	s := savedStream{Name: c.name, Config: c.Config, LastSeq: c.position}
 	onSubject := map[string]int64{}
 	err := r.folder.write(c.name+streamSuffix, func(w io.Writer) error {
 		out := streamfile.NewWriter(w)
@@ -142,9 +146,9 @@ func (r *reconciler) save(c *copier, messages streamfile.Entries) error {
 			s.LastSeq, s.Largest = max(s.LastSeq, e.Sequence), max(s.Largest, int64(len(e.Body)))
 			if c.Config.DiscardNewPerSubject {
 				onSubject[e.Name]++
-				s.fullest = max(s.fullest, onSubject[e.Name])
+				s.maxPerSubject = max(s.maxPerSubject, onSubject[e.Name])
 			}
-			if c.in.reportDue() {
+			if c.in.isReportDue() {
 				c.in.report("writing %s: %d messages", c.name, s.Messages)
 			}
 			return out.Add(e)
@@ -157,7 +161,7 @@ func (r *reconciler) save(c *copier, messages streamfile.Entries) error {
 	if err != nil {
 		return err
 	}
-	s.Config.makeRoom(&s.contents)
+	s.Config.raiseLimits(&s.contents)
 	r.saved[c] = s
 	c.in.report("saved %s (messages: %d)", c.name, s.Messages)
 	return c.removeRaw(r.folder)

@@ -14,28 +14,30 @@ import (
 // shortDelay is the longest delay with which a job can plausibly be published and fall due within one round.
 const shortDelay = time.Minute
 
-// supersedesItself reports whether the stream removes a message when a later one of the stream takes its place.
+// supersedesItself reports whether the stream removes a message when a newer message in the same stream replaces it.
 func (c *copier) supersedesItself() bool {
 	return c.role == roleBucket || c.role == roleSchedules || c.role == roleDelayed
 }
 
-// mustMissNothing reports whether a round is inexact if it misses a message of the stream. A history is no more than a record, and a
-// stream that Fairlead does not know follows its own rules.
-func (c *copier) mustMissNothing() bool {
+// mustBeGapless reports whether a missed message in this stream makes a round inexact. That is not so for a history,
+// which only records past jobs, or for a stream that Fairlead does not know.
+func (c *copier) mustBeGapless() bool {
 	return c.role != roleHistory && (c.role != roleOther || c.name == c.in.names.EventStream())
 }
 
-// findSuccessors reads on after a gap until the stream has no more messages, and discounts the gaps that this explains.
+// findSuccessors reads the stream to its very end after a pass has found gaps. It then subtracts from c.missed the
+// messages that were only superseded by newer ones.
 //
-// At that moment, each subject's newest message lies at or before the position. It was not yet superseded when the copier passed it, so it
-// is copied. That explains every gap in the bucket and among the schedules. A delayed job can also have left for its queue, so there a
-// gap counts as explained only if a due message has turned up whose scheduled one was never seen.
+// At the end of the stream, each subject's newest message lies at or before the position. That message was not
+// superseded when the copier passed it, so it was copied. This explains every gap in the bucket and in the schedules. A
+// delayed job may instead have moved to its queue. So in that stream, a gap is explained only by a due message whose
+// scheduled message was never seen.
 func (c *copier) findSuccessors(ctx context.Context) error {
 	for began, drained := time.Now(), false; !drained; {
-		if time.Since(began) > patience {
-			return nil // the writers are faster than the backup, and the gaps stand
+		if time.Since(began) > retryTimeout {
+			return nil // the writers are faster than the backup, so the gaps still count
 		}
-		err := persist(ctx, func() error {
+		err := retry(ctx, func() error {
 			m, err := c.in.wire.Read(ctx, c.name, wire.Look{Seq: c.position + 1, Filter: ">"})
 			if m == nil {
 				drained = err == nil
@@ -44,7 +46,7 @@ func (c *copier) findSuccessors(ctx context.Context) error {
 			if err := c.add(m, math.MaxUint64); err != nil {
 				return err
 			}
-			drained, err = c.consume(ctx, math.MaxUint64, began.Add(patience))
+			drained, err = c.consume(ctx, math.MaxUint64, began.Add(retryTimeout))
 			return err
 		})
 		if err != nil {
@@ -55,19 +57,21 @@ func (c *copier) findSuccessors(ctx context.Context) error {
 	case c.role != roleDelayed:
 		c.missed = 0
 	case c.passes > 0: // in the first pass, a due message may have been scheduled before the stream's first sequence
-		c.missed -= min(c.missed, c.delays.unannounced)
+		c.missed -= min(c.missed, c.dueMatcher.unmatched)
 	}
 	return nil
 }
 
-// shortDelays matches the due messages of a stream of delayed jobs with the scheduled ones that came before them.
-type shortDelays struct {
-	scheduled   map[string]bool // the handles of those that were copied, and are not yet due
-	unannounced uint64          // the due messages of the present pass whose scheduled one was missed
+// dueMatcher pairs the two messages of a delayed job: the scheduled message, and the due message that replaces it. A
+// due message without a partner explains one gap in the stream.
+type dueMatcher struct {
+	scheduled map[string]bool // the handles of copied jobs that are not due yet
+	unmatched uint64          // due messages in this pass whose scheduled message was missed
 }
 
-// note takes the stream's next message. It ignores jobs with a long delay, so that its memory follows the traffic and not the backlog.
-func (d *shortDelays) note(prefix string, m *wire.Stored) {
+// record processes m, the next message in the stream of delayed jobs. It ignores jobs with a long delay, so that memory
+// use depends on the traffic and not on the backlog.
+func (d *dueMatcher) record(prefix string, m *wire.Stored) {
 	job, ok := names.ParseDelayed(strings.TrimPrefix(m.Subject, prefix))
 	published, err := time.Parse(time.RFC3339Nano, m.Header.Get(headers.Published))
 	switch {
@@ -80,6 +84,6 @@ func (d *shortDelays) note(prefix string, m *wire.Stored) {
 	case d.scheduled[job.Handle]:
 		delete(d.scheduled, job.Handle)
 	default:
-		d.unannounced++
+		d.unmatched++
 	}
 }

@@ -18,19 +18,19 @@ import (
 
 const (
 	chunkBytes = 128 << 10
-	// loadWait is how long the server may take to load a stream after its last chunk.
-	loadWait = 30 * time.Minute
-	// stallWait is how long the server waits for a chunk before it gives a restore up.
-	stallWait = 5 * time.Second
+	// loadTimeout is how long the server may take to load a stream after its last chunk.
+	loadTimeout = 30 * time.Minute
+	// stallTimeout is how long the server waits for a chunk before it aborts a restore.
+	stallTimeout = 5 * time.Second
 )
 
-// upload is one stream as it is sent to the server.
+// upload is one stream of a backup, prepared for sending to the server.
 type upload struct {
-	saved
+	savedStream
 	messages   streamfile.Entries
 	asBlocks   bool
 	oldServer  bool // the server is older than 2.15
-	undersized bool // it is restored with a smaller size than Config's, and has yet to get that
+	undersized bool // it is restored with a lower max_bytes, which setFinalSizes must raise
 }
 
 func (u *upload) state() server.StreamState {
@@ -48,7 +48,7 @@ func (u *upload) writeTo(w io.Writer) error {
 	return streamfile.Write(w, u.state(), u.messages)
 }
 
-// send restores one stream, which must not exist, and waits for its replicas.
+// send uploads one stream, which must not exist yet, and waits until its replicas have caught up.
 func (in *Installation) send(ctx context.Context, u *upload) error {
 	subject, err := in.beginRestore(ctx, u)
 	if refusal, ok := errors.AsType[*wire.APIError](err); ok && refusal.ErrCode == codeNoPeers && u.Config.Placement != nil {
@@ -67,23 +67,25 @@ func (in *Installation) send(ctx context.Context, u *upload) error {
 	if err := buffered.Flush(); err != nil {
 		return err
 	}
-	if err := in.request(ctx, loadWait, subject, nil); err != nil { // an empty chunk is the last
+	if err := in.request(ctx, loadTimeout, subject, nil); err != nil { // an empty chunk is the last
 		return err
 	}
 	return in.awaitReplicas(ctx, u)
 }
 
-// beginRestore returns the subject for the chunks.
+// beginRestore asks the server to start restoring u, and returns the subject to which the archive's chunks must be
+// sent.
 func (in *Installation) beginRestore(ctx context.Context, u *upload) (string, error) {
 	var answer struct {
 		Subject string `json:"deliver_subject"`
 	}
 	request := map[string]any{"config": u.Config, "state": u.state()}
-	err := persist(ctx, func() error { return in.wire.API(ctx, 2*requestWait, "STREAM.RESTORE."+u.Name, request, &answer) })
+	err := retry(ctx, func() error { return in.wire.API(ctx, 2*requestTimeout, "STREAM.RESTORE."+u.Name, request, &answer) })
 	return answer.Subject, err
 }
 
-// request sends raw bytes. The answer is empty, or is one of JetStream's API.
+// request sends data to subject, and waits up to limit for the response. It returns the JetStream API error in the
+// response, if there is one. An empty response means success.
 func (in *Installation) request(ctx context.Context, limit time.Duration, subject string, data []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -122,25 +124,26 @@ func (w *chunkWriter) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// send sends one chunk. In a cluster, the subject can arrive here before the subscription to it has reached the connected server.
-// So the first chunk is repeated while nobody receives it.
+// send sends one chunk, and waits for the server's confirmation. It retries the first chunk while there are no
+// responders, because in a cluster the subscription to the subject may not have reached the connected server yet.
 func (w *chunkWriter) send(chunk []byte) error {
 	for began := time.Now(); ; {
-		err := w.in.request(w.ctx, patience, w.subject, chunk)
-		if w.begun || !errors.Is(err, nats.ErrNoResponders) || time.Since(began) > stallWait {
+		err := w.in.request(w.ctx, retryTimeout, w.subject, chunk)
+		if w.begun || !errors.Is(err, nats.ErrNoResponders) || time.Since(began) > stallTimeout {
 			w.begun = true
 			return err
 		}
-		if err := sleep(w.ctx, pause); err != nil {
+		if err := sleep(w.ctx, retryDelay); err != nil {
 			return err
 		}
 	}
 }
 
-// awaitReplicas returns when the stream has its last sequence and no replica lags. It gives up if they stop making progress.
+// awaitReplicas waits until the restored stream has reached its last sequence and no replica lags. It returns an error
+// if the replicas stop making progress.
 func (in *Installation) awaitReplicas(ctx context.Context, u *upload) error {
 	for previous, done := uint64(0), false; !done; {
-		err := persist(ctx, func() error {
+		err := retry(ctx, func() error {
 			d, err := in.describe(ctx, u.Name)
 			if err != nil {
 				return err
@@ -158,15 +161,15 @@ func (in *Installation) awaitReplicas(ctx context.Context, u *upload) error {
 		if err != nil {
 			return err
 		}
-		if !done && in.reportDue() {
+		if !done && in.isReportDue() {
 			in.report("waiting for the replicas of %s", u.Name)
 		}
 	}
 	return nil
 }
 
-// lag is 0 if all replicas are current. Otherwise it changes while they catch up.
-func (d *description) lag() (lag uint64) {
+// lag returns 0 if all replicas are current. Otherwise it returns a positive number that changes as they catch up.
+func (d *streamInfo) lag() (lag uint64) {
 	if d.Cluster != nil {
 		for _, replica := range d.Cluster.Replicas {
 			if !replica.Current || replica.Lag > 0 {

@@ -1,0 +1,139 @@
+package backup
+
+import (
+	"context"
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/internal/core/wal"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/internal/streamfile"
+)
+
+const (
+	// seqsPerRecord limits the sequences in one correcting journal record. It keeps the record far below the smallest
+	// usual max_payload.
+	seqsPerRecord = 1000
+	// maxMissedRun is the longest gap that is treated as missed jobs. A longer gap is a jump in the stream's sequences,
+	// and needs no correction.
+	maxMissedRun = 1 << 20
+)
+
+// journalAudit compares the copy of a queue's stream with the copy of its journal, and computes the corrections that
+// make them agree.
+//
+// They can differ in two ways. The stream's copy can have jobs that were later finished and removed, which a leader
+// would count as waiting. It can also lack jobs that were finished and removed during the last round, after the journal
+// was copied. A leader would report those as lost.
+type journalAudit struct {
+	head      wal.Head
+	newest    streamfile.Entry // the journal's last record
+	state     *journal.State
+	undeleted []uint64 // finished jobs that the journal counts as stored, from next on
+	next      uint64   // the sequence after the last message that was compared
+	// The last round covered the sequences after lastPassFrom, up to and including last.
+	lastPassFrom, last uint64
+
+	ended   []uint64 // missed jobs that the journal has not finished
+	removed []uint64 // finished jobs that are not in the copy, and that the journal counts as stored
+}
+
+// newJournalAudit replays records, the copy of a journal, to compare it with queue, the copy of the queue's stream. It
+// returns nil if there is no journal, or if the journal is damaged or belongs to another stream. It also returns nil if
+// no leader wrote to the journal during the backup. Nothing was removed in that case, and the next leader compares the
+// two itself.
+func newJournalAudit(ctx context.Context, f folder, records, queue *copier) (*journalAudit, error) {
+	if records == nil || records.newest.Sequence <= records.State.LastSeq {
+		return nil, nil
+	}
+	head, err := wal.ReadHead(records.newest.Sequence, records.newest.Payload())
+	if err != nil {
+		return nil, err
+	}
+	recovery := wal.Recover(head.From)
+	err = records.rawEntries(ctx, f)(func(e streamfile.Entry) error {
+		if e.Sequence < head.From {
+			return nil
+		}
+		return recovery.Add(e.Sequence, e.Payload())
+	})
+	if err != nil {
+		return nil, err
+	}
+	a := &journalAudit{head: head, newest: records.newest, state: recovery.State(), lastPassFrom: queue.passFrom, last: queue.position}
+	if known := a.state.Stream; recovery.Damaged() || known != nil && known.Origin != queue.Config.FirstSeq {
+		return nil, nil
+	}
+	for seq := range a.state.Remains.All() {
+		a.undeleted = append(a.undeleted, seq)
+	}
+	return a, nil
+}
+
+// keep reports whether the queue's message e belongs in the backup. Call it for every message, in order of sequence.
+func (a *journalAudit) keep(e streamfile.Entry) bool {
+	a.recordGap(e.Sequence)
+	a.next = e.Sequence + 1
+	if len(a.undeleted) > 0 && a.undeleted[0] == e.Sequence {
+		a.undeleted = a.undeleted[1:]
+		return true
+	}
+	// If the server has lost writes, a new message may reuse a finished job's sequence. So keep a message that is newer
+	// than every message in the journal.
+	return !a.state.Finished.Has(e.Sequence) || e.Timestamp > a.state.Seen.At.UnixNano()
+}
+
+// recordGap records that the stream's copy has no messages in the range [a.next, seq), and collects the corrections for
+// the jobs in that range.
+func (a *journalAudit) recordGap(seq uint64) {
+	for len(a.undeleted) > 0 && a.undeleted[0] < seq {
+		a.removed, a.undeleted = append(a.removed, a.undeleted[0]), a.undeleted[1:]
+	}
+	from := max(a.next, a.lastPassFrom+1)
+	if from >= seq || seq-from > maxMissedRun {
+		return
+	}
+	for ; from < seq; from++ {
+		if !a.state.Finished.Has(from) {
+			a.ended = append(a.ended, from)
+		}
+	}
+}
+
+// records returns the contents of the journal's backup file: the records in raw that a recovery needs, followed by new
+// records with the corrections.
+func (a *journalAudit) records(raw streamfile.Entries) streamfile.Entries {
+	a.recordGap(a.last + 1)
+	return func(visit func(streamfile.Entry) error) error {
+		if err := filter(raw, func(e streamfile.Entry) bool { return e.Sequence >= a.head.From })(visit); err != nil {
+			return err
+		}
+		for seqs := range slices.Chunk(a.ended, seqsPerRecord) {
+			var ops []journal.Op
+			for _, seq := range seqs {
+				ops = append(ops, journal.Op{Kind: journal.Done, Seq: seq, Why: journal.Acked})
+			}
+			if err := visit(a.appendRecord(append(ops, journal.Op{Kind: journal.Clean, Seqs: seqs}))); err != nil {
+				return err
+			}
+		}
+		for seqs := range slices.Chunk(a.removed, seqsPerRecord) {
+			if err := visit(a.appendRecord([]journal.Op{{Kind: journal.Clean, Seqs: seqs}})); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// appendRecord returns a new journal record that contains ops, and advances the journal's last sequence.
+func (a *journalAudit) appendRecord(ops []journal.Op) streamfile.Entry {
+	e := &a.newest
+	e.Sequence++
+	record := journal.Record{
+		Writing: journal.Writing{By: "backup", N: e.Sequence - a.head.Last},
+		Term:    a.head.Term, From: a.head.From, Features: a.head.Features, Stream: a.state.Stream, Ops: ops,
+	}
+	e.Body = record.Encode(nil)
+	e.HeaderSize, e.PayloadSize = 0, int64(len(e.Body))
+	return *e
+}

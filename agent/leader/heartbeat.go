@@ -1,0 +1,83 @@
+package leader
+
+import (
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+const (
+	// maxHoldingsPerHeartbeat limits how many running jobs one heartbeat lists.
+	maxHoldingsPerHeartbeat = 10_000
+	// holdingBytes is an upper bound on the encoded size of one job in a heartbeat or its answer. Both must fit the
+	// server's max_payload.
+	holdingBytes = 100
+)
+
+// tick runs once per heartbeat interval. It reports the current problems to the agent, and sends a heartbeat. While the
+// queue is dormant, a follower without running jobs skips every other heartbeat.
+func (m *Member) tick() {
+	if m.closed {
+		return
+	}
+	m.w.After(m.o.Beat, m.tick)
+	m.reportProblems()
+	if m.idle.skipHeartbeat && m.lead == nil && m.held.Len() == 0 {
+		m.idle.skipHeartbeat = false
+		return
+	}
+	m.sendHeartbeat()
+}
+
+// sendHeartbeat tells the leader that this agent is alive, and which jobs its apps are running. The leader can request
+// the next heartbeat early.
+//
+// The heartbeat also names the oldest unanswered take. Jobs of that take or a later one may still be in transit, so the
+// leader must not conclude that they are lost.
+func (m *Member) sendHeartbeat() {
+	b := &queue.Beat{Boot: m.o.Boot, Open: m.lastTakeNo + 1}
+	for no := range m.openTakes {
+		b.Open = min(b.Open, no)
+	}
+	if m.isDisabled(ruleOpenTakes) {
+		b.Open = m.lastTakeNo + 1
+	}
+	var all bool
+	b.Held, all = m.held.Holdings(min(maxHoldingsPerHeartbeat, m.w.MaxPayload()/holdingBytes))
+	if !all {
+		b.Open = 0 // the list is incomplete, so no missing job may count as lost
+	}
+	self := Peer{Features: append(journal.KnownFeatures(), erasuresFeature), Watch: m.o.Watch, Leads: m.o.Balance.Add(0)}
+	self.Willing = m.mayLead() && m.setUp && m.w.Now().Sub(m.election.gaveUpAt) > handOverCooldownHeartbeats*m.o.Beat
+	m.ask(Request{Beat: b, Agent: m.o.Agent, Peer: self}, m.handleHeartbeatAnswer, m.sendHeartbeat)
+}
+
+// handleHeartbeatAnswer applies the leader's answer to a heartbeat: it updates the member's status, reports revoked
+// jobs, and wakes the agent if there is work. a is nil if no leader answered.
+func (m *Member) handleHeartbeatAnswer(a *Answer) {
+	if a == nil {
+		m.reportAdvice(queue.NoAdvice)
+		return
+	}
+	m.reportAdvice(a.Advice)
+	m.reports.relayed, m.reports.notice = a.Problems, a.Notice
+	m.idle.skipHeartbeat = a.Dormant
+	if a.Succeed {
+		m.campaignAsSuccessor()
+	}
+	if a.State == Wait {
+		return
+	}
+	m.reports.ignoresPlans = !a.Plans
+	if !a.Modern {
+		m.reports.notice = "the queue's leader, " + a.Leader + ", is an older agent: new features are off until that agent is upgraded"
+	}
+	if a.Pulse != nil {
+		m.pulse = *a.Pulse
+	}
+	if revoked := m.held.Revoke(a.Revoked); len(revoked) > 0 && m.o.Revoked != nil {
+		m.o.Revoked(revoked)
+	}
+	if a.Work && !m.isDisabled(rulePoll) {
+		m.notifyWork()
+	}
+}

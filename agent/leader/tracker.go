@@ -1,0 +1,135 @@
+package leader
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/core/delayed"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// Tracker follows individual jobs for a leader: it writes the job history, and answers queries about jobs. The leader
+// calls it on the member's goroutine, and it must run its callbacks there too.
+type Tracker interface {
+	// Stored tells the tracker that m was stored in the queue's stream.
+	Stored(m *queue.Message)
+	// Interrupted reports that a request to JetStream has failed. The server may have restarted and lost writes.
+	Interrupted()
+	// Heard records that the incarnation id boot belongs to the agent with the id agent.
+	Heard(now time.Time, incarnation, agent string)
+	// Settle is [queue.Queue.Settle].
+	//
+	// Deprecated: The leader settles with the queue itself, and a tracker sees each settlement in a [queue.Transition].
+	Settle(now time.Time, s *queue.Settlement) queue.Status
+	// Secure wraps answer, the reply to settlements that were just decided, so that it waits until their outputs are
+	// stored. It may change the entries of statuses.
+	Secure(list []queue.Settlement, statuses []queue.Status, answer func()) func()
+	// Before is called before each journal record. It calls proceed, within half a second, when the leader may write
+	// the decisions made so far.
+	Before(proceed func())
+	// DelayedEnded records the end of a delayed job in the history. It calls then once the entry is stored, or if the
+	// history cannot be written.
+	DelayedEnded(r delayed.Removal, then func())
+	// WhenSwept calls then once the newest job with id has replaced all older jobs with that id, or after
+	// [ids.SweepPatience] at the latest.
+	WhenSwept(id string, then func())
+	// Ask answers a query about jobs. The leader interprets neither the query nor the result.
+	Ask(query []byte, reply func(result []byte))
+	// Warning returns a sentence for the queue's status while the history cannot be written, or due jobs cannot enter
+	// the queue. Otherwise it returns "".
+	Warning() string
+	// Drain tries to write the pending history now, even if a write has just failed. It calls then within half a
+	// second.
+	Drain(then func())
+	// Stop stops the tracker at the end of the term.
+	Stop()
+}
+
+// StartRecorder is an optional interface for a [Tracker] whose Before does not wait until job starts are in the
+// history. The leader delays the delivery of those jobs instead, so the history and the journal can be written in
+// parallel. It is a separate interface so that existing implementations of Tracker keep compiling.
+type StartRecorder interface {
+	// AfterStarts wraps deliver, the answer to a take that was just decided, so that it waits until the history has
+	// recorded the starts of its jobs. The wait lasts half a second at most.
+	AfterStarts(deliver func()) func()
+}
+
+// Term gives a [Tracker] access to the leader that it works for. Use it only on the member's goroutine.
+type Term struct {
+	Number int64
+	Queue  *queue.Queue
+	// Commit writes the queue's pending decisions to the journal, and calls then once all decisions so far are
+	// confirmed. If they end delayed jobs, it also waits briefly for the removal of those jobs.
+	Commit func(then func())
+	// Prove makes the next Commit write a record even if there are no decisions. A deposed leader cannot write, so the
+	// Commit then proves that this agent still leads.
+	Prove func()
+	// Progress returns the last progress that was reported for the running job seq, or "".
+	Progress func(seq uint64) api.JSON
+}
+
+// startTracker creates the term's tracker, if Options.Track is set. It must run before the queue makes any decision.
+func (l *leader) startTracker() {
+	if l.m.o.Track == nil {
+		return
+	}
+	commit := func(then func()) {
+		l.commitAndAwaitRemovals(then)
+		l.makeProgress()
+	}
+	l.tracker = l.m.o.Track(Term{Number: l.term, Queue: l.q, Commit: commit, Prove: l.proveLeadership, Progress: l.progressOf})
+}
+
+// trackerOrNoop returns the term's tracker, or a noopTracker if there is none.
+func (l *leader) trackerOrNoop() Tracker {
+	if l.tracker == nil {
+		return noopTracker{l.q}
+	}
+	return l.tracker
+}
+
+// warning returns the warnings about lost jobs, the history and disabled features as one text, or "". These problems do
+// not stop the queue, and every agent shows them in its status.
+func (l *leader) warning() string {
+	all := []string{l.lossWarning(), l.trackerOrNoop().Warning(), l.features.notice}
+	return strings.Join(slices.DeleteFunc(all, func(one string) bool { return one == "" }), "; ")
+}
+
+// noopTracker is a [Tracker] that records nothing, and runs every callback at once.
+type noopTracker struct{ *queue.Queue }
+
+func (noopTracker) Stored(*queue.Message)            {}
+func (noopTracker) Heard(time.Time, string, string)  {}
+func (noopTracker) Before(proceed func())            { proceed() }
+func (noopTracker) Ask(_ []byte, reply func([]byte)) { reply(nil) }
+func (noopTracker) Warning() string                  { return "" }
+func (noopTracker) Interrupted()                     {}
+func (noopTracker) Drain(then func())                { then() }
+func (noopTracker) Stop()                            {}
+
+func (noopTracker) DelayedEnded(_ delayed.Removal, then func()) { then() }
+func (noopTracker) WhenSwept(_ string, then func())             { then() }
+
+func (noopTracker) Secure(_ []queue.Settlement, _ []queue.Status, answer func()) func() {
+	return answer
+}
+
+// handleIDStatuses replies with the current status of each job in holders, which are jobs that were published with an
+// id. The reply waits until the journal has all decisions that it reflects.
+func (l *leader) handleIDStatuses(holders []queue.Holder, reply func(*Answer)) {
+	list := make([]queue.Standing, len(holders))
+	for i, h := range holders {
+		list[i] = l.q.IDs(l.w.Now()).StandingOf(h)
+		list[i].Unread = !list[i].Superseded && l.q.Waits(h.Seq) && !l.notices.wasAdmitted(h.Seq)
+	}
+	l.commit(func() { reply(l.stampAnswer(Answer{Standings: list})) })
+}
+
+// Optional returns a copy of d that is safe to send to an older leader that does not know the request. It adds an empty
+// Plan query, so that such a leader answers at once without a result, instead of staying silent.
+func (d Do) Optional() Do {
+	d.Plan = new(string)
+	return d
+}
