@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/attributes"
 )
 
 // A frame consists of the length of the rest of the frame, the length of the metadata, the metadata and the payload.
@@ -138,6 +139,10 @@ func decodeDelivery(meta []byte) api.Delivery {
 				d.Headers[name.Str] = value.Str
 				return true
 			})
+		default: // an attribute, or a field from a newer agent, which is ignored
+			if header := attributes.HeaderOf(name.Str); header != "" {
+				_, _ = attributes.Set(&d.Attributes, header, value.String()) // the agent has validated it
+			}
 		}
 		return true
 	})

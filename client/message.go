@@ -22,6 +22,8 @@ const (
 
 // Message is a job, as Publish sends it and a Handler receives it.
 type Message struct {
+	api.Attributes
+
 	Data        []byte
 	Key         string            // the tenant, or "" for none: any UTF-8, at most 128 bytes once the agent has encoded it
 	Priority    string            // the level's name or number, where 0 is the highest; a Handler gets the number
@@ -67,7 +69,7 @@ func newMessage(d *api.Delivery) *Message {
 	m := &Message{
 		Data: bytes.Clone(d.Payload()), Key: d.Key, Priority: strconv.Itoa(d.Priority), ID: d.ID, Kind: d.Kind, ContentType: d.ContentType, Headers: d.Headers,
 		Queue: d.Queue, Seq: d.Seq, Attempt: d.Attempt, EnqueuedAt: d.EnqueuedAt, Fence: d.Fence, Token: d.Token,
-		Cost: d.Cost, MaxAttempts: d.MaxAttempts, Snoozes: d.Snoozes, TimeoutAt: d.TimeoutAt,
+		Cost: d.Cost, MaxAttempts: d.MaxAttempts, Snoozes: d.Snoozes, TimeoutAt: d.TimeoutAt, Attributes: d.Attributes,
 	}
 	if d.Lock != "" {
 		m.Lock, m.LockLimit = d.Lock, max(d.LockLimit, 1)

@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/attributes"
 )
 
 // headerName matches a valid HTTP header name, which RFC 9110 calls a token.
@@ -40,6 +41,9 @@ func (m *Message) header() (http.Header, error) {
 	set(api.HeaderLock, url.PathEscape(m.Lock))
 	if m.LockLimit != 0 {
 		set(api.HeaderLockLimit, strconv.Itoa(m.LockLimit))
+	}
+	for header, value := range attributes.All(m.Attributes) {
+		set(header, value)
 	}
 	set(api.HeaderReplace, m.Replace)
 	set(api.HeaderCompress, m.Compress)

@@ -4,6 +4,8 @@ import "time"
 
 // Delayed describes a job that must not be delivered before the time At.
 type Delayed struct {
+	Attributes
+
 	Handle      string     `json:"handle"`
 	At          time.Time  `json:"at"`            // when it enters its queue
 	Due         bool       `json:"due,omitempty"` // At has passed: the job waits for space in the queue, and cannot be cancelled

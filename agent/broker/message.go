@@ -67,7 +67,7 @@ func (m *Message) Payload(most int64) ([]byte, error) {
 func (m *Message) Peeked(most int64) api.Peeked {
 	return api.Peeked{
 		Queue: m.Queue, Priority: m.Level, Key: m.Key, Seq: m.Seq, ID: m.ID, Kind: m.Kind, EnqueuedAt: m.EnqueuedAt.UTC(), Content: headers.Show(m.Data, m.Fields, most),
-		Lock: m.Lock, LockLimit: m.LockLimit,
+		Lock: m.Lock, LockLimit: m.LockLimit, Attributes: m.Attributes,
 	}
 }
 

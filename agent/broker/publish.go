@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/fairshare"
+	"github.com/fairlead/fairlead/internal/attributes"
 )
 
 // ownMark begins the ids that an agent makes up. No encoded key begins so.
@@ -25,6 +26,8 @@ const ownMark = "~"
 
 // Publication is one message to be stored, as the socket's publish calls hand it over: checked, and with its key decoded.
 type Publication struct {
+	api.Attributes
+
 	Level       int              // 0 is the highest; -1: none given, the queue's default applies
 	Key         string           // tenant key, decoded; "" is unkeyed
 	Weight      fairshare.Weight // 0: none given
@@ -174,6 +177,7 @@ func (c *Client) message(q *config.Queue, p *Publication, key string, now time.T
 		h[headers.Kind] = []string{p.Kind}
 	}
 	headers.SetLock(h, p.Lock, p.LockLimit)
+	attributes.Write(h, p.Attributes)
 	c.identify(h, p, key)
 	data := p.Data
 	if p.Compress || q.Compress != nil && int64(len(data)) >= q.Compress.MinBytes {

@@ -25,7 +25,7 @@ func (j *publishing) replace() (Receipt, error) {
 	r := &queue.Replacement{ID: j.name(), Within: j.Within}
 	r.Kind = j.Kind
 	if j.isDelayed() { // the leader reads any other job itself
-		r.Lock = j.Lock
+		r.Lock, r.Attributes = j.Lock, j.Attributes
 		if j.LockLimit > 1 {
 			r.LockLimit = j.LockLimit
 		}

@@ -1,6 +1,10 @@
 package journal
 
-import "time"
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/internal/attributes"
+)
 
 // Kind is the kind of an operation.
 type Kind uint8
@@ -110,10 +114,10 @@ const (
 func (op *Op) Size() int {
 	size := fixedBytes + textSize(op.Line, op.Why, op.Final, op.Boot, op.Origin.Boot, op.Lock) + seqBytes*len(op.Seqs) + op.isolationSize()
 	if n := op.Newest; n != nil {
-		size += 2*fixedBytes + 2*seqBytes + textSize(n.Line, n.Handle, n.Kept, n.KeptBefore, n.Kind, n.Lock)
+		size += 2*fixedBytes + 2*seqBytes + textSize(n.Line, n.Handle, n.Kept, n.KeptBefore, n.Kind, n.Lock) + attributes.Size(n.Attributes)
 	}
 	if d := op.Delayed; d != nil {
-		size += fixedBytes + 2*seqBytes + textSize(d.Line, d.ID, d.Why, d.Kind, d.Lock)
+		size += fixedBytes + 2*seqBytes + textSize(d.Line, d.ID, d.Why, d.Kind, d.Lock) + attributes.Size(d.Attributes)
 	}
 	if p := op.Position; p != nil {
 		size += fixedBytes + 4*seqBytes + textSize(p.Identity)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 	"unique"
+
+	"github.com/fairlead/fairlead/agent/api"
 )
 
 // Running describes a job that was handed out and has not been settled.
@@ -67,6 +69,8 @@ type Named struct {
 // Newest describes the newest version of a job id that is published with the replace option. Each such version replaces
 // the waiting job with the same id.
 type Newest struct {
+	api.Attributes // set for a delayed version, for the history
+
 	// Kind, Lock and LockLimit are set for a delayed version, for the history.
 	Kind      string `json:"kind,omitempty"`
 	Lock      string `json:"lock,omitempty"`

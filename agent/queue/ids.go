@@ -30,7 +30,10 @@ func (m *Message) job() *ids.Job {
 	if m.Delayed != "" {
 		published = m.Published
 	}
-	job := delayed.Job{Handle: m.Delayed, Line: m.Line, ID: m.ID, Kind: m.Kind, Lock: m.Lock, LockLimit: m.LockLimit, Published: published, Due: true}
+	job := delayed.Job{
+		Handle: m.Delayed, Line: m.Line, ID: m.ID, Published: published, Due: true,
+		Kind: m.Kind, Lock: m.Lock, LockLimit: m.LockLimit, Attributes: m.Attributes,
+	}
 	return &ids.Job{Job: job, Seq: m.Seq, Retried: m.Retried, Version: m.Replaces}
 }
 

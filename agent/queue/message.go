@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/internal/core/sources"
 	"github.com/fairlead/fairlead/agent/journal"
@@ -13,6 +14,8 @@ import (
 
 // Message is a message that the queue has read from its stream.
 type Message struct {
+	api.Attributes
+
 	Seq       uint64
 	Stored    time.Time
 	Line      string           // the subject, without the queue's prefix
@@ -43,6 +46,9 @@ type Message struct {
 
 // Mark returns the message's sequence and stored time, which together identify it.
 func (m *Message) Mark() journal.Mark { return journal.Mark{Seq: m.Seq, At: m.Stored} }
+
+// HasAttributes reports whether the publisher has set any of the message's [api.Attributes].
+func (m *Message) HasAttributes() bool { return m.Attributes != api.Attributes{} }
 
 // expiry returns the message's expiry in the journal's encoding: the time of expiry, or the negated stored time if the
 // queue's TTL applies. See [journal.Op.At].

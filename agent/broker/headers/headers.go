@@ -8,8 +8,10 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/payload"
 	"github.com/fairlead/fairlead/fairshare"
+	"github.com/fairlead/fairlead/internal/attributes"
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
@@ -39,6 +41,8 @@ const (
 
 // Fields holds the parsed headers of a stored job.
 type Fields struct {
+	api.Attributes
+
 	Weight      fairshare.Weight // 0 if the header is missing or invalid
 	Unusable    bool             // the weight header is present but invalid
 	ID          string
@@ -153,7 +157,8 @@ func (f *Fields) readOwn(name, value string) bool {
 	case name == StandIn:
 		f.StandIn = cmp.Or(value, "?")
 	default:
-		return false
+		known, _ := attributes.Set(&f.Attributes, name, value)
+		return known
 	}
 	return true
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/attributes"
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
@@ -111,7 +112,10 @@ func Unheeded(name, value string) (err error) {
 	case is(api.HeaderCompress):
 		err = errCompress
 	default:
-		err = ErrUnknown
+		var known bool
+		if known, err = attributes.Set(new(api.Attributes), name, value); !known {
+			err = ErrUnknown
+		}
 	}
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/internal/core/container/timers"
 	"github.com/fairlead/fairlead/agent/journal"
@@ -12,6 +13,8 @@ import (
 
 // Job describes a delayed job, as reported by the agent that read or published it.
 type Job struct {
+	api.Attributes
+
 	Handle    string    `json:"handle"`
 	Line      string    `json:"line"` // its subject in the queue, without the prefix
 	ID        string    `json:"id,omitempty"`
@@ -174,7 +177,7 @@ func (t *Table) End(job *Job, why string) bool {
 	d.At, d.Rank = t.owner.Now(), t.owner.Known()
 	d.Doubt = d.Doubt || d.Entering || !job.Due && journal.InstantOf(due) < d.At.Add(dueMargin)
 	d.Why, d.Removed, d.ID, d.Kind, d.Published = why, false, job.ID, job.Kind, journal.InstantOf(job.Published)
-	d.Lock, d.LockLimit, d.Overwrite = job.Lock, job.LockLimit, job.Overwrite
+	d.Lock, d.LockLimit, d.Attributes, d.Overwrite = job.Lock, job.LockLimit, job.Attributes, job.Overwrite
 	switch {
 	case why == journal.Superfluous:
 		d.Holds = 0

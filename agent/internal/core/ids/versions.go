@@ -92,7 +92,7 @@ func (r *Registry) applyVersion(job *Job, below uint64) {
 	v, key := job.Version, job.key()
 	m := journal.Newest{Turn: v.Turn, Seq: job.Seq, Line: job.Line, Handle: job.Handle, Since: v.Since, Published: journal.InstantOf(v.Since)}
 	if m.Seq == 0 {
-		m.Kind, m.Lock, m.LockLimit = job.Kind, job.Lock, job.LockLimit
+		m.Kind, m.Lock, m.LockLimit, m.Attributes = job.Kind, job.Lock, job.LockLimit, job.Attributes
 	}
 	had := r.state.Newest[key]
 	switch {
@@ -160,7 +160,10 @@ func jobOf(n *journal.Newest, id string) *Job {
 	if n.Published != 0 {
 		published = n.Published.Time()
 	}
-	job := delayed.Job{Handle: n.Handle, Line: n.Line, ID: id, Kind: n.Kind, Lock: n.Lock, LockLimit: n.LockLimit, Published: published}
+	job := delayed.Job{
+		Handle: n.Handle, Line: n.Line, ID: id, Published: published,
+		Kind: n.Kind, Lock: n.Lock, LockLimit: n.LockLimit, Attributes: n.Attributes,
+	}
 	return &Job{Job: job, Seq: n.Seq}
 }
 

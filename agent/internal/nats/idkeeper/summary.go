@@ -58,7 +58,7 @@ func (x *queuedIndex) kindOf(n kindNumber) string {
 // here.
 func rowOf(m *queue.Message) queuedRow {
 	row := queuedRow{subject: m.Line, kindName: m.Kind, id: jobindex.IDOf(m.ID), summary: summary{delay: m.Delay > 0}}
-	if m.ID != "" && !m.Stored.IsZero() && m.Expires.IsZero() && m.Delayed == "" && !m.Retried && m.Replaces == nil && m.Lock == "" {
+	if m.ID != "" && !m.Stored.IsZero() && m.Expires.IsZero() && m.Delayed == "" && !m.Retried && m.Replaces == nil && m.Lock == "" && !m.HasAttributes() {
 		row.stored, row.fingerprint = m.Stored.UnixNano(), jobindex.FingerprintOf(m.Line, m.ID)
 	}
 	return row

@@ -107,7 +107,8 @@ func (t *Tracker) DelayedEnded(r delayed.Removal, then func()) {
 
 func endedDelayed(def *config.Queue, handle string, d *journal.Delayed) api.Job {
 	job := delays.Show(def, &delayed.Job{
-		Handle: handle, Line: d.Line, ID: d.ID, Kind: d.Kind, Lock: d.Lock, LockLimit: d.LockLimit, Published: d.Published.Time(),
+		Handle: handle, Line: d.Line, ID: d.ID, Published: d.Published.Time(),
+		Kind: d.Kind, Lock: d.Lock, LockLimit: d.LockLimit, Attributes: d.Attributes,
 	})
 	job.State, job.NextAt, job.EndedAt = api.JobState(d.Why), time.Time{}, d.At.Time()
 	return job

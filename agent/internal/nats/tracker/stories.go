@@ -28,35 +28,38 @@ const (
 // origin is what only a job's message says. It is unknown while stored is zero.
 type origin struct {
 	id, kind, handle string
-	lock             *lock // nil if the job has none. A pointer keeps a run small enough for a map to store it without allocating.
+	extras           *extras // nil if the job has none. A pointer keeps a run small enough for a map to store it without allocating.
 	stored           time.Time
 }
 
-type lock struct {
-	name  string
-	limit int
+// extras holds the properties that most jobs do not have.
+type extras struct {
+	attributes api.Attributes
+	lock       string
+	lockLimit  int
 }
 
-func lockOf(name string, limit int) *lock {
-	if name == "" {
+// newExtras returns nil if the job has neither a lock nor attributes.
+func newExtras(lock string, lockLimit int, a api.Attributes) *extras {
+	if lock == "" && a == (api.Attributes{}) {
 		return nil
 	}
-	return &lock{name, limit}
+	return &extras{a, lock, lockLimit}
 }
 
 func originOf(m *queue.Message) origin {
 	if m == nil {
 		return origin{}
 	}
-	return origin{id: m.ID, kind: m.Kind, handle: m.Delayed, lock: lockOf(m.Lock, m.LockLimit), stored: m.Stored}
+	return origin{id: m.ID, kind: m.Kind, handle: m.Delayed, extras: newExtras(m.Lock, m.LockLimit, m.Attributes), stored: m.Stored}
 }
 
 // fill completes a job that lacks its origin. Of a job that is replaced unread, only the id is known.
 func (o origin) fill(job *api.Job) {
 	if job.EnqueuedAt.IsZero() && !o.stored.IsZero() {
 		job.ID, job.Kind, job.Delayed, job.EnqueuedAt = o.id, o.kind, o.handle, o.stored.UTC()
-		if o.lock != nil {
-			job.Lock, job.LockLimit = o.lock.name, o.lock.limit
+		if e := o.extras; e != nil {
+			job.Lock, job.LockLimit, job.Attributes = e.lock, e.lockLimit, e.attributes
 		}
 	}
 	job.ID = cmp.Or(job.ID, o.id)
@@ -102,7 +105,8 @@ func (s *stories) remember(job *api.Job) {
 		return
 	}
 	s.size += size
-	o := origin{strings.Clone(job.ID), strings.Clone(job.Kind), strings.Clone(job.Delayed), lockOf(strings.Clone(job.Lock), job.LockLimit), job.EnqueuedAt}
+	e := newExtras(strings.Clone(job.Lock), job.LockLimit, job.Attributes)
+	o := origin{strings.Clone(job.ID), strings.Clone(job.Kind), strings.Clone(job.Delayed), e, job.EnqueuedAt}
 	s.pasts[job.Seq] = past{o, job.Attempts, size, job.SnoozeReason}
 }
 
