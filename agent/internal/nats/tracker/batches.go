@@ -7,8 +7,8 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// cachedBatches is how many batches of the history are kept in memory, until the next round of upkeep.
-const cachedBatches = 16
+// maxCachedBatches is how many batches of the history are kept in memory, until the next round of upkeep.
+const maxCachedBatches = 16
 
 // batchCache shares reads of the history: the jobs of a page, and jobs that ended together, are in the same batches. It is safe for
 // several goroutines.
@@ -27,7 +27,7 @@ func (c *batchCache) read(seq uint64, fetch func() (*wire.Stored, error)) (*wire
 	c.mu.Lock()
 	i := slices.IndexFunc(c.recent, func(b cachedBatch) bool { return b.seq == seq })
 	if i < 0 {
-		if len(c.recent) == cachedBatches {
+		if len(c.recent) == maxCachedBatches {
 			c.recent = slices.Delete(c.recent, 0, 1)
 		}
 		i = len(c.recent)

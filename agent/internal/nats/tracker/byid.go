@@ -15,18 +15,18 @@ import (
 func (s *search) pageOfID() (page, error) {
 	var refs []ref
 	for from := fromDelayed; from <= fromHistory; from++ {
-		if !s.reads(from) || (s.Cancel || s.Unfinished) && from > fromQueue {
+		if !s.needsSource(from) || (s.Cancel || s.Unfinished) && from > fromQueue {
 			continue
 		}
 		if err := s.syncSource(from, nil); err != nil {
 			return page{}, err
 		}
-		take := func(found []idkeeper.Place) { refs = s.firstOfID(appendRefsOfID(refs, from, found)) }
+		add := func(found []idkeeper.Place) { refs = s.trimToPage(appendRefsOfID(refs, from, found)) }
 		var err error
 		if from == fromHistory {
-			err = follow.Walk(s.loop, s.history.Epoch, s.endedOfID, func(found []ref) { refs = s.firstOfID(append(refs, found...)) })
+			err = follow.Walk(s.loop, s.history.Epoch, s.stepHistoryByID, func(found []ref) { refs = s.trimToPage(append(refs, found...)) })
 		} else {
-			err = s.index.PlacesOfID(idkeeper.Source(from), s.Key, s.ID, take)
+			err = s.index.PlacesOfID(idkeeper.Source(from), s.Key, s.ID, add)
 		}
 		if err != nil {
 			return page{}, err
@@ -38,8 +38,8 @@ func (s *search) pageOfID() (page, error) {
 	return page{refs: refs[:s.Max], next: &refs[s.Max-1].at}, nil
 }
 
-// firstOfID keeps the places of the query's page, and one more that shows whether another page follows.
-func (s *search) firstOfID(refs []ref) []ref {
+// trimToPage keeps the places of the query's page, and one more that shows whether another page follows.
+func (s *search) trimToPage(refs []ref) []ref {
 	if s.After.Source == fromID {
 		refs = slices.DeleteFunc(refs, func(r ref) bool { return newestFirst(r.at, s.After) <= 0 })
 	}
@@ -72,8 +72,8 @@ func refOfID(from source, p idkeeper.Place, rank uint64) ref {
 	return ref{Place: p, source: from, at: at}
 }
 
-// endedOfID takes one step of a walk through the history, on the loop.
-func (s *search) endedOfID(w *jobindex.Walk) (refs []ref) {
+// stepHistoryByID takes one step of a walk through the history, on the loop.
+func (s *search) stepHistoryByID(w *jobindex.Walk) (refs []ref) {
 	ofTenant := jobindex.OfTenant(s.Key)
 	for e := range s.catalog.StepByID(jobindex.IDOf(s.ID), w) {
 		if ofTenant(e.Tenant) {

@@ -17,7 +17,7 @@ import (
 func (s *search) cancel(p page) (r Result, err error) {
 	r.Next = p.next
 	for i, at := range p.refs {
-		if i > 0 && time.Until(s.deadline) < answerWithin/2 {
+		if i > 0 && time.Until(s.deadline) < queryTimeout/2 {
 			r.Next = &p.refs[i-1].at
 			break
 		}
@@ -33,7 +33,7 @@ func (s *search) cancel(p page) (r Result, err error) {
 	if r.Cancelled.Waiting+r.Cancelled.Running == 0 && err == nil { // a replaced leader must not answer before its successor
 		err = s.loop.On(s.term.Prove)
 	}
-	return r, errors.Join(err, s.settled())
+	return r, errors.Join(err, s.awaitStored())
 }
 
 func (s *search) cancelDelayed(pos uint64, count *api.Cancelled) error {
@@ -45,15 +45,15 @@ func (s *search) cancelDelayed(pos uint64, count *api.Cancelled) error {
 	if shown := delays.Show(&s.def, &job.Job); !s.matches(&shown) {
 		return nil
 	}
-	entered, err := s.endDelayed([]queue.DelayedJob{job}, began, count)
+	entered, err := s.cancelDelayedJobs([]queue.DelayedJob{job}, began, count)
 	if len(entered) == 0 {
 		return err
 	}
 	return s.cancelQueued(idkeeper.Place{Seq: entered[0]}, count)
 }
 
-// endDelayed cancels and counts delayed jobs; see [idkeeper.Keeper.CancelDelayed].
-func (s *search) endDelayed(jobs []queue.DelayedJob, began time.Time, count *api.Cancelled) (entered []uint64, err error) {
+// cancelDelayedJobs cancels and counts delayed jobs; see [idkeeper.Keeper.CancelDelayed].
+func (s *search) cancelDelayedJobs(jobs []queue.DelayedJob, began time.Time, count *api.Cancelled) (entered []uint64, err error) {
 	cancelled, entered, err := s.ids.CancelDelayed(jobs, began)
 	count.Waiting += cancelled
 	return entered, err
@@ -70,7 +70,7 @@ func (s *search) cancelSelected() (r Result, err error) {
 	}
 	var jobs []queue.DelayedJob
 	r.Next = &Cursor{Source: fromDelayed, Pos: s.After.Pos}
-	for len(jobs) < min(cmp.Or(want.Most, pageJobs), pageJobs) && (r.Next.Pos == s.After.Pos || time.Until(s.deadline) > answerWithin/2) {
+	for len(jobs) < min(cmp.Or(want.Most, maxPageJobs), maxPageJobs) && (r.Next.Pos == s.After.Pos || time.Until(s.deadline) > queryTimeout/2) {
 		stored, err := s.Delays.Next(s.loop.Ctx, s.name, token, cmp.Or(want.Handle, "*"), r.Next.Pos+1)
 		if err != nil && !errors.Is(err, wire.ErrStreamMissing) {
 			return Result{}, err
@@ -85,7 +85,7 @@ func (s *search) cancelSelected() (r Result, err error) {
 			jobs = append(jobs, job)
 		}
 	}
-	_, err = s.endDelayed(jobs, began, &r.Cancelled)
+	_, err = s.cancelDelayedJobs(jobs, began, &r.Cancelled)
 	return r, err
 }
 
@@ -95,7 +95,7 @@ func (s *search) cancelQueued(at idkeeper.Place, count *api.Cancelled) error {
 		return err
 	}
 	var job api.Job
-	if describe(&s.def, &job, m); !s.matches(&job) {
+	if fillFromMessage(&s.def, &job, m); !s.matches(&job) {
 		return nil
 	}
 	var running, ok bool

@@ -57,7 +57,7 @@ func (t *Tracker) trimHistory() {
 	go func() {
 		err := t.purgeHistory(below)
 		if err == nil {
-			err = t.syncHistory(time.Now().Add(upkeepEvery))
+			err = t.syncHistory(time.Now().Add(upkeepInterval))
 		}
 		t.loop.Post(func() {
 			t.trimming = false

@@ -13,14 +13,14 @@ import (
 
 // readEnded returns a job that is not in the queue, from the history or the dead letters; nil if neither has it.
 func (s *search) readEnded(seq uint64) (*api.Job, error) {
-	err := s.settled()
+	err := s.awaitStored()
 	if err == nil && s.def.History != nil {
 		err = s.syncHistory(s.deadline) // it may have ended since the query began
 	}
 	if err != nil {
 		return nil, err
 	}
-	job, err := s.fromHistory(seq, latest)
+	job, err := s.readHistory(seq, latestPos)
 	if job != nil || err != nil {
 		return job, err
 	}
@@ -33,11 +33,11 @@ func (s *search) readEnded(seq uint64) (*api.Job, error) {
 			return nil, err
 		}
 	}
-	return nil, s.unrecorded()
+	return nil, s.checkHistoryWritable()
 }
 
-// unrecorded returns an error if ended jobs are missing from the history for now, so that "not found" could be untrue.
-func (s *search) unrecorded() error {
+// checkHistoryWritable returns an error if ended jobs are missing from the history for now, so that "not found" could be untrue.
+func (s *search) checkHistoryWritable() error {
 	var failure error
 	if err := s.loop.On(func() { failure = s.recorder.failure }); err != nil || failure == nil {
 		return err
@@ -55,7 +55,7 @@ func (s *search) readDead(pos uint64) (*api.Job, error) {
 	if !ok {
 		return nil, nil
 	}
-	job, err := s.fromHistory(letter.Seq, latest)
+	job, err := s.readHistory(letter.Seq, latestPos)
 	if job == nil || job.State != api.JobDead || job.ID != letter.ID || !job.EnqueuedAt.Equal(letter.EnqueuedAt) {
 		job = deadJob(&letter)
 	}
@@ -71,13 +71,13 @@ func deadJob(d *api.DeadLetter) *api.Job {
 	return job
 }
 
-// latest is a position behind all entries of the history.
-const latest = math.MaxUint64
+// latestPos is a position behind all entries of the history.
+const latestPos = math.MaxUint64
 
-// fromHistory returns the job that has an end at a position, or the latest one with the sequence. It is nil if the history has none, or
+// readHistory returns the job that has an end at a position, or the latest one with the sequence. It is nil if the history has none, or
 // only an end that the journal never confirmed.
-func (s *search) fromHistory(seq, pos uint64) (*api.Job, error) {
-	ends, err := s.positions(func() []uint64 {
+func (s *search) readHistory(seq, pos uint64) (*api.Job, error) {
+	ends, err := s.queryCatalog(func() []uint64 {
 		if !s.q.State().Finished.Has(seq) {
 			return nil
 		}
@@ -86,38 +86,38 @@ func (s *search) fromHistory(seq, pos uint64) (*api.Job, error) {
 	if len(ends) == 0 {
 		return nil, err
 	}
-	job, err := s.entry(ends[0])
+	job, err := s.readEntry(ends[0])
 	if job == nil {
 		return nil, err
 	}
-	if err := s.merge(job, ends[1:]); err != nil {
+	if err := s.mergeEntries(job, ends[1:]); err != nil {
 		return nil, err
 	}
-	err = s.complete(job)
+	err = s.addEarlierAttempts(job)
 	if job.State == api.JobDone { // of one whose attempts died with a leader, only the repeated ack tells
 		job.Attempt = max(job.Attempt, 1)
 	}
 	return job, err
 }
 
-// complete adds the attempts that earlier leaders saw.
-func (s *search) complete(job *api.Job) error {
+// addEarlierAttempts adds the attempts that earlier leaders saw.
+func (s *search) addEarlierAttempts(job *api.Job) error {
 	if history.Complete(job) {
 		return nil
 	}
-	steps, err := s.positions(func() []uint64 { return s.catalog.Steps(job.Seq) })
+	steps, err := s.queryCatalog(func() []uint64 { return s.catalog.Steps(job.Seq) })
 	if err != nil {
 		return err
 	}
-	return s.merge(job, steps)
+	return s.mergeEntries(job, steps)
 }
 
-// positions asks the catalog, on the loop. A queue without history has none.
-func (s *search) positions(ask func() []uint64) ([]uint64, error) {
+// queryCatalog asks the catalog, on the loop. A queue without history has none.
+func (s *search) queryCatalog(ask func() []uint64) ([]uint64, error) {
 	if s.def.History == nil {
 		return nil, nil
 	}
-	if err := s.catalogued(); err != nil {
+	if err := s.syncCatalog(); err != nil {
 		return nil, err
 	}
 	var list []uint64
@@ -127,12 +127,12 @@ func (s *search) positions(ask func() []uint64) ([]uint64, error) {
 	return list, nil
 }
 
-func (s *search) merge(job *api.Job, positions []uint64) error {
+func (s *search) mergeEntries(job *api.Job, positions []uint64) error {
 	for _, pos := range positions {
 		if history.Complete(job) {
 			break
 		}
-		older, err := s.entry(pos)
+		older, err := s.readEntry(pos)
 		if older == nil {
 			return err
 		}
@@ -141,8 +141,8 @@ func (s *search) merge(job *api.Job, positions []uint64) error {
 	return nil
 }
 
-// entry reads an entry of the history; nil if it was dropped.
-func (s *search) entry(pos uint64) (*api.Job, error) {
+// readEntry reads an entry of the history; nil if it was dropped.
+func (s *search) readEntry(pos uint64) (*api.Job, error) {
 	batch, err := s.batches.read(history.BatchOf(pos), func() (*wire.Stored, error) {
 		return s.Wire.Read(s.loop.Ctx, s.history.Stream, wire.Look{Seq: history.BatchOf(pos)})
 	})

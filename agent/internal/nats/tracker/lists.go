@@ -15,14 +15,14 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// stepRows bounds the rows that one page of a list looks at on the loop.
-const stepRows = 1 << 15
+// maxRowsPerStep bounds the rows that one page of a list looks at on the loop.
+const maxRowsPerStep = 1 << 15
 
-// reads reports whether the query concerns a source, and the queue has it. A list of dead jobs is a list of dead letters, unless the
+// needsSource reports whether the query concerns a source, and the queue has it. A list of dead jobs is a list of dead letters, unless the
 // queue keeps none.
-func (s *search) reads(from source) bool {
+func (s *search) needsSource(from source) bool {
 	switch {
-	case !from.holds(s.State):
+	case !from.canHold(s.State):
 		return false
 	case from == fromDead:
 		return s.def.DeadLetters.Enabled
@@ -37,16 +37,16 @@ func (s *search) syncSource(from source, enough func() bool) error {
 	if from != fromHistory {
 		return s.index.Sync(idkeeper.Source(from), s.deadline, enough)
 	}
-	if err := s.settled(); err != nil {
+	if err := s.awaitStored(); err != nil {
 		return err
 	}
-	return s.catalogued()
+	return s.syncCatalog()
 }
 
 // pageOfList returns the next places of a list, all from one source. A list need not wait until its index is complete.
 func (s *search) pageOfList() (page, error) {
 	at := s.After
-	for ; at.Source <= fromHistory && !s.reads(at.Source); at.Pos = 0 {
+	for ; at.Source <= fromHistory && !s.needsSource(at.Source); at.Pos = 0 {
 		at.Source++
 	}
 	if at.Source > fromHistory {
@@ -54,7 +54,7 @@ func (s *search) pageOfList() (page, error) {
 	}
 	var p page
 	fill := func() bool {
-		p = s.collect(at)
+		p = s.collectPage(at)
 		return p.next != nil
 	}
 	if s.State != api.JobRunning && s.State != api.JobRetrying { // those are in the job table
@@ -68,22 +68,22 @@ func (s *search) pageOfList() (page, error) {
 		}
 	}
 	for later := at.Source + 1; p.next == nil && later <= fromHistory; later++ {
-		if s.reads(later) {
+		if s.needsSource(later) {
 			p.next = &Cursor{Source: later}
 		}
 	}
 	return p, nil
 }
 
-// collect runs on the loop. The page has no next if the source's index has no more rows.
-func (s *search) collect(after Cursor) (p page) {
-	looked := 0
+// collectPage runs on the loop. The page has no next if the source's index has no more rows.
+func (s *search) collectPage(after Cursor) (p page) {
+	examined := 0
 	for place, wanted := range s.rows(after) {
 		r := ref{Place: place, source: after.Source, at: Cursor{Source: after.Source, Pos: cmp.Or(place.Pos, place.Seq)}}
 		if wanted {
 			p.refs = append(p.refs, r)
 		}
-		if looked++; len(p.refs) == s.Max || looked == stepRows {
+		if examined++; len(p.refs) == s.Max || examined == maxRowsPerStep {
 			p.next = new(r.at)
 			break
 		}
@@ -118,7 +118,7 @@ func (s *search) unfinishedRows(after uint64) iter.Seq2[idkeeper.Place, bool] {
 				wanted = p.MayBeDelayed
 			case s.State == api.JobWaiting:
 				back := s.q.State().Back[p.Seq]
-				wanted = s.q.Ready(now, p.Seq) || putOff(&back) && !p.MayBeDelayed
+				wanted = s.q.Ready(now, p.Seq) || isPostponed(&back) && !p.MayBeDelayed
 			}
 			if !yield(p, wanted) {
 				return
@@ -133,7 +133,7 @@ func (s *search) tableRows(table iter.Seq[*jobs.Job]) iter.Seq2[idkeeper.Place, 
 		for job := range table {
 			back := state.Back[job.Seq]
 			line := cmp.Or(state.Out[job.Seq].Line, back.Line)
-			if !yield(idkeeper.Place{Seq: job.Seq}, !putOff(&back) && (s.Key == nil || *s.Key == queue.AddressOf(&s.def, line).Key)) {
+			if !yield(idkeeper.Place{Seq: job.Seq}, !isPostponed(&back) && (s.Key == nil || *s.Key == queue.AddressOf(&s.def, line).Key)) {
 				return
 			}
 		}

@@ -49,7 +49,7 @@ func (t *Tracker) Secure(list []queue.Settlement, statuses []queue.Status, answe
 			accepted = append(accepted, i)
 		case finishedNow:
 			statuses[i] = queue.Unavailable
-		case (statuses[i] == queue.OK || statuses[i] == queue.AlreadySettled) && t.ackedBefore(s):
+		case (statuses[i] == queue.OK || statuses[i] == queue.AlreadySettled) && t.isRepeatedAck(s):
 			repeated = append(repeated, i)
 		}
 	}
@@ -64,7 +64,7 @@ func (t *Tracker) Secure(list []queue.Settlement, statuses []queue.Status, answe
 	}
 	mark := t.recorder.recorded
 	return func() {
-		deadline := time.Now().Add(writePatience)
+		deadline := time.Now().Add(writeTimeout)
 		t.whenWritten(mark, func(written bool) {
 			switch {
 			case !written:
@@ -78,8 +78,8 @@ func (t *Tracker) Secure(list []queue.Settlement, statuses []queue.Status, answe
 	}
 }
 
-// ackedBefore reports whether a settlement repeats the ack that finished its job.
-func (t *Tracker) ackedBefore(s *queue.Settlement) bool {
+// isRepeatedAck reports whether a settlement repeats the ack that finished its job.
+func (t *Tracker) isRepeatedAck(s *queue.Settlement) bool {
 	by, why := t.q.State().FinishedBy(s.Seq)
 	return s.Result == queue.Ack && why == journal.Acked && by == s.Delivery
 }

@@ -133,11 +133,11 @@ func ParseCursor(q api.JobQuery) (c Cursor, ok bool) {
 	if q.ID != "" {
 		return c, c.Source == fromID
 	}
-	return c, c.Source.holds(q.State)
+	return c, c.Source.canHold(q.State)
 }
 
-// holds reports whether a source can have jobs in a state; "" is any state.
-func (s source) holds(state api.JobState) bool {
+// canHold reports whether a source can have jobs in a state; "" is any state.
+func (s source) canHold(state api.JobState) bool {
 	switch {
 	case state == "":
 		return s >= fromDelayed && s <= fromHistory

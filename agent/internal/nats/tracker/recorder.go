@@ -21,50 +21,50 @@ import (
 )
 
 const (
-	// writePatience is how long the journal, and after it an ack, waits for the history. Both together stay well below the time
+	// writeTimeout is how long the journal, and after it an ack, waits for the history. Both together stay well below the time
 	// after which agents replace a silent leader.
-	writePatience = 500 * time.Millisecond
-	// retryPause is the pause after a write that failed.
-	retryPause = time.Second
-	// lateFor is how long entries are tried after their term has ended.
-	lateFor = time.Minute
-	// identifyTries is how often a message is asked for: a server that stands still for seconds must not cost a job its id.
-	identifyTries = 3
-	// unwrittenBytes bounds the entries in memory while the history cannot be written, or not fast enough.
-	unwrittenBytes = 32 << 20
+	writeTimeout = 500 * time.Millisecond
+	// retryDelay is the pause after a write that failed.
+	retryDelay = time.Second
+	// lateWriteTimeout is how long entries are tried after their term has ended.
+	lateWriteTimeout = time.Minute
+	// maxIdentifyTries is how often a message is asked for: a server that stands still for seconds must not cost a job its id.
+	maxIdentifyTries = 3
+	// maxUnwrittenBytes bounds the entries in memory while the history cannot be written, or not fast enough.
+	maxUnwrittenBytes = 32 << 20
 )
 
 // recorder writes entries to the history in order, with one write under way. Entries are numbered from 1.
 type recorder struct {
-	pending   []history.Entry      // not under way
-	flight    chan []history.Entry // gets what the write under way has not stored; nil if there is none
-	size      int                  // of all unwritten entries
-	recorded  uint64
-	written   uint64
-	gate      uint64 // the last entry that must be stored before the journal's next record; see [Tracker.Before]
-	dropped   uint64 // found no room in memory, and have no number
-	requested uint64 // the last entry whose decision the journal has begun to write
-	writing   bool   // a write is under way, or pauses after a failure
-	pausing   bool   // the latter
-	slow      bool   // somebody has given up waiting for that write
-	failure   error  // of the last write
-	waiting   []writeWaiter
-	shed      time.Time     // when a publisher last had the history give up room
-	spared    atomic.Uint64 // see halveHistory; written off the loop
-	timing    bool          // a timer for waiting runs
+	pending    []history.Entry      // not under way
+	inFlight   chan []history.Entry // gets what the write under way has not stored; nil if there is none
+	size       int                  // of all unwritten entries
+	recorded   uint64
+	written    uint64
+	gate       uint64 // the last entry that must be stored before the journal's next record; see [Tracker.Before]
+	dropped    uint64 // found no room in memory, and have no number
+	requested  uint64 // the last entry whose decision the journal has begun to write
+	writing    bool   // a write is under way, or pauses after a failure
+	pausing    bool   // the latter
+	slow       bool   // somebody has given up waiting for that write
+	failure    error  // of the last write
+	waiters    []writeWaiter
+	shrunkAt   time.Time     // when a publisher last had the history give up room
+	minBatches atomic.Uint64 // see halveHistory; written off the loop
+	timerSet   bool          // a timer for waiting runs
 }
 
 type writeWaiter struct {
-	mark  uint64
-	until time.Time
-	then  func(written bool)
+	entry    uint64
+	deadline time.Time
+	then     func(written bool)
 }
 
 func (t *Tracker) record(e history.Entry) {
 	r := &t.recorder
 	switch {
 	case t.q.Definition().History == nil:
-	case r.size > unwrittenBytes && (r.slow || r.failure != nil):
+	case r.size > maxUnwrittenBytes && (r.slow || r.failure != nil):
 		r.dropped++
 		t.Warn("the history cannot keep up: jobs end without an entry in it", "queue", t.name, "dropped", r.dropped)
 	default:
@@ -83,7 +83,7 @@ func (t *Tracker) record(e history.Entry) {
 // finished job without its output. It does not wait for starts, so both writes run at the same time. That is safe because the delivery
 // waits for both; see [Tracker.AfterStarts].
 func (t *Tracker) Before(proceed func()) {
-	proceed = t.ids.WriteMarks(writePatience, proceed)
+	proceed = t.ids.WriteMarks(writeTimeout, proceed)
 	t.recorder.requested = t.recorder.recorded
 	t.flush()
 	t.whenWrittenOrSlow(t.recorder.gate, proceed)
@@ -121,19 +121,19 @@ func (t *Tracker) whenWritten(mark uint64, then func(written bool)) {
 		then(r.written >= mark)
 		return
 	}
-	r.waiting = append(r.waiting, writeWaiter{mark, time.Now().Add(writePatience), then})
-	t.timeWaiters()
+	r.waiters = append(r.waiters, writeWaiter{mark, time.Now().Add(writeTimeout), then})
+	t.armWaiterTimer()
 	t.flush()
 }
 
-func (t *Tracker) timeWaiters() {
+func (t *Tracker) armWaiterTimer() {
 	r := &t.recorder
-	if r.timing || len(r.waiting) == 0 {
+	if r.timerSet || len(r.waiters) == 0 {
 		return
 	}
-	r.timing = true
-	t.loop.After(time.Until(r.waiting[0].until), func() {
-		r.timing = false
+	r.timerSet = true
+	t.loop.After(time.Until(r.waiters[0].deadline), func() {
+		r.timerSet = false
 		t.releaseWaiters()
 	})
 }
@@ -141,18 +141,18 @@ func (t *Tracker) timeWaiters() {
 func (t *Tracker) releaseWaiters() {
 	r, now := &t.recorder, time.Now()
 	var released []writeWaiter
-	r.waiting = slices.DeleteFunc(r.waiting, func(w writeWaiter) bool {
-		over := r.written >= w.mark || r.failure != nil || !now.Before(w.until)
+	r.waiters = slices.DeleteFunc(r.waiters, func(w writeWaiter) bool {
+		over := r.written >= w.entry || r.failure != nil || !now.Before(w.deadline)
 		if over {
 			released = append(released, w)
 		}
 		return over
 	})
 	for _, w := range released {
-		r.slow = r.slow || r.written < w.mark
-		w.then(r.written >= w.mark)
+		r.slow = r.slow || r.written < w.entry
+		w.then(r.written >= w.entry)
 	}
-	t.timeWaiters()
+	t.armWaiterTimer()
 }
 
 // flush starts to write the pending entries, unless a write is under way.
@@ -161,44 +161,44 @@ func (t *Tracker) flush() {
 	if r.writing || len(r.pending) == 0 {
 		return
 	}
-	const usualMost = 1024
+	const maxPreallocated = 1024
 	entries, size, def := r.pending, r.size, *t.q.Definition()
-	r.pending = make([]history.Entry, 0, min(len(entries), usualMost))
+	r.pending = make([]history.Entry, 0, min(len(entries), maxPreallocated))
 	flight := make(chan []history.Entry, 1)
-	r.writing, r.flight = true, flight
+	r.writing, r.inFlight = true, flight
 	go func() {
 		n, err := t.write(t.loop.Ctx, &def, entries)
 		flight <- entries[n:]
 		t.loop.Post(func() {
-			r.flight = nil
+			r.inFlight = nil
 			r.written += uint64(n)
 			r.size -= size
-			t.wrote(entries[n:], err)
+			t.finishWrite(entries[n:], err)
 		})
 	}()
 }
 
-// wrote ends a write. After an error, left has the entries that were not stored.
-func (t *Tracker) wrote(left []history.Entry, err error) {
+// finishWrite ends a write. After an error, left has the entries that were not stored.
+func (t *Tracker) finishWrite(unwritten []history.Entry, err error) {
 	r := &t.recorder
 	behind := r.slow || r.failure != nil // the journal went on without asking for later entries
 	r.failure, r.slow = err, false
 	if err == nil {
 		r.writing = false
 		t.releaseWaiters()
-		if behind || len(r.waiting) > 0 || r.requested > r.written {
+		if behind || len(r.waiters) > 0 || r.requested > r.written {
 			t.flush()
 		}
 		return
 	}
-	t.Warn(unwritable, "queue", t.name, "stream", t.history.Stream, "error", err)
-	for i := range left {
-		r.size += left[i].Size()
+	t.Warn(unwritableWarning, "queue", t.name, "stream", t.history.Stream, "error", err)
+	for i := range unwritten {
+		r.size += unwritten[i].Size()
 	}
-	r.pending = append(left, r.pending...)
+	r.pending = append(unwritten, r.pending...)
 	r.pausing = true
 	t.releaseWaiters()
-	t.loop.After(retryPause, t.endPause)
+	t.loop.After(retryDelay, t.endPause)
 }
 
 func (t *Tracker) endPause() {
@@ -216,10 +216,10 @@ func (t *Tracker) Drain(then func()) {
 	t.whenRecorded(func(bool) { then() })
 }
 
-// writeLate writes the entries of a term that has ended. The journal may have gone on without them, and the next leader cannot make them
+// writeAfterTerm writes the entries of a term that has ended. The journal may have gone on without them, and the next leader cannot make them
 // again. It runs off the loop.
-func (t *Tracker) writeLate(def config.Queue, flight <-chan []history.Entry, entries []history.Entry) {
-	ctx, cancel := context.WithTimeout(t.Life, lateFor)
+func (t *Tracker) writeAfterTerm(def config.Queue, flight <-chan []history.Entry, entries []history.Entry) {
+	ctx, cancel := context.WithTimeout(t.Life, lateWriteTimeout)
 	defer cancel()
 	if flight != nil {
 		entries = slices.Concat(<-flight, entries)
@@ -228,20 +228,20 @@ func (t *Tracker) writeLate(def config.Queue, flight <-chan []history.Entry, ent
 		n, err := t.write(ctx, &def, entries)
 		if entries = entries[n:]; err != nil {
 			select {
-			case <-time.After(retryPause):
+			case <-time.After(retryDelay):
 			case <-ctx.Done():
 			}
 		}
 	}
 }
 
-const unwritable = `the history cannot be written: jobs still run. However, an ack that includes an output gets the status "unavailable"`
+const unwritableWarning = `the history cannot be written: jobs still run. However, an ack that includes an output gets the status "unavailable"`
 
 // Warning says why the history cannot be written, and why due jobs cannot enter the queue; "" if both can.
 func (t *Tracker) Warning() string {
 	var all []string
 	if t.recorder.failure != nil {
-		all = append(all, unwritable+": "+t.recorder.failure.Error())
+		all = append(all, unwritableWarning+": "+t.recorder.failure.Error())
 	}
 	if stalled := t.Delays.Stalled(t.name); stalled != "" {
 		all = append(all, stalled)
@@ -249,20 +249,20 @@ func (t *Tracker) Warning() string {
 	return strings.Join(all, "; ")
 }
 
-// room is the most bytes of jobs in a batch, or in a result. Both travel in base64, beside other things.
-func (t *Tracker) room() int { return int(min(t.Wire.MaxPayload()/2, unwrittenBytes)) }
+// maxJobBytes is the most bytes of jobs in a batch, or in a result. Both travel in base64, beside other things.
+func (t *Tracker) maxJobBytes() int { return int(min(t.Wire.MaxPayload()/2, maxUnwrittenBytes)) }
 
 // write stores entries, and returns how many are done with. It runs off the loop.
 func (t *Tracker) write(ctx context.Context, def *config.Queue, entries []history.Entry) (n int, err error) {
 	if def.History == nil { // switched off since
 		return len(entries), nil
 	}
-	t.identify(ctx, def, entries)
+	t.identifyJobs(ctx, def, entries)
 	for n < len(entries) {
-		batch := history.Pack(t.term.Number, entries[n:], t.room())
-		seq, err := t.store(ctx, batch)
+		batch := history.Pack(t.term.Number, entries[n:], t.maxJobBytes())
+		seq, err := t.storeBatch(ctx, batch)
 		if errors.Is(err, wire.ErrStoreFull) && t.halveHistory() == nil {
-			seq, err = t.store(ctx, batch)
+			seq, err = t.storeBatch(ctx, batch)
 		}
 		if err != nil {
 			return n, err
@@ -273,8 +273,8 @@ func (t *Tracker) write(ctx context.Context, def *config.Queue, entries []histor
 	return n, nil
 }
 
-// message reads a message of the queue, or returns nil if there is none. It also works after the term has ended.
-func (t *Tracker) message(ctx context.Context, seq uint64) (*queue.Message, error) {
+// readMessage reads a message of the queue, or returns nil if there is none. It also works after the term has ended.
+func (t *Tracker) readMessage(ctx context.Context, seq uint64) (*queue.Message, error) {
 	s, err := t.Wire.Read(ctx, t.Names.Stream(t.name), wire.Look{Seq: seq})
 	if s == nil {
 		return nil, err
@@ -282,20 +282,20 @@ func (t *Tracker) message(ctx context.Context, seq uint64) (*queue.Message, erro
 	return t.Parse(s), nil
 }
 
-// identify reads the ids of ended jobs whose messages this leader never had. They are still stored, because the journal waits.
+// identifyJobs reads the ids of ended jobs whose messages this leader never had. They are still stored, because the journal waits.
 // An entry whose message cannot be read is found by its sequence only.
-func (t *Tracker) identify(ctx context.Context, def *config.Queue, entries []history.Entry) {
+func (t *Tracker) identifyJobs(ctx context.Context, def *config.Queue, entries []history.Entry) {
 	var reads errgroup.Group
 	reads.SetLimit(follow.ReadsAtATime)
 	for i := range entries {
 		if job := &entries[i].Job; job.State.Ended() && job.EnqueuedAt.IsZero() {
 			reads.Go(func() error {
-				m, err := t.message(ctx, job.Seq)
-				for try := 1; err != nil && try < identifyTries && ctx.Err() == nil; try++ {
-					m, err = t.message(ctx, job.Seq)
+				m, err := t.readMessage(ctx, job.Seq)
+				for try := 1; err != nil && try < maxIdentifyTries && ctx.Err() == nil; try++ {
+					m, err = t.readMessage(ctx, job.Seq)
 				}
 				if m != nil {
-					describe(def, job, m)
+					fillFromMessage(def, job, m)
 				}
 				return err
 			})
@@ -306,8 +306,8 @@ func (t *Tracker) identify(ctx context.Context, def *config.Queue, entries []his
 	}
 }
 
-// store writes one batch. It does not queue behind this agent's publishes, because the journal waits for it.
-func (t *Tracker) store(ctx context.Context, b history.Batch) (seq uint64, err error) {
+// storeBatch writes one batch. It does not queue behind this agent's publishes, because the journal waits for it.
+func (t *Tracker) storeBatch(ctx context.Context, b history.Batch) (seq uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, wire.Wait(int64(len(b.Body))))
 	defer cancel()
 	m := &nats.Msg{Subject: t.Names.HistorySubject(t.name), Header: nats.Header{history.Header: {b.String()}}, Data: b.Body}
@@ -326,12 +326,12 @@ func (t *Tracker) store(ctx context.Context, b history.Batch) (seq uint64, err e
 
 var errNoHistory = errors.New("the history's stream is missing or has no leader: run fairlead setup if this continues")
 
-// shed halves the history for a publisher that a full store has refused, unless that has just happened.
-func (t *Tracker) shed() {
-	if t.q.Definition().History == nil || time.Since(t.recorder.shed) < retryPause {
+// freeHistorySpace halves the history for a publisher that a full store has refused, unless that has just happened.
+func (t *Tracker) freeHistorySpace() {
+	if t.q.Definition().History == nil || time.Since(t.recorder.shrunkAt) < retryDelay {
 		return
 	}
-	t.recorder.shed = time.Now()
+	t.recorder.shrunkAt = time.Now()
 	go func() {
 		if err := t.halveHistory(); err != nil {
 			t.Warn("the store is full, and the history cannot be trimmed to make room", "queue", t.name, "error", err)
@@ -346,9 +346,9 @@ func (t *Tracker) halveHistory() error {
 	if err != nil {
 		return err
 	}
-	have, spared := info.State.Messages, &t.recorder.spared
-	spared.CompareAndSwap(0, have/2)
-	keep := max(have/2, spared.Load())
+	have, minBatches := info.State.Messages, &t.recorder.minBatches
+	minBatches.CompareAndSwap(0, have/2)
+	keep := max(have/2, minBatches.Load())
 	if keep >= have {
 		return nil
 	}

@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// pageJobs bounds the jobs of one result.
-	pageJobs = 128
-	// jobsAtATime is how many jobs a query reads together.
-	jobsAtATime = 4
+	// maxPageJobs bounds the jobs of one result.
+	maxPageJobs = 128
+	// jobReadConcurrency is how many jobs a query reads together.
+	jobReadConcurrency = 4
 )
 
 // search answers one query, off the loop.
@@ -29,7 +29,7 @@ type search struct {
 	deadline time.Time
 	watch    *watch // owned by the loop
 
-	catalogued func() error // syncs the catalog, once
+	syncCatalog func() error // syncs the catalog, once
 }
 
 // ref is a place where a job of the answer may be. In the history, Pos is the place of its entry.
@@ -47,14 +47,14 @@ type page struct {
 
 func (s *search) run() Result {
 	select {
-	case s.turns <- struct{}{}:
-		defer func() { <-s.turns }()
-	case <-time.After(answerWithin / 2):
+	case s.querySlots <- struct{}{}:
+		defer func() { <-s.querySlots }()
+	case <-time.After(queryTimeout / 2):
 		return Result{Next: &s.After}
 	}
-	s.Max = min(max(s.Max, 1), pageJobs)
+	s.Max = min(max(s.Max, 1), maxPageJobs)
 	synced := once(func() (struct{}, error) { return struct{}{}, s.syncHistory(s.deadline) })
-	s.catalogued = func() error {
+	s.syncCatalog = func() error {
 		_, err := synced()
 		return err
 	}
@@ -77,13 +77,13 @@ func (s *search) answer() (Result, error) {
 	if s.Reserve != "" {
 		return s.reserve()
 	}
-	switch p, err := s.page(); {
+	switch p, err := s.nextPage(); {
 	case err != nil:
 		return Result{}, err
 	case s.Cancel:
 		return s.cancel(p)
 	default:
-		return s.show(p)
+		return s.readPage(p)
 	}
 }
 
@@ -103,10 +103,10 @@ func (s *search) reserve() (r Result, err error) {
 		r.Found = []Found{{Job: *holder, Open: true}}
 	}
 	r.Reserved = true
-	return r, s.settled()
+	return r, s.awaitStored()
 }
 
-func (s *search) page() (page, error) {
+func (s *search) nextPage() (page, error) {
 	switch {
 	case s.Seq > 0:
 		return page{refs: []ref{{source: fromQueue, Place: idkeeper.Place{Seq: s.Seq}}}}, nil
@@ -117,11 +117,11 @@ func (s *search) page() (page, error) {
 	}
 }
 
-// show reads the jobs of a page, as far as time and the size of a message allow.
-func (s *search) show(p page) (Result, error) {
+// readPage reads the jobs of a page, as far as time and the size of a message allow.
+func (s *search) readPage(p page) (Result, error) {
 	r, size := Result{}, 0
-	for refs := range slices.Chunk(p.refs, jobsAtATime) {
-		if r.Next != nil && time.Until(s.deadline) < answerWithin/2 {
+	for refs := range slices.Chunk(p.refs, jobReadConcurrency) {
+		if r.Next != nil && time.Until(s.deadline) < queryTimeout/2 {
 			return r, nil
 		}
 		found, err := s.readAll(refs)
@@ -130,8 +130,8 @@ func (s *search) show(p page) (Result, error) {
 		}
 		for i, f := range found {
 			if f != nil && s.matches(&f.Job) {
-				size += s.finish(f, refs[i].at)
-				if len(r.Found) > 0 && size > s.room() {
+				size += s.finalize(f, refs[i].at)
+				if len(r.Found) > 0 && size > s.maxJobBytes() {
 					return r, nil
 				}
 				r.Found = append(r.Found, *f)
@@ -182,18 +182,18 @@ func (s *search) matches(job *api.Job) bool {
 		(s.Kind == "" || s.Kind == job.Kind) && !(s.Unfinished && job.State.Ended())
 }
 
-// finish completes a job for the result, and returns its size there.
-func (s *search) finish(f *Found, at Cursor) int {
+// finalize completes a job for the result, and returns its size there.
+func (s *search) finalize(f *Found, at Cursor) int {
 	f.At, f.Job.Queue = at, s.name
 	size := len(Encode(f))
-	if size > s.room() {
+	if size > s.maxJobBytes() {
 		f.Job = history.Shortened(f.Job)
 	}
 	return size
 }
 
-// settled waits until the journal and the history have all that was decided so far.
-func (s *search) settled() error {
+// awaitStored waits until the journal and the history have all that was decided so far.
+func (s *search) awaitStored() error {
 	pending := false
 	err := s.loop.Await(func(done func()) {
 		mark := s.recorder.recorded

@@ -12,13 +12,13 @@ import (
 
 func TestEachWatchIsToldOnceAndLeavesNothing(t *testing.T) {
 	const waiters = 100
-	tracker, now := offline(t), time.Now()
+	tracker, now := newOfflineTracker(t), time.Now()
 	ws := &tracker.watches
 	for i := range uint64(waiters) {
 		ws.begin(&Query{ID: "nightly", Watch: &Watch{Waiter: i}}, now)
 		if i < waiters/2 { // the others know only the id
-			ws.entered(1, "nightly", "acme")
-			ws.entered(2, "nightly", "acme")
+			ws.followNewJob(1, "nightly", "acme")
+			ws.followNewJob(2, "nightly", "acme")
 		}
 	}
 	tracker.notify(&api.Job{Seq: 1, ID: "nightly", Key: "acme"})
@@ -36,7 +36,7 @@ func TestAPageOfAnIDKeepsOnlyThePlacesBehindItsCursor(t *testing.T) {
 		for seq := step + 1; seq <= step+10; seq++ {
 			found = append(found, idkeeper.Place{Seq: seq})
 		}
-		refs = s.firstOfID(appendRefsOfID(refs, fromQueue, found))
+		refs = s.trimToPage(appendRefsOfID(refs, fromQueue, found))
 	}
 	if len(refs) != 3 || refs[0].Seq != 11 || refs[2].Seq != 9 {
 		t.Errorf("kept %+v, want the three behind the cursor", refs)
@@ -44,7 +44,7 @@ func TestAPageOfAnIDKeepsOnlyThePlacesBehindItsCursor(t *testing.T) {
 }
 
 func TestALookupChangesNothing(t *testing.T) {
-	tracker := offline(t)
+	tracker := newOfflineTracker(t)
 	tracker.loop.Loop = loop.New()
 	defer tracker.loop.Loop.Close()
 	tracker.term.Progress = func(uint64) api.JSON { return "" }

@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	// upkeepEvery is the time between two rounds of trimming and sweeping.
-	upkeepEvery = time.Second
-	// answerWithin is how long a query waits for its turn and for indexes. Agents wait twice as long for the leader.
-	answerWithin = time.Second
-	// queriesAtATime bounds the queries that read from NATS together, and with them the payloads in memory.
-	queriesAtATime = 8
+	// upkeepInterval is the time between two rounds of trimming and sweeping.
+	upkeepInterval = time.Second
+	// queryTimeout is how long a query waits for its turn and for indexes. Agents wait twice as long for the leader.
+	queryTimeout = time.Second
+	// maxConcurrentQueries bounds the queries that read from NATS together, and with them the payloads in memory.
+	maxConcurrentQueries = 8
 )
 
 // Parts are the parts of an agent that a tracker uses.
@@ -42,11 +42,11 @@ type Parts struct {
 // Tracker follows the jobs of a queue for one term of its leader.
 type Tracker struct {
 	Parts
-	name    string
-	loop    *follow.Term // ends with the term, and with it every goroutine of the tracker but that of writeLate
-	stop    context.CancelFunc
-	turns   chan struct{} // holds one for each query under way
-	batches batchCache
+	name       string
+	loop       *follow.Term // ends with the term, and with it every goroutine of the tracker but that of writeAfterTerm
+	stop       context.CancelFunc
+	querySlots chan struct{} // holds one for each query under way
+	batches    batchCache
 
 	// Owned by the loop.
 	q    *queue.Queue
@@ -54,7 +54,7 @@ type Tracker struct {
 	// outputs has the acks of the current request that have finished a job with an output. The value is false if the history had to
 	// drop the job's entry.
 	outputs  map[*queue.Settlement]bool
-	stories  stories
+	attempts attemptHistory
 	recorder recorder
 	watches  watches
 	ids      *idkeeper.Keeper // takes the queries that decide about ids
@@ -66,8 +66,8 @@ type Tracker struct {
 func New(p Parts, term leader.Term) *Tracker {
 	q := term.Queue
 	t := &Tracker{
-		Parts: p, name: q.Definition().Name, term: term, turns: make(chan struct{}, queriesAtATime),
-		q: q, stories: newStories(), watches: newWatches(), outputs: map[*queue.Settlement]bool{},
+		Parts: p, name: q.Definition().Name, term: term, querySlots: make(chan struct{}, maxConcurrentQueries),
+		q: q, attempts: newAttemptHistory(), watches: newWatches(), outputs: map[*queue.Settlement]bool{},
 	}
 	t.loop = &follow.Term{Loop: p.Loop}
 	t.loop.Ctx, t.stop = context.WithCancel(context.Background())
@@ -75,8 +75,8 @@ func New(p Parts, term leader.Term) *Tracker {
 	t.ids = idkeeper.New(idkeeper.Parts{Wire: p.Wire, Names: p.Names, Dead: p.Dead, Delays: p.Delays, Parse: p.Parse, Warn: p.Warn}, t.loop, q, term.Commit)
 	t.index = t.ids.Index
 	t.followHistory()
-	q.Observe(t.decided)
-	t.loop.After(upkeepEvery, t.upkeep)
+	q.Observe(t.onTransition)
+	t.loop.After(upkeepInterval, t.upkeep)
 	return t
 }
 
@@ -85,7 +85,7 @@ func New(p Parts, term leader.Term) *Tracker {
 func (t *Tracker) Stop() {
 	t.stop()
 	if r := &t.recorder; r.written < r.recorded {
-		go t.writeLate(*t.q.Definition(), r.flight, r.pending)
+		go t.writeAfterTerm(*t.q.Definition(), r.inFlight, r.pending)
 	}
 }
 
@@ -99,10 +99,10 @@ func (t *Tracker) stopWithLoop() {
 }
 
 func (t *Tracker) upkeep() {
-	t.loop.After(upkeepEvery, t.upkeep)
+	t.loop.After(upkeepInterval, t.upkeep)
 	now := time.Now()
 	t.watches.expire(now)
-	t.stories.sweep(now, &t.q.State().Finished)
+	t.attempts.sweep(now, &t.q.State().Finished)
 	t.history.DropIfIdle(now)
 	t.trimHistory()
 	t.batches.clear()
@@ -113,7 +113,7 @@ func (t *Tracker) upkeep() {
 func (t *Tracker) Stored(m *queue.Message) {
 	t.ids.Stored(m)
 	if len(t.watches.byID[m.ID]) > 0 {
-		t.watches.entered(m.Seq, m.ID, queue.AddressOf(t.q.Definition(), m.Line).Key)
+		t.watches.followNewJob(m.Seq, m.ID, queue.AddressOf(t.q.Definition(), m.Line).Key)
 	}
 }
 
@@ -125,13 +125,13 @@ func (t *Tracker) WhenSwept(id string, then func()) { t.ids.WhenSwept(id, then) 
 
 // Ask answers an encoded [Query] with an encoded [Result], later.
 func (t *Tracker) Ask(query []byte, reply func(result []byte)) {
-	s := &search{Tracker: t, def: *t.q.Definition(), deadline: time.Now().Add(answerWithin)}
+	s := &search{Tracker: t, def: *t.q.Definition(), deadline: time.Now().Add(queryTimeout)}
 	if err := json.Unmarshal(query, &s.Query); err != nil {
 		reply(Encode(Result{Error: "the leader cannot read the query: " + err.Error()}))
 		return
 	}
 	if s.StoreFull {
-		t.shed()
+		t.freeHistorySpace()
 		t.Delays.GiveRoom(t.name)
 	}
 	if len(s.Ended) > 0 || s.StoreFull {
@@ -144,7 +144,7 @@ func (t *Tracker) Ask(query []byte, reply func(result []byte)) {
 		result := s.run()
 		encoded := Encode(result)
 		t.loop.Post(func() {
-			t.watches.answered(s.watch, &s.Query, &result)
+			t.watches.removeIfDone(s.watch, &s.Query, &result)
 			reply(encoded)
 		})
 	}()

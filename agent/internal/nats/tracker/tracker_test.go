@@ -15,10 +15,12 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// offline returns the tracker of a queue without history. It has no NATS, and its loop is closed, so the test owns it.
-func offline(tb testing.TB) *Tracker { return offlineWith(tb, config.Queue{Name: "q", Levels: 1}) }
+// newOfflineTracker returns the tracker of a queue without history. It has no NATS, and its loop is closed, so the test owns it.
+func newOfflineTracker(tb testing.TB) *Tracker {
+	return newOfflineTrackerFor(tb, config.Queue{Name: "q", Levels: 1})
+}
 
-func offlineWith(tb testing.TB, def config.Queue) *Tracker {
+func newOfflineTrackerFor(tb testing.TB, def config.Queue) *Tracker {
 	closed := loop.New()
 	closed.Close()
 	q := queue.New(def, journal.NewState(), time.Now())
@@ -29,23 +31,23 @@ func offlineWith(tb testing.TB, def config.Queue) *Tracker {
 	return t
 }
 
-// attempts returns a function that starts the next job, and ends its attempt with an operation.
-func attempts(t *Tracker, end journal.Op) func() {
+// attemptRunner returns a function that starts the next job, and ends its attempt with an operation.
+func attemptRunner(t *Tracker, end journal.Op) func() {
 	m := &queue.Message{ID: "order-17", Line: "d.acme", Stored: time.Now()}
 	out := journal.Op{Kind: journal.Out, Line: m.Line, Attempt: 1}
 	return func() {
 		m.Seq++
 		out.Seq, end.Seq = m.Seq, m.Seq
 		t.Stored(m)
-		t.decided(queue.Transition{Seq: m.Seq, Op: &out, Message: m})
-		t.decided(queue.Transition{Seq: m.Seq, Op: &end, Out: journal.Running{Line: m.Line, Attempt: 1}})
+		t.onTransition(queue.Transition{Seq: m.Seq, Op: &out, Message: m})
+		t.onTransition(queue.Transition{Seq: m.Seq, Op: &end, Out: journal.Running{Line: m.Line, Attempt: 1}})
 	}
 }
 
 func TestWithoutHistoryAJobLeavesNothing(t *testing.T) {
-	tracker := offline(t)
-	allocations := testing.AllocsPerRun(1000, attempts(tracker, journal.Op{Kind: journal.Done, Why: journal.Acked}))
-	kept := len(tracker.stories.running) + len(tracker.recorder.pending)
+	tracker := newOfflineTracker(t)
+	allocations := testing.AllocsPerRun(1000, attemptRunner(tracker, journal.Op{Kind: journal.Done, Why: journal.Acked}))
+	kept := len(tracker.attempts.running) + len(tracker.recorder.pending)
 	for range tracker.index.Places(idkeeper.Queued, 0, nil, "") {
 		kept++
 	}
@@ -57,7 +59,7 @@ func TestWithoutHistoryAJobLeavesNothing(t *testing.T) {
 }
 
 func TestAfterADrainTheJournalWaitsForASlowWriteAgain(t *testing.T) {
-	tracker := offline(t)
+	tracker := newOfflineTracker(t)
 	r := &tracker.recorder
 	r.recorded, r.gate, r.writing, r.slow = 1, 1, true, true
 	tracker.Drain(func() {})
@@ -67,13 +69,13 @@ func TestAfterADrainTheJournalWaitsForASlowWriteAgain(t *testing.T) {
 		t.Error("the journal goes on without the entry")
 	}
 	r.written = 1
-	if tracker.wrote(nil, nil); !proceeded {
+	if tracker.finishWrite(nil, nil); !proceeded {
 		t.Error("the journal waits although the entry is stored")
 	}
 }
 
 func TestTheDeliveryWaitsForAStartAndTheJournalForAnEnd(t *testing.T) {
-	tracker := offlineWith(t, config.Queue{Name: "q", Levels: 1, History: &config.History{}})
+	tracker := newOfflineTrackerFor(t, config.Queue{Name: "q", Levels: 1, History: &config.History{}})
 	r := &tracker.recorder
 	r.writing = true // the test plays the write
 	var order []string
@@ -85,14 +87,14 @@ func TestTheDeliveryWaitsForAStartAndTheJournalForAnEnd(t *testing.T) {
 	}
 	m := &queue.Message{Seq: 1, Line: "d.acme", Stored: time.Now()}
 
-	tracker.decided(queue.Transition{Seq: 1, Op: &journal.Op{Kind: journal.Out, Seq: 1, Attempt: 1}, Message: m})
+	tracker.onTransition(queue.Transition{Seq: 1, Op: &journal.Op{Kind: journal.Out, Seq: 1, Attempt: 1}, Message: m})
 	deliver := tracker.AfterStarts(note("delivery"))
 	tracker.Before(note("journal"))
 	deliver()
 	store()
 
 	end := &journal.Op{Kind: journal.Done, Seq: 1, Why: journal.Acked}
-	tracker.decided(queue.Transition{Seq: 1, Op: end, Out: journal.Running{Line: m.Line, Attempt: 1}})
+	tracker.onTransition(queue.Transition{Seq: 1, Op: end, Out: journal.Running{Line: m.Line, Attempt: 1}})
 	tracker.Before(note("journal"))
 	store()
 
@@ -102,20 +104,20 @@ func TestTheDeliveryWaitsForAStartAndTheJournalForAnEnd(t *testing.T) {
 }
 
 func BenchmarkJobWithoutHistory(b *testing.B) {
-	job := attempts(offline(b), journal.Op{Kind: journal.Done, Why: journal.Acked})
+	job := attemptRunner(newOfflineTracker(b), journal.Op{Kind: journal.Done, Why: journal.Acked})
 	for b.Loop() {
 		job()
 	}
 }
 
 func TestFailedAttemptsStayWithinTheirMemory(t *testing.T) {
-	tracker := offline(t)
-	fail := attempts(tracker, journal.Op{Kind: journal.Back, Attempt: 1, Why: strings.Repeat("x", errorBytes)})
-	for range 2 * pastBytes / errorBytes {
+	tracker := newOfflineTracker(t)
+	fail := attemptRunner(tracker, journal.Op{Kind: journal.Back, Attempt: 1, Why: strings.Repeat("x", maxErrorBytes)})
+	for range 2 * maxPastBytes / maxErrorBytes {
 		fail()
 	}
-	if n := len(tracker.stories.pasts); n > pastBytes/errorBytes || n < pastBytes/errorBytes/2 || len(tracker.stories.running) > 0 {
-		t.Errorf("%d stories of %d bytes each", n, errorBytes)
+	if n := len(tracker.attempts.pasts); n > maxPastBytes/maxErrorBytes || n < maxPastBytes/maxErrorBytes/2 || len(tracker.attempts.running) > 0 {
+		t.Errorf("%d stories of %d bytes each", n, maxErrorBytes)
 	}
 }
 

@@ -25,14 +25,14 @@ func (s *search) read(r ref) (*Found, error) {
 	case r.source == fromDead:
 		job, err = s.readDead(r.Pos)
 	case r.Seq == 0:
-		job, err = s.entry(r.Pos)
+		job, err = s.readEntry(r.Pos)
 	default:
-		job, err = s.fromHistory(r.Seq, r.Pos)
+		job, err = s.readHistory(r.Seq, r.Pos)
 	}
-	return ended(job), err
+	return foundEnded(job), err
 }
 
-func ended(job *api.Job) *Found {
+func foundEnded(job *api.Job) *Found {
 	if job == nil {
 		return nil
 	}
@@ -55,14 +55,14 @@ func (s *search) readDelayed(pos uint64) (*Found, error) {
 	case d.Why == journal.Superfluous:
 		return nil, nil
 	case d.Why != "":
-		return ended(new(endedDelayed(&s.def, job.Handle, &d))), s.settled()
+		return foundEnded(new(endedDelayedJob(&s.def, job.Handle, &d))), s.awaitStored()
 	}
 	return &Found{Job: delays.Show(&s.def, &job.Job), Open: true}, nil
 }
 
-// describe completes a job from its message.
-func describe(def *config.Queue, job *api.Job, m *queue.Message) {
-	originOf(m).fill(job)
+// fillFromMessage completes a job from its message.
+func fillFromMessage(def *config.Queue, job *api.Job, m *queue.Message) {
+	jobInfoOf(m).fill(job)
 	at := queue.AddressOf(def, m.Line)
 	job.Key, job.Priority = at.Key, at.Level
 }
@@ -80,7 +80,7 @@ func (s *search) readQueued(p idkeeper.Place) (*Found, error) {
 	}
 	if job == nil {
 		job, err = s.readEnded(p.Seq)
-		return ended(job), err
+		return foundEnded(job), err
 	}
 	switch job.State {
 	case api.JobWaiting:
@@ -88,10 +88,10 @@ func (s *search) readQueued(p idkeeper.Place) (*Found, error) {
 		ahead, err = s.index.CountAhead(job.Key, job.Priority, job.Seq, s.deadline)
 		job.Ahead = &ahead
 	case api.JobDead:
-		err = s.settled()
+		err = s.awaitStored()
 	}
 	if err == nil {
-		err = s.complete(job)
+		err = s.addEarlierAttempts(job)
 	}
 	return &Found{Job: *job, Open: job.State != api.JobExpired, ExpiresIn: expiresIn}, err
 }
@@ -123,11 +123,11 @@ func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
 		}
 		out, back := s.q.State().Out[seq], s.q.State().Back[seq]
 		line = cmp.Or(out.Line, back.Line, line)
-		job := s.story(seq, state, line, &out, &back)
+		job := s.unfinishedJob(seq, state, line, &out, &back)
 		if progress := s.term.Progress(seq); progress != "" {
 			job.Progress = json.RawMessage(progress)
 		}
-		originOf(m).fill(&job)
+		jobInfoOf(m).fill(&job)
 		if end == journal.Expired {
 			job.State, job.EndedAt, job.NextAt = api.JobExpired, m.Expires.UTC(), time.Time{}
 		}

@@ -27,7 +27,7 @@ type watch struct {
 	seqs  map[uint64]bool // the unfinished jobs that it is known to concern
 }
 
-func (w *watch) concerns(key string) bool { return w.key == nil || *w.key == key }
+func (w *watch) matchesTenant(key string) bool { return w.key == nil || *w.key == key }
 
 // watchSet holds the watches of one job or id. They are told in any order.
 type watchSet map[*watch]bool
@@ -49,13 +49,13 @@ func (ws *watches) begin(q *Query, now time.Time) *watch {
 	if q.Watch == nil {
 		return nil
 	}
-	who := waiter{q.Watch.Inbox, q.Watch.Waiter}
-	w := ws.all[who]
+	caller := waiter{q.Watch.Inbox, q.Watch.Waiter}
+	w := ws.all[caller]
 	if w == nil {
-		w = &watch{waiter: who, id: q.ID, key: q.Key, seqs: map[uint64]bool{}}
-		ws.all[who] = w
+		w = &watch{waiter: caller, id: q.ID, key: q.Key, seqs: map[uint64]bool{}}
+		ws.all[caller] = w
 		if q.ID != "" {
-			enlist(ws.byID, q.ID, w)
+			addWatch(ws.byID, q.ID, w)
 		}
 	}
 	w.until = now.Add(q.Watch.For)
@@ -66,21 +66,21 @@ func (ws *watches) begin(q *Query, now time.Time) *watch {
 func (ws *watches) follow(w *watch, seq uint64) {
 	if w != nil && ws.all[w.waiter] == w {
 		w.seqs[seq] = true
-		enlist(ws.bySeq, seq, w)
+		addWatch(ws.bySeq, seq, w)
 	}
 }
 
-// entered lets those who wait for an id follow a job that has entered the queue.
-func (ws *watches) entered(seq uint64, id, key string) {
+// followNewJob lets those who wait for an id follow a job that has entered the queue.
+func (ws *watches) followNewJob(seq uint64, id, key string) {
 	for w := range ws.byID[id] {
-		if w.concerns(key) {
+		if w.matchesTenant(key) {
 			ws.follow(w, seq)
 		}
 	}
 }
 
-// answered ends a watch whose query has found, in a single result, that there is nothing to wait for.
-func (ws *watches) answered(w *watch, q *Query, r *Result) {
+// removeIfDone ends a watch whose query has found, in a single result, that there is nothing to wait for.
+func (ws *watches) removeIfDone(w *watch, q *Query, r *Result) {
 	whole := q.After == Cursor{} && r.Next == nil
 	if w != nil && whole && !slices.ContainsFunc(r.Found, func(f Found) bool { return f.Open }) {
 		ws.remove(w)
@@ -100,20 +100,20 @@ func (ws *watches) remove(w *watch) {
 		return
 	}
 	delete(ws.all, w.waiter)
-	unlist(ws.byID, w.id, w)
+	removeWatch(ws.byID, w.id, w)
 	for seq := range w.seqs {
-		unlist(ws.bySeq, seq, w)
+		removeWatch(ws.bySeq, seq, w)
 	}
 }
 
-func enlist[K comparable](lists map[K]watchSet, key K, w *watch) {
+func addWatch[K comparable](lists map[K]watchSet, key K, w *watch) {
 	if lists[key] == nil {
 		lists[key] = watchSet{}
 	}
 	lists[key][w] = true
 }
 
-func unlist[K comparable](lists map[K]watchSet, key K, w *watch) {
+func removeWatch[K comparable](lists map[K]watchSet, key K, w *watch) {
 	delete(lists[key], w)
 	if len(lists[key]) == 0 {
 		delete(lists, key)
@@ -126,28 +126,28 @@ func (t *Tracker) notify(job *api.Job) {
 	if len(ws.all) == 0 {
 		return
 	}
-	told := slices.Collect(maps.Keys(ws.bySeq[job.Seq]))
+	recipients := slices.Collect(maps.Keys(ws.bySeq[job.Seq]))
 	delete(ws.bySeq, job.Seq)
 	for w := range ws.byID[job.ID] {
-		if w.concerns(job.Key) && !w.seqs[job.Seq] {
-			told = append(told, w)
+		if w.matchesTenant(job.Key) && !w.seqs[job.Seq] {
+			recipients = append(recipients, w)
 		}
 	}
-	if len(told) == 0 {
+	if len(recipients) == 0 {
 		return
 	}
 	short := history.Shortened(*job)
 	short.Queue, short.Output = t.name, nil
-	for _, w := range told {
+	for _, w := range recipients {
 		delete(w.seqs, job.Seq)
 		own := short
 		own.ID = cmp.Or(own.ID, w.id) // the leader may not have read the job
-		t.tell(w, &own)
+		t.queueNotice(w, &own)
 	}
 }
 
-// tell sends a notice later, because the queue may be in the middle of a decision.
-func (t *Tracker) tell(w *watch, job *api.Job) {
+// queueNotice sends a notice later, because the queue may be in the middle of a decision.
+func (t *Tracker) queueNotice(w *watch, job *api.Job) {
 	ws := &t.watches
 	ws.notices = append(ws.notices, &nats.Msg{Subject: w.inbox, Data: Encode(Notice{Waiter: w.number, Job: *job})})
 	if len(ws.notices) > 1 {
