@@ -14,8 +14,8 @@ import (
 	"github.com/fairlead/fairlead/internal/bubble"
 )
 
-// needy are queues that need every kind of permission.
-func needy() []config.Queue {
+// queuesNeedingAllRights are queues that need every kind of permission.
+func queuesNeedingAllRights() []config.Queue {
 	return []config.Queue{
 		definition(func(q *config.Queue) { q.ConcurrencyPerKey, q.DeadLetters.Enabled = 2, true }),
 		definition(func(q *config.Queue) { q.Name, q.SingleActiveConsumer, q.FairShare.Enabled = "strict", true, false }),
@@ -37,11 +37,11 @@ func allowed(list []rights.Permission) *server.Permissions {
 // With all permissions but one, the check says which one is missing, and nothing else; with all of them, nothing.
 func TestCheckAccessNamesEachMissingPermission(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		all := rights.OfAgent(names.New("fl", "fairlead"), needy())
+		all := rights.OfAgent(names.New("fl", "fairlead"), queuesNeedingAllRights())
 		if len(all) < 50 {
 			t.Fatalf("only %d permissions", len(all))
 		}
-		s := newOutside(t, func(o *server.Options) {
+		s := newExternalServer(t, func(o *server.Options) {
 			o.Users = []*server.User{{Username: "admin", Password: "admin"}, {Username: "all", Password: "all", Permissions: allowed(all)}}
 			for i := range all {
 				name := fmt.Sprint("without", i)
@@ -50,21 +50,21 @@ func TestCheckAccessNamesEachMissingPermission(t *testing.T) {
 		})
 		s.user = "admin:admin@"
 		owner := connect(t, s.options())
-		if err := owner.Streams.EnsureBucket(within(t), config.Coordination{}); err != nil {
+		if err := owner.Streams.EnsureBucket(testContext(t), config.Coordination{}); err != nil {
 			t.Fatal(err)
 		}
-		for _, q := range needy() {
-			if err := owner.Streams.Ensure(within(t), q); err != nil {
+		for _, q := range queuesNeedingAllRights() {
+			if err := owner.Streams.Ensure(testContext(t), q); err != nil {
 				t.Fatal(err)
 			}
 		}
 		check := func(user string) []string {
 			s.user = user + ":" + user + "@"
 			o := s.options()
-			o.Queues = needy()
+			o.Queues = queuesNeedingAllRights()
 			c := connect(t, o)
 			defer c.Close()
-			return c.CheckAccess(within(t), needy())
+			return c.CheckAccess(testContext(t), queuesNeedingAllRights())
 		}
 		if problems := check("all"); problems != nil {
 			t.Errorf("with all permissions: %q", problems)

@@ -27,7 +27,7 @@ func TestEmbeddedStoreIsLocked(t *testing.T) {
 		if s := first.Connection(); !s.Connected || !s.Embedded || s.URL != "" || !strings.HasPrefix(s.Server, "fairlead-embedded") {
 			t.Errorf("%+v", s)
 		}
-		_, err := Connect(within(t), Options{NATS: cfg, Bucket: "fairlead", Logger: hclog.NewNullLogger()})
+		_, err := Connect(testContext(t), Options{NATS: cfg, Bucket: "fairlead", Logger: hclog.NewNullLogger()})
 		if err == nil || !strings.Contains(err.Error(), "in use by another process") {
 			t.Fatalf("the second agent: %v", err)
 		}
@@ -40,7 +40,7 @@ func TestEmbeddedStoreIsLocked(t *testing.T) {
 // A file with a secret that is not one is told before anybody is connected to.
 func TestConnectWithoutItsSecret(t *testing.T) {
 	cfg := config.NATS{URLs: []string{"nats://127.0.0.1:1"}, TokenFile: filepath.Join(t.TempDir(), "none")}
-	c, err := Connect(within(t), Options{NATS: cfg, Logger: hclog.NewNullLogger()})
+	c, err := Connect(testContext(t), Options{NATS: cfg, Logger: hclog.NewNullLogger()})
 	if err == nil {
 		c.Close()
 	}
@@ -72,7 +72,7 @@ func TestEmbeddedRestart(t *testing.T) {
 // Without a server Connect gives a client that goes on looking, and tells what is the matter.
 func TestConnectLater(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := newOutside(t)
+		s := newExternalServer(t)
 		s.stop()
 		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 		defer cancel()
@@ -87,7 +87,7 @@ func TestConnectLater(t *testing.T) {
 			t.Fatal("connected to nothing")
 		}
 		until(t, "the reason is known", func() bool { return c.Connection().LastError != "" })
-		if problems := c.CheckAccess(within(t), nil); len(problems) != 1 || !strings.Contains(problems[0], "cannot be reached") || !strings.Contains(problems[0], "refused") {
+		if problems := c.CheckAccess(testContext(t), nil); len(problems) != 1 || !strings.Contains(problems[0], "cannot be reached") || !strings.Contains(problems[0], "refused") {
 			t.Errorf("problems are %q", problems)
 		}
 		up := make(chan bool, 10)
@@ -109,17 +109,17 @@ func TestCheckAccess(t *testing.T) {
 		fresh := definition(func(q *config.Queue) { q.Name = "fresh" })
 		r.publish(0, "a", "x")
 		before := r.stored()
-		if problems := r.CheckAccess(within(t), []config.Queue{r.q, fresh}); problems != nil {
+		if problems := r.CheckAccess(testContext(t), []config.Queue{r.q, fresh}); problems != nil {
 			t.Errorf("problems are %q", problems)
 		}
 		o := r.nats.options()
 		o.Bucket = "another-bucket"
 		another := connect(t, o)
-		if problems := another.CheckAccess(within(t), nil); problems != nil {
+		if problems := another.CheckAccess(testContext(t), nil); problems != nil {
 			t.Errorf("problems of a bucket that may be made: %q", problems)
 		}
 		names := 0
-		for range r.wire.JS.Current().StreamNames(within(t)).Name() {
+		for range r.wire.JS.Current().StreamNames(testContext(t)).Name() {
 			names++
 		}
 		if consumers := r.info("FL_Q_orders").State.Consumers; names != 4 || r.stored() != before || consumers != 0 {
@@ -130,16 +130,16 @@ func TestCheckAccess(t *testing.T) {
 
 func TestCheckAccessFindsStreams(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := newOutside(t)
+		s := newExternalServer(t)
 		r := s.rig(nil)
 		for _, cfg := range []jetstream.StreamConfig{
 			{Name: "OTHER", Subjects: []string{"fl.q.taken.>"}}, {Name: "FL_Q_theirs", Subjects: []string{"theirs"}, Retention: jetstream.InterestPolicy},
 		} {
-			if _, err := r.wire.JS.CreateStream(within(t), cfg); err != nil {
+			if _, err := r.wire.JS.CreateStream(testContext(t), cfg); err != nil {
 				t.Fatal(err)
 			}
 		}
-		problems := r.CheckAccess(within(t), []config.Queue{
+		problems := r.CheckAccess(testContext(t), []config.Queue{
 			definition(func(q *config.Queue) { q.Name = "taken" }), definition(func(q *config.Queue) { q.Name = "theirs" }),
 		})
 		if len(problems) != 2 || !strings.Contains(problems[0], "OTHER already uses") || !strings.Contains(problems[1], "not created by Fairlead") {
@@ -150,13 +150,13 @@ func TestCheckAccessFindsStreams(t *testing.T) {
 
 func TestCheckAccessWithoutJetStream(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := newOutside(t, func(o *server.Options) { o.JetStream = false })
+		s := newExternalServer(t, func(o *server.Options) { o.JetStream = false })
 		c := connect(t, s.options())
-		if problems := c.CheckAccess(within(t), []config.Queue{definition(nil)}); len(problems) != 1 || !strings.Contains(problems[0], "JetStream is not enabled") {
+		if problems := c.CheckAccess(testContext(t), []config.Queue{definition(nil)}); len(problems) != 1 || !strings.Contains(problems[0], "JetStream is not enabled") {
 			t.Errorf("problems are %q", problems)
 		}
-		bucket := c.Streams.EnsureBucket(within(t), config.Coordination{})
-		for what, err := range map[string]error{"bucket": bucket, "stream": c.Streams.Ensure(within(t), definition(nil))} {
+		bucket := c.Streams.EnsureBucket(testContext(t), config.Coordination{})
+		for what, err := range map[string]error{"bucket": bucket, "stream": c.Streams.Ensure(testContext(t), definition(nil))} {
 			if !errors.Is(err, wire.ErrNoJetStream) || !errors.Is(err, wire.ErrUnavailable) || strings.Contains(err.Error(), wire.ErrUnavailable.Error()) {
 				t.Errorf("%s: %v", what, err)
 			}
@@ -167,7 +167,7 @@ func TestCheckAccessWithoutJetStream(t *testing.T) {
 // Each right that is missing is named, with the subject.
 func TestCheckAccessRights(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := newOutside(t, func(o *server.Options) {
+		s := newExternalServer(t, func(o *server.Options) {
 			o.Users = []*server.User{
 				{Username: "admin", Password: "admin"},
 				{Username: "weak", Password: "weak", Permissions: &server.Permissions{
@@ -181,12 +181,12 @@ func TestCheckAccessRights(t *testing.T) {
 		s.user = "admin:admin@"
 		strong := s.rig(nil)
 		fresh := definition(func(q *config.Queue) { q.Name = "fresh" })
-		if problems := strong.CheckAccess(within(t), []config.Queue{strong.q, fresh}); problems != nil {
+		if problems := strong.CheckAccess(testContext(t), []config.Queue{strong.q, fresh}); problems != nil {
 			t.Errorf("an identity that may everything has problems: %q", problems)
 		}
 		s.user = "weak:weak@"
 		weak := connect(t, s.options())
-		problems := weak.CheckAccess(within(t), []config.Queue{strong.q, fresh})
+		problems := weak.CheckAccess(testContext(t), []config.Queue{strong.q, fresh})
 		want := []string{
 			`queue orders: may not publish: * "fl.q.orders.d._"`,
 			`queue orders: may not remove finished jobs: * "$JS.API.STREAM.MSG.DELETE.FL_Q_orders"`,

@@ -19,10 +19,10 @@ func gzipFrom(min int64) func(*config.Queue) {
 	return func(q *config.Queue) { q.Compress = &config.Compress{Algorithm: "gzip", MinBytes: min} }
 }
 
-// at reads what the stream holds.
-func (r *rig) at(seq uint64) *wire.Stored {
+// readStored reads what the stream holds.
+func (r *rig) readStored(seq uint64) *wire.Stored {
 	r.t.Helper()
-	m, err := r.wire.Read(within(r.t), r.names.Stream(r.q.Name), wire.Look{Seq: seq})
+	m, err := r.wire.Read(testContext(r.t), r.names.Stream(r.q.Name), wire.Look{Seq: seq})
 	if err != nil || m == nil {
 		r.t.Fatal(m, err)
 	}
@@ -54,19 +54,19 @@ func TestPayloadsRestCompressed(t *testing.T) {
 			"a binary one":       {bytes.Repeat([]byte{0, 255}, 700), false, true},
 			"bigger than a page": {bytes.Repeat([]byte("0123456789"), 50_000), false, true},
 		} {
-			receipt, err := r.Publish(within(t), r.q, Publication{
+			receipt, err := r.Publish(testContext(t), r.q, Publication{
 				Level: 1, Key: "a", Data: tt.data, Compress: tt.compress, ContentType: "text/plain",
 				Headers: map[string]string{"traceparent": "00-1", "x-a": "1"},
 			})
 			if err != nil {
 				t.Fatal(err)
 			}
-			s := r.at(receipt.Seq)
+			s := r.readStored(receipt.Seq)
 			if got := s.Header.Get("Content-Encoding") == "gzip"; got != tt.want || tt.want != (len(s.Data) < len(tt.data)) {
 				t.Errorf("%s: compressed %v, %d bytes of %d, want %v", name, got, len(s.Data), len(tt.data), tt.want)
 			}
 			m := r.finish()
-			if !bytes.Equal(shown(m.Peeked(0)), tt.data) {
+			if !bytes.Equal(peekedPayload(m.Peeked(0)), tt.data) {
 				t.Errorf("%s: peek does not show what was published", name)
 			}
 			got, err := m.Payload(0)
@@ -79,14 +79,14 @@ func TestPayloadsRestCompressed(t *testing.T) {
 		}
 		r.q.Compress = nil
 		plain := r.publish(1, "a", text)
-		if s := r.at(plain.Seq); string(s.Data) != text || s.Header.Get("Content-Encoding") != "" {
+		if s := r.readStored(plain.Seq); string(s.Data) != text || s.Header.Get("Content-Encoding") != "" {
 			t.Errorf("compressed although nobody wants it: %v", s.Header)
 		}
 	})
 }
 
-// shown is the payload that a peek shows.
-func shown(p api.Peeked) []byte {
+// peekedPayload is the payload that a peek shows.
+func peekedPayload(p api.Peeked) []byte {
 	if p.Data != nil {
 		return []byte(*p.Data)
 	}
@@ -111,10 +111,10 @@ func TestCompressionComesBeforeTheServersLimit(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		data := bytes.Repeat([]byte("a"), int(r.MaxPayload())+1)
-		if _, err := r.Publish(within(t), r.q, Publication{Level: 0, Data: data}); !errors.Is(err, wire.ErrTooLarge) {
+		if _, err := r.Publish(testContext(t), r.q, Publication{Level: 0, Data: data}); !errors.Is(err, wire.ErrTooLarge) {
 			t.Errorf("uncompressed: %v, want wire.ErrTooLarge", err)
 		}
-		if _, err := r.Publish(within(t), r.q, Publication{Level: 0, Data: data, Compress: true}); err != nil {
+		if _, err := r.Publish(testContext(t), r.q, Publication{Level: 0, Data: data, Compress: true}); err != nil {
 			t.Fatal(err)
 		}
 		if got, err := r.finish().Payload(0); err != nil || !bytes.Equal(got, data) {
@@ -136,7 +136,7 @@ func TestContentEncodingOfRawPublishers(t *testing.T) {
 			{"Content-Encoding", "", zipped, zipped, ""},
 			{"X-Encoding", "gzip", zipped, zipped, ""},
 		} {
-			r.raw("p0.a", tt.data, tt.name, tt.value)
+			r.publishRaw("p0.a", tt.data, tt.name, tt.value)
 			m := r.finish()
 			got, err := m.Payload(0)
 			if err != nil || string(got) != tt.want || m.Headers["content-encoding"] != tt.header {
@@ -163,14 +163,14 @@ func TestPayloadsThatCannotBeExpanded(t *testing.T) {
 			{bomb, "1001", nil}, // published before max_payload was lowered
 			{string(gzipped(t, make([]byte, payload.Most+1))), "9223372036854775807", payload.ErrTooLarge},
 		} {
-			r.raw("p0.a", tt.data, "Content-Encoding", "gzip", "Fairlead-Size", tt.size)
+			r.publishRaw("p0.a", tt.data, "Content-Encoding", "gzip", "Fairlead-Size", tt.size)
 			m := r.finish()
 			if got, err := m.Payload(1000); !errors.Is(err, tt.want) || err != nil && got != nil {
 				t.Errorf("%d bytes, size %q: %v, want %v", len(tt.data), tt.size, err, tt.want)
 			}
 			found := m.Peeked(1000)
-			if damaged := found.Headers["content-encoding"] == "gzip"; damaged != (tt.want != nil) || damaged && string(shown(found)) != tt.data {
-				t.Errorf("size %q: peek shows %v, %d bytes", tt.size, found.Headers, len(shown(found)))
+			if damaged := found.Headers["content-encoding"] == "gzip"; damaged != (tt.want != nil) || damaged && string(peekedPayload(found)) != tt.data {
+				t.Errorf("size %q: peek shows %v, %d bytes", tt.size, found.Headers, len(peekedPayload(found)))
 			}
 		}
 	})

@@ -27,7 +27,7 @@ func (r *rig) giveUpTwice(stored time.Time, data, why string) {
 
 func (r *rig) retrySeq(seq uint64) {
 	r.t.Helper()
-	if _, err := r.Dead.Retry(within(r.t), r.q, r.deadLetterOf(seq), nil); err != nil {
+	if _, err := r.Dead.Retry(testContext(r.t), r.q, r.deadLetterOf(seq), nil); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -50,7 +50,7 @@ func TestDeadLettersOfAReusedSequence(t *testing.T) {
 
 func TestTheLargestMessageBecomesADeadLetter(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newOutside(t).rig(givesUp)
+		r := newExternalServer(t).rig(threeAttempts)
 		data := strings.Repeat("x", int(r.MaxPayload()))
 		r.giveUpTwice(time.Now(), data, "boom"+strings.Repeat("<", 900))
 		if list := r.dead(); len(list) != 1 || !strings.Contains(list[0].LastError, "<<<") || list[0].Key != "a" || list[0].Size != r.MaxPayload() {
@@ -65,7 +65,7 @@ func TestTheLargestMessageBecomesADeadLetter(t *testing.T) {
 
 func TestAMessageWithTheLargestHeadersBecomesADeadLetter(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newOutside(t).rig(givesUp)
+		r := newExternalServer(t).rig(threeAttempts)
 		content := &nats.Msg{Header: nats.Header{"X-Long": {strings.Repeat("x", 60_000)}}}
 		given := journal.Returned{Final: queue.Rejected, Attempt: 1, Why: strings.Repeat("<", 4096)} // six bytes each in JSON
 		done := make(chan error, 1)

@@ -23,8 +23,8 @@ import (
 	"github.com/fairlead/fairlead/internal/bubble"
 )
 
-// givesUp is a queue that gives up after three attempts.
-func givesUp(q *config.Queue) {
+// threeAttempts is a queue that gives up after three attempts.
+func threeAttempts(q *config.Queue) {
 	q.Retry = config.Retry{MaxAttempts: 3, Backoff: []time.Duration{time.Millisecond}}
 	q.DeadLetters = config.DeadLetters{Enabled: true, MaxAge: 720 * time.Hour}
 }
@@ -33,7 +33,7 @@ func givesUp(q *config.Queue) {
 func newDeadRig(t *testing.T, change func(*config.Queue)) *rig {
 	t.Helper()
 	return newRig(t, func(q *config.Queue) {
-		givesUp(q)
+		threeAttempts(q)
 		if change != nil {
 			change(q)
 		}
@@ -55,7 +55,7 @@ func (r *rig) deadLetterOf(seq uint64) (d *deadletters.Letter) {
 	r.t.Helper()
 	until(r.t, fmt.Sprintf("message %d is a dead letter", seq), func() bool {
 		var err error
-		if d, err = r.Dead.Get(within(r.t), r.q.Name, seq); err != nil && !errors.Is(err, deadletters.ErrNotFound) {
+		if d, err = r.Dead.Get(testContext(r.t), r.q.Name, seq); err != nil && !errors.Is(err, deadletters.ErrNotFound) {
 			r.t.Fatal(err)
 		}
 		return err == nil
@@ -70,7 +70,7 @@ func TestADeadLetterIsTheWholeMessage(t *testing.T) {
 		payload := bytes.Repeat([]byte("\x00\xff\r\n{}"), 3000)
 		headers := map[string]string{"x-region": "eu ü", "traceparent": "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", "tracestate": "a=b"}
 		before := time.Now().Add(-time.Second)
-		receipt, err := r.Publish(within(t), r.q, Publication{
+		receipt, err := r.Publish(testContext(t), r.q, Publication{
 			Level: 2, Key: "ac.me *>", Weight: 2500, ID: "order-17", ContentType: "application/json", Headers: headers, Data: payload,
 		})
 		if err != nil {
@@ -83,7 +83,7 @@ func TestADeadLetterIsTheWholeMessage(t *testing.T) {
 			r.settle(m, queue.Nack, reason)
 		}
 		d := r.deadLetterOf(receipt.Seq)
-		r.finished()
+		r.awaitFinished()
 		if d.Queue != "orders" || d.Seq != receipt.Seq || d.Priority != 2 || d.Unprioritised || d.Key != "ac.me *>" || d.Weight != 2.5 ||
 			d.ID != "order-17" || d.ContentType != "application/json" || d.Reason != queue.MaxAttempts || d.Attempts != 3 || d.Agent != "test" {
 			t.Errorf("%+v", d)
@@ -101,14 +101,14 @@ func TestADeadLetterIsTheWholeMessage(t *testing.T) {
 		if len(list) != 1 || list[0].Payload() != nil || list[0].Size != int64(len(payload)) || list[0].LastError != d.LastError || !maps.Equal(list[0].Headers, headers) {
 			t.Errorf("listed as %+v", list)
 		}
-		if n, err := r.Dead.Count(within(t), "orders"); n != 1 || err != nil {
+		if n, err := r.Dead.Count(testContext(t), "orders"); n != 1 || err != nil {
 			t.Errorf("counted %d, %v", n, err)
 		}
 		if n := r.counters.Dead.Load("orders", "max_attempts"); n != 1 {
 			t.Errorf("counted %d", n)
 		}
 		// The check of rights harms no dead letter.
-		if problems := r.CheckAccess(within(t), []config.Queue{r.q}); len(problems) != 0 {
+		if problems := r.CheckAccess(testContext(t), []config.Queue{r.q}); len(problems) != 0 {
 			t.Errorf("%q", problems)
 		}
 		if n := len(r.dead()); n != 1 {
@@ -121,7 +121,7 @@ func TestADeadLetterIsTheWholeMessage(t *testing.T) {
 func TestDropped(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newDeadRig(t, func(q *config.Queue) { q.DeadLetters.Enabled = false })
-		if _, err := r.wire.JS.Stream(within(t), "FL_DEAD_orders"); err == nil {
+		if _, err := r.wire.JS.Stream(testContext(t), "FL_DEAD_orders"); err == nil {
 			t.Error("a stream was made for what is not kept")
 		}
 		r.publish(0, "a", "rejected")
@@ -130,12 +130,12 @@ func TestDropped(t *testing.T) {
 		for range 3 {
 			r.settle(r.take(1)[0], queue.Nack, "")
 		}
-		r.finished()
+		r.awaitFinished()
 		if r.counters.Dropped.Load("orders", "max_attempts") != 1 || r.counters.Dropped.Load("orders", "rejected") != 1 ||
 			r.counters.Dead.Load("orders", "max_attempts")+r.counters.Dead.Load("orders", "rejected") != 0 {
 			t.Error("not counted by reason")
 		}
-		if n, err := r.Dead.Count(within(t), "orders"); n != 0 || err != nil {
+		if n, err := r.Dead.Count(testContext(t), "orders"); n != 0 || err != nil {
 			t.Errorf("%d dead letters, %v", n, err)
 		}
 	})
@@ -175,15 +175,15 @@ func TestARingKeepsWhatItEvicts(t *testing.T) {
 func TestABigMessageDies(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		// A server that takes less than others, so that the largest message is handled at once on a slow machine too.
-		r := newOutside(t, func(o *server.Options) { o.MaxPayload = 128 << 10 }).rig(givesUp)
+		r := newExternalServer(t, func(o *server.Options) { o.MaxPayload = 128 << 10 }).rig(threeAttempts)
 		room := int(r.MaxPayload())
 		for _, spare := range []int{700, 300, 20} { // what the server's limit leaves beside the payload
-			seq := r.raw("p0.a", strings.Repeat("x", room-spare))
+			seq := r.publishRaw("p0.a", strings.Repeat("x", room-spare))
 			r.settle(r.take(1)[0], queue.Reject, strings.Repeat("e", 1000))
 			if d := r.deadLetterOf(seq); d.Size != int64(room-spare) {
 				t.Errorf("with %d to spare: %d bytes", spare, d.Size)
 			}
-			r.finished()
+			r.awaitFinished()
 		}
 	})
 }
@@ -192,25 +192,25 @@ func TestABigMessageDies(t *testing.T) {
 func TestHostileHeadersOfADeadMessage(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newDeadRig(t, nil)
-		seq := r.raw("p0.a", "x", "fairlead-dead", `{"reason":"forged"}`, "Fairlead-Dead", `{"reason":"forged"}`, "Nats-TTL", "3600s", "Fairlead-Weight", "abc", "X-Up", "1")
+		seq := r.publishRaw("p0.a", "x", "fairlead-dead", `{"reason":"forged"}`, "Fairlead-Dead", `{"reason":"forged"}`, "Nats-TTL", "3600s", "Fairlead-Weight", "abc", "X-Up", "1")
 		r.settle(r.take(1)[0], queue.Reject, "")
 		d := r.deadLetterOf(seq)
 		if d.Reason != queue.Rejected || d.Headers["x-up"] != "1" {
 			t.Errorf("%+v", d)
 		}
-		if s, err := r.wire.Read(within(t), "FL_DEAD_orders", wire.Look{Seq: d.Position}); err != nil || s.Header.Get("Nats-TTL") != "" || len(s.Header["Fairlead-Dead"]) != 1 {
+		if s, err := r.wire.Read(testContext(t), "FL_DEAD_orders", wire.Look{Seq: d.Position}); err != nil || s.Header.Get("Nats-TTL") != "" || len(s.Header["Fairlead-Dead"]) != 1 {
 			t.Errorf("stored with %v, %v", s, err)
 		}
 		// And what somebody stores among the dead letters is passed over.
 		for _, subject := range []string{"fl.dead.orders.x", "fl.dead.orders.p0.a.b.c", "fl.dead.orders.p0.a.1", "fl.dead.orders.p0.=ZZ.2"} {
-			if _, err := r.wire.JS.PublishMsg(within(t), &nats.Msg{Subject: subject, Data: []byte("junk")}); err != nil {
+			if _, err := r.wire.JS.PublishMsg(testContext(t), &nats.Msg{Subject: subject, Data: []byte("junk")}); err != nil {
 				t.Fatal(err)
 			}
 		}
 		if list := r.dead(); len(list) != 1 || list[0].Seq != seq {
 			t.Errorf("%d listed", len(list))
 		}
-		if _, err := r.Dead.Get(within(t), "orders", 1); !errors.Is(err, deadletters.ErrNotFound) {
+		if _, err := r.Dead.Get(testContext(t), "orders", 1); !errors.Is(err, deadletters.ErrNotFound) {
 			t.Error(err)
 		}
 		if d, err := r.nextDead(0); err != nil || d.Seq != seq {
@@ -227,7 +227,7 @@ func TestDeadLettersAge(t *testing.T) {
 			q := r.q
 			q.DeadLetters.MaxAge = age
 			r.define(q)
-			stream, err := r.wire.JS.Stream(within(t), "FL_DEAD_orders")
+			stream, err := r.wire.JS.Stream(testContext(t), "FL_DEAD_orders")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -259,7 +259,7 @@ func TestADeadLetterIsStoredOnce(t *testing.T) {
 			}
 		}
 		r.settle(m, queue.Reject, "") // the move is completed
-		r.finished()
+		r.awaitFinished()
 		if n := len(r.dead()); n != 1 {
 			t.Errorf("%d dead letters", n)
 		}
@@ -269,8 +269,8 @@ func TestADeadLetterIsStoredOnce(t *testing.T) {
 // An outage at any time loses no dead letter, and doubles none.
 func TestMessagesDieThroughAnOutage(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := newOutside(t)
-		r := s.rig(givesUp)
+		s := newExternalServer(t)
+		r := s.rig(threeAttempts)
 		const n = 100
 		r.backlog(n, "p0.a")
 		answers := make(chan queue.Status, n)
@@ -288,7 +288,7 @@ func TestMessagesDieThroughAnOutage(t *testing.T) {
 				t.Errorf("settled: %s", st)
 			}
 		}
-		r.finished()
+		r.awaitFinished()
 		if got := len(r.dead()); got != n {
 			t.Errorf("%d dead letters of %d", got, n)
 		}
@@ -298,8 +298,8 @@ func TestMessagesDieThroughAnOutage(t *testing.T) {
 // The journal has a reject before its dead letter is written, so a connection that breaks in between does not change the answer.
 func TestTheConnectionBreaksUnderADeadLetter(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := newOutside(t)
-		r := s.rig(givesUp)
+		s := newExternalServer(t)
+		r := s.rig(threeAttempts)
 		seq := r.publish(0, "a", "x").Seq
 		m := r.take(1)[0]
 		// A plain subscriber takes the stream's place, so that the write is neither confirmed nor refused.
@@ -309,7 +309,7 @@ func TestTheConnectionBreaksUnderADeadLetter(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := r.wire.JS.DeleteStream(within(t), "FL_DEAD_orders"); err != nil {
+		if err := r.wire.JS.DeleteStream(testContext(t), "FL_DEAD_orders"); err != nil {
 			t.Fatal(err)
 		}
 		answer := make(chan queue.Status, 1)
@@ -330,7 +330,7 @@ func TestTheConnectionBreaksUnderADeadLetter(t *testing.T) {
 		if d := r.deadLetterOf(seq); d.Reason != queue.Rejected || d.LastError != "boom" {
 			t.Errorf("%+v", d)
 		}
-		r.finished()
+		r.awaitFinished()
 	})
 }
 
@@ -338,8 +338,8 @@ func TestTheConnectionBreaksUnderADeadLetter(t *testing.T) {
 func TestNoPlaceForDeadLetters(t *testing.T) {
 	for name, how := range map[string]struct{ shut, open func(*rig) error }{
 		"the stream is missing": {
-			func(r *rig) error { return r.wire.JS.DeleteStream(within(r.t), "FL_DEAD_orders") },
-			func(r *rig) error { return r.Streams.Ensure(within(r.t), r.q) },
+			func(r *rig) error { return r.wire.JS.DeleteStream(testContext(r.t), "FL_DEAD_orders") },
+			func(r *rig) error { return r.Streams.Ensure(testContext(r.t), r.q) },
 		},
 		"the stream is full": {
 			func(r *rig) error { return r.limitDead(1) },
@@ -355,7 +355,7 @@ func TestNoPlaceForDeadLetters(t *testing.T) {
 				t.Fatal(err)
 			}
 			seq := r.publish(0, "a", "x").Seq
-			r.told(queue.Unavailable, r.take(1)[0], queue.Reject, "boom")
+			r.settleExpecting(queue.Unavailable, r.take(1)[0], queue.Reject, "boom")
 			until(t, "it is noticed", func() bool { return r.counters.DeadFailed.Load() > 0 })
 			r.publish(2, "a", "next")
 			if got := payloads(r.take(1)); got != "next " {
@@ -373,20 +373,20 @@ func TestNoPlaceForDeadLetters(t *testing.T) {
 
 // limitDead sets a limit as an operator would.
 func (r *rig) limitDead(messages int64) error {
-	stream, err := r.wire.JS.Stream(within(r.t), "FL_DEAD_orders")
+	stream, err := r.wire.JS.Stream(testContext(r.t), "FL_DEAD_orders")
 	if err != nil {
 		return err
 	}
 	cfg := stream.CachedInfo().Config
 	cfg.MaxMsgs = messages
-	if _, err = r.wire.JS.UpdateStream(within(r.t), cfg); err != nil {
+	if _, err = r.wire.JS.UpdateStream(testContext(r.t), cfg); err != nil {
 		return err
 	}
 	// A definition that comes into force leaves it alone.
-	if err = r.Streams.Ensure(within(r.t), r.q); err != nil {
+	if err = r.Streams.Ensure(testContext(r.t), r.q); err != nil {
 		return err
 	}
-	if stream, err = r.wire.JS.Stream(within(r.t), "FL_DEAD_orders"); err == nil && stream.CachedInfo().Config.MaxMsgs != messages {
+	if stream, err = r.wire.JS.Stream(testContext(r.t), "FL_DEAD_orders"); err == nil && stream.CachedInfo().Config.MaxMsgs != messages {
 		err = errors.New("the operator's limit is gone")
 	}
 	return err

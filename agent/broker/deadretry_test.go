@@ -21,8 +21,8 @@ import (
 	"github.com/fairlead/fairlead/internal/bubble"
 )
 
-// buried publishes a message, gives it up, and returns its sequence.
-func (r *rig) buried(level int, key, data string) uint64 {
+// publishDead publishes a message, gives it up, and returns its sequence.
+func (r *rig) publishDead(level int, key, data string) uint64 {
 	r.t.Helper()
 	seq := r.publish(level, key, data).Seq
 	r.reject(r.take(1)[0])
@@ -32,15 +32,15 @@ func (r *rig) buried(level int, key, data string) uint64 {
 // reject gives a message up, and waits until it is moved.
 func (r *rig) reject(m *Message) {
 	r.t.Helper()
-	before := r.left()
+	before := r.countUnfinished()
 	r.settle(m, queue.Reject, "boom")
 	r.deadLetterOf(m.Seq)
-	until(r.t, "it is finished", func() bool { return r.left() == before-1 })
+	until(r.t, "it is finished", func() bool { return r.countUnfinished() == before-1 })
 }
 
 func (r *rig) retry(seq uint64, level *int) (wire.PubAck, error) {
 	r.t.Helper()
-	return r.Dead.Retry(within(r.t), r.q, r.deadLetterOf(seq), level)
+	return r.Dead.Retry(testContext(r.t), r.q, r.deadLetterOf(seq), level)
 }
 
 func TestRetryGoesWhereItIsTold(t *testing.T) {
@@ -67,12 +67,12 @@ func TestRetryGoesWhereItIsTold(t *testing.T) {
 			}
 			r := newDeadRig(t, change)
 			r.q.DeadLetters.RetryPriority = c.configured
-			seq := r.buried(c.published, "k", "x")
+			seq := r.publishDead(c.published, "k", "x")
 			receipt, err := r.retry(seq, c.asked)
 			if err != nil {
 				t.Fatal(err)
 			}
-			m, err := r.wire.Read(within(t), "FL_Q_orders", wire.Look{Seq: receipt.Sequence})
+			m, err := r.wire.Read(testContext(t), "FL_Q_orders", wire.Look{Seq: receipt.Sequence})
 			if err != nil || m == nil || m.Subject != "fl.q.orders."+c.want+".k" {
 				t.Fatalf("%+v, %v", m, err)
 			}
@@ -89,7 +89,7 @@ func TestRetryKeepsTheMessage(t *testing.T) {
 		r := newDeadRig(t, nil)
 		payload := bytes.Repeat([]byte("\x00\xff\r\n"), 4096)
 		headers := map[string]string{"x-region": "eu", "traceparent": "00-1-2-01"}
-		if _, err := r.Publish(within(t), r.q, Publication{
+		if _, err := r.Publish(testContext(t), r.q, Publication{
 			Level: 0, Key: "a.b", Weight: 2500, ID: "7", ContentType: "text/x", Headers: headers, Data: payload,
 		}); err != nil {
 			t.Fatal(err)
@@ -121,7 +121,7 @@ func TestRetriedOnce(t *testing.T) {
 		r := newDeadRig(t, nil)
 		other := r.another()
 		p := Publication{Level: 0, Key: "k", ID: "order-1", Data: []byte("x")}
-		if _, err := r.Publish(within(t), r.q, p); err != nil {
+		if _, err := r.Publish(testContext(t), r.q, p); err != nil {
 			t.Fatal(err)
 		}
 		m := r.take(1)[0]
@@ -131,28 +131,28 @@ func TestRetriedOnce(t *testing.T) {
 			var wg sync.WaitGroup
 			for i := range 8 {
 				wg.Go(func() {
-					if _, err := []*rig{r, other}[i%2].Dead.Retry(within(t), r.q, d, nil); err != nil {
+					if _, err := []*rig{r, other}[i%2].Dead.Retry(testContext(t), r.q, d, nil); err != nil {
 						t.Errorf("round %d: %v", round, err)
 					}
 				})
 			}
 			wg.Wait()
-			until(t, "the leader knows of the copy", func() bool { return r.left() > 0 })
-			if n := r.left(); n != 1 {
+			until(t, "the leader knows of the copy", func() bool { return r.countUnfinished() > 0 })
+			if n := r.countUnfinished(); n != 1 {
 				t.Fatalf("round %d: %d copies", round, n)
 			}
-			if _, err := r.Dead.Get(within(t), "orders", m.Seq); !errors.Is(err, deadletters.ErrNotFound) {
+			if _, err := r.Dead.Get(testContext(t), "orders", m.Seq); !errors.Is(err, deadletters.ErrNotFound) {
 				t.Fatalf("round %d: %v", round, err)
 			}
 			m = r.take(1)[0]
 		}
 		// A publisher's own repeat is still known as one.
-		if receipt, err := r.Publish(within(t), r.q, p); err != nil || !receipt.Duplicate {
+		if receipt, err := r.Publish(testContext(t), r.q, p); err != nil || !receipt.Duplicate {
 			t.Errorf("%+v, %v", receipt, err)
 		}
 		// No publisher can have the id of a retry.
-		d := r.buried(0, "", "y")
-		if _, err := r.Publish(within(t), r.q, Publication{Level: 0, ID: fmt.Sprintf("=dead:%d", d), Data: []byte("z")}); err != nil {
+		d := r.publishDead(0, "", "y")
+		if _, err := r.Publish(testContext(t), r.q, Publication{Level: 0, ID: fmt.Sprintf("=dead:%d", d), Data: []byte("z")}); err != nil {
 			t.Fatal(err)
 		}
 		if receipt, err := r.retry(d, nil); err != nil || receipt.Duplicate {
@@ -166,7 +166,7 @@ func TestRetryIntoAFullQueue(t *testing.T) {
 	for reason, limit := range map[string]config.Limits{"max_messages": {MaxMessages: 2}, "max_messages_per_key": {MaxMessagesPerKey: 1}} {
 		bubble.Run(t, reason, func(t *testing.T) {
 			r := newDeadRig(t, func(q *config.Queue) { q.Limits = limit })
-			seq := r.buried(0, "k", "x")
+			seq := r.publishDead(0, "k", "x")
 			r.publish(0, "k", "1")
 			if reason == "max_messages" {
 				r.publish(0, "k", "2")
@@ -198,7 +198,7 @@ func TestListAndPurge(t *testing.T) {
 		}
 		var want []uint64
 		for i := range 20 {
-			want = append(want, r.buried(i%3, "k", fmt.Sprint(i)))
+			want = append(want, r.publishDead(i%3, "k", fmt.Sprint(i)))
 		}
 		seqs := func(list []api.DeadLetter) (s []uint64) {
 			for _, d := range list {
@@ -228,10 +228,10 @@ func TestListAndPurge(t *testing.T) {
 			t.Errorf("walked %v, want %v", walked, want)
 		}
 		r.publish(0, "a", "waits")
-		if n, err := r.Dead.Purge(within(t), "orders"); n != 20 || err != nil {
+		if n, err := r.Dead.Purge(testContext(t), "orders"); n != 20 || err != nil {
 			t.Errorf("purged %d, %v", n, err)
 		}
-		if len(r.dead()) != 0 || r.left() != 1 || r.counters.DeadPurged.Load() != 20 {
+		if len(r.dead()) != 0 || r.countUnfinished() != 1 || r.counters.DeadPurged.Load() != 20 {
 			t.Error("the purge took too much, or too little, or was not counted")
 		}
 	})
@@ -251,9 +251,9 @@ func TestNoDeadLetterStream(t *testing.T) {
 		r := newRig(t, nil)
 		for what, ask := range map[string]func() error{
 			"list":  func() error { list, err := r.firstDead(1000); return none(len(list), err) },
-			"count": func() error { n, err := r.Dead.Count(within(t), "orders"); return none(n, err) },
+			"count": func() error { n, err := r.Dead.Count(testContext(t), "orders"); return none(n, err) },
 			"one": func() error {
-				if _, err := r.Dead.Get(within(t), "orders", 1); !errors.Is(err, deadletters.ErrNotFound) {
+				if _, err := r.Dead.Get(testContext(t), "orders", 1); !errors.Is(err, deadletters.ErrNotFound) {
 					return fmt.Errorf("%w, want ErrNotFound", err)
 				}
 				return nil
@@ -265,7 +265,7 @@ func TestNoDeadLetterStream(t *testing.T) {
 				}
 				return err
 			},
-			"purge": func() error { n, err := r.Dead.Purge(within(t), "orders"); return none(n, err) },
+			"purge": func() error { n, err := r.Dead.Purge(testContext(t), "orders"); return none(n, err) },
 		} {
 			began := time.Now()
 			if err := ask(); err != nil || time.Since(began) != 0 {
@@ -280,7 +280,7 @@ func TestARetryIsANewMessage(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newDeadRig(t, nil)
 		// It lives long enough to be taken on a slow machine.
-		seq := r.raw("p0.a", "x", headers.Expires, time.Now().Add(6*time.Second).Format(time.RFC3339Nano),
+		seq := r.publishRaw("p0.a", "x", headers.Expires, time.Now().Add(6*time.Second).Format(time.RFC3339Nano),
 			headers.Delayed, names.NewHandle(time.Now()), "Fairlead-Weight", "3", "x-up", "1")
 		m := r.take(1)[0]
 		r.reject(m)
@@ -296,8 +296,8 @@ func TestARetryIsANewMessage(t *testing.T) {
 }
 
 // firstDead lists the oldest dead letters.
-func (r *rig) firstDead(most int) (list []api.DeadLetter, err error) {
-	page, err := r.Dead.Page(within(r.t), r.q.Name, deadletters.Filter{}, 0, most)
+func (r *rig) firstDead(limit int) (list []api.DeadLetter, err error) {
+	page, err := r.Dead.Page(testContext(r.t), r.q.Name, deadletters.Filter{}, 0, limit)
 	for _, d := range page {
 		list = append(list, d.DeadLetter)
 	}
@@ -306,7 +306,7 @@ func (r *rig) firstDead(most int) (list []api.DeadLetter, err error) {
 
 // nextDead returns the first dead letter from a position on, or nil.
 func (r *rig) nextDead(at uint64) (*deadletters.Letter, error) {
-	page, err := r.Dead.Page(within(r.t), r.q.Name, deadletters.Filter{}, at, 1)
+	page, err := r.Dead.Page(testContext(r.t), r.q.Name, deadletters.Filter{}, at, 1)
 	if len(page) == 0 {
 		return nil, err
 	}

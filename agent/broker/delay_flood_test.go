@@ -37,7 +37,7 @@ func TestManyDelayedMessagesAreCountedWithoutAList(t *testing.T) {
 			r.delayMany(n, Publication{Level: level, At: time.Now().Add(time.Hour)})
 		}
 		before := r.wire.NC.Stats().InBytes
-		if counts, err := r.Delays.Counts(within(t), r.q); err != nil || !slices.Equal(counts, []uint64{20, 305, 700}) {
+		if counts, err := r.Delays.Counts(testContext(t), r.q); err != nil || !slices.Equal(counts, []uint64{20, 305, 700}) {
 			t.Errorf("%v, %v", counts, err)
 		}
 		if read := r.wire.NC.Stats().InBytes - before; read > 10_000 {
@@ -45,7 +45,7 @@ func TestManyDelayedMessagesAreCountedWithoutAList(t *testing.T) {
 		}
 		r.delayed(time.Hour, Publication{Level: 2})
 		until(t, "the new one is counted", func() bool {
-			counts, _ := r.Delays.Counts(within(t), r.q)
+			counts, _ := r.Delays.Counts(testContext(t), r.q)
 			return slices.Equal(counts, []uint64{20, 305, 701})
 		})
 	})

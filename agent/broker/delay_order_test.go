@@ -26,9 +26,9 @@ import (
 // twoBatches is how many messages of a flood may enter before one whose turn it is.
 const twoBatches = 128
 
-// plant stores n messages in the delay stream, a microsecond apart and the latest first. They have no schedule, so JetStream leaves
+// storeUnscheduled stores n messages in the delay stream, a microsecond apart and the latest first. They have no schedule, so JetStream leaves
 // them where they are.
-func (r *rig) plant(n int, d names.Delayed) {
+func (r *rig) storeUnscheduled(n int, d names.Delayed) {
 	var stored sync.WaitGroup
 	now := time.Now().Add(-time.Millisecond)
 	for i := range n {
@@ -64,10 +64,10 @@ func (r *rig) entered(line string) *wire.Stored {
 		var m *wire.Stored
 		until(r.t, line+" is in the queue", func() bool {
 			before := state
-			if info, err := r.wire.Info(within(r.t), "FL_DELAY_orders", "", 0); err == nil {
+			if info, err := r.wire.Info(testContext(r.t), "FL_DELAY_orders", "", 0); err == nil {
 				state = fmt.Sprint(info.State)
 			}
-			m, _ = r.wire.Read(within(r.t), "FL_Q_orders", wire.Look{Last: "fl.q.orders." + line})
+			m, _ = r.wire.Read(testContext(r.t), "FL_Q_orders", wire.Look{Last: "fl.q.orders." + line})
 			return m != nil || state != before
 		})
 		if m != nil {
@@ -79,7 +79,7 @@ func (r *rig) entered(line string) *wire.Stored {
 // enteredBefore counts the messages that entered the queue between a time and m.
 func (r *rig) enteredBefore(m *wire.Stored, since time.Time) uint64 {
 	r.t.Helper()
-	first, err := r.wire.Read(within(r.t), "FL_Q_orders", wire.Look{Time: &since})
+	first, err := r.wire.Read(testContext(r.t), "FL_Q_orders", wire.Look{Time: &since})
 	if err != nil || first == nil {
 		r.t.Fatalf("nothing entered after %v: %v", since, err)
 	}
@@ -138,12 +138,12 @@ func TestADueMessageJoinsAFlood(t *testing.T) {
 				const arrival = 100
 				r := newRig(t, nil)
 				whale := names.Delayed{Due: true, Class: "p2", Token: "whale"}
-				r.plant(2000, whale)
+				r.storeUnscheduled(2000, whale)
 				first := r.publish(1, "first", "").Seq
 				r.watchEntries(func(before int, _ *nats.Msg) {
 					if before == arrival {
-						r.plant(burst, whale)
-						r.plant(1, names.Delayed{Due: true, Class: class, Token: "other"})
+						r.storeUnscheduled(burst, whale)
+						r.storeUnscheduled(1, names.Delayed{Due: true, Class: class, Token: "other"})
 					}
 				})
 				r.mover()
@@ -159,8 +159,8 @@ func TestADueMessageJoinsAFlood(t *testing.T) {
 func TestAFloodWaitsForALateUrgentMessage(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
-		r.plant(300, names.Delayed{Due: true, Class: "p2", Token: "whale"})
-		r.plant(1, names.Delayed{Class: "p0", Token: "late"})
+		r.storeUnscheduled(300, names.Delayed{Due: true, Class: "p2", Token: "whale"})
+		r.storeUnscheduled(1, names.Delayed{Class: "p0", Token: "late"})
 		began := time.Now()
 		r.mover()
 		until(t, "the flood has entered", func() bool { return r.stored() >= 300 })
@@ -175,13 +175,13 @@ func TestAWaitingFloodIsNotListedAgain(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, func(q *config.Queue) { q.Limits.MaxMessages = 1 })
 		r.publish(0, "first", "")
-		r.plant(5000, names.Delayed{Due: true, Class: "p0", Token: "whale"})
+		r.storeUnscheduled(5000, names.Delayed{Due: true, Class: "p0", Token: "whale"})
 		var tries atomic.Int64
 		r.watchEntries(func(int, *nats.Msg) { tries.Add(1) })
 		r.mover()
 		until(t, "the mover has tried", func() bool { return tries.Load() > 0 })
 		bytes, from := r.wire.NC.Stats().InBytes, tries.Load()
-		r.plant(1, names.Delayed{Due: true, Class: "p0", Token: "other"})
+		r.storeUnscheduled(1, names.Delayed{Due: true, Class: "p0", Token: "other"})
 		until(t, "it has tried again", func() bool { return tries.Load() >= from+10 })
 		if each := int64(r.wire.NC.Stats().InBytes-bytes) / (tries.Load() - from); each > 10_000 {
 			t.Errorf("each try read %d bytes", each)
@@ -194,10 +194,10 @@ func TestAFloodBeyondTheMoversWindow(t *testing.T) {
 	longtest.Only(t)
 	const each = 52_000
 	r := newRig(t, nil)
-	r.plant(each, names.Delayed{Due: true, Class: "p1", Token: "a"})
-	r.plant(each, names.Delayed{Due: true, Class: "p1", Token: "b"})
-	r.plant(1, names.Delayed{Due: true, Class: "p1", Token: "quiet"})
-	r.plant(1, names.Delayed{Due: true, Class: "p2", Token: "last"})
+	r.storeUnscheduled(each, names.Delayed{Due: true, Class: "p1", Token: "a"})
+	r.storeUnscheduled(each, names.Delayed{Due: true, Class: "p1", Token: "b"})
+	r.storeUnscheduled(1, names.Delayed{Due: true, Class: "p1", Token: "quiet"})
+	r.storeUnscheduled(1, names.Delayed{Due: true, Class: "p2", Token: "last"})
 	began := time.Now()
 	r.mover()
 	if n := r.enteredBefore(r.entered("p1.quiet"), began); n != 2 {
@@ -207,7 +207,7 @@ func TestAFloodBeyondTheMoversWindow(t *testing.T) {
 		t.Errorf("%d entered before the lowest", n)
 	}
 	handles, previous, repeats := map[string][]string{}, "", 0
-	err := r.wire.Scan(within(t), "FL_Q_orders", jetstream.ConsumerConfig{}, math.MaxInt, func(s *wire.Stored) {
+	err := r.wire.Scan(testContext(t), "FL_Q_orders", jetstream.ConsumerConfig{}, math.MaxInt, func(s *wire.Stored) {
 		handles[s.Subject] = append(handles[s.Subject], s.Header.Get(headers.Delayed))
 		if s.Subject == previous {
 			repeats++

@@ -17,10 +17,10 @@ import (
 func TestDelaysSurviveAServerRestart(t *testing.T) {
 	for _, storage := range []string{"none", "s2"} {
 		bubble.Run(t, storage, func(t *testing.T) {
-			s := newOutside(t)
+			s := newExternalServer(t)
 			r := s.rig(func(q *config.Queue) { arrivalOrder(q); q.Storage.Compression = storage })
 			r.delayed(100*time.Millisecond, Publication{Level: 0, Data: []byte("due")})
-			r.due(1)
+			r.awaitDue(1)
 			// Far enough apart for the server to be stopped before the first, and to be back well before the others.
 			const second, third = 2500 * time.Millisecond, 6 * time.Second
 			away := time.Now().Add(second)
@@ -55,13 +55,13 @@ func TestDelaysSurviveAServerRestart(t *testing.T) {
 // The original of a job that has entered is removed after a restart of the server too, and is not copied again.
 func TestAnOriginalIsRemovedWhenTheServerIsBack(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := newOutside(t)
+		s := newExternalServer(t)
 		r := s.rig(arrivalOrder)
 		r.delayed(100*time.Millisecond, Publication{Level: 0, Data: []byte("due")})
-		r.due(1)
+		r.awaitDue(1)
 		r.halfMove("due.>")
 		r.finish()
-		r.finished()
+		r.awaitFinished()
 		s.stop()
 		s.start()
 		r.reconnected()
@@ -78,21 +78,21 @@ func TestAnOriginalIsRemovedWhenTheServerIsBack(t *testing.T) {
 func TestDelaysWithoutTheirStream(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
-		if err := r.wire.JS.DeleteStream(within(t), "FL_DELAY_orders"); err != nil {
+		if err := r.wire.JS.DeleteStream(testContext(t), "FL_DELAY_orders"); err != nil {
 			t.Fatal(err)
 		}
 		r.mover()
-		_, err := r.Publish(within(t), r.q, Publication{Level: 0, At: time.Now().Add(time.Hour)})
+		_, err := r.Publish(testContext(t), r.q, Publication{Level: 0, At: time.Now().Add(time.Hour)})
 		wantError(t, "publish", err, delays.ErrNoStream)
-		_, err = r.Delays.List(within(t), r.q, 10)
+		_, err = r.Delays.List(testContext(t), r.q, 10)
 		wantError(t, "list", err, wire.ErrStreamMissing)
-		_, err = r.CancelDelayed(within(t), r.q, names.NewHandle(time.Now().Add(time.Hour)))
+		_, err = r.CancelDelayed(testContext(t), r.q, names.NewHandle(time.Now().Add(time.Hour)))
 		wantError(t, "cancel", err, wire.ErrStreamMissing)
-		if counts, err := r.Delays.Counts(within(t), r.q); err != nil || len(counts) != 3 {
+		if counts, err := r.Delays.Counts(testContext(t), r.q); err != nil || len(counts) != 3 {
 			t.Errorf("%v, %v", counts, err)
 		}
 		// A message of before is finished all the same.
-		r.raw("p0.a", "x", headers.Delayed, names.NewHandle(time.Now()))
+		r.publishRaw("p0.a", "x", headers.Delayed, names.NewHandle(time.Now()))
 		r.finish()
 		r.define(r.q)
 		r.delayed(100*time.Millisecond, Publication{Level: 0, Key: "a", Data: []byte("again")})

@@ -57,15 +57,15 @@ func (r *rig) delayed(after time.Duration, p Publication) string {
 // delayedUnder counts the delayed messages whose subjects match a filter.
 func (r *rig) delayedUnder(filter string) int {
 	r.t.Helper()
-	info, err := r.wire.Subjects(within(r.t), "FL_DELAY_orders", "fl.delay.orders."+filter)
+	info, err := r.wire.Subjects(testContext(r.t), "FL_DELAY_orders", "fl.delay.orders."+filter)
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	return len(info.State.Subjects)
 }
 
-// due waits until n messages have become due, and nobody moved them.
-func (r *rig) due(n int) {
+// awaitDue waits until n messages have become due, and nobody moved them.
+func (r *rig) awaitDue(n int) {
 	r.t.Helper()
 	until(r.t, fmt.Sprintf("%d messages are due", n), func() bool { return r.delayedUnder("due.>") == n })
 }
@@ -75,7 +75,7 @@ func (r *rig) leftDelayed() int { return r.delayedUnder("*.*.>") }
 
 func (r *rig) cancelDelayed(handle string) {
 	r.t.Helper()
-	if done, err := r.CancelDelayed(within(r.t), r.q, handle); !done || err != nil {
+	if done, err := r.CancelDelayed(testContext(r.t), r.q, handle); !done || err != nil {
 		r.t.Fatalf("cancelled: %t, %v", done, err)
 	}
 }
@@ -108,7 +108,7 @@ func TestADelayedMessageComesAsItWasPublished(t *testing.T) {
 			t.Errorf("it expires at %v, published between %v and %v", m.Expires, begin, published)
 		}
 		r.settle(m, queue.Ack, "")
-		r.finished()
+		r.awaitFinished()
 		until(t, "nothing is left", func() bool { return r.leftDelayed() == 0 })
 		until(t, "it is counted", func() bool { return r.counters.DelayedMoved.Load() > 0 }) // when the mover hears that it is stored
 		if n := r.counters.DelayedMoved.Load(); n != 1 {
@@ -121,7 +121,7 @@ func TestADelayedMessageComesAsItWasPublished(t *testing.T) {
 func TestATimeThatHasPassedIsNow(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
-		receipt, err := r.Publish(within(t), r.q, Publication{Level: -1, Data: []byte("x"), At: time.Now().Add(-time.Hour)})
+		receipt, err := r.Publish(testContext(t), r.q, Publication{Level: -1, Data: []byte("x"), At: time.Now().Add(-time.Hour)})
 		if err != nil || receipt.Seq == 0 || receipt.Delayed != "" {
 			t.Fatalf("%+v, %v", receipt, err)
 		}
@@ -134,7 +134,7 @@ func TestADelayedMessageWithoutAPriorityFollowsTheDefault(t *testing.T) {
 		r := newRig(t, arrivalOrder)
 		r.delayed(1200*time.Millisecond, Publication{Level: -1, Data: []byte("x")}) // at its time it is there twice for a moment
 		r.define(definition(func(q *config.Queue) { arrivalOrder(q); q.DefaultPriority = 2 }))
-		counts, err := r.Delays.Counts(within(t), r.q)
+		counts, err := r.Delays.Counts(testContext(t), r.q)
 		if err != nil || fmt.Sprint(counts) != "[0 0 1]" {
 			t.Errorf("counted %v, %v", counts, err)
 		}
@@ -149,7 +149,7 @@ func TestADelayedIDIsStoredOncePerKey(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		first := r.delayed(time.Hour, Publication{Level: -1, Key: "a", ID: "1"})
-		again, err := r.Publish(within(t), r.q, Publication{Level: -1, Key: "a", ID: "1", At: time.Now().Add(time.Hour)})
+		again, err := r.Publish(testContext(t), r.q, Publication{Level: -1, Key: "a", ID: "1", At: time.Now().Add(time.Hour)})
 		if err != nil || !again.Duplicate || again.Delayed != first {
 			t.Errorf("the second is %+v, %v; the first %s", again, err, first)
 		}
@@ -161,7 +161,7 @@ func TestADelayedIDIsStoredOncePerKey(t *testing.T) {
 		}
 		// The first is cancelled: its id is free again.
 		r.cancelDelayed(first)
-		again, err = r.Publish(within(t), r.q, Publication{Level: -1, Key: "a", ID: "1", At: time.Now().Add(time.Hour)})
+		again, err = r.Publish(testContext(t), r.q, Publication{Level: -1, Key: "a", ID: "1", At: time.Now().Add(time.Hour)})
 		if err != nil || again.Duplicate || again.Delayed == "" || again.Delayed == first {
 			t.Errorf("after the cancel: %+v, %v", again, err)
 		}
@@ -174,7 +174,7 @@ func TestDelayedList(t *testing.T) {
 		for i, after := range []time.Duration{3 * time.Hour, time.Hour, 2 * time.Hour} {
 			r.delayed(after, Publication{Level: i, Key: fmt.Sprint("k", i), ID: fmt.Sprint("i", i), Data: []byte("four"), TTL: 24 * time.Hour})
 		}
-		list, err := r.Delays.List(within(t), r.q, 2)
+		list, err := r.Delays.List(testContext(t), r.q, 2)
 		if err != nil || list.Total != 3 || len(list.Delayed) != 2 {
 			t.Fatalf("%+v, %v", list, err)
 		}
@@ -188,7 +188,7 @@ func TestDelayedList(t *testing.T) {
 				t.Errorf("message %d is %+v", i, m)
 			}
 		}
-		counts, err := r.Delays.Counts(within(t), r.q)
+		counts, err := r.Delays.Counts(testContext(t), r.q)
 		if err != nil || fmt.Sprint(counts) != "[1 1 1]" {
 			t.Errorf("counted %v, %v", counts, err)
 		}
@@ -202,7 +202,7 @@ func TestADueMessageOfAServerThatIsAhead(t *testing.T) {
 		r.mover()
 		at := time.Now().Add(400 * time.Millisecond)
 		d := names.Delayed{Due: true, Class: "p0", Token: "a", Handle: names.NewHandle(at)}
-		if _, err := r.wire.JS.PublishMsg(within(t), &nats.Msg{Subject: r.names.DelayPrefix(r.q.Name) + d.Subject(), Data: []byte("early")}); err != nil {
+		if _, err := r.wire.JS.PublishMsg(testContext(t), &nats.Msg{Subject: r.names.DelayPrefix(r.q.Name) + d.Subject(), Data: []byte("early")}); err != nil {
 			t.Fatal(err)
 		}
 		until(t, "it is in the queue", func() bool { return r.stored() == 1 })
@@ -251,18 +251,18 @@ func TestTwoMovers(t *testing.T) {
 // and the original stays.
 func (r *rig) halfMove(filter string) {
 	r.t.Helper()
-	s, err := r.wire.Read(within(r.t), "FL_DELAY_orders", wire.Look{Seq: 1, Filter: "fl.delay.orders." + filter})
+	s, err := r.wire.Read(testContext(r.t), "FL_DELAY_orders", wire.Look{Seq: 1, Filter: "fl.delay.orders." + filter})
 	if err != nil || s == nil {
 		r.t.Fatal(s, err)
 	}
 	job, _ := r.Delays.Job(r.q.Name, s)
-	if ruling, err := r.askRuling(within(r.t), r.q.Name, leader.Delays{Due: []queue.DelayedJob{job}}); err != nil || !ruling.Enter[0] {
-		r.t.Fatal(ruling, err)
+	if decision, err := r.askDecision(testContext(r.t), r.q.Name, leader.Delays{Due: []queue.DelayedJob{job}}); err != nil || !decision.Enter[0] {
+		r.t.Fatal(decision, err)
 	}
 	d, _ := names.ParseDelayed(strings.TrimPrefix(s.Subject, "fl.delay.orders."))
 	h := nats.Header{headers.MsgID: {"=delayed:" + d.Handle}, headers.Delayed: {d.Handle}}
 	m := &nats.Msg{Subject: "fl.q.orders." + d.Class + "." + d.Token, Header: h, Data: s.Data}
-	if _, err := wire.Await(within(r.t), func(done func(wire.PubAck, error)) { r.wire.Store(m, 0, done) }); err != nil {
+	if _, err := wire.Await(testContext(r.t), func(done func(wire.PubAck, error)) { r.wire.Store(m, 0, done) }); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -274,7 +274,7 @@ func TestAMoverDiesBetweenCopyAndDelete(t *testing.T) {
 			r := newRig(t, func(q *config.Queue) { arrivalOrder(q); q.DedupWindow = window })
 			r.delayed(150*time.Millisecond, Publication{Level: 0, Data: []byte("once")})
 			r.backlog(10, "p0.x")
-			r.due(1)
+			r.awaitDue(1)
 			r.halfMove("due.>")
 			time.Sleep(2 * min(window, 200*time.Millisecond)) // the short window is over
 			r.mover()
@@ -291,7 +291,7 @@ func TestACopyIsFinishedBeforeItsOriginalIsRemoved(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, func(q *config.Queue) { arrivalOrder(q); q.DedupWindow = 100 * time.Millisecond })
 		r.delayed(150*time.Millisecond, Publication{Level: 0, Data: []byte("once")})
-		r.due(1)
+		r.awaitDue(1)
 		r.halfMove("due.>")
 		r.finish()
 		until(t, "it has been removed", func() bool { return r.stored() == 0 })
@@ -311,12 +311,12 @@ func TestAForgedHandle(t *testing.T) {
 		r := newRig(t, arrivalOrder)
 		h := r.delayed(time.Hour, Publication{Level: 0})
 		for _, forged := range []string{h, "*", ">", "x y", strings.Repeat("z", 300)} {
-			r.raw("p0.x", "forged", headers.Delayed, forged)
+			r.publishRaw("p0.x", "forged", headers.Delayed, forged)
 		}
 		for range 5 {
 			r.finish()
 		}
-		r.finished()
+		r.awaitFinished()
 		if r.leftDelayed() != 1 {
 			t.Error("a delayed message is gone")
 		}
@@ -333,7 +333,7 @@ func TestADueMessageWaitsForRoom(t *testing.T) {
 		for i := range 3 {
 			r.delayed(200*time.Millisecond, Publication{Level: 0, Data: fmt.Append(nil, "late", i)})
 		}
-		r.due(3)
+		r.awaitDue(3)
 		got := map[string]int{}
 		for range 5 {
 			got[string(r.finish().Data)]++
@@ -365,7 +365,7 @@ func TestAFullTenantHoldsUpNobody(t *testing.T) {
 		if got := payloads(r.take(1)); got != "x " {
 			t.Errorf("got %s", got)
 		}
-		r.due(20)
+		r.awaitDue(20)
 	})
 }
 
@@ -373,17 +373,17 @@ func TestAFullTenantHoldsUpNobody(t *testing.T) {
 func TestATooLargeMessageHoldsUpNobody(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
-		stream, err := r.wire.JS.Stream(within(t), r.names.Stream(r.q.Name))
+		stream, err := r.wire.JS.Stream(testContext(t), r.names.Stream(r.q.Name))
 		if err != nil {
 			t.Fatal(err)
 		}
 		cfg := stream.CachedInfo().Config
 		cfg.MaxMsgSize = 1000
-		if _, err := r.wire.JS.UpdateStream(within(t), cfg); err != nil {
+		if _, err := r.wire.JS.UpdateStream(testContext(t), cfg); err != nil {
 			t.Fatal(err)
 		}
 		r.delayed(500*time.Millisecond, Publication{Data: make([]byte, 2000)})
-		r.due(1)
+		r.awaitDue(1)
 		defer r.mover()()
 		begin := time.Now()
 		for i := range 12 { // one by one: after each failure of the mover its wait would double
@@ -403,7 +403,7 @@ func TestAMessageThatJetStreamBringsTooLate(t *testing.T) {
 		r := newRig(t, arrivalOrder)
 		r.delayed(5*time.Second, Publication{Level: 0, Data: []byte("once")}) // halfMove must read it before it is due
 		r.halfMove("at.>")
-		r.due(1)
+		r.awaitDue(1)
 		r.mover()
 		until(t, "the original is gone", func() bool { return r.leftDelayed() == 0 })
 		if n := r.stored(); n != 1 {

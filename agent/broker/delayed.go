@@ -23,36 +23,36 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// brieflyLeaderless is how long a delayed publish waits for a leader after an earlier one has waited in vain.
-const brieflyLeaderless = 100 * time.Millisecond
+// shortLeaderTimeout is how long a delayed publish waits for a leader after an earlier one has waited in vain.
+const shortLeaderTimeout = 100 * time.Millisecond
 
-// later is the publish of a delayed job.
-type later struct {
-	c     *Client
-	queue *config.Queue
-	msg   *nats.Msg
-	own   names.Delayed
-	job   queue.DelayedJob
+// delayedPublish is the publish of a delayed job.
+type delayedPublish struct {
+	c       *Client
+	queue   *config.Queue
+	msg     *nats.Msg
+	subject names.Delayed
+	job     queue.DelayedJob
 }
 
 // completeDelayed returns the receipt of a message that was written among the delayed ones. One with an id or a plan is shown to the
 // queue's leader first.
-func (j *publishing) completeDelayed(m *nats.Msg, w written) (Receipt, error) {
-	l := &later{c: j.c, queue: j.queue, msg: m, own: w.delayed, job: delays.Describe(w.delayed, m.Header)}
+func (j *publishOp) completeDelayed(m *nats.Msg, w writeResult) (Receipt, error) {
+	l := &delayedPublish{c: j.c, queue: j.queue, msg: m, subject: w.delayed, job: delays.Describe(w.delayed, m.Header)}
 	if l.job.Loose && l.job.Plan == "" { // a duplicate can only be one of itself
-		return l.stored(), nil
+		return l.storedReceipt(), nil
 	}
 	return l.complete(w.ack)
 }
 
-func (l *later) receipt(handle, line string) Receipt {
+func (l *delayedPublish) receipt(handle, line string) Receipt {
 	return Receipt{Delayed: handle, Level: queue.AddressOf(l.queue, line).Level, Duplicate: handle != l.job.Handle}
 }
 
-func (l *later) stored() Receipt { return l.receipt(l.job.Handle, l.job.Line) }
+func (l *delayedPublish) storedReceipt() Receipt { return l.receipt(l.job.Handle, l.job.Line) }
 
-// duplicateOf returns the receipt for a publish whose id another job holds.
-func (l *later) duplicateOf(r *leader.Ruling) Receipt {
+// duplicateReceipt returns the receipt for a publish whose id another job holds.
+func (l *delayedPublish) duplicateReceipt(r *leader.Ruling) Receipt {
 	if r.Holder != l.job.Handle && (r.Entered || r.Holder == "") {
 		return l.receipt("", l.job.Line)
 	}
@@ -60,9 +60,9 @@ func (l *later) duplicateOf(r *leader.Ruling) Receipt {
 }
 
 // complete takes JetStream's answer. Each round follows a newer job that was withdrawn.
-func (l *later) complete(ack wire.PubAck) (Receipt, error) {
+func (l *delayedPublish) complete(ack wire.PubAck) (Receipt, error) {
 	for ack.Duplicate && !l.job.Loose {
-		receipt, after, err := l.suppressed(ack.Sequence)
+		receipt, after, err := l.resolveDuplicate(ack.Sequence)
 		if err != nil {
 			return Receipt{}, wire.Explain(wire.ErrOutcomeUnknown, "this job may be a duplicate, because an earlier job has the same id. The agent cannot check whether the earlier job was cancelled (%w)", err)
 		}
@@ -76,8 +76,8 @@ func (l *later) complete(ack wire.PubAck) (Receipt, error) {
 			return Receipt{}, errOwnWithdrawn
 		}
 		again := &nats.Msg{Subject: l.msg.Subject, Header: maps.Clone(l.msg.Header), Data: l.msg.Data}
-		again.Header[headers.MsgID] = []string{againMark + strconv.FormatUint(after, 36)}
-		ack, err = wire.Await(context.Background(), func(done func(wire.PubAck, error)) { l.c.Delays.Write(*l.queue, again, l.own.At, done) })
+		again.Header[headers.MsgID] = []string{reusedIDPrefix + strconv.FormatUint(after, 36)}
+		ack, err = wire.Await(context.Background(), func(done func(wire.PubAck, error)) { l.c.Delays.Write(*l.queue, again, l.subject.At, done) })
 		if err != nil {
 			return Receipt{}, err
 		}
@@ -85,9 +85,9 @@ func (l *later) complete(ack wire.PubAck) (Receipt, error) {
 	return l.announce(), nil
 }
 
-// suppressed deals with a job that JetStream took for a duplicate of the one with a sequence. If that was withdrawn, it returns a number
+// resolveDuplicate deals with a job that JetStream took for a duplicate of the one with a sequence. If that was withdrawn, it returns a number
 // that every publisher derives alike, for the id to store the job under. Otherwise it returns the receipt.
-func (l *later) suppressed(seq uint64) (r Receipt, after uint64, err error) {
+func (l *delayedPublish) resolveDuplicate(seq uint64) (r Receipt, after uint64, err error) {
 	ctx, name := context.Background(), l.queue.Name
 	s, err := l.c.wire.Read(ctx, l.c.names.DelayStream(name), wire.Look{Seq: seq})
 	if err != nil {
@@ -96,51 +96,51 @@ func (l *later) suppressed(seq uint64) (r Receipt, after uint64, err error) {
 	var first queue.DelayedJob
 	if s != nil {
 		first, _ = l.c.Delays.Job(name, s)
-	} else if mark, gone, err := (legacy.Marks{Delays: l.c.Delays}).Latest(ctx, name, l.own.Token, l.job.ID); mark > seq || err != nil {
+	} else if mark, gone, err := (legacy.Marks{Delays: l.c.Delays}).Latest(ctx, name, l.subject.Token, l.job.ID); mark > seq || err != nil {
 		l.job.Follows = gone
 		return r, mark, err
 	}
-	ruling, err := l.c.askBriefly(l.queue.Name, leader.Delays{Suppressed: &leader.Suppressed{ID: delayed.Key(l.job.Line, l.job.ID), First: first.Handle}})
+	decision, err := l.c.askDecisionBriefly(l.queue.Name, leader.Delays{Suppressed: &leader.Suppressed{ID: delayed.Key(l.job.Line, l.job.ID), First: first.Handle}})
 	switch {
-	case s != nil && (ruling == nil || ruling.Holder == first.Handle && !ruling.Entered && ruling.Taken):
+	case s != nil && (decision == nil || decision.Holder == first.Handle && !decision.Entered && decision.Taken):
 		return l.receipt(first.Handle, first.Line), 0, nil
-	case ruling == nil: // an older leader knows nothing against it
+	case decision == nil: // an older leader knows nothing against it
 		return l.receipt("", l.job.Line), 0, err
-	case ruling.Taken:
-		return l.duplicateOf(ruling), 0, nil
+	case decision.Taken:
+		return l.duplicateReceipt(decision), 0, nil
 	}
 	return r, seq, nil
 }
 
 // announce tells the leader of a job that was stored. Without a leader, JetStream's word on the id has to do, and the plan counts
 // from when the job enters.
-func (l *later) announce() Receipt {
+func (l *delayedPublish) announce() Receipt {
 	if l.job.Replaces != nil && l.job.Plan == "" { // its publisher tells the leader of the version
-		return l.stored()
+		return l.storedReceipt()
 	}
-	if ruling, _ := l.c.askBriefly(l.queue.Name, leader.Delays{Published: &l.job}); ruling != nil && ruling.Taken {
-		return l.duplicateOf(ruling)
+	if decision, _ := l.c.askDecisionBriefly(l.queue.Name, leader.Delays{Published: &l.job}); decision != nil && decision.Taken {
+		return l.duplicateReceipt(decision)
 	}
-	return l.stored()
+	return l.storedReceipt()
 }
 
-// askBriefly asks a queue's leader. While nobody leads, only the first publishes wait long for that.
-func (c *Client) askBriefly(name string, d leader.Delays) (*leader.Ruling, error) {
+// askDecisionBriefly asks a queue's leader. While nobody leads, only the first publishes wait long for that.
+func (c *Client) askDecisionBriefly(name string, d leader.Delays) (*leader.Ruling, error) {
 	ctx := context.Background()
-	if _, gone := c.unled.Load(name); gone {
+	if _, gone := c.leaderless.Load(name); gone {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, brieflyLeaderless)
+		ctx, cancel = context.WithTimeout(ctx, shortLeaderTimeout)
 		defer cancel()
 	}
-	ruling, err := c.askRuling(ctx, name, d)
+	decision, err := c.askDecision(ctx, name, d)
 	if err != nil {
-		c.unled.Store(name, true)
+		c.leaderless.Store(name, true)
 	}
-	return ruling, err
+	return decision, err
 }
 
-// askRuling asks a queue's leader about delayed jobs. An older leader gives no ruling.
-func (c *Client) askRuling(ctx context.Context, name string, d leader.Delays) (*leader.Ruling, error) {
+// askDecision asks a queue's leader about delayed jobs. An older leader gives no ruling.
+func (c *Client) askDecision(ctx context.Context, name string, d leader.Delays) (*leader.Ruling, error) {
 	if c.Lead == nil {
 		return nil, nil
 	}
@@ -148,17 +148,17 @@ func (c *Client) askRuling(ctx context.Context, name string, d leader.Delays) (*
 	if err != nil {
 		return nil, err
 	}
-	c.unled.Delete(name)
+	c.leaderless.Delete(name)
 	if answer.Ruling != nil {
-		c.ruled.Store(name, true)
+		c.leaderDecides.Store(name, true)
 	}
 	return answer.Ruling, nil
 }
 
 // NewLeader says that a queue has a new leader. It does not block.
 func (c *Client) NewLeader(name string) {
-	c.unled.Delete(name)
-	c.ruled.Delete(name)
+	c.leaderless.Delete(name)
+	c.leaderDecides.Delete(name)
 	c.Jobs.Wake(name)
 }
 
@@ -173,7 +173,7 @@ func (c *Client) CancelDelayed(ctx context.Context, q config.Queue, handle strin
 	}
 	n, err := c.cancelAtLeader(ctx, q.Name, tracker.Selection{Handle: handle})
 	if n == 0 && errors.Is(err, finder.ErrOldLeader) {
-		return c.canceller().Cancel(ctx, q, "*", handle, api.JobCancelled)
+		return c.legacyCanceller().Cancel(ctx, q, "*", handle, api.JobCancelled)
 	}
 	return n > 0, err
 }
@@ -186,7 +186,7 @@ func (c *Client) CancelAllDelayed(ctx context.Context, q config.Queue, r api.Can
 		return n, err
 	}
 	r.Max = max(r.Max-n, 0) // it is not reached, or there would be no error
-	more, err := c.canceller().CancelAll(ctx, q, r)
+	more, err := c.legacyCanceller().CancelAll(ctx, q, r)
 	return n + more, err
 }
 
@@ -198,10 +198,10 @@ func (c *Client) EraseDelayed(ctx context.Context, queue, key string) (int, erro
 
 // cancelAtLeader asks for a ruling first, because an older leader would index the whole queue to answer the cancellation as a list.
 func (c *Client) cancelAtLeader(ctx context.Context, name string, which tracker.Selection) (int, error) {
-	switch ruling, err := c.askRuling(ctx, name, leader.Delays{}); {
+	switch decision, err := c.askDecision(ctx, name, leader.Delays{}); {
 	case err != nil:
 		return 0, err
-	case ruling == nil:
+	case decision == nil:
 		return 0, finder.ErrOldLeader
 	}
 	done, err := c.Jobs.CancelDelayed(ctx, name, which)

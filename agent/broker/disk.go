@@ -31,7 +31,7 @@ func (queueStream) After(d time.Duration, done func()) { time.AfterFunc(d, done)
 // Measure implements groupcommit.Stream.
 func (s queueStream) Measure(seqs []uint64, size int, done func(groupcommit.Disk, error)) {
 	go func() {
-		ctx, cancel := context.WithTimeout(s.c.life, leaderless)
+		ctx, cancel := context.WithTimeout(s.c.life, leaderTimeout)
 		defer cancel()
 		done(s.measure(ctx, seqs, size))
 	}()
@@ -42,7 +42,7 @@ func (s queueStream) measure(ctx context.Context, seqs []uint64, size int) (grou
 	if err != nil || !groups.Help || s.c.Lead == nil {
 		return groupcommit.Disk{}, err
 	}
-	stored, err := s.timesOf(ctx, seqs)
+	stored, err := s.storedTimes(ctx, seqs)
 	sync := groupcommit.SyncOf(stored, size)
 	if err != nil || sync == 0 {
 		return groupcommit.Disk{}, err
@@ -57,8 +57,8 @@ func (s queueStream) measure(ctx context.Context, seqs []uint64, size int) (grou
 	return groupcommit.Disk{Sync: sync, OneSubject: groups.PerKey}, nil
 }
 
-// timesOf returns when messages were stored. It asks the queue's leader, because only an agent that may lead has the right to read.
-func (s queueStream) timesOf(ctx context.Context, seqs []uint64) ([]time.Time, error) {
+// storedTimes returns when messages were stored. It asks the queue's leader, because only an agent that may lead has the right to read.
+func (s queueStream) storedTimes(ctx context.Context, seqs []uint64) ([]time.Time, error) {
 	stored := make([]time.Time, len(seqs))
 	var all errgroup.Group
 	for i, seq := range seqs {

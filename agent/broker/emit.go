@@ -16,8 +16,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// eventMark begins the id under which an event with a publisher's id is stored. No encoded key begins so.
-const eventMark = "=event:"
+// eventIDPrefix begins the id under which an event with a publisher's id is stored. No encoded key begins so.
+const eventIDPrefix = "=event:"
 
 // Emit stores an event, whose topic is p.Kind, and returns when JetStream has confirmed it. subscribers are the known queues that will
 // get it. The errors are those of [Client.Publish]; a [wire.FullError] is never one of them.
@@ -27,7 +27,7 @@ func (c *Client) Emit(ctx context.Context, p Publication, subscribers []config.Q
 		return Receipt{}, err
 	}
 	p.Level, p.Dedup = -1, api.DedupNone // in a queue, the id only names the job
-	m, err := c.message(new(config.Queue), &p, token, time.Now())
+	m, err := c.buildMessage(new(config.Queue), &p, token, time.Now())
 	if err != nil {
 		return Receipt{}, err
 	}
@@ -44,21 +44,21 @@ func (c *Client) Emit(ctx context.Context, p Publication, subscribers []config.Q
 		if err != nil {
 			return Receipt{}, err
 		}
-		m.Header[headers.MsgID] = []string{eventMark + strconv.FormatUint(claim.Sequence, 36) + ":" + name}
+		m.Header[headers.MsgID] = []string{eventIDPrefix + strconv.FormatUint(claim.Sequence, 36) + ":" + name}
 	}
 	ack, err := c.storeEvent(ctx, m)
 	return Receipt{Seq: ack.Sequence, Duplicate: ack.Duplicate && p.ID != ""}, err
 }
 
 // checkSubscribers returns an error if a queue could not take its copy of an event, which has spare more bytes than m.
-func (c *Client) checkSubscribers(m *nats.Msg, p *Publication, subscribers []config.Queue, spare int) error {
+func (c *Client) checkSubscribers(m *nats.Msg, p *Publication, subscribers []config.Queue, headroom int) error {
 	for i := range subscribers {
 		q := &subscribers[i]
-		added := spare + q.SubscriptionBytes()
+		added := headroom + q.SubscriptionBytes()
 		if err := c.wire.CheckSize(m, added); err != nil {
 			return err
 		}
-		if most := q.Limits.MaxBytes; most > 0 && int64(wire.Size(m)+added) > most { // it would block the events behind it
+		if limit := q.Limits.MaxBytes; limit > 0 && int64(wire.Size(m)+added) > limit { // it would block the events behind it
 			return &api.Error{Code: api.CodePayloadTooLarge, Message: "the event is larger than the limits.max_bytes setting of queue " + q.Name +
 				", which subscribes to the topic. Send a smaller payload, or raise that limit"}
 		}
@@ -73,7 +73,7 @@ func (c *Client) checkSubscribers(m *nats.Msg, p *Publication, subscribers []con
 
 // storeEvent writes a message into the event stream. If nobody answers there, it creates the stream or waits for its leader.
 func (c *Client) storeEvent(ctx context.Context, m *nats.Msg) (wire.PubAck, error) {
-	for end := time.Now().Add(leaderless); ; time.Sleep(askAgain) {
+	for end := time.Now().Add(leaderTimeout); ; time.Sleep(retryInterval) {
 		ack, err := wire.Await(ctx, func(done func(wire.PubAck, error)) { c.wire.Store(m, 0, done) })
 		if !errors.Is(err, wire.ErrNobody) || time.Now().After(end) {
 			return ack, err

@@ -18,11 +18,11 @@ import (
 func TestEventsThatAgeOutDuringAMeasurementAreReported(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
-		_, err := r.wire.JS.CreateStream(within(t), jetstream.StreamConfig{
+		_, err := r.wire.JS.CreateStream(testContext(t), jetstream.StreamConfig{
 			Name: r.names.EventStream(), Subjects: []string{r.names.EventFilter(">")}, MaxAge: 10 * time.Second,
 		})
 		for i := 0; i < 3 && err == nil; i++ {
-			_, err = r.wire.JS.Publish(within(t), strings.ReplaceAll(r.names.EventFilter("paid"), "*", "acme"), nil)
+			_, err = r.wire.JS.Publish(testContext(t), strings.ReplaceAll(r.names.EventFilter("paid"), "*", "acme"), nil)
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -30,7 +30,7 @@ func TestEventsThatAgeOutDuringAMeasurementAreReported(t *testing.T) {
 		stream, q := r.Events(), config.Queue{Name: "full", Subscribe: []string{"paid"}}
 		stream.Start = func(context.Context, *config.Queue) (uint64, error) { return 1, nil }
 		describe := func() *wire.StreamInfo {
-			info, err := stream.Describe(within(t))
+			info, err := stream.Describe(testContext(t))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -38,7 +38,7 @@ func TestEventsThatAgeOutDuringAMeasurementAreReported(t *testing.T) {
 		}
 		var meter eventstream.Meter
 		measure := func(info *wire.StreamInfo) eventstream.Report {
-			if err := meter.Measure(within(t), stream, &q, journal.SourcePosition{}, info); err != nil {
+			if err := meter.Measure(testContext(t), stream, &q, journal.SourcePosition{}, info); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Second) // the agent's copy of the bucket gets the report

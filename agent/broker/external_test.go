@@ -9,22 +9,22 @@ import (
 	"github.com/fairlead/fairlead/internal/bubble"
 )
 
-// outside is a NATS server that is not the agent's own, with its own life: it can be stopped and started again, with its store.
-type outside struct {
+// externalServer is a NATS server that is not the agent's own, with its own life: it can be stopped and started again, with its store.
+type externalServer struct {
 	*bubble.NATS
 	clients []*Client // that must notice a stop
 	t       testing.TB
 	user    string // "name:password@" of the next client, if the server asks
 }
 
-func newOutside(t testing.TB, change ...func(*server.Options)) *outside {
+func newExternalServer(t testing.TB, change ...func(*server.Options)) *externalServer {
 	t.Helper()
-	return &outside{NATS: bubble.StartNATS(t, change...), t: t}
+	return &externalServer{NATS: bubble.StartNATS(t, change...), t: t}
 }
 
-func (s *outside) start() { s.Start() }
+func (s *externalServer) start() { s.Start() }
 
-func (s *outside) stop() {
+func (s *externalServer) stop() {
 	s.Stop()
 	for _, c := range s.clients { // else "connected" may still speak of the time before
 		until(s.t, "the agents have noticed", func() bool { return !c.Connected() })
@@ -32,12 +32,12 @@ func (s *outside) stop() {
 }
 
 // options are those of a client of this server. The URL only carries the user, and is never dialed.
-func (s *outside) options() Options {
+func (s *externalServer) options() Options {
 	return Options{NATS: config.NATS{URLs: []string{"nats://" + s.user + "in-process"}, Prefix: "fl"}, InProcess: s}
 }
 
 // rig is an agent that uses the server.
-func (s *outside) rig(change func(*config.Queue)) *rig {
+func (s *externalServer) rig(change func(*config.Queue)) *rig {
 	s.t.Helper()
 	c := connect(s.t, s.options())
 	s.clients = append(s.clients, c)

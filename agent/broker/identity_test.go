@@ -21,7 +21,7 @@ func TestDedupNoneStoresEveryPublish(t *testing.T) {
 			r.mover()
 			for i, dedup := range []api.Dedup{api.DedupNone, api.DedupNone, api.DedupWindow, api.DedupNone} {
 				p := Publication{Key: "a", ID: "1", Dedup: dedup, Kind: "mail.send", At: time.Now().Add(delay)}
-				if receipt, err := r.Publish(within(t), r.q, p); err != nil || receipt.Duplicate {
+				if receipt, err := r.Publish(testContext(t), r.q, p); err != nil || receipt.Duplicate {
 					t.Fatalf("publish %d: %+v, %v", i, receipt, err)
 				}
 			}
@@ -32,7 +32,7 @@ func TestDedupNoneStoresEveryPublish(t *testing.T) {
 				}
 				r.settle(m, queue.Ack, "")
 			}
-			r.finished()
+			r.awaitFinished()
 		})
 	}
 }
@@ -51,7 +51,7 @@ func TestDedupNoneIsStoredOnceByARepeatedWrite(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		receipt, err := r.Publish(within(t), r.q, Publication{ID: "1", Dedup: api.DedupNone})
+		receipt, err := r.Publish(testContext(t), r.q, Publication{ID: "1", Dedup: api.DedupNone})
 		if err != nil || receipt.Duplicate || receipt.Seq != 1 || r.stored() != 1 {
 			t.Errorf("%+v, %v, with %d stored", receipt, err, r.stored())
 		}
@@ -66,7 +66,7 @@ func TestOnlyAnUnusualDedupIsStored(t *testing.T) {
 			dedup api.Dedup
 			want  string
 		}{{"1", "", ""}, {"1", api.DedupWindow, ""}, {"1", api.DedupNone, "none"}, {"1", api.DedupUnfinished, "unfinished"}, {"", api.DedupNone, ""}} {
-			m, err := r.message(&r.q, new(Publication{ID: tt.id, Dedup: tt.dedup}), "_", time.Now())
+			m, err := r.buildMessage(&r.q, new(Publication{ID: tt.id, Dedup: tt.dedup}), "_", time.Now())
 			if err != nil || m.Header.Get(headers.Dedup) != tt.want || m.Header.Get(headers.ID) != tt.id {
 				t.Errorf("%+v is stored with %v, %v", tt, m.Header, err)
 			}

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// askedTogether bounds the holders in one request to the leader.
-	askedTogether = 64
-	// readsAtATime bounds the reads of holders that the leader has not seen.
-	readsAtATime = 8
+	// maxHoldersPerRequest bounds the holders in one request to the leader.
+	maxHoldersPerRequest = 64
+	// holderReadConcurrency bounds the reads of holders that the leader has not seen.
+	holderReadConcurrency = 8
 )
 
 // Standings asks a queue's leader about the holders of ids. An older leader knows nothing against any of them.
@@ -29,31 +29,31 @@ func (c *Client) Standings(ctx context.Context, name string, holders []queue.Hol
 	if err != nil {
 		return nil, err
 	}
-	standings := make([]queue.Standing, len(holders))
-	copy(standings, answer.Standings)
-	return standings, nil
+	statuses := make([]queue.Standing, len(holders))
+	copy(statuses, answer.Standings)
+	return statuses, nil
 }
 
-// standingRequests joins the questions of the duplicates of one queue, so that a flood of them needs few requests to the leader.
-type standingRequests struct {
+// idStatusBatcher joins the questions of the duplicates of one queue, so that a flood of them needs few requests to the leader.
+type idStatusBatcher struct {
 	c     *Client
 	queue string
 
 	mu      sync.Mutex
-	waiting []*standingRequest
+	waiting []*idStatusRequest
 	busy    bool // askAll runs
 }
 
-type standingRequest struct {
+type idStatusRequest struct {
 	holder   queue.Holder
-	standing queue.Standing
+	status   queue.Standing
 	err      error
 	answered chan struct{} // closed by askAll, once the fields above are set
 }
 
 // ask returns the standing of one holder. It blocks. Errors wrap [wire.ErrOutcomeUnknown].
-func (s *standingRequests) ask(holder queue.Holder) (queue.Standing, error) {
-	r := &standingRequest{holder: holder, answered: make(chan struct{})}
+func (s *idStatusBatcher) ask(holder queue.Holder) (queue.Standing, error) {
+	r := &idStatusRequest{holder: holder, answered: make(chan struct{})}
 	s.mu.Lock()
 	s.waiting = append(s.waiting, r)
 	if !s.busy {
@@ -62,15 +62,15 @@ func (s *standingRequests) ask(holder queue.Holder) (queue.Standing, error) {
 	}
 	s.mu.Unlock()
 	<-r.answered
-	return r.standing, r.err
+	return r.status, r.err
 }
 
-func (s *standingRequests) askAll() {
-	for list := s.take(); len(list) > 0; list = s.take() {
+func (s *idStatusBatcher) askAll() {
+	for list := s.takeWaiting(); len(list) > 0; list = s.takeWaiting() {
 		var err error
-		for some := range slices.Chunk(list, askedTogether) {
+		for some := range slices.Chunk(list, maxHoldersPerRequest) {
 			if err == nil { // without a leader, each further request would wait as long again
-				err = s.askFor(some)
+				err = s.askBatch(some)
 			}
 			for _, r := range some {
 				if err != nil {
@@ -82,7 +82,7 @@ func (s *standingRequests) askAll() {
 	}
 }
 
-func (s *standingRequests) take() []*standingRequest {
+func (s *idStatusBatcher) takeWaiting() []*idStatusRequest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	list := s.waiting
@@ -90,18 +90,18 @@ func (s *standingRequests) take() []*standingRequest {
 	return list
 }
 
-// askFor fills in the answers to some requests. It fails if no leader answers.
-func (s *standingRequests) askFor(list []*standingRequest) error {
+// askBatch fills in the answers to some requests. It fails if no leader answers.
+func (s *idStatusBatcher) askBatch(list []*idStatusRequest) error {
 	holders := make([]queue.Holder, len(list))
 	for i, r := range list {
 		holders[i] = r.holder
 	}
-	standings, err := s.c.Standings(context.Background(), s.queue, holders)
+	statuses, err := s.c.Standings(context.Background(), s.queue, holders)
 	if err != nil {
 		return err
 	}
-	for i, err := range s.c.readUnseen(s.queue, holders, standings) {
-		list[i].standing = standings[i]
+	for i, err := range s.c.readUnseen(s.queue, holders, statuses) {
+		list[i].status = statuses[i]
 		if err != nil {
 			list[i].err = wire.Explain(wire.ErrOutcomeUnknown, "this job may be a duplicate, because an earlier job has the same id. The agent cannot read the earlier job to check (%w)", err)
 		}
@@ -111,12 +111,12 @@ func (s *standingRequests) askFor(list []*standingRequest) error {
 
 // readUnseen reads the holders that their leader has not seen, and marks stand-ins and expired jobs as withdrawn. It returns the error
 // of each read.
-func (c *Client) readUnseen(name string, holders []queue.Holder, standings []queue.Standing) []error {
+func (c *Client) readUnseen(name string, holders []queue.Holder, statuses []queue.Standing) []error {
 	failed := make([]error, len(holders))
 	var reads errgroup.Group
-	reads.SetLimit(readsAtATime)
+	reads.SetLimit(holderReadConcurrency)
 	for i, h := range holders {
-		if s := &standings[i]; s.Unread && s.Withdrawn == 0 {
+		if s := &statuses[i]; s.Unread && s.Withdrawn == 0 {
 			reads.Go(func() error {
 				var stored *wire.Stored
 				switch stored, failed[i] = c.wire.Read(context.Background(), c.names.Stream(name), wire.Look{Seq: h.Seq}); {

@@ -15,8 +15,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// reportWait bounds how long the leader may take to accept a report.
-const reportWait = time.Second
+// reportTimeout bounds how long the leader may take to accept a report.
+const reportTimeout = time.Second
 
 // Tracking returns what starts the tracker of a queue whose member runs on a loop.
 func (c *Client) Tracking(loop *loop.Loop, parse func(*wire.Stored) *queue.Message) func(leader.Term) leader.Tracker {
@@ -55,19 +55,19 @@ func (c *Client) report(queue string, q tracker.Query) error {
 	if c.Lead == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), reportWait)
+	ctx, cancel := context.WithTimeout(context.Background(), reportTimeout)
 	defer cancel()
 	_, err := c.Lead(ctx, queue, leader.Do{Jobs: tracker.Encode(q)}.Optional())
 	return err
 }
 
-// shedHistory has a queue's history and its ballast give up room after a full store has refused a job. It does not block.
-func (c *Client) shedHistory(queue string) {
-	if _, busy := c.shedding.LoadOrStore(queue, true); busy {
+// requestFreeSpace has a queue's history and its ballast give up room after a full store has refused a job. It does not block.
+func (c *Client) requestFreeSpace(queue string) {
+	if _, busy := c.freeingSpace.LoadOrStore(queue, true); busy {
 		return
 	}
 	go func() {
 		_ = c.report(queue, tracker.Query{StoreFull: true}) // the next refusal asks again
-		time.AfterFunc(reportWait, func() { c.shedding.Delete(queue) })
+		time.AfterFunc(reportTimeout, func() { c.freeingSpace.Delete(queue) })
 	}()
 }

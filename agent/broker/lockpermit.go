@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// permitLife is how long the leader's answer about locks is used. After half of that time, a publish has it renewed in the background.
-	permitLife = time.Second
-	// permitPatience is how long a publisher that has had a permit waits for the next answer. Then it goes on, so that a failover does not
+	// permitTTL is how long the leader's answer about locks is used. After half of that time, a publish has it renewed in the background.
+	permitTTL = time.Second
+	// permitRenewalTimeout is how long a publisher that has had a permit waits for the next answer. Then it goes on, so that a failover does not
 	// stop it: no agent was too old when there last was a leader.
-	permitPatience = 500 * time.Millisecond
+	permitRenewalTimeout = 500 * time.Millisecond
 )
 
 // lockPermit knows whether jobs with locks may be published to one queue. They may when every agent that can lead it understands locks.
@@ -23,34 +23,34 @@ type lockPermit struct {
 	c     *Client
 	queue string
 
-	mu      sync.Mutex
-	granted bool          // by the latest answer
-	at      time.Time     // of the latest request that has ended
-	err     error         // why the permit is not granted
-	asking  chan struct{} // closed when the request under way ends; nil if there is none
+	mu        sync.Mutex
+	granted   bool          // by the latest answer
+	checkedAt time.Time     // of the latest request that has ended
+	err       error         // why the permit is not granted
+	inFlight  chan struct{} // closed when the request under way ends; nil if there is none
 }
 
-// valid reports whether a publish may go on without waiting. It does not block.
-func (p *lockPermit) valid() bool {
+// isValid reports whether a publish may go on without waiting. It does not block.
+func (p *lockPermit) isValid() bool {
 	if p.c.Lead == nil { // no agent is there to ask
 		return true
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	age := time.Since(p.at)
-	if p.granted && age >= permitLife/2 {
-		p.askLocked()
+	age := time.Since(p.checkedAt)
+	if p.granted && age >= permitTTL/2 {
+		p.refreshLocked()
 	}
-	return p.granted && age < permitLife
+	return p.granted && age < permitTTL
 }
 
 // await returns nil if a publish may go on. It blocks while the leader is asked.
 func (p *lockPermit) await() error {
-	if p.valid() {
+	if p.isValid() {
 		return nil
 	}
 	p.mu.Lock()
-	answered := p.askLocked()
+	answered := p.refreshLocked()
 	p.mu.Unlock()
 	<-answered
 	p.mu.Lock()
@@ -58,21 +58,21 @@ func (p *lockPermit) await() error {
 	return p.err
 }
 
-// askLocked starts a request unless one is under way. The channel is closed when that ends.
-func (p *lockPermit) askLocked() <-chan struct{} {
-	if p.asking == nil {
-		p.asking = make(chan struct{})
-		go p.ask(p.granted)
+// refreshLocked starts a request unless one is under way. The channel is closed when that ends.
+func (p *lockPermit) refreshLocked() <-chan struct{} {
+	if p.inFlight == nil {
+		p.inFlight = make(chan struct{})
+		go p.refresh(p.granted)
 	}
-	return p.asking
+	return p.inFlight
 }
 
-func (p *lockPermit) ask(granted bool) {
-	patience := leaderless
+func (p *lockPermit) refresh(granted bool) {
+	timeout := leaderTimeout
 	if granted {
-		patience = permitPatience
+		timeout = permitRenewalTimeout
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	why := "the queue has no leader that supports locks; try again in a moment"
 	if answer, err := p.c.Lead(ctx, p.queue, leader.Do{Locks: true}.Optional()); err == nil {
@@ -80,14 +80,14 @@ func (p *lockPermit) ask(granted bool) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.granted, p.at, p.err = granted, time.Now(), nil
+	p.granted, p.checkedAt, p.err = granted, time.Now(), nil
 	if !granted {
 		p.err = &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("queue %s cannot take jobs with locks now: %s", p.queue, why)}
 	}
-	close(p.asking)
-	p.asking = nil
+	close(p.inFlight)
+	p.inFlight = nil
 }
 
 // CheckLocks returns an error with the status 503 unless every agent that may lead a queue understands locks. A publish checks that by
 // itself. CheckLocks is for jobs that reach the queue in another way.
-func (c *Client) CheckLocks(queue string) error { return c.inletOf(queue).locks.await() }
+func (c *Client) CheckLocks(queue string) error { return c.publisherOf(queue).locks.await() }

@@ -46,7 +46,7 @@ func TestARefusedLockKeepsTheVersionsOfItsIDInOrder(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := fmt.Sprint(r.rest()); got != "[last]" {
+		if got := fmt.Sprint(r.takeRemaining()); got != "[last]" {
 			t.Errorf("got %s", got)
 		}
 	})

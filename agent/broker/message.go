@@ -59,14 +59,14 @@ func (c *Client) Taken(name string, t *queue.Taken, take uint64, asked time.Time
 }
 
 // Payload returns the payload as it was published; see [headers.Expand].
-func (m *Message) Payload(most int64) ([]byte, error) {
-	return headers.Expand(m.Data, m.Compressed, m.Size, most)
+func (m *Message) Payload(limit int64) ([]byte, error) {
+	return headers.Expand(m.Data, m.Compressed, m.Size, limit)
 }
 
 // Peeked returns the message as a peek shows it.
-func (m *Message) Peeked(most int64) api.Peeked {
+func (m *Message) Peeked(limit int64) api.Peeked {
 	return api.Peeked{
-		Queue: m.Queue, Priority: m.Level, Key: m.Key, Seq: m.Seq, ID: m.ID, Kind: m.Kind, EnqueuedAt: m.EnqueuedAt.UTC(), Content: headers.Show(m.Data, m.Fields, most),
+		Queue: m.Queue, Priority: m.Level, Key: m.Key, Seq: m.Seq, ID: m.ID, Kind: m.Kind, EnqueuedAt: m.EnqueuedAt.UTC(), Content: headers.Show(m.Data, m.Fields, limit),
 		Lock: m.Lock, LockLimit: m.LockLimit, Attributes: m.Attributes,
 	}
 }

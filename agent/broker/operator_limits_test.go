@@ -19,7 +19,7 @@ func (r *rig) editStream(stream string, change func(*jetstream.StreamConfig)) {
 	r.t.Helper()
 	c := r.info(stream).Config
 	change(&c)
-	if _, err := r.wire.JS.UpdateStream(within(r.t), c); err != nil {
+	if _, err := r.wire.JS.UpdateStream(testContext(r.t), c); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -54,7 +54,7 @@ func TestEveryAcceptedDelayedMessageComesUnderALimit(t *testing.T) {
 			if n < 50 || n > 110 {
 				t.Fatalf("%d of 200 were accepted", n)
 			}
-			r.due(n)
+			r.awaitDue(n)
 			r.mover()
 			until(t, "all are in the queue", func() bool { return r.stored() == uint64(n) && r.leftDelayed() == 1 })
 			r.delayed(time.Hour, Publication{Data: make([]byte, 2000)})
@@ -67,7 +67,7 @@ func TestADelayBeyondMaxAgeIsRefused(t *testing.T) {
 		r := newRig(t, nil)
 		r.editStream("FL_DELAY_orders", func(c *jetstream.StreamConfig) { c.MaxAge = time.Hour })
 		r.delayed(time.Minute, Publication{})
-		if _, err := r.Publish(within(t), r.q, Publication{At: time.Now().Add(2 * time.Hour)}); !errors.Is(err, wire.ErrQueueFull) {
+		if _, err := r.Publish(testContext(t), r.q, Publication{At: time.Now().Add(2 * time.Hour)}); !errors.Is(err, wire.ErrQueueFull) {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -83,11 +83,11 @@ func TestAuditTakesBackWhatDropsData(t *testing.T) {
 			})
 		}
 		r.Streams.Fixed = true
-		if problems := r.Streams.Audit(within(t), r.q); len(problems) != len(streams) {
+		if problems := r.Streams.Audit(testContext(t), r.q); len(problems) != len(streams) {
 			t.Errorf("an agent that may not repair reports %q", problems)
 		}
 		r.Streams.Fixed = false
-		if problems := r.Streams.Audit(within(t), r.q); len(problems) > 0 {
+		if problems := r.Streams.Audit(testContext(t), r.q); len(problems) > 0 {
 			t.Error(problems)
 		}
 		for _, name := range streams {
@@ -104,13 +104,13 @@ func TestAStreamWithoutSchedulesRefusesDelays(t *testing.T) {
 		r := newRig(t, nil)
 		c := r.info("FL_DELAY_orders").Config
 		c.AllowMsgSchedules = false
-		if err := r.wire.JS.DeleteStream(within(t), c.Name); err != nil {
+		if err := r.wire.JS.DeleteStream(testContext(t), c.Name); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := r.wire.JS.CreateStream(within(t), c); err != nil {
+		if _, err := r.wire.JS.CreateStream(testContext(t), c); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := r.Publish(within(t), r.q, Publication{At: time.Now().Add(time.Hour)}); !errors.Is(err, delays.ErrUnsupported) {
+		if _, err := r.Publish(testContext(t), r.q, Publication{At: time.Now().Add(time.Hour)}); !errors.Is(err, delays.ErrUnsupported) {
 			t.Errorf("got %v", err)
 		}
 	})

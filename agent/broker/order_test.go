@@ -33,7 +33,7 @@ func (r *rig) batch(lines []Publication) []Receipt {
 				r.t.Errorf("line %d: %v", i, err)
 			}
 			receipts[i] = receipt
-			r.stores(receipt.Seq)
+			r.noteStored(receipt.Seq)
 			all.Done()
 		})
 	}
@@ -111,7 +111,7 @@ func TestJobsWithTheSameTimeEnterInTheOrderOfPublishing(t *testing.T) {
 		}
 		r.batch(lines)
 		time.Sleep(time.Until(at) + 5*time.Second)
-		if got := r.rest(); len(got) != len(lines) || !slices.IsSorted(got) {
+		if got := r.takeRemaining(); len(got) != len(lines) || !slices.IsSorted(got) {
 			t.Errorf("they came as %v", got)
 		}
 	})
@@ -130,12 +130,12 @@ func TestJobsOfSeveralAgentsWithTheSameTimeKeepTheirOrder(t *testing.T) {
 			m := &nats.Msg{Subject: "fl.delay.orders.at" + subject, Data: fmt.Appendf(nil, "%03d", i), Header: nats.Header{
 				headers.MsgID: {subject}, "Nats-Schedule-Target": {"fl.delay.orders.due" + subject}, "Nats-Schedule": {"@at " + at.UTC().Format(time.RFC3339Nano)},
 			}}
-			if _, err := wire.Await(within(t), func(done func(wire.PubAck, error)) { r.Delays.Write(r.q, m, at, done) }); err != nil {
+			if _, err := wire.Await(testContext(t), func(done func(wire.PubAck, error)) { r.Delays.Write(r.q, m, at, done) }); err != nil {
 				t.Fatal(err)
 			}
 		}
 		time.Sleep(time.Until(at) + 5*time.Second)
-		if got := r.rest(); len(got) != jobs || !slices.IsSorted(got) {
+		if got := r.takeRemaining(); len(got) != jobs || !slices.IsSorted(got) {
 			t.Errorf("they came as %v", got)
 		}
 	})
@@ -148,8 +148,8 @@ func TestAVersionTakesThePlaceOfADelayedJobAtTheLimit(t *testing.T) {
 				r := newRig(t, func(q *config.Queue) { q.Limits.MaxDelayedPerKey = 1 })
 				r.delayed(time.Hour, Publication{Level: 1, Key: "acme", ID: "doc", Replace: firstReplaces})
 				time.Sleep(age)
-				r.newest("new", time.Hour, 0)
-				_, err := r.Publish(within(t), r.q, Publication{Key: "acme", ID: "other", Replace: true, At: time.Now().Add(time.Hour)})
+				r.publishReplacement("new", time.Hour, 0)
+				_, err := r.Publish(testContext(t), r.q, Publication{Key: "acme", ID: "other", Replace: true, At: time.Now().Add(time.Hour)})
 				if n := r.leftDelayed(); n != 1 || !errors.Is(err, wire.ErrQueueFull) {
 					t.Errorf("after %v: %d delayed jobs, and another id got %v; want one, and a refusal", age, n, err)
 				}
@@ -163,8 +163,8 @@ func TestFinishedJobsWithIDsGoAlthoughLeadersKeepChanging(t *testing.T) {
 		r := newRig(t, nil)
 		const terms, term = 12, 30 * time.Second
 		for i := range terms {
-			seat := r.sit(r.Boot())
-			r.seat = func() *seated { return seat }
+			seat := r.join(r.Boot())
+			r.seat = func() *member { return seat }
 			r.batch([]Publication{{Key: "acme", ID: fmt.Sprint(i)}})
 			r.finish()
 			time.Sleep(term)

@@ -12,9 +12,9 @@ import (
 )
 
 // smallStore starts a server whose store takes so many bytes, and an agent beside it.
-func smallStore(t *testing.T, most int64) *rig {
+func smallStore(t *testing.T, limit int64) *rig {
 	t.Helper()
-	return newOutside(t, func(o *server.Options) { o.JetStreamMaxStore = most }).rig(nil)
+	return newExternalServer(t, func(o *server.Options) { o.JetStreamMaxStore = limit }).rig(nil)
 }
 
 // A delayed message that falls due while the store is full comes when there is room again, although JetStream tries only once.
@@ -22,12 +22,12 @@ func TestADelayedMessageThatFellDueInAFullStore(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := smallStore(t, 1<<20)
 		handle := r.delayed(3*time.Second, Publication{Level: 0, Key: "a", Weight: 2500, Data: []byte("late"), Headers: map[string]string{"x-a": "1"}})
-		ballast, err := r.wire.JS.CreateStream(within(t), jetstream.StreamConfig{Name: "BALLAST", Subjects: []string{"ballast"}})
+		ballast, err := r.wire.JS.CreateStream(testContext(t), jetstream.StreamConfig{Name: "BALLAST", Subjects: []string{"ballast"}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		full := func() bool {
-			_, err := r.wire.JS.Publish(within(t), "ballast", make([]byte, 64<<10))
+			_, err := r.wire.JS.Publish(testContext(t), "ballast", make([]byte, 64<<10))
 			return err != nil
 		}
 		until(t, "the store is full", full)
@@ -36,7 +36,7 @@ func TestADelayedMessageThatFellDueInAFullStore(t *testing.T) {
 			t.Fatal("the store was not full in time: nothing is tried")
 		}
 		time.Sleep(time.Until(at) + time.Second) // until JetStream has tried
-		if err := ballast.Purge(within(t)); err != nil {
+		if err := ballast.Purge(testContext(t)); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Until(at) + 10*time.Second) // JetStream had another chance, and the message is overdue

@@ -73,7 +73,7 @@ func (r *rig) refusedAfter(key string, n int) {
 	for i := range n {
 		r.publish(1, key, fmt.Sprint("more", i))
 	}
-	_, err := r.Publish(within(r.t), r.q, Publication{Level: 1, Key: key})
+	_, err := r.Publish(testContext(r.t), r.q, Publication{Level: 1, Key: key})
 	var full *wire.FullError
 	if !errors.As(err, &full) || full.Reason != wire.FullKey {
 		r.t.Errorf("after %d more: %v", n, err)

@@ -21,8 +21,8 @@ import (
 	"github.com/fairlead/fairlead/internal/attributes"
 )
 
-// ownMark begins the ids that an agent makes up. No encoded key begins so.
-const ownMark = "~"
+// generatedIDPrefix begins the ids that an agent makes up. No encoded key begins so.
+const generatedIDPrefix = "~"
 
 // Publication is one message to be stored, as the socket's publish calls hand it over: checked, and with its key decoded.
 type Publication struct {
@@ -52,15 +52,17 @@ type Publication struct {
 	single bool // it is no line of a batch, so it has no place in an order, and the leader reads it by itself
 }
 
-// coversBoth reports whether the publication's id means the same with and without a delay. It does only if the publisher has asked
+// dedupsAcrossDelay reports whether the publication's id means the same with and without a delay. It does only if the publisher has asked
 // for that, because a reminder often has the id of the job that it is about.
-func (p *Publication) coversBoth() bool { return p.Dedup != "" || p.Replace }
+func (p *Publication) dedupsAcrossDelay() bool { return p.Dedup != "" || p.Replace }
 
 // NeedsOneWrite reports whether the publication normally takes one write to the queue's stream and nothing else. Only such publications
 // can share syncs at full speed: a delayed one goes to another stream, and the others ask the leader first.
-func (p *Publication) NeedsOneWrite() bool { return p.At.IsZero() && !p.Replace && !p.unique() }
+func (p *Publication) NeedsOneWrite() bool {
+	return p.At.IsZero() && !p.Replace && !p.dedupsUnfinished()
+}
 
-func (p *Publication) unique() bool { return p.ID != "" && p.Dedup == api.DedupUnfinished }
+func (p *Publication) dedupsUnfinished() bool { return p.ID != "" && p.Dedup == api.DedupUnfinished }
 
 // Receipt describes a publication that JetStream has stored.
 type Receipt struct {
@@ -102,35 +104,35 @@ func (c *Client) PublishUnder(q *config.Queue, p Publication, done func(Receipt,
 
 // SharesSyncs reports whether the server waits for its disk after each write, and publishes to the queue are being grouped to share
 // those waits. A caller is then fastest with many publishes under way. SharesSyncs does not block.
-func (c *Client) SharesSyncs(queue string) bool { return c.inletOf(queue).writer.Grouping() }
+func (c *Client) SharesSyncs(queue string) bool { return c.publisherOf(queue).writer.Grouping() }
 
 // levelOf returns the level at which a message on a subject is served.
 func (c *Client) levelOf(q *config.Queue, subject string) int {
 	return queue.AddressOf(q, strings.TrimPrefix(subject, c.names.SubjectPrefix(q.Name))).Level
 }
 
-// refused counts a publish that a limit has refused. A store that is full concerns all queues, and the log says so.
-func (c *Client) refused(queue string, err error) {
+// recordRefusal counts a publish that a limit has refused. A store that is full concerns all queues, and the log says so.
+func (c *Client) recordRefusal(queue string, err error) {
 	if full := new(wire.FullError); errors.As(err, &full) {
 		c.counters.Refused.Add(queue, full.Reason)
 	} else if errors.Is(err, wire.ErrStoreFull) {
 		c.counters.Refused.Add(queue, counters.StoreFull)
-		c.shedHistory(queue)
+		c.requestFreeSpace(queue)
 		c.throttled.Warn("JetStream has no room left: publishes are refused until jobs finish or its limit is raised", "queue", queue, "error", err)
 	}
 }
 
-// ownID is an id for JetStream that no other message has. "~" starts no encoded key, so that it cannot meet a publisher's id.
-func (c *Client) ownID() []string {
+// generateID is an id for JetStream that no other message has. "~" starts no encoded key, so that it cannot meet a publisher's id.
+func (c *Client) generateID() []string {
 	var digits [13]byte // enough for any serial, and on the stack
-	return []string{ownMark + c.boot + string(strconv.AppendUint(digits[:0], c.serial.Add(1), 36))}
+	return []string{generatedIDPrefix + c.boot + string(strconv.AppendUint(digits[:0], c.serial.Add(1), 36))}
 }
 
-// identify writes a publication's id, and the one that JetStream tells duplicates by. A message that nothing may suppress gets an id of
+// setIDHeaders writes a publication's id, and the one that JetStream tells duplicates by. A message that nothing may suppress gets an id of
 // its own there, so that the repeat of a write that timed out is still stored once.
-func (c *Client) identify(h nats.Header, p *Publication, keyToken string) {
+func (c *Client) setIDHeaders(h nats.Header, p *Publication, keyToken string) {
 	if p.ID == "" {
-		h[headers.MsgID] = c.ownID()
+		h[headers.MsgID] = c.generateID()
 		return
 	}
 	h[headers.ID] = []string{p.ID}
@@ -138,15 +140,15 @@ func (c *Client) identify(h nats.Header, p *Publication, keyToken string) {
 		h[headers.Dedup] = []string{string(p.Dedup)}
 	}
 	if headers.DedupOf(h) != api.DedupWindow && !p.Replace { // a replacement finds its predecessor as a duplicate
-		h[headers.MsgID] = c.ownID()
+		h[headers.MsgID] = c.generateID()
 		return
 	}
 	// One tenant's id must not swallow another's.
 	h[headers.MsgID] = []string{keyToken + ":" + p.ID}
 }
 
-// message returns a publication as the stream stores it. key is its tenant's token.
-func (c *Client) message(q *config.Queue, p *Publication, key string, now time.Time) (*nats.Msg, error) {
+// buildMessage returns a publication as the stream stores it. key is its tenant's token.
+func (c *Client) buildMessage(q *config.Queue, p *Publication, key string, now time.Time) (*nats.Msg, error) {
 	class := names.NoPriority
 	if p.Level >= 0 {
 		class = names.Class(p.Level)
@@ -178,7 +180,7 @@ func (c *Client) message(q *config.Queue, p *Publication, key string, now time.T
 	}
 	headers.SetLock(h, p.Lock, p.LockLimit)
 	attributes.Write(h, p.Attributes)
-	c.identify(h, p, key)
+	c.setIDHeaders(h, p, key)
 	data := p.Data
 	if p.Compress || q.Compress != nil && int64(len(data)) >= q.Compress.MinBytes {
 		data = headers.Compress(data, h)

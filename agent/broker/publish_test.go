@@ -37,7 +37,7 @@ func TestPublishRoundTrip(t *testing.T) {
 		} {
 			p.Key = "acme"
 			before := time.Now().Add(-time.Second)
-			receipt, err := r.Publish(within(t), r.q, p)
+			receipt, err := r.Publish(testContext(t), r.q, p)
 			if err != nil || receipt.Duplicate || receipt.Level != 0 {
 				t.Fatalf("%d: %+v, %v", i, receipt, err)
 			}
@@ -72,7 +72,7 @@ func TestPublishHostileKeys(t *testing.T) {
 			keys = slices.DeleteFunc(keys, func(key string) bool { return key == m.Key })
 		}
 		for _, key := range []string{strings.Repeat("k", 129), strings.Repeat("🙂", 1250), "\xff\xfe"} {
-			if _, err := r.Publish(within(t), r.q, Publication{Key: key}); !errors.Is(err, names.ErrInvalidKey) {
+			if _, err := r.Publish(testContext(t), r.q, Publication{Key: key}); !errors.Is(err, names.ErrInvalidKey) {
 				t.Errorf("%.20q: %v", key, err)
 			}
 		}
@@ -102,7 +102,7 @@ func TestPublishDuplicates(t *testing.T) {
 		r := newRig(t, nil)
 		send := func(level int, key, id string) Receipt {
 			t.Helper()
-			receipt, err := r.Publish(within(t), r.q, Publication{Level: level, Key: key, ID: id, Data: []byte("x")})
+			receipt, err := r.Publish(testContext(t), r.q, Publication{Level: level, Key: key, ID: id, Data: []byte("x")})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -137,7 +137,7 @@ func TestPublishFull(t *testing.T) {
 			var err error
 			accepted := uint64(0)
 			for accepted < 100 {
-				if _, err = r.Publish(within(t), r.q, Publication{Level: 0, Key: "a", Data: make([]byte, 300)}); err != nil {
+				if _, err = r.Publish(testContext(t), r.q, Publication{Level: 0, Key: "a", Data: make([]byte, 300)}); err != nil {
 					break
 				}
 				accepted++
@@ -149,12 +149,12 @@ func TestPublishFull(t *testing.T) {
 			if accepted != 3 || r.stored() != accepted {
 				t.Errorf("%d were accepted, %d are stored", accepted, r.stored())
 			}
-			_, err = r.Publish(within(t), r.q, Publication{Level: 0, Key: "b"})
+			_, err = r.Publish(testContext(t), r.q, Publication{Level: 0, Key: "b"})
 			if another := err == nil; another != (reason == "max_messages_per_key") && reason != "max_bytes" {
 				t.Errorf("another tenant: %v", err)
 			}
 			r.finish()
-			if _, err := r.Publish(within(t), r.q, Publication{Level: 0, Key: "a", Data: make([]byte, 300)}); err != nil && reason != "max_bytes" {
+			if _, err := r.Publish(testContext(t), r.q, Publication{Level: 0, Key: "a", Data: make([]byte, 300)}); err != nil && reason != "max_bytes" {
 				t.Errorf("with room again: %v", err)
 			}
 		})
@@ -168,7 +168,7 @@ func TestPublishFullTogether(t *testing.T) {
 		results := make(chan error, 200)
 		for range 200 {
 			go func() {
-				_, err := r.Publish(within(t), r.q, Publication{Data: []byte("x")})
+				_, err := r.Publish(testContext(t), r.q, Publication{Data: []byte("x")})
 				results <- err
 			}()
 		}
@@ -188,16 +188,16 @@ func TestPublishFullTogether(t *testing.T) {
 
 func TestPublishTooLarge(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := newOutside(t)
+		s := newExternalServer(t)
 		r := s.rig(nil) // a server with NATS' usual limit of 1 MiB
 		limit := r.MaxPayload()
-		if _, err := r.Publish(within(t), r.q, Publication{Data: make([]byte, limit+1)}); !errors.Is(err, wire.ErrTooLarge) {
+		if _, err := r.Publish(testContext(t), r.q, Publication{Data: make([]byte, limit+1)}); !errors.Is(err, wire.ErrTooLarge) {
 			t.Errorf("payload over the limit: %v", err)
 		}
-		if _, err := r.Publish(within(t), r.q, Publication{Data: make([]byte, limit-10), Headers: map[string]string{"x": strings.Repeat("y", 20)}}); !errors.Is(err, wire.ErrTooLarge) {
+		if _, err := r.Publish(testContext(t), r.q, Publication{Data: make([]byte, limit-10), Headers: map[string]string{"x": strings.Repeat("y", 20)}}); !errors.Is(err, wire.ErrTooLarge) {
 			t.Errorf("over the limit with headers: %v", err)
 		}
-		if _, err := r.Publish(within(t), r.q, Publication{Data: make([]byte, limit-500)}); err != nil {
+		if _, err := r.Publish(testContext(t), r.q, Publication{Data: make([]byte, limit-500)}); err != nil {
 			t.Errorf("under the limit: %v", err)
 		}
 		if !r.Connected() || r.Connection().Reconnects != 0 {
@@ -211,7 +211,7 @@ func TestStreamsThatAreOnlyLookedAt(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		r.Streams.Fixed = true
-		if err := r.Streams.Ensure(within(t), r.q); err != nil {
+		if err := r.Streams.Ensure(testContext(t), r.q); err != nil {
 			t.Errorf("they are there: %v", err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
@@ -231,8 +231,8 @@ func TestPublishToANewQueue(t *testing.T) {
 		for _, after := range []time.Duration{0, time.Hour} {
 			r.PublishAsync(q, Publication{At: time.Now().Add(after)}, func(_ Receipt, err error) { answers <- err })
 		}
-		until(t, "nobody was there", func() bool { _, absent := r.absent.Load("new"); return absent })
-		if err := r.Streams.Ensure(within(t), q); err != nil {
+		until(t, "nobody was there", func() bool { _, absent := r.streamAbsentSince.Load("new"); return absent })
+		if err := r.Streams.Ensure(testContext(t), q); err != nil {
 			t.Fatal(err)
 		}
 		for range 2 {
@@ -247,7 +247,7 @@ func TestPublishUnavailable(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		missing := definition(func(q *config.Queue) { q.Name = "missing" })
-		if _, err := r.Publish(within(t), missing, Publication{}); !errors.Is(err, wire.ErrNobody) {
+		if _, err := r.Publish(testContext(t), missing, Publication{}); !errors.Is(err, wire.ErrNobody) {
 			t.Errorf("no stream: %v", err)
 		}
 		r.editStream(r.names.Stream(r.q.Name), func(c *jetstream.StreamConfig) { c.NoAck, c.RePublish = true, nil }) // no answer can come first
@@ -257,7 +257,7 @@ func TestPublishUnavailable(t *testing.T) {
 			t.Errorf("given up: %v", err)
 		}
 		r.Close()
-		if _, err := r.Publish(within(t), r.q, Publication{}); !errors.Is(err, wire.ErrClosed) && !errors.Is(err, wire.ErrUnavailable) {
+		if _, err := r.Publish(testContext(t), r.q, Publication{}); !errors.Is(err, wire.ErrClosed) && !errors.Is(err, wire.ErrUnavailable) {
 			t.Errorf("closed: %v", err)
 		}
 	})
@@ -268,7 +268,7 @@ func TestPoison(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		for _, weight := range []string{"0", "-1", "NaN", "Inf", "1e9", "abc", ""} {
-			r.raw("p0.a", "x", "Fairlead-Weight", weight, "Fairlead-Unknown", "1", "X-Up", "y")
+			r.publishRaw("p0.a", "x", "Fairlead-Weight", weight, "Fairlead-Unknown", "1", "X-Up", "y")
 		}
 		for _, m := range r.take(7) {
 			if m.Weight != 0 || len(m.Headers) != 1 || m.Headers["x-up"] != "y" {
@@ -303,7 +303,7 @@ func TestAWriteIsRepeatedInsideTheDedupWindow(t *testing.T) {
 			if tt.later > 0 {
 				p.At = time.Now().Add(tt.later)
 			}
-			if _, err := r.Publish(within(t), r.q, p); !errors.Is(err, wire.ErrOutcomeUnknown) {
+			if _, err := r.Publish(testContext(t), r.q, p); !errors.Is(err, wire.ErrOutcomeUnknown) {
 				t.Errorf("without an answer: %v", err)
 			}
 			job, standIn := 0, 0

@@ -16,29 +16,29 @@ import (
 )
 
 const (
-	// leaderless is how long a publisher waits for a queue that nobody leads, or whose stream does not answer yet.
-	leaderless = 4 * time.Second
-	// askAgain is the pause before such a queue is asked again.
-	askAgain = 100 * time.Millisecond
+	// leaderTimeout is how long a publisher waits for a queue that nobody leads, or whose stream does not answer yet.
+	leaderTimeout = 4 * time.Second
+	// retryInterval is the pause before such a queue is asked again.
+	retryInterval = 100 * time.Millisecond
 )
 
-// inlet is what an agent keeps for publishing to one queue.
-type inlet struct {
+// publisher is what an agent keeps for publishing to one queue.
+type publisher struct {
 	*lanes.Path
-	writer    *groupcommit.Writer
-	standings standingRequests
-	locks     lockPermit
+	writer     *groupcommit.Writer
+	idStatuses idStatusBatcher
+	locks      lockPermit
 }
 
-func (c *Client) inletOf(queue string) *inlet {
-	have, ok := c.inlets.Load(queue)
+func (c *Client) publisherOf(queue string) *publisher {
+	have, ok := c.publishers.Load(queue)
 	if !ok {
 		// All writes of this agent share one writer, so that nothing overtakes a write that waits for a group.
 		writer := groupcommit.New(queueStream{c.wire, c, queue})
-		path := lanes.New(writer, roomMaker{c, queue}, c.names.SubjectPrefix(queue))
-		have, _ = c.inlets.LoadOrStore(queue, &inlet{Path: path, writer: writer, standings: standingRequests{c: c, queue: queue}, locks: lockPermit{c: c, queue: queue}})
+		path := lanes.New(writer, leaderAdapter{c, queue}, c.names.SubjectPrefix(queue))
+		have, _ = c.publishers.LoadOrStore(queue, &publisher{Path: path, writer: writer, idStatuses: idStatusBatcher{c: c, queue: queue}, locks: lockPermit{c: c, queue: queue}})
 	}
-	return have.(*inlet)
+	return have.(*publisher)
 }
 
 func rulesOf(q *config.Queue) lanes.Rules {
@@ -57,7 +57,7 @@ func laneOf(q *config.Queue, token string) string {
 
 // enter stores a message that is no new publish, such as a delayed job that is due. It calls done once.
 func (c *Client) enter(q config.Queue, m *nats.Msg, done func(wire.PubAck, error)) {
-	ticket, _ := c.inletOf(q.Name).Arrive(lanes.Publish{Lane: laneOf(&q, tokenOf(m))}) // without an id or an order, it is always straight
+	ticket, _ := c.publisherOf(q.Name).Arrive(lanes.Publish{Lane: laneOf(&q, tokenOf(m))}) // without an id or an order, it is always straight
 	ticket.Store(m, rulesOf(&q), done)
 }
 
@@ -70,14 +70,14 @@ func (c *Client) enterAndWait(ctx context.Context, q config.Queue, m *nats.Msg) 
 // tokenOf returns the token of a message's tenant.
 func tokenOf(m *nats.Msg) string { return m.Subject[strings.LastIndexByte(m.Subject, '.')+1:] }
 
-// roomMaker is a queue's leader as a [lanes.Path] needs it.
-type roomMaker struct {
+// leaderAdapter is a queue's leader as a [lanes.Path] needs it.
+type leaderAdapter struct {
 	c     *Client
 	queue string
 }
 
 // MakeRoom implements lanes.Leader.
-func (r roomMaker) MakeRoom(s lanes.Shortage, done func(lanes.Room)) {
+func (r leaderAdapter) MakeRoom(s lanes.Shortage, done func(lanes.Room)) {
 	if r.c.Room == nil {
 		done(lanes.Full)
 		return

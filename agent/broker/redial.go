@@ -12,7 +12,7 @@ import (
 func (c *Client) redial(dial func() (*nats.Conn, error)) {
 	for {
 		select {
-		case <-c.broken:
+		case <-c.connClosed:
 		case <-c.life.Done():
 			return
 		}
@@ -31,8 +31,8 @@ func (c *Client) redial(dial func() (*nats.Conn, error)) {
 }
 
 func (c *Client) replaceConnection(dial func() (*nats.Conn, error)) error {
-	c.replacement.Lock()
-	defer c.replacement.Unlock()
+	c.replaceMu.Lock()
+	defer c.replaceMu.Unlock()
 	nc, err := dial()
 	if err != nil {
 		return err
@@ -43,9 +43,9 @@ func (c *Client) replaceConnection(dial func() (*nats.Conn, error)) error {
 	return err
 }
 
-// inUse reports whether nc is the client's connection. A new one's callbacks wait here until it is in place.
-func (c *Client) inUse(nc *nats.Conn) bool {
-	c.replacement.Lock()
-	defer c.replacement.Unlock()
+// isCurrent reports whether nc is the client's connection. A new one's callbacks wait here until it is in place.
+func (c *Client) isCurrent(nc *nats.Conn) bool {
+	c.replaceMu.Lock()
+	defer c.replaceMu.Unlock()
 	return c.wire.NC.Current() == nc
 }

@@ -14,7 +14,7 @@ import (
 
 func TestReconnectsAfterAnUnknownServerError(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := newOutside(t)
+		s := newExternalServer(t)
 		r := s.rig(nil)
 		r.publish(0, "a", "before")
 		r.finish()
@@ -25,7 +25,7 @@ func TestReconnectsAfterAnUnknownServerError(t *testing.T) {
 			t.Fatal(err)
 		}
 		until(t, "the new limit is known", func() bool {
-			_, err := r.Publish(within(t), r.q, Publication{Data: make([]byte, 512<<10)})
+			_, err := r.Publish(testContext(t), r.q, Publication{Data: make([]byte, 512<<10)})
 			return errors.Is(err, wire.ErrTooLarge)
 		})
 		if !first.IsClosed() || r.Connection().Reconnects != 1 {
@@ -35,7 +35,7 @@ func TestReconnectsAfterAnUnknownServerError(t *testing.T) {
 		if m := r.finish(); string(m.Data) != "after" {
 			t.Errorf("got %q", m.Data)
 		}
-		if _, err := r.Bucket().Put(within(t), "sync", nil); err != nil {
+		if _, err := r.Bucket().Put(testContext(t), "sync", nil); err != nil {
 			t.Error(err)
 		}
 	})
@@ -55,7 +55,7 @@ func TestRotatedSecretsAreReread(t *testing.T) {
 					o.Username, o.Password = user, secret
 				}
 			}
-			s := newOutside(t, func(o *server.Options) { rotate(o, "old") })
+			s := newExternalServer(t, func(o *server.Options) { rotate(o, "old") })
 			o := s.options()
 			o.NATS.TokenFile = file
 			if user != "" {

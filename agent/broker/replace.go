@@ -21,8 +21,8 @@ import (
 // The message says so in a header, so that the queue's leader finishes the other one although this agent may die. The publisher is
 // answered when the leader has done it. Without a leader the next one does, before it hands out anything; but it does not look among the
 // delayed messages, so the outcome of a delayed version is then unknown.
-func (j *publishing) replace() (Receipt, error) {
-	r := &queue.Replacement{ID: j.name(), Within: j.Within}
+func (j *publishOp) replace() (Receipt, error) {
+	r := &queue.Replacement{ID: j.qualifiedID(), Within: j.Within}
 	r.Kind = j.Kind
 	if j.isDelayed() { // the leader reads any other job itself
 		r.Lock, r.Attributes = j.Lock, j.Attributes
@@ -46,11 +46,11 @@ func (j *publishing) replace() (Receipt, error) {
 }
 
 // replacesDelayed reports whether the id has a delayed job. After the dedup window, only the leader's index knows that.
-func (j *publishing) replacesDelayed() bool {
-	if j.heldByDelayed() {
+func (j *publishOp) replacesDelayed() bool {
+	if j.isHeldByDelayed() {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), leaderless)
+	ctx, cancel := context.WithTimeout(context.Background(), leaderTimeout)
 	defer cancel()
 	job, _ := j.c.Jobs.Unfinished(ctx, j.queue.Name, j.Key, j.ID) // without an answer, the refusal stands
 	return job != nil && job.Seq == 0
@@ -58,7 +58,7 @@ func (j *publishing) replacesDelayed() bool {
 
 // replaceWith stores a version, and has the leader replace the older jobs. since is when the first one was published for which it
 // stands; zero means itself.
-func (j *publishing) replaceWith(r *queue.Replacement, since time.Time) (Receipt, error) {
+func (j *publishOp) replaceWith(r *queue.Replacement, since time.Time) (Receipt, error) {
 	receipt, err := j.storeVersion(r, since)
 	if err != nil {
 		return receipt, err
@@ -69,18 +69,18 @@ func (j *publishing) replaceWith(r *queue.Replacement, since time.Time) (Receipt
 	case err != nil && r.Handle != "":
 		return Receipt{}, wire.Explain(wire.ErrOutcomeUnknown, "the job is stored, but the queue's leader has not yet removed the older jobs with the same id")
 	case err == nil && done.Replaced != "":
-		_, _ = j.c.canceller().Cancel(ctx, *j.queue, j.token, done.Replaced, api.JobReplaced) // if it comes all the same, the leader finishes it
+		_, _ = j.c.legacyCanceller().Cancel(ctx, *j.queue, j.token, done.Replaced, api.JobReplaced) // if it comes all the same, the leader finishes it
 	}
 	return receipt, nil
 }
 
 // storeVersion stores a version under its id, or under an id of its own if an earlier job has that.
-func (j *publishing) storeVersion(r *queue.Replacement, since time.Time) (Receipt, error) {
+func (j *publishOp) storeVersion(r *queue.Replacement, since time.Time) (Receipt, error) {
 	if j.queue.OrderedKeys || j.queue.SingleActiveConsumer {
 		j.ticket.Hold() // a second write is likely, and here the next line must not overtake it
 	}
 	defer j.ticket.Leave()
-	receipt, err := j.storeNewest(r, since, false)
+	receipt, err := j.writeVersion(r, since, false)
 	if err != nil || !receipt.Duplicate {
 		return receipt, err
 	}
@@ -95,11 +95,11 @@ func (j *publishing) storeVersion(r *queue.Replacement, since time.Time) (Receip
 		first.Since = since
 	}
 	r.First = first
-	return j.storeNewest(r, first.Since, true)
+	return j.writeVersion(r, first.Since, true)
 }
 
-// storeNewest stores a message with what it replaces. again is true when another one has its id.
-func (j *publishing) storeNewest(r *queue.Replacement, since time.Time, again bool) (Receipt, error) {
+// writeVersion stores a message with what it replaces. again is true when another one has its id.
+func (j *publishOp) writeVersion(r *queue.Replacement, since time.Time, idTaken bool) (Receipt, error) {
 	latest := since.Add(j.Within)
 	if !latest.After(r.Since) { // the first one's time is over, or this is the first
 		latest = r.Since.Add(j.Within)
@@ -109,12 +109,12 @@ func (j *publishing) storeNewest(r *queue.Replacement, since time.Time, again bo
 	if j.Within > 0 && j.At.After(latest) {
 		version.At = latest
 	}
-	m, err := j.c.message(j.queue, &version.Publication, j.token, r.Since)
+	m, err := j.c.buildMessage(j.queue, &version.Publication, j.token, r.Since)
 	if err != nil {
 		return Receipt{}, err
 	}
-	if again {
-		m.Header[headers.MsgID] = j.c.ownID()
+	if idTaken {
+		m.Header[headers.MsgID] = j.c.generateID()
 	}
 	text, _ := json.Marshal(r) // cannot fail: numbers, strings and times
 	m.Header[headers.Replace] = []string{string(text)}
@@ -123,7 +123,7 @@ func (j *publishing) storeNewest(r *queue.Replacement, since time.Time, again bo
 }
 
 // holderOf returns the message of which another one was a duplicate, or the zero value if it is not stored any more.
-func (j *publishing) holderOf(r Receipt) (n journal.Newest) {
+func (j *publishOp) holderOf(r Receipt) (n journal.Newest) {
 	switch ctx := context.Background(); {
 	case r.Seq > 0:
 		if a, err := j.c.Lead(ctx, j.queue.Name, leader.Do{Where: r.Seq}); err == nil {

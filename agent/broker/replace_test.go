@@ -15,23 +15,23 @@ import (
 	"github.com/fairlead/fairlead/internal/bubble"
 )
 
-// newest publishes a message that replaces the one of its id that waits.
-func (r *rig) newest(data string, delay, latest time.Duration) Receipt {
+// publishReplacement publishes a message that replaces the one of its id that waits.
+func (r *rig) publishReplacement(data string, delay, latest time.Duration) Receipt {
 	r.t.Helper()
 	p := Publication{Level: 1, Key: "acme", ID: "doc", Data: []byte(data), Replace: true, Within: latest}
 	if delay > 0 {
 		p.At = time.Now().Add(delay)
 	}
-	receipt, err := r.Publish(within(r.t), r.q, p)
+	receipt, err := r.Publish(testContext(r.t), r.q, p)
 	if err != nil || receipt.Duplicate {
 		r.t.Fatal(receipt, err)
 	}
-	r.stores(receipt.Seq)
+	r.noteStored(receipt.Seq)
 	return receipt
 }
 
-// rest takes what waits, up to a last message, and returns the payloads.
-func (r *rig) rest() (got []string) {
+// takeRemaining takes what waits, up to a last message, and returns the payloads.
+func (r *rig) takeRemaining() (got []string) {
 	r.t.Helper()
 	r.publish(2, "", "end")
 	for {
@@ -50,25 +50,25 @@ func TestOnlyTheNewestVersionIsDelivered(t *testing.T) {
 		a := newRig(t, nil)
 		b := a.another()
 		b.Lead = a.Lead
-		if _, err := a.Publish(within(t), a.q, Publication{Level: 0, Key: "acme", ID: "doc", Data: []byte("first")}); err != nil {
+		if _, err := a.Publish(testContext(t), a.q, Publication{Level: 0, Key: "acme", ID: "doc", Data: []byte("first")}); err != nil {
 			t.Fatal(err)
 		}
 		a.publish(1, "acme", "other")
-		b.newest("second", 0, 0)
+		b.publishReplacement("second", 0, 0)
 		var all sync.WaitGroup
 		for i := range 20 { // in the order of the calls
 			all.Add(1)
 			a.PublishAsync(a.q, Publication{Level: 1, Key: "acme", ID: "doc", Data: fmt.Append(nil, i), Replace: true}, func(Receipt, error) { all.Done() })
 		}
 		all.Wait()
-		if got := fmt.Sprint(a.rest()); got != "[other 19]" {
+		if got := fmt.Sprint(a.takeRemaining()); got != "[other 19]" {
 			t.Errorf("got %s", got)
 		}
 		for i := range 20 { // at once
-			all.Go(func() { []*rig{a, b}[i%2].newest("at once", 0, 0) })
+			all.Go(func() { []*rig{a, b}[i%2].publishReplacement("at once", 0, 0) })
 		}
 		all.Wait()
-		if got := fmt.Sprint(a.rest()); got != "[at once]" {
+		if got := fmt.Sprint(a.takeRemaining()); got != "[at once]" {
 			t.Errorf("then %s", got)
 		}
 	})
@@ -79,7 +79,7 @@ func TestNobodyTellsTheLeaderWhatIsReplaced(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := newRig(t, nil)
 		b := a.another()
-		a.newest("old", 0, 0)
+		a.publishReplacement("old", 0, 0)
 		lead := b.Lead
 		b.Lead = func(ctx context.Context, name string, d leader.Do) (*leader.Answer, error) {
 			if d.Replace != nil {
@@ -90,8 +90,8 @@ func TestNobodyTellsTheLeaderWhatIsReplaced(t *testing.T) {
 			}
 			return lead(ctx, name, d)
 		}
-		b.newest("new", 0, 0)
-		if got := fmt.Sprint(b.rest()); got != "[new]" {
+		b.publishReplacement("new", 0, 0)
+		if got := fmt.Sprint(b.takeRemaining()); got != "[new]" {
 			t.Errorf("got %s", got)
 		}
 	})
@@ -108,18 +108,18 @@ func TestANewVersionIsNoDuplicateOfItself(t *testing.T) {
 		for i := range receipts {
 			once := write
 			var err error
-			j := &publishing{Publication: p, c: r.Client, queue: &r.q, inlet: r.inletOf(r.q.Name), token: "acme"}
-			j.ticket, _ = j.inlet.Arrive(lanes.Publish{})
+			j := &publishOp{Publication: p, c: r.Client, queue: &r.q, publisher: r.publisherOf(r.q.Name), token: "acme"}
+			j.ticket, _ = j.publisher.Arrive(lanes.Publish{})
 			if receipts[i], err = j.replaceWith(&once, time.Time{}); err != nil {
 				t.Fatal(err)
 			}
 			if i == 0 {
-				r.stores(receipts[i].Seq)
+				r.noteStored(receipts[i].Seq)
 				defer r.settle(r.take(1)[0], queue.Ack, "")
 			}
 		}
-		if receipts[0] != receipts[1] || r.left() != 1 {
-			t.Errorf("answered %+v, then %+v; %d are left, want the one that its app has", receipts[0], receipts[1], r.left())
+		if receipts[0] != receipts[1] || r.countUnfinished() != 1 {
+			t.Errorf("answered %+v, then %+v; %d are left, want the one that its app has", receipts[0], receipts[1], r.countUnfinished())
 		}
 	})
 }
@@ -130,18 +130,18 @@ func TestDelayedVersions(t *testing.T) {
 		r := newRig(t, nil)
 		r.mover()
 		began := time.Now()
-		r.newest("1", 2*time.Second, 4*time.Second)
-		r.newest("2", 2*time.Second, 4*time.Second)
+		r.publishReplacement("1", 2*time.Second, 4*time.Second)
+		r.publishReplacement("2", 2*time.Second, 4*time.Second)
 		if n := r.leftDelayed(); n != 1 {
 			t.Errorf("%d are delayed", n)
 		}
-		r.newest("3", time.Hour, 4*time.Second)
+		r.publishReplacement("3", time.Hour, 4*time.Second)
 		m := r.finish()
 		if took := m.EnqueuedAt.Sub(began); string(m.Data) != "3" || took < 4*time.Second || took > 4*time.Second+moverPoll {
 			t.Errorf("got %s after %v", m.Data, took)
 		}
-		r.newest("4", 0, 0)
-		if got := fmt.Sprint(r.rest()); got != "[4]" {
+		r.publishReplacement("4", 0, 0)
+		if got := fmt.Sprint(r.takeRemaining()); got != "[4]" {
 			t.Errorf("then %s", got)
 		}
 	})
@@ -153,8 +153,8 @@ func TestVersionsWithAVeryShortLongestWaitAreDelivered(t *testing.T) {
 		r := newRig(t, nil)
 		r.mover()
 		until(t, "three versions wait in the queue", func() bool {
-			r.newest("edit", time.Hour, 20*time.Millisecond)
-			return r.left() >= 3
+			r.publishReplacement("edit", time.Hour, 20*time.Millisecond)
+			return r.countUnfinished() >= 3
 		})
 	})
 }
@@ -165,7 +165,7 @@ func TestVersionsThatNeverStopAreDeliveredAfterEachLongestWait(t *testing.T) {
 	for name, before := range map[string]func(*rig){
 		"from the start": func(*rig) {},
 		"after a version without a longest wait": func(r *rig) {
-			r.newest("old", time.Hour, 0)
+			r.publishReplacement("old", time.Hour, 0)
 			time.Sleep(longest) // it is overdue, and yet not due
 		},
 		"after a plain delayed job": func(r *rig) {
@@ -179,9 +179,9 @@ func TestVersionsThatNeverStopAreDeliveredAfterEachLongestWait(t *testing.T) {
 			before(r)
 			// Nobody takes the jobs. A version that has waited long enough keeps its place, so they add up.
 			until(t, "three versions wait in the queue", func() bool {
-				r.newest("edit", time.Hour, longest)
+				r.publishReplacement("edit", time.Hour, longest)
 				time.Sleep(longest / 10)
-				return r.left() >= 3
+				return r.countUnfinished() >= 3
 			})
 		})
 	}

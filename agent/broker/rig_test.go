@@ -32,11 +32,11 @@ const patience = 20 * time.Second
 type rig struct {
 	*Client
 	t     testing.TB
-	nats  *outside                     // nil with an embedded server
+	nats  *externalServer              // nil with an embedded server
 	q     config.Queue                 // in force
 	last  atomic.Uint64                // the newest message that was published
 	force atomic.Pointer[config.Queue] // the same, for other goroutines
-	seat  func() *seated               // the agent's part in the queue, which begins when it is needed
+	seat  func() *member               // the agent's part in the queue, which begins when it is needed
 
 	leaderPatience time.Duration // of that part; 0 is the default
 	away           atomic.Bool   // that part has not been told yet that the connection is back
@@ -62,7 +62,7 @@ func arrivalOrder(q *config.Queue) { q.FairShare.Enabled = false }
 // real clock too, but a test that waits should run in bubble.Test.
 func newRig(t testing.TB, change func(*config.Queue)) *rig {
 	t.Helper()
-	return newOutside(t, func(o *server.Options) { o.MaxPayload = 8 << 20 }).rig(change)
+	return newExternalServer(t, func(o *server.Options) { o.MaxPayload = 8 << 20 }).rig(change)
 }
 
 // another is a second agent on the same server.
@@ -78,7 +78,7 @@ func connect(t testing.TB, o Options) *Client {
 	if o.Logger == nil {
 		o.Logger = hclog.NewNullLogger()
 	}
-	c, err := Connect(within(t), o)
+	c, err := Connect(testContext(t), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func rigOf(t testing.TB, c *Client, q config.Queue) *rig {
 	t.Helper()
 	r := &rig{Client: c, t: t, q: q}
 	r.force.Store(&q)
-	r.seat = sync.OnceValue(func() *seated { return r.sit(r.Boot()) })
+	r.seat = sync.OnceValue(func() *member { return r.join(r.Boot()) })
 
 	r.Room = func(_ string, room leader.Room, done func(*leader.Answer)) {
 		r.seat().Post(func(m *leader.Member) { m.Do(leader.Do{Room: &room}, done) })
@@ -107,7 +107,7 @@ func rigOf(t testing.TB, c *Client, q config.Queue) *rig {
 			time.Sleep(pause)
 		}
 	}
-	if err := r.Streams.EnsureBucket(within(r.t), config.Coordination{}); err != nil {
+	if err := r.Streams.EnsureBucket(testContext(r.t), config.Coordination{}); err != nil {
 		r.t.Fatal(err)
 	}
 	r.Bucket().Start()
@@ -121,13 +121,13 @@ func (r *rig) define(q config.Queue) {
 	r.t.Helper()
 	r.q = q
 	r.force.Store(&q)
-	if err := r.Streams.Ensure(within(r.t), q); err != nil {
+	if err := r.Streams.Ensure(testContext(r.t), q); err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-// within is a context that ends before the test's patience does.
-func within(t testing.TB) context.Context {
+// testContext is a context that ends before the test's patience does.
+func testContext(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	t.Cleanup(cancel)
 	return ctx
@@ -151,8 +151,8 @@ func until(t testing.TB, what string, ok func() bool) {
 	bubble.Until(t, patience, what, ok)
 }
 
-// stores notes a message that was published. Several goroutines may publish.
-func (r *rig) stores(seq uint64) {
+// noteStored notes a message that was published. Several goroutines may publish.
+func (r *rig) noteStored(seq uint64) {
 	for last := r.last.Load(); seq > last && !r.last.CompareAndSwap(last, seq); last = r.last.Load() {
 	}
 }
@@ -160,26 +160,26 @@ func (r *rig) stores(seq uint64) {
 // publish stores one message as the socket would.
 func (r *rig) publish(level int, key, data string) Receipt {
 	r.t.Helper()
-	receipt, err := r.Publish(within(r.t), r.q, Publication{Level: level, Key: key, Data: []byte(data)})
+	receipt, err := r.Publish(testContext(r.t), r.q, Publication{Level: level, Key: key, Data: []byte(data)})
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	r.stores(receipt.Seq)
+	r.noteStored(receipt.Seq)
 	return receipt
 }
 
-// raw publishes as any NATS client can, past all of Fairlead's checks, and returns the sequence.
-func (r *rig) raw(subject, data string, headers ...string) uint64 {
+// publishRaw publishes as any NATS client can, past all of Fairlead's checks, and returns the sequence.
+func (r *rig) publishRaw(subject, data string, headers ...string) uint64 {
 	r.t.Helper()
 	m := &nats.Msg{Subject: r.names.SubjectPrefix(r.q.Name) + subject, Data: []byte(data), Header: nats.Header{}}
 	for i := 0; i < len(headers); i += 2 {
 		m.Header[headers[i]] = []string{headers[i+1]}
 	}
-	ack, err := r.wire.JS.PublishMsg(within(r.t), m)
+	ack, err := r.wire.JS.PublishMsg(testContext(r.t), m)
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	r.stores(ack.Sequence)
+	r.noteStored(ack.Sequence)
 	return ack.Sequence
 }
 
@@ -198,7 +198,7 @@ func (r *rig) backlog(n int, subject string) {
 // stored counts the messages in the queue's stream.
 func (r *rig) stored() uint64 {
 	r.t.Helper()
-	info, err := r.wire.Subjects(within(r.t), r.names.Stream(r.q.Name), "")
+	info, err := r.wire.Subjects(testContext(r.t), r.names.Stream(r.q.Name), "")
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -222,11 +222,11 @@ func (r *rig) take(n int) []*Message {
 // settle says what became of a message.
 func (r *rig) settle(m *Message, result queue.Result, reason string) {
 	r.t.Helper()
-	r.told(queue.OK, m, result, reason)
+	r.settleExpecting(queue.OK, m, result, reason)
 }
 
-// told settles a message, and wants an answer.
-func (r *rig) told(want queue.Status, m *Message, result queue.Result, reason string) {
+// settleExpecting settles a message, and wants an answer.
+func (r *rig) settleExpecting(want queue.Status, m *Message, result queue.Result, reason string) {
 	r.t.Helper()
 	if st := r.seat().settle(r.t, queue.Settlement{Seq: m.Seq, Delivery: journal.Delivery{Boot: m.Boot, Take: m.Take}, Result: result, Reason: reason}); st != want {
 		r.t.Fatalf("%s of message %d: %s, want %s", result, m.Seq, st, want)
@@ -241,10 +241,10 @@ func (r *rig) finish() *Message {
 	return m
 }
 
-// left is how many messages are not finished. What is finished can stay in the stream for a while.
-func (r *rig) left() int {
+// countUnfinished is how many messages are not finished. What is finished can stay in the stream for a while.
+func (r *rig) countUnfinished() int {
 	r.t.Helper()
-	a, err := r.seat().Do(within(r.t), leader.Do{Numbers: new(int)})
+	a, err := r.seat().Do(testContext(r.t), leader.Do{Numbers: new(int)})
 	if err != nil || a.Numbers == nil {
 		return -1
 	}
@@ -255,10 +255,10 @@ func (r *rig) left() int {
 	return n
 }
 
-// finished waits until all messages are finished.
-func (r *rig) finished() {
+// awaitFinished waits until all messages are finished.
+func (r *rig) awaitFinished() {
 	r.t.Helper()
-	until(r.t, "all messages are finished", func() bool { return r.left() == 0 })
+	until(r.t, "all messages are finished", func() bool { return r.countUnfinished() == 0 })
 }
 
 func payloads(messages []*Message) string {

@@ -17,7 +17,7 @@ import (
 // What this identity may not make is told in the server's words, and not after a wait for an answer that never comes.
 func TestWhoMayNotMakeStreamsIsTold(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := newOutside(t, func(o *server.Options) {
+		s := newExternalServer(t, func(o *server.Options) {
 			o.Users = []*server.User{
 				{Username: "admin", Password: "admin"},
 				{Username: "weak", Password: "weak", Permissions: &server.Permissions{Publish: &server.SubjectPermission{
@@ -29,7 +29,7 @@ func TestWhoMayNotMakeStreamsIsTold(t *testing.T) {
 		strong := s.rig(nil)
 		s.user = "weak:weak@"
 		named := func(name string) config.Queue { return definition(func(q *config.Queue) { q.Name = name }) }
-		weak, err := Connect(within(t), Options{
+		weak, err := Connect(testContext(t), Options{
 			NATS: s.options().NATS, InProcess: s, Bucket: "fairlead", Agent: "weak", Logger: hclog.NewNullLogger(),
 			Queues: []config.Queue{strong.q, named("fresh"), named("hidden")},
 		})
@@ -40,9 +40,9 @@ func TestWhoMayNotMakeStreamsIsTold(t *testing.T) {
 		changed := strong.q
 		changed.Limits.MaxMessages = 7
 		for subject, err := range map[string]error{
-			"STREAM.CREATE.FL_J_fresh":  weak.Streams.Ensure(within(t), named("fresh")),
-			"STREAM.INFO.FL_J_hidden":   weak.Streams.Ensure(within(t), named("hidden")),
-			"STREAM.UPDATE.FL_Q_orders": weak.Streams.Ensure(within(t), changed),
+			"STREAM.CREATE.FL_J_fresh":  weak.Streams.Ensure(testContext(t), named("fresh")),
+			"STREAM.INFO.FL_J_hidden":   weak.Streams.Ensure(testContext(t), named("hidden")),
+			"STREAM.UPDATE.FL_Q_orders": weak.Streams.Ensure(testContext(t), changed),
 		} {
 			if !errors.Is(err, nats.ErrPermissionViolation) || !strings.Contains(err.Error(), subject) {
 				t.Errorf("%s: %v", subject, err)
@@ -52,7 +52,7 @@ func TestWhoMayNotMakeStreamsIsTold(t *testing.T) {
 				t.Errorf("%s: it names the list of what setting up needs: %t: %v", subject, told, err)
 			}
 		}
-		if err := weak.Streams.Ensure(within(t), strong.q); err != nil {
+		if err := weak.Streams.Ensure(testContext(t), strong.q); err != nil {
 			t.Errorf("a stream that is as it should be: %v", err)
 		}
 	})

@@ -23,7 +23,7 @@ func TestOlder(t *testing.T) {
 		"v2.14.9": true, "2.14.9-RC.1": true, "2.14.10-RC.1": false, "2.14.9+build": true,
 		"": false, "dev": false, "2.14": false, "2.x.1": false,
 	} {
-		if got := older(version, "2.14.10"); got != want {
+		if got := isOlderVersion(version, "2.14.10"); got != want {
 			t.Errorf("%q is older: %v, want %v", version, got, want)
 		}
 	}
@@ -50,7 +50,7 @@ func TestOldServerIsNamed(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()
 		c, err := Connect(ctx, Options{
-			NATS: config.NATS{URLs: []string{greeter(t, version)}, Prefix: "fl"}, Bucket: "b", Agent: "a",
+			NATS: config.NATS{URLs: []string{startVersionServer(t, version)}, Prefix: "fl"}, Bucket: "b", Agent: "a",
 			Logger: hclog.New(&hclog.LoggerOptions{Output: &log}),
 		})
 		if err != nil {
@@ -70,8 +70,8 @@ func TestOldServerIsNamed(t *testing.T) {
 	}
 }
 
-// greeter is a server that says its version, and answers pings.
-func greeter(t *testing.T, version string) (url string) {
+// startVersionServer is a server that says its version, and answers pings.
+func startVersionServer(t *testing.T, version string) (url string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

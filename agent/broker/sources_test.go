@@ -16,15 +16,15 @@ import (
 
 func level(n int) *int { return &n }
 
-// from gives a queue sources.
-func from(sources ...config.Source) func(*config.Queue) {
+// withSources gives a queue sources.
+func withSources(sources ...config.Source) func(*config.Queue) {
 	return func(q *config.Queue) { q.Sources = sources }
 }
 
 // events makes a plain stream, as anybody's application would.
 func (r *rig) events(name string, subjects ...string) {
 	r.t.Helper()
-	if _, err := r.wire.JS.CreateStream(within(r.t), jetstream.StreamConfig{Name: name, Subjects: subjects}); err != nil {
+	if _, err := r.wire.JS.CreateStream(testContext(r.t), jetstream.StreamConfig{Name: name, Subjects: subjects}); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -36,7 +36,7 @@ func (r *rig) emit(subject, data string, headers ...string) uint64 {
 	for i := 0; i < len(headers); i += 2 {
 		m.Header[headers[i]] = []string{headers[i+1]}
 	}
-	ack, err := r.wire.JS.PublishMsg(within(r.t), m)
+	ack, err := r.wire.JS.PublishMsg(testContext(r.t), m)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func (r *rig) sourced(n uint64) {
 // subjectCounts is what the queue's stream holds, as subject:count.
 func (r *rig) subjectCounts() string {
 	r.t.Helper()
-	info, err := r.wire.Subjects(within(r.t), r.names.Stream(r.q.Name), r.names.Subjects(r.q.Name))
+	info, err := r.wire.Subjects(testContext(r.t), r.names.Stream(r.q.Name), r.names.Subjects(r.q.Name))
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func TestSources(t *testing.T) {
 		r.emit("plain", "3")
 		r.publish(1, "x", "stored after the events, before the source")
 		q := r.q
-		from(config.Source{Stream: "EVENTS", Subject: "events.*.>", Key: "{{wildcard(1)}}", Priority: level(0)}, config.Source{Stream: "PLAIN", Subject: "plain", Key: "k.1"})(&q)
+		withSources(config.Source{Stream: "EVENTS", Subject: "events.*.>", Key: "{{wildcard(1)}}", Priority: level(0)}, config.Source{Stream: "PLAIN", Subject: "plain", Key: "k.1"})(&q)
 		r.define(q)
 		r.sourced(4)
 		if got := r.subjectCounts(); got != "d.k=2E1:1 p0.acme:1 p0.globex:1 p1.x:1" {
@@ -101,12 +101,12 @@ func TestSources(t *testing.T) {
 		if m := r.take(1)[0]; string(m.Data) != "4" {
 			t.Errorf("%q", m.Data)
 		}
-		if problems, err := r.Streams.SourceProblems(within(t), r.q); err != nil || problems != nil {
+		if problems, err := r.Streams.SourceProblems(testContext(t), r.q); err != nil || problems != nil {
 			t.Errorf("problems: %q, %v", problems, err)
 		}
 
 		// Without its source nothing comes any more, what came stays.
-		from(config.Source{Stream: "PLAIN", Subject: "plain", Key: "k.1"})(&q)
+		withSources(config.Source{Stream: "PLAIN", Subject: "plain", Key: "k.1"})(&q)
 		r.define(q)
 		before := r.stored()
 		r.emit("events.acme.late", "5")
@@ -121,7 +121,7 @@ func TestSources(t *testing.T) {
 // Tokens that are no keys as they stand become keys, and each message comes once.
 func TestSourcedMessagesOnOddSubjects(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRig(t, from(config.Source{Stream: "EVENTS", Subject: "events.*.>", Key: "{{wildcard(1)}}", Priority: level(0)}))
+		r := newRig(t, withSources(config.Source{Stream: "EVENTS", Subject: "events.*.>", Key: "{{wildcard(1)}}", Priority: level(0)}))
 		r.events("EVENTS", "events.>")
 		for token, key := range map[string]string{
 			"plain": "plain", "a=b": "a=b", "user@x": "user@x", "é": "é", "=ZZ": "=ZZ", "a=2Eb": "a.b", "_": "", "$1": "$1", strings.Repeat("k", 200): "",
@@ -139,7 +139,7 @@ func TestSourcedMessagesOnOddSubjects(t *testing.T) {
 				t.Errorf("%q came from %v", m.Data, m.Headers)
 			}
 		}
-		r.finished()
+		r.awaitFinished()
 	})
 }
 
@@ -149,7 +149,7 @@ func TestSourcesWaitForRoom(t *testing.T) {
 		r := newRig(t, func(q *config.Queue) {
 			q.FairShare.Enabled = false
 			q.Limits.MaxMessages = 10
-			from(config.Source{Stream: "EVENTS", Subject: "events.*", Priority: level(0)})(q)
+			withSources(config.Source{Stream: "EVENTS", Subject: "events.*", Priority: level(0)})(q)
 		})
 		r.events("EVENTS", "events.*")
 		const n = 25
@@ -166,7 +166,7 @@ func TestSourcesWaitForRoom(t *testing.T) {
 				t.Fatalf("came as %v", got)
 			}
 		}
-		r.finished()
+		r.awaitFinished()
 	})
 }
 
@@ -174,7 +174,7 @@ func TestSourcesWaitForRoom(t *testing.T) {
 func TestASourceThatLeadsElsewhereGoesOn(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		source := config.Source{Stream: "EVENTS", Subject: "events.*.>", Priority: level(2)}
-		r := newRig(t, from(source))
+		r := newRig(t, withSources(source))
 		r.events("EVENTS", "events.>")
 		for i := range 20 {
 			r.emit("events.a.x", fmt.Sprint(i))
@@ -187,7 +187,7 @@ func TestASourceThatLeadsElsewhereGoesOn(t *testing.T) {
 		for i, change := range []func(){func() { source.Priority = level(0) }, func() { source.Key = "{{wildcard(1)}}" }, func() { source.Priority = nil }} {
 			change()
 			q := r.q
-			from(source)(&q)
+			withSources(source)(&q)
 			r.define(q)
 			r.define(q) // a second agent says the same
 			r.emit("events.a.x", fmt.Sprint("after change ", i))
@@ -210,26 +210,26 @@ func TestASourceThatLeadsElsewhereGoesOn(t *testing.T) {
 // A stream that does not exist is told, and so is one that has nothing that a source could take.
 func TestAMissingSource(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRig(t, from(config.Source{Stream: "EVENTS", Subject: "events.>"}, config.Source{Stream: "EVENTS", Subject: "other.>"}))
+		r := newRig(t, withSources(config.Source{Stream: "EVENTS", Subject: "events.>"}, config.Source{Stream: "EVENTS", Subject: "other.>"}))
 		var problems []string
 		until(t, "the problem is told", func() bool {
 			var err error
-			problems, err = r.Streams.SourceProblems(within(t), r.q)
+			problems, err = r.Streams.SourceProblems(testContext(t), r.q)
 			return err == nil && problems != nil
 		})
 		if len(problems) != 1 || problems[0] != "queue orders: source stream EVENTS does not exist; JetStream keeps trying" {
 			t.Errorf("told %q", problems)
 		}
-		if found := r.CheckAccess(within(t), []config.Queue{r.q}); len(found) != 1 || !strings.Contains(found[0], "source stream EVENTS does not exist") {
+		if found := r.CheckAccess(testContext(t), []config.Queue{r.q}); len(found) != 1 || !strings.Contains(found[0], "source stream EVENTS does not exist") {
 			t.Errorf("found %q", found)
 		}
 		r.events("EVENTS", "events.>") // the server looks for it again after a while: see the integration tests
-		if found := r.CheckAccess(within(t), []config.Queue{r.q}); len(found) != 1 || !strings.Contains(found[0], `no subject of stream EVENTS (events.>) matches "other.>"`) {
+		if found := r.CheckAccess(testContext(t), []config.Queue{r.q}); len(found) != 1 || !strings.Contains(found[0], `no subject of stream EVENTS (events.>) matches "other.>"`) {
 			t.Errorf("found %q", found)
 		}
 		q := r.q
-		from(config.Source{Stream: "NEW", Subject: "new"})(&q)
-		if problems, err := r.Streams.SourceProblems(within(t), q); err != nil || len(problems) != 1 || !strings.Contains(problems[0], "NEW is not set up") {
+		withSources(config.Source{Stream: "NEW", Subject: "new"})(&q)
+		if problems, err := r.Streams.SourceProblems(testContext(t), q); err != nil || len(problems) != 1 || !strings.Contains(problems[0], "NEW is not set up") {
 			t.Errorf("told %q, %v", problems, err)
 		}
 	})
@@ -240,12 +240,12 @@ func TestSourcesGoOnAfterARestart(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		connect := func() *rig {
-			c, err := Connect(within(t), Options{NATS: config.NATS{Embedded: &config.Embedded{StoreDir: dir}, Prefix: "fl"}, Bucket: "fairlead", Agent: "test", Logger: hclog.NewNullLogger()})
+			c, err := Connect(testContext(t), Options{NATS: config.NATS{Embedded: &config.Embedded{StoreDir: dir}, Prefix: "fl"}, Bucket: "fairlead", Agent: "test", Logger: hclog.NewNullLogger()})
 			if err != nil {
 				t.Fatal(err)
 			}
 			t.Cleanup(c.Close)
-			return rigOf(t, c, definition(from(config.Source{Stream: "EVENTS", Subject: "events.>", Priority: level(0)})))
+			return rigOf(t, c, definition(withSources(config.Source{Stream: "EVENTS", Subject: "events.>", Priority: level(0)})))
 		}
 		r := connect()
 		r.events("EVENTS", "events.>")

@@ -23,43 +23,43 @@ import (
 
 func isStandIn(h nats.Header) bool { return len(h[headers.StandIn]) > 0 }
 
-// holdID stores the stand-in of a delayed message. It returns a duplicate or an error if the message must not be stored. Without a
+// storeStandIn stores the stand-in of a delayed message. It returns a duplicate or an error if the message must not be stored. Without a
 // stand-in, for instance in a full queue, the id still suppresses other delayed jobs.
-func (j *publishing) holdID(m *nats.Msg) (Receipt, error) {
-	if !headers.HasWindow(m.Header) || strings.HasPrefix(m.Header.Get(headers.MsgID), ownMark) || !j.c.rules(j.queue.Name) || j.willBeRefused() {
+func (j *publishOp) storeStandIn(m *nats.Msg) (Receipt, error) {
+	if !headers.HasWindow(m.Header) || strings.HasPrefix(m.Header.Get(headers.MsgID), generatedIDPrefix) || !j.c.leaderDecidesDelays(j.queue.Name) || j.willBeRefused() {
 		return Receipt{}, nil
 	}
 	id := m.Header[headers.ID] // an older leader remembers the end only of a message that has one
 	standIn := &nats.Msg{Subject: m.Subject, Header: nats.Header{headers.MsgID: m.Header[headers.MsgID], headers.ID: id, headers.StandIn: id}}
 	headers.SetExpiry(standIn.Header, time.Unix(1, 0), time.Now(), j.queue.DedupWindow)
 	r, err := j.complete(standIn, j.write(standIn))
-	if r.Duplicate || j.coversBoth() && errors.Is(err, wire.ErrOutcomeUnknown) { // another job may have the id
+	if r.Duplicate || j.dedupsAcrossDelay() && errors.Is(err, wire.ErrOutcomeUnknown) { // another job may have the id
 		return r, err
 	}
 	return Receipt{}, nil
 }
 
 // willBeRefused reports whether the job is new, and its tenant has as many delayed jobs as it may. Each try would leave a stand-in behind.
-func (j *publishing) willBeRefused() bool {
-	most := j.queue.Limits.MaxDelayedPerKey
-	if most == 0 {
+func (j *publishOp) willBeRefused() bool {
+	limit := j.queue.Limits.MaxDelayedPerKey
+	if limit == 0 {
 		return false
 	}
 	n, err := j.c.Delays.CountOf(context.Background(), j.queue.Name, j.Key)
-	return err == nil && n >= uint64(most) && !j.heldByDelayed()
+	return err == nil && n >= uint64(limit) && !j.isHeldByDelayed()
 }
 
-// heldByDelayed reports whether a job that is still delayed holds the id. The leader knows that only within the dedup window.
-func (j *publishing) heldByDelayed() bool {
-	standings, err := j.c.Standings(context.Background(), j.queue.Name, []queue.Holder{{ID: j.name()}})
-	return err == nil && standings[0].Delayed.Taken && !standings[0].Delayed.Entered
+// isHeldByDelayed reports whether a job that is still delayed holds the id. The leader knows that only within the dedup window.
+func (j *publishOp) isHeldByDelayed() bool {
+	statuses, err := j.c.Standings(context.Background(), j.queue.Name, []queue.Holder{{ID: j.qualifiedID()}})
+	return err == nil && statuses[0].Delayed.Taken && !statuses[0].Delayed.Entered
 }
 
-// rules reports whether a queue has a leader that knows about delayed jobs. An older one could take a stand-in for a job that waits.
-func (c *Client) rules(name string) bool {
-	if _, known := c.ruled.Load(name); known {
+// leaderDecidesDelays reports whether a queue has a leader that knows about delayed jobs. An older one could take a stand-in for a job that waits.
+func (c *Client) leaderDecidesDelays(name string) bool {
+	if _, known := c.leaderDecides.Load(name); known {
 		return true
 	}
-	ruling, _ := c.askBriefly(name, leader.Delays{})
-	return ruling != nil
+	decision, _ := c.askDecisionBriefly(name, leader.Delays{})
+	return decision != nil
 }

@@ -23,7 +23,7 @@ func TestAnOrdinaryPublishDoesNotOvertakeADelayedOneOfItsID(t *testing.T) {
 			first := make(chan Receipt, 1)
 			r.PublishAsync(r.q, p, func(receipt Receipt, _ error) { first <- receipt })
 			p.At = time.Time{}
-			second, err := r.Publish(within(t), r.q, p)
+			second, err := r.Publish(testContext(t), r.q, p)
 			if stored := wait(t, first, "the delayed publish"); err != nil || stored.Duplicate || !second.Duplicate || second.Delayed != stored.Delayed {
 				t.Fatalf("%+v, and then %+v, %v", stored, second, err)
 			}
@@ -36,7 +36,7 @@ func TestATenantAtItsLimitOfDelayedJobs(t *testing.T) {
 		r := newRig(t, func(q *config.Queue) { q.Limits.MaxDelayedPerKey = 1 })
 		r.publish(-1, "a", "so that there is a leader")
 		publish := func(id string, replace bool) (Receipt, error) {
-			return r.Publish(within(t), r.q, Publication{Level: -1, Key: "a", ID: id, Replace: replace, At: time.Now().Add(time.Hour)})
+			return r.Publish(testContext(t), r.q, Publication{Level: -1, Key: "a", ID: id, Replace: replace, At: time.Now().Add(time.Hour)})
 		}
 		first := r.delayed(time.Hour, Publication{Level: -1, Key: "a", ID: "x"})
 		if again, err := publish("x", false); err != nil || !again.Duplicate || again.Delayed != first {
@@ -72,7 +72,7 @@ func TestADelayedAndAnOrdinaryPublishAtTwoAgentsStoreOneJob(t *testing.T) {
 			r.PublishAsync(r.q, p, func(receipt Receipt, _ error) { first <- receipt })
 			time.Sleep(time.Duration(i%8) * 20 * time.Microsecond) // before, beside and behind the stand-in
 			p.At = time.Time{}
-			second, err := other.Publish(within(t), r.q, p)
+			second, err := other.Publish(testContext(t), r.q, p)
 			stored := wait(t, first, "the delayed publish")
 			if err != nil || stored.Duplicate == second.Duplicate {
 				t.Fatalf("%+v, and %+v, %v", stored, second, err)
@@ -87,12 +87,12 @@ func TestJetStreamKeepsAnExpiredMessageForItsID(t *testing.T) {
 		first := r.publish(-1, "a", "so that there is a leader")
 		r.delayed(time.Hour, Publication{Level: -1, Key: "a", ID: "first"})
 		r.delayed(time.Hour, Publication{Level: -1, Key: "a", ID: "delayed"})
-		last, err := r.Publish(within(t), r.q, Publication{Level: -1, Key: "a", ID: "short", TTL: time.Hour})
+		last, err := r.Publish(testContext(t), r.q, Publication{Level: -1, Key: "a", ID: "short", TTL: time.Hour})
 		if err != nil || last.Seq < first.Seq+2 {
 			t.Fatalf("%+v after %+v: %v", last, first, err)
 		}
 		for _, seq := range []uint64{last.Seq - 1, last.Seq} { // the stand-in, and the job
-			s, err := r.wire.Read(within(t), r.names.Stream(r.q.Name), wire.Look{Seq: seq})
+			s, err := r.wire.Read(testContext(t), r.names.Stream(r.q.Name), wire.Look{Seq: seq})
 			if err != nil || s == nil || s.Header.Get(headers.TTL) != "259200" {
 				t.Errorf("%+v, %v", s, err)
 			}
@@ -115,7 +115,7 @@ func TestAnIDWithAndWithoutADelay(t *testing.T) {
 						if delayed {
 							p.At = time.Now().Add(time.Hour)
 						}
-						receipt, err := r.Publish(within(t), r.q, p)
+						receipt, err := r.Publish(testContext(t), r.q, p)
 						if err != nil {
 							t.Fatalf("%s: %v", id, err)
 						}
@@ -140,10 +140,10 @@ func TestADelayedVersionThatHasEnteredBlocksOnlyAnExplicitWindow(t *testing.T) {
 		r.mover()
 		r.publish(-1, "a", "so that there is a leader")
 		r.finish()
-		r.newest("version", 50*time.Millisecond, 0)
+		r.publishReplacement("version", 50*time.Millisecond, 0)
 		r.finish()
 		for _, mode := range []api.Dedup{api.DedupWindow, ""} {
-			receipt, err := r.Publish(within(t), r.q, Publication{Level: 1, Key: "acme", ID: "doc", Dedup: mode})
+			receipt, err := r.Publish(testContext(t), r.q, Publication{Level: 1, Key: "acme", ID: "doc", Dedup: mode})
 			if err != nil || receipt.Duplicate != (mode != "") {
 				t.Errorf("with dedup %q: %+v, %v", mode, receipt, err)
 			}
@@ -155,12 +155,12 @@ func TestARepeatAtTheLimitOfDelayedJobsBesideAJobWithoutADelay(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, func(q *config.Queue) { q.Limits.MaxDelayedPerKey = 1 })
 		p := Publication{Level: -1, Key: "a", ID: "order"}
-		if _, err := r.Publish(within(t), r.q, p); err != nil {
+		if _, err := r.Publish(testContext(t), r.q, p); err != nil {
 			t.Fatal(err)
 		}
 		reminder := r.delayed(time.Hour, p)
 		p.At = time.Now().Add(time.Hour)
-		if again, err := r.Publish(within(t), r.q, p); err != nil || !again.Duplicate || again.Delayed != reminder {
+		if again, err := r.Publish(testContext(t), r.q, p); err != nil || !again.Duplicate || again.Delayed != reminder {
 			t.Errorf("%+v, %v", again, err)
 		}
 	})

@@ -16,10 +16,10 @@ import (
 // can be taken and finished, and that makes room.
 func TestPublishToAFullStore(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := newOutside(t, func(o *server.Options) { o.JetStreamMaxStore = 4 << 20 })
+		s := newExternalServer(t, func(o *server.Options) { o.JetStreamMaxStore = 4 << 20 })
 		r := s.rig(nil)
 		publish := func(at time.Time) error {
-			_, err := r.Publish(within(t), r.q, Publication{Level: 0, Key: "a", Data: make([]byte, 100<<10), At: at})
+			_, err := r.Publish(testContext(t), r.q, Publication{Level: 0, Key: "a", Data: make([]byte, 100<<10), At: at})
 			return err
 		}
 		r.seat() // an agent's part in a queue begins when it starts

@@ -14,7 +14,7 @@ import (
 
 func (r *rig) info(stream string) *jetstream.StreamInfo {
 	r.t.Helper()
-	s, err := r.wire.JS.Stream(within(r.t), stream)
+	s, err := r.wire.JS.Stream(testContext(r.t), stream)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func TestEnsureStream(t *testing.T) {
 			var wg sync.WaitGroup
 			for _, agent := range agents {
 				wg.Go(func() {
-					if err := agent.Streams.Ensure(within(t), q); err != nil {
+					if err := agent.Streams.Ensure(testContext(t), q); err != nil {
 						t.Error(err)
 					}
 				})
@@ -67,7 +67,7 @@ func TestEnsureStream(t *testing.T) {
 
 		byHand := r.info("FL_Q_orders").Config
 		byHand.Metadata = map[string]string{"owner": "ops"}
-		if _, err := r.wire.JS.UpdateStream(within(t), byHand); err != nil {
+		if _, err := r.wire.JS.UpdateStream(testContext(t), byHand); err != nil {
 			t.Fatal(err)
 		}
 		changed := definition(func(q *config.Queue) {
@@ -98,7 +98,7 @@ func TestEnsureStreamTogether(t *testing.T) {
 		var wg sync.WaitGroup
 		for _, agent := range agents {
 			wg.Go(func() {
-				if err := agent.Streams.Ensure(within(t), q); err != nil {
+				if err := agent.Streams.Ensure(testContext(t), q); err != nil {
 					t.Error(err)
 				}
 			})
@@ -113,13 +113,13 @@ func TestEnsureStreamTogether(t *testing.T) {
 func TestForeignStream(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
-		if _, err := r.wire.JS.CreateStream(within(t), jetstream.StreamConfig{
+		if _, err := r.wire.JS.CreateStream(testContext(t), jetstream.StreamConfig{
 			Name: "FL_Q_theirs", Subjects: []string{"theirs.>"}, Retention: jetstream.WorkQueuePolicy,
 		}); err != nil {
 			t.Fatal(err)
 		}
 		q := definition(func(q *config.Queue) { q.Name = "theirs" })
-		if err := r.Streams.Ensure(within(t), q); err == nil || !strings.Contains(err.Error(), "not created by Fairlead") {
+		if err := r.Streams.Ensure(testContext(t), q); err == nil || !strings.Contains(err.Error(), "not created by Fairlead") {
 			t.Errorf("a work queue was taken over: %v", err)
 		}
 		if c := r.info("FL_Q_theirs").Config; c.Subjects[0] != "theirs.>" || c.Discard != jetstream.DiscardOld {
@@ -143,7 +143,7 @@ func TestSequences(t *testing.T) {
 				last = seq
 			}
 			time.Sleep(20 * time.Microsecond) // a stream's first sequence is the time in microseconds, and no real publish is faster
-			if err := r.wire.JS.DeleteStream(within(t), "FL_Q_orders"); err != nil {
+			if err := r.wire.JS.DeleteStream(testContext(t), "FL_Q_orders"); err != nil {
 				t.Fatal(err)
 			}
 			r.define(r.q)

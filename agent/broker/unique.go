@@ -35,13 +35,13 @@ func (c *Client) RetryDead(ctx context.Context, q *config.Queue, d *deadletters.
 	if err != nil {
 		return Receipt{}, err
 	}
-	j := &publishing{Publication: Publication{Key: d.Key, ID: d.ID}, c: c, queue: q, token: token}
-	j.ticket, _ = c.inletOf(q.Name).Arrive(lanes.Publish{Lane: laneOf(q, token), ID: j.name(), Exclusive: true, Steps: true})
+	j := &publishOp{Publication: Publication{Key: d.Key, ID: d.ID}, c: c, queue: q, token: token}
+	j.ticket, _ = c.publisherOf(q.Name).Arrive(lanes.Publish{Lane: laneOf(q, token), ID: j.qualifiedID(), Exclusive: true, Steps: true})
 	r, err := wire.Await(ctx, func(done func(Receipt, error)) {
 		go func() {
 			defer j.ticket.End()
 			j.ticket.AwaitID()
-			done(j.unlessHeld(retry))
+			done(j.storeUnlessHeld(retry))
 		}()
 	})
 	if err != nil || tried {
@@ -59,28 +59,28 @@ func (c *Client) RetryDead(ctx context.Context, q *config.Queue, d *deadletters.
 	return r, c.Dead.Retried(ctx, q.Name, d) // by an earlier call, which did not finish
 }
 
-// reservedTurnWait is how long a publish keeps its reservation while earlier lines of its lane are not sent. One of those may be waiting for
+// reservedTurnTimeout is how long a publish keeps its reservation while earlier lines of its lane are not sent. One of those may be waiting for
 // a reservation of another agent, whose own lane waits for ours.
-const reservedTurnWait = 2 * time.Second
+const reservedTurnTimeout = 2 * time.Second
 
-// unlessHeld calls store unless the publication's id has an unfinished job. Only the queue's leader knows that, so it lets one publisher
+// storeUnlessHeld calls store unless the publication's id has an unfinished job. Only the queue's leader knows that, so it lets one publisher
 // of an id go ahead at a time.
-func (j *publishing) unlessHeld(store func() (Receipt, error)) (Receipt, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), ids.ReservedFor+leaderless)
+func (j *publishOp) storeUnlessHeld(store func() (Receipt, error)) (Receipt, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), ids.ReservedFor+leaderTimeout)
 	defer cancel()
-	by := j.c.ownID()[0]
+	reservation := j.c.generateID()[0]
 	j.ticket.AwaitNear()
-	holder, err := j.c.Jobs.Reserve(ctx, j.queue.Name, j.Key, j.ID, by)
-	if holder == nil && err == nil && !j.ticket.AwaitTurnWithin(reservedTurnWait) {
-		j.release(by)
+	holder, err := j.c.Jobs.Reserve(ctx, j.queue.Name, j.Key, j.ID, reservation)
+	if holder == nil && err == nil && !j.ticket.AwaitTurnWithin(reservedTurnTimeout) {
+		j.releaseID(reservation)
 		j.ticket.AwaitTurn()
-		holder, err = j.c.Jobs.Reserve(ctx, j.queue.Name, j.Key, j.ID, by)
+		holder, err = j.c.Jobs.Reserve(ctx, j.queue.Name, j.Key, j.ID, reservation)
 	}
 	switch {
 	case holder != nil:
-		return duplicateOf(holder), nil
+		return duplicateReceiptOf(holder), nil
 	case err != nil:
-		go j.release(by) // perhaps only the answer was lost
+		go j.releaseID(reservation) // perhaps only the answer was lost
 		return Receipt{}, err
 	}
 	j.now = time.Now()
@@ -89,18 +89,18 @@ func (j *publishing) unlessHeld(store func() (Receipt, error)) (Receipt, error) 
 	// After an unknown outcome the job may yet be stored, so the next publisher has to wait. Otherwise the reservation ends before the
 	// publisher is answered, because this agent may be stopped then.
 	if !errors.Is(err, wire.ErrOutcomeUnknown) || r.Seq != 0 {
-		j.release(by)
+		j.releaseID(reservation)
 	}
 	return r, err
 }
 
-func (j *publishing) release(by string) {
-	ctx, cancel := context.WithTimeout(context.Background(), leaderless)
+func (j *publishOp) releaseID(reservation string) {
+	ctx, cancel := context.WithTimeout(context.Background(), leaderTimeout)
 	defer cancel()
-	j.c.Jobs.Release(ctx, j.queue.Name, j.Key, j.ID, by)
+	j.c.Jobs.Release(ctx, j.queue.Name, j.Key, j.ID, reservation)
 }
 
-func duplicateOf(job *api.Job) Receipt {
+func duplicateReceiptOf(job *api.Job) Receipt {
 	if job.Seq == 0 {
 		return Receipt{Delayed: job.Delayed, Level: job.Priority, Duplicate: true}
 	}

@@ -15,15 +15,15 @@ import (
 	"github.com/fairlead/fairlead/internal/bubble"
 )
 
-// seated is an agent's seat in a queue that has a leader.
-type seated struct {
+// member is an agent's seat in a queue that has a leader.
+type member struct {
 	*leader.Seat
 	work chan struct{}
 }
 
-// sit gives an agent a seat. It can be called on any goroutine.
-func (r *rig) sit(boot string) *seated {
-	s := &seated{work: make(chan struct{}, 1)}
+// join gives an agent a seat. It can be called on any goroutine.
+func (r *rig) join(boot string) *member {
+	s := &member{work: make(chan struct{}, 1)}
 	loop := loop.New()
 	def := *r.force.Load()
 	w, err := r.NewWorld(def.Name, func() config.Queue { return *r.force.Load() }, loop)
@@ -51,7 +51,7 @@ func (r *rig) sit(boot string) *seated {
 }
 
 // take takes up to n messages, waiting for the first.
-func (s *seated) take(t testing.TB, n int) (got []queue.Taken, no uint64) {
+func (s *member) take(t testing.TB, n int) (got []queue.Taken, no uint64) {
 	t.Helper()
 	for end := time.Now().Add(patience); time.Now().Before(end); {
 		c := make(chan leader.TakeResult, 1)
@@ -74,7 +74,7 @@ func (s *seated) take(t testing.TB, n int) (got []queue.Taken, no uint64) {
 	return nil, 0
 }
 
-func (s *seated) settle(t testing.TB, x queue.Settlement) queue.Status {
+func (s *member) settle(t testing.TB, x queue.Settlement) queue.Status {
 	t.Helper()
 	c := make(chan queue.Status, 1)
 	s.Post(func(m *leader.Member) { m.Settle([]queue.Settlement{x}, func(st []queue.Status) { c <- st[0] }) })
@@ -118,7 +118,7 @@ func TestLeaderOnAServer(t *testing.T) {
 		if s := fmt.Sprint(order); s != "[0 3 1 4 2]" {
 			t.Errorf("got %s", s)
 		}
-		a.finished()
+		a.awaitFinished()
 	})
 }
 
@@ -128,14 +128,14 @@ func TestReadingSurvivesItsConsumer(t *testing.T) {
 		r := newRig(t, nil)
 		const all = 12_000
 		r.backlog(all, "p1.acme")
-		stream, err := r.wire.JS.Stream(within(t), r.names.Stream(r.q.Name))
+		stream, err := r.wire.JS.Stream(testContext(t), r.names.Stream(r.q.Name))
 		if err != nil {
 			t.Fatal(err)
 		}
 		deleted := 0
 		for next := 0; next < all; {
-			for name := range stream.ConsumerNames(within(t)).Name() {
-				if stream.DeleteConsumer(within(t), name) == nil {
+			for name := range stream.ConsumerNames(testContext(t)).Name() {
+				if stream.DeleteConsumer(testContext(t), name) == nil {
 					deleted++
 				}
 			}
@@ -171,7 +171,7 @@ func TestAnAckBeforeTheEndCounts(t *testing.T) {
 		a.seat().Post(func(m *leader.Member) { m.Settle(acks(held), func([]queue.Status) {}) })
 		a.seat().Close()
 		n := -1
-		until(t, "the other agent leads", func() bool { n = b.left(); return n >= 0 })
+		until(t, "the other agent leads", func() bool { n = b.countUnfinished(); return n >= 0 })
 		if n > 0 {
 			t.Errorf("%d messages are to be delivered again", n)
 		}
@@ -208,12 +208,12 @@ func oneRecord(t *testing.T, r *rig) bool {
 	if x := wait(t, taken, "the next messages"); len(x.Taken) != 10 {
 		t.Fatalf("%d messages came, want 10", len(x.Taken))
 	}
-	stream, err := r.wire.JS.Stream(within(t), r.names.Journal(r.q.Name))
+	stream, err := r.wire.JS.Stream(testContext(t), r.names.Journal(r.q.Name))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for seq := stream.CachedInfo().State.LastSeq; ; seq-- { // the last ones may be about something else
-		m, err := stream.GetMsg(within(t), seq)
+		m, err := stream.GetMsg(testContext(t), seq)
 		if err != nil {
 			t.Fatal(err)
 		}
