@@ -15,21 +15,25 @@ import (
 )
 
 const (
-	// maxErrorBytes is how much of an attempt's error is kept.
+	// maxErrorBytes is the length to which an attempt's error is truncated.
 	maxErrorBytes = 4 << 10
-	// maxPastBytes bounds the memory for the failed attempts of unfinished jobs. Beyond it, the history and the journal tell them.
+	// maxPastBytes limits the memory for the failed attempts of unfinished jobs. Attempts that do not fit are looked up
+	// in the history and the journal.
 	maxPastBytes = 16 << 20
-	// pastsPerSweep is how many of those one round of upkeep checks.
+	// pastsPerSweep is how many jobs with failed attempts one round of upkeep checks for removal.
 	pastsPerSweep = 1024
-	// agentRetention is how long the name of a silent agent is kept.
+	// agentRetention is how long an agent's name is remembered after the leader last heard from it.
 	agentRetention = 10 * time.Minute
 )
 
-// jobInfo is what only a job's message says. It is unknown while stored is zero.
+// jobInfo holds the details of a job that are in its stored message but not in the journal. They are unknown if stored
+// is zero.
 type jobInfo struct {
 	id, kind, handle string
-	extras           *extras // nil if the job has none. A pointer keeps a run small enough for a map to store it without allocating.
-	stored           time.Time
+	// extras is nil if the job has none. The pointer keeps a runningAttempt small enough for a map to store it without
+	// allocating.
+	extras *extras
+	stored time.Time
 }
 
 // extras holds the properties that most jobs do not have.
@@ -54,7 +58,8 @@ func jobInfoOf(m *queue.Message) jobInfo {
 	return jobInfo{id: m.ID, kind: m.Kind, handle: m.Delayed, extras: newExtras(m.Lock, m.LockLimit, m.Attributes), stored: m.Stored}
 }
 
-// fill completes a job that lacks its origin. Of a job that is replaced unread, only the id is known.
+// fill copies the details into job, unless the job already has them or they are unknown. It copies a missing id in any
+// case, because only the id is known of a job that was replaced before its message was read.
 func (o jobInfo) fill(job *api.Job) {
 	if job.EnqueuedAt.IsZero() && !o.stored.IsZero() {
 		job.ID, job.Kind, job.Delayed, job.EnqueuedAt = o.id, o.kind, o.handle, o.stored.UTC()
@@ -65,19 +70,19 @@ func (o jobInfo) fill(job *api.Job) {
 	job.ID = cmp.Or(job.ID, o.id)
 }
 
-// runningAttempt is the attempt that a job is in.
+// runningAttempt describes the current attempt of a running job.
 type runningAttempt struct {
 	jobInfo
 	started time.Time
 	agent   string
 }
 
-// pastAttempts is the attempts that an unfinished job has behind it.
+// pastAttempts holds the earlier attempts of an unfinished job. size is their estimated memory use in bytes.
 type pastAttempts struct {
 	jobInfo
 	attempts     []api.JobAttempt
 	size         int
-	snoozeReason string // why
+	snoozeReason string // the reason that the app gave for its snooze
 }
 
 type knownAgent struct {
@@ -85,19 +90,21 @@ type knownAgent struct {
 	lastSeen time.Time
 }
 
-// attemptHistory holds what this leader has seen of unfinished jobs, beyond what the journal keeps.
+// attemptHistory holds the details of unfinished jobs' attempts that this leader has seen and the journal does not
+// keep, such as start times and agent names. Jobs are keyed by sequence.
 type attemptHistory struct {
 	running map[uint64]runningAttempt
 	pasts   map[uint64]pastAttempts
-	size    int                   // of pasts
-	agents  map[string]knownAgent // by boot
+	size    int                   // estimated bytes of pasts
+	agents  map[string]knownAgent // by incarnation id (boot)
 }
 
 func newAttemptHistory() attemptHistory {
 	return attemptHistory{running: map[uint64]runningAttempt{}, pasts: map[uint64]pastAttempts{}, agents: map[string]knownAgent{}}
 }
 
-// remember keeps the story of a job that came back, if there is room.
+// remember saves the attempts of a job that has returned to the queue, in place of any earlier record of the job. It
+// saves nothing if that would exceed maxPastBytes.
 func (s *attemptHistory) remember(job *api.Job) {
 	s.forget(job.Seq)
 	size := (&history.Entry{Job: *job}).Size() + len(job.SnoozeReason)
@@ -116,7 +123,8 @@ func (s *attemptHistory) forget(seq uint64) {
 	delete(s.pasts, seq)
 }
 
-// sweep forgets silent agents, and samples for jobs that left the stream without a decision.
+// sweep removes agents that have not been heard from for agentRetention. It also checks a sample of the saved jobs and
+// removes the finished ones, because a job can leave the stream without a decision by the leader.
 func (s *attemptHistory) sweep(now time.Time, finished *journal.Set) {
 	maps.DeleteFunc(s.agents, func(_ string, a knownAgent) bool { return now.Sub(a.lastSeen) > agentRetention })
 	left := pastsPerSweep
@@ -130,19 +138,21 @@ func (s *attemptHistory) sweep(now time.Time, finished *journal.Set) {
 	}
 }
 
-// Heard notes the name of an agent, which the journal knows only by its boot.
+// Heard records the name of the agent with the incarnation id boot. The journal stores only that id, but a job's
+// attempts show the name.
 func (t *Tracker) Heard(now time.Time, boot, name string) {
 	t.attempts.agents[boot] = knownAgent{name, now}
 }
 
-// jobBefore returns a job as it was before a transition.
+// jobBefore returns the job as it was before the transition c.
 func (t *Tracker) jobBefore(c *queue.Transition) api.Job {
 	job := t.unfinishedJob(c.Seq, c.From, cmp.Or(c.Out.Line, c.Back.Line, c.Op.Line), &c.Out, &c.Back)
 	jobInfoOf(c.Message).fill(&job)
 	return job
 }
 
-// unfinishedJob returns an unfinished job as memory has it. out and back are the journal's entries, or zero values.
+// unfinishedJob builds the API's view of an unfinished job from the leader's memory. line is the job's subject without
+// the queue's prefix. out and back are the journal's entries for a running and for a returned job, or zero values.
 func (t *Tracker) unfinishedJob(seq uint64, state jobs.State, line string, out *journal.Running, back *journal.Returned) api.Job {
 	p, at := t.attempts.pasts[seq], queue.AddressOf(t.q.Definition(), line)
 	job := api.Job{Seq: seq, Key: at.Key, Priority: at.Level, State: api.JobWaiting, Attempts: slices.Clone(p.attempts)}
@@ -166,7 +176,8 @@ func (t *Tracker) unfinishedJob(seq uint64, state jobs.State, line string, out *
 	return job
 }
 
-// shownState returns the API's name for the state that the job table gives a job that came back.
+// shownState returns the API state of a job that has returned to the queue, given its state in the job table and its
+// journal entry back.
 func shownState(state jobs.State, back *journal.Returned) api.JobState {
 	switch {
 	case state == jobs.GivenUp:
@@ -178,7 +189,8 @@ func shownState(state jobs.State, back *journal.Returned) api.JobState {
 	}
 }
 
-// isPostponed reports whether a job was set aside before it ever ran: for a plain NATS publisher's delay, or for its tenant's snooze.
+// isPostponed reports whether a job was put back before its first attempt. That happens if a plain NATS publisher has
+// delayed the job, or if its tenant is snoozed.
 func isPostponed(back *journal.Returned) bool {
 	return back.Line != "" && back.Attempt == 0 && back.From.Boot == ""
 }

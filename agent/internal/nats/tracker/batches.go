@@ -7,11 +7,11 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// maxCachedBatches is how many batches of the history are kept in memory, until the next round of upkeep.
+// maxCachedBatches is the number of history batches that the cache holds. Each round of upkeep empties the cache.
 const maxCachedBatches = 16
 
-// batchCache shares reads of the history: the jobs of a page, and jobs that ended together, are in the same batches. It is safe for
-// several goroutines.
+// batchCache caches recently read batches of the history, because the jobs of one page, and jobs that ended together,
+// are usually in the same batches. It is safe for concurrent use.
 type batchCache struct {
 	mu     sync.Mutex
 	recent []cachedBatch // oldest first
@@ -22,7 +22,8 @@ type cachedBatch struct {
 	read func() (*wire.Stored, error)
 }
 
-// read returns a batch, and calls fetch for it unless another query has just done so.
+// read returns the history batch with the sequence seq. It calls fetch only if the batch is neither cached nor being
+// fetched by another query. An error empties the cache, so that the next call tries again.
 func (c *batchCache) read(seq uint64, fetch func() (*wire.Stored, error)) (*wire.Stored, error) {
 	c.mu.Lock()
 	i := slices.IndexFunc(c.recent, func(b cachedBatch) bool { return b.seq == seq })

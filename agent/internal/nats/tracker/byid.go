@@ -10,8 +10,10 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/nats/idkeeper"
 )
 
-// pageOfID returns the places of an id's jobs, newest first. It asks the sources in the order in which a job passes them. A job is
-// stored in the next one before it leaves the last, so one that moves meanwhile is still seen.
+// pageOfID returns the next page of locations of the jobs with the query's id, newest first.
+//
+// It searches the streams in the order in which a job moves through them. A job is stored in the next stream before it
+// is deleted from the previous one, so the search cannot miss a job that moves meanwhile.
 func (s *search) pageOfID() (page, error) {
 	var refs []ref
 	for from := fromDelayed; from <= fromHistory; from++ {
@@ -38,7 +40,8 @@ func (s *search) pageOfID() (page, error) {
 	return page{refs: refs[:s.Max], next: &refs[s.Max-1].at}, nil
 }
 
-// trimToPage keeps the places of the query's page, and one more that shows whether another page follows.
+// trimToPage sorts refs with the newest job first, and removes duplicates and the refs of earlier pages. It keeps at
+// most s.Max+1 refs. The extra ref shows that another page follows.
 func (s *search) trimToPage(refs []ref) []ref {
 	if s.After.Source == fromID {
 		refs = slices.DeleteFunc(refs, func(r ref) bool { return newestFirst(r.at, s.After) <= 0 })
@@ -52,7 +55,8 @@ func newestFirst(a, b Cursor) int {
 	return cmp.Or(cmp.Compare(b.Rank, a.Rank), cmp.Compare(b.Pos, a.Pos))
 }
 
-// appendRefsOfID gives the places of an id's jobs their cursors. All places of a job with a sequence get the same cursor.
+// appendRefsOfID appends a ref to refs for each place where the index has found a job with the query's id. Delayed jobs
+// rank as the newest. A job with a sequence gets the same cursor in every stream, so that duplicates can be removed.
 func appendRefsOfID(refs []ref, from source, places []idkeeper.Place) []ref {
 	for _, p := range places {
 		rank := p.Seq
@@ -72,7 +76,8 @@ func refOfID(from source, p idkeeper.Place, rank uint64) ref {
 	return ref{Place: p, source: from, at: at}
 }
 
-// stepHistoryByID takes one step of a walk through the history, on the loop.
+// stepHistoryByID advances the walk w through the history's index by one step, and returns the ended jobs that may have
+// the query's id and tenant. It must run on the leader's loop.
 func (s *search) stepHistoryByID(w *jobindex.Walk) (refs []ref) {
 	ofTenant := jobindex.OfTenant(s.Key)
 	for e := range s.catalog.StepByID(jobindex.IDOf(s.ID), w) {

@@ -13,7 +13,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// cancel cancels the jobs of a page, as far as time allows. The counts hold also with an error.
+// cancel cancels the jobs of page p, and waits until the cancellations are stored. It stops early if the query's
+// deadline is near, and r.Next then says where to continue. The counts in r are valid even if there is an error.
 func (s *search) cancel(p page) (r Result, err error) {
 	r.Next = p.next
 	for i, at := range p.refs {
@@ -30,12 +31,16 @@ func (s *search) cancel(p page) (r Result, err error) {
 			break
 		}
 	}
-	if r.Cancelled.Waiting+r.Cancelled.Running == 0 && err == nil { // a replaced leader must not answer before its successor
+	// Force a journal write. It fails if this leader was deposed, and so stops it from answering in place of its
+	// successor.
+	if r.Cancelled.Waiting+r.Cancelled.Running == 0 && err == nil {
 		err = s.loop.On(s.term.Prove)
 	}
 	return r, errors.Join(err, s.awaitStored())
 }
 
+// cancelDelayed cancels the job at the sequence pos of the delay stream if it matches the query, and adds it to count.
+// If the job has entered the queue meanwhile, it is cancelled there.
 func (s *search) cancelDelayed(pos uint64, count *api.Cancelled) error {
 	began := time.Now()
 	job, err := s.index.DelayedAt(pos)
@@ -52,15 +57,17 @@ func (s *search) cancelDelayed(pos uint64, count *api.Cancelled) error {
 	return s.cancelQueued(idkeeper.Place{Seq: entered[0]}, count)
 }
 
-// cancelDelayedJobs cancels and counts delayed jobs; see [idkeeper.Keeper.CancelDelayed].
+// cancelDelayedJobs cancels delayed jobs, and adds their number to count.Waiting. entered has the sequences of the jobs
+// that had already entered the queue. See [idkeeper.Keeper.CancelDelayed].
 func (s *search) cancelDelayedJobs(jobs []queue.DelayedJob, began time.Time, count *api.Cancelled) (entered []uint64, err error) {
 	cancelled, entered, err := s.ids.CancelDelayed(jobs, began)
 	count.Waiting += cancelled
 	return entered, err
 }
 
-// cancelSelected cancels the next delayed jobs of a selection. It reads their stream, and needs no index. A job that falls due meanwhile
-// moves to the end of that stream, and is met there.
+// cancelSelected cancels the next page of delayed jobs that match the query's [Selection]. It scans the delay stream,
+// and so needs no index. The scan cannot miss a job that becomes due meanwhile, because that job moves to the end of
+// the same stream.
 func (s *search) cancelSelected() (r Result, err error) {
 	began, want, token := time.Now(), s.Delayed, "*"
 	if want.Key != nil {
@@ -89,6 +96,7 @@ func (s *search) cancelSelected() (r Result, err error) {
 	return r, err
 }
 
+// cancelQueued cancels the waiting or running job at the given place if it matches the query, and adds it to count.
 func (s *search) cancelQueued(at idkeeper.Place, count *api.Cancelled) error {
 	m, err := s.index.MessageAt(at)
 	if m == nil {

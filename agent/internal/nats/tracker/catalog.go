@@ -10,16 +10,20 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/nats/follow"
 )
 
-// historyIndex is the index of the history, and the state of its trimming.
+// historyIndex holds the in-memory index of the history stream (the catalog), and the state for trimming that stream to
+// max_jobs.
 type historyIndex struct {
 	history follow.Follower[history.Contents]
 	catalog history.Catalog
 
-	trimming   bool
-	trimmedAt  uint64 // recorder.written when the history was last trimmed
-	purgeBelow uint64 // the oldest batch that the catalog needs, if older ones may be stored
+	trimming bool
+	// trimmedAt is the value of recorder.written at the last successful trim.
+	trimmedAt uint64
+	// purgeBelow is the oldest batch that the catalog still needs, or 0 if no older batches await deletion.
+	purgeBelow uint64
 }
 
+// followHistory sets up the follower that reads the history stream into the catalog.
 func (t *Tracker) followHistory() {
 	t.history = follow.Follower[history.Contents]{
 		Term: t.loop, Wire: t.Wire, Stream: t.Names.History(t.name), Scans: true, Own: true, Parse: t.parseBatch, Index: &t.catalog,
@@ -27,6 +31,7 @@ func (t *Tracker) followHistory() {
 	}
 }
 
+// parseBatch returns the summary of a stored history batch from its header. It logs a warning if the header is invalid.
 func (t *Tracker) parseBatch(s *wire.Stored) history.Contents {
 	contents, err := history.ParseContents(s.Header.Get(history.Header))
 	if err != nil {
@@ -35,7 +40,8 @@ func (t *Tracker) parseBatch(s *wire.Stored) history.Contents {
 	return contents
 }
 
-// syncHistory brings the catalog up to date, and within max_jobs.
+// syncHistory reads new history batches into the catalog, and then drops the oldest jobs from the catalog if it has
+// more than max_jobs. It blocks, and must not run on the leader's loop.
 func (t *Tracker) syncHistory(deadline time.Time) error {
 	if _, err := t.history.Sync(deadline, nil); err != nil {
 		return fmt.Errorf("the history cannot be read: %w", err)
@@ -47,7 +53,8 @@ func (t *Tracker) syncHistory(deadline time.Time) error {
 	})
 }
 
-// trimHistory removes the batches beyond max_jobs, if any were written. JetStream enforces the limits of age and bytes.
+// trimHistory deletes the history batches that exceed max_jobs, in the background. It does nothing if no entry was
+// written since the last trim and no deletion is pending. JetStream itself enforces the history's age and size limits.
 func (t *Tracker) trimHistory() {
 	written, below := t.recorder.written, t.purgeBelow
 	if t.trimming || t.q.Definition().History == nil || written == t.trimmedAt && below == 0 {
@@ -62,7 +69,8 @@ func (t *Tracker) trimHistory() {
 		t.loop.Post(func() {
 			t.trimming = false
 			if t.purgeBelow == below {
-				t.purgeBelow = 0 // after an error, the next ended job raises it again
+				// This is safe after an error too, because the next ended job sets purgeBelow again.
+				t.purgeBelow = 0
 			}
 			if err == nil {
 				t.trimmedAt = written
@@ -73,8 +81,9 @@ func (t *Tracker) trimHistory() {
 	}()
 }
 
+// purgeHistory deletes the history batches with a sequence less than below.
 func (t *Tracker) purgeHistory(below uint64) error {
-	if below <= 1 { // JetStream would remove everything
+	if below <= 1 { // JetStream would purge the whole stream
 		return nil
 	}
 	if err := t.Wire.Removable(t.loop.Ctx, t.history.Stream, wire.Span{First: 1, Last: below - 1}); err != nil {

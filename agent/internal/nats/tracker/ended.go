@@ -11,11 +11,12 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/history"
 )
 
-// readEnded returns a job that is not in the queue, from the history or the dead letters; nil if neither has it.
+// readEnded looks up a job that has left the queue, first in the history and then in the dead letters. It returns nil
+// if neither has the job.
 func (s *search) readEnded(seq uint64) (*api.Job, error) {
 	err := s.awaitStored()
 	if err == nil && s.def.History != nil {
-		err = s.syncHistory(s.deadline) // it may have ended since the query began
+		err = s.syncHistory(s.deadline) // the job may have ended since the query began
 	}
 	if err != nil {
 		return nil, err
@@ -36,7 +37,8 @@ func (s *search) readEnded(seq uint64) (*api.Job, error) {
 	return nil, s.checkHistoryWritable()
 }
 
-// checkHistoryWritable returns an error if ended jobs are missing from the history for now, so that "not found" could be untrue.
+// checkHistoryWritable returns an error if the last write to the history failed. Ended jobs may then be missing from
+// the history, so a "not found" answer could be wrong.
 func (s *search) checkHistoryWritable() error {
 	var failure error
 	if err := s.loop.On(func() { failure = s.recorder.failure }); err != nil || failure == nil {
@@ -45,7 +47,8 @@ func (s *search) checkHistoryWritable() error {
 	return fmt.Errorf("the history cannot be written: %w", failure)
 }
 
-// readDead returns the job of a dead letter, with its attempts if the history has them.
+// readDead returns the job whose dead letter has the sequence pos in the dead-letter stream. It prefers the job's
+// history entry, which lists the attempts. It returns nil if the message is not a valid dead letter.
 func (s *search) readDead(pos uint64) (*api.Job, error) {
 	stored, err := s.index.DeadAt(pos)
 	if err != nil {
@@ -62,6 +65,7 @@ func (s *search) readDead(pos uint64) (*api.Job, error) {
 	return job, err
 }
 
+// deadJob converts a dead letter into a job. Only the job's last attempt is known.
 func deadJob(d *api.DeadLetter) *api.Job {
 	job := &api.Job{
 		Seq: d.Seq, ID: d.ID, Kind: d.Kind, Key: d.Key, Priority: d.Priority, State: api.JobDead, Reason: d.Reason,
@@ -71,11 +75,14 @@ func deadJob(d *api.DeadLetter) *api.Job {
 	return job
 }
 
-// latestPos is a position behind all entries of the history.
+// latestPos is a position after all entries of the history. Pass it to readHistory to get the latest job.
 const latestPos = math.MaxUint64
 
-// readHistory returns the job that has an end at a position, or the latest one with the sequence. It is nil if the history has none, or
-// only an end that the journal never confirmed.
+// readHistory returns the ended job with the sequence seq from the history, merged with its earlier entries. pos is the
+// position of one of the job's end entries, or latestPos for the latest job with that sequence.
+//
+// It returns nil if the history has no such job. It also returns nil if the journal does not list the job as finished:
+// the history is written first, so it can contain an end that never took effect.
 func (s *search) readHistory(seq, pos uint64) (*api.Job, error) {
 	ends, err := s.queryCatalog(func() []uint64 {
 		if !s.q.State().Finished.Has(seq) {
@@ -94,13 +101,15 @@ func (s *search) readHistory(seq, pos uint64) (*api.Job, error) {
 		return nil, err
 	}
 	err = s.addEarlierAttempts(job)
-	if job.State == api.JobDone { // of one whose attempts died with a leader, only the repeated ack tells
+	// A done job ran at least once, even if its attempts were lost with a leader and only a repeated ack was recorded.
+	if job.State == api.JobDone {
 		job.Attempt = max(job.Attempt, 1)
 	}
 	return job, err
 }
 
-// addEarlierAttempts adds the attempts that earlier leaders saw.
+// addEarlierAttempts fills in the missing details of a job's attempts from the history. They are missing if the
+// attempts ran under earlier leaders.
 func (s *search) addEarlierAttempts(job *api.Job) error {
 	if history.Complete(job) {
 		return nil
@@ -112,7 +121,8 @@ func (s *search) addEarlierAttempts(job *api.Job) error {
 	return s.mergeEntries(job, steps)
 }
 
-// queryCatalog asks the catalog, on the loop. A queue without history has none.
+// queryCatalog brings the history's index up to date, calls ask on the leader's loop, and returns the entry positions
+// that ask found. It returns nil if the queue has no history.
 func (s *search) queryCatalog(ask func() []uint64) ([]uint64, error) {
 	if s.def.History == nil {
 		return nil, nil
@@ -127,6 +137,8 @@ func (s *search) queryCatalog(ask func() []uint64) ([]uint64, error) {
 	return list, nil
 }
 
+// mergeEntries merges the history entries at the given positions into job. It stops as soon as the job is complete, or
+// an entry is no longer stored.
 func (s *search) mergeEntries(job *api.Job, positions []uint64) error {
 	for _, pos := range positions {
 		if history.Complete(job) {
@@ -141,7 +153,7 @@ func (s *search) mergeEntries(job *api.Job, positions []uint64) error {
 	return nil
 }
 
-// readEntry reads an entry of the history; nil if it was dropped.
+// readEntry reads the history entry at the position pos. It returns nil if the entry's batch has been deleted.
 func (s *search) readEntry(pos uint64) (*api.Job, error) {
 	batch, err := s.batches.read(history.BatchOf(pos), func() (*wire.Stored, error) {
 		return s.Wire.Read(s.loop.Ctx, s.history.Stream, wire.Look{Seq: history.BatchOf(pos)})

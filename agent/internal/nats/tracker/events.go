@@ -13,9 +13,10 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// onTransition follows a decision of the queue.
+// onTransition is called by the queue for each change of a job's state. It updates the id index and the job's attempts,
+// and records starts, failures and ends in the history.
 func (t *Tracker) onTransition(c queue.Transition) {
-	if c.Op == nil { // a timer
+	if c.Op == nil { // a timer caused the transition
 		return
 	}
 	t.ids.Decided(c.Op)
@@ -29,11 +30,13 @@ func (t *Tracker) onTransition(c queue.Transition) {
 	}
 }
 
+// onStarted remembers the start time and agent of a job's new attempt, and records the start in the history.
 func (t *Tracker) onStarted(c *queue.Transition) {
-	if c.Out.Line != "" { // another agent has adopted it
+	if c.Out.Line != "" { // another agent has adopted the running job
 		return
 	}
-	if c.Op.Attempt > 1 && t.attempts.pasts[c.Seq].size == 0 { // the journal now forgets the last error
+	// Save the previous attempt's error, because the journal forgets it when the job starts again.
+	if c.Op.Attempt > 1 && t.attempts.pasts[c.Seq].size == 0 {
 		t.attempts.remember(new(t.jobBefore(c)))
 	}
 	r := runningAttempt{jobInfo: jobInfoOf(c.Message), started: c.At, agent: t.attempts.agents[c.Op.Boot].name}
@@ -41,12 +44,15 @@ func (t *Tracker) onStarted(c *queue.Transition) {
 	t.recordAttempt(c.Seq, api.JobRunning, time.Time{}, api.JobAttempt{Attempt: c.Op.Attempt, StartedAt: r.started, Agent: r.agent})
 }
 
+// onReturned handles a job that goes back into the queue. It remembers the job's attempts, and records a failed attempt
+// in the history.
 func (t *Tracker) onReturned(c *queue.Transition) {
 	now, op := time.Now(), c.Op
 	job := t.jobBefore(c)
 	switch last := len(job.Attempts) - 1; {
 	case job.State != api.JobRunning:
-	case op.Attempt < job.Attempt: // snoozed, or never delivered: no attempt
+	// The job was snoozed or never delivered, so the attempt does not count.
+	case op.Attempt < job.Attempt:
 		job.Attempts = job.Attempts[:last]
 		if s := c.Settlement; s != nil && s.Result == queue.Snooze {
 			job.SnoozeReason = strings.Clone(history.Clip(s.Reason, maxErrorBytes))
@@ -58,7 +64,8 @@ func (t *Tracker) onReturned(c *queue.Transition) {
 	t.attempts.remember(&job)
 }
 
-// endAttempt ends the attempt of a running job. The app's own reason is longer than the journal's.
+// endAttempt sets the end time and the error of a running job's last attempt. why is the error in the journal, which
+// may be truncated. The reason in the settlement s is used instead if it is longer. s may be nil.
 func endAttempt(now time.Time, job *api.Job, why string, s *queue.Settlement) {
 	if s != nil && s.Result != queue.Ack && len(s.Reason) > len(why) {
 		why = s.Reason
@@ -67,6 +74,8 @@ func endAttempt(now time.Time, job *api.Job, why string, s *queue.Settlement) {
 	a.EndedAt, a.Error = now.UTC(), history.Clip(why, maxErrorBytes)
 }
 
+// onEnded records a finished job in the history, and notifies the callers that wait for it and the id keeper. It
+// ignores messages that never counted as jobs.
 func (t *Tracker) onEnded(c *queue.Transition) {
 	op := c.Op
 	defer t.attempts.forget(op.Seq)
@@ -96,15 +105,17 @@ func (t *Tracker) onEnded(c *queue.Transition) {
 	t.ids.JobEnded(&job)
 }
 
-// DelayedEnded records the end of a job that never entered the queue, and calls then when the history has it or is in trouble.
+// DelayedEnded records the end of a delayed job that never entered the queue, and notifies the callers that wait for
+// it. It calls then once the history has stored the entry, or has turned out to be slow or failing.
 func (t *Tracker) DelayedEnded(r delayed.Removal, then func()) {
 	job := endedDelayedJob(t.q.Definition(), r.Handle, &r.Delayed)
 	t.record(history.Entry{Job: job, Rank: r.Rank})
 	t.notify(&job)
 	t.ids.JobEnded(&job)
-	t.loop.Post(func() { t.Before(then) }) // those that end together share a write
+	t.loop.Post(func() { t.Before(then) }) // posting lets jobs that end together share one write
 }
 
+// endedDelayedJob converts the journal's entry for a delayed job that has ended into the form that the API returns.
 func endedDelayedJob(def *config.Queue, handle string, d *journal.Delayed) api.Job {
 	job := delays.Show(def, &delayed.Job{
 		Handle: handle, Line: d.Line, ID: d.ID, Published: d.Published.Time(),
@@ -114,7 +125,8 @@ func endedDelayedJob(def *config.Queue, handle string, d *journal.Delayed) api.J
 	return job
 }
 
-// recordAttempt records one attempt of a job that goes on.
+// recordAttempt adds a history entry for the start or the failure of the attempt a of an unfinished job. It does
+// nothing if the queue has no history.
 func (t *Tracker) recordAttempt(seq uint64, state api.JobState, enqueued time.Time, a api.JobAttempt) {
 	if t.q.Definition().History != nil {
 		t.record(history.Entry{Job: api.Job{Seq: seq, State: state, EnqueuedAt: enqueued, Attempt: a.Attempt, Attempts: []api.JobAttempt{a}}})

@@ -15,11 +15,13 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// maxRowsPerStep bounds the rows that one page of a list looks at on the loop.
+// maxRowsPerStep limits the index rows that are examined for one page of a list, so that the leader's loop is not
+// blocked for long.
 const maxRowsPerStep = 1 << 15
 
-// needsSource reports whether the query concerns a source, and the queue has it. A list of dead jobs is a list of dead letters, unless the
-// queue keeps none.
+// needsSource reports whether the query must search the source from. That is so if the queue has the source, and the
+// source can hold jobs in the query's state. Dead jobs are listed from the dead letters, and from the history only if
+// dead letters are disabled.
 func (s *search) needsSource(from source) bool {
 	switch {
 	case !from.canHold(s.State):
@@ -32,7 +34,8 @@ func (s *search) needsSource(from source) bool {
 	return true
 }
 
-// syncSource brings a source's index up to date; see [follow.Follower.Sync].
+// syncSource brings the index of the source from up to date. enough may be nil, and otherwise can stop the sync early,
+// except for the history. See [follow.Follower.Sync].
 func (s *search) syncSource(from source, enough func() bool) error {
 	if from != fromHistory {
 		return s.index.Sync(idkeeper.Source(from), s.deadline, enough)
@@ -43,7 +46,8 @@ func (s *search) syncSource(from source, enough func() bool) error {
 	return s.syncCatalog()
 }
 
-// pageOfList returns the next places of a list, all from one source. A list need not wait until its index is complete.
+// pageOfList returns the job locations for the next page of a list. They all come from one source. It can return a full
+// page before the source's index is completely built.
 func (s *search) pageOfList() (page, error) {
 	at := s.After
 	for ; at.Source <= fromHistory && !s.needsSource(at.Source); at.Pos = 0 {
@@ -57,7 +61,7 @@ func (s *search) pageOfList() (page, error) {
 		p = s.collectPage(at)
 		return p.next != nil
 	}
-	if s.State != api.JobRunning && s.State != api.JobRetrying { // those are in the job table
+	if s.State != api.JobRunning && s.State != api.JobRetrying { // the job table has these, so no index is needed
 		if err := s.syncSource(at.Source, fill); err != nil {
 			return page{}, err
 		}
@@ -75,7 +79,8 @@ func (s *search) pageOfList() (page, error) {
 	return p, nil
 }
 
-// collectPage runs on the loop. The page has no next if the source's index has no more rows.
+// collectPage gathers one page of job locations that follow the cursor after, in that cursor's source. p.next is nil if
+// the source's index has no more rows. It must run on the leader's loop.
 func (s *search) collectPage(after Cursor) (p page) {
 	examined := 0
 	for place, wanted := range s.rows(after) {
@@ -91,7 +96,8 @@ func (s *search) collectPage(after Cursor) (p page) {
 	return p
 }
 
-// rows yields the places behind a cursor, and whether the query may want each.
+// rows yields the job locations that follow the cursor after, in that cursor's source. The second value is false if the
+// job cannot match the query.
 func (s *search) rows(after Cursor) iter.Seq2[idkeeper.Place, bool] {
 	switch {
 	case after.Source == fromDelayed, after.Source == fromDead:
@@ -99,7 +105,8 @@ func (s *search) rows(after Cursor) iter.Seq2[idkeeper.Place, bool] {
 	case after.Source == fromHistory:
 		return s.endedRows(cmp.Or(after.Pos, math.MaxUint64))
 	case s.State == api.JobRunning:
-		return s.tableRows(s.q.Jobs().Occupying(after.Pos)) // a job runs on after its time limit until its handler stops
+		// A job that has exceeded its time limit still counts as running until its handler stops.
+		return s.tableRows(s.q.Jobs().Occupying(after.Pos))
 	case s.State == api.JobRetrying:
 		return s.tableRows(s.q.Jobs().Ascend(jobs.BackingOff, after.Pos))
 	default:
@@ -107,7 +114,8 @@ func (s *search) rows(after Cursor) iter.Seq2[idkeeper.Place, bool] {
 	}
 }
 
-// unfinishedRows yields the jobs in the queue, and whether each can be in the query's state, which is waiting, delayed or any.
+// unfinishedRows yields the queue's jobs with a sequence above after. The second value is false if the job cannot match
+// the query. The query's state must be waiting, delayed or empty.
 func (s *search) unfinishedRows(after uint64) iter.Seq2[idkeeper.Place, bool] {
 	now := time.Now()
 	return func(yield func(idkeeper.Place, bool) bool) {
@@ -127,6 +135,8 @@ func (s *search) unfinishedRows(after uint64) iter.Seq2[idkeeper.Place, bool] {
 	}
 }
 
+// tableRows yields the location of each job in table. The second value is false if the job belongs to another tenant
+// than the query's, or was postponed before its first attempt.
 func (s *search) tableRows(table iter.Seq[*jobs.Job]) iter.Seq2[idkeeper.Place, bool] {
 	state := s.q.State()
 	return func(yield func(idkeeper.Place, bool) bool) {
@@ -140,9 +150,11 @@ func (s *search) tableRows(table iter.Seq[*jobs.Job]) iter.Seq2[idkeeper.Place, 
 	}
 }
 
+// endedRows yields the history's ended jobs with a position less than below. The second value is false if the job
+// cannot match the query, or if the journal has not confirmed its end.
 func (s *search) endedRows(below uint64) iter.Seq2[idkeeper.Place, bool] {
 	ofTenant, states := jobindex.OfTenant(s.Key), []api.JobState{s.State}
-	if s.State == "" { // the dead letters were listed before
+	if s.State == "" { // the list has already covered the dead letters
 		states = slices.DeleteFunc(api.JobStates(), func(state api.JobState) bool { return state == api.JobDead && s.def.DeadLetters.Enabled })
 	}
 	return func(yield func(idkeeper.Place, bool) bool) {
@@ -155,7 +167,7 @@ func (s *search) endedRows(below uint64) iter.Seq2[idkeeper.Place, bool] {
 	}
 }
 
-// seqOf returns the sequence of an ended job; 0 if it never had one.
+// seqOf returns the sequence of an ended job, or 0 if the job ended while it was delayed.
 func seqOf(e history.End) uint64 {
 	if e.Delayed {
 		return 0

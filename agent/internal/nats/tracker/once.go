@@ -1,7 +1,8 @@
 package tracker
 
-// once returns a function that calls read the first time, and gives its result to every caller. Unlike those of sync.OnceValues, the
-// callers wait on a channel. A mutex that is held during I/O would stop the clock of tests in virtual time.
+// once returns a function that calls read on its first use, and returns the same result to every caller. Unlike with
+// sync.OnceValues, concurrent callers wait on a channel. Waiting on a mutex during I/O would stop the clock in tests
+// that use virtual time.
 func once[T any](read func() (T, error)) func() (T, error) {
 	var value T
 	var err error

@@ -12,7 +12,9 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// attachOutput gives a job the output of its ack. The agent that took the ack may know an older definition.
+// attachOutput copies the output of the ack s into job. It marks the output as dropped if the queue has no history or
+// the output exceeds max_output. The leader checks that again because the agent that received the ack may have an older
+// queue definition.
 func (t *Tracker) attachOutput(job *api.Job, s *queue.Settlement) {
 	switch h := t.q.Definition().History; {
 	case s == nil || s.Output == "" && !s.OutputDropped:
@@ -23,18 +25,20 @@ func (t *Tracker) attachOutput(job *api.Job, s *queue.Settlement) {
 	}
 }
 
-// Settle calls [queue.Queue.Settle]. It exists only because the released [leader.Tracker] has it.
+// Settle calls [queue.Queue.Settle]. It exists only because the released interface [leader.Tracker] requires it.
 func (t *Tracker) Settle(now time.Time, s *queue.Settlement) queue.Status { return t.q.Settle(now, s) }
 
-// recordOutput records the end of a job of which only the repeated ack is known.
+// recordOutput adds a history entry with the output of the repeated ack s. The entry has no other details, because the
+// leader that finished the job may have died with them.
 func (t *Tracker) recordOutput(now time.Time, s *queue.Settlement) {
 	job := api.Job{Seq: s.Seq, State: api.JobDone, EndedAt: now.UTC()}
 	t.attachOutput(&job, s)
 	t.record(history.Entry{Job: job})
 }
 
-// Secure returns a function that calls answer once the outputs of the settlements are stored. If they are not stored in time, it
-// first changes the statuses of those acks to unavailable. Call Secure right after the settlements were decided.
+// Secure delays the response to a list of settlements until the history has stored their outputs. It returns a function
+// that waits for the outputs and then calls answer. If an output is not stored in time, that ack's entry in statuses
+// becomes unavailable, so the app sends it again. Call Secure right after the queue has processed the settlements.
 func (t *Tracker) Secure(list []queue.Settlement, statuses []queue.Status, answer func()) func() {
 	defer clear(t.outputs)
 	if t.q.Definition().History == nil {
@@ -78,14 +82,18 @@ func (t *Tracker) Secure(list []queue.Settlement, statuses []queue.Status, answe
 	}
 }
 
-// isRepeatedAck reports whether a settlement repeats the ack that finished its job.
+// isRepeatedAck reports whether the settlement s is an ack from the same delivery whose ack finished the job.
 func (t *Tracker) isRepeatedAck(s *queue.Settlement) bool {
 	by, why := t.q.State().FinishedBy(s.Seq)
 	return s.Result == queue.Ack && why == journal.Acked && by == s.Delivery
 }
 
-// restoreOutputs stores the outputs of the acks that an app or its agent has repeated, if the history lacks their jobs: the first output may have
-// died with its leader. A stored output is never replaced. It calls finish once, by the deadline, with the acks that remain in doubt.
+// restoreOutputs stores the outputs of repeated acks whose jobs are missing from the history, because the first output
+// may have been lost with its leader. It never replaces a stored output. repeated has the indexes of those acks in
+// list.
+//
+// It calls finish once, at the deadline at the latest. unstored has the indexes of the acks whose outputs may not be
+// stored.
 func (t *Tracker) restoreOutputs(list []queue.Settlement, repeated []int, deadline time.Time, finish func(unstored []int)) {
 	unstored := repeated
 	end := sync.OnceFunc(func() { finish(unstored) })

@@ -11,7 +11,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/nats/idkeeper"
 )
 
-// Query is an agent's question to the tracker. With Seq it asks for one job, with ID for the jobs of that id, and else for a list.
+// Query is an agent's request to the tracker at a queue's leader. It asks for one job if Seq is set, for the jobs of an
+// id if ID is set, and otherwise for a list.
 type Query struct {
 	Seq   uint64       `json:"seq,omitempty"`
 	ID    string       `json:"id,omitempty"`
@@ -20,80 +21,92 @@ type Query struct {
 	Kind  string       `json:"kind,omitempty"`
 	Max   int          `json:"max,omitempty"`
 	After Cursor       `json:"after,omitzero"`
-	// Watch asks for a [Notice] when a job of the answer ends.
+	// Watch requests a [Notice] when one of the jobs in the result ends.
 	Watch *Watch `json:"watch,omitempty"`
-	// Cancel, with ID, cancels the jobs instead of showing them.
+	// Cancel makes a query by ID cancel the jobs instead of returning them.
 	Cancel bool `json:"cancel,omitempty"`
-	// Reserve names a publish. With ID and Key, it asks for the unfinished jobs of the id, and if there are none, keeps other such
-	// publishes waiting until the same query comes with Release.
+	// Reserve is a unique name for a publish that wants to reserve the id given by ID and Key. The result has the
+	// unfinished job with that id, if there is one. Otherwise the id is reserved, and other reservations wait until the
+	// same query is sent with Release set.
 	Reserve string `json:"reserve,omitempty"`
 	Release bool   `json:"release,omitempty"`
-	// Unfinished, with ID, leaves out the jobs that have ended.
+	// Unfinished restricts a query by ID to jobs that have not ended.
 	Unfinished bool `json:"unfinished,omitempty"`
-	// Delayed cancels delayed jobs, and leaves those in the queue alone. Older leaders do not know it.
+	// Delayed makes the query cancel the selected delayed jobs. Jobs in the queue are not affected. Older leaders
+	// ignore this field.
 	Delayed *Selection `json:"delayed,omitempty"`
-	// Ended is no question: an older agent reports delayed jobs that it has deleted by itself.
+	// Ended turns the query into a report. It lists delayed jobs that an older agent has deleted without asking the
+	// leader.
 	Ended []api.Job `json:"ended,omitempty"`
-	// StoreFull is none either: it reports that JetStream had no room for a job.
+	// StoreFull turns the query into a report that JetStream refused a job because its store is full.
 	StoreFull bool `json:"store_full,omitempty"`
 }
 
-// Selection names delayed jobs. Each field that is set narrows it.
+// Selection selects the delayed jobs to cancel. A job must match each of Handle, Key and ID that is set. Most limits
+// the number of jobs, unless it is 0.
 type Selection struct {
 	Handle string  `json:"handle,omitempty"`
 	Key    *string `json:"key,omitempty"`
 	ID     string  `json:"id,omitempty"`
 	Most   int     `json:"most,omitempty"`
-	// Overwrite does not narrow it. It has the jobs overwritten on the server's disk.
+	// Overwrite requests that the jobs' messages be overwritten on the server's disk. It is not a filter.
 	Overwrite bool `json:"overwrite,omitempty"`
 }
 
-// Result answers a query. The tracker does a bounded part of the work for each request.
+// Result is the response to a [Query]. The tracker limits its work for each request, so the caller may have to continue
+// at Next.
 type Result struct {
 	Found []Found `json:"found,omitempty"`
-	// Next is where to ask again; nil when there is no more. It has not moved while an index is warming.
+	// Next is the After value for the next request, or nil if the result is complete. It equals the query's own After
+	// while an index is still being built.
 	Next      *Cursor       `json:"next,omitempty"`
 	Cancelled api.Cancelled `json:"cancelled,omitzero"`
 	Error     string        `json:"error,omitempty"`
-	// Selected answers Query.Delayed. An older leader takes that query for a list.
+	// Selected confirms that the leader has handled Query.Delayed. An older leader treats that query as a list, and
+	// leaves Selected false.
 	Selected bool `json:"selected,omitempty"`
-	// Reserved answers Query.Reserve. An older leader takes that query for a lookup.
+	// Reserved confirms that the leader has handled Query.Reserve. An older leader treats that query as a lookup, and
+	// leaves Reserved false.
 	Reserved bool `json:"reserved,omitempty"`
 }
 
-// Found is a job in a result.
+// Found is one job in a [Result], with the details that a caller needs to page or to wait.
 type Found struct {
-	Job  api.Job `json:"job"`
-	At   Cursor  `json:"at"`             // continues behind this job
-	Open bool    `json:"open,omitempty"` // it has not ended, or its dead letter is not stored yet
-	// ExpiresIn is the rest of a waiting job's TTL; 0 is none. The leader may have no timer for a job deep in a backlog, so a waiter
-	// has to ask again then.
+	Job api.Job `json:"job"`
+	At  Cursor  `json:"at"` // the cursor that continues after this job
+	// Open is true if the job has not ended, or if its dead letter is not stored yet.
+	Open bool `json:"open,omitempty"`
+	// ExpiresIn is the remaining TTL of a waiting job, or 0 if it has none. A waiting caller must query again after
+	// that time, because the leader may have no expiry timer for a job deep in the backlog.
 	ExpiresIn time.Duration `json:"expires_in,omitempty"`
 }
 
-// Watch says who waits for jobs, and for how long.
+// Watch subscribes a caller to the ends of a query's jobs for the duration For. The leader sends each [Notice] to the
+// NATS subject Inbox. Waiter identifies the caller within its agent.
 type Watch struct {
 	Inbox  string        `json:"inbox"`
 	Waiter uint64        `json:"waiter"`
 	For    time.Duration `json:"for"`
 }
 
-// Notice tells a waiter to look again. It has the job that ended, without its output, because without history nothing else will.
+// Notice tells a waiting caller that a job has ended, so that the caller repeats its query. It includes the job without
+// its output, because a queue without a history cannot return the job afterwards.
 type Notice struct {
 	Waiter uint64  `json:"waiter"`
 	Job    api.Job `json:"job"`
 }
 
-// Encode returns a query, result or notice as JSON. HTML is not escaped, so an output keeps its size.
+// Encode returns a [Query], [Result] or [Notice] as JSON. It does not escape HTML characters, so that a job's output
+// keeps its size.
 func Encode(v any) []byte {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
-	_ = e.Encode(v) // cannot fail: outputs and progress were checked when they arrived
+	_ = e.Encode(v) // cannot fail: outputs and progress were validated on arrival
 	return b.Bytes()
 }
 
-// source is where a list is reading. Lists go through the sources in this order.
+// source identifies the stream that a list is reading. A list reads the sources in the order of their values.
 type source uint8
 
 const (
@@ -101,24 +114,26 @@ const (
 	fromQueue   = source(idkeeper.Queued)
 	fromDead    = source(idkeeper.Dead)
 	fromHistory = fromDead + 1
-	fromID      = fromHistory + 1 // the jobs of an id, from all of them
+	fromID      = fromHistory + 1 // a lookup by id, which merges all streams
 )
 
-// Cursor is a place in a list. It names stream positions, so it stays valid under every leader. The zero value is the beginning.
+// Cursor is a position in a list of jobs. It consists of stream positions, so it stays valid when the leader changes.
+// The zero value is the start of the list.
 type Cursor struct {
 	Source source `json:"source,omitempty"`
-	Rank   uint64 `json:"rank,omitempty"` // the job's sequence, among those of an id
+	Rank   uint64 `json:"rank,omitempty"` // in a lookup by id, the job's sequence
 	Pos    uint64 `json:"pos,omitempty"`
 }
 
 const cursorFormat = "%d.%x.%x;"
 
-// String returns the cursor as clients see it.
+// String encodes the cursor as the opaque text that clients get in a list's Next field.
 func (c Cursor) String() string {
 	return base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, cursorFormat, c.Source, c.Rank, c.Pos))
 }
 
-// ParseCursor reads the After of a client's query. ok is false for any text that no list of this kind returns.
+// ParseCursor decodes q.After, and returns the zero cursor if that is empty. ok is false if the text is malformed, or
+// belongs to a different kind of query than q.
 func ParseCursor(q api.JobQuery) (c Cursor, ok bool) {
 	if q.After == "" {
 		return c, true
@@ -136,13 +151,14 @@ func ParseCursor(q api.JobQuery) (c Cursor, ok bool) {
 	return c, c.Source.canHold(q.State)
 }
 
-// canHold reports whether a source can have jobs in a state; "" is any state.
+// canHold reports whether the source can contain jobs in the given state. An empty state means any state.
 func (s source) canHold(state api.JobState) bool {
 	switch {
 	case state == "":
 		return s >= fromDelayed && s <= fromHistory
 	case state == api.JobDelayed:
-		return s == fromDelayed || s == fromQueue // a plain NATS publisher's job is delayed in the queue
+		// A delayed job from a plain NATS publisher waits in the queue's own stream.
+		return s == fromDelayed || s == fromQueue
 	case state.Ended():
 		return s == fromHistory || s == fromDead && state == api.JobDead
 	default:

@@ -21,45 +21,57 @@ import (
 )
 
 const (
-	// writeTimeout is how long the journal, and after it an ack, waits for the history. Both together stay well below the time
-	// after which agents replace a silent leader.
+	// writeTimeout is how long the journal waits for a history write. An ack with an output can then wait as long
+	// again. The sum stays well below the time after which agents replace an unresponsive leader.
 	writeTimeout = 500 * time.Millisecond
-	// retryDelay is the pause after a write that failed.
+	// retryDelay is the pause after a failed history write.
 	retryDelay = time.Second
-	// lateWriteTimeout is how long entries are tried after their term has ended.
+	// lateWriteTimeout is how long an agent keeps trying to write history entries after its term as leader has ended.
 	lateWriteTimeout = time.Minute
-	// maxIdentifyTries is how often a message is asked for: a server that stands still for seconds must not cost a job its id.
+	// maxIdentifyTries is how often the tracker tries to read an ended job's message. Retrying keeps the job's id from
+	// being lost when the server stalls for a few seconds.
 	maxIdentifyTries = 3
-	// maxUnwrittenBytes bounds the entries in memory while the history cannot be written, or not fast enough.
+	// maxUnwrittenBytes limits the memory for unwritten entries while the history is failing or slow. Further entries
+	// are dropped.
 	maxUnwrittenBytes = 32 << 20
 )
 
-// recorder writes entries to the history in order, with one write under way. Entries are numbered from 1.
+// recorder buffers history entries, and writes them in order with at most one write in flight. Entries are numbered
+// from 1. recorded is the number of the last buffered entry, and written is that of the last stored entry.
 type recorder struct {
-	pending    []history.Entry      // not under way
-	inFlight   chan []history.Entry // gets what the write under way has not stored; nil if there is none
-	size       int                  // of all unwritten entries
-	recorded   uint64
-	written    uint64
-	gate       uint64 // the last entry that must be stored before the journal's next record; see [Tracker.Before]
-	dropped    uint64 // found no room in memory, and have no number
-	requested  uint64 // the last entry whose decision the journal has begun to write
-	writing    bool   // a write is under way, or pauses after a failure
-	pausing    bool   // the latter
-	slow       bool   // somebody has given up waiting for that write
-	failure    error  // of the last write
+	pending []history.Entry // entries that wait for the next write
+	// inFlight receives the entries that the current write fails to store. It is nil if no write is in flight.
+	inFlight chan []history.Entry
+	size     int // estimated bytes of all unwritten entries
+	recorded uint64
+	written  uint64
+	// gate is the last entry that must be stored before the journal writes its next record. See [Tracker.Before].
+	gate uint64
+	// dropped counts the entries that did not fit into the buffer. They get no number.
+	dropped uint64
+	// requested is the last entry whose decision the journal has begun to write.
+	requested  uint64
+	writing    bool  // a write is in flight, or waits to be retried
+	pausing    bool  // a failed write waits to be retried
+	slow       bool  // a waiter has timed out on the current write
+	failure    error // the error of the last write, or nil
 	waiters    []writeWaiter
-	shrunkAt   time.Time     // when a publisher last had the history give up room
-	minBatches atomic.Uint64 // see halveHistory; written off the loop
-	timerSet   bool          // a timer for waiting runs
+	shrunkAt   time.Time     // when freeHistorySpace last shrank the history
+	minBatches atomic.Uint64 // halveHistory keeps this many; written off the loop
+	timerSet   bool          // a timer is set for the first waiter's deadline
 }
 
+// writeWaiter is a callback that waits until the history has stored the entry with the given number, or until its
+// deadline.
 type writeWaiter struct {
 	entry    uint64
 	deadline time.Time
 	then     func(written bool)
 }
 
+// record buffers an entry for the next history write. It drops the entry if the queue has no history, or if the buffer
+// is full while the history is slow or failing. Every entry except a start must be stored before the journal's next
+// record.
 func (t *Tracker) record(e history.Entry) {
 	r := &t.recorder
 	switch {
@@ -77,11 +89,13 @@ func (t *Tracker) record(e history.Entry) {
 	}
 }
 
-// Before starts to write the pending entries, and calls proceed when the journal may write all that was decided so far.
+// Before starts to write the pending history entries, and calls proceed when the journal may write all decisions made
+// so far.
 //
-// The journal waits for ends and failures, because it forgets their details: a leader that died between the two writes would leave a
-// finished job without its output. It does not wait for starts, so both writes run at the same time. That is safe because the delivery
-// waits for both; see [Tracker.AfterStarts].
+// The journal waits for the entries of ends and failures, because it does not keep their details. If it went first, a
+// leader that died between the two writes would leave a finished job without its output. The journal does not wait for
+// the entries of starts, so those two writes run in parallel. That is safe because the job's delivery waits for both.
+// See [Tracker.AfterStarts].
 func (t *Tracker) Before(proceed func()) {
 	proceed = t.ids.WriteMarks(writeTimeout, proceed)
 	t.recorder.requested = t.recorder.recorded
@@ -91,8 +105,9 @@ func (t *Tracker) Before(proceed func()) {
 
 var _ leader.StartRecorder = (*Tracker)(nil)
 
-// AfterStarts returns a function that calls deliver once the history has the starts that were decided before AfterStarts was called.
-// The function waits half a second at most, and not at all while the history is slow or failing.
+// AfterStarts delays a delivery until the history has stored the starts of its jobs. It returns a function that calls
+// deliver once all entries recorded before the call of AfterStarts are stored. That function waits at most half a
+// second, and does not wait while the history is slow or failing.
 func (t *Tracker) AfterStarts(deliver func()) func() {
 	mark := t.recorder.recorded
 	if t.recorder.written >= mark {
@@ -101,8 +116,9 @@ func (t *Tracker) AfterStarts(deliver func()) func() {
 	return func() { t.whenWrittenOrSlow(mark, deliver) }
 }
 
-// whenWrittenOrSlow is whenWritten for callers that go on in any case. Once one of them has timed out, the others do not wait for the
-// same write.
+// whenWrittenOrSlow calls then once the history entries up to the number mark are stored, or the write has failed or
+// timed out. After one waiter has timed out, later callers do not wait for the same write, so a slow history delays the
+// leader only once.
 func (t *Tracker) whenWrittenOrSlow(mark uint64, then func()) {
 	if r := &t.recorder; r.written >= mark || r.slow {
 		then()
@@ -111,10 +127,12 @@ func (t *Tracker) whenWrittenOrSlow(mark uint64, then func()) {
 	t.whenWritten(mark, func(bool) { then() })
 }
 
-// whenRecorded is whenWritten for all entries so far.
+// whenRecorded calls then once all history entries recorded so far are stored. written is false if the write has failed
+// or timed out.
 func (t *Tracker) whenRecorded(then func(written bool)) { t.whenWritten(t.recorder.recorded, then) }
 
-// whenWritten calls then when the entries up to a number are stored, or when waiting for that is of no use.
+// whenWritten calls then(true) once the history entries up to the number mark are stored, and starts a write if needed.
+// It calls then(false) if a write fails, if the previous write has failed, or after writeTimeout.
 func (t *Tracker) whenWritten(mark uint64, then func(written bool)) {
 	r := &t.recorder
 	if r.written >= mark || r.failure != nil {
@@ -126,6 +144,7 @@ func (t *Tracker) whenWritten(mark uint64, then func(written bool)) {
 	t.flush()
 }
 
+// armWaiterTimer sets a timer for the deadline of the oldest waiter, unless a timer is already set.
 func (t *Tracker) armWaiterTimer() {
 	r := &t.recorder
 	if r.timerSet || len(r.waiters) == 0 {
@@ -138,6 +157,8 @@ func (t *Tracker) armWaiterTimer() {
 	})
 }
 
+// releaseWaiters calls back the waiters whose entries are stored or whose deadline has passed. After a failed write it
+// calls back all waiters. It marks the history as slow if a waiter's entries are still unwritten.
 func (t *Tracker) releaseWaiters() {
 	r, now := &t.recorder, time.Now()
 	var released []writeWaiter
@@ -155,7 +176,8 @@ func (t *Tracker) releaseWaiters() {
 	t.armWaiterTimer()
 }
 
-// flush starts to write the pending entries, unless a write is under way.
+// flush starts to write the pending history entries in the background. It does nothing if a write is in flight or waits
+// to be retried.
 func (t *Tracker) flush() {
 	r := &t.recorder
 	if r.writing || len(r.pending) == 0 {
@@ -178,10 +200,12 @@ func (t *Tracker) flush() {
 	}()
 }
 
-// finishWrite ends a write. After an error, left has the entries that were not stored.
+// finishWrite handles the result of a history write on the leader's loop, and releases the waiters. After a success it
+// starts the next write if one is needed. After an error it puts the unwritten entries back at the front of the buffer,
+// and schedules a retry.
 func (t *Tracker) finishWrite(unwritten []history.Entry, err error) {
 	r := &t.recorder
-	behind := r.slow || r.failure != nil // the journal went on without asking for later entries
+	behind := r.slow || r.failure != nil // the journal went on without flushing later entries
 	r.failure, r.slow = err, false
 	if err == nil {
 		r.writing = false
@@ -201,6 +225,7 @@ func (t *Tracker) finishWrite(unwritten []history.Entry, err error) {
 	t.loop.After(retryDelay, t.endPause)
 }
 
+// endPause ends the delay after a failed history write, and retries the write.
 func (t *Tracker) endPause() {
 	if r := &t.recorder; r.pausing {
 		r.pausing, r.writing = false, false
@@ -208,16 +233,18 @@ func (t *Tracker) endPause() {
 	}
 }
 
-// Drain tries once more to write the entries that the journal has not waited for, because they would end with the process. It calls then
-// when they are stored, or within half a second.
+// Drain tries at once to write all unwritten history entries, even if the last write failed, because they would be lost
+// when the process exits. It calls then when they are stored, or after at most half a second.
 func (t *Tracker) Drain(then func()) {
 	t.recorder.failure, t.recorder.slow = nil, false
 	t.endPause()
 	t.whenRecorded(func(bool) { then() })
 }
 
-// writeAfterTerm writes the entries of a term that has ended. The journal may have gone on without them, and the next leader cannot make them
-// again. It runs off the loop.
+// writeAfterTerm keeps trying to write the remaining history entries after the leader's term has ended, for up to
+// lateWriteTimeout. The journal may have gone on without these entries, and the next leader cannot recreate them. If
+// flight is not nil, the function first waits for the entries that the write in flight leaves over. It runs off the
+// leader's loop.
 func (t *Tracker) writeAfterTerm(def config.Queue, flight <-chan []history.Entry, entries []history.Entry) {
 	ctx, cancel := context.WithTimeout(t.Life, lateWriteTimeout)
 	defer cancel()
@@ -237,7 +264,8 @@ func (t *Tracker) writeAfterTerm(def config.Queue, flight <-chan []history.Entry
 
 const unwritableWarning = `the history cannot be written: jobs still run. However, an ack that includes an output gets the status "unavailable"`
 
-// Warning says why the history cannot be written, and why due jobs cannot enter the queue; "" if both can.
+// Warning returns a status message if the history cannot be written, or if delayed jobs that are due cannot enter the
+// queue. Otherwise it returns "".
 func (t *Tracker) Warning() string {
 	var all []string
 	if t.recorder.failure != nil {
@@ -249,12 +277,14 @@ func (t *Tracker) Warning() string {
 	return strings.Join(all, "; ")
 }
 
-// maxJobBytes is the most bytes of jobs in a batch, or in a result. Both travel in base64, beside other things.
+// maxJobBytes returns the size limit for the jobs in one history batch or one query result. It is at most half of the
+// server's message limit, which leaves space for base64 encoding and other fields.
 func (t *Tracker) maxJobBytes() int { return int(min(t.Wire.MaxPayload()/2, maxUnwrittenBytes)) }
 
-// write stores entries, and returns how many are done with. It runs off the loop.
+// write stores entries in the history stream in batches, and returns how many of them need no retry. If JetStream's
+// store is full, it deletes the older half of the history and tries the batch once more. It runs off the leader's loop.
 func (t *Tracker) write(ctx context.Context, def *config.Queue, entries []history.Entry) (n int, err error) {
-	if def.History == nil { // switched off since
+	if def.History == nil { // the history was disabled meanwhile
 		return len(entries), nil
 	}
 	t.identifyJobs(ctx, def, entries)
@@ -273,7 +303,8 @@ func (t *Tracker) write(ctx context.Context, def *config.Queue, entries []histor
 	return n, nil
 }
 
-// readMessage reads a message of the queue, or returns nil if there is none. It also works after the term has ended.
+// readMessage reads the message with the sequence seq from the queue's stream, and returns nil if there is none. It
+// also works after the leader's term has ended.
 func (t *Tracker) readMessage(ctx context.Context, seq uint64) (*queue.Message, error) {
 	s, err := t.Wire.Read(ctx, t.Names.Stream(t.name), wire.Look{Seq: seq})
 	if s == nil {
@@ -282,8 +313,9 @@ func (t *Tracker) readMessage(ctx context.Context, seq uint64) (*queue.Message, 
 	return t.Parse(s), nil
 }
 
-// identifyJobs reads the ids of ended jobs whose messages this leader never had. They are still stored, because the journal waits.
-// An entry whose message cannot be read is found by its sequence only.
+// identifyJobs fills in the id, tenant and other details of ended jobs whose messages this leader has never read. The
+// messages are normally still stored, because the journal waits for the history before they are deleted. If a message
+// cannot be read, its job can later be found only by its sequence.
 func (t *Tracker) identifyJobs(ctx context.Context, def *config.Queue, entries []history.Entry) {
 	var reads errgroup.Group
 	reads.SetLimit(follow.ReadsAtATime)
@@ -306,7 +338,8 @@ func (t *Tracker) identifyJobs(ctx context.Context, def *config.Queue, entries [
 	}
 }
 
-// storeBatch writes one batch. It does not queue behind this agent's publishes, because the journal waits for it.
+// storeBatch writes one batch to the history stream, and returns its sequence. It bypasses this agent's queued
+// publishes, because the journal is waiting for the write.
 func (t *Tracker) storeBatch(ctx context.Context, b history.Batch) (seq uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, wire.Wait(int64(len(b.Body))))
 	defer cancel()
@@ -326,7 +359,8 @@ func (t *Tracker) storeBatch(ctx context.Context, b history.Batch) (seq uint64, 
 
 var errNoHistory = errors.New("the history's stream is missing or has no leader: run fairlead setup if this continues")
 
-// freeHistorySpace halves the history for a publisher that a full store has refused, unless that has just happened.
+// freeHistorySpace deletes the older half of the history in the background, after JetStream has refused a publish
+// because its store is full. It does so at most once per retryDelay.
 func (t *Tracker) freeHistorySpace() {
 	if t.q.Definition().History == nil || time.Since(t.recorder.shrunkAt) < retryDelay {
 		return
@@ -339,8 +373,9 @@ func (t *Tracker) freeHistorySpace() {
 	}()
 }
 
-// halveHistory makes room in a full store, which the queue needs more than its history does. The batches that the first time spares
-// set a floor for the term: if another stream takes the room, giving up more would not help.
+// halveHistory deletes the older half of the history's batches to free space in a full store, because the queue's jobs
+// matter more than its history. Later calls in the same term keep at least as many batches as the first call did. If
+// another stream is taking the freed space, deleting more would not help.
 func (t *Tracker) halveHistory() error {
 	info, err := t.Wire.Info(t.loop.Ctx, t.history.Stream, "", 0)
 	if err != nil {

@@ -15,36 +15,41 @@ import (
 )
 
 const (
-	// maxPageJobs bounds the jobs of one result.
+	// maxPageJobs is the maximum number of jobs in one result.
 	maxPageJobs = 128
-	// jobReadConcurrency is how many jobs a query reads together.
+	// jobReadConcurrency is how many jobs one query reads in parallel.
 	jobReadConcurrency = 4
 )
 
-// search answers one query, off the loop.
+// search holds the state of one query while it is being answered. Its methods run on the query's own goroutine, unless
+// they say otherwise.
 type search struct {
 	*Tracker
 	Query
 	def      config.Queue
 	deadline time.Time
-	watch    *watch // owned by the loop
+	watch    *watch // owned by the leader's loop; nil without a watch
 
-	syncCatalog func() error // syncs the catalog, once
+	syncCatalog func() error // calls syncHistory once for this query
 }
 
-// ref is a place where a job of the answer may be. In the history, Pos is the place of its entry.
+// ref is the location of a job that may match a query, together with the job's cursor in the list. For a job in the
+// history, Pos is the position of its entry.
 type ref struct {
 	idkeeper.Place
 	source source
 	at     Cursor
 }
 
-// page is the next places to look at, and where the search goes on after them; nil at its end.
+// page holds the job locations to read for one result. next is the cursor at which the search continues, or nil if this
+// is the last page.
 type page struct {
 	refs []ref
 	next *Cursor
 }
 
+// run waits for a free query slot, and answers the query. If no slot becomes free, an index is not ready, or a job has
+// just moved, the result tells the agent to repeat the query.
 func (s *search) run() Result {
 	select {
 	case s.querySlots <- struct{}{}:
@@ -87,7 +92,8 @@ func (s *search) answer() (Result, error) {
 	}
 }
 
-// reserve passes a publisher's query on to the keeper of ids.
+// reserve reserves or releases a job id for a publisher, through the id keeper. If an unfinished job already has the
+// id, the result contains that job.
 func (s *search) reserve() (r Result, err error) {
 	if s.Key == nil {
 		return r, errors.New("the request to reserve a job's id does not name a tenant")
@@ -106,6 +112,8 @@ func (s *search) reserve() (r Result, err error) {
 	return r, s.awaitStored()
 }
 
+// nextPage returns the job locations for the query's result, according to whether the query is by sequence, by id, or
+// for a list.
 func (s *search) nextPage() (page, error) {
 	switch {
 	case s.Seq > 0:
@@ -117,7 +125,8 @@ func (s *search) nextPage() (page, error) {
 	}
 }
 
-// readPage reads the jobs of a page, as far as time and the size of a message allow.
+// readPage reads the jobs of page p, and returns those that match the query. It stops early if the deadline is near or
+// the result would become too large. The result's Next says where to continue.
 func (s *search) readPage(p page) (Result, error) {
 	r, size := Result{}, 0
 	for refs := range slices.Chunk(p.refs, jobReadConcurrency) {
@@ -143,13 +152,15 @@ func (s *search) readPage(p page) (Result, error) {
 	return r, nil
 }
 
+// readAll reads the jobs at refs in parallel. The result has one element for each ref, which is nil if the job is gone
+// or its tenant was erased.
 func (s *search) readAll(refs []ref) ([]*Found, error) {
 	found := make([]*Found, len(refs))
 	var reads errgroup.Group
 	for i := range refs {
 		reads.Go(func() (err error) {
 			found[i], err = s.read(refs[i])
-			if errors.Is(err, idkeeper.ErrMoved) && s.ID == "" { // a list need not chase it
+			if errors.Is(err, idkeeper.ErrMoved) && s.ID == "" { // a list may omit a job that has just moved
 				return nil
 			}
 			return err
@@ -161,7 +172,8 @@ func (s *search) readAll(refs []ref) ([]*Found, error) {
 	return found, s.hideErased(found)
 }
 
-// hideErased drops the ended jobs of tenants that were erased since. The history keeps them until they age out.
+// hideErased sets an element of found to nil if the job ended before its tenant was erased. The history still stores
+// such jobs until they age out.
 func (s *search) hideErased(found []*Found) error {
 	ended := func(f *Found) bool { return f != nil && !f.Open }
 	if !slices.ContainsFunc(found, ended) {
@@ -176,13 +188,15 @@ func (s *search) hideErased(found []*Found) error {
 	})
 }
 
-// matches confirms what the indexes know only by hashes, or knew a moment ago.
+// matches reports whether job satisfies all filters of the query. The check is needed because the indexes compare only
+// hashes, and because the job may have changed since the index was read.
 func (s *search) matches(job *api.Job) bool {
 	return (s.ID == "" || s.ID == job.ID) && (s.Key == nil || *s.Key == job.Key) && (s.State == "" || s.State == job.State) &&
 		(s.Kind == "" || s.Kind == job.Kind) && !(s.Unfinished && job.State.Ended())
 }
 
-// finalize completes a job for the result, and returns its size there.
+// finalize sets the cursor and the queue name of a found job, and returns its encoded size. If the job alone exceeds
+// the limit of a result, it truncates the job's id and errors, but still returns the original size.
 func (s *search) finalize(f *Found, at Cursor) int {
 	f.At, f.Job.Queue = at, s.name
 	size := len(Encode(f))
@@ -192,7 +206,8 @@ func (s *search) finalize(f *Found, at Cursor) int {
 	return size
 }
 
-// awaitStored waits until the journal and the history have all that was decided so far.
+// awaitStored blocks until the journal and the history have stored all decisions made so far. It returns
+// [follow.ErrAskAgain] if the history is too slow. It does not wait for a history that is failing.
 func (s *search) awaitStored() error {
 	pending := false
 	err := s.loop.Await(func(done func()) {

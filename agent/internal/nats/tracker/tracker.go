@@ -17,52 +17,57 @@ import (
 )
 
 const (
-	// upkeepInterval is the time between two rounds of trimming and sweeping.
+	// upkeepInterval is how often the tracker trims the history and removes expired state.
 	upkeepInterval = time.Second
-	// queryTimeout is how long a query waits for its turn and for indexes. Agents wait twice as long for the leader.
+	// queryTimeout is how long a query may wait for a free slot and for indexes. Agents wait twice as long for the
+	// leader's response.
 	queryTimeout = time.Second
-	// maxConcurrentQueries bounds the queries that read from NATS together, and with them the payloads in memory.
+	// maxConcurrentQueries limits the queries that read from NATS at the same time, and so limits the payloads in
+	// memory.
 	maxConcurrentQueries = 8
 )
 
-// Parts are the parts of an agent that a tracker uses.
+// Parts holds the agent's components that a [Tracker] depends on.
 type Parts struct {
 	Wire   *wire.Wire
 	Names  names.Names
 	Dead   *deadletters.Letters
 	Delays *delays.Delays
-	Loop   *loop.Loop      // the leader's
-	Life   context.Context // the agent's; see [Tracker.Stop]
-	// Parse reads a message's headers as the leader does, so that both agree on its delay and its expiry. It runs off the loop.
+	Loop   *loop.Loop      // the leader's event loop
+	Life   context.Context // ends when the agent stops; see [Tracker.Stop]
+	// Parse converts a stored message with the leader's own parser, so that the tracker and the leader agree on the
+	// job's delay and expiry. It is called off the leader's loop.
 	Parse func(*wire.Stored) *queue.Message
-	// Warn logs what can happen often.
+	// Warn logs a warning that may occur often.
 	Warn func(text string, args ...any)
 }
 
-// Tracker follows the jobs of a queue for one term of its leader.
+// Tracker answers job lookups and writes the history for one queue, during one term of its leader.
 type Tracker struct {
 	Parts
-	name       string
-	loop       *follow.Term // ends with the term, and with it every goroutine of the tracker but that of writeAfterTerm
+	name string
+	// loop gives access to the leader's loop. Its context ends with the term, which stops all of the tracker's
+	// goroutines except writeAfterTerm.
+	loop       *follow.Term
 	stop       context.CancelFunc
-	querySlots chan struct{} // holds one for each query under way
+	querySlots chan struct{} // a semaphore with one element for each running query
 	batches    batchCache
 
-	// Owned by the loop.
+	// The leader's loop owns the remaining fields.
 	q    *queue.Queue
 	term leader.Term
-	// outputs has the acks of the current request that have finished a job with an output. The value is false if the history had to
-	// drop the job's entry.
+	// outputs holds the acks of the current request that have finished a job and have an output. The value is false if
+	// the job's history entry was dropped.
 	outputs  map[*queue.Settlement]bool
 	attempts attemptHistory
 	recorder recorder
 	watches  watches
-	ids      *idkeeper.Keeper // takes the queries that decide about ids
-	index    *idkeeper.Index  // the keeper's, for reading
+	ids      *idkeeper.Keeper // handles the queries that reserve or release ids
+	index    *idkeeper.Index  // the keeper's index, which the tracker only reads
 	historyIndex
 }
 
-// New starts to track a queue that a leader has recovered. Stop ends the tracker.
+// New starts a tracker for the queue that a leader has recovered for term. Call [Tracker.Stop] when the term ends.
 func New(p Parts, term leader.Term) *Tracker {
 	q := term.Queue
 	t := &Tracker{
@@ -80,8 +85,9 @@ func New(p Parts, term leader.Term) *Tracker {
 	return t
 }
 
-// Stop ends the tracker with its term. Open queries are not answered: their agents ask the next leader. Entries that the history lacks
-// are still written, while the agent lives.
+// Stop stops the tracker at the end of the leader's term. Running queries get no response, and their agents ask the
+// next leader. Unwritten history entries are still written in the background, for up to a minute or until the agent
+// stops.
 func (t *Tracker) Stop() {
 	t.stop()
 	if r := &t.recorder; r.written < r.recorded {
@@ -89,7 +95,8 @@ func (t *Tracker) Stop() {
 	}
 }
 
-// stopWithLoop ends the open queries of an agent that stops before its leader could resign. It returns when the term is over.
+// stopWithLoop cancels the running queries if the leader's loop closes, which happens when the agent stops before its
+// leader could resign. It returns when the term is over.
 func (t *Tracker) stopWithLoop() {
 	select {
 	case <-t.Loop.Done():
@@ -98,6 +105,8 @@ func (t *Tracker) stopWithLoop() {
 	}
 }
 
+// upkeep removes expired watches and cached state, and trims the history. It schedules itself to run again after
+// upkeepInterval.
 func (t *Tracker) upkeep() {
 	t.loop.After(upkeepInterval, t.upkeep)
 	now := time.Now()
@@ -109,7 +118,8 @@ func (t *Tracker) upkeep() {
 	t.ids.Upkeep(now)
 }
 
-// Stored takes the notice of a new message in the queue.
+// Stored is called for each new message in the queue's stream. It passes the message to the id keeper, and adds the job
+// to the watches that wait for its id.
 func (t *Tracker) Stored(m *queue.Message) {
 	t.ids.Stored(m)
 	if len(t.watches.byID[m.ID]) > 0 {
@@ -117,13 +127,15 @@ func (t *Tracker) Stored(m *queue.Message) {
 	}
 }
 
-// Interrupted implements [leader.Tracker].
+// Interrupted tells the id keeper that JetStream did not respond, so its server may have restarted and lost writes.
 func (t *Tracker) Interrupted() { t.ids.Interrupted() }
 
-// WhenSwept implements [leader.Tracker].
+// WhenSwept calls then once the newest version of a job id has replaced all older jobs with that id, or after a
+// timeout.
 func (t *Tracker) WhenSwept(id string, then func()) { t.ids.WhenSwept(id, then) }
 
-// Ask answers an encoded [Query] with an encoded [Result], later.
+// Ask handles a JSON-encoded [Query] without blocking. It calls reply with the encoded [Result], usually after Ask has
+// returned.
 func (t *Tracker) Ask(query []byte, reply func(result []byte)) {
 	s := &search{Tracker: t, def: *t.q.Definition(), deadline: time.Now().Add(queryTimeout)}
 	if err := json.Unmarshal(query, &s.Query); err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// read returns the job at a place; nil if there is none.
+// read returns the job at the location r, or nil if there is none.
 func (s *search) read(r ref) (*Found, error) {
 	var job *api.Job
 	var err error
@@ -32,6 +32,7 @@ func (s *search) read(r ref) (*Found, error) {
 	return foundEnded(job), err
 }
 
+// foundEnded wraps an ended job for a result. It returns nil if job is nil.
 func foundEnded(job *api.Job) *Found {
 	if job == nil {
 		return nil
@@ -39,7 +40,8 @@ func foundEnded(job *api.Job) *Found {
 	return &Found{Job: *job}
 }
 
-// readDelayed returns a job that is stored among the delayed ones. The leader may have decided more, and not carried it out yet.
+// readDelayed returns the job at the sequence pos of the delay stream. It also checks the journal, because the job may
+// already have entered the queue or ended, although its message has not been deleted yet.
 func (s *search) readDelayed(pos uint64) (*Found, error) {
 	job, err := s.index.DelayedAt(pos)
 	if err != nil {
@@ -60,18 +62,20 @@ func (s *search) readDelayed(pos uint64) (*Found, error) {
 	return &Found{Job: delays.Show(&s.def, &job.Job), Open: true}, nil
 }
 
-// fillFromMessage completes a job from its message.
+// fillFromMessage sets the job's tenant and priority from its message m, and fills in missing details such as the id
+// and the kind.
 func fillFromMessage(def *config.Queue, job *api.Job, m *queue.Message) {
 	jobInfoOf(m).fill(job)
 	at := queue.AddressOf(def, m.Line)
 	job.Key, job.Priority = at.Key, at.Level
 }
 
-// readQueued returns the job with a sequence, wherever it is.
+// readQueued returns the job with the sequence p.Seq. It looks in the queue first, and then in the history and the dead
+// letters. It returns nil if the job is not found.
 func (s *search) readQueued(p idkeeper.Place) (*Found, error) {
 	var expiresIn time.Duration
 	job, err := s.inspect(p.Seq, nil)
-	// Only its message says whether a job that waits is delayed, or has expired.
+	// Only the job's message shows whether a waiting job is delayed or has expired.
 	if job != nil && (job.EnqueuedAt.IsZero() || job.State == api.JobWaiting || job.State == api.JobRetrying) {
 		job, expiresIn, err = s.inspectStored(p)
 	}
@@ -96,7 +100,8 @@ func (s *search) readQueued(p idkeeper.Place) (*Found, error) {
 	return &Found{Job: *job, Open: job.State != api.JobExpired, ExpiresIn: expiresIn}, err
 }
 
-// inspectStored is inspect for a job whose message is needed.
+// inspectStored reads the message at p, and returns the current state of its job, or nil if the job is finished.
+// expiresIn is the job's remaining TTL, or 0 if it has none.
 func (s *search) inspectStored(p idkeeper.Place) (job *api.Job, expiresIn time.Duration, err error) {
 	m, err := s.index.MessageAt(p)
 	if m == nil {
@@ -107,8 +112,11 @@ func (s *search) inspectStored(p idkeeper.Place) (job *api.Job, expiresIn time.D
 	return job, expiresIn, err
 }
 
-// inspect asks the loop about a job, and has the query's watch follow it; nil if it is finished. m may be nil. It decides nothing:
-// a job whose TTL has passed is shown as expired, and the queue ends it when it comes to it.
+// inspect returns the current state of the job seq from the leader's loop, or nil if the job is finished. m is the
+// job's message, or nil if it was not read. In the same step it adds the job to the query's watch, so the job cannot
+// end unnoticed in between.
+//
+// inspect does not change the job. A job whose TTL has passed is shown as expired, and the queue ends it later.
 func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
 	var found *api.Job
 	err := s.loop.On(func() {
@@ -116,7 +124,7 @@ func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
 		s.watches.follow(s.watch, seq)
 		state := s.q.StateOf(now, seq)
 		if m != nil {
-			line, end = m.Line, s.q.WouldEnd(now, m) // the queue may not have read it yet
+			line, end = m.Line, s.q.WouldEnd(now, m) // the queue may not have read the message yet
 		}
 		if s.q.State().Finished.Has(seq) || end == journal.Superfluous {
 			return
@@ -145,7 +153,9 @@ func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
 	return found, nil
 }
 
-// heldBack returns what keeps a waiting job from starting. Its lock says more than a limit does, but a pause outlasts both. m may be nil.
+// heldBack returns the rule that keeps a waiting job from starting, or nil if there is none. If several apply, a pause
+// comes first because it lasts longest. The job's lock comes next, because it is more specific than a limit. If m is
+// nil, locks are not checked.
 func (s *search) heldBack(now time.Time, seq uint64, line string, m *queue.Message) *api.HeldBack {
 	held := s.q.HeldBackFor(now, seq, line)
 	if m == nil || held != nil && held.Because == queue.HeldByPause {

@@ -12,39 +12,41 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/history"
 )
 
-// waiter names a caller that waits at some agent.
+// waiter identifies a caller that waits for jobs to end, by its agent's inbox and its number at that agent.
 type waiter struct {
 	inbox  string
 	number uint64
 }
 
-// watch is a waiter's interest in jobs. It begins before its query reads anything, so no end falls between the answer and the watch.
+// watch is a waiter's subscription to the ends of jobs. It is registered before its query reads anything, so no job can
+// end unnoticed between the query's result and the start of the watch.
 type watch struct {
 	waiter
 	until time.Time
 	id    string // "" for a watch by sequence
 	key   *string
-	seqs  map[uint64]bool // the unfinished jobs that it is known to concern
+	seqs  map[uint64]bool // the unfinished jobs that it follows
 }
 
 func (w *watch) matchesTenant(key string) bool { return w.key == nil || *w.key == key }
 
-// watchSet holds the watches of one job or id. They are told in any order.
+// watchSet holds the watches for one job or one id. They are notified in no particular order.
 type watchSet map[*watch]bool
 
-// watches finds who waits for a job.
+// watches indexes the active watches by waiter, by job sequence and by job id.
 type watches struct {
 	all     map[waiter]*watch
 	bySeq   map[uint64]watchSet
 	byID    map[string]watchSet // for delayed jobs, which have no sequence yet
-	notices []*nats.Msg         // about to wait for the journal
+	notices []*nats.Msg         // notices that queueNotice has yet to send
 }
 
 func newWatches() watches {
 	return watches{all: map[waiter]*watch{}, bySeq: map[uint64]watchSet{}, byID: map[string]watchSet{}}
 }
 
-// begin returns the watch of a query; nil if it asks for none.
+// begin registers the watch that the query q requests, or renews it if the same waiter already has one. It returns nil
+// if q requests no watch.
 func (ws *watches) begin(q *Query, now time.Time) *watch {
 	if q.Watch == nil {
 		return nil
@@ -62,7 +64,7 @@ func (ws *watches) begin(q *Query, now time.Time) *watch {
 	return w
 }
 
-// follow adds an unfinished job to a watch, which may be nil or over.
+// follow adds the unfinished job seq to the watch w. It does nothing if w is nil or has been removed.
 func (ws *watches) follow(w *watch, seq uint64) {
 	if w != nil && ws.all[w.waiter] == w {
 		w.seqs[seq] = true
@@ -70,7 +72,7 @@ func (ws *watches) follow(w *watch, seq uint64) {
 	}
 }
 
-// followNewJob lets those who wait for an id follow a job that has entered the queue.
+// followNewJob adds a job that has just entered the queue to all watches for its id and its tenant key.
 func (ws *watches) followNewJob(seq uint64, id, key string) {
 	for w := range ws.byID[id] {
 		if w.matchesTenant(key) {
@@ -79,7 +81,8 @@ func (ws *watches) followNewJob(seq uint64, id, key string) {
 	}
 }
 
-// removeIfDone ends a watch whose query has found, in a single result, that there is nothing to wait for.
+// removeIfDone removes the watch w if there is nothing to wait for. That is so if r is the complete result of the query
+// q, and all of its jobs have ended.
 func (ws *watches) removeIfDone(w *watch, q *Query, r *Result) {
 	whole := q.After == Cursor{} && r.Next == nil
 	if w != nil && whole && !slices.ContainsFunc(r.Found, func(f Found) bool { return f.Open }) {
@@ -120,7 +123,8 @@ func removeWatch[K comparable](lists map[K]watchSet, key K, w *watch) {
 	}
 }
 
-// notify tells those who wait for a job that it has ended, once the journal says so.
+// notify sends a [Notice] to every caller that waits for the ended job. The notices go out after the journal has stored
+// the job's end.
 func (t *Tracker) notify(job *api.Job) {
 	ws := &t.watches
 	if len(ws.all) == 0 {
@@ -141,12 +145,13 @@ func (t *Tracker) notify(job *api.Job) {
 	for _, w := range recipients {
 		delete(w.seqs, job.Seq)
 		own := short
-		own.ID = cmp.Or(own.ID, w.id) // the leader may not have read the job
+		own.ID = cmp.Or(own.ID, w.id) // the leader may not have read the job's message
 		t.queueNotice(w, &own)
 	}
 }
 
-// queueNotice sends a notice later, because the queue may be in the middle of a decision.
+// queueNotice queues a notice about job for the watch w. The queued notices are sent after the next journal commit. The
+// commit is posted to the loop, because the queue may be in the middle of a decision.
 func (t *Tracker) queueNotice(w *watch, job *api.Job) {
 	ws := &t.watches
 	ws.notices = append(ws.notices, &nats.Msg{Subject: w.inbox, Data: Encode(Notice{Waiter: w.number, Job: *job})})
@@ -158,7 +163,8 @@ func (t *Tracker) queueNotice(w *watch, job *api.Job) {
 		ws.notices = nil
 		t.term.Commit(func() {
 			for _, m := range notices {
-				_ = t.Wire.NC.PublishMsg(m) // a lost connection ends the term, and then every waiter asks again
+				// The error can be ignored: a lost connection ends the term, and every waiter then repeats its query.
+				_ = t.Wire.NC.PublishMsg(m)
 			}
 		})
 	})
