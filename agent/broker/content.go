@@ -12,8 +12,9 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Content reads what a job carries, from the stream that its state points to. It returns nil if the job has left that stream, or has
-// ended without a dead letter. Errors wrap [wire.ErrUnavailable] or [wire.ErrStreamMissing].
+// Content reads a job's payload and headers. The job's state determines which stream is read. It returns nil if the job
+// has left that stream, or has ended without a dead letter. Errors wrap [wire.ErrUnavailable] or
+// [wire.ErrStreamMissing].
 func (c *Client) Content(ctx context.Context, q *config.Queue, job *api.Job) (*api.Content, error) {
 	var stored *wire.Stored
 	var err error
@@ -29,7 +30,10 @@ func (c *Client) Content(ctx context.Context, q *config.Queue, job *api.Job) (*a
 	return contentOf(q, stored), err
 }
 
-// deadContent follows a message on its way: a job is dead before its letter is stored, and leaves the queue's stream only after that.
+// deadContent reads the payload and headers of the dead job seq, or returns nil if it is no longer stored.
+//
+// A job counts as dead before its dead letter is stored, and its message leaves the queue's stream only after that.
+// Reading the dead letters, then the queue, and then the dead letters again therefore finds a job that moves meanwhile.
 func (c *Client) deadContent(ctx context.Context, q *config.Queue, seq uint64) (*api.Content, error) {
 	if content, err := c.letterContent(ctx, q.Name, seq); content != nil || err != nil {
 		return content, err
@@ -51,7 +55,8 @@ func (c *Client) letterContent(ctx context.Context, queue string, seq uint64) (*
 	}
 }
 
-// contentOf returns nil for a message that is not there.
+// contentOf returns the decompressed payload and the application headers of a stored message. It returns nil if stored
+// is nil.
 func contentOf(q *config.Queue, stored *wire.Stored) *api.Content {
 	if stored == nil {
 		return nil
@@ -59,7 +64,8 @@ func contentOf(q *config.Queue, stored *wire.Stored) *api.Content {
 	return new(headers.Show(stored.Data, headers.Read(stored.Header), q.Limits.MaxPayload))
 }
 
-// readDelayed reads a delayed job. It tries the likely subjects first, because a wildcard makes the server search all delayed messages.
+// readDelayed reads a job's message from the delay stream, and returns nil if it is not there. It tries the likely
+// subjects first, because a wildcard makes the server search all delayed messages.
 func (c *Client) readDelayed(ctx context.Context, queue string, job *api.Job) (*wire.Stored, error) {
 	token, err := names.EncodeKey(job.Key)
 	if err != nil {

@@ -23,10 +23,11 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// shortLeaderTimeout is how long a delayed publish waits for a leader after an earlier one has waited in vain.
+// shortLeaderTimeout is how long a delayed publish waits for the queue's leader after an earlier one got no response.
 const shortLeaderTimeout = 100 * time.Millisecond
 
-// delayedPublish is the publish of a delayed job.
+// delayedPublish holds the state of a publish after its job was written to the delay stream, while its id is checked
+// for duplicates.
 type delayedPublish struct {
 	c       *Client
 	queue   *config.Queue
@@ -35,23 +36,27 @@ type delayedPublish struct {
 	job     queue.DelayedJob
 }
 
-// completeDelayed returns the receipt of a message that was written among the delayed ones. One with an id or a plan is shown to the
-// queue's leader first.
+// completeDelayed returns the receipt for the message m, which was written to the delay stream with the result w. If
+// the job has a plan or an id with a dedup window, it first consults the queue's leader, and so may block.
 func (j *publishOp) completeDelayed(m *nats.Msg, w writeResult) (Receipt, error) {
 	l := &delayedPublish{c: j.c, queue: j.queue, msg: m, subject: w.delayed, job: delays.Describe(w.delayed, m.Header)}
-	if l.job.Loose && l.job.Plan == "" { // a duplicate can only be one of itself
+	// The job has a generated message id, so it can only be a duplicate of its own first write.
+	if l.job.Loose && l.job.Plan == "" {
 		return l.storedReceipt(), nil
 	}
 	return l.complete(w.ack)
 }
 
+// receipt returns a receipt for the delayed job with the given handle and subject (line). It reports a duplicate unless
+// that job is the one being published.
 func (l *delayedPublish) receipt(handle, line string) Receipt {
 	return Receipt{Delayed: handle, Level: queue.AddressOf(l.queue, line).Level, Duplicate: handle != l.job.Handle}
 }
 
 func (l *delayedPublish) storedReceipt() Receipt { return l.receipt(l.job.Handle, l.job.Line) }
 
-// duplicateReceipt returns the receipt for a publish whose id another job holds.
+// duplicateReceipt returns the receipt for a delayed publish whose id belongs to another job, according to the leader's
+// decision r. The receipt has that job's handle only if the job is known and still delayed.
 func (l *delayedPublish) duplicateReceipt(r *leader.Ruling) Receipt {
 	if r.Holder != l.job.Handle && (r.Entered || r.Holder == "") {
 		return l.receipt("", l.job.Line)
@@ -59,7 +64,11 @@ func (l *delayedPublish) duplicateReceipt(r *leader.Ruling) Receipt {
 	return l.receipt(r.Holder, r.Line)
 }
 
-// complete takes JetStream's answer. Each round follows a newer job that was withdrawn.
+// complete turns JetStream's ack for a delayed job into a receipt, and announces a stored job to the leader.
+//
+// JetStream also reports a duplicate if the earlier job with the id was cancelled. In that case complete writes the job
+// again, under a message id that is derived from the cancelled job. That id may belong to a newer cancelled job in
+// turn, so it loops.
 func (l *delayedPublish) complete(ack wire.PubAck) (Receipt, error) {
 	for ack.Duplicate && !l.job.Loose {
 		receipt, after, err := l.resolveDuplicate(ack.Sequence)
@@ -70,7 +79,7 @@ func (l *delayedPublish) complete(ack wire.PubAck) (Receipt, error) {
 			return receipt, nil
 		}
 		if after == 0 {
-			break // of itself: the answer to the first try was lost
+			break // a duplicate of itself: the ack of the first write was lost
 		}
 		if ack.Repeated {
 			return Receipt{}, errOwnWithdrawn
@@ -85,8 +94,11 @@ func (l *delayedPublish) complete(ack wire.PubAck) (Receipt, error) {
 	return l.announce(), nil
 }
 
-// resolveDuplicate deals with a job that JetStream took for a duplicate of the one with a sequence. If that was withdrawn, it returns a number
-// that every publisher derives alike, for the id to store the job under. Otherwise it returns the receipt.
+// resolveDuplicate handles a delayed job that JetStream reported as a duplicate of the message seq in the delay stream.
+//
+// If the earlier job still holds the id, it returns the receipt, and after is 0. If the earlier job was withdrawn, for
+// example by a cancellation, after is the number from which the caller derives a new message id. All publishers get the
+// same number, so JetStream still detects duplicates among them.
 func (l *delayedPublish) resolveDuplicate(seq uint64) (r Receipt, after uint64, err error) {
 	ctx, name := context.Background(), l.queue.Name
 	s, err := l.c.wire.Read(ctx, l.c.names.DelayStream(name), wire.Look{Seq: seq})
@@ -104,7 +116,7 @@ func (l *delayedPublish) resolveDuplicate(seq uint64) (r Receipt, after uint64, 
 	switch {
 	case s != nil && (decision == nil || decision.Holder == first.Handle && !decision.Entered && decision.Taken):
 		return l.receipt(first.Handle, first.Line), 0, nil
-	case decision == nil: // an older leader knows nothing against it
+	case decision == nil: // without the leader's decision, trust JetStream
 		return l.receipt("", l.job.Line), 0, err
 	case decision.Taken:
 		return l.duplicateReceipt(decision), 0, nil
@@ -112,10 +124,11 @@ func (l *delayedPublish) resolveDuplicate(seq uint64) (r Receipt, after uint64, 
 	return r, seq, nil
 }
 
-// announce tells the leader of a job that was stored. Without a leader, JetStream's word on the id has to do, and the plan counts
-// from when the job enters.
+// announce tells the queue's leader about a delayed job that was stored, and returns the receipt. The leader may find
+// that another job holds the id. If no leader responds, JetStream's duplicate check is final, and the job's plan takes
+// effect only when the job enters the queue.
 func (l *delayedPublish) announce() Receipt {
-	if l.job.Replaces != nil && l.job.Plan == "" { // its publisher tells the leader of the version
+	if l.job.Replaces != nil && l.job.Plan == "" { // replaceWith announces a replacing job
 		return l.storedReceipt()
 	}
 	if decision, _ := l.c.askDecisionBriefly(l.queue.Name, leader.Delays{Published: &l.job}); decision != nil && decision.Taken {
@@ -124,7 +137,9 @@ func (l *delayedPublish) announce() Receipt {
 	return l.storedReceipt()
 }
 
-// askDecisionBriefly asks a queue's leader. While nobody leads, only the first publishes wait long for that.
+// askDecisionBriefly asks the leader of the named queue for a decision about delayed jobs. After a request has failed,
+// later calls wait only for shortLeaderTimeout until a leader responds again. A queue without a leader thus does not
+// slow down every publish.
 func (c *Client) askDecisionBriefly(name string, d leader.Delays) (*leader.Ruling, error) {
 	ctx := context.Background()
 	if _, gone := c.leaderless.Load(name); gone {
@@ -139,7 +154,8 @@ func (c *Client) askDecisionBriefly(name string, d leader.Delays) (*leader.Rulin
 	return decision, err
 }
 
-// askDecision asks a queue's leader about delayed jobs. An older leader gives no ruling.
+// askDecision sends the request d about delayed jobs to the leader of the named queue, and returns its decision. The
+// decision is nil if the leader's version is too old to give one, or if Lead is not set.
 func (c *Client) askDecision(ctx context.Context, name string, d leader.Delays) (*leader.Ruling, error) {
 	if c.Lead == nil {
 		return nil, nil
@@ -155,15 +171,16 @@ func (c *Client) askDecision(ctx context.Context, name string, d leader.Delays) 
 	return answer.Ruling, nil
 }
 
-// NewLeader says that a queue has a new leader. It does not block.
+// NewLeader tells the client that the named queue has a new leader. The client forgets what it knew about the previous
+// leader, and callers that wait for jobs ask again. It does not block.
 func (c *Client) NewLeader(name string) {
 	c.leaderless.Delete(name)
 	c.leaderDecides.Delete(name)
 	c.Jobs.Wake(name)
 }
 
-// CancelDelayed cancels the delayed job with a handle, and reports whether it did. It does not if the job has entered its queue, has
-// ended, or never was. After an error the job may be cancelled: asking again is safe.
+// CancelDelayed cancels the delayed job with the given handle. It returns false if the job has entered its queue, has
+// ended or never existed. After an error the job may or may not be cancelled, and it is safe to retry.
 func (c *Client) CancelDelayed(ctx context.Context, q config.Queue, handle string) (bool, error) {
 	if _, ok := names.ParseHandle(handle); !ok {
 		return false, nil
@@ -178,25 +195,29 @@ func (c *Client) CancelDelayed(ctx context.Context, q config.Queue, handle strin
 	return n > 0, err
 }
 
-// CancelAllDelayed cancels the delayed jobs with a request's key and id, up to its Max. The count holds also with an error. A job that
-// enters the queue meanwhile is left to a cancellation there.
+// CancelAllDelayed cancels up to r.Max delayed jobs that match r.Key and r.ID, and returns their number. The number is
+// valid even if there is an error. A job that enters the queue meanwhile is not cancelled, so the caller must cancel it
+// in the queue.
 func (c *Client) CancelAllDelayed(ctx context.Context, q config.Queue, r api.CancelRequest) (int, error) {
 	n, err := c.cancelAtLeader(ctx, q.Name, tracker.Selection{Key: r.Key, ID: r.ID, Most: r.Max})
 	if !errors.Is(err, finder.ErrOldLeader) {
 		return n, err
 	}
-	r.Max = max(r.Max-n, 0) // it is not reached, or there would be no error
+	r.Max = max(r.Max-n, 0) // Max was not reached, or there would be no error
 	more, err := c.legacyCanceller().CancelAll(ctx, q, r)
 	return n + more, err
 }
 
-// EraseDelayed cancels all delayed jobs of a tenant, and has the leader overwrite them on the server's disk. That goes on after the
-// call. The count holds also with an error.
+// EraseDelayed cancels all delayed jobs of the tenant key, and returns their number. The number is valid even if there
+// is an error. The leader overwrites the jobs on the server's disk in the background, possibly after the call has
+// returned.
 func (c *Client) EraseDelayed(ctx context.Context, queue, key string) (int, error) {
 	return c.cancelAtLeader(ctx, queue, tracker.Selection{Key: &key, Overwrite: true})
 }
 
-// cancelAtLeader asks for a ruling first, because an older leader would index the whole queue to answer the cancellation as a list.
+// cancelAtLeader asks the leader of the named queue to cancel the selected delayed jobs, and returns their number. It
+// returns [finder.ErrOldLeader] if the leader does not support that. It checks this with an empty request first,
+// because an older leader would treat the cancellation as a list query, and index the whole queue.
 func (c *Client) cancelAtLeader(ctx context.Context, name string, which tracker.Selection) (int, error) {
 	switch decision, err := c.askDecision(ctx, name, leader.Delays{}); {
 	case err != nil:

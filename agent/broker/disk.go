@@ -12,23 +12,25 @@ import (
 	"github.com/fairlead/fairlead/agent/leader"
 )
 
-// errNoTime ends a measurement of messages whose times cannot be had, mostly because they were finished and removed.
+// errNoTime means that the disk's sync time cannot be measured, because the stored time of a message is unknown.
+// Usually the job has already finished and was deleted.
 var errNoTime = errors.New("the agent cannot measure the disk's sync time, because NATS did not report when a message was stored")
 
-// queueStream is a queue's stream as a [groupcommit.Writer] needs it.
+// queueStream implements [groupcommit.Stream] for one queue's stream.
 type queueStream struct {
 	*wire.Wire
 	c     *Client
 	queue string
 }
 
-// Now implements groupcommit.Stream.
+// Now returns the current time.
 func (queueStream) Now() time.Time { return time.Now() }
 
-// After implements groupcommit.Stream.
+// After calls done on its own goroutine after the duration d.
 func (queueStream) After(d time.Duration, done func()) { time.AfterFunc(d, done) }
 
-// Measure implements groupcommit.Stream.
+// Measure estimates the server's disk sync time in the background, from the times at which the messages seqs were
+// stored. It calls done once with the result.
 func (s queueStream) Measure(seqs []uint64, size int, done func(groupcommit.Disk, error)) {
 	go func() {
 		ctx, cancel := context.WithTimeout(s.c.life, leaderTimeout)
@@ -37,6 +39,8 @@ func (s queueStream) Measure(seqs []uint64, size int, done func(groupcommit.Disk
 	}()
 }
 
+// measure estimates the server's disk sync time, and enables grouped writes on the stream if they would help. It
+// returns the zero Disk if publishes should not be grouped.
 func (s queueStream) measure(ctx context.Context, seqs []uint64, size int) (groupcommit.Disk, error) {
 	groups, err := s.c.Streams.Groups(ctx, s.queue)
 	if err != nil || !groups.Help || s.c.Lead == nil {
@@ -57,7 +61,8 @@ func (s queueStream) measure(ctx context.Context, seqs []uint64, size int) (grou
 	return groupcommit.Disk{Sync: sync, OneSubject: groups.PerKey}, nil
 }
 
-// storedTimes returns when messages were stored. It asks the queue's leader, because only an agent that may lead has the right to read.
+// storedTimes returns the times at which the messages seqs were stored. It asks the queue's leader, because only agents
+// that may lead have permission to read the stream.
 func (s queueStream) storedTimes(ctx context.Context, seqs []uint64) ([]time.Time, error) {
 	stored := make([]time.Time, len(seqs))
 	var all errgroup.Group
@@ -67,7 +72,8 @@ func (s queueStream) storedTimes(ctx context.Context, seqs []uint64) ([]time.Tim
 			if err != nil {
 				return err
 			}
-			if a.Newest == nil || a.Newest.Seq != seq || a.Newest.Turn > 0 { // of a version, the leader tells another time
+			// For a replacing job (Turn > 0), the leader reports a different time than the stored time.
+			if a.Newest == nil || a.Newest.Seq != seq || a.Newest.Turn > 0 {
 				return errNoTime
 			}
 			stored[i] = a.Newest.Since

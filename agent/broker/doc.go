@@ -1,43 +1,45 @@
-// Package broker is Fairlead's side of NATS JetStream: where queues are stored, and how messages get into them and out of them.
-// Nothing outside this package and those in its folder knows a subject or a stream by name.
+// Package broker connects an agent to NATS JetStream, which stores the queues. It publishes jobs, and converts the jobs
+// that a queue's leader assigns into messages for apps. Only this package and its subpackages know the names of
+// subjects and streams.
 //
-// A [Client] is one agent's connection. It publishes, and makes of what a queue's leader hands out messages for apps. What stands on its
-// own is in a package of its own, and each of them needs only those below it:
+// A [Client] is one agent's connection. The other parts are subpackages. Each of them imports only those below it in
+// this list:
 //
-//	world          what a queue's leader and its members see of NATS
-//	delays         messages for later
-//	deadletters    messages that were given up
-//	streams        the streams of a queue: made, changed, checked
-//	headers        what stands beside a payload
-//	counters       what is counted for metrics
-//	bucket         the coordination bucket: the records that agents share, mirrored in memory
-//	wire           how requests get to JetStream, and what its answers and its silence mean
-//	rights         what an identity may need in NATS, and how to find out whether it has it
-//	names          what streams and subjects are called, and how a key becomes a token
-//	credentials, embedded, logthrottle    signing in, the server in the agent's process, logs that do not fill up
+//	world          the access of a queue's leader and members to NATS
+//	delays         delayed jobs
+//	deadletters    jobs that have failed permanently
+//	streams        creates, updates and checks the streams of a queue
+//	headers        the headers of a stored job
+//	counters       counters for metrics
+//	bucket         the coordination bucket: records that agents share, cached in memory
+//	wire           sends requests to JetStream, and interprets its responses and timeouts
+//	rights         the NATS permissions that an agent may need, and how to check them
+//	names          the names of streams and subjects, and the encoding of tenant keys
+//	credentials, embedded, logthrottle    authentication, the in-process server, rate-limited logging
 //
 // # Publishing
 //
-// Every publish takes one path. It gets a ticket in its tenant's lane (package lanes), asks the leader if its id or its lock needs that,
-// and is then written, alone or in a group (package groupcommit). publishing.go has those steps.
+// Every publish takes the same steps, which are in publishop.go. It first gets a ticket in its tenant's lane, which
+// keeps the tenant's publishes in order (package lanes). It then asks the queue's leader, if its id or its lock
+// requires that. Finally it is written, alone or in a group that shares one disk sync (package groupcommit).
 //
 // # Subjects
 //
-// A queue is one stream; a message's subject says its level and its tenant key:
+// A queue is one stream. A message's subject contains its priority level and its tenant key:
 //
-//	fl.q.<queue>.p<level>.<key>     a message with a priority
-//	fl.q.<queue>.d.<key>            one without: served at the queue's current default level
+//	fl.q.<queue>.p<level>.<key>     a job with a priority
+//	fl.q.<queue>.d.<key>            a job without one, which runs at the queue's current default level
 //
 // # Guarantees
 //
-//   - No limit is overshot, and what was accepted is stored.
-//   - No byte of a key changes a subject's number of tokens or a filter: keys are encoded reversibly and injectively
-//     ([names.EncodeKey]).
-//   - An expired message is not admitted. One that somebody runs is not removed for 24 hours after it expired.
+//   - No limit is exceeded, and every accepted job is stored.
+//   - A tenant key cannot add a token or a wildcard to a subject. Keys are encoded reversibly, so two keys never share
+//     a token ([names.EncodeKey]).
+//   - An expired job is not admitted. A job that expires while it runs stays in the stream for 24 more hours.
 //
 // # Non-guarantees
 //
-//   - After a crash of the server, events of a source that were taken within about two minutes before can come again, also
-//     when they are finished.
-//   - An acknowledged write is on disk within the server's sync interval, not at once.
+//   - After a crash of the server, events that were copied from a source in the previous two minutes or so can arrive
+//     again, even if their jobs are finished.
+//   - An acknowledged write reaches the disk within the server's sync interval, not at once.
 package broker

@@ -14,23 +14,28 @@ import (
 )
 
 const (
-	// reusedIDPrefix begins the id of a message that follows a withdrawn one. No encoded key begins so.
+	// reusedIDPrefix starts the JetStream message id of a job that reuses the id of a withdrawn job. It cannot collide
+	// with a publisher's id, because no encoded tenant key starts with it.
 	reusedIDPrefix = "=again:"
-	// expectedPollInterval is the pause before the leader is asked again about a delayed job that is being published.
+	// expectedPollInterval is how often the leader is asked about an id while a delayed job with that id is being
+	// published.
 	expectedPollInterval = 5 * time.Millisecond
 )
 
-// errOwnWithdrawn answers a publish whose first try may have been stored and withdrawn since. To store it again would undo that.
+// errOwnWithdrawn is returned if the agent has retried a write, and the first write may have been stored and then
+// cancelled or purged. Storing the job again would undo that, so the outcome is reported as unknown.
 var errOwnWithdrawn = wire.Explain(wire.ErrOutcomeUnknown, "a job with this id was cancelled or purged while the agent was repeating your publish")
 
-// resolveDuplicate handles a message that JetStream has not stored, because an earlier one had its id.
+// resolveDuplicate handles the message m, which JetStream has rejected because an earlier message had the same id. It
+// returns a duplicate receipt, or stores the job after all.
 //
-// JetStream does not know whether that job was cancelled or purged, so the queue's leader is asked. If it was, the message is stored under
-// an id that is made of the withdrawn job's sequence. Every publisher derives the same id, so they still suppress each other.
+// JetStream does not know whether the earlier job was withdrawn (cancelled or purged), so resolveDuplicate asks the
+// queue's leader. If it was, the message is stored under a new id that is derived from the withdrawn job's sequence.
+// That is safe with concurrent publishers: they all derive the same id, so JetStream stores only one of their jobs.
 func (j *publishOp) resolveDuplicate(m *nats.Msg, ack wire.PubAck) (Receipt, error) {
 	s, err := j.awaitIDStatus(m, ack.Sequence)
 	if err != nil {
-		return Receipt{}, err // to say "duplicate" could lose the job
+		return Receipt{}, err // reporting a duplicate could lose the job
 	}
 	id, standIn := reusedIDPrefix+strconv.FormatUint(s.Withdrawn, 36), isStandIn(m.Header)
 	r := Receipt{Level: j.level(), Duplicate: true}
@@ -51,11 +56,13 @@ func (j *publishOp) resolveDuplicate(m *nats.Msg, ack wire.PubAck) (Receipt, err
 	return j.complete(again, j.write(again))
 }
 
-// awaitIDStatus returns the standing of the message that holds m's id. It asks until no delayed job is expected under that id.
+// awaitIDStatus asks the leader whether the message with the sequence holder still holds the id of m. While a delayed
+// job with that id is being published, it asks again, for up to [ids.ExpectedFor].
 func (j *publishOp) awaitIDStatus(m *nats.Msg, holder uint64) (queue.Standing, error) {
 	for end := time.Now().Add(ids.ExpectedFor); ; time.Sleep(expectedPollInterval) {
 		s, err := j.publisher.idStatuses.ask(queue.Holder{Seq: holder, ID: j.qualifiedID()})
-		switch { // unless the id covers both forms, jobs of the other form do not count
+		// Unless the publisher has asked otherwise, delayed and undelayed jobs are not duplicates of each other.
+		switch {
 		case j.dedupsAcrossDelay():
 		case !isStandIn(m.Header):
 			s.Delayed, s.Expected = ids.Claim{}, false

@@ -8,20 +8,24 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// Storage is what a stream's description says about the durability of its messages. The server's sync_interval is not part of it:
-// NATS shows that only to the system account and on its monitoring port. The zero value means that the stream may not be looked at.
+// Storage describes how durably a queue's stream stores its messages. It lacks the server's sync_interval, which NATS
+// shows only to the system account and on its monitoring port. The zero value means that the agent has no permission to
+// inspect the stream.
 type Storage struct {
 	Replicas int
 	Lacking  int // how many of the replicas are down or behind
 	Memory   bool
-	Async    bool // persist_mode is async, so the server confirms before it writes, even with sync_interval: always
+	// Async is true if persist_mode is async. The server then acknowledges a message before it writes it, even with
+	// sync_interval: always.
+	Async bool
 }
 
-// Storage asks how a queue's stream is stored, and notes the health of its replicas. It blocks for one request.
+// Storage returns the durability settings of a queue's stream, and records the health of its replicas. It blocks for
+// one request to NATS.
 func (c *Client) Storage(ctx context.Context, queue string) (Storage, error) {
 	stream, err := c.wire.Stream(ctx, c.names.Stream(queue))
 	if errors.Is(err, nats.ErrPermissionViolation) {
-		return Storage{}, nil // Missing names the right
+		return Storage{}, nil // Missing reports the denied permission
 	}
 	if err != nil {
 		return Storage{}, err

@@ -16,17 +16,19 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// eventIDPrefix begins the id under which an event with a publisher's id is stored. No encoded key begins so.
+// eventIDPrefix starts the JetStream message id of an event that has a publisher's id. It cannot collide with a job's
+// id, because no encoded tenant key starts with it.
 const eventIDPrefix = "=event:"
 
-// Emit stores an event, whose topic is p.Kind, and returns when JetStream has confirmed it. subscribers are the known queues that will
-// get it. The errors are those of [Client.Publish]; a [wire.FullError] is never one of them.
+// Emit stores an event with the topic p.Kind, and blocks until JetStream has confirmed it. subscribers lists the known
+// queues that will get a copy. It returns the same errors as [Client.Publish], except that it never returns a
+// [wire.FullError].
 func (c *Client) Emit(ctx context.Context, p Publication, subscribers []config.Queue) (Receipt, error) {
 	token, err := names.EncodeKey(p.Key)
 	if err != nil {
 		return Receipt{}, err
 	}
-	p.Level, p.Dedup = -1, api.DedupNone // in a queue, the id only names the job
+	p.Level, p.Dedup = -1, api.DedupNone // the queues do not deduplicate by the event's id
 	m, err := c.buildMessage(new(config.Queue), &p, token, time.Now())
 	if err != nil {
 		return Receipt{}, err
@@ -37,9 +39,10 @@ func (c *Client) Emit(ctx context.Context, p Publication, subscribers []config.Q
 		return Receipt{}, err
 	}
 	if p.ID != "" {
-		// JetStream copies Nats-Msg-Id into the queues, which drop a copy whose id they remember. So an id that is used again after the
-		// window must get another Nats-Msg-Id. An empty message claims the id for the window, and its sequence becomes part of the event's
-		// id. Every emitter derives the same one, and a claim without an event suppresses nothing.
+		// JetStream copies Nats-Msg-Id into the queues, and a queue drops a copy whose id it remembers. An id that is
+		// reused after the dedup window therefore needs a different Nats-Msg-Id. So an empty message first claims the
+		// id for the window, and its sequence becomes part of the event's Nats-Msg-Id. All emitters within the window
+		// derive the same value. If the agent dies after the claim, the claim alone suppresses no event.
 		claim, err := c.storeEvent(ctx, &nats.Msg{Subject: c.names.EventClaim(), Header: nats.Header{headers.MsgID: {name}}})
 		if err != nil {
 			return Receipt{}, err
@@ -50,7 +53,8 @@ func (c *Client) Emit(ctx context.Context, p Publication, subscribers []config.Q
 	return Receipt{Seq: ack.Sequence, Duplicate: ack.Duplicate && p.ID != ""}, err
 }
 
-// checkSubscribers returns an error if a queue could not take its copy of an event, which has spare more bytes than m.
+// checkSubscribers returns an error if one of the subscribed queues could not accept its copy of the event m, because
+// of its size or its lock. headroom is the number of bytes that will still be added to m.
 func (c *Client) checkSubscribers(m *nats.Msg, p *Publication, subscribers []config.Queue, headroom int) error {
 	for i := range subscribers {
 		q := &subscribers[i]
@@ -58,7 +62,7 @@ func (c *Client) checkSubscribers(m *nats.Msg, p *Publication, subscribers []con
 		if err := c.wire.CheckSize(m, added); err != nil {
 			return err
 		}
-		if limit := q.Limits.MaxBytes; limit > 0 && int64(wire.Size(m)+added) > limit { // it would block the events behind it
+		if limit := q.Limits.MaxBytes; limit > 0 && int64(wire.Size(m)+added) > limit { // the copy would block all later events
 			return &api.Error{Code: api.CodePayloadTooLarge, Message: "the event is larger than the limits.max_bytes setting of queue " + q.Name +
 				", which subscribes to the topic. Send a smaller payload, or raise that limit"}
 		}
@@ -71,7 +75,8 @@ func (c *Client) checkSubscribers(m *nats.Msg, p *Publication, subscribers []con
 	return nil
 }
 
-// storeEvent writes a message into the event stream. If nobody answers there, it creates the stream or waits for its leader.
+// storeEvent writes m to the event stream, and returns JetStream's ack. If the stream does not respond, storeEvent
+// creates it if necessary, and retries for up to leaderTimeout.
 func (c *Client) storeEvent(ctx context.Context, m *nats.Msg) (wire.PubAck, error) {
 	for end := time.Now().Add(leaderTimeout); ; time.Sleep(retryInterval) {
 		ack, err := wire.Await(ctx, func(done func(wire.PubAck, error)) { c.wire.Store(m, 0, done) })
@@ -87,7 +92,7 @@ func (c *Client) storeEvent(ctx context.Context, m *nats.Msg) (wire.PubAck, erro
 	}
 }
 
-// Events returns the agent's view of the event stream.
+// Events returns a handle for the event stream, from which subscribed queues copy their events.
 func (c *Client) Events() *eventstream.Stream {
 	return &eventstream.Stream{Wire: c.wire, Names: c.names, Bucket: c.bucket, Start: c.Streams.SubscriptionStart, Enter: c.enterAndWait}
 }

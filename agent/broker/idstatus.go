@@ -17,13 +17,15 @@ import (
 )
 
 const (
-	// maxHoldersPerRequest bounds the holders in one request to the leader.
+	// maxHoldersPerRequest limits how many ids one request to the leader asks about.
 	maxHoldersPerRequest = 64
-	// holderReadConcurrency bounds the reads of holders that the leader has not seen.
+	// holderReadConcurrency limits the parallel reads of messages that the leader has not seen yet.
 	holderReadConcurrency = 8
 )
 
-// Standings asks a queue's leader about the holders of ids. An older leader knows nothing against any of them.
+// Standings asks the leader of the named queue whether each of the messages in holders still holds its deduplication
+// id. It returns one id status (a standing) for each holder. An older leader gives no statuses, so they are zero, which
+// means that the ids are still held.
 func (c *Client) Standings(ctx context.Context, name string, holders []queue.Holder) ([]queue.Standing, error) {
 	answer, err := c.Lead(ctx, name, leader.Do{Standings: holders}.Optional())
 	if err != nil {
@@ -34,24 +36,26 @@ func (c *Client) Standings(ctx context.Context, name string, holders []queue.Hol
 	return statuses, nil
 }
 
-// idStatusBatcher joins the questions of the duplicates of one queue, so that a flood of them needs few requests to the leader.
+// idStatusBatcher combines the id status requests of concurrent duplicate publishes to one queue, so that a flood of
+// duplicates needs few requests to the leader.
 type idStatusBatcher struct {
 	c     *Client
 	queue string
 
 	mu      sync.Mutex
 	waiting []*idStatusRequest
-	busy    bool // askAll runs
+	busy    bool // true while askAll is running
 }
 
 type idStatusRequest struct {
 	holder   queue.Holder
 	status   queue.Standing
 	err      error
-	answered chan struct{} // closed by askAll, once the fields above are set
+	answered chan struct{} // closed by askAll once the fields above are set
 }
 
-// ask returns the standing of one holder. It blocks. Errors wrap [wire.ErrOutcomeUnknown].
+// ask returns whether the message holder still holds its id. It blocks until the batch with this request is answered.
+// Errors wrap [wire.ErrOutcomeUnknown].
 func (s *idStatusBatcher) ask(holder queue.Holder) (queue.Standing, error) {
 	r := &idStatusRequest{holder: holder, answered: make(chan struct{})}
 	s.mu.Lock()
@@ -65,11 +69,13 @@ func (s *idStatusBatcher) ask(holder queue.Holder) (queue.Standing, error) {
 	return r.status, r.err
 }
 
+// askAll sends the waiting requests to the leader in batches, and wakes their callers. It returns when no request is
+// waiting.
 func (s *idStatusBatcher) askAll() {
 	for list := s.takeWaiting(); len(list) > 0; list = s.takeWaiting() {
 		var err error
 		for some := range slices.Chunk(list, maxHoldersPerRequest) {
-			if err == nil { // without a leader, each further request would wait as long again
+			if err == nil { // without a leader, each further batch would time out too
 				err = s.askBatch(some)
 			}
 			for _, r := range some {
@@ -82,6 +88,8 @@ func (s *idStatusBatcher) askAll() {
 	}
 }
 
+// takeWaiting removes and returns the waiting requests. If there are none, it clears busy, so that the next request
+// starts a new askAll.
 func (s *idStatusBatcher) takeWaiting() []*idStatusRequest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -90,7 +98,8 @@ func (s *idStatusBatcher) takeWaiting() []*idStatusRequest {
 	return list
 }
 
-// askBatch fills in the answers to some requests. It fails if no leader answers.
+// askBatch asks the leader about the requests in list, and stores each result in its request. It returns an error if no
+// leader responds.
 func (s *idStatusBatcher) askBatch(list []*idStatusRequest) error {
 	holders := make([]queue.Holder, len(list))
 	for i, r := range list {
@@ -109,8 +118,9 @@ func (s *idStatusBatcher) askBatch(list []*idStatusRequest) error {
 	return nil
 }
 
-// readUnseen reads the holders that their leader has not seen, and marks stand-ins and expired jobs as withdrawn. It returns the error
-// of each read.
+// readUnseen completes the id statuses of the holders that the leader has not seen yet, by reading their messages from
+// the stream. A stand-in or an expired job does not hold its id, so it is marked as withdrawn in statuses. The result
+// has one error for each holder, which is nil on success.
 func (c *Client) readUnseen(name string, holders []queue.Holder, statuses []queue.Standing) []error {
 	failed := make([]error, len(holders))
 	var reads errgroup.Group
@@ -122,9 +132,10 @@ func (c *Client) readUnseen(name string, holders []queue.Holder, statuses []queu
 				switch stored, failed[i] = c.wire.Read(context.Background(), c.names.Stream(name), wire.Look{Seq: h.Seq}); {
 				case stored != nil && isStandIn(stored.Header):
 					s.Withdrawn, s.Expected = h.Seq, !s.Delayed.Taken && time.Since(stored.Time) < ids.ExpectedFor
-				case stored != nil && hasExpired(stored.Header): // a lookup says so too, although the leader has not come to it
+				// A lookup also shows this job as expired, even before the leader has ended it.
+				case stored != nil && hasExpired(stored.Header):
 					s.Withdrawn = h.Seq
-				case stored == nil && failed[i] == nil: // the leader has seen and removed it meanwhile
+				case stored == nil && failed[i] == nil: // the leader has seen and deleted the message meanwhile
 					var again []queue.Standing
 					if again, failed[i] = c.Standings(context.Background(), name, holders[i:i+1]); failed[i] == nil {
 						*s = again[0]
@@ -134,7 +145,7 @@ func (c *Client) readUnseen(name string, holders []queue.Holder, statuses []queu
 			})
 		}
 	}
-	_ = reads.Wait() // each has kept its error
+	_ = reads.Wait() // the errors are in failed
 	return failed
 }
 

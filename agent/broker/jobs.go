@@ -15,16 +15,19 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// reportTimeout bounds how long the leader may take to accept a report.
+// reportTimeout is how long the agent waits for the leader to accept a report.
 const reportTimeout = time.Second
 
-// Tracking returns what starts the tracker of a queue whose member runs on a loop.
+// Tracking returns the function that starts a job tracker each time this agent becomes a queue's leader. The tracker
+// answers job lookups and writes the history. loop is the event loop of the queue's member, and parse converts stored
+// messages as the leader does.
 func (c *Client) Tracking(loop *loop.Loop, parse func(*wire.Stored) *queue.Message) func(leader.Term) leader.Tracker {
 	parts := tracker.Parts{Wire: c.wire, Names: c.names, Dead: c.Dead, Delays: c.Delays, Loop: loop, Life: c.life, Parse: parse, Warn: c.throttled.Warn}
 	return func(term leader.Term) leader.Tracker { return tracker.New(parts, term) }
 }
 
-// initJobs makes the finder. Its subscription ends with the connection.
+// initJobs creates c.Jobs, and subscribes it to the leaders' notices about ended jobs. The subscription ends when the
+// connection is closed.
 func (c *Client) initJobs() error {
 	lead := func(ctx context.Context, queue string, d leader.Do) (*leader.Answer, error) {
 		return c.Lead(ctx, queue, d)
@@ -41,7 +44,8 @@ func (c *Client) initJobs() error {
 	return nil
 }
 
-// LastSeq returns the sequence of the newest message that a queue has stored. Its leader may not have heard of that yet.
+// LastSeq returns the sequence of the newest message in a queue's stream. The queue's leader may not know that message
+// yet.
 func (c *Client) LastSeq(ctx context.Context, queue string) (uint64, error) {
 	info, err := c.wire.Info(ctx, c.names.Stream(queue), "", 0)
 	if err != nil {
@@ -50,7 +54,7 @@ func (c *Client) LastSeq(ctx context.Context, queue string) (uint64, error) {
 	return info.State.LastSeq, nil
 }
 
-// report tells a queue's tracker something.
+// report sends q to the tracker at the queue's leader, and ignores the result. It blocks for at most reportTimeout.
 func (c *Client) report(queue string, q tracker.Query) error {
 	if c.Lead == nil {
 		return nil
@@ -61,13 +65,15 @@ func (c *Client) report(queue string, q tracker.Query) error {
 	return err
 }
 
-// requestFreeSpace has a queue's history and its ballast give up room after a full store has refused a job. It does not block.
+// requestFreeSpace asks a queue's leader to shrink the history and release its reserved space, after JetStream has
+// refused a job because the store is full. It does not block, and sends at most one request per reportTimeout for each
+// queue.
 func (c *Client) requestFreeSpace(queue string) {
 	if _, busy := c.freeingSpace.LoadOrStore(queue, true); busy {
 		return
 	}
 	go func() {
-		_ = c.report(queue, tracker.Query{StoreFull: true}) // the next refusal asks again
+		_ = c.report(queue, tracker.Query{StoreFull: true}) // the next refused publish tries again
 		time.AfterFunc(reportTimeout, func() { c.freeingSpace.Delete(queue) })
 	}()
 }

@@ -6,12 +6,14 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/nats/tracker"
 )
 
-// Legacy returns the store as agents that predate the journal have left it.
+// Legacy returns a handle for the data that was stored by old agents without a journal. It is used to detect those
+// agents and to migrate their data.
 func (c *Client) Legacy() legacy.Store {
 	return legacy.Store{Wire: c.wire, Names: c.names, Bucket: c.bucket, Log: c.log}
 }
 
-// legacyCanceller returns what ends delayed jobs under an older leader.
+// legacyCanceller returns a canceller that deletes delayed jobs directly, and then reports them to the leader for the
+// history. It is needed if the leader is too old to cancel them itself.
 func (c *Client) legacyCanceller() legacy.Canceller {
 	return legacy.Canceller{Delays: c.Delays, Ended: func(queue string, jobs []api.Job) {
 		if err := c.report(queue, tracker.Query{Ended: jobs}); err != nil {

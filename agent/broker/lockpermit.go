@@ -11,28 +11,31 @@ import (
 )
 
 const (
-	// permitTTL is how long the leader's answer about locks is used. After half of that time, a publish has it renewed in the background.
+	// permitTTL is how long the leader's permission to publish jobs with locks is cached. After half of that time, the
+	// next publish renews it in the background.
 	permitTTL = time.Second
-	// permitRenewalTimeout is how long a publisher that has had a permit waits for the next answer. Then it goes on, so that a failover does not
-	// stop it: no agent was too old when there last was a leader.
+	// permitRenewalTimeout is how long a publish waits for the renewal of a granted permit. It then proceeds without a
+	// response, so that a failover does not stop publishing. The last leader had confirmed that no agent was too old.
 	permitRenewalTimeout = 500 * time.Millisecond
 )
 
-// lockPermit knows whether jobs with locks may be published to one queue. They may when every agent that can lead it understands locks.
+// lockPermit caches whether jobs with locks may be published to one queue. The leader allows them only if every agent
+// that could lead the queue supports locks.
 type lockPermit struct {
 	c     *Client
 	queue string
 
 	mu        sync.Mutex
-	granted   bool          // by the latest answer
-	checkedAt time.Time     // of the latest request that has ended
+	granted   bool          // the leader's latest response
+	checkedAt time.Time     // when the latest request ended
 	err       error         // why the permit is not granted
-	inFlight  chan struct{} // closed when the request under way ends; nil if there is none
+	inFlight  chan struct{} // closed when the request in flight ends; nil if there is none
 }
 
-// isValid reports whether a publish may go on without waiting. It does not block.
+// isValid reports whether a job with a lock may be published without asking the leader first. It starts a renewal in
+// the background if the permit is past half of its TTL. It does not block.
 func (p *lockPermit) isValid() bool {
-	if p.c.Lead == nil { // no agent is there to ask
+	if p.c.Lead == nil { // the client is used without an agent, so there is no leader
 		return true
 	}
 	p.mu.Lock()
@@ -44,7 +47,8 @@ func (p *lockPermit) isValid() bool {
 	return p.granted && age < permitTTL
 }
 
-// await returns nil if a publish may go on. It blocks while the leader is asked.
+// await returns nil if a job with a lock may be published, and otherwise an error for the publisher. Unless a valid
+// permit is cached, it blocks while it asks the leader.
 func (p *lockPermit) await() error {
 	if p.isValid() {
 		return nil
@@ -58,7 +62,8 @@ func (p *lockPermit) await() error {
 	return p.err
 }
 
-// refreshLocked starts a request unless one is under way. The channel is closed when that ends.
+// refreshLocked starts a request for the permit, unless one is in flight. It returns a channel that is closed when the
+// request ends. The caller must hold p.mu.
 func (p *lockPermit) refreshLocked() <-chan struct{} {
 	if p.inFlight == nil {
 		p.inFlight = make(chan struct{})
@@ -67,6 +72,8 @@ func (p *lockPermit) refreshLocked() <-chan struct{} {
 	return p.inFlight
 }
 
+// refresh asks the leader whether locks are allowed, and caches the response. granted is the previous result, which
+// stays in force if no leader responds.
 func (p *lockPermit) refresh(granted bool) {
 	timeout := leaderTimeout
 	if granted {
@@ -88,6 +95,7 @@ func (p *lockPermit) refresh(granted bool) {
 	p.inFlight = nil
 }
 
-// CheckLocks returns an error with the status 503 unless every agent that may lead a queue understands locks. A publish checks that by
-// itself. CheckLocks is for jobs that reach the queue in another way.
+// CheckLocks returns an error with the HTTP status 503 unless every agent that could lead the queue supports locks.
+// Publish makes this check itself, so call CheckLocks only for jobs that reach the queue in another way. It may block
+// while it asks the leader.
 func (c *Client) CheckLocks(queue string) error { return c.publisherOf(queue).locks.await() }

@@ -13,33 +13,34 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Message is one message that a leader handed out: it is in this agent's hands, and in nobody else's, until it is finished or
-// returned. All exported fields are read-only once the message was handed out.
+// Message is a job that the queue's leader has assigned to this agent. No other agent gets the job until it is finished
+// or returned. The exported fields must not change once the job has been delivered.
 type Message struct {
 	Queue string
-	Seq   uint64 // in the queue's stream; never reused, also not by a recreated stream
-	Level int    // the level it is served at; 0 is the highest
-	Key   string // tenant key, decoded; "" is unkeyed
+	Seq   uint64 // its sequence in the queue's stream; never reused, even by a recreated stream
+	Level int    // its priority level; 0 is the highest
+	Key   string // the decoded tenant key; "" if it has no tenant
 	headers.Fields
-	Data       []byte // the payload as it is stored. When that is Compressed, Payload is what was published
+	Data       []byte // the payload as stored, possibly compressed; see Payload
 	EnqueuedAt time.Time
-	Asked      time.Time // when the leader was asked for it
-	Expires    time.Time // not to be handed out from then on; zero is never
-	Attempt    int       // 1 for the first try
+	Asked      time.Time // when the agent requested it from the leader
+	Expires    time.Time // it is not delivered from this time on; zero means never
+	Attempt    int       // 1 for the first attempt
 
-	MaxAttempts int // 0: no limit
+	MaxAttempts int // 0 means no limit
 	Snoozes     int
-	TimeLimit   time.Duration // of this attempt; 0: none
-	Job         *inflight.Job // its slot; nil if only its token is known
-	// Boot and Take name the delivery: the agent's run, and its take.
+	TimeLimit   time.Duration // the timeout of this attempt; 0 means none
+	Job         *inflight.Job // the slot that it occupies; nil if only its token is known
+	// Boot and Take identify the delivery. Boot is the agent's incarnation id, and Take is the number of that agent's
+	// request for jobs.
 	Boot string
 	Take uint64
-	// Tenure is the one that the message was taken in; nil for a queue that needs none.
+	// Tenure is the lease epoch in which the job was taken. It is nil unless the queue has a single active consumer.
 	Tenure *Tenure
 }
 
-// NewMessage returns the message for a job of the named queue that a leader has handed out. The caller sets the fields that describe the
-// delivery: Boot, Take, Asked, Tenure, the limits and Job.
+// NewMessage converts a job that the leader of the named queue has assigned into a Message. The caller must set the
+// fields that describe the delivery: Boot, Take, Asked, Tenure, MaxAttempts, TimeLimit and Job.
 func NewMessage(name string, t *queue.Taken) *Message {
 	stored := t.Content.(*nats.Msg)
 	return &Message{
@@ -48,7 +49,8 @@ func NewMessage(name string, t *queue.Taken) *Message {
 	}
 }
 
-// Taken is [NewMessage] for a job that was handed out to this connection's agent. It also counts an unusable weight.
+// Taken converts a job that the leader has assigned to this agent into a Message, like [NewMessage], and sets its Boot,
+// Take, Asked and Tenure. It also counts an invalid weight header in the metrics.
 func (c *Client) Taken(name string, t *queue.Taken, take uint64, asked time.Time, tenure *Tenure) *Message {
 	m := NewMessage(name, t)
 	m.Boot, m.Take, m.Asked, m.Tenure = c.boot, take, asked, tenure
@@ -58,12 +60,13 @@ func (c *Client) Taken(name string, t *queue.Taken, take uint64, asked time.Time
 	return m
 }
 
-// Payload returns the payload as it was published; see [headers.Expand].
+// Payload returns the payload as it was published, and decompresses it if necessary. limit bounds the decompressed
+// size; see [headers.Expand].
 func (m *Message) Payload(limit int64) ([]byte, error) {
 	return headers.Expand(m.Data, m.Compressed, m.Size, limit)
 }
 
-// Peeked returns the message as a peek shows it.
+// Peeked converts the message into an entry of a peek response. limit bounds the size of the decompressed payload.
 func (m *Message) Peeked(limit int64) api.Peeked {
 	return api.Peeked{
 		Queue: m.Queue, Priority: m.Level, Key: m.Key, Seq: m.Seq, ID: m.ID, Kind: m.Kind, EnqueuedAt: m.EnqueuedAt.UTC(), Content: headers.Show(m.Data, m.Fields, limit),
@@ -71,11 +74,11 @@ func (m *Message) Peeked(limit int64) api.Peeked {
 	}
 }
 
-// Expired reports whether the message may no longer be delivered.
+// Expired reports whether the job's TTL has ended at the time now, so that it must not be delivered.
 func (m *Message) Expired(now time.Time) bool { return !m.Expires.IsZero() && !now.Before(m.Expires) }
 
-// AppendReference appends the second part of a message's token: its delivery, its sequence and its queue. With it, any agent of the
-// queue can settle the message.
+// AppendReference appends the second part of the job's delivery token to b, in the form ".take.seq.queue". This part
+// lets any agent of the queue settle the job. It appends nothing if Boot is empty.
 func (m *Message) AppendReference(b []byte) []byte {
 	if m.Boot == "" {
 		return b
@@ -85,7 +88,9 @@ func (m *Message) AppendReference(b []byte) []byte {
 	return append(append(b, '.'), m.Queue...)
 }
 
-// Referred reads a token that another run of an agent has made, up to its number: the message is one of which only the delivery is known.
+// Referred parses the reference in a delivery token that another agent, or an earlier run of this agent, has issued.
+// boot is the issuer's incarnation id, and reference is the output of [Message.AppendReference]. The result identifies
+// only the job and its delivery. It returns false if reference is malformed.
 func Referred(boot, reference string) (*Message, bool) {
 	parts := strings.SplitN(reference, ".", 4)
 	if len(parts) != 4 || parts[3] == "" {
@@ -94,5 +99,6 @@ func Referred(boot, reference string) (*Message, bool) {
 	take, _ := strconv.ParseUint(parts[1], 36, 64)
 	seq, _ := strconv.ParseUint(parts[2], 36, 64)
 	m := &Message{Queue: parts[3], Seq: seq, Boot: boot, Take: take, Fields: headers.Fields{Headers: map[string]string{}}, Attempt: 1}
-	return m, string(m.AppendReference(nil)) == reference // else something in it was no number, or not written as here
+	// Encoding the reference again detects invalid numbers and other spellings of them.
+	return m, string(m.AppendReference(nil)) == reference
 }

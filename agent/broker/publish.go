@@ -21,64 +21,80 @@ import (
 	"github.com/fairlead/fairlead/internal/attributes"
 )
 
-// generatedIDPrefix begins the ids that an agent makes up. No encoded key begins so.
+// generatedIDPrefix starts the JetStream message ids that an agent generates. They cannot collide with a publisher's
+// id, because no encoded tenant key starts with it.
 const generatedIDPrefix = "~"
 
-// Publication is one message to be stored, as the socket's publish calls hand it over: checked, and with its key decoded.
+// Publication is a job to be published. The caller must have validated its fields, and decoded its tenant key.
 type Publication struct {
 	api.Attributes
 
-	Level       int              // 0 is the highest; -1: none given, the queue's default applies
-	Key         string           // tenant key, decoded; "" is unkeyed
-	Weight      fairshare.Weight // 0: none given
-	Plan        string           // the tenant's from now on; "": none given
-	ID          string           // for duplicate suppression, per key; "" is none
-	Dedup       api.Dedup        // of the ID; "": api.DedupWindow, but a delayed job and one without a delay are never duplicates
-	Kind        string           // what the job does; "" is none
-	Lock        string           // that the job needs, decoded; "" is none
-	LockLimit   int              // the job first starts only while its lock has fewer holders; 0 means 1
-	Replace     bool             // with an ID: what waits under it is replaced, instead of this one being dropped
-	Within      time.Duration    // of Replace: the first one waits no longer than this for the sake of later ones; 0: as long as they come
+	Level  int              // the priority level; 0 is the highest, and -1 means the queue's default
+	Key    string           // the decoded tenant key; "" means no tenant
+	Weight fairshare.Weight // 0 if the publisher gave none
+	Plan   string           // the tenant's plan from now on; "" keeps the current plan
+	ID     string           // detects duplicates within the tenant; "" means no id
+	// Dedup says when a repeated ID is a duplicate. "" is like api.DedupWindow, except that a delayed job and an
+	// undelayed job are never duplicates of each other.
+	Dedup     api.Dedup
+	Kind      string // what the job does; may be ""
+	Lock      string // the decoded name of the job's lock; "" means none
+	LockLimit int    // the job first starts only while its lock has fewer holders; 0 means 1
+	Replace   bool   // replace the waiting job with the same ID, instead of being a duplicate
+	// Within limits how long repeated replacing can postpone a job, counted from its first version. 0 means no limit.
+	Within      time.Duration
 	ContentType string
-	Headers     map[string]string // application headers, traceparent and tracestate, names in lower case; may be nil
-	Data        []byte            // as published; belongs to the callee until Publish returns
-	Compress    bool              // this one, whatever the queue says
-	At          time.Time         // not to be delivered before; the zero time, and one that has passed, is now
-	TTL         time.Duration     // not to be delivered later than this after the publish; 0: the queue's
-	Cost        *int64            // nil: none declared
-	Timeout     time.Duration     // of one attempt; 0: the queue's
-	More        bool              // another publish to the queue follows at once, so this one may wait briefly to share a sync with it
+	// Headers has the application headers, traceparent and tracestate, with lower-case names. It may be nil.
+	Headers  map[string]string
+	Data     []byte        // the payload; it must not change until the publish has ended
+	Compress bool          // compress the payload, regardless of the queue's setting
+	At       time.Time     // the earliest delivery time; zero or a past time means now
+	TTL      time.Duration // the job expires this long after the publish; 0 means the queue's TTL
+	Cost     *int64        // nil if the publisher declared none
+	Timeout  time.Duration // the time limit of one attempt; 0 means the queue's limit
+	// More is true if another publish to the queue follows at once. This one may then wait briefly, so that both share
+	// a disk sync.
+	More bool
 
-	single bool // it is no line of a batch, so it has no place in an order, and the leader reads it by itself
+	// single is true if the job is not part of a batch. It then need not be ordered with other publishes, and the leader
+	// reads it individually.
+	single bool
 }
 
-// dedupsAcrossDelay reports whether the publication's id means the same with and without a delay. It does only if the publisher has asked
-// for that, because a reminder often has the id of the job that it is about.
+// dedupsAcrossDelay reports whether a delayed job and an undelayed job with the publication's id count as duplicates.
+// They do only if the publisher has set Dedup or Replace, because a delayed reminder often has the same id as the job
+// that it refers to.
 func (p *Publication) dedupsAcrossDelay() bool { return p.Dedup != "" || p.Replace }
 
-// NeedsOneWrite reports whether the publication normally takes one write to the queue's stream and nothing else. Only such publications
-// can share syncs at full speed: a delayed one goes to another stream, and the others ask the leader first.
+// NeedsOneWrite reports whether the publication normally needs only one write to the queue's stream. Only such
+// publications can share disk syncs at full speed. A delayed job goes to another stream, and a job with Replace or
+// [api.DedupUnfinished] asks the leader first.
 func (p *Publication) NeedsOneWrite() bool {
 	return p.At.IsZero() && !p.Replace && !p.dedupsUnfinished()
 }
 
 func (p *Publication) dedupsUnfinished() bool { return p.ID != "" && p.Dedup == api.DedupUnfinished }
 
-// Receipt describes a publication that JetStream has stored.
+// Receipt is the result of a successful publish. It identifies the stored job, or the earlier job if the publish was a
+// duplicate.
 type Receipt struct {
-	Seq     uint64 // in the queue's stream; 0 for a delayed one
-	Delayed string // the handle of a delayed one; "" for others, and for a duplicate of one that is not delayed any more
-	// Level is the level it is served at. Of a duplicate it is the first one's as long as that is there, and else, and from
-	// PublishAsync, the one that was asked for.
+	Seq uint64 // the sequence in the queue's stream; 0 for a delayed job
+	// Delayed is the handle of a delayed job. It is "" for other jobs, and for a duplicate of a job that is no longer
+	// delayed.
+	Delayed string
+	// Level is the job's priority level. For a duplicate, Publish returns the level of the earlier job if that is still
+	// stored. Otherwise, and with PublishAsync, it is the requested level.
 	Level     int
-	Duplicate bool // stored before under the same id; Seq or Delayed is the earlier one's
-	Grouped   bool // it shared the server's wait for the disk with other messages
+	Duplicate bool // an earlier job has the same id; Seq or Delayed refers to that job
+	Grouped   bool // the write shared a disk sync with other messages
 }
 
-// Publish stores one message and returns when JetStream has confirmed it: in the queue, or, with a time to come, among its
-// delayed ones. A write that is not answered is repeated under the same id, so that it is stored
-// once, and a stream that was just made is waited for. Errors wrap [names.ErrInvalidKey], [wire.ErrTooLarge], [wire.ErrQueueFull],
-// [wire.ErrStoreFull], [wire.ErrUnavailable] or [wire.ErrOutcomeUnknown]; after all but the last nothing was stored.
+// Publish stores one job, and blocks until JetStream has confirmed it. A job whose time p.At is in the future goes into
+// the queue's delay stream. A write that gets no response is retried under the same message id, so the job is stored
+// only once. Publish also waits briefly for a stream that was just created.
+//
+// Errors wrap [names.ErrInvalidKey], [wire.ErrTooLarge], [wire.ErrQueueFull], [wire.ErrStoreFull],
+// [wire.ErrUnavailable] or [wire.ErrOutcomeUnknown]. Only after the last of these may the job have been stored.
 func (c *Client) Publish(ctx context.Context, q config.Queue, p Publication) (Receipt, error) {
 	p.single = true
 	r, err := wire.Await(ctx, func(done func(Receipt, error)) { c.PublishAsync(q, p, done) })
@@ -90,28 +106,32 @@ func (c *Client) Publish(ctx context.Context, q config.Queue, p Publication) (Re
 	return r, err
 }
 
-// PublishAsync is Publish without waiting, and without looking up the level of a duplicate. A tenant's messages are sent in the order of
-// the calls, and stored in it unless one has to be repeated. done is called once, from any goroutine, and must not block. p's data must not
-// change before that.
+// PublishAsync is like [Client.Publish], but does not block, and does not look up the priority level of a duplicate. A
+// tenant's jobs are sent in the order of the calls. They are also stored in that order, unless a write has to be
+// retried.
+//
+// done is called once, from any goroutine, and must not block. p.Data must not change before then.
 func (c *Client) PublishAsync(q config.Queue, p Publication, done func(Receipt, error)) {
 	c.PublishUnder(&q, p, done)
 }
 
-// PublishUnder is PublishAsync for a definition that is never changed again, so that the messages under way can share it.
+// PublishUnder is like [Client.PublishAsync], but does not copy the queue's definition. All publishes in flight share
+// q, so the caller must never modify it.
 func (c *Client) PublishUnder(q *config.Queue, p Publication, done func(Receipt, error)) {
 	c.publishAt(time.Now(), q, p, done)
 }
 
-// SharesSyncs reports whether the server waits for its disk after each write, and publishes to the queue are being grouped to share
-// those waits. A caller is then fastest with many publishes under way. SharesSyncs does not block.
+// SharesSyncs reports whether publishes to the queue are being grouped, because the server syncs its disk after each
+// write. If so, a caller gets the best throughput with many publishes in flight. SharesSyncs does not block.
 func (c *Client) SharesSyncs(queue string) bool { return c.publisherOf(queue).writer.Grouping() }
 
-// levelOf returns the level at which a message on a subject is served.
+// levelOf returns the priority level of a message with the given full subject in the queue q.
 func (c *Client) levelOf(q *config.Queue, subject string) int {
 	return queue.AddressOf(q, strings.TrimPrefix(subject, c.names.SubjectPrefix(q.Name))).Level
 }
 
-// recordRefusal counts a publish that a limit has refused. A store that is full concerns all queues, and the log says so.
+// recordRefusal counts a publish in the metrics if err says that the queue or the store is full. A full store affects
+// all queues, so it also logs a warning, and asks the leader to free space.
 func (c *Client) recordRefusal(queue string, err error) {
 	if full := new(wire.FullError); errors.As(err, &full) {
 		c.counters.Refused.Add(queue, full.Reason)
@@ -122,14 +142,16 @@ func (c *Client) recordRefusal(queue string, err error) {
 	}
 }
 
-// generateID is an id for JetStream that no other message has. "~" starts no encoded key, so that it cannot meet a publisher's id.
+// generateID returns a unique JetStream message id, as a header value. It cannot collide with a publisher's id, because
+// no encoded tenant key starts with "~".
 func (c *Client) generateID() []string {
-	var digits [13]byte // enough for any serial, and on the stack
+	var digits [13]byte // fits any serial number, and stays on the stack
 	return []string{generatedIDPrefix + c.boot + string(strconv.AppendUint(digits[:0], c.serial.Add(1), 36))}
 }
 
-// setIDHeaders writes a publication's id, and the one that JetStream tells duplicates by. A message that nothing may suppress gets an id of
-// its own there, so that the repeat of a write that timed out is still stored once.
+// setIDHeaders writes the job's id into h, and the message id by which JetStream detects duplicates. keyToken is the
+// encoded tenant key. A job that must not be deduplicated gets a generated message id, so that it is still stored only
+// once if its write times out and is retried.
 func (c *Client) setIDHeaders(h nats.Header, p *Publication, keyToken string) {
 	if p.ID == "" {
 		h[headers.MsgID] = c.generateID()
@@ -139,15 +161,18 @@ func (c *Client) setIDHeaders(h nats.Header, p *Publication, keyToken string) {
 	if p.Dedup != "" && p.Dedup != api.DedupWindow {
 		h[headers.Dedup] = []string{string(p.Dedup)}
 	}
-	if headers.DedupOf(h) != api.DedupWindow && !p.Replace { // a replacement finds its predecessor as a duplicate
+	// A replacing job keeps its id, because it finds its predecessor through JetStream's duplicate response.
+	if headers.DedupOf(h) != api.DedupWindow && !p.Replace {
 		h[headers.MsgID] = c.generateID()
 		return
 	}
-	// One tenant's id must not swallow another's.
+	// Include the tenant, so that equal ids of different tenants are not duplicates.
 	h[headers.MsgID] = []string{keyToken + ":" + p.ID}
 }
 
-// buildMessage returns a publication as the stream stores it. key is its tenant's token.
+// buildMessage converts the publication p into the NATS message for the queue q, and compresses the payload if needed.
+// key is the encoded tenant key, and the job's TTL starts at now. It returns an error if the message is too large for
+// the server.
 func (c *Client) buildMessage(q *config.Queue, p *Publication, key string, now time.Time) (*nats.Msg, error) {
 	class := names.NoPriority
 	if p.Level >= 0 {
@@ -186,5 +211,5 @@ func (c *Client) buildMessage(q *config.Queue, p *Publication, key string, now t
 		data = headers.Compress(data, h)
 	}
 	m := &nats.Msg{Subject: c.names.SubjectPrefix(q.Name) + class + "." + key, Header: h, Data: data}
-	return m, c.wire.CheckSize(m, len(m.Subject)) // the spare bytes hold the longer id of a retried dead letter
+	return m, c.wire.CheckSize(m, len(m.Subject)) // leave space for the longer id of a retried dead letter
 }

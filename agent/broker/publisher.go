@@ -16,13 +16,14 @@ import (
 )
 
 const (
-	// leaderTimeout is how long a publisher waits for a queue that nobody leads, or whose stream does not answer yet.
+	// leaderTimeout is how long a publish waits for a queue that has no leader, or whose stream does not respond yet.
 	leaderTimeout = 4 * time.Second
-	// retryInterval is the pause before such a queue is asked again.
+	// retryInterval is the pause between writes to a stream that does not respond.
 	retryInterval = 100 * time.Millisecond
 )
 
-// publisher is what an agent keeps for publishing to one queue.
+// publisher holds this agent's state for publishing to one queue: the lanes that keep each tenant's publishes in order,
+// the writer, and the pending requests to the leader.
 type publisher struct {
 	*lanes.Path
 	writer     *groupcommit.Writer
@@ -30,10 +31,12 @@ type publisher struct {
 	locks      lockPermit
 }
 
+// publisherOf returns the publisher for a queue, and creates it on first use.
 func (c *Client) publisherOf(queue string) *publisher {
 	have, ok := c.publishers.Load(queue)
 	if !ok {
-		// All writes of this agent share one writer, so that nothing overtakes a write that waits for a group.
+		// All of this agent's writes to the queue share one writer, so no write can overtake another that waits for its
+		// group.
 		writer := groupcommit.New(queueStream{c.wire, c, queue})
 		path := lanes.New(writer, leaderAdapter{c, queue}, c.names.SubjectPrefix(queue))
 		have, _ = c.publishers.LoadOrStore(queue, &publisher{Path: path, writer: writer, idStatuses: idStatusBatcher{c: c, queue: queue}, locks: lockPermit{c: c, queue: queue}})
@@ -41,13 +44,18 @@ func (c *Client) publisherOf(queue string) *publisher {
 	return have.(*publisher)
 }
 
+// rulesOf returns the settings of the queue q that apply to a write: its dedup window, its limits and its overflow
+// policy.
 func rulesOf(q *config.Queue) lanes.Rules {
 	terms := groupcommit.Terms{Window: q.DedupWindow, PerKey: q.Limits.MaxMessagesPerKey > 0}
 	return lanes.Rules{Terms: terms, MaxBytes: q.Limits.MaxBytes, Evict: q.Limits.Overflow == config.OverflowRing}
 }
 
-// laneOf returns the lane of a tenant's publishes. A single active consumer without fair shares keeps an order across tenants, so they
-// share one lane, unless a tenant that has reached its own limit would then hold up the others.
+// laneOf returns the name of the lane that orders the publishes of a tenant. token is the tenant's encoded key.
+//
+// Normally each tenant has its own lane. A queue with a single active consumer and without fair shares keeps the order
+// across tenants, so they all share one lane. They do not if there is a per-tenant limit, because a tenant at its limit
+// would then block the others.
 func laneOf(q *config.Queue, token string) string {
 	if q.SingleActiveConsumer && !q.FairShare.Enabled && q.Limits.MaxMessagesPerKey == 0 {
 		return ""
@@ -55,28 +63,32 @@ func laneOf(q *config.Queue, token string) string {
 	return token
 }
 
-// enter stores a message that is no new publish, such as a delayed job that is due. It calls done once.
+// enter stores an existing job in the queue q, such as a delayed job that is due. It does not block, and calls done
+// once with the result.
 func (c *Client) enter(q config.Queue, m *nats.Msg, done func(wire.PubAck, error)) {
-	ticket, _ := c.publisherOf(q.Name).Arrive(lanes.Publish{Lane: laneOf(&q, tokenOf(m))}) // without an id or an order, it is always straight
+	// A write without an id or an order never has to wait for its ticket.
+	ticket, _ := c.publisherOf(q.Name).Arrive(lanes.Publish{Lane: laneOf(&q, tokenOf(m))})
 	ticket.Store(m, rulesOf(&q), done)
 }
 
-// enterAndWait stores a message that comes back into a queue. Nothing is evicted for it.
+// enterAndWait stores an existing job, such as a retried dead letter, in the queue q, and waits for the result. It
+// never evicts other jobs, even if the queue's overflow policy is ring.
 func (c *Client) enterAndWait(ctx context.Context, q config.Queue, m *nats.Msg) (wire.PubAck, error) {
 	q.Limits.Overflow = config.OverflowReject
 	return wire.Await(ctx, func(done func(wire.PubAck, error)) { c.enter(q, m, done) })
 }
 
-// tokenOf returns the token of a message's tenant.
+// tokenOf returns the encoded tenant key of m, which is the last token of its subject.
 func tokenOf(m *nats.Msg) string { return m.Subject[strings.LastIndexByte(m.Subject, '.')+1:] }
 
-// leaderAdapter is a queue's leader as a [lanes.Path] needs it.
+// leaderAdapter implements [lanes.Leader] by sending requests to one queue's leader.
 type leaderAdapter struct {
 	c     *Client
 	queue string
 }
 
-// MakeRoom implements lanes.Leader.
+// MakeRoom asks the leader to free capacity in the queue for the shortage s, and calls done with the outcome. It does
+// not block.
 func (r leaderAdapter) MakeRoom(s lanes.Shortage, done func(lanes.Room)) {
 	if r.c.Room == nil {
 		done(lanes.Full)

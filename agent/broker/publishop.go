@@ -14,28 +14,31 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// publishOp is one publication on its way into a queue, or among its delayed jobs.
+// publishOp holds the state of one publish in flight, to a queue or to its delay stream.
 //
-// Every kind takes the same steps: its own questions to the leader, if it has any, then write, then complete. The ticket says when each
-// step may run. An ordinary publish that nothing holds back sends at once, and gets a goroutine only if its answer needs more work.
+// Every publish takes the same steps: it asks the leader if necessary, writes the message, and turns JetStream's ack
+// into a receipt. Its ticket, which is its place in the tenant's lane, determines when each step may run. An ordinary
+// publish that need not wait takes a fast path: it is sent at once, and gets a goroutine only if the response needs
+// more work.
 type publishOp struct {
 	Publication
 	c         *Client
 	queue     *config.Queue
 	publisher *publisher
 	ticket    *lanes.Ticket
-	token     string    // of its tenant
-	now       time.Time // when it counts as published
+	token     string    // the encoded tenant key
+	now       time.Time // the time at which the job counts as published
 }
 
-// writeResult is the answer to one write.
+// writeResult is JetStream's response to one write, or the write's error.
 type writeResult struct {
 	ack     wire.PubAck
 	err     error
-	delayed names.Delayed // the zero value unless it was written among the delayed jobs
+	delayed names.Delayed // the job's subject in the delay stream; zero if it is not delayed
 }
 
-// publishAt is PublishAsync at a given time. It delays messages that are to come later than that.
+// publishAt starts the publish of p, and calls done once with the result. It does not block. now is the time of the
+// publish: the job is delayed if p.At is later than that.
 func (c *Client) publishAt(now time.Time, q *config.Queue, p Publication, done func(Receipt, error)) {
 	token, err := names.EncodeKey(p.Key)
 	if err != nil {
@@ -53,14 +56,15 @@ func (c *Client) publishAt(now time.Time, q *config.Queue, p Publication, done f
 		j.sendFastPath(done)
 		return
 	}
-	j.More = false // the next publish may be waiting for this one
+	j.More = false // do not wait for the next publish, which may be waiting for this one
 	go func() { done(j.finish(j.runSlowPath())) }()
 }
 
-// qualifiedID returns the publication's id together with its tenant, as the leader knows it.
+// qualifiedID returns the job's id in the form that the leader uses: the encoded tenant key, a colon and the id.
 func (j *publishOp) qualifiedID() string { return j.token + ":" + j.ID }
 
-// level returns the level at which the publication is served.
+// level returns the job's effective priority level. That is the queue's default if the publisher gave none, and never
+// beyond the queue's lowest level.
 func (j *publishOp) level() int {
 	if j.Level < 0 {
 		return j.queue.DefaultPriority
@@ -70,13 +74,16 @@ func (j *publishOp) level() int {
 
 func (j *publishOp) isDelayed() bool { return j.At.After(j.now) }
 
-// runSlowPath takes all steps of a publish that cannot go straight. It blocks.
+// runSlowPath performs a publish that has to ask the leader or wait for earlier publishes. It blocks until the publish
+// has ended.
 func (j *publishOp) runSlowPath() (Receipt, error) {
 	var err error
 	if j.Lock != "" {
 		err = j.publisher.locks.await()
 	}
-	j.ticket.AwaitID() // also after a refusal, or the next publish of the id would begin too early
+	// Wait even if the lock was refused. Otherwise this ticket would end early, and let the next publish of the id
+	// overtake an earlier one.
+	j.ticket.AwaitID()
 	switch {
 	case err != nil:
 		return Receipt{}, err
@@ -88,7 +95,8 @@ func (j *publishOp) runSlowPath() (Receipt, error) {
 	return j.storeNew()
 }
 
-// finish frees the ticket, and counts a refusal.
+// finish releases the publish's ticket, so that later publishes can proceed, and counts a refusal in the metrics. It
+// returns r and err unchanged.
 func (j *publishOp) finish(r Receipt, err error) (Receipt, error) {
 	j.ticket.End()
 	if err != nil {
@@ -97,7 +105,8 @@ func (j *publishOp) finish(r Receipt, err error) (Receipt, error) {
 	return r, err
 }
 
-// sendFastPath is storeNew for an ordinary publish that need not wait. It does not block.
+// sendFastPath sends an ordinary publish that need not wait for others, and calls done once with the result. It does
+// not block. If handling the response may block, it does that on a new goroutine.
 func (j *publishOp) sendFastPath(done func(Receipt, error)) {
 	m, err := j.newMessage()
 	if err != nil {
@@ -109,16 +118,18 @@ func (j *publishOp) sendFastPath(done func(Receipt, error)) {
 			go j.finishFastPath(m, w, done)
 			return
 		}
-		j.finishFastPath(m, w, done) // it has nothing to wait for
+		j.finishFastPath(m, w, done) // this call cannot block
 	})
 }
 
-// finishFastPath answers the publisher after the write of sendFastPath.
+// finishFastPath turns the result w of a fast-path write into a receipt, ends the publish and calls done. It may block
+// if the write failed, was a duplicate, or stored a delayed job with a plan.
 func (j *publishOp) finishFastPath(m *nats.Msg, w writeResult, done func(Receipt, error)) {
 	done(j.finish(j.retryIfNoStream(j.complete(m, w))))
 }
 
-// storeNew stores the publication as it is.
+// storeNew builds the publication's message and stores it, without replacing jobs or reserving the id. It blocks, and
+// retries while the stream does not respond.
 func (j *publishOp) storeNew() (Receipt, error) {
 	m, err := j.newMessage()
 	if err != nil {
@@ -127,6 +138,8 @@ func (j *publishOp) storeNew() (Receipt, error) {
 	return j.retryIfNoStream(j.store(m))
 }
 
+// newMessage builds the publication's NATS message. For a single undelayed job with a generated id, it also caches the
+// payload, so that a leader in this agent need not read it back.
 func (j *publishOp) newMessage() (*nats.Msg, error) {
 	m, err := j.c.buildMessage(j.queue, &j.Publication, j.token, j.now)
 	if err != nil {
@@ -138,8 +151,9 @@ func (j *publishOp) newMessage() (*nats.Msg, error) {
 	return m, nil
 }
 
-// retryIfNoStream passes an outcome on, unless nobody answers at the stream. That may still come, because it is being created or its servers
-// are electing a leader, so the publication is stored again for a while.
+// retryIfNoStream returns r and err unchanged, unless err says that the stream did not respond. The stream may still be
+// being created, or its servers may be electing a leader. So it stores the job again after a pause, until the stream
+// has been absent for leaderTimeout. Retrying is safe, because that error means that nothing was stored.
 func (j *publishOp) retryIfNoStream(r Receipt, err error) (Receipt, error) {
 	if !errors.Is(err, wire.ErrNobody) {
 		j.c.streamAbsentSince.Delete(j.queue.Name)
@@ -152,7 +166,8 @@ func (j *publishOp) retryIfNoStream(r Receipt, err error) (Receipt, error) {
 	return j.storeNew()
 }
 
-// store stores a message in the queue, or among the delayed jobs if its time is yet to come.
+// store writes m to the queue's stream, or to the delay stream if the job is not due yet, and returns the receipt. For
+// a delayed job it first stores a stand-in, which claims the job's id in the queue's stream. It blocks.
 func (j *publishOp) store(m *nats.Msg) (Receipt, error) {
 	if j.isDelayed() {
 		if r, err := j.storeStandIn(m); r.Duplicate || err != nil {
@@ -162,10 +177,12 @@ func (j *publishOp) store(m *nats.Msg) (Receipt, error) {
 	return j.complete(m, j.write(m))
 }
 
-// write sends a message when its turn has come, lets the next publish go on, and waits for the answer.
+// write waits until the earlier publishes of the lane have been sent, sends m, and blocks for the response. The next
+// publish may proceed as soon as m is sent, so writes are pipelined but stay in order.
 func (j *publishOp) write(m *nats.Msg) writeResult {
 	answer := make(chan writeResult, 1)
-	if isStandIn(m.Header) { // it is worth no room, and its place in the order does not matter
+	// A stand-in is not worth freeing capacity for, and its order does not matter.
+	if isStandIn(m.Header) {
 		j.publisher.StoreAside(m, rulesOf(j.queue), func(ack wire.PubAck, err error) { answer <- writeResult{ack: ack, err: err} })
 		return <-answer
 	}
@@ -175,8 +192,10 @@ func (j *publishOp) write(m *nats.Msg) writeResult {
 	return <-answer
 }
 
-// send sends a message without waiting. If the answer means that it may be sent again, the publish takes its place in the lane back
-// before then is called. Answers come in order, so such publishes keep their order too.
+// send sends m without blocking, and calls then with the result.
+//
+// If the result means that the message may be sent again, send first blocks the lane's later publishes. Responses
+// arrive in the order of the writes, so the publishes that are sent again keep their order too.
 func (j *publishOp) send(m *nats.Msg, then func(writeResult)) {
 	switch {
 	case j.isDelayed():
@@ -188,7 +207,7 @@ func (j *publishOp) send(m *nats.Msg, then func(writeResult)) {
 		})
 	default:
 		rules := rulesOf(j.queue)
-		rules.Terms.More, j.More = j.More, false // nothing follows a second try
+		rules.Terms.More, j.More = j.More, false // a retry is not followed by another publish
 		j.ticket.Store(m, rules, func(ack wire.PubAck, err error) {
 			if ack.Duplicate || errors.Is(err, wire.ErrNobody) {
 				j.ticket.Hold()
@@ -198,7 +217,8 @@ func (j *publishOp) send(m *nats.Msg, then func(writeResult)) {
 	}
 }
 
-// complete turns the answer to a write into a receipt. It blocks only for a duplicate, or for a delayed job with an id or a plan.
+// complete turns the result w of writing m into a receipt. It blocks only if it must ask the leader, which happens for
+// a duplicate, and for a delayed job with an id or a plan.
 func (j *publishOp) complete(m *nats.Msg, w writeResult) (Receipt, error) {
 	if w.err != nil {
 		return Receipt{}, w.err
@@ -206,7 +226,7 @@ func (j *publishOp) complete(m *nats.Msg, w writeResult) (Receipt, error) {
 	if w.delayed.Handle != "" {
 		return j.completeDelayed(m, w)
 	}
-	// Any other message has an id of its own, and can only be a duplicate of its own first try.
+	// Any other message has a generated id, so it can only be a duplicate of its own first write.
 	duplicate := w.ack.Duplicate && (isStandIn(m.Header) || headers.HasWindow(m.Header))
 	if duplicate && j.c.Lead != nil {
 		return j.resolveDuplicate(m, w.ack)

@@ -8,7 +8,8 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// redial replaces the connection whenever nats.go has closed it for good, until the client is closed.
+// redial opens a new connection whenever nats.go has closed the current one permanently. It runs until the client is
+// closed.
 func (c *Client) redial(dial func() (*nats.Conn, error)) {
 	for {
 		select {
@@ -30,6 +31,7 @@ func (c *Client) redial(dial func() (*nats.Conn, error)) {
 	}
 }
 
+// replaceConnection dials a new connection, and makes it the client's current one.
 func (c *Client) replaceConnection(dial func() (*nats.Conn, error)) error {
 	c.replaceMu.Lock()
 	defer c.replaceMu.Unlock()
@@ -43,7 +45,8 @@ func (c *Client) replaceConnection(dial func() (*nats.Conn, error)) error {
 	return err
 }
 
-// isCurrent reports whether nc is the client's connection. A new one's callbacks wait here until it is in place.
+// isCurrent reports whether nc is the client's current connection. It blocks while the connection is being replaced, so
+// that a new connection's callbacks do not run before it is installed.
 func (c *Client) isCurrent(nc *nats.Conn) bool {
 	c.replaceMu.Lock()
 	defer c.replaceMu.Unlock()

@@ -16,15 +16,16 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// replace stores a message that takes the place of the one that waits under its id.
+// replace publishes a job that replaces the waiting jobs with the same id. Such a job is called a version of the id. It
+// blocks until the leader has removed the older jobs.
 //
-// The message says so in a header, so that the queue's leader finishes the other one although this agent may die. The publisher is
-// answered when the leader has done it. Without a leader the next one does, before it hands out anything; but it does not look among the
-// delayed messages, so the outcome of a delayed version is then unknown.
+// The request to replace is stored in a header of the message, so the leader carries it out even if this agent dies. If
+// no leader responds, the next leader does so before it delivers any job. That leader does not search the delay stream,
+// however, so the outcome for a delayed version is then reported as unknown.
 func (j *publishOp) replace() (Receipt, error) {
 	r := &queue.Replacement{ID: j.qualifiedID(), Within: j.Within}
 	r.Kind = j.Kind
-	if j.isDelayed() { // the leader reads any other job itself
+	if j.isDelayed() { // the leader reads these from an undelayed job's message
 		r.Lock, r.Attributes = j.Lock, j.Attributes
 		if j.LockLimit > 1 {
 			r.LockLimit = j.LockLimit
@@ -38,26 +39,27 @@ func (j *publishOp) replace() (Receipt, error) {
 	receipt, err := j.replaceWith(r, before.Newest.Since)
 	if full := new(delays.FullError); errors.As(err, &full) && full.Limit == delays.LimitPerKey && j.replacesDelayed() {
 		unlimited := *j.queue
-		unlimited.Limits.MaxDelayedPerKey = 0 // it takes that job's place
+		unlimited.Limits.MaxDelayedPerKey = 0 // replacing a delayed job does not raise the tenant's count
 		j.queue = &unlimited
 		return j.replaceWith(r, before.Newest.Since)
 	}
 	return receipt, err
 }
 
-// replacesDelayed reports whether the id has a delayed job. After the dedup window, only the leader's index knows that.
+// replacesDelayed reports whether a delayed job has the publication's id. After the dedup window only the leader's
+// index knows that, so it falls back to a job lookup.
 func (j *publishOp) replacesDelayed() bool {
 	if j.isHeldByDelayed() {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), leaderTimeout)
 	defer cancel()
-	job, _ := j.c.Jobs.Unfinished(ctx, j.queue.Name, j.Key, j.ID) // without an answer, the refusal stands
+	job, _ := j.c.Jobs.Unfinished(ctx, j.queue.Name, j.Key, j.ID) // after an error, the publish stays refused
 	return job != nil && job.Seq == 0
 }
 
-// replaceWith stores a version, and has the leader replace the older jobs. since is when the first one was published for which it
-// stands; zero means itself.
+// replaceWith stores the new version r of a job id, and asks the leader to remove the older jobs with that id. since is
+// the publish time of the first job in the chain that r replaces, or zero if r is the first.
 func (j *publishOp) replaceWith(r *queue.Replacement, since time.Time) (Receipt, error) {
 	receipt, err := j.storeVersion(r, since)
 	if err != nil {
@@ -69,15 +71,18 @@ func (j *publishOp) replaceWith(r *queue.Replacement, since time.Time) (Receipt,
 	case err != nil && r.Handle != "":
 		return Receipt{}, wire.Explain(wire.ErrOutcomeUnknown, "the job is stored, but the queue's leader has not yet removed the older jobs with the same id")
 	case err == nil && done.Replaced != "":
-		_, _ = j.c.legacyCanceller().Cancel(ctx, *j.queue, j.token, done.Replaced, api.JobReplaced) // if it comes all the same, the leader finishes it
+		// If this fails and the old job enters the queue, the leader ends it there.
+		_, _ = j.c.legacyCanceller().Cancel(ctx, *j.queue, j.token, done.Replaced, api.JobReplaced)
 	}
 	return receipt, nil
 }
 
-// storeVersion stores a version under its id, or under an id of its own if an earlier job has that.
+// storeVersion stores the replacing job r under its id. If JetStream reports that an earlier job has that id, it stores
+// the job again under a generated message id, and names the earlier job in r.First. since is as in replaceWith.
 func (j *publishOp) storeVersion(r *queue.Replacement, since time.Time) (Receipt, error) {
 	if j.queue.OrderedKeys || j.queue.SingleActiveConsumer {
-		j.ticket.Hold() // a second write is likely, and here the next line must not overtake it
+		// A second write is likely, and in an ordered queue the batch's next job must not overtake it.
+		j.ticket.Hold()
 	}
 	defer j.ticket.Leave()
 	receipt, err := j.writeVersion(r, since, false)
@@ -86,11 +91,11 @@ func (j *publishOp) storeVersion(r *queue.Replacement, since time.Time) (Receipt
 	}
 	first := j.holderOf(receipt)
 	if first.Turn == r.Turn && first.Since.Equal(r.Since) {
-		receipt.Duplicate = false // of itself: the answer to the first try was lost
+		receipt.Duplicate = false // a duplicate of itself: the ack of the first write was lost
 		return receipt, nil
 	}
-	// The holder may have been published without this wish. The longest wait counts from the leader's time, because the holder may also be
-	// the latest of many versions, or one that was spared.
+	// The job that holds the id may have been published without the replace option. Prefer the leader's start time for
+	// the maximum wait, because that job may also be the latest of many versions, or a version that was kept.
 	if !since.IsZero() {
 		first.Since = since
 	}
@@ -98,13 +103,15 @@ func (j *publishOp) storeVersion(r *queue.Replacement, since time.Time) (Receipt
 	return j.writeVersion(r, first.Since, true)
 }
 
-// writeVersion stores a message with what it replaces. again is true when another one has its id.
+// writeVersion stores the job with the replacement r in a header. If j.Within is set, it shortens the job's delay so
+// that the job is due at most that long after since. If idTaken is true, another message has the job's id, so the job
+// gets a generated message id.
 func (j *publishOp) writeVersion(r *queue.Replacement, since time.Time, idTaken bool) (Receipt, error) {
 	latest := since.Add(j.Within)
-	if !latest.After(r.Since) { // the first one's time is over, or this is the first
+	if !latest.After(r.Since) { // the first version's wait is over, or this is the first
 		latest = r.Since.Add(j.Within)
 	}
-	version := *j // a second try starts from the time that the publisher asked for
+	version := *j // work on a copy, so that a retry starts from the requested time
 	version.now = r.Since
 	if j.Within > 0 && j.At.After(latest) {
 		version.At = latest
@@ -122,7 +129,8 @@ func (j *publishOp) writeVersion(r *queue.Replacement, since time.Time, idTaken 
 	return version.store(m)
 }
 
-// holderOf returns the message of which another one was a duplicate, or the zero value if it is not stored any more.
+// holderOf describes the earlier job that the duplicate receipt r refers to. It returns the zero value if that job is
+// no longer stored, or cannot be looked up.
 func (j *publishOp) holderOf(r Receipt) (n journal.Newest) {
 	switch ctx := context.Background(); {
 	case r.Seq > 0:

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// OldestServer is the first version of nats-server that queues are tested with. docs/deploy.md names it too.
+// OldestServer is the oldest version of nats-server that Fairlead is tested with. docs/deploy.md states it too.
 const OldestServer = "2.14.10"
 
-// OldServer says, as a sentence with what to do about it, that the server is older than [OldestServer]; "" when it is not, or
-// when there is no connection. The agent works on all the same, as far as the server permits.
+// OldServer returns a warning if the connected server is older than [OldestServer]. It returns "" if the server is new
+// enough, or if there is no connection. The agent keeps working with an old server, as far as that server allows.
 func (c *Client) OldServer() string {
 	version := c.wire.NC.ConnectedServerVersion()
 	if !isOlderVersion(version, OldestServer) {
@@ -19,8 +19,8 @@ func (c *Client) OldServer() string {
 	return fmt.Sprintf("the NATS server has version %s, but Fairlead needs %s or later. Queues may not work until you upgrade the server", version, OldestServer)
 }
 
-// isOlderVersion compares versions such as 2.14.10 by their numbers. What follows them does not count, and a version that has no such form
-// is not older than any.
+// isOlderVersion reports whether version is lower than the version than. It compares the three numbers of a version
+// such as 2.14.10, and ignores any suffix. It returns false if version does not have that form.
 func isOlderVersion(version, than string) bool {
 	var a, b [3]int
 	_, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d.%d", &a[0], &a[1], &a[2])

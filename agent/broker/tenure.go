@@ -5,21 +5,22 @@ import (
 	"time"
 )
 
-// Tenure is one time of being the single active consumer of a queue.
-// A nil Tenure is that of a queue that needs none: always trusted, always held. It is safe for several goroutines.
+// Tenure is a lease epoch: one uninterrupted period in which a worker is the single active consumer of a queue. A nil
+// Tenure stands for a queue without a single active consumer, and is always trusted and held. It is safe for concurrent
+// use.
 type Tenure struct {
 	fence uint64
 	held  func() (fence uint64, until time.Time)
 	freed atomic.Bool
 }
 
-// NewTenure returns the tenure with this fence. held says which one lasts now, and until when as things stand. It is asked for every
-// message, and must be safe for several goroutines.
+// NewTenure returns the lease epoch with the fencing token fence. held must return the fencing token and the expiry
+// time of the current lease. It is called for every job, and must be safe for concurrent use.
 func NewTenure(fence uint64, held func() (fence uint64, until time.Time)) *Tenure {
 	return &Tenure{fence: fence, held: held}
 }
 
-// Fence is the number of the tenure, above 0; 0 without one.
+// Fence returns the fencing token of the lease epoch, which is above 0. It returns 0 if t is nil.
 func (t *Tenure) Fence() uint64 {
 	if t == nil {
 		return 0
@@ -27,17 +28,19 @@ func (t *Tenure) Fence() uint64 {
 	return t.fence
 }
 
-// Free ends the tenure's dependence on the lease, because the queue has no single active consumer any more. Its messages can be settled.
+// Free allows the jobs of this lease epoch to be settled even after the lease has ended. Call it when the queue no
+// longer has a single active consumer.
 func (t *Tenure) Free() { t.freed.Store(true) }
 
-// Trusted reports whether messages of the tenure may be handed out.
+// Trusted reports whether the lease is still valid at the time now, so that jobs taken under it may be delivered.
 func (t *Tenure) Trusted(now time.Time) bool { return t == nil || now.Before(t.Until()) }
 
-// Held reports whether messages of the tenure may be settled.
+// Held reports whether jobs taken in this lease epoch may be settled at the time now. They may while the lease is
+// valid, and after [Tenure.Free].
 func (t *Tenure) Held(now time.Time) bool { return t.Trusted(now) || t.freed.Load() }
 
-// Until is when trust in the tenure ends, as things stand: each renewal moves it. It is zero when the tenure is over. A nil
-// tenure has no end, and must not be asked.
+// Until returns the time at which the lease expires unless it is renewed. It returns the zero time if this lease epoch
+// is over. t must not be nil.
 func (t *Tenure) Until() time.Time {
 	fence, until := t.held()
 	if fence != t.fence {
@@ -46,5 +49,6 @@ func (t *Tenure) Until() time.Time {
 	return until
 }
 
-// Fence is the number of the tenure that the message was taken in; 0 for a queue without a single active consumer.
+// Fence returns the fencing token of the lease under which the job was taken, or 0 if the queue has no single active
+// consumer.
 func (m *Message) Fence() uint64 { return m.Tenure.Fence() }

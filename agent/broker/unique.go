@@ -14,15 +14,17 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// ErrIDHeld says that a dead letter was not retried, because it was published with [api.DedupUnfinished] and a newer job has its id.
+// ErrIDHeld means that a dead letter was not retried, because it was published with [api.DedupUnfinished] and a newer
+// unfinished job has its id.
 var ErrIDHeld = errors.New("an unfinished job already has this id")
 
-// RetryDead is [deadletters.Letters.Retry] under the rule of the dead letter's id.
+// RetryDead moves the dead letter d back into the queue q, like [deadletters.Letters.Retry]. If the job was published
+// with [api.DedupUnfinished], it first reserves the id, and returns [ErrIDHeld] if another unfinished job has that id.
 func (c *Client) RetryDead(ctx context.Context, q *config.Queue, d *deadletters.Letter, level *int) (Receipt, error) {
 	var tried bool
 	retry := func() (Receipt, error) {
 		tried = true
-		if err := ctx.Err(); err != nil { // its caller has left while it waited for its turn
+		if err := ctx.Err(); err != nil { // the caller gave up while the retry waited for its turn
 			return Receipt{}, err
 		}
 		ack, err := c.Dead.Retry(ctx, *q, d, level)
@@ -56,15 +58,19 @@ func (c *Client) RetryDead(ctx context.Context, q *config.Queue, d *deadletters.
 	case holder == nil || !d.RetriedAs(holder.Header):
 		return Receipt{}, ErrIDHeld
 	}
-	return r, c.Dead.Retried(ctx, q.Name, d) // by an earlier call, which did not finish
+	return r, c.Dead.Retried(ctx, q.Name, d) // an earlier call stored the job, but did not finish
 }
 
-// reservedTurnTimeout is how long a publish keeps its reservation while earlier lines of its lane are not sent. One of those may be waiting for
-// a reservation of another agent, whose own lane waits for ours.
+// reservedTurnTimeout is how long a publish keeps its id reserved while it waits for earlier publishes in its lane. The
+// limit prevents a deadlock: an earlier publish may be waiting for another agent's reservation, while that agent's lane
+// waits for this one.
 const reservedTurnTimeout = 2 * time.Second
 
-// storeUnlessHeld calls store unless the publication's id has an unfinished job. Only the queue's leader knows that, so it lets one publisher
-// of an id go ahead at a time.
+// storeUnlessHeld calls store unless an unfinished job has the publication's id. In that case it returns a duplicate
+// receipt for that job.
+//
+// Only the queue's leader knows which jobs are unfinished. It reserves the id for one publish at a time, so two
+// publishers cannot both find the id free and both store a job.
 func (j *publishOp) storeUnlessHeld(store func() (Receipt, error)) (Receipt, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), ids.ReservedFor+leaderTimeout)
 	defer cancel()
@@ -80,26 +86,29 @@ func (j *publishOp) storeUnlessHeld(store func() (Receipt, error)) (Receipt, err
 	case holder != nil:
 		return duplicateReceiptOf(holder), nil
 	case err != nil:
-		go j.releaseID(reservation) // perhaps only the answer was lost
+		go j.releaseID(reservation) // the leader may have reserved the id, and its response was lost
 		return Receipt{}, err
 	}
 	j.now = time.Now()
 	r, err := store()
 	j.ticket.Leave()
-	// After an unknown outcome the job may yet be stored, so the next publisher has to wait. Otherwise the reservation ends before the
-	// publisher is answered, because this agent may be stopped then.
+	// After an unknown outcome the job may still be stored, so the reservation stays and the next publisher has to
+	// wait. Otherwise release it before responding to the publisher, because this agent may be stopped right after the
+	// response.
 	if !errors.Is(err, wire.ErrOutcomeUnknown) || r.Seq != 0 {
 		j.releaseID(reservation)
 	}
 	return r, err
 }
 
+// releaseID asks the leader to end the named reservation of the publication's id. It blocks for at most leaderTimeout.
 func (j *publishOp) releaseID(reservation string) {
 	ctx, cancel := context.WithTimeout(context.Background(), leaderTimeout)
 	defer cancel()
 	j.c.Jobs.Release(ctx, j.queue.Name, j.Key, j.ID, reservation)
 }
 
+// duplicateReceiptOf returns the receipt for a publish that is a duplicate of job.
 func duplicateReceiptOf(job *api.Job) Receipt {
 	if job.Seq == 0 {
 		return Receipt{Delayed: job.Delayed, Level: job.Priority, Duplicate: true}
