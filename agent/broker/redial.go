@@ -8,11 +8,12 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// redial replaces the connection whenever nats.go has closed it for good, until the client is closed.
+// redial opens a new connection whenever nats.go has closed the current one permanently. It runs until the client is
+// closed.
 func (c *Client) redial(dial func() (*nats.Conn, error)) {
 	for {
 		select {
-		case <-c.broken:
+		case <-c.connClosed:
 		case <-c.life.Done():
 			return
 		}
@@ -30,9 +31,10 @@ func (c *Client) redial(dial func() (*nats.Conn, error)) {
 	}
 }
 
+// replaceConnection dials a new connection, and makes it the client's current one.
 func (c *Client) replaceConnection(dial func() (*nats.Conn, error)) error {
-	c.replacement.Lock()
-	defer c.replacement.Unlock()
+	c.replaceMu.Lock()
+	defer c.replaceMu.Unlock()
 	nc, err := dial()
 	if err != nil {
 		return err
@@ -43,9 +45,10 @@ func (c *Client) replaceConnection(dial func() (*nats.Conn, error)) error {
 	return err
 }
 
-// inUse reports whether nc is the client's connection. A new one's callbacks wait here until it is in place.
-func (c *Client) inUse(nc *nats.Conn) bool {
-	c.replacement.Lock()
-	defer c.replacement.Unlock()
+// isCurrent reports whether nc is the client's current connection. It blocks while the connection is being replaced, so
+// that a new connection's callbacks do not run before it is installed.
+func (c *Client) isCurrent(nc *nats.Conn) bool {
+	c.replaceMu.Lock()
+	defer c.replaceMu.Unlock()
 	return c.wire.NC.Current() == nc
 }

@@ -10,23 +10,25 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/nats/idkeeper"
 )
 
-// pageOfID returns the places of an id's jobs, newest first. It asks the sources in the order in which a job passes them. A job is
-// stored in the next one before it leaves the last, so one that moves meanwhile is still seen.
+// pageOfID returns the next page of locations of the jobs with the query's id, newest first.
+//
+// It searches the streams in the order in which a job moves through them. A job is stored in the next stream before it
+// is deleted from the previous one, so the search cannot miss a job that moves meanwhile.
 func (s *search) pageOfID() (page, error) {
 	var refs []ref
 	for from := fromDelayed; from <= fromHistory; from++ {
-		if !s.reads(from) || (s.Cancel || s.Unfinished) && from > fromQueue {
+		if !s.needsSource(from) || (s.Cancel || s.Unfinished) && from > fromQueue {
 			continue
 		}
 		if err := s.syncSource(from, nil); err != nil {
 			return page{}, err
 		}
-		take := func(found []idkeeper.Place) { refs = s.firstOfID(appendRefsOfID(refs, from, found)) }
+		add := func(found []idkeeper.Place) { refs = s.trimToPage(appendRefsOfID(refs, from, found)) }
 		var err error
 		if from == fromHistory {
-			err = follow.Walk(s.loop, s.history.Epoch, s.endedOfID, func(found []ref) { refs = s.firstOfID(append(refs, found...)) })
+			err = follow.Walk(s.loop, s.history.Epoch, s.stepHistoryByID, func(found []ref) { refs = s.trimToPage(append(refs, found...)) })
 		} else {
-			err = s.index.PlacesOfID(idkeeper.Source(from), s.Key, s.ID, take)
+			err = s.index.PlacesOfID(idkeeper.Source(from), s.Key, s.ID, add)
 		}
 		if err != nil {
 			return page{}, err
@@ -38,8 +40,9 @@ func (s *search) pageOfID() (page, error) {
 	return page{refs: refs[:s.Max], next: &refs[s.Max-1].at}, nil
 }
 
-// firstOfID keeps the places of the query's page, and one more that shows whether another page follows.
-func (s *search) firstOfID(refs []ref) []ref {
+// trimToPage sorts refs with the newest job first, and removes duplicates and the refs of earlier pages. It keeps at
+// most s.Max+1 refs. The extra ref shows that another page follows.
+func (s *search) trimToPage(refs []ref) []ref {
 	if s.After.Source == fromID {
 		refs = slices.DeleteFunc(refs, func(r ref) bool { return newestFirst(r.at, s.After) <= 0 })
 	}
@@ -52,7 +55,8 @@ func newestFirst(a, b Cursor) int {
 	return cmp.Or(cmp.Compare(b.Rank, a.Rank), cmp.Compare(b.Pos, a.Pos))
 }
 
-// appendRefsOfID gives the places of an id's jobs their cursors. All places of a job with a sequence get the same cursor.
+// appendRefsOfID appends a ref to refs for each place where the index has found a job with the query's id. Delayed jobs
+// rank as the newest. A job with a sequence gets the same cursor in every stream, so that duplicates can be removed.
 func appendRefsOfID(refs []ref, from source, places []idkeeper.Place) []ref {
 	for _, p := range places {
 		rank := p.Seq
@@ -72,8 +76,9 @@ func refOfID(from source, p idkeeper.Place, rank uint64) ref {
 	return ref{Place: p, source: from, at: at}
 }
 
-// endedOfID takes one step of a walk through the history, on the loop.
-func (s *search) endedOfID(w *jobindex.Walk) (refs []ref) {
+// stepHistoryByID advances the walk w through the history's index by one step, and returns the ended jobs that may have
+// the query's id and tenant. It must run on the leader's loop.
+func (s *search) stepHistoryByID(w *jobindex.Walk) (refs []ref) {
 	ofTenant := jobindex.OfTenant(s.Key)
 	for e := range s.catalog.StepByID(jobindex.IDOf(s.ID), w) {
 		if ofTenant(e.Tenant) {

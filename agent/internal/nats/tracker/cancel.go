@@ -13,11 +13,12 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// cancel cancels the jobs of a page, as far as time allows. The counts hold also with an error.
+// cancel cancels the jobs of page p, and waits until the cancellations are stored. It stops early if the query's
+// deadline is near, and r.Next then says where to continue. The counts in r are valid even if there is an error.
 func (s *search) cancel(p page) (r Result, err error) {
 	r.Next = p.next
 	for i, at := range p.refs {
-		if i > 0 && time.Until(s.deadline) < answerWithin/2 {
+		if i > 0 && time.Until(s.deadline) < queryTimeout/2 {
 			r.Next = &p.refs[i-1].at
 			break
 		}
@@ -30,12 +31,16 @@ func (s *search) cancel(p page) (r Result, err error) {
 			break
 		}
 	}
-	if r.Cancelled.Waiting+r.Cancelled.Running == 0 && err == nil { // a replaced leader must not answer before its successor
+	// Force a journal write. It fails if this leader was deposed, and so stops it from answering in place of its
+	// successor.
+	if r.Cancelled.Waiting+r.Cancelled.Running == 0 && err == nil {
 		err = s.loop.On(s.term.Prove)
 	}
-	return r, errors.Join(err, s.settled())
+	return r, errors.Join(err, s.awaitStored())
 }
 
+// cancelDelayed cancels the job at the sequence pos of the delay stream if it matches the query, and adds it to count.
+// If the job has entered the queue meanwhile, it is cancelled there.
 func (s *search) cancelDelayed(pos uint64, count *api.Cancelled) error {
 	began := time.Now()
 	job, err := s.index.DelayedAt(pos)
@@ -45,22 +50,24 @@ func (s *search) cancelDelayed(pos uint64, count *api.Cancelled) error {
 	if shown := delays.Show(&s.def, &job.Job); !s.matches(&shown) {
 		return nil
 	}
-	entered, err := s.endDelayed([]queue.DelayedJob{job}, began, count)
+	entered, err := s.cancelDelayedJobs([]queue.DelayedJob{job}, began, count)
 	if len(entered) == 0 {
 		return err
 	}
 	return s.cancelQueued(idkeeper.Place{Seq: entered[0]}, count)
 }
 
-// endDelayed cancels and counts delayed jobs; see [idkeeper.Keeper.CancelDelayed].
-func (s *search) endDelayed(jobs []queue.DelayedJob, began time.Time, count *api.Cancelled) (entered []uint64, err error) {
+// cancelDelayedJobs cancels delayed jobs, and adds their number to count.Waiting. entered has the sequences of the jobs
+// that had already entered the queue. See [idkeeper.Keeper.CancelDelayed].
+func (s *search) cancelDelayedJobs(jobs []queue.DelayedJob, began time.Time, count *api.Cancelled) (entered []uint64, err error) {
 	cancelled, entered, err := s.ids.CancelDelayed(jobs, began)
 	count.Waiting += cancelled
 	return entered, err
 }
 
-// cancelSelected cancels the next delayed jobs of a selection. It reads their stream, and needs no index. A job that falls due meanwhile
-// moves to the end of that stream, and is met there.
+// cancelSelected cancels the next page of delayed jobs that match the query's [Selection]. It scans the delay stream,
+// and so needs no index. The scan cannot miss a job that becomes due meanwhile, because that job moves to the end of
+// the same stream.
 func (s *search) cancelSelected() (r Result, err error) {
 	began, want, token := time.Now(), s.Delayed, "*"
 	if want.Key != nil {
@@ -70,7 +77,7 @@ func (s *search) cancelSelected() (r Result, err error) {
 	}
 	var jobs []queue.DelayedJob
 	r.Next = &Cursor{Source: fromDelayed, Pos: s.After.Pos}
-	for len(jobs) < min(cmp.Or(want.Most, pageJobs), pageJobs) && (r.Next.Pos == s.After.Pos || time.Until(s.deadline) > answerWithin/2) {
+	for len(jobs) < min(cmp.Or(want.Most, maxPageJobs), maxPageJobs) && (r.Next.Pos == s.After.Pos || time.Until(s.deadline) > queryTimeout/2) {
 		stored, err := s.Delays.Next(s.loop.Ctx, s.name, token, cmp.Or(want.Handle, "*"), r.Next.Pos+1)
 		if err != nil && !errors.Is(err, wire.ErrStreamMissing) {
 			return Result{}, err
@@ -85,17 +92,18 @@ func (s *search) cancelSelected() (r Result, err error) {
 			jobs = append(jobs, job)
 		}
 	}
-	_, err = s.endDelayed(jobs, began, &r.Cancelled)
+	_, err = s.cancelDelayedJobs(jobs, began, &r.Cancelled)
 	return r, err
 }
 
+// cancelQueued cancels the waiting or running job at the given place if it matches the query, and adds it to count.
 func (s *search) cancelQueued(at idkeeper.Place, count *api.Cancelled) error {
 	m, err := s.index.MessageAt(at)
 	if m == nil {
 		return err
 	}
 	var job api.Job
-	if describe(&s.def, &job, m); !s.matches(&job) {
+	if fillFromMessage(&s.def, &job, m); !s.matches(&job) {
 		return nil
 	}
 	var running, ok bool

@@ -11,16 +11,17 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/history"
 )
 
-// readEnded returns a job that is not in the queue, from the history or the dead letters; nil if neither has it.
+// readEnded looks up a job that has left the queue, first in the history and then in the dead letters. It returns nil
+// if neither has the job.
 func (s *search) readEnded(seq uint64) (*api.Job, error) {
-	err := s.settled()
+	err := s.awaitStored()
 	if err == nil && s.def.History != nil {
-		err = s.syncHistory(s.deadline) // it may have ended since the query began
+		err = s.syncHistory(s.deadline) // the job may have ended since the query began
 	}
 	if err != nil {
 		return nil, err
 	}
-	job, err := s.fromHistory(seq, latest)
+	job, err := s.readHistory(seq, latestPos)
 	if job != nil || err != nil {
 		return job, err
 	}
@@ -33,11 +34,12 @@ func (s *search) readEnded(seq uint64) (*api.Job, error) {
 			return nil, err
 		}
 	}
-	return nil, s.unrecorded()
+	return nil, s.checkHistoryWritable()
 }
 
-// unrecorded returns an error if ended jobs are missing from the history for now, so that "not found" could be untrue.
-func (s *search) unrecorded() error {
+// checkHistoryWritable returns an error if the last write to the history failed. Ended jobs may then be missing from
+// the history, so a "not found" answer could be wrong.
+func (s *search) checkHistoryWritable() error {
 	var failure error
 	if err := s.loop.On(func() { failure = s.recorder.failure }); err != nil || failure == nil {
 		return err
@@ -45,7 +47,8 @@ func (s *search) unrecorded() error {
 	return fmt.Errorf("the history cannot be written: %w", failure)
 }
 
-// readDead returns the job of a dead letter, with its attempts if the history has them.
+// readDead returns the job whose dead letter has the sequence pos in the dead-letter stream. It prefers the job's
+// history entry, which lists the attempts. It returns nil if the message is not a valid dead letter.
 func (s *search) readDead(pos uint64) (*api.Job, error) {
 	stored, err := s.index.DeadAt(pos)
 	if err != nil {
@@ -55,29 +58,33 @@ func (s *search) readDead(pos uint64) (*api.Job, error) {
 	if !ok {
 		return nil, nil
 	}
-	job, err := s.fromHistory(letter.Seq, latest)
+	job, err := s.readHistory(letter.Seq, latestPos)
 	if job == nil || job.State != api.JobDead || job.ID != letter.ID || !job.EnqueuedAt.Equal(letter.EnqueuedAt) {
 		job = deadJob(&letter)
 	}
 	return job, err
 }
 
+// deadJob converts a dead letter into a job. Only the job's last attempt is known.
 func deadJob(d *api.DeadLetter) *api.Job {
 	job := &api.Job{
 		Seq: d.Seq, ID: d.ID, Kind: d.Kind, Key: d.Key, Priority: d.Priority, State: api.JobDead, Reason: d.Reason,
-		Attempt: d.Attempts, EnqueuedAt: d.EnqueuedAt, EndedAt: d.DiedAt, Lock: d.Lock, LockLimit: d.LockLimit,
+		Attempt: d.Attempts, EnqueuedAt: d.EnqueuedAt, EndedAt: d.DiedAt, Lock: d.Lock, LockLimit: d.LockLimit, Attributes: d.Attributes,
 	}
 	history.MergeAttempt(job, api.JobAttempt{Attempt: d.Attempts, EndedAt: d.DiedAt, Error: d.LastError})
 	return job
 }
 
-// latest is a position behind all entries of the history.
-const latest = math.MaxUint64
+// latestPos is a position after all entries of the history. Pass it to readHistory to get the latest job.
+const latestPos = math.MaxUint64
 
-// fromHistory returns the job that has an end at a position, or the latest one with the sequence. It is nil if the history has none, or
-// only an end that the journal never confirmed.
-func (s *search) fromHistory(seq, pos uint64) (*api.Job, error) {
-	ends, err := s.positions(func() []uint64 {
+// readHistory returns the ended job with the sequence seq from the history, merged with its earlier entries. pos is the
+// position of one of the job's end entries, or latestPos for the latest job with that sequence.
+//
+// It returns nil if the history has no such job. It also returns nil if the journal does not list the job as finished:
+// the history is written first, so it can contain an end that never took effect.
+func (s *search) readHistory(seq, pos uint64) (*api.Job, error) {
+	ends, err := s.queryCatalog(func() []uint64 {
 		if !s.q.State().Finished.Has(seq) {
 			return nil
 		}
@@ -86,38 +93,41 @@ func (s *search) fromHistory(seq, pos uint64) (*api.Job, error) {
 	if len(ends) == 0 {
 		return nil, err
 	}
-	job, err := s.entry(ends[0])
+	job, err := s.readEntry(ends[0])
 	if job == nil {
 		return nil, err
 	}
-	if err := s.merge(job, ends[1:]); err != nil {
+	if err := s.mergeEntries(job, ends[1:]); err != nil {
 		return nil, err
 	}
-	err = s.complete(job)
-	if job.State == api.JobDone { // of one whose attempts died with a leader, only the repeated ack tells
+	err = s.addEarlierAttempts(job)
+	// A done job ran at least once, even if its attempts were lost with a leader and only a repeated ack was recorded.
+	if job.State == api.JobDone {
 		job.Attempt = max(job.Attempt, 1)
 	}
 	return job, err
 }
 
-// complete adds the attempts that earlier leaders saw.
-func (s *search) complete(job *api.Job) error {
+// addEarlierAttempts fills in the missing details of a job's attempts from the history. They are missing if the
+// attempts ran under earlier leaders.
+func (s *search) addEarlierAttempts(job *api.Job) error {
 	if history.Complete(job) {
 		return nil
 	}
-	steps, err := s.positions(func() []uint64 { return s.catalog.Steps(job.Seq) })
+	steps, err := s.queryCatalog(func() []uint64 { return s.catalog.Steps(job.Seq) })
 	if err != nil {
 		return err
 	}
-	return s.merge(job, steps)
+	return s.mergeEntries(job, steps)
 }
 
-// positions asks the catalog, on the loop. A queue without history has none.
-func (s *search) positions(ask func() []uint64) ([]uint64, error) {
+// queryCatalog brings the history's index up to date, calls ask on the leader's loop, and returns the entry positions
+// that ask found. It returns nil if the queue has no history.
+func (s *search) queryCatalog(ask func() []uint64) ([]uint64, error) {
 	if s.def.History == nil {
 		return nil, nil
 	}
-	if err := s.catalogued(); err != nil {
+	if err := s.syncCatalog(); err != nil {
 		return nil, err
 	}
 	var list []uint64
@@ -127,12 +137,14 @@ func (s *search) positions(ask func() []uint64) ([]uint64, error) {
 	return list, nil
 }
 
-func (s *search) merge(job *api.Job, positions []uint64) error {
+// mergeEntries merges the history entries at the given positions into job. It stops as soon as the job is complete, or
+// an entry is no longer stored.
+func (s *search) mergeEntries(job *api.Job, positions []uint64) error {
 	for _, pos := range positions {
 		if history.Complete(job) {
 			break
 		}
-		older, err := s.entry(pos)
+		older, err := s.readEntry(pos)
 		if older == nil {
 			return err
 		}
@@ -141,8 +153,8 @@ func (s *search) merge(job *api.Job, positions []uint64) error {
 	return nil
 }
 
-// entry reads an entry of the history; nil if it was dropped.
-func (s *search) entry(pos uint64) (*api.Job, error) {
+// readEntry reads the history entry at the position pos. It returns nil if the entry's batch has been deleted.
+func (s *search) readEntry(pos uint64) (*api.Job, error) {
 	batch, err := s.batches.read(history.BatchOf(pos), func() (*wire.Stored, error) {
 		return s.Wire.Read(s.loop.Ctx, s.history.Stream, wire.Look{Seq: history.BatchOf(pos)})
 	})

@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// read returns the job at a place; nil if there is none.
+// read returns the job at the location r, or nil if there is none.
 func (s *search) read(r ref) (*Found, error) {
 	var job *api.Job
 	var err error
@@ -25,21 +25,23 @@ func (s *search) read(r ref) (*Found, error) {
 	case r.source == fromDead:
 		job, err = s.readDead(r.Pos)
 	case r.Seq == 0:
-		job, err = s.entry(r.Pos)
+		job, err = s.readEntry(r.Pos)
 	default:
-		job, err = s.fromHistory(r.Seq, r.Pos)
+		job, err = s.readHistory(r.Seq, r.Pos)
 	}
-	return ended(job), err
+	return foundEnded(job), err
 }
 
-func ended(job *api.Job) *Found {
+// foundEnded wraps an ended job for a result. It returns nil if job is nil.
+func foundEnded(job *api.Job) *Found {
 	if job == nil {
 		return nil
 	}
 	return &Found{Job: *job}
 }
 
-// readDelayed returns a job that is stored among the delayed ones. The leader may have decided more, and not carried it out yet.
+// readDelayed returns the job at the sequence pos of the delay stream. It also checks the journal, because the job may
+// already have entered the queue or ended, although its message has not been deleted yet.
 func (s *search) readDelayed(pos uint64) (*Found, error) {
 	job, err := s.index.DelayedAt(pos)
 	if err != nil {
@@ -55,23 +57,25 @@ func (s *search) readDelayed(pos uint64) (*Found, error) {
 	case d.Why == journal.Superfluous:
 		return nil, nil
 	case d.Why != "":
-		return ended(new(endedDelayed(&s.def, job.Handle, &d))), s.settled()
+		return foundEnded(new(endedDelayedJob(&s.def, job.Handle, &d))), s.awaitStored()
 	}
 	return &Found{Job: delays.Show(&s.def, &job.Job), Open: true}, nil
 }
 
-// describe completes a job from its message.
-func describe(def *config.Queue, job *api.Job, m *queue.Message) {
-	originOf(m).fill(job)
+// fillFromMessage sets the job's tenant and priority from its message m, and fills in missing details such as the id
+// and the kind.
+func fillFromMessage(def *config.Queue, job *api.Job, m *queue.Message) {
+	jobInfoOf(m).fill(job)
 	at := queue.AddressOf(def, m.Line)
 	job.Key, job.Priority = at.Key, at.Level
 }
 
-// readQueued returns the job with a sequence, wherever it is.
+// readQueued returns the job with the sequence p.Seq. It looks in the queue first, and then in the history and the dead
+// letters. It returns nil if the job is not found.
 func (s *search) readQueued(p idkeeper.Place) (*Found, error) {
 	var expiresIn time.Duration
 	job, err := s.inspect(p.Seq, nil)
-	// Only its message says whether a job that waits is delayed, or has expired.
+	// Only the job's message shows whether a waiting job is delayed or has expired.
 	if job != nil && (job.EnqueuedAt.IsZero() || job.State == api.JobWaiting || job.State == api.JobRetrying) {
 		job, expiresIn, err = s.inspectStored(p)
 	}
@@ -80,7 +84,7 @@ func (s *search) readQueued(p idkeeper.Place) (*Found, error) {
 	}
 	if job == nil {
 		job, err = s.readEnded(p.Seq)
-		return ended(job), err
+		return foundEnded(job), err
 	}
 	switch job.State {
 	case api.JobWaiting:
@@ -88,15 +92,16 @@ func (s *search) readQueued(p idkeeper.Place) (*Found, error) {
 		ahead, err = s.index.CountAhead(job.Key, job.Priority, job.Seq, s.deadline)
 		job.Ahead = &ahead
 	case api.JobDead:
-		err = s.settled()
+		err = s.awaitStored()
 	}
 	if err == nil {
-		err = s.complete(job)
+		err = s.addEarlierAttempts(job)
 	}
 	return &Found{Job: *job, Open: job.State != api.JobExpired, ExpiresIn: expiresIn}, err
 }
 
-// inspectStored is inspect for a job whose message is needed.
+// inspectStored reads the message at p, and returns the current state of its job, or nil if the job is finished.
+// expiresIn is the job's remaining TTL, or 0 if it has none.
 func (s *search) inspectStored(p idkeeper.Place) (job *api.Job, expiresIn time.Duration, err error) {
 	m, err := s.index.MessageAt(p)
 	if m == nil {
@@ -107,8 +112,11 @@ func (s *search) inspectStored(p idkeeper.Place) (job *api.Job, expiresIn time.D
 	return job, expiresIn, err
 }
 
-// inspect asks the loop about a job, and has the query's watch follow it; nil if it is finished. m may be nil. It decides nothing:
-// a job whose TTL has passed is shown as expired, and the queue ends it when it comes to it.
+// inspect returns the current state of the job seq from the leader's loop, or nil if the job is finished. m is the
+// job's message, or nil if it was not read. In the same step it adds the job to the query's watch, so the job cannot
+// end unnoticed in between.
+//
+// inspect does not change the job. A job whose TTL has passed is shown as expired, and the queue ends it later.
 func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
 	var found *api.Job
 	err := s.loop.On(func() {
@@ -116,18 +124,18 @@ func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
 		s.watches.follow(s.watch, seq)
 		state := s.q.StateOf(now, seq)
 		if m != nil {
-			line, end = m.Line, s.q.WouldEnd(now, m) // the queue may not have read it yet
+			line, end = m.Line, s.q.WouldEnd(now, m) // the queue may not have read the message yet
 		}
 		if s.q.State().Finished.Has(seq) || end == journal.Superfluous {
 			return
 		}
 		out, back := s.q.State().Out[seq], s.q.State().Back[seq]
 		line = cmp.Or(out.Line, back.Line, line)
-		job := s.story(seq, state, line, &out, &back)
+		job := s.unfinishedJob(seq, state, line, &out, &back)
 		if progress := s.term.Progress(seq); progress != "" {
 			job.Progress = json.RawMessage(progress)
 		}
-		originOf(m).fill(&job)
+		jobInfoOf(m).fill(&job)
 		if end == journal.Expired {
 			job.State, job.EndedAt, job.NextAt = api.JobExpired, m.Expires.UTC(), time.Time{}
 		}
@@ -145,7 +153,9 @@ func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
 	return found, nil
 }
 
-// heldBack returns what keeps a waiting job from starting. Its lock says more than a limit does, but a pause outlasts both. m may be nil.
+// heldBack returns the rule that keeps a waiting job from starting, or nil if there is none. If several apply, a pause
+// comes first because it lasts longest. The job's lock comes next, because it is more specific than a limit. If m is
+// nil, locks are not checked.
 func (s *search) heldBack(now time.Time, seq uint64, line string, m *queue.Message) *api.HeldBack {
 	held := s.q.HeldBackFor(now, seq, line)
 	if m == nil || held != nil && held.Because == queue.HeldByPause {

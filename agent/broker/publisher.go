@@ -1,0 +1,110 @@
+package broker
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/broker/internal/groupcommit"
+	"github.com/fairlead/fairlead/agent/broker/internal/lanes"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
+)
+
+const (
+	// leaderTimeout is how long a publish waits for a queue that has no leader, or whose stream does not respond yet.
+	leaderTimeout = 4 * time.Second
+	// retryInterval is the pause between writes to a stream that does not respond.
+	retryInterval = 100 * time.Millisecond
+)
+
+// publisher holds this agent's state for publishing to one queue: the lanes that keep each tenant's publishes in order,
+// the writer, and the pending requests to the leader.
+type publisher struct {
+	*lanes.Path
+	writer     *groupcommit.Writer
+	idStatuses idStatusBatcher
+	locks      lockPermit
+}
+
+// publisherOf returns the publisher for a queue, and creates it on first use.
+func (c *Client) publisherOf(queue string) *publisher {
+	have, ok := c.publishers.Load(queue)
+	if !ok {
+		// All of this agent's writes to the queue share one writer, so no write can overtake another that waits for its
+		// group.
+		writer := groupcommit.New(queueStream{c.wire, c, queue})
+		path := lanes.New(writer, leaderAdapter{c, queue}, c.names.SubjectPrefix(queue))
+		have, _ = c.publishers.LoadOrStore(queue, &publisher{Path: path, writer: writer, idStatuses: idStatusBatcher{c: c, queue: queue}, locks: lockPermit{c: c, queue: queue}})
+	}
+	return have.(*publisher)
+}
+
+// rulesOf returns the settings of the queue q that apply to a write: its dedup window, its limits and its overflow
+// policy.
+func rulesOf(q *config.Queue) lanes.Rules {
+	terms := groupcommit.Terms{Window: q.DedupWindow, PerKey: q.Limits.MaxMessagesPerKey > 0}
+	return lanes.Rules{Terms: terms, MaxBytes: q.Limits.MaxBytes, Evict: q.Limits.Overflow == config.OverflowRing}
+}
+
+// laneOf returns the name of the lane that orders the publishes of a tenant. token is the tenant's encoded key.
+//
+// Normally each tenant has its own lane. A queue with a single active consumer and without fair shares keeps the order
+// across tenants, so they all share one lane. They do not if there is a per-tenant limit, because a tenant at its limit
+// would then block the others.
+func laneOf(q *config.Queue, token string) string {
+	if q.SingleActiveConsumer && !q.FairShare.Enabled && q.Limits.MaxMessagesPerKey == 0 {
+		return ""
+	}
+	return token
+}
+
+// enter stores an existing job in the queue q, such as a delayed job that is due. It does not block, and calls done
+// once with the result.
+func (c *Client) enter(q config.Queue, m *nats.Msg, done func(wire.PubAck, error)) {
+	// A write without an id or an order never has to wait for its ticket.
+	ticket, _ := c.publisherOf(q.Name).Arrive(lanes.Publish{Lane: laneOf(&q, tokenOf(m))})
+	ticket.Store(m, rulesOf(&q), done)
+}
+
+// enterAndWait stores an existing job, such as a retried dead letter, in the queue q, and waits for the result. It
+// never evicts other jobs, even if the queue's overflow policy is ring.
+func (c *Client) enterAndWait(ctx context.Context, q config.Queue, m *nats.Msg) (wire.PubAck, error) {
+	q.Limits.Overflow = config.OverflowReject
+	return wire.Await(ctx, func(done func(wire.PubAck, error)) { c.enter(q, m, done) })
+}
+
+// tokenOf returns the encoded tenant key of m, which is the last token of its subject.
+func tokenOf(m *nats.Msg) string { return m.Subject[strings.LastIndexByte(m.Subject, '.')+1:] }
+
+// leaderAdapter implements [lanes.Leader] by sending requests to one queue's leader.
+type leaderAdapter struct {
+	c     *Client
+	queue string
+}
+
+// MakeRoom asks the leader to free capacity in the queue for the shortage s, and calls done with the outcome. It does
+// not block.
+func (r leaderAdapter) MakeRoom(s lanes.Shortage, done func(lanes.Room)) {
+	if r.c.Room == nil {
+		done(lanes.Full)
+		return
+	}
+	need := queue.Newcomer{Line: s.Line, Messages: s.Messages, Bytes: s.Bytes, SameLine: s.SameLine}
+	r.c.Room(r.queue, leader.Room{Newcomer: need, Evict: s.Evict}, func(a *leader.Answer) {
+		switch {
+		case a == nil:
+			done(lanes.NoAnswer)
+		case a.Refused == "":
+			done(lanes.Made)
+		case a.Refused == leader.LowerThanAll:
+			done(lanes.LowerThanAll)
+		default:
+			done(lanes.Full)
+		}
+	})
+}

@@ -1,0 +1,235 @@
+package broker
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/broker/headers"
+	"github.com/fairlead/fairlead/agent/broker/internal/lanes"
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/config"
+)
+
+// publishOp holds the state of one publish in flight, to a queue or to its delay stream.
+//
+// Every publish takes the same steps: it asks the leader if necessary, writes the message, and turns JetStream's ack
+// into a receipt. Its ticket, which is its place in the tenant's lane, determines when each step may run. An ordinary
+// publish that need not wait takes a fast path: it is sent at once, and gets a goroutine only if the response needs
+// more work.
+type publishOp struct {
+	Publication
+	c         *Client
+	queue     *config.Queue
+	publisher *publisher
+	ticket    *lanes.Ticket
+	token     string    // the encoded tenant key
+	now       time.Time // the time at which the job counts as published
+}
+
+// writeResult is JetStream's response to one write, or the write's error.
+type writeResult struct {
+	ack     wire.PubAck
+	err     error
+	delayed names.Delayed // the job's subject in the delay stream; zero if it is not delayed
+}
+
+// publishAt starts the publish of p, and calls done once with the result. It does not block. now is the time of the
+// publish: the job is delayed if p.At is later than that.
+func (c *Client) publishAt(now time.Time, q *config.Queue, p Publication, done func(Receipt, error)) {
+	token, err := names.EncodeKey(p.Key)
+	if err != nil {
+		done(Receipt{}, err)
+		return
+	}
+	j := &publishOp{Publication: p, c: c, queue: q, publisher: c.publisherOf(q.Name), token: token, now: now}
+	arrival := lanes.Publish{Lane: laneOf(q, token), Ordered: !p.single, Exclusive: p.Replace || j.dedupsUnfinished() || p.ID != "" && j.isDelayed()}
+	if p.ID != "" {
+		arrival.ID = j.qualifiedID()
+	}
+	arrival.Steps = arrival.Exclusive || p.Lock != "" && !j.publisher.locks.isValid()
+	var fastPath bool
+	if j.ticket, fastPath = j.publisher.Arrive(arrival); fastPath {
+		j.sendFastPath(done)
+		return
+	}
+	j.More = false // do not wait for the next publish, which may be waiting for this one
+	go func() { done(j.finish(j.runSlowPath())) }()
+}
+
+// qualifiedID returns the job's id in the form that the leader uses: the encoded tenant key, a colon and the id.
+func (j *publishOp) qualifiedID() string { return j.token + ":" + j.ID }
+
+// level returns the job's effective priority level. That is the queue's default if the publisher gave none, and never
+// beyond the queue's lowest level.
+func (j *publishOp) level() int {
+	if j.Level < 0 {
+		return j.queue.DefaultPriority
+	}
+	return min(j.Level, j.queue.Levels-1)
+}
+
+func (j *publishOp) isDelayed() bool { return j.At.After(j.now) }
+
+// runSlowPath performs a publish that has to ask the leader or wait for earlier publishes. It blocks until the publish
+// has ended.
+func (j *publishOp) runSlowPath() (Receipt, error) {
+	var err error
+	if j.Lock != "" {
+		err = j.publisher.locks.await()
+	}
+	// Wait even if the lock was refused. Otherwise this ticket would end early, and let the next publish of the id
+	// overtake an earlier one.
+	j.ticket.AwaitID()
+	switch {
+	case err != nil:
+		return Receipt{}, err
+	case j.Replace:
+		return j.replace()
+	case j.dedupsUnfinished():
+		return j.storeUnlessHeld(j.storeNew)
+	}
+	return j.storeNew()
+}
+
+// finish releases the publish's ticket, so that later publishes can proceed, and counts a refusal in the metrics. It
+// returns r and err unchanged.
+func (j *publishOp) finish(r Receipt, err error) (Receipt, error) {
+	j.ticket.End()
+	if err != nil {
+		j.c.recordRefusal(j.queue.Name, err)
+	}
+	return r, err
+}
+
+// sendFastPath sends an ordinary publish that need not wait for others, and calls done once with the result. It does
+// not block. If handling the response may block, it does that on a new goroutine.
+func (j *publishOp) sendFastPath(done func(Receipt, error)) {
+	m, err := j.newMessage()
+	if err != nil {
+		done(j.finish(Receipt{}, err))
+		return
+	}
+	j.send(m, func(w writeResult) {
+		if w.err != nil || w.ack.Duplicate || j.isDelayed() && j.Plan != "" {
+			go j.finishFastPath(m, w, done)
+			return
+		}
+		j.finishFastPath(m, w, done) // this call cannot block
+	})
+}
+
+// finishFastPath turns the result w of a fast-path write into a receipt, ends the publish and calls done. It may block
+// if the write failed, was a duplicate, or stored a delayed job with a plan.
+func (j *publishOp) finishFastPath(m *nats.Msg, w writeResult, done func(Receipt, error)) {
+	done(j.finish(j.retryIfNoStream(j.complete(m, w))))
+}
+
+// storeNew builds the publication's message and stores it, without replacing jobs or reserving the id. It blocks, and
+// retries while the stream does not respond.
+func (j *publishOp) storeNew() (Receipt, error) {
+	m, err := j.newMessage()
+	if err != nil {
+		return Receipt{}, err
+	}
+	return j.retryIfNoStream(j.store(m))
+}
+
+// newMessage builds the publication's NATS message. For a single undelayed job with a generated id, it also caches the
+// payload, so that a leader in this agent need not read it back.
+func (j *publishOp) newMessage() (*nats.Msg, error) {
+	m, err := j.c.buildMessage(j.queue, &j.Publication, j.token, j.now)
+	if err != nil {
+		return nil, err
+	}
+	if id := m.Header.Get(headers.MsgID); j.single && strings.HasPrefix(id, generatedIDPrefix) && !j.isDelayed() {
+		j.c.recent.Keep(id, m.Subject, m.Data)
+	}
+	return m, nil
+}
+
+// retryIfNoStream returns r and err unchanged, unless err says that the stream did not respond. The stream may still be
+// being created, or its servers may be electing a leader. So it stores the job again after a pause, until the stream
+// has been absent for leaderTimeout. Retrying is safe, because that error means that nothing was stored.
+func (j *publishOp) retryIfNoStream(r Receipt, err error) (Receipt, error) {
+	if !errors.Is(err, wire.ErrNobody) {
+		j.c.streamAbsentSince.Delete(j.queue.Name)
+		return r, err
+	}
+	if since, _ := j.c.streamAbsentSince.LoadOrStore(j.queue.Name, time.Now()); time.Since(since.(time.Time)) >= leaderTimeout {
+		return r, err
+	}
+	time.Sleep(retryInterval)
+	return j.storeNew()
+}
+
+// store writes m to the queue's stream, or to the delay stream if the job is not due yet, and returns the receipt. For
+// a delayed job it first stores a stand-in, which claims the job's id in the queue's stream. It blocks.
+func (j *publishOp) store(m *nats.Msg) (Receipt, error) {
+	if j.isDelayed() {
+		if r, err := j.storeStandIn(m); r.Duplicate || err != nil {
+			return r, err
+		}
+	}
+	return j.complete(m, j.write(m))
+}
+
+// write waits until the earlier publishes of the lane have been sent, sends m, and blocks for the response. The next
+// publish may proceed as soon as m is sent, so writes are pipelined but stay in order.
+func (j *publishOp) write(m *nats.Msg) writeResult {
+	answer := make(chan writeResult, 1)
+	// A stand-in is not worth freeing capacity for, and its order does not matter.
+	if isStandIn(m.Header) {
+		j.publisher.StoreAside(m, rulesOf(j.queue), func(ack wire.PubAck, err error) { answer <- writeResult{ack: ack, err: err} })
+		return <-answer
+	}
+	j.ticket.AwaitTurn()
+	j.send(m, func(w writeResult) { answer <- w })
+	j.ticket.Release()
+	return <-answer
+}
+
+// send sends m without blocking, and calls then with the result.
+//
+// If the result means that the message may be sent again, send first blocks the lane's later publishes. Responses
+// arrive in the order of the writes, so the publishes that are sent again keep their order too.
+func (j *publishOp) send(m *nats.Msg, then func(writeResult)) {
+	switch {
+	case j.isDelayed():
+		j.c.Delays.Store(*j.queue, m, j.At, j.now, func(own names.Delayed, ack wire.PubAck, err error) {
+			if errors.Is(err, wire.ErrNobody) {
+				j.ticket.Hold()
+			}
+			then(writeResult{ack: ack, err: err, delayed: own})
+		})
+	default:
+		rules := rulesOf(j.queue)
+		rules.Terms.More, j.More = j.More, false // a retry is not followed by another publish
+		j.ticket.Store(m, rules, func(ack wire.PubAck, err error) {
+			if ack.Duplicate || errors.Is(err, wire.ErrNobody) {
+				j.ticket.Hold()
+			}
+			then(writeResult{ack: ack, err: err})
+		})
+	}
+}
+
+// complete turns the result w of writing m into a receipt. It blocks only if it must ask the leader, which happens for
+// a duplicate, and for a delayed job with an id or a plan.
+func (j *publishOp) complete(m *nats.Msg, w writeResult) (Receipt, error) {
+	if w.err != nil {
+		return Receipt{}, w.err
+	}
+	if w.delayed.Handle != "" {
+		return j.completeDelayed(m, w)
+	}
+	// Any other message has a generated id, so it can only be a duplicate of its own first write.
+	duplicate := w.ack.Duplicate && (isStandIn(m.Header) || headers.HasWindow(m.Header))
+	if duplicate && j.c.Lead != nil {
+		return j.resolveDuplicate(m, w.ack)
+	}
+	return Receipt{Seq: w.ack.Sequence, Level: j.level(), Duplicate: duplicate, Grouped: w.ack.Count > 1}, nil
+}
