@@ -68,6 +68,7 @@ linters:
             - github.com/fairlead/fairlead/agent/queue$
             - github.com/fairlead/fairlead/agent/journal$
             - github.com/fairlead/fairlead/agent/internal/core/
+            - github.com/fairlead/fairlead/internal/attributes$
             - github.com/netresearch/go-cron
         layer-3-leader:
           files: ["**/agent/leader/*.go", "**/agent/internal/member/**", "!$test"]
@@ -82,6 +83,7 @@ linters:
             - github.com/fairlead/fairlead/agent/queue$
             - github.com/fairlead/fairlead/agent/journal$
             - github.com/fairlead/fairlead/agent/internal/core/
+            - github.com/fairlead/fairlead/internal/attributes$
             - github.com/netresearch/go-cron
             - github.com/fairlead/fairlead/agent/leader$
             - github.com/fairlead/fairlead/agent/internal/member/
