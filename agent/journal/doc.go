@@ -22,6 +22,7 @@
 //	use     the account of a tenant or the queue: its use of rate and budget, its snooze and its crashes
 //	revoke  a delivery that is about to be cancelled keeps its slot
 //	release the slot of a revoked delivery is free
+//	reserve a publisher is about to store a job under an id, so other publishers of that id wait
 //	source  the newest message that JetStream has copied from a source stream
 //	scanned the positions of the sources reflect all messages up to this one
 //

@@ -18,8 +18,8 @@ const Version = 1
 // read the journal must not lead.
 var ErrVersion = errors.New("an agent with a newer version of Fairlead has written the queue's journal")
 
-// Writing identifies one write of a record, and stays the same if the write is sent twice. By is the writing agent's
-// incarnation id, and N is that agent's count of writes.
+// Writing identifies one write of a record within a term, and stays the same if the write is sent twice. By is the
+// writing agent's incarnation id. N counts the term's writes, and starts again at 1 in each term.
 type Writing struct {
 	By string
 	N  uint64

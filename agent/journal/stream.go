@@ -106,12 +106,13 @@ func (s *State) Kept(e *Evidence) uint64 {
 	return min(s.Seen.Seq, from-1)
 }
 
-// Bind reconciles the state with the stream that a new leader has found. It forgets everything about the messages that
-// the evidence cannot confirm. That is safe, because a forgotten message that is still stored just runs again:
-// uncertainty can repeat work, but never lose it.
+// Bind reconciles the state with the stream that a new leader has found, and records that stream's identity. If the
+// evidence shows a mismatch, Bind forgets every message from the first sequence that may be affected. It may forget
+// more than was lost. That is safe, because a forgotten message that is still stored just runs again: a wide cut can
+// repeat work, but never lose it.
 //
 // Bind returns the Cut that it has applied, which the next record must carry, and the reason. It returns nil and "" if
-// the stream matches the journal.
+// the evidence shows no mismatch.
 func (s *State) Bind(e *Evidence) (*Op, Mismatch) {
 	from, why := s.mismatch(e)
 	clockWentBack, fork := s.clockWentBack(e), from
@@ -192,10 +193,12 @@ func (s *State) lostByTime(e *Evidence) uint64 {
 	return e.Last + 1
 }
 
-// lostFrom returns the first sequence that the stream may have lost and reused, or 0 if it has lost none. Comparing the
-// journal's newest message with the stored one shows whether there was a loss. Stored times only narrow down where it
-// began, and replace that comparison if the newest message was deleted. If the server's clock is unreliable, lostFrom
-// distrusts every stored message.
+// lostFrom returns the first sequence that the stream may have lost and reused, or 0 if the evidence shows no loss.
+// Comparing the journal's newest message with the stored one shows whether there was a loss. Stored times only narrow
+// down where it began, and replace that comparison if the newest message was deleted.
+//
+// The times cannot locate a loss if the server's clock has gone back or fallen behind. If there is a sign of a loss
+// then, lostFrom distrusts every stored message. A clock that has changed is not such a sign by itself.
 func (s *State) lostFrom(e *Evidence) uint64 {
 	if s.seenIsIntact(e) && e.Last+1 >= s.Finished.Floor() {
 		return 0

@@ -86,10 +86,10 @@ func (l *leader) queryMessageAges() {
 
 // startCleanup selects a batch of finished messages, records their removal in the journal, and then deletes them from
 // the stream. Set all to remove every finished message, as a stream at its limit needs. No cleanup starts while another
-// one or a listing is in progress.
+// one or a listing is in progress. A backup's hold also prevents it, unless a publisher is waiting for capacity.
 //
-// The record comes first for two reasons: a deposed leader cannot write it and so deletes nothing, and a successor can
-// complete an interrupted cleanup.
+// The record comes first for two reasons: a deposed leader cannot write it and so starts no cleanup, and a successor
+// can complete an interrupted one. While the store is full, the deletion can precede the record; see whenReleased.
 func (l *leader) startCleanup(all bool) {
 	if l.cleaning || l.listing {
 		l.cleanAgain = l.cleanAgain || all
@@ -126,8 +126,8 @@ func (l *leader) isHeldForBackup() bool {
 	return l.m.o.BackupHold != nil && !l.log.StoreFull() && l.m.o.BackupHold()
 }
 
-// executeCleanup deletes the messages that op names, retries until that succeeds, and calls then. The journal must
-// already contain op. If op is not a Clean operation, it just calls then.
+// executeCleanup deletes the messages that op names, retries until that succeeds, and calls then. op must already be
+// committed. If op is not a Clean operation, it just calls then.
 func (l *leader) executeCleanup(op journal.Op, then func()) {
 	if op.Kind != journal.Clean {
 		then()

@@ -50,6 +50,8 @@
 //
 //   - If a server loses confirmed writes, the jobs that those writes had finished can run again. A new message that the
 //     server stores under a reused sequence is recognized as new.
+//   - While the server's store is full, decisions take effect before the journal has them, and finished messages are
+//     removed first to free space. If the leader is killed then, jobs that apps are running can be delivered again.
 //   - For a moment, two agents can both believe that they lead. Only one of them can act.
 //
 // Each member runs on one goroutine. The [World] provides that goroutine, and also the clock, the network and

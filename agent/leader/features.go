@@ -23,8 +23,8 @@ const (
 // list it in [journal.KnownFeatures], and add a row to features.
 type feature struct {
 	name string
-	// inUse reports whether the queue depends on the feature now. While it does, an agent without the feature cannot
-	// become the leader.
+	// inUse reports whether the queue depends on the feature now. While it does and the feature is on, an agent without
+	// the feature cannot become the leader.
 	inUse func(q *queue.Queue, now time.Time) bool
 
 	// There are two kinds of feature. A negotiated feature is one that the queue can work without. enable turns it on

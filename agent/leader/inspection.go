@@ -18,7 +18,8 @@ type inspection struct {
 
 // begin starts the inspection. It fetches the stream's bounds first, and then the first message that was stored after
 // the journal's newest one. With that order, new messages cannot hide a truncation: either the bounds still show it, or
-// the second request finds a new message under a reused sequence.
+// the second request finds a new message under a reused sequence. The second case assumes that the server's clock has
+// not gone back, so the later steps also read the journal's newest message and compare its stored time.
 func (i *inspection) begin() {
 	i.l.bufferedNotices = nil // they may describe lost messages; the listing covers the rest
 	asked := i.l.w.Now()

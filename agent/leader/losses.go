@@ -186,8 +186,9 @@ func (l *leader) watchLosses(now time.Time) {
 	}
 }
 
-// probeReplicas checks whether any server still has the missing job seq. While one does, purges stay disabled.
-// Otherwise the leader drops seq from its samples of missing jobs, and checks the next one.
+// probeReplicas checks which servers still have the missing job seq. If only a replica has it, purges stay disabled. If
+// the stream's leader has it again, they stay disabled until a recount has finished. Otherwise the leader drops seq
+// from its samples of missing jobs, and checks the next one.
 func (l *leader) probeReplicas(seq uint64) {
 	w := &l.losses
 	w.probing = true

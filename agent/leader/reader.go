@@ -138,8 +138,8 @@ func (l *leader) prefetch() {
 }
 
 // dropUnannounced returns messages without those that are newer than every message the leader knows. The server could
-// have stored them after losing writes, and accepting them would hide that loss. While notices are arriving steadily,
-// the server cannot have restarted, so nothing is dropped.
+// have stored them after losing writes, and accepting them would hide that loss. Nothing is dropped if the notice of a
+// new message has arrived within minRestartTime, because a server cannot restart in that time.
 func (l *leader) dropUnannounced(messages []*queue.Message) []*queue.Message {
 	if l.notices.isFlowing(l.w.Now()) {
 		return messages

@@ -94,8 +94,8 @@ func (l *leader) commitAndAwaitRemovals(then func()) {
 	l.commit(func() { l.w.After(l.m.o.Patience/4, l.unlessStopped(c.call)) })
 }
 
-// beginRemovals queues and starts the removal of the delayed jobs in list. The journal must already have recorded the
-// decisions.
+// beginRemovals queues and starts the removal of the delayed jobs in list. Call it only once the decisions may take
+// effect; see whenReleased.
 func (l *leader) beginRemovals(list []delayed.Removal) {
 	for _, r := range list {
 		lane := l.removals.laneOf(&r)

@@ -17,7 +17,7 @@ type Tracker interface {
 	Stored(m *queue.Message)
 	// Interrupted reports that a request to JetStream has failed. The server may have restarted and lost writes.
 	Interrupted()
-	// Heard records that the incarnation id boot belongs to the agent with the id agent.
+	// Heard records that the id incarnation belongs to a run of the agent with the id agent.
 	Heard(now time.Time, incarnation, agent string)
 	// Settle is [queue.Queue.Settle].
 	//

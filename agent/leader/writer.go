@@ -56,7 +56,9 @@ func (l *leader) commit(then func()) {
 }
 
 // collectEffects moves the queue's pending operations to the log, and returns all of the queue's effects. It holds back
-// dead letters and removals of delayed jobs until the journal has those operations, because neither can be undone.
+// two kinds of effects, because they cannot be undone. Dead letters wait until JetStream has confirmed the operations.
+// Removals of delayed jobs wait only until the operations may take effect, which can be earlier while the store is
+// full; see whenReleased.
 func (l *leader) collectEffects() queue.Effects {
 	e := l.q.Effects()
 	for i := range e.Ops {

@@ -80,8 +80,8 @@ func (q *Queue) sourceVerdict(m *Message) sources.Verdict {
 
 func (q *Queue) hasExpired(at time.Time) bool { return !at.IsZero() && !at.After(q.now) }
 
-// watchExpiry sets a timer that ends a job that has never started when its TTL expires, even if its turn is far off.
-// The timer keeps the headers but not the payload. The job table handles the expiry of all other jobs.
+// watchExpiry sets a timer that ends a job in the backlog when its TTL expires, even if its turn is far off. The timer
+// keeps the headers but not the payload. The job table handles the expiry of jobs that have left the backlog.
 func (q *Queue) watchExpiry(m *Message) {
 	if m.Expires.IsZero() || !q.Waits(m.Seq) {
 		return

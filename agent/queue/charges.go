@@ -87,7 +87,9 @@ func (s *accounts) correctQueueCharge(seq uint64, declared, actual int64) {
 	if actual == declared {
 		return
 	}
-	if !known { // after a change of leader, assume the least that can have been charged
+	// A job that costs at most one period's budget was charged in full. For a costlier job that an earlier leader
+	// started, one period's budget is the least that can have been charged.
+	if !known {
 		charged = min(declared, s.def.Limits.CostRate.Cost)
 	}
 	s.chargeQueue(max(actual-declared, 0) + min(actual-charged, 0)) // a debt that was written off is not refunded

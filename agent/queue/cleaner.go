@@ -73,7 +73,7 @@ func (c *cleaner) choose(now time.Time, all bool, garbage Litter, batch int) (op
 
 // chooseRegular returns the next removal that is not for an erased tenant. It prefers one purge of everything below the
 // oldest message that has to stay. If that would remove nothing, it chooses among the finished messages that lie
-// between unfinished ones.
+// between unfinished ones. With garbage.NoPurges, it chooses only single deletes.
 func (c *cleaner) chooseRegular(kept keepRule, all bool, garbage Litter, batch int) (op journal.Op, more bool) {
 	if garbage.NoPurges {
 		if singles := c.survey(kept, batch).singles; len(singles) > 0 {

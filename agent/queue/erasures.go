@@ -10,7 +10,7 @@ import (
 
 const (
 	// erasureRetention is how long a tenant's erasure is remembered beyond the dedup_window and the history's max_age.
-	// During that time, each new leader repeats the erasure's removals.
+	// Each new leader repeats the erasure's removals until this long after the dedup_window.
 	erasureRetention = 24 * time.Hour
 )
 

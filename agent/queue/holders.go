@@ -71,8 +71,11 @@ func (q *Queue) Beat(now time.Time, b *Beat) (revoked []Holding) {
 const maxReclaimedPerBeat = 4 * maxPerStep
 
 // reclaim takes back the deliveries that the queue has recorded for an agent, but that its heartbeat b does not list.
+// That uses no attempt, unless the job was revoked or adopted, which shows that an app had it. Beyond
+// maxReclaimedPerBeat deliveries, reclaim leaves the rest to later heartbeats.
+//
 // It skips the deliveries for requests from b.Open on. Those may still be in transit, and taking them back would give a
-// job to two apps. Beyond maxReclaimedPerBeat deliveries, it leaves the rest to later heartbeats.
+// job to two apps.
 func (q *Queue) reclaim(b *Beat) {
 	takes := make(map[uint64]uint64, len(b.Held))
 	for _, h := range b.Held {
@@ -117,8 +120,9 @@ func (q *Queue) Listen(now time.Time) {
 }
 
 // GiveUp takes back the jobs of agents that have been silent for longer than the queue's ack_wait, and returns the ids
-// of those agent incarnations. Each lost delivery uses an attempt. Call GiveUp once a second, because it also does the
-// queue's periodic work. Work that does not fit in one step is left to [Queue.Chores].
+// of those agent incarnations. Each delivery counts as lost in a crash: it uses an attempt, which may be exempt from
+// max_attempts. Call GiveUp once a second, because it also does the queue's periodic work. Work that does not fit in
+// one step is left to [Queue.Chores].
 func (q *Queue) GiveUp(now time.Time) (silent []string) {
 	q.advance(now)
 	if q.jobs.Loading() { // the table does not know yet which agent has which job

@@ -27,10 +27,12 @@ func (q *Queue) recallIfBlocked(s *share, m *Message) bool {
 	return true
 }
 
-// recallInherited moves jobs that were isolated before their first start back among the share's ordinary jobs. It runs
-// once per share, before the share's first job with a lock gets a turn. An earlier leader may have isolated these jobs,
-// and the journal does not say which locks they need, so newer jobs could otherwise overtake them. It handles one job
-// per call, and returns false when none is left.
+// recallInherited moves jobs that were isolated before their first start back among the share's ordinary jobs. An
+// earlier leader may have isolated these jobs, and the journal does not say which locks they need. Newer jobs with the
+// same locks could otherwise overtake them.
+//
+// It makes one pass over the share's isolated jobs, before the share's first job with a lock gets a turn. Each call
+// examines one job. It returns false once the pass is complete.
 func (q *Queue) recallInherited(s *share) bool {
 	const all = math.MaxUint64
 	if s.recalledTo == all {

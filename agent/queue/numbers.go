@@ -32,7 +32,7 @@ type Numbers struct {
 type LevelNumbers struct {
 	Waiting  int       `json:"waiting"`
 	InFlight int       `json:"in_flight"`
-	Later    int       `json:"later"`              // jobs that wait for a retry
+	Later    int       `json:"later"`              // jobs that back off, or are about to become dead letters
 	Oldest   time.Time `json:"oldest,omitzero"`    // when the oldest waiting job was stored, if that is known
 	Runnable int       `json:"runnable,omitempty"` // jobs that could start now, given enough workers
 	Usage    *Usage    `json:"usage,omitempty"`
@@ -96,8 +96,9 @@ func (q *Queue) startable() int {
 	return n
 }
 
-// OldestRunnable returns when the oldest job of any level was stored that no tenant limit holds back, or the zero time
-// if there is none. If that job is not in memory, known is false, and r is the read that fetches it.
+// OldestRunnable returns the stored time of the oldest waiting job that no tenant limit holds back, over all levels. It
+// returns the zero time if there is no such job. If the job is not in memory, known is false, and r is the read that
+// fetches it.
 func (q *Queue) OldestRunnable() (at time.Time, r Read, known bool) {
 	q.recount()
 	if q.totals.byAge.Len() == 0 {

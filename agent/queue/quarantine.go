@@ -21,8 +21,9 @@ const (
 )
 
 // raiseCrashScore counts a worker crash against the tenant key. Outside a quarantine, a crash counts only if newCulprit
-// is true, that is, if it has just identified a job as the cause. The first culprit is a warning, and a second one
-// within crashRetention starts a quarantine. During a quarantine, every crash restarts the quarantine.
+// is true. Callers set it if the crash has identified a job as the cause, or if a warned tenant with an unusual loss
+// rate has lost a suspect job. The first counted crash is a warning, and a second one within crashRetention starts a
+// quarantine. During a quarantine, every call restarts the quarantine.
 func (q *Queue) raiseCrashScore(s *share, key string, newCulprit bool) {
 	a := q.accounts.get(key)
 	quarantined := q.accounts.isQuarantined(&a)

@@ -120,8 +120,8 @@ func (q *Queue) Define(def config.Queue) {
 }
 
 // needsKeys reports whether the queue has to track tenants separately. That costs memory and time for each tenant, so a
-// queue without per-tenant rules starts doing so only when a tenant is snoozed. A queue with a single active consumer
-// does not, because no job may overtake a snoozed one there.
+// queue without per-tenant rules starts doing so only when a tenant is snoozed. With a single active consumer, a snooze
+// is no such reason, because no job may overtake a snoozed one there.
 func (q *Queue) needsKeys() bool {
 	return q.def.KeysApart() || !q.def.SingleActiveConsumer && q.accounts.snoozedUntil > q.at
 }

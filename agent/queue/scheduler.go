@@ -74,7 +74,8 @@ func (c *scheduler) hasWork(level int) bool {
 	return ok
 }
 
-// waiting counts the shares that have work, in the highest level that has any.
+// waiting counts the shares that have work in the level whose turn it is. That is the highest level with work, unless
+// the starvation guard prefers a lower one.
 func (c *scheduler) waiting() int {
 	level, ok := c.levels.Next(c.hasWork)
 	if !ok {
