@@ -17,8 +17,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// MaxAnswer is the largest response that a Client reads, in bytes (256 MiB). Streaming responses, such as sessions and
-// batch results, have no total limit, but each line is limited to 1 MiB.
+// MaxAnswer is the largest response that a Client reads, in bytes (256 MiB). Streaming responses have no total limit.
+// In sessions and batch results, each line is limited to 1 MiB.
 const MaxAnswer = 256 << 20
 
 const (

@@ -38,7 +38,7 @@
 // There are three kinds of error. An [*Error] is an error response from the agent. [ErrNoAgent] means that no agent is
 // listening on the socket, so the request was not sent. [ErrConnectionLost] means that the connection broke before the
 // agent responded, so the request may or may not have taken effect. A call that ends because of its context returns an
-// error that matches context.Canceled or context.DeadlineExceeded.
+// error that wraps the context's cause, which is usually context.Canceled or context.DeadlineExceeded.
 //
 // # Guarantees
 //

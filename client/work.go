@@ -31,8 +31,8 @@ var (
 // Handler runs one job. It returns nil if the job is done, or an error to retry the job after the queue's backoff. See
 // also Reject, RetryAfter and Snooze. A panic counts as an error.
 //
-// ctx has the values of Work's context, but is not cancelled with it. It is cancelled only if the job is revoked, and
-// its cause then matches ErrRevoked.
+// ctx has the values of Work's context, but is not cancelled with it. While the handler runs, ctx is cancelled only if
+// the job is revoked, and its cause then matches ErrRevoked. It is also cancelled after the handler has returned.
 type Handler func(ctx context.Context, m *Message) error
 
 // Middleware wraps a Handler to run code around each job. It may change the job's context, and inspect or replace the
@@ -69,15 +69,16 @@ func Limit(n int) Option { return func(w *worker) { w.remaining = n } }
 func UntilEmpty() Option { return func(w *worker) { w.untilEmpty = true } }
 
 // Work pulls jobs from a capsule and calls handler for each, at most concurrency at a time. When ctx ends, it stops
-// pulling, waits for the running handlers, sends their results and returns nil.
+// pulling, waits for the running handlers, sends their results and returns nil. If the agent does not confirm those
+// results, it returns ErrUntold.
 //
 // Work uses the agent at FAIRLEAD_SOCKET, or at DefaultSocket. For another agent, use [Client.Work]. To use a different
 // handler for each kind of job, see Mux.
 //
 // The worker declares its concurrency to the agent, which allows that many jobs unless its configuration sets a limit.
 //
-// Work keeps reconnecting while the agent is unavailable, even at startup. It returns early only with a permanent
-// error: an unknown capsule, a socket that this user may not open, or ErrAbandoned.
+// Work keeps reconnecting while the agent is unavailable, even at startup. It stops and returns an error that a retry
+// cannot fix, such as an unknown capsule, a socket that this user may not open, or ErrAbandoned.
 func Work(ctx context.Context, capsule string, concurrency int, handler Handler, options ...Option) error {
 	c, err := sharedClient()
 	if err != nil {

@@ -18,9 +18,9 @@ import (
 const (
 	pullWait           = 30 * time.Second
 	extensionsPerLease = 3
-	// Each pull asks for 1/pullShares of the worker's concurrency, so that several pulls overlap and hide the round
-	// trip to a distant leader. The size stays between minPull and maxPull. A smaller pull would cost more than its
-	// jobs, and maxPull jobs of 1 MiB still fit into MaxAnswer.
+	// Each pull asks for at most 1/pullShares of the worker's concurrency, so that several pulls overlap and hide the
+	// round trip to a distant leader. That limit starts between minPull and maxPull. A smaller pull would cost more
+	// than its jobs, and maxPull jobs of 1 MiB still fit into MaxAnswer.
 	minPull    = 64
 	maxPull    = 224
 	pullShares = 4

@@ -146,7 +146,7 @@ type Listen struct {
 }
 
 // Coordination configures the heartbeats and leases through which agents cooperate. All agents that share a bucket
-// should use the same values.
+// should use the same values, except for Lead.
 type Coordination struct {
 	// The KV bucket for heartbeats, leases, pauses and weights. Default: fairlead, or fairlead-PREFIX if nats.prefix is not fl.
 	Bucket string `yaml:"bucket" as:"bucket"`

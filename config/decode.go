@@ -18,7 +18,7 @@ type value struct {
 }
 
 // describe returns a phrase such as "a list" or "the number 5", for "expected …, not …" error messages. It classifies
-// unquoted scalars by the core schema of YAML 1.2, so yes, 1_000 and 0x10 are text.
+// unquoted scalars by the core schema of YAML 1.2, in which the values yes, 1_000 and 0x10 are text.
 func (v value) describe() string {
 	switch {
 	case v.Kind == yaml.MappingNode:

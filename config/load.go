@@ -52,8 +52,8 @@ func load(path string, adjust func(*decoder)) (*Config, []Problem, error) {
 	return c, warnings, err
 }
 
-// Parse is like Load, but parses data and does no I/O. file is the name to show in problems. lookup returns the values
-// of variables; if it is nil, no variables are set. Unlike Load, Parse leaves a missing agent.id empty.
+// Parse is like Load, but parses data instead of reading a file. file is the name to show in problems. lookup returns
+// the values of variables; if it is nil, no variables are set. Unlike Load, Parse leaves a missing agent.id empty.
 func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Config, []Problem, error) {
 	if lookup == nil {
 		lookup = func(string) (string, bool) { return "", false }

@@ -12,7 +12,7 @@ const turnStride = 1_441_440_000_000_000
 const (
 	// maxDebts limits how many idle tenants a picker remembers because their pass is ahead of virtual time. Without a
 	// limit, these entries would grow for ever if every job had a new tenant and the backlog never emptied. Above the
-	// limit, the smallest debt is dropped, which costs one turn.
+	// limit, the smallest debt is forgiven, so that tenant gains one turn.
 	maxDebts = 1 << 16
 
 	// rebaseAbove is the virtual time at which all passes are shifted back towards zero, long before they can overflow.

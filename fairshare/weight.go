@@ -20,8 +20,8 @@ const (
 	MinWeight Weight = 1
 	// MaxWeight is the largest valid weight, one thousand.
 	MaxWeight Weight = 1_000_000
-	// Free is a special weight whose turns are not charged. If all turns are free, tenants are served in the arrival
-	// order of their jobs.
+	// Free is a special weight for which [Picker.Serve] and [Picker.Charge] charge nothing. If all turns are free,
+	// tenants are served in the arrival order of their jobs. [Picker.ChargeCost] and [TimePicker] treat Free as [One].
 	Free Weight = -1 << 31
 )
 

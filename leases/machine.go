@@ -17,7 +17,7 @@ type Config struct {
 // trustPeriod returns how long a holder may rely on an acknowledged write, counted from when the write was sent.
 func (c Config) trustPeriod() time.Duration { return c.TTL * 2 / 3 }
 
-// renewInterval returns the time between two renewals. It lets three renewals fail before the trust period ends.
+// renewInterval returns the time between two renewals. Three such intervals fit into the trust period.
 func (c Config) renewInterval() time.Duration { return c.TTL / 5 }
 
 // requestTimeout returns how long the machine waits for the response to a read or write.

@@ -4,8 +4,10 @@ package priority
 // methods take a callback that reports whether a level has waiting jobs. It is not safe for concurrent use. Create one
 // with [NewLevels].
 type Levels struct {
-	guard  int   // the starvation guard; 0 means strict priority
-	served []int // per level, the deliveries in a row while a lower level was waiting
+	guard int // the starvation guard; 0 means strict priority
+	// served counts each level's deliveries since a lower level last ran. It counts only while a lower level is
+	// waiting.
+	served []int
 }
 
 // NewLevels returns a Levels with the given number of priority levels. guard is the starvation guard, as described for

@@ -85,8 +85,8 @@ func (b *Backlog) bufferOrSkip(m Item) bool {
 }
 
 // hasEnoughBuffered reports whether a subject has so much in memory that a class read should skip its messages. The
-// threshold is twice an equal share of the window, which an ordinary subject never reaches, because skipped messages
-// must be read again.
+// threshold is at least twice an equal share of the window, so a subject with an ordinary backlog never reaches it. It
+// is that high because skipped messages must be read again.
 func (b *Backlog) hasEnoughBuffered(l *Line) bool {
 	lines := max(l.Class.subjects, 1)
 	return len(l.items) >= max(2*Window/lines, firstReadSize) || l.bytes >= max(2*b.limit/lines, firstReadSize*smallMessage)

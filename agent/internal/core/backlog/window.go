@@ -92,8 +92,8 @@ func (b *Backlog) evict(l *Line, from int) {
 }
 
 // trim evicts the messages of the least recently used subjects while the window exceeds its limit by more than half.
-// read is the subject that was just read, or nil. It keeps its first message, so that a message of any size can be
-// delivered.
+// read is the subject that was just read, or nil. That subject's first message is not evicted, so that a message of any
+// size can be delivered.
 func (b *Backlog) trim(read *Line) {
 	for kept := 0; b.bytes > b.limit+b.limit/2 && kept < min(maxKeptPerTrim, b.lru.Len()); {
 		l := b.lru.Front().Value.(*Line)

@@ -11,8 +11,8 @@
 // A copy counts as a job only if [Table.Admit] accepts it, and the leader calls Admit before every first delivery. It
 // is therefore harmless if a job is copied twice, or is copied while it is being cancelled.
 //
-// The [Table] also tracks which delayed job holds each deduplication id. JetStream forgets the id of a job that has
-// fallen due when it restarts, and publishers of jobs without a delay need the answer too.
+// The [Table] also tracks which delayed job holds each deduplication id. When JetStream restarts, it forgets the ids
+// of the jobs that have fallen due. Publishers of jobs without a delay also need to know the holder.
 //
 // # Guarantees
 //

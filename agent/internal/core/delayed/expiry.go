@@ -117,8 +117,8 @@ func (t *Table) handleReportTimeout(handle string) {
 // expireEntry handles an entry's timer, which was set for the time at. It drops the entry, or sets a new timer if the
 // entry is still needed. overLimit is true if the table retains too many entries.
 //
-// An entry that guards against a late copy is kept until the queue has finished all messages that it had when the
-// original was removed, because any of them may be such a copy.
+// Unless overLimit is true, an entry that guards against a late copy is kept until the queue has finished all messages
+// that it had when the original was removed, because any of them may be such a copy.
 func (t *Table) expireEntry(handle string, at journal.Instant, overLimit bool) {
 	d, ok := t.state.Delayed[handle]
 	now, unseen := t.owner.Now(), d.Doubt && d.Removed && t.state.Finished.Floor() <= d.Rank

@@ -61,9 +61,9 @@ func (r *Registry) StandingOf(h Holder) Standing {
 	return s
 }
 
-// publishedAfter reports whether sequences prove that the replacing job version was published after the message seq. A
-// delayed job gets its sequence only when it is due, so that sequence proves nothing. Once its sweep has marked the
-// older messages, the function returns false, and only those marks count.
+// publishedAfter reports whether sequences prove that version, a replacing job, was published after the message seq. A
+// delayed version gets its sequence only when it is due, so that sequence proves nothing. Once the sweep of a delayed
+// version has marked the older messages, the function returns false, and only those marks count.
 func publishedAfter(version *journal.Newest, seq uint64) bool {
 	switch {
 	// A leader that did not record the publish time did not sweep either.

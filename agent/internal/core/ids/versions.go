@@ -16,8 +16,9 @@ const (
 	// jobs of its id.
 	SweepPatience = time.Second
 	// concurrencyMargin is how much later than a replacing job another job may have been published and still count as
-	// older. The replacing publish cannot have been answered while its sweep was still running, so the two were
-	// concurrent and either order is correct. The margin on both sides allows for clock skew.
+	// older. The replacing job's publisher waits up to SweepPatience for the sweep, so it was still waiting within this
+	// margin. The two publishes were therefore concurrent, and either order is correct. Half of SweepPatience leaves
+	// room for clock skew in both directions.
 	concurrencyMargin = SweepPatience / 2
 	// maxClockLead is how far ahead an earlier leader's clock may have been. A version number that implies a later time
 	// was not assigned by any agent.
@@ -208,8 +209,9 @@ func (r *Registry) replaceIfOlder(job *Job) {
 	r.replace(job)
 }
 
-// isOlder reports whether job was published before the replacing job n. It compares sequences if neither job was
-// delayed. Otherwise it falls back to the publish times.
+// isOlder reports whether job was published before the replacing job n, which must have a sweep. A job whose sequence
+// is less than n.Sweep.Below is older. Any other job is newer if neither job was delayed. If one was, the publish times
+// decide, with a margin of concurrencyMargin.
 func isOlder(job *Job, n *journal.Newest) bool {
 	switch {
 	case job.Seq > 0 && job.Seq < n.Sweep.Below:

@@ -26,8 +26,8 @@ func listJobs(state *journal.State) []ordered.Entry {
 	return entries
 }
 
-// Reset empties the table, so that [Table.Load] can rebuild it from the journal's state. From now on, the owner must
-// return new groups.
+// Reset empties the table, so that [Table.Load] can rebuild it from the journal's state. From now on, [Owner.GroupOf]
+// must not return a group that it created before the reset.
 //
 // Until loading is complete, [Table.Get] and [Table.Apply] load the job that they need on demand. Counts and iterators
 // cover only the jobs loaded so far.

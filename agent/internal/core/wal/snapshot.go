@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// maxRecoveryRecords is the number of records after which a snapshot is due. It limits how much a new leader must
-	// read, during which no job is delivered.
+	// maxRecoveryRecords is the number of records after which a snapshot is due, provided that those records are at
+	// least as large in total as the previous snapshot. It limits how much a new leader must read, during which no job
+	// is delivered.
 	maxRecoveryRecords = 1000
 	// AnchorBytes limits the size of a snapshot's first part, because the leader reads that record repeatedly; see
 	// [Log.Anchor].

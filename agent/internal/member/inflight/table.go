@@ -79,8 +79,8 @@ func (t *Table) Settled(seq uint64, token journal.Delivery) {
 	}
 }
 
-// Revoke marks the jobs in list as revoked by the leader, and returns the revocations that the caller has not seen
-// before. A job keeps its slot if its handler has yet to stop; see [KeepsSlot].
+// Revoke marks the jobs in list as revoked by the leader. It returns the revocations that are new, and those that have
+// now freed a slot. A job keeps its slot if its handler has yet to stop; see [KeepsSlot].
 func (t *Table) Revoke(list []queue.Holding) (revoked []queue.Holding) {
 	for _, h := range list {
 		j := t.jobs[h.Seq]
@@ -102,8 +102,9 @@ func (t *Table) Revoke(list []queue.Holding) (revoked []queue.Holding) {
 // KeepsSlot reports whether a revoked job occupies its slot at the agent until it is settled.
 func KeepsSlot(h queue.Holding) bool { return h.Keep || h.Cancelled }
 
-// Holdings returns up to limit jobs to report in a heartbeat, and whether the list is complete. The order is random, so
-// that every job is reported eventually even if there are more than limit.
+// Holdings returns up to limit jobs to report in a heartbeat, and whether the list is complete. It omits the jobs whose
+// slots the leader has already freed. The order is random, so that every job is reported eventually even if there are
+// more than limit.
 func (t *Table) Holdings(limit int) (list []queue.Holding, all bool) {
 	for seq, j := range t.jobs {
 		if len(list) == limit {
