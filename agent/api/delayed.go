@@ -8,7 +8,7 @@ type Delayed struct {
 
 	Handle      string     `json:"handle"`
 	At          time.Time  `json:"at"`            // when it enters its queue
-	Due         bool       `json:"due,omitempty"` // At has passed: the job waits for space in the queue, and cannot be cancelled
+	Due         bool       `json:"due,omitempty"` // At has passed, but the job has not entered its queue yet; it can still be cancelled
 	Priority    int        `json:"priority"`
 	Key         string     `json:"key"`
 	ID          string     `json:"id,omitempty"`
@@ -23,5 +23,5 @@ type Delayed struct {
 // DelayedList is the response to GET /v1/queues/{queue}/delayed.
 type DelayedList struct {
 	Delayed []Delayed `json:"delayed"` // ordered by due time, earliest first
-	Total   uint64    `json:"total"`   // the total number, regardless of how many were requested
+	Total   uint64    `json:"total"`   // all of the queue's delayed jobs, including those that are not listed
 }

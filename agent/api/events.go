@@ -5,7 +5,7 @@ import "time"
 // Emitted is the response to POST /v1/events/{topic}.
 type Emitted struct {
 	Seq       uint64 `json:"seq"`       // the sequence in the event stream; the event's jobs have their own sequences
-	Duplicate bool   `json:"duplicate"` // an event with this tenant, topic and id already exists, and Seq is its sequence
+	Duplicate bool   `json:"duplicate"` // the tenant recently emitted this id on this topic; Seq is that earlier event's
 }
 
 // Subscription reports how far a queue lags behind the events that it subscribes to. Its numbers can be a few seconds

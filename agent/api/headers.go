@@ -31,8 +31,8 @@ const (
 	HeaderSnoozes     = "Fairlead-Snoozes"
 	// HeaderSlots, on a pull with a session, declares how many jobs that session can run at once: 1 to MaxSlots.
 	HeaderSlots = "Fairlead-Slots"
-	// HeaderConcurrency is set on every response to a pull. It gives the capsule's concurrency limit, which all of the
-	// capsule's workers at this agent share.
+	// HeaderConcurrency is set on the response to every valid pull. It gives the capsule's concurrency limit, which all
+	// of the capsule's workers at this agent share.
 	HeaderConcurrency = "Fairlead-Concurrency"
 	// HeaderLimited is set to "concurrency" on the response to a pull when workers have idle handlers but the capsule
 	// has no free slot.

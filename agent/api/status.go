@@ -209,8 +209,8 @@ type HeldBack struct {
 	Per     string    `json:"per,omitempty"`  // the period of a rate: second | minute | hour | day
 	Says    string    `json:"says"`           // a one-sentence summary, which contains the key unescaped
 	Until   time.Time `json:"until,omitzero"` // when a snooze ends, or a rate allows the next start
-	// Lock and Holder are set when a single job waits for a lock. Lock is the lock's name, and Holder is the sequence
-	// of the oldest job that holds it.
+	// Lock and Holder are set only in the [Job.HeldBack] of a job that waits for a lock. Lock is the lock's name, and
+	// Holder is the sequence of the oldest job that holds it.
 	Lock   string `json:"lock,omitempty"`
 	Holder uint64 `json:"holder,omitempty"`
 }

@@ -58,8 +58,9 @@ func (l *Loop) After(d time.Duration, f func()) {
 	time.AfterFunc(d, func() { l.Post(f) })
 }
 
-// Soon defers f until the loop has run the functions that are already queued, and one further batch that arrives in the
-// meantime. Only functions that run on the loop may call it.
+// Soon defers f until the loop has finished its current batch of functions. The loop may first run one more batch that
+// was posted in the meantime, so that f can handle the work of both at once. Only functions that run on the loop may
+// call Soon.
 func (l *Loop) Soon(f func()) { l.soon = append(l.soon, f) }
 
 // Close stops the loop, and waits until all queued functions have run. It may be called more than once, but not from

@@ -4,7 +4,8 @@
 //
 //   - Errors from [Listen] name the setting that the address comes from, and say how to change it.
 //   - A connection beyond the limit is closed at once, without affecting the other connections.
-//   - After [Server.Stop], the address is free and no request is in progress.
+//   - After [Server.Stop], the address is free and all connections are closed. If Stop returns nil, no request is in
+//     progress.
 //
 // # Non-guarantees
 //

@@ -65,7 +65,7 @@ func Serve(l net.Listener, h http.Handler, b Bounds, logger hclog.Logger, failur
 func (s *Server) Address() string { return s.listener.Addr().String() }
 
 // Stop closes the listener and waits for the requests in progress. If ctx ends first, Stop closes their connections and
-// returns ctx's error. When it returns, no goroutine of the server is left. It may be called more than once.
+// returns ctx's error, without waiting for their handlers to return. It may be called more than once.
 func (s *Server) Stop(ctx context.Context) error {
 	err := s.http.Shutdown(ctx)
 	if err != nil {

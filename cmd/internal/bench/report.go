@@ -80,8 +80,8 @@ func median(sorted []float64) float64 {
 	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
-// Compare returns a [Change] for each metric that both r and earlier measured. A change counts as better or worse only
-// if the two runs' ranges of values do not overlap.
+// Compare returns a [Change] for each metric that both r and earlier measured, except ns/op, which is the inverse of
+// the rate. A change counts as better or worse only if the two runs' ranges of values do not overlap.
 func (r Report) Compare(earlier Report) []Change {
 	var all []Change
 	for _, c := range r.firstRounds() {
@@ -96,7 +96,7 @@ func (r Report) Compare(earlier Report) []Change {
 }
 
 // verdict classifies the change between two sorted lists of measurements as better, worse or within noise. Lower is
-// better for times and their ratios. Each list needs at least two rounds.
+// better for times and their ratios. It returns "too few rounds" if either list has only one measurement.
 func verdict(then, now []float64, unit string) string {
 	rose, fell := now[0] > slices.Max(then), slices.Max(now) < then[0]
 	switch {

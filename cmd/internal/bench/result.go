@@ -12,7 +12,7 @@ import (
 
 // Result holds the measurements from one round of one benchmark case.
 type Result struct {
-	Name   string  `json:"name"`     // includes parameters, as in Work/levels=3/tenants=10
+	Name   string  `json:"name"`     // includes parameters, as in Work/tenants=10/agents=4
 	N      int     `json:"messages"` // the number of jobs or samples
 	Values []Value `json:"values"`
 }

@@ -9,18 +9,22 @@ import (
 )
 
 const (
-	// heapHeadroom is how much garbage may pile up between two collections, unless that is less than leastGCPercent of the live
-	// heap. By Go's default alone, a leader with many retrying jobs would take twice the memory that they need.
+	// heapHeadroom is how many bytes of garbage may build up between two collections, unless that is less than
+	// leastGCPercent of the live heap. With Go's default, a leader with many retrying jobs would use twice the memory
+	// that those jobs need.
 	heapHeadroom   = 30 << 20
 	leastGCPercent = 20
-	// A small heap may grow by leastHeadroom all the same: a batch would have it collected a hundred times a second.
+	// leastHeadroom is how many bytes even a small heap may grow between two collections. Without this minimum, a batch
+	// would cause a hundred collections a second.
 	leastHeadroom = 12 << 20
-	// ballast is allocated but never touched, so it takes no memory. It keeps the percentage for a small heap low, which would otherwise
-	// allow far too much if the heap grew suddenly.
+	// ballast is the size of an allocation that is never touched, and so takes no physical memory. It counts as live
+	// heap, which keeps the GC percentage of a small heap low. A high percentage would allow far too much garbage if
+	// the heap grew suddenly.
 	ballast = 8 << 20
 )
 
-// paceCollector makes the garbage collector keener as the heap grows, unless the operator has set GOGC.
+// paceCollector lowers the garbage collector's target percentage as the live heap grows, until stop is called. It
+// leaves the percentage alone if the operator has set GOGC.
 func paceCollector() (stop func()) {
 	untouched := make([]byte, ballast)
 	var stopped atomic.Bool
@@ -45,7 +49,7 @@ func paceCollector() (stop func()) {
 // afterEachCollection calls f after each garbage collection, one call at a time, until stopped is true. The runtime measures the live heap
 // only during a collection.
 func afterEachCollection(stopped *atomic.Bool, f func()) {
-	garbage := new(*byte) // with a pointer in it, it shares its memory with nothing that is still in use
+	garbage := new(*byte) // a pointer keeps it from sharing an allocation with live objects
 	runtime.AddCleanup(garbage, func(struct{}) {
 		if !stopped.Load() {
 			f()
@@ -54,7 +58,7 @@ func afterEachCollection(stopped *atomic.Bool, f func()) {
 	}, struct{}{})
 }
 
-// gcPercent returns by how much a heap with so many live bytes, the ballast included, may grow.
+// gcPercent returns the GOGC percentage for a heap of live bytes. live includes the ballast.
 func gcPercent(live uint64) int {
 	live = max(live, ballast)
 	headroom := min(max(live-ballast, leastHeadroom), heapHeadroom)

@@ -60,8 +60,9 @@ published after the purge starts are not deleted either.`,
 	return command
 }
 
-// countWaiting returns the approximate number of jobs that a purge will remove from queue, or from one tenant if key is
-// not nil. It returns -1 if the number is unknown.
+// countWaiting estimates how many jobs a purge will remove from queue, or from one tenant if key is not nil. A queue's
+// count includes delayed jobs, which a purge keeps. A tenant's count omits its retrying jobs. It returns -1 if the
+// number is unknown.
 func countWaiting(ctx context.Context, c *client.Client, queue string, key *string) (int64, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errAgentTimeout)
 	defer cancel()

@@ -51,7 +51,7 @@ func checkSocketPaths(l config.Listen) error {
 }
 
 // checkConnection connects to NATS and checks cfg against the server, including the user's permissions. It prints every
-// problem and warning, and returns errReported if there were problems.
+// problem and warning, and returns errReported if there were problems. It checks nothing if the server is embedded.
 func (a *app) checkConnection(ctx context.Context, cfg *config.Config, timeout time.Duration) error {
 	if cfg.NATS.Embedded != nil {
 		a.warnf("there is nothing to connect to, because the server is embedded in the agent")

@@ -21,8 +21,8 @@ func Text(s string) string {
 	return safetext.Escape(strings.ReplaceAll(s, `\`, `\\`))
 }
 
-// Key returns the display name of a tenant: its key, or "(unkeyed)" for the empty key. No real key can have that name.
-// Pass the result through [Text] before printing it.
+// Key returns the display name of a tenant: its key, or "(unkeyed)" for the empty key. A tenant whose key is that same
+// text looks no different. Pass the result through [Text] before printing it.
 func Key(key string) string {
 	if key == "" {
 		return "(unkeyed)"

@@ -52,9 +52,9 @@ func (s *Stream) lostBlocks(x *index) (lost []*Damage) {
 // classifyMissing returns the kind of damage for a block whose file does not exist, or 0 if nothing was lost. b is the
 // block's index entry, and last is true for the stream's last block.
 //
-// The server deletes a block together with its last message, and often records that only in the next index. So only an
-// index from a clean stop proves a loss. A missing last block is always a loss, because the server creates the next
-// block before it deletes the last one.
+// The server deletes a block once all of its messages are deleted, and often records that only in the next index. So
+// only an index from a clean stop proves a loss. A missing last block is always a loss, because the server creates the
+// next block before it deletes the last one.
 func (s *Stream) classifyMissing(b indexedBlock, last bool) Kind {
 	switch {
 	case last:

@@ -124,8 +124,8 @@ func (s *Stream) Repairable() error {
 }
 
 // Repair fixes the damage d. It rewrites a damaged block with its intact records, makes the server forget a lost block,
-// or restores the checksum of the settings. If it rewrote a block, kept is the path of a copy of the original. Call
-// [Reserve] first.
+// or restores the checksum of the settings. kept is the path of a copy of a rewritten block's original content, and is
+// "" for the other repairs. Call [Reserve] first.
 func (s *Stream) Repair(d *Damage) (kept string, err error) {
 	if err := cmp.Or(s.Repairable(), d.Repairable()); err != nil {
 		return "", err

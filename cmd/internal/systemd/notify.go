@@ -40,7 +40,7 @@ func New(lookup func(name string) (string, bool)) (*Notifier, error) {
 }
 
 // watchdogTimeout returns the time within which the service manager expects each keep-alive, from WATCHDOG_USEC. It
-// returns 0 if the watchdog is not enabled for this process.
+// returns 0 if the watchdog is not enabled for this process, or if the value is invalid or above 24 hours.
 func watchdogTimeout(lookup func(name string) (string, bool)) time.Duration {
 	if pid, ok := lookup("WATCHDOG_PID"); ok && pid != strconv.Itoa(os.Getpid()) {
 		return 0 // the watchdog is meant for another process

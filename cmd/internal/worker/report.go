@@ -40,7 +40,7 @@ type report struct {
 	done     chan struct{} // closed when the fields below are final
 
 	output    []byte            // nil if the command reported no output
-	continues bool              // the output is not valid JSON yet, so a line without a keyword continues it
+	continues bool              // the output's first line is not valid JSON, so lines without a keyword continue it
 	outcome   func(error) error // maps the exit error to the job's result; nil keeps the exit error
 	snoozed   bool
 	warned    bool
