@@ -25,8 +25,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// startPatience is how long Start waits for NATS before it opens the sockets without it.
-const startPatience = 2 * time.Second
+// startTimeout is how long Start waits for NATS before it opens the sockets without it.
+const startTimeout = 2 * time.Second
 
 // Options are an agent's settings that its file does not have.
 type Options struct {
@@ -72,7 +72,7 @@ type Agent struct {
 	stop    sync.Once
 
 	fatal context.Context         // until the agent cannot go on
-	die   context.CancelCauseFunc // says why
+	fail  context.CancelCauseFunc // says why
 }
 
 // New makes an agent from a valid file. Stop it, also if it was never started.
@@ -82,14 +82,14 @@ func New(cfg *config.Config, o Options) *Agent {
 	}
 	n := node.New(cfg, o.Logger)
 	a := &Agent{o: o, log: o.Logger, node: n, servers: servers{serving: make(chan struct{})}, drained: make(chan struct{})}
-	a.fatal, a.die = context.WithCancelCause(context.Background())
+	a.fatal, a.fail = context.WithCancelCause(context.Background())
 	a.metrics = metrics.New(metrics.Options{
 		Source: metricsSource{a}, Health: n.Book.Health, Counters: &n.Counters, TopKeys: cfg.Metrics.TopKeys, Version: o.Version, Queues: cfg.Queues, Logger: a.log.Named("metrics"),
 		Replicas: func(queue string) (int, int, bool) { return n.Client.Streams.Replicas.Unhealthy(queue) },
 	})
 	a.publisher = node.NewPublisher(n, a.metrics, o.Tracer)
 	a.reconciler = provision.New(n, provision.Options{
-		NoSetup: o.NoSetup, Fail: func(err error) { a.die(fmt.Errorf("%w: %w", ErrBroker, err)) }, Failed: a.fatal.Done(),
+		NoSetup: o.NoSetup, Fail: func(err error) { a.fail(fmt.Errorf("%w: %w", ErrBroker, err)) }, Failed: a.fatal.Done(),
 	})
 	a.scheduler = cron.New(n, a.publisher)
 	a.emitter = events.New(n)
@@ -127,19 +127,19 @@ func (a *Agent) start(ctx context.Context) error {
 	if err := a.listen(); err != nil {
 		return err
 	}
-	patience, cancel := context.WithTimeout(ctx, startPatience)
+	startCtx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	client, err := a.connect(patience)
+	client, err := a.connect(startCtx)
 	if err != nil {
 		return err
 	}
-	hooks := node.Hooks{Duplicate: a.die, Reconnected: a.reconciler.Reconnected, DefinitionsChanged: a.reconciler.DefinitionsChanged}
+	hooks := node.Hooks{Duplicate: a.fail, Reconnected: a.reconciler.Reconnected, DefinitionsChanged: a.reconciler.DefinitionsChanged}
 	if err := a.node.Join(client, started, hooks); err != nil {
 		return err
 	}
 	a.reconciler.Start()
 	a.scheduler.WatchProgress()
-	a.moveDue(a.node.Settings().Queues)
+	a.startDueJobMovers(a.node.Settings().Queues)
 	a.node.Go(a.node.WatchProblems)
 	a.node.Go(a.node.SweepAdHoc)
 	a.node.Go(a.emitter.WatchSubscriptions)
@@ -147,7 +147,7 @@ func (a *Agent) start(ctx context.Context) error {
 	case <-a.reconciler.Ready():
 	case <-a.fatal.Done():
 		return a.Err()
-	case <-patience.Done():
+	case <-startCtx.Done():
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -178,19 +178,19 @@ func (a *Agent) connect(ctx context.Context) (*broker.Client, error) {
 	return client, nil
 }
 
-// moveDue begins to bring into the queues that the agent leads what is due, delayed messages and those of schedules: also while it drains.
-func (a *Agent) moveDue(queues []config.Queue) {
+// startDueJobMovers begins to bring into the queues that the agent leads what is due, delayed messages and those of schedules: also while it drains.
+func (a *Agent) startDueJobMovers(queues []config.Queue) {
 	for _, q := range queues {
-		name, seat := q.Name, a.node.Member(q.Name)
-		led := func() (config.Queue, bool) {
+		name, member := q.Name, a.node.Member(q.Name)
+		ledDefinition := func() (config.Queue, bool) {
 			def, ok := a.node.Applied(name) // so its streams are there
-			if !ok || !seat.Position().Leads {
+			if !ok || !member.Position().Leads {
 				return config.Queue{}, false
 			}
 			return *def, true
 		}
-		a.scheduler.RunSchedules(name, led)
-		a.node.Go(func() { a.node.Client.Delays.Move(a.node.Life, name, led) })
+		a.scheduler.RunSchedules(name, ledDefinition)
+		a.node.Go(func() { a.node.Client.Delays.Move(a.node.Life, name, ledDefinition) })
 	}
 }
 

@@ -43,12 +43,12 @@ func TestForWhomACapsuleBacksOff(t *testing.T) {
 			if cc.Name == "primary" || cc.Name == "elsewhere" {
 				continue // of another priority, or of another queue
 			}
-			got := a.node.BacksOffFor(cc, "orders")
+			got := a.node.BackOffReason(cc, "orders")
 			equals := want == "equal" && strings.HasPrefix(got, "capsule middle of this agent")
 			if (got != "") != (want != "") || !strings.HasPrefix(got, "capsule "+want) && want != "" && !equals {
 				t.Errorf("%s %v: %s backs off for %q, want %q", step.capsule, step.on, cc.Name, got, want)
 			}
-			if got := a.node.BacksOffFor(cc, "leased"); got != "" {
+			if got := a.node.BackOffReason(cc, "leased"); got != "" {
 				t.Errorf("%s %v: %s backs off for %q where the lease decides", step.capsule, step.on, cc.Name, got)
 			}
 		}

@@ -62,7 +62,7 @@ func timeStart(t *testing.T, host *distantHost, cfg *config.Config, noSetup bool
 	if !first { // new queues get leaders at once, whose requests are not part of the setup
 		host.checkLoad(t)
 	}
-	a.node.AwaitQueues(t.Context(), texts(cfg.Queues, queueName)...)
+	a.node.AwaitQueues(t.Context(), mapToStrings(cfg.Queues, queueName)...)
 	for _, q := range cfg.Queues {
 		if !a.node.Serves(q.Name) {
 			t.Errorf("queue %s does not serve", q.Name)

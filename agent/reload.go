@@ -21,7 +21,7 @@ func (a *Agent) Reload(cfg *config.Config) error {
 	if err != nil {
 		return err
 	}
-	a.node.AwaitQueues(a.node.Life, texts(added, queueName)...)
+	a.node.AwaitQueues(a.node.Life, mapToStrings(added, queueName)...)
 	a.log.Info("the configuration was reloaded")
 	return nil
 }
@@ -30,8 +30,8 @@ func (a *Agent) Reload(cfg *config.Config) error {
 // whoever learns a name from the settings or from the group relies on finding its seat or capsule.
 func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error) {
 	old := a.node.Settings()
-	cfg, kept := keepOwnCapsules(old, cfg)
-	if fixed := needRestart(old, cfg); len(fixed) > 0 {
+	cfg, kept := keepImplicitCapsules(old, cfg)
+	if fixed := changesNeedingRestart(old, cfg); len(fixed) > 0 {
 		return nil, fmt.Errorf("%w: %s cannot change while the agent runs; restart the agent, or revert the change", ErrReload, strings.Join(fixed, ", "))
 	}
 	added = slices.DeleteFunc(slices.Clone(cfg.Queues), func(q config.Queue) bool { return a.node.Member(q.Name) != nil })
@@ -49,7 +49,7 @@ func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error
 	if ttl := cfg.Coordination.LeaseTTL; ttl != old.Coordination.LeaseTTL {
 		a.log.Warn("coordination.lease_ttl changed with the replicas: existing single active consumers keep the old one until a restart", "lease_ttl", ttl.String())
 	}
-	a.moveDue(added)
+	a.startDueJobMovers(added)
 	a.node.SetSettingsLocked(cfg)
 	a.emitter.NoteReload()
 	a.node.Group.Reload(cfg.Queues)
@@ -60,10 +60,10 @@ func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error
 	return added, nil
 }
 
-// keepOwnCapsules returns cfg with the capsules that queues had of their own until another capsule named them, and their names.
+// keepImplicitCapsules returns cfg with the capsules that queues had of their own until another capsule named them, and their names.
 // Workers may still pull from those. They admit nobody whom the new capsule shuts out.
-func keepOwnCapsules(old, cfg *config.Config) (_ *config.Config, kept []string) {
-	next, names := *cfg, texts(cfg.Capsules, capsuleName)
+func keepImplicitCapsules(old, cfg *config.Config) (_ *config.Config, kept []string) {
+	next, names := *cfg, mapToStrings(cfg.Capsules, capsuleName)
 	for _, own := range old.Capsules {
 		if !slices.Equal(own.Queues, []string{own.Name}) || slices.Contains(names, own.Name) {
 			continue
@@ -80,8 +80,8 @@ func keepOwnCapsules(old, cfg *config.Config) (_ *config.Config, kept []string) 
 // RefusedReload counts a file that could not be read or was not valid, so that Reload was not called.
 func (a *Agent) RefusedReload(err error) { a.metrics.Reloaded(err) }
 
-// needRestart names the changed settings that need a restart.
-func needRestart(old, new *config.Config) []string {
+// changesNeedingRestart names the changed settings that need a restart.
+func changesNeedingRestart(old, new *config.Config) []string {
 	var fixed []string
 	check := func(name string, a, b any) {
 		if !reflect.DeepEqual(a, b) {
@@ -101,14 +101,14 @@ func needRestart(old, new *config.Config) []string {
 	check("log", old.Log, new.Log)
 	check("metrics", old.Metrics, new.Metrics)
 	check("readiness", old.Readiness, new.Readiness)
-	keeps := func(what string, before, after []string) {
+	checkNoneRemoved := func(what string, before, after []string) {
 		if gone := slices.DeleteFunc(slices.Clone(before), func(name string) bool { return slices.Contains(after, name) }); len(gone) > 0 {
 			fixed = append(fixed, what+" (gone: "+strings.Join(gone, ", ")+")")
 		}
 	}
-	queues, capsules := texts(new.Queues, queueName), texts(new.Capsules, capsuleName)
-	keeps("the existing queues", texts(old.Queues, queueName), queues)
-	keeps("the existing capsules", texts(old.Capsules, capsuleName), capsules)
+	queues, capsules := mapToStrings(new.Queues, queueName), mapToStrings(new.Capsules, capsuleName)
+	checkNoneRemoved("the existing queues", mapToStrings(old.Queues, queueName), queues)
+	checkNoneRemoved("the existing capsules", mapToStrings(old.Capsules, capsuleName), capsules)
 	for _, q := range old.Queues {
 		if i := slices.Index(queues, q.Name); i >= 0 {
 			check("storage.type of queue "+q.Name, q.Storage.Type, new.Queues[i].Storage.Type)
@@ -116,7 +116,7 @@ func needRestart(old, new *config.Config) []string {
 	}
 	for _, c := range old.Capsules {
 		if i := slices.Index(capsules, c.Name); i >= 0 {
-			keeps("the existing queues of capsule "+c.Name, c.Queues, new.Capsules[i].Queues)
+			checkNoneRemoved("the existing queues of capsule "+c.Name, c.Queues, new.Capsules[i].Queues)
 			check("consumer_priority of capsule "+c.Name, c.ConsumerPriority, new.Capsules[i].ConsumerPriority)
 			check("single_active_consumer of capsule "+c.Name, c.SingleActiveConsumer, new.Capsules[i].SingleActiveConsumer)
 		}
@@ -128,10 +128,10 @@ func queueName(q config.Queue) string { return q.Name }
 
 func capsuleName(c config.Capsule) string { return c.Name }
 
-// texts says one thing of each item.
-func texts[T any](list []T, of func(T) string) (all []string) {
+// mapToStrings says one thing of each item.
+func mapToStrings[T any](list []T, toString func(T) string) (all []string) {
 	for _, item := range list {
-		all = append(all, of(item))
+		all = append(all, toString(item))
 	}
 	return all
 }

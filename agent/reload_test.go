@@ -45,8 +45,8 @@ func TestReloadTakesOverWhatTheReferenceSays(t *testing.T) {
 			after = withSetting(withSetting(base, "nats", map[string]any{"url": "nats://a:4222"}), path, string(only))
 		}
 		old := parsed(t, path, before)
-		next, _ := keepOwnCapsules(old, parsed(t, path, after))
-		refused := needRestart(old, next)
+		next, _ := keepImplicitCapsules(old, parsed(t, path, after))
+		refused := changesNeedingRestart(old, next)
 		if (len(refused) == 0) != live {
 			t.Errorf("%s: the reference says live %v, and a change of it needs a restart because of %q", path, live, refused)
 		}
@@ -79,8 +79,8 @@ func TestReloadNamesWhatIsGone(t *testing.T) {
 		"another queue":         {file("[{name: b}]", ""), []string{"the existing queues (gone: a)", "the existing capsules (gone: a)"}},
 		"a queue moved":         {file("[{name: a}, {name: b}]", "[{name: a, queues: [b]}, {name: c, queues: [a]}]"), []string{"the existing queues of capsule a (gone: a)"}},
 	} {
-		next, _ := keepOwnCapsules(one, c.new)
-		if got := needRestart(one, next); !slices.Equal(got, c.want) {
+		next, _ := keepImplicitCapsules(one, c.new)
+		if got := changesNeedingRestart(one, next); !slices.Equal(got, c.want) {
 			t.Errorf("%s:\n got %q\nwant %q", name, got, c.want)
 		}
 	}

@@ -21,7 +21,7 @@ import (
 // The sockets ask only for queues and capsules of the configuration, which loses none while the agent runs, and for ad hoc capsules of
 // those queues.
 type services struct {
-	pulls
+	pullService
 	*node.Publisher
 	*cron.Scheduler
 	*events.Emitter
@@ -30,8 +30,8 @@ type services struct {
 	lifecycle
 }
 
-// pulls is the part of [node.Node] that the sockets call.
-type pulls interface {
+// pullService is the part of [node.Node] that the sockets call.
+type pullService interface {
 	Definition(queue string) (config.Queue, bool)
 	Capsules() []config.Capsule
 	Pull(ctx context.Context, name string, r capsule.Request) ([]*broker.Message, delivery.Owner, error)
@@ -57,7 +57,7 @@ func (l lifecycle) DashboardLink() (*api.DashboardLink, error) {
 type metricsSource struct{ agent *Agent }
 
 // Status asks no server. Every agent is scraped all the time, and the leaders' metrics already cover the replicas.
-func (s metricsSource) Status() *api.AgentStatus    { return s.agent.reporter.KnownStatus() }
+func (s metricsSource) Status() *api.AgentStatus    { return s.agent.reporter.CachedStatus() }
 func (s metricsSource) Ready() error                { return s.agent.Ready() }
 func (s metricsSource) Book() delivery.Stats        { return s.agent.node.Book.Stats() }
 func (s metricsSource) Definitions() []config.Queue { return s.agent.reporter.Definitions() }

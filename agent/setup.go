@@ -18,9 +18,9 @@ import (
 // connectOnce connects for a job that ends, and fails when NATS is not there.
 func connectOnce(ctx context.Context, cfg *config.Config, log hclog.Logger) (*broker.Client, error) {
 	began := time.Now()
-	reach, cancel := context.WithTimeout(ctx, 5*time.Second)
+	connectCtx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	client, err := broker.Connect(reach, broker.Options{NATS: cfg.NATS, Bucket: cfg.Coordination.Bucket, Agent: cfg.Agent.ID, Queues: cfg.Queues, Logger: log})
+	client, err := broker.Connect(connectCtx, broker.Options{NATS: cfg.NATS, Bucket: cfg.Coordination.Bucket, Agent: cfg.Agent.ID, Queues: cfg.Queues, Logger: log})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBroker, err)
 	}
@@ -100,7 +100,7 @@ func Check(ctx context.Context, cfg *config.Config) (problems, warnings []string
 	}
 	defer client.Close()
 	client.Streams.Coordination = cfg.Coordination
-	warnings = append([]string{client.OldServer()}, tooLarge(client.MaxPayload(), cfg)...)
+	warnings = append([]string{client.OldServer()}, payloadLimitWarnings(client.MaxPayload(), cfg)...)
 	if client.Streams.SetupOnly(ctx) {
 		var safeguards []string
 		problems, safeguards = client.Streams.CheckSetup(ctx, cfg.Queues)
@@ -109,25 +109,25 @@ func Check(ctx context.Context, cfg *config.Config) (problems, warnings []string
 	} else {
 		client.Streams.Follows = !cfg.Coordination.Lead
 		problems = client.CheckAccess(ctx, cfg.Queues)
-		warnings = append(warnings, inForce(ctx, client, cfg.Queues)...)
+		warnings = append(warnings, definitionWarnings(ctx, client, cfg.Queues)...)
 	}
 	return problems, slices.DeleteFunc(warnings, func(warning string) bool { return warning == "" }), nil
 }
 
-// tooLarge warns of queues that allow payloads which the server refuses. An embedded server is made for what the queues allow.
-func tooLarge(most int64, cfg *config.Config) (warnings []string) {
+// payloadLimitWarnings warns of queues that allow payloads which the server refuses. An embedded server is made for what the queues allow.
+func payloadLimitWarnings(serverLimit int64, cfg *config.Config) (warnings []string) {
 	const headers = 512 // Fairlead's own, in bytes, at most
 	for _, q := range cfg.Queues {
-		if cfg.NATS.Embedded == nil && q.Limits.MaxPayload+headers > most {
+		if cfg.NATS.Embedded == nil && q.Limits.MaxPayload+headers > serverLimit {
 			warnings = append(warnings, fmt.Sprintf("queue %s: limits.max_payload allows %d bytes, but the NATS server accepts only %d, including headers: larger jobs are refused with 413; raise max_payload of the server, or lower the queue's limits.max_payload",
-				q.Name, q.Limits.MaxPayload, most))
+				q.Name, q.Limits.MaxPayload, serverLimit))
 		}
 	}
 	return warnings
 }
 
-// inForce compares the file with the definitions in force, if those can be read.
-func inForce(ctx context.Context, client *broker.Client, queues []config.Queue) (warnings []string) {
+// definitionWarnings compares the file with the definitions in force, if those can be read.
+func definitionWarnings(ctx context.Context, client *broker.Client, queues []config.Queue) (warnings []string) {
 	bucket := client.Bucket()
 	bucket.Start()
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // the bucket may not exist yet

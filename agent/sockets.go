@@ -50,14 +50,14 @@ func (a *Agent) listen() (err error) {
 	}
 	o.Face, o.Logger, o.Allow = socket.Admin, a.log.Named("admin"), socket.AllowList{}
 	a.servers.admin = socket.New(adminSocket, o)
-	probe, err := a.open(l.ProbesHTTP, config.DefaultProbesHTTP, tcp.Setting{Name: "listen.probes_http", Without: "/livez, /readyz and /metrics"})
+	probe, err := a.listenTCP(l.ProbesHTTP, config.DefaultProbesHTTP, tcp.Setting{Name: "listen.probes_http", Without: "/livez, /readyz and /metrics"})
 	if err != nil {
 		return err
 	}
 	if probe != nil { // answered from now on: an agent that waits for NATS at its start is alive, and not ready
 		a.servers.probes = tcp.Serve(probe, probes.Handler(a.servers.serving, a.Ready, a.metrics.Handler()), probes.Bounds, a.log.Named("probes"), "the server for probes and metrics has stopped")
 	}
-	a.servers.dashboardListener, err = a.open(l.DashboardHTTP, config.DefaultDashboardHTTP, tcp.Setting{Name: "listen.dashboard_http", Without: "the dashboard"})
+	a.servers.dashboardListener, err = a.listenTCP(l.DashboardHTTP, config.DefaultDashboardHTTP, tcp.Setting{Name: "listen.dashboard_http", Without: "the dashboard"})
 	return err
 }
 
@@ -68,18 +68,18 @@ func (a *Agent) openSocket(path string, mode fs.FileMode) (*socket.Listener, err
 	return socket.Listen(path, mode)
 }
 
-// open opens the address of a setting; the listener is nil without one. Nobody asked for a default address: when another process has that, such
+// listenTCP opens the address of a setting; the listener is nil without one. Nobody asked for a default address: when another process has that, such
 // as the first of several agents on a host, the agent does without, and warns.
-func (a *Agent) open(address, preset string, of tcp.Setting) (net.Listener, error) {
+func (a *Agent) listenTCP(address, defaultAddress string, setting tcp.Setting) (net.Listener, error) {
 	if address == "" {
 		return nil, nil
 	}
 	if a.o.InProcess != nil {
 		return a.o.InProcess.Listen(address), nil
 	}
-	l, err := tcp.Listen(address, of)
-	if errors.Is(err, tcp.ErrInUse) && address == preset {
-		warning := fmt.Sprintf("this agent runs without %s: %s is in use; give this agent a different %s", of.Without, address, of.Name)
+	l, err := tcp.Listen(address, setting)
+	if errors.Is(err, tcp.ErrInUse) && address == defaultAddress {
+		warning := fmt.Sprintf("this agent runs without %s: %s is in use; give this agent a different %s", setting.Without, address, setting.Name)
 		a.log.Warn(warning)
 		a.reporter.AddAddressWarning(warning)
 		return nil, nil

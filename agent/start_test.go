@@ -170,7 +170,7 @@ func TestADefaultAddressIsTaken(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer func() { _ = a.Stop(context.Background()) }()
-			if all := strings.Join(a.reporter.KnownStatus().Warnings, "\n"); !strings.Contains(all, c.address) || !strings.Contains(all, c.setting) {
+			if all := strings.Join(a.reporter.CachedStatus().Warnings, "\n"); !strings.Contains(all, c.address) || !strings.Contains(all, c.setting) {
 				t.Errorf("warnings: %q", all)
 			}
 		})
@@ -197,7 +197,7 @@ func TestASetupIsMissing(t *testing.T) {
 		t.Error("ready")
 	}
 	for _, want := range []string{"queue mails is not set up: run fairlead setup", "queue orders: the queue's limits or storage settings have changed since the last setup"} {
-		if all := strings.Join(a.reporter.KnownStatus().Warnings, "\n"); !strings.Contains(all, want) {
+		if all := strings.Join(a.reporter.CachedStatus().Warnings, "\n"); !strings.Contains(all, want) {
 			t.Errorf("warnings: %q, want %q", all, want)
 		}
 	}
@@ -206,10 +206,10 @@ func TestASetupIsMissing(t *testing.T) {
 	if err := Setup(context.Background(), &outside, hclog.NewNullLogger()); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(time.Minute); a.Ready() != nil || len(a.reporter.KnownStatus().Warnings) > 0; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(time.Minute); a.Ready() != nil || len(a.reporter.CachedStatus().Warnings) > 0; time.Sleep(10 * time.Millisecond) {
 		_ = a.node.Client.Streams.Ensure(context.Background(), cfg.Queues[0]) // which it does by itself every few seconds
 		if time.Now().After(end) {
-			t.Fatalf("after the setup: %v, warnings %q", a.Ready(), a.reporter.KnownStatus().Warnings)
+			t.Fatalf("after the setup: %v, warnings %q", a.Ready(), a.reporter.CachedStatus().Warnings)
 		}
 	}
 
@@ -219,8 +219,8 @@ func TestASetupIsMissing(t *testing.T) {
 	if err := Setup(context.Background(), &outside, hclog.NewNullLogger()); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.node.Client.Streams.Ensure(context.Background(), outside.Queues[0]); err != nil || len(a.reporter.KnownStatus().Warnings) > 0 {
-		t.Errorf("the limit of the new file is not set: %v, warnings %q", err, a.reporter.KnownStatus().Warnings)
+	if err := a.node.Client.Streams.Ensure(context.Background(), outside.Queues[0]); err != nil || len(a.reporter.CachedStatus().Warnings) > 0 {
+		t.Errorf("the limit of the new file is not set: %v, warnings %q", err, a.reporter.CachedStatus().Warnings)
 	}
 }
 

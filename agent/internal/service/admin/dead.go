@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 )
 
-// repairs returns the service for a queue's dead letters.
-func (svc *Service) repairs(queue string) *repair.Service {
+// deadLetters returns the service for a queue's dead letters.
+func (svc *Service) deadLetters(queue string) *repair.Service {
 	def, _ := svc.node.Group.Definition(queue)
 	return &repair.Service{
 		Broker: svc.node.Client, Queue: def, BrokerError: apierror.Broker,
@@ -22,23 +22,23 @@ func (svc *Service) repairs(queue string) *repair.Service {
 }
 
 func (svc *Service) Dead(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadList, error) {
-	return svc.repairs(queue).List(ctx, q)
+	return svc.deadLetters(queue).List(ctx, q)
 }
 
 func (svc *Service) DeadSummary(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadSummary, error) {
-	return svc.repairs(queue).Summary(ctx, q)
+	return svc.deadLetters(queue).Summary(ctx, q)
 }
 
 func (svc *Service) DeadLetter(ctx context.Context, queue string, seq uint64) (*api.DeadLetter, error) {
-	return svc.repairs(queue).Get(ctx, seq)
+	return svc.deadLetters(queue).Get(ctx, seq)
 }
 
 func (svc *Service) RetryDead(ctx context.Context, queue string, r api.DeadRetry, level *int) (*api.DeadRetried, error) {
-	return svc.repairs(queue).Retry(ctx, r, level)
+	return svc.deadLetters(queue).Retry(ctx, r, level)
 }
 
 func (svc *Service) DropDead(ctx context.Context, queue string, seq uint64) error {
-	if err := svc.repairs(queue).Drop(ctx, seq); err != nil {
+	if err := svc.deadLetters(queue).Drop(ctx, seq); err != nil {
 		return err
 	}
 	svc.node.Log.Info("a dead letter was dropped", "queue", queue, "seq", seq)
@@ -64,7 +64,7 @@ func (svc *Service) PurgeDeadOf(ctx context.Context, queue, key string) (*api.De
 }
 
 func (svc *Service) PurgeDeadMatching(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadPurged, error) {
-	result, err := svc.repairs(queue).Purge(ctx, q)
+	result, err := svc.deadLetters(queue).Purge(ctx, q)
 	if result.Purged == 0 {
 		return result, err
 	}

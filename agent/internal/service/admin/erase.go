@@ -17,17 +17,17 @@ import (
 )
 
 const (
-	// mostOverwrittenInACall bounds how many delayed jobs, and how many dead letters, an erasure overwrites while its caller waits.
-	mostOverwrittenInACall = 2000
-	// removalPoll is the time between two counts of the delayed jobs that are being overwritten, and removalStall how long that count
+	// maxOverwritesPerErase bounds how many delayed jobs, and how many dead letters, an erasure overwrites while its caller waits.
+	maxOverwritesPerErase = 2000
+	// erasePollInterval is the time between two counts of the delayed jobs that are being overwritten, and overwriteStallTimeout how long that count
 	// may stand still.
-	removalPoll  = 20 * time.Millisecond
-	removalStall = 5 * time.Second
-	// ticksStall is the same for the count of the ticks that are under way.
-	ticksStall = 15 * time.Second
+	erasePollInterval     = 20 * time.Millisecond
+	overwriteStallTimeout = 5 * time.Second
+	// tickStallTimeout is the same for the count of the ticks that are under way.
+	tickStallTimeout = 15 * time.Second
 )
 
-var errOlderAgentsForget = &api.Error{Code: api.CodeBroker,
+var errAgentTooOldToErase = &api.Error{Code: api.CodeBroker,
 	Message: "one of the queue's agents runs an older version of Fairlead, which cannot erase the tenant's history: finish the upgrade"}
 
 // Erase takes steps that can all be repeated. The settings go last, so that a paused tenant's jobs never start.
@@ -36,7 +36,7 @@ func (svc *Service) Erase(ctx context.Context, name, key string) (*api.Erased, e
 	case err != nil: // an older leader could do only half of it
 		return nil, err
 	case fleet.Older > 0:
-		return nil, errOlderAgentsForget
+		return nil, errAgentTooOldToErase
 	}
 	def, _ := svc.node.Definition(name)
 	done := &api.Erased{Queue: name, Key: key}
@@ -71,11 +71,11 @@ func (svc *Service) Erase(ctx context.Context, name, key string) (*api.Erased, e
 			return nil, apierror.PartialErase(apierror.Control(err))
 		}
 	}
-	stays := max(answer.GoneIn, svc.emitter.Retention(ctx))
+	retention := max(answer.GoneIn, svc.emitter.Retention(ctx))
 	if def.History != nil {
-		stays = max(stays, def.History.MaxAge+time.Minute) // JetStream's timer is not exact
+		retention = max(retention, def.History.MaxAge+time.Minute) // JetStream's timer is not exact
 	}
-	done.GoneBy = time.Now().Add(stays).UTC().Truncate(time.Second)
+	done.GoneBy = time.Now().Add(retention).UTC().Truncate(time.Second)
 	svc.node.Log.Info("a tenant was erased", "queue", name, "key", key, "waiting", done.Waiting, "running", done.Running, "dead", done.Dead)
 	if lost.Load() && done.Waiting+done.Running == 0 {
 		return nil, &api.Error{Code: api.CodeOutcomeUnknown, Message: fmt.Sprintf(
@@ -97,14 +97,14 @@ func (svc *Service) eraseSchedules(ctx context.Context, done *api.Erased) (err e
 
 // awaitTicks waits for the ticks that have read their schedule before it was deleted. They can wait for room in the queue.
 func (svc *Service) awaitTicks(ctx context.Context, name, key string) error {
-	fewest, shrank := math.MaxInt, time.Now()
-	for ; time.Since(shrank) < ticksStall; time.Sleep(removalPoll) {
+	fewest, lastProgress := math.MaxInt, time.Now()
+	for ; time.Since(lastProgress) < tickStallTimeout; time.Sleep(erasePollInterval) {
 		answer, err := svc.node.AskAboutTenant(ctx, name, leader.Tenant{TicksOf: &key})
 		if err != nil || answer.Ticks == 0 {
 			return err
 		}
 		if answer.Ticks < fewest {
-			fewest, shrank = answer.Ticks, time.Now()
+			fewest, lastProgress = answer.Ticks, time.Now()
 		}
 	}
 	return &api.Error{Code: api.CodeBroker, Message: "the tenant's schedules are deleted, but some of their jobs are still waiting to be stored"}
@@ -129,7 +129,7 @@ func (svc *Service) eraseDelayed(ctx context.Context, def config.Queue, done *ap
 			return 0, err
 		}
 	}
-	if stored > mostOverwrittenInACall {
+	if stored > maxOverwritesPerErase {
 		done.NotOverwritten = true
 		cancelled, err := svc.node.Client.CancelAllDelayed(ctx, def, api.CancelRequest{Key: &done.Key})
 		done.Waiting += cancelled
@@ -146,15 +146,15 @@ func (svc *Service) eraseDelayed(ctx context.Context, def config.Queue, done *ap
 // awaitOverwrites waits while the leader overwrites a tenant's stored delayed jobs, because lists show them until then. Jobs that are
 // published meanwhile stay.
 func (svc *Service) awaitOverwrites(ctx context.Context, name, key string, stored uint64) error {
-	for shrank := time.Now(); stored > 0 && time.Since(shrank) < removalStall; {
+	for lastProgress := time.Now(); stored > 0 && time.Since(lastProgress) < overwriteStallTimeout; {
 		left, err := wire.Roughly(svc.node.Client.Delays.CountOf(ctx, name, key))
 		if err != nil || left == 0 {
 			return err
 		}
 		if left < stored {
-			stored, shrank = left, time.Now()
+			stored, lastProgress = left, time.Now()
 		}
-		time.Sleep(removalPoll)
+		time.Sleep(erasePollInterval)
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func (svc *Service) awaitOverwrites(ctx context.Context, name, key string, store
 // eraseDead deletes a tenant's dead letters, and adds the outcome to done.
 func (svc *Service) eraseDead(ctx context.Context, def config.Queue, done *api.Erased) error {
 	stored, err := wire.Roughly(svc.node.Client.Dead.CountOf(ctx, def.Name, done.Key))
-	if err == nil && stored > 0 && stored <= mostOverwrittenInACall {
+	if err == nil && stored > 0 && stored <= maxOverwritesPerErase {
 		done.Dead, err = svc.node.Client.Dead.OverwriteOf(ctx, def.Name, done.Key)
 	}
 	if err != nil && !errors.As(err, new(*wire.NotPermittedError)) { // a queue that keeps no dead letters any more may only purge them

@@ -35,7 +35,7 @@ func (svc *Service) Cancel(ctx context.Context, queue string, r api.CancelReques
 		done, err = svc.node.Client.Jobs.Cancel(ctx, queue, r.ID, r.Key)
 	}
 	if r.ID == "" || errors.Is(err, finder.ErrOldLeader) {
-		done, err = svc.cancelByReading(ctx, queue, r)
+		done, err = svc.cancelByScan(ctx, queue, r)
 	}
 	log := svc.node.Log.With("queue", queue, "id", r.ID, "seq", r.Seq)
 	if r.Key != nil {
@@ -51,8 +51,8 @@ func (svc *Service) Cancel(ctx context.Context, queue string, r api.CancelReques
 	return &done, nil
 }
 
-// cancelByReading cancels without the id index. Delayed jobs come first: one that enters the queue meanwhile is found there.
-func (svc *Service) cancelByReading(ctx context.Context, queue string, r api.CancelRequest) (done api.Cancelled, err error) {
+// cancelByScan cancels without the id index. Delayed jobs come first: one that enters the queue meanwhile is found there.
+func (svc *Service) cancelByScan(ctx context.Context, queue string, r api.CancelRequest) (done api.Cancelled, err error) {
 	p := leader.Purge{Key: r.Key, ID: r.ID, From: r.Seq, Until: max(r.Seq, r.Until), Cancel: true}
 	full := func() bool { return r.Max > 0 && done.Waiting+done.Running >= r.Max }
 	if p.Until == 0 {

@@ -24,16 +24,16 @@ func Broker(err error) error {
 	case errors.Is(err, wire.ErrStreamMissing), errors.Is(err, wire.ErrSubscriptionLimit), errors.As(err, new(*wire.NotPermittedError)):
 		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
 	case errors.As(err, &refused):
-		return refusal(refused)
+		return refusedWriteError(refused)
 	case errors.As(err, new(*wire.ExplainedError)):
 		return &api.Error{Code: api.CodeBroker, Message: err.Error() + "; try again in a moment"}
 	}
 	return &api.Error{Code: api.CodeBroker, Message: "NATS cannot be reached now; try again in a moment (" + err.Error() + ")"}
 }
 
-// refusal translates a write that JetStream refused. The code is not queue_full, because a full store affects all queues and is not
+// refusedWriteError translates a write that JetStream refused. The code is not queue_full, because a full store affects all queues and is not
 // a limit of this one.
-func refusal(r *wire.RefusedError) error {
+func refusedWriteError(r *wire.RefusedError) error {
 	why := fmt.Sprintf("%s, JetStream error %d", r.Description, r.Code)
 	if errors.Is(r, wire.ErrStoreFull) {
 		return &api.Error{

@@ -51,12 +51,12 @@ func Delayed(queue string, err error) error {
 	case errors.Is(err, wire.ErrOutcomeUnknown):
 		return outcomeUnknown(err, "the job may have been cancelled; cancel it again to be sure")
 	case errors.Is(err, wire.ErrStreamMissing):
-		return noDelays(queue)
+		return noDelayedStream(queue)
 	}
 	return Broker(err)
 }
 
-func noDelays(queue string) error {
+func noDelayedStream(queue string) error {
 	return &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("queue %s has no stream for delayed jobs: %s", queue, wire.MissingAdvice)}
 }
 

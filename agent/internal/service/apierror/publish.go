@@ -31,16 +31,16 @@ func Publish(queue string, err error) error {
 	case errors.Is(err, delays.ErrUnsupported):
 		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
 	case errors.Is(err, delays.ErrNoStream):
-		return nobodyStores("delayed jobs", queue)
+		return streamUnavailable("delayed jobs", queue)
 	case errors.Is(err, wire.ErrNobody):
-		return nobodyStores("jobs", queue)
+		return streamUnavailable("jobs", queue)
 	}
 	return Broker(err)
 }
 
-// nobodyStores is the error for a publish that no server accepts. It lists the possible causes, because asking NATS for the real one
+// streamUnavailable is the error for a publish that no server accepts. It lists the possible causes, because asking NATS for the real one
 // would delay every refused publisher.
-func nobodyStores(what, queue string) error {
+func streamUnavailable(what, queue string) error {
 	return &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("NATS is reachable, but the stream for the %s of queue %s is unavailable. "+
 		"Either the stream does not exist, or it has no leader at the moment, or JetStream is not enabled. Try again. If this continues, run fairlead validate --connect", what, queue)}
 }

@@ -22,9 +22,9 @@ import (
 
 // Scheduler manages and runs the schedules of a node's queues. It implements [socket.Schedules], and is safe for several goroutines.
 type Scheduler struct {
-	node      *node.Node
-	publisher *node.Publisher
-	unread    sync.Map // queue name -> string, why this agent, as its leader, cannot read its schedules
+	node       *node.Node
+	publisher  *node.Publisher
+	readErrors sync.Map // queue name -> string, why this agent, as its leader, cannot read its schedules
 }
 
 // New returns a scheduler that runs no schedules until RunSchedules is called.
@@ -34,7 +34,7 @@ func New(n *node.Node, p *node.Publisher) *Scheduler { return &Scheduler{node: n
 const defaultSchedulesPage = 100
 
 func (sc *Scheduler) SetSchedule(ctx context.Context, def *config.Queue, s recurring.Schedule) (*api.Schedule, error) {
-	if err := notInFile(def, s.Name); err != nil {
+	if err := checkNotConfigured(def, s.Name); err != nil {
 		return nil, err
 	}
 	stored, err := sc.node.Client.Schedules(def.Name).Put(ctx, def, s)
@@ -45,7 +45,7 @@ func (sc *Scheduler) SetSchedule(ctx context.Context, def *config.Queue, s recur
 		named := &leader.SchedulePlan{Key: s.Key, Plan: p.Plan, SetAt: time.Now()}
 		_, _ = sc.node.AskAboutTenant(ctx, def.Name, leader.Tenant{Plan: named}) // a schedule can be set without a leader, and its ticks repeat the plan
 	}
-	return new(showSchedule(def, stored, api.ScheduleFromAPI)), nil
+	return new(describeSchedule(def, stored, api.ScheduleFromAPI)), nil
 }
 
 func (sc *Scheduler) Schedule(ctx context.Context, def *config.Queue, ref timetable.Ref) (*api.Schedule, error) {
@@ -60,7 +60,7 @@ func (sc *Scheduler) Schedule(ctx context.Context, def *config.Queue, ref timeta
 		}
 		from = api.ScheduleFromAPI
 	}
-	shown := showSchedule(def, s, from)
+	shown := describeSchedule(def, s, from)
 	shown.Data, shown.DataBase64 = api.Text(s.Data)
 	return &shown, nil
 }
@@ -71,7 +71,7 @@ func (sc *Scheduler) DeleteSchedule(ctx context.Context, def *config.Queue, ref 
 	if found || err != nil {
 		return apierror.Schedule(def, err)
 	}
-	return cmp.Or(notInFile(def, ref.Name), unknownSchedule(def, ref))
+	return cmp.Or(checkNotConfigured(def, ref.Name), unknownSchedule(def, ref))
 }
 
 func (sc *Scheduler) ListSchedules(ctx context.Context, def *config.Queue, q api.ScheduleQuery) (*api.ScheduleList, error) {
@@ -84,16 +84,16 @@ func (sc *Scheduler) ListSchedules(ctx context.Context, def *config.Queue, q api
 	if err != nil {
 		return nil, apierror.Schedule(def, err)
 	}
-	places, file := []schedulePlace{}, map[timetable.Ref]*recurring.Schedule{}
+	places, file := []listPosition{}, map[timetable.Ref]*recurring.Schedule{}
 	for _, ref := range refs {
-		places = append(places, schedulePlace{ref, api.ScheduleFromAPI})
+		places = append(places, listPosition{ref, api.ScheduleFromAPI})
 	}
 	for _, s := range recurring.OfFile(sc.node.Client.Bucket(), def) {
-		if place := (schedulePlace{s.Ref, api.ScheduleFromConfig}); (q.Key == nil || *q.Key == s.Key) && place.compare(after) > 0 {
+		if place := (listPosition{s.Ref, api.ScheduleFromConfig}); (q.Key == nil || *q.Key == s.Key) && place.compare(after) > 0 {
 			places, file[s.Ref] = append(places, place), s
 		}
 	}
-	slices.SortFunc(places, schedulePlace.compare)
+	slices.SortFunc(places, listPosition.compare)
 	list := &api.ScheduleList{Schedules: []api.Schedule{}}
 	if len(places) > most {
 		places, list.Next = places[:most], places[most-1].cursor()
@@ -108,42 +108,42 @@ func (sc *Scheduler) ListSchedules(ctx context.Context, def *config.Queue, q api
 			s, stored = stored[0], stored[1:]
 		}
 		if s != nil { // otherwise it was deleted meanwhile
-			list.Schedules = append(list.Schedules, showSchedule(def, s, place.from))
+			list.Schedules = append(list.Schedules, describeSchedule(def, s, place.from))
 		}
 	}
 	return list, nil
 }
 
-// schedulePlace is a position in the list of schedules. Of two with one tenant and name, the file's comes last.
-type schedulePlace struct {
+// listPosition is a position in the list of schedules. Of two with one tenant and name, the file's comes last.
+type listPosition struct {
 	timetable.Ref
 	from string
 }
 
-func (p schedulePlace) compare(other schedulePlace) int {
+func (p listPosition) compare(other listPosition) int {
 	return cmp.Or(recurring.Compare(p.Ref, other.Ref), strings.Compare(p.from, other.from))
 }
 
 // cursor puts the key last, because only that can contain a newline.
-func (p schedulePlace) cursor() string {
+func (p listPosition) cursor() string {
 	return base64.RawURLEncoding.EncodeToString([]byte(p.from + "\n" + p.Name + "\n" + p.Key))
 }
 
-func parseScheduleCursor(cursor string) (schedulePlace, error) {
+func parseScheduleCursor(cursor string) (listPosition, error) {
 	if cursor == "" {
-		return schedulePlace{}, nil
+		return listPosition{}, nil
 	}
 	text, err := base64.RawURLEncoding.DecodeString(cursor)
 	parts := strings.SplitN(string(text), "\n", 3)
 	if err != nil || len(parts) != 3 {
-		return schedulePlace{}, &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf(
+		return listPosition{}, &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf(
 			`after=%.64q is not a cursor of this list: pass the "next" value from the previous page`, cursor)}
 	}
-	return schedulePlace{timetable.Ref{Name: parts[1], Key: parts[2]}, parts[0]}, nil
+	return listPosition{timetable.Ref{Name: parts[1], Key: parts[2]}, parts[0]}, nil
 }
 
-// showSchedule describes a schedule without its payload.
-func showSchedule(def *config.Queue, s *recurring.Schedule, from string) api.Schedule {
+// describeSchedule describes a schedule without its payload.
+func describeSchedule(def *config.Queue, s *recurring.Schedule, from string) api.Schedule {
 	shown := api.Schedule{
 		Queue: def.Name, Name: s.Name, Key: s.Key, From: from, Cron: s.Times.Cron, Timezone: s.Times.Timezone, Kind: s.Header.Get(api.HeaderKind),
 		NextAt: timeOrNil(s.NextAt(time.Now())), LastAt: timeOrNil(s.Progress.Last), LastError: s.Progress.Error, Options: map[string]string{},
@@ -167,8 +167,8 @@ func timeOrNil(t time.Time) *time.Time {
 	return &t
 }
 
-// notInFile refuses the name of a schedule of the configuration file, for every tenant.
-func notInFile(def *config.Queue, name string) error {
+// checkNotConfigured refuses the name of a schedule of the configuration file, for every tenant.
+func checkNotConfigured(def *config.Queue, name string) error {
 	if !slices.ContainsFunc(def.Schedules, func(s config.Schedule) bool { return s.Name == name }) {
 		return nil
 	}

@@ -31,7 +31,7 @@ func (sc *Scheduler) failingSchedules(def *config.Queue) int {
 
 // Warnings says what keeps the schedules of a queue from publishing.
 func (sc *Scheduler) Warnings(def *config.Queue) (warnings []string) {
-	if cause, ok := sc.unread.Load(def.Name); ok {
+	if cause, ok := sc.readErrors.Load(def.Name); ok {
 		warnings = append(warnings, fmt.Sprintf("queue %s: its schedules cannot be read, so their jobs might not be published: %s", def.Name, cause))
 	}
 	if leader := sc.leaderIgnoringSchedules(def.Name); leader != "" {
@@ -47,11 +47,11 @@ func (sc *Scheduler) Warnings(def *config.Queue) (warnings []string) {
 // leaderIgnoringSchedules returns the leader of a queue that has used the schedule API, if that agent is too old for it. Otherwise it
 // returns "".
 func (sc *Scheduler) leaderIgnoringSchedules(queue string) string {
-	seat := sc.node.Member(queue)
-	if _, used := sc.node.Client.Schedules(queue).Summary(); !used || seat == nil {
+	member := sc.node.Member(queue)
+	if _, used := sc.node.Client.Schedules(queue).Summary(); !used || member == nil {
 		return ""
 	}
-	if p := seat.Position(); p.Leader != "" && !p.Leads && sc.node.Group.IgnoresSchedules(p.Leader) {
+	if p := member.Position(); p.Leader != "" && !p.Leads && sc.node.Group.IgnoresSchedules(p.Leader) {
 		return p.Leader
 	}
 	return ""

@@ -24,9 +24,9 @@ func (sc *Scheduler) WatchProgress() {
 }
 
 // RunSchedules publishes the ticks of a queue's schedules while led returns its definition.
-func (sc *Scheduler) RunSchedules(queue string, led func() (config.Queue, bool)) {
+func (sc *Scheduler) RunSchedules(queue string, ledDefinition func() (config.Queue, bool)) {
 	b, store, warn := sc.node.Client.Bucket(), sc.node.Client.Schedules(queue), sc.node.Throttled.Warn
-	file := recurring.Runner{Definition: led, Publish: sc.publishTick, Unfinished: sc.hasUnfinished, Warn: warn, Started: sc.node.Started}
+	file := recurring.Runner{Definition: ledDefinition, Publish: sc.publishTick, Unfinished: sc.hasUnfinished, Warn: warn, Started: sc.node.Started}
 	stored := file
 	file.Open = func() recurring.Source { return recurring.NewFile(b, queue, warn) }
 	stored.Open = func() recurring.Source { return recurring.NewIndex(store, warn) }
@@ -47,9 +47,9 @@ func (sc *Scheduler) scheduleReporter(store *recurring.Store) func(context.Conte
 	var written time.Time
 	return func(ctx context.Context, s recurring.State) {
 		if _, used := store.Summary(); s.Err != nil && used {
-			sc.unread.Store(store.Queue, s.Err.Error())
+			sc.readErrors.Store(store.Queue, s.Err.Error())
 		} else {
-			sc.unread.Delete(store.Queue)
+			sc.readErrors.Delete(store.Queue)
 		}
 		if !s.Leads || s.Err != nil || time.Since(written) < summaryInterval {
 			return

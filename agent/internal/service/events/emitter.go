@@ -13,8 +13,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// subscriberPatience is how long an event waits for a subscription that is being set up.
-const subscriberPatience = 4 * time.Second
+// subscriptionTimeout is how long an event waits for a subscription that is being set up.
+const subscriptionTimeout = 4 * time.Second
 
 // Emitter stores events and relays broadcasts. It implements [socket.Events] and [socket.Topics], and is safe for several goroutines.
 type Emitter struct {
@@ -30,14 +30,14 @@ func (em *Emitter) NoteReload() { em.reloaded.Store(new(time.Now())) }
 
 func (em *Emitter) Subscribers(topic string) []config.Queue {
 	// After a reload, the file's definitions take a moment to come into force. They may never do, so the wait is bounded.
-	for at := em.reloaded.Load(); at != nil && time.Since(*at) < subscriberPatience && em.proposesSubscription(topic); {
+	for at := em.reloaded.Load(); at != nil && time.Since(*at) < subscriptionTimeout && em.hasProposedSubscription(topic); {
 		time.Sleep(node.QueuePollInterval)
 	}
 	return slices.DeleteFunc(em.node.Group.Definitions(), func(q config.Queue) bool { return !q.SubscribesTo(topic) })
 }
 
-// proposesSubscription reports whether the file subscribes a queue to a topic, and the queue's definition in force does not.
-func (em *Emitter) proposesSubscription(topic string) bool {
+// hasProposedSubscription reports whether the file subscribes a queue to a topic, and the queue's definition in force does not.
+func (em *Emitter) hasProposedSubscription(topic string) bool {
 	return slices.ContainsFunc(em.node.Settings().Queues, func(q config.Queue) bool {
 		if !q.SubscribesTo(topic) {
 			return false
@@ -57,9 +57,9 @@ func (em *Emitter) Emit(ctx context.Context, p broker.Publication, subscribers [
 
 // awaitSubscriptions waits until the streams of some queues are set up for a topic. An event that was stored earlier would not reach them.
 func (em *Emitter) awaitSubscriptions(topic string, queues []config.Queue) error {
-	end := time.Now().Add(subscriberPatience)
+	end := time.Now().Add(subscriptionTimeout)
 	for i := range queues {
-		for name := queues[i].Name; em.awaitsSubscription(name, topic); time.Sleep(node.QueuePollInterval) {
+		for name := queues[i].Name; em.isSubscriptionPending(name, topic); time.Sleep(node.QueuePollInterval) {
 			if time.Now().After(end) || !em.node.Client.Connected() {
 				return &api.Error{Code: api.CodeBroker, Message: node.WithCause(
 					"queue "+name+" subscribes to this topic, but is not set up yet, so the event was not stored; try again", em.node.SetupProblem())}
@@ -69,7 +69,7 @@ func (em *Emitter) awaitSubscriptions(topic string, queues []config.Queue) error
 	return nil
 }
 
-func (em *Emitter) awaitsSubscription(queue, topic string) bool {
+func (em *Emitter) isSubscriptionPending(queue, topic string) bool {
 	if applied, ok := em.node.Applied(queue); ok && applied.SubscribesTo(topic) {
 		return false
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// measurementWait bounds one measurement of the event stream or of a queue's lag.
-const measurementWait = 10 * time.Second
+// measurementTimeout bounds one measurement of the event stream or of a queue's lag.
+const measurementTimeout = 10 * time.Second
 
 // WatchSubscriptions measures the lag of the subscribing queues that this agent leads, until it stops.
 func (em *Emitter) WatchSubscriptions() {
@@ -32,7 +32,7 @@ func (em *Emitter) WatchSubscriptions() {
 		}
 		pause = eventstream.Interval(info.Config.MaxAge)
 		for i, def := range led {
-			ctx, cancel := context.WithTimeout(em.node.Life, measurementWait)
+			ctx, cancel := context.WithTimeout(em.node.Life, measurementTimeout)
 			if err := meters[def.Name].Measure(ctx, stream, def, positions[i], info); err != nil && em.node.Life.Err() == nil {
 				em.node.Throttled.Warn("the lag of a queue behind its events cannot be measured, so status shows an outdated value", "queue", def.Name, "error", err)
 			}

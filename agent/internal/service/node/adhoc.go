@@ -14,8 +14,8 @@ import (
 const (
 	// MaxAdHoc bounds the ad hoc capsules of an agent.
 	MaxAdHoc = 64
-	// adHocIdle is how long an unused one stays, unless another one needs its place.
-	adHocIdle = 30 * time.Second
+	// adHocIdleTimeout is how long an unused one stays, unless another one needs its place.
+	adHocIdleTimeout = 30 * time.Second
 )
 
 var ErrTooManyAdHoc = &api.Error{Code: api.CodeOverloaded, Message: fmt.Sprintf(
@@ -44,18 +44,18 @@ func (n *Node) capsuleFor(name string, stopped *capsule.Capsule) (*capsule.Capsu
 
 // addAdHocLocked makes the ad hoc capsule of some queues. Those that are not in effect yet are left to the definer.
 func (n *Node) addAdHocLocked(queues []string) *capsule.Capsule {
-	written, r := n.Settings().Capsules, n.Roster()
-	whole := adhoc.Capsule(written, queues)
-	parts, c := adhoc.Parts(written, whole), n.newCapsule(whole, r.Seat)
-	n.roster.Store(r.WithAdHoc(whole.Name, c, parts, written))
+	configured, r := n.Settings().Capsules, n.Roster()
+	whole := adhoc.Capsule(configured, queues)
+	parts, c := adhoc.Parts(configured, whole), n.newCapsule(whole, r.Member)
+	n.roster.Store(r.WithAdHoc(whole.Name, c, parts, configured))
 	n.Group.AddCapsule(parts)
-	n.ReviewBackOff()
+	n.UpdateBackOff()
 	for _, part := range parts {
 		for _, queue := range part.Queues {
-			s := r.Seat(queue)
-			s.advising.Lock()
+			s := r.Member(queue)
+			s.adviceMu.Lock()
 			c.Advise(queue, s.advice)
-			s.advising.Unlock()
+			s.adviceMu.Unlock()
 			if def, ok := n.Applied(queue); ok {
 				n.Leases.Define(*def, part)
 				c.Define(*def)
@@ -111,12 +111,12 @@ func (n *Node) RemoveUnusedAdHoc(idle time.Duration) {
 
 // SweepAdHoc removes unused ad hoc capsules until the agent stops.
 func (n *Node) SweepAdHoc() {
-	tick := time.NewTicker(adHocIdle / 3)
+	tick := time.NewTicker(adHocIdleTimeout / 3)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			n.RemoveUnusedAdHoc(adHocIdle)
+			n.RemoveUnusedAdHoc(adHocIdleTimeout)
 		case <-n.Life.Done():
 			return
 		}

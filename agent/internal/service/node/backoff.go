@@ -13,26 +13,26 @@ type capsuleQueue struct{ capsule, queue string }
 
 // backOffs records which capsules leave a queue to a consumer with a higher priority.
 type backOffs struct {
-	mu     sync.Mutex
-	behind map[capsuleQueue]string // describes that consumer; a capsule that does not back off has no entry
+	mu      sync.Mutex
+	reasons map[capsuleQueue]string // describes that consumer; a capsule that does not back off has no entry
 }
 
-// ReviewBackOff has each capsule leave its queues to a capsule with a higher consumer priority, as long as that has an app: one of another
+// UpdateBackOff has each capsule leave its queues to a capsule with a higher consumer priority, as long as that has an app: one of another
 // agent, or another one of this agent.
-func (n *Node) ReviewBackOff() {
+func (n *Node) UpdateBackOff() {
 	n.backOff.mu.Lock()
 	defer n.backOff.mu.Unlock()
-	written := n.Settings().Capsules
+	configured := n.Settings().Capsules
 	r := n.Roster() // second, because it has all that the settings have
-	for _, cc := range slices.Concat(written, r.AdHoc()) {
+	for _, cc := range slices.Concat(configured, r.AdHoc()) {
 		for _, queue := range cc.Queues {
 			key := capsuleQueue{cc.Name, queue}
-			now, before := n.BacksOffFor(cc, queue), n.backOff.behind[key]
+			now, before := n.BackOffReason(cc, queue), n.backOff.reasons[key]
 			if now == before {
 				continue
 			}
 			log := n.Log.With("capsule", cc.Name, "queue", queue)
-			if n.backOff.behind[key] = now; now != "" {
+			if n.backOff.reasons[key] = now; now != "" {
 				log.Info("backing off: a peer with a higher consumer priority serves the queue", "peer", now)
 			} else {
 				log.Info("no longer backing off: no peer with a higher consumer priority serves the queue any more", "peer", before)
@@ -46,11 +46,11 @@ func (n *Node) ReviewBackOff() {
 func (n *Node) forgetBackOff(capsule string) {
 	n.backOff.mu.Lock()
 	defer n.backOff.mu.Unlock()
-	maps.DeleteFunc(n.backOff.behind, func(key capsuleQueue, _ string) bool { return key.capsule == capsule })
+	maps.DeleteFunc(n.backOff.reasons, func(key capsuleQueue, _ string) bool { return key.capsule == capsule })
 }
 
-// BacksOffFor names the capsule to which cc leaves a queue: the highest one with a priority above that of cc; "" is none.
-func (n *Node) BacksOffFor(cc config.Capsule, queue string) (who string) {
+// BackOffReason names the capsule to which cc leaves a queue: the highest one with a priority above that of cc; "" is none.
+func (n *Node) BackOffReason(cc config.Capsule, queue string) (reason string) {
 	if def, _ := n.Group.Definition(queue); def.SingleActiveConsumer {
 		return "" // there the lease decides
 	}
@@ -65,7 +65,7 @@ func (n *Node) BacksOffFor(cc config.Capsule, queue string) (who string) {
 		if p.Agent == n.Settings().Agent.ID {
 			of = "this agent"
 		}
-		who = fmt.Sprintf("capsule %s of %s has consumer priority %d", p.Name, of, p.ConsumerPriority)
+		reason = fmt.Sprintf("capsule %s of %s has consumer priority %d", p.Name, of, p.ConsumerPriority)
 	}
-	return who
+	return reason
 }

@@ -36,13 +36,13 @@ func (n *Node) Pull(ctx context.Context, name string, r capsule.Request) ([]*bro
 func (n *Node) Capsules() []config.Capsule { return n.Settings().Capsules }
 
 // newCapsule makes a capsule, which serves no queue yet.
-func (n *Node) newCapsule(cc config.Capsule, seatOf func(queue string) *MemberHandle) *capsule.Capsule {
-	name, seats := cc.Name, map[string]capsule.Seat{}
+func (n *Node) newCapsule(cc config.Capsule, memberOf func(queue string) *MemberHandle) *capsule.Capsule {
+	name, members := cc.Name, map[string]capsule.Seat{}
 	for _, q := range cc.Queues {
-		seats[q] = seatOf(q)
+		members[q] = memberOf(q)
 	}
 	c := capsule.New(capsule.Options{
-		Name: name, Queues: cc.Queues, Concurrency: cc.Concurrency, PollInterval: n.Settings().Agent.PollInterval, Seats: seats,
+		Name: name, Queues: cc.Queues, Concurrency: cc.Concurrency, PollInterval: n.Settings().Agent.PollInterval, Seats: members,
 		Boot: n.Client.Boot(), Counters: &n.Counters, Warn: n.Throttled.Warn,
 		Unused: func(m *broker.Message) {
 			settler{n}.Return(m, queue.Settlement{Result: queue.Unused, Reason: "no worker needed it any more"}, func(api.Status) {})
@@ -52,8 +52,8 @@ func (n *Node) newCapsule(cc config.Capsule, seatOf func(queue string) *MemberHa
 		Failing: func(on bool) { n.Group.SetFailing(name, on) },
 		Want:    func(queue string, want bool) { n.Leases.Want(name, queue, want) },
 		Idle: func(queue string) {
-			if one := n.Leases.Find(name, queue); one != nil {
-				one.Idle()
+			if candidate := n.Leases.Find(name, queue); candidate != nil {
+				candidate.Idle()
 			}
 		},
 		Taken: func(queue string, jobs int) {
@@ -62,18 +62,18 @@ func (n *Node) newCapsule(cc config.Capsule, seatOf func(queue string) *MemberHa
 			}
 		},
 	})
-	configure(c, &cc)
+	configureCapsule(c, &cc)
 	return c
 }
 
-// configure gives a capsule the settings that can change while it serves.
-func configure(c *capsule.Capsule, cc *config.Capsule) {
+// configureCapsule gives a capsule the settings that can change while it serves.
+func configureCapsule(c *capsule.Capsule, cc *config.Capsule) {
 	c.SetCapacity(cc.Concurrency, cc.FollowsSlots)
 	c.SetTurns(cc.Order == config.OrderTurns)
 }
 
-// work tells the capsules that a queue's leader has called.
-func (n *Node) work(queue string) {
+// wakeCapsules tells the capsules that a queue's leader has called.
+func (n *Node) wakeCapsules(queue string) {
 	n.Counters.Wakeups.Add(queue, "")
 	for _, c := range n.Readers(queue) {
 		c.Work(queue)

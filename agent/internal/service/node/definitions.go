@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// newQueuePatience is how long a reload or a first use waits for a new queue to serve.
-	newQueuePatience = 5 * time.Second
+	// newQueueTimeout is how long a reload or a first use waits for a new queue to serve.
+	newQueueTimeout = 5 * time.Second
 	// QueuePollInterval is how often it looks.
 	QueuePollInterval = 5 * time.Millisecond
 )
@@ -61,7 +61,7 @@ func (n *Node) Serves(queue string) bool {
 
 // AwaitQueues waits a while for queues to serve. Those that do not are reported by watchProblems.
 func (n *Node) AwaitQueues(ctx context.Context, queues ...string) {
-	ctx, cancel := context.WithTimeout(ctx, newQueuePatience)
+	ctx, cancel := context.WithTimeout(ctx, newQueueTimeout)
 	defer cancel()
 	for slices.ContainsFunc(queues, func(queue string) bool { return !n.Serves(queue) }) {
 		select {

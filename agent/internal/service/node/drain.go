@@ -34,15 +34,15 @@ func (n *Node) State() string {
 // AwaitDrain waits until nothing is in an app's hands, or on its way there: what a capsule has given to a pull is in the
 // book only a moment later.
 func (n *Node) AwaitDrain() {
-	const moment = 5 * time.Millisecond
+	const pollInterval = 5 * time.Millisecond
 	ctx, cancel := context.WithTimeout(context.Background(), n.Settings().Agent.DrainTimeout)
 	defer cancel()
-	for ; n.Book.WaitIdle(ctx) == nil && ctx.Err() == nil; time.Sleep(moment) {
-		onTheirWay := 0
+	for ; n.Book.WaitIdle(ctx) == nil && ctx.Err() == nil; time.Sleep(pollInterval) {
+		inFlight := 0
 		for c := range n.Roster().Capsules() { // the sum does not depend on the order
-			onTheirWay += c.Status().InFlight
+			inFlight += c.Status().InFlight
 		}
-		if onTheirWay == 0 {
+		if inFlight == 0 {
 			return
 		}
 	}

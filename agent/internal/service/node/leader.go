@@ -12,13 +12,13 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-var errLeaderKnowsNoTenants = &api.Error{Code: api.CodeBroker, Message: "the queue's leader runs an older version of Fairlead: finish the upgrade"}
+var errLeaderTooOld = &api.Error{Code: api.CodeBroker, Message: "the queue's leader runs an older version of Fairlead: finish the upgrade"}
 
 // AskLeader asks a queue's leader. While there is none, it asks again for as long as a change of leaders may take.
 func (n *Node) AskLeader(ctx context.Context, name string, d leader.Do) (*leader.Answer, error) {
 	answer, ok := leadercall.Ask(ctx, n.Member(name).Do, d)
 	if !ok {
-		return nil, n.LeaderSilent(name)
+		return nil, n.LeaderUnavailableError(name)
 	}
 	return answer, nil
 }
@@ -30,7 +30,7 @@ func (n *Node) AskAboutTenant(ctx context.Context, name string, t leader.Tenant)
 	case err != nil:
 		return nil, apierror.Broker(err)
 	case answer.Tenant == nil:
-		return nil, errLeaderKnowsNoTenants
+		return nil, errLeaderTooOld
 	}
 	return answer.Tenant, nil
 }

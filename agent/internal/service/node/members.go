@@ -29,19 +29,19 @@ type sharedByMembers struct {
 // MemberHandle is this agent's part in a queue.
 type MemberHandle struct {
 	*leader.Seat
-	world    *world.World
-	counting sync.WaitGroup     // counts of delayed messages that are under way
-	Ticks    recurring.UnderWay // of the schedules that were set through the API
-	Pages    recurring.Pager    // of those schedules
+	world         *world.World
+	delayedCounts sync.WaitGroup     // counts of delayed messages that are under way
+	Ticks         recurring.UnderWay // of the schedules that were set through the API
+	Pages         recurring.Pager    // of those schedules
 
-	advising sync.Mutex
+	adviceMu sync.Mutex
 	advice   queue.Advice // the leader's latest, for capsules that are made later
 }
 
 // leave ends the seat's member. If it leads, it hands over.
 func (s *MemberHandle) leave() {
 	s.Close()
-	s.counting.Wait()
+	s.delayedCounts.Wait()
 	s.world.Close()
 }
 
@@ -57,15 +57,15 @@ func (n *Node) connectClientToMembers(reconnected func()) {
 	n.Client.Notify(func(up bool) {
 		if up {
 			reconnected()
-			for _, member := range n.Roster().Seats() { // order does not matter: the members are independent
+			for _, member := range n.Roster().Members() { // order does not matter: the members are independent
 				member.Post((*leader.Member).Reconnected)
 			}
 		}
 	})
 }
 
-// newSeat starts this agent's member of a queue. The member calls back at once, so possibly before the roster contains it.
-func (n *Node) newSeat(q config.Queue) (*MemberHandle, error) {
+// newMember starts this agent's member of a queue. The member calls back at once, so possibly before the roster contains it.
+func (n *Node) newMember(q config.Queue) (*MemberHandle, error) {
 	loop := loop.New()
 	inForce := func() config.Queue {
 		if def, ok := n.Group.Definition(q.Name); ok {
@@ -85,16 +85,16 @@ func (n *Node) newSeat(q config.Queue) (*MemberHandle, error) {
 		NewLeader: func() { n.Client.NewLeader(q.Name) },
 		Holds:     map[string]string{Starting: "this agent has not set the queue up yet"},
 		Revoked:   func(list []queue.Holding) { n.Book.Lose(q.Name, list) },
-		Work:      func() { n.work(q.Name) },
+		Work:      func() { n.wakeCapsules(q.Name) },
 		CountDelayed: func(done func([]uint64)) {
-			s.counting.Go(func() {
+			s.delayedCounts.Go(func() {
 				levels := n.countDelayed(q.Name)
 				loop.Post(func() { done(levels) })
 			})
 		},
 		Advised: func(advice queue.Advice) {
-			s.advising.Lock()
-			defer s.advising.Unlock()
+			s.adviceMu.Lock()
+			defer s.adviceMu.Unlock()
 			s.advice = advice
 			for _, c := range n.Readers(q.Name) {
 				c.Advise(q.Name, advice)
@@ -125,8 +125,8 @@ func (n *Node) ForwardControls(name string) {
 	}
 }
 
-// replan tells this agent's member of a queue that a tenant's assigned plan has changed.
-func (n *Node) replan(name, key string) {
+// forwardPlanChange tells this agent's member of a queue that a tenant's assigned plan has changed.
+func (n *Node) forwardPlanChange(name, key string) {
 	if s := n.Member(name); s != nil {
 		s.Post(func(m *leader.Member) { m.Replan(key) })
 	}

@@ -61,7 +61,7 @@ func New(cfg *config.Config, log hclog.Logger) *Node {
 	n.settings.Store(cfg)
 	n.setupProblem.Store(new(string))
 	n.roster.Store(new(roster.Roster[*MemberHandle]))
-	n.backOff.behind = map[capsuleQueue]string{}
+	n.backOff.reasons = map[capsuleQueue]string{}
 	return n
 }
 
@@ -87,7 +87,7 @@ func (n *Node) Join(client *broker.Client, started time.Time, hooks Hooks) error
 		TTL: func() time.Duration { return n.Settings().Coordination.LeaseTTL }, Capsule: n.Capsule, Revoke: n.Book.Revoke,
 	})
 	n.Controls = controls.New(client.Bucket(), cfg.Agent.ID, n.Log.Named("controls"), n.ForwardControls)
-	n.Controls.FollowPlans(n.replan)
+	n.Controls.FollowPlans(n.forwardPlanChange)
 	n.followBackupHolds()
 	n.Book.Join(client.Boot())
 	n.connectClientToMembers(hooks.Reconnected)
@@ -98,7 +98,7 @@ func (n *Node) Join(client *broker.Client, started time.Time, hooks Hooks) error
 		n.ForwardControls(q.Name) // the queue had no member when the store reported its controls
 	}
 	n.Group.Notify(func(redefined []string) { // an agent came or went, or other definitions are in force
-		n.ReviewBackOff()
+		n.UpdateBackOff()
 		n.Leases.PeersChanged()
 		if len(redefined) > 0 {
 			hooks.DefinitionsChanged()
@@ -113,10 +113,10 @@ func (n *Node) Leave(ctx context.Context) (err error) {
 	if n.Client == nil {
 		return nil
 	}
-	if left := errors.Join(n.Leases.Stop(ctx), n.Group.Stop(ctx)); n.Client.Connected() {
-		err = left
+	if stopErr := errors.Join(n.Leases.Stop(ctx), n.Group.Stop(ctx)); n.Client.Connected() {
+		err = stopErr
 	}
-	for _, member := range n.Roster().Seats() { // order does not matter: the members are independent
+	for _, member := range n.Roster().Members() { // order does not matter: the members are independent
 		member.leave()
 	}
 	n.Client.Close()

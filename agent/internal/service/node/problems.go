@@ -32,7 +32,7 @@ func (n *Node) WatchProblems() {
 		case <-n.Life.Done():
 			return
 		}
-		for name := range n.Roster().Seats() { // each by itself
+		for name := range n.Roster().Members() { // each by itself
 			n.Problems.Report(name, diskFailed, n.Client.Streams.DiskFailure(name))
 			found, message := n.diagnose(name)
 			if found == "" || served[name].IsZero() {
@@ -98,8 +98,8 @@ func ProblemWarnings(list []api.Problem) (warnings []string) {
 	return warnings
 }
 
-// LeaderSilent returns the error for a call that a queue's leader did not answer, with the cause if one is known.
-func (n *Node) LeaderSilent(queue string) *api.Error {
+// LeaderUnavailableError returns the error for a call that a queue's leader did not answer, with the cause if one is known.
+func (n *Node) LeaderUnavailableError(queue string) *api.Error {
 	message := "the leader of queue " + queue + " does not answer, or NATS is unreachable. Try again in a moment. If this continues, run fairlead status to see why"
 	if known := n.Problems.Of(queue); len(known) > 0 {
 		message = strings.Join(ProblemWarnings(known), "; ")

@@ -12,7 +12,7 @@ import (
 func (n *Node) Roster() *roster.Roster[*MemberHandle] { return n.roster.Load() }
 
 // Member returns this agent's seat in a queue, or nil.
-func (n *Node) Member(queue string) *MemberHandle { return n.Roster().Seat(queue) }
+func (n *Node) Member(queue string) *MemberHandle { return n.Roster().Member(queue) }
 
 // Capsule returns the capsule with this name, or nil.
 func (n *Node) Capsule(name string) *capsule.Capsule { return n.Roster().Capsule(name) }
@@ -24,7 +24,7 @@ func (n *Node) Readers(queue string) iter.Seq2[*config.Capsule, *capsule.Capsule
 
 // GrowLocked adds the queues and capsules of cfg that the agent lacks: all of them, or none after an error. Calls must not overlap.
 func (n *Node) GrowLocked(cfg *config.Config) error {
-	next, err := n.Roster().Grow(cfg, roster.Factory[*MemberHandle]{NewSeat: n.newSeat, CloseSeat: (*MemberHandle).leave, NewCapsule: n.newCapsule})
+	next, err := n.Roster().Grow(cfg, roster.Factory[*MemberHandle]{NewMember: n.newMember, CloseMember: (*MemberHandle).leave, NewCapsule: n.newCapsule})
 	if err != nil {
 		return err
 	}
@@ -46,6 +46,6 @@ func (n *Node) SetSettingsLocked(cfg *config.Config) {
 	n.Group.SetCapsules(cfg.Capsules)
 	n.settings.Store(cfg)
 	for _, c := range cfg.Capsules {
-		configure(n.Capsule(c.Name), &c)
+		configureCapsule(n.Capsule(c.Name), &c)
 	}
 }

@@ -25,10 +25,10 @@ func (st settler) settle(messages []*broker.Message, list []queue.Settlement, do
 		return
 	}
 	for i, m := range messages {
-		how := &list[i]
-		how.Seq, how.Delivery, how.Fence = m.Seq, tokenOf(m), m.Fence()
-		if how.Output != "" {
-			st.boundOutput(m, how)
+		settlement := &list[i]
+		settlement.Seq, settlement.Delivery, settlement.Fence = m.Seq, tokenOf(m), m.Fence()
+		if settlement.Output != "" {
+			st.boundOutput(m, settlement)
 		}
 	}
 	s.Post(func(m *leader.Member) { m.Settle(list, done) })
@@ -37,9 +37,9 @@ func (st settler) settle(messages []*broker.Message, list []queue.Settlement, do
 func tokenOf(m *broker.Message) journal.Delivery { return journal.Delivery{Boot: m.Boot, Take: m.Take} }
 
 // boundOutput drops an output that cannot be kept. The job is acked all the same.
-func (st settler) boundOutput(m *broker.Message, how *queue.Settlement) {
+func (st settler) boundOutput(m *broker.Message, settlement *queue.Settlement) {
 	def, _ := st.node.Definition(m.Queue)
-	size, server := int64(len(how.Output)), st.node.Client.MaxPayload()
+	size, server := int64(len(settlement.Output)), st.node.Client.MaxPayload()
 	var why string
 	switch {
 	case def.History == nil:
@@ -48,27 +48,27 @@ func (st settler) boundOutput(m *broker.Message, how *queue.Settlement) {
 		why = "it is larger than history.max_output"
 	case server > 0 && size > server/2: // it travels as base64, beside other settlements
 		why = "the output is larger than half of the NATS server's max_payload"
-	case jsonfield.Deeper([]byte(how.Output), maxOutputDepth):
+	case jsonfield.Deeper([]byte(settlement.Output), maxOutputDepth):
 		why = "it is nested too deeply"
 	default:
 		return
 	}
-	how.Output, how.OutputDropped = "", def.History != nil
+	settlement.Output, settlement.OutputDropped = "", def.History != nil
 	st.node.Counters.OutputsDropped.Add(m.Queue, "")
 	st.node.Throttled.Warn("a job's output was dropped: "+why, "queue", m.Queue, "seq", m.Seq, "bytes", size)
 }
 
-func (st settler) Finish(list []*broker.Message, how []queue.Settlement, done func([]api.Status)) {
-	st.settle(list, how, done)
+func (st settler) Finish(list []*broker.Message, settlements []queue.Settlement, done func([]api.Status)) {
+	st.settle(list, settlements, done)
 }
 
-func (st settler) Return(m *broker.Message, how queue.Settlement, done func(api.Status)) {
-	if !how.Said && (how.Result == queue.Lost || how.Result == queue.Unused || how.Result == queue.TimedOut) {
-		how.By = st.node.Client.Boot()
+func (st settler) Return(m *broker.Message, settlement queue.Settlement, done func(api.Status)) {
+	if !settlement.Said && (settlement.Result == queue.Lost || settlement.Result == queue.Unused || settlement.Result == queue.TimedOut) {
+		settlement.By = st.node.Client.Boot()
 	}
-	st.logReturn(m, &how)
-	st.settle([]*broker.Message{m}, []queue.Settlement{how}, func(answers []api.Status) {
-		if answers[0] == api.StatusOK && how.Result != queue.Reject {
+	st.logReturn(m, &settlement)
+	st.settle([]*broker.Message{m}, []queue.Settlement{settlement}, func(answers []api.Status) {
+		if answers[0] == api.StatusOK && settlement.Result != queue.Reject {
 			st.node.Counters.Returned.Add(1)
 		}
 		done(answers[0])
@@ -76,26 +76,26 @@ func (st settler) Return(m *broker.Message, how queue.Settlement, done func(api.
 }
 
 // logReturn logs the ends of deliveries that an operator would ask about.
-func (st settler) logReturn(m *broker.Message, how *queue.Settlement) {
+func (st settler) logReturn(m *broker.Message, settlement *queue.Settlement) {
 	warn := func(sentence string, more ...any) {
 		st.node.Throttled.Warn(sentence, append([]any{"queue", m.Queue, "seq", m.Seq, "key", m.Key, "attempt", m.Attempt}, more...)...)
 	}
 	switch {
-	case how.Result == queue.TimedOut && how.Crashed:
-		warn("a job reached its timeout while its worker was blocked: the attempt is lost", "error", how.Reason)
-	case how.Result == queue.TimedOut:
-		warn("a job reached its timeout: the attempt has failed", "error", how.Reason)
-	case how.Crashed:
+	case settlement.Result == queue.TimedOut && settlement.Crashed:
+		warn("a job reached its timeout while its worker was blocked: the attempt is lost", "error", settlement.Reason)
+	case settlement.Result == queue.TimedOut:
+		warn("a job reached its timeout: the attempt has failed", "error", settlement.Reason)
+	case settlement.Crashed:
 		warn("a worker's session ended while it held a job: the attempt is lost")
-	case how.Stop == queue.WorkerStop:
+	case settlement.Stop == queue.WorkerStop:
 		warn("a worker stopped before it had finished a job: give workers a longer grace period at shutdown")
-	case how.WholeQueue:
-		warn("the queue is snoozed: no job starts until the delay is over", "delay", how.Delay.String())
-	case how.WholeKey:
-		warn("a tenant is snoozed: none of its jobs starts until the delay is over", "delay", how.Delay.String())
-	case how.Result == queue.Nack && m.Attempt == m.MaxAttempts && how.Delay > 0:
+	case settlement.WholeQueue:
+		warn("the queue is snoozed: no job starts until the delay is over", "delay", settlement.Delay.String())
+	case settlement.WholeKey:
+		warn("a tenant is snoozed: none of its jobs starts until the delay is over", "delay", settlement.Delay.String())
+	case settlement.Result == queue.Nack && m.Attempt == m.MaxAttempts && settlement.Delay > 0:
 		warn("a job asked for a later retry on its last attempt. No attempts are left, so it is not retried: use a snooze to wait without using an attempt")
-	case how.Result == queue.Nack && m.Attempt == m.MaxAttempts:
+	case settlement.Result == queue.Nack && m.Attempt == m.MaxAttempts:
 		warn("a job failed its last attempt, and is not retried")
 	}
 }

@@ -49,8 +49,8 @@ func (b *Board) Report(queue, reason, message string) {
 	if b == nil {
 		return
 	}
-	lasted, news := b.set(key{queue, reason}, message, time.Now())
-	if !news {
+	lasted, shouldLog := b.set(key{queue, reason}, message, time.Now())
+	if !shouldLog {
 		return
 	}
 	log := b.log.With("queue", cmp.Or(queue, "*"), "reason", reason)
@@ -68,7 +68,7 @@ func (b *Board) Report(queue, reason, message string) {
 func (b *Board) Clear(queue, reason string) { b.Report(queue, reason, "") }
 
 // set records a report, and returns whether it deserves a log line.
-func (b *Board) set(k key, message string, now time.Time) (lasted time.Duration, news bool) {
+func (b *Board) set(k key, message string, now time.Time) (lasted time.Duration, shouldLog bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	p := b.open[k]

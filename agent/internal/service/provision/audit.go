@@ -10,13 +10,13 @@ import (
 const (
 	// auditInterval is the time between two audits of a queue's streams.
 	auditInterval = 10 * time.Second
-	// auditsAtOnce bounds the queues that are audited together.
-	auditsAtOnce = 16
+	// auditConcurrency bounds the queues that are audited together.
+	auditConcurrency = 16
 
-	// blindInterval is the time between two looks at the bucket's watch.
-	blindInterval = 250 * time.Millisecond
-	// sightInterval is that time while it cannot: the queue may have no other agent to lead it.
-	sightInterval = 25 * time.Millisecond
+	// watchCheckInterval is the time between two looks at the bucket's watch.
+	watchCheckInterval = 250 * time.Millisecond
+	// watchRecheckInterval is that time while it cannot: the queue may have no other agent to lead it.
+	watchRecheckInterval = 25 * time.Millisecond
 )
 
 // Reasons for which an agent must not lead a queue, besides [node.Starting].
@@ -38,7 +38,7 @@ func (r *Reconciler) auditStreams() {
 			return
 		}
 		var audits sync.WaitGroup
-		slots, audited := make(chan struct{}, auditsAtOnce), false
+		slots, audited := make(chan struct{}, auditConcurrency), false
 		for _, def := range r.node.Group.Definitions() {
 			_, defined := r.node.Applied(def.Name)
 			if again, _ := suspect.Load(def.Name); !defined || again != true && !r.node.Member(def.Name).Position().Leads {
@@ -71,21 +71,21 @@ func (r *Reconciler) auditQueue(def config.Queue) bool {
 	return changed || shared != nil
 }
 
-// barWhileBlind keeps this agent from leading whenever it cannot watch the bucket, until it stops.
-func (r *Reconciler) barWhileBlind() {
-	tick := time.NewTicker(blindInterval)
+// monitorBucketWatch keeps this agent from leading whenever it cannot watch the bucket, until it stops.
+func (r *Reconciler) monitorBucketWatch() {
+	tick := time.NewTicker(watchCheckInterval)
 	defer tick.Stop()
 	var barred time.Time
 	for {
 		select {
 		case now := <-tick.C:
 			switch {
-			case now.Sub(barred) < blindInterval && r.node.Client.Bucket().Blind() != nil: // no news that is worth waking every queue
-			case r.reviewBlindness():
+			case now.Sub(barred) < watchCheckInterval && r.node.Client.Bucket().Blind() != nil: // no news that is worth waking every queue
+			case r.checkBucketWatch():
 				barred = now
-				tick.Reset(sightInterval)
+				tick.Reset(watchRecheckInterval)
 			default:
-				tick.Reset(blindInterval)
+				tick.Reset(watchCheckInterval)
 			}
 		case <-r.node.Life.Done():
 			return
@@ -93,17 +93,17 @@ func (r *Reconciler) barWhileBlind() {
 	}
 }
 
-// reviewBlindness bars the queues while the bucket cannot be watched, and reports whether that is so.
-func (r *Reconciler) reviewBlindness() (blind bool) {
-	r.blindness.Lock()
-	defer r.blindness.Unlock()
+// checkBucketWatch bars the queues while the bucket cannot be watched, and reports whether that is so.
+func (r *Reconciler) checkBucketWatch() (down bool) {
+	r.watchMu.Lock()
+	defer r.watchMu.Unlock()
 	err := r.node.Client.Bucket().Blind()
-	if err == nil && !r.blind {
+	if err == nil && !r.watchDown {
 		return false
 	}
-	r.blind = err != nil
-	for name := range r.node.Roster().Seats() { // each by itself
+	r.watchDown = err != nil
+	for name := range r.node.Roster().Members() { // each by itself
 		r.node.BarFromLeading(name, bucketUnwatched, err)
 	}
-	return r.blind
+	return r.watchDown
 }

@@ -24,7 +24,7 @@ func (r *Reconciler) prepare(ctx context.Context, survey *streams.Survey, defs [
 		return err
 	}
 	r.node.Client.Streams.Expect(defs)
-	r.reviewBlindness()
+	r.checkBucketWatch()
 	return r.ensureBucket(ctx)
 }
 

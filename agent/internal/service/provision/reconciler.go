@@ -51,8 +51,8 @@ type Reconciler struct {
 	bucket    config.Coordination // as the bucket was last set up
 	events    config.Events       // likewise the event stream
 
-	blindness sync.Mutex
-	blind     bool // the members were told that the bucket cannot be watched
+	watchMu   sync.Mutex
+	watchDown bool // the members were told that the bucket cannot be watched
 }
 
 // New returns a reconciler that does nothing until Start is called.
@@ -81,39 +81,39 @@ func (r *Reconciler) DefinitionsChanged() { loop.Signal(r.changed) }
 func (r *Reconciler) Reconnected() { loop.Signal(r.reachable) }
 
 func (r *Reconciler) run() {
-	if !r.until("coordination bucket", r.join) {
+	if !r.retry("coordination bucket", r.join) {
 		return
 	}
-	r.node.Go(r.barWhileBlind)
-	if !r.until("queues", r.define) {
+	r.node.Go(r.monitorBucketWatch)
+	if !r.retry("queues", r.applyDefinitions) {
 		return
 	}
 	close(r.ready)
 	r.node.Go(r.auditStreams)
-	look := time.NewTicker(5 * time.Second) // what is wrong with streams is so for long
-	defer look.Stop()
+	tick := time.NewTicker(5 * time.Second) // what is wrong with streams is so for long
+	defer tick.Stop()
 	for {
 		select {
 		case <-r.changed:
-			if !r.until("queues", r.define) {
+			if !r.retry("queues", r.applyDefinitions) {
 				return
 			}
-		case <-look.C:
-			r.lookAtStreams()
+		case <-tick.C:
+			r.checkStreams()
 		case <-r.node.Life.Done():
 			return
 		}
 	}
 }
 
-// lookAtStreams looks whether the sources of queues can be read and how they are stored, and tries again to put limits per key in force
+// checkStreams looks whether the sources of queues can be read and how they are stored, and tries again to put limits per key in force
 // that would have dropped messages.
-func (r *Reconciler) lookAtStreams() {
+func (r *Reconciler) checkStreams() {
 	ctx, cancel := context.WithTimeout(r.node.Life, 10*time.Second)
 	defer cancel()
 	pending, _ := r.node.Client.Streams.Pending()
 	for _, def := range r.node.Group.Definitions() {
-		r.lookAtSources(ctx, def)
+		r.checkSources(ctx, def)
 		if slices.Contains(pending, def.Name) {
 			_ = r.node.Client.Streams.Ensure(ctx, def) // the warning stays
 		}
@@ -121,10 +121,10 @@ func (r *Reconciler) lookAtStreams() {
 	}
 }
 
-// until tries a step until it succeeds, at growing intervals and as soon as NATS is back; false when the agent stops.
-func (r *Reconciler) until(what string, step func(context.Context) error) bool {
-	const least, most = 250 * time.Millisecond, 5 * time.Second
-	pause := least
+// retry tries a step until it succeeds, at growing intervals and as soon as NATS is back; false when the agent stops.
+func (r *Reconciler) retry(what string, step func(context.Context) error) bool {
+	const minBackoff, maxBackoff = 250 * time.Millisecond, 5 * time.Second
+	pause := minBackoff
 	for try := 0; ; try++ {
 		ctx, cancel := context.WithTimeout(r.node.Life, 10*time.Second)
 		err := step(ctx)
@@ -145,9 +145,9 @@ func (r *Reconciler) until(what string, step func(context.Context) error) bool {
 		}
 		select {
 		case <-time.After(pause):
-			pause = min(2*pause, most)
+			pause = min(2*pause, maxBackoff)
 		case <-r.reachable:
-			pause = least
+			pause = minBackoff
 		case <-r.node.Life.Done():
 			return false
 		}
@@ -180,10 +180,10 @@ func (r *Reconciler) join(ctx context.Context) error {
 	return err
 }
 
-// define puts definitions into effect that are not: first the stream, then the capsules. What fails stays to be done.
-func (r *Reconciler) define(ctx context.Context) error {
+// applyDefinitions puts definitions into effect that are not: first the stream, then the capsules. What fails stays to be done.
+func (r *Reconciler) applyDefinitions(ctx context.Context) error {
 	defs := r.node.Group.Definitions()
-	due, hashes := r.notInEffect(defs)
+	due, hashes := r.pendingDefinitions(defs)
 	survey := r.node.Client.Streams.Survey(ctx, due)
 	defer survey.Close()
 	if err := r.prepare(ctx, survey, defs); err != nil {
@@ -191,7 +191,7 @@ func (r *Reconciler) define(ctx context.Context) error {
 	}
 	errs := []error{r.ensureEvents(ctx)} // queues that do not subscribe work without it
 	var inspections errgroup.Group
-	inspections.SetLimit(auditsAtOnce)
+	inspections.SetLimit(auditConcurrency)
 	ensure := func(def config.Queue) error { return survey.Ensure(ctx, def) }
 	survey.Each(ctx, due, ensure, func(def config.Queue, err error) {
 		delete(r.effective, def.Name)                            // a stream that could not be changed may have been
@@ -215,22 +215,22 @@ func (r *Reconciler) define(ctx context.Context) error {
 		r.node.Apply(def)
 		r.effective[def.Name] = hashes[def.Name]
 	})
-	_ = inspections.Wait() // lookAtStreams repeats an inspection that failed
-	r.node.ReviewBackOff() // a queue may have got a lease, or have none any more
+	_ = inspections.Wait() // checkStreams repeats an inspection that failed
+	r.node.UpdateBackOff() // a queue may have got a lease, or have none any more
 	return errors.Join(errs...)
 }
 
-// notInEffect returns the definitions that are not in effect, and by queue the value that r.effective gets once they are.
-func (r *Reconciler) notInEffect(defs []config.Queue) (due []config.Queue, hashes map[string]string) {
+// pendingDefinitions returns the definitions that are not in effect, and by queue the value that r.effective gets once they are.
+func (r *Reconciler) pendingDefinitions(defs []config.Queue) (due []config.Queue, hashes map[string]string) {
 	hashes = map[string]string{}
 	for _, def := range defs {
-		written := 0
+		configured := 0
 		for cc := range r.node.Readers(def.Name) {
 			if !adhoc.Is(cc.Name) { // an ad hoc one takes what is in effect when it is made
-				written++
+				configured++
 			}
 		}
-		hashes[def.Name] = fmt.Sprint(def.Hash(), " ", written) // those are only ever added
+		hashes[def.Name] = fmt.Sprint(def.Hash(), " ", configured) // those are only ever added
 		if r.effective[def.Name] != hashes[def.Name] {
 			due = append(due, def)
 		}

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// replicaWait bounds how long a status waits for the descriptions of streams.
-const replicaWait = time.Second
+// replicaRefreshTimeout bounds how long a status waits for the descriptions of streams.
+const replicaRefreshTimeout = time.Second
 
 // replicaRefresh lets concurrent requests for the status share one refresh, and limits how often they cause one.
 type replicaRefresh struct {
@@ -26,10 +26,10 @@ func (r *Reconciler) RefreshReplicas() {
 			return nil, nil
 		}
 		r.refresh.last.Store(new(time.Now()))
-		ctx, cancel := context.WithTimeout(r.node.Life, replicaWait)
+		ctx, cancel := context.WithTimeout(r.node.Life, replicaRefreshTimeout)
 		defer cancel()
 		var inspections errgroup.Group
-		inspections.SetLimit(auditsAtOnce)
+		inspections.SetLimit(auditConcurrency)
 		for _, def := range r.node.Group.Definitions() {
 			if _, defined := r.node.Applied(def.Name); defined && def.Storage.Replicas > 1 && !r.node.Member(def.Name).Position().Leads {
 				inspections.Go(func() error {

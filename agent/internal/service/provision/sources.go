@@ -7,9 +7,9 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// lookAtSources looks at the streams that feed a queue: what keeps one from being read is a warning as long as it lasts. While that cannot be
+// checkSources looks at the streams that feed a queue: what keeps one from being read is a warning as long as it lasts. While that cannot be
 // found out, it stays as it was.
-func (r *Reconciler) lookAtSources(ctx context.Context, def config.Queue) {
+func (r *Reconciler) checkSources(ctx context.Context, def config.Queue) {
 	found, err := r.node.Client.Streams.SourceProblems(ctx, def)
 	if err != nil {
 		return // whatever keeps the queue itself from being looked at is told elsewhere

@@ -6,7 +6,7 @@
 //
 //   - A report changes no job and no setting.
 //   - A queue whose leader does not answer hides no other queue.
-//   - [Reporter.KnownStatus] sends no request, so metrics can call it at every scrape.
+//   - [Reporter.CachedStatus] sends no request, so metrics can call it at every scrape.
 //
 // # Non-guarantees
 //

@@ -15,17 +15,17 @@ import (
 func (rep *Reporter) capsuleQueues(cc config.Capsule, st capsule.Status) []api.CapsuleQueue {
 	list := []api.CapsuleQueue{}
 	for _, queue := range cc.Queues {
-		set, at, backOffFor := rep.node.Controls.Queue(queue), rep.node.Member(queue).Position(), rep.node.BacksOffFor(cc, queue)
+		set, at, backOffFor := rep.node.Controls.Queue(queue), rep.node.Member(queue).Position(), rep.node.BackOffReason(cc, queue)
 		q := api.CapsuleQueue{
 			Name: queue, Paused: set.Paused != nil, PausedKeys: len(set.PausedKeys), Leader: at.Leader, BacksOff: backOffFor != "", BackOffFor: backOffFor,
 		}
 		var lease leases.Status
-		if one := rep.node.Leases.Find(cc.Name, queue); one != nil {
-			lease = one.Status()
-			showLease(&q, lease)
+		if candidate := rep.node.Leases.Find(cc.Name, queue); candidate != nil {
+			lease = candidate.Status()
+			setLeaseStatus(&q, lease)
 		}
 		_, defined := rep.node.Applied(queue)
-		if q.Why = rep.why(&q, st, defined, lease.Gone); q.Why == "" && len(at.Held) > 0 && slices.Contains(st.Dry, queue) {
+		if q.Why = rep.idleReason(&q, st, defined, lease.Gone); q.Why == "" && len(at.Held) > 0 && slices.Contains(st.Dry, queue) {
 			q.Why = "all waiting jobs are held back by a limit: " + at.Held[0].Says
 		}
 		list = append(list, q)
@@ -33,7 +33,7 @@ func (rep *Reporter) capsuleQueues(cc config.Capsule, st capsule.Status) []api.C
 	return list
 }
 
-func showLease(q *api.CapsuleQueue, s leases.Status) {
+func setLeaseStatus(q *api.CapsuleQueue, s leases.Status) {
 	switch {
 	case s.Fence != 0 && s.Yielding:
 		q.Lease = api.LeaseHandingOver
@@ -49,8 +49,8 @@ func showLease(q *api.CapsuleQueue, s leases.Status) {
 	}
 }
 
-// why returns a sentence that says why a capsule does not work on a queue now; "" when it does.
-func (rep *Reporter) why(q *api.CapsuleQueue, st capsule.Status, defined, noBucket bool) string {
+// idleReason returns a sentence that says why a capsule does not work on a queue now; "" when it does.
+func (rep *Reporter) idleReason(q *api.CapsuleQueue, st capsule.Status, defined, noBucket bool) string {
 	known := rep.node.Problems.Of(q.Name)
 	switch {
 	case rep.node.Draining():

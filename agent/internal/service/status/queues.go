@@ -55,7 +55,7 @@ func (rep *Reporter) Queue(ctx context.Context, name string, keys int) (*api.Que
 	set := rep.node.Controls.Queue(name)
 	q.Definition, q.Limits, q.Paused, q.Controls = def, limits(def), set.Paused != nil, set
 	q.Problems = rep.node.Problems.Of(name)
-	q.Warnings = slices.Concat(node.ProblemWarnings(q.Problems), withoutEffect(def, set), rep.reconciler.SourceProblems(name), q.Warnings, rep.upgradeNotice(name))
+	q.Warnings = slices.Concat(node.ProblemWarnings(q.Problems), ineffectiveControlWarnings(def, set), rep.reconciler.SourceProblems(name), q.Warnings, rep.leaderWarnings(name))
 	rep.scheduler.DescribeSchedules(&def, q)
 	subscription, warnings := rep.emitter.SubscriptionStatus(&def)
 	q.Subscription, q.Warnings = subscription, append(q.Warnings, warnings...)
@@ -83,7 +83,7 @@ func (rep *Reporter) Peek(ctx context.Context, queue string, most int, priority 
 func (rep *Reporter) queueStatus(ctx context.Context, def config.Queue, keys int) (*api.QueueStatus, error) {
 	lasting := func(p api.Problem) bool { return time.Since(p.Since) > node.ProblemInterval }
 	if slices.ContainsFunc(rep.node.Problems.Of(def.Name), lasting) && rep.node.Member(def.Name).Position().Leader == "" {
-		return nil, rep.node.LeaderSilent(def.Name) // no ordinary failover: waiting would only hold up the other queues' numbers
+		return nil, rep.node.LeaderUnavailableError(def.Name) // no ordinary failover: waiting would only hold up the other queues' numbers
 	}
 	answer, err := rep.node.AskLeader(ctx, def.Name, leader.Do{Numbers: &keys, Delayed: true})
 	if err != nil {

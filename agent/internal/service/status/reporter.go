@@ -50,11 +50,11 @@ func (rep *Reporter) AddAddressWarning(warning string) {
 
 func (rep *Reporter) Status() *api.AgentStatus {
 	rep.reconciler.RefreshReplicas()
-	return rep.KnownStatus()
+	return rep.CachedStatus()
 }
 
-// KnownStatus returns the status without asking a server.
-func (rep *Reporter) KnownStatus() *api.AgentStatus {
+// CachedStatus returns the status without asking a server.
+func (rep *Reporter) CachedStatus() *api.AgentStatus {
 	s := &api.AgentStatus{
 		Agent: rep.node.Settings().Agent.ID, Version: rep.version, State: rep.node.State(), PID: os.Getpid(), StartedAt: rep.node.Started.UTC(),
 		UptimeSeconds: time.Since(rep.node.Started).Seconds(),
@@ -64,9 +64,9 @@ func (rep *Reporter) KnownStatus() *api.AgentStatus {
 	s.Problems = rep.node.AllProblems()
 	s.Warnings = append(s.Warnings, node.ProblemWarnings(s.Problems)...)
 	rep.emitter.DescribeSubscriptions(s)
-	written := rep.node.Settings().Capsules
+	configured := rep.node.Settings().Capsules
 	r := rep.node.Roster() // second, because it has all that the settings have
-	for _, cc := range slices.Concat(written, r.AdHoc()) {
+	for _, cc := range slices.Concat(configured, r.AdHoc()) {
 		st := r.Capsule(cc.Name).Status()
 		st.Queues = rep.capsuleQueues(cc, st)
 		if last := len(s.Capsules) - 1; last >= 0 && s.Capsules[last].Name == cc.Name { // another part of an ad hoc one
@@ -92,17 +92,17 @@ func (rep *Reporter) warnings() []string {
 	all = append(all, rep.node.Client.Streams.Replicas.Warnings(rep.node.Group.Definitions())...)
 	for _, def := range rep.node.Group.Definitions() {
 		all = append(all, rep.reconciler.SourceProblems(def.Name)...)
-		if seat := rep.node.Member(def.Name); seat != nil {
-			all = append(all, seat.Position().Suggestion)
+		if member := rep.node.Member(def.Name); member != nil {
+			all = append(all, member.Position().Suggestion)
 		}
-		all = append(all, rep.upgradeNotice(def.Name)...)
+		all = append(all, rep.leaderWarnings(def.Name)...)
 		all = append(all, rep.scheduler.Warnings(&def)...)
 	}
 	return slices.DeleteFunc(all, func(warning string) bool { return warning == "" })
 }
 
-// upgradeNotice returns a warning if a feature of a queue waits for older agents, its history cannot be written, or due jobs cannot enter it.
-func (rep *Reporter) upgradeNotice(queue string) (notices []string) {
+// leaderWarnings returns a warning if a feature of a queue waits for older agents, its history cannot be written, or due jobs cannot enter it.
+func (rep *Reporter) leaderWarnings(queue string) (notices []string) {
 	s := rep.node.Member(queue)
 	if s == nil {
 		return nil

@@ -36,8 +36,8 @@ func (rep *Reporter) KeyStat(def config.Queue, k queue.KeyNumbers) api.KeyStat {
 	return s
 }
 
-// withoutEffect warns of what is set for keys that the queue does not tell apart.
-func withoutEffect(def config.Queue, c api.QueueControls) []string {
+// ineffectiveControlWarnings warns of what is set for keys that the queue does not tell apart.
+func ineffectiveControlWarnings(def config.Queue, c api.QueueControls) []string {
 	paused, weights := len(c.PausedKeys), len(c.Weights)
 	if def.KeysApart() {
 		paused = 0

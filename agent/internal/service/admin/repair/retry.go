@@ -49,7 +49,7 @@ func (r *retry) bySequence(ctx context.Context, seqs []uint64) {
 	for i, seq := range seqs {
 		d, err := r.Broker.Dead.Get(ctx, r.Queue.Name, seq)
 		if err == nil {
-			err = r.loadStandings(ctx, []*deadletters.Letter{d})
+			err = r.loadIDStatus(ctx, []*deadletters.Letter{d})
 		}
 		if err != nil {
 			err = r.letterError(seq, err)
@@ -144,11 +144,11 @@ func (r *retry) load(ctx context.Context, listed []*deadletters.Letter) ([]*dead
 		return nil, err
 	}
 	letters = slices.DeleteFunc(letters, func(d *deadletters.Letter) bool { return d == nil })
-	return letters, r.loadStandings(ctx, letters)
+	return letters, r.loadIDStatus(ctx, letters)
 }
 
-// loadStandings asks the leader whether newer versions of the dead letters were published.
-func (r *retry) loadStandings(ctx context.Context, letters []*deadletters.Letter) error {
+// loadIDStatus asks the leader whether newer versions of the dead letters were published.
+func (r *retry) loadIDStatus(ctx context.Context, letters []*deadletters.Letter) error {
 	if !slices.ContainsFunc(letters, func(d *deadletters.Letter) bool { return d.ID != "" }) {
 		return nil
 	}

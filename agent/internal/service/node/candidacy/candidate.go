@@ -21,7 +21,7 @@ type Candidate struct {
 
 	mu      sync.Mutex
 	retired bool           // the lease no longer concerns the capsule
-	tenure  *broker.Tenure // the present one, or the last
+	epoch   *broker.Tenure // the present one, or the last
 }
 
 // Status returns the state of the lease, as this candidate sees it.
@@ -36,8 +36,8 @@ func (c *Candidate) retire() {
 	defer c.mu.Unlock()
 	c.retired = true
 	c.capsule.SetTenure(c.queue, nil)
-	if c.tenure != nil {
-		c.tenure.Free()
+	if c.epoch != nil {
+		c.epoch.Free()
 	}
 }
 
@@ -47,18 +47,18 @@ func (c *Candidate) handle(a leases.Action) {
 	defer c.mu.Unlock()
 	if c.retired {
 		if a.Kind == leases.End && a.Reason != leases.Released { // a released lease leaves no deliveries to revoke
-			c.lost(a)
+			c.revokeDeliveries(a)
 		}
 		return
 	}
 	switch a.Kind {
 	case leases.Begin:
 		c.log.Info("this capsule is the queue's single active consumer now", "fence", a.Fence)
-		c.tenure = broker.NewTenure(a.Fence, c.runner.Held)
-		c.capsule.SetTenure(c.queue, c.tenure)
+		c.epoch = broker.NewTenure(a.Fence, c.runner.Held)
+		c.capsule.SetTenure(c.queue, c.epoch)
 	case leases.End:
 		c.capsule.SetTenure(c.queue, nil)
-		c.lost(a)
+		c.revokeDeliveries(a)
 	case leases.HandOver:
 		c.log.Info("handing over to a candidate with a higher consumer priority, as soon as no job is running")
 		c.capsule.SetHandOver(c.queue, true)
@@ -68,8 +68,8 @@ func (c *Candidate) handle(a leases.Action) {
 	}
 }
 
-// lost revokes the deliveries of a tenure that has ended.
-func (c *Candidate) lost(a leases.Action) {
+// revokeDeliveries revokes the deliveries of a tenure that has ended.
+func (c *Candidate) revokeDeliveries(a leases.Action) {
 	revoked := c.revoke()
 	switch a.Reason {
 	case leases.Released, leases.HandedOver:

@@ -23,8 +23,8 @@ const (
 	// retireAfter is how long a lease is kept after its queue has stopped needing one. An agent that still has the old definition would
 	// otherwise take the lease, and receive the jobs that this agent's apps are running.
 	retireAfter = 2 * time.Second
-	// releaseLimit is how long a retired candidate may take to release its lease.
-	releaseLimit = time.Second
+	// releaseTimeout is how long a retired candidate may take to release its lease.
+	releaseTimeout = time.Second
 )
 
 // Options connect a [Set] to its agent.
@@ -46,24 +46,24 @@ type Options struct {
 type Set struct {
 	o Options
 
-	mu       sync.Mutex
-	list     map[capsuleQueue]*Candidate
-	wanted   map[capsuleQueue]bool // what each capsule said last; it also applies to a candidate that is created later
-	stopping chan struct{}         // closed by Stop
-	retiring sync.WaitGroup        // the candidates whose queues no longer need a lease
+	mu         sync.Mutex
+	candidates map[capsuleQueue]*Candidate
+	wanted     map[capsuleQueue]bool // what each capsule said last; it also applies to a candidate that is created later
+	stopping   chan struct{}         // closed by Stop
+	retiring   sync.WaitGroup        // the candidates whose queues no longer need a lease
 }
 
 type capsuleQueue struct{ capsule, queue string }
 
 // NewSet returns an empty set that follows the leases in the bucket.
 func NewSet(o Options) *Set {
-	s := &Set{o: o, list: map[capsuleQueue]*Candidate{}, wanted: map[capsuleQueue]bool{}, stopping: make(chan struct{})}
+	s := &Set{o: o, candidates: map[capsuleQueue]*Candidate{}, wanted: map[capsuleQueue]bool{}, stopping: make(chan struct{})}
 	o.Bucket.Subscribe(leasePrefix, func(e bucket.Entry) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		for key, one := range s.list { // order does not matter
+		for key, candidate := range s.candidates { // order does not matter
 			if e.Key == leasePrefix+key.queue {
-				one.runner.Watched(e)
+				candidate.runner.Watched(e)
 			}
 		}
 	})
@@ -79,16 +79,16 @@ func (s *Set) Define(def config.Queue, cc config.Capsule) {
 	key := capsuleQueue{cc.Name, def.Name}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	have := s.list[key]
+	have := s.candidates[key]
 	switch {
 	case def.SingleActiveConsumer == (have != nil):
 	case have != nil:
 		s.retireLocked(key, retireAfter)
 	default:
-		s.list[key] = s.newCandidate(cc, def.Name)
+		s.candidates[key] = s.newCandidate(cc, def.Name)
 		s.tellPeersLocked(key)
 		if s.wanted[key] {
-			s.list[key].runner.Tell((*leases.Machine).Want)
+			s.candidates[key].runner.Tell((*leases.Machine).Want)
 		}
 	}
 }
@@ -98,7 +98,7 @@ func (s *Set) Forget(capsule string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.wanted, func(key capsuleQueue, _ bool) bool { return key.capsule == capsule })
-	for key := range s.list { // order does not matter: the entries are independent
+	for key := range s.candidates { // order does not matter: the entries are independent
 		if key.capsule == capsule {
 			s.retireLocked(key, 0)
 		}
@@ -107,35 +107,35 @@ func (s *Set) Forget(capsule string) {
 
 // retireLocked ends a candidate, which releases its lease after a time.
 func (s *Set) retireLocked(key capsuleQueue, after time.Duration) {
-	one := s.list[key]
-	delete(s.list, key)
-	one.retire()
+	candidate := s.candidates[key]
+	delete(s.candidates, key)
+	candidate.retire()
 	s.retiring.Go(func() {
 		select {
 		case <-time.After(after):
 		case <-s.stopping:
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), releaseLimit)
+		ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 		defer cancel()
-		_ = one.runner.Stop(ctx) // a lease that is not released expires
+		_ = candidate.runner.Stop(ctx) // a lease that is not released expires
 	})
 }
 
 func (s *Set) newCandidate(cc config.Capsule, queue string) *Candidate {
-	one := &Candidate{
+	candidate := &Candidate{
 		revoke: s.o.Revoke, queue: queue, capsule: s.o.Capsule(cc.Name), priority: cc.ConsumerPriority, log: s.o.Logger.With("queue", queue, "capsule", cc.Name),
 	}
-	one.runner = leases.Run(s.o.Bucket, leasePrefix+queue, leases.Config{
+	candidate.runner = leases.Run(s.o.Bucket, leasePrefix+queue, leases.Config{
 		ID: candidateID(s.o.Agent, cc.Name), Boot: rand.Text(), TTL: s.o.TTL(),
-	}, one.handle)
-	return one
+	}, candidate.handle)
+	return candidate
 }
 
 // Find returns the candidate of a capsule for a queue, or nil.
 func (s *Set) Find(capsule, queue string) *Candidate {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.list[capsuleQueue{capsule, queue}]
+	return s.candidates[capsuleQueue{capsule, queue}]
 }
 
 // Want sets whether a capsule wants a queue's lease.
@@ -144,12 +144,12 @@ func (s *Set) Want(capsule, queue string, want bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wanted[key] = want
-	switch one := s.list[key]; {
-	case one == nil: // the queue needs no lease any more, or not yet
+	switch candidate := s.candidates[key]; {
+	case candidate == nil: // the queue needs no lease any more, or not yet
 	case want:
-		one.runner.Tell((*leases.Machine).Want)
+		candidate.runner.Tell((*leases.Machine).Want)
 	default:
-		one.runner.Tell((*leases.Machine).Unwant)
+		candidate.runner.Tell((*leases.Machine).Unwant)
 	}
 }
 
@@ -157,33 +157,33 @@ func (s *Set) Want(capsule, queue string, want bool) {
 func (s *Set) PeersChanged() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for key := range s.list { // order does not matter
+	for key := range s.candidates { // order does not matter
 		s.tellPeersLocked(key)
 	}
 }
 
 // tellPeersLocked tells one candidate which other capsules serve its queue with an app.
 func (s *Set) tellPeersLocked(key capsuleQueue) {
-	one := s.list[key]
+	candidate := s.candidates[key]
 	rivals, behind := s.o.Group.Rivals(key.queue, key.capsule)
-	one.capsule.SetBehind(key.queue, behind)
+	candidate.capsule.SetBehind(key.queue, behind)
 	var others []leases.Peer
 	for _, p := range rivals {
 		others = append(others, leases.Peer{ID: candidateID(p.Agent, p.Name), Priority: p.ConsumerPriority})
 	}
-	one.runner.Tell(func(m *leases.Machine, now time.Time) { m.Peers(now, one.priority, others) })
+	candidate.runner.Tell(func(m *leases.Machine, now time.Time) { m.Peers(now, candidate.priority, others) })
 }
 
 // Stop releases all leases. Call it only when no job is being delivered or running, and definitions no longer change.
 func (s *Set) Stop(ctx context.Context) error {
 	close(s.stopping)
-	for _, one := range s.list { // all at the same time
-		one.runner.Tell((*leases.Machine).Unwant)
+	for _, candidate := range s.candidates { // all at the same time
+		candidate.runner.Tell((*leases.Machine).Unwant)
 	}
 	s.retiring.Wait()
 	var errs []error
-	for _, one := range s.list {
-		errs = append(errs, one.runner.Stop(ctx))
+	for _, candidate := range s.candidates {
+		errs = append(errs, candidate.runner.Stop(ctx))
 	}
 	return errors.Join(errs...)
 }

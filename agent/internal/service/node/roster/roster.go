@@ -11,7 +11,7 @@ import (
 
 // Roster holds seats of type S and capsules. The zero value is empty. It is safe for several goroutines.
 type Roster[S capsule.Seat] struct {
-	seats    map[string]S                // by queue
+	members  map[string]S                // by queue
 	capsules map[string]*capsule.Capsule // by name
 	readers  map[string][]config.Capsule // by queue, in the order of the configuration
 	adHoc    []config.Capsule            // the parts of the ad hoc capsules, which are among the readers too
@@ -19,16 +19,16 @@ type Roster[S capsule.Seat] struct {
 
 // Factory makes what a roster lacks.
 type Factory[S capsule.Seat] struct {
-	NewSeat    func(config.Queue) (S, error)
-	CloseSeat  func(S)
-	NewCapsule func(config.Capsule, func(queue string) S) *capsule.Capsule
+	NewMember   func(config.Queue) (S, error)
+	CloseMember func(S)
+	NewCapsule  func(config.Capsule, func(queue string) S) *capsule.Capsule
 }
 
-// Seat returns the seat of a queue, or the zero value.
-func (r *Roster[S]) Seat(queue string) S { return r.seats[queue] }
+// Member returns the seat of a queue, or the zero value.
+func (r *Roster[S]) Member(queue string) S { return r.members[queue] }
 
-// Seats yields the queues with their seats, in no particular order.
-func (r *Roster[S]) Seats() iter.Seq2[string, S] { return maps.All(r.seats) }
+// Members yields the queues with their seats, in no particular order.
+func (r *Roster[S]) Members() iter.Seq2[string, S] { return maps.All(r.members) }
 
 // Capsule returns the capsule with this name, or nil.
 func (r *Roster[S]) Capsule(name string) *capsule.Capsule { return r.capsules[name] }
@@ -57,27 +57,27 @@ func (r *Roster[S]) Readers(queue string) iter.Seq2[*config.Capsule, *capsule.Ca
 // Grow returns a roster that also has the queues and capsules of cfg, and gives the existing capsules their new queues. After an error it
 // has closed the seats that it made, and has touched no capsule.
 func (r *Roster[S]) Grow(cfg *config.Config, f Factory[S]) (*Roster[S], error) {
-	next := &Roster[S]{seats: map[string]S{}, capsules: map[string]*capsule.Capsule{}, adHoc: r.adHoc}
+	next := &Roster[S]{members: map[string]S{}, capsules: map[string]*capsule.Capsule{}, adHoc: r.adHoc}
 	for _, q := range cfg.Queues {
-		if _, exists := r.seats[q.Name]; exists {
+		if _, exists := r.members[q.Name]; exists {
 			continue
 		}
-		seat, err := f.NewSeat(q)
+		member, err := f.NewMember(q)
 		if err != nil {
-			for _, added := range next.seats { // order does not matter: the seats are independent
-				f.CloseSeat(added)
+			for _, added := range next.members { // order does not matter: the seats are independent
+				f.CloseMember(added)
 			}
 			return nil, err
 		}
-		next.seats[q.Name] = seat
+		next.members[q.Name] = member
 	}
-	maps.Copy(next.seats, r.seats)
+	maps.Copy(next.members, r.members)
 	maps.Copy(next.capsules, r.capsules)
 	for _, settings := range cfg.Capsules {
 		if existing := next.capsules[settings.Name]; existing != nil {
-			existing.SetQueues(settings.Queues, func(queue string) capsule.Seat { return next.seats[queue] })
+			existing.SetQueues(settings.Queues, func(queue string) capsule.Seat { return next.members[queue] })
 		} else {
-			next.capsules[settings.Name] = f.NewCapsule(settings, next.Seat)
+			next.capsules[settings.Name] = f.NewCapsule(settings, next.Member)
 		}
 	}
 	next.indexReaders(cfg.Capsules)
@@ -86,7 +86,7 @@ func (r *Roster[S]) Grow(cfg *config.Config, f Factory[S]) (*Roster[S], error) {
 
 // WithAdHoc returns a roster that also has an ad hoc capsule, with its parts. configured are the capsules of the configuration.
 func (r *Roster[S]) WithAdHoc(name string, c *capsule.Capsule, parts, configured []config.Capsule) *Roster[S] {
-	next := &Roster[S]{seats: r.seats, capsules: map[string]*capsule.Capsule{name: c}, adHoc: slices.Concat(r.adHoc, parts)}
+	next := &Roster[S]{members: r.members, capsules: map[string]*capsule.Capsule{name: c}, adHoc: slices.Concat(r.adHoc, parts)}
 	maps.Copy(next.capsules, r.capsules)
 	next.indexReaders(configured)
 	return next
@@ -94,7 +94,7 @@ func (r *Roster[S]) WithAdHoc(name string, c *capsule.Capsule, parts, configured
 
 // WithoutAdHoc returns a roster that lacks an ad hoc capsule. configured are the capsules of the configuration.
 func (r *Roster[S]) WithoutAdHoc(name string, configured []config.Capsule) *Roster[S] {
-	next := &Roster[S]{seats: r.seats, capsules: maps.Clone(r.capsules)}
+	next := &Roster[S]{members: r.members, capsules: maps.Clone(r.capsules)}
 	delete(next.capsules, name)
 	next.adHoc = slices.DeleteFunc(slices.Clone(r.adHoc), func(part config.Capsule) bool { return part.Name == name })
 	next.indexReaders(configured)
