@@ -28,19 +28,24 @@ import (
 // startTimeout is how long Start waits for NATS before it opens the sockets without it.
 const startTimeout = 2 * time.Second
 
-// Options are an agent's settings that its file does not have.
+// Options holds the agent's settings that do not come from the configuration file.
 type Options struct {
-	Logger  hclog.Logger // nil is none
+	Logger  hclog.Logger // nil disables logging
 	Version string
-	// NoSetup is for an agent whose identity may not create streams: they were made before, by Setup.
+	// NoSetup stops the agent from creating or changing streams. Use it if the agent's NATS user lacks those
+	// permissions, and create the streams beforehand with [Setup].
 	NoSetup bool
-	// CreateQueues is for development: a publish or a pull with an unknown name creates a queue and a capsule like those of [config.DevAgent].
+	// CreateQueues makes a publish or a pull with an unknown name create a queue and a capsule, with the settings of
+	// [config.DevAgent]. It is meant for development.
 	CreateQueues bool
-	// CallerLogsReady is for a caller that waits for [Agent.Ready] after Start, and then logs "ready" itself. Start logs "listening" instead.
+	// CallerLogsReady makes Start log "listening" instead of "ready". Set it if the caller waits for [Agent.Ready]
+	// after Start, and then logs "ready" itself.
 	CallerLogsReady bool
-	// Tracer gets the spans of messages; nil is none. It is stopped by whoever made it, after the agent.
+	// Tracer records the spans of publishes and deliveries. nil disables tracing. The caller must stop the tracer after
+	// the agent has stopped.
 	Tracer *tracing.Tracer
-	// InProcess replaces the agent's sockets, listeners and connections to NATS. Tests in virtual time need it; it may be nil.
+	// InProcess, if not nil, replaces the agent's sockets, listeners and NATS connections. Tests that run in virtual
+	// time need it.
 	InProcess InProcess
 }
 
@@ -52,7 +57,7 @@ type InProcess interface {
 	Listen(address string) net.Listener
 }
 
-// Agent is one running sidecar. Its methods are safe for several goroutines.
+// Agent is one running sidecar. Its methods are safe for concurrent use.
 type Agent struct {
 	o   Options
 	log hclog.Logger
@@ -71,11 +76,12 @@ type Agent struct {
 	drain   sync.Once
 	stop    sync.Once
 
-	fatal context.Context         // until the agent cannot go on
-	fail  context.CancelCauseFunc // says why
+	fatal context.Context         // cancelled by a fatal error
+	fail  context.CancelCauseFunc // cancels fatal, with that error as the cause
 }
 
-// New makes an agent from a valid file. Stop it, also if it was never started.
+// New returns an agent for cfg, which must be valid. The caller must call [Agent.Stop], even if it never starts the
+// agent.
 func New(cfg *config.Config, o Options) *Agent {
 	if o.Logger == nil {
 		o.Logger = hclog.NewNullLogger()
@@ -104,12 +110,14 @@ func New(cfg *config.Config, o Options) *Agent {
 	return a
 }
 
-// Start connects, makes or finds streams and bucket, and opens the sockets. It returns when the sockets answer, which they
-// do within a few seconds also when NATS is away. Errors are of this machine: a socket that another agent answers on
-// ([socket.ErrAlreadyRunning]), credentials that cannot be read, a store in use, an address that somebody has ([tcp.ErrInUse]). Call it once; after Stop it returns
-// [ErrStopped].
+// Start connects to NATS, creates or finds the streams and the coordination bucket, and opens the sockets. It returns
+// when the sockets answer, which takes a few seconds at most, even if NATS is unreachable.
+//
+// Its errors usually have a local cause: another agent answers on the socket ([socket.ErrAlreadyRunning]), the
+// credentials cannot be read, the store is in use, or a TCP address is taken ([tcp.ErrInUse]). Call Start once. After
+// Stop, it returns [ErrStopped].
 func (a *Agent) Start(ctx context.Context) error {
-	if a.node.Life.Err() != nil { // nobody could stop what would be started now
+	if a.node.Life.Err() != nil { // Stop runs only once, so nothing could stop a later start
 		return ErrStopped
 	}
 	if err := a.start(ctx); err != nil {
@@ -121,9 +129,12 @@ func (a *Agent) Start(ctx context.Context) error {
 	return nil
 }
 
+// start opens the listeners, joins the queues and starts the background work. It waits up to startTimeout for the
+// queues to be set up, and then begins to serve. After an error, the caller must stop the agent.
 func (a *Agent) start(ctx context.Context) error {
 	started := time.Now()
-	// The sockets come first: an agent that is running already must not be disturbed by a second one's heartbeats.
+	// Open the sockets first. If an agent is already running on them, this agent must fail before its heartbeats can
+	// disturb that one.
 	if err := a.listen(); err != nil {
 		return err
 	}
@@ -161,7 +172,8 @@ func (a *Agent) start(ctx context.Context) error {
 	return nil
 }
 
-// connect returns the agent's client of NATS. If NATS is not reachable by the end of ctx, the client keeps trying in the background.
+// connect returns the agent's NATS client. If NATS is still unreachable when ctx ends, the client keeps trying in the
+// background.
 func (a *Agent) connect(ctx context.Context) (*broker.Client, error) {
 	cfg := a.node.Settings()
 	largest := slices.MaxFunc(cfg.Queues, func(a, b config.Queue) int { return cmp.Compare(a.Limits.MaxPayload, b.Limits.MaxPayload) })
@@ -173,17 +185,19 @@ func (a *Agent) connect(ctx context.Context) (*broker.Client, error) {
 		return nil, fmt.Errorf("%w: %w", ErrBroker, err)
 	}
 	client.Streams.Fixed, client.Streams.Follows = a.o.NoSetup, !cfg.Coordination.Lead
-	client.Streams.RecreateAll = a.o.CreateQueues // in development there may be no file to run setup with
+	// In development, there may be no configuration file with which to run "fairlead setup".
+	client.Streams.RecreateAll = a.o.CreateQueues
 	client.Streams.ExpectEvents(cfg)
 	return client, nil
 }
 
-// startDueJobMovers begins to bring into the queues that the agent leads what is due, delayed messages and those of schedules: also while it drains.
+// startDueJobMovers starts the goroutines that put delayed and scheduled jobs into the given queues when they are due.
+// The goroutines act only while this agent leads the queue, and keep running during a drain.
 func (a *Agent) startDueJobMovers(queues []config.Queue) {
 	for _, q := range queues {
 		name, member := q.Name, a.node.Member(q.Name)
 		ledDefinition := func() (config.Queue, bool) {
-			def, ok := a.node.Applied(name) // so its streams are there
+			def, ok := a.node.Applied(name) // an applied definition means that the streams exist
 			if !ok || !member.Position().Leads {
 				return config.Queue{}, false
 			}
@@ -194,18 +208,21 @@ func (a *Agent) startDueJobMovers(queues []config.Queue) {
 	}
 }
 
-// Done is closed when the agent cannot go on: another live agent has its id. Err says why. The caller stops it then.
+// Done returns a channel that is closed after a fatal error, for example when another live agent has this agent's id.
+// [Agent.Err] then returns the error, and the caller must stop the agent.
 func (a *Agent) Done() <-chan struct{} { return a.fatal.Done() }
 
-// Err is why Done was closed.
+// Err returns the fatal error that closed [Agent.Done], or nil if there was none.
 func (a *Agent) Err() error { return context.Cause(a.fatal) }
 
-// State is active or draining.
+// State returns "active", or "draining" once a drain has begun.
 func (a *Agent) State() string { return a.node.State() }
 
-// Drain stops taking, and lets apps settle what they have, at most for the file's drain_timeout or until ctx ends. What they still
-// work on then stays theirs until [Agent.Stop]: given back now, it would run twice. The sockets stay open, for settlements and publishes. It can be called several times; all calls return
-// when the drain is over, or when their ctx ends.
+// Drain stops delivering jobs, and waits for apps to settle their running jobs, at most for the configured
+// drain_timeout. Jobs that are still running after that stay with their apps until [Agent.Stop], because they would run
+// twice if they were returned now. The sockets stay open for settlements and publishes.
+//
+// Drain can be called several times. Each call returns when the drain is over or its own ctx ends.
 func (a *Agent) Drain(ctx context.Context) error {
 	a.drain.Do(func() {
 		a.log.Info("draining: no more jobs are delivered", "in_flight", a.node.Book.InFlight())
@@ -223,8 +240,10 @@ func (a *Agent) Drain(ctx context.Context) error {
 	}
 }
 
-// Stop ends the agent at once: what apps hold is given back, the sockets are closed and removed, the heartbeats deleted.
-// Call Drain first for a clean end. It waits, at most until ctx ends for each step, and can be called several times.
+// Stop shuts the agent down without waiting for running jobs. It returns those jobs to their queues, closes and removes
+// the sockets, and deletes the agent's heartbeats. Call [Agent.Drain] first for a graceful shutdown.
+//
+// Stop blocks until the shutdown is complete, and ctx limits the wait at each step. It can be called several times.
 func (a *Agent) Stop(ctx context.Context) (err error) {
 	a.stop.Do(func() {
 		a.drain.Do(func() { a.node.BeginDrain(); close(a.drained) })
@@ -233,9 +252,10 @@ func (a *Agent) Stop(ctx context.Context) (err error) {
 	return err
 }
 
-// shutDown stops the parts of the agent, each before the parts that it uses.
+// shutDown stops the agent's components in dependency order, so that none outlives a component that it uses.
 func (a *Agent) shutDown(ctx context.Context) error {
-	a.reporter.Overviews.Stop() // they, and the dashboard, would ask parts that are about to end
+	// The overviews and the dashboard stop first, because they query the other components.
+	a.reporter.Overviews.Stop()
 	errs := []error{a.servers.stopDashboard(ctx)}
 	a.node.StopBackground()
 	errs = append(errs, a.node.ReturnAll(ctx))
@@ -243,9 +263,11 @@ func (a *Agent) shutDown(ctx context.Context) error {
 	for c := range a.node.Roster().Capsules() { // order does not matter: the capsules are independent
 		c.Stop()
 	}
-	errs = append(errs, a.node.ReturnAll(ctx)) // the jobs that were on their way to an app at the first call
+	// Return the jobs that were still on their way to an app during the first ReturnAll.
+	errs = append(errs, a.node.ReturnAll(ctx))
 	a.node.Book.Close()
 	errs = append(errs, a.node.Leave(ctx))
-	errs = append(errs, a.servers.stopProbes(ctx)) // last, because the process is alive until then, and a probe should say so
+	// The probes stop last, so that /livez succeeds for as long as the process is alive.
+	errs = append(errs, a.servers.stopProbes(ctx))
 	return errors.Join(errs...)
 }

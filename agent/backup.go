@@ -17,11 +17,12 @@ import (
 // BackupSummary says when a backup began, and how many streams and messages it holds.
 type BackupSummary = backup.Summary
 
-// CreateBackup saves all streams under the configuration's prefix, and its bucket, into a folder. Agents can keep running. The folder must
-// be new or empty, or hold an interrupted backup. progress gets lines for the operator.
+// CreateBackup saves the coordination bucket and all streams with the configured prefix into the folder dir. Agents can
+// keep running. The folder must be new or empty, or hold an interrupted backup. progress is called with status lines
+// for the operator.
 //
-// Without an error, the backup holds everything that was accepted before it began. If that cannot be shown, the folder is still
-// completed and the summary is returned, together with an error that says so.
+// If the error is nil, the backup holds everything that was accepted before it began. If that cannot be verified,
+// CreateBackup still completes the folder, and returns the summary together with an error that says so.
 func CreateBackup(ctx context.Context, cfg *config.Config, dir string, progress func(line string)) (BackupSummary, error) {
 	if e := cfg.NATS.Embedded; e != nil && embedded.InUse(e.StoreDir) {
 		_, port, _ := net.SplitHostPort(e.Listen)
@@ -35,7 +36,8 @@ func CreateBackup(ctx context.Context, cfg *config.Config, dir string, progress 
 	return withInstallation(ctx, cfg, progress, "--backup", func(in *backup.Installation) (BackupSummary, error) { return in.Create(ctx, dir) })
 }
 
-// localAddress returns the address at which this machine reaches a listener.
+// localAddress returns the address to dial to reach a local listener. It replaces an empty or wildcard host with
+// 127.0.0.1.
 func localAddress(listen string) string {
 	host, port, _ := net.SplitHostPort(listen)
 	if host == "" || net.ParseIP(host).IsUnspecified() {
@@ -44,8 +46,9 @@ func localAddress(listen string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// RestoreBackup restores a folder of [CreateBackup]. It changes nothing if the backup is incomplete or damaged, if an agent is running,
-// if NATS is known to have no room for it, or if a stream holds jobs and replace is false. After any other error, call it again before agents start.
+// RestoreBackup restores the backup that [CreateBackup] wrote to dir. It fails without changing anything if the backup
+// is incomplete or damaged, an agent is running, NATS is known to lack the space, or a stream holds jobs and replace is
+// false. After any other error, call it again before starting agents.
 func RestoreBackup(ctx context.Context, cfg *config.Config, dir string, replace bool, progress func(line string)) (BackupSummary, error) {
 	progress("checking " + dir)
 	verified, err := backup.Verify(ctx, dir)
@@ -58,7 +61,8 @@ func RestoreBackup(ctx context.Context, cfg *config.Config, dir string, replace 
 	return withInstallation(ctx, cfg, progress, "--restore", func(in *backup.Installation) (BackupSummary, error) { return in.Restore(ctx, verified, replace) })
 }
 
-// withInstallation connects for one operation. flag is the one with which "fairlead permissions" lists what the operation needs.
+// withInstallation connects to NATS, runs one backup or restore operation, and disconnects. If NATS denies a
+// permission, the error tells the operator to run "fairlead permissions" with flag.
 func withInstallation(ctx context.Context, cfg *config.Config, progress func(string), flag string, operation func(*backup.Installation) (BackupSummary, error)) (BackupSummary, error) {
 	client, err := connectOnce(ctx, cfg, hclog.NewNullLogger())
 	if err != nil {

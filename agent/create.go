@@ -7,8 +7,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// createQueue adds a queue and a capsule of one name, unless that is taken, and waits for the queue to serve.
-// So does a call that finds the queue being created by another.
+// createQueue adds a queue and a capsule called name, unless either exists already. It then waits a few seconds for the
+// queue to serve, even if a concurrent call has created it.
 func (a *Agent) createQueue(ctx context.Context, name string) error {
 	var err error
 	a.node.Reconfigure(func() { err = a.addDevQueueLocked(name) })
@@ -21,6 +21,8 @@ func (a *Agent) createQueue(ctx context.Context, name string) error {
 	return nil
 }
 
+// addDevQueueLocked adds a queue and a capsule with the development defaults to the configuration. It does nothing if
+// the name is taken. Call it inside [node.Node.Reconfigure].
 func (a *Agent) addDevQueueLocked(name string) error {
 	if a.node.Member(name) != nil || a.node.Capsule(name) != nil {
 		return nil

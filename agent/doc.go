@@ -1,27 +1,39 @@
-// Package agent puts Fairlead together: the connection to NATS, this agent's part in each queue, the capsules that serve its apps, the
-// book of what apps have in their hands, the group of agents that serve the same queues, and the two sockets.
+// Package agent assembles a Fairlead agent from its services, and starts, reloads, drains and stops it.
 //
-//	app socket ──┬─ publish ───────────────────────────────> broker ──> JetStream
-//	             ├─ pull ───> capsule ─────────┐
-//	             └─ settle ─> delivery (book) ─┴─> leader (a seat per queue) ──> the agent that leads the queue
-//	admin socket ── status, drain          group: heartbeats, definitions in force
-//	             └─ pause, weight, purge    controls: what operators set
-//	                                       leases: who is a queue's single active consumer
-//	TCP          ── /livez, /readyz, /metrics
-//	tracing      spans of publishes and deliveries, if the environment asks for them
+// The package only connects the services, which are under internal/service. Each service owns its state, and none
+// receives the [Agent]. A service imports only the services in the rows below it:
 //
-// The parts do not know each other; what connects them is here. An [Agent] is started once and stopped once.
+//	admin      operator calls: pause, weights, purge, cancel, erase, dead letters
+//	status     reports for the API, the metrics and the dashboard
+//	provision  creates and audits the streams;  cron: schedules;  events: topics
+//	node       the NATS connection, a member of each queue, the capsules and the delivery registry
+//
+// A member is this agent's participant in one queue, and may be that queue's leader. A capsule serves an app's pulls
+// from a list of queues. Requests take these paths:
+//
+//	app socket ──┬─ publish ─> node.Publisher ─> broker ─> JetStream
+//	             ├─ pull ────> capsule ───────────┐
+//	             └─ settle ──> delivery registry ─┴─> member ─> the queue's leader
+//	admin socket ── status, admin, drain
+//	TCP          ── /livez, /readyz, /metrics and the dashboard
+//
+// An [Agent] is started once and stopped once. [Setup], [Check], [CreateBackup] and [RestoreBackup] need no running
+// agent.
 //
 // # Guarantees
 //
-//   - /livez answers from before NATS is looked for until the very end of Stop; /readyz says whether apps are served.
-//   - Start returns when the sockets answer. If NATS is away then, publishes are told and pulls wait until it is back.
-//   - The definition of a queue that is in force is put into effect before the first message is taken, and whenever it
-//     changes: first the stream, then the capsules.
-//   - This agent leads a queue when no other one does, also when its own apps do not use it. When it stops, another one leads at once.
-//   - A capsule takes from a queue with a single active consumer only while it holds that queue's lease; it is a candidate
-//     while it has demand, and releases it as soon as nothing is in flight when it drains. When the queue has none any more, the
-//     lease is kept until what apps got under it is settled.
-//   - Drain takes nothing more and lets apps settle. Publishing works until the sockets close.
-//   - After Stop no goroutine and no socket file of the agent is left, and what apps held has gone back.
+//   - /livez answers from before the first attempt to reach NATS until the very end of Stop. /readyz reports whether
+//     apps are served.
+//   - Start returns when the sockets answer. If NATS is unreachable at that time, publishes fail with an error and
+//     pulls wait until it is back.
+//   - A queue's current definition is applied before its first job is delivered, and whenever it changes. It is applied
+//     to the streams first, and then to the capsules.
+//   - This agent leads a queue when no other agent does, even if its own apps do not use the queue. When it stops,
+//     another agent takes over at once.
+//   - A capsule takes jobs from a queue with a single active consumer only while it holds that queue's lease. It
+//     competes for the lease while its app asks for jobs. During a drain, it releases the lease as soon as no job is in
+//     flight. If the queue stops having a single active consumer, the lease is kept until the jobs delivered under it
+//     are settled.
+//   - Drain stops new deliveries and lets apps settle their running jobs. Publishing works until the sockets close.
+//   - Stop leaves no goroutine and no socket file behind, and returns the jobs that apps still held to their queues.
 package agent

@@ -3,10 +3,10 @@ package agent
 import "errors"
 
 var (
-	// ErrBroker says that NATS cannot be reached or used. The agent was not started, or the set-up was not done.
+	// ErrBroker means that NATS cannot be reached or used. The agent was not started, or the setup was not completed.
 	ErrBroker = errors.New("NATS cannot be used")
-	// ErrStopped says that the agent was stopped. It cannot be started again.
+	// ErrStopped is returned by [Agent.Start] after the agent was stopped. A stopped agent cannot be started again.
 	ErrStopped = errors.New("the agent has stopped")
-	// ErrReload says that a change of the file needs a restart. Nothing was changed.
+	// ErrReload is returned by [Agent.Reload] if the new configuration needs a restart. Nothing was changed.
 	ErrReload = errors.New("the configuration cannot be applied while the agent runs")
 )

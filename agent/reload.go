@@ -9,10 +9,12 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Reload applies a file to the running agent: whole, or not at all. It can add queues and capsules, add queues to a capsule,
-// and change definitions (they come into force by the rules of the group), most settings of capsules, and the drain timeout.
-// It waits a few seconds for new queues to serve; if NATS takes longer, the agent keeps trying and reports the problem.
-// An error wraps [ErrReload] and names what needs a restart.
+// Reload applies a new configuration to the running agent, either completely or not at all. It can add queues and
+// capsules, add queues to a capsule, and change most capsule settings and the drain timeout. It can also change queue
+// definitions, but package group decides when those take effect.
+//
+// Reload waits a few seconds for new queues to serve. If NATS takes longer, the agent keeps trying and reports the
+// problem. An error wraps [ErrReload], and names the settings that need a restart.
 func (a *Agent) Reload(cfg *config.Config) error {
 	var added []config.Queue
 	var err error
@@ -26,8 +28,11 @@ func (a *Agent) Reload(cfg *config.Config) error {
 	return nil
 }
 
-// applyLocked makes cfg the agent's settings, and returns the queues that are new. The roster grows first:
-// whoever learns a name from the settings or from the group relies on finding its seat or capsule.
+// applyLocked makes cfg the agent's configuration, and returns the queues that it adds. Call it inside
+// [node.Node.Reconfigure].
+//
+// It creates the new members and capsules first, because code that reads a name from the configuration or the group
+// expects them to exist.
 func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error) {
 	old := a.node.Settings()
 	cfg, kept := keepImplicitCapsules(old, cfg)
@@ -44,7 +49,7 @@ func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error
 	}
 	for _, q := range added {
 		a.metrics.AddQueue(q)
-		a.node.ForwardControls(q.Name) // it may have been paused through another agent
+		a.node.ForwardControls(q.Name) // the queue may have been paused through another agent
 	}
 	if ttl := cfg.Coordination.LeaseTTL; ttl != old.Coordination.LeaseTTL {
 		a.log.Warn("coordination.lease_ttl changed with the replicas: existing single active consumers keep the old one until a restart", "lease_ttl", ttl.String())
@@ -60,8 +65,10 @@ func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error
 	return added, nil
 }
 
-// keepImplicitCapsules returns cfg with the capsules that queues had of their own until another capsule named them, and their names.
-// Workers may still pull from those. They admit nobody whom the new capsule shuts out.
+// keepImplicitCapsules returns a copy of cfg that retains the implicit capsules of old, and the names of the retained
+// capsules. A queue has an implicit capsule of the same name until a configured capsule lists it, and workers may still
+// pull from that capsule. A retained capsule gets the allow lists of the capsule that replaces it, so it admits no
+// additional callers.
 func keepImplicitCapsules(old, cfg *config.Config) (_ *config.Config, kept []string) {
 	next, names := *cfg, mapToStrings(cfg.Capsules, capsuleName)
 	for _, own := range old.Capsules {
@@ -77,10 +84,12 @@ func keepImplicitCapsules(old, cfg *config.Config) (_ *config.Config, kept []str
 	return &next, kept
 }
 
-// RefusedReload counts a file that could not be read or was not valid, so that Reload was not called.
+// RefusedReload records a failed reload in the metrics. Call it instead of [Agent.Reload] if the configuration file is
+// unreadable or invalid.
 func (a *Agent) RefusedReload(err error) { a.metrics.Reloaded(err) }
 
-// changesNeedingRestart names the changed settings that need a restart.
+// changesNeedingRestart returns the names of the settings that differ between old and new and cannot change while the
+// agent runs.
 func changesNeedingRestart(old, new *config.Config) []string {
 	var fixed []string
 	check := func(name string, a, b any) {
@@ -94,7 +103,8 @@ func changesNeedingRestart(old, new *config.Config) []string {
 	check("listen", old.Listen, new.Listen)
 	coordination := new.Coordination
 	if coordination.Replicas != old.Coordination.Replicas {
-		// Both follow from the queues, unless the file sets lease_ttl. See applyLocked.
+		// Ignore both settings, because they are derived from the queues unless lease_ttl is set explicitly.
+		// applyLocked warns about a changed TTL.
 		coordination.Replicas, coordination.LeaseTTL = old.Coordination.Replicas, old.Coordination.LeaseTTL
 	}
 	check("coordination", old.Coordination, coordination)
@@ -128,7 +138,7 @@ func queueName(q config.Queue) string { return q.Name }
 
 func capsuleName(c config.Capsule) string { return c.Name }
 
-// mapToStrings says one thing of each item.
+// mapToStrings returns the result of toString for each item of list.
 func mapToStrings[T any](list []T, toString func(T) string) (all []string) {
 	for _, item := range list {
 		all = append(all, toString(item))

@@ -18,8 +18,8 @@ import (
 
 // services combines the agent's services into the interfaces that the sockets and the dashboard need.
 //
-// The sockets ask only for queues and capsules of the configuration, which loses none while the agent runs, and for ad hoc capsules of
-// those queues.
+// The sockets ask only for configured queues and capsules, and for ad hoc capsules of those queues. A reload never
+// removes a queue or capsule, so the services can assume that these names exist.
 type services struct {
 	pullService
 	*node.Publisher
@@ -30,14 +30,14 @@ type services struct {
 	lifecycle
 }
 
-// pullService is the part of [node.Node] that the sockets call.
+// pullService is the subset of [node.Node] that the sockets call.
 type pullService interface {
 	Definition(queue string) (config.Queue, bool)
 	Capsules() []config.Capsule
 	Pull(ctx context.Context, name string, r capsule.Request) ([]*broker.Message, delivery.Owner, error)
 }
 
-// lifecycle carries out the calls that concern the agent as a whole.
+// lifecycle implements the socket calls that concern the whole agent instead of one service.
 type lifecycle struct{ agent *Agent }
 
 func (a *Agent) services() services {
@@ -46,6 +46,7 @@ func (a *Agent) services() services {
 
 func (l lifecycle) Drain(ctx context.Context) error { return l.agent.Drain(ctx) }
 
+// DashboardLink returns a new sign-in link for the dashboard, or an error if the dashboard is disabled.
 func (l lifecycle) DashboardLink() (*api.DashboardLink, error) {
 	if l.agent.servers.dashboard == nil {
 		return nil, &api.Error{Code: api.CodeNotFound, Message: "this agent has no dashboard: set listen.dashboard_http"}
@@ -56,7 +57,8 @@ func (l lifecycle) DashboardLink() (*api.DashboardLink, error) {
 // metricsSource implements [metrics.Source].
 type metricsSource struct{ agent *Agent }
 
-// Status asks no server. Every agent is scraped all the time, and the leaders' metrics already cover the replicas.
+// Status returns the agent's cached status, without querying NATS. Every agent is scraped frequently, and the leaders'
+// metrics already report the health of the replicas.
 func (s metricsSource) Status() *api.AgentStatus    { return s.agent.reporter.CachedStatus() }
 func (s metricsSource) Ready() error                { return s.agent.Ready() }
 func (s metricsSource) Book() delivery.Stats        { return s.agent.node.Book.Stats() }

@@ -15,7 +15,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// connectOnce connects for a job that ends, and fails when NATS is not there.
+// connectOnce connects to NATS for a one-off command. Unlike an agent, it gives up if NATS is unreachable for five
+// seconds.
 func connectOnce(ctx context.Context, cfg *config.Config, log hclog.Logger) (*broker.Client, error) {
 	began := time.Now()
 	connectCtx, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -33,15 +34,19 @@ func connectOnce(ctx context.Context, cfg *config.Config, log hclog.Logger) (*br
 	return client, nil
 }
 
-// Setup makes the streams and the bucket with the identity of the file, so that agents can run with one that may not. What is there is
-// brought to the file's definitions, also while live agents still follow others. Running it again changes nothing.
-// It fails for a queue whose stream is missing while its journal knows of unfinished jobs: see [Recreate].
+// Setup creates the streams and the coordination bucket as the NATS user in cfg, so that agents can run as a user
+// without those permissions. It updates existing streams to match cfg, even while live agents still use other
+// definitions. Running it again changes nothing.
+//
+// Setup fails for a queue whose stream is missing while its journal records unfinished jobs. Use [Recreate] in that
+// case.
 func Setup(ctx context.Context, cfg *config.Config, log hclog.Logger) error {
 	return Recreate(ctx, cfg, log, nil)
 }
 
-// Recreate is [Setup] that creates the missing streams of some queues whatever their journals know. Such a queue goes on with the jobs
-// that the server can still load, or with none. No stream that exists is emptied.
+// Recreate is like [Setup], but creates the missing streams of the named queues even if their journals record
+// unfinished jobs. Such a queue continues with the jobs that the server can still load, or with none. Existing streams
+// are never emptied.
 func Recreate(ctx context.Context, cfg *config.Config, log hclog.Logger, queues []string) error {
 	client, err := connectOnce(ctx, cfg, log)
 	if err != nil {
@@ -52,7 +57,7 @@ func Recreate(ctx context.Context, cfg *config.Config, log hclog.Logger, queues 
 	return setUp(ctx, client, cfg, log)
 }
 
-// setUp does the work of [Setup] on a connection.
+// setUp creates or updates the bucket and all streams of cfg through client. It implements [Setup] and [Recreate].
 func setUp(ctx context.Context, client *broker.Client, cfg *config.Config, log hclog.Logger) error {
 	survey := client.Streams.Survey(ctx, cfg.Queues)
 	defer survey.Close()
@@ -66,12 +71,13 @@ func setUp(ctx context.Context, client *broker.Client, cfg *config.Config, log h
 	if cfg.Events != nil {
 		errs = append(errs, client.Streams.EnsureEvents(ctx))
 	}
-	var ungrouped sync.Map // queue name -> why its stream takes no atomic batches
+	var ungrouped sync.Map // queue name -> why atomic batches could not be enabled
 	survey.Each(ctx, cfg.Queues, func(q config.Queue) error {
 		if err := survey.Ensure(ctx, q); err != nil {
 			return err
 		}
-		if err := survey.AllowGroups(ctx, q); err != nil { // agents do it when it pays, unless they may not
+		// Agents enable atomic batches on demand, but they may lack the permission.
+		if err := survey.AllowGroups(ctx, q); err != nil {
 			ungrouped.Store(q.Name, err)
 		}
 		return nil
@@ -81,7 +87,8 @@ func setUp(ctx context.Context, client *broker.Client, cfg *config.Config, log h
 			log.Warn("publishes will not be able to share the server's syncs", "queue", q.Name, "error", why)
 		}
 	})
-	if errors.Join(errs...) == nil { // last, because the queues need the account's streams and bytes more
+	// Schedule streams come last, so that the queues get the account's quota of streams and bytes first.
+	if errors.Join(errs...) == nil {
 		errs = append(errs, client.Streams.SetUpSchedules(ctx, cfg.Queues))
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -90,9 +97,12 @@ func setUp(ctx context.Context, client *broker.Client, cfg *config.Config, log h
 	return nil
 }
 
-// Check looks whether an agent with this file could work, and changes nothing. Problems are sentences, and so are warnings:
-// an old server, or another definition in force than the file's. An identity that may only set up is checked for that, with a warning.
-// The error wraps [ErrBroker] when NATS cannot be reached at all.
+// Check tests whether an agent could run with cfg, without changing anything. It returns problems and warnings as
+// sentences for the operator. For example, it warns about an old server, or a queue definition that differs from the
+// one that the agents currently use.
+//
+// If the NATS user has only the permissions for [Setup], Check tests those and adds a warning. The error wraps
+// [ErrBroker] if NATS is unreachable.
 func Check(ctx context.Context, cfg *config.Config) (problems, warnings []string, err error) {
 	client, err := connectOnce(ctx, cfg, hclog.NewNullLogger())
 	if err != nil {
@@ -114,9 +124,10 @@ func Check(ctx context.Context, cfg *config.Config) (problems, warnings []string
 	return problems, slices.DeleteFunc(warnings, func(warning string) bool { return warning == "" }), nil
 }
 
-// payloadLimitWarnings warns of queues that allow payloads which the server refuses. An embedded server is made for what the queues allow.
+// payloadLimitWarnings returns a warning for each queue that allows payloads too large for serverLimit, the NATS
+// server's max_payload. It returns none for an embedded server, whose limit is derived from the queues.
 func payloadLimitWarnings(serverLimit int64, cfg *config.Config) (warnings []string) {
-	const headers = 512 // Fairlead's own, in bytes, at most
+	const headers = 512 // the maximum size of Fairlead's own headers, in bytes
 	for _, q := range cfg.Queues {
 		if cfg.NATS.Embedded == nil && q.Limits.MaxPayload+headers > serverLimit {
 			warnings = append(warnings, fmt.Sprintf("queue %s: limits.max_payload allows %d bytes, but the NATS server accepts only %d, including headers: larger jobs are refused with 413; raise max_payload of the server, or lower the queue's limits.max_payload",
@@ -126,7 +137,9 @@ func payloadLimitWarnings(serverLimit int64, cfg *config.Config) (warnings []str
 	return warnings
 }
 
-// definitionWarnings compares the file with the definitions in force, if those can be read.
+// definitionWarnings compares each configured queue with its definition in the coordination bucket, and returns a
+// warning for each difference. Some entries may be empty. It returns nil if the bucket cannot be read within two
+// seconds.
 func definitionWarnings(ctx context.Context, client *broker.Client, queues []config.Queue) (warnings []string) {
 	bucket := client.Bucket()
 	bucket.Start()

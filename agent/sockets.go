@@ -15,17 +15,18 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// servers are the sockets and TCP servers of an agent. Each is nil until Start has opened it.
+// servers holds the agent's socket servers and TCP servers. Each is nil until Start has opened it.
 type servers struct {
 	app, admin        *socket.Server
-	probes            *tcp.Server       // nil without an address for it
-	dashboardListener net.Listener      // nil without an address for it
-	dashboard         *dashboard.Server // nil until serve
+	probes            *tcp.Server       // nil if the probes are disabled
+	dashboardListener net.Listener      // nil if the dashboard is disabled
+	dashboard         *dashboard.Server // nil until serve is called
 	serving           chan struct{}     // closed when the sockets answer
 }
 
-// listen takes the socket files and the addresses of probes and dashboard, so that a second agent with the same file is refused before it does anything else.
-// On the sockets nothing is answered before serve.
+// listen binds the two sockets and the TCP addresses of the probes and the dashboard. A second agent with the same
+// configuration therefore fails before it does anything else. The probes answer at once, but the sockets answer only
+// after serve is called.
 func (a *Agent) listen() (err error) {
 	l := a.node.Settings().Listen
 	app, err := a.openSocket(l.Socket, l.Mode)
@@ -38,7 +39,8 @@ func (a *Agent) listen() (err error) {
 	}
 	o.Allow = socket.AllowList{UIDs: l.AllowUIDs, GIDs: l.AllowGIDs}
 	o.Publishers = socket.AllowList{UIDs: l.PublishUIDs, GIDs: l.PublishGIDs}
-	o.MaxStored = func() int64 { return a.node.Client.MaxPayload() } // there is a client by the time the socket serves
+	// The client is still nil here, but is set before the socket serves.
+	o.MaxStored = func() int64 { return a.node.Client.MaxPayload() }
 	o.SharesSyncs = func(queue string) bool { return a.node.Client.SharesSyncs(queue) }
 	if a.o.CreateQueues {
 		o.Create = a.createQueue
@@ -54,7 +56,8 @@ func (a *Agent) listen() (err error) {
 	if err != nil {
 		return err
 	}
-	if probe != nil { // answered from now on: an agent that waits for NATS at its start is alive, and not ready
+	// Serve the probes at once, so that an agent that is waiting for NATS is reported as alive but not ready.
+	if probe != nil {
 		a.servers.probes = tcp.Serve(probe, probes.Handler(a.servers.serving, a.Ready, a.metrics.Handler()), probes.Bounds, a.log.Named("probes"), "the server for probes and metrics has stopped")
 	}
 	a.servers.dashboardListener, err = a.listenTCP(l.DashboardHTTP, config.DefaultDashboardHTTP, tcp.Setting{Name: "listen.dashboard_http", Without: "the dashboard"})
@@ -68,8 +71,10 @@ func (a *Agent) openSocket(path string, mode fs.FileMode) (*socket.Listener, err
 	return socket.Listen(path, mode)
 }
 
-// listenTCP opens the address of a setting; the listener is nil without one. Nobody asked for a default address: when another process has that, such
-// as the first of several agents on a host, the agent does without, and warns.
+// listenTCP opens a TCP listener for a setting. It returns a nil listener if address is empty.
+//
+// If address is the default and is in use, for example by another agent on this host, listenTCP logs a warning and
+// returns a nil listener. That is not an error, because the operator did not choose the address.
 func (a *Agent) listenTCP(address, defaultAddress string, setting tcp.Setting) (net.Listener, error) {
 	if address == "" {
 		return nil, nil
@@ -90,9 +95,10 @@ func (a *Agent) listenTCP(address, defaultAddress string, setting tcp.Setting) (
 	return l, nil
 }
 
-// serve begins to answer on both sockets, and on the dashboard.
+// serve starts answering requests on both sockets and on the dashboard.
 func (a *Agent) serve() {
-	if a.servers.dashboardListener != nil { // before the admin socket, which gives out links to it
+	// Start the dashboard before the admin socket, which returns links to it.
+	if a.servers.dashboardListener != nil {
 		a.servers.dashboard = dashboard.Start(a.servers.dashboardListener, dashboard.Options{
 			Address: a.node.Settings().Listen.DashboardHTTP, Overviews: a.reporter.Overviews, Admin: a.servers.admin, Logger: a.log.Named("dashboard"),
 			Tenants: a.reporter.Overviews, Profiles: a.services(), Jobs: a.services(), Schedules: a.scheduler,
@@ -100,7 +106,9 @@ func (a *Agent) serve() {
 		a.node.Go(func() { a.reporter.Overviews.Remember(a.node.Life) })
 		a.log.Info("the dashboard is listening", "url", a.servers.dashboard.URL())
 	}
-	close(a.servers.serving) // first, so that the probes agree with any answer; the sockets are bound, and callers wait
+	// Update the probes first, so that an agent that has answered a request is never reported as starting. The sockets
+	// are already bound, so early callers only wait.
+	close(a.servers.serving)
 	a.servers.app.Start()
 	a.servers.admin.Start()
 	state := "ready"
@@ -110,7 +118,8 @@ func (a *Agent) serve() {
 	a.log.Info(state, "agent", a.node.Settings().Agent.ID, "version", a.o.Version, "socket", a.node.Settings().Listen.Socket)
 }
 
-// Ready returns nil if the agent is ready, by the rule of /readyz, and otherwise the reason. It does not block.
+// Ready returns nil if the agent is ready to serve apps, and otherwise an error with the reason. /readyz reports this
+// result. Ready does not block.
 func (a *Agent) Ready() error {
 	switch {
 	case !node.IsClosed(a.servers.serving):
@@ -127,7 +136,8 @@ func (a *Agent) Ready() error {
 	return a.node.Client.Bucket().Blind()
 }
 
-// DashboardURL is what to open in a browser on this host, once Start has returned; "" when there is no dashboard.
+// DashboardURL returns the dashboard's URL for a browser on this host, or "" if there is no dashboard. Call it only
+// after Start has returned.
 func (a *Agent) DashboardURL() string {
 	if a.servers.dashboard == nil {
 		return ""

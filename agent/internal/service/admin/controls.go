@@ -11,17 +11,21 @@ import (
 	"github.com/fairlead/fairlead/fairshare"
 )
 
+// Pause stops deliveries for tenant key, or for the whole queue if key is nil. The pause applies to all agents.
 func (svc *Service) Pause(ctx context.Context, queue string, key *string) (*api.Paused, error) {
 	said, err := svc.node.Controls.Set(ctx, controls.Pause(queue, key), 0)
 	return &api.Paused{Queue: queue, Key: key, Paused: true, Said: said}, apierror.Control(err)
 }
 
+// Resume ends the pause and any snooze of tenant key, or of the whole queue if key is nil. If only the snooze cannot be
+// ended, the call succeeds and the result has a note.
 func (svc *Service) Resume(ctx context.Context, queue string, key *string) (*api.Paused, error) {
 	if err := svc.node.Controls.Unset(ctx, controls.Pause(queue, key)); err != nil {
 		return nil, apierror.Control(err)
 	}
 	done := &api.Paused{Queue: queue, Key: key}
-	if answer, err := svc.node.AskAboutTenant(ctx, queue, leader.Tenant{Key: key, Unsnooze: true}); err != nil { // the pause is over all the same
+	// A failure here is not an error, because the pause has already ended.
+	if answer, err := svc.node.AskAboutTenant(ctx, queue, leader.Tenant{Key: key, Unsnooze: true}); err != nil {
 		done.Note = "any snooze is still in effect: " + err.Error()
 	} else {
 		done.Unsnoozed = answer.Unsnoozed
@@ -29,6 +33,7 @@ func (svc *Service) Resume(ctx context.Context, queue string, key *string) (*api
 	return done, nil
 }
 
+// Weight returns the fair-share weight that applies to a tenant, and where that weight comes from.
 func (svc *Service) Weight(ctx context.Context, queue, key string) (*api.KeyWeight, error) {
 	def, _ := svc.node.Group.Definition(queue)
 	w := svc.reporter.WeightOf(def, key, "")
@@ -42,6 +47,8 @@ func (svc *Service) Weight(ctx context.Context, queue, key string) (*api.KeyWeig
 	return &w, nil
 }
 
+// SetWeight overrides a tenant's fair-share weight, and returns the weight that now applies. A weight of 0 removes the
+// override.
 func (svc *Service) SetWeight(ctx context.Context, queue, key string, w fairshare.Weight) (*api.KeyWeight, error) {
 	record := controls.Weight(queue, key)
 	var err error
@@ -56,6 +63,8 @@ func (svc *Service) SetWeight(ctx context.Context, queue, key string, w fairshar
 	return svc.Weight(ctx, queue, key)
 }
 
+// Purge removes the waiting jobs of tenant key, or of all tenants if key is nil. most limits the number of jobs, and
+// until is the highest sequence to remove. For both, 0 means no limit.
 func (svc *Service) Purge(ctx context.Context, queue string, key *string, most int, until uint64) (*api.Purged, error) {
 	ctx, lost := leadercall.TrackLostAnswers(ctx)
 	done, err := svc.purge(ctx, queue, leader.Purge{Key: key, Most: most, Until: until})
@@ -74,10 +83,12 @@ func (svc *Service) Purge(ctx context.Context, queue string, key *string, most i
 	return &api.Purged{Queue: queue, Key: key, Removed: done.Removed, Until: done.Until, More: most > 0 && done.Removed >= most}, nil
 }
 
-// purge is [leadercall.Purge] for a queue. Unless p says otherwise, it spares the jobs that are published from now on.
+// purge runs [leadercall.Purge] against the leader of the named queue. If p.Until is 0, it stops at the stream's
+// current last sequence, so jobs that are published during the purge are kept.
 func (svc *Service) purge(ctx context.Context, name string, p leader.Purge) (leader.Answer, error) {
 	if p.Until == 0 {
-		p.Until, _ = svc.node.Client.LastSeq(ctx, name) // without it, the leader takes the newest that it knows
+		// After an error Until stays 0, and the leader uses the newest sequence that it knows.
+		p.Until, _ = svc.node.Client.LastSeq(ctx, name)
 	}
 	ask := func(ctx context.Context, d leader.Do) (*leader.Answer, error) {
 		return svc.node.AskLeader(ctx, name, d)

@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 )
 
-// deadLetters returns the service for a queue's dead letters.
+// deadLetters returns a [repair.Service] for the dead letters of a queue.
 func (svc *Service) deadLetters(queue string) *repair.Service {
 	def, _ := svc.node.Group.Definition(queue)
 	return &repair.Service{
@@ -21,22 +21,27 @@ func (svc *Service) deadLetters(queue string) *repair.Service {
 	}
 }
 
+// Dead returns a page of the dead letters that match q, without their payloads, the oldest first.
 func (svc *Service) Dead(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadList, error) {
 	return svc.deadLetters(queue).List(ctx, q)
 }
 
+// DeadSummary groups the dead letters that match q by job kind and error pattern.
 func (svc *Service) DeadSummary(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadSummary, error) {
 	return svc.deadLetters(queue).Summary(ctx, q)
 }
 
+// DeadLetter returns the dead letter of job seq, including its payload.
 func (svc *Service) DeadLetter(ctx context.Context, queue string, seq uint64) (*api.DeadLetter, error) {
 	return svc.deadLetters(queue).Get(ctx, seq)
 }
 
+// RetryDead puts the dead letters that r selects back into their queue. level, if not nil, sets their priority level.
 func (svc *Service) RetryDead(ctx context.Context, queue string, r api.DeadRetry, level *int) (*api.DeadRetried, error) {
 	return svc.deadLetters(queue).Retry(ctx, r, level)
 }
 
+// DropDead deletes the dead letter of job seq.
 func (svc *Service) DropDead(ctx context.Context, queue string, seq uint64) error {
 	if err := svc.deadLetters(queue).Drop(ctx, seq); err != nil {
 		return err
@@ -45,6 +50,7 @@ func (svc *Service) DropDead(ctx context.Context, queue string, seq uint64) erro
 	return nil
 }
 
+// PurgeDead deletes all dead letters of a queue.
 func (svc *Service) PurgeDead(ctx context.Context, queue string) (*api.DeadPurged, error) {
 	n, err := svc.node.Client.Dead.Purge(ctx, queue)
 	if err != nil {
@@ -54,6 +60,7 @@ func (svc *Service) PurgeDead(ctx context.Context, queue string) (*api.DeadPurge
 	return &api.DeadPurged{Purged: n}, nil
 }
 
+// PurgeDeadOf deletes all dead letters of one tenant.
 func (svc *Service) PurgeDeadOf(ctx context.Context, queue, key string) (*api.DeadPurged, error) {
 	n, err := svc.node.Client.Dead.PurgeOf(ctx, queue, key)
 	if err != nil {
@@ -63,6 +70,7 @@ func (svc *Service) PurgeDeadOf(ctx context.Context, queue, key string) (*api.De
 	return &api.DeadPurged{Purged: n}, nil
 }
 
+// PurgeDeadMatching deletes the dead letters that match q. If it fails partway, the error says how many were deleted.
 func (svc *Service) PurgeDeadMatching(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadPurged, error) {
 	result, err := svc.deadLetters(queue).Purge(ctx, q)
 	if result.Purged == 0 {

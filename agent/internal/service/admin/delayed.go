@@ -8,12 +8,15 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/service/node/leadercall"
 )
 
+// Delayed lists a queue's delayed jobs, the earliest due first. most limits the length of the list.
 func (svc *Service) Delayed(ctx context.Context, queue string, most int) (*api.DelayedList, error) {
 	def, _ := svc.node.Group.Definition(queue)
 	list, err := svc.node.Client.Delays.List(ctx, def, most)
 	return list, apierror.Delayed(queue, err)
 }
 
+// CancelDelayed removes the delayed job with the given handle. It fails if the job has already entered the queue or was
+// cancelled.
 func (svc *Service) CancelDelayed(ctx context.Context, queue, handle string) error {
 	def, _ := svc.node.Group.Definition(queue)
 	ctx, lost := leadercall.TrackLostAnswers(ctx)

@@ -1,7 +1,8 @@
-// Package admin carries out the API's calls that look up or change single jobs, tenants and queues.
+// Package admin implements the API calls that look up or change individual jobs, tenants and queues.
 //
-// These calls pause, weigh, purge, cancel and erase, and manage dead letters and delayed jobs. Most of them ask the queue's leader, or
-// write a record that all agents watch. Package socket decides which callers may make each call.
+// These calls pause and resume, set weights and plans, purge, cancel and erase, and manage dead letters and delayed
+// jobs. Most of them ask the queue's leader, or write a record that all agents watch. Package socket decides which
+// callers may make each call.
 //
 // # Guarantees
 //

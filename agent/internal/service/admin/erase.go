@@ -17,30 +17,33 @@ import (
 )
 
 const (
-	// maxOverwritesPerErase bounds how many delayed jobs, and how many dead letters, an erasure overwrites while its caller waits.
+	// maxOverwritesPerErase is the largest number of delayed jobs, and separately of dead letters, that Erase
+	// overwrites in storage while its caller waits. If a tenant has more, they are only deleted.
 	maxOverwritesPerErase = 2000
-	// erasePollInterval is the time between two counts of the delayed jobs that are being overwritten, and overwriteStallTimeout how long that count
-	// may stand still.
+	// erasePollInterval is how often Erase checks the progress of a step that it waits for. overwriteStallTimeout is
+	// how long it waits for delayed jobs to be overwritten without any progress.
 	erasePollInterval     = 20 * time.Millisecond
 	overwriteStallTimeout = 5 * time.Second
-	// tickStallTimeout is the same for the count of the ticks that are under way.
+	// tickStallTimeout is how long Erase waits for in-flight publishes of schedules without any progress.
 	tickStallTimeout = 15 * time.Second
 )
 
 var errAgentTooOldToErase = &api.Error{Code: api.CodeBroker,
 	Message: "one of the queue's agents runs an older version of Fairlead, which cannot erase the tenant's history: finish the upgrade"}
 
-// Erase takes steps that can all be repeated. The settings go last, so that a paused tenant's jobs never start.
+// Erase removes all data of tenant key from the named queue: schedules, jobs, history, dead letters and settings. Every
+// step is idempotent, so a failed call can be repeated. The settings are removed last, so that the jobs of a paused
+// tenant never start.
 func (svc *Service) Erase(ctx context.Context, name, key string) (*api.Erased, error) {
 	switch fleet, err := svc.node.AskAboutTenant(ctx, name, leader.Tenant{Erasing: &key}); {
-	case err != nil: // an older leader could do only half of it
+	case err != nil: // this includes an older leader, which could erase only part of the data
 		return nil, err
 	case fleet.Older > 0:
 		return nil, errAgentTooOldToErase
 	}
 	def, _ := svc.node.Definition(name)
 	done := &api.Erased{Queue: name, Key: key}
-	if err := svc.eraseSchedules(ctx, done); err != nil { // first, so that no tick adds a job afterwards
+	if err := svc.eraseSchedules(ctx, done); err != nil { // first, so that no schedule adds a job afterwards
 		return nil, apierror.PartialErase(err)
 	}
 	counting, lost := leadercall.TrackLostAnswers(ctx)
@@ -48,7 +51,8 @@ func (svc *Service) Erase(ctx context.Context, name, key string) (*api.Erased, e
 	if err != nil {
 		return nil, apierror.PartialErase(err)
 	}
-	until, err := svc.eraseQueued(counting, done) // this includes the delayed jobs that have entered the queue meanwhile
+	// This also covers the delayed jobs that have entered the queue in the meantime.
+	until, err := svc.eraseQueued(counting, done)
 	if err != nil {
 		return nil, apierror.PartialErase(err)
 	}
@@ -84,18 +88,21 @@ func (svc *Service) Erase(ctx context.Context, name, key string) (*api.Erased, e
 	return done, nil
 }
 
-// eraseSchedules deletes a tenant's schedules, and adds the outcome to done. When it returns, they publish no more jobs.
+// eraseSchedules deletes the schedules of tenant done.Key, and records their number in done. After it succeeds, those
+// schedules publish no more jobs.
 func (svc *Service) eraseSchedules(ctx context.Context, done *api.Erased) (err error) {
 	store := svc.node.Client.Schedules(done.Queue)
 	done.Schedules, err = store.Erase(ctx, done.Key)
-	done.NotOverwritten = done.NotOverwritten || done.Schedules > 0 // each tick has left an earlier copy in the stream's files
+	// Each run of a schedule has left an older copy of it in the stream's files.
+	done.NotOverwritten = done.NotOverwritten || done.Schedules > 0
 	if _, used := store.Summary(); err != nil || !used && done.Schedules == 0 {
 		return apierror.Schedule(&config.Queue{Name: done.Queue}, err)
 	}
 	return svc.awaitTicks(ctx, done.Queue, done.Key)
 }
 
-// awaitTicks waits for the ticks that have read their schedule before it was deleted. They can wait for room in the queue.
+// awaitTicks waits until the leader has finished all publishes that the tenant's schedules began before they were
+// deleted. Those publishes can block while the queue is full. It fails if there is no progress for tickStallTimeout.
 func (svc *Service) awaitTicks(ctx context.Context, name, key string) error {
 	fewest, lastProgress := math.MaxInt, time.Now()
 	for ; time.Since(lastProgress) < tickStallTimeout; time.Sleep(erasePollInterval) {
@@ -110,7 +117,8 @@ func (svc *Service) awaitTicks(ctx context.Context, name, key string) error {
 	return &api.Error{Code: api.CodeBroker, Message: "the tenant's schedules are deleted, but some of their jobs are still waiting to be stored"}
 }
 
-// eraseQueued cancels a tenant's waiting and running jobs, and adds them to done. It returns the last sequence that it has covered.
+// eraseQueued cancels the waiting and running jobs of tenant done.Key, and adds their numbers to done. It returns the
+// highest sequence that the cancellation covered.
 func (svc *Service) eraseQueued(ctx context.Context, done *api.Erased) (until uint64, err error) {
 	cancelled, err := svc.purge(ctx, done.Queue, leader.Purge{Key: &done.Key, Cancel: true})
 	done.Waiting += cancelled.Removed
@@ -118,13 +126,15 @@ func (svc *Service) eraseQueued(ctx context.Context, done *api.Erased) (until ui
 	return cancelled.Until, err
 }
 
-// eraseDelayed cancels a tenant's delayed jobs, and adds the outcome to done. It returns how many the leader is about to overwrite.
+// eraseDelayed cancels the delayed jobs of tenant done.Key, and adds their number to done. It returns how many stored
+// jobs the leader has yet to overwrite.
 func (svc *Service) eraseDelayed(ctx context.Context, def config.Queue, done *api.Erased) (overwriting uint64, err error) {
 	stored, err := wire.Roughly(svc.node.Client.Delays.CountOf(ctx, def.Name, done.Key))
 	if err != nil {
 		return 0, err
 	}
-	if stored > 0 { // cancelling them is slow, and the tenant's other jobs must not start meanwhile
+	// Cancelling delayed jobs is slow, so first cancel the queued jobs, which must not start in the meantime.
+	if stored > 0 {
 		if _, err := svc.eraseQueued(ctx, done); err != nil {
 			return 0, err
 		}
@@ -143,8 +153,9 @@ func (svc *Service) eraseDelayed(ctx context.Context, def config.Queue, done *ap
 	return stored, nil
 }
 
-// awaitOverwrites waits while the leader overwrites a tenant's stored delayed jobs, because lists show them until then. Jobs that are
-// published meanwhile stay.
+// awaitOverwrites waits until the leader has overwritten a tenant's delayed jobs, because lists show them until then.
+// stored is their initial number. It returns nil once the count stops falling, since jobs that are published in the
+// meantime remain.
 func (svc *Service) awaitOverwrites(ctx context.Context, name, key string, stored uint64) error {
 	for lastProgress := time.Now(); stored > 0 && time.Since(lastProgress) < overwriteStallTimeout; {
 		left, err := wire.Roughly(svc.node.Client.Delays.CountOf(ctx, name, key))
@@ -159,13 +170,15 @@ func (svc *Service) awaitOverwrites(ctx context.Context, name, key string, store
 	return nil
 }
 
-// eraseDead deletes a tenant's dead letters, and adds the outcome to done.
+// eraseDead deletes the dead letters of tenant done.Key, and adds their number to done. It also overwrites them in
+// storage, unless there are too many or NATS does not permit it.
 func (svc *Service) eraseDead(ctx context.Context, def config.Queue, done *api.Erased) error {
 	stored, err := wire.Roughly(svc.node.Client.Dead.CountOf(ctx, def.Name, done.Key))
 	if err == nil && stored > 0 && stored <= maxOverwritesPerErase {
 		done.Dead, err = svc.node.Client.Dead.OverwriteOf(ctx, def.Name, done.Key)
 	}
-	if err != nil && !errors.As(err, new(*wire.NotPermittedError)) { // a queue that keeps no dead letters any more may only purge them
+	// If the queue no longer keeps dead letters, the agent may have permission only to purge them.
+	if err != nil && !errors.As(err, new(*wire.NotPermittedError)) {
 		return err
 	}
 	purged, err := svc.node.Client.Dead.PurgeOf(ctx, def.Name, done.Key)

@@ -13,20 +13,26 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
+// Job returns the job with sequence seq. If the job is unfinished, it first waits up to wait for the job to end.
 func (svc *Service) Job(ctx context.Context, queue string, seq uint64, wait time.Duration) (*api.Job, error) {
 	def, _ := svc.node.Definition(queue)
 	return svc.node.Client.Jobs.Job(ctx, def, seq, wait)
 }
 
+// Jobs returns a page of the queue's jobs that match q.
 func (svc *Service) Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error) {
 	def, _ := svc.node.Definition(queue)
 	return svc.node.Client.Jobs.Jobs(ctx, def, q)
 }
 
+// FollowJob is the non-blocking form of [Service.Job] for the job that w identifies. It calls done once with the
+// result.
 func (svc *Service) FollowJob(ctx context.Context, def *config.Queue, w *api.JobWait, wait time.Duration, done func(*api.Job, error)) {
 	svc.node.Client.Jobs.Follow(ctx, def, w, wait, done)
 }
 
+// Cancel removes the waiting and delayed jobs that r selects, and tells apps to stop the selected jobs that are
+// running.
 func (svc *Service) Cancel(ctx context.Context, queue string, r api.CancelRequest) (*api.Cancelled, error) {
 	var done api.Cancelled
 	var err error
@@ -51,7 +57,8 @@ func (svc *Service) Cancel(ctx context.Context, queue string, r api.CancelReques
 	return &done, nil
 }
 
-// cancelByScan cancels without the id index. Delayed jobs come first: one that enters the queue meanwhile is found there.
+// cancelByScan cancels the jobs that r selects, without using the leader's index of ids. It cancels delayed jobs first,
+// so a job that becomes due during the call is still found in the queue.
 func (svc *Service) cancelByScan(ctx context.Context, queue string, r api.CancelRequest) (done api.Cancelled, err error) {
 	p := leader.Purge{Key: r.Key, ID: r.ID, From: r.Seq, Until: max(r.Seq, r.Until), Cancel: true}
 	full := func() bool { return r.Max > 0 && done.Waiting+done.Running >= r.Max }
@@ -72,6 +79,7 @@ func (svc *Service) cancelByScan(ctx context.Context, queue string, r api.Cancel
 	return done, err
 }
 
+// Content returns the payload and headers of a job, or nil if they are no longer stored.
 func (svc *Service) Content(ctx context.Context, job *api.Job) (*api.Content, error) {
 	def, _ := svc.node.Definition(job.Queue)
 	c, err := svc.node.Client.Content(ctx, &def, job)

@@ -6,8 +6,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/service/status"
 )
 
-// Service carries out the calls. It has no state of its own, and is safe for several goroutines. The interfaces of package socket describe
-// its methods.
+// Service implements the API calls that look up or change jobs, tenants and queues. It has no state of its own, and is
+// safe for concurrent use.
 type Service struct {
 	node      *node.Node
 	publisher *node.Publisher
@@ -15,7 +15,7 @@ type Service struct {
 	emitter   *events.Emitter
 }
 
-// New returns the service of a node.
+// New returns a Service that acts through n and the given services.
 func New(n *node.Node, publisher *node.Publisher, reporter *status.Reporter, emitter *events.Emitter) *Service {
 	return &Service{node: n, publisher: publisher, reporter: reporter, emitter: emitter}
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
+// Plan returns the plan that applies to tenant key in the named queue. An operator's assignment takes precedence.
+// Without one, Plan asks the queue's leader.
 func (svc *Service) Plan(ctx context.Context, name, key string) (*api.KeyPlan, error) {
 	def, _ := svc.node.Group.Definition(name)
 	p, c := &api.KeyPlan{Queue: name, Key: key}, svc.node.AssignedPlan(name, key)
@@ -23,7 +25,8 @@ func (svc *Service) Plan(ctx context.Context, name, key string) (*api.KeyPlan, e
 	if len(def.Plans) == 0 {
 		return p, nil
 	}
-	answer, err := svc.node.AskLeader(ctx, name, leader.Do{Plan: &key, Unassigned: true}) // it knows which one a publisher has named
+	// The leader knows which plan a publisher has named for the tenant.
+	answer, err := svc.node.AskLeader(ctx, name, leader.Do{Plan: &key, Unassigned: true})
 	if err != nil {
 		return nil, apierror.Broker(err)
 	}
@@ -31,6 +34,8 @@ func (svc *Service) Plan(ctx context.Context, name, key string) (*api.KeyPlan, e
 	return p, nil
 }
 
+// SetPlan assigns a plan to tenant key in the named queue, and returns the plan that now applies. An empty plan removes
+// the assignment.
 func (svc *Service) SetPlan(ctx context.Context, name, key, plan string) (*api.KeyPlan, error) {
 	var err error
 	if plan != "" {
@@ -45,6 +50,7 @@ func (svc *Service) SetPlan(ctx context.Context, name, key, plan string) (*api.K
 	return svc.Plan(ctx, name, key)
 }
 
+// Tenant returns the job counts, limits and budgets of tenant key in the named queue.
 func (svc *Service) Tenant(ctx context.Context, name, key string) (*api.Tenant, error) {
 	def, _ := svc.node.Definition(name)
 	t := &api.Tenant{Queue: name}

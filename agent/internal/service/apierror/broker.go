@@ -10,7 +10,8 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// Broker translates the errors that any call can meet. An [api.Error] is returned unchanged.
+// Broker converts a general broker error, such as a lost connection, into an [api.Error]. It returns nil and existing
+// API errors unchanged.
 func Broker(err error) error {
 	var e *api.Error
 	var refused *wire.RefusedError
@@ -31,8 +32,8 @@ func Broker(err error) error {
 	return &api.Error{Code: api.CodeBroker, Message: "NATS cannot be reached now; try again in a moment (" + err.Error() + ")"}
 }
 
-// refusedWriteError translates a write that JetStream refused. The code is not queue_full, because a full store affects all queues and is not
-// a limit of this one.
+// refusedWriteError returns the API error for a write that JetStream refused. The code is never queue_full, because a
+// full store affects all queues.
 func refusedWriteError(r *wire.RefusedError) error {
 	why := fmt.Sprintf("%s, JetStream error %d", r.Description, r.Code)
 	if errors.Is(r, wire.ErrStoreFull) {
@@ -48,7 +49,8 @@ func tooLargeForServer(err error) error {
 	return &api.Error{Code: api.CodePayloadTooLarge, Message: err.Error() + ": send a smaller payload, or raise max_payload of the NATS server"}
 }
 
-// outcomeUnknown returns the error for a write that may have happened. It names the cause, and then gives the advice.
+// outcomeUnknown returns the API error for a write that may or may not have been stored. The message gives the cause,
+// followed by advice.
 func outcomeUnknown(err error, advice string) *api.Error {
 	cause := "NATS did not answer in time"
 	if explained, ok := errors.AsType[*wire.ExplainedError](err); ok {

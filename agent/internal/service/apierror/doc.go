@@ -1,9 +1,10 @@
-// Package apierror translates the errors of the broker into the errors that the API returns, with a code and advice.
+// Package apierror translates the broker's errors into API errors, which have a code and advice for the caller.
 //
 // # Guarantees
 //
-//   - A write that NATS did not answer gets the code outcome_unknown. The message says whether the call can be repeated.
-//   - The code queue_full always names a limit of one queue. A full store gets the code of broker errors.
+//   - A write that NATS did not answer gets the code outcome_unknown. The message says whether the call can be
+//     repeated.
+//   - The code queue_full always refers to a limit of one queue. A full JetStream store gets [api.CodeBroker].
 //
 // # Non-guarantees
 //

@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Control translates the errors of setting a pause, a weight or a plan.
+// Control converts an error from setting a pause, a weight or a plan into an API error.
 func Control(err error) error {
 	switch {
 	case errors.Is(err, wire.ErrOutcomeUnknown):
@@ -32,7 +32,8 @@ func bucketFull(why string) error {
 	return &api.Error{Code: api.CodeBroker, Reason: "bucket_full", Message: why + ": raise coordination.max_bytes, or unset plans and weights that are not needed"}
 }
 
-// Purge translates why a purge ended early.
+// Purge converts the error that interrupted a purge into an API error. The message includes removed, the number of jobs
+// that were removed before the error.
 func Purge(err error, removed int) error {
 	var e *api.Error
 	if errors.Is(err, wire.ErrOutcomeUnknown) {
@@ -43,7 +44,7 @@ func Purge(err error, removed int) error {
 	return &api.Error{Code: e.Code, Message: fmt.Sprintf("%s (%d jobs were removed before the error)", e.Message, removed)}
 }
 
-// Delayed translates the broker's errors of calls about delayed jobs.
+// Delayed converts an error from listing or cancelling delayed jobs into an API error.
 func Delayed(queue string, err error) error {
 	switch {
 	case err == nil:
@@ -60,7 +61,7 @@ func noDelayedStream(queue string) error {
 	return &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("queue %s has no stream for delayed jobs: %s", queue, wire.MissingAdvice)}
 }
 
-// Schedule translates the errors of a [recurring.Store].
+// Schedule converts an error from a [recurring.Store] into an API error.
 func Schedule(def *config.Queue, err error) error {
 	switch {
 	case errors.Is(err, recurring.ErrTooMany):
@@ -81,7 +82,8 @@ func Schedule(def *config.Queue, err error) error {
 	return Broker(err)
 }
 
-// PartialErase translates why an erasure ended early, and tells the caller to repeat it.
+// PartialErase converts the error that interrupted the erasure of a tenant into an API error, which tells the caller to
+// erase the tenant again.
 func PartialErase(err error) error {
 	var e *api.Error
 	if !errors.As(Broker(err), &e) {

@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// Publish translates the broker's errors for publishers.
+// Publish converts an error from publishing a job into an API error.
 func Publish(queue string, err error) error {
 	full, isFull := errors.AsType[*wire.FullError](err)
 	switch {
@@ -38,8 +38,8 @@ func Publish(queue string, err error) error {
 	return Broker(err)
 }
 
-// streamUnavailable is the error for a publish that no server accepts. It lists the possible causes, because asking NATS for the real one
-// would delay every refused publisher.
+// streamUnavailable returns the API error for a publish that no stream answered. The message lists all possible causes,
+// because asking NATS for the actual cause would delay every failed publish.
 func streamUnavailable(what, queue string) error {
 	return &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("NATS is reachable, but the stream for the %s of queue %s is unavailable. "+
 		"Either the stream does not exist, or it has no leader at the moment, or JetStream is not enabled. Try again. If this continues, run fairlead validate --connect", what, queue)}
@@ -55,7 +55,7 @@ func fullMessage(queue, reason string) string {
 	return fmt.Sprintf("queue %s is full (%s): publish again later, or raise the limit", queue, reason)
 }
 
-// Emit translates the errors of emitting an event.
+// Emit converts an error from emitting an event into an API error.
 func Emit(err error) error {
 	switch {
 	case errors.Is(err, wire.ErrTooLarge):
@@ -70,7 +70,7 @@ func Emit(err error) error {
 	return Broker(err)
 }
 
-// Broadcast translates the errors of a broadcast.
+// Broadcast converts an error from sending a broadcast into an API error.
 func Broadcast(err error) error {
 	switch {
 	case errors.Is(err, wire.ErrTooLarge):

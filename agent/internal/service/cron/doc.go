@@ -1,7 +1,8 @@
-// Package cron carries out the API's calls about schedules, and publishes the jobs of the schedules that are due.
+// Package cron implements the API calls for schedules, and publishes the jobs of the schedules that are due.
 //
-// A schedule comes from the configuration file or from the API. Package timetable decides when it is due, and package recurring stores it
-// and its progress. This package connects those to the node: any agent can change a schedule, and the queue's leader publishes its jobs.
+// A schedule comes from the configuration file or from the API. A tick is one run of a schedule, and publishes one job.
+// Package timetable decides when a tick is due, and package recurring stores the schedules and their progress. This
+// package connects both to the node. Any agent can change a schedule, but only the queue's leader publishes its jobs.
 //
 // # Guarantees
 //

@@ -20,19 +20,21 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Scheduler manages and runs the schedules of a node's queues. It implements [socket.Schedules], and is safe for several goroutines.
+// Scheduler manages and runs the schedules of a node's queues. It implements [socket.Schedules], and is safe for
+// concurrent use.
 type Scheduler struct {
 	node       *node.Node
 	publisher  *node.Publisher
-	readErrors sync.Map // queue name -> string, why this agent, as its leader, cannot read its schedules
+	readErrors sync.Map // queue name -> the error text from reading its schedules as leader
 }
 
 // New returns a scheduler that runs no schedules until RunSchedules is called.
 func New(n *node.Node, p *node.Publisher) *Scheduler { return &Scheduler{node: n, publisher: p} }
 
-// defaultSchedulesPage is how many schedules a list has unless its caller says otherwise.
+// defaultSchedulesPage is the page size of ListSchedules if the query sets none.
 const defaultSchedulesPage = 100
 
+// SetSchedule creates or replaces a schedule. It fails if the configuration file defines a schedule with the same name.
 func (sc *Scheduler) SetSchedule(ctx context.Context, def *config.Queue, s recurring.Schedule) (*api.Schedule, error) {
 	if err := checkNotConfigured(def, s.Name); err != nil {
 		return nil, err
@@ -43,11 +45,14 @@ func (sc *Scheduler) SetSchedule(ctx context.Context, def *config.Queue, s recur
 	}
 	if p, err := socket.ParseStored(def, s.Header, s.Data); err == nil && p.Plan != "" {
 		named := &leader.SchedulePlan{Key: s.Key, Plan: p.Plan, SetAt: time.Now()}
-		_, _ = sc.node.AskAboutTenant(ctx, def.Name, leader.Tenant{Plan: named}) // a schedule can be set without a leader, and its ticks repeat the plan
+		// Ignore the error: setting a schedule must work without a leader, and each tick sends the plan again.
+		_, _ = sc.node.AskAboutTenant(ctx, def.Name, leader.Tenant{Plan: named})
 	}
 	return new(describeSchedule(def, stored, api.ScheduleFromAPI)), nil
 }
 
+// Schedule returns the schedule that ref identifies, including its payload. It checks the configuration file first, and
+// then the schedules that were set through the API.
 func (sc *Scheduler) Schedule(ctx context.Context, def *config.Queue, ref timetable.Ref) (*api.Schedule, error) {
 	var s *recurring.Schedule
 	file, from := recurring.OfFile(sc.node.Client.Bucket(), def), api.ScheduleFromConfig
@@ -65,7 +70,8 @@ func (sc *Scheduler) Schedule(ctx context.Context, def *config.Queue, ref timeta
 	return &shown, nil
 }
 
-// DeleteSchedule looks at the file last, because a stored schedule may be older than the file's one of the same name.
+// DeleteSchedule deletes a schedule that was set through the API, and returns an error for a configured one. It checks
+// the configuration last, because a stored schedule may predate a configured schedule with the same name.
 func (sc *Scheduler) DeleteSchedule(ctx context.Context, def *config.Queue, ref timetable.Ref) error {
 	found, err := sc.node.Client.Schedules(def.Name).Delete(ctx, ref)
 	if found || err != nil {
@@ -74,13 +80,16 @@ func (sc *Scheduler) DeleteSchedule(ctx context.Context, def *config.Queue, ref 
 	return cmp.Or(checkNotConfigured(def, ref.Name), unknownSchedule(def, ref))
 }
 
+// ListSchedules returns one page of a queue's schedules, without their payloads. It merges the configured schedules
+// with those that were set through the API.
 func (sc *Scheduler) ListSchedules(ctx context.Context, def *config.Queue, q api.ScheduleQuery) (*api.ScheduleList, error) {
 	after, err := parseScheduleCursor(q.After)
 	if err != nil {
 		return nil, err
 	}
 	store, most := sc.node.Client.Schedules(def.Name), cmp.Or(q.Max, defaultSchedulesPage)
-	refs, err := sc.node.Member(def.Name).Pages.Refs(ctx, store, q.Key, after.Ref, most+1) // one more shows whether there is a next page
+	// Read one extra entry to learn whether there is a next page.
+	refs, err := sc.node.Member(def.Name).Pages.Refs(ctx, store, q.Key, after.Ref, most+1)
 	if err != nil {
 		return nil, apierror.Schedule(def, err)
 	}
@@ -107,14 +116,15 @@ func (sc *Scheduler) ListSchedules(ctx context.Context, def *config.Queue, q api
 		if place.from == api.ScheduleFromAPI {
 			s, stored = stored[0], stored[1:]
 		}
-		if s != nil { // otherwise it was deleted meanwhile
+		if s != nil { // nil if the schedule was deleted in the meantime
 			list.Schedules = append(list.Schedules, describeSchedule(def, s, place.from))
 		}
 	}
 	return list, nil
 }
 
-// listPosition is a position in the list of schedules. Of two with one tenant and name, the file's comes last.
+// listPosition identifies an entry in the sorted list of schedules. If two schedules have the same tenant and name, the
+// one from the API sorts before the configured one.
 type listPosition struct {
 	timetable.Ref
 	from string
@@ -124,7 +134,8 @@ func (p listPosition) compare(other listPosition) int {
 	return cmp.Or(recurring.Compare(p.Ref, other.Ref), strings.Compare(p.from, other.from))
 }
 
-// cursor puts the key last, because only that can contain a newline.
+// cursor encodes p as a pagination cursor with newline-separated fields. The tenant key comes last, because it is the
+// only field that can contain a newline.
 func (p listPosition) cursor() string {
 	return base64.RawURLEncoding.EncodeToString([]byte(p.from + "\n" + p.Name + "\n" + p.Key))
 }
@@ -142,7 +153,8 @@ func parseScheduleCursor(cursor string) (listPosition, error) {
 	return listPosition{timetable.Ref{Name: parts[1], Key: parts[2]}, parts[0]}, nil
 }
 
-// describeSchedule describes a schedule without its payload.
+// describeSchedule converts a schedule to its API form, without the payload. from says whether it comes from the
+// configuration or the API.
 func describeSchedule(def *config.Queue, s *recurring.Schedule, from string) api.Schedule {
 	shown := api.Schedule{
 		Queue: def.Name, Name: s.Name, Key: s.Key, From: from, Cron: s.Times.Cron, Timezone: s.Times.Timezone, Kind: s.Header.Get(api.HeaderKind),
@@ -154,7 +166,7 @@ func describeSchedule(def *config.Queue, s *recurring.Schedule, from string) api
 	if s.SkipWhileUnfinished {
 		shown.Dedup = api.DedupUnfinished
 	}
-	for name, values := range s.Header { // into a map, so the order does not matter
+	for name, values := range s.Header { // order does not matter: the result is a map
 		shown.Options[strings.ToLower(name)] = strings.Join(values, ", ")
 	}
 	return shown
@@ -167,7 +179,7 @@ func timeOrNil(t time.Time) *time.Time {
 	return &t
 }
 
-// checkNotConfigured refuses the name of a schedule of the configuration file, for every tenant.
+// checkNotConfigured returns an error if the configuration file defines a schedule with this name, for any tenant.
 func checkNotConfigured(def *config.Queue, name string) error {
 	if !slices.ContainsFunc(def.Schedules, func(s config.Schedule) bool { return s.Name == name }) {
 		return nil

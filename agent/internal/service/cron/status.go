@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// DescribeSchedules adds a queue's schedules to its status.
+// DescribeSchedules adds the upcoming runs, counts and warnings of a queue's schedules to its status q.
 func (sc *Scheduler) DescribeSchedules(def *config.Queue, q *api.QueueStatus) {
 	for _, s := range recurring.OfFile(sc.node.Client.Bucket(), def) {
 		q.Schedules = append(q.Schedules, api.Upcoming{Name: s.Name, Next: s.NextAt(time.Now())})
@@ -19,6 +19,7 @@ func (sc *Scheduler) DescribeSchedules(def *config.Queue, q *api.QueueStatus) {
 	q.Warnings = append(q.Warnings, sc.Warnings(def)...)
 }
 
+// failingSchedules returns how many of a queue's schedules, configured or set through the API, are failing to publish.
 func (sc *Scheduler) failingSchedules(def *config.Queue) int {
 	summary, _ := sc.node.Client.Schedules(def.Name).Summary()
 	for _, s := range recurring.OfFile(sc.node.Client.Bucket(), def) {
@@ -29,7 +30,7 @@ func (sc *Scheduler) failingSchedules(def *config.Queue) int {
 	return summary.Failing
 }
 
-// Warnings says what keeps the schedules of a queue from publishing.
+// Warnings returns a message for each problem that prevents a queue's schedules from publishing jobs.
 func (sc *Scheduler) Warnings(def *config.Queue) (warnings []string) {
 	if cause, ok := sc.readErrors.Load(def.Name); ok {
 		warnings = append(warnings, fmt.Sprintf("queue %s: its schedules cannot be read, so their jobs might not be published: %s", def.Name, cause))
@@ -44,8 +45,8 @@ func (sc *Scheduler) Warnings(def *config.Queue) (warnings []string) {
 	return warnings
 }
 
-// leaderIgnoringSchedules returns the leader of a queue that has used the schedule API, if that agent is too old for it. Otherwise it
-// returns "".
+// leaderIgnoringSchedules returns the id of the queue's leader if the queue has used the schedule API and the leader is
+// too old to support it. Otherwise it returns "".
 func (sc *Scheduler) leaderIgnoringSchedules(queue string) string {
 	member := sc.node.Member(queue)
 	if _, used := sc.node.Client.Schedules(queue).Summary(); !used || member == nil {

@@ -14,16 +14,18 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// summaryInterval is the least time between two writes of a queue's summary of schedules, which every agent receives.
+// summaryInterval is the minimum time between two writes of a queue's schedule counts. The writes are limited because
+// every agent receives them.
 const summaryInterval = 2 * time.Second
 
-// WatchProgress keeps this agent's copy of the progress of the file's schedules current. In a large fleet, an agent receives
-// only the records that it has subscribed to, and a new leader with an old copy would repeat ticks.
+// WatchProgress subscribes to the bucket records that say when each configured schedule last ran. In a large fleet, an
+// agent receives only the records that it subscribes to, and a new leader with stale records would publish jobs again.
 func (sc *Scheduler) WatchProgress() {
 	sc.node.Client.Bucket().Subscribe(recurring.FileRecordPrefix, func(bucket.Entry) {})
 }
 
-// RunSchedules publishes the ticks of a queue's schedules while led returns its definition.
+// RunSchedules starts the goroutines that publish the jobs of a queue's schedules when they are due. They publish only
+// while ledDefinition returns true, which means that this agent leads the queue.
 func (sc *Scheduler) RunSchedules(queue string, ledDefinition func() (config.Queue, bool)) {
 	b, store, warn := sc.node.Client.Bucket(), sc.node.Client.Schedules(queue), sc.node.Throttled.Warn
 	file := recurring.Runner{Definition: ledDefinition, Publish: sc.publishTick, Unfinished: sc.hasUnfinished, Warn: warn, Started: sc.node.Started}
@@ -42,7 +44,9 @@ func (sc *Scheduler) RunSchedules(queue string, ledDefinition func() (config.Que
 	}
 }
 
-// scheduleReporter returns the function that passes the state of a store on to the status of all agents.
+// scheduleReporter returns a callback that records the state of the schedules in store for the status. The callback
+// remembers read errors locally. On the leader, it also writes the schedule counts for all agents, at most once per
+// summaryInterval.
 func (sc *Scheduler) scheduleReporter(store *recurring.Store) func(context.Context, recurring.State) {
 	var written time.Time
 	return func(ctx context.Context, s recurring.State) {
@@ -61,13 +65,15 @@ func (sc *Scheduler) scheduleReporter(store *recurring.Store) func(context.Conte
 	}
 }
 
-// refusedTick is the error of a tick that its queue has rejected.
+// refusedTick wraps the error of a scheduled publish that the queue rejected, for example because it is full.
 type refusedTick struct{ error }
 
 // Is makes errors.Is true for [recurring.ErrRefused].
 func (refusedTick) Is(target error) bool { return target == recurring.ErrRefused }
 
-// publishTick publishes the job of a tick as an app would, except that the job names no plan: that has counted since the schedule was set.
+// publishTick publishes the job for one run of schedule s, with the given id. It takes the same path as an app's
+// publish, but sends the schedule's plan to the leader separately, so that the plan counts from the time when the
+// schedule was set.
 func (sc *Scheduler) publishTick(ctx context.Context, def *config.Queue, s *recurring.Schedule, id string) error {
 	p, err := socket.ParseStored(def, s.Header, s.Data)
 	if err == nil && p.Plan != "" {
@@ -83,7 +89,7 @@ func (sc *Scheduler) publishTick(ctx context.Context, def *config.Queue, s *recu
 	return err
 }
 
-// hasUnfinished reports whether a tenant has an unfinished job with an id.
+// hasUnfinished reports whether tenant key has an unfinished job with the given id.
 func (sc *Scheduler) hasUnfinished(ctx context.Context, def *config.Queue, key, id string) (bool, error) {
 	list, err := sc.node.Client.Jobs.Jobs(ctx, *def, api.JobQuery{ID: id, Key: &key})
 	if err != nil {

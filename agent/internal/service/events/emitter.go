@@ -16,27 +16,33 @@ import (
 // subscriptionTimeout is how long an event waits for a subscription that is being set up.
 const subscriptionTimeout = 4 * time.Second
 
-// Emitter stores events and relays broadcasts. It implements [socket.Events] and [socket.Topics], and is safe for several goroutines.
+// Emitter stores events and relays broadcasts. It implements [socket.Events] and [socket.Topics], and is safe for
+// concurrent use.
 type Emitter struct {
 	node     *node.Node
 	reloaded atomic.Pointer[time.Time] // when the configuration was last replaced; nil before that
 }
 
-// New returns the emitter of a node.
+// New returns an Emitter that uses the connection and the queues of n.
 func New(n *node.Node) *Emitter { return &Emitter{node: n} }
 
-// NoteReload says that the configuration is being replaced. Events then wait briefly for the subscriptions that it adds.
+// NoteReload records that the configuration was just reloaded. For a short time afterwards, [Emitter.Subscribers] waits
+// for new subscriptions to take effect.
 func (em *Emitter) NoteReload() { em.reloaded.Store(new(time.Now())) }
 
+// Subscribers returns the definitions of this agent's queues that subscribe to a topic. Just after a reload, it can
+// block for up to subscriptionTimeout.
 func (em *Emitter) Subscribers(topic string) []config.Queue {
-	// After a reload, the file's definitions take a moment to come into force. They may never do, so the wait is bounded.
+	// After a reload, the group takes a moment to adopt the new definitions. It may never adopt them, so the wait is
+	// bounded.
 	for at := em.reloaded.Load(); at != nil && time.Since(*at) < subscriptionTimeout && em.hasProposedSubscription(topic); {
 		time.Sleep(node.QueuePollInterval)
 	}
 	return slices.DeleteFunc(em.node.Group.Definitions(), func(q config.Queue) bool { return !q.SubscribesTo(topic) })
 }
 
-// hasProposedSubscription reports whether the file subscribes a queue to a topic, and the queue's definition in force does not.
+// hasProposedSubscription reports whether this agent's configuration subscribes some queue to topic, while the
+// definition that the group uses does not.
 func (em *Emitter) hasProposedSubscription(topic string) bool {
 	return slices.ContainsFunc(em.node.Settings().Queues, func(q config.Queue) bool {
 		if !q.SubscribesTo(topic) {
@@ -47,6 +53,8 @@ func (em *Emitter) hasProposedSubscription(topic string) bool {
 	})
 }
 
+// Emit stores one event, whose topic is p.Kind, and blocks until JetStream has confirmed it. It first waits for the
+// subscriptions of the given queues to be set up.
 func (em *Emitter) Emit(ctx context.Context, p broker.Publication, subscribers []config.Queue) (broker.Receipt, error) {
 	if err := em.awaitSubscriptions(p.Kind, subscribers); err != nil {
 		return broker.Receipt{}, err
@@ -55,7 +63,8 @@ func (em *Emitter) Emit(ctx context.Context, p broker.Publication, subscribers [
 	return receipt, apierror.Emit(err)
 }
 
-// awaitSubscriptions waits until the streams of some queues are set up for a topic. An event that was stored earlier would not reach them.
+// awaitSubscriptions waits until each queue's subscription to topic is set up, because an event that is stored earlier
+// would not reach the queue. It fails after subscriptionTimeout, or if NATS is unreachable.
 func (em *Emitter) awaitSubscriptions(topic string, queues []config.Queue) error {
 	end := time.Now().Add(subscriptionTimeout)
 	for i := range queues {
@@ -69,6 +78,8 @@ func (em *Emitter) awaitSubscriptions(topic string, queues []config.Queue) error
 	return nil
 }
 
+// isSubscriptionPending reports whether a queue's definition subscribes to topic, but this agent has not applied that
+// subscription yet.
 func (em *Emitter) isSubscriptionPending(queue, topic string) bool {
 	if applied, ok := em.node.Applied(queue); ok && applied.SubscribesTo(topic) {
 		return false
@@ -77,7 +88,8 @@ func (em *Emitter) isSubscriptionPending(queue, topic string) bool {
 	return def.SubscribesTo(topic)
 }
 
-// Retention returns for how long a tenant's events can stay stored, or 0 if there are none. The file answers if NATS does not.
+// Retention returns the longest time for which an event can remain stored, or 0 if events are not used. If NATS does
+// not answer, it uses the value from the configuration.
 func (em *Emitter) Retention(ctx context.Context) time.Duration {
 	age, known := em.node.Client.Events().MaxAge(ctx)
 	switch cfg := em.node.Settings(); {

@@ -10,10 +10,11 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// measurementTimeout bounds one measurement of the event stream or of a queue's lag.
+// measurementTimeout is the timeout for measuring how far one queue lags behind the event stream.
 const measurementTimeout = 10 * time.Second
 
-// WatchSubscriptions measures the lag of the subscribing queues that this agent leads, until it stops.
+// WatchSubscriptions periodically measures how far each subscribing queue that this agent leads lags behind the event
+// stream. It blocks until the agent stops.
 func (em *Emitter) WatchSubscriptions() {
 	meters, stream := map[string]*eventstream.Meter{}, em.node.Client.Events()
 	for pause := eventstream.Interval(0); ; {
@@ -28,7 +29,7 @@ func (em *Emitter) WatchSubscriptions() {
 		}
 		info, err := stream.Describe(em.node.Life)
 		if err != nil {
-			continue // lookAtSources reports a missing stream
+			continue // the reconciler reports a missing stream
 		}
 		pause = eventstream.Interval(info.Config.MaxAge)
 		for i, def := range led {
@@ -41,7 +42,9 @@ func (em *Emitter) WatchSubscriptions() {
 	}
 }
 
-// ledSubscribers returns the subscribing queues that this agent leads, and their positions. Other queues lose their meters.
+// ledSubscribers returns the subscribing queues that this agent leads, and each queue's position in the event stream.
+// It adds missing entries to meters, and deletes the entries of queues that it no longer leads or that no longer
+// subscribe.
 func (em *Emitter) ledSubscribers(meters map[string]*eventstream.Meter) (led []*config.Queue, positions []journal.SourcePosition) {
 	for def := range em.node.AllApplied() { // order does not matter: the queues are independent
 		position, ok := journal.SourcePosition{}, len(def.Subscribe) > 0
@@ -49,7 +52,8 @@ func (em *Emitter) ledSubscribers(meters map[string]*eventstream.Meter) (led []*
 			position, ok = em.node.Member(def.Name).EventPosition()
 		}
 		if !ok {
-			if len(def.Subscribe) == 0 || !em.node.Member(def.Name).Position().Leads { // a leader whose scan is behind keeps what it has yet to check
+			// A leader that is still scanning its stream keeps the meter, which has positions left to check.
+			if len(def.Subscribe) == 0 || !em.node.Member(def.Name).Position().Leads {
 				delete(meters, def.Name)
 			}
 			continue
@@ -63,7 +67,8 @@ func (em *Emitter) ledSubscribers(meters map[string]*eventstream.Meter) (led []*
 	return led, positions
 }
 
-// SubscriptionStatus returns the status of a queue's subscription, and the warnings about it. It returns nil if the queue has none.
+// SubscriptionStatus returns the status of a queue's event subscription, and any warnings about it. It returns nil if
+// the queue subscribes to no topic.
 func (em *Emitter) SubscriptionStatus(def *config.Queue) (*api.Subscription, []string) {
 	if len(def.Subscribe) == 0 {
 		return nil, nil

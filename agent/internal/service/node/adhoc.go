@@ -12,17 +12,21 @@ import (
 )
 
 const (
-	// MaxAdHoc bounds the ad hoc capsules of an agent.
+	// MaxAdHoc is the maximum number of ad hoc capsules in one agent. An ad hoc capsule is created when a pull lists
+	// its queues instead of naming a configured capsule.
 	MaxAdHoc = 64
-	// adHocIdleTimeout is how long an unused one stays, unless another one needs its place.
+	// adHocIdleTimeout is how long an unused ad hoc capsule is kept. It is evicted earlier if a new one would exceed
+	// MaxAdHoc.
 	adHocIdleTimeout = 30 * time.Second
 )
 
+// ErrTooManyAdHoc is returned by a pull that needs a new ad hoc capsule while [MaxAdHoc] of them are in use.
 var ErrTooManyAdHoc = &api.Error{Code: api.CodeOverloaded, Message: fmt.Sprintf(
 	"this agent has reached its limit of %d different lists of queues. Use fewer lists, or define them as capsules in the configuration", MaxAdHoc)}
 
-// capsuleFor returns the capsule that a pull names, and makes an ad hoc one that is missing. It returns neither a capsule nor an error
-// if the agent drains. stopped, unless nil, is one that is just being removed.
+// capsuleFor returns the capsule with the given name, and creates it if it is a missing ad hoc capsule. During a drain
+// it creates nothing, and returns nil, nil instead. stopped, if not nil, is a capsule that the caller found stopped;
+// capsuleFor then waits for its removal to finish.
 func (n *Node) capsuleFor(name string, stopped *capsule.Capsule) (*capsule.Capsule, error) {
 	if c := n.Capsule(name); c != nil && c != stopped {
 		return c, nil
@@ -42,7 +46,8 @@ func (n *Node) capsuleFor(name string, stopped *capsule.Capsule) (*capsule.Capsu
 	return n.addAdHocLocked(queues), nil
 }
 
-// addAdHocLocked makes the ad hoc capsule of some queues. Those that are not in effect yet are left to the definer.
+// addAdHocLocked creates an ad hoc capsule for queues, and adds it to the roster. The capsule gets the definitions of
+// the queues that are already set up. The reconciler supplies the others later.
 func (n *Node) addAdHocLocked(queues []string) *capsule.Capsule {
 	configured, r := n.Settings().Capsules, n.Roster()
 	whole := adhoc.Capsule(configured, queues)
@@ -66,7 +71,7 @@ func (n *Node) addAdHocLocked(queues []string) *capsule.Capsule {
 	return c
 }
 
-// RemoveAdHocLocked removes an ad hoc capsule, unless it is in use. It reports whether it did.
+// RemoveAdHocLocked removes an ad hoc capsule unless it is in use, and reports whether the capsule was removed.
 func (n *Node) RemoveAdHocLocked(name string) bool {
 	r := n.Roster()
 	if !r.Capsule(name).StopUnused() {
@@ -79,7 +84,7 @@ func (n *Node) RemoveAdHocLocked(name string) bool {
 	return true
 }
 
-// evictAdHocLocked removes the ad hoc capsule that has been unused for longest. It reports whether there was one.
+// evictAdHocLocked removes the least recently used ad hoc capsule. It returns false if all of them are in use.
 func (n *Node) evictAdHocLocked() bool {
 	for _, name := range n.unusedAdHoc(0) {
 		if n.RemoveAdHocLocked(name) {
@@ -89,7 +94,8 @@ func (n *Node) evictAdHocLocked() bool {
 	return false
 }
 
-// unusedAdHoc names the ad hoc capsules that no app has used for so long, the longest unused first.
+// unusedAdHoc returns the names of the ad hoc capsules that have been unused for at least idle, the least recently used
+// first.
 func (n *Node) unusedAdHoc(idle time.Duration) []string {
 	r, since := n.Roster(), map[string]time.Time{}
 	for _, part := range r.AdHoc() {
@@ -100,7 +106,7 @@ func (n *Node) unusedAdHoc(idle time.Duration) []string {
 	return slices.SortedFunc(maps.Keys(since), func(x, y string) int { return since[x].Compare(since[y]) })
 }
 
-// RemoveUnusedAdHoc removes the ad hoc capsules that no app has used for so long.
+// RemoveUnusedAdHoc removes the ad hoc capsules that have been unused for at least idle.
 func (n *Node) RemoveUnusedAdHoc(idle time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -109,7 +115,7 @@ func (n *Node) RemoveUnusedAdHoc(idle time.Duration) {
 	}
 }
 
-// SweepAdHoc removes unused ad hoc capsules until the agent stops.
+// SweepAdHoc periodically removes unused ad hoc capsules. It blocks until the agent stops.
 func (n *Node) SweepAdHoc() {
 	tick := time.NewTicker(adHocIdleTimeout / 3)
 	defer tick.Stop()

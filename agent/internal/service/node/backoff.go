@@ -11,19 +11,20 @@ import (
 
 type capsuleQueue struct{ capsule, queue string }
 
-// backOffs records which capsules leave a queue to a consumer with a higher priority.
+// backOffs records which capsules have stopped taking jobs from a queue because a capsule with a higher consumer
+// priority serves it.
 type backOffs struct {
 	mu      sync.Mutex
-	reasons map[capsuleQueue]string // describes that consumer; a capsule that does not back off has no entry
+	reasons map[capsuleQueue]string // the result of BackOffReason, if any
 }
 
-// UpdateBackOff has each capsule leave its queues to a capsule with a higher consumer priority, as long as that has an app: one of another
-// agent, or another one of this agent.
+// UpdateBackOff recomputes which capsules must back off from which queues, and tells the capsules about changes. A
+// capsule backs off while a capsule with a higher consumer priority, in any agent, serves the queue and has an app.
 func (n *Node) UpdateBackOff() {
 	n.backOff.mu.Lock()
 	defer n.backOff.mu.Unlock()
 	configured := n.Settings().Capsules
-	r := n.Roster() // second, because it has all that the settings have
+	r := n.Roster() // read after the settings, so that it has all of their capsules
 	for _, cc := range slices.Concat(configured, r.AdHoc()) {
 		for _, queue := range cc.Queues {
 			key := capsuleQueue{cc.Name, queue}
@@ -42,21 +43,22 @@ func (n *Node) UpdateBackOff() {
 	}
 }
 
-// forgetBackOff forgets a capsule that has left the roster.
+// forgetBackOff deletes the back-off state of a removed capsule.
 func (n *Node) forgetBackOff(capsule string) {
 	n.backOff.mu.Lock()
 	defer n.backOff.mu.Unlock()
 	maps.DeleteFunc(n.backOff.reasons, func(key capsuleQueue, _ string) bool { return key.capsule == capsule })
 }
 
-// BackOffReason names the capsule to which cc leaves a queue: the highest one with a priority above that of cc; "" is none.
+// BackOffReason returns why capsule cc must not take jobs from queue, or "" if it may. The reason names the competing
+// capsule with the highest consumer priority above that of cc.
 func (n *Node) BackOffReason(cc config.Capsule, queue string) (reason string) {
 	if def, _ := n.Group.Definition(queue); def.SingleActiveConsumer {
-		return "" // there the lease decides
+		return "" // the lease decides which capsule serves such a queue
 	}
 	highest := cc.ConsumerPriority
 	rivals, _ := n.Group.Rivals(queue, cc.Name)
-	for _, p := range rivals { // of equal ones the first
+	for _, p := range rivals { // the first rival wins a tie
 		if p.ConsumerPriority <= highest {
 			continue
 		}

@@ -14,6 +14,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
+// Pull fetches jobs from the named capsule, and returns them with the capsule that owns their slots. It creates an ad
+// hoc capsule if needed. It returns no jobs and no error if the agent is draining or stopping.
 func (n *Node) Pull(ctx context.Context, name string, r capsule.Request) ([]*broker.Message, delivery.Owner, error) {
 	for c := (*capsule.Capsule)(nil); ; {
 		var err error
@@ -23,7 +25,7 @@ func (n *Node) Pull(ctx context.Context, name string, r capsule.Request) ([]*bro
 		messages, err := c.Pull(ctx, r)
 		switch stopped := errors.Is(err, capsule.ErrStopped); {
 		case stopped && adhoc.Is(name) && !n.Draining():
-			continue // it was removed as unused a moment ago
+			continue // the capsule was just removed as unused, so create it again
 		case stopped:
 			return nil, c, nil
 		case err != nil && ctx.Err() == nil:
@@ -33,9 +35,11 @@ func (n *Node) Pull(ctx context.Context, name string, r capsule.Request) ([]*bro
 	}
 }
 
+// Capsules returns the settings of the configured capsules, without the ad hoc ones.
 func (n *Node) Capsules() []config.Capsule { return n.Settings().Capsules }
 
-// newCapsule makes a capsule, which serves no queue yet.
+// newCapsule creates a capsule and connects its callbacks to the node. memberOf returns the member of each queue. The
+// capsule serves a queue only once it has received the queue's definition.
 func (n *Node) newCapsule(cc config.Capsule, memberOf func(queue string) *MemberHandle) *capsule.Capsule {
 	name, members := cc.Name, map[string]capsule.Seat{}
 	for _, q := range cc.Queues {
@@ -66,13 +70,13 @@ func (n *Node) newCapsule(cc config.Capsule, memberOf func(queue string) *Member
 	return c
 }
 
-// configureCapsule gives a capsule the settings that can change while it serves.
+// configureCapsule applies the capsule settings that a reload can change: concurrency and queue order.
 func configureCapsule(c *capsule.Capsule, cc *config.Capsule) {
 	c.SetCapacity(cc.Concurrency, cc.FollowsSlots)
 	c.SetTurns(cc.Order == config.OrderTurns)
 }
 
-// wakeCapsules tells the capsules that a queue's leader has called.
+// wakeCapsules tells the capsules of a queue that its leader has announced available jobs.
 func (n *Node) wakeCapsules(queue string) {
 	n.Counters.Wakeups.Add(queue, "")
 	for _, c := range n.Readers(queue) {

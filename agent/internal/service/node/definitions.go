@@ -10,14 +10,17 @@ import (
 )
 
 const (
-	// newQueueTimeout is how long a reload or a first use waits for a new queue to serve.
+	// newQueueTimeout is how long AwaitQueues waits for a new queue to serve.
 	newQueueTimeout = 5 * time.Second
-	// QueuePollInterval is how often it looks.
+	// QueuePollInterval is the time between two checks while a caller waits for a queue to be set up.
 	QueuePollInterval = 5 * time.Millisecond
 )
 
-// Definition returns the definition of a queue that the capsules follow, which is the one in force a moment later. Publishers and readers
-// use it too, because a job of a level that the capsules do not know yet would be served at the lowest level.
+// Definition returns the definition of a queue that the capsules currently use, which can briefly lag behind the
+// group's. Before the queue is set up, it returns the group's definition. It returns false for an unknown queue.
+//
+// Publishes and reads use this definition too, because a job with a priority level that the capsules do not know yet
+// would be served at the lowest level.
 func (n *Node) Definition(queue string) (config.Queue, bool) {
 	if applied, ok := n.Applied(queue); ok {
 		return *applied, true
@@ -35,14 +38,15 @@ func (n *Node) Applied(queue string) (def *config.Queue, ok bool) {
 	return value.(*config.Queue), true
 }
 
-// AllApplied yields the result of Applied for each queue that is set up, in no particular order.
+// AllApplied yields the applied definition of each queue that is set up, in no particular order.
 func (n *Node) AllApplied() iter.Seq[*config.Queue] {
 	return func(yield func(*config.Queue) bool) {
 		n.applied.Range(func(_, def any) bool { return yield(def.(*config.Queue)) })
 	}
 }
 
-// Apply has the capsules of a queue follow a definition. None comes or goes meanwhile.
+// Apply gives a queue's definition to all capsules that read the queue, and records it for [Node.Applied]. No capsule
+// can be added or removed during the call.
 func (n *Node) Apply(def config.Queue) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -53,13 +57,14 @@ func (n *Node) Apply(def config.Queue) {
 	n.applied.Store(def.Name, new(def))
 }
 
-// Serves reports whether a queue of the roster has its streams and a leader.
+// Serves reports whether a queue is set up and has a leader. The queue must be in the roster.
 func (n *Node) Serves(queue string) bool {
 	_, defined := n.Applied(queue)
 	return defined && n.Member(queue).Position().Leader != ""
 }
 
-// AwaitQueues waits a while for queues to serve. Those that do not are reported by watchProblems.
+// AwaitQueues blocks until all the queues serve, ctx ends, or newQueueTimeout passes. [Node.WatchProblems] reports the
+// queues that still do not serve.
 func (n *Node) AwaitQueues(ctx context.Context, queues ...string) {
 	ctx, cancel := context.WithTimeout(ctx, newQueueTimeout)
 	defer cancel()

@@ -7,11 +7,13 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// countTimeout bounds a count of delayed jobs. It outlasts the request that began the count, so that the next request finds the result.
+// countTimeout is the timeout for counting a queue's delayed jobs. It is longer than the timeout of the request that
+// starts the count, so the next request can use the result.
 const countTimeout = 30 * time.Second
 
-// countDelayed counts a queue's delayed jobs by level. The leader does that on behalf of any agent. It returns nil if the count fails.
-// [Node.DelayedCounts] then tries again at the agent that asked, which can report the error.
+// countDelayed returns the number of delayed jobs at each priority level of a queue. The leader calls it on behalf of
+// any agent. It returns nil if the count fails; the requesting agent then counts again in [Node.DelayedCounts], and can
+// report the error.
 func (n *Node) countDelayed(queue string) []uint64 {
 	def, _ := n.Definition(queue)
 	ctx, cancel := context.WithTimeout(n.Life, countTimeout)
@@ -23,8 +25,9 @@ func (n *Node) countDelayed(queue string) []uint64 {
 	return levels
 }
 
-// DelayedCounts returns the number of delayed jobs at each level of a queue. It uses fromLeader if that has the levels of def. Otherwise
-// the leader is an older version, follows another definition or could not count, and this agent counts by itself.
+// DelayedCounts returns the number of delayed jobs at each priority level of a queue. It returns fromLeader, the
+// leader's counts, if they have one entry for each level of def. Otherwise it counts the jobs itself, because the
+// leader is an older version, uses another definition, or failed to count.
 func (n *Node) DelayedCounts(ctx context.Context, def config.Queue, fromLeader []uint64) ([]uint64, error) {
 	if len(fromLeader) == def.Levels {
 		return fromLeader, nil

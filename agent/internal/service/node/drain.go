@@ -31,8 +31,8 @@ func (n *Node) State() string {
 	return api.StateActive
 }
 
-// AwaitDrain waits until nothing is in an app's hands, or on its way there: what a capsule has given to a pull is in the
-// book only a moment later.
+// AwaitDrain blocks until no job is in flight, or until the configured drain timeout passes. It checks the capsules as
+// well as the delivery registry, because a job is registered shortly after its capsule has given it to a pull.
 func (n *Node) AwaitDrain() {
 	const pollInterval = 5 * time.Millisecond
 	ctx, cancel := context.WithTimeout(context.Background(), n.Settings().Agent.DrainTimeout)

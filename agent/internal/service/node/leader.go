@@ -14,7 +14,8 @@ import (
 
 var errLeaderTooOld = &api.Error{Code: api.CodeBroker, Message: "the queue's leader runs an older version of Fairlead: finish the upgrade"}
 
-// AskLeader asks a queue's leader. While there is none, it asks again for as long as a change of leaders may take.
+// AskLeader sends request d to the leader of the named queue, and returns the answer. If no leader answers, it retries
+// for as long as a failover may take.
 func (n *Node) AskLeader(ctx context.Context, name string, d leader.Do) (*leader.Answer, error) {
 	answer, ok := leadercall.Ask(ctx, n.Member(name).Do, d)
 	if !ok {
@@ -23,7 +24,8 @@ func (n *Node) AskLeader(ctx context.Context, name string, d leader.Do) (*leader
 	return answer, nil
 }
 
-// AskAboutTenant asks a queue's leader about a tenant.
+// AskAboutTenant sends the tenant request t to the leader of the named queue, and returns the answer. It fails if the
+// leader is too old to support such requests.
 func (n *Node) AskAboutTenant(ctx context.Context, name string, t leader.Tenant) (*leader.TenantAnswer, error) {
 	answer, err := n.AskLeader(ctx, name, leader.Do{Tenant: &t}.Optional())
 	switch {
@@ -35,7 +37,8 @@ func (n *Node) AskAboutTenant(ctx context.Context, name string, t leader.Tenant)
 	return answer.Tenant, nil
 }
 
-// AssignedPlan returns what an operator has assigned to a tenant; the zero value if nothing.
+// AssignedPlan returns the plan that an operator has assigned to tenant key in the named queue, or the zero value if
+// there is none.
 func (n *Node) AssignedPlan(name, key string) controls.Control {
 	if c, set := n.Controls.Get(controls.Plan(name, key)); set {
 		return c
@@ -43,7 +46,7 @@ func (n *Node) AssignedPlan(name, key string) controls.Control {
 	return controls.Control{}
 }
 
-// Peek looks at waiting messages, through the queue's leader.
+// Peek asks the queue's leader for the waiting jobs that p selects, without delivering them.
 func (n *Node) Peek(ctx context.Context, def config.Queue, p leader.Peek) ([]api.Peeked, error) {
 	answer, err := n.AskLeader(ctx, def.Name, leader.Do{Peek: &p})
 	if err != nil {

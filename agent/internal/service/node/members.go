@@ -16,7 +16,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Starting is the reason for which a new member must not lead: it does not know the queue's pauses and definition yet.
+// Starting is the reason code that keeps a new member from leading its queue until it has the queue's pauses and
+// definition.
 const Starting = "starting"
 
 // sharedByMembers is the state that all members of one agent share.
@@ -26,27 +27,28 @@ type sharedByMembers struct {
 	backups   backuphold.Holds
 }
 
-// MemberHandle is this agent's part in a queue.
+// MemberHandle holds this agent's member of one queue, together with the agent's other state for that queue. The member
+// talks to the queue's leader, and may be the leader itself.
 type MemberHandle struct {
 	*leader.Seat
 	world         *world.World
-	delayedCounts sync.WaitGroup     // counts of delayed messages that are under way
-	Ticks         recurring.UnderWay // of the schedules that were set through the API
-	Pages         recurring.Pager    // of those schedules
+	delayedCounts sync.WaitGroup     // goroutines that are counting delayed jobs
+	Ticks         recurring.UnderWay // publishes in flight for schedules set through the API
+	Pages         recurring.Pager    // lists those schedules page by page
 
 	adviceMu sync.Mutex
-	advice   queue.Advice // the leader's latest, for capsules that are made later
+	advice   queue.Advice // the leader's latest advice, kept for capsules created later
 }
 
-// leave ends the seat's member. If it leads, it hands over.
+// leave stops the member and releases its resources. If the member leads the queue, it hands the leadership over.
 func (s *MemberHandle) leave() {
 	s.Close()
 	s.delayedCounts.Wait()
 	s.world.Close()
 }
 
-// connectClientToMembers lets the broker's client reach each queue's leader through this agent's members. It also tells the members, and
-// calls reconnected, whenever NATS becomes reachable.
+// connectClientToMembers lets the broker client send requests to each queue's leader through this agent's members.
+// Whenever NATS becomes reachable, the client calls reconnected and notifies the members.
 func (n *Node) connectClientToMembers(reconnected func()) {
 	n.Client.Room = func(name string, r leader.Room, done func(*leader.Answer)) {
 		if !n.Member(name).Post(func(m *leader.Member) { m.Do(leader.Do{Room: &r}, done) }) {
@@ -64,14 +66,15 @@ func (n *Node) connectClientToMembers(reconnected func()) {
 	})
 }
 
-// newMember starts this agent's member of a queue. The member calls back at once, so possibly before the roster contains it.
+// newMember starts this agent's member of a queue. The member's callbacks can run immediately, before the member is in
+// the roster.
 func (n *Node) newMember(q config.Queue) (*MemberHandle, error) {
 	loop := loop.New()
 	inForce := func() config.Queue {
 		if def, ok := n.Group.Definition(q.Name); ok {
 			return def
 		}
-		return q // a reload makes the seat before it tells the group
+		return q // a reload creates the member before it updates the group
 	}
 	w, err := n.Client.NewWorld(q.Name, inForce, loop)
 	if err != nil {
@@ -125,14 +128,15 @@ func (n *Node) ForwardControls(name string) {
 	}
 }
 
-// forwardPlanChange tells this agent's member of a queue that a tenant's assigned plan has changed.
+// forwardPlanChange tells this agent's member of the named queue that the plan assigned to tenant key has changed.
 func (n *Node) forwardPlanChange(name, key string) {
 	if s := n.Member(name); s != nil {
 		s.Post(func(m *leader.Member) { m.Replan(key) })
 	}
 }
 
-// BarFromLeading reports a queue's problem, and keeps this agent from leading the queue until it is called with nil.
+// BarFromLeading reports err as a problem of the queue, and prevents this agent from leading the queue. A later call
+// with the same reason and a nil err clears both.
 func (n *Node) BarFromLeading(queue, reason string, err error) {
 	why := ""
 	if err != nil {
@@ -142,7 +146,8 @@ func (n *Node) BarFromLeading(queue, reason string, err error) {
 	n.Member(queue).Post(func(m *leader.Member) { m.Hold(reason, why) })
 }
 
-// followBackupHolds has the queues that this agent leads keep their messages while a backup asks for that.
+// followBackupHolds watches the coordination bucket for running backups. While any backup asks for it, the queues that
+// this agent leads keep their messages instead of deleting them.
 func (n *Node) followBackupHolds() {
 	n.Client.Bucket().Subscribe(backuphold.Prefix, func(e bucket.Entry) { n.shared.backups.Note(e.Key, e.Deleted) })
 	n.Client.Delays.BackupHold = n.shared.backups.Active

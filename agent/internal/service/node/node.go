@@ -21,15 +21,16 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Node is one agent's part in the fleet. Its methods are safe for several goroutines. Its exported fields never change once they are set.
+// Node holds the state that an agent's services share, including the NATS connection, the queue members and the
+// capsules. Its methods are safe for concurrent use. Its exported fields never change once they are set.
 type Node struct {
 	// New sets these fields.
 	Log       hclog.Logger
-	Throttled *logthrottle.Log // for what can happen with every job
+	Throttled *logthrottle.Log // rate-limited, for warnings that every job could cause
 	Counters  counters.Counters
 	Problems  *problems.Board
 	Book      *delivery.Book
-	Life      context.Context // ends when the background work must stop
+	Life      context.Context // cancelled when the background work must stop
 
 	// Join sets these fields.
 	Started  time.Time
@@ -43,9 +44,10 @@ type Node struct {
 
 	settings     atomic.Pointer[config.Config]
 	setupProblem atomic.Pointer[string]
-	applied      sync.Map // queue name -> the *config.Queue that the capsules follow, which is never changed
+	applied      sync.Map // queue name -> the immutable *config.Queue that the capsules use
 
-	mu         sync.Mutex                                   // orders changes of the roster, new definitions, and the beginning of a drain
+	// mu serializes roster changes, Apply and the start of a drain.
+	mu         sync.Mutex
 	roster     atomic.Pointer[roster.Roster[*MemberHandle]] // never nil; replaced under mu
 	drainBegan chan struct{}                                // closed under mu
 
@@ -65,11 +67,11 @@ func New(cfg *config.Config, log hclog.Logger) *Node {
 	return n
 }
 
-// Hooks tell the layers above a node what it has noticed. They must not block.
+// Hooks are the callbacks through which a node reports events to the agent. They must not block.
 type Hooks struct {
 	Duplicate          func(error) // another live agent has this agent's id
 	Reconnected        func()      // NATS is reachable, for the first time or again
-	DefinitionsChanged func()      // other definitions of queues are in force
+	DefinitionsChanged func()      // the group has adopted new queue definitions
 }
 
 // Join connects the node through client, and starts its member of each configured queue. The members do not lead until their queues are
@@ -91,13 +93,13 @@ func (n *Node) Join(client *broker.Client, started time.Time, hooks Hooks) error
 	n.followBackupHolds()
 	n.Book.Join(client.Boot())
 	n.connectClientToMembers(hooks.Reconnected)
-	if err := n.GrowLocked(cfg); err != nil { // nothing else can change the roster yet
+	if err := n.GrowLocked(cfg); err != nil { // no lock is needed: nothing else changes the roster yet
 		return err
 	}
 	for _, q := range cfg.Queues {
 		n.ForwardControls(q.Name) // the queue had no member when the store reported its controls
 	}
-	n.Group.Notify(func(redefined []string) { // an agent came or went, or other definitions are in force
+	n.Group.Notify(func(redefined []string) { // an agent joined or left, or definitions changed
 		n.UpdateBackOff()
 		n.Leases.PeersChanged()
 		if len(redefined) > 0 {
@@ -107,8 +109,9 @@ func (n *Node) Join(client *broker.Client, started time.Time, hooks Hooks) error
 	return nil
 }
 
-// Leave releases the node's leases, deletes its heartbeats, hands its queues over, and closes the connection. It does nothing if Join was
-// never called. Errors count only while NATS is reachable, because the records expire by themselves.
+// Leave releases the node's leases, deletes its heartbeats, hands over the queues that it leads, and closes the
+// connection. It does nothing if Join was never called. It ignores errors while NATS is unreachable, because leases and
+// heartbeats expire by themselves.
 func (n *Node) Leave(ctx context.Context) (err error) {
 	if n.Client == nil {
 		return nil
@@ -123,10 +126,10 @@ func (n *Node) Leave(ctx context.Context) (err error) {
 	return err
 }
 
-// Go runs f in the background. f must return when Life ends.
+// Go runs f in a goroutine that [Node.StopBackground] waits for. f must return when n.Life is cancelled.
 func (n *Node) Go(f func()) { n.background.Go(f) }
 
-// StopBackground ends Life, and waits for the functions that were passed to Go.
+// StopBackground cancels n.Life, and waits for the goroutines that [Node.Go] started.
 func (n *Node) StopBackground() {
 	n.endLife()
 	n.background.Wait()
@@ -135,8 +138,9 @@ func (n *Node) StopBackground() {
 // Settings returns the agent's current configuration. The caller must not change it.
 func (n *Node) Settings() *config.Config { return n.settings.Load() }
 
-// SetupProblem returns why the agent's streams or bucket are not set up, or "".
+// SetupProblem returns why the agent's streams or coordination bucket could not be set up, or "" if there is no such
+// problem.
 func (n *Node) SetupProblem() string { return *n.setupProblem.Load() }
 
-// SetSetupProblem sets the result of [Node.SetupProblem].
+// SetSetupProblem records why the setup is failing. An empty string clears the problem.
 func (n *Node) SetSetupProblem(why string) { n.setupProblem.Store(&why) }

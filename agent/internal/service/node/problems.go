@@ -11,17 +11,19 @@ import (
 )
 
 const (
-	// ProblemInterval is the time between two checks of all queues.
+	// ProblemInterval is how often [Node.WatchProblems] checks the queues.
 	ProblemInterval = 500 * time.Millisecond
-	// problemGrace is how long a queue may be out of service before that is a problem. A start or a failover takes less.
+	// problemGrace is how long a queue may be out of service before a problem is reported. A normal start or failover
+	// takes less.
 	problemGrace = 3 * time.Second
 
-	// diskFailed is the reason for a stream that the NATS server can no longer write.
+	// diskFailed is the problem reason that is reported when the NATS server can no longer write a queue's stream.
 	diskFailed = "disk_failed"
 )
 
-// WatchProblems reports the problems that the agent sees from outside a queue: no NATS, no streams, no leader, a failed disk. Parts that know a more
-// specific cause report it to the same board.
+// WatchProblems periodically checks each queue for a lost connection, missing streams, a missing leader or a failed
+// disk, and reports them to n.Problems. Other components report more specific causes there too. It blocks until the
+// agent stops.
 func (n *Node) WatchProblems() {
 	tick := time.NewTicker(ProblemInterval)
 	defer tick.Stop()
@@ -32,7 +34,7 @@ func (n *Node) WatchProblems() {
 		case <-n.Life.Done():
 			return
 		}
-		for name := range n.Roster().Members() { // each by itself
+		for name := range n.Roster().Members() { // order does not matter: the queues are independent
 			n.Problems.Report(name, diskFailed, n.Client.Streams.DiskFailure(name))
 			found, message := n.diagnose(name)
 			if found == "" || served[name].IsZero() {
@@ -50,7 +52,8 @@ func (n *Node) WatchProblems() {
 	}
 }
 
-// diagnose returns why a queue is out of service at this moment, or empty strings.
+// diagnose returns a reason code and a message that explain why a queue is out of service. Both are empty if the queue
+// is serving.
 func (n *Node) diagnose(queue string) (reason, message string) {
 	if c := n.Client.Connection(); !c.Connected {
 		return problems.NoBroker, WithCause("NATS cannot be reached", c.LastError)
@@ -67,6 +70,7 @@ func (n *Node) diagnose(queue string) (reason, message string) {
 	return problems.NoLeader, "no agent leads the queue: to find out why, check the status and the logs of the queue's agents"
 }
 
+// WithCause returns "message: cause", or only message if cause is empty.
 func WithCause(message, cause string) string {
 	if cause == "" {
 		return message
@@ -74,7 +78,7 @@ func WithCause(message, cause string) string {
 	return message + ": " + cause
 }
 
-// AllProblems returns the problems of all queues, in file order.
+// AllProblems returns the current problems of all queues, in the order of the queues in the configuration.
 func (n *Node) AllProblems() (list []api.Problem) {
 	for _, q := range n.Settings().Queues {
 		list = append(list, n.Problems.Of(q.Name)...)
@@ -82,7 +86,8 @@ func (n *Node) AllProblems() (list []api.Problem) {
 	return list
 }
 
-// ProblemWarnings turns problems into warnings. Queues with the same problem share one.
+// ProblemWarnings formats problems as warnings for the status. Queues with the same problem message are listed in a
+// single warning.
 func ProblemWarnings(list []api.Problem) (warnings []string) {
 	var messages []string
 	queues := map[string][]string{}
@@ -98,7 +103,8 @@ func ProblemWarnings(list []api.Problem) (warnings []string) {
 	return warnings
 }
 
-// LeaderUnavailableError returns the error for a call that a queue's leader did not answer, with the cause if one is known.
+// LeaderUnavailableError returns the API error for a request that the queue's leader did not answer. The message lists
+// the queue's known problems, if there are any.
 func (n *Node) LeaderUnavailableError(queue string) *api.Error {
 	message := "the leader of queue " + queue + " does not answer, or NATS is unreachable. Try again in a moment. If this continues, run fairlead status to see why"
 	if known := n.Problems.Of(queue); len(known) > 0 {

@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Publisher stores the jobs of this agent's apps and schedules, and reports each publish to the metrics and the tracer. It is safe for
-// several goroutines.
+// Publisher stores the jobs of this agent's apps and schedules, and reports each publish to the metrics and the tracer.
+// It is safe for concurrent use.
 type Publisher struct {
 	node    *Node
 	metrics *metrics.Metrics
@@ -23,17 +23,22 @@ func NewPublisher(n *Node, m *metrics.Metrics, tracer *tracing.Tracer) *Publishe
 	return &Publisher{node: n, metrics: m, tracer: tracer}
 }
 
+// Publish stores one job, and blocks until JetStream has confirmed it. Errors are API errors.
 func (pub *Publisher) Publish(ctx context.Context, queue string, p broker.Publication) (broker.Receipt, error) {
 	def, end := pub.begin(queue, &p)
 	return end(pub.node.Client.Publish(ctx, *def, p))
 }
 
+// PublishAsync is like [Publisher.Publish], but does not wait for the confirmation. It calls done once with the result,
+// and done must not block.
 func (pub *Publisher) PublishAsync(queue string, p broker.Publication, done func(broker.Receipt, error)) {
 	def, end := pub.begin(queue, &p)
 	pub.node.Client.PublishUnder(def, p, func(r broker.Receipt, err error) { done(end(r, err)) })
 }
 
-// begin begins the span of a publish. end is to be called once, with what came of it, and returns what its publisher is told.
+// begin starts the tracing span of a publish, and returns the queue's definition. Call end once with the broker's
+// result. end notifies the capsules, finishes the span, updates the metrics, and returns the result with its error
+// converted to an API error.
 func (pub *Publisher) begin(queue string, p *broker.Publication) (def *config.Queue, end func(broker.Receipt, error) (broker.Receipt, error)) {
 	if applied, ok := pub.node.Applied(queue); ok {
 		def = applied
@@ -43,7 +48,7 @@ func (pub *Publisher) begin(queue string, p *broker.Publication) (def *config.Qu
 	}
 	span := func(broker.Receipt, error) {}
 	if pub.tracer != nil {
-		traced := *p // so that only a traced one moves to the heap
+		traced := *p // copy p, so that it escapes to the heap only when tracing is on
 		span = pub.tracer.Publish(queue, &traced)
 		*p = traced
 	}
@@ -56,7 +61,8 @@ func (pub *Publisher) begin(queue string, p *broker.Publication) (def *config.Qu
 	}
 }
 
-// AnnounceStored tells the capsules of a new message before its publisher is answered: a pull that comes after the publish knows of it.
+// AnnounceStored tells the queue's member and capsules that a job was stored. It ignores failed, duplicate and delayed
+// publishes. Call it before answering the publisher, so that a pull that follows the publish finds the job.
 func (pub *Publisher) AnnounceStored(queue string, r broker.Receipt, err error) {
 	if err != nil || r.Duplicate || r.Delayed != "" {
 		return

@@ -8,10 +8,10 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Roster returns the current queues and capsules. The result never changes; a change replaces it.
+// Roster returns an immutable snapshot of the agent's queue members and capsules.
 func (n *Node) Roster() *roster.Roster[*MemberHandle] { return n.roster.Load() }
 
-// Member returns this agent's seat in a queue, or nil.
+// Member returns this agent's member of a queue, or nil if the queue is unknown.
 func (n *Node) Member(queue string) *MemberHandle { return n.Roster().Member(queue) }
 
 // Capsule returns the capsule with this name, or nil.
@@ -22,7 +22,8 @@ func (n *Node) Readers(queue string) iter.Seq2[*config.Capsule, *capsule.Capsule
 	return n.Roster().Readers(queue)
 }
 
-// GrowLocked adds the queues and capsules of cfg that the agent lacks: all of them, or none after an error. Calls must not overlap.
+// GrowLocked creates the members and capsules of cfg that are not in the roster yet. After an error, the roster is
+// unchanged. Calls must not overlap.
 func (n *Node) GrowLocked(cfg *config.Config) error {
 	next, err := n.Roster().Grow(cfg, roster.Factory[*MemberHandle]{NewMember: n.newMember, CloseMember: (*MemberHandle).leave, NewCapsule: n.newCapsule})
 	if err != nil {
@@ -32,8 +33,8 @@ func (n *Node) GrowLocked(cfg *config.Config) error {
 	return nil
 }
 
-// Reconfigure calls change while nothing else can add a queue or a capsule, apply a definition, or begin a drain. The methods whose
-// names end in Locked may be called only there.
+// Reconfigure calls change with the node's lock held, so nothing else can add a queue or capsule, apply a definition,
+// or begin a drain. Other packages may call the methods that end in Locked only from change.
 func (n *Node) Reconfigure(change func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

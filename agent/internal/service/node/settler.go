@@ -11,13 +11,15 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// maxOutputDepth bounds the nesting of a kept output, so that the records and answers that embed it stay readable.
+// maxOutputDepth is the deepest JSON nesting that a job's output may have. It keeps the records and responses that
+// embed the output parseable.
 const maxOutputDepth = 1000
 
 // settler passes the results of deliveries to the leaders of their queues. It implements [delivery.Leaders].
 type settler struct{ node *Node }
 
-// settle sends settlements for messages of one queue to its leader.
+// settle sends list to the queue's leader, where list[i] is the settlement of messages[i]. All messages must belong to
+// one queue. done receives one status for each message.
 func (st settler) settle(messages []*broker.Message, list []queue.Settlement, done func([]api.Status)) {
 	s := st.node.Member(messages[0].Queue)
 	if s == nil {
@@ -36,7 +38,8 @@ func (st settler) settle(messages []*broker.Message, list []queue.Settlement, do
 
 func tokenOf(m *broker.Message) journal.Delivery { return journal.Delivery{Boot: m.Boot, Take: m.Take} }
 
-// boundOutput drops an output that cannot be kept. The job is acked all the same.
+// boundOutput removes the job's output from settlement if the queue keeps no history, or the output is too large or too
+// deeply nested. The job is still acknowledged.
 func (st settler) boundOutput(m *broker.Message, settlement *queue.Settlement) {
 	def, _ := st.node.Definition(m.Queue)
 	size, server := int64(len(settlement.Output)), st.node.Client.MaxPayload()
@@ -46,7 +49,7 @@ func (st settler) boundOutput(m *broker.Message, settlement *queue.Settlement) {
 		why = "the queue keeps no history; set history to keep outputs"
 	case size > def.History.MaxOutput:
 		why = "it is larger than history.max_output"
-	case server > 0 && size > server/2: // it travels as base64, beside other settlements
+	case server > 0 && size > server/2: // it is sent as base64, along with other settlements
 		why = "the output is larger than half of the NATS server's max_payload"
 	case jsonfield.Deeper([]byte(settlement.Output), maxOutputDepth):
 		why = "it is nested too deeply"
@@ -58,10 +61,12 @@ func (st settler) boundOutput(m *broker.Message, settlement *queue.Settlement) {
 	st.node.Throttled.Warn("a job's output was dropped: "+why, "queue", m.Queue, "seq", m.Seq, "bytes", size)
 }
 
+// Finish acknowledges a batch of jobs of one queue.
 func (st settler) Finish(list []*broker.Message, settlements []queue.Settlement, done func([]api.Status)) {
 	st.settle(list, settlements, done)
 }
 
+// Return ends a delivery without acknowledging the job, which goes back to its queue unless the app rejected it.
 func (st settler) Return(m *broker.Message, settlement queue.Settlement, done func(api.Status)) {
 	if !settlement.Said && (settlement.Result == queue.Lost || settlement.Result == queue.Unused || settlement.Result == queue.TimedOut) {
 		settlement.By = st.node.Client.Boot()
@@ -75,7 +80,8 @@ func (st settler) Return(m *broker.Message, settlement queue.Settlement, done fu
 	})
 }
 
-// logReturn logs the ends of deliveries that an operator would ask about.
+// logReturn logs a rate-limited warning if a delivery ended in a way that operators should know about, such as a
+// timeout, a crash or a failed last attempt.
 func (st settler) logReturn(m *broker.Message, settlement *queue.Settlement) {
 	warn := func(sentence string, more ...any) {
 		st.node.Throttled.Warn(sentence, append([]any{"queue", m.Queue, "seq", m.Seq, "key", m.Key, "attempt", m.Attempt}, more...)...)
@@ -100,6 +106,7 @@ func (st settler) logReturn(m *broker.Message, settlement *queue.Settlement) {
 	}
 }
 
+// Adopt asks the leader to make this agent responsible for a delivery that another agent process made.
 func (st settler) Adopt(m *broker.Message, done func(api.Status)) {
 	s := st.node.Member(m.Queue)
 	if s == nil {
@@ -109,6 +116,7 @@ func (st settler) Adopt(m *broker.Message, done func(api.Status)) {
 	s.Post(func(member *leader.Member) { member.Adopt(m.Seq, tokenOf(m), done) })
 }
 
+// Progress forwards the progress report of a running job to the queue's leader.
 func (st settler) Progress(m *broker.Message, progress api.JSON) {
 	p := leader.Progress{Seq: m.Seq, Delivery: tokenOf(m), Value: []byte(progress)}
 	st.node.Member(m.Queue).Post(func(member *leader.Member) { member.Report(p) })

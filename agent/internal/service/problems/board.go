@@ -11,20 +11,22 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// AllQueues stands for a queue's name when a problem concerns every queue of the agent.
+// AllQueues is passed instead of a queue name to report a problem that affects every queue of the agent.
 const AllQueues = ""
 
-// Reasons that the agent reports by itself. A reason is a metric's label, so other reporters also use constants in snake_case.
+// These are the problem reasons that the node detects itself. Reasons become metric labels, so other reporters must
+// also use snake_case constants.
 const (
 	NoLeader = "no_leader"
 	NoBroker = "nats_unreachable"
 	NotSetUp = "not_set_up"
 )
 
-// remindEvery is the least time between two log lines about one problem.
+// remindEvery is the minimum time between two log lines about the same ongoing problem.
 const remindEvery = time.Minute
 
-// Board holds the current problems. It is safe for several goroutines and does not block. A nil Board ignores reports.
+// Board holds the current problems that keep queues from serving. It is safe for concurrent use and does not block. A
+// nil Board ignores reports.
 type Board struct {
 	log hclog.Logger
 
@@ -44,7 +46,8 @@ func New(log hclog.Logger) *Board {
 	return &Board{log: log, open: map[key]*problem{}}
 }
 
-// Report sets the problem of a queue that has this reason. The message names the cause and the remedy; "" clears the problem.
+// Report records a problem, which is identified by queue and reason, and logs it if it is new or a reminder is due.
+// message should name the cause and the remedy. An empty message clears the problem.
 func (b *Board) Report(queue, reason, message string) {
 	if b == nil {
 		return
@@ -64,10 +67,11 @@ func (b *Board) Report(queue, reason, message string) {
 	log.Warn("the queue cannot serve", "problem", message)
 }
 
-// Clear ends a problem, if there is one.
+// Clear removes the queue's problem with the given reason, if there is one.
 func (b *Board) Clear(queue, reason string) { b.Report(queue, reason, "") }
 
-// set records a report, and returns whether it deserves a log line.
+// set adds, updates or removes the problem k. It returns whether the change should be logged and, if so, how long the
+// problem has lasted.
 func (b *Board) set(k key, message string, now time.Time) (lasted time.Duration, shouldLog bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -90,8 +94,8 @@ func (b *Board) set(k key, message string, now time.Time) (lasted time.Duration,
 	return now.Sub(p.since), true
 }
 
-// Of returns the problems of a queue, including those of all queues, with each reason once. The oldest comes first: it is the
-// likeliest cause of the others.
+// Of returns the problems of a queue, including those reported for [AllQueues], with each reason listed once. The
+// oldest problem comes first, because it is the most likely cause of the others.
 func (b *Board) Of(queue string) []api.Problem {
 	if b == nil {
 		return nil

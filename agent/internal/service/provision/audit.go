@@ -10,27 +10,29 @@ import (
 const (
 	// auditInterval is the time between two audits of a queue's streams.
 	auditInterval = 10 * time.Second
-	// auditConcurrency bounds the queues that are audited together.
+	// auditConcurrency is the maximum number of queues that are audited or inspected in parallel.
 	auditConcurrency = 16
 
-	// watchCheckInterval is the time between two looks at the bucket's watch.
+	// watchCheckInterval is how often the reconciler checks that the watch on the coordination bucket works.
 	watchCheckInterval = 250 * time.Millisecond
-	// watchRecheckInterval is that time while it cannot: the queue may have no other agent to lead it.
+	// watchRecheckInterval replaces watchCheckInterval while the watch is down. It is short because a queue may have no
+	// other agent that can lead it.
 	watchRecheckInterval = 25 * time.Millisecond
 )
 
 // Reasons for which an agent must not lead a queue, besides [node.Starting].
 const (
-	bucketUnwatched = "bucket_unwatched" // it would not hear of them
+	bucketUnwatched = "bucket_unwatched" // the agent would miss new pauses and definitions
 	sharedPrefix    = "shared_prefix"    // another JetStream domain has the same subjects
 )
 
-// auditStreams checks for what operators have changed underneath, until the agent stops. Only a queue's leader looks, and an agent that
-// found something the last time, so the cost does not grow with the fleet.
+// auditStreams periodically checks whether the streams or the bucket were changed outside Fairlead. It blocks until the
+// agent stops. An agent audits only the queues that it leads or whose last audit found a problem, so the cost does not
+// grow with the number of agents.
 func (r *Reconciler) auditStreams() {
 	tick := time.NewTicker(auditInterval)
 	defer tick.Stop()
-	var suspect sync.Map // queue name -> bool
+	var suspect sync.Map // queue name -> whether its last audit found a problem
 	for bucketSuspect := false; ; {
 		select {
 		case <-tick.C:
@@ -58,7 +60,8 @@ func (r *Reconciler) auditStreams() {
 	}
 }
 
-// auditQueue reports whether something is wrong with a queue's streams.
+// auditQueue checks the settings and replicas of a queue's streams, and returns true if it finds a problem. It also
+// keeps this agent from leading the queue while another JetStream domain uses the same subjects.
 func (r *Reconciler) auditQueue(def config.Queue) bool {
 	shared := r.node.Client.Streams.CheckDomain(r.node.Life, def.Name)
 	r.node.BarFromLeading(def.Name, sharedPrefix, shared)
@@ -66,12 +69,13 @@ func (r *Reconciler) auditQueue(def config.Queue) bool {
 	down, behind, _ := r.node.Client.Streams.Replicas.Unhealthy(def.Name)
 	changed = changed || down+behind > 0
 	if changed {
-		r.Storage.Inspect(r.node.Life, def.Name) // it may have lost replicas
+		r.Storage.Inspect(r.node.Life, def.Name) // the stream may have lost replicas
 	}
 	return changed || shared != nil
 }
 
-// monitorBucketWatch keeps this agent from leading whenever it cannot watch the bucket, until it stops.
+// monitorBucketWatch prevents this agent from leading any queue while its watch on the coordination bucket is down. It
+// blocks until the agent stops.
 func (r *Reconciler) monitorBucketWatch() {
 	tick := time.NewTicker(watchCheckInterval)
 	defer tick.Stop()
@@ -80,7 +84,8 @@ func (r *Reconciler) monitorBucketWatch() {
 		select {
 		case now := <-tick.C:
 			switch {
-			case now.Sub(barred) < watchCheckInterval && r.node.Client.Bucket().Blind() != nil: // no news that is worth waking every queue
+			// The watch is still down, and the members were told recently. Do not wake every queue again.
+			case now.Sub(barred) < watchCheckInterval && r.node.Client.Bucket().Blind() != nil:
 			case r.checkBucketWatch():
 				barred = now
 				tick.Reset(watchRecheckInterval)
@@ -93,7 +98,8 @@ func (r *Reconciler) monitorBucketWatch() {
 	}
 }
 
-// checkBucketWatch bars the queues while the bucket cannot be watched, and reports whether that is so.
+// checkBucketWatch reports whether the watch on the coordination bucket is down. If it is, this agent is barred from
+// leading its queues. Once the watch has recovered, the bar is lifted.
 func (r *Reconciler) checkBucketWatch() (down bool) {
 	r.watchMu.Lock()
 	defer r.watchMu.Unlock()
@@ -102,7 +108,7 @@ func (r *Reconciler) checkBucketWatch() (down bool) {
 		return false
 	}
 	r.watchDown = err != nil
-	for name := range r.node.Roster().Members() { // each by itself
+	for name := range r.node.Roster().Members() { // order does not matter: the queues are independent
 		r.node.BarFromLeading(name, bucketUnwatched, err)
 	}
 	return r.watchDown

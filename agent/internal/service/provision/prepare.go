@@ -9,7 +9,9 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// prepare does what must precede the streams of new definitions. An agent whose prefix another domain uses does not start.
+// prepare runs the steps that must come before the streams of defs are set up. It checks that no other JetStream domain
+// uses the subjects of a new queue, and sets up the coordination bucket. If the domain check fails during startup, the
+// error is fatal for the agent.
 func (r *Reconciler) prepare(ctx context.Context, survey *streams.Survey, defs []config.Queue) error {
 	var added []config.Queue
 	for _, def := range defs {
@@ -28,7 +30,8 @@ func (r *Reconciler) prepare(ctx context.Context, survey *streams.Survey, defs [
 	return r.ensureBucket(ctx)
 }
 
-// ensureBucket makes the bucket, or updates it if its settings have changed. One that cannot be updated still serves.
+// ensureBucket creates the coordination bucket, or updates it if its settings have changed. If an existing bucket
+// cannot be updated, it only logs a warning, because the bucket is still usable.
 func (r *Reconciler) ensureBucket(ctx context.Context) error {
 	want := r.bucketSettings()
 	if r.options.NoSetup || want == r.bucket {
@@ -45,7 +48,8 @@ func (r *Reconciler) ensureBucket(ctx context.Context) error {
 	return err
 }
 
-// bucketSettings returns the coordination settings with the replicas of the definitions in force.
+// bucketSettings returns the settings for the coordination bucket. It raises the replica count to the highest count of
+// any queue.
 func (r *Reconciler) bucketSettings() config.Coordination {
 	c := r.node.Settings().Coordination
 	for _, def := range r.node.Group.Definitions() {
@@ -54,7 +58,8 @@ func (r *Reconciler) bucketSettings() config.Coordination {
 	return c
 }
 
-// ensureEvents sets the event stream up for a file that has the section events. Other files get it with their first subscriber or event.
+// ensureEvents creates or updates the event stream if the configuration has an events section. Without that section,
+// the stream is created for the first subscriber or event.
 func (r *Reconciler) ensureEvents(ctx context.Context) error {
 	cfg := r.node.Settings()
 	r.node.Client.Streams.ExpectEvents(cfg)

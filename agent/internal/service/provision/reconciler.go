@@ -24,35 +24,37 @@ import (
 
 // Options configure a [Reconciler].
 type Options struct {
-	// NoSetup says that the agent's identity may not create or change streams.
+	// NoSetup is true if the agent's NATS user may not create or change streams.
 	NoSetup bool
-	// Fail is called with the reason if the agent must not start. Failed is closed after that, or after any other fatal error.
+	// Fail is called with an error that must abort the agent's start. Failed must be closed after that call, or after
+	// any other fatal error.
 	Fail   func(error)
 	Failed <-chan struct{}
 }
 
-// Reconciler puts definitions into effect: first the bucket and the group, then each queue's streams and the capsules that read it. It
-// tries again until NATS matches the definitions. Its exported methods are safe for several goroutines.
+// Reconciler applies the current queue definitions, and retries until NATS matches them. It first sets up the
+// coordination bucket and joins the group. It then sets up each queue's streams, and gives the definition to the
+// queue's capsules. Its exported methods are safe for concurrent use.
 type Reconciler struct {
-	// Storage knows what a power cut can lose of each queue.
+	// Storage tracks how each queue is stored, and therefore which data a power cut can lose.
 	Storage *durability.Monitor
 
 	node      *node.Node
 	options   Options
 	takeover  *legacy.Takeover // set by Start
-	ready     chan struct{}    // closed when every queue was put into effect once
-	changed   chan struct{}    // written when other definitions are in force, read by run
-	reachable chan struct{}    // written when NATS is there (again), read by until
-	sources   sync.Map         // queue name -> []string, what is wrong with its sources
+	ready     chan struct{}    // closed once every queue has been set up
+	changed   chan struct{}    // signalled by DefinitionsChanged, read by run
+	reachable chan struct{}    // signalled by Reconnected, read by retry
+	sources   sync.Map         // queue name -> []string, the problems of its source streams
 	refresh   replicaRefresh
 
 	// Only run's goroutine uses these fields.
-	effective map[string]string   // hash of the definition in effect and how many capsules have it, by queue
-	bucket    config.Coordination // as the bucket was last set up
-	events    config.Events       // likewise the event stream
+	effective map[string]string   // queue name -> applied definition's hash and capsule count
+	bucket    config.Coordination // the settings last applied to the bucket
+	events    config.Events       // the settings last applied to the event stream
 
 	watchMu   sync.Mutex
-	watchDown bool // the members were told that the bucket cannot be watched
+	watchDown bool // the members were told that the bucket watch is down
 }
 
 // New returns a reconciler that does nothing until Start is called.
@@ -64,22 +66,24 @@ func New(n *node.Node, o Options) *Reconciler {
 	}
 }
 
-// Start begins the work in the node's background. The node must have joined.
+// Start starts the reconciler's goroutines, which run until the node stops. Call it after [node.Node.Join].
 func (r *Reconciler) Start() {
 	r.takeover = legacy.NewTakeover(takeoverHost{r.node}, r.node.Client.Legacy(), r.node.Log)
 	r.node.Go(func() { r.takeover.Run(r.node.Life) })
 	r.node.Go(r.run)
 }
 
-// Ready returns a channel that is closed once every queue has been put into effect.
+// Ready returns a channel that is closed once every queue has been set up for the first time.
 func (r *Reconciler) Ready() <-chan struct{} { return r.ready }
 
-// DefinitionsChanged makes the reconciler apply the definitions in force again. It does not block.
+// DefinitionsChanged asks the reconciler to apply the current queue definitions again. It does not block.
 func (r *Reconciler) DefinitionsChanged() { loop.Signal(r.changed) }
 
-// Reconnected makes the reconciler repeat a failed step at once. It does not block.
+// Reconnected tells the reconciler that NATS is reachable, so that it retries a failed step at once. It does not block.
 func (r *Reconciler) Reconnected() { loop.Signal(r.reachable) }
 
+// run is the reconciler's main loop. It joins the group and sets up the queues. It then applies changed definitions and
+// checks the streams until the agent stops.
 func (r *Reconciler) run() {
 	if !r.retry("coordination bucket", r.join) {
 		return
@@ -90,7 +94,7 @@ func (r *Reconciler) run() {
 	}
 	close(r.ready)
 	r.node.Go(r.auditStreams)
-	tick := time.NewTicker(5 * time.Second) // what is wrong with streams is so for long
+	tick := time.NewTicker(5 * time.Second) // stream problems last long, so a slow poll is enough
 	defer tick.Stop()
 	for {
 		select {
@@ -106,8 +110,8 @@ func (r *Reconciler) run() {
 	}
 }
 
-// checkStreams looks whether the sources of queues can be read and how they are stored, and tries again to put limits per key in force
-// that would have dropped messages.
+// checkStreams checks each queue's source streams and storage. It also retries pending stream updates, such as a lower
+// per-tenant limit that would have dropped messages.
 func (r *Reconciler) checkStreams() {
 	ctx, cancel := context.WithTimeout(r.node.Life, 10*time.Second)
 	defer cancel()
@@ -115,13 +119,14 @@ func (r *Reconciler) checkStreams() {
 	for _, def := range r.node.Group.Definitions() {
 		r.checkSources(ctx, def)
 		if slices.Contains(pending, def.Name) {
-			_ = r.node.Client.Streams.Ensure(ctx, def) // the warning stays
+			_ = r.node.Client.Streams.Ensure(ctx, def) // after an error, the existing warning remains
 		}
 		r.Storage.Review(ctx, def)
 	}
 }
 
-// retry tries a step until it succeeds, at growing intervals and as soon as NATS is back; false when the agent stops.
+// retry calls step until it succeeds, with exponential backoff, and tries again at once when NATS reconnects. It
+// returns false if the agent stops or fails first. what names the step in the log and the status.
 func (r *Reconciler) retry(what string, step func(context.Context) error) bool {
 	const minBackoff, maxBackoff = 250 * time.Millisecond, 5 * time.Second
 	pause := minBackoff
@@ -154,8 +159,8 @@ func (r *Reconciler) retry(what string, step func(context.Context) error) bool {
 	}
 }
 
-// join makes or finds the bucket and joins the group. A bucket that cannot be used is no reason not to work: definitions
-// are then this agent's own.
+// join creates or finds the coordination bucket, and joins the group of agents. If NATS is reachable but the group's
+// definitions cannot be determined, join still succeeds, and the agent uses its own configuration.
 func (r *Reconciler) join(ctx context.Context) error {
 	if err := r.ensureBucket(ctx); err != nil {
 		return err
@@ -165,7 +170,8 @@ func (r *Reconciler) join(ctx context.Context) error {
 	defer cancel()
 	err := r.node.Group.Start(wait)
 	if err == nil {
-		select { // the watch can show this agent's heartbeat just before it reports that it has caught up
+		// Wait for the initial load, because the watch can deliver this agent's heartbeat just before it has caught up.
+		select {
 		case <-r.node.Client.Bucket().Loaded():
 		case <-wait.Done():
 		}
@@ -175,12 +181,13 @@ func (r *Reconciler) join(ctx context.Context) error {
 		err = nil
 	}
 	if err == nil {
-		r.node.Controls.Known() // what comes is to be told
+		r.node.Controls.Known() // from now on, each change of a control is logged
 	}
 	return err
 }
 
-// applyDefinitions puts definitions into effect that are not: first the stream, then the capsules. What fails stays to be done.
+// applyDefinitions applies each new or changed queue definition, first to the streams and then to the capsules. A
+// definition that fails stays pending for the next call.
 func (r *Reconciler) applyDefinitions(ctx context.Context) error {
 	defs := r.node.Group.Definitions()
 	due, hashes := r.pendingDefinitions(defs)
@@ -194,8 +201,8 @@ func (r *Reconciler) applyDefinitions(ctx context.Context) error {
 	inspections.SetLimit(auditConcurrency)
 	ensure := func(def config.Queue) error { return survey.Ensure(ctx, def) }
 	survey.Each(ctx, due, ensure, func(def config.Queue, err error) {
-		delete(r.effective, def.Name)                            // a stream that could not be changed may have been
-		if err == nil || errors.Is(err, streams.ErrNotChanged) { // a stream with old settings can be led too
+		delete(r.effective, def.Name)                            // a failed update may still have changed the stream
+		if err == nil || errors.Is(err, streams.ErrNotChanged) { // a queue can be led with its old stream settings
 			r.takeover.Guard(def.Name)
 			r.node.Member(def.Name).Post(func(m *leader.Member) {
 				if err == nil {
@@ -216,21 +223,23 @@ func (r *Reconciler) applyDefinitions(ctx context.Context) error {
 		r.effective[def.Name] = hashes[def.Name]
 	})
 	_ = inspections.Wait() // checkStreams repeats an inspection that failed
-	r.node.UpdateBackOff() // a queue may have got a lease, or have none any more
+	r.node.UpdateBackOff() // a queue may have gained or lost its single active consumer
 	return errors.Join(errs...)
 }
 
-// pendingDefinitions returns the definitions that are not in effect, and by queue the value that r.effective gets once they are.
+// pendingDefinitions returns the definitions that still have to be applied, because they changed or their queue gained
+// a capsule. hashes maps each queue to the value to store in r.effective after that.
 func (r *Reconciler) pendingDefinitions(defs []config.Queue) (due []config.Queue, hashes map[string]string) {
 	hashes = map[string]string{}
 	for _, def := range defs {
 		configured := 0
 		for cc := range r.node.Readers(def.Name) {
-			if !adhoc.Is(cc.Name) { // an ad hoc one takes what is in effect when it is made
+			if !adhoc.Is(cc.Name) { // an ad hoc capsule gets the applied definition when it is created
 				configured++
 			}
 		}
-		hashes[def.Name] = fmt.Sprint(def.Hash(), " ", configured) // those are only ever added
+		// The count is enough to detect a change, because configured capsules are only ever added.
+		hashes[def.Name] = fmt.Sprint(def.Hash(), " ", configured)
 		if r.effective[def.Name] != hashes[def.Name] {
 			due = append(due, def)
 		}

@@ -9,17 +9,18 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// replicaRefreshTimeout bounds how long a status waits for the descriptions of streams.
+// replicaRefreshTimeout is how long a status request waits for RefreshReplicas to inspect the streams.
 const replicaRefreshTimeout = time.Second
 
-// replicaRefresh lets concurrent requests for the status share one refresh, and limits how often they cause one.
+// replicaRefresh lets concurrent status requests share one run of RefreshReplicas, and records when the last run began.
 type replicaRefresh struct {
 	flight singleflight.Group
 	last   atomic.Pointer[time.Time]
 }
 
-// RefreshReplicas inspects the replicated queues that this agent does not lead, and therefore does not audit. It runs only when
-// somebody asks for the status, and at most once in an auditInterval, so an idle fleet sends nothing for it.
+// RefreshReplicas inspects the streams of the replicated queues that this agent does not lead, and therefore does not
+// audit. It is called only for status requests, and runs at most once per auditInterval, so idle agents send no
+// requests for it.
 func (r *Reconciler) RefreshReplicas() {
 	_, _, _ = r.refresh.flight.Do("", func() (any, error) {
 		if last := r.refresh.last.Load(); last != nil && time.Since(*last) < auditInterval || !r.node.Client.Connected() {
@@ -33,7 +34,7 @@ func (r *Reconciler) RefreshReplicas() {
 		for _, def := range r.node.Group.Definitions() {
 			if _, defined := r.node.Applied(def.Name); defined && def.Storage.Replicas > 1 && !r.node.Member(def.Name).Position().Leads {
 				inspections.Go(func() error {
-					if ctx.Err() == nil { // a failed inspection would discard what is known
+					if ctx.Err() == nil { // a failed inspection would discard the cached result
 						r.Storage.Inspect(ctx, def.Name)
 					}
 					return nil

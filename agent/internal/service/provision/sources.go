@@ -7,12 +7,12 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// checkSources looks at the streams that feed a queue: what keeps one from being read is a warning as long as it lasts. While that cannot be
-// found out, it stays as it was.
+// checkSources checks that a queue can read its source streams and its event subscription. It stores the problems for
+// [Reconciler.SourceProblems], and logs changes. If the check itself fails, the previous result is kept.
 func (r *Reconciler) checkSources(ctx context.Context, def config.Queue) {
 	found, err := r.node.Client.Streams.SourceProblems(ctx, def)
 	if err != nil {
-		return // whatever keeps the queue itself from being looked at is told elsewhere
+		return // a failure to inspect the queue itself is reported elsewhere
 	}
 	if problem, err := r.node.Client.Streams.KeepSubscribed(ctx, def); err != nil {
 		return
@@ -31,6 +31,7 @@ func (r *Reconciler) checkSources(ctx context.Context, def config.Queue) {
 	}
 }
 
+// SourceProblems returns the problems that the last check found with a queue's source streams or event subscription.
 func (r *Reconciler) SourceProblems(queue string) []string {
 	found, _ := r.sources.Load(queue)
 	list, _ := found.([]string)

@@ -1,12 +1,13 @@
-// Package status answers the questions of operators, metrics and the dashboard about an agent and its queues.
+// Package status reports the state of an agent and its queues to operators, the metrics and the dashboard.
 //
-// A [Reporter] collects what the other services and each queue's leader know, and turns it into the types of package api.
+// A [Reporter] collects data from the other services and from each queue's leader, and converts it into the types of
+// package api.
 //
 // # Guarantees
 //
 //   - A report changes no job and no setting.
-//   - A queue whose leader does not answer hides no other queue.
-//   - [Reporter.CachedStatus] sends no request, so metrics can call it at every scrape.
+//   - If one queue's leader does not answer, the other queues are still reported.
+//   - [Reporter.CachedStatus] sends no request, so the metrics can call it at every scrape.
 //
 // # Non-guarantees
 //

@@ -11,7 +11,8 @@ import (
 	"github.com/fairlead/fairlead/leases"
 )
 
-// capsuleQueues describes the state of each queue of a capsule, in their order.
+// capsuleQueues returns the state of each queue of capsule cc in configuration order, including why the capsule takes
+// no jobs from it.
 func (rep *Reporter) capsuleQueues(cc config.Capsule, st capsule.Status) []api.CapsuleQueue {
 	list := []api.CapsuleQueue{}
 	for _, queue := range cc.Queues {
@@ -33,6 +34,7 @@ func (rep *Reporter) capsuleQueues(cc config.Capsule, st capsule.Status) []api.C
 	return list
 }
 
+// setLeaseStatus copies the state of a single active consumer lease into q.
 func setLeaseStatus(q *api.CapsuleQueue, s leases.Status) {
 	switch {
 	case s.Fence != 0 && s.Yielding:
@@ -49,7 +51,8 @@ func setLeaseStatus(q *api.CapsuleQueue, s leases.Status) {
 	}
 }
 
-// idleReason returns a sentence that says why a capsule does not work on a queue now; "" when it does.
+// idleReason returns a sentence that explains why a capsule is taking no jobs from queue q, or "" if nothing prevents
+// it. defined says whether the queue is set up, and noBucket whether the coordination bucket is missing.
 func (rep *Reporter) idleReason(q *api.CapsuleQueue, st capsule.Status, defined, noBucket bool) string {
 	known := rep.node.Problems.Of(q.Name)
 	switch {
@@ -67,7 +70,7 @@ func (rep *Reporter) idleReason(q *api.CapsuleQueue, st capsule.Status, defined,
 		return "the queue cannot serve: " + known[0].Message
 	case q.Leader == "":
 		return "no agent leads the queue; if this continues, the agents' logs say why"
-	case q.Lease == api.LeaseHolder && !st.Demand: // nobody else wants it
+	case q.Lease == api.LeaseHolder && !st.Demand: // no other capsule wants the lease
 	case !st.SuspendedUntil.IsZero() && !st.Demand:
 		return fmt.Sprintf("the app keeps crashing while it runs jobs: other workers get jobs first for another %v", time.Until(st.SuspendedUntil).Round(time.Second))
 	case !st.Demand:

@@ -15,7 +15,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Queues asks all leaders at once, so a queue that does not answer costs one timeout and hides no other queue.
+// Queues returns a summary of every queue. It asks all leaders concurrently, so a leader that does not answer costs one
+// timeout and does not affect the other summaries.
 func (rep *Reporter) Queues(ctx context.Context) (*api.QueueList, error) {
 	defs := rep.node.Group.Definitions()
 	list := &api.QueueList{Queues: make([]api.QueueSummary, len(defs))}
@@ -30,7 +31,8 @@ func (rep *Reporter) Queues(ctx context.Context) (*api.QueueList, error) {
 	return list, ctx.Err()
 }
 
-// summary returns a queue's line of the list. If the queue cannot be counted, the line says why.
+// summary returns one queue's entry for the queue list. If the job counts are unavailable, the entry is marked Unknown
+// and its problems say why.
 func (rep *Reporter) summary(ctx context.Context, def config.Queue) api.QueueSummary {
 	s := api.QueueSummary{Name: def.Name, Levels: def.Levels, HeldBack: []api.HeldBack{}, Unknown: true}
 	asked := time.Now().UTC()
@@ -46,6 +48,7 @@ func (rep *Reporter) summary(ctx context.Context, def config.Queue) api.QueueSum
 	return s
 }
 
+// Queue returns the full status of the named queue. keys is the maximum number of tenants to list.
 func (rep *Reporter) Queue(ctx context.Context, name string, keys int) (*api.QueueStatus, error) {
 	def, _ := rep.node.Definition(name)
 	q, err := rep.queueStatus(ctx, def, keys)
@@ -62,7 +65,7 @@ func (rep *Reporter) Queue(ctx context.Context, name string, keys int) (*api.Que
 	return q, nil
 }
 
-// limits shows the limits of a definition as numbers, under their names in the file.
+// limits returns a queue's limits, keyed by their names in the configuration file.
 func limits(def config.Queue) map[string]any {
 	l := def.Limits
 	return map[string]any{
@@ -73,17 +76,21 @@ func limits(def config.Queue) map[string]any {
 	}
 }
 
+// Peek returns waiting jobs without delivering them. most limits their number. priority and key, if not nil, select one
+// level and one tenant.
 func (rep *Reporter) Peek(ctx context.Context, queue string, most int, priority *int, key *string) (*api.PeekList, error) {
 	def, _ := rep.node.Group.Definition(queue)
 	found, err := rep.node.Peek(ctx, def, leader.Peek{Max: most, Level: priority, Key: key, Sure: true})
 	return &api.PeekList{Messages: found}, apierror.Broker(err)
 }
 
-// queueStatus returns what a queue holds, as its leader knows it, with at most keys tenants.
+// queueStatus asks a queue's leader for its job counts, and adds the counts of delayed jobs and dead letters. keys is
+// the maximum number of tenants to list.
 func (rep *Reporter) queueStatus(ctx context.Context, def config.Queue, keys int) (*api.QueueStatus, error) {
 	lasting := func(p api.Problem) bool { return time.Since(p.Since) > node.ProblemInterval }
 	if slices.ContainsFunc(rep.node.Problems.Of(def.Name), lasting) && rep.node.Member(def.Name).Position().Leader == "" {
-		return nil, rep.node.LeaderUnavailableError(def.Name) // no ordinary failover: waiting would only hold up the other queues' numbers
+		// This is no ordinary failover, so waiting for a leader would only delay the other queues' results.
+		return nil, rep.node.LeaderUnavailableError(def.Name)
 	}
 	answer, err := rep.node.AskLeader(ctx, def.Name, leader.Do{Numbers: &keys, Delayed: true})
 	if err != nil {

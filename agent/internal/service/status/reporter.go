@@ -13,18 +13,20 @@ import (
 	"github.com/fairlead/fairlead/agent/overview"
 )
 
-// Parts are the services that a [Reporter] asks.
+// Parts holds the services from which a [Reporter] collects its data.
 type Parts struct {
 	Node       *node.Node
 	Reconciler *provision.Reconciler
 	Scheduler  *cron.Scheduler
 	Emitter    *events.Emitter
-	Version    string // of the agent
+	Version    string // the agent's version
 }
 
-// Reporter describes an agent and its queues. It implements [overview.Source], and is safe for several goroutines.
+// Reporter reports the status of an agent and its queues. It implements [overview.Source], and is safe for concurrent
+// use.
 type Reporter struct {
-	// Ledger must observe the agent's deliveries. Overviews combines it with the queues' numbers.
+	// Ledger collects delivery statistics, and must be registered as an observer of the agent's deliveries. Overviews
+	// combines those statistics with the queues' job counts.
 	Ledger    overview.Ledger
 	Overviews *overview.Watcher
 
@@ -33,10 +35,10 @@ type Reporter struct {
 	scheduler       *cron.Scheduler
 	emitter         *events.Emitter
 	version         string
-	addressWarnings []string // about default addresses that other processes have
+	addressWarnings []string // warnings about default TCP addresses that are in use
 }
 
-// New returns a reporter. The caller must stop its Overviews.
+// New returns a Reporter. The caller must call Overviews.Stop when it is done.
 func New(p Parts) *Reporter {
 	rep := &Reporter{node: p.Node, reconciler: p.Reconciler, scheduler: p.Scheduler, emitter: p.Emitter, version: p.Version}
 	rep.Overviews = overview.NewWatcher(rep, &rep.Ledger)
@@ -48,12 +50,14 @@ func (rep *Reporter) AddAddressWarning(warning string) {
 	rep.addressWarnings = append(rep.addressWarnings, warning)
 }
 
+// Status returns the agent's status. It first refreshes stale information about the stream replicas, which can take up
+// to a second.
 func (rep *Reporter) Status() *api.AgentStatus {
 	rep.reconciler.RefreshReplicas()
 	return rep.CachedStatus()
 }
 
-// CachedStatus returns the status without asking a server.
+// CachedStatus returns the agent's status from local state, without sending a request.
 func (rep *Reporter) CachedStatus() *api.AgentStatus {
 	s := &api.AgentStatus{
 		Agent: rep.node.Settings().Agent.ID, Version: rep.version, State: rep.node.State(), PID: os.Getpid(), StartedAt: rep.node.Started.UTC(),
@@ -65,11 +69,12 @@ func (rep *Reporter) CachedStatus() *api.AgentStatus {
 	s.Warnings = append(s.Warnings, node.ProblemWarnings(s.Problems)...)
 	rep.emitter.DescribeSubscriptions(s)
 	configured := rep.node.Settings().Capsules
-	r := rep.node.Roster() // second, because it has all that the settings have
+	r := rep.node.Roster() // read after the settings, so that it has all of their capsules
 	for _, cc := range slices.Concat(configured, r.AdHoc()) {
 		st := r.Capsule(cc.Name).Status()
 		st.Queues = rep.capsuleQueues(cc, st)
-		if last := len(s.Capsules) - 1; last >= 0 && s.Capsules[last].Name == cc.Name { // another part of an ad hoc one
+		// An ad hoc capsule has one entry for each consumer priority, so merge its entries.
+		if last := len(s.Capsules) - 1; last >= 0 && s.Capsules[last].Name == cc.Name {
 			s.Capsules[last].Queues = append(s.Capsules[last].Queues, st.Queues...)
 			continue
 		}
@@ -86,6 +91,7 @@ func (rep *Reporter) CachedStatus() *api.AgentStatus {
 	return s
 }
 
+// warnings collects the warnings about the agent's setup, connection, group, streams and schedules.
 func (rep *Reporter) warnings() []string {
 	_, pending := rep.node.Client.Streams.Pending()
 	all := slices.Concat([]string{rep.node.SetupProblem()}, rep.addressWarnings, rep.node.Client.Missing(), []string{rep.node.Client.SubscriptionWarning(), rep.node.Client.OldServer()}, pending, rep.node.Group.Warnings())
@@ -101,7 +107,8 @@ func (rep *Reporter) warnings() []string {
 	return slices.DeleteFunc(all, func(warning string) bool { return warning == "" })
 }
 
-// leaderWarnings returns a warning if a feature of a queue waits for older agents, its history cannot be written, or due jobs cannot enter it.
+// leaderWarnings returns the warnings that come from a queue's leader: a feature is waiting for older agents to be
+// upgraded, the history cannot be written, or due jobs cannot enter the queue.
 func (rep *Reporter) leaderWarnings(queue string) (notices []string) {
 	s := rep.node.Member(queue)
 	if s == nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// WeightOf is the weight that counts for a key with a plan, and where it comes from.
+// WeightOf returns the fair-share weight of tenant key under the given plan, and its source. An operator's override
+// takes precedence, then the weight in the configuration, then the plan's weight. The default is 1.
 func (rep *Reporter) WeightOf(def config.Queue, key, plan string) api.KeyWeight {
 	w := api.KeyWeight{Queue: def.Name, Key: key, Weight: 1, From: api.WeightMessages, Plan: plan}
 	if c, set := rep.node.Controls.Get(controls.Weight(def.Name, key)); set {
@@ -22,7 +23,8 @@ func (rep *Reporter) WeightOf(def config.Queue, key, plan string) api.KeyWeight 
 	return w
 }
 
-// KeyStat shows a key with what is set for it.
+// KeyStat converts the leader's counts for one tenant into their API form, and adds the tenant's weight and pause
+// state.
 func (rep *Reporter) KeyStat(def config.Queue, k queue.KeyNumbers) api.KeyStat {
 	w := rep.WeightOf(def, k.Key, k.Plan)
 	s := api.KeyStat{Key: k.Key, Waiting: uint64(max(k.Waiting, 0)), InFlight: uint64(k.InFlight), Plan: k.Plan, Weight: w.Weight, From: w.From}
@@ -36,7 +38,8 @@ func (rep *Reporter) KeyStat(def config.Queue, k queue.KeyNumbers) api.KeyStat {
 	return s
 }
 
-// ineffectiveControlWarnings warns of what is set for keys that the queue does not tell apart.
+// ineffectiveControlWarnings returns a warning if operators have set tenant pauses or weights that have no effect
+// because the queue has fair_share off.
 func ineffectiveControlWarnings(def config.Queue, c api.QueueControls) []string {
 	paused, weights := len(c.PausedKeys), len(c.Weights)
 	if def.KeysApart() {

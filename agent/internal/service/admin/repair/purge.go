@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/deadletters"
 )
 
-// Purge deletes the dead letters that q selects, one by one and the oldest first. With q.Max it stops after that many, and returns a
-// cursor. The result is never nil: with an error, it says how many were deleted before.
+// Purge deletes the dead letters that match q individually, the oldest first. If q.Max is set, it stops after that many
+// and returns a cursor for the rest. The result is never nil, and counts the deleted letters even after an error.
 func (s *Service) Purge(ctx context.Context, q api.DeadQuery) (*api.DeadPurged, error) {
 	result := new(api.DeadPurged)
 	from, err := parseCursor(q.After)
@@ -44,7 +44,8 @@ func (s *Service) Purge(ctx context.Context, q api.DeadQuery) (*api.DeadPurged, 
 	return result, nil
 }
 
-// deleteAll deletes listed dead letters, and counts those that were still there. It starts no further delete after an error.
+// deleteAll deletes the dead letters in page concurrently, and returns how many of them still existed. It starts no
+// further delete after an error.
 func (s *Service) deleteAll(ctx context.Context, page []*deadletters.Letter) (uint64, error) {
 	var deleted atomic.Uint64
 	deletes, stopped := errgroup.WithContext(ctx)

@@ -17,10 +17,11 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// maxFailures is how many failures one answer lists.
+// maxFailures is the number of failures after which a retry by filter stops, which limits the size of its response.
 const maxFailures = 1000
 
-// Retry puts dead letters back into the queue, at a level. With a nil level they go where the queue's definition says, or where they were.
+// Retry puts the dead letters that request selects back into the queue, at the given priority level. If level is nil,
+// it uses the queue's level for retries, or else each job's original level.
 func (s *Service) Retry(ctx context.Context, request api.DeadRetry, level *int) (*api.DeadRetried, error) {
 	r := &retry{Service: s, level: level, reportJobs: !request.All, result: api.DeadRetried{Failed: []api.DeadFailed{}}}
 	if request.ID == "" && !request.All {
@@ -35,7 +36,7 @@ func (s *Service) Retry(ctx context.Context, request api.DeadRetry, level *int) 
 	return &r.result, err
 }
 
-// retry is one call of Retry.
+// retry holds the state of one call of [Service.Retry].
 type retry struct {
 	*Service
 	level      *int
@@ -44,7 +45,8 @@ type retry struct {
 	result     api.DeadRetried
 }
 
-// bySequence retries named dead letters. If the queue is full or NATS is down, it reports the remaining ones without trying them.
+// bySequence retries the dead letters of the jobs seqs, and records the results in r. Once the queue is full or NATS is
+// down, it reports the remaining ones as failed without trying them.
 func (r *retry) bySequence(ctx context.Context, seqs []uint64) {
 	for i, seq := range seqs {
 		d, err := r.Broker.Dead.Get(ctx, r.Queue.Name, seq)
@@ -65,8 +67,9 @@ func (r *retry) bySequence(ctx context.Context, seqs []uint64) {
 	}
 }
 
-// byFilter retries the dead letters that a request selects, in order, while the queue has room. An error after some progress ends the
-// call with a Next instead, so the caller learns what was done, and its next call reports the error.
+// byFilter retries the dead letters that request selects, in order, until the queue is full. If an error occurs after
+// some progress, it sets the result's Next cursor and returns nil. The caller then learns what was done, and its next
+// call reports the error.
 func (r *retry) byFilter(ctx context.Context, request api.DeadRetry) error {
 	filter := deadletters.FilterOf(request.Query())
 	last, err := r.lastPosition(ctx, request)
@@ -92,10 +95,11 @@ func (r *retry) byFilter(ctx context.Context, request api.DeadRetry) error {
 	return nil
 }
 
-// lastPosition returns where a retry ends. Later dead letters are left alone, because they may be the jobs that were just retried.
+// lastPosition returns the stream position of the last dead letter that request may retry. Later dead letters are
+// skipped, because they may be jobs that were just retried and failed again.
 //
-// A request's "until" is a time or a position, and a caller that continues replaces the time with the position from the answer. So the
-// position must keep within the time.
+// The result also respects request.DiedUntil, because a caller that continues the retry sends this position instead of
+// the time.
 func (r *retry) lastPosition(ctx context.Context, request api.DeadRetry) (uint64, error) {
 	if request.Until != 0 {
 		return request.Until, nil
@@ -112,7 +116,8 @@ func (r *retry) lastPosition(ctx context.Context, request api.DeadRetry) (uint64
 	return last, err
 }
 
-// retryPage retries listed dead letters, and advances r.next. stop says that the call should end here.
+// retryPage retries the dead letters in page, and advances r.next past them. stop is true if the retry must end early,
+// for example because the queue is full.
 func (r *retry) retryPage(ctx context.Context, page []*deadletters.Letter) (stop bool, err error) {
 	for batch := range slices.Chunk(page, batchSize) {
 		letters, err := r.load(ctx, batch)
@@ -130,7 +135,8 @@ func (r *retry) retryPage(ctx context.Context, page []*deadletters.Letter) (stop
 	return false, nil
 }
 
-// load returns the listed dead letters that still exist, with their payloads and standings.
+// load reads the listed dead letters again with their payloads, and fetches the status of their ids. It omits letters
+// that no longer exist.
 func (r *retry) load(ctx context.Context, listed []*deadletters.Letter) ([]*deadletters.Letter, error) {
 	letters := make([]*deadletters.Letter, len(listed))
 	var reads errgroup.Group
@@ -147,7 +153,8 @@ func (r *retry) load(ctx context.Context, listed []*deadletters.Letter) ([]*dead
 	return letters, r.loadIDStatus(ctx, letters)
 }
 
-// loadIDStatus asks the leader whether newer versions of the dead letters were published.
+// loadIDStatus asks the leader whether newer jobs were published with the ids of the dead letters, and stores each
+// answer in the letter's Standing.
 func (r *retry) loadIDStatus(ctx context.Context, letters []*deadletters.Letter) error {
 	if !slices.ContainsFunc(letters, func(d *deadletters.Letter) bool { return d.ID != "" }) {
 		return nil
@@ -163,7 +170,7 @@ func (r *retry) loadIDStatus(ctx context.Context, letters []*deadletters.Letter)
 	return err
 }
 
-// retryLetter puts one dead letter back, unless a newer job has taken its id.
+// retryLetter puts one dead letter back into the queue. It fails if a newer job has taken the letter's id.
 func (r *retry) retryLetter(ctx context.Context, d *deadletters.Letter) error {
 	if d.Superseded {
 		return &api.Error{Code: api.CodeReplaced, Message: fmt.Sprintf(

@@ -22,13 +22,15 @@ const (
 	batchSize = 16
 )
 
-// Service acts on the dead letters of one queue. It is safe for several goroutines. Its methods block, and return *api.Error.
+// Service acts on the dead letters of one queue. It is safe for concurrent use. Its methods block, and their errors are
+// of type *api.Error.
 type Service struct {
 	Broker *broker.Client
-	Queue  config.Queue // the definition in force
+	Queue  config.Queue // the queue's current definition
 	// Stored is called for each retried job before the operator gets the answer, so that the next pull finds the job.
 	Stored func(broker.Receipt)
-	// PublishError translates the broker's error for a job that was not stored. BrokerError translates all others, and passes nil through.
+	// PublishError converts the broker's error from a failed publish into an API error. BrokerError converts all other
+	// errors, and must return nil for nil.
 	PublishError, BrokerError func(error) error
 }
 
@@ -70,8 +72,9 @@ func (s *Service) Drop(ctx context.Context, seq uint64) error {
 	return s.letterError(seq, s.Broker.Dead.Drop(ctx, s.Queue.Name, seq))
 }
 
-// find is [deadletters.Letters.Page], but uses the leader's index for an id. It scans the headers instead if the leader cannot help, or
-// if so many dead letters have that id that a scan is cheaper.
+// find returns up to limit dead letters that match f, starting at stream position from. If f has an id, it uses the
+// leader's index. It scans the headers instead if the index is unavailable, or if so many letters have that id that a
+// scan is cheaper.
 func (s *Service) find(ctx context.Context, f deadletters.Filter, from uint64, limit int) ([]*deadletters.Letter, error) {
 	var indexed *api.JobList
 	if f.ID != "" && s.Queue.DeadLetters.Enabled {
@@ -95,13 +98,13 @@ func (s *Service) find(ctx context.Context, f deadletters.Filter, from uint64, l
 	return page[:min(len(page), limit)], nil
 }
 
-// findUpTo is find without the dead letters after the position last.
+// findUpTo is like find, but omits dead letters whose stream position is greater than last.
 func (s *Service) findUpTo(ctx context.Context, f deadletters.Filter, from, last uint64, limit int) ([]*deadletters.Letter, error) {
 	page, err := s.find(ctx, f, from, limit)
 	return slices.DeleteFunc(page, func(d *deadletters.Letter) bool { return d.Position > last }), err
 }
 
-// letterError translates the broker's error for an operator who named a dead letter.
+// letterError converts an error from accessing the dead letter of job seq into an API error.
 func (s *Service) letterError(seq uint64, err error) error {
 	if errors.Is(err, deadletters.ErrNotFound) {
 		return &api.Error{Code: api.CodeNotFound, Message: fmt.Sprintf(
@@ -112,7 +115,7 @@ func (s *Service) letterError(seq uint64, err error) error {
 
 func formatCursor(position uint64) string { return fmt.Sprintf(cursorFormat, position) }
 
-// parseCursor returns the position in a cursor, or 0 for the empty one.
+// parseCursor returns the stream position that a cursor encodes, or 0 if the cursor is empty.
 func parseCursor(cursor string) (position uint64, _ error) {
 	if cursor == "" {
 		return 0, nil

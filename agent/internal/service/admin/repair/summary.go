@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	// maxLine bounds the error line that a group shows, in bytes. The whole line decides what belongs to the group.
+	// maxLine is the maximum length in bytes of the error line that a summary shows for a group. Grouping uses the full
+	// line.
 	maxLine = 512
-	// sampleKeys is how many of its tenants a group names.
+	// sampleKeys is the maximum number of example tenants that a summary lists for a group.
 	sampleKeys = 3
 )
 
@@ -29,11 +30,11 @@ func (s *Service) Summary(ctx context.Context, q api.DeadQuery) (*api.DeadSummar
 	return t.summary(), nil
 }
 
-// tally counts dead letters by group.
+// tally counts dead letters by group, where a group has one job kind and one error pattern.
 //
-// Errors often quote a name, so every dead letter may be a group of its own. The tally keeps a group's text only once the group can be
-// listed: if it is among the first limit groups, or has a second member. A later group of one ranks behind those first groups, because
-// ties go to the group that was seen first.
+// Errors often contain a name, so every dead letter may form its own group. To save memory, the tally keeps a group's
+// text only if the group is among the first limit groups, or has at least two letters. Other groups can never be
+// listed, because ties go to the group that was seen first.
 type tally struct {
 	limit   int
 	groups  []*group // in the order in which they were seen
@@ -43,24 +44,26 @@ type tally struct {
 	matched uint64
 }
 
-// group holds the numbers of one group.
+// group holds the statistics of the dead letters that share a job kind and an error pattern.
 type group struct {
 	id          deadletters.GroupID
 	count       uint64
 	tenants     int
 	first, last int64  // Unix nanoseconds
-	lineHash    uint64 // of the first line of its first member
-	varies      bool   // another member has another first line
+	lineHash    uint64 // hash of the first error line of the group's first letter
+	varies      bool   // some letter has a different first error line
 	text        *groupText
 }
 
-// groupText is what a listed group shows.
+// groupText holds the strings that a summary shows for a group: its job kind, error line, error pattern and example
+// tenants.
 type groupText struct {
 	kind, line, pattern string
 	keys                []string
 }
 
-// membership says that a group has a dead letter of a tenant, which is known by the hash of its key.
+// membership is a set key that records that a group contains a dead letter of a tenant. tenant is the hash of the
+// tenant's key.
 type membership struct {
 	group  deadletters.GroupID
 	tenant uint64
@@ -70,6 +73,7 @@ func newTally(limit int) *tally {
 	return &tally{limit: limit, byID: map[deadletters.GroupID]*group{}, tenants: map[membership]struct{}{}, seed: maphash.MakeSeed()}
 }
 
+// add counts one dead letter in its group, and creates the group if it is new.
 func (t *tally) add(d *api.DeadLetter) {
 	id, died := deadletters.GroupOf(d), d.DiedAt.UnixNano()
 	lineHash := maphash.String(t.seed, deadletters.FirstLine(d.LastError))
@@ -92,7 +96,7 @@ func (t *tally) add(d *api.DeadLetter) {
 	if g.text == nil && (g.count > 1 || len(t.groups) <= t.limit) {
 		g.text = &groupText{kind: strings.Clone(d.Kind), line: strings.Clone(shorten(deadletters.FirstLine(d.LastError)))}
 	}
-	if g.varies && g.text.pattern == "" { // such a group has two members, and therefore its text
+	if g.varies && g.text.pattern == "" { // a group that varies has two letters, so text is set
 		g.text.pattern = strings.Clone(shorten(deadletters.Pattern(d.LastError)))
 	}
 	if g.text != nil && len(g.text.keys) < sampleKeys && !slices.Contains(g.text.keys, d.Key) {
@@ -113,7 +117,7 @@ func (t *tally) summary() *api.DeadSummary {
 	return summary
 }
 
-// shorten cuts a line to maxLine bytes, between two characters.
+// shorten truncates a line to maxLine bytes without splitting a character, and appends an ellipsis if it was truncated.
 func shorten(line string) string {
 	if len(line) <= maxLine {
 		return line

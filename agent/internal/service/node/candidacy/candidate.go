@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/leases"
 )
 
-// Candidate is one capsule's candidate for one queue's lease.
+// Candidate competes for one queue's single active consumer lease on behalf of one capsule.
 type Candidate struct {
 	revoke   func() int
 	queue    string
@@ -20,14 +20,14 @@ type Candidate struct {
 	runner   *leases.Runner
 
 	mu      sync.Mutex
-	retired bool           // the lease no longer concerns the capsule
-	epoch   *broker.Tenure // the present one, or the last
+	retired bool           // the candidate is detached from its capsule
+	epoch   *broker.Tenure // the current or most recent lease epoch
 }
 
 // Status returns the state of the lease, as this candidate sees it.
 func (c *Candidate) Status() leases.Status { return c.runner.Status() }
 
-// Idle reports that the capsule has no running job of the queue, so a handover can go ahead.
+// Idle tells the candidate that its capsule has no running job from the queue, so a pending lease handover can proceed.
 func (c *Candidate) Idle() { c.runner.Tell((*leases.Machine).Idle) }
 
 // retire detaches the candidate from its capsule. Apps can still settle the jobs that they are running.
@@ -41,7 +41,7 @@ func (c *Candidate) retire() {
 	}
 }
 
-// handle applies an action of the lease's runner to the capsule.
+// handle updates the capsule when the lease is acquired or lost, or when a handover starts or is cancelled.
 func (c *Candidate) handle(a leases.Action) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,7 +68,7 @@ func (c *Candidate) handle(a leases.Action) {
 	}
 }
 
-// revokeDeliveries revokes the deliveries of a tenure that has ended.
+// revokeDeliveries revokes the deliveries that were made under a lease that has ended, and logs why it ended.
 func (c *Candidate) revokeDeliveries(a leases.Action) {
 	revoked := c.revoke()
 	switch a.Reason {

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// leasePrefix begins the keys of leases in the coordination bucket; the queue's name follows.
+	// leasePrefix, followed by a queue's name, is the key of that queue's lease in the coordination bucket.
 	leasePrefix = "lease."
 	// retireAfter is how long a lease is kept after its queue has stopped needing one. An agent that still has the old definition would
 	// otherwise take the lease, and receive the jobs that this agent's apps are running.
@@ -33,29 +33,30 @@ type Options struct {
 	Bucket *bucket.Bucket
 	Group  *group.Group
 	Logger hclog.Logger
-	// TTL returns the lifetime of a lease for a new candidate. A reload can change it.
+	// TTL returns the lease lifetime to use for a new candidate. A reload can change the result.
 	TTL func() time.Duration
 	// Capsule returns the agent's capsule with this name.
 	Capsule func(name string) *capsule.Capsule
-	// Revoke takes back the deliveries whose tenure has ended, and returns how many there were.
+	// Revoke revokes the deliveries whose lease has ended, and returns their number.
 	Revoke func() int
 }
 
-// Set holds an agent's candidates: one for each capsule and each of its queues that has a single active consumer. It is safe for
-// several goroutines.
+// Set holds an agent's lease candidates. Each capsule has one candidate for each of its queues with a single active
+// consumer. A Set is safe for concurrent use.
 type Set struct {
 	o Options
 
 	mu         sync.Mutex
 	candidates map[capsuleQueue]*Candidate
-	wanted     map[capsuleQueue]bool // what each capsule said last; it also applies to a candidate that is created later
-	stopping   chan struct{}         // closed by Stop
-	retiring   sync.WaitGroup        // the candidates whose queues no longer need a lease
+	// wanted holds the last value passed to Want. It also applies to a candidate that is created later.
+	wanted   map[capsuleQueue]bool
+	stopping chan struct{}  // closed by Stop
+	retiring sync.WaitGroup // retired candidates that have yet to release their leases
 }
 
 type capsuleQueue struct{ capsule, queue string }
 
-// NewSet returns an empty set that follows the leases in the bucket.
+// NewSet returns an empty Set that watches the lease records in the coordination bucket.
 func NewSet(o Options) *Set {
 	s := &Set{o: o, candidates: map[capsuleQueue]*Candidate{}, wanted: map[capsuleQueue]bool{}, stopping: make(chan struct{})}
 	o.Bucket.Subscribe(leasePrefix, func(e bucket.Entry) {
@@ -70,11 +71,11 @@ func NewSet(o Options) *Set {
 	return s
 }
 
-// candidateID names a capsule among all candidates.
+// candidateID returns an id for a capsule's candidate that is unique across all agents.
 func candidateID(agent, capsule string) string { return agent + "/" + capsule }
 
-// Define makes a capsule a candidate for a queue's lease if the queue has one, and ends that otherwise. It must be called before
-// the capsule gets the definition.
+// Define creates a lease candidate for capsule cc if queue def has a single active consumer, and otherwise retires any
+// existing candidate. Call it before the capsule receives the definition.
 func (s *Set) Define(def config.Queue, cc config.Capsule) {
 	key := capsuleQueue{cc.Name, def.Name}
 	s.mu.Lock()
@@ -93,7 +94,7 @@ func (s *Set) Define(def config.Queue, cc config.Capsule) {
 	}
 }
 
-// Forget ends the candidates of a capsule that has stopped.
+// Forget retires all candidates of a stopped capsule, which releases their leases.
 func (s *Set) Forget(capsule string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,7 +106,8 @@ func (s *Set) Forget(capsule string) {
 	}
 }
 
-// retireLocked ends a candidate, which releases its lease after a time.
+// retireLocked removes a candidate from the set at once, and releases its lease in the background after the given
+// delay.
 func (s *Set) retireLocked(key capsuleQueue, after time.Duration) {
 	candidate := s.candidates[key]
 	delete(s.candidates, key)
@@ -138,14 +140,14 @@ func (s *Set) Find(capsule, queue string) *Candidate {
 	return s.candidates[capsuleQueue{capsule, queue}]
 }
 
-// Want sets whether a capsule wants a queue's lease.
+// Want records whether a capsule wants to hold a queue's lease, and tells its candidate if there is one.
 func (s *Set) Want(capsule, queue string, want bool) {
 	key := capsuleQueue{capsule, queue}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wanted[key] = want
 	switch candidate := s.candidates[key]; {
-	case candidate == nil: // the queue needs no lease any more, or not yet
+	case candidate == nil: // the queue currently needs no lease
 	case want:
 		candidate.runner.Tell((*leases.Machine).Want)
 	default:
@@ -153,7 +155,7 @@ func (s *Set) Want(capsule, queue string, want bool) {
 	}
 }
 
-// PeersChanged tells all candidates which others there are.
+// PeersChanged gives every candidate the current list of its competitors. Call it when the group changes.
 func (s *Set) PeersChanged() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,7 +164,8 @@ func (s *Set) PeersChanged() {
 	}
 }
 
-// tellPeersLocked tells one candidate which other capsules serve its queue with an app.
+// tellPeersLocked gives one candidate the list of its competitors: the other capsules that serve its queue and have an
+// app.
 func (s *Set) tellPeersLocked(key capsuleQueue) {
 	candidate := s.candidates[key]
 	rivals, behind := s.o.Group.Rivals(key.queue, key.capsule)
@@ -177,7 +180,7 @@ func (s *Set) tellPeersLocked(key capsuleQueue) {
 // Stop releases all leases. Call it only when no job is being delivered or running, and definitions no longer change.
 func (s *Set) Stop(ctx context.Context) error {
 	close(s.stopping)
-	for _, candidate := range s.candidates { // all at the same time
+	for _, candidate := range s.candidates { // start all releases first, so that they run in parallel
 		candidate.runner.Tell((*leases.Machine).Unwant)
 	}
 	s.retiring.Wait()

@@ -13,11 +13,12 @@ import (
 const (
 	// failoverTime is how long a change of leader may take.
 	failoverTime = 4 * time.Second
-	// retryPause is the time between two tries.
+	// retryPause is the delay before Ask retries a failed request.
 	retryPause = 20 * time.Millisecond
 )
 
-// ErrCountUnknown answers a cancellation or a purge that has found nothing, perhaps because its first try had worked.
+// ErrCountUnknown is returned when a cancellation or a purge found no jobs after an answer from the leader was lost.
+// The unanswered attempt may have removed some.
 var ErrCountUnknown = &api.Error{
 	Code:    api.CodeOutcomeUnknown,
 	Message: "no matching jobs remain. The agent cannot tell how many jobs this call removed, because a response from the queue's leader was lost",
@@ -26,7 +27,7 @@ var ErrCountUnknown = &api.Error{
 // Func sends one request to the leader of one queue, and waits for the answer.
 type Func func(context.Context, leader.Do) (*leader.Answer, error)
 
-// Ask repeats a request until a leader answers. ok is false if none has answered when a failover should be over, or when ctx ends.
+// Ask calls send with request until a leader answers. ok is false if ctx ends or failoverTime passes first.
 func Ask(ctx context.Context, send Func, request leader.Do) (_ *leader.Answer, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, failoverTime)
 	defer cancel()
@@ -48,14 +49,16 @@ func Ask(ctx context.Context, send Func, request leader.Do) (_ *leader.Answer, o
 
 type lostAnswerKey struct{}
 
-// TrackLostAnswers returns a context and a flag. [Ask] sets the flag when it repeats a request that a leader may have carried out.
+// TrackLostAnswers returns a derived context and a flag. When called with that context, [Ask] sets the flag if it loses
+// the answer to a request that the leader may have executed.
 func TrackLostAnswers(ctx context.Context) (context.Context, *atomic.Bool) {
 	lost := new(atomic.Bool)
 	return context.WithValue(ctx, lostAnswerKey{}, lost), lost
 }
 
-// Purge removes waiting jobs, and with p.Cancel running ones too. A leader does a bounded part for each request, so Purge asks until
-// nothing is left or p.Most is reached. It returns the totals, also with an error.
+// Purge removes the waiting jobs that p selects, and also cancels running jobs if p.Cancel is set. The leader handles a
+// limited batch for each request, so Purge repeats the request until no job is left or p.Most is reached. It returns
+// the totals so far, even after an error.
 func Purge(ctx context.Context, ask Func, p leader.Purge) (total leader.Answer, err error) {
 	limit := p.Most
 	for {

@@ -9,25 +9,27 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Roster holds seats of type S and capsules. The zero value is empty. It is safe for several goroutines.
+// Roster is an immutable set of an agent's capsules and queue members. S is the type of a member handle. The zero value
+// is empty. A Roster is safe for concurrent use.
 type Roster[S capsule.Seat] struct {
 	members  map[string]S                // by queue
 	capsules map[string]*capsule.Capsule // by name
 	readers  map[string][]config.Capsule // by queue, in the order of the configuration
-	adHoc    []config.Capsule            // the parts of the ad hoc capsules, which are among the readers too
+	adHoc    []config.Capsule            // the result of AdHoc; also listed in readers
 }
 
-// Factory makes what a roster lacks.
+// Factory holds the functions with which [Roster.Grow] creates members and capsules, and closes new members after an
+// error.
 type Factory[S capsule.Seat] struct {
 	NewMember   func(config.Queue) (S, error)
 	CloseMember func(S)
 	NewCapsule  func(config.Capsule, func(queue string) S) *capsule.Capsule
 }
 
-// Member returns the seat of a queue, or the zero value.
+// Member returns the member handle of a queue, or the zero value if the queue is unknown.
 func (r *Roster[S]) Member(queue string) S { return r.members[queue] }
 
-// Members yields the queues with their seats, in no particular order.
+// Members yields each queue's name and member handle, in no particular order.
 func (r *Roster[S]) Members() iter.Seq2[string, S] { return maps.All(r.members) }
 
 // Capsule returns the capsule with this name, or nil.
@@ -39,10 +41,12 @@ func (r *Roster[S]) Capsules() iter.Seq[*capsule.Capsule] { return maps.Values(r
 // CapsuleCount returns the number of capsules, ad hoc ones included.
 func (r *Roster[S]) CapsuleCount() int { return len(r.capsules) }
 
-// AdHoc returns the parts of the ad hoc capsules. The caller must not change them.
+// AdHoc returns the settings of the ad hoc capsules. A capsule has one entry for each consumer priority among its
+// queues. The caller must not modify the result.
 func (r *Roster[S]) AdHoc() []config.Capsule { return r.adHoc }
 
-// Readers yields the capsules that read a queue, with their settings. Of these, only names, queues and priorities are sure to be current.
+// Readers yields the capsules that read a queue, with their settings. Only the name, queues and priority in those
+// settings are guaranteed to be current.
 func (r *Roster[S]) Readers(queue string) iter.Seq2[*config.Capsule, *capsule.Capsule] {
 	return func(yield func(*config.Capsule, *capsule.Capsule) bool) {
 		list := r.readers[queue]
@@ -54,8 +58,8 @@ func (r *Roster[S]) Readers(queue string) iter.Seq2[*config.Capsule, *capsule.Ca
 	}
 }
 
-// Grow returns a roster that also has the queues and capsules of cfg, and gives the existing capsules their new queues. After an error it
-// has closed the seats that it made, and has touched no capsule.
+// Grow returns a copy of r with the queues and capsules of cfg added, and updates the queue lists of the existing
+// capsules. If it fails, it closes the members that it created, and changes no capsule.
 func (r *Roster[S]) Grow(cfg *config.Config, f Factory[S]) (*Roster[S], error) {
 	next := &Roster[S]{members: map[string]S{}, capsules: map[string]*capsule.Capsule{}, adHoc: r.adHoc}
 	for _, q := range cfg.Queues {
@@ -64,7 +68,7 @@ func (r *Roster[S]) Grow(cfg *config.Config, f Factory[S]) (*Roster[S], error) {
 		}
 		member, err := f.NewMember(q)
 		if err != nil {
-			for _, added := range next.members { // order does not matter: the seats are independent
+			for _, added := range next.members { // order does not matter: the members are independent
 				f.CloseMember(added)
 			}
 			return nil, err
@@ -84,7 +88,8 @@ func (r *Roster[S]) Grow(cfg *config.Config, f Factory[S]) (*Roster[S], error) {
 	return next, nil
 }
 
-// WithAdHoc returns a roster that also has an ad hoc capsule, with its parts. configured are the capsules of the configuration.
+// WithAdHoc returns a copy of r with the ad hoc capsule c added. parts holds the settings of c, one entry for each
+// consumer priority. configured lists the capsules in the configuration.
 func (r *Roster[S]) WithAdHoc(name string, c *capsule.Capsule, parts, configured []config.Capsule) *Roster[S] {
 	next := &Roster[S]{members: r.members, capsules: map[string]*capsule.Capsule{name: c}, adHoc: slices.Concat(r.adHoc, parts)}
 	maps.Copy(next.capsules, r.capsules)
@@ -92,7 +97,8 @@ func (r *Roster[S]) WithAdHoc(name string, c *capsule.Capsule, parts, configured
 	return next
 }
 
-// WithoutAdHoc returns a roster that lacks an ad hoc capsule. configured are the capsules of the configuration.
+// WithoutAdHoc returns a copy of r without the named ad hoc capsule. configured lists the capsules in the
+// configuration.
 func (r *Roster[S]) WithoutAdHoc(name string, configured []config.Capsule) *Roster[S] {
 	next := &Roster[S]{members: r.members, capsules: maps.Clone(r.capsules)}
 	delete(next.capsules, name)
@@ -101,7 +107,8 @@ func (r *Roster[S]) WithoutAdHoc(name string, configured []config.Capsule) *Rost
 	return next
 }
 
-// indexReaders finds the readers of each queue. It is called before a roster is returned.
+// indexReaders rebuilds the map from each queue to the capsules that read it. Call it only on a new roster that is not
+// shared yet.
 func (r *Roster[S]) indexReaders(configured []config.Capsule) {
 	r.readers = map[string][]config.Capsule{}
 	for _, settings := range slices.Concat(configured, r.adHoc) {

@@ -1,8 +1,9 @@
-// Package durability tells operators what a power cut can lose of each queue.
+// Package durability tells operators which data of each queue a power cut can lose.
 //
 // # Guarantees
 //
-//   - A report describes the stream and not the queue's definition, because an operator may have created or changed the stream.
+//   - A report describes the stream and not the queue's definition, because an operator may have created or changed the
+//     stream.
 //
 // # Non-guarantees
 //

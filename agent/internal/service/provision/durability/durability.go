@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Monitor remembers how each queue's stream was stored when it was last inspected. It is safe for several goroutines.
+// Monitor caches the storage settings and replica health of each queue's stream. It is safe for concurrent use.
 type Monitor struct {
 	inspect func(ctx context.Context, queue string) (broker.Storage, error)
 	seen    sync.Map // queue name -> broker.Storage
@@ -22,18 +22,19 @@ func NewMonitor(inspect func(ctx context.Context, queue string) (broker.Storage,
 	return &Monitor{inspect: inspect}
 }
 
-// Inspect reads how a queue's stream is stored. After a failure, the queue is left out of reports until an inspection succeeds.
+// Inspect fetches and caches the storage settings of a queue's stream. After a failure, reports omit the queue until an
+// inspection succeeds.
 func (m *Monitor) Inspect(ctx context.Context, queue string) {
 	found, err := m.inspect(ctx, queue)
 	if err != nil {
-		m.seen.Delete(queue) // the parts that use the stream report that it cannot be reached
+		m.seen.Delete(queue) // other components report that the stream is unreachable
 		return
 	}
 	m.seen.Store(queue, found)
 }
 
-// Review inspects a stream again only if it is unknown, lacks a usable replica or differs from its definition. A healthy fleet therefore
-// sends no requests.
+// Review inspects a queue's stream again if it is not cached, has an unusable replica, or has a different replica count
+// than def. It sends no request for a healthy stream.
 func (m *Monitor) Review(ctx context.Context, def config.Queue) {
 	found, known := m.storageOf(def.Name)
 	if !known || found.Lacking > 0 || found.Replicas > 0 && found.Replicas != max(def.Storage.Replicas, 1) {
@@ -47,11 +48,11 @@ func (m *Monitor) storageOf(queue string) (broker.Storage, bool) {
 	return storage, known
 }
 
-// Report groups queues by what a power cut can lose. It leaves out the queues whose streams are unknown. For an external server,
-// embedded is nil.
+// Report returns the risk of data loss in a power cut, with one entry for each set of queues that are stored in the
+// same way. It omits queues whose streams are not cached. embedded is nil for an external server.
 func (m *Monitor) Report(queues []config.Queue, embedded *config.Embedded) []api.Durability {
 	var groups []api.Durability
-	var kinds []broker.Storage // of each group
+	var kinds []broker.Storage // kinds[i] is the storage of groups[i]
 	for _, def := range queues {
 		storage, _ := m.storageOf(def.Name)
 		if storage.Replicas == 0 {
@@ -68,7 +69,8 @@ func (m *Monitor) Report(queues []config.Queue, embedded *config.Embedded) []api
 	return groups
 }
 
-// durabilityOf says what a power cut can lose of a stream. embedded is nil for an outside server.
+// durabilityOf describes which data a power cut can lose from a stream with storage s. embedded is nil for an external
+// server.
 func durabilityOf(s broker.Storage, embedded *config.Embedded) api.Durability {
 	d := api.Durability{Storage: "file", Replicas: s.Replicas}
 	switch {

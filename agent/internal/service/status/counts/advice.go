@@ -7,7 +7,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Advice is given once this many jobs could start and the oldest has waited this long. A smaller backlog is only a burst.
+// Advice makes its suggestion only if at least adviceJobs jobs are runnable and the oldest has waited adviceSeconds. A
+// smaller backlog is only a burst.
 const (
 	adviceJobs    = 10
 	adviceSeconds = 2

@@ -8,15 +8,17 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Status combines a leader's numbers with the counts of delayed jobs, which has one entry for each level of def.
+// Status builds a queue's status from the leader's job counts n and the counts of delayed jobs. delayed must have one
+// entry for each priority level of def.
 //
-// While a new definition spreads, the leader may have more or fewer levels than def. Its extra levels count as the lowest one.
+// While a new definition is being rolled out, the leader may have more or fewer levels than def. Jobs at its extra
+// levels are counted at the lowest level.
 func Status(def config.Queue, n *queue.Numbers, delayed []uint64) *api.QueueStatus {
 	q := &api.QueueStatus{
 		QueueSummary: api.QueueSummary{Name: def.Name, Levels: def.Levels, Bytes: n.Bytes, HeldBack: append([]api.HeldBack{}, n.Held...)},
 		LevelStats:   make([]api.LevelStat, def.Levels), Keys: []api.KeyStat{}, KeysTotal: n.Total, Lost: n.Lost, Usage: n.Usage,
 	}
-	olderLeader := n.Usage == nil // it does not know which jobs could start
+	olderLeader := n.Usage == nil // older leaders do not count runnable jobs
 	for i, counted := range n.Levels {
 		if olderLeader {
 			counted.Runnable = counted.Waiting
@@ -48,7 +50,7 @@ func Status(def config.Queue, n *queue.Numbers, delayed []uint64) *api.QueueStat
 	return q
 }
 
-// addLevel adds one of the leader's levels to a level of the status.
+// addLevel adds the leader's job counts for one priority level to level.
 func addLevel(level *api.LevelStat, counted queue.LevelNumbers) {
 	level.Waiting += uint64(counted.Waiting)
 	level.InFlight += uint64(counted.InFlight)

@@ -7,16 +7,16 @@ import (
 	"github.com/fairlead/fairlead/agent/tcp"
 )
 
-// Bounds limit the clients of the address, which needs no sign-in.
+// Bounds limits the connections, header size and request times of the probe server, which has no authentication.
 var Bounds = tcp.Bounds{Connections: 64, HeaderBytes: 8 << 10, Request: 5 * time.Second, Answer: 30 * time.Second, Idle: 15 * time.Second}
 
-// Handler serves /livez, /readyz and /metrics. The agent closes started when its metrics can be read. The function ready returns why
-// the agent is not ready, or nil.
+// Handler returns the handler for /livez, /readyz and /metrics. /readyz fails while ready returns an error, and
+// /metrics fails until started is closed.
 func Handler(started <-chan struct{}, ready func() error, metrics http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		say := func(status int, line string) {
 			w.Header().Set("Cache-Control", "no-store")
-			http.Error(w, line, status) // which is how the library writes a line of text
+			http.Error(w, line, status) // also used for 200, since it writes a plain-text line
 		}
 		switch {
 		case r.Method != http.MethodGet && r.Method != http.MethodHead:
