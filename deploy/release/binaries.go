@@ -52,7 +52,7 @@ func clone(to string) error {
 	if err != nil {
 		return fmt.Errorf("git rev-parse: %w", err)
 	}
-	return command("", nil, "git", "clone", "--quiet", strings.TrimSpace(string(top)), to)
+	return runCommand("", nil, "git", "clone", "--quiet", strings.TrimSpace(string(top)), to)
 }
 
 // buildBinaries builds a static program for each platform, and packs it.
@@ -60,11 +60,11 @@ func (r *release) buildBinaries() error {
 	for _, p := range r.platforms {
 		env := []string{"GOOS=" + p.os, "GOARCH=" + p.arch, "CGO_ENABLED=0", "GOFLAGS=", "GOWORK=off"}
 		// The image has no time zones of its own, and schedules need them.
-		err := command(r.source, env, "go", "build", "-buildvcs=true", "-trimpath", "-tags=timetzdata", "-ldflags=-s -w", "-o", r.binary(p), "./cmd/fairlead")
+		err := runCommand(r.source, env, "go", "build", "-buildvcs=true", "-trimpath", "-tags=timetzdata", "-ldflags=-s -w", "-o", r.binary(p), "./cmd/fairlead")
 		if err != nil {
 			return err
 		}
-		if err := r.identify(r.binary(p)); err != nil {
+		if err := r.readBuildInfo(r.binary(p)); err != nil {
 			return err
 		}
 		files := []entry{{name: "fairlead", path: r.binary(p), mode: 0o755}}
@@ -79,7 +79,7 @@ func (r *release) buildBinaries() error {
 }
 
 // identify reads from a program what the go command knows of its version.
-func (r *release) identify(binary string) error {
+func (r *release) readBuildInfo(binary string) error {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {
 		return err
@@ -118,7 +118,7 @@ func (r *release) declaredVersion() (string, error) {
 }
 
 // command runs a program in a folder, with additions to the environment.
-func command(dir string, env []string, name string, args ...string) error {
+func runCommand(dir string, env []string, name string, args ...string) error {
 	cmd := exec.Command(name, args...)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)
 	if out, err := cmd.CombinedOutput(); err != nil {

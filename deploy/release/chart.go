@@ -11,7 +11,7 @@ var chartVersions = regexp.MustCompile(`(?m)^(version|appVersion): .*$`)
 
 // chart packs the Helm chart, with the version of the program as its own.
 func (r *release) chart() error {
-	files, err := tree(filepath.Join(r.source, "deploy/chart"), "fairlead/")
+	files, err := listFiles(filepath.Join(r.source, "deploy/chart"), "fairlead/")
 	if err != nil {
 		return err
 	}
@@ -28,7 +28,7 @@ func (r *release) chart() error {
 }
 
 // tree lists the files of a folder in the order of their names, each under prefix. What a link points to goes in as a file.
-func tree(folder, prefix string) (files []entry, err error) {
+func listFiles(folder, prefix string) (files []entry, err error) {
 	err = filepath.WalkDir(folder, func(path string, d os.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err

@@ -49,7 +49,7 @@ func (r *release) images() error {
 	if _, err := layout.Write(folder, mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: all})); err != nil {
 		return err
 	}
-	files, err := tree(folder, "")
+	files, err := listFiles(folder, "")
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (r *release) image(p platform) (v1.Image, error) {
 	var content bytes.Buffer
 	err := writeTar(&content, r.time, []entry{
 		{name: "etc/", mode: 0o755}, {name: "etc/ssl/", mode: 0o755}, {name: "etc/ssl/certs/", mode: 0o755},
-		{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: authorities()},
+		{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: rootCertificates()},
 		{name: "etc/passwd", mode: 0o644, data: []byte("fairlead:x:65532:65532:Fairlead agent:/:/sbin/nologin\n")},
 		{name: "etc/group", mode: 0o644, data: []byte("fairlead:x:65532:\n")},
 		{name: "run/", mode: 0o755}, {name: "run/fairlead/", mode: 0o750, uid: user}, // a new volume that is mounted there gets owner and mode
@@ -109,7 +109,7 @@ func (r *release) image(p platform) (v1.Image, error) {
 }
 
 // authorities are those that Go's own fallback trusts, but for the few with conditions that a PEM file cannot express.
-func authorities() []byte {
+func rootCertificates() []byte {
 	var all bytes.Buffer
 	for root := range bundle.Roots() {
 		if root.Constraint == nil {

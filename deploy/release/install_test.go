@@ -70,6 +70,6 @@ func TestTheInstallLinesOfTheManual(t *testing.T) {
 		if _, err := exec.LookPath("skopeo"); err != nil {
 			t.Skip("skopeo is not installed")
 		}
-		check(t, command("", nil, "skopeo", "copy", "--all", "oci-archive:"+r.file("fairlead_%s_image_oci.tar", r.version), "dir:"+t.TempDir()))
+		check(t, runCommand("", nil, "skopeo", "copy", "--all", "oci-archive:"+r.file("fairlead_%s_image_oci.tar", r.version), "dir:"+t.TempDir()))
 	})
 }

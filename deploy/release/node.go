@@ -60,5 +60,5 @@ func (r *release) npmPack(dir, name string) error {
 }
 
 func npm(dir string, args ...string) error {
-	return command(dir, []string{"npm_config_update_notifier=false", "npm_config_offline=true"}, "npm", args...)
+	return runCommand(dir, []string{"npm_config_update_notifier=false", "npm_config_offline=true"}, "npm", args...)
 }

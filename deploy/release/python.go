@@ -26,7 +26,7 @@ func (r *release) python() error {
 			return err
 		}
 	}
-	if err := command(client, r.epoch(), python, "-m", "build", "--no-isolation", "--outdir", r.dist); err != nil {
+	if err := runCommand(client, r.sourceDateEnv(), python, "-m", "build", "--no-isolation", "--outdir", r.dist); err != nil {
 		return err
 	}
 	for _, p := range r.platforms {
@@ -40,11 +40,11 @@ func (r *release) python() error {
 // installPythonTools creates a virtual environment with the packaging tools, and returns its interpreter.
 func (r *release) installPythonTools() (python string, err error) {
 	home := filepath.Join(filepath.Dir(r.source), "venv")
-	if err := command("", nil, "python3", "-m", "venv", home); err != nil {
+	if err := runCommand("", nil, "python3", "-m", "venv", home); err != nil {
 		return "", err
 	}
 	python = filepath.Join(home, "bin/python")
-	return python, command(r.source, nil, python, "-m", "pip", "install", "--requirement", "deploy/release/requirements.txt")
+	return python, runCommand(r.source, nil, python, "-m", "pip", "install", "--requirement", "deploy/release/requirements.txt")
 }
 
 func (r *release) binaryWheel(python string, p platform) error {
@@ -56,11 +56,11 @@ func (r *release) binaryWheel(python string, p platform) error {
 	if err := setVersion(filepath.Join(dir, "pyproject.toml"), version); err != nil {
 		return err
 	}
-	if err := command(dir, r.epoch(), python, "-m", "build", "--no-isolation", "--wheel", "--outdir", r.dist); err != nil {
+	if err := runCommand(dir, r.sourceDateEnv(), python, "-m", "build", "--no-isolation", "--wheel", "--outdir", r.dist); err != nil {
 		return err
 	}
 	untagged := r.file("fairlead_bin-%s-py3-none-any.whl", version)
-	return command(dir, r.epoch(), python, "-m", "wheel", "tags", "--remove", "--platform-tag", wheelTags[p], untagged)
+	return runCommand(dir, r.sourceDateEnv(), python, "-m", "wheel", "tags", "--remove", "--platform-tag", wheelTags[p], untagged)
 }
 
 var (

@@ -19,7 +19,7 @@ func (r *release) ruby() error {
 	if err := setVersion(filepath.Join(client, "lib/fairlead/version.rb"), version); err != nil {
 		return err
 	}
-	if err := command(client, r.epoch(), "gem", "build", "fairlead.gemspec", "--output", r.file("fairlead-%s.gem", version)); err != nil {
+	if err := runCommand(client, r.sourceDateEnv(), "gem", "build", "fairlead.gemspec", "--output", r.file("fairlead-%s.gem", version)); err != nil {
 		return err
 	}
 	for _, p := range r.platforms {
@@ -31,7 +31,7 @@ func (r *release) ruby() error {
 			return err
 		}
 		file := r.file("fairlead-bin-%s-%s.gem", version, gemPlatforms[p])
-		if err := command(dir, append(r.epoch(), "GEM_PLATFORM="+gemPlatforms[p]), "gem", "build", "fairlead-bin.gemspec", "--output", file); err != nil {
+		if err := runCommand(dir, append(r.sourceDateEnv(), "GEM_PLATFORM="+gemPlatforms[p]), "gem", "build", "fairlead-bin.gemspec", "--output", file); err != nil {
 			return err
 		}
 	}

@@ -14,12 +14,12 @@ import (
 
 const linkName = "agent.sock"
 
-func folder() string {
+func linkDir() string {
 	return filepath.Join(os.TempDir(), "fairlead-dev-"+strconv.Itoa(os.Geteuid()))
 }
 
-// owned returns the mode of a file, if it exists and belongs to this user. It follows no link.
-func owned(path string) (fs.FileMode, bool) {
+// ownedMode returns the mode of a file, if it exists and belongs to this user. It follows no link.
+func ownedMode(path string) (fs.FileMode, bool) {
 	info, err := os.Lstat(path)
 	if err != nil {
 		return 0, false
@@ -28,22 +28,22 @@ func owned(path string) (fs.FileMode, bool) {
 	return info.Mode(), ok && int(stat.Uid) == os.Geteuid()
 }
 
-func private(dir string) bool {
-	mode, ok := owned(dir)
+func isPrivateDir(dir string) bool {
+	mode, ok := ownedMode(dir)
 	return ok && mode.IsDir() && mode.Perm()&0o077 == 0
 }
 
 // Find returns the socket of this user's dev agent. The path changes with each start of the agent.
 func Find() (socket string, ok bool) {
-	dir := folder()
-	if !private(dir) {
+	dir := linkDir()
+	if !isPrivateDir(dir) {
 		return "", false
 	}
 	socket, err := os.Readlink(filepath.Join(dir, linkName))
 	if err != nil {
 		return "", false
 	}
-	if _, ok := owned(socket); !ok {
+	if _, ok := ownedMode(socket); !ok {
 		return "", false
 	}
 	return socket, true
@@ -51,11 +51,11 @@ func Find() (socket string, ok bool) {
 
 // Announce makes Find return socket, an absolute path, until withdraw is called.
 func Announce(socket string) (withdraw func(), err error) {
-	dir := folder()
+	dir := linkDir()
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
-	if !private(dir) {
+	if !isPrivateDir(dir) {
 		return nil, fmt.Errorf("%s is not a folder of yours with mode 0700", dir)
 	}
 	lock, err := os.Open(dir)

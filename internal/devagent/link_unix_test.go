@@ -20,8 +20,8 @@ func leftBehind(t *testing.T) string {
 	t.Setenv("TMPDIR", t.TempDir())
 	socket := filepath.Join(os.TempDir(), "old.sock")
 	must(t, os.WriteFile(socket, nil, 0o600))
-	must(t, os.Mkdir(folder(), 0o700))
-	must(t, os.Symlink(socket, filepath.Join(folder(), linkName)))
+	must(t, os.Mkdir(linkDir(), 0o700))
+	must(t, os.Symlink(socket, filepath.Join(linkDir(), linkName)))
 	return socket
 }
 
@@ -37,20 +37,20 @@ func TestTheFirstLiveAgentIsFound(t *testing.T) {
 		t.Errorf("found %q, want %q", got, first)
 	}
 	withdraw()
-	if _, err := os.Lstat(folder()); err == nil {
+	if _, err := os.Lstat(linkDir()); err == nil {
 		t.Error("the folder stays")
 	}
 }
 
 func TestOnlyAPrivateFolderCounts(t *testing.T) {
 	for name, spoil := range map[string]func(*testing.T){
-		"open to others": func(t *testing.T) { must(t, os.Chmod(folder(), 0o777)) },
+		"open to others": func(t *testing.T) { must(t, os.Chmod(linkDir(), 0o777)) },
 		"a link": func(t *testing.T) {
-			must(t, os.Rename(folder(), folder()+"x"))
-			must(t, os.Symlink(folder()+"x", folder()))
+			must(t, os.Rename(linkDir(), linkDir()+"x"))
+			must(t, os.Symlink(linkDir()+"x", linkDir()))
 		},
 		"another user's": func(t *testing.T) {
-			if os.Chown(folder(), os.Geteuid()+1, -1) != nil {
+			if os.Chown(linkDir(), os.Geteuid()+1, -1) != nil {
 				t.Skip("needs root")
 			}
 		},

@@ -28,8 +28,8 @@ func Duration(s string) (time.Duration, error) {
 	if d, err := time.ParseDuration(s); err == nil {
 		return d, nil
 	}
-	s = tidy(s)
-	switch n, err := decimal(s, errDuration); {
+	s = normalizeSpace(s)
+	switch n, err := parseDecimal(s, errDuration); {
 	case err == nil && n.Sign() == 0:
 		return 0, nil
 	case err == nil:
@@ -70,7 +70,7 @@ func sumOfTerms(s string) (*big.Rat, error) {
 		if m == nil {
 			return nil, errDuration
 		}
-		n, err := decimal(m[1], errDuration)
+		n, err := parseDecimal(m[1], errDuration)
 		if err != nil {
 			return nil, err
 		}
@@ -78,7 +78,7 @@ func sumOfTerms(s string) (*big.Rat, error) {
 		if err != nil {
 			return nil, err
 		}
-		sum.Add(sum, times(n, int64(unit)))
+		sum.Add(sum, multiply(n, int64(unit)))
 		if s = s[len(m[0]):]; s == "" {
 			return sum, nil
 		}

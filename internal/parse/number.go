@@ -30,17 +30,17 @@ var (
 	errRounded = errors.New("the number may have been rounded: write all its digits")
 )
 
-// tidy trims s and makes every run of white space, also the no-break kind, one
+// normalizeSpace trims s and makes every run of white space, also the no-break kind, one
 // space. Text that is too long to be a value becomes empty, which no parser accepts.
-func tidy(s string) string {
+func normalizeSpace(s string) string {
 	if len(s) > maxText {
 		return ""
 	}
 	return strings.Join(strings.Fields(s), " ")
 }
 
-// decimal reads a number exactly. Text that is none gets the error otherwise.
-func decimal(s string, otherwise error) (*big.Rat, error) {
+// parseDecimal reads a number exactly. Text that is none gets the error otherwise.
+func parseDecimal(s string, syntaxErr error) (*big.Rat, error) {
 	if decimalForm.MatchString(s) || groupedForm.MatchString(s) {
 		if n, ok := new(big.Rat).SetString(separators.Replace(s)); ok {
 			return n, nil
@@ -49,11 +49,11 @@ func decimal(s string, otherwise error) (*big.Rat, error) {
 	if commaForm.MatchString(s) {
 		return nil, errComma
 	}
-	return nil, otherwise
+	return nil, syntaxErr
 }
 
-// quantity reads a number of things, which may end in k or M.
-func quantity(s string, otherwise error) (*big.Rat, error) {
+// parseQuantity reads a number of things, which may end in k or M.
+func parseQuantity(s string, syntaxErr error) (*big.Rat, error) {
 	if pointedForm.MatchString(s) {
 		return nil, errPoint
 	}
@@ -64,14 +64,14 @@ func quantity(s string, otherwise error) (*big.Rat, error) {
 	case strings.HasSuffix(s, "M"):
 		factor, s = 1e6, s[:len(s)-1]
 	}
-	n, err := decimal(s, otherwise)
+	n, err := parseDecimal(s, syntaxErr)
 	if err != nil {
 		return nil, err
 	}
-	return times(n, factor), nil
+	return multiply(n, factor), nil
 }
 
-func times(n *big.Rat, factor int64) *big.Rat {
+func multiply(n *big.Rat, factor int64) *big.Rat {
 	return new(big.Rat).Mul(n, big.NewRat(factor, 1))
 }
 
@@ -91,7 +91,7 @@ func Int(s string) (int64, error) {
 		return n, nil
 	}
 	const malformed = syntaxError("a whole number")
-	n, err := quantity(tidy(s), malformed)
+	n, err := parseQuantity(normalizeSpace(s), malformed)
 	if err != nil {
 		return 0, err
 	}
@@ -103,7 +103,7 @@ func Int(s string) (int64, error) {
 
 // Sequence reads a sequence number: 17, 1_000, 17.0. It refuses 1.8e15 and 1k, because a rounded number would name another job.
 func Sequence(s string) (uint64, error) {
-	s = tidy(s)
+	s = normalizeSpace(s)
 	if n, err := strconv.ParseUint(s, 10, 64); err == nil {
 		return n, nil
 	}
@@ -121,8 +121,8 @@ func Sequence(s string) (uint64, error) {
 
 // Float reads a finite number: 0.15, .15, 1.5e-1, 15%.
 func Float(s string) (float64, error) {
-	digits, percent := strings.CutSuffix(tidy(s), "%")
-	n, err := decimal(strings.TrimSpace(digits), syntaxError("a number such as 3 or 0.5"))
+	digits, percent := strings.CutSuffix(normalizeSpace(s), "%")
+	n, err := parseDecimal(strings.TrimSpace(digits), syntaxError("a number such as 3 or 0.5"))
 	if err != nil {
 		return 0, err
 	}
@@ -141,11 +141,11 @@ func Weight(s string) (fairshare.Weight, error) {
 	if w, ok := fairshare.ParseWeight(s); ok {
 		return w, nil
 	}
-	n, err := decimal(tidy(s), syntaxError("a weight such as 3 or 0.5"))
+	n, err := parseDecimal(normalizeSpace(s), syntaxError("a weight such as 3 or 0.5"))
 	if err != nil {
 		return 0, err
 	}
-	n = times(n, int64(fairshare.One))
+	n = multiply(n, int64(fairshare.One))
 	if n.Sign() <= 0 || n.Cmp(big.NewRat(int64(fairshare.MaxWeight), 1)) > 0 {
 		return 0, ErrRange
 	}

@@ -17,7 +17,7 @@ var (
 // TimeOrAgo reads an instant as Time does, or a duration that counts back from now: "2h" and "2h ago" are the same. It never returns
 // the zero time without an error, so callers can use that for "not given".
 func TimeOrAgo(s string, now time.Time) (time.Time, error) {
-	s = tidy(s)
+	s = normalizeSpace(s)
 	t, err := Time(s)
 	switch {
 	case err == nil && t.IsZero():

@@ -27,8 +27,8 @@ type Frequency struct {
 
 // Rate reads a rate: 100/s, 100/min, "100 per minute", 900k/m, 100rps, 100/5m.
 func Rate(s string) (Frequency, error) {
-	count, period := splitRate(tidy(s))
-	n, err := quantity(count, errRate)
+	count, period := splitRate(normalizeSpace(s))
+	n, err := parseQuantity(count, errRate)
 	if err != nil {
 		return Frequency{}, err
 	}

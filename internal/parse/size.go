@@ -13,9 +13,9 @@ var sizeForm = regexp.MustCompile(`^(.*?) ?(?:([kmgt])(i)?)?(?:b|bytes?)?$`)
 // 64MB and 64M, which NATS, Docker and Kubernetes do not agree on.
 func Size(s string) (int64, error) {
 	const malformed = syntaxError("a size in bytes, or with one of the units KiB, MiB, GiB, TiB")
-	m := sizeForm.FindStringSubmatch(strings.ToLower(tidy(s))) // matches every text of one line
+	m := sizeForm.FindStringSubmatch(strings.ToLower(normalizeSpace(s))) // matches every text of one line
 	digits, prefix, binary := m[1], strings.ToUpper(m[2]), m[3] != ""
-	n, err := decimal(digits, malformed)
+	n, err := parseDecimal(digits, malformed)
 	switch {
 	case err != nil:
 		return 0, err
@@ -28,5 +28,5 @@ func Size(s string) (int64, error) {
 	case !binary:
 		return 0, fmt.Errorf("%[1]s and %[1]sB can mean powers of 1000 or of 1024: write %[2]s%[1]siB, or the number of bytes", prefix, digits)
 	}
-	return truncate(times(n, 1<<(10*(1+strings.Index("KMGT", prefix)))))
+	return truncate(multiply(n, 1<<(10*(1+strings.Index("KMGT", prefix)))))
 }

@@ -29,7 +29,7 @@ func Time(s string) (time.Time, error) {
 	if t, err := time.Parse(time.RFC3339, s); err == nil {
 		return t, nil
 	}
-	s = tidy(s)
+	s = normalizeSpace(s)
 	if m := unixForm.FindStringSubmatch(s); m != nil {
 		unit := "s"
 		if m[1] != "" {
@@ -39,7 +39,7 @@ func Time(s string) (time.Time, error) {
 		return time.Unix(0, int64(since)).UTC(), err
 	}
 	if m := stampForm.FindStringSubmatch(strings.ToUpper(s)); m != nil {
-		return timestamp(m)
+		return parseTimestamp(m)
 	}
 	uncommented, _, _ := strings.Cut(s, " (")
 	for _, layout := range wordLayouts {
@@ -53,8 +53,8 @@ func Time(s string) (time.Time, error) {
 	return time.Time{}, syntaxError("a time such as 2026-11-29T12:00:00Z")
 }
 
-// timestamp reads a match of stampForm.
-func timestamp(m []string) (time.Time, error) {
+// parseTimestamp reads a match of stampForm.
+func parseTimestamp(m []string) (time.Time, error) {
 	offset := offsetForm.FindStringSubmatch(m[7])
 	switch {
 	case m[4] == "":

@@ -11,8 +11,8 @@ import (
 
 const (
 	tick = 5 * time.Millisecond
-	// most is what one tick counts at most: one that comes later was a stop, or a process that was not given a core.
-	most = 25 * time.Millisecond
+	// maxTickLength is what one tick counts at most: one that comes later was a stop, or a process that was not given a core.
+	maxTickLength = 25 * time.Millisecond
 )
 
 // Clock counts for how long this process has been running. It is safe for several goroutines.
@@ -41,7 +41,7 @@ func (c *Clock) run() {
 			return
 		}
 		now := time.Now() // the tick has the time at which it was due
-		c.ran.Add(int64(min(now.Sub(last), most)))
+		c.ran.Add(int64(min(now.Sub(last), maxTickLength)))
 		last = now
 	}
 }

@@ -49,7 +49,7 @@ type Entries func(visit func(Entry) error) error
 // [ErrDamaged].
 func Read(r io.Reader, visit func(Entry) error) error {
 	for in := archive.NewReader(s2.NewReader(r)); ; {
-		e, err := next(in)
+		e, err := readEntry(in)
 		switch {
 		case err != nil:
 			return fmt.Errorf("%w: %w", ErrDamaged, err)
@@ -64,7 +64,7 @@ func Read(r io.Reader, visit func(Entry) error) error {
 	}
 }
 
-func next(in *archive.Reader) (Entry, error) {
+func readEntry(in *archive.Reader) (Entry, error) {
 	header, err := in.Next()
 	if err != nil {
 		return Entry{}, err
@@ -78,8 +78,8 @@ func next(in *archive.Reader) (Entry, error) {
 
 // Writer writes an archive, entry by entry. It is not safe for several goroutines.
 type Writer struct {
-	packed *s2.Writer
-	out    *archive.Writer
+	compressor *s2.Writer
+	out        *archive.Writer
 }
 
 // NewWriter begins an archive without a state.
@@ -99,7 +99,7 @@ func (w *Writer) Add(e Entry) error {
 
 // Finish marks the archive as complete and flushes it. It does not close the underlying writer.
 func (w *Writer) Finish() error {
-	return errors.Join(w.Add(Entry{}), w.out.Close(), w.packed.Close())
+	return errors.Join(w.Add(Entry{}), w.out.Close(), w.compressor.Close())
 }
 
 // Write writes a whole archive that a server can restore.

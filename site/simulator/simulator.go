@@ -50,7 +50,7 @@ func Fairlead(workers int, tenants []Tenant) (rounds [][]int) {
 		if _, _, ok := queue.Next(); !ok {
 			return rounds
 		}
-		rounds = append(rounds, round(queue, workers, tenants, done))
+		rounds = append(rounds, runRound(queue, workers, tenants, done))
 	}
 }
 
@@ -66,8 +66,8 @@ func wake(queue *priority.Queue, tenants []Tenant, done []int, i int) {
 	queue.Wake(tenants[i].Level, strconv.Itoa(i), uint64(arrived))
 }
 
-// round hands out a job to each worker. A tenant that is at its limit gets no turn until the next round.
-func round(queue *priority.Queue, workers int, tenants []Tenant, done []int) (jobs []int) {
+// runRound hands out a job to each worker. A tenant that is at its limit gets no turn until the next round.
+func runRound(queue *priority.Queue, workers int, tenants []Tenant, done []int) (jobs []int) {
 	running := make([]int, len(tenants))
 	for range workers {
 		level, key, ok := queue.Next()

@@ -20,11 +20,11 @@ func SlowJobs(workers, seconds int) (byTurns, byTime [][]int) {
 		turns.Wake(strconv.Itoa(i), uint64(i))
 		times.Wake(0, strconv.Itoa(i), uint64(i))
 	}
-	byTurns = occupy(workers, lengths, func(_ time.Duration, j *job) {
+	byTurns = simulateWorkers(workers, lengths, func(_ time.Duration, j *job) {
 		j.key, _ = turns.Next()
 		turns.Serve(fairshare.One)
 	})
-	byTime = occupy(workers, lengths, func(now time.Duration, j *job) {
+	byTime = simulateWorkers(workers, lengths, func(now time.Duration, j *job) {
 		if j.key != "" {
 			times.End(micros(now), j.key, j.ticket, micros(lengths[j.tenant]))
 		}
@@ -42,8 +42,8 @@ type job struct {
 	ends   time.Duration
 }
 
-// occupy keeps all workers busy. next replaces the key of a job that has ended.
-func occupy(workers int, lengths []time.Duration, next func(now time.Duration, j *job)) (rounds [][]int) {
+// simulateWorkers keeps all workers busy. next replaces the key of a job that has ended.
+func simulateWorkers(workers int, lengths []time.Duration, next func(now time.Duration, j *job)) (rounds [][]int) {
 	jobs := make([]job, workers)
 	for now := time.Duration(0); len(rounds) < slowRounds; now += time.Second {
 		round := make([]int, workers)
