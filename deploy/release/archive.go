@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// entry is a file or a folder in an archive. Its content is data or, if path is set, that file's.
+// entry is a file or a folder in an archive. Its content is read from path if that is set, and is data otherwise.
 type entry struct {
-	name string // a folder's ends with /
+	name string // ends with / for a folder
 	path string
 	data []byte
 	mode int64
-	uid  int // and group
+	uid  int // also used as the group id
 }
 
-// writeTar writes the same bytes for the same entries and time.
+// writeTar writes entries to w as a tar archive, with t as every modification time. The output is reproducible.
 func writeTar(w io.Writer, t time.Time, entries []entry) error {
 	archive := tar.NewWriter(w)
 	for _, e := range entries {

@@ -13,20 +13,20 @@ import (
 	"time"
 )
 
-// release holds the values that the steps share. The fields from version on are known once the binaries are built.
+// release holds the state that the build steps share. version, revision and time are set when the binaries are built.
 type release struct {
 	source    string // a clone of the commit
-	dist      string // where the files go
+	dist      string // the output folder
 	platforms []platform
 
 	version  string    // a semantic version without v
 	revision string    // the commit
-	time     time.Time // the commit's, for everything that carries a time
+	time     time.Time // the commit time, used for all timestamps
 }
 
 type platform struct{ os, arch string }
 
-// choosePlatforms returns the platform with a name such as linux/amd64, or all of them for "".
+// choosePlatforms returns the platform named only, such as linux/amd64, or all platforms if only is empty.
 func choosePlatforms(only string) ([]platform, error) {
 	all := []platform{{"linux", "amd64"}, {"linux", "arm64"}, {"darwin", "amd64"}, {"darwin", "arm64"}}
 	chosen := slices.DeleteFunc(all, func(p platform) bool { return only != "" && only != p.os+"/"+p.arch })
@@ -36,17 +36,18 @@ func choosePlatforms(only string) ([]platform, error) {
 	return chosen, nil
 }
 
-// binary is where the program for p is built.
+// binary returns the path of the built binary for platform p.
 func (r *release) binary(p platform) string {
 	return filepath.Join(filepath.Dir(r.source), p.os+"_"+p.arch, "fairlead")
 }
 
-// file returns the path of a file in dist. Its name is a format.
+// file returns the path of a file in the output folder. It formats the name as fmt.Sprintf does.
 func (r *release) file(format string, args ...any) string {
 	return filepath.Join(r.dist, fmt.Sprintf(format, args...))
 }
 
-// clone copies the commit that is checked out: the go command reads version and commit from a repository, but not from a worktree.
+// clone clones the checked-out commit into the folder to. The go command can read the version and the commit from a
+// clone, but not from a git worktree.
 func clone(to string) error {
 	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
 	if err != nil {
@@ -55,7 +56,7 @@ func clone(to string) error {
 	return runCommand("", nil, "git", "clone", "--quiet", strings.TrimSpace(string(top)), to)
 }
 
-// buildBinaries builds a static program for each platform, and packs it.
+// buildBinaries builds a static binary for each platform, and packs each into a tar.gz archive.
 func (r *release) buildBinaries() error {
 	for _, p := range r.platforms {
 		env := []string{"GOOS=" + p.os, "GOARCH=" + p.arch, "CGO_ENABLED=0", "GOFLAGS=", "GOWORK=off"}
@@ -78,7 +79,7 @@ func (r *release) buildBinaries() error {
 	return nil
 }
 
-// identify reads from a program what the go command knows of its version.
+// readBuildInfo sets r.version, r.revision and r.time from the build information in a binary.
 func (r *release) readBuildInfo(binary string) error {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {
@@ -106,7 +107,8 @@ func (r *release) readBuildInfo(binary string) error {
 	return nil
 }
 
-// declaredVersion reads the version in the source, which the program and the clients share.
+// declaredVersion returns the version that the source declares. It reads the Node client's package.json, since the
+// agent and the clients share one version.
 func (r *release) declaredVersion() (string, error) {
 	text, err := os.ReadFile(filepath.Join(r.source, "clients", "node", "package.json"))
 	if err != nil {
@@ -117,7 +119,8 @@ func (r *release) declaredVersion() (string, error) {
 	return declared.Version, err
 }
 
-// command runs a program in a folder, with additions to the environment.
+// runCommand runs a program in dir, with env added to its environment. If the program fails, the error includes its
+// output.
 func runCommand(dir string, env []string, name string, args ...string) error {
 	cmd := exec.Command(name, args...)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)

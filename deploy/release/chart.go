@@ -9,7 +9,7 @@ import (
 
 var chartVersions = regexp.MustCompile(`(?m)^(version|appVersion): .*$`)
 
-// chart packs the Helm chart, with the version of the program as its own.
+// chart packs the Helm chart, and sets its version and appVersion to the release's version.
 func (r *release) chart() error {
 	files, err := listFiles(filepath.Join(r.source, "deploy/chart"), "fairlead/")
 	if err != nil {
@@ -27,7 +27,8 @@ func (r *release) chart() error {
 	return writeTarGz(r.file("fairlead-%s.tgz", r.version), r.time, files)
 }
 
-// tree lists the files of a folder in the order of their names, each under prefix. What a link points to goes in as a file.
+// listFiles returns an archive entry for each file under folder, in lexical order, with prefix added to each name. A
+// symbolic link is archived as the file that it points to.
 func listFiles(folder, prefix string) (files []entry, err error) {
 	err = filepath.WalkDir(folder, func(path string, d os.DirEntry, err error) error {
 		if err != nil || d.IsDir() {

@@ -17,10 +17,11 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// user is the agent's in the image. The chart says the same.
+// user is the user id under which the agent runs in the container image. The Helm chart uses the same id.
 const user = 65532
 
-// images writes a tar for each architecture, which docker load takes, and one with the image for all of them, for a registry.
+// images writes the container images: one tar file for each architecture, for docker load, and one multi-platform OCI
+// archive, for a registry.
 func (r *release) images() error {
 	tags := map[name.Tag]v1.Image{}
 	var all v1.ImageIndex = mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
@@ -56,7 +57,8 @@ func (r *release) images() error {
 	return writeFile(r.file("fairlead_%s_image_oci.tar", r.version), func(w io.Writer) error { return writeTar(w, r.time, files) })
 }
 
-// image is the program, the authorities to trust, and a user: no shell, nothing to write to.
+// image builds the container image for platform p. It holds only the binary, the root certificates and an unprivileged
+// user, and has no shell.
 func (r *release) image(p platform) (v1.Image, error) {
 	var content bytes.Buffer
 	err := writeTar(&content, r.time, []entry{
@@ -64,7 +66,8 @@ func (r *release) image(p platform) (v1.Image, error) {
 		{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: rootCertificates()},
 		{name: "etc/passwd", mode: 0o644, data: []byte("fairlead:x:65532:65532:Fairlead agent:/:/sbin/nologin\n")},
 		{name: "etc/group", mode: 0o644, data: []byte("fairlead:x:65532:\n")},
-		{name: "run/", mode: 0o755}, {name: "run/fairlead/", mode: 0o750, uid: user}, // a new volume that is mounted there gets owner and mode
+		// A new volume that is mounted at /run/fairlead inherits this owner and mode.
+		{name: "run/", mode: 0o755}, {name: "run/fairlead/", mode: 0o750, uid: user},
 		{name: "tmp/", mode: 0o1777},
 		{name: "usr/", mode: 0o755}, {name: "usr/local/", mode: 0o755}, {name: "usr/local/bin/", mode: 0o755},
 		{name: "usr/local/bin/fairlead", mode: 0o755, path: r.binary(p)},
@@ -92,7 +95,8 @@ func (r *release) image(p platform) (v1.Image, error) {
 		Env:        []string{"PATH=/usr/local/bin"},
 		Entrypoint: []string{"/usr/local/bin/fairlead"},
 		Cmd:        []string{"run", "--config", "/etc/fairlead/fairlead.yaml"},
-		// Docker and Compose ask this; Kubernetes has probes of its own. It says that the agent answers and has NATS.
+		// Docker and Compose run this check, while Kubernetes uses its own probes. It passes if the agent answers and
+		// is connected to NATS.
 		Healthcheck: &v1.HealthConfig{
 			Test:     []string{"CMD", "/usr/local/bin/fairlead", "health", "--timeout", "5s"},
 			Interval: 10 * time.Second, Timeout: 6 * time.Second, StartPeriod: 10 * time.Second, Retries: 3,
@@ -108,12 +112,13 @@ func (r *release) image(p platform) (v1.Image, error) {
 	return mutate.ConfigFile(image, config)
 }
 
-// authorities are those that Go's own fallback trusts, but for the few with conditions that a PEM file cannot express.
+// rootCertificates returns Go's fallback root certificates in PEM format. It omits the few that have constraints, which
+// PEM cannot express.
 func rootCertificates() []byte {
 	var all bytes.Buffer
 	for root := range bundle.Roots() {
 		if root.Constraint == nil {
-			_ = pem.Encode(&all, &pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate}) // a buffer takes everything
+			_ = pem.Encode(&all, &pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate}) // writing to a buffer cannot fail
 		}
 	}
 	return all.Bytes()

@@ -19,7 +19,7 @@ func main() {
 	}
 }
 
-// run fills the folder dist, which it empties first.
+// run empties the folder dist, and builds the release into it. only selects a single platform, unless it is empty.
 func run(dist, only string) error {
 	platforms, err := choosePlatforms(only)
 	if err != nil {
@@ -60,7 +60,7 @@ type step struct {
 	do   func() error
 }
 
-// checksums writes the SHA-256 of each file, in the form that sha256sum -c reads.
+// checksums writes SHA256SUMS, which lists the hash of each release file in the format of sha256sum.
 func (r *release) checksums() error {
 	files, err := os.ReadDir(r.dist)
 	if err != nil {

@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// node packs the client, fairlead-bin, and a smaller variant of it for each platform.
+// node builds the npm packages: the client, fairlead-bin, and a smaller variant of fairlead-bin for each platform.
 //
-// fairlead-bin holds the binaries of all platforms. The usual design makes them optional dependencies, but npm can leave those of other
-// platforms out of a lock file, and an app that was locked on a laptop then has no binary on its server.
+// fairlead-bin holds the binaries of all platforms. The usual design makes them optional dependencies, but npm can omit
+// other platforms from a lock file. An app that was locked on a laptop would then have no binary on its server.
 func (r *release) node() error {
-	// npm's own name for the client's file is the chart's.
+	// Rename the client's file, because npm's default name is the same as the Helm chart's.
 	if err := r.npmPack(filepath.Join(r.source, "clients/node"), "fairlead-node"); err != nil {
 		return err
 	}
@@ -29,7 +29,8 @@ func (r *release) node() error {
 	return r.npmPack(dir, "fairlead-bin")
 }
 
-// platformPackage packs the binary of one platform, which is itself the package's command.
+// platformPackage builds the npm package for a single platform. Its fairlead command is the binary itself, without a
+// wrapper.
 func (r *release) platformPackage(p platform) error {
 	dir, err := r.stage("node", map[string]platform{"libexec": p})
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	_ "github.com/goreleaser/nfpm/v2/rpm" // registers itself
 )
 
-// packages writes a .deb and an .rpm for each architecture of Linux.
+// packages writes a .deb and an .rpm package for each Linux architecture.
 func (r *release) packages() error {
 	for _, p := range r.platforms {
 		if p.os != "linux" {
@@ -23,7 +23,7 @@ func (r *release) packages() error {
 				return err
 			}
 			info := nfpm.WithDefaults(r.packageInfo(p))
-			info.Depends = []string{sysusers} // it makes the user
+			info.Depends = []string{sysusers} // systemd-sysusers creates the agent's user
 			if err := nfpm.PrepareForPackager(info, format); err != nil {
 				return err
 			}

@@ -5,8 +5,9 @@ import (
 	"regexp"
 )
 
-// wheelTags are the platforms of the wheels. A Linux binary is static, so it runs with any C library. Go 1.26 needs macOS 12.
-// manylinux2014 is the older name of manylinux_2_17, and pip does not take one for the other in its --platform option.
+// wheelTags maps each platform to the platform tags of its wheel. A Linux binary is static, so it runs with any C
+// library. Go 1.26 needs macOS 12. manylinux2014 is the older name of manylinux_2_17, and both are listed because pip's
+// --platform option treats them as different.
 var wheelTags = map[platform]string{
 	{"linux", "amd64"}:  "manylinux_2_17_x86_64.manylinux2014_x86_64.musllinux_1_1_x86_64",
 	{"linux", "arm64"}:  "manylinux_2_17_aarch64.manylinux2014_aarch64.musllinux_1_1_aarch64",
@@ -68,7 +69,8 @@ var (
 	preRelease    = regexp.MustCompile(`-(a|b|rc)[a-z]*\.?(\d+)`)
 )
 
-// pythonVersion writes a semantic version as PEP 440 wants it: 0.2.0-rc.1 is 0.2.0rc1, and a commit's is a development release.
+// pythonVersion converts a semantic version to PEP 440 format. For example, 0.2.0-rc.1 becomes 0.2.0rc1, and the
+// version of an untagged commit becomes a development release.
 func pythonVersion(v string) string {
 	return preRelease.ReplaceAllString(commitVersion.ReplaceAllString(v, ".dev$1+$2"), "$1$2")
 }

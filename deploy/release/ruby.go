@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// gemPlatforms are the platforms as RubyGems names them. A Linux gem that names no C library fits all.
+// gemPlatforms maps each platform to its RubyGems name. The Linux names specify no C library, so those gems install
+// with any.
 var gemPlatforms = map[platform]string{
 	{"linux", "amd64"}:  "x86_64-linux",
 	{"linux", "arm64"}:  "aarch64-linux",

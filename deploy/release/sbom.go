@@ -9,7 +9,8 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// sbom lists the modules in the first binary, with their licences, in the form of CycloneDX.
+// sbom writes a CycloneDX software bill of materials, which lists the modules in the first platform's binary and their
+// licences.
 func (r *release) sbom() error {
 	quiet := zerolog.Nop()
 	generator, err := bin.NewGenerator(r.binary(r.platforms[0]), bin.WithIncludeStdlib(true), bin.WithLogger(quiet), bin.WithLicenseDetector(local.NewDetector(quiet)))

@@ -12,16 +12,18 @@ import (
 // longestPoll is the longest pause between two checks of [Until].
 const longestPoll = 100 * time.Millisecond
 
-// gcPercent trades memory for time. A server's heap is small, so the default would spend a quarter of a test on garbage collection.
+// gcPercent is the GOGC value for tests in a bubble. The NATS server's heap is small, so with the default a test would
+// spend a quarter of its time on garbage collection.
 const gcPercent = 400
 
-// Epoch is the time at which every test begins, a Monday. A bubble's clock starts in 2000, which gives shorter timestamps and
-// stream sequences than users see.
+// Epoch is the virtual time at which every test begins, a Monday. The default start of a bubble, in 2000, would give
+// shorter timestamps and stream sequences than users see.
 var Epoch = time.Date(2029, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 var active atomic.Bool
 
-// Active reports whether a bubble is running. A harness asks it to choose between memory and real sockets.
+// Active reports whether a test is running in virtual time. Test harnesses use it to choose between in-memory
+// connections and real sockets.
 func Active() bool { return active.Load() }
 
 // Test runs f in virtual time. It panics if t or one of its parents is parallel.
@@ -47,14 +49,16 @@ func Run(t *testing.T, name string, f func(t *testing.T)) {
 	t.Run(name, func(t *testing.T) { Test(t, f) })
 }
 
-// emptyPools drops the timers that nats.go has pooled. A sync.Pool keeps an item for two collections.
+// emptyPools discards the timers that nats.go has pooled, so that none is reused across the boundary of a bubble. It
+// runs the garbage collector twice, because a sync.Pool item survives one collection.
 func emptyPools() {
 	runtime.GC()
 	runtime.GC()
 }
 
-// Until polls until ok returns true, and fails the test after the timeout. The pauses grow from 1 to 100 ms, so the time at which
-// it returns is not exact. It also works outside a bubble.
+// Until polls until ok returns true, and fails the test after the timeout. what describes the condition in the failure
+// message. The poll interval grows from 1 to 100 ms, so Until may return some time after the condition is met. It also
+// works outside a bubble.
 func Until(t testing.TB, timeout time.Duration, what string, ok func() bool) {
 	t.Helper()
 	start := time.Now()

@@ -14,8 +14,8 @@ import (
 	"github.com/fairlead/fairlead/internal/memnet"
 )
 
-// NATS is a server with JetStream that listens on no port. It keeps its store when it is stopped and started again. It also works
-// outside a bubble. Only the test's goroutine may stop or start it.
+// NATS is an in-process JetStream server for tests, which listens on no port. It keeps its store across a restart, and
+// also works outside a bubble. Only the test's goroutine may stop or start it.
 type NATS struct {
 	// Options are used by the next Start.
 	Options server.Options
@@ -25,7 +25,8 @@ type NATS struct {
 	thawed  atomic.Pointer[chan struct{}] // closed by Thaw; nil unless frozen
 }
 
-// StartNATS starts a server, and stops it when the test ends. The functions change its options first.
+// StartNATS starts a server, and stops it when the test ends. Each function in change can modify the server's options
+// before the start.
 func StartNATS(t testing.TB, change ...func(*server.Options)) *NATS {
 	t.Helper()
 	n := &NATS{t: t, Options: server.Options{DontListen: true, JetStream: true, StoreDir: t.TempDir(), NoSigs: true, NoLog: true}}
@@ -60,13 +61,14 @@ func (n *NATS) Stop() {
 	}
 }
 
-// Freeze holds all traffic to and from the server until Thaw or Stop. The server's timers keep running.
+// Freeze blocks all traffic to and from the server until Thaw or Stop is called. The server's timers keep running.
 //
-// nats.go holds a mutex during its handshake, so a handshake that was held would stop the clock for ever. A frozen server therefore
-// refuses new connections, and a connection is held only from the instant after it was opened.
+// nats.go holds a mutex during its handshake, so a blocked handshake would stop the virtual clock for ever. A frozen
+// server therefore refuses new connections, and does not block a connection at the virtual instant at which it was
+// opened.
 func (n *NATS) Freeze() { n.thawed.CompareAndSwap(nil, new(make(chan struct{}))) }
 
-// Thaw delivers what Freeze has held.
+// Thaw ends a Freeze, and lets the blocked traffic through.
 func (n *NATS) Thaw() {
 	if thawed := n.thawed.Swap(nil); thawed != nil {
 		close(*thawed)
@@ -94,7 +96,8 @@ func (n *NATS) InProcessConn() (net.Conn, error) {
 	return client, nil
 }
 
-// forward copies until either connection ends. It then closes dst, whose peer sees the end after the last byte.
+// forward copies src to dst until either connection ends. It then closes dst, so its peer reads EOF after the last
+// byte.
 func (n *NATS) forward(dst, src net.Conn) {
 	if _, err := io.Copy(gate{dst, n, time.Now()}, src); err != nil {
 		_, _ = io.Copy(io.Discard, src) // the opposite direction may still have bytes to deliver, and closes src afterwards
@@ -116,7 +119,7 @@ func (g gate) Write(p []byte) (int, error) {
 	return g.to.Write(p)
 }
 
-// Connect returns a client's connection, which is closed when the test ends.
+// Connect returns a new client connection to the server, which is closed when the test ends.
 func (n *NATS) Connect(options ...nats.Option) *nats.Conn {
 	n.t.Helper()
 	nc, err := nats.Connect("", append(options, nats.InProcessServer(n))...)

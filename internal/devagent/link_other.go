@@ -4,7 +4,7 @@ package devagent
 
 import "errors"
 
-// Find finds nothing: the agent does not run on this system.
+// Find always returns false, because the agent does not run on this operating system.
 func Find() (socket string, ok bool) { return "", false }
 
 // Announce is not supported on this system.

@@ -18,7 +18,8 @@ func linkDir() string {
 	return filepath.Join(os.TempDir(), "fairlead-dev-"+strconv.Itoa(os.Geteuid()))
 }
 
-// ownedMode returns the mode of a file, if it exists and belongs to this user. It follows no link.
+// ownedMode returns a file's mode, and whether the file exists and belongs to this user. It does not follow symbolic
+// links.
 func ownedMode(path string) (fs.FileMode, bool) {
 	info, err := os.Lstat(path)
 	if err != nil {
@@ -49,7 +50,8 @@ func Find() (socket string, ok bool) {
 	return socket, true
 }
 
-// Announce makes Find return socket, an absolute path, until withdraw is called.
+// Announce publishes socket, which must be an absolute path, so that [Find] returns it until withdraw is called. It
+// fails if another dev agent of this user is running.
 func Announce(socket string) (withdraw func(), err error) {
 	dir := linkDir()
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -62,7 +64,7 @@ func Announce(socket string) (withdraw func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	// The lock ends with the process, so any link that its holder finds is stale.
+	// The lock is released when its process exits, so any link that exists after we get the lock is stale.
 	link := filepath.Join(dir, linkName)
 	err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// Wildcard stands for a number or an id. Both get the same one, because a hexadecimal id can consist of digits alone.
+// Wildcard replaces each number or id in a pattern. Numbers and ids share one placeholder, because a hexadecimal id can
+// consist of digits alone.
 const Wildcard = "<*>"
 
 var (
@@ -15,7 +16,7 @@ var (
 	compound = regexp.MustCompile(`^(?:[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}|\d{4}-\d\d-\d\d[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[-+]\d\d:?\d\d)?)`)
 )
 
-// Of returns the pattern of a line.
+// Of returns line with its numbers and ids replaced by [Wildcard], so that similar errors give the same string.
 func Of(line string) string {
 	if strings.Contains(line, "@") {
 		line = email.ReplaceAllLiteralString(line, Wildcard)
@@ -46,7 +47,8 @@ func Of(line string) string {
 	return pattern.String() + line[copied:]
 }
 
-// joinsValues reports whether the text between two values makes them one, such as 1.5, 10.0.0.7:5432 or a list of any length.
+// joinsValues reports whether text is a separator that joins two adjacent values into a single wildcard, as in 1.5,
+// 10.0.0.7:5432 or a list.
 func joinsValues(text string) bool {
 	return slices.Contains([]string{"", ".", ":", "-", "/", ",", ", "}, text)
 }
@@ -59,7 +61,8 @@ type word struct {
 	rest     string // the line after it
 }
 
-// variablePart returns the range of tail that varies between errors, which is empty if there is none. tail begins with the word.
+// variablePart returns the byte range of tail that holds a number or an id, or an empty range if w is neither. tail is
+// the rest of the line, starting at w.
 func (w word) variablePart(tail string) (from, to int) {
 	const year, uuidHead, mostDigitsInAName = 4, 8, 3
 	if n := len(w.text); (n == year || n == uuidHead) && strings.HasPrefix(w.rest, "-") {
@@ -86,7 +89,8 @@ func (w word) variablePart(tail string) (from, to int) {
 // codeWords are the words after which a short number is a status or an error code.
 var codeWords = []string{"http", "status", "statuscode", "code", "errorcode", "errno", "signal", "sqlstate", "ora"}
 
-// isCode reports whether a number says what has failed, and not for whom.
+// isCode reports whether the numeric word w is a status or error code, such as the 404 in "HTTP 404". Codes are kept in
+// the pattern.
 func (w word) isCode() bool {
 	const longestCode, longestGap = 5, 4 // the gap of "code": "42"
 	if len(w.text) > longestCode || len(w.rest) > 1 && w.rest[0] == '.' && isDigit(w.rest[1]) {
@@ -110,8 +114,8 @@ func isHexadecimal(text string) bool {
 	return span(digits, isHexDigit) == len(digits) && (prefixed || len(text) >= shortestHash && span(text, isLetter) < len(text))
 }
 
-// isRandom reports whether a word is a random id. Such a word changes between digits, capitals and small letters much more often than
-// a name does: Base64DecodeError has 4 parts, and the shorter NffrFeUfNV2Hib has 6.
+// isRandom reports whether w looks like a random id. Such a word switches between digits, upper case and lower case
+// much more often than a name does: Base64DecodeError has 4 parts, and the shorter NffrFeUfNV2Hib has 6.
 func (w word) isRandom() bool {
 	const shortest, shortestPrefixed, long = 10, 12, 20
 	if len(w.text) < shortest {
@@ -136,7 +140,7 @@ func (w word) isRandom() bool {
 	return hasDigit && isDense
 }
 
-// span returns how many bytes at the start of s are of a class.
+// span returns the length of the longest prefix of s whose bytes all satisfy inClass.
 func span(s string, inClass func(byte) bool) int {
 	n := 0
 	for n < len(s) && inClass(s[n]) {

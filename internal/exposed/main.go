@@ -145,7 +145,8 @@ func exportedMembers(t types.Type) (members []types.Object) {
 	return slices.DeleteFunc(members, func(o types.Object) bool { return !o.Exported() })
 }
 
-// describe prints a type without the names of a function's parameters, which a program does not depend on.
+// describe formats a type for comparison between versions. It omits parameter names and the names of internal packages,
+// because callers do not depend on them.
 func describe(t types.Type) string {
 	if f, ok := t.(*types.Signature); ok {
 		t = types.NewSignatureType(nil, nil, nil, withoutNames(f.Params()), withoutNames(f.Results()), f.Variadic())

@@ -1,4 +1,4 @@
-// Package longtest keeps slow tests out of a plain go test ./..., which is to take a few minutes.
+// Package longtest excludes slow tests from a plain go test ./..., which should take only a few minutes.
 //
 // # Guarantees
 //
@@ -6,7 +6,7 @@
 //
 // # Non-guarantees
 //
-//   - CI's run of the race detector sets neither, so it does not cover a long test.
+//   - CI's run of the race detector sets neither variable, so it does not cover the long tests.
 package longtest
 
 import (
@@ -23,10 +23,11 @@ func Only(t testing.TB) {
 	}
 }
 
-// Enabled reports whether long tests were asked for.
+// Enabled reports whether LONG_TESTS or FAIRLEAD_SLOW is set.
 func Enabled() bool { return os.Getenv("LONG_TESTS") != "" || os.Getenv("FAIRLEAD_SLOW") != "" }
 
-// Size returns quick in a plain run, and full when long tests were asked for. It chooses how many seeds or cases a test runs.
+// Size returns full if long tests are enabled, and quick otherwise. Tests use it to choose how many seeds or cases to
+// run.
 func Size[T any](quick, full T) T {
 	if Enabled() {
 		return full

@@ -6,10 +6,10 @@ import (
 	"syscall"
 )
 
-// SocketBuffer is about what Linux buffers in each direction of a Unix socket, in bytes.
+// SocketBuffer is the approximate number of bytes that Linux buffers in each direction of a Unix socket.
 const SocketBuffer = 208 << 10
 
-// Listener is a net.Listener that is reached through its Dial method. It is safe for several goroutines.
+// Listener is an in-memory net.Listener, to which clients connect with its Dial method. It is safe for concurrent use.
 type Listener struct {
 	buffer int
 
@@ -19,7 +19,7 @@ type Listener struct {
 	closed  bool
 }
 
-// Listen returns a listener whose connections buffer this many bytes in each direction.
+// Listen returns a listener whose connections hold up to buffer bytes in each direction.
 func Listen(buffer int) *Listener {
 	l := &Listener{buffer: buffer}
 	l.changed.L = &l.mu
@@ -39,7 +39,7 @@ func (l *Listener) Dial() (net.Conn, error) {
 	return client, nil
 }
 
-// ErrRefused is the error of a dial that nobody listens for. It wraps ECONNREFUSED.
+// ErrRefused is returned by Dial if nothing is listening. It wraps ECONNREFUSED.
 var ErrRefused = opError("dial", syscall.ECONNREFUSED)
 
 // Accept implements net.Listener.

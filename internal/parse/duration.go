@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Day is always 24 hours: durations know nothing of daylight saving time.
+// Day is always 24 hours, regardless of daylight saving time.
 const Day = 24 * time.Hour
 
 const errDuration = syntaxError("a duration with a unit, such as 250ms, 30s, 5m, 2h or 7d")
@@ -51,7 +51,8 @@ func Duration(s string) (time.Duration, error) {
 	return time.Duration(nanos), err
 }
 
-// asTerms rewrites the ISO and clock notations as numbers with units.
+// asTerms rewrites an ISO 8601 or h:mm:ss duration as numbers with units, such as 1h30m. It returns other text
+// unchanged.
 func asTerms(s string) string {
 	if m := isoForm.FindStringSubmatch(strings.ToUpper(s)); m != nil {
 		return strings.ToLower(strings.ReplaceAll(m[1], "M", "mo") + m[2])
@@ -62,7 +63,7 @@ func asTerms(s string) string {
 	return s
 }
 
-// sumOfTerms adds up one or more numbers with units, in nanoseconds.
+// sumOfTerms parses one or more numbers with time units, such as 1h30m, and returns their sum in nanoseconds.
 func sumOfTerms(s string) (*big.Rat, error) {
 	sum := new(big.Rat)
 	for {

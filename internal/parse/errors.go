@@ -3,21 +3,21 @@ package parse
 import "errors"
 
 var (
-	// ErrSyntax matches errors about text that does not resemble the kind of value
-	// at all. They only give examples, so callers may replace them with their own.
+	// ErrSyntax matches the errors for text that does not resemble the expected kind of value at all. Their messages
+	// only give examples of valid input, so callers may replace them.
 	ErrSyntax = errors.New("not a valid value")
 	// ErrRange says that a value is well-formed, but too large or too small.
 	ErrRange = errors.New("it is out of range")
 )
 
-// syntaxError lists what would be right.
+// syntaxError is an error that matches [ErrSyntax]. Its text describes the expected input.
 type syntaxError string
 
 func (e syntaxError) Error() string        { return "write " + string(e) }
 func (e syntaxError) Is(target error) bool { return target == ErrSyntax }
 
-// Cause returns what an error says beyond "malformed" or "out of range", or ""
-// if it says nothing more. It is for callers that state the form and range themselves.
+// Cause returns the message of err, or "" if err is nil or only reports a syntax or range error. It is for callers
+// whose own message already states the expected format and range.
 func Cause(err error) string {
 	if err == nil || errors.Is(err, ErrSyntax) || errors.Is(err, ErrRange) {
 		return ""

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// Name returns the index of s among names. Case counts only where names differ in nothing else.
+// Name returns the index of s in names. It prefers an exact match, and otherwise ignores case. It returns an error if
+// there is no match or more than one.
 func Name(s string, names []string) (int, error) {
 	s = strings.TrimSpace(s)
 	if i := slices.Index(names, s); i >= 0 {
@@ -30,8 +31,8 @@ func Name(s string, names []string) (int, error) {
 	return found, nil
 }
 
-// Level reads one of so many priority levels: a name in any case, a number, or
-// p2 as in subjects. The error for a number that is no level is ErrRange.
+// Level parses a priority level, given as one of names in any case, as a number, or as a number after "p", such as p2.
+// levels is the number of levels. A number outside that range gives [ErrRange].
 func Level(s string, levels int, names []string) (int, error) {
 	if i, err := Name(s, names); !errors.Is(err, ErrSyntax) {
 		return i, err
@@ -46,8 +47,8 @@ func Level(s string, levels int, names []string) (int, error) {
 	return int(n), nil
 }
 
-// Key reads a JSON value that identifies something, such as a tenant or a job.
-// A number counts digit for digit, however long it is. Null and nothing are "".
+// Key converts a JSON string or number that identifies a tenant or a job into a string. A number keeps its exact
+// digits, however long it is. Null and empty input give "".
 func Key(raw json.RawMessage) (string, error) {
 	if len(raw) == 0 || raw[0] == '-' || '0' <= raw[0] && raw[0] <= '9' {
 		return string(raw), nil

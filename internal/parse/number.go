@@ -11,7 +11,8 @@ import (
 	"github.com/fairlead/fairlead/fairshare"
 )
 
-// maxText bounds the input of the slow paths, and with it the cost of exact arithmetic.
+// maxText is the maximum input length in bytes for the slow parsing paths. It limits the cost of their exact
+// arithmetic.
 const maxText = 128
 
 // unsigned matches a decimal number: 12, 1_000, .5, 1e+06.
@@ -30,8 +31,8 @@ var (
 	errRounded = errors.New("the number may have been rounded: write all its digits")
 )
 
-// normalizeSpace trims s and makes every run of white space, also the no-break kind, one
-// space. Text that is too long to be a value becomes empty, which no parser accepts.
+// normalizeSpace trims s, and replaces each run of white space, including no-break spaces, with one space. It returns
+// "" for text longer than maxText, which every parser then rejects.
 func normalizeSpace(s string) string {
 	if len(s) > maxText {
 		return ""
@@ -39,7 +40,8 @@ func normalizeSpace(s string) string {
 	return strings.Join(strings.Fields(s), " ")
 }
 
-// parseDecimal reads a number exactly. Text that is none gets the error otherwise.
+// parseDecimal parses a decimal number without rounding. It returns errComma for an ambiguous comma, and syntaxErr for
+// other invalid text.
 func parseDecimal(s string, syntaxErr error) (*big.Rat, error) {
 	if decimalForm.MatchString(s) || groupedForm.MatchString(s) {
 		if n, ok := new(big.Rat).SetString(separators.Replace(s)); ok {
@@ -52,7 +54,8 @@ func parseDecimal(s string, syntaxErr error) (*big.Rat, error) {
 	return nil, syntaxErr
 }
 
-// parseQuantity reads a number of things, which may end in k or M.
+// parseQuantity is like parseDecimal, but accepts the suffixes k (thousand) and M (million). It rejects a point that
+// could be a thousands separator, as in 1.000.
 func parseQuantity(s string, syntaxErr error) (*big.Rat, error) {
 	if pointedForm.MatchString(s) {
 		return nil, errPoint
@@ -75,7 +78,7 @@ func multiply(n *big.Rat, factor int64) *big.Rat {
 	return new(big.Rat).Mul(n, big.NewRat(factor, 1))
 }
 
-// truncate drops the fraction of n. It refuses to turn something into nothing,
+// truncate returns the integer part of n. It returns [ErrRange] on overflow, or if a non-zero n would become zero,
 // because zero often means "no limit".
 func truncate(n *big.Rat) (int64, error) {
 	whole := new(big.Int).Quo(n.Num(), n.Denom())
@@ -164,7 +167,7 @@ func Bool(s string) (bool, error) {
 	return false, syntaxError("true or false")
 }
 
-// Switch is [Bool] for flags and query parameters, which also take Go's t and f.
+// Switch is like [Bool], but also accepts Go's t and f. It is used for flags and query parameters.
 func Switch(s string) (bool, error) {
 	if on, err := strconv.ParseBool(s); err == nil {
 		return on, nil

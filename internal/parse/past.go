@@ -14,8 +14,8 @@ var (
 	dateForm = regexp.MustCompile(`^[0-9]{1,4}[./-][0-9]{1,2}[./-]`)
 )
 
-// TimeOrAgo reads an instant as Time does, or a duration that counts back from now: "2h" and "2h ago" are the same. It never returns
-// the zero time without an error, so callers can use that for "not given".
+// TimeOrAgo parses either a timestamp, as [Time] does, or a duration before now, such as "2h" or "2h ago". It never
+// returns the zero time without an error, so callers can use the zero time to mean "not given".
 func TimeOrAgo(s string, now time.Time) (time.Time, error) {
 	s = normalizeSpace(s)
 	t, err := Time(s)

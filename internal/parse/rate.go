@@ -16,12 +16,12 @@ var (
 	periods = []time.Duration{time.Second, time.Minute, time.Hour, Day}
 )
 
-// Frequency is a count in each period.
+// Frequency is a rate of Count events in each period Per.
 type Frequency struct {
 	Count int64
 	Per   time.Duration // a second, a minute, an hour or a day
-	// Converted says that the text had another period, as 0.5/s and 100/5m do.
-	// The average is the same, but the size of bursts is not.
+	// Converted is true if the input had a different period than Per, as 0.5/s and 100/5m do. The average rate is the
+	// same, but the burst size differs.
 	Converted bool
 }
 
@@ -61,8 +61,9 @@ func splitRate(s string) (count, period string) {
 	}
 }
 
-// inStandardPeriod finds a period in which the count is whole: the longest one
-// up to per, which allows no larger bursts than were asked for, or else the next longer.
+// inStandardPeriod converts the rate n/per into a whole count per second, minute, hour or day. It prefers the longest
+// such period that does not exceed per, so that bursts do not grow. If the count is fractional there, it tries the
+// longer periods.
 func inStandardPeriod(n *big.Rat, per time.Duration) (Frequency, error) {
 	for i, period := range periods {
 		if i+1 < len(periods) && periods[i+1] <= per {

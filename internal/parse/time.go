@@ -12,13 +12,14 @@ import (
 var (
 	// stampForm captures year, month, day, hour, minute, seconds, and the zone.
 	stampForm = regexp.MustCompile(`^([0-9]{4})[-/]?([0-9]{2})[-/]?([0-9]{2})(?:[T ]([0-9]{2}):?([0-9]{2})(?::?([0-9]{2}(?:[.,][0-9]+)?))? ?(.*))?$`)
-	// offsetForm allows for what Go and Java print after the offset: the zone's name, and a monotonic reading.
+	// offsetForm matches a time zone offset. It also accepts the zone name and monotonic clock reading that Go and Java
+	// print after the offset.
 	offsetForm = regexp.MustCompile(`^(?:Z|UTC|GMT|(?:UTC|GMT)?([-+][0-9]{2})(?::?([0-9]{2}))?(?: [A-Z]{3,5})?)(?:\[[A-Z0-9_/+-]+\]| M=[-+][0-9.]+)?$`)
 	unixForm   = regexp.MustCompile(`^[1-9][0-9]{9}([0-9]{3})?(?:\.[0-9]+)?$`)
 	localForm  = regexp.MustCompile(`^[0-9]{1,2}[./-][0-9]{1,2}[./-][0-9]{2,4}\b`)
 
-	// wordLayouts are those of HTTP, email, JavaScript and `date -u`. None takes a
-	// zone's abbreviation, which time.Parse would read as UTC if it did not know it.
+	// wordLayouts are the time formats of HTTP, email, JavaScript and `date -u`. None accepts an arbitrary zone
+	// abbreviation, because time.Parse would read an unknown one as UTC.
 	wordLayouts = []string{"Mon, 2 Jan 2006 15:04:05 GMT", "Mon, 2 Jan 2006 15:04:05 -0700", "Mon Jan 2 2006 15:04:05 GMT-0700", "Mon Jan 2 15:04:05 UTC 2006"}
 )
 
@@ -53,7 +54,7 @@ func Time(s string) (time.Time, error) {
 	return time.Time{}, syntaxError("a time such as 2026-11-29T12:00:00Z")
 }
 
-// parseTimestamp reads a match of stampForm.
+// parseTimestamp builds a time from m, the submatches of stampForm. It fails if the time of day or the zone is missing.
 func parseTimestamp(m []string) (time.Time, error) {
 	offset := offsetForm.FindStringSubmatch(m[7])
 	switch {

@@ -1,6 +1,7 @@
-// Package running has a clock for tests of how long something takes on real processes and servers. Machines that tests run on stand
-// still now and then, for up to half a second; a bound of a quarter of a second would be about the machine then. The clock stands
-// still with the process that has it: what it measures is how long others took while they could run.
+// Package running provides a clock for tests that measure how long real processes and servers take.
+//
+// Test machines sometimes stall for up to half a second, which would break a limit of a quarter of a second. This clock
+// pauses while its own process is stalled, so it counts only the time in which the machine was running.
 package running
 
 import (
@@ -11,11 +12,12 @@ import (
 
 const (
 	tick = 5 * time.Millisecond
-	// maxTickLength is what one tick counts at most: one that comes later was a stop, or a process that was not given a core.
+	// maxTickLength is the most time that one tick can add to the clock. A longer gap means that the process was
+	// stopped or had no CPU.
 	maxTickLength = 25 * time.Millisecond
 )
 
-// Clock counts for how long this process has been running. It is safe for several goroutines.
+// Clock measures elapsed time, excluding the periods in which this process was stalled. It is safe for concurrent use.
 type Clock struct {
 	ran  atomic.Int64
 	stop chan struct{}
@@ -40,16 +42,16 @@ func (c *Clock) run() {
 		case <-c.stop:
 			return
 		}
-		now := time.Now() // the tick has the time at which it was due
+		now := time.Now() // the tick's own value is only the time at which it was due
 		c.ran.Add(int64(min(now.Sub(last), maxTickLength)))
 		last = now
 	}
 }
 
-// Now is how long the process has been running since the clock was started, to 5 ms.
+// Now returns the time since Start, excluding stalls, with a resolution of 5 ms.
 func (c *Clock) Now() time.Duration { return time.Duration(c.ran.Load()) }
 
-// Stop ends the clock, which keeps its time. It can be called twice.
+// Stop stops the clock, after which Now keeps returning the final value. It can be called twice.
 func (c *Clock) Stop() {
 	c.once.Do(func() { close(c.stop) })
 	c.work.Wait()

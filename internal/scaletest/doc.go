@@ -1,2 +1,2 @@
-// Package scaletest connects tests with "make scale", which chooses their size and collects what they measure.
+// Package scaletest connects tests with "make scale", which chooses their size and collects their measurements.
 package scaletest

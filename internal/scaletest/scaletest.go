@@ -9,7 +9,7 @@ import (
 // Variable is the environment variable that selects the size, Usual or Tenth.
 const Variable = "FAIRLEAD_SIZE"
 
-// The sizes.
+// These are the values of the environment variable [Variable].
 const (
 	Usual = "usual"
 	Tenth = "tenth"
@@ -17,7 +17,7 @@ const (
 
 const marker = "figure of "
 
-// Size scales a count to the selected size.
+// Size returns usual, or a tenth of it (at least 1) if the environment selects [Tenth].
 func Size(usual int) int {
 	if os.Getenv(Variable) == Tenth {
 		return max(usual/10, 1)
@@ -32,14 +32,14 @@ type Test interface {
 	Logf(format string, args ...any)
 }
 
-// Report logs one line of measurements for the table.
+// Report logs one line of measurements, marked so that [Figures] can find it in the test output.
 func Report(t Test, format string, args ...any) {
 	t.Helper()
 	root, _, _ := strings.Cut(t.Name(), "/")
 	t.Logf("%s%s: %s", marker, root, fmt.Sprintf(format, args...))
 }
 
-// Figures finds what a test and its subtests reported in the output of go test.
+// Figures returns the lines that the named test and its subtests logged with [Report]. output is the output of go test.
 func Figures(output, test string) []string {
 	var figures []string
 	for line := range strings.Lines(output) {

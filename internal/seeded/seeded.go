@@ -1,5 +1,5 @@
-// Package seeded makes the property tests of a package that imports it play the same cases in every run. RAPID_SEED, or -rapid.seed on
-// the command line, plays others.
+// Package seeded fixes the random seed of the property tests in any package that imports it, so that every run tests
+// the same cases. Set RAPID_SEED or -rapid.seed to test other cases.
 package seeded
 
 import (

@@ -1,10 +1,10 @@
 // Package spelling compares words, so that messages can say which name was probably meant. It is pure.
 package spelling
 
-// Distance is the edit distance between a and b (Levenshtein 1965): the least number of bytes to insert, delete or replace that
-// makes one of the other. It takes len(a)·len(b) steps: callers bound what they compare.
+// Distance returns the edit distance between a and b (Levenshtein 1965): the minimum number of byte insertions,
+// deletions and replacements that turn a into b. It takes len(a)·len(b) steps, so callers must limit the lengths.
 func Distance(a, b string) int {
-	row := make([]int, len(b)+1) // distances of the part of a so far to each beginning of b
+	row := make([]int, len(b)+1) // row[j] is the distance from a[:i] to b[:j]
 	for j := range row {
 		row[j] = j
 	}

@@ -30,7 +30,8 @@ const (
 // ErrDamaged reports that an archive cannot be read to its end.
 var ErrDamaged = errors.New("damaged or cut short")
 
-// Entry is a message, or a consumer if it has no sequence. The body of a message is its headers followed by its payload.
+// Entry is one item of an archive: a message, or a consumer if it has no sequence. A message's Body holds its headers
+// followed by its payload.
 type Entry struct {
 	archive.Header
 	Body []byte
@@ -42,7 +43,7 @@ func (e Entry) Headers() []byte { return e.Body[:e.HeaderSize] }
 // Payload returns the payload of a message.
 func (e Entry) Payload() []byte { return e.Body[e.HeaderSize:] }
 
-// Entries calls visit for each entry, in order, until it returns an error.
+// Entries is a function that calls visit for each entry in order, and stops at the first error from visit.
 type Entries func(visit func(Entry) error) error
 
 // Read calls visit for each entry of an archive, except for the stream's state. It returns the first error of visit, or one that wraps
@@ -76,13 +77,13 @@ func readEntry(in *archive.Reader) (Entry, error) {
 	return Entry{*header, body}, err
 }
 
-// Writer writes an archive, entry by entry. It is not safe for several goroutines.
+// Writer writes an archive, entry by entry. It is not safe for concurrent use.
 type Writer struct {
 	compressor *s2.Writer
 	out        *archive.Writer
 }
 
-// NewWriter begins an archive without a state.
+// NewWriter returns a Writer for a new archive. Unlike [Write], it adds no entry for the stream's state.
 func NewWriter(w io.Writer) *Writer {
 	packed := s2.NewWriter(w, s2.WriterBlockSize(blockSize), s2.WriterConcurrency(1))
 	return &Writer{packed, archive.NewWriter(packed)}

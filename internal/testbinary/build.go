@@ -13,9 +13,11 @@ const (
 	NATSServer = "github.com/nats-io/nats-server/v2"
 )
 
-// Build writes the program of a main package to a file. The working directory must be in a module that has the package.
+// Build compiles the main package pkg, and writes the executable to file. The working directory must be in a module
+// that has the package.
 func Build(pkg, file string) error {
-	// Unlike go build, go run caches what it links. The command that it is told to run the program with only copies it.
+	// Unlike go build, go run caches the linked executable. The -exec command copies the executable instead of running
+	// it.
 	cmd := exec.Command("go", "run", "-exec", `sh -c 'cp "$0" "$1"'`, pkg, file)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("testbinary: build %s: %w\n%s", pkg, err, out)
@@ -23,7 +25,8 @@ func Build(pkg, file string) error {
 	return nil
 }
 
-// Agent returns the path of a binary called fairlead, alone in a folder that is removed when the test ends.
+// Agent builds the fairlead binary into an otherwise empty temporary folder, and returns its path. The folder is
+// removed when the test ends.
 func Agent(t testing.TB) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "fairlead")

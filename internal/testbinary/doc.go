@@ -2,11 +2,12 @@
 //
 // # Guarantees
 //
-//   - [Build] always gives a program of the current source. The go command links it once and keeps it in its build cache, so the tests
-//     of all packages share that work.
-//   - What [Start] runs ends with its test. It and its descendants also die with the test binary, even if that is killed.
+//   - [Build] always builds from the current source. The go command links the program once and keeps it in its build
+//     cache, so the tests of all packages share that work.
+//   - A process that [Start] runs ends with its test. It and its descendants also die with the test binary, even if
+//     that is killed.
 //
 // # Non-guarantees
 //
-//   - A program has no debug information, and its version names no commit.
+//   - A built program has no debug information, and its version names no commit.
 package testbinary

@@ -9,14 +9,16 @@ import (
 	"syscall"
 )
 
-// A Guard kills its process group when the test binary ends. It waits for the end of a pipe, so it also works after a timeout or
-// a kill, when no cleanup runs. Being a member, it keeps the group's id from being reused.
+// A Guard is a helper process that kills its process group when the test binary exits. It waits for a pipe to close, so
+// it also works after a timeout or a kill, when no cleanup runs. Because it belongs to the group, the group's id cannot
+// be reused.
 type Guard struct {
 	pid  int
 	pipe io.Closer
 }
 
-// children guards the processes that tests start, and their descendants.
+// children returns the shared Guard for the processes that tests start, and their descendants. It starts the guard on
+// first use.
 var children = sync.OnceValues(func() (Guard, error) { return StartGuard(0, os.DevNull) })
 
 // Adopt makes cmd and its descendants die with the test binary. If that cannot be arranged, cmd fails to start.
@@ -29,7 +31,8 @@ func Adopt(cmd *exec.Cmd) *exec.Cmd {
 	return g.adopt(cmd)
 }
 
-// StartGuard guards an existing process group, or a new one if group is 0. It also kills the groups that the file list names then.
+// StartGuard starts a Guard in an existing process group, or in a new one if group is 0. list is the path of a file
+// with the ids of further groups to kill, which the guard reads when the test binary exits.
 func StartGuard(group int, list string) (Guard, error) {
 	// An orphaned group with a stopped member gets SIGHUP, which the guard must outlive.
 	const script = `trap '' HUP INT; read -r _
@@ -48,7 +51,7 @@ kill -s KILL 0`
 	return Guard{cmd.Process.Pid, pipe}, nil
 }
 
-// adopt makes cmd start in the group that the guard has founded.
+// adopt makes cmd start in the guard's process group. The guard must have created that group.
 func (g Guard) adopt(cmd *exec.Cmd) *exec.Cmd {
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = new(syscall.SysProcAttr)

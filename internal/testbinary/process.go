@@ -11,14 +11,15 @@ import (
 
 // A Process is a program that a test has started.
 type Process struct {
-	// Stdout and Stderr have what it has printed so far.
+	// Stdout and Stderr hold the process's output so far.
 	Stdout, Stderr Output
 
 	cmd  *exec.Cmd
 	done chan struct{}
 }
 
-// Start runs cmd, and kills it when the test ends. If the test has failed, it logs the output under the name.
+// Start starts cmd, and kills it when the test ends. If the test has failed, it logs the process's output, labelled
+// with name.
 func Start(t testing.TB, name string, cmd *exec.Cmd) *Process {
 	t.Helper()
 	p := &Process{cmd: cmd, done: make(chan struct{})}
@@ -52,16 +53,16 @@ func (p *Process) Kill() {
 	<-p.done
 }
 
-// Done is closed when the process has ended and all its output was read.
+// Done returns a channel that is closed when the process has ended and all its output has been read.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// ExitCode waits until the process has ended. It returns -1 if a signal ended it.
+// ExitCode waits for the process to end, and returns its exit code, or -1 if a signal ended it.
 func (p *Process) ExitCode() int {
 	<-p.done
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// Output is a buffer that can be read while it grows.
+// Output is a text buffer that is safe for concurrent reads and writes.
 type Output struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -81,7 +82,7 @@ func (o *Output) String() string {
 	return o.text.String()
 }
 
-// Tail shortens a log to its end, to keep a failed test's output readable.
+// Tail returns the last 8000 bytes of a log, to keep a failed test's output readable.
 func Tail(text string) string {
 	const most = 8000
 	if len(text) > most {

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// Occupy keeps a fixed TCP address in use until the test ends. Another package's test may hold it now and release it at any moment, so
-// Occupy waits for it. A process that still holds it after ten seconds is no test, and keeps it in use just as well.
+// Occupy keeps a fixed TCP address in use until the test ends. If the address is taken, Occupy retries, because another
+// package's test may release it at any moment. After ten seconds it assumes that a long-lived process holds the
+// address, and returns.
 func Occupy(t testing.TB, address string) {
 	t.Helper()
 	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {

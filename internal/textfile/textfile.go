@@ -12,21 +12,22 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Reader decodes a stream.
+// Reader returns a reader that strips a byte order mark from r, and converts UTF-16 text that has one to UTF-8.
 func Reader(r io.Reader) io.Reader {
 	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
 }
 
-// Decode decodes a text that is in memory.
+// Decode strips a byte order mark from raw, and converts UTF-16 text that has one to UTF-8.
 func Decode(raw string) string {
 	text, _, _ := transform.String(unicode.BOMOverride(transform.Nop), raw) // cannot fail: broken UTF-16 becomes U+FFFD
 	return text
 }
 
-// MayBeUTF16 reports whether a text that begins with this byte can have the byte order mark of UTF-16. No UTF-8 does.
+// MayBeUTF16 reports whether first can be the first byte of a UTF-16 byte order mark. Valid UTF-8 never starts with
+// such a byte.
 func MayBeUTF16(first byte) bool { return first == 0xfe || first == 0xff }
 
-// Read decodes a whole file.
+// Read returns the contents of a file, decoded as by [Reader].
 func Read(path string) ([]byte, error) {
 	raw, err := os.ReadFile(path)
 	if err != nil {

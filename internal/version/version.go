@@ -1,14 +1,14 @@
-// Package version names a build of Fairlead.
+// Package version determines the version string of a Fairlead build.
 package version
 
 import "strings"
 
-// Source is the version that this source tree declares, as its clients' packages do.
+// Source is the version that this source tree declares. The client packages declare the same version.
 const Source = "0.5.0"
 
-// Of returns the version of a build, given the one that the go command recorded for the
-// module. A tag decides. Without any, the go command counts from 0.0.0 or records
-// nothing, and the build is Source, with the commit as build metadata if that is known.
+// Of returns the version of a build, given the module version that the go command recorded. If the repository has tags,
+// the result is that version without its "v". Otherwise it is [Source] followed by "+" and the commit, or by "+devel"
+// if the commit is unknown.
 func Of(module string) string {
 	if pseudo, untagged := strings.CutPrefix(module, "v0.0.0-"); untagged {
 		_, commit, _ := strings.Cut(pseudo, "-")

@@ -1,5 +1,5 @@
-// Package simulator shows whose job is next, for the page on which readers move tenants, levels, weights and limits. Package
-// priority decides, as it does in an agent.
+// Package simulator computes the order in which jobs run, for the web page on which readers adjust tenants, levels,
+// weights and limits. It schedules with package priority, as an agent does.
 package simulator
 
 import (
@@ -12,18 +12,19 @@ import (
 // Levels is how many priority levels the simulated queue has; 0 is the highest.
 const Levels = 3
 
-// Idle stands for the job of a worker that gets none.
+// Idle is used in place of a tenant index for a worker that gets no job in a round.
 const Idle = -1
 
-// Tenant is a tenant of the queue. All its jobs were published at once, after those of the tenants before it.
+// Tenant describes one simulated tenant. All its jobs are published at once, after the jobs of the tenants that precede
+// it in the list.
 type Tenant struct {
 	Jobs   int
 	Level  int
 	Weight int // turns for each turn of a tenant of weight 1
-	Limit  int // most jobs at once; 0 is no limit
+	Limit  int // maximum concurrent jobs; 0 means no limit
 }
 
-// Arrival returns what Fairlead does, for a queue that hands out jobs in the order of their arrival.
+// Arrival simulates a queue that delivers jobs in order of arrival. Its result has the same form as that of [Fairlead].
 func Arrival(workers int, tenants []Tenant) (rounds [][]int) {
 	var round []int
 	for i, t := range tenants {
@@ -39,7 +40,8 @@ func Arrival(workers int, tenants []Tenant) (rounds [][]int) {
 	return rounds
 }
 
-// Fairlead returns whose job each worker gets in each round, as indexes of tenants, until no job waits. Each job takes a round.
+// Fairlead simulates Fairlead's scheduling until no job is left. Each job takes one round. rounds[r][w] is the index of
+// the tenant whose job worker w runs in round r, or [Idle].
 func Fairlead(workers int, tenants []Tenant) (rounds [][]int) {
 	queue := priority.New(Levels, 0)
 	done := make([]int, len(tenants))
@@ -54,7 +56,8 @@ func Fairlead(workers int, tenants []Tenant) (rounds [][]int) {
 	}
 }
 
-// wake tells the queue of a tenant's next job, if there is one.
+// wake makes the next job of tenant i available in queue, if the tenant has jobs left. done counts each tenant's
+// started jobs.
 func wake(queue *priority.Queue, tenants []Tenant, done []int, i int) {
 	if done[i] == tenants[i].Jobs {
 		return
@@ -66,7 +69,8 @@ func wake(queue *priority.Queue, tenants []Tenant, done []int, i int) {
 	queue.Wake(tenants[i].Level, strconv.Itoa(i), uint64(arrived))
 }
 
-// runRound hands out a job to each worker. A tenant that is at its limit gets no turn until the next round.
+// runRound gives one job to each worker, and returns the tenant index of each job. A tenant that reaches its
+// concurrency limit is skipped until the next round.
 func runRound(queue *priority.Queue, workers int, tenants []Tenant, done []int) (jobs []int) {
 	running := make([]int, len(tenants))
 	for range workers {

@@ -10,8 +10,9 @@ import (
 // slowRounds is how many seconds SlowJobs shows.
 const slowRounds = 60
 
-// SlowJobs returns which tenant holds each worker in each second, when they share by turns and by time. Both tenants have a backlog. The
-// jobs of tenant 0 take so many seconds, and those of tenant 1 take one.
+// SlowJobs simulates two backlogged tenants, and returns which tenant occupies each worker in each second. byTurns
+// shares the number of job starts equally, and byTime shares the workers' time. The jobs of tenant 0 last for the given
+// seconds, and those of tenant 1 last one second.
 func SlowJobs(workers, seconds int) (byTurns, byTime [][]int) {
 	var turns fairshare.Picker
 	var times fairshare.TimePicker
@@ -34,7 +35,7 @@ func SlowJobs(workers, seconds int) (byTurns, byTime [][]int) {
 	return byTurns, byTime
 }
 
-// job is what a worker does.
+// job is the job that a simulated worker is running.
 type job struct {
 	key    string
 	tenant int
@@ -42,7 +43,8 @@ type job struct {
 	ends   time.Duration
 }
 
-// simulateWorkers keeps all workers busy. next replaces the key of a job that has ended.
+// simulateWorkers keeps all workers busy for slowRounds seconds, and returns the tenant on each worker in each second.
+// lengths holds each tenant's job duration. When a worker is free, next must set j.key to the tenant that runs next.
 func simulateWorkers(workers int, lengths []time.Duration, next func(now time.Duration, j *job)) (rounds [][]int) {
 	jobs := make([]job, workers)
 	for now := time.Duration(0); len(rounds) < slowRounds; now += time.Second {

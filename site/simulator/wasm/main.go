@@ -1,7 +1,8 @@
 //go:build js
 
-// Command wasm is the simulator for a browser. It gives the page two functions, which take how many workers there are, and for
-// each tenant an array [jobs, level, weight, limit]. They return an array of rounds. A third one wraps simulator.SlowJobs.
+// Command wasm exposes the simulator to JavaScript in a browser. The functions arrival and fairlead take the number of
+// workers, and an array [jobs, level, weight, limit] for each tenant. They return an array of rounds. The function
+// slowJobs wraps simulator.SlowJobs.
 package main
 
 import (
