@@ -58,7 +58,9 @@ func setVersion(path, version string) error {
 }
 
 // epoch is the variable that makes packaging tools use the commit's time.
-func (r *release) sourceDateEnv() []string { return []string{fmt.Sprint("SOURCE_DATE_EPOCH=", r.time.Unix())} }
+func (r *release) sourceDateEnv() []string {
+	return []string{fmt.Sprint("SOURCE_DATE_EPOCH=", r.time.Unix())}
+}
 
 func copyFile(from, to string) error {
 	data, err := os.ReadFile(from)
