@@ -17,8 +17,8 @@ func (r *release) languagePackages() error {
 	return nil
 }
 
-// stage copies the template of fairlead-bin for a language into a new folder, and returns that. binaries gives the platform for each
-// folder of the package that gets a binary.
+// stage copies a language's fairlead-bin template into a new folder, adds the binaries, and returns the folder's path.
+// binaries maps each subfolder to the platform whose binary goes there.
 func (r *release) stage(language string, binaries map[string]platform) (string, error) {
 	dir, err := os.MkdirTemp(filepath.Dir(r.source), language)
 	if err != nil {
@@ -45,7 +45,7 @@ func (r *release) stage(language string, binaries map[string]platform) (string, 
 
 var versionLine = regexp.MustCompile(`(?m)^( *(?:version|__version__|VERSION|spec\.version) = )".*$`)
 
-// setVersion rewrites the line of a file that assigns its version.
+// setVersion rewrites the version assignment in a Python or Ruby package file. It fails if the file has none.
 func setVersion(path, version string) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -57,7 +57,8 @@ func setVersion(path, version string) error {
 	return os.WriteFile(path, versionLine.ReplaceAll(text, fmt.Appendf(nil, "${1}%q", version)), 0o644)
 }
 
-// epoch is the variable that makes packaging tools use the commit's time.
+// sourceDateEnv returns the SOURCE_DATE_EPOCH environment entry, which makes packaging tools use the commit time for
+// timestamps.
 func (r *release) sourceDateEnv() []string {
 	return []string{fmt.Sprint("SOURCE_DATE_EPOCH=", r.time.Unix())}
 }
