@@ -9,10 +9,12 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Reload applies a file to the running agent: whole, or not at all. It can add queues and capsules, add queues to a capsule,
-// and change definitions (they come into force by the rules of the group), most settings of capsules, and the drain timeout.
-// It waits a few seconds for new queues to serve; if NATS takes longer, the agent keeps trying and reports the problem.
-// An error wraps [ErrReload] and names what needs a restart.
+// Reload applies a new configuration to the running agent, either completely or not at all. It can add queues and
+// capsules, add queues to a capsule, and change most capsule settings and the drain timeout. It can also change queue
+// definitions, but package group decides when those take effect.
+//
+// Reload waits a few seconds for new queues to serve. If NATS takes longer, the agent keeps trying and reports the
+// problem. An error wraps [ErrReload], and names the settings that need a restart.
 func (a *Agent) Reload(cfg *config.Config) error {
 	var added []config.Queue
 	var err error
@@ -21,17 +23,20 @@ func (a *Agent) Reload(cfg *config.Config) error {
 	if err != nil {
 		return err
 	}
-	a.node.AwaitQueues(a.node.Life, texts(added, queueName)...)
+	a.node.AwaitQueues(a.node.Life, mapToStrings(added, queueName)...)
 	a.log.Info("the configuration was reloaded")
 	return nil
 }
 
-// applyLocked makes cfg the agent's settings, and returns the queues that are new. The roster grows first:
-// whoever learns a name from the settings or from the group relies on finding its seat or capsule.
+// applyLocked makes cfg the agent's configuration, and returns the queues that it adds. Call it inside
+// [node.Node.Reconfigure].
+//
+// It creates the new members and capsules first, because code that reads a name from the configuration or the group
+// expects them to exist.
 func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error) {
 	old := a.node.Settings()
-	cfg, kept := keepOwnCapsules(old, cfg)
-	if fixed := needRestart(old, cfg); len(fixed) > 0 {
+	cfg, kept := keepImplicitCapsules(old, cfg)
+	if fixed := changesNeedingRestart(old, cfg); len(fixed) > 0 {
 		return nil, fmt.Errorf("%w: %s cannot change while the agent runs; restart the agent, or revert the change", ErrReload, strings.Join(fixed, ", "))
 	}
 	added = slices.DeleteFunc(slices.Clone(cfg.Queues), func(q config.Queue) bool { return a.node.Member(q.Name) != nil })
@@ -44,12 +49,12 @@ func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error
 	}
 	for _, q := range added {
 		a.metrics.AddQueue(q)
-		a.node.ForwardControls(q.Name) // it may have been paused through another agent
+		a.node.ForwardControls(q.Name) // the queue may have been paused through another agent
 	}
 	if ttl := cfg.Coordination.LeaseTTL; ttl != old.Coordination.LeaseTTL {
 		a.log.Warn("coordination.lease_ttl changed with the replicas: existing single active consumers keep the old one until a restart", "lease_ttl", ttl.String())
 	}
-	a.moveDue(added)
+	a.startDueJobMovers(added)
 	a.node.SetSettingsLocked(cfg)
 	a.emitter.NoteReload()
 	a.node.Group.Reload(cfg.Queues)
@@ -60,10 +65,12 @@ func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error
 	return added, nil
 }
 
-// keepOwnCapsules returns cfg with the capsules that queues had of their own until another capsule named them, and their names.
-// Workers may still pull from those. They admit nobody whom the new capsule shuts out.
-func keepOwnCapsules(old, cfg *config.Config) (_ *config.Config, kept []string) {
-	next, names := *cfg, texts(cfg.Capsules, capsuleName)
+// keepImplicitCapsules returns a copy of cfg that retains the implicit capsules of old, and the names of the retained
+// capsules. A queue has an implicit capsule of the same name until a configured capsule lists it, and workers may still
+// pull from that capsule. A retained capsule gets the allow lists of the capsule that replaces it, so it admits no
+// additional callers.
+func keepImplicitCapsules(old, cfg *config.Config) (_ *config.Config, kept []string) {
+	next, names := *cfg, mapToStrings(cfg.Capsules, capsuleName)
 	for _, own := range old.Capsules {
 		if !slices.Equal(own.Queues, []string{own.Name}) || slices.Contains(names, own.Name) {
 			continue
@@ -77,11 +84,13 @@ func keepOwnCapsules(old, cfg *config.Config) (_ *config.Config, kept []string) 
 	return &next, kept
 }
 
-// RefusedReload counts a file that could not be read or was not valid, so that Reload was not called.
+// RefusedReload records a failed reload in the metrics. Call it instead of [Agent.Reload] if the configuration file is
+// unreadable or invalid.
 func (a *Agent) RefusedReload(err error) { a.metrics.Reloaded(err) }
 
-// needRestart names the changed settings that need a restart.
-func needRestart(old, new *config.Config) []string {
+// changesNeedingRestart returns the names of the settings that differ between old and new and cannot change while the
+// agent runs.
+func changesNeedingRestart(old, new *config.Config) []string {
 	var fixed []string
 	check := func(name string, a, b any) {
 		if !reflect.DeepEqual(a, b) {
@@ -94,21 +103,22 @@ func needRestart(old, new *config.Config) []string {
 	check("listen", old.Listen, new.Listen)
 	coordination := new.Coordination
 	if coordination.Replicas != old.Coordination.Replicas {
-		// Both follow from the queues, unless the file sets lease_ttl. See applyLocked.
+		// Ignore both settings, because they are derived from the queues unless lease_ttl is set explicitly.
+		// applyLocked warns about a changed TTL.
 		coordination.Replicas, coordination.LeaseTTL = old.Coordination.Replicas, old.Coordination.LeaseTTL
 	}
 	check("coordination", old.Coordination, coordination)
 	check("log", old.Log, new.Log)
 	check("metrics", old.Metrics, new.Metrics)
 	check("readiness", old.Readiness, new.Readiness)
-	keeps := func(what string, before, after []string) {
+	checkNoneRemoved := func(what string, before, after []string) {
 		if gone := slices.DeleteFunc(slices.Clone(before), func(name string) bool { return slices.Contains(after, name) }); len(gone) > 0 {
 			fixed = append(fixed, what+" (gone: "+strings.Join(gone, ", ")+")")
 		}
 	}
-	queues, capsules := texts(new.Queues, queueName), texts(new.Capsules, capsuleName)
-	keeps("the existing queues", texts(old.Queues, queueName), queues)
-	keeps("the existing capsules", texts(old.Capsules, capsuleName), capsules)
+	queues, capsules := mapToStrings(new.Queues, queueName), mapToStrings(new.Capsules, capsuleName)
+	checkNoneRemoved("the existing queues", mapToStrings(old.Queues, queueName), queues)
+	checkNoneRemoved("the existing capsules", mapToStrings(old.Capsules, capsuleName), capsules)
 	for _, q := range old.Queues {
 		if i := slices.Index(queues, q.Name); i >= 0 {
 			check("storage.type of queue "+q.Name, q.Storage.Type, new.Queues[i].Storage.Type)
@@ -116,7 +126,7 @@ func needRestart(old, new *config.Config) []string {
 	}
 	for _, c := range old.Capsules {
 		if i := slices.Index(capsules, c.Name); i >= 0 {
-			keeps("the existing queues of capsule "+c.Name, c.Queues, new.Capsules[i].Queues)
+			checkNoneRemoved("the existing queues of capsule "+c.Name, c.Queues, new.Capsules[i].Queues)
 			check("consumer_priority of capsule "+c.Name, c.ConsumerPriority, new.Capsules[i].ConsumerPriority)
 			check("single_active_consumer of capsule "+c.Name, c.SingleActiveConsumer, new.Capsules[i].SingleActiveConsumer)
 		}
@@ -128,10 +138,10 @@ func queueName(q config.Queue) string { return q.Name }
 
 func capsuleName(c config.Capsule) string { return c.Name }
 
-// texts says one thing of each item.
-func texts[T any](list []T, of func(T) string) (all []string) {
+// mapToStrings returns the result of toString for each item of list.
+func mapToStrings[T any](list []T, toString func(T) string) (all []string) {
 	for _, item := range list {
-		all = append(all, of(item))
+		all = append(all, toString(item))
 	}
 	return all
 }

@@ -5,8 +5,9 @@ import (
 	"regexp"
 )
 
-// wheelTags are the platforms of the wheels. A Linux binary is static, so it runs with any C library. Go 1.26 needs macOS 12.
-// manylinux2014 is the older name of manylinux_2_17, and pip does not take one for the other in its --platform option.
+// wheelTags maps each platform to the platform tags of its wheel. A Linux binary is static, so it runs with any C
+// library. Go 1.26 needs macOS 12. manylinux2014 is the older name of manylinux_2_17, and both are listed because pip's
+// --platform option treats them as different.
 var wheelTags = map[platform]string{
 	{"linux", "amd64"}:  "manylinux_2_17_x86_64.manylinux2014_x86_64.musllinux_1_1_x86_64",
 	{"linux", "arm64"}:  "manylinux_2_17_aarch64.manylinux2014_aarch64.musllinux_1_1_aarch64",
@@ -26,7 +27,7 @@ func (r *release) python() error {
 			return err
 		}
 	}
-	if err := command(client, r.epoch(), python, "-m", "build", "--no-isolation", "--outdir", r.dist); err != nil {
+	if err := runCommand(client, r.sourceDateEnv(), python, "-m", "build", "--no-isolation", "--outdir", r.dist); err != nil {
 		return err
 	}
 	for _, p := range r.platforms {
@@ -40,11 +41,11 @@ func (r *release) python() error {
 // installPythonTools creates a virtual environment with the packaging tools, and returns its interpreter.
 func (r *release) installPythonTools() (python string, err error) {
 	home := filepath.Join(filepath.Dir(r.source), "venv")
-	if err := command("", nil, "python3", "-m", "venv", home); err != nil {
+	if err := runCommand("", nil, "python3", "-m", "venv", home); err != nil {
 		return "", err
 	}
 	python = filepath.Join(home, "bin/python")
-	return python, command(r.source, nil, python, "-m", "pip", "install", "--requirement", "deploy/release/requirements.txt")
+	return python, runCommand(r.source, nil, python, "-m", "pip", "install", "--requirement", "deploy/release/requirements.txt")
 }
 
 func (r *release) binaryWheel(python string, p platform) error {
@@ -56,11 +57,11 @@ func (r *release) binaryWheel(python string, p platform) error {
 	if err := setVersion(filepath.Join(dir, "pyproject.toml"), version); err != nil {
 		return err
 	}
-	if err := command(dir, r.epoch(), python, "-m", "build", "--no-isolation", "--wheel", "--outdir", r.dist); err != nil {
+	if err := runCommand(dir, r.sourceDateEnv(), python, "-m", "build", "--no-isolation", "--wheel", "--outdir", r.dist); err != nil {
 		return err
 	}
 	untagged := r.file("fairlead_bin-%s-py3-none-any.whl", version)
-	return command(dir, r.epoch(), python, "-m", "wheel", "tags", "--remove", "--platform-tag", wheelTags[p], untagged)
+	return runCommand(dir, r.sourceDateEnv(), python, "-m", "wheel", "tags", "--remove", "--platform-tag", wheelTags[p], untagged)
 }
 
 var (
@@ -68,7 +69,8 @@ var (
 	preRelease    = regexp.MustCompile(`-(a|b|rc)[a-z]*\.?(\d+)`)
 )
 
-// pythonVersion writes a semantic version as PEP 440 wants it: 0.2.0-rc.1 is 0.2.0rc1, and a commit's is a development release.
+// pythonVersion converts a semantic version to PEP 440 format. For example, 0.2.0-rc.1 becomes 0.2.0rc1, and the
+// version of an untagged commit becomes a development release.
 func pythonVersion(v string) string {
 	return preRelease.ReplaceAllString(commitVersion.ReplaceAllString(v, ".dev$1+$2"), "$1$2")
 }

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// gemPlatforms are the platforms as RubyGems names them. A Linux gem that names no C library fits all.
+// gemPlatforms maps each platform to its RubyGems name. The Linux names specify no C library, so those gems install
+// with any.
 var gemPlatforms = map[platform]string{
 	{"linux", "amd64"}:  "x86_64-linux",
 	{"linux", "arm64"}:  "aarch64-linux",
@@ -19,7 +20,7 @@ func (r *release) ruby() error {
 	if err := setVersion(filepath.Join(client, "lib/fairlead/version.rb"), version); err != nil {
 		return err
 	}
-	if err := command(client, r.epoch(), "gem", "build", "fairlead.gemspec", "--output", r.file("fairlead-%s.gem", version)); err != nil {
+	if err := runCommand(client, r.sourceDateEnv(), "gem", "build", "fairlead.gemspec", "--output", r.file("fairlead-%s.gem", version)); err != nil {
 		return err
 	}
 	for _, p := range r.platforms {
@@ -31,7 +32,7 @@ func (r *release) ruby() error {
 			return err
 		}
 		file := r.file("fairlead-bin-%s-%s.gem", version, gemPlatforms[p])
-		if err := command(dir, append(r.epoch(), "GEM_PLATFORM="+gemPlatforms[p]), "gem", "build", "fairlead-bin.gemspec", "--output", file); err != nil {
+		if err := runCommand(dir, append(r.sourceDateEnv(), "GEM_PLATFORM="+gemPlatforms[p]), "gem", "build", "fairlead-bin.gemspec", "--output", file); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Day is always 24 hours: durations know nothing of daylight saving time.
+// Day is always 24 hours, regardless of daylight saving time.
 const Day = 24 * time.Hour
 
 const errDuration = syntaxError("a duration with a unit, such as 250ms, 30s, 5m, 2h or 7d")
@@ -28,8 +28,8 @@ func Duration(s string) (time.Duration, error) {
 	if d, err := time.ParseDuration(s); err == nil {
 		return d, nil
 	}
-	s = tidy(s)
-	switch n, err := decimal(s, errDuration); {
+	s = normalizeSpace(s)
+	switch n, err := parseDecimal(s, errDuration); {
 	case err == nil && n.Sign() == 0:
 		return 0, nil
 	case err == nil:
@@ -51,7 +51,8 @@ func Duration(s string) (time.Duration, error) {
 	return time.Duration(nanos), err
 }
 
-// asTerms rewrites the ISO and clock notations as numbers with units.
+// asTerms rewrites an ISO 8601 or h:mm:ss duration as numbers with units, such as 1h30m. It returns other text
+// unchanged.
 func asTerms(s string) string {
 	if m := isoForm.FindStringSubmatch(strings.ToUpper(s)); m != nil {
 		return strings.ToLower(strings.ReplaceAll(m[1], "M", "mo") + m[2])
@@ -62,7 +63,7 @@ func asTerms(s string) string {
 	return s
 }
 
-// sumOfTerms adds up one or more numbers with units, in nanoseconds.
+// sumOfTerms parses one or more numbers with time units, such as 1h30m, and returns their sum in nanoseconds.
 func sumOfTerms(s string) (*big.Rat, error) {
 	sum := new(big.Rat)
 	for {
@@ -70,7 +71,7 @@ func sumOfTerms(s string) (*big.Rat, error) {
 		if m == nil {
 			return nil, errDuration
 		}
-		n, err := decimal(m[1], errDuration)
+		n, err := parseDecimal(m[1], errDuration)
 		if err != nil {
 			return nil, err
 		}
@@ -78,7 +79,7 @@ func sumOfTerms(s string) (*big.Rat, error) {
 		if err != nil {
 			return nil, err
 		}
-		sum.Add(sum, times(n, int64(unit)))
+		sum.Add(sum, multiply(n, int64(unit)))
 		if s = s[len(m[0]):]; s == "" {
 			return sum, nil
 		}

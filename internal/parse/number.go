@@ -11,7 +11,8 @@ import (
 	"github.com/fairlead/fairlead/fairshare"
 )
 
-// maxText bounds the input of the slow paths, and with it the cost of exact arithmetic.
+// maxText is the maximum input length in bytes for the slow parsing paths. It limits the cost of their exact
+// arithmetic.
 const maxText = 128
 
 // unsigned matches a decimal number: 12, 1_000, .5, 1e+06.
@@ -30,17 +31,18 @@ var (
 	errRounded = errors.New("the number may have been rounded: write all its digits")
 )
 
-// tidy trims s and makes every run of white space, also the no-break kind, one
-// space. Text that is too long to be a value becomes empty, which no parser accepts.
-func tidy(s string) string {
+// normalizeSpace trims s, and replaces each run of white space, including no-break spaces, with one space. It returns
+// "" for text longer than maxText, which every parser then rejects.
+func normalizeSpace(s string) string {
 	if len(s) > maxText {
 		return ""
 	}
 	return strings.Join(strings.Fields(s), " ")
 }
 
-// decimal reads a number exactly. Text that is none gets the error otherwise.
-func decimal(s string, otherwise error) (*big.Rat, error) {
+// parseDecimal parses a decimal number without rounding. It returns errComma for an ambiguous comma, and syntaxErr for
+// other invalid text.
+func parseDecimal(s string, syntaxErr error) (*big.Rat, error) {
 	if decimalForm.MatchString(s) || groupedForm.MatchString(s) {
 		if n, ok := new(big.Rat).SetString(separators.Replace(s)); ok {
 			return n, nil
@@ -49,11 +51,12 @@ func decimal(s string, otherwise error) (*big.Rat, error) {
 	if commaForm.MatchString(s) {
 		return nil, errComma
 	}
-	return nil, otherwise
+	return nil, syntaxErr
 }
 
-// quantity reads a number of things, which may end in k or M.
-func quantity(s string, otherwise error) (*big.Rat, error) {
+// parseQuantity is like parseDecimal, but accepts the suffixes k (thousand) and M (million). It rejects a point that
+// could be a thousands separator, as in 1.000.
+func parseQuantity(s string, syntaxErr error) (*big.Rat, error) {
 	if pointedForm.MatchString(s) {
 		return nil, errPoint
 	}
@@ -64,18 +67,18 @@ func quantity(s string, otherwise error) (*big.Rat, error) {
 	case strings.HasSuffix(s, "M"):
 		factor, s = 1e6, s[:len(s)-1]
 	}
-	n, err := decimal(s, otherwise)
+	n, err := parseDecimal(s, syntaxErr)
 	if err != nil {
 		return nil, err
 	}
-	return times(n, factor), nil
+	return multiply(n, factor), nil
 }
 
-func times(n *big.Rat, factor int64) *big.Rat {
+func multiply(n *big.Rat, factor int64) *big.Rat {
 	return new(big.Rat).Mul(n, big.NewRat(factor, 1))
 }
 
-// truncate drops the fraction of n. It refuses to turn something into nothing,
+// truncate returns the integer part of n. It returns [ErrRange] on overflow, or if a non-zero n would become zero,
 // because zero often means "no limit".
 func truncate(n *big.Rat) (int64, error) {
 	whole := new(big.Int).Quo(n.Num(), n.Denom())
@@ -91,7 +94,7 @@ func Int(s string) (int64, error) {
 		return n, nil
 	}
 	const malformed = syntaxError("a whole number")
-	n, err := quantity(tidy(s), malformed)
+	n, err := parseQuantity(normalizeSpace(s), malformed)
 	if err != nil {
 		return 0, err
 	}
@@ -103,7 +106,7 @@ func Int(s string) (int64, error) {
 
 // Sequence reads a sequence number: 17, 1_000, 17.0. It refuses 1.8e15 and 1k, because a rounded number would name another job.
 func Sequence(s string) (uint64, error) {
-	s = tidy(s)
+	s = normalizeSpace(s)
 	if n, err := strconv.ParseUint(s, 10, 64); err == nil {
 		return n, nil
 	}
@@ -121,8 +124,8 @@ func Sequence(s string) (uint64, error) {
 
 // Float reads a finite number: 0.15, .15, 1.5e-1, 15%.
 func Float(s string) (float64, error) {
-	digits, percent := strings.CutSuffix(tidy(s), "%")
-	n, err := decimal(strings.TrimSpace(digits), syntaxError("a number such as 3 or 0.5"))
+	digits, percent := strings.CutSuffix(normalizeSpace(s), "%")
+	n, err := parseDecimal(strings.TrimSpace(digits), syntaxError("a number such as 3 or 0.5"))
 	if err != nil {
 		return 0, err
 	}
@@ -141,11 +144,11 @@ func Weight(s string) (fairshare.Weight, error) {
 	if w, ok := fairshare.ParseWeight(s); ok {
 		return w, nil
 	}
-	n, err := decimal(tidy(s), syntaxError("a weight such as 3 or 0.5"))
+	n, err := parseDecimal(normalizeSpace(s), syntaxError("a weight such as 3 or 0.5"))
 	if err != nil {
 		return 0, err
 	}
-	n = times(n, int64(fairshare.One))
+	n = multiply(n, int64(fairshare.One))
 	if n.Sign() <= 0 || n.Cmp(big.NewRat(int64(fairshare.MaxWeight), 1)) > 0 {
 		return 0, ErrRange
 	}
@@ -164,7 +167,7 @@ func Bool(s string) (bool, error) {
 	return false, syntaxError("true or false")
 }
 
-// Switch is [Bool] for flags and query parameters, which also take Go's t and f.
+// Switch is like [Bool], but also accepts Go's t and f. It is used for flags and query parameters.
 func Switch(s string) (bool, error) {
 	if on, err := strconv.ParseBool(s); err == nil {
 		return on, nil

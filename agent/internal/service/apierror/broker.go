@@ -10,7 +10,8 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// Broker translates the errors that any call can meet. An [api.Error] is returned unchanged.
+// Broker converts a general broker error, such as a lost connection, into an [api.Error]. It returns nil and existing
+// API errors unchanged.
 func Broker(err error) error {
 	var e *api.Error
 	var refused *wire.RefusedError
@@ -24,16 +25,16 @@ func Broker(err error) error {
 	case errors.Is(err, wire.ErrStreamMissing), errors.Is(err, wire.ErrSubscriptionLimit), errors.As(err, new(*wire.NotPermittedError)):
 		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
 	case errors.As(err, &refused):
-		return refusal(refused)
+		return refusedWriteError(refused)
 	case errors.As(err, new(*wire.ExplainedError)):
 		return &api.Error{Code: api.CodeBroker, Message: err.Error() + "; try again in a moment"}
 	}
 	return &api.Error{Code: api.CodeBroker, Message: "NATS cannot be reached now; try again in a moment (" + err.Error() + ")"}
 }
 
-// refusal translates a write that JetStream refused. The code is not queue_full, because a full store affects all queues and is not
-// a limit of this one.
-func refusal(r *wire.RefusedError) error {
+// refusedWriteError returns the API error for a write that JetStream refused. The code is never queue_full, because a
+// full store affects all queues.
+func refusedWriteError(r *wire.RefusedError) error {
 	why := fmt.Sprintf("%s, JetStream error %d", r.Description, r.Code)
 	if errors.Is(r, wire.ErrStoreFull) {
 		return &api.Error{
@@ -48,7 +49,8 @@ func tooLargeForServer(err error) error {
 	return &api.Error{Code: api.CodePayloadTooLarge, Message: err.Error() + ": send a smaller payload, or raise max_payload of the NATS server"}
 }
 
-// outcomeUnknown returns the error for a write that may have happened. It names the cause, and then gives the advice.
+// outcomeUnknown returns the API error for a write that may or may not have been stored. The message gives the cause,
+// followed by advice.
 func outcomeUnknown(err error, advice string) *api.Error {
 	cause := "NATS did not answer in time"
 	if explained, ok := errors.AsType[*wire.ExplainedError](err); ok {

@@ -14,6 +14,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
+// Pull fetches jobs from the named capsule, and returns them with the capsule that owns their slots. It creates an ad
+// hoc capsule if needed. It returns no jobs and no error if the agent is draining or stopping.
 func (n *Node) Pull(ctx context.Context, name string, r capsule.Request) ([]*broker.Message, delivery.Owner, error) {
 	for c := (*capsule.Capsule)(nil); ; {
 		var err error
@@ -23,7 +25,7 @@ func (n *Node) Pull(ctx context.Context, name string, r capsule.Request) ([]*bro
 		messages, err := c.Pull(ctx, r)
 		switch stopped := errors.Is(err, capsule.ErrStopped); {
 		case stopped && adhoc.Is(name) && !n.Draining():
-			continue // it was removed as unused a moment ago
+			continue // the capsule was just removed as unused, so create it again
 		case stopped:
 			return nil, c, nil
 		case err != nil && ctx.Err() == nil:
@@ -33,16 +35,18 @@ func (n *Node) Pull(ctx context.Context, name string, r capsule.Request) ([]*bro
 	}
 }
 
+// Capsules returns the settings of the configured capsules, without the ad hoc ones.
 func (n *Node) Capsules() []config.Capsule { return n.Settings().Capsules }
 
-// newCapsule makes a capsule, which serves no queue yet.
-func (n *Node) newCapsule(cc config.Capsule, seatOf func(queue string) *MemberHandle) *capsule.Capsule {
-	name, seats := cc.Name, map[string]capsule.Seat{}
+// newCapsule creates a capsule and connects its callbacks to the node. memberOf returns the member of each queue. The
+// capsule serves a queue only once it has received the queue's definition.
+func (n *Node) newCapsule(cc config.Capsule, memberOf func(queue string) *MemberHandle) *capsule.Capsule {
+	name, members := cc.Name, map[string]capsule.Seat{}
 	for _, q := range cc.Queues {
-		seats[q] = seatOf(q)
+		members[q] = memberOf(q)
 	}
 	c := capsule.New(capsule.Options{
-		Name: name, Queues: cc.Queues, Concurrency: cc.Concurrency, PollInterval: n.Settings().Agent.PollInterval, Seats: seats,
+		Name: name, Queues: cc.Queues, Concurrency: cc.Concurrency, PollInterval: n.Settings().Agent.PollInterval, Seats: members,
 		Boot: n.Client.Boot(), Counters: &n.Counters, Warn: n.Throttled.Warn,
 		Unused: func(m *broker.Message) {
 			settler{n}.Return(m, queue.Settlement{Result: queue.Unused, Reason: "no worker needed it any more"}, func(api.Status) {})
@@ -52,8 +56,8 @@ func (n *Node) newCapsule(cc config.Capsule, seatOf func(queue string) *MemberHa
 		Failing: func(on bool) { n.Group.SetFailing(name, on) },
 		Want:    func(queue string, want bool) { n.Leases.Want(name, queue, want) },
 		Idle: func(queue string) {
-			if one := n.Leases.Find(name, queue); one != nil {
-				one.Idle()
+			if candidate := n.Leases.Find(name, queue); candidate != nil {
+				candidate.Idle()
 			}
 		},
 		Taken: func(queue string, jobs int) {
@@ -62,18 +66,18 @@ func (n *Node) newCapsule(cc config.Capsule, seatOf func(queue string) *MemberHa
 			}
 		},
 	})
-	configure(c, &cc)
+	configureCapsule(c, &cc)
 	return c
 }
 
-// configure gives a capsule the settings that can change while it serves.
-func configure(c *capsule.Capsule, cc *config.Capsule) {
+// configureCapsule applies the capsule settings that a reload can change: concurrency and queue order.
+func configureCapsule(c *capsule.Capsule, cc *config.Capsule) {
 	c.SetCapacity(cc.Concurrency, cc.FollowsSlots)
 	c.SetTurns(cc.Order == config.OrderTurns)
 }
 
-// work tells the capsules that a queue's leader has called.
-func (n *Node) work(queue string) {
+// wakeCapsules tells the capsules of a queue that its leader has announced available jobs.
+func (n *Node) wakeCapsules(queue string) {
 	n.Counters.Wakeups.Add(queue, "")
 	for _, c := range n.Readers(queue) {
 		c.Work(queue)

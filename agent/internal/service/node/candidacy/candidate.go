@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/leases"
 )
 
-// Candidate is one capsule's candidate for one queue's lease.
+// Candidate competes for one queue's single active consumer lease on behalf of one capsule.
 type Candidate struct {
 	revoke   func() int
 	queue    string
@@ -20,14 +20,14 @@ type Candidate struct {
 	runner   *leases.Runner
 
 	mu      sync.Mutex
-	retired bool           // the lease no longer concerns the capsule
-	tenure  *broker.Tenure // the present one, or the last
+	retired bool           // the candidate is detached from its capsule
+	epoch   *broker.Tenure // the current or most recent lease epoch
 }
 
 // Status returns the state of the lease, as this candidate sees it.
 func (c *Candidate) Status() leases.Status { return c.runner.Status() }
 
-// Idle reports that the capsule has no running job of the queue, so a handover can go ahead.
+// Idle tells the candidate that its capsule has no running job from the queue, so a pending lease handover can proceed.
 func (c *Candidate) Idle() { c.runner.Tell((*leases.Machine).Idle) }
 
 // retire detaches the candidate from its capsule. Apps can still settle the jobs that they are running.
@@ -36,29 +36,29 @@ func (c *Candidate) retire() {
 	defer c.mu.Unlock()
 	c.retired = true
 	c.capsule.SetTenure(c.queue, nil)
-	if c.tenure != nil {
-		c.tenure.Free()
+	if c.epoch != nil {
+		c.epoch.Free()
 	}
 }
 
-// handle applies an action of the lease's runner to the capsule.
+// handle updates the capsule when the lease is acquired or lost, or when a handover starts or is cancelled.
 func (c *Candidate) handle(a leases.Action) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.retired {
 		if a.Kind == leases.End && a.Reason != leases.Released { // a released lease leaves no deliveries to revoke
-			c.lost(a)
+			c.revokeDeliveries(a)
 		}
 		return
 	}
 	switch a.Kind {
 	case leases.Begin:
 		c.log.Info("this capsule is the queue's single active consumer now", "fence", a.Fence)
-		c.tenure = broker.NewTenure(a.Fence, c.runner.Held)
-		c.capsule.SetTenure(c.queue, c.tenure)
+		c.epoch = broker.NewTenure(a.Fence, c.runner.Held)
+		c.capsule.SetTenure(c.queue, c.epoch)
 	case leases.End:
 		c.capsule.SetTenure(c.queue, nil)
-		c.lost(a)
+		c.revokeDeliveries(a)
 	case leases.HandOver:
 		c.log.Info("handing over to a candidate with a higher consumer priority, as soon as no job is running")
 		c.capsule.SetHandOver(c.queue, true)
@@ -68,8 +68,8 @@ func (c *Candidate) handle(a leases.Action) {
 	}
 }
 
-// lost revokes the deliveries of a tenure that has ended.
-func (c *Candidate) lost(a leases.Action) {
+// revokeDeliveries revokes the deliveries that were made under a lease that has ended, and logs why it ended.
+func (c *Candidate) revokeDeliveries(a leases.Action) {
 	revoked := c.revoke()
 	switch a.Reason {
 	case leases.Released, leases.HandedOver:
