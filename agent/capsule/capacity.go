@@ -59,7 +59,8 @@ func (c *Capsule) undeclare(session context.Context) {
 	}
 }
 
-// SetConcurrency sets how many jobs the capsule may have in flight. Lowering it does not interrupt running jobs.
+// SetConcurrency sets a fixed limit on the capsule's jobs in flight, like SetCapacity(n, false). Lowering the limit
+// does not interrupt running jobs.
 func (c *Capsule) SetConcurrency(n int) { c.SetCapacity(n, false) }
 
 // SetCapacity sets the capsule's concurrency to n. If follow is true, n is only a minimum, and the concurrency grows to

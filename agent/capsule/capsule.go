@@ -29,11 +29,12 @@ const (
 	// noWaitTimeout is the longest that a pull without a wait may take. It allows time for a queue's first leader to
 	// create its streams.
 	noWaitTimeout = 5 * time.Second
-	// leaderlessTimeout is how long a queue without a leader blocks the later queues in the list. By then, another
+	// leaderlessTimeout is how long a queue without a leader blocks the later queues in strict order. By then, another
 	// agent should have taken over.
 	leaderlessTimeout = 1500 * time.Millisecond
-	// settleTimeout is how long the settlements that were sent with a pull may delay requests for jobs. The limit is
-	// needed because JetStream can take long to record that a delayed job is done.
+	// settleTimeout is how long the settlements that were sent with a pull may delay requests for jobs. A settlement is
+	// retried until its queue's leader answers. Without this limit, one queue without a leader could hold up the
+	// capsule's other queues indefinitely.
 	settleTimeout = 5 * time.Second
 	// linger is how long a pull that already has jobs keeps fetching more. It is also how long such a pull waits for
 	// one reply from a leader.
@@ -82,11 +83,12 @@ type Options struct {
 	Taken   func(queue string, n int) // reports how many jobs a request to the leader returned
 }
 
-// Capsule serves pull requests from a named list of queues. It is safe for concurrent use. Only Pull waits for jobs;
-// the other methods return at once.
+// Capsule serves pull requests from a named list of queues. It is safe for concurrent use. Pull waits for jobs, and
+// stopping the capsule waits for its pending callbacks. The other methods return at once.
 type Capsule struct {
-	o         Options
-	callbacks *loop.Loop // runs the callbacks of Options outside the lock
+	o Options
+	// callbacks runs Options.Demand, Failing, Want and Idle outside the lock.
+	callbacks *loop.Loop
 
 	mu            sync.Mutex
 	sources       []*source
@@ -202,8 +204,9 @@ func (c *Capsule) update(change func(now time.Time)) {
 // Pull fetches up to r.Max jobs. It returns as soon as it has at least one job and no further job is about to arrive.
 // The caller must deliver or return these jobs.
 //
-// If r.Wait elapses or the capsule is draining, Pull returns no jobs and no error. It returns an error if ctx ends, if
-// the capsule had stopped, or if a pull without a wait got no reply from a queue's leader.
+// If r.Wait elapses or the capsule is draining, Pull returns no jobs and no error. It returns an error if ctx ends
+// before it has a job, or if the capsule had stopped. A pull without a wait also fails if a queue's leader does not
+// reply in time, unless r.After is set.
 func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error) {
 	answer := make(chan []*broker.Message, 1)
 	p := &pull{max: max(r.Max, 1), worker: r.Worker, noWait: r.Wait <= 0, settled: r.After == nil, answer: answer}
@@ -307,7 +310,7 @@ func (c *Capsule) servePulls(now time.Time) {
 	}
 }
 
-// allSettled reports whether the settlements that were sent with the open pulls are all done.
+// allSettled reports whether the settlements that were sent with the open pulls are all done, or have timed out.
 func (c *Capsule) allSettled() bool {
 	for _, p := range c.pulls {
 		if !p.settled {

@@ -42,9 +42,9 @@ func (c *Capsule) takeInOrder(now time.Time) {
 	}
 }
 
-// shouldPoll reports whether the capsule should request jobs from s now. It is false if the queue is undefined, was
-// recently empty, or is on standby until its next poll. A queue with a single active consumer also needs a valid lease,
-// no pending hand-over and no job in flight.
+// shouldPoll reports whether the capsule should request jobs from s now. It is false if the queue is undefined, or is
+// on standby until its next poll. It is also false before s.skipUntil, unless the request may wait at the leader. A
+// queue with a single active consumer also needs a valid lease, no pending hand-over and no job in flight.
 func (c *Capsule) shouldPoll(s *source, now time.Time) bool {
 	switch {
 	case !s.defined || now.Before(s.skipUntil) && !c.mayPark(s):

@@ -16,7 +16,8 @@ const (
 	linkTTL = 5 * time.Minute
 	// sessionTTL is how long a browser may perform operator actions after it has signed in.
 	sessionTTL = 12 * time.Hour
-	// actionTimeout limits one operator action, including its response. An action can retry hundreds of dead letters.
+	// actionTimeout is the write deadline for the response to an operator action. It is long because an action can
+	// retry hundreds of dead letters. It does not cancel the action.
 	actionTimeout = time.Minute
 	// enterPath is the path prefix of sign-in links. The secret follows it.
 	enterPath = "/enter/"
@@ -85,8 +86,9 @@ func (h *handler) signIn(w http.ResponseWriter, r *http.Request, link string) {
 	http.Redirect(w, r, "/", http.StatusSeeOther)
 }
 
-// forwardAction logs an operator action, and forwards it to the admin socket's handler. It responds with 403 unless the
-// request has a valid session and comes from the dashboard's own origin.
+// forwardAction logs an operator action, and forwards it to the admin socket's handler. It responds with 403 if the
+// request has no valid session. It also does so if the request can change something, and the browser reports that it
+// comes from another origin.
 func (h *handler) forwardAction(w http.ResponseWriter, r *http.Request) {
 	if !h.hasSession(r) {
 		http.Error(w, "this browser has read-only access: open the link that fairlead dashboard prints", http.StatusForbidden)

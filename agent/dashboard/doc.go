@@ -4,6 +4,7 @@
 //	/overview         the page's data, which it fetches once a second
 //	/history          the last hour
 //	/tenant           the figures of one tenant
+//	/profile          the details and schedules of one tenant
 //	/jobs             one job, or a page of jobs
 //	/enter/SECRET     the sign-in link that fairlead dashboard prints
 //	/v1/queues/…      the admin socket's API, for browsers that have signed in

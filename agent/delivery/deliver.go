@@ -23,8 +23,9 @@ type Delivery struct {
 // If a job is already live here, its leader has reclaimed it after not hearing from this agent for a while. Hand then
 // ends the earlier delivery, and notifies its app.
 //
-// Hand returns a job to its queue instead of delivering it if the consumer lease under which it was fetched is no
-// longer valid. It does the same for a job that has expired since it was fetched; the next fetch removes that job.
+// Hand returns a job to its queue instead of delivering it if the job has been revoked, or if the consumer lease under
+// which it was fetched is no longer valid. It does the same for a job that has expired since it was fetched; the next
+// fetch removes that job.
 //
 // The owner's Released method is called exactly once for every job, even if Hand fails with ErrSessionEnded or
 // ErrClosed.

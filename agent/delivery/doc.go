@@ -45,7 +45,8 @@
 //   - Jobs that are returned for the same cause (one session, one expiry check or one settle call) are returned one
 //     after another, in ascending order of sequence.
 //   - A settled token is remembered for at least ten minutes. At 30,000 deliveries a second, that takes less than 10
-//     MiB. After that, the leader answers. Only a string that never was a token gets the status unknown.
+//     MiB. After that, the leader answers. Only a string that never was a token, or the token of a queue that this
+//     agent does not have, gets the status unknown.
 //   - The registry does not settle a job that was delivered under a consumer lease that has since been lost. The app
 //     gets a session event at once, and the status lease_lost if it tries to settle. No job is delivered unless its
 //     consumer lease is valid at that moment.

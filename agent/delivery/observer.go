@@ -11,7 +11,8 @@ import (
 // when its end is confirmed. The methods are called concurrently, with no lock held. They are on the path of every job,
 // so they must return at once.
 type Observer interface {
-	// Handed reports new deliveries, before they are written to the app.
+	// Handed reports new deliveries, before they are written to the app. It is not called for a delivery that is
+	// adopted from another agent.
 	Handed(ds []Delivery)
 	// Ended reports how a delivery ended, and how long it took. It may never be called for a delivery that was still
 	// open when the Book was closed.

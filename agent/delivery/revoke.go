@@ -10,8 +10,8 @@ import (
 
 // Revoke ends the live deliveries whose consumer lease (the exclusive right to a queue with a single active consumer)
 // has been lost, and returns their number. Their apps are notified at once through their sessions, and later
-// settlements get the status lease_lost. The jobs are left to the next holder of the lease. A settlement in progress is
-// completed first; if its outcome stays unknown, it gets lease_lost too.
+// settlements get the status lease_lost. The jobs are left to the next holder of the lease. A settlement that is
+// already in progress continues, and gets its status from the leader.
 func (b *Book) Revoke() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()

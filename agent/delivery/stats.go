@@ -6,7 +6,7 @@ import "time"
 // [Observer] to learn how each delivery ends.
 type Stats struct {
 	InFlight int // deliveries that are live, or whose outcome is pending
-	Live     int // jobs that apps hold
+	Live     int // jobs that apps hold, or whose ack is not confirmed yet
 	Sessions int // sessions that have an id
 
 	Handed      uint64 // jobs delivered

@@ -13,8 +13,8 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// maxSampleAge is the age after which a queue's sample is no longer exported. It is three times the longest pause
-// between two samples.
+// maxSampleAge is the age after which a queue's sample is no longer exported. Each scrape refreshes the samples, so a
+// sample gets this old only if the refresh fails or is too slow.
 const maxSampleAge = 30 * time.Second
 
 // Describe implements prometheus.Collector.

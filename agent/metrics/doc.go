@@ -12,13 +12,14 @@
 // # Labels
 //
 // All label values are bounded, either by the configuration (queues, levels and capsules) or by this code (results and
-// reasons). Tenant names appear only if that is enabled, and then only for the largest tenants. Otherwise tenants are
-// grouped as quiet or noisy, by the rule of package overview and the last sample.
+// reasons). Tenant names appear only if that is enabled, and then only for the largest and the busiest tenants. All
+// tenants are grouped as quiet or noisy, by the rule of package overview and the last sample.
 //
 // # Guarantees
 //
 //   - For each queue, fairlead_delivered_total equals the sum of fairlead_settled_total over all results plus the jobs
-//     in flight, whenever no delivery or settlement is in transit.
+//     in flight, whenever no delivery or settlement is in transit. The exception is a delivery that this agent adopts
+//     from another agent, which counts as delivered only there.
 //   - A scrape waits for NATS for at most two seconds. After that, it reports the previous sample.
 //   - No tenant key appears unless TopKeys is above 0. Payloads, headers, ids and secrets never appear.
 //

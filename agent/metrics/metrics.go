@@ -44,10 +44,11 @@ type Options struct {
 	Source   Source
 	Health   func() map[string]delivery.Health // by queue; may be nil
 	Counters *counters.Counters
-	TopKeys  int // how many tenants of each queue may appear in labels; 0 means none
-	Version  string
-	Queues   []config.Queue // the configured queues, whose counters start at 0 instead of being absent
-	Logger   hclog.Logger
+	// TopKeys is how many tenants of a queue each metric may name in its labels. 0 means none.
+	TopKeys int
+	Version string
+	Queues  []config.Queue // the configured queues, whose counters start at 0 instead of being absent
+	Logger  hclog.Logger
 	// Replicas returns the numbers of a queue's unhealthy replicas, without querying a server. It may be nil.
 	Replicas func(queue string) (down, behind int, known bool)
 }

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// MaxRows is how many tenants an overview lists, in all queues together.
+	// MaxRows is the most tenants that an overview lists in all queues together, unless LeastRows requires more.
 	MaxRows = 400
 	// MostRows and LeastRows are the upper and lower limits on the rows for tenants in one queue. Between them, MaxRows
 	// is divided by the number of queues.

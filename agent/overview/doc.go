@@ -20,6 +20,8 @@
 //     because the jobs delivered in that time waited behind its own backlog. A tenant is also noisy while its long jobs
 //     take more than its fair share of the worker time, and another tenant that gets far less is waiting. All other
 //     tenants are quiet.
+//   - A tenant is outsized if its backlog makes it noisy, but it gets less than its fair share. An overview counts it
+//     as neither noisy nor quiet. A [Sample] counts it as noisy.
 //
 // # Guarantees
 //
@@ -27,8 +29,8 @@
 //   - However many viewers there are, at most one overview is built per [Interval], and building takes at most a
 //     quarter of the time.
 //   - The shares of the listed tenants and of the rest add up to 1, if any job was delivered.
-//   - The size of an overview is bounded: it has rows for [MaxRows] tenants across all queues, but for at least
-//     [LeastRows] in each queue.
+//   - The size of an overview is bounded: it has rows for at most [MaxRows] tenants across all queues, except that
+//     each queue may have [LeastRows].
 //   - A queue that cannot be queried is shown in its last known state, with the time of that state. It does not prevent
 //     other queues from being shown.
 //

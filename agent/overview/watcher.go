@@ -47,9 +47,9 @@ type Sample struct {
 	*api.QueueStatus
 	At           time.Time
 	Failed       bool            // the last refresh failed, so the values are stale
-	NoisyTenants int             // the number of noisy tenants
-	NoisyWaiting uint64          // the waiting jobs of the noisy tenants
-	Noisy        map[string]bool // by tenant key
+	NoisyTenants int             // the number of noisy tenants, including outsized ones
+	NoisyWaiting uint64          // the waiting jobs of those tenants
+	Noisy        map[string]bool // the keys of those tenants
 }
 
 // Watcher builds overviews and samples on demand, and caches them. It is safe for concurrent use.

@@ -22,7 +22,7 @@ const (
 	// shareSlack is the fraction of its fair share below which a tenant counts as underserved. It is less than 1,
 	// because the shares of equal tenants fluctuate.
 	shareSlack = 0.9
-	// assumedSeconds is the job duration that is assumed for a tenant with no recently started job.
+	// assumedSeconds is the shortest job duration that is assumed for a tenant with no recently started job.
 	assumedSeconds = 1
 )
 

@@ -55,8 +55,8 @@ type Agent interface {
 	Weight(ctx context.Context, queue, key string) (*api.KeyWeight, error)
 	// SetWeight overrides a tenant's weight. A weight of 0 removes the override.
 	SetWeight(ctx context.Context, queue, key string, w fairshare.Weight) (*api.KeyWeight, error)
-	// Purge removes waiting jobs. most limits how many are removed, and until is the highest sequence to remove. For
-	// both, 0 means no limit.
+	// Purge removes waiting jobs. most limits how many are removed, and 0 means no limit. until is the highest sequence
+	// to remove, and 0 means the newest one when the purge begins.
 	Purge(ctx context.Context, queue string, key *string, most int, until uint64) (*api.Purged, error)
 	// Cancel removes the waiting jobs that r selects. If a selected job is running, its app is told to stop.
 	Cancel(ctx context.Context, queue string, r api.CancelRequest) (*api.Cancelled, error)

@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// lineOverhead is how many bytes a batch line may use in addition to its payload, for metadata and escapes.
+	// lineOverhead is how many bytes a batch line may use for its metadata. A line may also use twice the payload
+	// limit, which allows for escapes and base64.
 	lineOverhead = 128 << 10
 	// escapeExtra is the extra allowance for each \u escape. A line may use two bytes for each byte of payload, but
 	// such an escape takes six.

@@ -38,8 +38,8 @@ type Options struct {
 	Allow AllowList
 	// Publishers lists the users and groups that may publish. They must also pass Allow.
 	Publishers AllowList
-	// Create creates a queue and a capsule with the given name, unless they exist. The server calls it before a publish
-	// or pull uses the name. It may be nil.
+	// Create creates a queue and a capsule with the given name, unless they exist. The server calls it before a
+	// publish, a pull or a request to set a schedule uses the name. It may be nil.
 	Create func(ctx context.Context, name string) error
 	// MaxStored returns the size of the largest message that NATS accepts, or 0 while that is unknown. It may be nil.
 	MaxStored func() int64
@@ -67,7 +67,7 @@ type limits struct {
 	bodyBytes     int64         // one published payload, unless the queue has a lower limit
 	allBodyBytes  int64         // all request bodies in memory
 	settleBytes   int64         // one list of settlements
-	settleTimeout time.Duration // settlements that are still pending then get the status unavailable
+	settleTimeout time.Duration // the longest wait for settlements; pending ones then get the status unavailable
 	headerTimeout time.Duration // for reading a request's headers
 	bodyTimeout   time.Duration // the longest pause while a client sends a body
 	writeTimeout  time.Duration // the longest pause while a client reads a response

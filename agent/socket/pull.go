@@ -113,9 +113,9 @@ func (x *exchange) startSettlements(t *pullParams, list []delivery.Settlement) {
 	})
 }
 
-// deliver fetches jobs from the capsule, registers them as deliveries, and passes them to write. It waits for the
-// pull's settlements first, so that the leases start only when the response can be written. If none of the jobs can be
-// delivered, which write reports by returning false, it fetches again.
+// deliver fetches jobs from the capsule, registers them as deliveries, and passes them to write. Between the fetch and
+// the registration it waits for the pull's settlements, so that the leases start only when the response can be written.
+// If none of the jobs can be delivered, which write reports by returning false, it fetches again.
 func (x *exchange) deliver(t *pullParams, write func([]delivery.Delivery) bool) error {
 	end := time.Now().Add(t.request.Wait)
 	for try := 0; try < maxPullAttempts || t.request.Wait > 0; try++ {

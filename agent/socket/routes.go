@@ -87,8 +87,8 @@ var routes = []route{
 	{method: "POST", path: "/v1/queues/{}/keys/{}/erase", faces: onAdmin, serve: (*exchange).handleErase},
 }
 
-// queueCreatingPaths lists the routes that may create their queue on first use. Routes that only read never create a
-// queue.
+// queueCreatingPaths lists the publish and pull routes, which may create their queue on first use. Setting a schedule
+// may do so too; see dispatch. Routes that only read never create a queue.
 var queueCreatingPaths = []string{"/v1/queues/{}/messages", "/v1/queues/{}/batch", "/v1/capsules/{}/pull", "/v1/capsules/{}/next"}
 
 // dispatch finds the request's route, runs the checks that all routes share, and calls the route's handler.

@@ -38,7 +38,7 @@ type Server struct {
 	stopErr    error
 
 	mu      sync.Mutex
-	conns   map[*conn]struct{} // the connections being served, except readers
+	conns   map[*conn]struct{} // the connections being served, except readers and subscribers
 	readers map[*conn]struct{}
 	refused int // refused connections that are open to receive their error
 }

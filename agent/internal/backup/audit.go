@@ -78,7 +78,7 @@ func (a *journalAudit) keep(e streamfile.Entry) bool {
 		return true
 	}
 	// If the server has lost writes, a new message may reuse a finished job's sequence. So keep a message that is newer
-	// than every message in the journal.
+	// than the newest one that the journal has seen.
 	return !a.state.Finished.Has(e.Sequence) || e.Timestamp > a.state.Seen.At.UnixNano()
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/internal/streamfile"
 )
 
-// maxMoveTime is how long a delayed job's original normally remains after the job was copied into its queue, at most.
+// maxMoveTime is the longest that a delayed job's original normally remains after the job was copied into its queue.
 // The journal keeps track of the originals that remain longer.
 const maxMoveTime = time.Minute
 
@@ -100,8 +100,9 @@ func (r *reconciler) saveLatest(ctx context.Context, c *copier, gone func(subjec
 	}))
 }
 
-// newestBySubject returns the newest sequence of each subject that was overwritten during the backup. The result is
-// empty unless the stream keeps only the latest message per subject.
+// newestBySubject returns the newest sequence of each subject that was written after the first pass began. A delayed
+// job's due message also counts as the newest on the subject of its scheduled message. The result is empty unless the
+// stream keeps only the latest message per subject.
 func (r *reconciler) newestBySubject(ctx context.Context, c *copier) (map[string]uint64, error) {
 	newest := map[string]uint64{}
 	if c.Config.MaxMsgsPerSubject != 1 || c.Config.DiscardNewPerSubject || c.position == c.firstEnd {

@@ -106,7 +106,8 @@ func (in *Installation) planUploads(ctx context.Context, b *Verified, existing [
 	}
 	for _, s := range b.Streams {
 		u := &upload{savedStream: s, messages: b.folder.entries(ctx, s.Name+streamSuffix)}
-		// The archive format also refuses messages above the server's max_payload, which a header of the server's own can cause.
+		// Block files are also needed if a message exceeds the server's max_payload, because the archive format refuses
+		// it. A header that the server added itself can make a message that large.
 		u.oldServer = account.API.Level < archiveLevel
 		u.asBlocks = u.oldServer || s.Largest > in.wire.MaxPayload()
 		r, queue := in.classify(s.Name)
