@@ -9,7 +9,7 @@ import (
 var (
 	// ErrConflict means that a record was not at the expected revision. Nothing was written.
 	ErrConflict = wire.ErrConflict
-	// ErrUnusable means that the coordination bucket is missing, or was not created by Fairlead. Jobs are still
-	// delivered.
+	// ErrUnusable means that the coordination bucket is missing, has no leader, or was not created by Fairlead. Jobs
+	// are still delivered.
 	ErrUnusable = errors.New("the coordination bucket is not usable")
 )

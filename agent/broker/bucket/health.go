@@ -8,13 +8,14 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// watchFailureGrace is how long the watch may fail for no definite reason before Blind reports it. A cluster takes
-// about 6 s to elect the meta leader, which creates consumers.
+// watchFailureGrace is how long the watch may fail for no definite reason before Blind reports it, once the cache has
+// loaded. A cluster takes about 6 s to elect the meta leader, which creates consumers.
 const watchFailureGrace = 15 * time.Second
 
 // Blind returns an error if the cache cannot follow the bucket, so that the agent may be missing other agents' writes.
-// It returns [ErrLoading] until the first snapshot has loaded. It returns nil if the cache is healthy, or if the bucket
-// does not exist and so has no writes to miss.
+// It returns [ErrLoading] until the first watch has caught up or failed. Once the cache has loaded, it reports a
+// failing watch only after 15 seconds, unless the cause is a consumer limit. It returns nil if the bucket does not
+// exist, because there are then no writes to miss.
 func (b *Bucket) Blind() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -26,16 +26,18 @@ type Counters struct {
 	Dropped       Vec           // jobs given up without a dead letter, by queue and reason
 	DeadTrimmed   Vec           // dead letters dropped for dead_letters.max_per_key, by queue
 	DelayedMoved  atomic.Uint64 // delayed jobs that fell due and entered their queue
-	Cancelled     atomic.Uint64 // delayed jobs that were cancelled
+	Cancelled     atomic.Uint64 // delayed jobs that were cancelled or replaced
 	PoisonWeights atomic.Uint64 // jobs whose weight header was invalid
 	DeadFailed    atomic.Uint64 // failed tries to store a dead letter
 	DeadRetried   atomic.Uint64 // dead letters put back into their queues
 	DeadPurged    atomic.Uint64 // dead letters deleted by an operator
 
-	OutputsDropped Vec           // outputs that could not be kept, by queue
-	Unusable       Vec           // deliveries with invalid metadata other than a weight; its kind takes the place of the queue
-	Returned       atomic.Uint64 // deliveries that ended without an ack or a reject
-	Finished       atomic.Uint64 // jobs that ended without an ack while this agent was the leader
+	OutputsDropped Vec // outputs that could not be kept, by queue
+	// Unusable counts deliveries with invalid metadata other than a weight. It is indexed by the name of the invalid
+	// part, such as "cost", instead of by queue.
+	Unusable Vec
+	Returned atomic.Uint64 // deliveries that ended without an ack or a reject
+	Finished atomic.Uint64 // jobs that ended without an ack while this agent was the leader
 }
 
 // ExpectQueue creates a queue's counters with the value 0, so that its metrics exist before anything is counted. levels

@@ -18,7 +18,7 @@ import (
 var envNamePattern = regexp.MustCompile(`^[A-Z_][A-Z0-9_]{0,47}$`)
 
 // fileError removes the path from the error of reading a file, because the "path" may be a secret that was configured
-// by mistake. It returns err unchanged if the file or its folder exists.
+// by mistake. It returns err unchanged if the file exists, or if the path names an existing folder other than . and /.
 func fileError(path string, err error) error {
 	failure, ok := errors.AsType[*fs.PathError](err)
 	if folder := filepath.Dir(path); !ok || exists(path) || folder != "." && folder != "/" && exists(folder) {

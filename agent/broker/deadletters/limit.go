@@ -18,7 +18,7 @@ type queueTenant struct{ queue, token string }
 type trimmer struct {
 	mu      sync.Mutex
 	order   []queueTenant
-	keep    map[queueTenant]int64 // the limit for each tenant in order
+	keep    map[queueTenant]int64 // the limit of each queued tenant
 	running bool
 }
 

@@ -122,7 +122,7 @@ func (l *Letters) walk(ctx context.Context, queue string, key *string, from uint
 }
 
 // At returns the dead letter with the sequence position in the dead-letter stream, or nil if it is gone. The result
-// includes the stored payload, as [Letters.Retry] needs. Errors wrap [wire.ErrUnavailable].
+// includes the stored payload, as [Letters.Retry] needs. Errors wrap [wire.ErrStreamMissing] or [wire.ErrUnavailable].
 func (l *Letters) At(ctx context.Context, queue string, position uint64) (*Letter, error) {
 	s, err := l.Wire.Read(ctx, l.Names.DeadStream(queue), wire.Look{Seq: position})
 	if s == nil {

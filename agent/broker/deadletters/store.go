@@ -182,14 +182,14 @@ func (d *Letter) Unique() bool {
 // Retry puts a dead letter back into its queue as a new job, and then deletes the dead letter. The job's priority is
 // level. If level is nil, it is the queue's dead_letters.retry_priority, or else the original priority, which may be
 // none. The tenant, payload and headers are those of the original. The job's attempts and age start at zero, and it
-// loses any expiry time.
+// loses any expiry time and plan.
 //
 // The copy is stored before the dead letter is deleted, under a message id made from the original's sequence and stored
 // time. A job that fails again and is retried again is therefore not mistaken for a duplicate.
 //
-// If the error wraps [wire.ErrQueueFull], [wire.ErrTooLarge] or [wire.ErrUnavailable], nothing was stored and the dead
-// letter remains. If it wraps [wire.ErrOutcomeUnknown], both the copy and the dead letter may exist, and calling Retry
-// again completes the operation.
+// If the error wraps [wire.ErrOutcomeUnknown], both the copy and the dead letter may exist, and calling Retry again
+// completes the operation. Check for that error first, because it can wrap [wire.ErrUnavailable] too. Otherwise, after
+// [wire.ErrQueueFull], [wire.ErrTooLarge] or wire.ErrUnavailable, nothing was stored and the dead letter remains.
 func (l *Letters) Retry(ctx context.Context, q config.Queue, d *Letter, level *int) (wire.PubAck, error) {
 	class := d.class
 	if level == nil {

@@ -51,5 +51,6 @@
 //     memory. No job enters during a listing, except during the search for overdue jobs.
 //   - If an operator sets a limit below what the stream holds, JetStream drops the excess at once.
 //   - A job that the server cannot read stays in the delay stream, and later jobs overtake it.
-//   - An id suppresses duplicates among delayed jobs and among immediate jobs, but not between the two groups.
+//   - This package compares a delayed job's id only with those of other delayed jobs. Package broker also compares it
+//     with the ids of immediate jobs, if the publish sets a dedup mode or replaces other jobs.
 package delays

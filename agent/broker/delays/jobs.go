@@ -51,8 +51,9 @@ func (d *Delays) Next(ctx context.Context, name, token, handle string, from uint
 	return d.Wire.Read(ctx, d.Names.DelayStream(name), wire.Look{Seq: max(from, 1), Filter: d.Names.DelayPrefix(name) + "*.*." + token + "." + handle})
 }
 
-// Remove deletes a job from the queue's delay stream, whether it is still scheduled or already due. It also counts the
-// job as expired or cancelled. It is safe to retry after an error.
+// Remove deletes a job from the queue's delay stream, whether it is still scheduled or already due. If the job has
+// expired, or was cancelled or replaced, Remove counts it in the metrics, unless an earlier removal has done so. It is
+// safe to retry after an error.
 func (d *Delays) Remove(ctx context.Context, q config.Queue, r delayed.Removal) error {
 	original, ok := names.ParseDelayed(names.DueToken + "." + r.Line + "." + r.Handle)
 	if !ok {

@@ -53,8 +53,8 @@ func (b *backlog) setTurn(l *lane, turn uint64) {
 	}
 }
 
-// siblings yields all lanes with the same tenant and priority level as l. There can be several, because a job at the
-// default level may name that level or have no priority.
+// siblings yields all lanes with the same tenant and priority level as l. There can be several: overdue jobs that are
+// still scheduled have their own lane, and a job at the default level may name that level or have no priority.
 func (b *backlog) siblings(l *lane) iter.Seq[*lane] {
 	return func(yield func(*lane) bool) {
 		for _, k := range b.heads {

@@ -19,7 +19,7 @@ func (s *Server) InProcessConn() (net.Conn, error) {
 	return c, nil
 }
 
-// maxBuffered is how many bytes may be buffered before a write blocks.
+// maxBuffered is how many bytes may be buffered before a write blocks. An empty buffer accepts a write of any size.
 const maxBuffered = 4 << 20
 
 // bufferedConn is a connection that buffers writes, so that they do not wait for the reader. A goroutine flushes the

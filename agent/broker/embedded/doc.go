@@ -11,8 +11,8 @@
 //
 //   - Only one server writes to a store. The kernel holds a lock on the store's folder, and releases it however the
 //     process ends.
-//   - The bytes written to a connection reach the server in order. At most 4 MiB are buffered, and further writes
-//     block.
+//   - The bytes written to a connection reach the server in order. A write blocks while it would grow a non-empty
+//     buffer beyond 4 MiB.
 //   - [Server.Stop] waits until the server has stopped, and can be called twice.
 //
 // # Non-guarantees

@@ -18,7 +18,8 @@
 // # Guarantees
 //
 //   - [Read] returns the headers as they were published, except that their names are in lower case.
-//   - A malformed header from a plain NATS publisher counts as absent.
+//   - A malformed header from a plain NATS publisher counts as absent. A malformed lock name is the exception;
+//     see [ParseLock].
 //
 // # Non-guarantees
 //

@@ -60,7 +60,7 @@ type Fields struct {
 	Timeout             time.Duration // 0 if the header is missing or invalid
 	BadCost, BadTimeout error         // why the header is invalid
 
-	// Only the queue's leader uses the following fields.
+	// Only the queue's leader acts on the following fields.
 	Plan        string
 	PublishedAt time.Time // set for a job that is or was delayed; zero if unknown
 	ExpiresAt   time.Time // zero if the job has no TTL of its own
@@ -119,7 +119,7 @@ func (f *Fields) read(h nats.Header, set func(name, value string)) {
 			set(strings.ToLower(name), value)
 		}
 	}
-	if IsSourced(h) { // the header refers to jobs of another stream
+	if IsSourced(h) { // the Replace header refers to jobs of the source stream
 		f.Replacement = ""
 	}
 }

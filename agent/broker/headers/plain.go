@@ -41,8 +41,8 @@ func IsDelay(name string) bool {
 	return strings.EqualFold(name, api.HeaderDelay) || strings.EqualFold(name, api.HeaderAt)
 }
 
-// ParseDelay parses a Fairlead-Delay or Fairlead-At header, and returns the job's delay from the time stored. On an
-// error it returns 0.
+// ParseDelay parses a Fairlead-Delay or Fairlead-At header, and returns the job's delay. The delay counts from stored,
+// the time at which the message was stored. On an error it returns 0.
 func ParseDelay(name, value string, stored time.Time) (delay time.Duration, err error) {
 	if strings.EqualFold(name, api.HeaderAt) {
 		var at time.Time

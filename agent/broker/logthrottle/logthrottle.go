@@ -10,7 +10,8 @@ import (
 const (
 	// interval is the minimum time between two log lines with the same message.
 	interval = 30 * time.Second
-	// maxEntries limits how many distinct messages are remembered.
+	// maxEntries limits how many distinct messages are remembered. One more makes the Log forget them all, so a message
+	// can then be logged again early.
 	maxEntries = 256
 )
 

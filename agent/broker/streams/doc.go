@@ -24,7 +24,7 @@
 //     That size is chosen only once.
 //   - Sequence numbers never restart, even if a stream is deleted and created again.
 //   - A missing job stream is not created while the queue's journal records unfinished jobs, unless [Streams.Recreate]
-//     names the queue.
+//     names the queue, [Streams.RecreateAll] is set, or the queue is stored in memory.
 //   - Creating a stream keeps any messages that its server has on disk but failed to load. See [wire.Wire.FindOrMake].
 //   - No change of a definition drops accepted jobs.
 //   - A new event subscription starts with the next event. A changed subscription continues with the first event that

@@ -89,8 +89,8 @@ func mergeSources(have, want []*jetstream.StreamSource) []*jetstream.StreamSourc
 }
 
 // continueSources sets the start sequence of each source in want whose priority level or tenant key has changed, so
-// that it continues at the stream's current position. JetStream would otherwise treat it as a new source. A message
-// that is copied between this read and the stream's update is copied twice.
+// that it continues after the last message that it has copied. JetStream would otherwise treat it as a new source. A
+// message that is copied between the read of that position and the stream's update is copied twice.
 func (s *Streams) continueSources(ctx context.Context, have *jetstream.StreamInfo, want []*jetstream.StreamSource) error {
 	var moved []*jetstream.StreamSource
 	for _, w := range want {

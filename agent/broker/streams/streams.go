@@ -144,7 +144,8 @@ func (p plan) desiredConfig(have jetstream.StreamConfig) (want jetstream.StreamC
 	return want, !reflect.DeepEqual(have, want)
 }
 
-// ErrNotChanged reports that a stream exists, but JetStream rejected the update of its configuration.
+// ErrNotChanged reports that a stream exists, but that JetStream rejected or did not confirm the update of its
+// configuration.
 var ErrNotChanged = errors.New("cannot be changed to match the configuration")
 
 // findOrCreate returns the stream of plan p. It creates a missing stream, unless p.beforeCreate returns an error.

@@ -29,7 +29,7 @@ type Conn struct {
 type clientConn struct {
 	nc         *nats.Conn
 	js         jetstream.JetStream
-	reconnects uint64 // the total of all earlier connections
+	reconnects uint64 // how many reconnects happened before this connection
 }
 
 func newConn(nc *nats.Conn, domain names.Domain) (*Conn, error) {

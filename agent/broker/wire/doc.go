@@ -20,15 +20,19 @@
 // # Guarantees
 //
 //   - The outcome of each request is reported once, even if the connection breaks or the Wire is closed.
-//   - An unsent request is never reported as having an unknown outcome. A sent request is reported as having had no
+//   - An unsent request is never reported as having an unknown outcome. A sent publish is reported as having had no
 //     effect only if the server says so.
 //   - At most 192 deletes and 4,096 writes are in flight. Further ones wait.
-//   - [Wire.Read] and [Wire.Subjects] ask the stream's leader, so they do not show deleted messages. If a replica
-//     supplies the stream info, it is returned together with [ErrLeaderless].
+//   - [Wire.Read] and [Wire.Subjects] ask the stream's leader, so they do not show deleted messages. Only across a
+//     leaf node's link can Read return a message that was just deleted. If a replica supplies the stream info, it is
+//     returned together with [ErrLeaderless].
 //
 // # Non-guarantees
 //
-//   - Only [Wire.Store] and [Wire.Delete] retry a write, because repeating theirs is safe.
+//   - Only [Wire.Store], [Wire.Delete] and [Wire.Overwrite] retry the write or delete of a message, because repeating
+//     theirs is safe.
+//   - [Wire.API] and the calls that use it, such as [Wire.Purge], report a timeout as [ErrUnavailable], although the
+//     request may have taken effect. A delete that times out wraps both that error and [ErrOutcomeUnknown].
 //   - A write to a denied subject fails only half a second after the denial, because the denial may concern another
 //     request.
 //

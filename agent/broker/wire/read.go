@@ -107,7 +107,8 @@ func (w *Wire) readAtLeader(ctx context.Context, stream string, l Look) (*Stored
 }
 
 // API sends body as JSON to the subject "$JS.API." + endpoint, waits up to timeout, and decodes the reply into v. If
-// JetStream replies with an error, API returns an [APIError].
+// JetStream replies with an error, API returns an [APIError]. After a timeout, the error wraps [ErrUnavailable] and
+// [context.DeadlineExceeded], although the request may have taken effect.
 func (w *Wire) API(ctx context.Context, timeout time.Duration, endpoint string, body, v any) error {
 	data, err := json.Marshal(body)
 	if err != nil {

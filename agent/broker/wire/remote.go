@@ -89,14 +89,15 @@ func (w *Wire) locate(ctx context.Context, stream string) (location, error) {
 	return w.cachedLocation(stream), nil
 }
 
-// Local reports whether a stream is known to be in this agent's own cluster. It does not block.
+// Local reports whether a stream is known to be in this agent's own cluster. A stream that allows no direct reads, such
+// as a journal, counts as local wherever it is. Local does not block.
 func (w *Wire) Local(stream string) bool {
 	at := w.cachedLocation(stream)
 	return !at.remote && at.server == w.NC.ConnectedServerName()
 }
 
-// SawSize reports the size of a stored message, including its headers. If the size is close to max_payload, the Wire
-// avoids direct reads of remote streams for a while; see [Wire.DistrustDirect].
+// SawSize tells the Wire the size of a stored message, including its headers. If the size is close to max_payload, the
+// Wire avoids direct reads of remote streams for a while; see [Wire.DistrustDirect].
 func (w *Wire) SawSize(bytes int) {
 	if bytes > directReadOverhead && int64(bytes) > w.MaxPayload()-directReadOverhead {
 		w.DistrustDirect()

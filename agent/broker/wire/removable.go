@@ -24,11 +24,12 @@ type Span struct {
 }
 
 // Removable checks that the server can read the messages at both ends of s. If it returns an error, the caller should
-// retry the removal later.
+// retry the removal later. An unreadable message ([ErrUnreadable]) postpones a stream's removals for up to 20 seconds.
 //
 // It also fails if the reads take longer than [AnswerWait], because the stream may have been restored since the caller
-// examined it. After that error, or any other except [ErrUnreadable], the next call allows the removal without a check.
-// A remote stream with users' messages is never checked, because reading a large message can close the link to it.
+// examined it. After that error, or any other except ErrUnreadable, the next call allows the removal without a check,
+// unless those 20 seconds are still running. A remote stream with users' messages is never checked, because reading a
+// large message can close the link to it.
 func (w *Wire) Removable(ctx context.Context, stream string, s Span) error {
 	if w.holds.expire(stream, time.Now()) {
 		return nil

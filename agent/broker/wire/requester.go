@@ -46,8 +46,9 @@ func newRequester(nc *Conn, limit int, timeout time.Duration) (*Requester, error
 }
 
 // Do sends the request m, or queues it if too many are in flight. done is called exactly once, possibly before Do
-// returns, and must not block. It receives the reply or an error. The error is [ErrUnavailable] if m was not sent or
-// had no responders, and [ErrOutcomeUnknown] if m was sent but not answered.
+// returns, and must not block. It receives the reply or an error. The error wraps [ErrUnavailable] if m was not sent,
+// was denied or had no responders. It is [ErrOutcomeUnknown] if m was sent but not answered, and [ErrClosed] if the
+// Wire was already closed.
 func (r *Requester) Do(m *nats.Msg, done func(*nats.Msg, error)) {
 	r.mu.Lock()
 	if r.closed {

@@ -40,7 +40,7 @@ func Wait(bytes int64) time.Duration {
 type Wire struct {
 	NC *Conn
 	JS JetStream
-	// Writes sends the publishes and acknowledgements that JetStream confirms. Up to 4,096 are in flight.
+	// Writes sends the publishes that JetStream confirms. Up to 4,096 are in flight.
 	Writes *Requester
 
 	deleteSlots   chan struct{} // a semaphore for the deletes in flight
@@ -102,7 +102,7 @@ func (w *Wire) Disconnected() {
 // Close fails all writes, and refuses later ones. It can be called twice. The caller closes the connection.
 func (w *Wire) Close() { w.Writes.close() }
 
-// ReconnectDelay returns the backoff before the given try. It starts at 50 ms and doubles up to 1 s, with 25% jitter
+// ReconnectDelay returns the backoff before the given try. It is 50 ms for try 0 and doubles up to 1 s, with 25% jitter
 // either way. The cap is low because an ordered queue makes no progress after an outage until the first agent has
 // reconnected.
 func ReconnectDelay(try int) time.Duration {

@@ -54,7 +54,7 @@ func (w *World) Parse(s *wire.Stored) *queue.Message {
 	}
 	w.warnIfKeyFromIgnored(&def, q, s.Header)
 	if ttl := def.TTL; ttl > 0 && q.Expires.IsZero() {
-		q.Expires, q.ByQueue = s.Time.Add(ttl), true // from a plain NATS publisher, or older than the queue's TTL
+		q.Expires, q.ByQueue = s.Time.Add(ttl), true // from a plain NATS publisher, or stored before the queue had a TTL
 	}
 	return q
 }

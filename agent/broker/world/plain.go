@@ -16,9 +16,9 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// applyPlainHeaders handles a message that was published directly to NATS. It applies to m the Fairlead-* headers that
-// an agent would have translated before storing the message, such as a delay or a TTL. It logs a warning for each
-// header that has no effect. The message is delivered either way.
+// applyPlainHeaders applies to m the Fairlead-* headers that an agent would have translated before storing the message,
+// such as a delay or a TTL. Only a message that was published directly to NATS still has those. It logs a warning for
+// each header that has no effect. The message is delivered either way.
 func (w *World) applyPlainHeaders(def *config.Queue, m *queue.Message, h nats.Header) {
 	var ttl time.Duration
 	for name, values := range h {

@@ -214,8 +214,9 @@ func (w *World) endRead(id uint64, ended bool, err error) {
 	}
 }
 
-// completeRead verifies the messages of x, and passes them to its callback. If the read seems to have reached the end
-// but a lagging replica may have answered, it first asks the stream's leader for the next message.
+// completeRead verifies the messages of x, and passes them to its callback. If the read seems to have reached the end,
+// it first asks the stream's leader for the next message, because a mirror or a lagging replica may have answered. It
+// skips that request only if the read returned messages and the stream has one replica.
 func (w *World) completeRead(x *pendingRead, ended bool, err error) {
 	size := 0
 	for _, m := range x.messages {
