@@ -29,9 +29,10 @@ var errOwnWithdrawn = wire.Explain(wire.ErrOutcomeUnknown, "a job with this id w
 // resolveDuplicate handles the message m, which JetStream has rejected because an earlier message had the same id. It
 // returns a duplicate receipt, or stores the job after all.
 //
-// JetStream does not know whether the earlier job was withdrawn (cancelled or purged), so resolveDuplicate asks the
-// queue's leader. If it was, the message is stored under a new id that is derived from the withdrawn job's sequence.
-// That is safe with concurrent publishers: they all derive the same id, so JetStream stores only one of their jobs.
+// JetStream does not know whether the earlier job was withdrawn (cancelled, purged, evicted or expired), so
+// resolveDuplicate asks the queue's leader. If it was, the message is stored under a new id that is derived from the
+// withdrawn job's sequence. That is safe with concurrent publishers: they all derive the same id, so JetStream stores
+// only one of their jobs.
 func (j *publishOp) resolveDuplicate(m *nats.Msg, ack wire.PubAck) (Receipt, error) {
 	s, err := j.awaitIDStatus(m, ack.Sequence)
 	if err != nil {

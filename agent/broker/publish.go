@@ -94,7 +94,8 @@ type Receipt struct {
 // only once. Publish also waits briefly for a stream that was just created.
 //
 // Errors wrap [names.ErrInvalidKey], [wire.ErrTooLarge], [wire.ErrQueueFull], [wire.ErrStoreFull],
-// [wire.ErrUnavailable] or [wire.ErrOutcomeUnknown]. Only after the last of these may the job have been stored.
+// [wire.ErrUnavailable] or [wire.ErrOutcomeUnknown]. Only after the last of these may the job have been stored. A job
+// with a lock or with [api.DedupUnfinished] can also get an [api.Error], if the queue's leader cannot accept it now.
 func (c *Client) Publish(ctx context.Context, q config.Queue, p Publication) (Receipt, error) {
 	p.single = true
 	r, err := wire.Await(ctx, func(done func(Receipt, error)) { c.PublishAsync(q, p, done) })

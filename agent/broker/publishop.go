@@ -194,8 +194,8 @@ func (j *publishOp) write(m *nats.Msg) writeResult {
 
 // send sends m without blocking, and calls then with the result.
 //
-// If the result means that the message may be sent again, send first blocks the lane's later publishes. Responses
-// arrive in the order of the writes, so the publishes that are sent again keep their order too.
+// If the result means that the message may be sent again, send holds back the lane's later publishes before it calls
+// then. Responses arrive in the order of the writes, so the publishes that are sent again keep their order too.
 func (j *publishOp) send(m *nats.Msg, then func(writeResult)) {
 	switch {
 	case j.isDelayed():
@@ -226,7 +226,8 @@ func (j *publishOp) complete(m *nats.Msg, w writeResult) (Receipt, error) {
 	if w.delayed.Handle != "" {
 		return j.completeDelayed(m, w)
 	}
-	// Any other message has a generated id, so it can only be a duplicate of its own first write.
+	// Only a stand-in or a job with a dedup window can be a duplicate of another job. Any other message has a generated
+	// id, so it can only be a duplicate of its own first write.
 	duplicate := w.ack.Duplicate && (isStandIn(m.Header) || headers.HasWindow(m.Header))
 	if duplicate && j.c.Lead != nil {
 		return j.resolveDuplicate(m, w.ack)

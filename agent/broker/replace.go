@@ -104,8 +104,8 @@ func (j *publishOp) storeVersion(r *queue.Replacement, since time.Time) (Receipt
 }
 
 // writeVersion stores the job with the replacement r in a header. If j.Within is set, it shortens the job's delay so
-// that the job is due at most that long after since. If idTaken is true, another message has the job's id, so the job
-// gets a generated message id.
+// that the job is due at most that long after since. If that time has already passed, the limit counts from r.Since
+// instead. If idTaken is true, another message has the job's id, so the job gets a generated message id.
 func (j *publishOp) writeVersion(r *queue.Replacement, since time.Time, idTaken bool) (Receipt, error) {
 	latest := since.Add(j.Within)
 	if !latest.After(r.Since) { // the first version's wait is over, or this is the first

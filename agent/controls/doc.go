@@ -26,8 +26,8 @@
 //   - Agents that have seen the same records have the same state, in whatever order the records of different controls
 //     arrived.
 //   - Controls survive restarts of agents and of the server.
-//   - Tenants' records never fill a bucket that has a size limit: new ones get [ErrNoRoom]. Existing ones can still be
-//     changed and unset.
+//   - When a bucket with a size limit is nearly full, new records of tenants get [ErrNoRoom]. Existing ones can still
+//     be changed and unset.
 //   - A tenant's key never appears unencoded in a record's name.
 //   - While the bucket cannot be read, the last known controls apply.
 //

@@ -186,7 +186,7 @@ func (s *Store) put(ctx context.Context, record string, v value) (api.Said, erro
 }
 
 // Unset removes the control in the named record, and blocks until the deletion is stored. Removing a control that is
-// not set has no effect. It returns the same errors as [Store.Set].
+// not set has no effect. It returns the same errors as [Store.Set], except that it never returns [ErrNoRoom].
 func (s *Store) Unset(ctx context.Context, record string) error {
 	if errors.Is(s.checkCapacity(ctx, record), ErrNoRoom) {
 		return nil // the record does not exist, and a delete marker would use space

@@ -26,10 +26,11 @@ type ownQueue struct {
 // peer is another agent, as its last heartbeat described it.
 type peer struct {
 	heartbeat heartbeat
-	changed   time.Time // when its heartbeat last changed, by this agent's clock
-	live      bool
-	revision  uint64 // the revision of its heartbeat record
-	checksum  uint64
+	// changed is when its heartbeat was last rewritten or confirmed by the relay, by this agent's clock.
+	changed  time.Time
+	live     bool
+	revision uint64 // the revision of its heartbeat record
+	checksum uint64
 }
 
 // staleAtLocked returns the time at which a peer counts as gone, unless another heartbeat arrives. That is StaleAfter
@@ -42,9 +43,10 @@ func (g *Group) staleAtLocked(p *peer) time.Time {
 	return p.changed.Add(limit)
 }
 
-// review marks stale peers as gone, and puts this agent's definitions in force where the rules call for that. It runs
-// after a heartbeat has been stored. began is when that write started, and generation is the value of g.generation at
-// that time.
+// review marks stale peers as gone, and puts this agent's definitions in force where the rules call for that. It skips
+// both steps while this agent follows the relay. It also deletes the unused parts of large definitions. It runs after a
+// heartbeat has been stored. began is when that write started, and generation is the value of g.generation at that
+// time.
 //
 // The stored heartbeat makes both steps safe. First, it proves that the mirror has everything that was stored before
 // began. Without that, an agent that has just started, or whose watch has stalled, would consider live agents gone.

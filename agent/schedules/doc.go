@@ -14,6 +14,6 @@
 //
 //   - A job is published twice if its leader dies between storing the job and writing the record, and no agent leads
 //     until the dedup window is over.
-//   - Nothing is published while the bucket cannot be read. If the bucket is deleted while no agent runs, missed jobs
-//     are not published.
+//   - Nothing is published until the bucket has been read once. If the bucket is deleted while no agent runs, missed
+//     jobs are not published.
 package schedules

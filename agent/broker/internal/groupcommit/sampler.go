@@ -67,7 +67,8 @@ func (g *sampler) finish(now time.Time, err error) {
 // which starts a timer or sends the sample. It returns nil while it waits for more writes.
 func (w *Writer) sampleLocked() func() {
 	switch {
-	// With more writes in flight, the burst has already been sent, and a limit would come too late.
+	// Before the first measurement, start to limit the writes in flight. If more than busyWrites are in flight already,
+	// a limit would come too late.
 	case !w.sizer.known && !w.cautiousLocked() && w.singles <= busyWrites:
 		w.sampler.cautionEnds, w.sizer.quick = w.stream.Now().Add(cautionTime), 0
 		release := func() { w.updateAndSend(func() {}) }

@@ -30,7 +30,8 @@ type unknownOutcome struct {
 	answers    []answer
 	failure    error // the error of the first write that failed
 	abandonErr error // the error of the first attempt to abandon the group
-	partial    bool  // a write was not a duplicate, so the group was not stored whole
+	// partial is true if a resent write was stored anew or failed, so the group is not known to be stored whole.
+	partial bool
 }
 
 type answer struct {
@@ -85,8 +86,12 @@ func (x *write) answer(ack wire.PubAck, err error) {
 }
 
 // addResult calls record under the lock to store one pending result. After the last result, it answers all writes of
-// the group. A write gets [wire.ErrOutcomeUnknown] if it failed, or if it was a duplicate and another write failed. All
-// writes get that error if the group was not stored whole and could not be abandoned.
+// the group. A write gets [wire.ErrOutcomeUnknown] in three cases:
+//
+//   - Its resend failed. The group may have stored it anyway.
+//   - It was a duplicate, and another write failed. It may belong to a first part that the server has not synced.
+//   - Not all writes were duplicates, and the first attempt to abandon the group failed. The server may add the rest of
+//     the group when it restarts.
 func (d *unknownOutcome) addResult(record func()) {
 	d.mu.Lock()
 	record()

@@ -28,6 +28,7 @@
 // # Non-guarantees
 //
 //   - Writes are sent without waiting for earlier answers. A write that is refused, or turns out to need a second
-//     attempt, can therefore be overtaken by writes that were already sent.
+//     attempt, can therefore be overtaken by writes that were already sent. A write counts as sent once it is passed
+//     to the [Writer], even if it still waits there.
 //   - There is no order between agents.
 package lanes

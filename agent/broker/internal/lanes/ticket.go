@@ -81,9 +81,9 @@ func (t *Ticket) currentTurn() <-chan struct{} {
 	return t.turn
 }
 
-// Hold blocks the later ordered publishes of the lane until a matching call of [Ticket.Release]. A ticket that did not
-// take the fast path in [Path.Arrive] starts with one hold. Hold does nothing for an unordered publish, and returns
-// immediately.
+// Hold makes the later ordered publishes of the lane wait until a matching call of [Ticket.Release]. A ticket that did
+// not take the fast path in [Path.Arrive] starts with one hold. Hold never blocks its caller, and does nothing for an
+// unordered publish.
 func (t *Ticket) Hold() {
 	t.path.mu.Lock()
 	defer t.path.mu.Unlock()

@@ -18,7 +18,8 @@ const (
 	rowsPerStep = 4096
 	// minScanGap is the number of missing messages from which a headers-only consumer is cheaper than single reads.
 	minScanGap = 8
-	// scanPause is how long messages are read one by one after the server has refused a consumer.
+	// scanPause is how long a catch-up reads messages one by one after a consumer has finished, or has failed without
+	// delivering a message.
 	scanPause = 10 * time.Second
 	// maxEarlyNotices limits the notifications of new messages that are buffered while the index catches up.
 	maxEarlyNotices = 1 << 16

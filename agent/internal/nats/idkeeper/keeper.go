@@ -74,9 +74,9 @@ func (k *Keeper) Upkeep(now time.Time) {
 // how many jobs it cancelled, and the sequences of the jobs that have entered the queue in the meantime. It runs
 // outside the event loop.
 //
-// The leader remembers only for [delayed.Memory] that a delayed job has ended or entered the queue. Acting on an older
-// read could end a job twice. In that case CancelDelayed changes nothing, and returns [follow.ErrAskAgain] so that the
-// query starts again.
+// The leader remembers only for [delayed.Memory] that a delayed job has ended or entered the queue. If began is longer
+// ago than that, cancelling could end a job twice. CancelDelayed then changes nothing, and returns [follow.ErrAskAgain]
+// so that the query starts again.
 func (k *Keeper) CancelDelayed(jobs []queue.DelayedJob, began time.Time) (cancelled int, entered []uint64, err error) {
 	var ended int
 	var seqs []uint64

@@ -13,12 +13,14 @@ import (
 )
 
 // Reserve ensures that an id has only one unfinished job. It returns that job if it exists. Otherwise it returns nil,
-// and the publish that by identifies may store a job. Other publishers then get [follow.ErrAskAgain] until
-// [Keeper.Release] is called. It runs outside the event loop.
+// and the publish named by may store a job. Other publishers then get [follow.ErrAskAgain] until [Keeper.Release] is
+// called, or until the reservation expires after [ids.ReservedFor]. The reservation also stays if the search fails.
+// Reserve runs outside the event loop.
 //
 // The id is reserved before the search begins, and the search first syncs the index with the streams. It therefore
-// finds the job of every publisher that held the reservation earlier. The caller must commit to the journal before it
-// answers the publisher. A successful commit also proves that no other leader has ended the job.
+// finds every job that an earlier publisher stored while it held the reservation. The caller must commit to the journal
+// before it answers the publisher. If a job was found, a successful commit also proves that no other leader has ended
+// it.
 func (k *Keeper) Reserve(key, id, by string, deadline time.Time) (*api.Job, error) {
 	name, err := nameOf(key, id)
 	if err != nil {

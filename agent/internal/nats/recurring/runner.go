@@ -14,8 +14,8 @@ import (
 const (
 	// pollInterval is how often a runner checks whether this agent leads the queue, and which schedules have changed.
 	pollInterval = 500 * time.Millisecond
-	// stopGrace is how long running ticks may continue when the agent stops, so that they can record the jobs they have
-	// published.
+	// stopGrace is how long running ticks may continue when the agent stops or no longer leads, so that they can record
+	// the jobs they have published.
 	stopGrace = time.Second
 	// rebuildInterval is the minimum time between two rebuilds of the timetable.
 	rebuildInterval = time.Minute
@@ -131,7 +131,8 @@ func (t *term) finish(cancel context.CancelFunc) {
 	}
 }
 
-// wallClock returns the time without its monotonic reading, because ticks follow the wall clock when that is set.
+// wallClock returns the current time without its monotonic reading, so that ticks follow any adjustment of the system
+// clock.
 func wallClock() time.Time { return time.Now().UTC() }
 
 // poll applies the source's changes to the timetable, and reports the source's state. It rebuilds the timetable if the

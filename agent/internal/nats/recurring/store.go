@@ -168,8 +168,12 @@ func (s *Store) putOnce(ctx context.Context, def *config.Queue, wanted Schedule)
 }
 
 // creationCondition returns the compare-and-set headers with which to create a schedule, or [ErrTooMany] if the tenant
-// has reached limit. A limit of 0 means no limit. Near the limit, the headers require that none of the tenant's
-// schedules has been written since they were counted, so concurrent creations cannot exceed the limit.
+// has reached limit. A limit of 0 means no limit. It returns [wire.ErrConflict] if it finds that the schedule exists by
+// now.
+//
+// Within limitMargin of the limit, the headers require that none of the tenant's schedules has been written since they
+// were counted, so only one of several concurrent creations succeeds. Further below, they require only that this
+// schedule does not exist. More than limitMargin concurrent creations can therefore exceed the limit.
 func (s *Store) creationCondition(ctx context.Context, ref timetable.Ref, limit int64) (nats.Header, error) {
 	if limit == 0 {
 		return wire.ExpectLast(0), nil

@@ -21,8 +21,9 @@ import (
 )
 
 const (
-	// writeTimeout is how long the journal waits for a history write. An ack with an output can then wait as long
-	// again. The sum stays well below the time after which agents replace an unresponsive leader.
+	// writeTimeout is how long the journal, or the delivery of a job, waits for a history write. An ack with an output
+	// can wait as long again after the journal. The sum stays well below the time after which agents replace an
+	// unresponsive leader.
 	writeTimeout = 500 * time.Millisecond
 	// retryDelay is the pause after a failed history write.
 	retryDelay = time.Second
@@ -70,8 +71,8 @@ type writeWaiter struct {
 }
 
 // record buffers an entry for the next history write. It drops the entry if the queue has no history, or if the buffer
-// is full while the history is slow or failing. Every entry except a start must be stored before the journal's next
-// record.
+// is full while the history is slow or failing. The journal's next record waits for every entry except a start; see
+// [Tracker.Before].
 func (t *Tracker) record(e history.Entry) {
 	r := &t.recorder
 	switch {
@@ -90,7 +91,8 @@ func (t *Tracker) record(e history.Entry) {
 }
 
 // Before starts to write the pending history entries, and calls proceed when the journal may write all decisions made
-// so far.
+// so far. It waits at most half a second, and does not wait for a history that is slow or failing. It also waits for
+// the markers of withdrawn delayed jobs; see [idkeeper.Keeper.WriteMarks].
 //
 // The journal waits for the entries of ends and failures, because it does not keep their details. If it went first, a
 // leader that died between the two writes would leave a finished job without its output. The journal does not wait for
