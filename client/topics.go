@@ -87,21 +87,21 @@ func (s *Subscription) Next() (Broadcast, error) {
 
 // readLine reads and decodes the next line of the subscription. It fails if nothing, not even a ping, arrives within
 // streamTimeout.
-func (s *Subscription) readLine() (readLine api.TopicLine, err error) {
+func (s *Subscription) readLine() (line api.TopicLine, err error) {
 	defer time.AfterFunc(streamTimeout, func() { _ = s.body.Close() }).Stop()
 	if !s.lines.Scan() {
 		if err = s.lines.Err(); err == nil {
 			err = errors.New("the subscription ended")
 		}
-		return readLine, s.client.transportError(s.ctx, err)
+		return line, s.client.transportError(s.ctx, err)
 	}
-	if err := json.Unmarshal(s.lines.Bytes(), &readLine); err != nil {
+	if err := json.Unmarshal(s.lines.Bytes(), &line); err != nil {
 		if !s.lines.Scan() { // the connection broke in the middle of the line
-			return readLine, s.client.transportError(s.ctx, io.ErrUnexpectedEOF)
+			return line, s.client.transportError(s.ctx, io.ErrUnexpectedEOF)
 		}
-		return readLine, s.client.protocolError("subscription: %w", err)
+		return line, s.client.protocolError("subscription: %w", err)
 	}
-	return readLine, nil
+	return line, nil
 }
 
 // Close ends the subscription. It is safe to call Close twice.

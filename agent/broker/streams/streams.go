@@ -137,7 +137,7 @@ func (p plan) newConfig() jetstream.StreamConfig {
 
 // desiredConfig applies the plan to the configuration have. It returns the result, and whether the result differs from
 // have.
-func (p plan) desiredConfig(have jetstream.StreamConfig) (want jetstream.StreamConfig, desiredConfig bool) {
+func (p plan) desiredConfig(have jetstream.StreamConfig) (want jetstream.StreamConfig, differs bool) {
 	want = have
 	p.configure(&want)
 	p.size.apply(&want)

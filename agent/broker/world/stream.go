@@ -168,9 +168,9 @@ func (w *World) askSource(ctx context.Context, stream string, at time.Time) (sou
 // for up to about 700 messages, and grows to 128 at 4,096. A low limit leaves the server free for publishes and reads,
 // but cannot keep up with a flood, especially over a network.
 func deleteConcurrency(total int) int {
-	const minLimit, maxBytes, maxLimitAt = 4, 128, 4096
+	const minLimit, maxLimit, maxLimitAt = 4, 128, 4096
 	n := min(total, maxLimitAt)
-	return max(n*n/(maxLimitAt*maxLimitAt/maxBytes), minLimit)
+	return max(n*n/(maxLimitAt*maxLimitAt/maxLimit), minLimit)
 }
 
 // Remove implements [leader.World]. It purges and deletes the messages that op names from the queue's stream.

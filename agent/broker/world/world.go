@@ -191,24 +191,24 @@ func (w *World) handleNoResponders(last uint64) {
 
 // dispatchAnswer passes the leader's answer to the callback of the request id. A nil answer is a wake-up, for which it
 // calls the request's work function instead.
-func (w *World) dispatchAnswer(id uint64, dispatchAnswer *leader.Answer) {
+func (w *World) dispatchAnswer(id uint64, answer *leader.Answer) {
 	a := w.pending[id]
 	switch {
 	case a == nil:
-	case dispatchAnswer == nil:
+	case answer == nil:
 		if a.work != nil { // a wake-up can overtake an answer that waits for the journal
 			a.work()
 		}
 	case a.done != nil:
 		done := a.done
 		a.done = nil
-		if a.work == nil || a.wakeupSlot < 0 || a.wakeupSlot == 0 && dispatchAnswer.State != leader.Dry {
+		if a.work == nil || a.wakeupSlot < 0 || a.wakeupSlot == 0 && answer.State != leader.Dry {
 			delete(w.pending, id)
 		} else {
 			delete(w.pending, w.wakeupIDs[a.wakeupSlot])
 			w.wakeupIDs[a.wakeupSlot] = id
 		}
-		w.fetchLargePayloads(dispatchAnswer, func() { done(dispatchAnswer, nil) })
+		w.fetchLargePayloads(answer, func() { done(answer, nil) })
 	}
 }
 

@@ -52,17 +52,17 @@ func (s *Stream) MaxAge(ctx context.Context) (age time.Duration, known bool) {
 
 // firstEvent returns the first event at or after sequence from that matches the queue's subscription, or nil if there
 // is none.
-func (s *Stream) firstEvent(ctx context.Context, q *config.Queue, from uint64) (firstEvent *wire.Stored, err error) {
+func (s *Stream) firstEvent(ctx context.Context, q *config.Queue, from uint64) (first *wire.Stored, err error) {
 	for _, pattern := range q.Subscribe {
 		event, err := s.Wire.Read(ctx, s.Names.EventStream(), wire.Look{Seq: from, Filter: s.Names.EventFilter(pattern)})
 		if err != nil {
 			return nil, err
 		}
-		if event != nil && (firstEvent == nil || event.Seq < firstEvent.Seq) {
-			firstEvent = event
+		if event != nil && (first == nil || event.Seq < first.Seq) {
+			first = event
 		}
 	}
-	return firstEvent, nil
+	return first, nil
 }
 
 // countEvents returns how many events at or after sequence from match the queue's subscription. It creates a temporary

@@ -220,14 +220,14 @@ func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) ti
 
 // publishTick publishes the job for a tick, or skips the tick if the schedule must wait for an unfinished earlier job.
 // It records the result in s.Progress, and returns false if the tick has to be retried.
-func (t *term) publishTick(ctx context.Context, def *config.Queue, s *Schedule, publishTick time.Time) bool {
-	last, err := t.unfinishedTick(ctx, def, s, publishTick)
+func (t *term) publishTick(ctx context.Context, def *config.Queue, s *Schedule, tick time.Time) bool {
+	last, err := t.unfinishedTick(ctx, def, s, tick)
 	if err == nil && last.IsZero() {
-		last, err = publishTick, t.Publish(ctx, def, s, s.JobID(publishTick))
+		last, err = tick, t.Publish(ctx, def, s, s.JobID(tick))
 	}
 	switch {
 	case err == nil:
-		s.Progress = timetable.Progress{Through: publishTick, Last: last}
+		s.Progress = timetable.Progress{Through: tick, Last: last}
 	case ctx.Err() == nil: // otherwise the term has ended, which is no fault of the schedule
 		t.Warn("a schedule cannot publish its job; trying again", "queue", def.Name, "key", s.Key, "schedule", s.Name, "error", err)
 		s.Progress.Error, s.Progress.Refused = fmt.Sprintf("%.400s", err.Error()), errors.Is(err, ErrRefused)
