@@ -18,10 +18,10 @@ var ErrTooLong = errors.New("the value is too long")
 //
 // Find returns [ErrTooLong] if the value is longer than maxBytes, and [ErrTooDeep] if the text is nested too deeply.
 func Find(text []byte, path string, maxBytes int) (string, error) {
+	text = bytes.TrimPrefix(text, []byte(parse.ByteOrderMark))
 	if Deeper(text, MaxDepth) { // check this first, because validation is recursive
 		return "", ErrTooDeep
 	}
-	text = bytes.TrimPrefix(text, []byte(parse.ByteOrderMark))
 	if !gjson.ValidBytes(text) {
 		if text = withoutNonFinite(text); !gjson.ValidBytes(text) {
 			return "", nil
