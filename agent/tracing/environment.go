@@ -124,7 +124,7 @@ func (e environment) get(name string) string {
 // tracingEnabled reports whether the environment turns tracing on.
 func (e environment) tracingEnabled() bool {
 	exporter := e.get("OTEL_TRACES_EXPORTER")
-	return !strings.EqualFold(e.get("OTEL_SDK_DISABLED"), "true") && exporter != "none" && (exporter != "" || e.get("ENDPOINT") != "")
+	return !strings.EqualFold(e.get("OTEL_SDK_DISABLED"), "true") && !strings.EqualFold(exporter, "none") && (exporter != "" || e.get("ENDPOINT") != "")
 }
 
 // check validates the settings in list that have a value. It returns one error that names all the invalid variables, or

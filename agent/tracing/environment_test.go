@@ -20,6 +20,7 @@ func TestOffByDefault(t *testing.T) {
 		"nothing":          {},
 		"empty":            {"OTEL_EXPORTER_OTLP_ENDPOINT": ""},
 		"a service's name": {"OTEL_SERVICE_NAME": "x", "OTEL_TRACES_SAMPLER": "always_on"},
+		"NONE":             {"OTEL_TRACES_EXPORTER": "NONE"},
 		"none":             {"OTEL_TRACES_EXPORTER": "none", "OTEL_EXPORTER_OTLP_ENDPOINT": "http://127.0.0.1:4318"},
 		"disabled":         {"OTEL_SDK_DISABLED": "TRUE", "OTEL_TRACES_EXPORTER": "otlp"},
 	} {
