@@ -152,6 +152,7 @@ func TestWhatIsShown(t *testing.T) {
 
 		all, text := scrape(t, m)
 		want(t, all, 1, "fairlead_published_total", "queue=jobs", "result=stored")
+		want(t, all, 0, "fairlead_held_back_messages", "queue=jobs", "reason=lock")
 		want(t, all, 1, "fairlead_published_total", "queue=jobs", "result=duplicate")
 		want(t, all, 1, "fairlead_published_total", "queue=jobs", "result=queue_full")
 		want(t, all, 1, "fairlead_published_total", "queue=jobs", "result=failed")
