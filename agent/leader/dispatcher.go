@@ -193,8 +193,8 @@ func (l *leader) commitTake(t *pendingTake, empty bool) {
 		return
 	}
 	deliver := func() { l.awaitContent(t, send) }
-	if recorder, ok := l.tracker.(StartRecorder); ok && len(t.taken) > 0 {
-		deliver = recorder.AfterStarts(deliver)
+	if observer, ok := l.tracker.(Observer); ok && len(t.taken) > 0 {
+		deliver = observer.AfterStarts(deliver)
 	}
 	l.commit(deliver)
 }

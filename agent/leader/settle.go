@@ -26,10 +26,14 @@ func (l *leader) handleSettle(r *Request, reply func(*Answer)) {
 	l.q.Heard(now, r.Boot)
 	v := &settleReply{l: l, list: r.Settle, statuses: make([]queue.Status, len(r.Settle)), reply: reply}
 	timed := !l.fleet.lacks(r.Boot, journal.FeatureIsolation)
+	settle := l.q.Settle
+	if _, observes := l.tracker.(Observer); l.tracker != nil && !observes {
+		settle = l.tracker.Settle
+	}
 	for i := range r.Settle {
 		s := &r.Settle[i]
 		s.Timed = timed && s.Boot == r.Boot
-		status := l.q.Settle(now, s)
+		status := settle(now, s)
 		switch {
 		case status == queue.AlreadySettled && l.m.isDisabled(ruleAckOwner):
 			status = queue.OK

@@ -19,9 +19,7 @@ type Tracker interface {
 	Interrupted()
 	// Heard records that the id incarnation belongs to a run of the agent with the id agent.
 	Heard(now time.Time, incarnation, agent string)
-	// Settle is [queue.Queue.Settle].
-	//
-	// Deprecated: The leader settles with the queue itself, and a tracker sees each settlement in a [queue.Transition].
+	// Settle passes s to [queue.Queue.Settle], and records its output. The leader does not call it on an [Observer].
 	Settle(now time.Time, s *queue.Settlement) queue.Status
 	// Secure wraps answer, the reply to settlements that were just decided, so that it waits until their outputs are
 	// stored. It may change the entries of statuses.
@@ -47,10 +45,13 @@ type Tracker interface {
 	Stop()
 }
 
-// StartRecorder is an optional interface for a [Tracker] whose Before does not wait until job starts are in the
-// history. The leader delays the delivery of those jobs instead, so the history and the journal can be written in
-// parallel. It is a separate interface so that existing implementations of Tracker keep compiling.
-type StartRecorder interface {
+// Observer is a [Tracker] that stays out of a job's way, as the agent's own tracker does. It is a separate interface so
+// that existing implementations of Tracker keep working.
+//
+// An Observer learns of each settlement from a [queue.Transition], so the leader settles with the queue directly. Its
+// Before does not wait until job starts are in the history. The leader delays the delivery of those jobs instead, so
+// the history and the journal can be written in parallel.
+type Observer interface {
 	// AfterStarts wraps deliver, the answer to a take that was just decided, so that it waits until the history has
 	// recorded the starts of its jobs. The wait lasts half a second at most.
 	AfterStarts(deliver func()) func()

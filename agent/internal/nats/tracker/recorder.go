@@ -67,7 +67,9 @@ type recorder struct {
 type writeWaiter struct {
 	entry    uint64
 	deadline time.Time
-	then     func(written bool)
+	// impatient is true if the callback also goes on as soon as the history counts as slow.
+	impatient bool
+	then      func(written bool)
 }
 
 // record buffers an entry for the next history write. It drops the entry if the queue has no history, or if the buffer
@@ -105,7 +107,7 @@ func (t *Tracker) Before(proceed func()) {
 	t.whenWrittenOrSlow(t.recorder.gate, proceed)
 }
 
-var _ leader.StartRecorder = (*Tracker)(nil)
+var _ leader.Observer = (*Tracker)(nil)
 
 // AfterStarts delays a delivery until the history has stored the starts of its jobs. It returns a function that calls
 // deliver once all entries recorded before the call of AfterStarts are stored. That function waits at most half a
@@ -126,7 +128,7 @@ func (t *Tracker) whenWrittenOrSlow(mark uint64, then func()) {
 		then()
 		return
 	}
-	t.whenWritten(mark, func(bool) { then() })
+	t.addWaiter(writeWaiter{entry: mark, impatient: true, then: func(bool) { then() }})
 }
 
 // whenRecorded calls then once all history entries recorded so far are stored. written is false if the write has failed
@@ -136,12 +138,18 @@ func (t *Tracker) whenRecorded(then func(written bool)) { t.whenWritten(t.record
 // whenWritten calls then(true) once the history entries up to the number mark are stored, and starts a write if needed.
 // It calls then(false) if a write fails, if the previous write has failed, or after writeTimeout.
 func (t *Tracker) whenWritten(mark uint64, then func(written bool)) {
+	t.addWaiter(writeWaiter{entry: mark, then: then})
+}
+
+// addWaiter gives w its deadline and starts a write. If there is nothing to wait for, it calls w back at once.
+func (t *Tracker) addWaiter(w writeWaiter) {
 	r := &t.recorder
-	if r.written >= mark || r.failure != nil {
-		then(r.written >= mark)
+	if r.written >= w.entry || r.failure != nil {
+		w.then(r.written >= w.entry)
 		return
 	}
-	r.waiters = append(r.waiters, writeWaiter{mark, time.Now().Add(writeTimeout), then})
+	w.deadline = time.Now().Add(writeTimeout)
+	r.waiters = append(r.waiters, w)
 	t.armWaiterTimer()
 	t.flush()
 }
@@ -160,12 +168,14 @@ func (t *Tracker) armWaiterTimer() {
 }
 
 // releaseWaiters calls back the waiters whose entries are stored or whose deadline has passed. After a failed write it
-// calls back all waiters. It marks the history as slow if a waiter's entries are still unwritten.
+// calls back all waiters. It marks the history as slow if a waiter's entries are still unwritten. It then also
+// calls back the impatient waiters, because later deliveries no longer wait and would overtake them.
 func (t *Tracker) releaseWaiters() {
 	r, now := &t.recorder, time.Now()
+	timedOut := slices.ContainsFunc(r.waiters, func(w writeWaiter) bool { return r.written < w.entry && !now.Before(w.deadline) })
 	var released []writeWaiter
 	r.waiters = slices.DeleteFunc(r.waiters, func(w writeWaiter) bool {
-		over := r.written >= w.entry || r.failure != nil || !now.Before(w.deadline)
+		over := r.written >= w.entry || r.failure != nil || !now.Before(w.deadline) || timedOut && w.impatient
 		if over {
 			released = append(released, w)
 		}

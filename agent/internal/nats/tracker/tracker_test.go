@@ -2,6 +2,7 @@ package tracker
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -100,6 +101,24 @@ func TestTheDeliveryWaitsForAStartAndTheJournalForAnEnd(t *testing.T) {
 
 	if got, want := strings.Join(order, " "), "journal history delivery history journal"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestDeliveriesKeepTheirOrderWhenTheHistoryTurnsSlow(t *testing.T) {
+	tracker := newOfflineTrackerFor(t, config.Queue{Name: "q", Levels: 1, History: &config.History{}})
+	tracker.recorder.writing = true // the write never ends
+	var delivered []uint64
+	start := func(seq uint64) {
+		tracker.onTransition(queue.Transition{Seq: seq, Op: &journal.Op{Kind: journal.Out, Seq: seq, Attempt: 1}, Message: &queue.Message{Seq: seq}})
+		tracker.AfterStarts(func() { delivered = append(delivered, seq) })()
+	}
+	start(1)
+	start(2)
+	tracker.recorder.waiters[0].deadline = time.Now()
+	tracker.releaseWaiters()
+	start(3)
+	if !slices.Equal(delivered, []uint64{1, 2, 3}) {
+		t.Errorf("delivered %v", delivered)
 	}
 }
 
