@@ -103,7 +103,7 @@ func (b *batch) readLines(ctx context.Context, in *bufio.Reader) error {
 		}
 		if len(l.text) > 0 || l.err != nil {
 			p := b.parse(l)
-			p.More = readErr == nil && in.Buffered() > 0
+			p.More = readErr == nil && hasBufferedLine(in)
 			if err := b.waitForCapacity(ctx, l, &p); err != nil {
 				b.releaseLine(l)
 				return err
@@ -118,6 +118,12 @@ func (b *batch) readLines(ctx context.Context, in *bufio.Reader) error {
 			return nil
 		}
 	}
+}
+
+// hasBufferedLine reports whether the beginning of another line has already arrived. It does not block.
+func hasBufferedLine(in *bufio.Reader) bool {
+	buffered, _ := in.Peek(in.Buffered()) // cannot fail: these bytes have been read
+	return len(bytes.TrimLeft(buffered, " \t\r\n")) > 0
 }
 
 // parse returns the publication that a line describes. If the line is invalid, it sets the line's error instead.

@@ -154,7 +154,7 @@ func TestBatchAnswersInOrder(t *testing.T) {
 
 func TestEveryLineButTheLastAnnouncesTheNext(t *testing.T) {
 	r := newRig(t)
-	r.call("POST", batchPath, strings.Repeat(`{"data":"x"}`+"\n", 3))
+	r.call("POST", batchPath, strings.Repeat(`{"data":"x"}`+"\n", 3)+" \n")
 	var more []bool
 	for _, p := range r.stored() {
 		more = append(more, p.More)
