@@ -55,8 +55,8 @@ func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error
 		a.log.Warn("coordination.lease_ttl changed with the replicas: existing single active consumers keep the old one until a restart", "lease_ttl", ttl.String())
 	}
 	a.startDueJobMovers(added)
+	a.emitter.NoteReload() // first, so that an event that sees the new settings also waits for their subscriptions
 	a.node.SetSettingsLocked(cfg)
-	a.emitter.NoteReload()
 	a.node.Group.Reload(cfg.Queues)
 	a.reconciler.DefinitionsChanged() // new capsules need the definitions of old queues, too
 	for _, name := range kept {
