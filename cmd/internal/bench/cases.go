@@ -126,7 +126,7 @@ func Match(names *regexp.Regexp, externalServer bool) []Case {
 func Filter(cases []Case, names *regexp.Regexp, externalServer bool) []Case {
 	var chosen []Case
 	for _, c := range cases {
-		if names.MatchString(c.Name) && (c.replicas == 0 || !externalServer) {
+		if names.MatchString(c.Name) && (c.replicas <= 1 || !externalServer) {
 			c.agents, c.replicas = max(c.agents, 1), max(c.replicas, 1)
 			chosen = append(chosen, c)
 		}

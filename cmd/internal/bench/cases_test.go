@@ -121,3 +121,11 @@ func TestAStartLastsUntilTheAgentIsReady(t *testing.T) {
 		t.Errorf("%d probes for the starts %v", probes.Load(), starts)
 	}
 }
+
+// Profiles filter their cases twice, and the first pass fills in the number of replicas.
+func TestAnExternalServerKeepsTheCasesWithOneReplica(t *testing.T) {
+	plain := regexp.MustCompile("^Work/.*plain$")
+	if got := Filter(Match(plain, false), plain, true); len(got) != 1 || got[0].Name != "Work/plain" {
+		t.Errorf("got %d cases, want only Work/plain", len(got))
+	}
+}
