@@ -20,7 +20,7 @@ func (a *app) delayedCommand() *cobra.Command {
 		Short: "List or cancel delayed jobs",
 		Long: `List or cancel the delayed jobs of QUEUE. Each delayed job has an identifier called a handle, which
 you need to cancel the job. The "publish --delay" and "delayed list" commands print each job's
-handle. Once a job is due, you can no longer cancel the job by its handle.`,
+handle. Once a job has entered its queue, you can no longer cancel it by its handle.`,
 		Example: `  fairlead delayed list orders
   fairlead delayed list orders --max 1000 -o json | jq -r '.delayed[].handle'
   fairlead delayed cancel orders 0o5ji9wo9m8-9f3c2a7be104`,
@@ -68,7 +68,7 @@ type cancelledHandles struct {
 func (a *app) delayedCancelCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:     "cancel QUEUE HANDLE…",
-		Short:   "Cancel delayed jobs that are not due yet",
+		Short:   "Cancel delayed jobs before they enter their queue",
 		Example: `  fairlead delayed cancel orders 0o5ji9wo9m8-9f3c2a7be104`,
 		Args:    cobra.MinimumNArgs(2),
 	}
