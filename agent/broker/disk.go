@@ -47,7 +47,7 @@ func (s queueStream) measure(ctx context.Context, seqs []uint64, size int) (grou
 		return groupcommit.Disk{}, err
 	}
 	stored, err := s.storedTimes(ctx, seqs)
-	sync := groupcommit.SyncOf(stored, size)
+	sync := groupcommit.EstimateSyncTime(stored, size)
 	if err != nil || sync == 0 {
 		return groupcommit.Disk{}, err
 	}

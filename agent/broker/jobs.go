@@ -22,7 +22,7 @@ const reportTimeout = time.Second
 // answers job lookups and writes the history. loop is the event loop of the queue's member, and parse converts stored
 // messages as the leader does.
 func (c *Client) Tracking(loop *loop.Loop, parse func(*wire.Stored) *queue.Message) func(leader.Term) leader.Tracker {
-	parts := tracker.Parts{Wire: c.wire, Names: c.names, Dead: c.Dead, Delays: c.Delays, Loop: loop, Life: c.life, Parse: parse, Warn: c.throttled.Warn}
+	parts := tracker.Dependencies{Wire: c.wire, Names: c.names, Dead: c.Dead, Delays: c.Delays, Loop: loop, Life: c.life, Parse: parse, Warn: c.throttled.Warn}
 	return func(term leader.Term) leader.Tracker { return tracker.New(parts, term) }
 }
 

@@ -47,7 +47,7 @@ func (c *Client) publisherOf(queue string) *publisher {
 // rulesOf returns the settings of the queue q that apply to a write: its dedup window, its limits and its overflow
 // policy.
 func rulesOf(q *config.Queue) lanes.Rules {
-	terms := groupcommit.Terms{Window: q.DedupWindow, PerKey: q.Limits.MaxMessagesPerKey > 0}
+	terms := groupcommit.WriteOptions{Window: q.DedupWindow, PerKey: q.Limits.MaxMessagesPerKey > 0}
 	return lanes.Rules{Terms: terms, MaxBytes: q.Limits.MaxBytes, Evict: q.Limits.Overflow == config.OverflowRing}
 }
 
@@ -89,18 +89,18 @@ type leaderAdapter struct {
 
 // MakeRoom asks the leader to free capacity in the queue for the shortage s, and calls done with the outcome. It does
 // not block.
-func (r leaderAdapter) MakeRoom(s lanes.Shortage, done func(lanes.Room)) {
+func (r leaderAdapter) MakeRoom(s lanes.CapacityRequest, done func(lanes.CapacityResult)) {
 	if r.c.Room == nil {
 		done(lanes.Full)
 		return
 	}
-	need := queue.Newcomer{Line: s.Line, Messages: s.Messages, Bytes: s.Bytes, SameLine: s.SameLine}
+	need := queue.Newcomer{Line: s.Subject, Messages: s.Messages, Bytes: s.Bytes, SameLine: s.SameSubject}
 	r.c.Room(r.queue, leader.Room{Newcomer: need, Evict: s.Evict}, func(a *leader.Answer) {
 		switch {
 		case a == nil:
 			done(lanes.NoAnswer)
 		case a.Refused == "":
-			done(lanes.Made)
+			done(lanes.Freed)
 		case a.Refused == leader.LowerThanAll:
 			done(lanes.LowerThanAll)
 		default:

@@ -50,7 +50,7 @@ func (c *Client) publishAt(now time.Time, q *config.Queue, p Publication, done f
 	if p.ID != "" {
 		arrival.ID = j.qualifiedID()
 	}
-	arrival.Steps = arrival.Exclusive || p.Lock != "" && !j.publisher.locks.isValid()
+	arrival.NeedsQuery = arrival.Exclusive || p.Lock != "" && !j.publisher.locks.isValid()
 	var fastPath bool
 	if j.ticket, fastPath = j.publisher.Arrive(arrival); fastPath {
 		j.sendFastPath(done)
@@ -183,7 +183,7 @@ func (j *publishOp) write(m *nats.Msg) writeResult {
 	answer := make(chan writeResult, 1)
 	// A stand-in is not worth freeing capacity for, and its order does not matter.
 	if isStandIn(m.Header) {
-		j.publisher.StoreAside(m, rulesOf(j.queue), func(ack wire.PubAck, err error) { answer <- writeResult{ack: ack, err: err} })
+		j.publisher.StoreUnordered(m, rulesOf(j.queue), func(ack wire.PubAck, err error) { answer <- writeResult{ack: ack, err: err} })
 		return <-answer
 	}
 	j.ticket.AwaitTurn()

@@ -168,7 +168,7 @@ func (m *Member) newLeader(head wal.Head) *leader {
 	l.recovery = recovery{head: head, records: wal.Recover(head.From)}
 	l.log = wal.New(wal.Config{
 		Boot: m.o.Boot, Term: l.term, Snapshot: m.o.Snapshot, Sync: m.o.Sync, MaxPayload: m.w.MaxPayload(),
-		Broken: wal.Rules{Resolve: m.isDisabled(ruleResolve), Spill: m.isDisabled(ruleFullStore), Trim: m.isDisabled(ruleTrim)},
+		Disabled: wal.Rules{Resolve: m.isDisabled(ruleResolve), Spill: m.isDisabled(ruleFullStore), Trim: m.isDisabled(ruleTrim)},
 	}, head)
 	return l
 }

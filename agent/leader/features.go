@@ -160,7 +160,7 @@ func (l *leader) requireFeatures(now time.Time) {
 	if changed {
 		l.features.names = l.features.listNames()
 	}
-	l.log.Use(journal.Features{Names: l.features.names, Required: required})
+	l.log.SetFeatures(journal.Features{Names: l.features.names, Required: required})
 }
 
 func (s *featureStates) listNames() (names []string) {

@@ -123,7 +123,7 @@ func (l *leader) handleHeartbeat(r *Request, reply func(*Answer), requestHeartbe
 	if len(revoked) > 0 {
 		l.proveLeadership()
 	}
-	if len(r.Beat.Held) > 0 && now.Sub(l.log.Proven()) > l.q.Definition().AckWait/3 && !l.m.isDisabled(ruleHeartbeatProof) {
+	if len(r.Beat.Held) > 0 && now.Sub(l.log.ProvenAt()) > l.q.Definition().AckWait/3 && !l.m.isDisabled(ruleHeartbeatProof) {
 		l.log.Force() // prove that this agent still leads
 	}
 	l.commit(func() { reply(l.stampAnswer(a)) })

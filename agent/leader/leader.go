@@ -153,7 +153,7 @@ func (l *leader) endTerm(how phase) {
 func (l *leader) stampAnswer(a Answer) *Answer {
 	a.Leader = l.m.o.Agent
 	// A candidate may still lose. If it named its term, members would pass the number on and stop a healthy leader.
-	if !l.log.Proven().IsZero() {
+	if !l.log.ProvenAt().IsZero() {
 		a.Term = l.term
 	}
 	return &a
@@ -214,7 +214,7 @@ func (l *leader) tick() {
 	l.w.After(l.m.o.Beat, l.tick)
 	now := l.w.Now()
 	if l.wasFrozen(now) {
-		l.log.Doubt()
+		l.log.RequireVerify()
 		l.q.Listen(now)
 		l.fleet.resetLiveness(now)
 	}

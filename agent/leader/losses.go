@@ -164,7 +164,7 @@ func (l *leader) watchLosses(now time.Time) {
 	if l.recountIfWrittenOff(); !w.recountFrom.IsZero() && !l.relisting {
 		l.startListing()
 	}
-	if written := l.log.Proven(); l.ticks%markHeartbeats == 0 && (l.notices.extendedAt.After(written) || l.listedAt.After(written) && l.q.Size() > 0) {
+	if written := l.log.ProvenAt(); l.ticks%markHeartbeats == 0 && (l.notices.extendedAt.After(written) || l.listedAt.After(written) && l.q.Size() > 0) {
 		l.log.Force() // each record names the newest message
 	}
 	if lost := state.Losses().Recent(now); lost != w.logged {

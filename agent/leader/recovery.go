@@ -110,7 +110,7 @@ func (l *leader) handleRecords(list []Raw, err error) {
 	case err == nil || errors.Is(err, ErrNoStream):
 		l.stop("the journal was purged or deleted while it was being read")
 	default:
-		l.log.Doubt()
+		l.log.RequireVerify()
 		l.w.After(l.m.retryDelay(), l.unlessStopped(l.readRecords))
 	}
 }

@@ -129,7 +129,7 @@ func (p *streamGuard) conclude(now Ends, err error, done func(error)) {
 	case errors.Is(err, errReplaced):
 		p.l.stop(err.Error())
 	case err != nil:
-		p.l.log.Doubt()
+		p.l.log.RequireVerify()
 		p.l.trackerOrNoop().Interrupted()
 	default:
 		p.seen = &now

@@ -115,7 +115,7 @@ func (l *leader) scrub() {
 		l.scrubbedAt = now
 		l.log.Scrub()
 	}
-	l.log.Tidy(now)
+	l.log.TrimScrubbed(now)
 	l.runLogEffects()
 }
 

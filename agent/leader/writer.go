@@ -125,7 +125,7 @@ func (l *leader) flush() {
 	}
 	now := l.w.Now()
 	if l.phase == serving && l.wasFrozen(now) {
-		l.log.Doubt()
+		l.log.RequireVerify()
 	}
 	l.collectEffects()
 	l.requireFeatures(now)
@@ -293,7 +293,7 @@ func (l *leader) checkAnchor(now time.Time) {
 			l.log.Force() // the failing write handles the missing journal
 		case err != nil:
 		case seq != anchor:
-			l.log.Missing(anchor)
+			l.log.ReportMissing(anchor)
 		case len(data) > largeAnchorBytes && now.Sub(l.lastDecision) > idleAnchorHeartbeats*l.m.o.Beat && anchor == l.log.Anchor():
 			l.log.RequestSnapshot()
 		}

@@ -20,7 +20,7 @@ var leaseRoles = []string{"", api.LeaseIdle, api.LeaseStandby, api.LeaseHandingO
 func foldAdHoc(all []api.CapsuleStatus) (folded []api.CapsuleStatus) {
 	sum := api.CapsuleStatus{Name: adHocLabel}
 	for _, c := range all {
-		if !adhoc.Is(c.Name) {
+		if !adhoc.IsName(c.Name) {
 			folded = append(folded, c)
 			continue
 		}

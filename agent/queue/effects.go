@@ -37,6 +37,6 @@ func (q *Queue) Effects() Effects {
 	if q.omitIsolation {
 		e.Ops = journal.WithoutIsolation(e.Ops)
 	}
-	e.Removals, e.Resume = q.delayed.Removals(), e.Resume || q.backlog.More()
+	e.Removals, e.Resume = q.delayed.Removals(), e.Resume || q.backlog.HasMoreWork()
 	return e
 }

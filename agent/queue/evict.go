@@ -69,11 +69,11 @@ type eviction struct {
 // evictAt adds the waiting jobs of one level to e.victims, the oldest first, until the new message fits. It merges
 // fresh jobs, jobs blocked on a lock, and returned jobs. It returns AllInHand if the level runs out of jobs first.
 func (q *Queue) evictAt(level int, e *eviction) Verdict {
-	var only *backlog.Line
+	var only *backlog.Subject
 	returned := q.jobs.Returned(level)
 	nextAside := func(after uint64) uint64 { return q.backlog.NextAside(level, after) }
 	if e.SameLine {
-		only = q.backlog.Line(e.Line)
+		only = q.backlog.Subject(e.Line)
 		if only == nil || level != e.level {
 			return AllInHand
 		}
@@ -113,7 +113,7 @@ func (q *Queue) evictAt(level int, e *eviction) Verdict {
 
 // oldestReturned returns the sorted sequences of jobs on l's subject that wait for another attempt. The result includes
 // the n oldest such jobs, or all of them if there are fewer.
-func (q *Queue) oldestReturned(l *backlog.Line, n int) (seqs []uint64) {
+func (q *Queue) oldestReturned(l *backlog.Subject, n int) (seqs []uint64) {
 	for _, state := range []jobs.State{jobs.Ready, jobs.BackingOff} {
 		end := len(seqs) + n
 		for seq := range shareOfLine(l).jobs.Ascend(state, 0) {

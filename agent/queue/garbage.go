@@ -68,7 +68,7 @@ func (c *cleaner) survey(kept keepRule, batch int) (v survey) {
 		filter := classOf(c.def, subject)
 		if classes[filter] == nil {
 			class := c.backlog.Class(filter)
-			classes[filter] = &purgeRange{filter: filter, begin: c.waitingBound(class), below: min(c.unfinishedBound(class), c.backlog.Cleared(class))}
+			classes[filter] = &purgeRange{filter: filter, begin: c.waitingBound(class), below: min(c.unfinishedBound(class), c.backlog.ClearedBelow(class))}
 			v.classes = append(v.classes, classes[filter])
 		}
 		return classes[filter]
@@ -110,8 +110,8 @@ func (c *cleaner) finishedBelow(w *purgeRange) uint64 {
 	if !isPurgeable(subject) {
 		return 0
 	}
-	l := c.backlog.Line(lineName(c.def, c.keyed, subject))
-	below := min(c.backlog.LineCleared(l), c.state.Seen.Seq+1)
+	l := c.backlog.Subject(lineName(c.def, c.keyed, subject))
+	below := min(c.backlog.SubjectClearedBelow(l), c.state.Seen.Seq+1)
 	if l == nil {
 		return below
 	}

@@ -50,7 +50,7 @@ func (q *Queue) TakeIn(now time.Time, list *Listing) (done bool) {
 	}
 	if done = len(in.stages) == 0; done {
 		*in = listingProgress{}
-		q.backlog.Commit()
+		q.backlog.CommitListing()
 	}
 	q.Due(now)
 	return done
@@ -102,7 +102,7 @@ func (q *Queue) finishBelow(first uint64) bool {
 func (q *Queue) openListing(list *Listing) bool {
 	q.state.Finished.Raise(list.first)
 	q.removedUpTo = max(q.removedUpTo, list.first)
-	q.backlog.Open(q.state.Finished.Floor(), list.last, q.state.Begins)
+	q.backlog.BeginListing(q.state.Finished.Floor(), list.last, q.state.Begins)
 	return q.state.Remains.Drop(list.first)
 }
 
@@ -160,7 +160,7 @@ func (q *Queue) freshOn(subject string) int {
 	if !q.keyed {
 		return q.waiting.bySubject[subject]
 	}
-	if l := q.backlog.Line(subject); l != nil {
+	if l := q.backlog.Subject(subject); l != nil {
 		return l.Waiting()
 	}
 	return 0

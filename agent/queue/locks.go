@@ -215,7 +215,7 @@ func (g *LockGate) syncJob(seq uint64, before *jobs.Job, heldBefore string, stat
 	case heldBefore == "":
 		g.table.Hold(seq, holds)
 	default:
-		g.table.Free(seq, heldBefore, before.Group.Level)
+		g.table.Release(seq, heldBefore, before.Group.Level)
 	}
 }
 
@@ -269,7 +269,7 @@ func (g *LockGate) dropPayloads() {
 // level. The table counts twice that many starts as a full round of turns, which allows for a share that has only just
 // had its turn.
 func (g *LockGate) noteStart(s *share, waiting int) {
-	g.table.Started(s.locks, s.level, 2*waiting)
+	g.table.RecordStart(s.locks, s.level, 2*waiting)
 	s.blockedLast = false
 	if g.scanning.Len() == 0 {
 		g.scanned = 0
@@ -293,7 +293,7 @@ func (g *LockGate) updateYielding(s *share, ready bool) bool {
 
 // scans iterates over the first maxConcurrentScans shares that have given up their turn, each with the backlog line of
 // its next job. The line is nil if the share has no more jobs.
-func (g *LockGate) scans(yield func(*share, *backlog.Line) bool) {
+func (g *LockGate) scans(yield func(*share, *backlog.Subject) bool) {
 	for e, n := g.scanning.Front(), 0; e != nil && n < maxConcurrentScans; e, n = e.Next(), n+1 {
 		if s := e.Value.(*share); !yield(s, s.firstLine()) {
 			return
@@ -328,7 +328,7 @@ func (g *LockGate) firstScanning() *share {
 func (g *LockGate) readScans() {
 	for _, l := range g.scans {
 		if l != nil && l.Buffered() == 0 {
-			g.backlog.Need(l)
+			g.backlog.ReadNow(l)
 		}
 	}
 }

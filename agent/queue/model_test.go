@@ -320,8 +320,8 @@ func TestAgainstAnOracle(t *testing.T) {
 				t.Fatalf("%s: %d are counted as waiting, and none is", c.Filter, c.Waiting())
 			}
 		}
-		if o.q.waiting.odd != 0 || len(o.q.waiting.bySubject) > 0 || o.q.backlog.Bytes() != 0 || o.def.KeysApart() && len(o.q.shares)+len(o.q.tenants)+o.q.backlog.Lines() > 0 {
-			t.Fatalf("left in memory: %s", fmt.Sprint(o.q.waiting, o.q.backlog.Bytes(), len(o.q.shares), len(o.q.tenants), o.q.backlog.Lines()))
+		if o.q.waiting.odd != 0 || len(o.q.waiting.bySubject) > 0 || o.q.backlog.Bytes() != 0 || o.def.KeysApart() && len(o.q.shares)+len(o.q.tenants)+o.q.backlog.SubjectCount() > 0 {
+			t.Fatalf("left in memory: %s", fmt.Sprint(o.q.waiting, o.q.backlog.Bytes(), len(o.q.shares), len(o.q.tenants), o.q.backlog.SubjectCount()))
 		}
 	})
 }

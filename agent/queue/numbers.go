@@ -122,7 +122,7 @@ func (q *Queue) OldestRunnable() (at time.Time, r Read, known bool) {
 // Oldest returns when the level's oldest waiting job was stored, or the zero time if no job waits. If that job is not
 // in memory, known is false, and r is the read that fetches it.
 func (q *Queue) Oldest(level int) (at time.Time, r Read, known bool) {
-	var first *backlog.Line // nil if the oldest job is a returned job, or is blocked on a lock
+	var first *backlog.Subject // nil if the oldest job is a returned job, or is blocked on a lock
 	least := min(cmp.Or(q.jobs.First(level, jobs.Ready), math.MaxUint64), cmp.Or(q.backlog.NextAside(level, 0), math.MaxUint64))
 	for _, c := range q.backlog.Classes() {
 		if l, bound := c.First(); c.Level == level && l != nil && bound < least {

@@ -16,7 +16,7 @@ type share struct {
 	level        int
 	key          string
 	tenant       *tenant
-	lines        []*backlog.Line
+	lines        []*backlog.Subject
 	jobs         jobs.Group              // the jobs that have left the backlog
 	locks        *locks.Group            // the jobs that wait for a lock; nil until a job needs one
 	scanning     *list.Element           // its entry in LockGate.scanning, or nil
@@ -61,7 +61,7 @@ func (s *share) firstOffer() uint64 {
 // mayHaveOlder reports whether the share's backlog may hold a job older than seq, not counting jobs that are known to
 // be blocked on a lock.
 func (s *share) mayHaveOlder(seq uint64) bool {
-	return slices.ContainsFunc(s.lines, func(l *backlog.Line) bool {
+	return slices.ContainsFunc(s.lines, func(l *backlog.Subject) bool {
 		bound, ok := l.Bound()
 		return ok && bound < seq
 	})
@@ -69,7 +69,7 @@ func (s *share) mayHaveOlder(seq uint64) bool {
 
 // firstLine returns the backlog line (the list of waiting jobs on a subject) with the share's oldest job, or nil if
 // there is none. Jobs that are known to be blocked on a lock do not count.
-func (s *share) firstLine() (best *backlog.Line) {
+func (s *share) firstLine() (best *backlog.Subject) {
 	var at uint64
 	for _, l := range s.lines {
 		if bound, ok := l.Bound(); ok && (best == nil || bound < at) {
@@ -228,7 +228,7 @@ func (q *Queue) sleep(s *share) {
 // firstMessage returns the share's next message, and the backlog line that it is in. The message is nil if it has not
 // been read yet. The line is nil if the next job has already left the backlog, as a retry has. Both are nil if the
 // share has no job.
-func (q *Queue) firstMessage(s *share) (*Message, *backlog.Line) {
+func (q *Queue) firstMessage(s *share) (*Message, *backlog.Subject) {
 	if seq := s.toReread(); seq != 0 {
 		return q.rereads.get(seq), nil
 	}

@@ -214,7 +214,7 @@ func (q *Queue) peek() (*share, *Message) {
 		case l != nil && s.order <= l.Seen():
 			q.refresh(s) // reads of the level have advanced, and the jobs that they found may come first
 		case l != nil:
-			q.backlog.Need(l)
+			q.backlog.ReadNow(l)
 			return s, nil
 		case s.toReread() != 0:
 			q.rereads.needed[journal.Shared] = s.toReread()

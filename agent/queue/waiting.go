@@ -36,7 +36,7 @@ func (q *Queue) addWaiting(subject string, n int) {
 // waitingSubjects returns a cursor over the subjects for which the queue counts never-delivered jobs.
 func (q *Queue) waitingSubjects() *mapcursor.Cursor[string] {
 	if q.keyed {
-		return q.backlog.Names()
+		return q.backlog.SubjectNames()
 	}
 	return mapcursor.Over(q.waiting.bySubject)
 }
@@ -58,7 +58,7 @@ func (q *Queue) Stored(subject string, at journal.Mark, plan string) {
 	}
 	l := q.lineOf(subject)
 	before := l.Waiting()
-	q.backlog.Stored(l, at.Seq)
+	q.backlog.MarkStored(l, at.Seq)
 	q.addWaiting(subject, l.Waiting()-before)
 	s := shareOfLine(l)
 	q.totals.markDirty(s.tenant)

@@ -30,17 +30,17 @@ type Read struct {
 // host adapts the Queue to the callback interfaces of the backlog and the job table.
 type host struct{ *Queue }
 
-func (h host) LineOf(subject string) *backlog.Line { return h.lineOf(subject) }
-func (h host) Changed(l *backlog.Line)             { h.refresh(shareOfLine(l)) }
+func (h host) LineOf(subject string) *backlog.Subject { return h.lineOf(subject) }
+func (h host) Changed(l *backlog.Subject)             { h.refresh(shareOfLine(l)) }
 
-func shareOfLine(l *backlog.Line) *share { return l.Owner.(*share) }
-func messageOf(m *backlog.Item) *Message { return m.Value.(*Message) }
+func shareOfLine(l *backlog.Subject) *share { return l.Owner.(*share) }
+func messageOf(m *backlog.Item) *Message    { return m.Value.(*Message) }
 
 // lineOf returns the backlog line that lists the waiting jobs of subject. It creates the line and its share if
 // necessary.
-func (q *Queue) lineOf(subject string) *backlog.Line {
+func (q *Queue) lineOf(subject string) *backlog.Subject {
 	name := lineName(&q.def, q.keyed, subject)
-	if l := q.backlog.Line(name); l != nil {
+	if l := q.backlog.Subject(name); l != nil {
 		return l
 	}
 	a := AddressOf(&q.def, subject)
@@ -69,7 +69,7 @@ func (q *Queue) Reads() []Read {
 	ahead := q.backlog.Reads(q.def.Levels)
 	for i := range ahead {
 		r := &ahead[i]
-		reads = append(reads, Read{Filter: r.Filter, From: r.From, Max: r.Max, Bytes: r.Bytes, Last: r.Last, Sure: r.Sure, ahead: r})
+		reads = append(reads, Read{Filter: r.Filter, From: r.From, Max: r.Max, Bytes: r.Bytes, Last: r.Last, Sure: r.LeaderOnly, ahead: r})
 	}
 	return reads
 }
@@ -90,7 +90,7 @@ func (q *Queue) Got(r Read, messages []*Message, complete bool) {
 		q.handleReread(r.From, messages, complete)
 		return
 	}
-	q.backlog.Got(r.ahead, items, complete)
+	q.backlog.HandleRead(r.ahead, items, complete)
 }
 
 // Audit checks that the reads have found as many messages as the stream's leader reports. If they differ, [Queue.Reads]
@@ -112,8 +112,8 @@ func (q *Queue) freshIn(level int) (n int) {
 }
 
 // uncountWaiting subtracts m from the counts of waiting jobs, because it is about to leave the backlog line l.
-func (q *Queue) uncountWaiting(l *backlog.Line, m *Message) {
-	q.backlog.Left(l, m.Seq)
+func (q *Queue) uncountWaiting(l *backlog.Subject, m *Message) {
+	q.backlog.MarkNotWaiting(l, m.Seq)
 	if m.Seq <= q.Known() {
 		q.addWaiting(m.Line, -1)
 	}

@@ -13,7 +13,7 @@ import (
 // unknown, or if the client may not pull from it.
 func (x *exchange) findCapsule() (*config.Capsule, error) {
 	name, all := x.names[0], x.Agent.Capsules()
-	if adhoc.Is(name) {
+	if adhoc.IsName(name) {
 		return x.findAdHocCapsule(name, all)
 	}
 	i := slices.IndexFunc(all, func(c config.Capsule) bool { return c.Name == name })
@@ -68,7 +68,7 @@ func unknownQueue(name string) *api.Error {
 // be a list of queues.
 func (x *exchange) createQueuesInPath(isPull bool) error {
 	names := x.names[:1]
-	if isPull && adhoc.Is(names[0]) {
+	if isPull && adhoc.IsName(names[0]) {
 		var err error
 		if names, err = adhoc.Queues(names[0]); err != nil {
 			return badRequest("%v", err)

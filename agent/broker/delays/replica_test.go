@@ -20,7 +20,7 @@ var describers = map[string]error{`null`: nil, `{"leader":"n1"}`: nil, `{}`: wir
 // delaysWithCluster returns the delays of a server that describes an empty stream with limits, and then confirms every write.
 func delaysWithCluster(t *testing.T, cluster string) *Delays {
 	t.Helper()
-	nc, d := natstest.Bare(t, 0), &Delays{Names: names.New("fl", "fl")}
+	nc, d := natstest.StartCoreServer(t, 0), &Delays{Names: names.New("fl", "fl")}
 	for subject, answer := range map[string]string{
 		"$JS.API.STREAM.INFO.*":        `{"config":{"allow_msg_schedules":true,"max_bytes":1073741824},"total":1,"cluster":` + cluster + `}`,
 		d.Names.DelayPrefix("q") + ">": `{"stream":"S","seq":1}`,

@@ -17,7 +17,7 @@ import (
 // laggingCluster answers for the closed stream S. For a while, it answers one kind of call with "stream not found".
 func laggingCluster(t *testing.T, laggingCall string, lag time.Duration) *Wire {
 	t.Helper()
-	nc, began, lastSeq := natstest.Bare(t, 0), time.Now(), 0
+	nc, began, lastSeq := natstest.StartCoreServer(t, 0), time.Now(), 0
 	if _, err := nc.Subscribe("$JS.API.STREAM.*.S", func(m *nats.Msg) {
 		answer := fmt.Sprintf(`{"config":{"name":"S","metadata":{%q:"100"}},"state":{"last_seq":%d}}`, closedKey, lastSeq)
 		switch call := strings.Split(m.Subject, ".")[3]; {

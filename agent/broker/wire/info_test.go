@@ -75,7 +75,7 @@ func TestOnlyAStreamWithALeaderIsBelieved(t *testing.T) {
 		`{"name":"c","leader":"n1"}`: nil,
 		`{"name":"c"}`:               ErrUnavailable,
 	} {
-		nc := natstest.Bare(t, 0)
+		nc := natstest.StartCoreServer(t, 0)
 		if _, err := nc.Subscribe("$JS.API.STREAM.INFO.S", func(m *nats.Msg) {
 			_ = m.Respond([]byte(`{"state":{"last_seq":7},"cluster":` + cluster + `}`))
 		}); err != nil {

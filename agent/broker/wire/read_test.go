@@ -23,7 +23,7 @@ func TestALargeMessageMayTakeLonger(t *testing.T) {
 		"1 KiB": {1 << 10, ErrUnavailable},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
-			nc := natstest.Bare(t, c.maxPayload)
+			nc := natstest.StartCoreServer(t, c.maxPayload)
 			w, err := New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} })
 			if err != nil {
 				t.Fatal(err)

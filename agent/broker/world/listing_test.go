@@ -24,7 +24,7 @@ func TestASlowListingSucceedsOnARetry(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		nc := natstest.Bare(t, 0)
+		nc := natstest.StartCoreServer(t, 0)
 		_, err := nc.Subscribe("$JS.API.STREAM.INFO.FL_Q_q", func(m *nats.Msg) {
 			time.AfterFunc(readTimeout+time.Second, func() { _ = m.Respond([]byte(`{"state":{"subjects":{"fl.q.q.p0.a":7}}}`)) })
 		})

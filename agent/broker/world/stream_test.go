@@ -19,7 +19,7 @@ import (
 
 // A replica that is behind does not decide that there is no message, also when the queue's definition knows of no replicas.
 func TestAReplicaIsNotBelieved(t *testing.T) {
-	nc := natstest.Bare(t, 0)
+	nc := natstest.StartCoreServer(t, 0)
 	says := func(subject, answer string, h nats.Header) {
 		_, err := nc.Subscribe("$JS.API."+subject+".FL_Q_q", func(m *nats.Msg) { _ = m.RespondMsg(&nats.Msg{Data: []byte(answer), Header: h}) })
 		if err != nil {

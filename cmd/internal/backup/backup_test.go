@@ -104,7 +104,7 @@ func TestBadInputIsNamedAndLeavesNoTarget(t *testing.T) {
 		"did not finish":                 skip(changed(metaFile, ""), 1),
 		"cut short":                      skip(changed(archiveFile, ""), 1),
 		"the amount to skip cannot be 0": skip(good, 0),
-		"choose a number from 1 to":      skip(good, MostSkipped+1),
+		"choose a number from 1 to":      skip(good, MaxSkip+1),
 		"different streams":              merge(good, queue),
 		"no delayed jobs":                merge(queue, queue),
 		"earlier backup as the first":    merge(newer, good),

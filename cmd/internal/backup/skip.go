@@ -2,15 +2,15 @@ package backup
 
 import "fmt"
 
-// MostSkipped is the largest number of sequences that [Skip] can skip. It is half of the range that a queue's journal
+// MaxSkip is the largest number of sequences that [Skip] can skip. It is half of the range that a queue's journal
 // can cover between its oldest unfinished job and its newest job.
-const MostSkipped uint64 = 1 << 33
+const MaxSkip uint64 = 1 << 33
 
 // Skip copies the backup in source to the new folder target, and raises its last sequence by n. n must be from 1 to
-// [MostSkipped]. Skip returns the sequence that the restored stream will give to its next message.
+// [MaxSkip]. Skip returns the sequence that the restored stream will give to its next message.
 func Skip(source, target string, n uint64) (next uint64, err error) {
-	if n == 0 || n > MostSkipped {
-		return 0, fmt.Errorf("the amount to skip cannot be %d: choose a number from 1 to %d", n, MostSkipped)
+	if n == 0 || n > MaxSkip {
+		return 0, fmt.Errorf("the amount to skip cannot be %d: choose a number from 1 to %d", n, MaxSkip)
 	}
 	f, err := openFolder(source)
 	if err != nil {

@@ -6,30 +6,30 @@ import (
 	"slices"
 )
 
-// Shape holds the parameters of the benchmark profiles. Each field comes from the command-line flag of the same name.
-type Shape struct {
+// ProfileParams holds the parameters of the benchmark profiles. Each field comes from the command-line flag of the same name.
+type ProfileParams struct {
 	Pull, Flood                  int
 	Connections, Waiting, Agents []int
 }
 
 // Profile is a named group of benchmark cases, which it builds from the parameters in a [Shape].
 type Profile struct {
-	Name, Shows string
-	cases       func(Shape) []Case
+	Name, Description string
+	cases             func(ProfileParams) []Case
 }
 
 // Profiles lists the available profiles, in the order in which they run.
 var Profiles = []Profile{
-	{"one-tenant", "throughput with one tenant, for the given --connections and --pull", func(s Shape) []Case { return s.pullCases(1) }},
-	{"10-tenants", "throughput with 10 tenants, for the given --connections and --pull", func(s Shape) []Case { return s.pullCases(10) }},
-	{"1000-tenants", "throughput with 1,000 tenants, for the given --connections and --pull", func(s Shape) []Case { return s.pullCases(1000) }},
-	{"latency", "the time from publish to delivery, and how long a pull takes with --waiting jobs in the queue", Shape.latencyCases},
-	{"noisy-neighbour", "how long quiet tenants wait after one tenant publishes --flood jobs, with and without fair share", Shape.neighbourCases},
-	{"many-agents", "throughput of one queue, for each number of agents in --agents", Shape.agentCountCases},
+	{"one-tenant", "throughput with one tenant, for the given --connections and --pull", func(s ProfileParams) []Case { return s.pullCases(1) }},
+	{"10-tenants", "throughput with 10 tenants, for the given --connections and --pull", func(s ProfileParams) []Case { return s.pullCases(10) }},
+	{"1000-tenants", "throughput with 1,000 tenants, for the given --connections and --pull", func(s ProfileParams) []Case { return s.pullCases(1000) }},
+	{"latency", "the time from publish to delivery, and how long a pull takes with --waiting jobs in the queue", ProfileParams.latencyCases},
+	{"noisy-neighbour", "how long quiet tenants wait after one tenant publishes --flood jobs, with and without fair share", ProfileParams.neighbourCases},
+	{"many-agents", "throughput of one queue, for each number of agents in --agents", ProfileParams.agentCountCases},
 }
 
 // Cases returns the benchmark cases of the named profiles, without duplicates. The name "all" selects every profile.
-func (s Shape) Cases(names []string) ([]Case, error) {
+func (s ProfileParams) Cases(names []string) ([]Case, error) {
 	for _, name := range names {
 		if name != "all" && !slices.ContainsFunc(Profiles, func(p Profile) bool { return p.Name == name }) {
 			return nil, fmt.Errorf("--profile: there is no profile %q; use --list to see all profiles", name)
@@ -54,7 +54,7 @@ func (s Shape) Cases(names []string) ([]Case, error) {
 	return all, nil
 }
 
-func (s Shape) pullCases(tenants int) []Case {
+func (s ProfileParams) pullCases(tenants int) []Case {
 	all := Match(regexp.MustCompile("^Work/plain$"), false)
 	for _, n := range s.Connections {
 		name := fmt.Sprintf("Work/tenants=%d/pull=%d/connections=%d", tenants, s.Pull, n)
@@ -63,7 +63,7 @@ func (s Shape) pullCases(tenants int) []Case {
 	return all
 }
 
-func (s Shape) latencyCases() []Case {
+func (s ProfileParams) latencyCases() []Case {
 	all := Match(regexp.MustCompile("^Deliver/(plain|leader|other)$"), false)
 	for _, n := range s.Waiting {
 		all = append(all, Case{Name: fmt.Sprint("Take/waiting=", n), measure: (*bench).measurePulls, tenants: 10, waiting: n})
@@ -71,14 +71,14 @@ func (s Shape) latencyCases() []Case {
 	return all
 }
 
-func (s Shape) neighbourCases() []Case {
+func (s ProfileParams) neighbourCases() []Case {
 	return []Case{
 		{Name: fmt.Sprintf("Neighbour/flood=%d/fifo", s.Flood), measure: (*bench).measureNoisyNeighbour, flood: s.Flood, share: "false"},
 		{Name: fmt.Sprintf("Neighbour/flood=%d/fair", s.Flood), measure: (*bench).measureNoisyNeighbour, flood: s.Flood},
 	}
 }
 
-func (s Shape) agentCountCases() []Case {
+func (s ProfileParams) agentCountCases() []Case {
 	var all []Case
 	for i, n := range s.Agents {
 		c := Case{Name: fmt.Sprint("Work/tenants=10/agents=", n), measure: (*bench).measureQueue, tenants: 10, agents: n}

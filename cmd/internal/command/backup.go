@@ -149,8 +149,8 @@ add the amount that you skipped before. For example, to skip 1000 more after --b
 	by := new(uint64(defaultSkip))
 	command.Flags().Var(uint64Flag{by, parseAmount}, "by", "how many sequence numbers to skip")
 	command.RunE = func(_ *cobra.Command, args []string) error {
-		if *by == 0 || *by > backup.MostSkipped {
-			return usagef("--by must be from 1 to %d", backup.MostSkipped)
+		if *by == 0 || *by > backup.MaxSkip {
+			return usagef("--by must be from 1 to %d", backup.MaxSkip)
 		}
 		next, err := backup.Skip(args[0], args[1], *by)
 		if err == nil {

@@ -26,7 +26,7 @@ func benchHelp() string {
 	}
 	var cases strings.Builder
 	for _, c := range bench.Cases {
-		fmt.Fprintf(&cases, "  %-*s %s\n", width, c.Name, c.Shows)
+		fmt.Fprintf(&cases, "  %-*s %s\n", width, c.Name, c.Description)
 	}
 	return `Measure throughput and latency, using 256-byte jobs and 64 handlers. The command starts its own
 agents and servers, and removes them afterwards.

@@ -17,7 +17,7 @@ import (
 func addBenchSelection(command *cobra.Command) func(externalServer bool) ([]bench.Case, error) {
 	const maxPull = 1000
 	flags := command.Flags()
-	var shape bench.Shape
+	var shape bench.ProfileParams
 	run := flags.String("run", "", "measure only the cases whose names match this regular expression")
 	profiles := flags.StringSlice("profile", nil, `run these benchmark profiles instead of the cases above; use --list to see the names, or pass "all"`)
 	pull := addNumberFlag(command, "pull", 64, maxPull, "in the one-tenant, 10-tenants and 1000-tenants profiles, how many jobs each pull requests")
@@ -64,7 +64,7 @@ func impliedProfiles(command *cobra.Command) []string {
 
 func listBenchProfiles(w io.Writer) error {
 	for _, p := range bench.Profiles {
-		if _, err := fmt.Fprintf(w, "%-16s %s\n", p.Name, p.Shows); err != nil {
+		if _, err := fmt.Fprintf(w, "%-16s %s\n", p.Name, p.Description); err != nil {
 			return err
 		}
 	}

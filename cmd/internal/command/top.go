@@ -50,7 +50,7 @@ implied.`,
 		defer stop()
 		if !*once && isTerminal(a.stdout) {
 			m := top.Model{View: slices.Index(top.Names(), view.value), Filter: *filter, Colour: a.useColour(a.stdout)}
-			return top.Run(ctx, top.Terminal{In: a.stdin, Out: a.stdout, Ask: overview, Interval: interval}, m)
+			return top.Run(ctx, top.Terminal{In: a.stdin, Out: a.stdout, FetchOverview: overview, Interval: interval}, m)
 		}
 		until := time.Now()
 		if command.Flags().Changed("interval") {

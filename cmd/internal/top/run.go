@@ -20,8 +20,8 @@ type Terminal struct {
 	Out io.Writer
 	// Interval is the time between two refreshes. Zero means one second.
 	Interval time.Duration
-	// Ask fetches the latest overview from the agent. It must return within a bounded time.
-	Ask func(ctx context.Context) (*api.Overview, error)
+	// FetchOverview fetches the latest overview from the agent. It must return within a bounded time.
+	FetchOverview func(ctx context.Context) (*api.Overview, error)
 }
 
 // Run displays m in full screen, and refreshes it until the user quits or ctx ends. It returns nil in both cases, after
@@ -52,7 +52,7 @@ type refreshMsg struct{}
 func (p *program) Init() tea.Cmd { return p.fetchOverview }
 
 func (p *program) fetchOverview() tea.Msg {
-	o, err := p.terminal.Ask(p.ctx)
+	o, err := p.terminal.FetchOverview(p.ctx)
 	return overviewMsg{o, err}
 }
 
@@ -72,9 +72,9 @@ func (p *program) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		}
 	case overviewMsg:
 		if msg.err != nil {
-			p.model = p.model.Lose(msg.err, time.Now())
+			p.model = p.model.SetError(msg.err, time.Now())
 		} else {
-			p.model = p.model.Show(msg.overview, time.Now())
+			p.model = p.model.SetOverview(msg.overview, time.Now())
 		}
 		return p, tea.Tick(cmp.Or(p.terminal.Interval, time.Second), func(time.Time) tea.Msg { return refreshMsg{} })
 	case refreshMsg:

@@ -29,15 +29,15 @@ type Model struct {
 	typing     bool // the user is editing the filter
 }
 
-// Show returns the model updated with the overview o, which arrived at now. It clears any earlier fetch error.
-func (m Model) Show(o *api.Overview, now time.Time) Model {
+// SetOverview returns the model updated with the overview o, which arrived at now. It clears any earlier fetch error.
+func (m Model) SetOverview(o *api.Overview, now time.Time) Model {
 	m.overview, m.receivedAt, m.now, m.fetchErr = o, now, now, nil
 	return m
 }
 
-// Lose returns the model updated with err, the reason why fetching an overview failed. The previous overview stays on
+// SetError returns the model updated with err, the reason why fetching an overview failed. The previous overview stays on
 // screen, marked as old.
-func (m Model) Lose(err error, now time.Time) Model {
+func (m Model) SetError(err error, now time.Time) Model {
 	m.fetchErr, m.now = err, now
 	return m
 }

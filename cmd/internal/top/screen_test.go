@@ -53,7 +53,7 @@ func example() *api.Overview {
 }
 
 func modelWithExample(width, height int) Model {
-	return Model{}.Resize(width, height).Show(example(), noon)
+	return Model{}.Resize(width, height).SetOverview(example(), noon)
 }
 
 func press(m Model, keys ...string) Model {
@@ -69,7 +69,7 @@ func TestScreens(t *testing.T) {
 	}
 	golden.Check(t, "narrow.txt", press(modelWithExample(60, 12), "3").Screen()+"\n")
 	golden.Check(t, "empty.txt", Model{}.Resize(80, 5).Screen()+"\n")
-	golden.Check(t, "lost.txt", modelWithExample(120, 9).Lose(errors.New("client: no agent answers on /run/x.sock"), noon.Add(7*time.Second)).Screen()+"\n")
+	golden.Check(t, "lost.txt", modelWithExample(120, 9).SetError(errors.New("client: no agent answers on /run/x.sock"), noon.Add(7*time.Second)).Screen()+"\n")
 	var b strings.Builder
 	if err := Print(&b, "", example()); err != nil {
 		t.Fatal(err)
@@ -125,11 +125,11 @@ func TestQuit(t *testing.T) {
 
 // An agent that was away and is back shows as live, and what it says is from now on.
 func TestBack(t *testing.T) {
-	m := modelWithExample(120, 12).Lose(errors.New("away"), noon.Add(time.Second))
+	m := modelWithExample(120, 12).SetError(errors.New("away"), noon.Add(time.Second))
 	if !strings.Contains(m.Screen(), "reconnecting, this is 1s old") || !strings.Contains(m.Screen(), "away") {
 		t.Error(m.Screen())
 	}
-	if got := m.Show(example(), noon.Add(2*time.Second)).Screen(); !strings.Contains(got, "live") || strings.Contains(got, "away") {
+	if got := m.SetOverview(example(), noon.Add(2*time.Second)).Screen(); !strings.Contains(got, "live") || strings.Contains(got, "away") {
 		t.Error(got)
 	}
 }
@@ -139,7 +139,7 @@ func TestScroll(t *testing.T) {
 	for i := range 100 {
 		o.Queues[0].Tenants = append(o.Queues[0].Tenants, api.TenantOverview{Key: fmt.Sprintf("t%03d", i), Weight: 1})
 	}
-	m := press(Model{}.Resize(150, 20).Show(o, noon), "3")
+	m := press(Model{}.Resize(150, 20).SetOverview(o, noon), "3")
 	end := strings.Fields(strings.Repeat("pgdown ", 10))
 	if got := press(m, end...).Screen(); !strings.Contains(got, "(12 more)") || strings.Contains(got, "flood (") {
 		t.Errorf("at the end:\n%s", got)
@@ -151,7 +151,7 @@ func TestScroll(t *testing.T) {
 		t.Errorf("a row further:\n%s", got)
 	}
 	// There are fewer rows than there were: the table is not empty.
-	if got := press(m, end...).Show(example(), noon).Screen(); !strings.Contains(got, "flood (") {
+	if got := press(m, end...).SetOverview(example(), noon).Screen(); !strings.Contains(got, "flood (") {
 		t.Errorf("with fewer rows:\n%s", got)
 	}
 }
@@ -177,9 +177,9 @@ func TestHostile(t *testing.T) {
 			case 0:
 				m = m.Resize(r.IntN(160), r.IntN(40))
 			case 1:
-				m = m.Show(o, noon)
+				m = m.SetOverview(o, noon)
 			case 2:
-				m = m.Lose(errors.New(evil[r.IntN(len(evil))]), noon)
+				m = m.SetError(errors.New(evil[r.IntN(len(evil))]), noon)
 			default:
 				m, _ = m.Press(keys[r.IntN(len(keys))])
 			}

@@ -40,10 +40,10 @@ type Disk struct {
 	OneSubject bool
 }
 
-// SyncOf estimates how long a server's disk sync takes. stored holds the server's timestamps of messages that were sent
+// EstimateSyncTime estimates how long a server's disk sync takes. stored holds the server's timestamps of messages that were sent
 // back to back, and size is the size of the largest in bytes. It returns 0 if the server does not sync, or if its clock
 // does not show the delay.
-func SyncOf(stored []time.Time, size int) time.Duration {
+func EstimateSyncTime(stored []time.Time, size int) time.Duration {
 	var least time.Duration
 	for i := 1; i < len(stored); i++ {
 		if gap := stored[i].Sub(stored[i-1]); i == 1 || gap < least {

@@ -200,7 +200,7 @@ func (s *server) Measure(seqs []uint64, size int, done func(Disk, error)) {
 	for _, seq := range seqs {
 		times = append(times, s.stored[seq-1].at)
 	}
-	s.After(2*trip, func() { done(Disk{Sync: SyncOf(times, size), OneSubject: s.oneSubject}, nil) })
+	s.After(2*trip, func() { done(Disk{Sync: EstimateSyncTime(times, size), OneSubject: s.oneSubject}, nil) })
 }
 
 func (s *server) AbandonGroup(id, _ string, done func(error)) {

@@ -33,8 +33,8 @@ type Stream interface {
 // errNotSent fails the writes that were queued behind a write that the server did not answer. They were never sent.
 var errNotSent = fmt.Errorf("%w: the server has not answered earlier writes", wire.ErrUnavailable)
 
-// Terms are the options of one write, which determine how it may be retried and batched.
-type Terms struct {
+// WriteOptions are the options of one write, which determine how it may be retried and batched.
+type WriteOptions struct {
 	Window time.Duration // the stream's dedup window; see [wire.Wire.Store]
 	PerKey bool          // the stream has a per-subject limit, or is about to; see [Disk.OneSubject]
 	More   bool          // the caller is about to store another message, so this one may wait briefly to share its group
@@ -42,7 +42,7 @@ type Terms struct {
 
 // write is a message to be stored, with its options and its caller's callback.
 type write struct {
-	Terms
+	WriteOptions
 	msg     *nats.Msg
 	done    func(wire.PubAck, error)
 	unknown *unknownOutcome // nil unless it was in a group that went unanswered
@@ -68,8 +68,8 @@ func New(s Stream) *Writer { return &Writer{stream: s} }
 
 // Store stores a message as [wire.Wire.Store] does, and calls done with the result. The message may wait briefly to be
 // sent in a batch with others.
-func (w *Writer) Store(m *nats.Msg, t Terms, done func(wire.PubAck, error)) {
-	x := &write{Terms: t, msg: m, done: done}
+func (w *Writer) Store(m *nats.Msg, t WriteOptions, done func(wire.PubAck, error)) {
+	x := &write{WriteOptions: t, msg: m, done: done}
 	if w.tryFastPath() {
 		w.sendSingle(x, nil)
 		return

@@ -32,12 +32,12 @@ type outcome struct {
 type publisher struct {
 	*server
 	writer *Writer
-	terms  Terms
+	terms  WriteOptions
 	made   func(i int) *nats.Msg
 }
 
 func publisherAt(s *server) *publisher {
-	return &publisher{server: s, writer: New(s), terms: Terms{Window: 2 * time.Minute}, made: func(i int) *nats.Msg { return message("a", fmt.Sprint(i), 200) }}
+	return &publisher{server: s, writer: New(s), terms: WriteOptions{Window: 2 * time.Minute}, made: func(i int) *nats.Msg { return message("a", fmt.Sprint(i), 200) }}
 }
 
 func message(subject, id string, size int) *nats.Msg {
@@ -296,7 +296,7 @@ func TestSyncOf(t *testing.T) {
 		for i, gap := range x.gaps {
 			times = append(times, times[i].Add(gap*time.Microsecond))
 		}
-		if got := SyncOf(times, x.size); got != x.want*time.Microsecond {
+		if got := EstimateSyncTime(times, x.size); got != x.want*time.Microsecond {
 			t.Errorf("%s: %v, want %v", name, got, x.want*time.Microsecond)
 		}
 	}
@@ -322,7 +322,7 @@ func TestAnswersOnTheCallersGoroutine(t *testing.T) {
 		all.Go(func() {
 			for i := range 1000 {
 				all.Add(1)
-				w.Store(message("a", fmt.Sprint(i), 1), Terms{}, func(_ wire.PubAck, err error) {
+				w.Store(message("a", fmt.Sprint(i), 1), WriteOptions{}, func(_ wire.PubAck, err error) {
 					if !errors.Is(err, wire.ErrUnavailable) {
 						t.Errorf("write %d: %v", i, err)
 					}

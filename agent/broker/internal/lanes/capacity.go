@@ -29,30 +29,30 @@ const (
 	storedOverhead = 34
 )
 
-// Shortage is a request to the leader to free capacity for writes that a limit of the queue has refused.
-type Shortage struct {
-	Line            string // the subject of the first write, without the queue's prefix
+// CapacityRequest is a request to the leader to free capacity for writes that a limit of the queue has refused.
+type CapacityRequest struct {
+	Subject         string // the subject of the first write, without the queue's prefix
 	Messages, Bytes int    // how much has to be removed
-	SameLine        bool   // only removing messages on that subject helps
+	SameSubject     bool   // only removing messages on that subject helps
 	Evict           bool   // waiting jobs may be evicted
 }
 
-// Room is the leader's answer to a [Shortage]. It says whether the leader has freed capacity in the queue.
-type Room int
+// CapacityResult is the leader's answer to a [Shortage]. It says whether the leader has freed capacity in the queue.
+type CapacityResult int
 
 // The leader's possible answers.
 const (
-	NoAnswer     Room = iota // capacity may have been freed anyway
-	Made                     // capacity was freed, but another publisher may take it first
-	Full                     // no capacity can be freed
-	LowerThanAll             // only jobs with a higher priority could be evicted
+	NoAnswer     CapacityResult = iota // capacity may have been freed anyway
+	Freed                              // capacity was freed, but another publisher may take it first
+	Full                               // no capacity can be freed
+	LowerThanAll                       // only jobs with a higher priority could be evicted
 )
 
 // Leader is the interface through which a [Path] asks the queue's leader to free capacity.
 type Leader interface {
 	// MakeRoom asks the leader to free capacity by removing finished jobs or evicting waiting ones. It calls done at
 	// most once, and does not block.
-	MakeRoom(s Shortage, done func(Room))
+	MakeRoom(s CapacityRequest, done func(CapacityResult))
 }
 
 // write is a message to be stored in the queue, with its publisher's callback and its retry state.
@@ -171,7 +171,7 @@ func (p *Path) admit(list *waitList, batch []*write) {
 			return
 		}
 		switch room := p.requestCapacity(batch[0], len(batch)); {
-		case room == Made:
+		case room == Freed:
 		case room == NoAnswer && time.Since(began) < leaderTimeout:
 			// Perhaps only the answer was lost. Retry the writes before asking again, so that no further jobs are
 			// removed needlessly.
@@ -189,7 +189,7 @@ func (p *Path) admit(list *waitList, batch []*write) {
 
 // refuse fails each write in batch with the error of the limit that refused it. If why is LowerThanAll, the error says
 // instead that the job's priority is too low to evict others.
-func refuse(batch []*write, why Room) {
+func refuse(batch []*write, why CapacityResult) {
 	for _, w := range batch {
 		if why == LowerThanAll {
 			w.full = &wire.FullError{Reason: wire.FullLower}
@@ -236,17 +236,17 @@ func (p *Path) requeueSingly(list *waitList, batch []*write) {
 
 // requestCapacity asks the leader to free capacity for a batch of n refused writes that begins with first. It returns
 // the leader's answer, or NoAnswer after leaderTimeout.
-func (p *Path) requestCapacity(first *write, n int) Room {
-	s := Shortage{Line: p.subjectOf(first), Messages: n, Evict: first.rules.Evict}
+func (p *Path) requestCapacity(first *write, n int) CapacityResult {
+	s := CapacityRequest{Subject: p.subjectOf(first), Messages: n, Evict: first.rules.Evict}
 	switch first.full.Reason {
 	case wire.FullBytes:
 		s.Messages, s.Bytes = 0, int(first.size())
 		s.Evict = s.Evict && first.rules.MaxBytes > 0 // if the size limit is unknown, the message may never fit
 	case wire.FullKey:
-		s.SameLine = true
+		s.SameSubject = true
 	}
-	answer := make(chan Room, 1)
-	p.leader.MakeRoom(s, func(room Room) { answer <- room })
+	answer := make(chan CapacityResult, 1)
+	p.leader.MakeRoom(s, func(room CapacityResult) { answer <- room })
 	select {
 	case room := <-answer:
 		return room

@@ -27,7 +27,7 @@ func TestWhichPublishesOfAnIDRunSideBySide(t *testing.T) {
 		for step := 0; step < 200 || len(all) > 0; step++ {
 			if step < 200 && (len(all) == 0 || random.IntN(3) == 0) {
 				exclusive := random.IntN(3) == 0
-				pub := Publish{ID: fmt.Sprint(random.IntN(2)), Exclusive: exclusive, Steps: exclusive}
+				pub := Publish{ID: fmt.Sprint(random.IntN(2)), Exclusive: exclusive, NeedsQuery: exclusive}
 				ticket, straight := p.Arrive(pub)
 				r := running{pub, ticket}
 				if straight != (!exclusive && !blocked(r)) {

@@ -25,7 +25,7 @@ type fakeStream struct {
 	silence bool           // the leader never answers
 }
 
-func (s *fakeStream) Store(m *nats.Msg, _ groupcommit.Terms, done func(wire.PubAck, error)) {
+func (s *fakeStream) Store(m *nats.Msg, _ groupcommit.WriteOptions, done func(wire.PubAck, error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var err error
@@ -40,15 +40,15 @@ func (s *fakeStream) Store(m *nats.Msg, _ groupcommit.Terms, done func(wire.PubA
 	time.AfterFunc(time.Millisecond, func() { done(wire.PubAck{}, err) })
 }
 
-func (s *fakeStream) MakeRoom(need Shortage, done func(Room)) {
+func (s *fakeStream) MakeRoom(need CapacityRequest, done func(CapacityResult)) {
 	if s.silence {
 		return
 	}
 	time.AfterFunc(time.Second, func() {
 		s.mu.Lock()
-		s.free[need.Line] += need.Messages
+		s.free[need.Subject] += need.Messages
 		s.mu.Unlock()
-		done(Made)
+		done(Freed)
 	})
 }
 
@@ -89,9 +89,9 @@ func TestEachLaneKeepsItsOrder(t *testing.T) {
 			p := New(s, s, "")
 			var all sync.WaitGroup
 			for i := range 200 {
-				pub := Publish{Lane: fmt.Sprint("t", random.IntN(3)), Ordered: true, Steps: random.IntN(4) == 0}
+				pub := Publish{Lane: fmt.Sprint("t", random.IntN(3)), Ordered: true, NeedsQuery: random.IntN(4) == 0}
 				if random.IntN(2) == 0 {
-					pub.ID, pub.Exclusive = fmt.Sprint(pub.Lane, ":", random.IntN(5)), pub.Steps
+					pub.ID, pub.Exclusive = fmt.Sprint(pub.Lane, ":", random.IntN(5)), pub.NeedsQuery
 				}
 				publish(p, &all, pub, time.Duration(random.IntN(20))*time.Millisecond, fmt.Sprintf("%s %03d", pub.Lane, i))
 				time.Sleep(time.Duration(random.IntN(3)) * time.Millisecond)
@@ -115,7 +115,7 @@ func TestWhoWaitsForASlowPublish(t *testing.T) {
 		s := new(fakeStream)
 		p := New(s, s, "")
 		var all sync.WaitGroup
-		publish(p, &all, Publish{Lane: "a", ID: "a:1", Exclusive: true, Ordered: true, Steps: true}, time.Second, "slow")
+		publish(p, &all, Publish{Lane: "a", ID: "a:1", Exclusive: true, Ordered: true, NeedsQuery: true}, time.Second, "slow")
 		publish(p, &all, Publish{Lane: "a", Ordered: true}, 0, "next line")
 		publish(p, &all, Publish{Lane: "b", Ordered: true}, 0, "other tenant")
 		publish(p, &all, Publish{Lane: "a"}, 0, "single")
@@ -133,7 +133,7 @@ func TestQuestionsRunSideBySide(t *testing.T) {
 		p := New(s, s, "")
 		var all sync.WaitGroup
 		for i := range lookAhead {
-			publish(p, &all, Publish{Lane: "a", ID: fmt.Sprint(i), Ordered: true, Steps: true}, time.Second, "")
+			publish(p, &all, Publish{Lane: "a", ID: fmt.Sprint(i), Ordered: true, NeedsQuery: true}, time.Second, "")
 		}
 		all.Wait()
 		if took := time.Since(began); took != time.Second+time.Millisecond {

@@ -11,12 +11,12 @@ import (
 
 // Writer sends a message to the queue's stream, and calls done once with JetStream's answer. It does not block.
 type Writer interface {
-	Store(m *nats.Msg, t groupcommit.Terms, done func(wire.PubAck, error))
+	Store(m *nats.Msg, t groupcommit.WriteOptions, done func(wire.PubAck, error))
 }
 
 // Rules is the part of a queue's definition that a write needs.
 type Rules struct {
-	Terms    groupcommit.Terms
+	Terms    groupcommit.WriteOptions
 	MaxBytes int64 // the queue's size limit; 0 if the definition has none
 	Evict    bool  // waiting jobs may be evicted when the queue is full
 }
@@ -48,11 +48,11 @@ func New(writer Writer, leader Leader, prefix string) *Path {
 
 // Publish describes the ordering requirements of a new publish.
 type Publish struct {
-	Lane      string // the lane's name, which is usually the tenant
-	ID        string // the job's id, qualified by its tenant; "" if it has none
-	Exclusive bool   // it must not overlap with any other publish of its id
-	Ordered   bool   // it must be sent after earlier ordered publishes of its lane, and before later ones
-	Steps     bool   // it needs the answer to a query before it can be sent
+	Lane       string // the lane's name, which is usually the tenant
+	ID         string // the job's id, qualified by its tenant; "" if it has none
+	Exclusive  bool   // it must not overlap with any other publish of its id
+	Ordered    bool   // it must be sent after earlier ordered publishes of its lane, and before later ones
+	NeedsQuery bool   // it needs the answer to a query before it can be sent
 }
 
 // Arrive registers a new publish and returns its ticket, without blocking. If fastPath is true, the publish need not
@@ -71,7 +71,7 @@ func (p *Path) Arrive(pub Publish) (t *Ticket, fastPath bool) {
 		t.group = p.joinGroupLocked(pub)
 		t.idFree = t.group.blocked
 	}
-	if !pub.Steps && !behindHolder && t.idFree == nil {
+	if !pub.NeedsQuery && !behindHolder && t.idFree == nil {
 		return t, true
 	}
 	if behindHolder && len(l.holders) >= lookAhead {
@@ -81,9 +81,9 @@ func (p *Path) Arrive(pub Publish) (t *Ticket, fastPath bool) {
 	return t, false
 }
 
-// StoreAside sends a message directly to the writer, without ordering it. If the queue is full, it does not try to free
+// StoreUnordered sends a message directly to the writer, without ordering it. If the queue is full, it does not try to free
 // capacity. It does not block.
-func (p *Path) StoreAside(m *nats.Msg, rules Rules, done func(wire.PubAck, error)) {
+func (p *Path) StoreUnordered(m *nats.Msg, rules Rules, done func(wire.PubAck, error)) {
 	p.writer.Store(m, rules.Terms, done)
 }
 

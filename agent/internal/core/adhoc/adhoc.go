@@ -15,9 +15,9 @@ import (
 // name.
 const MaxName = 2048
 
-// Is reports whether name is the name of an ad hoc capsule, such as "queues:mail,reports". A configured capsule never
+// IsName reports whether name is the name of an ad hoc capsule, such as "queues:mail,reports". A configured capsule never
 // has such a name.
-func Is(name string) bool { return strings.HasPrefix(name, api.QueuesPrefix) }
+func IsName(name string) bool { return strings.HasPrefix(name, api.QueuesPrefix) }
 
 // Queues parses an ad hoc capsule's name, and returns its queues sorted and without duplicates. It does not check that
 // the queues exist.
@@ -58,10 +58,10 @@ func Capsule(configured []config.Capsule, queues []string) config.Capsule {
 	return c
 }
 
-// Parts splits the ad hoc capsule whole into capsules of the same name, one for each consumer priority. Each queue gets
+// SplitByPriority splits the ad hoc capsule whole into capsules of the same name, one for each consumer priority. Each queue gets
 // the lowest priority of any configured capsule that serves it. The split is needed because an agent can be a standby
 // for one queue and not for another.
-func Parts(configured []config.Capsule, whole config.Capsule) (parts []config.Capsule) {
+func SplitByPriority(configured []config.Capsule, whole config.Capsule) (parts []config.Capsule) {
 	for _, queue := range whole.Queues {
 		priority := lowestPriority(configured, queue)
 		i := slices.IndexFunc(parts, func(part config.Capsule) bool { return part.ConsumerPriority == priority })

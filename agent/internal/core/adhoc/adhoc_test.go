@@ -23,7 +23,7 @@ func TestACapsuleTakesAfterThoseOfTheFile(t *testing.T) {
 		t.Errorf("the capsule is %+v", whole)
 	}
 	got := ""
-	for _, part := range Parts(configured, whole) {
+	for _, part := range SplitByPriority(configured, whole) {
 		got += fmt.Sprintln(part.Name, part.Queues, part.ConsumerPriority)
 	}
 	if want := "queues:a,b,c [a b] -1\nqueues:a,b,c [c] 10\n"; got != want {

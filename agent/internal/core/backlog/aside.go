@@ -8,7 +8,7 @@ import "github.com/fairlead/fairlead/agent/internal/core/container/ordered"
 
 // SetAside removes the subject's first message from memory and keeps only its sequence, so that later messages can go
 // ahead. The message still counts as waiting. The host must read it again to deliver it.
-func (b *Backlog) SetAside(l *Line) {
+func (b *Backlog) SetAside(l *Subject) {
 	seq := l.Head().Seq
 	if l.aside == nil {
 		l.aside = new(ordered.Seqs)
@@ -19,13 +19,13 @@ func (b *Backlog) SetAside(l *Line) {
 }
 
 // IsAside reports whether [Backlog.SetAside] has set aside the message seq of this subject.
-func (l *Line) IsAside(seq uint64) bool {
+func (l *Subject) IsAside(seq uint64) bool {
 	return l.aside != nil && l.aside.Has(seq)
 }
 
 // DropAside removes seq from the messages that are set aside, if it is among them. [Backlog.Left] does this too. Call
 // DropAside directly for a message that the stream has lost; the next listing corrects the counts.
-func (l *Line) DropAside(seq uint64) {
+func (l *Subject) DropAside(seq uint64) {
 	if !l.IsAside(seq) {
 		return
 	}
@@ -37,7 +37,7 @@ func (l *Line) DropAside(seq uint64) {
 
 // NextAside returns the lowest sequence greater than after among the subject's set-aside messages, or 0 if there is
 // none.
-func (l *Line) NextAside(after uint64) uint64 {
+func (l *Subject) NextAside(after uint64) uint64 {
 	if l.aside == nil {
 		return 0
 	}

@@ -11,13 +11,13 @@ type checkpoint struct {
 	remaining int // the number of messages up to upTo that still wait
 }
 
-// Cleared returns a sequence below which no message of the class is waiting. The reads and the stream's leader must
+// ClearedBelow returns a sequence below which no message of the class is waiting. The reads and the stream's leader must
 // both confirm this, which makes it safe to purge that range.
-func (b *Backlog) Cleared(c *Class) uint64 { return c.expected.clearedBelow(b.Begin(c)) }
+func (b *Backlog) ClearedBelow(c *Class) uint64 { return c.expected.clearedBelow(b.Begin(c)) }
 
-// LineCleared returns a sequence below which no message of the subject is waiting. The reads and the subject's message
+// SubjectClearedBelow returns a sequence below which no message of the subject is waiting. The reads and the subject's message
 // count must both confirm this. l is nil for a subject that was dropped, which required the same confirmation.
-func (b *Backlog) LineCleared(l *Line) uint64 {
+func (b *Backlog) SubjectClearedBelow(l *Subject) uint64 {
 	below := b.known + 1
 	if l == nil {
 		return below
@@ -64,7 +64,7 @@ func (b *Backlog) appendSearchRead(reads []Read, c *Class) []Read {
 		return reads
 	}
 	c.searching = true
-	return append(reads, Read{Filter: c.Filter, From: from, Max: 1, Last: c.disputed - 1, Sure: true, upTo: c.disputed - 1, class: c})
+	return append(reads, Read{Filter: c.Filter, From: from, Max: 1, Last: c.disputed - 1, LeaderOnly: true, upTo: c.disputed - 1, class: c})
 }
 
 // handleSearchRead processes the result of a search at the stream's leader. If the search found a waiting message that

@@ -23,12 +23,12 @@ type Item struct {
 // Host is the interface through which a backlog calls the queue that owns it.
 type Host interface {
 	// LineOf returns the entry for a subject. If there is none, it creates the entry with [Backlog.Add].
-	LineOf(subject string) *Line
+	LineOf(subject string) *Subject
 	// Waits reports whether the message seq has been neither delivered nor finished.
 	Waits(seq uint64) bool
 	// Changed is called when a subject's message count or first message may have changed. The host may pop messages
 	// from the subject, and may drop it.
-	Changed(*Line)
+	Changed(*Subject)
 }
 
 // Backlog tracks the waiting messages of one queue. Create it with [New].
@@ -38,7 +38,7 @@ type Backlog struct {
 
 	classes  []*Class // in the order in which they were first seen
 	byClass  map[string]*Class
-	subjects map[string]*Line
+	subjects map[string]*Subject
 
 	known    uint64            // the newest sequence that is known to be stored
 	listedTo uint64            // the stream's last sequence in the latest listing
@@ -52,10 +52,10 @@ type Backlog struct {
 	reserved    int // the bytes that the reads in flight are expected to return
 	averageSize int // the moving average of the message size
 
-	lru          list.List // subjects with messages in memory, least recently used first
-	refillQueue  list.List // subjects to read separately when the window has space
-	needed       []*Line   // subjects to read now
-	subjectReads int       // the number of subject reads in flight
+	lru          list.List  // subjects with messages in memory, least recently used first
+	refillQueue  list.List  // subjects to read separately when the window has space
+	needed       []*Subject // subjects to read now
+	subjectReads int        // the number of subject reads in flight
 	pinned       pin
 	more         bool // the last call of Reads hit its work limit
 	wroteOff     bool // see TakeWriteOff
@@ -64,7 +64,7 @@ type Backlog struct {
 // New returns a backlog that has no messages until its first listing. perSubject says whether each subject is tracked
 // separately, and known is the newest sequence that is known to be stored.
 func New(host Host, perSubject bool, known uint64) *Backlog {
-	return &Backlog{host: host, perSubject: perSubject, known: known, limit: DefaultLimit, byClass: map[string]*Class{}, subjects: map[string]*Line{}}
+	return &Backlog{host: host, perSubject: perSubject, known: known, limit: DefaultLimit, byClass: map[string]*Class{}, subjects: map[string]*Subject{}}
 }
 
 // Known returns the newest sequence that is known to be stored.
@@ -76,14 +76,14 @@ func (b *Backlog) Classes() []*Class { return b.classes }
 // Class returns the class that has the given subject filter, or nil if there is none.
 func (b *Backlog) Class(filter string) *Class { return b.byClass[filter] }
 
-// Line returns the tracked subject with the given name, or nil if there is none.
-func (b *Backlog) Line(name string) *Line { return b.subjects[name] }
+// Subject returns the tracked subject with the given name, or nil if there is none.
+func (b *Backlog) Subject(name string) *Subject { return b.subjects[name] }
 
-// Lines returns the number of tracked subjects.
-func (b *Backlog) Lines() int { return len(b.subjects) }
+// SubjectCount returns the number of tracked subjects.
+func (b *Backlog) SubjectCount() int { return len(b.subjects) }
 
-// Names returns a cursor over the names of the tracked subjects.
-func (b *Backlog) Names() *mapcursor.Cursor[string] { return mapcursor.Over(b.subjects) }
+// SubjectNames returns a cursor over the names of the tracked subjects.
+func (b *Backlog) SubjectNames() *mapcursor.Cursor[string] { return mapcursor.Over(b.subjects) }
 
 // Bytes returns the total size of the messages in memory.
 func (b *Backlog) Bytes() int { return b.bytes }
@@ -98,21 +98,21 @@ func (b *Backlog) Waiting() (n int) {
 
 // Add starts tracking a subject, which has no messages yet, in the class with the given filter. It creates the class if
 // necessary.
-func (b *Backlog) Add(name, filter string, level int, owner any) *Line {
+func (b *Backlog) Add(name, filter string, level int, owner any) *Subject {
 	c := b.byClass[filter]
 	if c == nil {
 		c = &Class{Filter: filter, Level: level, pos: 1, batch: firstReadSize}
 		b.byClass[filter] = c
 		b.classes = append(b.classes, c)
 	}
-	l := &Line{Name: name, Class: c, Owner: owner}
+	l := &Subject{Name: name, Class: c, Owner: owner}
 	b.subjects[name] = l
 	c.subjects++
 	return l
 }
 
 // Drop stops tracking a subject. Call it only if [Line.Idle] is true.
-func (b *Backlog) Drop(l *Line) {
+func (b *Backlog) Drop(l *Subject) {
 	if b.subjects[l.Name] != l {
 		return
 	}
@@ -123,8 +123,8 @@ func (b *Backlog) Drop(l *Line) {
 	b.cancelRefill(l)
 }
 
-// Stored records that the stream has stored a new message on a subject. seq must be greater than [Backlog.Known].
-func (b *Backlog) Stored(l *Line, seq uint64) {
+// MarkStored records that the stream has stored a new message on a subject. seq must be greater than [Backlog.Known].
+func (b *Backlog) MarkStored(l *Subject, seq uint64) {
 	c := l.Class
 	if c.last < c.pos {
 		c.pos = max(c.pos, seq) // the class has no other unread message
@@ -148,9 +148,9 @@ func (b *Backlog) Stored(l *Line, seq uint64) {
 	c.waiting++
 }
 
-// Left records that the message seq has stopped waiting, whether or not it was read, and updates the counts. Call it
+// MarkNotWaiting records that the message seq has stopped waiting, whether or not it was read, and updates the counts. Call it
 // exactly once for each message.
-func (b *Backlog) Left(l *Line, seq uint64) {
+func (b *Backlog) MarkNotWaiting(l *Subject, seq uint64) {
 	l.DropAside(seq)
 	if seq > b.known { // the message has not been counted yet
 		return

@@ -27,8 +27,8 @@ func newFixture() *fixture {
 	return r
 }
 
-func (r *fixture) LineOf(subject string) *Line {
-	if l := r.Line(subject); l != nil {
+func (r *fixture) LineOf(subject string) *Subject {
+	if l := r.Subject(subject); l != nil {
 		return l
 	}
 	return r.Add(subject, subject[:2], int(subject[0]-'0'), nil)
@@ -39,7 +39,7 @@ func (r *fixture) Waits(seq uint64) bool {
 	return !r.gone[seq]
 }
 
-func (r *fixture) Changed(l *Line) {
+func (r *fixture) Changed(l *Subject) {
 	if l.Idle() {
 		r.Drop(l)
 	}
@@ -52,7 +52,7 @@ func (r *fixture) store(subject string, size int) {
 // notice delivers the next notice.
 func (r *fixture) notice() {
 	if int(r.known) < len(r.stored) {
-		r.Stored(r.LineOf(r.stored[r.known].Subject), r.known+1)
+		r.MarkStored(r.LineOf(r.stored[r.known].Subject), r.known+1)
 	}
 }
 
@@ -63,12 +63,12 @@ func (r *fixture) list() {
 			waiting[m.Subject]++
 		}
 	}
-	r.Open(1, uint64(len(r.stored)), nil)
+	r.BeginListing(1, uint64(len(r.stored)), nil)
 	for _, m := range r.stored {
 		l := r.LineOf(m.Subject)
 		r.Recount(l, waiting[m.Subject]-l.Waiting(), true)
 	}
-	r.Commit()
+	r.CommitListing()
 }
 
 func (r *fixture) answer(i int) {
@@ -77,7 +77,7 @@ func (r *fixture) answer(i int) {
 	var items []Item
 	bytes, complete := 0, true
 	for _, m := range r.stored[read.From-1:] {
-		if m.Subject != read.Filter && (read.line != nil || !strings.HasPrefix(m.Subject, read.Filter)) || !read.Sure && r.skips() {
+		if m.Subject != read.Filter && (read.line != nil || !strings.HasPrefix(m.Subject, read.Filter)) || !read.LeaderOnly && r.skips() {
 			continue
 		}
 		items = append(items, m)
@@ -88,7 +88,7 @@ func (r *fixture) answer(i int) {
 		}
 	}
 	r.read += len(items)
-	r.Got(&read, items, complete)
+	r.HandleRead(&read, items, complete)
 }
 
 func (r *fixture) fill() {
@@ -96,7 +96,7 @@ func (r *fixture) fill() {
 		r.open = append(r.open, r.Reads(2)...)
 		if len(r.open) > 0 {
 			r.answer(0)
-		} else if !r.More() {
+		} else if !r.HasMoreWork() {
 			return
 		}
 	}
@@ -106,13 +106,13 @@ func (r *fixture) fill() {
 func (r *fixture) take(subject string) uint64 {
 	l := r.LineOf(subject)
 	if l.Buffered() == 0 {
-		r.Need(l)
+		r.ReadNow(l)
 		return 0
 	}
 	seq := l.Head().Seq
 	r.gone[seq] = true
 	r.Pop(l)
-	r.Left(l, seq)
+	r.MarkNotWaiting(l, seq)
 	r.Changed(l)
 	return seq
 }
@@ -189,7 +189,7 @@ func simulate(t *testing.T, seed uint64) {
 
 func (r *fixture) checkCleared(t *testing.T) {
 	for _, m := range r.stored[:r.known] {
-		if !r.gone[m.Seq] && m.Seq < max(r.Cleared(r.Class(m.Subject[:2])), r.LineCleared(r.Line(m.Subject))) {
+		if !r.gone[m.Seq] && m.Seq < max(r.ClearedBelow(r.Class(m.Subject[:2])), r.SubjectClearedBelow(r.Subject(m.Subject))) {
 			t.Fatalf("message %d waits, and could be purged", m.Seq)
 		}
 	}
@@ -253,7 +253,7 @@ func TestALineThatNeverEmptiesDoesNotGrow(t *testing.T) {
 		r.fill()
 		r.take("0.a")
 	}
-	if l := r.Line("0.a"); cap(l.items) > 8 || len(l.Class.expected.words) > minWordsToCompact+1 {
+	if l := r.Subject("0.a"); cap(l.items) > 8 || len(l.Class.expected.words) > minWordsToCompact+1 {
 		t.Errorf("room for %d items, and %d words", cap(l.items), len(l.Class.expected.words))
 	}
 }

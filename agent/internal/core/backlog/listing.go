@@ -1,19 +1,19 @@
 package backlog
 
-// Open starts to apply a listing, which gives the stream's message count for each subject up to the sequence last. No
+// BeginListing starts to apply a listing, which gives the stream's message count for each subject up to the sequence last. No
 // message waits below floor. begins maps each class's filter to the sequence at which an earlier leader believed its
 // waiting messages to start. [Backlog.Audit] checks that belief as it checks any read.
 //
 // Next, call [Backlog.Recount] for every subject, and then [Backlog.Commit]. [Backlog.Left] may be called in between,
 // but [Backlog.Stored] may not.
-func (b *Backlog) Open(floor, last uint64, begins map[string]uint64) {
+func (b *Backlog) BeginListing(floor, last uint64, begins map[string]uint64) {
 	b.known = max(b.known, last)
 	b.listed, b.listedTo, b.floor, b.begins = false, b.known, floor, begins
 }
 
 // Recount adds change to a subject's count of waiting messages, so that the count matches the listing. stored is true
 // if the stream has any message on the subject, even a finished one. Such a subject is read regardless of its count.
-func (b *Backlog) Recount(l *Line, change int, stored bool) {
+func (b *Backlog) Recount(l *Subject, change int, stored bool) {
 	c := l.Class
 	b.advanceToFloor(c)
 	if stored {
@@ -31,8 +31,8 @@ func (b *Backlog) Recount(l *Line, change int, stored bool) {
 
 func (b *Backlog) advanceToFloor(c *Class) { c.pos = max(c.pos, b.floor, b.begins[c.Filter]) }
 
-// Commit completes the listing that [Backlog.Open] started, and lets reading ahead resume.
-func (b *Backlog) Commit() {
+// CommitListing completes the listing that [Backlog.Open] started, and lets reading ahead resume.
+func (b *Backlog) CommitListing() {
 	for _, c := range b.classes {
 		b.advanceToFloor(c)
 		c.expected = sequenceSet{listed: c.waiting, listedTo: b.known}
@@ -48,7 +48,7 @@ func (b *Backlog) Listed() bool { return b.listed }
 func (b *Backlog) ListedTo() uint64 { return b.listedTo }
 
 // notifyChanged tells the host that a subject has changed, unless the host has already dropped the subject.
-func (b *Backlog) notifyChanged(l *Line) {
+func (b *Backlog) notifyChanged(l *Subject) {
 	if b.subjects[l.Name] == l {
 		b.host.Changed(l)
 	}

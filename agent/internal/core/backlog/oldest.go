@@ -9,7 +9,7 @@ import (
 // Bound returns the sequence of the subject's first waiting message. If that message has not been read yet, it returns
 // the lowest sequence that the message can have. ok is false if the subject has no messages. Set-aside messages are
 // ignored.
-func (l *Line) Bound() (seq uint64, ok bool) {
+func (l *Subject) Bound() (seq uint64, ok bool) {
 	if len(l.items) > 0 {
 		return l.items[0].Seq, true
 	}
@@ -21,7 +21,7 @@ func (l *Line) Bound() (seq uint64, ok bool) {
 //
 // On the way, it removes subjects without unread messages from the heap. If there are too many for one call, it returns
 // one of them. That is safe, because its bound is still a lower bound for the others.
-func (c *Class) firstFollower() *Line {
+func (c *Class) firstFollower() *Subject {
 	for steps := 0; c.pos <= c.last && len(c.followers) > 0; steps++ {
 		l := c.followers[0]
 		if l.Unread() || steps == maxSubjectsPerStep {
@@ -34,7 +34,7 @@ func (c *Class) firstFollower() *Line {
 
 // First returns the subject that may hold the class's oldest waiting message, and the lowest sequence that this message
 // can have. The subject is nil if the class has no messages.
-func (c *Class) First() (*Line, uint64) {
+func (c *Class) First() (*Subject, uint64) {
 	l, bound := c.firstFollower(), uint64(math.MaxUint64)
 	if l != nil {
 		bound = l.Seen() + 1
@@ -71,14 +71,14 @@ type Walk struct {
 // walkStep is a position in a subject that a [Walk] has yet to visit.
 type walkStep struct {
 	seq    uint64
-	line   *Line
+	line   *Subject
 	offset int  // an index into the subject's items; beyond them, the message is unread
 	parent bool // visiting it adds the subject's children in the class's heap
 }
 
 // Walk returns an iterator over the waiting messages of a priority level. If only is not nil, the iterator covers just
 // that subject.
-func (b *Backlog) Walk(level int, only *Line) *Walk {
+func (b *Backlog) Walk(level int, only *Subject) *Walk {
 	w := &Walk{b: b, level: level, single: only != nil}
 	if only != nil {
 		w.add(walkStep{line: only})
@@ -146,7 +146,7 @@ func (w *Walk) Fetch() {
 		c.urgent = true // any subject that follows the class may have the oldest message
 		return
 	}
-	w.b.Need(s.line)
+	w.b.ReadNow(s.line)
 }
 
 // Unpin allows the messages that a [Walk] has visited to be evicted from memory again.

@@ -19,41 +19,41 @@ const (
 
 // Read is a request to read, in order, up to Max messages that match Filter, starting at the sequence From.
 type Read struct {
-	Filter string
-	From   uint64
-	Max    int
-	Bytes  int    // the read should stop once it has returned this many bytes
-	Last   uint64 // the newest known sequence; the read can stop there
-	Sure   bool   // only the stream's leader may answer
+	Filter     string
+	From       uint64
+	Max        int
+	Bytes      int    // the read should stop once it has returned this many bytes
+	Last       uint64 // the newest known sequence; the read can stop there
+	LeaderOnly bool   // only the stream's leader may answer
 
 	upTo     uint64 // a complete result covers all sequences up to this one
 	reserved int
 	class    *Class
-	line     *Line // nil for a read of the whole class
+	line     *Subject // nil for a read of the whole class
 }
 
-// Need requests an immediate read of the subject's next message, even if the read-ahead window is full.
-func (b *Backlog) Need(l *Line) {
+// ReadNow requests an immediate read of the subject's next message, even if the read-ahead window is full.
+func (b *Backlog) ReadNow(l *Subject) {
 	if !slices.Contains(b.needed, l) {
 		b.needed = append(b.needed, l)
 	}
 }
 
-func (b *Backlog) queueRefill(l *Line) {
+func (b *Backlog) queueRefill(l *Subject) {
 	if l.refill == nil {
 		l.refill = b.refillQueue.PushBack(l)
 	}
 }
 
-func (b *Backlog) cancelRefill(l *Line) {
+func (b *Backlog) cancelRefill(l *Subject) {
 	if l.refill != nil {
 		b.refillQueue.Remove(l.refill)
 		l.refill = nil
 	}
 }
 
-// More reports whether the last call of [Backlog.Reads] stopped at its work limit. If so, call Reads again soon.
-func (b *Backlog) More() bool { return b.more }
+// HasMoreWork reports whether the last call of [Backlog.Reads] stopped at its work limit. If so, call Reads again soon.
+func (b *Backlog) HasMoreWork() bool { return b.more }
 
 // Reads returns the stream reads that the caller should start now. levels is the queue's number of priority levels.
 // Pass the result of each read to [Backlog.Got].
@@ -126,7 +126,7 @@ func (b *Backlog) shouldPrefetch(c *Class, wanted int) bool {
 	if wanted <= 0 || b.buffered >= Window || b.freeBytes() < b.limit/subjectReadDivisor {
 		return false
 	}
-	return b.buffered <= Window/2 || slices.ContainsFunc(b.needed, func(l *Line) bool { return l.Class == c && !l.isBehind() })
+	return b.buffered <= Window/2 || slices.ContainsFunc(b.needed, func(l *Subject) bool { return l.Class == c && !l.isBehind() })
 }
 
 // skipSettled advances the class's read position past messages that were already delivered or finished, so that a new
@@ -200,7 +200,7 @@ func (b *Backlog) readSubjects(reads []Read) []Read {
 		if b.subjectReads >= maxSubjectReads || b.freeBytes() <= 0 || b.buffered >= 2*Window {
 			break
 		}
-		l := b.refillQueue.Front().Value.(*Line)
+		l := b.refillQueue.Front().Value.(*Subject)
 		b.cancelRefill(l)
 		if !l.reading && b.needsRefill(l) && (l.isBehind() || l.Class.wasteful) {
 			reads = append(reads, b.readSubject(l))
@@ -211,7 +211,7 @@ func (b *Backlog) readSubjects(reads []Read) []Read {
 
 // readSubject returns a read of the subject's next messages, sized to its share of the window, and marks it as in
 // flight.
-func (b *Backlog) readSubject(l *Line) Read {
+func (b *Backlog) readSubject(l *Subject) Read {
 	c := l.Class
 	b.cancelRefill(l)
 	b.subjectReads++
@@ -244,7 +244,7 @@ func (b *Backlog) sharePerSubject() (messages, bytes int) {
 
 // needsRefill reports whether a subject has unread messages, and uses at most half of its share of the read-ahead
 // window.
-func (b *Backlog) needsRefill(l *Line) bool {
+func (b *Backlog) needsRefill(l *Subject) bool {
 	messages, bytes := b.sharePerSubject()
 	return l.Unread() && len(l.items) <= messages/2 && l.bytes <= bytes/2
 }

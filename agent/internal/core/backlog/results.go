@@ -13,9 +13,9 @@ const (
 	sizeAverageWindow = 8
 )
 
-// Got processes the result of the read r. complete is true if the stream had no further messages for r. Report a failed
+// HandleRead processes the result of the read r. complete is true if the stream had no further messages for r. Report a failed
 // read with no items and complete set to false; [Backlog.Reads] then requests it again.
-func (b *Backlog) Got(r *Read, items []Item, complete bool) {
+func (b *Backlog) HandleRead(r *Read, items []Item, complete bool) {
 	if b.byClass[r.class.Filter] != r.class {
 		return // an earlier backlog started this read
 	}
@@ -24,7 +24,7 @@ func (b *Backlog) Got(r *Read, items []Item, complete bool) {
 		b.averageSize += (m.Size - b.averageSize) / sizeAverageWindow
 	}
 	switch {
-	case r.Sure:
+	case r.LeaderOnly:
 		b.handleSearchRead(r, items, complete)
 	case r.line != nil:
 		b.handleSubjectRead(r, items, complete)
@@ -87,7 +87,7 @@ func (b *Backlog) bufferOrSkip(m Item) bool {
 // hasEnoughBuffered reports whether a subject has so much in memory that a class read should skip its messages. The
 // threshold is at least twice an equal share of the window, so a subject with an ordinary backlog never reaches it. It
 // is that high because skipped messages must be read again.
-func (b *Backlog) hasEnoughBuffered(l *Line) bool {
+func (b *Backlog) hasEnoughBuffered(l *Subject) bool {
 	lines := max(l.Class.subjects, 1)
 	return len(l.items) >= max(2*Window/lines, firstReadSize) || l.bytes >= max(2*b.limit/lines, firstReadSize*smallMessage)
 }

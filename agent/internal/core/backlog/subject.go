@@ -43,9 +43,9 @@ type Class struct {
 // Waiting returns the number of the class's waiting messages.
 func (c *Class) Waiting() int { return c.waiting }
 
-// Line holds the waiting messages of one subject, in order. If the queue does not schedule tenants separately, the
+// Subject holds the waiting messages of one subject, in order. If the queue does not schedule tenants separately, the
 // subject is a wildcard that covers a whole class.
-type Line struct {
+type Subject struct {
 	Name  string
 	Class *Class
 	Owner any // opaque data of the host
@@ -68,16 +68,16 @@ type Line struct {
 }
 
 // Waiting returns the number of the subject's waiting messages, including those that have not been read.
-func (l *Line) Waiting() int { return l.waiting }
+func (l *Subject) Waiting() int { return l.waiting }
 
 // Buffered returns the number of the subject's messages that are in memory.
-func (l *Line) Buffered() int { return len(l.items) }
+func (l *Subject) Buffered() int { return len(l.items) }
 
 // Head returns the subject's first message in memory. It panics if there is none.
-func (l *Line) Head() *Item { return &l.items[0] }
+func (l *Subject) Head() *Item { return &l.items[0] }
 
 // Seen returns the sequence up to which every message of the subject has been read.
-func (l *Line) Seen() uint64 {
+func (l *Subject) Seen() uint64 {
 	if l.isBehind() {
 		return l.cursor
 	}
@@ -85,20 +85,20 @@ func (l *Line) Seen() uint64 {
 }
 
 // Unread reports whether the stream may have messages on this subject that have not been read yet.
-func (l *Line) Unread() bool { return l.last > l.Seen() }
+func (l *Subject) Unread() bool { return l.last > l.Seen() }
 
 // Idle reports whether the subject has no waiting messages and no read in flight, so that it can be dropped.
-func (l *Line) Idle() bool {
+func (l *Subject) Idle() bool {
 	return l.waiting <= 0 && len(l.items) == 0 && l.aside == nil && !l.Unread() && !l.reading
 }
 
 // isBehind reports whether messages of the subject were skipped or evicted, so that it must be read separately from its
 // class.
-func (l *Line) isBehind() bool { return l.skippedTo > l.cursor }
+func (l *Subject) isBehind() bool { return l.skippedTo > l.cursor }
 
 // reindex moves the subject to the right heap of its class, and to the right position in that heap. Call it after any
 // change to the subject's first item, cursor, skippedTo or last.
-func (l *Line) reindex() {
+func (l *Subject) reindex() {
 	var in *subjectHeap
 	key := l.cursor + 1
 	switch {
@@ -127,7 +127,7 @@ func (l *Line) reindex() {
 }
 
 // subjectHeap is a min-heap of subjects, ordered by their key field.
-type subjectHeap []*Line
+type subjectHeap []*Subject
 
 func (h subjectHeap) Len() int           { return len(h) }
 func (h subjectHeap) Less(i, j int) bool { return h[i].key < h[j].key }
@@ -138,7 +138,7 @@ func (h subjectHeap) Swap(i, j int) {
 }
 
 func (h *subjectHeap) Push(x any) {
-	l := x.(*Line)
+	l := x.(*Subject)
 	l.heapIndex = len(*h)
 	*h = append(*h, l)
 }

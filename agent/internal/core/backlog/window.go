@@ -25,7 +25,7 @@ func (b *Backlog) freeBytes() int { return b.limit - b.bytes - b.reserved }
 
 // insert adds m to the subject's buffer at the index at, and advances the subject's cursor. A message that is set aside
 // is not buffered.
-func (b *Backlog) insert(l *Line, at int, m Item) {
+func (b *Backlog) insert(l *Subject, at int, m Item) {
 	l.cursor = max(l.cursor, m.Seq)
 	if l.IsAside(m.Seq) { // the subject is being read again from an earlier sequence
 		l.reindex()
@@ -44,7 +44,7 @@ func (b *Backlog) insert(l *Line, at int, m Item) {
 
 // Pop removes the subject's first message from memory. It queues the subject for a separate read if the buffer runs low
 // and class reads will not refill it.
-func (b *Backlog) Pop(l *Line) {
+func (b *Backlog) Pop(l *Subject) {
 	b.addUsage(l, -1, -l.items[0].Size)
 	l.items[0] = Item{}
 	l.items = l.items[1:] // the next reallocation frees the consumed part of the array
@@ -54,7 +54,7 @@ func (b *Backlog) Pop(l *Line) {
 	}
 }
 
-func (b *Backlog) addUsage(l *Line, messages, bytes int) {
+func (b *Backlog) addUsage(l *Subject, messages, bytes int) {
 	b.buffered += messages
 	l.Class.buffered += messages
 	b.bytes += bytes
@@ -64,7 +64,7 @@ func (b *Backlog) addUsage(l *Line, messages, bytes int) {
 
 // touch updates the subject's position in the LRU list and in its class's heaps, after messages were removed from its
 // buffer.
-func (b *Backlog) touch(l *Line) {
+func (b *Backlog) touch(l *Subject) {
 	if len(l.items) == 0 {
 		b.lru.Remove(l.lru)
 		l.items, l.lru = nil, nil
@@ -76,7 +76,7 @@ func (b *Backlog) touch(l *Line) {
 
 // evict drops the subject's buffered messages from the index from on, and rewinds its cursor so that they are read
 // again. The result of [Line.Bound] does not change, so the tenant keeps its place.
-func (b *Backlog) evict(l *Line, from int) {
+func (b *Backlog) evict(l *Subject, from int) {
 	if from >= len(l.items) {
 		return
 	}
@@ -94,9 +94,9 @@ func (b *Backlog) evict(l *Line, from int) {
 // trim evicts the messages of the least recently used subjects while the window exceeds its limit by more than half.
 // read is the subject that was just read, or nil. That subject's first message is not evicted, so that a message of any
 // size can be delivered.
-func (b *Backlog) trim(read *Line) {
+func (b *Backlog) trim(read *Subject) {
 	for kept := 0; b.bytes > b.limit+b.limit/2 && kept < min(maxKeptPerTrim, b.lru.Len()); {
-		l := b.lru.Front().Value.(*Line)
+		l := b.lru.Front().Value.(*Subject)
 		// Keep the messages that a search recovered. A second read could skip them again, and the sequence set no
 		// longer expects them.
 		keepUpTo := l.found
@@ -117,6 +117,6 @@ func (b *Backlog) trim(read *Line) {
 
 // position returns the index of seq in the subject's buffer, and whether it is there. If it is not, the index is where
 // it would be inserted.
-func (l *Line) position(seq uint64) (at int, there bool) {
+func (l *Subject) position(seq uint64) (at int, there bool) {
 	return slices.BinarySearchFunc(l.items, seq, func(m Item, seq uint64) int { return cmp.Compare(m.Seq, seq) })
 }

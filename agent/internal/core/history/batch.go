@@ -92,16 +92,16 @@ func appendFitted(b []byte, job *api.Job, maxBytes int) []byte {
 
 // Shortened returns a copy of job in which long error messages and an overlong id are truncated.
 func Shortened(job api.Job) api.Job {
-	job.ID = Clip(job.ID, jobindex.IDBytes)
+	job.ID = Truncate(job.ID, jobindex.IDBytes)
 	job.Attempts = slices.Clone(job.Attempts)
 	for i := range job.Attempts {
-		job.Attempts[i].Error = Clip(job.Attempts[i].Error, shortErrorBytes)
+		job.Attempts[i].Error = Truncate(job.Attempts[i].Error, shortErrorBytes)
 	}
 	return job
 }
 
-// Clip truncates text to at most maxBytes, without splitting a UTF-8 character.
-func Clip(text string, maxBytes int) string {
+// Truncate truncates text to at most maxBytes, without splitting a UTF-8 character.
+func Truncate(text string, maxBytes int) string {
 	if len(text) <= maxBytes {
 		return text
 	}

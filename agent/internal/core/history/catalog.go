@@ -116,9 +116,9 @@ func (c *Catalog) HasDone(seq uint64) bool {
 	return false
 }
 
-// Lists reports whether e is the entry that represents its job in job lists. A job can have several end entries, and
+// IsListed reports whether e is the entry that represents its job in job lists. A job can have several end entries, and
 // exactly one of them is listed.
-func (c *Catalog) Lists(e End) bool {
+func (c *Catalog) IsListed(e End) bool {
 	if e.Delayed {
 		return true
 	}

@@ -85,7 +85,7 @@ func TestTheNewestLeadersEndCountsOnce(t *testing.T) {
 	if got := c.Ends(17); !slices.Equal(got, []uint64{Position(3, 0), Position(2, 0)}) {
 		t.Errorf("ends at %v, want batches 3 and 2", got)
 	}
-	listed := slices.DeleteFunc(slices.Collect(c.Below(math.MaxUint64)), func(e End) bool { return !c.Lists(e) })
+	listed := slices.DeleteFunc(slices.Collect(c.Below(math.MaxUint64)), func(e End) bool { return !c.IsListed(e) })
 	if len(listed) != 1 || listed[0].State != api.JobCancelled {
 		t.Errorf("listed %+v, want one that is cancelled", listed)
 	}
@@ -97,7 +97,7 @@ func TestMergeIgnoresWhatTheJournalNeverConfirmed(t *testing.T) {
 		MergeAttempt(&job, api.JobAttempt{Attempt: n, StartedAt: noon, EndedAt: noon, Agent: "one", Error: "boom"})
 	}
 	want := []api.JobAttempt{{Attempt: 1, StartedAt: noon, EndedAt: noon, Agent: "one", Error: "boom"}, {Attempt: 2, StartedAt: noon, Agent: "one"}}
-	if !slices.Equal(job.Attempts, want) || !Complete(&job) {
+	if !slices.Equal(job.Attempts, want) || !IsComplete(&job) {
 		t.Errorf("%+v, want %+v", job.Attempts, want)
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Complete reports whether job already has all the details that older history entries could add. A job that ran under
+// IsComplete reports whether job already has all the details that older history entries could add. A job that ran under
 // several leaders usually lacks some.
-func Complete(job *api.Job) bool {
+func IsComplete(job *api.Job) bool {
 	unstarted := slices.ContainsFunc(job.Attempts, func(a api.JobAttempt) bool { return a.StartedAt.IsZero() || a.Agent == "" })
 	unrun := job.State == api.JobDone && job.Attempt == 0
 	return !job.EnqueuedAt.IsZero() && !unstarted && !unrun && len(job.Attempts) >= min(job.Attempt, api.MaxJobAttempts)

@@ -19,7 +19,7 @@ func TestOpeningAndClosingAGroupTouchesFewLines(t *testing.T) {
 		table.SetState(limited, Limited)
 		table.SetState(rival, Limited)
 		for i := uint64(0); i < locks && !held; i++ {
-			table.Free(1+i, fmt.Sprint(i), 0)
+			table.Release(1+i, fmt.Sprint(i), 0)
 		}
 		for _, state := range []State{Open, Limited, Open} {
 			before := map[*waitList]waitList{}

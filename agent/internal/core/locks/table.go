@@ -83,9 +83,9 @@ func (t *Table) Hold(seq uint64, name string) {
 	t.unblock(seq, true)
 }
 
-// Free releases the named lock that the job seq holds, and offers it to waiting jobs. level is the job's priority
+// Release releases the named lock that the job seq holds, and offers it to waiting jobs. level is the job's priority
 // level.
-func (t *Table) Free(seq uint64, name string, level int) {
+func (t *Table) Release(seq uint64, name string, level int) {
 	k := t.locks[name]
 	k.holders--
 	k.waiters.countHolder(level)

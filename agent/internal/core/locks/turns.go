@@ -48,12 +48,12 @@ func (r *round) restart(g *Group) {
 	r.awaited.MoveToBack(g.awaited)
 }
 
-// Started records that any job of a priority level has started. Call it after [Table.Hold]. g is the job's group, or
+// RecordStart records that any job of a priority level has started. Call it after [Table.Hold]. g is the job's group, or
 // nil if no job of that group has needed a lock.
 //
 // turns is the number of starts in one scheduling round, in which every group should get a turn. A group that gets none
 // is in debt or has a small weight, so its lock offers pass to the next wait lists.
-func (t *Table) Started(g *Group, level, turns int) {
+func (t *Table) RecordStart(g *Group, level, turns int) {
 	r := &t.rounds[level]
 	if g != nil {
 		g.starts++

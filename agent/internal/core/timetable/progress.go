@@ -39,8 +39,8 @@ func Horizon(now, started time.Time, dedupWindow time.Duration) time.Time {
 	return horizon
 }
 
-// Ahead reports whether t is so far after now that the clock which produced it must have been wrong.
-func Ahead(t, now time.Time) bool { return t.After(now.Add(maxClockSkew)) }
+// IsFarAhead reports whether t is so far after now that the clock which produced it must have been wrong.
+func IsFarAhead(t, now time.Time) bool { return t.After(now.Add(maxClockSkew)) }
 
 // Due returns the tick to publish now, or the zero time if none is due. That is normally the oldest unhandled tick. If
 // that tick is before horizon, or the last publish was refused, Due skips to the latest tick.
@@ -74,7 +74,7 @@ func (p Progress) Predecessors(times Times, tick time.Time) (ticks []time.Time) 
 // first new tick after now.
 func (p Progress) Retimed(now time.Time) Progress {
 	// The leader's clock is slightly ahead, and the ticks that it has published must not repeat.
-	if p.Through.After(now) && !Ahead(p.Through, now) {
+	if p.Through.After(now) && !IsFarAhead(p.Through, now) {
 		now = p.Through
 	}
 	return Progress{Through: now, Last: p.Last}

@@ -14,7 +14,7 @@ type Config struct {
 	Snapshot   int           // the usual minimum of record bytes between two snapshots
 	Sync       time.Duration // how long the server may take to sync a write to its disk
 	MaxPayload int           // the server's max_payload; it changes only on a reconnect, which also ends the term
-	Broken     Rules
+	Disabled   Rules
 }
 
 // Rules selects safety rules of the protocol to disable. Tests disable a rule to check that their simulation detects
@@ -130,9 +130,9 @@ func (l *Log) Released() Ticket { return l.released }
 // Last returns the sequence of the last confirmed record.
 func (l *Log) Last() uint64 { return l.last }
 
-// Proven returns the time at which the last confirmed record was sent. No other agent can have taken over before that
+// ProvenAt returns the time at which the last confirmed record was sent. No other agent can have taken over before that
 // time. It is zero until the term's first record is confirmed.
-func (l *Log) Proven() time.Time { return l.proven }
+func (l *Log) ProvenAt() time.Time { return l.proven }
 
 // Failure returns why the latest record is not stored yet, or nil.
 func (l *Log) Failure() error { return l.failure }
@@ -140,9 +140,9 @@ func (l *Log) Failure() error { return l.failure }
 // Features returns the journal features that the log declares in each record.
 func (l *Log) Features() journal.Features { return l.features }
 
-// Use sets the journal features that records declare, and requests a snapshot if they have changed. The snapshot stores
+// SetFeatures sets the journal features that records declare, and requests a snapshot if they have changed. The snapshot stores
 // the state of a newly enabled feature, and lets recovery skip the records that required a disabled one.
-func (l *Log) Use(f journal.Features) {
+func (l *Log) SetFeatures(f journal.Features) {
 	l.features.Required = l.features.Required || f.Required // this change alone needs no snapshot
 	if !f.Equal(l.features) {
 		l.features = f
@@ -193,10 +193,10 @@ func (l *Log) send() {
 	l.await(appending, Effect{Kind: Append, Seq: l.last, Data: f.text})
 }
 
-// Doubt tells the log that the server may have restarted unnoticed and lost records. JetStream checks only the sequence
+// RequireVerify tells the log that the server may have restarted unnoticed and lost records. JetStream checks only the sequence
 // of a record's predecessor, and sequences can be reused. So the log verifies the journal's last record before its next
 // write.
-func (l *Log) Doubt() { l.mustVerify = true }
+func (l *Log) RequireVerify() { l.mustVerify = true }
 
 // Tick checks whether the write in flight has gone unanswered for timeout. If so, the log reads the journal to find out
 // whether the record was stored.
@@ -257,7 +257,7 @@ func (l *Log) handleAppend(r Result) {
 		l.freeSpace()
 	case errors.Is(r.Err, ErrNoStream):
 		l.recreate()
-	case errors.Is(r.Err, ErrForbidden), l.config.Broken.Resolve:
+	case errors.Is(r.Err, ErrForbidden), l.config.Disabled.Resolve:
 		l.close(r.Err)
 	default:
 		l.resolve()

@@ -176,7 +176,7 @@ func TestJournalSurvivesItsOperators(t *testing.T) {
 				r.store(journal.Beginning(r.seq + 1))
 			case 2:
 				r.records = r.records[len(r.records)-1:]
-				r.Missing(r.Anchor())
+				r.ReportMissing(r.Anchor())
 			case 3:
 				r.limit = 20 << 10
 			}
@@ -315,7 +315,7 @@ func TestAScrubWaitsUntilItsSnapshotIsOnDisk(t *testing.T) {
 	anchor, began := r.Anchor(), r.clock
 	for _, after := range []time.Duration{2 * time.Minute, 2*time.Minute + time.Second} {
 		r.clock = began.Add(after)
-		r.Tidy(r.clock)
+		r.TrimScrubbed(r.clock)
 		r.run()
 		if trimmed := r.records[0].Seq == anchor; trimmed != (after > 2*time.Minute) {
 			t.Errorf("after %v, the journal begins at %d and the snapshot at %d", after, r.records[0].Seq, anchor)
@@ -333,13 +333,13 @@ func TestAScrubIsRepeatedUntilItsTrimSucceeds(t *testing.T) {
 	anchor := r.Anchor()
 	r.clock, r.lapses = r.clock.Add(3*time.Minute), 2
 	for try := 1; try <= 3; try++ {
-		r.Tidy(r.clock)
+		r.TrimScrubbed(r.clock)
 		r.run()
 		if trimmed := r.records[0].Seq == anchor; trimmed != (try == 3) {
 			t.Errorf("after try %d, the journal begins at %d and the snapshot at %d", try, r.records[0].Seq, anchor)
 		}
 	}
-	r.Tidy(r.clock)
+	r.TrimScrubbed(r.clock)
 	if e, more := r.Next(); more {
 		t.Errorf("after the trim, the log still asks for %+v", e)
 	}
@@ -351,10 +351,10 @@ func TestAScrubIsRepeatedOnlyAfterAnotherRecord(t *testing.T) {
 	r.Scrub()
 	r.run()
 	r.clock = r.clock.Add(3 * time.Minute)
-	r.Tidy(r.clock)
+	r.TrimScrubbed(r.clock)
 	trim, _ := r.Next()
 	r.Step(r.clock, Result{ID: trim.ID, Err: errSilent})
-	r.Tidy(r.clock)
+	r.TrimScrubbed(r.clock)
 	if e, more := r.Next(); trim.Kind != Trim || more {
 		t.Errorf("got %+v and then %+v, want one trim", trim, e)
 	}
@@ -378,7 +378,7 @@ func TestRecoveryFromTheLastRecordAlone(t *testing.T) {
 // JetStream compares only sequences, and a journal that has lost its end gives them again.
 func TestALogDoesNotWriteBehindAnotherRecordWithItsSequence(t *testing.T) {
 	for name, notice := range map[string]func(*fixture){
-		"the owner is in doubt": func(r *fixture) { r.Doubt() },
+		"the owner is in doubt": func(r *fixture) { r.RequireVerify() },
 		"a write goes unanswered": func(r *fixture) {
 			r.Flush(r.clock)
 			gate, _ := r.Next()

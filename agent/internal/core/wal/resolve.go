@@ -141,9 +141,9 @@ func (l *Log) Anchor() uint64 {
 	return l.snapshot.from
 }
 
-// Missing tells the log that the record anchor, which [Log.Anchor] returned, is no longer in the journal. The log
+// ReportMissing tells the log that the record anchor, which [Log.Anchor] returned, is no longer in the journal. The log
 // requests a new snapshot, unless the anchor has changed since.
-func (l *Log) Missing(anchor uint64) {
+func (l *Log) ReportMissing(anchor uint64) {
 	if anchor == l.Anchor() {
 		l.emit(Effect{Kind: Warn, Err: errPurged})
 		l.snapshot.lost = true

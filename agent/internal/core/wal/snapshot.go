@@ -57,9 +57,9 @@ func (l *Log) RequestSnapshot() { l.snapshot.wanted = true }
 // [Config.Sync] until that is certainly on the server's disk. The next call of [Log.Tidy] then removes the records.
 func (l *Log) Scrub() { l.snapshot.wanted, l.snapshot.scrubNext = true, true }
 
-// Tidy trims the records that [Log.Scrub] asked to remove, once the snapshot that replaces them is certainly on the
+// TrimScrubbed trims the records that [Log.Scrub] asked to remove, once the snapshot that replaces them is certainly on the
 // server's disk.
-func (l *Log) Tidy(now time.Time) {
+func (l *Log) TrimScrubbed(now time.Time) {
 	b := &l.snapshot
 	for i, s := range slices.Backward(b.kept) {
 		if s.scrubs && now.Sub(s.at) > 2*l.config.Sync {
@@ -151,7 +151,7 @@ func (l *Log) trim() {
 	b.scrubCurrent = false
 	synced := 0
 	for i, s := range b.kept {
-		if l.now.Sub(s.at) > 2*l.config.Sync || l.wasRecentlyFull() || l.config.Broken.Trim {
+		if l.now.Sub(s.at) > 2*l.config.Sync || l.wasRecentlyFull() || l.config.Disabled.Trim {
 			synced = i
 		}
 	}

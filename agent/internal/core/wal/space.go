@@ -68,7 +68,7 @@ func (l *Log) TooSmall() bool { return !l.space.retryAt.IsZero() }
 // Depending on the cause, it deletes finished messages, trims the journal, or reduces the record size.
 func (l *Log) freeSpace() {
 	switch {
-	case l.config.Broken.Spill:
+	case l.config.Disabled.Spill:
 		l.pause(resending)
 	case l.inFlight.Lead:
 		l.await(salvaging, Effect{Kind: Salvage})

@@ -24,7 +24,7 @@ func (c *catchUp[R]) run() {
 	var err error
 	var scanned time.Time
 	for c.from <= c.last && err == nil {
-		if c.Scans && c.last-c.from >= minScanGap && time.Since(scanned) > scanPause {
+		if c.CanScan && c.last-c.from >= minScanGap && time.Since(scanned) > scanPause {
 			if from := c.from; c.scan() == nil || c.from == from {
 				// Use single reads for a while. Only the stream's leader knows what a consumer on a replica has missed.
 				scanned = time.Now()
@@ -46,7 +46,7 @@ func (c *catchUp[R]) apply(rows []Numbered[R], next uint64) {
 	for more := true; more; {
 		more = false
 		reached := uint64(math.MaxUint64)
-		err := c.Term.On(func() {
+		err := c.Term.Call(func() {
 			if c.epoch == c.Follower.epoch {
 				more = !c.extend(rows, next)
 				reached = c.next
@@ -81,8 +81,8 @@ func (c *catchUp[R]) scan() error {
 // readPage reads and indexes the next page of messages with single reads. It splits the page into ranges that are read
 // in parallel. The last range determines where the next page begins.
 func (c *catchUp[R]) readPage() error {
-	const width = pageRows / ReadsAtATime
-	ranges := min((c.last-c.from)/width+1, ReadsAtATime)
+	const width = pageRows / MaxConcurrentReads
+	ranges := min((c.last-c.from)/width+1, MaxConcurrentReads)
 	rows, nexts := make([][]Numbered[R], ranges), make([]uint64, ranges)
 	var reads errgroup.Group
 	for i := range ranges {

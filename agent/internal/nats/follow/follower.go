@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// ReadsAtATime is the maximum number of single-message reads that one task runs in parallel.
-	ReadsAtATime = 8
+	// MaxConcurrentReads is the maximum number of single-message reads that one task runs in parallel.
+	MaxConcurrentReads = 8
 	// pageRows is the number of messages that are read before the event loop indexes them.
 	pageRows = 512
 	// rowsPerStep is the number of new rows after which an indexing step yields the event loop. One message of the
@@ -50,16 +50,16 @@ type Numbered[R any] struct {
 // Set the exported fields before the first call. Call Sync outside the leader's event loop, and all other methods on
 // the loop.
 type Follower[R any] struct {
-	Term   *Term
-	Wire   *wire.Wire
-	Stream string
-	Scans  bool // agents may create consumers on the stream
-	// Own is true if only the leader appends to the stream. The leader must then call Heard or Outdate for each
+	Term    *Term
+	Wire    *wire.Wire
+	Stream  string
+	CanScan bool // agents may create consumers on the stream
+	// LeaderOnly is true if only the leader appends to the stream. The leader must then call Heard or Outdate for each
 	// message.
-	Own    bool
-	Parse  func(*wire.Stored) R // builds a message's row; runs outside the loop
-	RowsOf func(R) int          // how many rows a message adds to the index; nil means one
-	Index  Sink[R]
+	LeaderOnly bool
+	Parse      func(*wire.Stored) R // builds a message's row; runs outside the loop
+	RowsOf     func(R) int          // how many rows a message adds to the index; nil means one
+	Index      Sink[R]
 
 	// The event loop owns the remaining fields.
 	next      uint64 // all messages below it are indexed; 0 before the first query
@@ -84,8 +84,8 @@ type freshness struct {
 	messages uint64    // the stream's message count at that sync
 }
 
-// Outdate records that the stream may have a message that the index lacks, so that the next Sync checks the stream.
-func (f *Follower[R]) Outdate() { f.freshness.outdated = time.Now() }
+// MarkStale records that the stream may have a message that the index lacks, so that the next Sync checks the stream.
+func (f *Follower[R]) MarkStale() { f.freshness.outdated = time.Now() }
 
 // round lets queries wait for the progress of a catch-up. It ends when the follower has indexed more messages or has
 // stopped.
@@ -94,11 +94,11 @@ type round struct {
 	err  error
 }
 
-// Heard handles the notification that a message was stored. It indexes the message if it is the next one in sequence. A
+// RecordStored handles the notification that a message was stored. It indexes the message if it is the next one in sequence. A
 // message that is further ahead is buffered during a catch-up, and otherwise left for the next Sync to read.
-func (f *Follower[R]) Heard(r Numbered[R]) {
+func (f *Follower[R]) RecordStored(r Numbered[R]) {
 	if r.Seq > f.next {
-		f.Outdate()
+		f.MarkStale()
 	}
 	switch n := len(f.early); {
 	case r.Seq == f.next:
@@ -111,19 +111,19 @@ func (f *Follower[R]) Heard(r Numbered[R]) {
 	}
 }
 
-// Written indexes a message that the leader itself has written, as Heard does. The leader's writes are confirmed in
+// RecordWritten indexes a message that the leader itself has written, as Heard does. The leader's writes are confirmed in
 // order, so a sequence that does not increase shows that the stream has lost its newest messages. Written then resets
 // the index.
-func (f *Follower[R]) Written(seq uint64, row R) {
+func (f *Follower[R]) RecordWritten(seq uint64, row R) {
 	if seq <= f.wrote {
 		f.Reset()
 	}
 	f.wrote = seq
 	// Either a read indexed this message first, or the index has another message at seq. The next sync finds out.
 	if seq < f.next {
-		f.Outdate()
+		f.MarkStale()
 	}
-	f.Heard(Numbered[R]{Seq: seq, Row: row})
+	f.RecordStored(Numbered[R]{Seq: seq, Row: row})
 }
 
 // Reset empties the index. The next query builds it again.
@@ -131,7 +131,7 @@ func (f *Follower[R]) Reset() {
 	f.Index.DropBelow(f.next)
 	f.next, f.early, f.removed, f.newest = 0, nil, 0, journal.Mark{}
 	f.epoch++
-	f.Outdate()
+	f.MarkStale()
 	f.endRound(nil)
 }
 
@@ -145,8 +145,8 @@ func (f *Follower[R]) Epoch() int { return f.epoch }
 // Removed returns how many messages had been removed from the stream at the time of the latest Sync.
 func (f *Follower[R]) Removed() uint64 { return f.removed }
 
-// Use marks the index as used at now, so that it is not dropped as idle.
-func (f *Follower[R]) Use(now time.Time) { f.used = now }
+// Touch marks the index as used at now, so that it is not dropped as idle.
+func (f *Follower[R]) Touch(now time.Time) { f.used = now }
 
 // DropIfIdle empties the index if it has not been used for an hour.
 func (f *Follower[R]) DropIfIdle(now time.Time) {
@@ -171,16 +171,16 @@ func (f *Follower[R]) Sync(deadline time.Time, enough func() bool) (messages uin
 	var before uint64
 	var known freshness
 	var newest journal.Mark
-	if err := f.Term.On(func() { before, known, newest = f.next, f.freshness, f.newest }); err != nil {
+	if err := f.Term.Call(func() { before, known, newest = f.next, f.freshness, f.newest }); err != nil {
 		return 0, err
 	}
 	began := time.Now()
-	if f.Own && known.checked.After(known.outdated) && began.Sub(known.checked) < freshnessPeriod {
+	if f.LeaderOnly && known.checked.After(known.outdated) && began.Sub(known.checked) < freshnessPeriod {
 		return known.messages, nil
 	}
 	info, err := f.Wire.Info(f.Term.Ctx, f.Stream, "", 0)
 	if errors.Is(err, wire.ErrStreamMissing) {
-		return 0, f.Term.On(f.Reset)
+		return 0, f.Term.Call(f.Reset)
 	}
 	if err != nil {
 		return 0, err
@@ -194,7 +194,7 @@ func (f *Follower[R]) Sync(deadline time.Time, enough func() bool) (messages uin
 	}
 	for {
 		var r *round
-		if err := f.Term.On(func() { r = f.startCatchUp(info, began, enough) }); err != nil || r == nil {
+		if err := f.Term.Call(func() { r = f.startCatchUp(info, began, enough) }); err != nil || r == nil {
 			return info.State.Messages, err
 		}
 		select {
@@ -226,7 +226,7 @@ func (f *Follower[R]) isSequenceReused(indexed journal.Mark, info *wire.StreamIn
 func (f *Follower[R]) startCatchUp(info *wire.StreamInfo, asked time.Time, enough func() bool) *round {
 	first, last := info.State.FirstSeq, info.State.LastSeq
 	f.used = time.Now()
-	f.Compare(first, last-info.State.Messages)
+	f.SetBounds(first, last-info.State.Messages)
 	if f.next > last {
 		f.freshness.checked, f.freshness.messages = asked, info.State.Messages
 		return nil
@@ -241,9 +241,9 @@ func (f *Follower[R]) startCatchUp(info *wire.StreamInfo, asked time.Time, enoug
 	return f.round
 }
 
-// Compare tells the follower the stream's first sequence, and how many messages have been removed from the stream. It
+// SetBounds tells the follower the stream's first sequence, and how many messages have been removed from the stream. It
 // drops the rows below first. After this call, notifications of new messages extend the index.
-func (f *Follower[R]) Compare(first, removed uint64) {
+func (f *Follower[R]) SetBounds(first, removed uint64) {
 	f.removed = max(f.removed, removed)
 	f.next = max(f.next, first, 1)
 	f.Index.DropBelow(first)

@@ -31,7 +31,7 @@ func TestTheHistoryIsIndexedInStepsOfEntries(t *testing.T) {
 	var read []Numbered[history.Contents]
 	for seq := uint64(1); seq <= pageRows; seq++ {
 		read = append(read, Numbered[history.Contents]{Seq: seq, Row: batch})
-		f.Heard(Numbered[history.Contents]{Seq: pageRows + seq, Row: batch}) // written while the page was read
+		f.RecordStored(Numbered[history.Contents]{Seq: pageRows + seq, Row: batch}) // written while the page was read
 	}
 	c := &catchUp[history.Contents]{Follower: f}
 	c.apply(read, pageRows+1)
@@ -51,7 +51,7 @@ func TestNoticesNeverLeaveAGapInTheIndex(t *testing.T) {
 	f.Index = sink
 	f.next, f.round = 1, &round{over: make(chan struct{})}
 	for _, seq := range []uint64{1, 3, 5, 6} { // those of 2 and 4 are lost
-		f.Heard(Numbered[history.Contents]{Seq: seq, Row: row})
+		f.RecordStored(Numbered[history.Contents]{Seq: seq, Row: row})
 	}
 	f.extend([]Numbered[history.Contents]{{Seq: 1, Row: row}, {Seq: 2, Row: row}, {Seq: 3, Row: row}}, 4)
 	if f.next != 4 {

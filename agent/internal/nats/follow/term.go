@@ -31,9 +31,9 @@ func (t *Term) After(d time.Duration, f func()) {
 	})
 }
 
-// On runs f on the event loop and waits until it returns. It returns an error if the term is over. f may then still be
+// Call runs f on the event loop and waits until it returns. It returns an error if the term is over. f may then still be
 // running, so the caller must not touch the variables that f writes.
-func (t *Term) On(f func()) error {
+func (t *Term) Call(f func()) error {
 	return t.Await(func(done func()) {
 		f()
 		done()

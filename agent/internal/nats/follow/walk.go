@@ -9,7 +9,7 @@ func Walk[T any](t *Term, epoch func() int, step func(*jobindex.Walk) []T, take 
 	var began, now int
 	for w, first := jobindex.Everything(), true; !w.Done(); first = false {
 		var found []T
-		if err := t.On(func() { now, found = epoch(), step(&w) }); err != nil {
+		if err := t.Call(func() { now, found = epoch(), step(&w) }); err != nil {
 			return err
 		}
 		if first {

@@ -44,7 +44,7 @@ func (x *Index) CountAhead(key string, level int, seq uint64, deadline time.Time
 // countIndexed counts the rows that are already indexed, without reading the stream. It runs outside the event loop.
 func (c *aheadCount) countIndexed() error {
 	for done := false; !done; {
-		if err := c.x.term.On(func() { done = c.step() || c.walk.Done() && c.covered >= c.x.queued.Next() }); err != nil {
+		if err := c.x.term.Call(func() { done = c.step() || c.walk.Done() && c.covered >= c.x.queued.Next() }); err != nil {
 			return err
 		}
 	}
@@ -61,7 +61,7 @@ func (c *aheadCount) step() bool {
 		return true
 	}
 	now, queued := time.Now(), &c.x.queued
-	queued.Use(now)
+	queued.Touch(now)
 	if c.epoch != queued.Epoch() {
 		*c = aheadCount{x: c.x, group: c.group, seq: c.seq, epoch: queued.Epoch()}
 	}

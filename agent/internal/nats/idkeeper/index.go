@@ -33,8 +33,8 @@ const (
 	Dead
 )
 
-// Parts holds the dependencies of a [Keeper].
-type Parts struct {
+// Dependencies holds the dependencies of a [Keeper].
+type Dependencies struct {
 	Wire   *wire.Wire
 	Names  names.Names
 	Dead   *deadletters.Letters
@@ -49,7 +49,7 @@ type Parts struct {
 // Index finds the jobs of a queue by id or by tenant, including its delayed jobs and dead letters. None of its methods
 // changes a job.
 type Index struct {
-	Parts
+	Dependencies
 	name string
 	term *follow.Term
 	q    *queue.Queue
@@ -66,21 +66,21 @@ type Index struct {
 	sweeping           bool
 }
 
-func newIndex(p Parts, term *follow.Term, q *queue.Queue) *Index {
-	x := &Index{Parts: p, name: q.Definition().Name, term: term, q: q}
+func newIndex(p Dependencies, term *follow.Term, q *queue.Queue) *Index {
+	x := &Index{Dependencies: p, name: q.Definition().Name, term: term, q: q}
 	x.queuedRows.q = q
-	x.queued = follow.Follower[queuedRow]{Term: term, Wire: p.Wire, Stream: p.Names.Stream(x.name), Scans: true, Parse: x.parseQueued, Index: &x.queuedRows}
+	x.queued = follow.Follower[queuedRow]{Term: term, Wire: p.Wire, Stream: p.Names.Stream(x.name), CanScan: true, Parse: x.parseQueued, Index: &x.queuedRows}
 	x.delayed = follow.Follower[*sideRow]{Term: term, Wire: p.Wire, Stream: p.Names.DelayStream(x.name), Parse: x.parseDelayed, Index: &x.delayedRows}
-	x.dead = follow.Follower[*sideRow]{Term: term, Wire: p.Wire, Stream: p.Names.DeadStream(x.name), Scans: true, Own: true, Parse: x.parseDead, Index: &x.deadRows}
-	x.FollowLevels()
+	x.dead = follow.Follower[*sideRow]{Term: term, Wire: p.Wire, Stream: p.Names.DeadStream(x.name), CanScan: true, LeaderOnly: true, Parse: x.parseDead, Index: &x.deadRows}
+	x.ResetIfLevelsChanged()
 	return x
 }
 
 // recordStored adds a newly stored message to the queue's index, if that index is in use.
 func (x *Index) recordStored(m *queue.Message) {
 	if x.queued.Next() > 0 {
-		x.FollowLevels()
-		x.queued.Heard(follow.Numbered[queuedRow]{Seq: m.Seq, Stored: m.Stored, Row: rowOf(m)})
+		x.ResetIfLevelsChanged()
+		x.queued.RecordStored(follow.Numbered[queuedRow]{Seq: m.Seq, Stored: m.Stored, Row: rowOf(m)})
 	}
 }
 
@@ -90,7 +90,7 @@ func (x *Index) recordFinished(seq uint64, why string) {
 	x.finishedSinceSweep = true
 	x.queuedRows.recordFinished(seq)
 	if why == journal.Dead {
-		x.dead.Outdate()
+		x.dead.MarkStale()
 	}
 }
 
@@ -110,9 +110,9 @@ func (x *Index) collectGarbage(now time.Time) {
 	}
 }
 
-// FollowLevels resets the queue's index if the priority settings in the queue's definition have changed, because jobs
+// ResetIfLevelsChanged resets the queue's index if the priority settings in the queue's definition have changed, because jobs
 // may then belong to other levels. Call it before a search.
-func (x *Index) FollowLevels() {
+func (x *Index) ResetIfLevelsChanged() {
 	def := x.q.Definition()
 	if l := &x.levels; l.count != def.Levels || l.defaultLevel != def.DefaultPriority || !slices.Equal(l.names, def.LevelNames) {
 		*l = levels{def.Levels, def.DefaultPriority, def.LevelNames}
@@ -130,7 +130,7 @@ type levels struct {
 // its rows belong to removed messages.
 func (x *Index) syncSide(f *follow.Follower[*sideRow], rows *sideIndex, deadline time.Time, enough func() bool) error {
 	var had int
-	if err := x.term.On(func() { had = rows.Len() }); err != nil {
+	if err := x.term.Call(func() { had = rows.Len() }); err != nil {
 		return err
 	}
 	stored, err := f.Sync(deadline, enough)
@@ -159,13 +159,13 @@ func (x *Index) Sync(from Source, deadline time.Time, enough func() bool) error 
 // two passes are enough.
 func (x *Index) syncDelayed(deadline time.Time, enough func() bool) error {
 	var before, after uint64
-	if err := x.term.On(func() { before = x.delayed.Next() }); err != nil {
+	if err := x.term.Call(func() { before = x.delayed.Next() }); err != nil {
 		return err
 	}
 	if err := x.syncSide(&x.delayed, &x.delayedRows, deadline, enough); err != nil {
 		return err
 	}
-	if err := x.term.On(func() { after = x.delayed.Next() }); err != nil || after == before {
+	if err := x.term.Call(func() { after = x.delayed.Next() }); err != nil || after == before {
 		return err
 	}
 	return x.syncSide(&x.delayed, &x.delayedRows, deadline, enough)

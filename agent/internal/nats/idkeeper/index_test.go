@@ -26,8 +26,8 @@ func newOfflineIndex(t *testing.T) *Index {
 	closed := loop.New()
 	closed.Close()
 	q := queue.New(config.Queue{Name: "q", Levels: 1}, journal.NewState(), time.Now())
-	index := newIndex(Parts{}, &follow.Term{Loop: closed, Ctx: t.Context()}, q)
-	index.queued.Compare(firstSeq, 0)
+	index := newIndex(Dependencies{}, &follow.Term{Loop: closed, Ctx: t.Context()}, q)
+	index.queued.SetBounds(firstSeq, 0)
 	return index
 }
 
@@ -42,7 +42,7 @@ func withRunningLoop(t *testing.T, index *Index) *Index {
 func newFloodedIndex(t *testing.T) *Index {
 	index := newOfflineIndex(t)
 	for seq := range uint64(floodRows) {
-		index.queued.Heard(follow.Numbered[queuedRow]{Seq: seq + 1, Row: floodRow})
+		index.queued.RecordStored(follow.Numbered[queuedRow]{Seq: seq + 1, Row: floodRow})
 	}
 	return index
 }
@@ -51,17 +51,17 @@ func TestARecountTakesStepsWhileJobsComeAndGo(t *testing.T) {
 	index := newFloodedIndex(t)
 	x, finished := &index.queuedRows, &index.q.State().Finished
 	finished.Raise(101) // an operator has purged 100 jobs
-	index.queued.Compare(firstSeq, 100)
+	index.queued.SetBounds(firstSeq, 100)
 	steps := uint64(1)
 	for ; !index.removalsAccountedFor(); steps++ {
 		if x.recount == nil || x.recount.next != steps*jobindex.StepRows+1 {
 			t.Fatalf("after %d steps: %+v", steps, x.recount)
 		}
-		index.queued.Heard(follow.Numbered[queuedRow]{Seq: index.queued.Next(), Row: floodRow})
+		index.queued.RecordStored(follow.Numbered[queuedRow]{Seq: index.queued.Next(), Row: floodRow})
 		for _, seq := range []uint64{x.recount.next - 1, x.recount.next} { // on both sides of the cursor
 			finished.Add(seq)
 			x.recordFinished(seq)
-			index.queued.Compare(firstSeq, index.queued.Removed()+1)
+			index.queued.SetBounds(firstSeq, index.queued.Removed()+1)
 		}
 		index.continueRecount(x.recount)
 	}
@@ -77,13 +77,13 @@ func TestARecountContinuesByItselfUnlessTheIndexIsReset(t *testing.T) {
 	} {
 		index, got := withRunningLoop(t, newFloodedIndex(t)), -1
 		index.q.State().Finished.Raise(101)
-		index.queued.Compare(firstSeq, 100)
-		err := index.term.On(func() {
+		index.queued.SetBounds(firstSeq, 100)
+		err := index.term.Call(func() {
 			index.removalsAccountedFor()
 			meanwhile(index)
 		})
 		for range floodSteps {
-			err = errors.Join(err, index.term.On(func() { got = index.queuedRows.unfinished }))
+			err = errors.Join(err, index.term.Call(func() { got = index.queuedRows.unfinished }))
 		}
 		if got != want || err != nil {
 			t.Errorf("%d rows, want %d: %v", got, want, err)
@@ -106,7 +106,7 @@ func TestJobsAheadAreCountedInStepsAndOnce(t *testing.T) {
 		}
 	}
 	for range 4 { // the index grows past the job
-		index.queued.Heard(follow.Numbered[queuedRow]{Seq: index.queued.Next(), Row: floodRow})
+		index.queued.RecordStored(follow.Numbered[queuedRow]{Seq: index.queued.Next(), Row: floodRow})
 	}
 	if known := c.step(); !known || c.ahead != floodSteps+2 {
 		t.Errorf("%d ahead, want %d; known: %v", c.ahead, floodSteps+2, known)

@@ -28,7 +28,7 @@ type Keeper struct {
 // New returns the keeper for a queue that a leader has recovered, and resumes the previous leader's unfinished
 // replacements. commit must write the queue's decisions to the journal, and call then once the write is confirmed. The
 // keeper stops when the term ends.
-func New(p Parts, term *follow.Term, q *queue.Queue, commit func(then func())) *Keeper {
+func New(p Dependencies, term *follow.Term, q *queue.Queue, commit func(then func())) *Keeper {
 	k := &Keeper{Index: newIndex(p, term, q), commit: commit, cleanedAt: time.Now()}
 	k.resumeSweeps()
 	return k

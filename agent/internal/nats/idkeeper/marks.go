@@ -53,9 +53,9 @@ func (k *Keeper) forgetMarks(before time.Time) {
 	}()
 }
 
-// DeletedByOlder records the end of delayed jobs that an older agent has deleted directly from their stream. It calls
+// EndDeletedByOldAgent records the end of delayed jobs that an older agent has deleted directly from their stream. It calls
 // then once that is committed to the journal.
-func (k *Keeper) DeletedByOlder(jobs []api.Job, then func()) {
+func (k *Keeper) EndDeletedByOldAgent(jobs []api.Job, then func()) {
 	for i := range jobs {
 		job := &jobs[i]
 		if token, err := names.EncodeKey(job.Key); err == nil {

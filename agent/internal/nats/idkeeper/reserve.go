@@ -27,7 +27,7 @@ func (k *Keeper) Reserve(key, id, by string, deadline time.Time) (*api.Job, erro
 		return nil, err
 	}
 	var reserved bool
-	if err := k.term.On(func() { reserved = k.q.IDs(time.Now()).Reserve(name, by) }); err != nil {
+	if err := k.term.Call(func() { reserved = k.q.IDs(time.Now()).Reserve(name, by) }); err != nil {
 		return nil, err
 	}
 	if !reserved {
@@ -37,7 +37,7 @@ func (k *Keeper) Reserve(key, id, by string, deadline time.Time) (*api.Job, erro
 	if holder == nil {
 		return nil, err
 	}
-	return holder, k.term.On(func() { k.q.IDs(time.Now()).Release(name, by) })
+	return holder, k.term.Call(func() { k.q.IDs(time.Now()).Release(name, by) })
 }
 
 // Release ends the reservation that the publish by holds on an id. It waits until the journal has the release, because
@@ -94,7 +94,7 @@ func (k *Keeper) unfinishedDelayed(p Place) (*api.Job, error) {
 	}
 	var decided journal.Delayed
 	var shown api.Job
-	err = k.term.On(func() {
+	err = k.term.Call(func() {
 		decided, shown = k.q.Delayed(time.Now()).Get(job.Handle), delays.Show(k.q.Definition(), &job.Job)
 	})
 	switch {
@@ -117,7 +117,7 @@ func (k *Keeper) unfinishedInQueue(p Place) (*api.Job, error) {
 		return nil, err
 	}
 	var job *api.Job
-	err = k.term.On(func() {
+	err = k.term.Call(func() {
 		now := time.Now()
 		k.q.Admit(now, m)
 		if k.q.State().Finished.Has(m.Seq) || k.q.StateOf(now, m.Seq) == jobs.GivenUp {

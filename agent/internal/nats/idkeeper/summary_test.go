@@ -21,11 +21,11 @@ func TestOnlyAnOrdinaryStoredJobIsRecalled(t *testing.T) {
 		"retried":         func(_ *Index, m *queue.Message) { m.Retried = true },
 		"replacing":       func(_ *Index, m *queue.Message) { m.Replaces = new(queue.Replacement) },
 		"queue has a TTL": func(t *Index, _ *queue.Message) { t.q.Definition().TTL = time.Hour },
-		"deleted by hand": func(t *Index, _ *queue.Message) { t.queued.Compare(firstSeq, 1) },
+		"deleted by hand": func(t *Index, _ *queue.Message) { t.queued.SetBounds(firstSeq, 1) },
 	} {
 		index, m := newOfflineIndex(t), &queue.Message{Seq: 1, ID: "order-17", Line: "d.acme", Stored: now}
 		change(index, m)
-		index.queued.Heard(follow.Numbered[queuedRow]{Seq: 1, Row: rowOf(m)})
+		index.queued.RecordStored(follow.Numbered[queuedRow]{Seq: 1, Row: rowOf(m)})
 		got := index.rebuildMessage(slices.Collect(index.queuedRows.From(1))[0], "order-17")
 		if name != "ordinary" {
 			m = nil

@@ -87,7 +87,7 @@ func (k *Keeper) scheduleSweep(pause time.Duration) {
 	}
 	s.running = true
 	k.term.After(pause, func() {
-		k.FollowLevels()
+		k.ResetIfLevelsChanged()
 		round := k.takeSweepBatch()
 		last := Queued
 		if k.q.Definition().DeadLetters.Enabled {
@@ -174,7 +174,7 @@ func (k *Keeper) sweep(round []version, last Source, deadline time.Time) error {
 func (k *Keeper) sweepSource(from Source, round []version) (moved bool, err error) {
 	var reads errgroup.Group
 	var missed atomic.Bool
-	reads.SetLimit(follow.ReadsAtATime)
+	reads.SetLimit(follow.MaxConcurrentReads)
 	for _, v := range round {
 		var places []Place
 		if places, err = k.allOfID(from, v.key, v.id); err != nil {
@@ -224,7 +224,7 @@ func (k *Keeper) sweepOne(v *version, from Source, p Place) error {
 // supersede marks the dead letter at p as superseded if it has the same id as v, so that it is not retried.
 func (k *Keeper) supersede(v *version, p Place) error {
 	var marked bool
-	if err := k.term.On(func() { marked = k.q.State().IDs.Superseded.Has(p.Seq) }); err != nil || marked {
+	if err := k.term.Call(func() { marked = k.q.State().IDs.Superseded.Has(p.Seq) }); err != nil || marked {
 		return err
 	}
 	stored, err := k.DeadAt(p.Pos)

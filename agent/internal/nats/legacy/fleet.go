@@ -47,10 +47,10 @@ func (f *Fleet) Observe(now time.Time, e bucket.Entry) bool {
 	return true
 }
 
-// Silent returns the keys of the heartbeats that have not changed for staleAfter, or for two of their own intervals if
+// StaleKeys returns the keys of the heartbeats that have not changed for staleAfter, or for two of their own intervals if
 // that is longer. Their agents count as live until the heartbeats are deleted. A confirmed deletion proves that the
 // silence was not caused by this agent's own connection.
-func (f *Fleet) Silent(now time.Time, staleAfter time.Duration) (keys []string) {
+func (f *Fleet) StaleKeys(now time.Time, staleAfter time.Duration) (keys []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for key, beat := range f.heartbeats {
@@ -61,9 +61,9 @@ func (f *Fleet) Silent(now time.Time, staleAfter time.Duration) (keys []string) 
 	return keys
 }
 
-// Excuse resets the staleness timer of every old agent to now. Call it after a period in which heartbeats could not be
+// ResetTimers resets the staleness timer of every old agent to now. Call it after a period in which heartbeats could not be
 // written or received.
-func (f *Fleet) Excuse(now time.Time) {
+func (f *Fleet) ResetTimers(now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for key, beat := range f.heartbeats {

@@ -27,10 +27,10 @@ func TestFleet(t *testing.T) {
 	}
 	expect("agents of q", f.Serving("q"), "[old seldom]")
 	expect("agents of another queue", f.Serving("s"), "[]")
-	expect("silent at the limit", f.Silent(start.Add(10*time.Second), 10*time.Second), "[]")
-	expect("silent after it", f.Silent(start.Add(11*time.Second), 10*time.Second), "[hb.old.main]")
-	f.Excuse(start.Add(5 * time.Second))
-	expect("silent after an outage", f.Silent(start.Add(11*time.Second), 10*time.Second), "[]")
+	expect("silent at the limit", f.StaleKeys(start.Add(10*time.Second), 10*time.Second), "[]")
+	expect("silent after it", f.StaleKeys(start.Add(11*time.Second), 10*time.Second), "[hb.old.main]")
+	f.ResetTimers(start.Add(5 * time.Second))
+	expect("silent after an outage", f.StaleKeys(start.Add(11*time.Second), 10*time.Second), "[]")
 	f.Observe(start, bucket.Entry{Key: "hb.old.main", Deleted: true})
 	expect("agents after a deletion", f.Serving("q"), "[seldom]")
 }

@@ -117,15 +117,15 @@ func (t *Takeover) tryTakeovers(ctx context.Context) (done bool) {
 		return true
 	}
 	if !t.host.Connected() || !t.isBucketCurrent() {
-		t.fleet.Excuse(time.Now())
+		t.fleet.ResetTimers(time.Now())
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, takeoverTimeout)
 	defer cancel()
-	for _, key := range t.fleet.Silent(time.Now(), t.host.Coordination().StaleAfter) {
+	for _, key := range t.fleet.StaleKeys(time.Now(), t.host.Coordination().StaleAfter) {
 		if err := t.store.Bucket.Delete(ctx, key); err != nil {
 			t.log.Warn("the heartbeat of a silent agent cannot be removed; trying again", "key", key, "error", err)
-			t.fleet.Excuse(time.Now())
+			t.fleet.ResetTimers(time.Now())
 			return false
 		}
 	}

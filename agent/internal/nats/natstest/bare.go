@@ -9,9 +9,9 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// Bare starts an in-process NATS server without JetStream, and returns a connection to it. A maxPayload of 0 selects
+// StartCoreServer starts an in-process NATS server without JetStream, and returns a connection to it. A maxPayload of 0 selects
 // the server's default.
-func Bare(t testing.TB, maxPayload int32) *nats.Conn {
+func StartCoreServer(t testing.TB, maxPayload int32) *nats.Conn {
 	t.Helper()
 	s, err := server.NewServer(&server.Options{DontListen: true, NoLog: true, NoSigs: true, MaxPayload: maxPayload})
 	if err != nil {

@@ -24,7 +24,7 @@ type FaultyStore struct {
 // returns a connection to that server, and the store.
 func StartFaultyStore(t testing.TB, stream string) (*nats.Conn, *FaultyStore) {
 	t.Helper()
-	nc, store := Bare(t, 0), new(FaultyStore)
+	nc, store := StartCoreServer(t, 0), new(FaultyStore)
 	if _, err := nc.Subscribe("$JS.API.STREAM.>", func(m *nats.Msg) {
 		call := strings.TrimSuffix(strings.TrimPrefix(m.Subject, "$JS.API.STREAM."), "."+stream)
 		_ = m.Respond([]byte(store.answer(call, m.Data))) // if this fails, the request times out

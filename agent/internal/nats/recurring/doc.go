@@ -36,7 +36,7 @@
 //
 //   - A job is published twice if its leader dies between storing the job and storing the progress, and no agent leads
 //     until the dedup window is over.
-//   - A tick that is being published while its schedule is deleted may still be stored. [UnderWay] lets the erasure of
+//   - A tick that is being published while its schedule is deleted may still be stored. [InFlight] lets the erasure of
 //     a tenant wait for it.
 //   - An older agent that leads publishes only the configuration file's schedules. The others later continue as they do
 //     after an outage.

@@ -94,9 +94,9 @@ func headerOf(c config.Schedule) http.Header {
 	return h
 }
 
-// OfFile returns the schedules in a queue's definition, with their progress from this agent's copy of the coordination
+// ConfiguredSchedules returns the schedules in a queue's definition, with their progress from this agent's copy of the coordination
 // bucket.
-func OfFile(b Bucket, def *config.Queue) []*Schedule {
+func ConfiguredSchedules(b Bucket, def *config.Queue) []*Schedule {
 	record, now := readFileRecord(b, def.Name), wallClock()
 	list := make([]*Schedule, len(def.Schedules))
 	for i, c := range def.Schedules {

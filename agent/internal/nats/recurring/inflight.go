@@ -2,23 +2,23 @@ package recurring
 
 import "sync"
 
-// UnderWay counts, for each tenant, the schedule runs in flight that may still publish a job. A run is counted before
+// InFlight counts, for each tenant, the schedule runs in flight that may still publish a job. A run is counted before
 // it reads its schedule. So if a tenant's count reaches 0 after its schedules were deleted, those schedules will
 // publish no more jobs. The zero value is ready to use. It is safe for concurrent use.
-type UnderWay struct {
+type InFlight struct {
 	mu   sync.Mutex
 	runs map[string]int
 }
 
 // Of returns the number of schedule runs in flight for a tenant.
-func (u *UnderWay) Of(key string) int {
+func (u *InFlight) Of(key string) int {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.runs[key]
 }
 
 // add adds n to a tenant's count. It does nothing on a nil receiver.
-func (u *UnderWay) add(key string, n int) {
+func (u *InFlight) add(key string, n int) {
 	if u == nil {
 		return
 	}

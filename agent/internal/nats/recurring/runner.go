@@ -43,8 +43,8 @@ type Runner struct {
 	// Report, if not nil, receives the state of the source after each poll, and the zero State when the leader's term
 	// ends.
 	Report func(ctx context.Context, s State)
-	// UnderWay, if not nil, counts the schedule runs in flight for each tenant.
-	UnderWay *UnderWay
+	// InFlight, if not nil, counts the schedule runs in flight for each tenant.
+	InFlight *InFlight
 	// Warn logs a warning that may repeat often.
 	Warn func(text string, args ...any)
 	// Started is when the agent was started. Ticks that were missed well before this time count as an outage.
@@ -139,12 +139,12 @@ func wallClock() time.Time { return time.Now().UTC() }
 // clock was set back, or if its size disagrees with the source's count.
 func (t *term) poll(ctx context.Context) {
 	now := wallClock()
-	if timetable.Ahead(t.polled, now) { // the clock was set back
+	if timetable.IsFarAhead(t.polled, now) { // the clock was set back
 		t.rebuild(now)
 	}
 	t.polled = now
 	count, err := t.source.Changes(ctx, t.def, func(h Hint) {
-		if timetable.Ahead(h.Through, now) {
+		if timetable.IsFarAhead(h.Through, now) {
 			h.Next = now
 		}
 		t.table.Wake(h.Ref, h.Next, h.Failing)
@@ -179,8 +179,8 @@ func (t *term) report(ctx context.Context, s State) {
 // run reads one schedule, handles one tick if any is due, and stores the new progress. The outcome tells the timetable
 // when to run the schedule again.
 func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) timetable.Outcome {
-	t.UnderWay.add(run.Key, 1)
-	defer t.UnderWay.add(run.Key, -1)
+	t.InFlight.add(run.Key, 1)
+	defer t.InFlight.add(run.Key, -1)
 	now := wallClock() // taken before the read, so that the read is no older than the tick
 	s, err := t.source.Get(ctx, run.Ref)
 	if err != nil {
@@ -194,7 +194,7 @@ func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) ti
 	if run.Unsaved != nil && run.Unsaved.Through.After(stored.Through) {
 		s.Progress = *run.Unsaved
 	}
-	if timetable.Ahead(s.Progress.Through, wallClock()) {
+	if timetable.IsFarAhead(s.Progress.Through, wallClock()) {
 		s.Progress = timetable.Progress{Through: now}
 	}
 	o := timetable.Outcome{Ref: run.Ref}

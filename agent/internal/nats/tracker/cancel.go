@@ -34,7 +34,7 @@ func (s *search) cancel(p page) (r Result, err error) {
 	// Force a journal write. It fails if this leader was deposed, and so stops it from answering in place of its
 	// successor.
 	if r.Cancelled.Waiting+r.Cancelled.Running == 0 && err == nil {
-		err = s.loop.On(s.term.Prove)
+		err = s.loop.Call(s.term.Prove)
 	}
 	return r, errors.Join(err, s.awaitStored())
 }
@@ -107,7 +107,7 @@ func (s *search) cancelQueued(at idkeeper.Place, count *api.Cancelled) error {
 		return nil
 	}
 	var running, ok bool
-	err = s.loop.On(func() {
+	err = s.loop.Call(func() {
 		s.q.Admit(time.Now(), m)
 		running, ok = s.q.Cancel(m)
 		s.term.Commit(nil)

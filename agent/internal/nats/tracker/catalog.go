@@ -26,7 +26,7 @@ type historyIndex struct {
 // followHistory sets up the follower that reads the history stream into the catalog.
 func (t *Tracker) followHistory() {
 	t.history = follow.Follower[history.Contents]{
-		Term: t.loop, Wire: t.Wire, Stream: t.Names.History(t.name), Scans: true, Own: true, Parse: t.parseBatch, Index: &t.catalog,
+		Term: t.loop, Wire: t.Wire, Stream: t.Names.History(t.name), CanScan: true, LeaderOnly: true, Parse: t.parseBatch, Index: &t.catalog,
 		RowsOf: func(c history.Contents) int { return len(c.Summaries) },
 	}
 }
@@ -46,7 +46,7 @@ func (t *Tracker) syncHistory(deadline time.Time) error {
 	if _, err := t.history.Sync(deadline, nil); err != nil {
 		return fmt.Errorf("the history cannot be read: %w", err)
 	}
-	return t.loop.On(func() {
+	return t.loop.Call(func() {
 		if h := t.q.Definition().History; h != nil {
 			t.purgeBelow = max(t.purgeBelow, t.catalog.KeepNewest(int(h.MaxJobs)))
 		}

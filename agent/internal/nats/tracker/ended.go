@@ -41,7 +41,7 @@ func (s *search) readEnded(seq uint64) (*api.Job, error) {
 // the history, so a "not found" answer could be wrong.
 func (s *search) checkHistoryWritable() error {
 	var failure error
-	if err := s.loop.On(func() { failure = s.recorder.failure }); err != nil || failure == nil {
+	if err := s.loop.Call(func() { failure = s.recorder.failure }); err != nil || failure == nil {
 		return err
 	}
 	return fmt.Errorf("the history cannot be written: %w", failure)
@@ -111,7 +111,7 @@ func (s *search) readHistory(seq, pos uint64) (*api.Job, error) {
 // addEarlierAttempts fills in the missing details of a job's attempts from the history. They are missing if the
 // attempts ran under earlier leaders.
 func (s *search) addEarlierAttempts(job *api.Job) error {
-	if history.Complete(job) {
+	if history.IsComplete(job) {
 		return nil
 	}
 	steps, err := s.queryCatalog(func() []uint64 { return s.catalog.Steps(job.Seq) })
@@ -131,7 +131,7 @@ func (s *search) queryCatalog(ask func() []uint64) ([]uint64, error) {
 		return nil, err
 	}
 	var list []uint64
-	if err := s.loop.On(func() { list = ask() }); err != nil {
+	if err := s.loop.Call(func() { list = ask() }); err != nil {
 		return nil, err
 	}
 	return list, nil
@@ -141,7 +141,7 @@ func (s *search) queryCatalog(ask func() []uint64) ([]uint64, error) {
 // an entry is no longer stored.
 func (s *search) mergeEntries(job *api.Job, positions []uint64) error {
 	for _, pos := range positions {
-		if history.Complete(job) {
+		if history.IsComplete(job) {
 			break
 		}
 		older, err := s.readEntry(pos)

@@ -55,7 +55,7 @@ func (t *Tracker) onReturned(c *queue.Transition) {
 	case op.Attempt < job.Attempt:
 		job.Attempts = job.Attempts[:last]
 		if s := c.Settlement; s != nil && s.Result == queue.Snooze {
-			job.SnoozeReason = strings.Clone(history.Clip(s.Reason, maxErrorBytes))
+			job.SnoozeReason = strings.Clone(history.Truncate(s.Reason, maxErrorBytes))
 		}
 	default:
 		endAttempt(now, &job, op.Why, c.Settlement)
@@ -71,7 +71,7 @@ func endAttempt(now time.Time, job *api.Job, why string, s *queue.Settlement) {
 		why = s.Reason
 	}
 	a := &job.Attempts[len(job.Attempts)-1]
-	a.EndedAt, a.Error = now.UTC(), history.Clip(why, maxErrorBytes)
+	a.EndedAt, a.Error = now.UTC(), history.Truncate(why, maxErrorBytes)
 }
 
 // onEnded records a finished job in the history, and notifies the callers that wait for it and the id keeper. It

@@ -67,7 +67,7 @@ func (s *search) pageOfList() (page, error) {
 		}
 	}
 	if p.next == nil {
-		if err := s.loop.On(func() { fill() }); err != nil {
+		if err := s.loop.Call(func() { fill() }); err != nil {
 			return page{}, err
 		}
 	}
@@ -159,7 +159,7 @@ func (s *search) endedRows(below uint64) iter.Seq2[idkeeper.Place, bool] {
 	}
 	return func(yield func(idkeeper.Place, bool) bool) {
 		for e := range s.catalog.Below(below) {
-			wanted := ofTenant(e.Tenant) && slices.Contains(states, e.State) && s.catalog.Lists(e)
+			wanted := ofTenant(e.Tenant) && slices.Contains(states, e.State) && s.catalog.IsListed(e)
 			if !yield(idkeeper.Place{Seq: seqOf(e), Pos: e.Pos}, wanted && (e.Delayed || s.q.State().Finished.Has(e.Seq))) {
 				return
 			}

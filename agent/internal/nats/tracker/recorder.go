@@ -309,7 +309,7 @@ func (t *Tracker) write(ctx context.Context, def *config.Queue, entries []histor
 		if err != nil {
 			return n, err
 		}
-		t.loop.Post(func() { t.history.Written(seq, batch.Contents) })
+		t.loop.Post(func() { t.history.RecordWritten(seq, batch.Contents) })
 		n += len(batch.Summaries)
 	}
 	return n, nil
@@ -330,7 +330,7 @@ func (t *Tracker) readMessage(ctx context.Context, seq uint64) (*queue.Message, 
 // cannot be read, its job can later be found only by its sequence.
 func (t *Tracker) identifyJobs(ctx context.Context, def *config.Queue, entries []history.Entry) {
 	var reads errgroup.Group
-	reads.SetLimit(follow.ReadsAtATime)
+	reads.SetLimit(follow.MaxConcurrentReads)
 	for i := range entries {
 		if job := &entries[i].Job; job.State.Ended() && job.EnqueuedAt.IsZero() {
 			reads.Go(func() error {

@@ -179,7 +179,7 @@ func (s *search) hideErased(found []*Found) error {
 	if !slices.ContainsFunc(found, ended) {
 		return nil
 	}
-	return s.loop.On(func() {
+	return s.loop.Call(func() {
 		for i, f := range found {
 			if ended(f) && s.q.Erased(f.Job.Key, f.Job.EndedAt) {
 				found[i] = nil

@@ -27,8 +27,8 @@ const (
 	maxConcurrentQueries = 8
 )
 
-// Parts holds the agent's components that a [Tracker] depends on.
-type Parts struct {
+// Dependencies holds the agent's components that a [Tracker] depends on.
+type Dependencies struct {
 	Wire   *wire.Wire
 	Names  names.Names
 	Dead   *deadletters.Letters
@@ -44,7 +44,7 @@ type Parts struct {
 
 // Tracker answers job lookups and writes the history for one queue, during one term of its leader.
 type Tracker struct {
-	Parts
+	Dependencies
 	name string
 	// loop gives access to the leader's loop. Its context ends with the term, which stops all of the tracker's
 	// goroutines except writeAfterTerm.
@@ -68,16 +68,16 @@ type Tracker struct {
 }
 
 // New starts a tracker for the queue that a leader has recovered for term. Call [Tracker.Stop] when the term ends.
-func New(p Parts, term leader.Term) *Tracker {
+func New(p Dependencies, term leader.Term) *Tracker {
 	q := term.Queue
 	t := &Tracker{
-		Parts: p, name: q.Definition().Name, term: term, querySlots: make(chan struct{}, maxConcurrentQueries),
+		Dependencies: p, name: q.Definition().Name, term: term, querySlots: make(chan struct{}, maxConcurrentQueries),
 		q: q, attempts: newAttemptHistory(), watches: newWatches(), outputs: map[*queue.Settlement]bool{},
 	}
 	t.loop = &follow.Term{Loop: p.Loop}
 	t.loop.Ctx, t.stop = context.WithCancel(context.Background())
 	go t.stopWithLoop()
-	t.ids = idkeeper.New(idkeeper.Parts{Wire: p.Wire, Names: p.Names, Dead: p.Dead, Delays: p.Delays, Parse: p.Parse, Warn: p.Warn}, t.loop, q, term.Commit)
+	t.ids = idkeeper.New(idkeeper.Dependencies{Wire: p.Wire, Names: p.Names, Dead: p.Dead, Delays: p.Delays, Parse: p.Parse, Warn: p.Warn}, t.loop, q, term.Commit)
 	t.index = t.ids.Index
 	t.followHistory()
 	q.Observe(t.onTransition)
@@ -147,10 +147,10 @@ func (t *Tracker) Ask(query []byte, reply func(result []byte)) {
 		t.Delays.GiveRoom(t.name)
 	}
 	if len(s.Ended) > 0 || s.StoreFull {
-		t.ids.DeletedByOlder(s.Ended, func() { reply(Encode(Result{})) })
+		t.ids.EndDeletedByOldAgent(s.Ended, func() { reply(Encode(Result{})) })
 		return
 	}
-	t.index.FollowLevels()
+	t.index.ResetIfLevelsChanged()
 	s.watch = t.watches.begin(&s.Query, time.Now())
 	go func() {
 		result := s.run()

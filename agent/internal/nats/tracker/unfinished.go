@@ -48,7 +48,7 @@ func (s *search) readDelayed(pos uint64) (*Found, error) {
 		return nil, err
 	}
 	var d journal.Delayed
-	if err := s.loop.On(func() { d = s.q.Delayed(time.Now()).Get(job.Handle) }); err != nil {
+	if err := s.loop.Call(func() { d = s.q.Delayed(time.Now()).Get(job.Handle) }); err != nil {
 		return nil, err
 	}
 	switch {
@@ -119,7 +119,7 @@ func (s *search) inspectStored(p idkeeper.Place) (job *api.Job, expiresIn time.D
 // inspect does not change the job. A job whose TTL has passed is shown as expired, and the queue ends it later.
 func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
 	var found *api.Job
-	err := s.loop.On(func() {
+	err := s.loop.Call(func() {
 		now, line, end := time.Now(), "", ""
 		s.watches.follow(s.watch, seq)
 		state := s.q.StateOf(now, seq)

@@ -55,7 +55,7 @@ func (sc *Scheduler) SetSchedule(ctx context.Context, def *config.Queue, s recur
 // then the schedules that were set through the API.
 func (sc *Scheduler) Schedule(ctx context.Context, def *config.Queue, ref timetable.Ref) (*api.Schedule, error) {
 	var s *recurring.Schedule
-	file, from := recurring.OfFile(sc.node.Client.Bucket(), def), api.ScheduleFromConfig
+	file, from := recurring.ConfiguredSchedules(sc.node.Client.Bucket(), def), api.ScheduleFromConfig
 	if i := slices.IndexFunc(file, func(s *recurring.Schedule) bool { return s.Ref == ref }); i >= 0 {
 		s = file[i]
 	} else {
@@ -97,7 +97,7 @@ func (sc *Scheduler) ListSchedules(ctx context.Context, def *config.Queue, q api
 	for _, ref := range refs {
 		places = append(places, listPosition{ref, api.ScheduleFromAPI})
 	}
-	for _, s := range recurring.OfFile(sc.node.Client.Bucket(), def) {
+	for _, s := range recurring.ConfiguredSchedules(sc.node.Client.Bucket(), def) {
 		if place := (listPosition{s.Ref, api.ScheduleFromConfig}); (q.Key == nil || *q.Key == s.Key) && place.compare(after) > 0 {
 			places, file[s.Ref] = append(places, place), s
 		}

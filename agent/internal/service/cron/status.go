@@ -11,7 +11,7 @@ import (
 
 // DescribeSchedules adds the upcoming runs, counts and warnings of a queue's schedules to its status q.
 func (sc *Scheduler) DescribeSchedules(def *config.Queue, q *api.QueueStatus) {
-	for _, s := range recurring.OfFile(sc.node.Client.Bucket(), def) {
+	for _, s := range recurring.ConfiguredSchedules(sc.node.Client.Bucket(), def) {
 		q.Schedules = append(q.Schedules, api.Upcoming{Name: s.Name, Next: s.NextAt(time.Now())})
 	}
 	summary, _ := sc.node.Client.Schedules(def.Name).Summary()
@@ -22,7 +22,7 @@ func (sc *Scheduler) DescribeSchedules(def *config.Queue, q *api.QueueStatus) {
 // failingSchedules returns how many of a queue's schedules, configured or set through the API, are failing to publish.
 func (sc *Scheduler) failingSchedules(def *config.Queue) int {
 	summary, _ := sc.node.Client.Schedules(def.Name).Summary()
-	for _, s := range recurring.OfFile(sc.node.Client.Bucket(), def) {
+	for _, s := range recurring.ConfiguredSchedules(sc.node.Client.Bucket(), def) {
 		if s.Progress.Error != "" {
 			summary.Failing++
 		}

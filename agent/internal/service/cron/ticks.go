@@ -32,7 +32,7 @@ func (sc *Scheduler) RunSchedules(queue string, ledDefinition func() (config.Que
 	stored := file
 	file.Open = func() recurring.Source { return recurring.NewFile(b, queue, warn) }
 	stored.Open = func() recurring.Source { return recurring.NewIndex(store, warn) }
-	stored.Report, stored.UnderWay = sc.scheduleReporter(store), &sc.node.Member(queue).Ticks
+	stored.Report, stored.InFlight = sc.scheduleReporter(store), &sc.node.Member(queue).Ticks
 	for _, r := range []*recurring.Runner{&file, &stored} {
 		sc.node.Go(func() {
 			select {

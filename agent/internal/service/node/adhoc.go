@@ -51,7 +51,7 @@ func (n *Node) capsuleFor(name string, stopped *capsule.Capsule) (*capsule.Capsu
 func (n *Node) addAdHocLocked(queues []string) *capsule.Capsule {
 	configured, r := n.Settings().Capsules, n.Roster()
 	whole := adhoc.Capsule(configured, queues)
-	parts, c := adhoc.Parts(configured, whole), n.newCapsule(whole, r.Member)
+	parts, c := adhoc.SplitByPriority(configured, whole), n.newCapsule(whole, r.Member)
 	n.roster.Store(r.WithAdHoc(whole.Name, c, parts, configured))
 	n.Group.AddCapsule(parts)
 	n.UpdateBackOff()

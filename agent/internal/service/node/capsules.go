@@ -24,7 +24,7 @@ func (n *Node) Pull(ctx context.Context, name string, r capsule.Request) ([]*bro
 		}
 		messages, err := c.Pull(ctx, r)
 		switch stopped := errors.Is(err, capsule.ErrStopped); {
-		case stopped && adhoc.Is(name) && !n.Draining():
+		case stopped && adhoc.IsName(name) && !n.Draining():
 			continue // the capsule was just removed as unused, so create it again
 		case stopped:
 			return nil, c, nil

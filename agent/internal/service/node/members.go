@@ -33,7 +33,7 @@ type MemberHandle struct {
 	*leader.Seat
 	world         *world.World
 	delayedCounts sync.WaitGroup     // goroutines that are counting delayed jobs
-	Ticks         recurring.UnderWay // publishes in flight for schedules set through the API
+	Ticks         recurring.InFlight // publishes in flight for schedules set through the API
 	Pages         recurring.Pager    // lists those schedules page by page
 
 	adviceMu sync.Mutex

@@ -234,7 +234,7 @@ func (r *Reconciler) pendingDefinitions(defs []config.Queue) (due []config.Queue
 	for _, def := range defs {
 		configured := 0
 		for cc := range r.node.Readers(def.Name) {
-			if !adhoc.Is(cc.Name) { // an ad hoc capsule gets the applied definition when it is created
+			if !adhoc.IsName(cc.Name) { // an ad hoc capsule gets the applied definition when it is created
 				configured++
 			}
 		}
