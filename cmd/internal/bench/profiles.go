@@ -12,7 +12,7 @@ type ProfileParams struct {
 	Connections, Waiting, Agents []int
 }
 
-// Profile is a named group of benchmark cases, which it builds from the parameters in a [Shape].
+// Profile is a named group of benchmark cases, which it builds from the parameters in a [ProfileParams].
 type Profile struct {
 	Name, Description string
 	cases             func(ProfileParams) []Case

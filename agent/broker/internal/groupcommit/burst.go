@@ -10,7 +10,7 @@ import (
 // about how long an agent needs to read and parse a full group.
 const minBurstWait = 20 * time.Millisecond
 
-// burst counts the newest waiting writes whose callers have all announced another write with [Terms.More]. The writer
+// burst counts the newest waiting writes whose callers have all announced another write with [WriteOptions.More]. The writer
 // holds these writes back while no other write is waiting, so that the batch from one request becomes one group instead
 // of several.
 type burst struct {

@@ -16,7 +16,7 @@
 //	refused        of anything else             are resent one by one, and get their own answers
 //	unanswered                                  are resent one by one; their ids keep them from being stored twice
 //
-// A caller that has more messages ready, such as the lines of one request, says so with [Terms.More]. Its writes then
+// A caller that has more messages ready, such as the lines of one request, says so with [WriteOptions.More]. Its writes then
 // wait for each other even if the server is idle.
 //
 // Agents share the server's disk. If the server syncs, a writer therefore keeps only a few single writes in flight, and

@@ -37,7 +37,7 @@ type CapacityRequest struct {
 	Evict           bool   // waiting jobs may be evicted
 }
 
-// CapacityResult is the leader's answer to a [Shortage]. It says whether the leader has freed capacity in the queue.
+// CapacityResult is the leader's answer to a [CapacityRequest]. It says whether the leader has freed capacity in the queue.
 type CapacityResult int
 
 // The leader's possible answers.

@@ -42,7 +42,7 @@ func Replaces(configured *config.Capsule, queues []string) bool {
 }
 
 // Capsule returns the settings of the ad hoc capsule for queues, which must be a result of [Queues]. Its lease is the
-// longest among the configured capsules that share a queue with it. [Parts] assigns its consumer priorities.
+// longest among the configured capsules that share a queue with it. [SplitByPriority] assigns its consumer priorities.
 func Capsule(configured []config.Capsule, queues []string) config.Capsule {
 	c := config.NewCapsule(api.QueuesPrefix+strings.Join(queues, ","), queues...)
 	c.Order = config.OrderTurns

@@ -23,7 +23,7 @@ func (l *Subject) IsAside(seq uint64) bool {
 	return l.aside != nil && l.aside.Has(seq)
 }
 
-// DropAside removes seq from the messages that are set aside, if it is among them. [Backlog.Left] does this too. Call
+// DropAside removes seq from the messages that are set aside, if it is among them. [Backlog.MarkNotWaiting] does this too. Call
 // DropAside directly for a message that the stream has lost; the next listing corrects the counts.
 func (l *Subject) DropAside(seq uint64) {
 	if !l.IsAside(seq) {

@@ -111,7 +111,7 @@ func (b *Backlog) Add(name, filter string, level int, owner any) *Subject {
 	return l
 }
 
-// Drop stops tracking a subject. Call it only if [Line.Idle] is true.
+// Drop stops tracking a subject. Call it only if [Subject.Idle] is true.
 func (b *Backlog) Drop(l *Subject) {
 	if b.subjects[l.Name] != l {
 		return

@@ -4,8 +4,8 @@ package backlog
 // message waits below floor. begins maps each class's filter to the sequence at which an earlier leader believed its
 // waiting messages to start. [Backlog.Audit] checks that belief as it checks any read.
 //
-// Next, call [Backlog.Recount] for every subject, and then [Backlog.Commit]. [Backlog.Left] may be called in between,
-// but [Backlog.Stored] may not.
+// Next, call [Backlog.Recount] for every subject, and then [Backlog.CommitListing]. [Backlog.MarkNotWaiting] may be called in between,
+// but [Backlog.MarkStored] may not.
 func (b *Backlog) BeginListing(floor, last uint64, begins map[string]uint64) {
 	b.known = max(b.known, last)
 	b.listed, b.listedTo, b.floor, b.begins = false, b.known, floor, begins
@@ -31,7 +31,7 @@ func (b *Backlog) Recount(l *Subject, change int, stored bool) {
 
 func (b *Backlog) advanceToFloor(c *Class) { c.pos = max(c.pos, b.floor, b.begins[c.Filter]) }
 
-// CommitListing completes the listing that [Backlog.Open] started, and lets reading ahead resume.
+// CommitListing completes the listing that [Backlog.BeginListing] started, and lets reading ahead resume.
 func (b *Backlog) CommitListing() {
 	for _, c := range b.classes {
 		b.advanceToFloor(c)

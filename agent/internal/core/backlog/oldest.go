@@ -46,7 +46,7 @@ func (c *Class) First() (*Subject, uint64) {
 }
 
 // Begin returns the lowest sequence at which a message of the class may be waiting. It relies on the reads alone; use
-// [Backlog.Cleared] before deleting anything.
+// [Backlog.ClearedBelow] before deleting anything.
 func (b *Backlog) Begin(c *Class) uint64 {
 	_, bound := c.First()
 	return min(bound, b.known+1, cmp.Or(c.aside.Next(0), bound))

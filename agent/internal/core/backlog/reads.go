@@ -56,7 +56,7 @@ func (b *Backlog) cancelRefill(l *Subject) {
 func (b *Backlog) HasMoreWork() bool { return b.more }
 
 // Reads returns the stream reads that the caller should start now. levels is the queue's number of priority levels.
-// Pass the result of each read to [Backlog.Got].
+// Pass the result of each read to [Backlog.HandleRead].
 func (b *Backlog) Reads(levels int) (reads []Read) {
 	b.more = false
 	if !b.listed {

@@ -75,7 +75,7 @@ func (b *Backlog) touch(l *Subject) {
 }
 
 // evict drops the subject's buffered messages from the index from on, and rewinds its cursor so that they are read
-// again. The result of [Line.Bound] does not change, so the tenant keeps its place.
+// again. The result of [Subject.Bound] does not change, so the tenant keeps its place.
 func (b *Backlog) evict(l *Subject, from int) {
 	if from >= len(l.items) {
 		return

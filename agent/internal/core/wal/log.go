@@ -30,7 +30,7 @@ type phase uint8
 const (
 	idle       phase = iota
 	gated            // waiting for the owner's permission to send the record
-	verifying        // reading the journal's last record before a write; see [Log.Doubt]
+	verifying        // reading the journal's last record before a write; see [Log.RequireVerify]
 	appending        // waiting for JetStream to acknowledge the record
 	resolving        // reading the record after the last confirmed one
 	checking         // reading the journal's last record, because the write was not found
@@ -65,7 +65,7 @@ type Log struct {
 	last       uint64    // this leader's last confirmed record or, before that, its predecessor's
 	author     author    // the author of the record last
 	proven     time.Time // when the record last was sent
-	mustVerify bool      // see [Log.Doubt]
+	mustVerify bool      // see [Log.RequireVerify]
 	inFlight   inFlightRecord
 	snapshot   snapshotState
 	space      spaceState
@@ -96,7 +96,7 @@ func New(c Config, h Head) *Log {
 	return l
 }
 
-// Lead writes the first record of the term, which claims leadership for agent. The candidate has won once [Log.Proven]
+// Lead writes the first record of the term, which claims leadership for agent. The candidate has won once [Log.ProvenAt]
 // is not zero.
 func (l *Log) Lead(now time.Time, agent string) {
 	l.now = now

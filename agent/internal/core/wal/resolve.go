@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// verifyAndSend sends the record in flight. After a call of [Log.Doubt], it first reads the journal's last record, to
+// verifyAndSend sends the record in flight. After a call of [Log.RequireVerify], it first reads the journal's last record, to
 // verify that this is still the expected predecessor.
 func (l *Log) verifyAndSend() {
 	if !l.mustVerify {
@@ -132,7 +132,7 @@ func (l *Log) rewrite(last Result) {
 }
 
 // Anchor returns the sequence of the oldest record that a recovery needs, or 0 if that is unknown. The owner should
-// check periodically that this record exists, and call [Log.Missing] if it does not. Writes cannot detect every purge:
+// check periodically that this record exists, and call [Log.ReportMissing] if it does not. Writes cannot detect every purge:
 // a purge that keeps the last record fails no write, and an idle leader attempts none.
 func (l *Log) Anchor() uint64 {
 	if l.snapshot.lost {

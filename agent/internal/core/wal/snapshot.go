@@ -54,7 +54,7 @@ type keptSnapshot struct {
 func (l *Log) RequestSnapshot() { l.snapshot.wanted = true }
 
 // Scrub requests the removal of all records written so far. The log first writes a new snapshot, and waits twice
-// [Config.Sync] until that is certainly on the server's disk. The next call of [Log.Tidy] then removes the records.
+// [Config.Sync] until that is certainly on the server's disk. The next call of [Log.TrimScrubbed] then removes the records.
 func (l *Log) Scrub() { l.snapshot.wanted, l.snapshot.scrubNext = true, true }
 
 // TrimScrubbed trims the records that [Log.Scrub] asked to remove, once the snapshot that replaces them is certainly on the
