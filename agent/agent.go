@@ -49,7 +49,8 @@ type Options struct {
 	InProcess InProcess
 }
 
-// InProcess connects an agent to apps and a NATS server in the same process.
+// InProcess replaces the agent's network connections, so that the agent, its apps and a NATS server can all run in one
+// process.
 type InProcess interface {
 	// InProcessConn connects to the NATS server. It is not used with an embedded server.
 	InProcessConn() (net.Conn, error)
@@ -218,9 +219,10 @@ func (a *Agent) Err() error { return context.Cause(a.fatal) }
 // State returns "active", or "draining" once a drain has begun.
 func (a *Agent) State() string { return a.node.State() }
 
-// Drain stops delivering jobs, and waits for apps to settle their running jobs, at most for the configured
-// drain_timeout. Jobs that are still running after that stay with their apps until [Agent.Stop], because they would run
-// twice if they were returned now. The sockets stay open for settlements and publishes.
+// Drain stops delivering jobs, and waits for apps to report the results of their running jobs. It waits no longer than
+// the configured drain_timeout. Jobs that are still running after that stay with their apps until [Agent.Stop], because
+// returning them to their queues now would make them run twice. The sockets stay open, so apps can still report results
+// and publish.
 //
 // Drain can be called several times. Each call returns when the drain is over or its own ctx ends.
 func (a *Agent) Drain(ctx context.Context) error {

@@ -18,11 +18,11 @@ import (
 type BackupSummary = backup.Summary
 
 // CreateBackup saves the coordination bucket and all streams with the configured prefix into the folder dir. Agents can
-// keep running. The folder must be new or empty, or hold an interrupted backup. progress is called with status lines
-// for the operator.
+// keep running. The folder must be new or empty, or hold an interrupted backup. The progress callback receives status
+// lines for the operator.
 //
-// If the error is nil, the backup holds everything that was accepted before it began. If that cannot be verified,
-// CreateBackup still completes the folder, and returns the summary together with an error that says so.
+// If the error is nil, the backup holds everything that was accepted before the backup began. If CreateBackup cannot
+// verify this, it still finishes writing the backup, and returns the summary together with an error that says so.
 func CreateBackup(ctx context.Context, cfg *config.Config, dir string, progress func(line string)) (BackupSummary, error) {
 	if e := cfg.NATS.Embedded; e != nil && embedded.InUse(e.StoreDir) {
 		_, port, _ := net.SplitHostPort(e.Listen)
@@ -46,9 +46,15 @@ func localAddress(listen string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// RestoreBackup restores the backup that [CreateBackup] wrote to dir. It fails without changing anything if the backup
-// is incomplete or damaged, an agent is running, NATS is known to lack the space, or a stream holds jobs and replace is
-// false. After any other error, call it again before starting agents.
+// RestoreBackup restores the backup that [CreateBackup] wrote to dir. It fails without changing anything in these
+// cases:
+//
+//   - The backup is incomplete or damaged.
+//   - An agent is running.
+//   - NATS is known to lack the space.
+//   - An existing stream holds jobs, and the replace argument is false.
+//
+// After any other error, call RestoreBackup again before starting agents.
 func RestoreBackup(ctx context.Context, cfg *config.Config, dir string, replace bool, progress func(line string)) (BackupSummary, error) {
 	progress("checking " + dir)
 	verified, err := backup.Verify(ctx, dir)
@@ -62,7 +68,7 @@ func RestoreBackup(ctx context.Context, cfg *config.Config, dir string, replace 
 }
 
 // withInstallation connects to NATS, runs one backup or restore operation, and disconnects. If NATS denies a
-// permission, the error tells the operator to run "fairlead permissions" with flag.
+// permission, the error tells the operator to run "fairlead permissions" with the given flag, such as --backup.
 func withInstallation(ctx context.Context, cfg *config.Config, progress func(string), flag string, operation func(*backup.Installation) (BackupSummary, error)) (BackupSummary, error) {
 	client, err := connectOnce(ctx, cfg, hclog.NewNullLogger())
 	if err != nil {

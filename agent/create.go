@@ -7,8 +7,9 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// createQueue adds a queue and a capsule called name, unless either exists already. It then waits a few seconds for the
-// queue to serve, even if a concurrent call has created it.
+// createQueue adds a queue with the given name, and a capsule of the same name from which workers pull its jobs. It
+// adds nothing if either exists already. It then waits a few seconds for the queue to become usable, even if a
+// concurrent call created the queue.
 func (a *Agent) createQueue(ctx context.Context, name string) error {
 	var err error
 	a.node.Reconfigure(func() { err = a.addDevQueueLocked(name) })

@@ -10,11 +10,12 @@ import (
 )
 
 // Reload applies a new configuration to the running agent, either completely or not at all. It can add queues and
-// capsules, add queues to a capsule, and change most capsule settings and the drain timeout. It can also change queue
-// definitions, but package group decides when those take effect.
+// capsules (named lists of queues that workers serve), add queues to a capsule, and change most capsule settings and
+// the drain timeout. It can also change a queue's settings. All agents share those, so package group decides when the
+// change takes effect.
 //
-// Reload waits a few seconds for new queues to serve. If NATS takes longer, the agent keeps trying and reports the
-// problem. An error wraps [ErrReload], and names the settings that need a restart.
+// Reload waits a few seconds for new queues to become usable. If NATS takes longer, the agent keeps trying and reports
+// the problem. An error wraps [ErrReload], and names the settings that need a restart.
 func (a *Agent) Reload(cfg *config.Config) error {
 	var added []config.Queue
 	var err error
@@ -28,11 +29,11 @@ func (a *Agent) Reload(cfg *config.Config) error {
 	return nil
 }
 
-// applyLocked makes cfg the agent's configuration, and returns the queues that it adds. Call it inside
+// applyLocked makes cfg the agent's configuration, and returns the queues that are new in cfg. Call it inside
 // [node.Node.Reconfigure].
 //
-// It creates the new members and capsules first, because code that reads a name from the configuration or the group
-// expects them to exist.
+// It creates the agent's state for the new queues and capsules before it makes cfg visible. Other code that finds a
+// name in the configuration, or in the definitions that all agents share, expects that state to exist.
 func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error) {
 	old := a.node.Settings()
 	cfg, kept := keepImplicitCapsules(old, cfg)
@@ -65,10 +66,12 @@ func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error
 	return added, nil
 }
 
-// keepImplicitCapsules returns a copy of cfg that retains the implicit capsules of old, and the names of the retained
-// capsules. A queue has an implicit capsule of the same name until a configured capsule lists it, and workers may still
-// pull from that capsule. A retained capsule gets the allow lists of the capsule that replaces it, so it admits no
-// additional callers.
+// keepImplicitCapsules keeps a reload from removing capsules that workers might still pull from. It returns a copy of
+// cfg with those capsules added, and their names.
+//
+// A capsule is a named list of queues. Each queue gets an implicit capsule of the same name, unless a configured
+// capsule lists the queue. So a new configuration that lists the queue in a capsule would drop the implicit one. The
+// kept capsule gets the allow lists of the capsule that replaces it, so it admits no additional callers.
 func keepImplicitCapsules(old, cfg *config.Config) (_ *config.Config, kept []string) {
 	next, names := *cfg, mapToStrings(cfg.Capsules, capsuleName)
 	for _, own := range old.Capsules {
@@ -88,8 +91,8 @@ func keepImplicitCapsules(old, cfg *config.Config) (_ *config.Config, kept []str
 // unreadable or invalid.
 func (a *Agent) RefusedReload(err error) { a.metrics.Reloaded(err) }
 
-// changesNeedingRestart returns the names of the settings that differ between old and new and cannot change while the
-// agent runs.
+// changesNeedingRestart compares two configurations, and returns the names of the changed settings that a running agent
+// cannot apply.
 func changesNeedingRestart(old, new *config.Config) []string {
 	var fixed []string
 	check := func(name string, a, b any) {

@@ -16,10 +16,11 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// services combines the agent's services into the interfaces that the sockets and the dashboard need.
+// services combines the agent's services into one value, which implements the interfaces that the sockets and the
+// dashboard need.
 //
-// The sockets ask only for configured queues and capsules, and for ad hoc capsules of those queues. A reload never
-// removes a queue or capsule, so the services can assume that these names exist.
+// The services can assume that every queue or capsule name that they receive exists. The sockets pass only configured
+// names, or ad hoc lists of configured queues, and a reload never removes a queue or capsule.
 type services struct {
 	pullService
 	*node.Publisher
@@ -54,11 +55,12 @@ func (l lifecycle) DashboardLink() (*api.DashboardLink, error) {
 	return &api.DashboardLink{URL: l.agent.servers.dashboard.Link()}, nil
 }
 
-// metricsSource implements [metrics.Source].
+// metricsSource gives Prometheus scrapes access to the agent's state. It implements [metrics.Source].
 type metricsSource struct{ agent *Agent }
 
-// Status returns the agent's cached status, without querying NATS. Every agent is scraped frequently, and the leaders'
-// metrics already report the health of the replicas.
+// Status returns the agent's cached status. It does not query NATS, because every agent is scraped frequently. The
+// health of the stream replicas needs no query here, since the agent that leads each queue reports it in its own
+// metrics.
 func (s metricsSource) Status() *api.AgentStatus    { return s.agent.reporter.CachedStatus() }
 func (s metricsSource) Ready() error                { return s.agent.Ready() }
 func (s metricsSource) Book() delivery.Stats        { return s.agent.node.Book.Stats() }

@@ -137,9 +137,9 @@ func payloadLimitWarnings(serverLimit int64, cfg *config.Config) (warnings []str
 	return warnings
 }
 
-// definitionWarnings compares each configured queue with its definition in the coordination bucket, and returns a
-// warning for each difference. Some entries may be empty. It returns nil if the bucket cannot be read within two
-// seconds.
+// definitionWarnings compares each configured queue with the definition that is stored in the coordination bucket, and
+// returns warnings about the differences. The result can contain empty strings, which the caller must skip. It is nil
+// if the bucket cannot be read within two seconds.
 func definitionWarnings(ctx context.Context, client *broker.Client, queues []config.Queue) (warnings []string) {
 	bucket := client.Bucket()
 	bucket.Start()

@@ -24,9 +24,9 @@ type servers struct {
 	serving           chan struct{}     // closed when the sockets answer
 }
 
-// listen binds the two sockets and the TCP addresses of the probes and the dashboard. A second agent with the same
-// configuration therefore fails before it does anything else. The probes answer at once, but the sockets answer only
-// after serve is called.
+// listen binds the app socket, the admin socket, and the TCP addresses of the probes and the dashboard. Binding comes
+// first, so that a second agent with the same configuration fails before it does anything else. The probes answer at
+// once, but the sockets answer only after the serve method is called.
 func (a *Agent) listen() (err error) {
 	l := a.node.Settings().Listen
 	app, err := a.openSocket(l.Socket, l.Mode)

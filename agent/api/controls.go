@@ -2,8 +2,8 @@ package api
 
 import "time"
 
-// Said records which agent last changed a setting, such as a pause or a weight, and when. The time is from that agent's
-// clock.
+// Said identifies the last change of a setting, such as a pause or a weight: which agent made the change, and when. The
+// time is from that agent's clock.
 type Said struct {
 	Agent string    `json:"agent,omitempty"`
 	At    time.Time `json:"at,omitzero"`

@@ -90,8 +90,8 @@ func (r DeadRetry) Query() DeadQuery {
 	return DeadQuery{ID: r.ID, Key: r.Key, Reason: r.Reason, Kind: r.Kind, Since: r.Since, Until: r.DiedUntil, Error: r.Error, Group: r.Group}
 }
 
-// MarshalJSON encodes the request. The "until" field holds the position Until if that is set, and otherwise the time
-// DiedUntil.
+// MarshalJSON encodes the request as JSON. Two Go fields share the JSON field "until": it holds r.Until (a stream
+// position) if that is set, and otherwise r.DiedUntil (a time).
 func (r DeadRetry) MarshalJSON() ([]byte, error) {
 	type fields DeadRetry // a type without this method, to avoid recursion
 	if r.Until != 0 || r.DiedUntil.IsZero() {
@@ -134,7 +134,8 @@ type DeadPurged struct {
 	Next   string `json:"next,omitempty"` // pass it as After to continue, if this call stopped at Max
 }
 
-// Text returns a payload as a string if it is valid UTF-8, and as bytes otherwise. One of the two results is empty.
+// Text prepares a payload for a JSON response. It returns the payload as a string if it is valid UTF-8, and as bytes
+// otherwise. The unused result is nil.
 func Text(payload []byte) (text *string, other []byte) {
 	if !utf8.Valid(payload) {
 		return nil, payload

@@ -46,7 +46,7 @@ type Content struct {
 	DataBase64 []byte  `json:"data_base64,omitempty"`
 }
 
-// Payload returns the payload's bytes, whichever of the two fields holds them.
+// Payload returns the payload's bytes from Data or, if Data is nil, from DataBase64.
 func (c *Content) Payload() []byte {
 	if c.Data != nil {
 		return []byte(*c.Data)
@@ -54,7 +54,8 @@ func (c *Content) Payload() []byte {
 	return c.DataBase64
 }
 
-// Result is how an app ends or extends a delivery.
+// Result is what an app reports about a job that was delivered to it: ack, nack, reject or snooze to end the attempt,
+// or extend to ask for more time.
 type Result string
 
 // The results that an app can report for a delivery.
@@ -98,7 +99,8 @@ type Settlement struct {
 	Progress JSON `json:"progress,omitempty"`
 }
 
-// Status is the outcome of a settlement.
+// Status is the agent's answer to a [Settlement], in which an app reports a job's result. It says whether the report
+// took effect.
 type Status string
 
 // The settlement statuses.
@@ -123,8 +125,8 @@ type SettleResponse struct {
 	Results []SettleResult `json:"results"`
 }
 
-// SettleFailed lists the settlements in a pull's request body that failed. If there are any, it is the first line of
-// the response.
+// SettleFailed tells a worker which of its job results did not take effect. A worker can send the results (settlements)
+// of earlier jobs in the body of a pull request. If any of them fail, this object is the first line of the response.
 type SettleFailed struct {
 	SettleFailed []SettleResult `json:"settle_failed"`
 }

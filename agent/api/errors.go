@@ -56,7 +56,7 @@ type Error struct {
 	Reason  string `json:"reason,omitempty"` // for queue_full, the limit that was reached; for broker_unavailable, store_full, bucket_full or ""
 }
 
-// Error implements error.
+// Error returns the error's code and message, in the form "code: message".
 func (e *Error) Error() string { return string(e.Code) + ": " + e.Message }
 
 // ErrorBody is the body of every error response.

@@ -103,8 +103,8 @@ func (j *Job) SetContent(c *Content) {
 	j.ContentType, j.Headers, j.Data, j.DataBase64 = c.ContentType, c.Headers, c.Data, c.DataBase64
 }
 
-// JobAttempt describes one run of a job. Unless the queue has a history, its times and agent are lost in a change of
-// leader.
+// JobAttempt describes one run of a job. The attempt's times and agent are lost when another agent becomes the queue's
+// leader, unless the queue is configured to keep a history.
 type JobAttempt struct {
 	Attempt   int       `json:"attempt"` // 1 for the first
 	StartedAt time.Time `json:"started_at,omitzero"`

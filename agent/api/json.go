@@ -4,7 +4,7 @@ package api
 // The empty string means that there is no value.
 type JSON string
 
-// MarshalJSON implements json.Marshaler.
+// MarshalJSON returns the JSON text unchanged, or null if j is empty.
 func (j JSON) MarshalJSON() ([]byte, error) {
 	if j == "" {
 		return []byte("null"), nil
@@ -12,7 +12,7 @@ func (j JSON) MarshalJSON() ([]byte, error) {
 	return []byte(j), nil
 }
 
-// UnmarshalJSON implements json.Unmarshaler.
+// UnmarshalJSON stores the JSON text in j, without parsing it.
 func (j *JSON) UnmarshalJSON(text []byte) error {
 	*j = JSON(text)
 	return nil

@@ -40,8 +40,8 @@ type QueueOverview struct {
 	Work  Work `json:"work,omitzero"`
 }
 
-// Work summarizes the recent job attempts of a queue, or of some of its tenants. Older attempts decay with a half-life
-// of 30 seconds.
+// Work summarizes the worker time, cost and failures of recent jobs, for a queue or for some of its tenants. An
+// attempt's influence on the figures decays with a half-life of 30 seconds.
 type Work struct {
 	TimeShare float64 `json:"time_share"` // the share of the queue's worker time, 0 to 1
 	CostShare float64 `json:"cost_share"` // the share of the cost settled within the overview's window, 0 to 1
@@ -55,8 +55,8 @@ type Work struct {
 	CostPerSecond    float64 `json:"cost_per_second,omitempty"`
 }
 
-// Moment is one sample in a queue's time series. It covers all agents, for the interval since the previous sample. The
-// counts are the peak values in that interval.
+// Moment is one point in a time series of a queue's activity across all agents. It covers the interval since the
+// previous point. Its job counts are the highest values seen in that interval.
 type Moment struct {
 	At                 time.Time `json:"at"`
 	Waiting            int       `json:"waiting"`
@@ -100,8 +100,9 @@ type TenantOverview struct {
 	Outsized bool `json:"outsized,omitempty"`
 }
 
-// TenantsOverview holds the combined figures of several tenants. For the quiet and the noisy tenants, the waits exclude
-// backoffs, because other tenants do not cause those.
+// TenantsOverview holds the combined figures of a group of tenants, such as the noisy tenants (those with a large
+// backlog or long jobs) or the quiet ones. For these two groups, the waiting times exclude retry backoffs, because a
+// backoff is not caused by other tenants.
 type TenantsOverview struct {
 	Tenants          int     `json:"tenants"`
 	Waiting          uint64  `json:"waiting"`

@@ -7,8 +7,9 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// capacity holds the inputs that determine a capsule's concurrency: the configured value, and the slots that sessions
-// have declared. Declarations are kept even while followsSessions is false, because a reload can turn it on.
+// capacity holds the inputs from which a capsule computes how many jobs can run at once. These are the configured
+// limit, and the number of jobs that each worker session has declared it can run. The declarations are kept even while
+// followsSessions is false, because a reload can turn it on.
 type capacity struct {
 	configured      int
 	followsSessions bool                            // configured is only a minimum
@@ -29,8 +30,8 @@ func (k *capacity) concurrency() int {
 	return max(k.configured, min(k.declared, api.MaxSlots))
 }
 
-// declare records the number of slots that r declares for its session, and updates the capsule's concurrency. The
-// declaration is removed when the session ends.
+// declare records how many jobs the requesting worker's session can run at once (r.Slots), and updates the capsule's
+// concurrency limit. The record is removed when the session ends.
 func (c *Capsule) declare(r *Request) {
 	k, session := &c.capacity, r.Session
 	d, known := k.sessions[session]
@@ -63,8 +64,8 @@ func (c *Capsule) undeclare(session context.Context) {
 // does not interrupt running jobs.
 func (c *Capsule) SetConcurrency(n int) { c.SetCapacity(n, false) }
 
-// SetCapacity sets the capsule's concurrency to n. If follow is true, n is only a minimum, and the concurrency grows to
-// the total slots that live sessions declare.
+// SetCapacity limits the capsule to n running jobs. If the follow argument is true, n is only a minimum, and the limit
+// grows to the total number of jobs that the connected workers say they can run.
 func (c *Capsule) SetCapacity(n int, follow bool) {
 	c.update(func(time.Time) {
 		c.capacity.configured, c.capacity.followsSessions = n, follow

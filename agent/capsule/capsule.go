@@ -44,8 +44,8 @@ const (
 	standbyPollFactor = 3
 )
 
-// Seat is the handle through which a capsule reaches one queue's leader. Take requests jobs, and Unpark recalls a
-// request that is waiting at the leader.
+// Seat is the interface through which a capsule asks one queue's leader for jobs. The Take method sends a request. The
+// Unpark method withdraws a request that is waiting at the leader for a job to arrive.
 type Seat interface {
 	Take(t leader.Take, done func(leader.TakeResult))
 	Unpark()
@@ -83,8 +83,9 @@ type Options struct {
 	Taken   func(queue string, n int) // reports how many jobs a request to the leader returned
 }
 
-// Capsule serves pull requests from a named list of queues. It is safe for concurrent use. Pull waits for jobs, and
-// stopping the capsule waits for its pending callbacks. The other methods return at once.
+// Capsule fetches jobs for workers from a named list of queues. It is safe for concurrent use. Its Pull method blocks
+// while it waits for jobs, and stopping the capsule blocks until its pending callbacks have run. The other methods
+// return at once.
 type Capsule struct {
 	o Options
 	// callbacks runs Options.Demand, Failing, Want and Idle outside the lock.
@@ -172,8 +173,9 @@ func New(o Options) *Capsule {
 	return c
 }
 
-// update runs change with the lock held. Unless the capsule has stopped, it then serves the open pulls, resets the
-// timer and reports changes of state through the callbacks.
+// update changes the capsule's state by running the given function with the lock held. Unless the capsule has stopped,
+// update then serves the waiting pulls, resets the timer, and reports changes of state through the callbacks in
+// Options.
 func (c *Capsule) update(change func(now time.Time)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -201,12 +203,15 @@ func (c *Capsule) update(change func(now time.Time)) {
 	c.notifyOwner(now)
 }
 
-// Pull fetches up to r.Max jobs. It returns as soon as it has at least one job and no further job is about to arrive.
-// The caller must deliver or return these jobs.
+// Pull fetches up to r.Max jobs for a worker. It returns as soon as it has at least one job and no further job is about
+// to arrive. The caller must deliver these jobs or return them to their queues.
 //
-// If r.Wait elapses or the capsule is draining, Pull returns no jobs and no error. It returns an error if ctx ends
-// before it has a job, or if the capsule had stopped. A pull without a wait also fails if a queue's leader does not
-// reply in time, unless r.After is set.
+// Pull returns no jobs and no error if r.Wait elapses or the capsule is draining. It returns an error in these cases:
+//
+//   - ctx ends before Pull has a job.
+//   - The capsule had already stopped.
+//   - The request has no wait time, and a queue's leader does not reply in time. This is not an error if r.After is
+//     set.
 func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error) {
 	answer := make(chan []*broker.Message, 1)
 	p := &pull{max: max(r.Max, 1), worker: r.Worker, noWait: r.Wait <= 0, settled: r.After == nil, answer: answer}
@@ -273,9 +278,9 @@ func (c *Capsule) finishPull(p *pull) {
 	p.answer <- p.messages
 }
 
-// servePulls finishes the pulls that have timed out or lingered long enough, and requests jobs for the others from the
-// next eligible queue. If no request is in flight after that, it also finishes the pulls that have no reason to wait
-// longer.
+// servePulls makes progress on the pending calls of Pull. It first finishes the calls that have timed out, or that have
+// some jobs and have waited long enough for more. It then requests jobs for the remaining calls from the next eligible
+// queue. If no request is in flight after that, it also finishes the calls that have no reason to wait longer.
 func (c *Capsule) servePulls(now time.Time) {
 	slow := c.draining || c.activeSource != nil && now.Sub(c.takeSentAt) >= linger
 	for i := 0; i < len(c.pulls); i++ {
@@ -310,7 +315,8 @@ func (c *Capsule) servePulls(now time.Time) {
 	}
 }
 
-// allSettled reports whether the settlements that were sent with the open pulls are all done, or have timed out.
+// allSettled reports whether every pending pull is done with the results of earlier jobs (settlements) that it carried.
+// A pull is done when those results have been applied, or have timed out.
 func (c *Capsule) allSettled() bool {
 	for _, p := range c.pulls {
 		if !p.settled {
@@ -331,9 +337,10 @@ func (c *Capsule) hasLeaderlessQueue() bool {
 	return false
 }
 
-// awaitsLease reports whether the no-wait pull p should stay open because the capsule may be about to acquire a
-// consumer lease. The capsule asks for a lease only while an app is present. Without this grace period, an app that
-// polls occasionally would never find the lease held.
+// awaitsLease reports whether the pull p should stay open briefly, although it asked not to wait. It should if the
+// capsule might be about to acquire a consumer lease, which is the exclusive right to consume a queue. The capsule asks
+// for that lease only while an app is present. Without this grace period, an app that polls occasionally would always
+// leave before the lease is acquired.
 func (c *Capsule) awaitsLease(p *pull, now time.Time) bool {
 	if !p.mayAwaitLease || now.Sub(p.arrived) >= leaseClaimTimeout {
 		return false
@@ -395,13 +402,13 @@ func (c *Capsule) resetTimer(now time.Time) {
 	c.timer.Reset(next.Sub(now) + time.Microsecond)
 }
 
-// Work tells the capsule that a queue's leader has announced new jobs, so that open pulls poll the queue at once.
+// Work is called when a queue's leader announces new jobs. It makes the waiting pulls poll that queue at once.
 func (c *Capsule) Work(queue string) {
 	c.updateSource(queue, func(s *source, _ time.Time) { s.wakeups++; s.skipUntil = time.Time{} })
 }
 
-// Stored tells the capsule that this agent has just published a job to the queue, so that the next pull polls it. It
-// does not wake waiting pulls; the queue's leader does that.
+// Stored is called when this agent has just published a job to the queue. It makes the next pull poll that queue. It
+// does not wake pulls that are already waiting, because the queue's leader does that.
 func (c *Capsule) Stored(queue string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -413,8 +420,8 @@ func (c *Capsule) Stored(queue string) {
 	}
 }
 
-// updateSource is like update, but passes change the state of the named queue. It skips change if the capsule has no
-// such queue.
+// updateSource is like Capsule.update, but runs the given function on the state of the named queue. It does not call
+// the function if the capsule has no such queue.
 func (c *Capsule) updateSource(queue string, change func(*source, time.Time)) {
 	c.update(func(now time.Time) {
 		for _, s := range c.sources {

@@ -10,8 +10,9 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// notifyOwner schedules the Failing, Demand, Want and Idle callbacks for each state that has changed since it was last
-// reported. The callbacks run later, without the lock.
+// notifyOwner reports changes of the capsule's state through four callbacks in Options: Failing, Demand, Want and Idle.
+// It schedules a callback only if its state has changed since the last report. The callbacks run later, without the
+// lock.
 func (c *Capsule) notifyOwner(now time.Time) {
 	demand, failing := c.hasDemand(now), c.failing.suspended(now)
 	if failing != c.reportedFailing { // before Demand, so that other agents learn of both at once
@@ -41,9 +42,10 @@ func (c *Capsule) hasDemand(now time.Time) bool {
 	return len(c.pulls) > 0 || c.working || !c.lastActive.IsZero() && now.Sub(c.lastActive) <= demandTimeout
 }
 
-// wantsLease reports whether the capsule wants the consumer lease of s. It wants the lease while a job or request of s
-// is in flight, and while an app is present (demand) that can serve s. If the app is busy with other queues, the lease
-// is left to other consumers.
+// wantsLease reports whether the capsule wants the consumer lease of queue s, which is the exclusive right to consume
+// that queue. It does while a job or a request for jobs is in flight for the queue. It also does while an app is
+// present and able to serve the queue; the demand argument says whether an app is present. If the app is busy with
+// other queues, the capsule leaves the lease to other consumers.
 func (c *Capsule) wantsLease(s *source, demand bool, now time.Time) bool {
 	if !s.def.SingleActiveConsumer {
 		return false
@@ -54,8 +56,8 @@ func (c *Capsule) wantsLease(s *source, demand bool, now time.Time) bool {
 	return s.load.Jobs() > 0 || c.activeSource == s || demand && !c.draining && !busy && !flooded
 }
 
-// hasYieldedLease reports whether the capsule has stopped asking for the consumer lease of any queue, for a reason
-// other than a failing app.
+// hasYieldedLease reports whether the capsule has stopped asking for the exclusive right to consume (the consumer
+// lease) any of its queues. It ignores a lease that the capsule gave up because its app keeps crashing.
 func (c *Capsule) hasYieldedLease() bool {
 	return slices.ContainsFunc(c.sources, func(s *source) bool { return s.def.SingleActiveConsumer && !s.reportedWant && !s.deprioritized })
 }
@@ -65,22 +67,23 @@ func (c *Capsule) Define(def config.Queue) {
 	c.updateSource(def.Name, func(s *source, _ time.Time) { s.def, s.defined, s.skipUntil = def, true, time.Time{} })
 }
 
-// SetTenure tells the capsule that it holds the consumer lease t of a queue with a single active consumer. A nil t
-// means that the lease has ended. Either call also clears a pending SetHandOver.
+// SetTenure tells the capsule that it now holds the consumer lease t, which is the exclusive right to consume the
+// queue. A nil t means that the lease has ended. In both cases, any hand-over that SetHandOver started is cleared.
 func (c *Capsule) SetTenure(queue string, t *broker.Tenure) {
 	c.updateSource(queue, func(s *source, _ time.Time) {
 		s.tenure, s.handOver, s.leaderless, s.skipUntil = t, false, false, time.Time{}
 	})
 }
 
-// SetHandOver starts or cancels the hand-over of a queue's consumer lease. While on is true, the capsule fetches no
-// more jobs from the queue, and calls Options.Idle once none of them is in flight.
+// SetHandOver starts (true) or cancels (false) handing a queue over to another exclusive consumer. During the
+// hand-over, the capsule fetches no more jobs from the queue. It calls Options.Idle once none of the queue's jobs is in
+// flight.
 func (c *Capsule) SetHandOver(queue string, on bool) {
 	c.updateSource(queue, func(s *source, _ time.Time) { s.handOver = on })
 }
 
-// SetBackOff sets whether a live peer with a higher consumer priority serves the queue. While on is true, the capsule
-// polls the queue only every third poll interval.
+// SetBackOff tells the capsule whether another live consumer with a higher consumer priority serves the queue. While
+// one does, the capsule polls the queue only at every third poll interval.
 func (c *Capsule) SetBackOff(queue string, on bool) {
 	c.updateSource(queue, func(s *source, now time.Time) {
 		if on && !s.standby {
@@ -90,14 +93,14 @@ func (c *Capsule) SetBackOff(queue string, on bool) {
 	})
 }
 
-// SetBehind sets whether the capsule should leave a queue's consumer lease to other consumers, because its own app
-// keeps crashing and theirs are healthy.
+// SetBehind tells the capsule whether to leave the exclusive right to consume a queue (its consumer lease) to other
+// consumers. Set it when this capsule's app keeps crashing and the other consumers' apps are healthy.
 func (c *Capsule) SetBehind(queue string, on bool) {
 	c.updateSource(queue, func(s *source, _ time.Time) { s.deprioritized = on })
 }
 
-// Released implements delivery.Owner. It records how the deliveries ended, to detect a crashing app, and fetches jobs
-// for the freed slots.
+// Released is called when deliveries have ended and freed their slots. It records how they ended, to detect a crashing
+// app, and fetches jobs for the free slots. It implements delivery.Owner.
 func (c *Capsule) Released(_ string, _ int, how queue.Result) {
 	c.update(func(now time.Time) { c.failing.record(how, now) })
 }

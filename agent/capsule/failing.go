@@ -18,10 +18,10 @@ const (
 	maxSuspensionDoublings = 5
 )
 
-// failureTracker detects an app that crashes repeatedly without settling any job, while its agent stays healthy. Such
-// an app must not hold a consumer lease or make other consumers back off. It is therefore suspended: it counts as
-// absent for a while, unless there is no other consumer. If the cause is a job that crashes every app, the suspension
-// is unfair but harmless.
+// failureTracker detects an app that crashes repeatedly without reporting any job's result, while its agent stays
+// healthy. Such an app must not keep other consumers from a queue, either by being its exclusive consumer or by having
+// a higher consumer priority. The app is therefore suspended: it counts as absent for a while, unless there is no other
+// consumer. If the cause is a job that crashes every app, the suspension is unfair but harmless.
 type failureTracker struct {
 	losses      int       // losses since the last settlement or suspension
 	first       time.Time // when the first of these losses happened
@@ -30,8 +30,9 @@ type failureTracker struct {
 	suspensions int       // suspensions since the app last settled a job
 }
 
-// record updates the tracker with the result of a delivery. Any settlement by the app resets the tracker. Repeated
-// losses that span at least failingSpan start a suspension.
+// record updates the tracker with the way in which a delivery ended. An ack, nack, reject or snooze from the app resets
+// the tracker. If the app instead loses jobs repeatedly over at least failingSpan, it is suspended, which means that it
+// counts as absent for a while.
 func (f *failureTracker) record(how queue.Result, now time.Time) {
 	switch how {
 	case queue.Ack, queue.Nack, queue.Reject, queue.Snooze:

@@ -30,8 +30,8 @@ func (c *Capsule) toMessages(s *source, r *leader.TakeResult, tenure *broker.Ten
 	return messages
 }
 
-// toMessage converts the i-th job of a reply. The job's limits come from this agent's copy of the definition, so they
-// also hold under an older leader.
+// toMessage converts the i-th job in a leader's reply into a message for an app. The attempt limit and the time limit
+// come from this agent's copy of the queue's settings, so they apply even if the leader runs an older version.
 func (c *Capsule) toMessage(def *config.Queue, r *leader.TakeResult, i int, tenure *broker.Tenure) *broker.Message {
 	job := &r.Taken[i]
 	m := broker.NewMessage(def.Name, job)
@@ -55,7 +55,8 @@ func (c *Capsule) toMessage(def *config.Queue, r *leader.TakeResult, i int, tenu
 	return m
 }
 
-// reportUnusable counts and logs a header from a plain NATS publisher that cannot be honoured.
+// reportUnusable counts and logs an invalid header on a job that was published directly to NATS. The job gets the
+// default value instead.
 func (c *Capsule) reportUnusable(m *broker.Message, header string, err error) {
 	c.o.Counters.Unusable.Add(header, "")
 	c.o.Warn("a message has an unusable "+header+" header: the default applies", "queue", m.Queue, "seq", m.Seq, "error", err)

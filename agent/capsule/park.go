@@ -7,9 +7,13 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// mayPark reports whether a take (a request for jobs) may wait at the leader of s until a job arrives. A parked take
-// accepts the next job unconditionally. It is therefore allowed only if there is no other queue, consumer lease,
-// higher-priority consumer or isolation advice, and no pull needs a prompt response.
+// mayPark reports whether a request for jobs from queue s is allowed to park, which means to wait at the queue's leader
+// until a job arrives. A parked request accepts the next job unconditionally, so all of these must hold:
+//
+//   - The capsule has no other queue.
+//   - The queue needs no consumer lease, and no consumer with a higher priority serves it.
+//   - The leader has not advised the capsule to isolate jobs that might crash a worker.
+//   - No pull needs a prompt response.
 func (c *Capsule) mayPark(s *source) bool {
 	if !s.canPark || len(c.sources) > 1 || s.standby || s.def.SingleActiveConsumer || s.advice != queue.NoAdvice || c.draining {
 		return false
@@ -17,8 +21,9 @@ func (c *Capsule) mayPark(s *source) bool {
 	return !slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.noWait || len(p.messages) > 0 })
 }
 
-// recallStaleParkedTake recalls the request for jobs that is waiting at the leader, if it may no longer wait there or
-// asks for more than the open pulls can now accept.
+// recallStaleParkedTake withdraws the capsule's request for jobs that is waiting (parked) at the queue's leader, if
+// that request is out of date. It is out of date if parking is no longer allowed, or if it asks for more than the
+// pending pulls can now accept.
 func (c *Capsule) recallStaleParkedTake(now time.Time) {
 	s := c.activeSource
 	if s == nil || c.parkedCredit == 0 {

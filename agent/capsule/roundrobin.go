@@ -7,9 +7,9 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// rotation is the state of a capsule that serves its queues round-robin. Each round gives every queue the same quota of
-// jobs, and ends when all queues that may have work have used theirs. Merely alternating requests would be unfair,
-// because requests differ in size.
+// rotation is the state of a capsule that serves its queues round-robin. In each round, every queue gets the same quota
+// of jobs. The round ends when all queues that might have jobs have used up their quotas. Merely alternating requests
+// between the queues would be unfair, because requests differ in size.
 type rotation struct {
 	on   bool
 	next int // the index at which the search for the next queue begins
@@ -60,8 +60,9 @@ func (c *Capsule) takeRoundRobin(now time.Time) {
 	}
 }
 
-// useQuota returns how many jobs to request from s, which is credit capped at the queue's remaining quota. It deducts
-// that number from the quota, and advances the rotation past s.
+// useQuota returns how many jobs to request from queue s in round-robin mode. That is the number that workers can
+// accept (credit), capped at what is left of the queue's quota for this round. useQuota deducts the result from the
+// quota, and moves the turn to the next queue.
 func (c *Capsule) useQuota(s *source, credit int) int {
 	credit = min(credit, s.quota)
 	s.quota -= credit

@@ -18,14 +18,15 @@ const limitedAfter = 500 * time.Millisecond
 // reserved so that it becomes idle for a job that must run alone.
 const reservedPolls = 4
 
-// offer describes what the open pulls can accept together: how many jobs (credit), and with which degree of crash
-// isolation.
+// offer describes which jobs the pending pulls can accept together. It says how many jobs they can take, and whether
+// their workers can run jobs that must be isolated because they might cause a crash.
 type offer struct {
 	credit  int
 	accepts queue.Accepts // the most permissive value among the pulls' workers
 }
 
-// inFlight returns the number of occupied slots. It can decrease at any moment, but increases only in assign.
+// inFlight returns the number of the capsule's running jobs. The number can decrease at any moment, but only
+// Capsule.assign increases it.
 func (c *Capsule) inFlight() (n int) {
 	for _, s := range c.sources {
 		n += s.load.Jobs()
@@ -33,9 +34,9 @@ func (c *Capsule) inFlight() (n int) {
 	return n
 }
 
-// currentOffer returns how many jobs the open pulls can accept now, within the capsule's free slots. It skips workers
-// that are running a job alone, or that another capsule has reserved. It also skips the worker passed as emptying until
-// that worker has no jobs.
+// currentOffer returns how many jobs the pending pulls can accept now, within the capsule's concurrency limit. It
+// leaves out workers that are running a job in isolation, and workers that another capsule has reserved. The emptying
+// argument is a worker that must become idle, or nil. That worker is left out too while it has jobs.
 func (c *Capsule) currentOffer(emptying *inflight.Worker, now time.Time) offer {
 	o := offer{accepts: queue.AcceptsShared}
 	free := max(c.concurrency-c.inFlight(), 0)
@@ -57,9 +58,10 @@ func (c *Capsule) currentOffer(emptying *inflight.Worker, now time.Time) offer {
 	return o
 }
 
-// chooseEmptying reserves a worker that gets no new jobs, as long as a leader needs an idle worker for a job that must
-// run alone. It picks the least busy worker with an open pull. It keeps that choice until the worker is idle, because
-// with constant switching no worker would become idle.
+// chooseEmptying frees a worker for a job that must run alone because it might cause a crash. While a queue's leader
+// has such a job, chooseEmptying reserves one worker, which gets no new jobs. It picks the least busy worker that has a
+// pending pull. It keeps that choice until the worker is idle, because with constant switching no worker would become
+// idle.
 func (c *Capsule) chooseEmptying(now time.Time) {
 	var chosen *inflight.Worker
 	switch {
@@ -80,13 +82,14 @@ func (c *Capsule) chooseEmptying(now time.Time) {
 	chosen.Reserve(c, now, now.Add(reservedPolls*c.o.PollInterval)) // its process may pull from other capsules too
 }
 
-// isolating reports whether the capsule is withholding jobs from a worker that runs a job alone, or that is being
-// emptied to do so.
+// isolating reports whether the capsule is withholding jobs from a worker for crash isolation. Either the worker is
+// running a job that must run alone, or it must become idle before it can start such a job.
 func (c *Capsule) isolating(now time.Time) bool {
 	return c.emptying != nil || slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.worker.ClosedTo(c, now) })
 }
 
-// Advise records the latest advice from the named queue's leader about waiting jobs that need crash isolation.
+// Advise stores the latest advice from the named queue's leader. The advice says whether waiting jobs must be isolated
+// from other jobs, because they might crash a worker.
 func (c *Capsule) Advise(name string, a queue.Advice) {
 	c.updateSource(name, func(s *source, _ time.Time) { s.advice = a })
 }
@@ -121,9 +124,9 @@ const (
 	ranks
 )
 
-// claimSlot assigns job j to the first pull whose worker can accept it, and returns that pull. It tries the pulls by
-// rank, and then in arrival order. It returns nil if no pull can accept the job, or if the capsule is draining or
-// stopped.
+// claimSlot assigns job j to the first pull whose worker can accept it, and returns that pull. It tries the pulls in
+// the order of Capsule.rank, and pulls of equal rank in the order of their arrival. It returns nil if no pull can
+// accept the job, or if the capsule is draining or stopped.
 func (c *Capsule) claimSlot(s *source, j *inflight.Job) *pull {
 	if c.stopped || c.draining {
 		return nil
@@ -157,8 +160,9 @@ func (c *Capsule) updateFullSince(now time.Time) {
 	}
 }
 
-// updateLastLimited sets lastLimited to now if all slots were occupied after the last update, and the open pulls show
-// that workers have idle handlers.
+// updateLastLimited detects that the capsule's concurrency limit is keeping workers idle, and stores the current time
+// in c.lastLimited if so. That is the case if all slots were occupied after the last update, while the pending pulls
+// show that workers have idle handlers.
 func (c *Capsule) updateLastLimited(now time.Time) {
 	if c.fullSince.IsZero() {
 		return

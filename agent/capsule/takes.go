@@ -12,8 +12,8 @@ import (
 // Smaller demand waits for the next request.
 const minOverlapCredit = 64
 
-// takeInOrder requests jobs from the first queue in the capsule's list that may have any. It implements strict
-// ordering.
+// takeInOrder serves the capsule's queues in strict order. It requests jobs from the first queue in the list that might
+// have any.
 func (c *Capsule) takeInOrder(now time.Time) {
 	c.chooseEmptying(now)
 	offer := c.currentOffer(nil, now)
@@ -42,9 +42,13 @@ func (c *Capsule) takeInOrder(now time.Time) {
 	}
 }
 
-// shouldPoll reports whether the capsule should request jobs from s now. It is false if the queue is undefined, or is
-// on standby until its next poll. It is also false before s.skipUntil, unless the request may wait at the leader. A
-// queue with a single active consumer also needs a valid lease, no pending hand-over and no job in flight.
+// shouldPoll reports whether the capsule should request jobs from queue s now. It returns false in these cases:
+//
+//   - The capsule has not received the queue's settings yet.
+//   - The capsule defers to a consumer with a higher priority, and its next poll is not due.
+//   - The time s.skipUntil has not come, and the request is not allowed to wait at the leader.
+//   - The queue has a single active consumer, and the capsule lacks a valid lease, is handing the lease over, or is
+//     running one of the queue's jobs.
 func (c *Capsule) shouldPoll(s *source, now time.Time) bool {
 	switch {
 	case !s.defined || now.Before(s.skipUntil) && !c.mayPark(s):
@@ -57,22 +61,25 @@ func (c *Capsule) shouldPoll(s *source, now time.Time) bool {
 	return true
 }
 
-// awaitsSettlements reports whether polling s must wait for the settlements that were sent with the open pulls. They
-// may unblock a job that should be delivered first.
+// awaitsSettlements reports whether the capsule must delay polling queue s until the job results (settlements) that
+// came with the pending pulls have been applied. Those results might unblock a job that should be delivered first.
 func (c *Capsule) awaitsSettlements(s *source) bool {
 	return !s.unconstrained && !s.def.SingleActiveConsumer && !c.allSettled()
 }
 
-// mayOverlap reports whether another request for credit jobs may be sent to s before the previous one has returned. A
-// request takes several round trips, and handlers that became free in the meantime should not wait for two requests.
-// This is allowed only for a plain backlog: the last reply was full, and no rule depends on the result of the pending
-// request.
+// mayOverlap reports whether the capsule can send queue s a second request for jobs while the first is still in flight.
+// The credit argument is the number of jobs to request.
+//
+// A request takes several round trips, so a handler that became free in the meantime would otherwise wait for two
+// requests in a row. Overlapping is allowed only for a plain backlog: the last reply was full, and no rule depends on
+// the result of the first request.
 func (c *Capsule) mayOverlap(s *source, credit int) bool {
 	return s == c.activeSource && credit >= minOverlapCredit && s.unconstrained && !s.empty && !s.standby && !s.def.SingleActiveConsumer && s.advice == queue.NoAdvice
 }
 
-// sendTake asks the leader of s for the jobs in o that pending requests do not already cover. It does nothing if a
-// request is in flight and may not be overlapped. The reply's callback assigns the jobs to the open pulls.
+// sendTake sends a request for jobs (a take) to the leader of queue s. It asks for the number of jobs in the offer o,
+// minus those that are already requested. If a request is in flight, it sends another only if mayOverlap allows it.
+// When the reply arrives, its jobs are assigned to the pending pulls.
 func (c *Capsule) sendTake(s *source, o offer, now time.Time) {
 	o.credit -= c.pendingCredit
 	switch {
@@ -111,8 +118,9 @@ func (c *Capsule) sendTake(s *source, o offer, now time.Time) {
 	})
 }
 
-// recordTakeResult updates the counters and the state of s from a leader's reply, and decides when to poll s again.
-// woken is true if new work was announced after the request was sent.
+// recordTakeResult processes a leader's reply to a request for jobs. It updates the counters and the state of queue s,
+// and decides when to poll the queue again. The woken argument is true if new jobs were announced after the request was
+// sent.
 func (c *Capsule) recordTakeResult(s *source, r *leader.TakeResult, woken bool, now time.Time) {
 	if r.State != leader.Wait { // Wait means that the queue has no leader yet
 		c.takes++

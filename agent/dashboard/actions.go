@@ -87,8 +87,7 @@ func (h *handler) signIn(w http.ResponseWriter, r *http.Request, link string) {
 }
 
 // forwardAction logs an operator action, and forwards it to the admin socket's handler. It responds with 403 if the
-// request has no valid session. It also does so if the request can change something, and the browser reports that it
-// comes from another origin.
+// browser is not signed in. It also responds with 403 to a cross-origin request that could change something.
 func (h *handler) forwardAction(w http.ResponseWriter, r *http.Request) {
 	if !h.hasSession(r) {
 		http.Error(w, "this browser has read-only access: open the link that fairlead dashboard prints", http.StatusForbidden)

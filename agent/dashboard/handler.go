@@ -43,7 +43,8 @@ type handler struct {
 	origin          http.CrossOriginProtection
 }
 
-// ServeHTTP implements http.Handler.
+// ServeHTTP sets the security headers and checks the Host header. It then routes the request to an operator action, a
+// JSON endpoint, the sign-in or a static file.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
 	header.Set("Content-Security-Policy", contentSecurityPolicy)

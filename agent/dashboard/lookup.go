@@ -58,9 +58,11 @@ func (h *handler) serveTenant(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, row)
 }
 
-// serveJobs handles /jobs?queue=. It responds with the job that seq names, or with a page of jobs filtered by id, key,
-// kind, state and after. Errors, output and progress are as sensitive as a payload, so only a browser with a session
-// gets them. Output and progress are included only in a lookup by seq.
+// serveJobs handles /jobs?queue=. It responds with one job if the "seq" parameter is given. Otherwise it responds with
+// a page of jobs, filtered by the parameters "id", "key", "kind", "state" and "after".
+//
+// A job's errors, output and progress are as sensitive as its payload, so only a signed-in browser gets them. Output
+// and progress are included only in a lookup by "seq".
 func (h *handler) serveJobs(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
 	defer cancel()
@@ -132,8 +134,8 @@ func (h *handler) findOne(ctx context.Context, queue, number string) (*api.JobLi
 	return &api.JobList{Jobs: []api.Job{*job}}, nil
 }
 
-// letterGone reports whether a dead job is known to have no dead letter any more. That happens because the history
-// keeps the job after its dead letter is retried or dropped.
+// letterGone reports whether the dead letter of a permanently failed job is known to have been deleted. The job can
+// outlive its dead letter, because the queue's history keeps the job after the dead letter is retried or dropped.
 func (h *handler) letterGone(ctx context.Context, queue string, job *api.Job) bool {
 	letters, ok := h.Jobs.(deadLetters)
 	if !ok || job.EndedAt.IsZero() || job.State != api.JobDead && job.Reason == "" {

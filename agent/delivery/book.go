@@ -12,9 +12,10 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Leaders sends settlements to the leaders of queues. For a delivery that another agent incarnation made, the Message
-// only identifies the delivery. The methods are safe for concurrent use and do not block. Each calls done once, from
-// any goroutine, with the statuses for the app.
+// Leaders sends the results of jobs, such as acks and nacks, to the agents that lead their queues. If another agent
+// process delivered the job, the Message argument holds only the fields that identify the delivery. The methods are
+// safe for concurrent use and do not block. A method with a done callback calls it once, from any goroutine, with the
+// statuses for the app.
 type Leaders interface {
 	// Finish acks up to [leader.MaxSettle] jobs of one queue. how holds the cost and output of each job. A job with an
 	// output is passed in a call of its own, because it needs extra work.
@@ -28,7 +29,8 @@ type Leaders interface {
 	Progress(m *broker.Message, progress api.JSON)
 }
 
-// Owner is the capsule whose concurrency slots the deliveries occupy. Its methods must not block for long, and may call
+// Owner is notified when deliveries end, so that it can reuse their concurrency slots. The owner of a delivery is the
+// capsule (a named list of queues) that fetched the job. Its methods must not block for long, and are allowed to call
 // the Book.
 type Owner interface {
 	// Released reports that n jobs of a queue have freed their slots. how says how their deliveries ended.
@@ -86,9 +88,9 @@ func New(l Leaders) *Book {
 	return book
 }
 
-// Close ends all sessions, stops the registry's goroutines and waits for them. It does not return live deliveries to
-// their queues; call ReturnAll and WaitIdle first for that. Replies that arrive from a leader later still answer their
-// settlements. Close can be called more than once.
+// Close ends all sessions, stops the registry's goroutines and waits for them. It does not return running jobs to their
+// queues; call ReturnAll and WaitIdle first for that. If an app's ack or nack is already on its way to a queue's
+// leader, the app still gets the reply after Close. Close can be called more than once.
 func (b *Book) Close() {
 	b.mu.Lock()
 	if !b.closed {

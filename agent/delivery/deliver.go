@@ -17,15 +17,18 @@ type Delivery struct {
 	entry *entry
 }
 
-// Hand registers msgs as live deliveries, and returns them in the same order for the caller to write to the app. lease
-// must be between MinLease and MaxLease. s is the app's session; if it is nil, only the lease limits the deliveries.
+// Hand registers jobs as delivered to an app, and returns their deliveries in the same order. The caller then writes
+// them to the app. The lease is the time that the app has to report on each job, and must be between MinLease and
+// MaxLease. s is the app's session. If s is nil, only the lease limits the deliveries.
 //
-// If a job is already live here, its leader has reclaimed it after not hearing from this agent for a while. Hand then
-// ends the earlier delivery, and notifies its app.
+// A job might already be running at this agent, if the queue's leader reclaimed it after not hearing from this agent
+// for a while. Hand then ends the earlier delivery, and notifies its app.
 //
-// Hand returns a job to its queue instead of delivering it if the job has been revoked, or if the consumer lease under
-// which it was fetched is no longer valid. It does the same for a job that has expired since it was fetched; the next
-// fetch removes that job.
+// Hand returns a job to its queue instead of delivering it in these cases:
+//
+//   - The job has been revoked.
+//   - The job was fetched under a consumer lease (the exclusive right to consume its queue) that is no longer valid.
+//   - The job has expired since it was fetched. The next fetch removes it.
 //
 // The owner's Released method is called exactly once for every job, even if Hand fails with ErrSessionEnded or
 // ErrClosed.
@@ -100,9 +103,10 @@ func (b *Book) withholdReasonLocked(m *broker.Message, s *Session, now time.Time
 	return ""
 }
 
-// Written records that the response with these deliveries was written to the app. From now on, losing one of them
-// counts as an attempt, except after ReturnAll, when it is this agent that is stopping. If a delivery's session ended
-// during the write, its job is returned at once.
+// Written tells the registry that the response with these deliveries was sent to the app. From now on, losing one of
+// the jobs counts as an attempt. The exception is a response that is sent after ReturnAll, because the loss is then
+// caused by this agent's shutdown. If the app's session ended during the write, its jobs return to their queues at
+// once.
 //
 // The caller of Hand must pass each delivery to Written or Unwritten as soon as the result of the write is known.
 func (b *Book) Written(ds []Delivery) {
@@ -120,8 +124,9 @@ func (b *Book) Written(ds []Delivery) {
 	b.returnJobsLocked(returns)
 }
 
-// Unwritten records that the response with these deliveries could not be written. The jobs that are still live return
-// to their queues at once, in ascending order of sequence, and no attempt is counted.
+// Unwritten tells the registry that the response with these deliveries could not be sent to the app. Jobs whose
+// deliveries have not ended yet return to their queues at once, in ascending order of sequence. No attempt is counted
+// for them.
 func (b *Book) Unwritten(ds []Delivery) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -18,8 +18,9 @@ const (
 	gone                   // settled, expired, or never written
 )
 
-// entry is the registry's record of one delivery. The first four fields never change, and Book.mu guards the others.
-// Once the app has settled the delivery, m and settledAt do not change until the leader replies.
+// entry is the registry's record of one delivery of a job to an app. The first four fields never change, and Book.mu
+// guards the others. Once the app has reported the job's result, the fields m and settledAt do not change until the
+// queue's leader replies.
 type entry struct {
 	id          uint64 // the key in Book.outcomes
 	token       string // issued by this registry, or by another agent if adopted
@@ -55,8 +56,8 @@ type jobKey struct {
 
 func (e *entry) jobKey() jobKey { return jobKey{e.m.Queue, e.m.Seq} }
 
-// lossResult returns the result to report to the leader if the delivery is lost. It is queue.Lost, which counts as an
-// attempt, only if the job was written to the app.
+// lossResult returns what to tell the queue's leader if the delivery ends without an answer from the app. If the job
+// was sent to the app, the result is queue.Lost, which counts as an attempt. Otherwise it is queue.Unused.
 func (e *entry) lossResult() queue.Result {
 	if e.written {
 		return queue.Lost
@@ -64,8 +65,8 @@ func (e *entry) lossResult() queue.Result {
 	return queue.Unused
 }
 
-// orphaned reports whether the delivery's session has ended. A live delivery is in that state only if the session ended
-// while the response was being written.
+// orphaned reports whether the session of the delivery's app has ended. For a delivery that has not ended itself, this
+// is true only if the session ended while the job was being sent to the app.
 func (e *entry) orphaned() bool { return e.session != nil && e.session.ended }
 
 // linkLocked marks e as live, and adds it to the indexes by token, by job and by session.
@@ -89,7 +90,8 @@ func (b *Book) unlinkLocked(e *entry) {
 	}
 }
 
-// closeLocked removes e from all indexes, and records f as the outcome of its token.
+// closeLocked removes an ended delivery from all indexes, and remembers its outcome f for later requests with the same
+// token.
 func (b *Book) closeLocked(e *entry, f outcome, now instant) {
 	b.unlinkLocked(e)
 	delete(b.byToken, e.token)

@@ -33,8 +33,9 @@ func (b *Book) runExpiry() {
 	}
 }
 
-// expireLocked applies time limits and ends the deliveries whose lease has expired. It returns the time of the next
-// deadline. It scans all deliveries, which is acceptable because few last as long as their lease, so it rarely runs.
+// expireLocked tells apps to stop the jobs that have reached their time limit, and ends the deliveries whose lease has
+// expired. It returns the next deadline. Scanning all deliveries is acceptable here: few jobs run as long as their
+// lease, so this function is rarely called.
 func (b *Book) expireLocked(now instant) (next instant) {
 	next = never
 	var returns []pendingReturn

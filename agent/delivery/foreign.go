@@ -8,21 +8,21 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Join sets the agent's incarnation id, boot, as the prefix of all tokens. This lets any agent settle them. Call it
-// before the first Hand.
+// Join makes the given id of this agent process the prefix of all delivery tokens. Any other agent can then accept an
+// app's ack or nack for such a token. Call Join before the first call of Hand.
 func (b *Book) Join(boot string) { b.tokens = tokenCodec(boot + "-") }
 
-// foreignSettlement is a settlement of a delivery that this registry does not know, usually because another agent made
-// it. It must be forwarded to the queue's leader.
+// foreignSettlement is an app's report (such as an ack or nack) about a delivery that this registry does not know,
+// usually because another agent delivered the job. The report must be forwarded to the queue's leader.
 type foreignSettlement struct {
 	w waiter
 	s Settlement
 	m *broker.Message
 }
 
-// appendForeignLocked appends s to the list of settlements to forward to the leader, and counts it as pending in w's
-// call. It is used when this registry did not issue the token, or does not know its outcome. A malformed token is not
-// appended, but answered as unknown.
+// appendForeignLocked adds the app's report s to a list of reports that will be forwarded to the queue's leader, and
+// counts it as pending for the waiter w. It is used if this registry did not issue the report's token, or does not know
+// how that delivery ended. If the token is malformed, the list stays unchanged, and the report gets the status unknown.
 func appendForeignLocked(list []foreignSettlement, w waiter, s *Settlement) []foreignSettlement {
 	boot, reference, ok := splitToken(s.token)
 	if m, known := broker.Referred(boot, reference); ok && known {
@@ -33,8 +33,9 @@ func appendForeignLocked(list []foreignSettlement, w waiter, s *Settlement) []fo
 	return list
 }
 
-// settleForeign forwards a settlement to the queue's leader, and answers its waiter with the leader's status. A
-// successful extend also adopts the delivery.
+// settleForeign forwards an app's report about an unknown delivery to the queue's leader, and passes the leader's
+// status to the waiting caller. If the report extends the lease and the leader agrees, this registry tracks the
+// delivery from then on.
 func (b *Book) settleForeign(o foreignSettlement) {
 	answer := func(st api.Status) {
 		b.mu.Lock()
@@ -65,8 +66,8 @@ func (b *Book) settleForeign(o foreignSettlement) {
 // adoptedLease is the lease of an adopted delivery if the app's extend request gives no duration.
 const adoptedLease = time.Minute
 
-// adopt registers a delivery that another agent incarnation made as a live delivery of this registry. It does nothing
-// if the token is already registered, or after Close.
+// adopt starts tracking a running job that another agent process delivered. It does nothing if the delivery's token is
+// already registered, or after Close.
 func (b *Book) adopt(o *foreignSettlement) {
 	lease := o.s.lease
 	if lease == 0 {
@@ -90,10 +91,12 @@ type noOwner struct{}
 
 func (noOwner) Released(string, int, queue.Result) {}
 
-// Lose handles the deliveries in list, which the leader of the named queue has revoked from this agent. It ends them
-// and notifies their apps, with two exceptions. An app that has extended or acked the job at another agent is not
-// notified. A cancelled or timed-out job stays live until its app stops, unless the leader has already ended the
-// timed-out attempt.
+// Lose is called when the leader of the named queue takes running jobs away from this agent. It ends the listed
+// deliveries and notifies their apps, with two exceptions:
+//
+//   - An app is not notified if it has extended or acked the job through another agent.
+//   - The delivery of a cancelled or timed-out job continues until its app stops the job. A timed-out delivery ends at
+//     once, however, if the leader has already ended the attempt.
 func (b *Book) Lose(name string, list []queue.Holding) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -19,7 +19,7 @@ type Observer interface {
 	Ended(m *broker.Message, how Result, took Took)
 }
 
-// Took holds the durations of a delivery that has just ended.
+// Took says how long a delivery lasted, and how long it took to confirm the result that the app reported.
 type Took struct {
 	Held     time.Duration // since the job was delivered
 	Settling time.Duration // since the app settled the job; 0 if it never did
@@ -28,14 +28,14 @@ type Took struct {
 // Observers passes each event to several observers, in order.
 type Observers []Observer
 
-// Handed implements Observer.
+// Handed tells each observer in turn that the deliveries have begun.
 func (list Observers) Handed(ds []Delivery) {
 	for _, o := range list {
 		o.Handed(ds)
 	}
 }
 
-// Ended implements Observer.
+// Ended tells each observer in turn that a delivery has ended.
 func (list Observers) Ended(m *broker.Message, how Result, took Took) {
 	for _, o := range list {
 		o.Ended(m, how, took)
@@ -71,8 +71,9 @@ func (r Result) String() string { return resultNames[r] }
 // Observe sets the observer. Call it before the first Hand.
 func (b *Book) Observe(o Observer) { b.observer = o }
 
-// finalResult returns the Result to report for a settled delivery. That is the result that the app requested, unless
-// the leader's status st says that the delivery had already ended in another way.
+// finalResult decides how a delivery ended, after the app has reported a result and the queue's leader has replied with
+// the status st. It returns the app's result, unless the status says that the delivery had already ended in another
+// way.
 func finalResult(requested Result, st api.Status) Result {
 	switch st {
 	case api.StatusAlreadySettled:

@@ -28,7 +28,8 @@ const (
 	outcomeLeaseLost
 )
 
-// status returns the status for a settlement that arrives after its delivery has ended with outcome f.
+// status returns the answer for an app that acks, nacks or extends a delivery that has already ended with the outcome
+// f.
 func (f outcome) status() api.Status {
 	switch f {
 	case outcomeSettled:
@@ -44,8 +45,8 @@ func (f outcome) status() api.Status {
 // outcomeTable issues delivery ids, and remembers how each delivery ended. It is not safe for concurrent use.
 //
 // It stores the outcomes in chunks of consecutive ids, so that an outcome needs no key of its own. A chunk is discarded
-// as a whole, once its last delivery has been over for the duration Remember. A delivery that runs for hours therefore
-// keeps its chunk of 2 KiB in memory.
+// as a whole, once all of its deliveries have been over for the retention time (the constant Remember). A delivery that
+// runs for hours therefore keeps its chunk of 2 KiB in memory.
 type outcomeTable struct {
 	chunks map[uint64]*chunk // by id / chunkIDs
 	next   uint64            // the next id to issue
@@ -112,7 +113,8 @@ func (m *outcomeTable) lookup(id uint64, now instant) outcome {
 
 func (c *chunk) expired(now instant) bool { return c.open == 0 && now-c.last >= Remember }
 
-// sweep deletes the chunks whose deliveries all ended at least Remember ago.
+// sweep frees the outcomes of old deliveries. It deletes each chunk whose deliveries have all been over for the
+// retention time (the constant Remember).
 func (m *outcomeTable) sweep(now instant) {
 	for k, c := range m.chunks {
 		if c.expired(now) {

@@ -36,9 +36,9 @@ func (b *Book) joinProcessLocked(s *Session, name string) {
 	s.process, s.Worker = p, &p.worker
 }
 
-// leaveProcessLocked removes an ending session from its worker process. It first marks the process's jobs if there are
-// several. The sessions of a crashed process end one by one, so the last session's job would otherwise appear to have
-// run alone.
+// leaveProcessLocked removes an ending session from its worker process. If the process is running several jobs, it
+// first marks each of them as having run with others. The sessions of a crashed process end one by one, so the job of
+// the last session would otherwise appear to have run alone.
 func (b *Book) leaveProcessLocked(s *Session) {
 	p := s.process
 	b.markConcurrentJobsLocked(p)
@@ -47,9 +47,12 @@ func (b *Book) leaveProcessLocked(s *Session) {
 	}
 }
 
-// markConcurrentJobsLocked sets ranWithOthers on the live jobs of p, if p may be running more than one job. A single
-// job is marked too if the handler of an expired lease may still be running. The same applies if the agent has an
-// adopted delivery, which has no session and could belong to any process.
+// markConcurrentJobsLocked sets ranWithOthers on the running jobs of the worker process p, if the process might be
+// running more than one job. Even a single known job is marked in two cases:
+//
+//   - The handler of an earlier job, whose lease expired, might still be running.
+//   - This agent has taken over a delivery from another agent. Such a delivery has no session, so it could belong to
+//     any process.
 func (b *Book) markConcurrentJobsLocked(p *process) {
 	var running []*entry
 	for s := range p.sessions { // order does not matter
@@ -75,16 +78,17 @@ func (b *Book) hasAdoptedLocked() bool {
 	return false
 }
 
-// Stopping records that the session's worker is about to stop on purpose. If the session then ends with running jobs,
-// that does not count as a crash.
+// Stopping tells the registry that the session's worker is about to stop on purpose. If the session then ends with
+// running jobs, that does not count as a crash.
 func (b *Book) Stopping(s *Session) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s.stopping = true
 }
 
-// Blocked records that the session's worker process cannot run any handler at the moment. If a job's time limit or
-// lease ends during this time, the job is treated as lost in a crash, because any job of the process may be the cause.
+// Blocked tells the registry that the session's worker process cannot run any handler at the moment. If a job reaches
+// its time limit or its lease expires while the process is blocked, the job is treated as lost in a crash. The job
+// might not be at fault, because any job of the process could have blocked it.
 func (b *Book) Blocked(s *Session) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -97,8 +101,8 @@ func (e *entry) blockedSince(at instant) bool {
 	return e.session != nil && e.session.process.blockedUntil > at
 }
 
-// markCrashed marks the settlement how as caused by a worker crash, and records whether the worker was running other
-// jobs.
+// markCrashed notes in the given report to the queue's leader that the worker crashed, and whether the worker was
+// running other jobs too.
 func (e *entry) markCrashed(how *queue.Settlement) {
 	if how.Crashed, how.Witness = true, queue.SawNobody; e.ranWithOthers {
 		how.Witness = queue.SawOthers

@@ -18,9 +18,9 @@ type pendingReturn struct {
 	entry      *entry           // has only an owner if the job was never delivered
 }
 
-// markLostLocked ends a live delivery that its app has not settled, and returns the value to pass to returnJobsLocked.
-// The loss counts as an attempt only if the job was written to the app. f is the outcome to remember for the token, and
-// result is reported to the Observer.
+// markLostLocked ends a delivery for which the app has reported no result. Pass the returned value to returnJobsLocked.
+// The loss counts as an attempt only if the job was sent to the app. The outcome f is remembered for later requests
+// with the delivery's token, and the result argument is reported to the Observer.
 func (b *Book) markLostLocked(e *entry, f outcome, result Result, reason string) pendingReturn {
 	ret := pendingReturn{m: e.m, entry: e, result: result, settlement: queue.Settlement{Result: e.lossResult(), Reason: reason}}
 	switch {
@@ -47,9 +47,9 @@ func (b *Book) markLostLocked(e *entry, f outcome, result Result, reason string)
 	return ret
 }
 
-// returnJobsLocked sends returned or rejected jobs to their leaders, on a new goroutine. It sends them one by one in
-// ascending order of sequence, because the first job may be redelivered before the next arrives. After Close it does
-// nothing.
+// returnJobsLocked hands jobs that were not acked back to their queues' leaders, on a new goroutine. It sends them one
+// by one, the lowest sequence first. The order matters because a leader can redeliver the first job before the next one
+// arrives. After Close it does nothing.
 func (b *Book) returnJobsLocked(returns []pendingReturn) {
 	if len(returns) == 0 || b.closed {
 		return
@@ -65,8 +65,8 @@ func (b *Book) returnJobsLocked(returns []pendingReturn) {
 	})
 }
 
-// finishReturn handles the leader's status for a returned job. It notifies the Observer, releases the job's slot, and
-// answers the settlements that were waiting for this status.
+// finishReturn handles the leader's reply after a job was handed back without an ack. It notifies the Observer and
+// frees the job's slot. It then answers any requests from the app that were waiting for this reply.
 func (b *Book) finishReturn(ret pendingReturn, st api.Status) {
 	e, how := ret.entry, ret.result
 	fromApp := ret.fromApp // otherwise the delivery was lost, and its result does not depend on st
@@ -96,9 +96,12 @@ func (b *Book) finishReturn(ret pendingReturn, st api.Status) {
 	}
 }
 
-// resolveUnconfirmedLocked handles the settlements that arrived while the expired delivery id was being returned to the
-// leader. Normally it answers them as expired. If notOurs is true, the delivery had already moved or ended elsewhere,
-// so it returns them for the caller to forward to the leader.
+// resolveUnconfirmedLocked handles an app's late reports (such as acks) for the expired delivery with the given id.
+// These reports arrived while the job was being handed back to the queue's leader. Normally they get the status
+// expired.
+//
+// If notOurs is true, the delivery had already moved to another agent or ended elsewhere. The reports are then
+// returned, and the caller must forward them to the leader.
 func (b *Book) resolveUnconfirmedLocked(id uint64, notOurs bool) (forLeader []foreignSettlement) {
 	waiting := b.unconfirmed[id]
 	delete(b.unconfirmed, id)
@@ -111,9 +114,12 @@ func (b *Book) resolveUnconfirmedLocked(id uint64, notOurs bool) (forLeader []fo
 	return nil
 }
 
-// ReturnAll is the last step of a drain. It tells apps to stop their running jobs, and returns those jobs to their
-// queues. Their handlers have run, so each counts as an attempt, but one that is exempt from max_attempts. Jobs that
-// are delivered after this call do not count as attempts. Settlements in progress are completed.
+// ReturnAll tells apps to stop their running jobs, and returns those jobs to their queues. It is the last step of a
+// drain.
+//
+// The handlers of these jobs have started, so each run counts as an attempt, but not towards max_attempts. A job that
+// is delivered after this call does not count as an attempt at all. Acks and nacks that are already in progress are
+// completed.
 func (b *Book) ReturnAll() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

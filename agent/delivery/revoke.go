@@ -8,10 +8,12 @@ import (
 	"github.com/fairlead/fairlead/agent/broker"
 )
 
-// Revoke ends the live deliveries whose consumer lease (the exclusive right to a queue with a single active consumer)
-// has been lost, and returns their number. Their apps are notified at once through their sessions, and later
-// settlements get the status lease_lost. The jobs are left to the next holder of the lease. A settlement that is
-// already in progress continues, and gets its status from the leader.
+// Revoke ends every delivery whose consumer lease has been lost, and returns how many it ended. A consumer lease is the
+// exclusive right to consume a queue that has a single active consumer. The jobs are left to the next holder of the
+// lease.
+//
+// The apps are notified at once through their sessions. If an app later reports a job's result, it gets the status
+// lease_lost. A report that is already in progress continues, and gets its status from the queue's leader.
 func (b *Book) Revoke() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -25,9 +27,10 @@ func (b *Book) Revoke() int {
 	return len(returns)
 }
 
-// TrustEnds returns a function that gives the earliest expiry of the consumer leases under which ds were fetched. The
-// deliveries may be written to their app until that time, which moves with each renewal. TrustEnds returns nil if no
-// delivery depends on a consumer lease.
+// TrustEnds tells the caller how long it is safe to send the given deliveries to their app. It returns a function that
+// gives the earliest expiry of the consumer leases (exclusive rights to consume a queue) under which the jobs were
+// fetched. That time moves forward whenever a lease is renewed. TrustEnds returns nil if no delivery depends on a
+// consumer lease.
 func TrustEnds(ds []Delivery) func() time.Time {
 	var tenures []*broker.Tenure
 	for i := range ds {
@@ -49,11 +52,13 @@ func TrustEnds(ds []Delivery) func() time.Time {
 	}
 }
 
-// holdsConsumerLease reports whether the delivery's consumer lease is still held, which is required to settle it. It is
-// always true for queues without a single active consumer.
+// holdsConsumerLease reports whether this agent still has the exclusive right to consume the job's queue (the consumer
+// lease) under which it fetched the job. The app's result is accepted only while that holds. It is always true for
+// queues without a single active consumer.
 func (e *entry) holdsConsumerLease() bool { return e.m.Tenure == nil || e.m.Tenure.Held(time.Now()) }
 
-// revokeLocked ends a delivery whose consumer lease has been lost, and notifies its app.
+// revokeLocked ends a delivery because this agent has lost the exclusive right to consume the job's queue (the consumer
+// lease). It also notifies the app.
 func (b *Book) revokeLocked(e *entry) pendingReturn {
 	b.notifyRevokedLocked(e, "lease_lost")
 	e.written = false // the next lease holder counts the attempt

@@ -36,8 +36,8 @@ type Session struct {
 	events   []api.Event
 }
 
-// addEventLocked buffers an event for the session's client, and signals s.Signal. It drops the event if the session has
-// no id, because such a session has no event stream.
+// addEventLocked buffers an event for the session's client, and sends a wake-up on the channel s.Signal. It drops the
+// event if the session has no id, because such a session has no event stream.
 func (s *Session) addEventLocked(e api.Event) {
 	if s.ID == "" {
 		return

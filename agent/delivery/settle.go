@@ -11,7 +11,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// settleCall holds the state of one call of Settle or Begin. Book.mu guards all fields except done.
+// settleCall holds the state of one call of [Book.Settle] or [Book.Begin], which applies a list of job results from an
+// app. Book.mu guards all fields except the done channel.
 type settleCall struct {
 	results  []api.SettleResult
 	pending  int           // results still missing, plus one while Begin is starting the settlements
@@ -22,7 +23,7 @@ type settleCall struct {
 	foreign  []foreignSettlement
 }
 
-// ack pairs a delivery with the settlement that acks it.
+// ack pairs a delivery with the app's report that the job has succeeded.
 type ack struct {
 	*entry
 	settlement *Settlement
@@ -34,14 +35,16 @@ type progress struct {
 	value api.JSON
 }
 
-// waiter points to the result of one settlement within a settleCall.
+// waiter identifies where to store the status of one settlement (an app's ack, nack or other report). It holds the call
+// that the settlement belongs to, and the settlement's index in that call.
 type waiter struct {
 	c *settleCall
 	i int
 }
 
-// Settle applies the settlements, and returns their results in the same order. It blocks until every result is known or
-// ctx ends. Settlements that are still pending then get the status unavailable, but continue in the background.
+// Settle applies what an app reports about its jobs (ack, nack, reject, snooze or extend), and returns the status of
+// each report in the same order. It blocks until every status is known or ctx ends. Reports that are still pending then
+// get the status unavailable, but continue in the background.
 func (b *Book) Settle(ctx context.Context, list []Settlement) []api.SettleResult {
 	_, results := b.Begin(list)
 	return results(ctx, never)
@@ -56,8 +59,9 @@ func (b *Book) RejectDamaged(ctx context.Context, d *Delivery, reason string) {
 	b.Settle(ctx, []Settlement{{token: d.Token, result: api.Reject, delay: queue.Backoff, reason: reason}})
 }
 
-// Begin starts applying the settlements, and returns without waiting. done is closed when every result is known. The
-// results function waits like Settle, but for at most the given duration.
+// Begin is the non-blocking form of [Book.Settle]: it starts applying an app's reports about its jobs, and returns at
+// once. The returned channel is closed when every report has its status. The returned function waits for the statuses
+// like Settle, but for at most the given duration.
 func (b *Book) Begin(list []Settlement) (done <-chan struct{}, results func(context.Context, time.Duration) []api.SettleResult) {
 	c := &settleCall{results: make([]api.SettleResult, len(list)), pending: 1, done: make(chan struct{})}
 	b.mu.Lock()
@@ -98,8 +102,9 @@ func (b *Book) Begin(list []Settlement) (done <-chan struct{}, results func(cont
 	}
 }
 
-// beginLocked starts one settlement. If the status is already known, it sets it through w. Otherwise it counts the
-// settlement as pending, and queues any work for the leader in w's call.
+// beginLocked starts applying one settlement, which is an app's report about a job, such as an ack. If the status is
+// already known, beginLocked stores it through the waiter w. Otherwise it counts the settlement as pending, and adds
+// any request for the queue's leader to the waiter's call.
 func (b *Book) beginLocked(w waiter, s *Settlement, now instant) {
 	e := b.byToken[s.token]
 	if e == nil {
@@ -145,8 +150,9 @@ func (b *Book) beginLocked(w waiter, s *Settlement, now instant) {
 	}
 }
 
-// extendLocked renews the lease of a live delivery, and queues its progress report. If the app has been told to stop,
-// it answers cancelled or expired instead.
+// extendLocked handles an app's request for more time for a running job. It renews the job's lease, and queues any
+// progress report for the queue's leader. If the app has been told to stop the job, the request gets the status
+// cancelled or expired instead.
 func (b *Book) extendLocked(w waiter, e *entry, s *Settlement, now instant) {
 	switch e.revoked {
 	case api.RevokedCancelled:
@@ -172,8 +178,9 @@ func (b *Book) reportProgress(list ...progress) {
 	}
 }
 
-// nackLocked starts a nack, reject or snooze, and queues the job in w's call to be returned to the leader. If the
-// attempt has reached its time limit, any settlement is reported as a timeout.
+// nackLocked starts applying a nack, reject or snooze. It adds the job to the list of jobs that the waiter's call will
+// hand back to the queue's leader. If the attempt has reached its time limit, the leader is told of a timeout instead
+// of the app's result.
 func (b *Book) nackLocked(w waiter, e *entry, s *Settlement, now instant) {
 	w.c.pending++
 	b.unlinkLocked(e)
@@ -199,8 +206,8 @@ func (a ack) canBatchWith(o ack) bool {
 
 func (a ack) hasOutput() bool { return a.settlement.output != "" }
 
-// sendAcks sends a batch of acks to the leader. When the leader replies, it releases the slots and answers the
-// settlements. All acks must have the same queue and owner.
+// sendAcks sends a batch of acks to the queue's leader. When the leader replies, it frees the jobs' slots and passes
+// each status to the waiting app. All acks must have the same queue and Owner.
 func (b *Book) sendAcks(acks []ack) {
 	messages := make([]*broker.Message, len(acks))
 	how := make([]queue.Settlement, len(acks))
@@ -227,8 +234,9 @@ func (b *Book) sendAcks(acks []ack) {
 	})
 }
 
-// completeSettlementLocked ends a delivery after the leader has replied with status st. It answers the settlement that
-// was sent to the leader, and any duplicates that arrived in the meantime.
+// completeSettlementLocked ends a delivery once the queue's leader has replied to the app's result (such as an ack)
+// with the status st. It answers the request that reported the result, and any further requests for the same delivery
+// that arrived in the meantime.
 func (b *Book) completeSettlementLocked(e *entry, st api.Status, now instant) {
 	others, f := st, outcomeUnknown // with outcomeUnknown, a repeated settlement goes to the leader
 	switch st {
@@ -253,7 +261,8 @@ func (b *Book) completeSettlementLocked(e *entry, st api.Status, now instant) {
 
 func (w waiter) setLocked(s api.Status) { w.c.results[w.i].Status = s }
 
-// resolveLocked sets the status of a pending settlement, and completes the call if no other settlement is pending.
+// resolveLocked stores the status of one pending report from an app, such as an ack. If no other report of the same
+// call is pending, it completes the call.
 func (w waiter) resolveLocked(s api.Status) {
 	w.setLocked(s)
 	w.c.decrementLocked()
@@ -265,8 +274,8 @@ func (c *settleCall) decrementLocked() {
 	}
 }
 
-// partialResults returns a copy of the call's results, in which pending settlements have the status unavailable. Those
-// settlements continue in the background.
+// partialResults returns a copy of the call's statuses, for a caller that has stopped waiting. Job results that are
+// still being applied get the status unavailable, but continue in the background.
 func (b *Book) partialResults(c *settleCall) []api.SettleResult {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -23,7 +23,8 @@ const (
 	MaxReason = 4096
 )
 
-// Settlement is the parsed and validated form of an api.Settlement. Read creates it.
+// Settlement is an app's report about one delivered job: an ack, nack, reject, snooze or extend. It is the parsed and
+// validated form of an api.Settlement, which the function [Read] creates.
 type Settlement struct {
 	token  string
 	result api.Result
@@ -39,7 +40,8 @@ type Settlement struct {
 	progress   api.JSON // extend
 }
 
-// toQueueSettlement converts s to the type that the leader uses. It leaves the fields that identify the job unset.
+// toQueueSettlement converts the app's report s to the type that the queue's leader uses. It leaves the fields that
+// identify the job unset.
 func (s *Settlement) toQueueSettlement() queue.Settlement {
 	return queue.Settlement{
 		Result: queue.Result(s.result), Delay: s.delay, Reason: s.reason, WholeKey: s.wholeKey, WholeQueue: s.wholeQueue,
@@ -47,8 +49,8 @@ func (s *Settlement) toQueueSettlement() queue.Settlement {
 	}
 }
 
-// Read parses and validates a list of settlements, without looking up their tokens. On failure it returns an *api.Error
-// that names the first invalid settlement.
+// Read parses and validates a list of settlements, which are an app's reports about its jobs, such as acks. It does not
+// look up their tokens. On failure it returns an *api.Error that names the first invalid settlement.
 func Read(list []api.Settlement) ([]Settlement, error) {
 	all := make([]Settlement, 0, len(list))
 	for i := range list {
@@ -118,7 +120,7 @@ func (s *Settlement) readSnooze(a *api.Settlement) error {
 	return nil
 }
 
-// readReport validates the cost, output and progress of a, and copies them into s.
+// readReport validates the cost, output and progress that the app has reported for a job, and copies them into s.
 func (s *Settlement) readReport(a *api.Settlement) (err error) {
 	switch {
 	case a.Cost == nil:
@@ -142,8 +144,9 @@ func (s *Settlement) readReport(a *api.Settlement) (err error) {
 	return err
 }
 
-// readJSON validates the settlement field called name, which holds arbitrary JSON. The field is allowed only if result
-// equals allowedWith. With any other result, a JSON null counts as absent.
+// readJSON validates a field that holds arbitrary JSON, such as a job's output or progress. The field is allowed only
+// if the app's result equals allowedWith. With any other result the field is an error, except that a JSON null counts
+// as absent. The name argument is used in error messages.
 func readJSON(name string, value api.JSON, result, allowedWith api.Result) (api.JSON, error) {
 	switch {
 	case value == "" || value == "null" && result != allowedWith:

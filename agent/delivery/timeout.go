@@ -16,8 +16,8 @@ func (b *Book) stopLocked(e *entry, reason string) {
 	}
 }
 
-// checkLimitLocked tells the app to stop if a live delivery has reached its time limit before its lease expired. The
-// agent enforces this limit itself, so it also applies while the queue has no leader.
+// checkLimitLocked tells the app to stop a running job that has reached its time limit, unless the job's lease expired
+// first. The agent enforces the limit itself, so the limit also applies while the queue has no leader.
 func (b *Book) checkLimitLocked(e *entry, now instant) {
 	if e.timeoutAt > 0 && e.timeoutAt <= min(now, e.deadline) {
 		b.stopLocked(e, api.RevokedTimeout)
@@ -33,8 +33,9 @@ func (e *entry) nextCheck() instant {
 	return e.deadline
 }
 
-// timeoutReturn builds the pendingReturn for an attempt that reached its time limit. cost is the cost that the app
-// reported, or nil. It is the only part of a late settlement that is kept.
+// timeoutReturn builds the report that tells the queue's leader that an attempt has reached its time limit. The cost
+// argument is the cost that the app reported, or nil. Everything else that the app reports after the time limit is
+// ignored.
 func (e *entry) timeoutReturn(cost *int64) pendingReturn {
 	reason := "timeout: the attempt reached its time limit"
 	if e.m.TimeLimit > 0 { // for an adopted delivery, only the leader knows the limit
@@ -47,9 +48,9 @@ func (e *entry) timeoutReturn(cost *int64) pendingReturn {
 	return pendingReturn{m: e.m, entry: e, result: TimedOut, settlement: how}
 }
 
-// statusAfterTimeout converts the leader's status for a timed-out attempt into the status for the app. That is expired
-// unless the job was cancelled or its consumer lease was lost, because the leader recorded a timeout instead of the
-// app's settlement.
+// statusAfterTimeout returns the status for an app that reports a job's result after the time limit. The leader has
+// recorded a timeout instead of that result, so the status is normally expired. If the leader's status st says that the
+// job was cancelled or its consumer lease was lost, st is returned unchanged.
 func statusAfterTimeout(st api.Status) api.Status {
 	if st == api.StatusCancelled || st == api.StatusLeaseLost {
 		return st

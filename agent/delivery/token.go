@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// tokenCodec formats and parses the tokens of this agent incarnation. Its value is their common prefix: the incarnation
-// id and a dash. The delivery id follows in base 36, and only its canonical spelling is valid.
+// tokenCodec formats and parses the delivery tokens of this agent process. Its value is the prefix of all those tokens:
+// the id of this run of the agent, and a dash. The delivery id follows in base 36, and only its canonical spelling is
+// valid.
 type tokenCodec string
 
 // append appends the token prefix and the delivery id to dst.

@@ -29,8 +29,8 @@ func New() *Loop {
 // Post queues f to run on the loop, and does not block. After Close, it does nothing and returns false.
 func (l *Loop) Post(f func()) bool { return l.post(f, true) }
 
-// Leave queues f without waking the loop, so f runs at the latest before the next posted function. After Close, it does
-// nothing.
+// Leave queues the function f without waking the loop. It runs when the loop next wakes, at the latest before the next
+// function that is passed to Post. After Close, Leave does nothing.
 func (l *Loop) Leave(f func()) { l.post(f, false) }
 
 func (l *Loop) post(f func(), wake bool) bool {
@@ -58,9 +58,9 @@ func (l *Loop) After(d time.Duration, f func()) {
 	time.AfterFunc(d, func() { l.Post(f) })
 }
 
-// Soon defers f until the loop has finished its current batch of functions. The loop may first run one more batch that
-// was posted in the meantime, so that f can handle the work of both at once. Only functions that run on the loop may
-// call Soon.
+// Soon schedules f to run after the loop has finished its current batch of functions. If more functions were posted in
+// the meantime, the loop can run one more batch first, so that f handles the work of both batches at once. Call Soon
+// only from a function that runs on the loop.
 func (l *Loop) Soon(f func()) { l.soon = append(l.soon, f) }
 
 // Close stops the loop, and waits until all queued functions have run. It may be called more than once, but not from

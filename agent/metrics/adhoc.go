@@ -15,8 +15,9 @@ const adHocLabel = api.QueuesPrefix + "*"
 // most significant state.
 var leaseRoles = []string{"", api.LeaseIdle, api.LeaseStandby, api.LeaseHandingOver, api.LeaseHolder}
 
-// foldAdHoc merges the statuses of all ad hoc capsules into one, named adHocLabel. It returns the configured capsules
-// unchanged, followed by the merged status if there is one.
+// foldAdHoc merges the statuses of all ad hoc capsules into one status, named adHocLabel. An ad hoc capsule is a list
+// of queues that a worker named in its pull, and that is not in the configuration. The result has the configured
+// capsules unchanged, followed by the merged status if there is one.
 func foldAdHoc(all []api.CapsuleStatus) (folded []api.CapsuleStatus) {
 	sum := api.CapsuleStatus{Name: adHocLabel}
 	for _, c := range all {

@@ -17,14 +17,14 @@ import (
 // sample gets this old only if the refresh fails or is too slow.
 const maxSampleAge = 30 * time.Second
 
-// Describe implements prometheus.Collector.
+// Describe sends the description of each of the agent's metrics to ch. It implements prometheus.Collector.
 func (m *Metrics) Describe(ch chan<- *prometheus.Desc) {
 	for _, f := range families {
 		ch <- f.desc
 	}
 }
 
-// Collect implements prometheus.Collector.
+// Collect sends the current values of all of the agent's metrics to ch. It implements prometheus.Collector.
 func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	for _, c := range []prometheus.Collector{m.counts, m.endings, m.costs, m.isolated, m.waits, m.picks, m.works, m.published, m.reloads} {
 		c.Collect(ch)
@@ -219,8 +219,9 @@ func (m *Metrics) collectSamples(out sink) {
 	}
 }
 
-// collectUsage exports the worker time of a queue, and the shares of its busiest tenants. It exports nothing under an
-// older leader, which does not measure worker time.
+// collectUsage exports the time that workers have spent on a queue's jobs, and the fraction of the recent time that
+// each of the busiest tenants used. It exports nothing if the queue's leader runs an older version, which does not
+// measure worker time.
 func (m *Metrics) collectUsage(out sink, q *api.QueueStatus) {
 	if q.Usage == nil {
 		return

@@ -32,8 +32,8 @@ type queueLevel struct {
 	level int
 }
 
-// series caches the labelled counters and histograms for one priority level of a queue. All of them except delivered
-// are shared by the queue's levels.
+// series caches the labelled counters and histograms for one priority level of a queue. Only the counter of delivered
+// jobs is specific to the level. The others are shared by all levels of the queue.
 type series struct {
 	cost, suspect, alone prometheus.Counter
 	delivered            prometheus.Counter
@@ -64,7 +64,8 @@ func (d *deliveryMetrics) seriesFor(p queueLevel) *series {
 	return first.(*series)
 }
 
-// Handed implements delivery.Observer.
+// Handed counts jobs that were just delivered, and their declared cost. It also records how long it took to fetch each
+// job and, for a first run, how long the job waited in its queue.
 func (d *deliveryMetrics) Handed(ds []delivery.Delivery) {
 	now := time.Now()
 	noisy := d.noisy.Load()
@@ -99,7 +100,7 @@ func (d *deliveryMetrics) Handed(ds []delivery.Delivery) {
 	}
 }
 
-// Ended implements delivery.Observer.
+// Ended counts a finished delivery by its result, and records how long it lasted.
 func (d *deliveryMetrics) Ended(m *broker.Message, how delivery.Result, took delivery.Took) {
 	s := d.seriesFor(queueLevel{m.Queue, m.Level})
 	s.endings[how].Inc()

@@ -46,8 +46,8 @@ type queueState struct {
 }
 
 // collect builds an overview by querying each queue in turn. A queue that cannot be queried keeps its last known state.
-// If viewers is false, it skips the details that only people read: the ages of tenants' jobs and the latest dead
-// letters.
+// The viewers argument is false if only the metrics need the result. collect then skips the details that only people
+// read: the ages of tenants' jobs and the latest dead letters.
 func (c *collector) collect(ctx context.Context, source Source, ledger *Ledger, viewers bool) *api.Overview {
 	ctx, cancel := context.WithTimeout(ctx, overviewTimeout)
 	defer cancel()
@@ -85,7 +85,8 @@ func (c *collector) collect(ctx context.Context, source Source, ledger *Ledger, 
 }
 
 // markStale handles a queue that cannot be queried now. It keeps the queue's last overview, or creates an empty one. It
-// also resets the trend, so the rates start over and omit the deliveries of this gap.
+// also discards the queue's recent delivery statistics, so that the rates start over and omit the deliveries made while
+// the queue could not be queried.
 func (r *queueState) markStale(def config.Queue) {
 	if r.trend, r.sample.Failed = (trend{}), true; r.shown != nil {
 		return
@@ -97,8 +98,9 @@ func (r *queueState) markStale(def config.Queue) {
 	}
 }
 
-// refresh queries one queue, and updates its overview and sample. p holds this agent's deliveries since the last
-// refresh, and may be nil. queues is the total number of queues, which share the limits on rows and lookups.
+// refresh queries one queue, and updates its overview and its sample for the metrics. p holds this agent's deliveries
+// since the last refresh, and can be nil. The queues argument is the total number of queues, among which the limits on
+// tenant rows and lookups are divided.
 func (r *queueState) refresh(ctx context.Context, source Source, def config.Queue, p *period, queues int, viewers bool) error {
 	ctx, cancel := context.WithTimeout(ctx, queueTimeout)
 	defer cancel()
@@ -139,8 +141,9 @@ func (r *queueState) refresh(ctx context.Context, source Source, def config.Queu
 	return nil
 }
 
-// addAges fills in the age of the oldest waiting job for the listed tenants, with at most the given number of lookups.
-// It alternates between both ends of the list, to cover both the largest and the smallest backlogs.
+// addAges fills in the age of each listed tenant's oldest waiting job. Each age takes one lookup, and the last argument
+// limits the number of lookups. addAges alternates between both ends of the list, to cover both the largest and the
+// smallest backlogs.
 func addAges(ctx context.Context, source Source, q *api.QueueOverview, most int) error {
 	began := time.Now()
 	for i, n := 0, len(q.Tenants); i < n && most > 0 && time.Since(began) < ageReadBudget; i++ {

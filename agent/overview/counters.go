@@ -16,8 +16,9 @@ type counters struct {
 	tenants map[string]*api.Usage
 }
 
-// advance stores the leader's counters from status, and returns the deliveries of all agents since the previous
-// reading. local holds this agent's own deliveries, and is returned instead if the leader has no counters.
+// advance returns the deliveries that all agents have made since the previous call. It computes them from the leader's
+// counters in the given status, and keeps those counters for the next call. If the leader has no counters, it returns
+// the local argument, which holds only this agent's deliveries.
 func (c *counters) advance(status *api.QueueStatus, local *period) *period {
 	last := *c
 	*c = counters{at: local.at, queue: status.Usage, levels: map[int]*api.Usage{}, tenants: map[string]*api.Usage{}}
@@ -73,8 +74,9 @@ func usageDelta(before, now *api.Usage) deliveryStats {
 	return g.withPeaks(duration(now.PeakWaitSeconds), duration(now.PeakAgeSeconds))
 }
 
-// withPeaks returns g with its longest wait and oldest age set from the leader's peak values. Those peaks cover a
-// different period than g, so each is clamped between g's mean and g's sum.
+// withPeaks returns a copy of g with the given longest wait and oldest age, which come from the queue's leader. The
+// leader measures these peaks over a different period than g covers. So each peak is clamped to a value that is
+// possible for g: at least the mean, and at most the sum.
 func (g deliveryStats) withPeaks(wait, age time.Duration) deliveryStats {
 	if g.deliveries == 0 {
 		return deliveryStats{settled: g.settled}

@@ -33,8 +33,8 @@ type timeline struct {
 	elapsed time.Duration // the time that next covers so far
 }
 
-// Remember records the activity of all queues for History until ctx ends, even without viewers. It uses only local
-// data, and queries no server.
+// Remember periodically records the activity of all queues, which [Watcher.History] returns. It runs until ctx ends,
+// even while nobody is viewing an overview. It uses only local data, and queries no server.
 func (w *Watcher) Remember(ctx context.Context) {
 	ticker := time.NewTicker(pulseInterval)
 	defer ticker.Stop()

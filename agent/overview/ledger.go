@@ -14,9 +14,10 @@ import (
 // tenants are counted together.
 const maxCountedTenants = 20_000
 
-// Ledger counts this agent's deliveries for each tenant, while a Watcher is in use. It supplies the weights that jobs
-// carry, and substitutes for the counters that an older leader lacks. The zero value is ready for use, and counts
-// nothing until a Watcher enables it. It is a [delivery.Observer], and is safe for concurrent use.
+// Ledger counts this agent's deliveries for each tenant, while a Watcher is in use. The Watcher needs it for two
+// things: to learn the tenant weights that are set on jobs, and to replace the delivery counters if a queue's leader is
+// too old to have them. The zero value is ready for use, and counts nothing until a Watcher enables it. It is a
+// [delivery.Observer], and is safe for concurrent use.
 type Ledger struct {
 	on atomic.Bool
 
@@ -85,7 +86,7 @@ func (g *deliveryStats) add(o deliveryStats) {
 	g.weight = cmp.Or(o.weight, g.weight)
 }
 
-// Handed implements delivery.Observer.
+// Handed counts jobs that were just delivered, if a Watcher has enabled the ledger. It implements delivery.Observer.
 func (l *Ledger) Handed(ds []delivery.Delivery) {
 	if !l.on.Load() {
 		return
@@ -98,7 +99,7 @@ func (l *Ledger) Handed(ds []delivery.Delivery) {
 	}
 }
 
-// Ended implements delivery.Observer.
+// Ended does nothing, because the ledger counts a delivery when it begins. It implements delivery.Observer.
 func (l *Ledger) Ended(*broker.Message, delivery.Result, delivery.Took) {}
 
 func (l *Ledger) recordLocked(m *broker.Message, now time.Time) {

@@ -53,8 +53,8 @@ func (t tally) overview(all tally, window float64) api.TenantsOverview {
 	}
 }
 
-// sincePublish returns a copy of the tally whose waiting times are measured from the publish. They then include earlier
-// attempts and backoffs, as the tenant experiences them.
+// sincePublish returns a copy of the tally in which each job's waiting time is measured from its publish. The times
+// then include earlier attempts and retry backoffs, so they show the whole delay that the tenant sees.
 func (t tally) sincePublish() tally {
 	t.waits, t.waited, t.longest = t.deliveries, t.aged, t.oldest
 	return t
@@ -77,8 +77,9 @@ func (t tenant) row(all tally, window float64) api.TenantOverview {
 	}
 }
 
-// slide appends p to the sliding window, and drops the periods that have left it. It returns the window's actual length
-// in seconds, and the sum of its periods. After a long gap, it resets the trend first.
+// slide adds the period p to the sliding window of delivery statistics, and drops the periods that have left the
+// window. It returns the window's actual length in seconds, and the sum of its periods. If the previous period is very
+// old, it first resets the trend.
 func (t *trend) slide(p *period) (window float64, sum *period) {
 	if n := len(t.periods); n > 0 && p.at.Sub(t.periods[n-1].at) > 4*Window {
 		*t = trend{}
@@ -94,9 +95,11 @@ func (t *trend) slide(p *period) (window float64, sum *period) {
 	return p.at.Sub(t.periods[0].at).Seconds(), sum
 }
 
-// add updates the trend with the queue's current status and with p, the deliveries since the last call. It fills in the
-// rates and tenants of q, and lists at most rows tenants. It returns the keys of the tenants that are noisy or outsized
-// (see classify).
+// add updates the trend with the queue's current status and with p, the deliveries since the last call. It then fills
+// in the rates and the tenants of the overview q. The rows argument limits how many tenants are listed.
+//
+// It returns the keys of the tenants that have an unusually large backlog or monopolize the workers. This includes both
+// the noisy and the outsized tenants; see trend.classify.
 func (t *trend) add(q *api.QueueOverview, status *api.QueueStatus, p *period, rows int) (isNoisy map[string]bool) {
 	window, sum := t.slide(p)
 	all := activeTenants(status, sum.tenants)
@@ -157,9 +160,11 @@ func (t *trend) add(q *api.QueueOverview, status *api.QueueStatus, p *period, ro
 	return isNoisy
 }
 
-// classify returns the totals of the quiet tenants and of the noisy tenants. An outsized tenant, which has a large
-// backlog but gets less than its fair share, is in neither group. It takes nothing from other tenants, and waits only
-// behind its own backlog.
+// classify sums the tenants in two groups. Noisy tenants have an unusually large backlog or monopolize the workers, and
+// the others are quiet.
+//
+// An outsized tenant has a large backlog, but gets less than its fair share. It is in neither group, because it takes
+// nothing from other tenants, and its jobs wait only behind its own backlog.
 func (t *trend) classify(all []tenant, hidden tally, outsized func(tenant) bool) (quiet, noisy tally) {
 	quiet, t.flagged = hidden, tally{} // hidden tenants are quiet: the largest backlogs are always listed
 	for _, one := range all {
@@ -202,9 +207,10 @@ func activeTenants(status *api.QueueStatus, delivered map[string]deliveryStats) 
 	return all
 }
 
-// markNoisy records which tenants are noisy because of their backlog. The backlog must be at least NoisyFrom. It must
-// also be a quarter above the mean of the tenants with jobs, or more than twice the median of the active tenants. With
-// the mean alone, a tenant would count as quiet as soon as another one was far noisier.
+// markNoisy marks the tenants with an unusually large backlog as noisy. The backlog must have at least NoisyFrom jobs.
+// It must also be 25% above the mean of the tenants that have jobs, or more than twice the median of the active
+// tenants. The median is needed because one huge backlog raises the mean so far that other large backlogs would look
+// normal.
 func (t *trend) markNoisy(all []tenant, status *api.QueueStatus, hidden tally, now time.Time) {
 	maps.DeleteFunc(t.noisy, func(_ string, last time.Time) bool { return last.Before(t.periods[0].at) }) // its backlog has left the window
 	if t.noisy == nil {
@@ -228,9 +234,12 @@ func (t *trend) markNoisy(all []tenant, status *api.QueueStatus, hidden tally, n
 	}
 }
 
-// pickRows chooses at most rows tenants to list, and returns the sum of the others as rest. Half of the rows go to the
-// largest backlogs. The other half go to the tenants in hogs, which monopolize workers, and to those with the most
-// deliveries. This way, many backlogged tenants cannot hide a busy tenant without a backlog.
+// pickRows chooses which tenants an overview lists, up to the given number of rows. It also returns the sum of the
+// tenants that it leaves out.
+//
+// Half of the rows go to the largest backlogs. The other half go first to the tenants that monopolize workers (the hogs
+// argument), and then to those with the most deliveries. This way, many backlogged tenants cannot hide a busy tenant
+// that has no backlog.
 func pickRows(all []tenant, rows int, hogs []string) (shown []tenant, rest tally) {
 	if len(all) <= rows {
 		return all, rest

@@ -137,7 +137,8 @@ func (w *Watcher) Samples() []Sample {
 }
 
 // acquire takes the Watcher's lock, or returns an error if ctx ends or the Watcher has stopped. It also keeps the
-// ledger counting for another Linger. If the ledger was off, it discards the outdated state.
+// counting of deliveries switched on for the duration Linger from now. If the counting was off, the cached state is
+// outdated, and acquire discards it.
 func (w *Watcher) acquire(ctx context.Context) error {
 	select {
 	case w.sem <- struct{}{}:

@@ -26,8 +26,9 @@ const (
 	assumedSeconds = 1
 )
 
-// recentUsage holds the leader's decaying usage counters for one tenant or a group of tenants. They need no earlier
-// reading, and are the same at every agent.
+// recentUsage holds the recent worker time and attempt counts of one tenant or a group of tenants. The queue's leader
+// keeps these values and lets them decay over time. They are therefore the same at every agent, and can be used without
+// subtracting an earlier reading.
 type recentUsage struct {
 	held, ran              float64 // seconds: slot time of all attempts, and run time of the ended ones
 	started, ended, failed float64 // attempts, excluding snoozes
@@ -48,8 +49,8 @@ func (r recentUsage) minus(o recentUsage) recentUsage {
 	return recentUsage{max(r.held-o.held, 0), max(r.ran-o.ran, 0), max(r.started-o.started, 0), max(r.ended-o.ended, 0), max(r.failed-o.failed, 0)}
 }
 
-// jobSeconds returns the average worker time per started job. Unlike the run time of ended attempts, it includes jobs
-// that hang.
+// jobSeconds returns the average worker time per started job, in seconds. It includes jobs that hang, which an average
+// over ended attempts would miss.
 func (r recentUsage) jobSeconds() float64 {
 	if r.started < minRecentCount {
 		return max(r.held, assumedSeconds)
@@ -83,9 +84,9 @@ func (t tenant) snoozedRecently() bool {
 	return t.snoozed > 0 || t.Usage != nil && t.Usage.RecentSnoozed >= minRecentCount
 }
 
-// belowShare reports whether the tenant gets clearly less than its fair share. by selects the measure: worker time,
-// cost or, by default, deliveries. If the whole queue's total is zero, the share is unknown, and the result is true
-// only if the tenant's jobs are being snoozed.
+// belowShare reports whether the tenant gets clearly less of the queue's service than its weight entitles it to. The
+// last argument selects the measure: worker time, cost or, by default, deliveries. If the whole queue's total is zero,
+// no comparison is possible. The result is then true only if the tenant's jobs are being snoozed.
 func (t tenant) belowShare(all tally, by string) bool {
 	has, total := float64(t.unsnoozed()), float64(all.unsnoozed())
 	switch by {
@@ -100,9 +101,9 @@ func (t tenant) belowShare(all tally, by string) bool {
 	return has/total < shareSlack*t.weight/all.weight
 }
 
-// noisyByTime returns the keys of the tenants whose long jobs take more than their fair share of worker time while
-// another tenant waits. Using workers that no other tenant needs is not noisy. hidden is the sum of the tenants that
-// are missing from all.
+// noisyByTime returns the keys of the tenants that delay others with long jobs. Such a tenant takes more than its fair
+// share of worker time while another tenant waits. A tenant that only uses workers that no other tenant needs is not
+// included. The hidden argument is the sum of the tenants that are missing from the list.
 func noisyByTime(all []tenant, hidden tally) (keys []string) {
 	total := hidden
 	for _, one := range all {
@@ -117,7 +118,8 @@ func noisyByTime(all []tenant, hidden tally) (keys []string) {
 	return keys
 }
 
-// crowdsOut reports whether other is waiting while t runs far longer jobs and gets far more worker time per weight.
+// crowdsOut reports whether tenant t is keeping the other tenant from the workers. That is the case if the other tenant
+// has waiting jobs, while t runs far longer jobs and gets far more worker time relative to its weight.
 func (t tenant) crowdsOut(other tenant) bool {
 	return other.waiting > 0 && !other.Paused &&
 		t.recent.jobSeconds() > hogFactor*other.recent.jobSeconds() &&

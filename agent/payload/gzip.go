@@ -29,8 +29,8 @@ var writers = sync.Pool{New: func() any {
 	return w
 }}
 
-// Compress returns data compressed with gzip, in a new slice. It returns false if compression would not save more than
-// overhead bytes.
+// Compress returns data compressed with gzip, in a new slice. It returns false unless compression saves more bytes than
+// the given overhead.
 func Compress(data []byte, overhead int) ([]byte, bool) {
 	limit := len(data) - overhead
 	if limit <= 0 {
@@ -57,7 +57,7 @@ type boundedBuffer struct {
 	limit int
 }
 
-// Write implements io.Writer.
+// Write appends p to the buffer, or returns errFull if the content would reach the limit.
 func (b *boundedBuffer) Write(p []byte) (int, error) {
 	if len(b.buf)+len(p) >= b.limit {
 		return 0, errFull

@@ -43,8 +43,9 @@ func (x *exchange) handleDrain() (any, error) {
 // handleDashboardLink returns a new sign-in link for the dashboard.
 func (x *exchange) handleDashboardLink() (any, error) { return x.Agent.DashboardLink() }
 
-// requireFairShare returns an error if the request targets one tenant and supported is false, which means that the
-// queue lacks the necessary fair share setting. consequence says in the error message what is impossible.
+// requireFairShare rejects a request about a single tenant if the queue lacks the fair share setting that the request
+// needs. The supported argument says whether the queue has that setting. The consequence argument is a phrase for the
+// error message, which says what cannot be done.
 func (x *exchange) requireFairShare(supported bool, consequence string) error {
 	if x.key == nil || supported {
 		return nil

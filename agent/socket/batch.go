@@ -126,7 +126,7 @@ func hasBufferedLine(in *bufio.Reader) bool {
 	return len(bytes.TrimLeft(buffered, " \t\r\n")) > 0
 }
 
-// parse returns the publication that a line describes. If the line is invalid, it sets the line's error instead.
+// parse converts one line of a batch into a job to publish. If the line is invalid, parse sets l.err instead.
 func (b *batch) parse(l *batchLine) broker.Publication {
 	if q, ok := b.Agent.Definition(b.queue.Name); ok { // refresh it: a batch can run for days
 		*b.queue = q
@@ -149,8 +149,8 @@ func (b *batch) parse(l *batchLine) broker.Publication {
 	return p
 }
 
-// waitForCapacity blocks until the batch's limits on bytes and lines in flight allow l to be published. An error ends
-// the batch.
+// waitForCapacity blocks until the batch has room to publish one more line. A batch limits both the bytes and the
+// number of its lines in flight. If waitForCapacity returns an error, the batch ends.
 func (b *batch) waitForCapacity(ctx context.Context, l *batchLine, p *broker.Publication) (err error) {
 	l.size = min(int64(len(l.text)), maxBatchBytes)
 	if err = b.inFlightBytes.Acquire(ctx, l.size); err == nil {
@@ -180,8 +180,8 @@ func (b *batch) publish(l *batchLine, p *broker.Publication) {
 	b.Agent.PublishAsync(b.queue.Name, *p, stored)
 }
 
-// writeResults writes the result of each line to the response, in line order. After a write error it calls cancel, but
-// keeps draining b.lines so that the reader does not block.
+// writeResults writes the result of each line to the response, in line order. After a write error, it calls the cancel
+// function. It still drains b.lines, so that the goroutine that reads the request does not block.
 func (b *batch) writeResults(cancel func()) (err error) {
 	out := bufio.NewWriterSize(b.w, bodyChunk)
 	encoder := json.NewEncoder(out)
@@ -228,10 +228,11 @@ type batchLine struct {
 	err     *api.Error
 }
 
-// readLine reads the next line into l.text, and trims its white space. It returns only errors of the input, including
-// io.EOF with the last line. A problem with the line itself goes into l.err, and the next line can still be read.
+// readLine reads the next line of the batch into l.text, and trims its white space. It checks the size while the line
+// arrives, before the line is assembled or parsed.
 //
-// The line's size is checked while it arrives, before it is assembled or parsed.
+// The returned error is always a read error, including the io.EOF that comes with the last line. A problem with the
+// line itself, such as its size, goes into l.err, and the next line can still be read.
 func (b *batch) readLine(ctx context.Context, l *batchLine, in *bufio.Reader) error {
 	var pieces [][]byte
 	size, escapes, most := 0, 0, int(2*b.payloadLimit())+lineOverhead

@@ -80,7 +80,7 @@ func (x *exchange) checkNoBody() error {
 // pauses, not the whole upload.
 type deadlineReader struct{ x *exchange }
 
-// Read implements io.Reader.
+// Read renews the read deadline, and then reads from the request body.
 func (p deadlineReader) Read(b []byte) (int, error) {
 	p.x.extendReadDeadline()
 	return p.x.r.Body.Read(b)
@@ -91,8 +91,8 @@ func (x *exchange) extendReadDeadline() {
 	_ = x.rc.SetReadDeadline(time.Now().Add(x.limits.bodyTimeout))
 }
 
-// finishBody marks the body as fully read, and clears the read deadline so that the client may stay silent. net/http
-// keeps reading in the background to detect a disconnect.
+// finishBody marks the request body as fully read, and clears the read deadline. The client sends nothing more, but
+// net/http keeps reading in the background to detect a disconnect, and that read must not time out.
 func (x *exchange) finishBody() {
 	x.bodyFinished = true
 	_ = x.rc.SetReadDeadline(time.Time{})
@@ -110,9 +110,9 @@ func (x *exchange) bodyError(err error) error {
 	return badRequest("the body cannot be read: %.200s", err.Error())
 }
 
-// prepareDiscard reports whether the client may still be sending more body than net/http would discard by itself. If
-// so, it marks the connection for closing and enables full duplex, so that discardBody can read the rest after the
-// response.
+// prepareDiscard reports whether discardBody must run after the response. That is the case if the unread part of the
+// request body might be larger than net/http discards by itself. prepareDiscard then marks the connection for closing,
+// and enables full duplex so that the body stays readable after the response.
 func (x *exchange) prepareDiscard(status int) bool {
 	small := x.r.ContentLength >= 0 && x.r.ContentLength <= maxAutoDiscard && status != http.StatusRequestEntityTooLarge
 	if x.bodyFinished || x.r.Body == http.NoBody || small {
@@ -131,8 +131,8 @@ func (x *exchange) discardBody() {
 	}
 }
 
-// decodeStrict decodes text into the value that into points to. The text must be exactly one JSON value, without
-// unknown fields. Errors are reworded for the client, because those of encoding/json name this program's Go types.
+// decodeStrict unmarshals text into the given pointer. The text must be exactly one JSON value, without unknown fields.
+// Errors are reworded for the client, because the errors of encoding/json mention this program's Go types.
 func decodeStrict(text []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
@@ -155,8 +155,8 @@ func decodeStrict(text []byte, into any) error {
 	return fmt.Errorf("%.200s", strings.TrimPrefix(err.Error(), "json: "))
 }
 
-// readCommand reads a small JSON request body, and decodes it strictly into the value that into points to. hint shows a
-// valid body, and is added to the error messages.
+// readCommand reads a small JSON request body, and unmarshals it into the given pointer. Unknown fields are errors. The
+// hint argument shows a valid body, and is added to the error messages.
 func (x *exchange) readCommand(into any, hint string) error {
 	text, err := x.readBody(maxCommandBytes, func() *api.Error { return badRequest("the body is limited to %d bytes: %s", maxCommandBytes, hint) })
 	if err != nil {

@@ -21,8 +21,9 @@ type budget struct {
 
 func newBudget(size int64) *budget { return &budget{semaphore.NewWeighted(size), size} }
 
-// reserve reserves bytes from b until the request ends, and waits while other requests hold them. It first releases the
-// request's previous reservation, because two requests that wait while they hold memory could deadlock.
+// reserve takes the given number of bytes from the memory budget b, and keeps them until the request ends. It waits if
+// other requests have used up the budget. It first releases the request's previous reservation, because two requests
+// could deadlock if each held memory while it waited for more.
 func (x *exchange) reserve(b *budget, bytes int64) error {
 	if x.releaseBudget != nil {
 		x.releaseBudget()

@@ -9,8 +9,8 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// findCapsule returns the settings of the capsule named in the request path. It returns an error if the capsule is
-// unknown, or if the client may not pull from it.
+// findCapsule returns the settings of the capsule (a named list of queues) from which the request pulls jobs. It
+// returns an error if the capsule is unknown, or if the client is not allowed to pull from it.
 func (x *exchange) findCapsule() (*config.Capsule, error) {
 	name, all := x.names[0], x.Agent.Capsules()
 	if adhoc.IsName(name) {
@@ -29,9 +29,10 @@ func (x *exchange) findCapsule() (*config.Capsule, error) {
 	return &all[i], x.authorizePull(&all[i])
 }
 
-// findAdHocCapsule returns the settings for a capsule name that is a list of queues. It prefers an equivalent
-// configured capsule, and otherwise builds an ad hoc one. The client must be allowed to pull each queue through some
-// configured capsule.
+// findAdHocCapsule returns the settings for a pull whose path lists queues instead of naming a configured capsule (a
+// named list of queues). If a configured capsule is equivalent to the list, that capsule is used. Otherwise
+// findAdHocCapsule builds ad hoc settings for the list. For each queue, the client must be allowed to pull from some
+// configured capsule that contains it.
 func (x *exchange) findAdHocCapsule(name string, configured []config.Capsule) (*config.Capsule, error) {
 	queues, err := adhoc.Queues(name)
 	if err != nil {
@@ -82,7 +83,8 @@ func (x *exchange) createQueuesInPath(isPull bool) error {
 	return nil
 }
 
-// readSlots parses the Fairlead-Slots header into t. The header says how many jobs the pull's session can run at once.
+// readSlots parses the Fairlead-Slots header, and stores its value in the pull's parameters. The header says how many
+// jobs the worker's session can run at once.
 func (x *exchange) readSlots(t *pullParams) error {
 	values := x.r.Header[api.HeaderSlots]
 	if len(values) == 0 {

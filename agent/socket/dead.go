@@ -70,8 +70,8 @@ func (x *exchange) parseDeadSeq() (uint64, error) {
 	return seq, nil
 }
 
-// handlePurgeDead deletes the dead letters that match the request's filters. Purging a whole queue or a whole tenant
-// takes a single step.
+// handlePurgeDead deletes the dead letters that match the request's filters. If the request selects a whole queue or a
+// whole tenant, they are deleted in one operation instead of one by one.
 func (x *exchange) handlePurgeDead() (any, error) {
 	switch q, err := x.query.deadQuery(0); {
 	case err != nil:

@@ -15,7 +15,8 @@ import (
 
 var groupIDPattern = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
-// withDeadFilters returns the names of the query parameters that filter dead letters, followed by the names in others.
+// withDeadFilters returns the names of the query parameters that filter dead letters, followed by the given extra
+// names.
 func withDeadFilters(others ...string) []string {
 	return append([]string{"id", "key", "reason", "kind", "since", "until", "error", "group"}, others...)
 }

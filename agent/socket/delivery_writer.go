@@ -7,7 +7,8 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// deliveryWriter writes a response that carries deliveries, and tells the delivery registry whether they were written.
+// deliveryWriter writes an HTTP response that delivers jobs to a worker. It then tells the delivery registry, which
+// tracks running jobs, whether the write succeeded.
 type deliveryWriter struct {
 	*exchange
 	contentType string
@@ -15,9 +16,11 @@ type deliveryWriter struct {
 	fenced      []delivery.Delivery // the deliveries in the next chunk that depend on a consumer lease
 }
 
-// preparePayload returns the delivery's payload as it was published, decompressing it if necessary. It returns false if
-// the job must not be delivered. If the queue's consumer lease has expired, the job returns to its queue. If the
-// payload cannot be decompressed, the agent rejects the job on the app's behalf.
+// preparePayload returns a job's payload as it was published, and decompresses it if necessary. It returns false if the
+// job must not be delivered, which happens in two cases:
+//
+//   - The consumer lease (the exclusive right to consume the queue) has expired. The job returns to its queue.
+//   - The payload cannot be decompressed. The agent rejects the job on the app's behalf.
 func (x *exchange) preparePayload(d *delivery.Delivery) ([]byte, bool) {
 	m := d.Message
 	if m.Tenure != nil && !m.Tenure.Trusted(time.Now()) {
@@ -38,8 +41,9 @@ func (x *exchange) preparePayload(d *delivery.Delivery) ([]byte, bool) {
 	return nil, false
 }
 
-// write writes the next chunk of the response, which covers the deliveries before index end. After the last chunk it
-// marks all deliveries as written. If a write fails, it returns all the jobs to their queues and aborts the request.
+// write sends the next chunk of the response. With this chunk, the response covers the deliveries a.ds[:end]. After the
+// last chunk, write marks all deliveries as written. If a write fails, it returns all the jobs to their queues and
+// aborts the request.
 func (a *deliveryWriter) write(chunk []byte, end int) {
 	last := end == len(a.ds)
 	if length := len(chunk); !a.headerWritten {
@@ -67,8 +71,9 @@ func (a *deliveryWriter) write(chunk []byte, end int) {
 	}
 }
 
-// closeOnLeaseExpiry closes the connection if the consumer lease of ds expires during a write, which can take long if
-// the app reads slowly. Call the returned function after the write.
+// closeOnLeaseExpiry keeps a slow write from delivering jobs after their consumer lease (the exclusive right to consume
+// their queue) has expired. A write can take long if the app reads slowly. If the lease expires in that time, the
+// connection is closed. Call the returned function when the write has ended.
 func (x *exchange) closeOnLeaseExpiry(ds []delivery.Delivery) (written func()) {
 	ends := delivery.TrustEnds(ds)
 	if ends == nil {

@@ -179,8 +179,8 @@ func (d *draft) readHeaders(h http.Header) error {
 	return d.finalize(time.Now())
 }
 
-// finalize runs after all fields are set. It computes the job's start time and TTL for a publish at now, and checks
-// that the fields are consistent. A start time in the past makes the job due at once.
+// finalize computes the job's start time and TTL relative to the given current time, and checks that the job's fields
+// are consistent. Call it after all fields are set. A start time in the past makes the job due at once.
 func (d *draft) finalize(now time.Time) error {
 	var wait time.Duration
 	var err error
@@ -216,13 +216,13 @@ func (d *draft) finalize(now time.Time) error {
 	return d.checkLock()
 }
 
-// extractKey sets the job's tenant key from the header or payload field that fair_share.key_from names, unless the
-// publisher gave a key. If that value is absent, the job has no tenant. An invalid value is an error, because ignoring
-// it would group the job with unrelated jobs.
+// extractKey finds the job's tenant in the header or payload field that the fair_share.key_from setting names. It does
+// nothing if the publisher gave a tenant key. If the header or field is absent, the job has no tenant. An invalid value
+// is an error, because ignoring it would group the job with unrelated jobs.
 //
-// A header is looked up first among the application headers, and then in request, since a publisher that is unaware of
-// tenants may not use Fairlead's header prefix either. request is nil for a batch line, which has no HTTP headers of
-// its own.
+// A header is looked up first among the job's application headers, and then among the given HTTP request headers. The
+// second lookup serves publishers that know nothing of tenants, and so might not use Fairlead's header prefix. The
+// request headers are nil for a line of a batch, which has no HTTP headers of its own.
 func (d *draft) extractKey(request http.Header) (err error) {
 	from := d.queue.FairShare.KeyFrom
 	if from == nil || d.Key != "" {

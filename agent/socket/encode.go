@@ -20,7 +20,8 @@ type encoder struct {
 	frames bool
 }
 
-// writeFailures writes one record that lists the pull's failed settlements.
+// writeFailures writes one record that lists the job results, such as acks, that came with the pull and could not be
+// applied.
 func (e *encoder) writeFailures(failed []api.SettleResult) {
 	start := e.begin()
 	e.writeValue("", api.SettleFailed{SettleFailed: failed})
@@ -104,7 +105,7 @@ func (e *encoder) writeTime(name string, t time.Time) {
 	e.WriteByte('"')
 }
 
-// writeValue writes the literal prefix name, followed by the JSON encoding of v.
+// writeValue writes the name argument as it is, without quoting, and then the JSON encoding of v.
 func (e *encoder) writeValue(name string, v any) {
 	e.WriteString(name)
 	j := json.NewEncoder(&e.Buffer)
@@ -113,8 +114,8 @@ func (e *encoder) writeValue(name string, v any) {
 	e.Truncate(e.Len() - 1) // remove the newline that Encode adds
 }
 
-// begin starts a line or frame, and returns its offset in the buffer for the matching call of end. For a frame, it
-// leaves room for the two lengths.
+// begin starts a line or frame of the response, and returns its offset in the buffer. Pass that offset to encoder.end.
+// For a frame, begin leaves room for the lengths of the metadata and the payload.
 func (e *encoder) begin() int {
 	start := e.Len()
 	if e.frames {

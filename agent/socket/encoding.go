@@ -19,8 +19,8 @@ import (
 const compressionOverheadDivisor = 8
 
 // decompressBody wraps a gzip or deflate request body in a decompressing reader, so that all limits apply to the
-// decompressed size. compressed reports whether it did so. For any other Content-Encoding it leaves the body alone, and
-// returns the encoding's name in unsupported.
+// decompressed size. The first result reports whether it did so. For any other Content-Encoding it leaves the body
+// alone, and returns the encoding's name as the second result.
 func (x *exchange) decompressBody() (compressed bool, unsupported string) {
 	encoding := strings.ToLower(strings.Join(x.r.Header["Content-Encoding"], ", "))
 	if encoding == "" || encoding == "identity" || x.r.Body == http.NoBody {
@@ -44,7 +44,7 @@ type compressedBody struct {
 	err          error     // from creating the decompressor
 }
 
-// Read implements io.Reader.
+// Read returns decompressed bytes of the body. It creates the decompressor on the first call.
 func (p *compressedBody) Read(b []byte) (n int, err error) {
 	switch {
 	case p.decompressor != nil || p.err != nil:

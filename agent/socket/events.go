@@ -68,8 +68,8 @@ func (x *exchange) handleEmit() (any, error) {
 	return nil, nil
 }
 
-// strictestPayloadLimit returns a placeholder queue with the name and max_payload of the queue that has the lowest such
-// limit. All other fields are zero, and so are these two if no queue has a limit.
+// strictestPayloadLimit finds the queue with the lowest max_payload. It returns a placeholder queue in which only that
+// queue's name and max_payload are set. If no queue has a limit, the placeholder is the zero value.
 func strictestPayloadLimit(queues []config.Queue) *config.Queue {
 	strictest := new(config.Queue)
 	for i := range queues {
@@ -80,7 +80,8 @@ func strictestPayloadLimit(queues []config.Queue) *config.Queue {
 	return strictest
 }
 
-// readEvent parses the HTTP headers of an event. It also checks that every subscribed queue allows the event's lock.
+// readEvent parses the HTTP headers of an event, which is a message that is copied to every subscribed queue. If the
+// event names a lock, readEvent also checks that each of those queues allows the lock.
 func readEvent(h http.Header, subscribers []config.Queue) (*draft, error) {
 	for name, values := range h { // names are canonical; it does not matter which error is reported first
 		own := strings.HasPrefix(name, "Fairlead-") && !strings.HasPrefix(name, api.HeaderPrefix)

@@ -56,7 +56,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// releaseAll frees the request's memory reservations and its overflow slot.
+// releaseAll frees the memory that the request has reserved. If the request was admitted beyond the connection limit
+// for job lookups, it also frees the request's overflow slot.
 func (x *exchange) releaseAll() {
 	x.releaseBody()
 	if x.overflow {

@@ -50,8 +50,9 @@ func (x *exchange) handleGetJob() (any, error) {
 	})
 }
 
-// awaitJob looks up a job, and waits for it to end for at most the duration wait. An overflow request, which arrived
-// beyond the limit of reader connections, gets errTooManyReaders instead of waiting.
+// awaitJob looks up a job, and waits up to the given duration for it to end. The overflow argument is true if the
+// request was admitted beyond the connection limit for job lookups. Such a request gets errTooManyReaders instead of
+// waiting.
 func (x *exchange) awaitJob(ctx context.Context, seq uint64, wait time.Duration, overflow bool) (*api.Job, error) {
 	if !overflow || wait == 0 {
 		return x.Agent.Job(ctx, x.queue.Name, seq, wait)
@@ -85,8 +86,9 @@ func (x *exchange) handleListJobs() (any, error) {
 	return x.runJobQuery(q.Payload, func(ctx context.Context, overflow bool) (any, error) { return nil, x.writeJobList(ctx, q, overflow) })
 }
 
-// writeJobList writes one page of jobs. An overflow request, which arrived beyond the limit of reader connections, gets
-// errTooManyReaders if it would have to wait for a job to end.
+// writeJobList looks up one page of jobs, and writes it as the response. The overflow argument is true if the request
+// was admitted beyond the connection limit for job lookups. Such a request gets errTooManyReaders if it would have to
+// wait for a job to end.
 func (x *exchange) writeJobList(ctx context.Context, q api.JobQuery, overflow bool) error {
 	// Lookups by id reserve no memory. They usually match few jobs, and must not wait behind large listings.
 	if q.Wait == 0 && (q.ID == "" || q.Max > 0) {
@@ -124,8 +126,11 @@ func (x *exchange) authorizeLookup() error {
 	return nil
 }
 
-// runJobQuery authorizes a job lookup, admits the connection as a reader, and calls find with a context that also ends
-// when the server stops. The client must be allowed to publish or pull. If payload is true, it must be allowed to pull.
+// runJobQuery runs the steps that all job lookups share, and then calls the find callback. It checks the client's
+// permissions, and counts the connection against the separate limit for lookups. The callback's context ends with the
+// request, or when the server stops.
+//
+// The client needs permission to publish or to pull. If the payload argument is true, it needs permission to pull.
 func (x *exchange) runJobQuery(payload bool, find func(ctx context.Context, overflow bool) (any, error)) (any, error) {
 	if x.query.err != nil {
 		return nil, x.query.err
@@ -169,8 +174,9 @@ func (x *exchange) handlePurgeJobs() (any, error) {
 	return x.handlePurge()
 }
 
-// handleCancelJob cancels one job, selected by sequence number or by id. An id without a key matches only a job without
-// a tenant, so that a forgotten key cannot cancel the jobs of every tenant.
+// handleCancelJob cancels one job, which the request selects by sequence number or by id. If the request has an id but
+// no tenant key, it matches only a job that has no tenant. Otherwise a forgotten key would cancel every tenant's job
+// with that id.
 func (x *exchange) handleCancelJob() (any, error) {
 	const hint = `send {"id":"order-17","key":"acme"} or {"seq":17}`
 	if err := x.authorizeCancel(); err != nil {
@@ -201,15 +207,16 @@ func (x *exchange) handleCancelJob() (any, error) {
 // to its text.
 type stringOrNumber string
 
-// UnmarshalJSON implements json.Unmarshaler.
+// UnmarshalJSON accepts a JSON string or number, and stores its text.
 func (n *stringOrNumber) UnmarshalJSON(raw []byte) error {
 	text, err := scalarText("an id or a key", raw)
 	*n = stringOrNumber(text)
 	return err
 }
 
-// checkFilter validates the job id and tenant key that select jobs. An empty id or a nil key means no filter. It trims
-// *id in place, because a published id loses its surrounding white space in the HTTP header.
+// checkFilter validates the job id and the tenant key by which a request selects jobs. An empty id or a nil key means
+// no filter. checkFilter also trims the white space around *id. Ids are published in an HTTP header, which drops that
+// white space, so an untrimmed id would not match.
 func checkFilter(id, key *string) error {
 	trimmed := textproto.TrimString(*id)
 	switch {

@@ -139,8 +139,8 @@ func lockFile(path string) (*os.File, error) {
 	}
 }
 
-// unlock removes the lock file, and then releases the lock. In this order, a process that locks the old file sees that
-// it was removed; see lockFile.
+// unlock removes the lock file, and then releases the lock. The order matters: another process that has already opened
+// the file gets the lock only after the removal, so it can see that its file is obsolete. See lockFile.
 func (l *Listener) unlock() {
 	_ = os.Remove(l.lock.Name())
 	_ = l.lock.Close()

@@ -71,8 +71,9 @@ func (p *parameters) flag(name string) bool {
 	return on
 }
 
-// parseBounded parses the named parameter with read, or returns fallback if it is absent or empty. An invalid or
-// out-of-range value sets p.err, whose message uses kind to describe the expected type.
+// parseBounded parses the named query parameter with the given function, and checks that the value is in range. It
+// returns fallback if the parameter is absent or empty. An invalid or out-of-range value sets p.err. The kind argument
+// describes the expected type in that error's message.
 func parseBounded[T int64 | time.Duration](p *parameters, name string, read func(string) (T, error), kind string, lowest, highest, fallback T) T {
 	text := p.Get(name)
 	if text == "" {

@@ -53,9 +53,11 @@ func (x *exchange) pageWithPayloads(q api.JobQuery, list *api.JobList) (*api.Job
 	}
 }
 
-// addPayloads fills in the payloads of jobs, in order, until their total size reaches pageCost. fit is the number of
-// jobs that it handled, which is at least one unless jobs is empty. current is false if an unfinished job has changed
-// state since its lookup, so that its payload was not found.
+// addPayloads fills in the payloads of the jobs in order, and stops when their total size reaches pageCost.
+//
+// The first result is the number of jobs that it handled, which is at least one unless the list is empty. The second
+// result is false if the list is out of date: an unfinished job has changed state since it was looked up, so its
+// payload was not found.
 func (x *exchange) addPayloads(jobs []api.Job) (fit int, current bool, err error) {
 	each := x.queue.Limits.MaxPayload
 	if each <= 0 {

@@ -75,8 +75,8 @@ func unknownSession() *api.Error {
 	return newError(api.CodeUnknownSession, "there is no such session. Either its connection has closed, or the session belongs to another agent. Open a new session with GET /v1/session")
 }
 
-// handlePull delivers jobs from a capsule. It concurrently applies the settlements of earlier jobs in the request body,
-// and reports any that failed.
+// handlePull answers a worker's request for jobs. The request body can carry settlements, which are the results (such
+// as ack or nack) of earlier jobs. handlePull applies them while it fetches the new jobs, and reports any that failed.
 func (x *exchange) handlePull() (any, error) {
 	t, err := x.readPullParams()
 	if err != nil {
@@ -101,9 +101,9 @@ func (x *exchange) handlePull() (any, error) {
 	return nil, nil
 }
 
-// startSettlements starts applying the settlements that were sent with a pull, and sets t.awaitSettlements to wait for
-// them for at most settleTimeout. They reach the leader before the request for more jobs, so that one journal record
-// can hold both.
+// startSettlements starts applying the job results (settlements) that a worker sent with its pull. It sets
+// t.awaitSettlements to a function that waits for them for at most settleTimeout. The results reach the queue's leader
+// before the request for more jobs, so the leader can store both in one journal record.
 func (x *exchange) startSettlements(t *pullParams, list []delivery.Settlement) {
 	done, results := x.Book.Begin(list)
 	t.request.After = done
@@ -113,9 +113,11 @@ func (x *exchange) startSettlements(t *pullParams, list []delivery.Settlement) {
 	})
 }
 
-// deliver fetches jobs from the capsule, registers them as deliveries, and passes them to write. Between the fetch and
-// the registration it waits for the pull's settlements, so that the leases start only when the response can be written.
-// If none of the jobs can be delivered, which write reports by returning false, it fetches again.
+// deliver fetches jobs for a pull, registers them as delivered, and passes them to the write callback. The callback
+// returns false if none of the jobs can be delivered, and deliver then fetches again.
+//
+// Before it registers the jobs, deliver waits until the results of earlier jobs that came with the pull have been
+// applied. Registering starts the jobs' leases, and those should start only when the response can be written.
 func (x *exchange) deliver(t *pullParams, write func([]delivery.Delivery) bool) error {
 	end := time.Now().Add(t.request.Wait)
 	for try := 0; try < maxPullAttempts || t.request.Wait > 0; try++ {
@@ -175,8 +177,9 @@ func (x *exchange) fetch(t *pullParams) ([]*broker.Message, delivery.Owner, erro
 // encoderPool reuses the buffers of pull responses.
 var encoderPool = sync.Pool{New: func() any { return new(encoder) }}
 
-// writePullResponse writes the failed settlements and the deliveries as the response to a pull. It writes nothing and
-// returns false if ds is not empty but none of its jobs can be delivered.
+// writePullResponse writes the response to a pull. The response lists the results of earlier jobs that could not be
+// applied, and then the new jobs in ds. If ds has jobs but none of them can be delivered, it writes nothing and returns
+// false.
 func (x *exchange) writePullResponse(ds []delivery.Delivery, failed []api.SettleResult) bool {
 	e, _ := encoderPool.Get().(*encoder)
 	e.Reset()

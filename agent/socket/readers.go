@@ -15,12 +15,12 @@ const (
 	defaultPage = 100
 )
 
-// admitReader moves the request's connection into the pool of readers, the connections that look up jobs. It stays
-// there until it makes another kind of call. The pool has its own limit, so that readers cannot lock out workers and
-// publishers.
+// admitReader counts the request's connection as a reader, which is a connection that looks up jobs. Readers have their
+// own connection limit, so that they cannot lock out workers and publishers. The connection remains a reader until it
+// makes another kind of call.
 //
-// If the pool is full, the request takes an overflow slot, overflow is true, and the connection closes after the
-// response. If no such slot is free either, the error is errTooManyReaders.
+// At the limit, further requests can be admitted through overflow slots. admitReader returns true for such a request,
+// and its connection closes after the response. If no overflow slot is free either, the error is errTooManyReaders.
 func (x *exchange) admitReader() (overflow bool, err error) {
 	c := x.conn()
 	if c.Conn == nil || c.isReader || x.moveToReaders(c) || x.closeIdle(x.readers, x.limits.reclaimAfter) && x.moveToReaders(c) {
@@ -68,8 +68,9 @@ func (x *exchange) reservePage(jobs int) error {
 	return x.reserve(x.pages, min(int64(jobs)*each, pageCost))
 }
 
-// writePage writes list as a JSON response. It encodes one job at a time and then clears it in list, because encoding a
-// whole page into one buffer needs several times its size.
+// writePage writes a page of jobs as a JSON response. It encodes one job at a time, because encoding a whole page into
+// one buffer needs several times the page's size in memory. It also zeroes each job in the list once the job is
+// encoded.
 func (x *exchange) writePage(list *api.JobList) {
 	var scratch encoder
 	pieces, size := make([][]byte, 0, len(list.Jobs)+2), 0

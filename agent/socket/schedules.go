@@ -107,8 +107,9 @@ func (x *exchange) handleSetSchedule() (any, error) {
 	return x.Schedules.SetSchedule(x.workCtx, x.queue, s)
 }
 
-// readStoredPublish validates the request like a publish, and stores the job's tenant key and payload in s. It reduces
-// s.Header to the headers that are needed to publish the job later.
+// readStoredPublish reads the job that a schedule will publish, and validates it like an ordinary publish. It stores
+// the job's tenant key and payload in the schedule s. In s.Header, it keeps only the headers that are needed to publish
+// the job later.
 func (x *exchange) readStoredPublish(s *recurring.Schedule) error {
 	d := newDraft(x.queue)
 	if err := d.readHeaders(s.Header); err != nil {

@@ -17,7 +17,8 @@ import (
 // maxSettlements limits the number of settlements in one request.
 const maxSettlements = 100_000
 
-// readSettlements parses and validates the list of settlements in the request body. An empty body is an empty list.
+// readSettlements parses and validates the request body as a list of settlements, each of which reports a job's result,
+// such as ack or nack. An empty body is an empty list.
 func (x *exchange) readSettlements() ([]delivery.Settlement, error) {
 	text, err := x.readBody(x.limits.settleBytes, func() *api.Error {
 		return newError(api.CodePayloadTooLarge, "the list of settlements is too long: split it into several requests")
@@ -35,8 +36,8 @@ func (x *exchange) readSettlements() ([]delivery.Settlement, error) {
 	return delivery.Read(list)
 }
 
-// decodeSettlements parses a JSON list of settlements. It is the general path for the lists that readAcks does not
-// handle.
+// decodeSettlements parses a JSON list of settlements, each of which reports a job's result. It is the general parser
+// for the lists that the fast path, readAcks, does not handle.
 func decodeSettlements(text []byte) ([]api.Settlement, error) {
 	if gjson.GetBytes(text, "#").Int() > maxSettlements { // count first: a decoded {} takes fifty times its size
 		return nil, newError(api.CodePayloadTooLarge, "a list is limited to %d settlements: split it into several requests", maxSettlements)
@@ -96,7 +97,8 @@ func isPlainASCII(text string) bool {
 	return true
 }
 
-// handleSettle applies the list of settlements in the request body, and returns the status of each.
+// handleSettle applies the job results (settlements, such as ack or nack) that the request body lists, and returns the
+// status of each.
 func (x *exchange) handleSettle() (any, error) {
 	list, err := x.readSettlements()
 	if err != nil {
@@ -105,8 +107,9 @@ func (x *exchange) handleSettle() (any, error) {
 	return api.SettleResponse{Results: x.applySettlements(list)}, nil
 }
 
-// applySettlements applies the settlements and returns their results, even if the client disconnects. It waits for at
-// most settleTimeout, so that the client gets a response before its own timeout if a queue has no leader.
+// applySettlements applies the job results that a worker has reported, and returns the status of each. It continues
+// even if the client disconnects. It waits for at most settleTimeout, so that the client gets a response before its own
+// timeout even if a queue has no leader.
 func (x *exchange) applySettlements(list []delivery.Settlement) []api.SettleResult {
 	_, results := x.Book.Begin(list)
 	return results(x.workCtx, x.limits.settleTimeout)
@@ -144,7 +147,8 @@ func settleHandler(result api.Result) func(*exchange) (any, error) {
 	}
 }
 
-// settlementInQuery builds a list with one validated settlement, from the token in the path and the query parameters.
+// settlementInQuery builds and validates a report of one job's result, from the token in the request path and the query
+// parameters. It returns the report as a list with one element.
 func (x *exchange) settlementInQuery(result api.Result) ([]delivery.Settlement, error) {
 	get := x.query.Get
 	s := api.Settlement{
@@ -160,8 +164,9 @@ func (x *exchange) settlementInQuery(result api.Result) ([]delivery.Settlement, 
 	return delivery.Read([]api.Settlement{s})
 }
 
-// syntaxErrorHint returns a suffix for an error message if a settlement has a JSON syntax error in or after its output
-// or progress field. Otherwise it returns "". Apps often build these two fields by hand.
+// syntaxErrorHint helps a client to locate a JSON syntax error in a list of job results. If the error is in or after an
+// "output" or "progress" field, it returns a suffix for the error message that names the field. Otherwise it returns
+// "". Apps often build these two fields by hand, so they are a likely cause.
 func syntaxErrorHint(text []byte) string {
 	var syntax *json.SyntaxError
 	if !errors.As(json.Unmarshal(text, new(struct{})), &syntax) {

@@ -12,8 +12,8 @@ import (
 const maxSimpleLineBytes = 16 << 10
 
 // readSimple is a fast path that parses a short batch line with only common fields, much more cheaply than
-// encoding/json. The parsed fields alias text. It returns false for every other line, so that only encoding/json
-// decides what is an error.
+// encoding/json. The parsed fields share memory with the input. For every other line it returns false, and leaves it to
+// encoding/json to decide whether the line is valid.
 func (m *lineFields) readSimple(text []byte) bool {
 	if len(text) == 0 || len(text) > maxSimpleLineBytes || text[0] != '{' || !gjson.ValidBytes(text) {
 		return false

@@ -19,8 +19,9 @@ import (
 // escaped.
 const maxWaitLine = 32 << 10
 
-// waitStream is a jobs/wait request, in which a client waits for many jobs on one connection. The request's goroutine
-// reads one wait from each line, and the agent's callbacks write the results.
+// waitStream holds the state of a request to jobs/wait, in which a client waits for many jobs to end on one connection.
+// Each line of the request body names one job. The request's goroutine reads the lines, and callbacks from the agent
+// write the results.
 type waitStream struct {
 	*exchange
 	ctx       context.Context // ends when the client disconnects or the server stops
@@ -91,8 +92,8 @@ func (s *waitStream) readLines(in io.Reader) {
 	}
 }
 
-// handleLine starts the wait that one request line describes. If w.Cancel is set, it cancels the pending wait with the
-// same ref instead.
+// handleLine starts waiting for the job that one request line names. If w.Cancel is set, it instead cancels the wait
+// that an earlier line with the same w.Ref started.
 func (s *waitStream) handleLine(w *api.JobWait) error {
 	s.cancelsMu.Lock()
 	defer s.cancelsMu.Unlock()
@@ -146,8 +147,9 @@ func (s *waitStream) findAgain(w *api.JobWait) (job *api.Job, err error) {
 	return job, err
 }
 
-// writeResult writes the result line of one wait. If too many bytes of results are already waiting to be written, it
-// drops job to save memory, and looks the job up again when it can write.
+// writeResult writes the response line for a job that the client was waiting for. If too many bytes of results are
+// already queued for writing, it discards the given job to save memory, and looks the job up again when its turn to
+// write comes.
 func (s *waitStream) writeResult(w *api.JobWait, job *api.Job, err error) {
 	// An ended job without history is never dropped: it could not be found again, and it has no output anyway.
 	again := false

@@ -23,20 +23,20 @@ const (
 	slowLineThreshold = wire.AnswerWait / 4
 )
 
-// window limits how many lines of one batch are in flight, and adapts the limit to the NATS server's speed. A server
-// that syncs each write acknowledges a burst only after all of its syncs. A fixed limit would therefore be too small
-// for a fast server, or cause timeouts on a slow one.
+// window limits how many lines (jobs) of one batch publish are in flight, and adapts the limit to the NATS server's
+// speed. A server that syncs each write to disk acknowledges a burst only after all of its syncs. A fixed limit would
+// therefore be too small for a fast server, or cause timeouts on a slow one.
 //
-// Each line that is stored quickly grows the window by one, and each slow line shrinks it by one. A line that stores
-// nothing leaves the size unchanged: a duplicate or a rejection needs no sync, and a missing response says nothing
+// Each line that is stored quickly raises the limit by one, and each slow line lowers it by one. A line that stores
+// nothing leaves the limit unchanged: a duplicate or a rejection needs no sync, and a missing response says nothing
 // about speed.
 //
-// While the broker groups a queue's publishes to share syncs, it protects the server itself, and a larger group needs
-// no more syncs. Lines that are expected to join a group therefore have a separate, large, fixed limit, and do not
-// affect the adaptive one. A line that joins a group unexpectedly never counts as slow. Otherwise several busy agents
-// would keep each other's windows too small for grouping.
+// The broker can also combine a queue's publishes into groups that share disk syncs. The broker then protects the
+// server from overload, and a larger group needs no more syncs. Lines that are expected to join a group therefore have
+// a separate, large, fixed limit, and do not affect the adaptive one. A line that joins a group unexpectedly never
+// counts as slow. If it did, several busy agents would keep each other's limits too low for grouping.
 //
-// Only one goroutine may call enter. Any goroutine may call leave.
+// Only one goroutine at a time is allowed to call window.enter. Any goroutine can call window.leave.
 type window struct {
 	freed chan struct{} // leave signals a blocked enter; capacity 1
 
@@ -46,7 +46,8 @@ type window struct {
 	grouped  int // lines that count against maxGroupedLines
 }
 
-// ticket records when and how a batch line entered the window. It is passed to leave when the line's publish completes.
+// ticket records when and how a batch line was admitted by window.enter. Pass it to window.leave when the line's
+// publish completes.
 type ticket struct {
 	since   time.Time
 	load    int  // lines in flight when it entered, including itself

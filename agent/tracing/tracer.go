@@ -53,8 +53,8 @@ func (t *Tracer) Stop(ctx context.Context) error {
 	return t.provider.Shutdown(ctx)
 }
 
-// Publish starts the span for a publish, and writes the span's trace context into p.Headers. The caller must call end
-// once, with the result of the publish.
+// Publish starts the span for a publish, and writes the span's trace context into p.Headers. The caller must call the
+// returned function once, with the result of the publish.
 func (t *Tracer) Publish(queue string, p *broker.Publication) (end func(broker.Receipt, error)) {
 	ctx := propagator.Extract(context.Background(), propagation.MapCarrier(p.Headers))
 	ctx, span := t.tracer.Start(ctx, "publish "+queue, trace.WithSpanKind(trace.SpanKindProducer), trace.WithAttributes(
@@ -92,8 +92,8 @@ func errorType(err error) string {
 	return "_OTHER"
 }
 
-// Handed implements delivery.Observer. For each first attempt that belongs to a trace, it records a span for the job's
-// wait in the queue.
+// Handed records a span for the time that each delivered job waited in its queue. It does so only for a job's first
+// attempt, and only if the job belongs to a trace. It implements delivery.Observer.
 func (t *Tracer) Handed(ds []delivery.Delivery) {
 	now := time.Now()
 	for i := range ds {
@@ -108,8 +108,8 @@ func (t *Tracer) Handed(ds []delivery.Delivery) {
 	}
 }
 
-// Ended implements delivery.Observer. It records a span for the delivery, and a child span for the settlement if the
-// app settled the job.
+// Ended records a span for a delivery that has ended. If the app reported a result, such as an ack, Ended adds a child
+// span for handling that report. It implements delivery.Observer.
 func (t *Tracer) Ended(m *broker.Message, how delivery.Result, took delivery.Took) {
 	now := time.Now()
 	result := trace.WithAttributes(attributeAttempt.Int(m.Attempt), attributeResult.String(how.String()))

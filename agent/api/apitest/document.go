@@ -70,8 +70,8 @@ func Open(file string) (*Document, error) {
 	return d, nil
 }
 
-// resolve replaces each $ref under node with the component that it names, and returns an error for those that name
-// nothing. It leaves references to schemas in place, because the validator follows them itself.
+// resolve replaces each $ref inside node with the component that it refers to. It returns an error if a component does
+// not exist. References to schemas stay in place, because the validator follows them itself.
 func resolve(node any, components object) (err error) {
 	follow := func(inner any) any {
 		if o, ok := inner.(object); ok && o["$ref"] != nil {
@@ -100,7 +100,8 @@ func resolve(node any, components object) (err error) {
 	return err
 }
 
-// read fills in d.Operations from the document root. It compiles the named schemas and the schemas of all responses.
+// read fills in d.Operations from the parsed OpenAPI document. It also compiles the named schemas and the schemas of
+// all responses.
 func (d *Document) read(root object) error {
 	for name, s := range d.Schemas {
 		if name != "ErrorBody" {
@@ -171,14 +172,15 @@ func forbidUnknownFields(node any) {
 	}
 }
 
-// schemaPointer returns the JSON Pointer to the schema of the response body for a status and the content type kind.
+// schemaPointer returns the JSON Pointer to the schema of the operation's response body, for the given HTTP status and
+// content type.
 func (o Operation) schemaPointer(status, kind string) string {
 	escape := strings.NewReplacer("~", "~0", "/", "~1").Replace
 	return fmt.Sprintf("#/paths/%s/%s/responses/%s/content/%s/schema", escape(o.Path), strings.ToLower(o.Method), status, escape(kind))
 }
 
-// Names returns the names of the operation's parameters in the location in, which is "query" or "header". The order is
-// that of the document.
+// Names returns the names of the operation's parameters, in document order. The argument selects where the parameters
+// are sent: "query" or "header".
 func (o Operation) Names(in string) (names []string) {
 	for _, p := range o.Parameters {
 		if p.In == in {
@@ -241,8 +243,8 @@ func (d *Document) Check(method, path string, status int, contentType string, bo
 	return nil
 }
 
-// Validate checks body against the schema at the JSON Pointer pointer. If lines is true, body is NDJSON, and each line
-// is checked separately.
+// Validate checks body against the schema that the given JSON Pointer identifies. If the lines argument is true, body
+// is NDJSON, and each line is checked separately.
 func (d *Document) Validate(pointer string, lines bool, body []byte) error {
 	schema, ok := d.compiled[pointer]
 	if !ok {

@@ -9,8 +9,9 @@ import (
 	"github.com/fairlead/fairlead/agent/group"
 )
 
-// checkNoAgents returns an error if an agent is running. A crashed agent leaves its last heartbeat in the bucket, so
-// only a new heartbeat counts. The check waits for a new one until all existing heartbeats are stale.
+// checkNoAgents returns an error if an agent is running. An existing heartbeat in the bucket proves nothing, because a
+// crashed agent leaves its last one behind. So the check watches for a new heartbeat, and succeeds if none arrives
+// before all existing ones are stale.
 func (in *Installation) checkNoAgents(ctx context.Context, bucket stream) error {
 	var wait time.Duration
 	for next, began := uint64(1), time.Now(); ; {

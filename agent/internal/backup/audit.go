@@ -18,12 +18,15 @@ const (
 	maxMissedRun = 1 << 20
 )
 
-// journalAudit compares the copy of a queue's stream with the copy of its journal, and computes the corrections that
-// make them agree.
+// journalAudit makes the backup of a queue's jobs agree with the backup of its journal, the log of the leader's
+// decisions. It compares the two copies, and computes the corrections.
 //
-// They can differ in two ways. The stream's copy can have jobs that were later finished and removed, which a leader
-// would count as waiting. It can also lack jobs that were finished and removed during the last round, after the journal
-// was copied. A leader would report those as lost.
+// The copies are made at different times, so they can differ in two ways:
+//
+//   - The queue's copy has jobs that were later finished and removed. After a restore, a leader would count them as
+//     waiting.
+//   - The queue's copy lacks jobs that were finished and removed in the last round of copying, after the journal was
+//     copied. After a restore, a leader would report them as lost.
 type journalAudit struct {
 	head      wal.Head
 	newest    streamfile.Entry // the journal's last record
@@ -37,10 +40,12 @@ type journalAudit struct {
 	removed []uint64 // finished jobs that are not in the copy, and that the journal counts as stored
 }
 
-// newJournalAudit replays records, the copy of a journal, to compare it with queue, the copy of the queue's stream. It
-// returns nil if there is no journal, or if the journal is damaged or belongs to another stream. It also returns nil if
-// no leader wrote to the journal during the backup. Nothing was removed in that case, and the next leader compares the
-// two itself.
+// newJournalAudit prepares to compare the copy of a queue's journal (records) with the copy of the queue's stream
+// (queue), by replaying the journal.
+//
+// It returns nil if there is no journal, or if the journal is damaged or belongs to another stream. It also returns nil
+// if no leader wrote to the journal during the backup. No job was removed in that case, and the queue's next leader
+// compares the two itself.
 func newJournalAudit(ctx context.Context, f folder, records, queue *copier) (*journalAudit, error) {
 	if records == nil || records.newest.Sequence <= records.State.LastSeq {
 		return nil, nil
@@ -82,8 +87,8 @@ func (a *journalAudit) keep(e streamfile.Entry) bool {
 	return !a.state.Finished.Has(e.Sequence) || e.Timestamp > a.state.Seen.At.UnixNano()
 }
 
-// recordGap records that the stream's copy has no messages in the range [a.next, seq), and collects the corrections for
-// the jobs in that range.
+// recordGap handles a range of sequences for which the queue's copy has no messages, from a.next up to but excluding
+// seq. It collects the journal corrections that mark the jobs in that range as finished or removed.
 func (a *journalAudit) recordGap(seq uint64) {
 	for len(a.undeleted) > 0 && a.undeleted[0] < seq {
 		a.removed, a.undeleted = append(a.removed, a.undeleted[0]), a.undeleted[1:]
@@ -99,8 +104,8 @@ func (a *journalAudit) recordGap(seq uint64) {
 	}
 }
 
-// records returns the contents of the journal's backup file: the records in raw that a recovery needs, followed by new
-// records with the corrections.
+// records returns the contents of the journal's backup file. These are the copied records that a leader needs to
+// recover the queue's state, followed by new records that hold the audit's corrections.
 func (a *journalAudit) records(raw streamfile.Entries) streamfile.Entries {
 	a.recordGap(a.last + 1)
 	return func(visit func(streamfile.Entry) error) error {

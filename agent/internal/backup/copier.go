@@ -47,8 +47,9 @@ type copier struct {
 	newest     streamfile.Entry // the last copied record; set only for a journal
 }
 
-// copyNew runs one pass: it copies the messages from the current position to the stream's current end, and counts the
-// gaps in c.missed. It fails if the stream was replaced or has lost its newest messages.
+// copyNew copies the messages that were stored since its previous call, up to the stream's current end. It counts the
+// sequences that no longer have a message in c.missed. It fails if the stream was replaced or has lost its newest
+// messages.
 func (c *copier) copyNew(ctx context.Context) error {
 	c.passFrom, c.missed, c.dueMatcher.unmatched = c.position, 0, 0
 	var now streamInfo
@@ -81,8 +82,8 @@ func (c *copier) copyNew(ctx context.Context) error {
 	return nil
 }
 
-// copyUpTo copies the messages up to the sequence end. It reads most of them through a consumer, and the rest one by
-// one from the stream's leader. Only the leader's answer proves that no message is left.
+// copyUpTo copies the stream's messages up to the given sequence. It reads most of them through a consumer. It reads
+// the rest one by one from the stream's leader, because only the leader's answer proves that no message is left.
 func (c *copier) copyUpTo(ctx context.Context, end uint64) error {
 	if end-c.position > maxSingleReads {
 		if _, err := c.consume(ctx, end, time.Time{}); err != nil {
@@ -101,8 +102,9 @@ func (c *copier) copyUpTo(ctx context.Context, end uint64) error {
 	return nil
 }
 
-// add appends m, the stream's next message, to the file, and counts the sequences that it skips as missed. If m is nil
-// or lies after end, add just advances the position to end.
+// add appends the stream's next message m to the backup file. Any sequences between the previous message and m count as
+// missed. The end argument is the last sequence to copy. If m is nil or lies beyond that sequence, add writes nothing,
+// and only advances the position to that sequence.
 func (c *copier) add(m *wire.Stored, end uint64) error {
 	if m == nil || m.Seq > end {
 		c.missed += end - c.position
@@ -142,9 +144,9 @@ func entryOf(m *wire.Stored) streamfile.Entry {
 	return e
 }
 
-// consume copies messages through a temporary consumer, until it reaches the sequence end, runs out of messages, or
-// passes deadline. A zero deadline means no limit. drained is true if the server reached the end of the stream while it
-// was delivering messages.
+// consume copies messages through a temporary consumer. It stops when it reaches the given sequence, runs out of
+// messages, or passes the deadline. A zero deadline means no limit. It returns true if the server reached the end of
+// the stream while it was delivering messages.
 func (c *copier) consume(ctx context.Context, end uint64, deadline time.Time) (drained bool, err error) {
 	name, err := c.createConsumer(ctx)
 	if err != nil {
@@ -188,8 +190,9 @@ type pullResult struct {
 	exhausted bool // the pull ended because the consumer had no more messages
 }
 
-// receive copies the messages that arrive on sub in answer to one pull request, up to the sequence end. delivered is
-// the number of messages in earlier pulls, which lets it detect a message that was lost in transit.
+// receive copies the messages that arrive on the subscription in answer to one pull request. It stops at the sequence
+// that the last argument gives. The delivered argument is the number of messages from earlier pulls, which is needed to
+// detect a message that was lost in transit.
 func (c *copier) receive(ctx context.Context, sub *nats.Subscription, delivered, end uint64) (got pullResult, err error) {
 	for got.messages < pullMessages && c.position < end {
 		wait, cancel := context.WithTimeout(ctx, requestTimeout+wire.Wait(c.in.wire.NC.MaxPayload()))

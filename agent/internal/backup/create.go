@@ -95,7 +95,8 @@ func (in *Installation) newCopier(ctx context.Context, f folder, s stream) (*cop
 	return c, nil
 }
 
-// skipToSnapshot moves the start of a journal's copy forward to the oldest record that a recovery needs.
+// skipToSnapshot makes the copier of a journal skip the old records that a leader no longer needs to recover the
+// queue's state.
 func (c *copier) skipToSnapshot(ctx context.Context) error {
 	last, err := c.in.wire.Read(ctx, c.name, wire.Look{Seq: c.State.LastSeq})
 	if err != nil || last == nil {

@@ -146,7 +146,7 @@ func (f folder) create(name string) (*os.File, error) {
 	return os.OpenFile(f.path(name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 }
 
-// write creates the file name, calls fill to write its content, and syncs it to disk.
+// write creates the named file in the backup folder, has the callback write its content, and syncs it to disk.
 func (f folder) write(name string, fill func(io.Writer) error) error {
 	file, err := f.create(name)
 	if err != nil {
@@ -155,7 +155,7 @@ func (f folder) write(name string, fill func(io.Writer) error) error {
 	return errors.Join(fill(file), file.Sync(), file.Close())
 }
 
-// entries returns an iterator over the messages in the file name.
+// entries returns an iterator over the messages in the named file of the backup folder.
 func (f folder) entries(ctx context.Context, name string) streamfile.Entries {
 	return func(visit func(streamfile.Entry) error) error {
 		file, err := os.Open(f.path(name))
@@ -173,7 +173,7 @@ type interruptible struct {
 	io.Reader
 }
 
-// Read implements [io.Reader].
+// Read fails once the context has ended, and otherwise reads from the underlying reader.
 func (r interruptible) Read(p []byte) (int, error) {
 	if err := context.Cause(r.ctx); err != nil {
 		return 0, err
@@ -266,7 +266,7 @@ func Verify(ctx context.Context, dir string) (*Verified, error) {
 	return b, nil
 }
 
-// verifyFile checks the file name against the first line of sums, and returns the remaining lines.
+// verifyFile checks the named file against the first line of the given checksum list, and returns the remaining lines.
 func (f folder) verifyFile(ctx context.Context, name string, sums []byte) ([]byte, error) {
 	line, err := f.checksumLine(ctx, name)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -12,7 +12,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/member/backuphold"
 )
 
-// hold is a backup's active request that queue leaders postpone the removal of messages; see package backuphold.
+// hold represents a running backup's request to the queues' leaders to postpone deleting messages, so that the backup
+// can copy them. See package backuphold.
 type hold struct {
 	began time.Time
 	stop  context.CancelFunc
@@ -20,8 +21,9 @@ type hold struct {
 	err   error // the result of the latest renewal; read it only after release
 }
 
-// requestHold asks the leaders to postpone removals, by writing a record to the bucket. It renews the record until
-// release is called or ctx ends. A failed write does not stop the backup, because a round can be exact without a hold.
+// requestHold asks the queues' leaders to postpone deleting messages, by writing a record to the coordination bucket.
+// It renews the record until hold.release is called or ctx ends. A failed write does not stop the backup, because the
+// backup might still copy every message without the leaders' help.
 func (in *Installation) requestHold(ctx context.Context) *hold {
 	in.report("asking the agents to keep finished jobs for a moment")
 	subject := "$KV." + in.names.Bucket() + "." + backuphold.Prefix + rand.Text()

@@ -51,8 +51,8 @@ func (in *Installation) adaptSettings(ctx context.Context, b *Verified, uploads 
 	return nil
 }
 
-// setFinalSizes raises max_bytes to its final value for each stream that was restored with a lower limit. The lower
-// limit left storage free for the uploads.
+// setFinalSizes raises max_bytes to its final value for each stream that was restored with a temporarily lower limit.
+// The limits were lowered to leave storage free for uploading the streams.
 func (in *Installation) setFinalSizes(ctx context.Context, uploads []*upload) error {
 	for _, u := range uploads {
 		if !u.undersized {

@@ -82,8 +82,9 @@ func (r *reconciler) saveQueue(ctx context.Context, queue *copier) error {
 	return err
 }
 
-// saveLatest writes a stream's file without the messages that later ones have superseded. It also omits the subjects
-// for which gone returns true; gone may be nil. For the bucket, it omits the records of running agents and backups.
+// saveLatest writes a stream's final backup file, and leaves out the messages that later ones have superseded. It also
+// leaves out the subjects for which the callback returns true. The callback can be nil. For the coordination bucket,
+// saveLatest leaves out the records that describe running agents and backups.
 func (r *reconciler) saveLatest(ctx context.Context, c *copier, gone func(subject string) bool) error {
 	if c.role == roleBucket {
 		gone = func(subject string) bool {
@@ -100,9 +101,12 @@ func (r *reconciler) saveLatest(ctx context.Context, c *copier, gone func(subjec
 	}))
 }
 
-// newestBySubject returns the newest sequence of each subject that was written after the first pass began. A delayed
-// job's due message also counts as the newest on the subject of its scheduled message. The result is empty unless the
-// stream keeps only the latest message per subject.
+// newestBySubject finds out which copied messages were superseded during the backup. It returns the newest sequence of
+// each subject that was written after the first pass of copying began. The result is empty unless the stream keeps only
+// the latest message per subject.
+//
+// A delayed job has one subject while it is scheduled, and another once it is due. Its due message counts as the newest
+// on both.
 func (r *reconciler) newestBySubject(ctx context.Context, c *copier) (map[string]uint64, error) {
 	newest := map[string]uint64{}
 	if c.Config.MaxMsgsPerSubject != 1 || c.Config.DiscardNewPerSubject || c.position == c.firstEnd {

@@ -29,9 +29,12 @@ const (
 	catchUpWait = 2 * time.Second
 )
 
-// Restore replaces the installation's streams with those in the backup b. It changes nothing if an agent is running, if
-// NATS is known to refuse the streams, or if a stream holds jobs and replace is false. Streams that are not in the
-// backup stay unchanged.
+// Restore replaces the installation's streams with those in the backup b. Streams that are not in the backup stay
+// unchanged. Restore changes nothing in these cases:
+//
+//   - An agent is running.
+//   - NATS is known to refuse the streams.
+//   - An existing stream holds jobs, and the replace argument is false.
 func (in *Installation) Restore(ctx context.Context, b *Verified, replace bool) (Summary, error) {
 	uploads, obsolete, err := in.prepare(ctx, b, replace)
 	if err != nil {
@@ -143,9 +146,9 @@ func consumerLimit(account jetstream.AccountInfo) int {
 	return most
 }
 
-// continueAt makes the restored stream continue at the sequence next, if its role r needs that. Clients may still hold
-// sequences that were assigned after the backup, in receipts or as revisions, so those must not be reused. An in-memory
-// stream with messages skips at most memorySkip sequences.
+// continueAt makes the restored stream skip ahead to the given sequence, if a stream with the role r needs that.
+// Sequences that were assigned after the backup must not be reused, because clients might still hold them in publish
+// receipts or as record revisions. An in-memory stream that has messages skips at most memorySkip sequences.
 func (u *upload) continueAt(next uint64, r role) {
 	if next <= u.LastSeq+1 {
 		return
@@ -174,8 +177,8 @@ func (u *upload) canMoveIntoMemory() bool {
 	return u.Messages == 0 || !u.asBlocks && u.LastSeq-u.FirstSeq+1-u.Messages <= memorySkip
 }
 
-// storageOf returns the storage type that the configuration sets for queue. If that is not a configured queue, it
-// returns saved, the type in the backup.
+// storageOf returns the storage type that the configuration sets for the named queue. If the queue is not configured,
+// it returns the given type from the backup.
 func (in *Installation) storageOf(queue string, saved jetstream.StorageType) jetstream.StorageType {
 	i := slices.IndexFunc(in.config.Queues, func(q config.Queue) bool { return q.Name == queue })
 	switch {
@@ -196,8 +199,8 @@ func (b *Verified) restoredEnd(s stream) (last uint64, ok bool) {
 	return last, err == nil
 }
 
-// wasInterrupted reports whether an earlier restore may have been interrupted, which shows as a missing or partly
-// restored bucket. In that case no agent has led a queue since that restore began.
+// wasInterrupted reports whether an earlier restore might have been interrupted. The sign is a coordination bucket that
+// is missing or only partly restored. If so, no agent has led a queue since that restore began.
 func (b *Verified) wasInterrupted(existing []stream) bool {
 	return !slices.ContainsFunc(existing, func(s stream) bool {
 		last, restored := b.restoredEnd(s)
@@ -205,8 +208,9 @@ func (b *Verified) wasInterrupted(existing []stream) bool {
 	})
 }
 
-// streamsWithJobs returns the names of the existing streams that hold messages that the backup may lack. It ignores the
-// bucket, the journals, and the streams that an interrupted restore of this backup has left.
+// streamsWithJobs returns the names of the existing streams whose messages a restore might destroy, because the backup
+// might lack them. It ignores the coordination bucket and the journals. It also ignores streams that are left over from
+// an interrupted restore of this backup.
 func (b *Verified) streamsWithJobs(existing []stream, interrupted bool) (held []string) {
 	for _, s := range existing {
 		last, restored := b.restoredEnd(s)
@@ -271,9 +275,9 @@ func (in *Installation) overwrite(ctx context.Context, uploads []*upload, obsole
 	return in.confirmReplicas(ctx, uploads)
 }
 
-// confirmReplicas pauses, and then waits again until the replicas of all restored streams have caught up. The first
-// wait can end too early, because a stream's leader reports a replica as current until that replica has asked for the
-// messages.
+// confirmReplicas checks a second time, after a pause, that the replicas of all restored streams have caught up. The
+// check after each upload can pass too early, because a stream's leader reports a replica as current until that replica
+// has asked for the missing messages.
 func (in *Installation) confirmReplicas(ctx context.Context, uploads []*upload) error {
 	replicated := slices.DeleteFunc(slices.Clone(uploads), func(u *upload) bool { return u.Config.Replicas == 1 })
 	if len(replicated) == 0 {

@@ -60,8 +60,9 @@ func (r *rounds) isCopying(stream string) bool {
 	return slices.ContainsFunc(r.all, func(c *copier) bool { return c.name == stream })
 }
 
-// copy runs the rounds, copies the histories, and closes the files. It returns the names of the streams in which the
-// last round missed messages.
+// copy copies all streams into their files, and closes the files. It repeats rounds of copying to catch up with running
+// agents, and copies the job histories last. It returns the names of the streams in which the last round missed
+// messages.
 func (r *rounds) copy(ctx context.Context) (inexact []string, err error) {
 	inexact, err = r.repeatUntilExact(ctx)
 	r.hold.release()
@@ -79,9 +80,10 @@ func (r *rounds) copy(ctx context.Context) (inexact []string, err error) {
 	return inexact, err
 }
 
-// repeatUntilExact runs rounds until one misses no message. Once the rounds are short or stop getting shorter, it asks
-// the leaders to postpone removals. If that does not help either, it gives up and returns the streams with missed
-// messages.
+// repeatUntilExact repeats rounds of copying until one round misses no message. A round misses the messages that are
+// deleted before it reads them. So once the rounds are short or stop getting shorter, repeatUntilExact asks the queues'
+// leaders to postpone deletions. If that does not help either, it gives up and returns the names of the streams with
+// missed messages.
 func (r *rounds) repeatUntilExact(ctx context.Context) (inexact []string, err error) {
 	var previous time.Duration
 	for round, held := 1, 0; ; round++ {
@@ -111,8 +113,9 @@ func (r *rounds) repeatUntilExact(ctx context.Context) (inexact []string, err er
 	}
 }
 
-// runRound copies the new messages of every stream except the histories. It returns the streams in which it missed
-// messages, or else those that were created meanwhile. An empty result means that the round was exact.
+// runRound copies the new messages of every stream except the job histories. It returns the names of the streams in
+// which it missed messages. If it missed none, it returns the names of any streams that were created during the round.
+// An empty result therefore means that the copy is complete.
 func (r *rounds) runRound(ctx context.Context) (inexact []string, err error) {
 	for _, roles := range stages {
 		if err := r.copyRoles(ctx, roles); err != nil {

@@ -15,12 +15,12 @@ type settings struct {
 	fields                 map[string]json.RawMessage
 }
 
-// UnmarshalJSON implements [json.Unmarshaler].
+// UnmarshalJSON decodes a stream's configuration into the typed struct, and also keeps all of its raw fields.
 func (s *settings) UnmarshalJSON(data []byte) error {
 	return errors.Join(json.Unmarshal(data, &s.StreamConfig), json.Unmarshal(data, &s.fields))
 }
 
-// MarshalJSON implements [json.Marshaler].
+// MarshalJSON encodes the raw fields, so the result includes those that this version does not know.
 func (s settings) MarshalJSON() ([]byte, error) { return json.Marshal(s.fields) }
 
 func (s settings) set(field string, value any) {
@@ -36,8 +36,8 @@ func (s settings) setMetadata(key, value string) {
 	s.set("metadata", metadata)
 }
 
-// adopt replaces the configuration with c, the result of [streams.Streams.PlanRestore]. It also updates the JSON fields
-// that the plan can change.
+// adopt replaces the stream's configuration with c, which comes from [streams.Streams.PlanRestore]. It also updates the
+// raw JSON copy of each field that PlanRestore can change.
 func (s *settings) adopt(c jetstream.StreamConfig) {
 	s.StreamConfig = c
 	for field, value := range map[string]any{ // order does not matter: the fields are independent
@@ -57,9 +57,10 @@ func (s settings) minSize(c *contents) int64 {
 	return bytes
 }
 
-// raiseLimits raises each stream limit that the copied messages c exceed. A copy is made over a period of time, so it
-// can hold more than the stream ever did, and a restore would then silently drop the oldest messages. The next setup
-// lowers the limits again without dropping any.
+// raiseLimits raises the stream's size limits where necessary, so that all copied messages fit; c describes those
+// messages. Copying takes time, so the copy can hold more than the stream ever did at one moment. With the original
+// limits, a restore would silently drop the oldest messages. The next setup of the stream lowers the limits again
+// without dropping any.
 func (s settings) raiseLimits(c *contents) {
 	if bytes := s.minSize(c); s.MaxBytes > 0 && bytes > s.MaxBytes {
 		s.set("max_bytes", bytes)

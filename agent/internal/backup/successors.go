@@ -19,19 +19,20 @@ func (c *copier) supersedesItself() bool {
 	return c.role == roleBucket || c.role == roleSchedules || c.role == roleDelayed
 }
 
-// mustBeGapless reports whether a missed message in this stream makes a round inexact. That is not so for a history,
-// which only records past jobs, or for a stream that Fairlead does not know.
+// mustBeGapless reports whether the backup must count as incomplete if it misses a message of this stream. It returns
+// false for a job history, which only records past jobs, and for a stream that Fairlead does not know.
 func (c *copier) mustBeGapless() bool {
 	return c.role != roleHistory && (c.role != roleOther || c.name == c.in.names.EventStream())
 }
 
-// findSuccessors reads the stream to its very end after a pass has found gaps. It then subtracts from c.missed the
-// messages that were only superseded by newer ones.
+// findSuccessors checks whether the messages that the copier missed were merely replaced by newer ones, and subtracts
+// those from c.missed. To do so, it copies the stream to its very end.
 //
-// At the end of the stream, each subject's newest message lies at or before the position. That message was not
-// superseded when the copier passed it, so it was copied. This explains every gap in the bucket and in the schedules. A
-// delayed job may instead have moved to its queue. So in that stream, a gap is explained only by a due message whose
-// scheduled message was never seen.
+// Once the copier is at the end, it has passed the newest message of every subject. Nothing had replaced that message,
+// so it was copied. This accounts for every gap in the coordination bucket and in the stream of schedules.
+//
+// In the stream of delayed jobs, a missing job might instead have moved to its queue. There, a gap is accounted for
+// only if the copier saw a job's "due" message without the "scheduled" message that it replaced.
 func (c *copier) findSuccessors(ctx context.Context) error {
 	for began, drained := time.Now(), false; !drained; {
 		if time.Since(began) > retryTimeout {
@@ -62,15 +63,16 @@ func (c *copier) findSuccessors(ctx context.Context) error {
 	return nil
 }
 
-// dueMatcher pairs the two messages of a delayed job: the scheduled message, and the due message that replaces it. A
-// due message without a partner explains one gap in the stream.
+// dueMatcher counts the gaps in the copy of a stream of delayed jobs that are harmless. Each delayed job is first
+// stored as a "scheduled" message, which a "due" message later replaces. If only the due message was copied, the missed
+// scheduled message accounts for one gap.
 type dueMatcher struct {
 	scheduled map[string]bool // the handles of copied jobs that are not due yet
 	unmatched uint64          // due messages in this pass whose scheduled message was missed
 }
 
-// record processes m, the next message in the stream of delayed jobs. It ignores jobs with a long delay, so that memory
-// use depends on the traffic and not on the backlog.
+// record matches the next copied message of a delayed job with the job's earlier message, or remembers it for a later
+// match. It ignores jobs with a long delay, so that memory use depends on the traffic and not on the backlog.
 func (d *dueMatcher) record(prefix string, m *wire.Stored) {
 	job, ok := names.ParseDelayed(strings.TrimPrefix(m.Subject, prefix))
 	published, err := time.Parse(time.RFC3339Nano, m.Header.Get(headers.Published))

@@ -113,7 +113,7 @@ type chunkWriter struct {
 	begun   bool // the server has confirmed a chunk
 }
 
-// Write implements [io.Writer].
+// Write splits p into chunks and sends them to the server, one at a time.
 func (w *chunkWriter) Write(p []byte) (n int, err error) {
 	for chunk := range slices.Chunk(p, w.size) {
 		if err := w.send(chunk); err != nil {

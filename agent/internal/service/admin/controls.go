@@ -11,14 +11,15 @@ import (
 	"github.com/fairlead/fairlead/fairshare"
 )
 
-// Pause stops deliveries for tenant key, or for the whole queue if key is nil. The pause applies to all agents.
+// Pause stops deliveries for the given tenant, or for the whole queue if key is nil. The pause applies to all agents.
 func (svc *Service) Pause(ctx context.Context, queue string, key *string) (*api.Paused, error) {
 	said, err := svc.node.Controls.Set(ctx, controls.Pause(queue, key), 0)
 	return &api.Paused{Queue: queue, Key: key, Paused: true, Said: said}, apierror.Control(err)
 }
 
-// Resume ends the pause and any snooze of tenant key, or of the whole queue if key is nil. If only the snooze cannot be
-// ended, the call succeeds and the result has a note.
+// Resume restarts deliveries for the given tenant, or for the whole queue if key is nil. It ends both an operator's
+// pause and any snooze that an app has requested. If the pause ends but the snooze cannot be ended, the call still
+// succeeds, and the result has a note.
 func (svc *Service) Resume(ctx context.Context, queue string, key *string) (*api.Paused, error) {
 	if err := svc.node.Controls.Unset(ctx, controls.Pause(queue, key)); err != nil {
 		return nil, apierror.Control(err)
@@ -63,8 +64,8 @@ func (svc *Service) SetWeight(ctx context.Context, queue, key string, w fairshar
 	return svc.Weight(ctx, queue, key)
 }
 
-// Purge removes the waiting jobs of tenant key, or of all tenants if key is nil. most limits the number of jobs, and
-// until is the highest sequence to remove. For both, 0 means no limit.
+// Purge removes the waiting jobs of the given tenant, or of all tenants if key is nil. The argument "most" limits the
+// number of jobs, and "until" is the highest sequence to remove. For both, 0 means no limit.
 func (svc *Service) Purge(ctx context.Context, queue string, key *string, most int, until uint64) (*api.Purged, error) {
 	ctx, lost := leadercall.TrackLostAnswers(ctx)
 	done, err := svc.purge(ctx, queue, leader.Purge{Key: key, Most: most, Until: until})

@@ -36,7 +36,8 @@ func (svc *Service) DeadLetter(ctx context.Context, queue string, seq uint64) (*
 	return svc.deadLetters(queue).Get(ctx, seq)
 }
 
-// RetryDead puts the dead letters that r selects back into their queue. level, if not nil, sets their priority level.
+// RetryDead puts the dead letters that r selects back into their queue. If the level argument is not nil, it sets their
+// priority level.
 func (svc *Service) RetryDead(ctx context.Context, queue string, r api.DeadRetry, level *int) (*api.DeadRetried, error) {
 	return svc.deadLetters(queue).Retry(ctx, r, level)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/service/node/leadercall"
 )
 
-// Delayed lists a queue's delayed jobs, the earliest due first. most limits the length of the list.
+// Delayed lists up to the given number of a queue's delayed jobs, in the order in which they become due.
 func (svc *Service) Delayed(ctx context.Context, queue string, most int) (*api.DelayedList, error) {
 	def, _ := svc.node.Group.Definition(queue)
 	list, err := svc.node.Client.Delays.List(ctx, def, most)

@@ -31,9 +31,9 @@ const (
 var errAgentTooOldToErase = &api.Error{Code: api.CodeBroker,
 	Message: "one of the queue's agents runs an older version of Fairlead, which cannot erase the tenant's history: finish the upgrade"}
 
-// Erase removes all data of tenant key from the named queue: schedules, jobs, history, dead letters and settings. Every
-// step is idempotent, so a failed call can be repeated. The settings are removed last, so that the jobs of a paused
-// tenant never start.
+// Erase removes all of a tenant's data from the named queue: schedules, jobs, history, dead letters and settings. Every
+// step is idempotent, so a failed call can be repeated. The settings include any pause, and are removed last, so that
+// the jobs of a paused tenant never start.
 func (svc *Service) Erase(ctx context.Context, name, key string) (*api.Erased, error) {
 	switch fleet, err := svc.node.AskAboutTenant(ctx, name, leader.Tenant{Erasing: &key}); {
 	case err != nil: // this includes an older leader, which could erase only part of the data
@@ -88,8 +88,8 @@ func (svc *Service) Erase(ctx context.Context, name, key string) (*api.Erased, e
 	return done, nil
 }
 
-// eraseSchedules deletes the schedules of tenant done.Key, and records their number in done. After it succeeds, those
-// schedules publish no more jobs.
+// eraseSchedules deletes the schedules of the tenant that the result (done) names, and records their number in that
+// result. After it succeeds, those schedules publish no more jobs.
 func (svc *Service) eraseSchedules(ctx context.Context, done *api.Erased) (err error) {
 	store := svc.node.Client.Schedules(done.Queue)
 	done.Schedules, err = store.Erase(ctx, done.Key)
@@ -101,8 +101,9 @@ func (svc *Service) eraseSchedules(ctx context.Context, done *api.Erased) (err e
 	return svc.awaitTicks(ctx, done.Queue, done.Key)
 }
 
-// awaitTicks waits until the leader has finished all publishes that the tenant's schedules began before they were
-// deleted. Those publishes can block while the queue is full. It fails if there is no progress for tickStallTimeout.
+// awaitTicks waits for any jobs that a tenant's deleted schedules were still publishing, until the queue's leader has
+// finished those publishes. They can block while the queue is full. awaitTicks fails if there is no progress for
+// tickStallTimeout.
 func (svc *Service) awaitTicks(ctx context.Context, name, key string) error {
 	fewest, lastProgress := math.MaxInt, time.Now()
 	for ; time.Since(lastProgress) < tickStallTimeout; time.Sleep(erasePollInterval) {
@@ -117,8 +118,8 @@ func (svc *Service) awaitTicks(ctx context.Context, name, key string) error {
 	return &api.Error{Code: api.CodeBroker, Message: "the tenant's schedules are deleted, but some of their jobs are still waiting to be stored"}
 }
 
-// eraseQueued cancels the waiting and running jobs of tenant done.Key, and adds their numbers to done. It returns the
-// highest sequence that the cancellation covered.
+// eraseQueued cancels the waiting and running jobs of the tenant that the result (done) names, and adds their counts to
+// that result. It returns the highest sequence that the cancellation covered.
 func (svc *Service) eraseQueued(ctx context.Context, done *api.Erased) (until uint64, err error) {
 	cancelled, err := svc.purge(ctx, done.Queue, leader.Purge{Key: &done.Key, Cancel: true})
 	done.Waiting += cancelled.Removed
@@ -126,8 +127,9 @@ func (svc *Service) eraseQueued(ctx context.Context, done *api.Erased) (until ui
 	return cancelled.Until, err
 }
 
-// eraseDelayed cancels the delayed jobs of tenant done.Key, and adds their number to done. It returns how many stored
-// jobs the leader has yet to overwrite.
+// eraseDelayed cancels the delayed jobs of the tenant that the result (done) names, and adds their count to that
+// result. The queue's leader then overwrites the stored jobs to destroy their data. eraseDelayed returns how many jobs
+// are still to be overwritten.
 func (svc *Service) eraseDelayed(ctx context.Context, def config.Queue, done *api.Erased) (overwriting uint64, err error) {
 	stored, err := wire.Roughly(svc.node.Client.Delays.CountOf(ctx, def.Name, done.Key))
 	if err != nil {
@@ -153,9 +155,9 @@ func (svc *Service) eraseDelayed(ctx context.Context, def config.Queue, done *ap
 	return stored, nil
 }
 
-// awaitOverwrites waits until the leader has overwritten a tenant's delayed jobs, because lists show them until then.
-// stored is their initial number. It returns nil once the count stops falling, since jobs that are published in the
-// meantime remain.
+// awaitOverwrites waits until the queue's leader has overwritten an erased tenant's delayed jobs in storage, because
+// lists show the jobs until then. The last argument is the initial number of those jobs. The wait also ends without an
+// error if the number stops falling, since jobs that are published in the meantime are not erased.
 func (svc *Service) awaitOverwrites(ctx context.Context, name, key string, stored uint64) error {
 	for lastProgress := time.Now(); stored > 0 && time.Since(lastProgress) < overwriteStallTimeout; {
 		left, err := wire.Roughly(svc.node.Client.Delays.CountOf(ctx, name, key))
@@ -170,8 +172,8 @@ func (svc *Service) awaitOverwrites(ctx context.Context, name, key string, store
 	return nil
 }
 
-// eraseDead deletes the dead letters of tenant done.Key, and adds their number to done. It also overwrites them in
-// storage, unless there are too many or NATS does not permit it.
+// eraseDead deletes the dead letters of the tenant that the result (done) names, and adds their count to that result.
+// It also overwrites them in storage, unless there are too many or NATS does not permit it.
 func (svc *Service) eraseDead(ctx context.Context, def config.Queue, done *api.Erased) error {
 	stored, err := wire.Roughly(svc.node.Client.Dead.CountOf(ctx, def.Name, done.Key))
 	if err == nil && stored > 0 && stored <= maxOverwritesPerErase {

@@ -13,7 +13,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Job returns the job with sequence seq. If the job is unfinished, it first waits up to wait for the job to end.
+// Job returns the job with the given sequence number. If the job is unfinished, it first waits up to the given duration
+// for the job to end.
 func (svc *Service) Job(ctx context.Context, queue string, seq uint64, wait time.Duration) (*api.Job, error) {
 	def, _ := svc.node.Definition(queue)
 	return svc.node.Client.Jobs.Job(ctx, def, seq, wait)
@@ -25,8 +26,8 @@ func (svc *Service) Jobs(ctx context.Context, queue string, q api.JobQuery) (*ap
 	return svc.node.Client.Jobs.Jobs(ctx, def, q)
 }
 
-// FollowJob is the non-blocking form of [Service.Job] for the job that w identifies. It calls done once with the
-// result.
+// FollowJob waits up to the given duration for the job that w identifies to end, like [Service.Job], but does not
+// block. It passes the result to the callback, once.
 func (svc *Service) FollowJob(ctx context.Context, def *config.Queue, w *api.JobWait, wait time.Duration, done func(*api.Job, error)) {
 	svc.node.Client.Jobs.Follow(ctx, def, w, wait, done)
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Plan returns the plan that applies to tenant key in the named queue. An operator's assignment takes precedence.
-// Without one, Plan asks the queue's leader.
+// Plan returns the plan (a named set of limits) that applies to a tenant in the named queue. A plan that an operator
+// has assigned takes precedence. If there is none, Plan asks the queue's leader.
 func (svc *Service) Plan(ctx context.Context, name, key string) (*api.KeyPlan, error) {
 	def, _ := svc.node.Group.Definition(name)
 	p, c := &api.KeyPlan{Queue: name, Key: key}, svc.node.AssignedPlan(name, key)
@@ -34,8 +34,8 @@ func (svc *Service) Plan(ctx context.Context, name, key string) (*api.KeyPlan, e
 	return p, nil
 }
 
-// SetPlan assigns a plan to tenant key in the named queue, and returns the plan that now applies. An empty plan removes
-// the assignment.
+// SetPlan assigns a plan (a named set of limits) to a tenant in the named queue, and returns the plan that now applies.
+// An empty plan removes the assignment.
 func (svc *Service) SetPlan(ctx context.Context, name, key, plan string) (*api.KeyPlan, error) {
 	var err error
 	if plan != "" {
@@ -50,7 +50,7 @@ func (svc *Service) SetPlan(ctx context.Context, name, key, plan string) (*api.K
 	return svc.Plan(ctx, name, key)
 }
 
-// Tenant returns the job counts, limits and budgets of tenant key in the named queue.
+// Tenant returns a tenant's job counts and limits in the named queue, and how much of its rate and cost limits is left.
 func (svc *Service) Tenant(ctx context.Context, name, key string) (*api.Tenant, error) {
 	def, _ := svc.node.Definition(name)
 	t := &api.Tenant{Queue: name}

@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// Broker converts a general broker error, such as a lost connection, into an [api.Error]. It returns nil and existing
-// API errors unchanged.
+// Broker converts a general broker error, such as a lost connection, into an [api.Error]. If err is nil or already an
+// API error, it is returned unchanged.
 func Broker(err error) error {
 	var e *api.Error
 	var refused *wire.RefusedError

@@ -32,8 +32,8 @@ func bucketFull(why string) error {
 	return &api.Error{Code: api.CodeBroker, Reason: "bucket_full", Message: why + ": raise coordination.max_bytes, or unset plans and weights that are not needed"}
 }
 
-// Purge converts the error that interrupted a purge into an API error. The message includes removed, the number of jobs
-// that were removed before the error.
+// Purge converts the error that interrupted a purge into an API error. The message says how many jobs were removed
+// before the error.
 func Purge(err error, removed int) error {
 	var e *api.Error
 	if errors.Is(err, wire.ErrOutcomeUnknown) {

@@ -70,8 +70,9 @@ func (sc *Scheduler) Schedule(ctx context.Context, def *config.Queue, ref timeta
 	return &shown, nil
 }
 
-// DeleteSchedule deletes a schedule that was set through the API, and returns an error for a configured one. It checks
-// the configuration last, because a stored schedule may predate a configured schedule with the same name.
+// DeleteSchedule deletes a schedule that was set through the API. It returns an error for a schedule that only the
+// configuration file defines. It tries the deletion first, because the API might have stored a schedule before one with
+// the same name was added to the configuration.
 func (sc *Scheduler) DeleteSchedule(ctx context.Context, def *config.Queue, ref timetable.Ref) error {
 	found, err := sc.node.Client.Schedules(def.Name).Delete(ctx, ref)
 	if found || err != nil {
@@ -153,8 +154,8 @@ func parseScheduleCursor(cursor string) (listPosition, error) {
 	return listPosition{timetable.Ref{Name: parts[1], Key: parts[2]}, parts[0]}, nil
 }
 
-// describeSchedule converts a schedule to its API form, without the payload. from says whether it comes from the
-// configuration or the API.
+// describeSchedule converts a schedule to its API form, without the payload. The last argument says where the schedule
+// was defined: in the configuration or through the API.
 func describeSchedule(def *config.Queue, s *recurring.Schedule, from string) api.Schedule {
 	shown := api.Schedule{
 		Queue: def.Name, Name: s.Name, Key: s.Key, From: from, Cron: s.Times.Cron, Timezone: s.Times.Timezone, Kind: s.Header.Get(api.HeaderKind),

@@ -18,8 +18,9 @@ import (
 // every agent receives them.
 const summaryInterval = 2 * time.Second
 
-// WatchProgress subscribes to the bucket records that say when each configured schedule last ran. In a large fleet, an
-// agent receives only the records that it subscribes to, and a new leader with stale records would publish jobs again.
+// WatchProgress subscribes to the records in the coordination bucket that say when each configured schedule last ran.
+// When there are many agents, each receives only the records that it subscribes to. Without this subscription, an agent
+// that becomes a queue's leader could have stale records, and would publish the same scheduled jobs again.
 func (sc *Scheduler) WatchProgress() {
 	sc.node.Client.Bucket().Subscribe(recurring.FileRecordPrefix, func(bucket.Entry) {})
 }
@@ -44,9 +45,9 @@ func (sc *Scheduler) RunSchedules(queue string, ledDefinition func() (config.Que
 	}
 }
 
-// scheduleReporter returns a callback that records the state of the schedules in store for the status. The callback
-// remembers read errors locally. On the leader, it also writes the schedule counts for all agents, at most once per
-// summaryInterval.
+// scheduleReporter returns a callback that makes the state of a queue's stored schedules available to status requests.
+// The callback remembers read errors in this agent. If this agent leads the queue, the callback also stores the numbers
+// of schedules for all agents to read, at most once per summaryInterval.
 func (sc *Scheduler) scheduleReporter(store *recurring.Store) func(context.Context, recurring.State) {
 	var written time.Time
 	return func(ctx context.Context, s recurring.State) {
@@ -68,12 +69,12 @@ func (sc *Scheduler) scheduleReporter(store *recurring.Store) func(context.Conte
 // refusedTick wraps the error of a scheduled publish that the queue rejected, for example because it is full.
 type refusedTick struct{ error }
 
-// Is makes errors.Is true for [recurring.ErrRefused].
+// Is makes a refusedTick match [recurring.ErrRefused] in errors.Is.
 func (refusedTick) Is(target error) bool { return target == recurring.ErrRefused }
 
-// publishTick publishes the job for one run of schedule s, with the given id. It takes the same path as an app's
-// publish, but sends the schedule's plan to the leader separately, so that the plan counts from the time when the
-// schedule was set.
+// publishTick publishes the job for one run of schedule s, with the given id. It works like an app's publish, except
+// for the tenant's plan (a named set of limits). If the schedule names a plan, publishTick sends it to the queue's
+// leader separately. The choice of plan then dates from when the schedule was set, and not from this run.
 func (sc *Scheduler) publishTick(ctx context.Context, def *config.Queue, s *recurring.Schedule, id string) error {
 	p, err := socket.ParseStored(def, s.Header, s.Data)
 	if err == nil && p.Plan != "" {
@@ -89,7 +90,7 @@ func (sc *Scheduler) publishTick(ctx context.Context, def *config.Queue, s *recu
 	return err
 }
 
-// hasUnfinished reports whether tenant key has an unfinished job with the given id.
+// hasUnfinished reports whether the given tenant has an unfinished job with the given id.
 func (sc *Scheduler) hasUnfinished(ctx context.Context, def *config.Queue, key, id string) (bool, error) {
 	list, err := sc.node.Client.Jobs.Jobs(ctx, *def, api.JobQuery{ID: id, Key: &key})
 	if err != nil {

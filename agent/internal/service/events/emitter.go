@@ -41,8 +41,9 @@ func (em *Emitter) Subscribers(topic string) []config.Queue {
 	return slices.DeleteFunc(em.node.Group.Definitions(), func(q config.Queue) bool { return !q.SubscribesTo(topic) })
 }
 
-// hasProposedSubscription reports whether this agent's configuration subscribes some queue to topic, while the
-// definition that the group uses does not.
+// hasProposedSubscription reports whether a subscription to the topic is configured but not yet in force. That is the
+// case if this agent's configuration subscribes a queue to the topic, but the queue's definition that all agents share
+// does not.
 func (em *Emitter) hasProposedSubscription(topic string) bool {
 	return slices.ContainsFunc(em.node.Settings().Queues, func(q config.Queue) bool {
 		if !q.SubscribesTo(topic) {

@@ -13,8 +13,8 @@ import (
 // measurementTimeout is the timeout for measuring how far one queue lags behind the event stream.
 const measurementTimeout = 10 * time.Second
 
-// WatchSubscriptions periodically measures how far each subscribing queue that this agent leads lags behind the event
-// stream. It blocks until the agent stops.
+// WatchSubscriptions periodically measures how far queues lag behind the events that they subscribe to. It covers only
+// the queues that this agent leads. It blocks until the agent stops.
 func (em *Emitter) WatchSubscriptions() {
 	meters, stream := map[string]*eventstream.Meter{}, em.node.Client.Events()
 	for pause := eventstream.Interval(0); ; {
@@ -42,9 +42,9 @@ func (em *Emitter) WatchSubscriptions() {
 	}
 }
 
-// ledSubscribers returns the subscribing queues that this agent leads, and each queue's position in the event stream.
-// It adds missing entries to meters, and deletes the entries of queues that it no longer leads or that no longer
-// subscribe.
+// ledSubscribers returns the queues that subscribe to events and are led by this agent, with each queue's position in
+// the event stream. It also updates the given map of lag meters. It adds a meter for each new queue, and deletes the
+// meter of a queue that no longer subscribes or has another leader.
 func (em *Emitter) ledSubscribers(meters map[string]*eventstream.Meter) (led []*config.Queue, positions []journal.SourcePosition) {
 	for def := range em.node.AllApplied() { // order does not matter: the queues are independent
 		position, ok := journal.SourcePosition{}, len(def.Subscribe) > 0

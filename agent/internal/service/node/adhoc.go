@@ -24,9 +24,12 @@ const (
 var ErrTooManyAdHoc = &api.Error{Code: api.CodeOverloaded, Message: fmt.Sprintf(
 	"this agent has reached its limit of %d different lists of queues. Use fewer lists, or define them as capsules in the configuration", MaxAdHoc)}
 
-// capsuleFor returns the capsule with the given name, and creates it if it is a missing ad hoc capsule. During a drain
-// it creates nothing, and returns nil, nil instead. stopped, if not nil, is a capsule that the caller found stopped;
-// capsuleFor then waits for its removal to finish.
+// capsuleFor returns the capsule (a named list of queues) that serves a pull. If the name is itself a list of queues
+// and no such capsule exists, it creates an ad hoc capsule. During a drain it creates nothing, and returns nil, nil
+// instead.
+//
+// If the caller has found that the capsule has stopped, it passes that capsule as the last argument. capsuleFor then
+// waits until the stopped capsule has been removed.
 func (n *Node) capsuleFor(name string, stopped *capsule.Capsule) (*capsule.Capsule, error) {
 	if c := n.Capsule(name); c != nil && c != stopped {
 		return c, nil
@@ -46,8 +49,9 @@ func (n *Node) capsuleFor(name string, stopped *capsule.Capsule) (*capsule.Capsu
 	return n.addAdHocLocked(queues), nil
 }
 
-// addAdHocLocked creates an ad hoc capsule for queues, and adds it to the roster. The capsule gets the definitions of
-// the queues that are already set up. The reconciler supplies the others later.
+// addAdHocLocked creates an ad hoc capsule, which serves pulls that list these queues instead of naming a configured
+// capsule. It registers the capsule with the node, and gives it the definitions of the queues that are already set up.
+// The reconciler supplies the other definitions later.
 func (n *Node) addAdHocLocked(queues []string) *capsule.Capsule {
 	configured, r := n.Settings().Capsules, n.Roster()
 	whole := adhoc.Capsule(configured, queues)
@@ -94,8 +98,8 @@ func (n *Node) evictAdHocLocked() bool {
 	return false
 }
 
-// unusedAdHoc returns the names of the ad hoc capsules that have been unused for at least idle, the least recently used
-// first.
+// unusedAdHoc returns the names of the ad hoc capsules that no worker has used for at least the given duration, the
+// least recently used first. An ad hoc capsule is created for pulls that name a list of queues.
 func (n *Node) unusedAdHoc(idle time.Duration) []string {
 	r, since := n.Roster(), map[string]time.Time{}
 	for _, part := range r.AdHoc() {
@@ -106,7 +110,8 @@ func (n *Node) unusedAdHoc(idle time.Duration) []string {
 	return slices.SortedFunc(maps.Keys(since), func(x, y string) int { return since[x].Compare(since[y]) })
 }
 
-// RemoveUnusedAdHoc removes the ad hoc capsules that have been unused for at least idle.
+// RemoveUnusedAdHoc removes the ad hoc capsules that no worker has used for at least the given duration. An ad hoc
+// capsule is created for pulls that name a list of queues.
 func (n *Node) RemoveUnusedAdHoc(idle time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -18,8 +18,9 @@ type backOffs struct {
 	reasons map[capsuleQueue]string // the result of BackOffReason, if any
 }
 
-// UpdateBackOff recomputes which capsules must back off from which queues, and tells the capsules about changes. A
-// capsule backs off while a capsule with a higher consumer priority, in any agent, serves the queue and has an app.
+// UpdateBackOff recomputes which capsules must leave a queue's jobs to another consumer, and tells the capsules about
+// changes. A capsule (a named list of queues) must back off while another capsule with a higher consumer priority
+// serves the queue and has a connected app. The other capsule can belong to any agent.
 func (n *Node) UpdateBackOff() {
 	n.backOff.mu.Lock()
 	defer n.backOff.mu.Unlock()
@@ -50,8 +51,9 @@ func (n *Node) forgetBackOff(capsule string) {
 	maps.DeleteFunc(n.backOff.reasons, func(key capsuleQueue, _ string) bool { return key.capsule == capsule })
 }
 
-// BackOffReason returns why capsule cc must not take jobs from queue, or "" if it may. The reason names the competing
-// capsule with the highest consumer priority above that of cc.
+// BackOffReason explains why the capsule cc must leave a queue's jobs to another capsule with a higher consumer
+// priority. The text names the competing capsule with the highest priority. It is "" if cc is free to take jobs from
+// the queue.
 func (n *Node) BackOffReason(cc config.Capsule, queue string) (reason string) {
 	if def, _ := n.Group.Definition(queue); def.SingleActiveConsumer {
 		return "" // the lease decides which capsule serves such a queue

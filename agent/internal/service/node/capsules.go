@@ -38,8 +38,9 @@ func (n *Node) Pull(ctx context.Context, name string, r capsule.Request) ([]*bro
 // Capsules returns the settings of the configured capsules, without the ad hoc ones.
 func (n *Node) Capsules() []config.Capsule { return n.Settings().Capsules }
 
-// newCapsule creates a capsule and connects its callbacks to the node. memberOf returns the member of each queue. The
-// capsule serves a queue only once it has received the queue's definition.
+// newCapsule creates a capsule, which fetches jobs for workers from a list of queues, and connects its callbacks to the
+// node. The memberOf function returns the handle through which the capsule reaches each queue's leader. The capsule
+// serves a queue only once it has received the queue's definition.
 func (n *Node) newCapsule(cc config.Capsule, memberOf func(queue string) *MemberHandle) *capsule.Capsule {
 	name, members := cc.Name, map[string]capsule.Seat{}
 	for _, q := range cc.Queues {

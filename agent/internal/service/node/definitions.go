@@ -16,11 +16,12 @@ const (
 	QueuePollInterval = 5 * time.Millisecond
 )
 
-// Definition returns the definition of a queue that the capsules currently use, which can briefly lag behind the
-// group's. Before the queue is set up, it returns the group's definition. It returns false for an unknown queue.
+// Definition returns the settings of a queue that this agent currently uses to deliver jobs. They can briefly lag
+// behind the settings that all agents have agreed on. Until the queue is set up, Definition returns the agreed
+// settings. It returns false for an unknown queue.
 //
-// Publishes and reads use this definition too, because a job with a priority level that the capsules do not know yet
-// would be served at the lowest level.
+// Publishes and reads use the same settings as deliveries. Otherwise a job could get a priority level that the
+// delivering code does not know yet, and would be served at the lowest level.
 func (n *Node) Definition(queue string) (config.Queue, bool) {
 	if applied, ok := n.Applied(queue); ok {
 		return *applied, true

@@ -11,9 +11,9 @@ import (
 // starts the count, so the next request can use the result.
 const countTimeout = 30 * time.Second
 
-// countDelayed returns the number of delayed jobs at each priority level of a queue. The leader calls it on behalf of
-// any agent. It returns nil if the count fails; the requesting agent then counts again in [Node.DelayedCounts], and can
-// report the error.
+// countDelayed returns the number of delayed jobs at each priority level of a queue. The queue's leader calls it to
+// answer a request from any agent. It returns nil if the count fails. The requesting agent then counts the jobs itself
+// in [Node.DelayedCounts], where it can report the error.
 func (n *Node) countDelayed(queue string) []uint64 {
 	def, _ := n.Definition(queue)
 	ctx, cancel := context.WithTimeout(n.Life, countTimeout)

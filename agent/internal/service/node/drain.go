@@ -31,8 +31,9 @@ func (n *Node) State() string {
 	return api.StateActive
 }
 
-// AwaitDrain blocks until no job is in flight, or until the configured drain timeout passes. It checks the capsules as
-// well as the delivery registry, because a job is registered shortly after its capsule has given it to a pull.
+// AwaitDrain blocks until no job is in flight, or until the configured drain timeout passes. It checks both the
+// delivery registry and the capsules, which fetch jobs for workers. The registry alone could miss a job, because it
+// learns of the job shortly after a capsule has given it to a worker's request.
 func (n *Node) AwaitDrain() {
 	const pollInterval = 5 * time.Millisecond
 	ctx, cancel := context.WithTimeout(context.Background(), n.Settings().Agent.DrainTimeout)

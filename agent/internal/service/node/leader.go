@@ -37,8 +37,8 @@ func (n *Node) AskAboutTenant(ctx context.Context, name string, t leader.Tenant)
 	return answer.Tenant, nil
 }
 
-// AssignedPlan returns the plan that an operator has assigned to tenant key in the named queue, or the zero value if
-// there is none.
+// AssignedPlan returns the plan (a named set of limits) that an operator has assigned to a tenant in the named queue,
+// or the zero value if there is none.
 func (n *Node) AssignedPlan(name, key string) controls.Control {
 	if c, set := n.Controls.Get(controls.Plan(name, key)); set {
 		return c

@@ -20,7 +20,8 @@ import (
 // definition.
 const Starting = "starting"
 
-// sharedByMembers is the state that all members of one agent share.
+// sharedByMembers is the state that all members of one agent share. A member is the part of the agent that talks to one
+// queue's leader.
 type sharedByMembers struct {
 	balance   agentwide.Balance
 	readAhead agentwide.ReadAhead
@@ -40,15 +41,17 @@ type MemberHandle struct {
 	advice   queue.Advice // the leader's latest advice, kept for capsules created later
 }
 
-// leave stops the member and releases its resources. If the member leads the queue, it hands the leadership over.
+// leave ends this agent's participation in the queue: it stops the member and releases its resources. If this agent
+// leads the queue, it hands the leadership over.
 func (s *MemberHandle) leave() {
 	s.Close()
 	s.delayedCounts.Wait()
 	s.world.Close()
 }
 
-// connectClientToMembers lets the broker client send requests to each queue's leader through this agent's members.
-// Whenever NATS becomes reachable, the client calls reconnected and notifies the members.
+// connectClientToMembers lets the broker client send requests to each queue's leader. The requests go through the
+// queue's member, which is the part of this agent that talks to that leader. Whenever NATS becomes reachable, the
+// client calls the given callback and notifies the members.
 func (n *Node) connectClientToMembers(reconnected func()) {
 	n.Client.Room = func(name string, r leader.Room, done func(*leader.Answer)) {
 		if !n.Member(name).Post(func(m *leader.Member) { m.Do(leader.Do{Room: &r}, done) }) {
@@ -66,8 +69,8 @@ func (n *Node) connectClientToMembers(reconnected func()) {
 	})
 }
 
-// newMember starts this agent's member of a queue. The member's callbacks can run immediately, before the member is in
-// the roster.
+// newMember starts a member, which is the part of this agent that talks to one queue's leader and can become the
+// leader. The member's callbacks can run immediately, before [Node.Member] can find it.
 func (n *Node) newMember(q config.Queue) (*MemberHandle, error) {
 	loop := loop.New()
 	inForce := func() config.Queue {
@@ -121,14 +124,16 @@ func (n *Node) newMember(q config.Queue) (*MemberHandle, error) {
 	return s, nil
 }
 
-// ForwardControls gives the operators' pauses and weights to this agent's member of a queue.
+// ForwardControls passes the pauses and weights that operators have set for a queue to the queue's member, which is the
+// part of this agent that talks to the leader or acts as the leader.
 func (n *Node) ForwardControls(name string) {
 	if s := n.Member(name); s != nil {
 		s.Post(func(m *leader.Member) { m.Control(n.Controls.Queue(name)) })
 	}
 }
 
-// forwardPlanChange tells this agent's member of the named queue that the plan assigned to tenant key has changed.
+// forwardPlanChange reports that an operator has changed a tenant's plan in the named queue. It notifies the queue's
+// member, which is the part of this agent that talks to the leader or acts as the leader.
 func (n *Node) forwardPlanChange(name, key string) {
 	if s := n.Member(name); s != nil {
 		s.Post(func(m *leader.Member) { m.Replan(key) })

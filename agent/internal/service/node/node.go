@@ -74,8 +74,9 @@ type Hooks struct {
 	DefinitionsChanged func()      // the group has adopted new queue definitions
 }
 
-// Join connects the node through client, and starts its member of each configured queue. The members do not lead until their queues are
-// set up; see [Starting]. started is the time at which the agent began to start. Call [Node.Leave] even if Join fails.
+// Join connects the node to NATS through the given client, and makes it take part in each configured queue. The node
+// does not lead a queue until that queue is set up; see [Starting]. The time argument says when the agent began to
+// start. Call [Node.Leave] even if Join fails.
 func (n *Node) Join(client *broker.Client, started time.Time, hooks Hooks) error {
 	cfg := n.Settings()
 	n.Started, n.Client = started, client

@@ -36,9 +36,9 @@ func (pub *Publisher) PublishAsync(queue string, p broker.Publication, done func
 	pub.node.Client.PublishUnder(def, p, func(r broker.Receipt, err error) { done(end(r, err)) })
 }
 
-// begin starts the tracing span of a publish, and returns the queue's definition. Call end once with the broker's
-// result. end notifies the capsules, finishes the span, updates the metrics, and returns the result with its error
-// converted to an API error.
+// begin starts the tracing span of a publish. It returns the queue's definition, and a function that the caller must
+// call once with the broker's result. That function announces the new job to this agent's workers, finishes the span
+// and updates the metrics. It returns the result, with any error converted to an API error.
 func (pub *Publisher) begin(queue string, p *broker.Publication) (def *config.Queue, end func(broker.Receipt, error) (broker.Receipt, error)) {
 	if applied, ok := pub.node.Applied(queue); ok {
 		def = applied
@@ -61,8 +61,9 @@ func (pub *Publisher) begin(queue string, p *broker.Publication) (def *config.Qu
 	}
 }
 
-// AnnounceStored tells the queue's member and capsules that a job was stored. It ignores failed, duplicate and delayed
-// publishes. Call it before answering the publisher, so that a pull that follows the publish finds the job.
+// AnnounceStored tells the parts of this agent that fetch a queue's jobs that a new job was stored. It ignores failed,
+// duplicate and delayed publishes. Call it before answering the publisher, so that a pull that follows the publish
+// finds the job.
 func (pub *Publisher) AnnounceStored(queue string, r broker.Receipt, err error) {
 	if err != nil || r.Duplicate || r.Delayed != "" {
 		return

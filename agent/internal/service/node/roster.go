@@ -11,7 +11,7 @@ import (
 // Roster returns an immutable snapshot of the agent's queue members and capsules.
 func (n *Node) Roster() *roster.Roster[*MemberHandle] { return n.roster.Load() }
 
-// Member returns this agent's member of a queue, or nil if the queue is unknown.
+// Member returns the part of this agent that talks to the named queue's leader, or nil if the queue is unknown.
 func (n *Node) Member(queue string) *MemberHandle { return n.Roster().Member(queue) }
 
 // Capsule returns the capsule with this name, or nil.
@@ -22,8 +22,8 @@ func (n *Node) Readers(queue string) iter.Seq2[*config.Capsule, *capsule.Capsule
 	return n.Roster().Readers(queue)
 }
 
-// GrowLocked creates the members and capsules of cfg that are not in the roster yet. After an error, the roster is
-// unchanged. Calls must not overlap.
+// GrowLocked creates the node's state for the queues and capsules in cfg that the node does not have yet. After an
+// error, the node's set of queues and capsules is unchanged. Calls must not overlap.
 func (n *Node) GrowLocked(cfg *config.Config) error {
 	next, err := n.Roster().Grow(cfg, roster.Factory[*MemberHandle]{NewMember: n.newMember, CloseMember: (*MemberHandle).leave, NewCapsule: n.newCapsule})
 	if err != nil {
@@ -33,8 +33,9 @@ func (n *Node) GrowLocked(cfg *config.Config) error {
 	return nil
 }
 
-// Reconfigure calls change with the node's lock held, so nothing else can add a queue or capsule, apply a definition,
-// or begin a drain. Other packages may call the methods that end in Locked only from change.
+// Reconfigure runs the given function with the node's lock held. While it runs, nothing else can add a queue or
+// capsule, apply a definition, or begin a drain. Other packages must call the methods whose names end in Locked only
+// from such a function.
 func (n *Node) Reconfigure(change func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

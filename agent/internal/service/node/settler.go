@@ -18,8 +18,8 @@ const maxOutputDepth = 1000
 // settler passes the results of deliveries to the leaders of their queues. It implements [delivery.Leaders].
 type settler struct{ node *Node }
 
-// settle sends list to the queue's leader, where list[i] is the settlement of messages[i]. All messages must belong to
-// one queue. done receives one status for each message.
+// settle sends the results of several jobs to their queue's leader; list[i] is the result of messages[i]. All jobs must
+// belong to one queue. The callback receives one status for each job.
 func (st settler) settle(messages []*broker.Message, list []queue.Settlement, done func([]api.Status)) {
 	s := st.node.Member(messages[0].Queue)
 	if s == nil {
@@ -38,8 +38,8 @@ func (st settler) settle(messages []*broker.Message, list []queue.Settlement, do
 
 func tokenOf(m *broker.Message) journal.Delivery { return journal.Delivery{Boot: m.Boot, Take: m.Take} }
 
-// boundOutput removes the job's output from settlement if the queue keeps no history, or the output is too large or too
-// deeply nested. The job is still acknowledged.
+// boundOutput drops a job's output from its ack if the output cannot be stored. That is the case if the queue keeps no
+// history, or if the output is too large or too deeply nested. The job is still acknowledged.
 func (st settler) boundOutput(m *broker.Message, settlement *queue.Settlement) {
 	def, _ := st.node.Definition(m.Queue)
 	size, server := int64(len(settlement.Output)), st.node.Client.MaxPayload()

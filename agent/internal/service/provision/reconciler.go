@@ -110,8 +110,8 @@ func (r *Reconciler) run() {
 	}
 }
 
-// checkStreams checks each queue's source streams and storage. It also retries pending stream updates, such as a lower
-// per-tenant limit that would have dropped messages.
+// checkStreams checks each queue's storage, and the streams from which the queue copies jobs. It also retries stream
+// updates that were postponed. For example, lowering a per-tenant limit is postponed while it would drop messages.
 func (r *Reconciler) checkStreams() {
 	ctx, cancel := context.WithTimeout(r.node.Life, 10*time.Second)
 	defer cancel()
@@ -125,8 +125,9 @@ func (r *Reconciler) checkStreams() {
 	}
 }
 
-// retry calls step until it succeeds, with exponential backoff, and tries again at once when NATS reconnects. It
-// returns false if the agent stops or fails first. what names the step in the log and the status.
+// retry calls the step function until it succeeds, with exponential backoff. It tries again at once when NATS
+// reconnects. It returns false if the agent stops or fails first. The first argument names the step in the log and in
+// the agent's status.
 func (r *Reconciler) retry(what string, step func(context.Context) error) bool {
 	const minBackoff, maxBackoff = 250 * time.Millisecond, 5 * time.Second
 	pause := minBackoff
@@ -159,8 +160,9 @@ func (r *Reconciler) retry(what string, step func(context.Context) error) bool {
 	}
 }
 
-// join creates or finds the coordination bucket, and joins the group of agents. If NATS is reachable but the group's
-// definitions cannot be determined, join still succeeds, and the agent uses its own configuration.
+// join creates or finds the coordination bucket, and joins the group of agents that share it. If NATS is reachable but
+// the agents' shared queue definitions cannot be determined, join still succeeds, and this agent uses its own
+// configuration.
 func (r *Reconciler) join(ctx context.Context) error {
 	if err := r.ensureBucket(ctx); err != nil {
 		return err
@@ -227,8 +229,9 @@ func (r *Reconciler) applyDefinitions(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// pendingDefinitions returns the definitions that still have to be applied, because they changed or their queue gained
-// a capsule. hashes maps each queue to the value to store in r.effective after that.
+// pendingDefinitions returns the queue definitions that still have to be applied, because they have changed or a new
+// capsule reads their queue. It also returns a hash for each queue. Store that hash in r.effective once the queue's
+// definition is applied.
 func (r *Reconciler) pendingDefinitions(defs []config.Queue) (due []config.Queue, hashes map[string]string) {
 	hashes = map[string]string{}
 	for _, def := range defs {

@@ -51,8 +51,9 @@ func setLeaseStatus(q *api.CapsuleQueue, s leases.Status) {
 	}
 }
 
-// idleReason returns a sentence that explains why a capsule is taking no jobs from queue q, or "" if nothing prevents
-// it. defined says whether the queue is set up, and noBucket whether the coordination bucket is missing.
+// idleReason returns a sentence that explains why a capsule (a named list of queues that workers serve) is taking no
+// jobs from queue q. It returns "" if nothing prevents the capsule from taking jobs. The two boolean arguments say
+// whether the queue is set up, and whether the coordination bucket is missing.
 func (rep *Reporter) idleReason(q *api.CapsuleQueue, st capsule.Status, defined, noBucket bool) string {
 	known := rep.node.Problems.Of(q.Name)
 	switch {

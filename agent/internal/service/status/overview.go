@@ -33,7 +33,7 @@ func (rep *Reporter) Oldest(ctx context.Context, queue, key string) (float64, er
 	return max(time.Since(found[0].EnqueuedAt), 0).Seconds(), nil
 }
 
-// Latest returns a queue's most recent dead letters, the newest first. most limits their number.
+// Latest returns up to the given number of a queue's most recent dead letters, the newest first.
 func (rep *Reporter) Latest(ctx context.Context, queue string, most int) ([]api.DeadLetter, error) {
 	list, err := rep.node.Client.Dead.Latest(ctx, queue, most)
 	return list, apierror.Broker(err)

@@ -48,7 +48,7 @@ func (rep *Reporter) summary(ctx context.Context, def config.Queue) api.QueueSum
 	return s
 }
 
-// Queue returns the full status of the named queue. keys is the maximum number of tenants to list.
+// Queue returns the full status of the named queue. The keys argument is the maximum number of tenants to list.
 func (rep *Reporter) Queue(ctx context.Context, name string, keys int) (*api.QueueStatus, error) {
 	def, _ := rep.node.Definition(name)
 	q, err := rep.queueStatus(ctx, def, keys)
@@ -76,16 +76,16 @@ func limits(def config.Queue) map[string]any {
 	}
 }
 
-// Peek returns waiting jobs without delivering them. most limits their number. priority and key, if not nil, select one
-// level and one tenant.
+// Peek returns up to the given number of waiting jobs, without delivering them. A non-nil priority selects one priority
+// level, and a non-nil key selects one tenant.
 func (rep *Reporter) Peek(ctx context.Context, queue string, most int, priority *int, key *string) (*api.PeekList, error) {
 	def, _ := rep.node.Group.Definition(queue)
 	found, err := rep.node.Peek(ctx, def, leader.Peek{Max: most, Level: priority, Key: key, Sure: true})
 	return &api.PeekList{Messages: found}, apierror.Broker(err)
 }
 
-// queueStatus asks a queue's leader for its job counts, and adds the counts of delayed jobs and dead letters. keys is
-// the maximum number of tenants to list.
+// queueStatus asks a queue's leader for its job counts, and adds the counts of delayed jobs and dead letters. The keys
+// argument is the maximum number of tenants to list.
 func (rep *Reporter) queueStatus(ctx context.Context, def config.Queue, keys int) (*api.QueueStatus, error) {
 	lasting := func(p api.Problem) bool { return time.Since(p.Since) > node.ProblemInterval }
 	if slices.ContainsFunc(rep.node.Problems.Of(def.Name), lasting) && rep.node.Member(def.Name).Position().Leader == "" {

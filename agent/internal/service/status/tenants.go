@@ -9,8 +9,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// WeightOf returns the fair-share weight of tenant key under the given plan, and its source. An operator's override
-// takes precedence, then the weight in the configuration, then the plan's weight. The default is 1.
+// WeightOf returns a tenant's fair-share weight under the given plan, and where that weight comes from. An operator's
+// override takes precedence, then the weight in the configuration, then the plan's weight. The default is 1.
 func (rep *Reporter) WeightOf(def config.Queue, key, plan string) api.KeyWeight {
 	w := api.KeyWeight{Queue: def.Name, Key: key, Weight: 1, From: api.WeightMessages, Plan: plan}
 	if c, set := rep.node.Controls.Get(controls.Weight(def.Name, key)); set {

@@ -20,8 +20,8 @@ import (
 // maxFailures is the number of failures after which a retry by filter stops, which limits the size of its response.
 const maxFailures = 1000
 
-// Retry puts the dead letters that request selects back into the queue, at the given priority level. If level is nil,
-// it uses the queue's level for retries, or else each job's original level.
+// Retry puts the selected dead letters back into the queue, at the given priority level. If the level is nil, it uses
+// the level that the queue configures for retries. If the queue configures none, each job keeps its original level.
 func (s *Service) Retry(ctx context.Context, request api.DeadRetry, level *int) (*api.DeadRetried, error) {
 	r := &retry{Service: s, level: level, reportJobs: !request.All, result: api.DeadRetried{Failed: []api.DeadFailed{}}}
 	if request.ID == "" && !request.All {
@@ -45,8 +45,8 @@ type retry struct {
 	result     api.DeadRetried
 }
 
-// bySequence retries the dead letters of the jobs seqs, and records the results in r. Once the queue is full or NATS is
-// down, it reports the remaining ones as failed without trying them.
+// bySequence retries the dead letters of the jobs with the given sequence numbers, and records the results in r. Once
+// the queue is full or NATS is down, it reports the remaining ones as failed without trying them.
 func (r *retry) bySequence(ctx context.Context, seqs []uint64) {
 	for i, seq := range seqs {
 		d, err := r.Broker.Dead.Get(ctx, r.Queue.Name, seq)
@@ -67,9 +67,9 @@ func (r *retry) bySequence(ctx context.Context, seqs []uint64) {
 	}
 }
 
-// byFilter retries the dead letters that request selects, in order, until the queue is full. If an error occurs after
-// some progress, it sets the result's Next cursor and returns nil. The caller then learns what was done, and its next
-// call reports the error.
+// byFilter retries the dead letters that match the request's filters, in order. It stops early if the queue is full. If
+// an error occurs after some progress, byFilter sets the result's Next cursor and returns nil. The caller then learns
+// what was done, and gets the error from its next call.
 func (r *retry) byFilter(ctx context.Context, request api.DeadRetry) error {
 	filter := deadletters.FilterOf(request.Query())
 	last, err := r.lastPosition(ctx, request)
@@ -95,11 +95,11 @@ func (r *retry) byFilter(ctx context.Context, request api.DeadRetry) error {
 	return nil
 }
 
-// lastPosition returns the stream position of the last dead letter that request may retry. Later dead letters are
-// skipped, because they may be jobs that were just retried and failed again.
+// lastPosition returns the stream position at which a retry of dead letters must stop. Dead letters after that position
+// are skipped, because they might be jobs that were just retried and have failed again.
 //
-// The result also respects request.DiedUntil, because a caller that continues the retry sends this position instead of
-// the time.
+// The position also excludes jobs that died after request.DiedUntil. That is necessary because a client that continues
+// the retry sends only the position, and not the time.
 func (r *retry) lastPosition(ctx context.Context, request api.DeadRetry) (uint64, error) {
 	if request.Until != 0 {
 		return request.Until, nil
@@ -153,8 +153,8 @@ func (r *retry) load(ctx context.Context, listed []*deadletters.Letter) ([]*dead
 	return letters, r.loadIDStatus(ctx, letters)
 }
 
-// loadIDStatus asks the leader whether newer jobs were published with the ids of the dead letters, and stores each
-// answer in the letter's Standing.
+// loadIDStatus asks the queue's leader whether a newer job has been published with the id of each dead letter. It
+// stores each answer in the letter's Standing field.
 func (r *retry) loadIDStatus(ctx context.Context, letters []*deadletters.Letter) error {
 	if !slices.ContainsFunc(letters, func(d *deadletters.Letter) bool { return d.ID != "" }) {
 		return nil

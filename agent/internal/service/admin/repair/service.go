@@ -72,9 +72,9 @@ func (s *Service) Drop(ctx context.Context, seq uint64) error {
 	return s.letterError(seq, s.Broker.Dead.Drop(ctx, s.Queue.Name, seq))
 }
 
-// find returns up to limit dead letters that match f, starting at stream position from. If f has an id, it uses the
-// leader's index. It scans the headers instead if the index is unavailable, or if so many letters have that id that a
-// scan is cheaper.
+// find returns dead letters that match the filter f. It starts at the given stream position, and returns no more than
+// the limit. If the filter has a job id, find uses the index of the queue's leader. It scans the stored headers instead
+// if the index is unavailable, or if so many letters have that id that a scan is cheaper.
 func (s *Service) find(ctx context.Context, f deadletters.Filter, from uint64, limit int) ([]*deadletters.Letter, error) {
 	var indexed *api.JobList
 	if f.ID != "" && s.Queue.DeadLetters.Enabled {
@@ -98,7 +98,8 @@ func (s *Service) find(ctx context.Context, f deadletters.Filter, from uint64, l
 	return page[:min(len(page), limit)], nil
 }
 
-// findUpTo is like find, but omits dead letters whose stream position is greater than last.
+// findUpTo is like Service.find, but also takes the last stream position to include, and omits the dead letters after
+// it.
 func (s *Service) findUpTo(ctx context.Context, f deadletters.Filter, from, last uint64, limit int) ([]*deadletters.Letter, error) {
 	page, err := s.find(ctx, f, from, limit)
 	return slices.DeleteFunc(page, func(d *deadletters.Letter) bool { return d.Position > last }), err

@@ -30,11 +30,12 @@ func (s *Service) Summary(ctx context.Context, q api.DeadQuery) (*api.DeadSummar
 	return t.summary(), nil
 }
 
-// tally counts dead letters by group, where a group has one job kind and one error pattern.
+// tally counts dead letters in groups. All letters in a group have the same job kind and the same error pattern.
 //
-// Errors often contain a name, so every dead letter may form its own group. To save memory, the tally keeps a group's
-// text only if the group is among the first limit groups, or has at least two letters. Other groups can never be
-// listed, because ties go to the group that was seen first.
+// Errors often contain a name, so there can be as many groups as dead letters. To save memory, the tally keeps a
+// group's text only if the summary could list the group. A summary lists only a limited number of the largest groups,
+// and a tie goes to the group that was seen first. So a group that appears after the limit is reached needs its text
+// only once it has two letters.
 type tally struct {
 	limit   int
 	groups  []*group // in the order in which they were seen
@@ -62,8 +63,8 @@ type groupText struct {
 	keys                []string
 }
 
-// membership is a set key that records that a group contains a dead letter of a tenant. tenant is the hash of the
-// tenant's key.
+// membership is a pair of a group of dead letters and a tenant that has a letter in that group. It is used as the key
+// of a set. The tenant is stored as the hash of its key.
 type membership struct {
 	group  deadletters.GroupID
 	tenant uint64

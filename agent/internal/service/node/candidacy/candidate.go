@@ -10,7 +10,8 @@ import (
 	"github.com/fairlead/fairlead/leases"
 )
 
-// Candidate competes for one queue's single active consumer lease on behalf of one capsule.
+// Candidate competes for a queue's consumer lease, which is the exclusive right to consume the queue. It acts for one
+// capsule (a named list of queues that workers serve).
 type Candidate struct {
 	revoke   func() int
 	queue    string
@@ -27,10 +28,12 @@ type Candidate struct {
 // Status returns the state of the lease, as this candidate sees it.
 func (c *Candidate) Status() leases.Status { return c.runner.Status() }
 
-// Idle tells the candidate that its capsule has no running job from the queue, so a pending lease handover can proceed.
+// Idle is called when the candidate's capsule has no running job from the queue. If the exclusive right to consume the
+// queue is being handed over, the handover can then proceed.
 func (c *Candidate) Idle() { c.runner.Tell((*leases.Machine).Idle) }
 
-// retire detaches the candidate from its capsule. Apps can still settle the jobs that they are running.
+// retire detaches the candidate from its capsule, so that the capsule no longer holds the queue's consumer lease. Apps
+// can still report the results of the jobs that they are running.
 func (c *Candidate) retire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

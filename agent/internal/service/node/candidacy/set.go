@@ -41,8 +41,9 @@ type Options struct {
 	Revoke func() int
 }
 
-// Set holds an agent's lease candidates. Each capsule has one candidate for each of its queues with a single active
-// consumer. A Set is safe for concurrent use.
+// Set holds all of an agent's candidates for consumer leases. A consumer lease is the exclusive right to consume a
+// queue that has a single active consumer. Each capsule (a named list of queues) has one candidate for each such queue.
+// A Set is safe for concurrent use.
 type Set struct {
 	o Options
 
@@ -74,8 +75,9 @@ func NewSet(o Options) *Set {
 // candidateID returns an id for a capsule's candidate that is unique across all agents.
 func candidateID(agent, capsule string) string { return agent + "/" + capsule }
 
-// Define creates a lease candidate for capsule cc if queue def has a single active consumer, and otherwise retires any
-// existing candidate. Call it before the capsule receives the definition.
+// Define applies a queue's definition to the capsule cc. If the queue has a single active consumer, Define makes the
+// capsule compete for that role by creating a candidate. Otherwise it removes any existing candidate. Call it before
+// the capsule receives the definition.
 func (s *Set) Define(def config.Queue, cc config.Capsule) {
 	key := capsuleQueue{cc.Name, def.Name}
 	s.mu.Lock()
@@ -140,7 +142,8 @@ func (s *Set) Find(capsule, queue string) *Candidate {
 	return s.candidates[capsuleQueue{capsule, queue}]
 }
 
-// Want records whether a capsule wants to hold a queue's lease, and tells its candidate if there is one.
+// Want records whether a capsule wants to be a queue's single active consumer. It passes this on to the capsule's
+// candidate for that queue, if there is one.
 func (s *Set) Want(capsule, queue string, want bool) {
 	key := capsuleQueue{capsule, queue}
 	s.mu.Lock()

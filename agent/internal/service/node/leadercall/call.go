@@ -27,7 +27,8 @@ var ErrCountUnknown = &api.Error{
 // Func sends one request to the leader of one queue, and waits for the answer.
 type Func func(context.Context, leader.Do) (*leader.Answer, error)
 
-// Ask calls send with request until a leader answers. ok is false if ctx ends or failoverTime passes first.
+// Ask sends a request through the given function, and retries until a queue's leader answers. It returns false if ctx
+// ends or failoverTime passes first.
 func Ask(ctx context.Context, send Func, request leader.Do) (_ *leader.Answer, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, failoverTime)
 	defer cancel()
@@ -49,8 +50,9 @@ func Ask(ctx context.Context, send Func, request leader.Do) (_ *leader.Answer, o
 
 type lostAnswerKey struct{}
 
-// TrackLostAnswers returns a derived context and a flag. When called with that context, [Ask] sets the flag if it loses
-// the answer to a request that the leader may have executed.
+// TrackLostAnswers lets the caller learn whether a retried request might have been executed more than once. It returns
+// a derived context and a flag. [Ask] sets the flag if it is called with that context and loses the answer to a request
+// that the leader might have executed.
 func TrackLostAnswers(ctx context.Context) (context.Context, *atomic.Bool) {
 	lost := new(atomic.Bool)
 	return context.WithValue(ctx, lostAnswerKey{}, lost), lost

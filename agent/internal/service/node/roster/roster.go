@@ -9,8 +9,9 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Roster is an immutable set of an agent's capsules and queue members. S is the type of a member handle. The zero value
-// is empty. A Roster is safe for concurrent use.
+// Roster is an immutable set of an agent's capsules and members. A capsule is a named list of queues that workers
+// serve. A member is the part of the agent that talks to one queue's leader, and S is its type. The zero value is
+// empty. A Roster is safe for concurrent use.
 type Roster[S capsule.Seat] struct {
 	members  map[string]S                // by queue
 	capsules map[string]*capsule.Capsule // by name
@@ -26,7 +27,8 @@ type Factory[S capsule.Seat] struct {
 	NewCapsule  func(config.Capsule, func(queue string) S) *capsule.Capsule
 }
 
-// Member returns the member handle of a queue, or the zero value if the queue is unknown.
+// Member returns the handle through which this agent talks to a queue's leader, or the zero value if the queue is
+// unknown.
 func (r *Roster[S]) Member(queue string) S { return r.members[queue] }
 
 // Members yields each queue's name and member handle, in no particular order.
@@ -41,8 +43,9 @@ func (r *Roster[S]) Capsules() iter.Seq[*capsule.Capsule] { return maps.Values(r
 // CapsuleCount returns the number of capsules, ad hoc ones included.
 func (r *Roster[S]) CapsuleCount() int { return len(r.capsules) }
 
-// AdHoc returns the settings of the ad hoc capsules. A capsule has one entry for each consumer priority among its
-// queues. The caller must not modify the result.
+// AdHoc returns the settings of the ad hoc capsules, which are created for pulls that name a list of queues. If a
+// capsule's queues have different consumer priorities, the capsule has one entry for each priority. The caller must not
+// modify the result.
 func (r *Roster[S]) AdHoc() []config.Capsule { return r.adHoc }
 
 // Readers yields the capsules that read a queue, with their settings. Only the name, queues and priority in those
@@ -59,7 +62,7 @@ func (r *Roster[S]) Readers(queue string) iter.Seq2[*config.Capsule, *capsule.Ca
 }
 
 // Grow returns a copy of r with the queues and capsules of cfg added, and updates the queue lists of the existing
-// capsules. If it fails, it closes the members that it created, and changes no capsule.
+// capsules. If it fails, it closes the per-queue handles (members) that it has created, and changes no capsule.
 func (r *Roster[S]) Grow(cfg *config.Config, f Factory[S]) (*Roster[S], error) {
 	next := &Roster[S]{members: map[string]S{}, capsules: map[string]*capsule.Capsule{}, adHoc: r.adHoc}
 	for _, q := range cfg.Queues {
@@ -88,8 +91,8 @@ func (r *Roster[S]) Grow(cfg *config.Config, f Factory[S]) (*Roster[S], error) {
 	return next, nil
 }
 
-// WithAdHoc returns a copy of r with the ad hoc capsule c added. parts holds the settings of c, one entry for each
-// consumer priority. configured lists the capsules in the configuration.
+// WithAdHoc returns a copy of r with the ad hoc capsule c added. The parts argument holds the settings of c, with one
+// entry for each consumer priority among its queues. The last argument lists the capsules in the configuration.
 func (r *Roster[S]) WithAdHoc(name string, c *capsule.Capsule, parts, configured []config.Capsule) *Roster[S] {
 	next := &Roster[S]{members: r.members, capsules: map[string]*capsule.Capsule{name: c}, adHoc: slices.Concat(r.adHoc, parts)}
 	maps.Copy(next.capsules, r.capsules)
@@ -97,7 +100,7 @@ func (r *Roster[S]) WithAdHoc(name string, c *capsule.Capsule, parts, configured
 	return next
 }
 
-// WithoutAdHoc returns a copy of r without the named ad hoc capsule. configured lists the capsules in the
+// WithoutAdHoc returns a copy of r without the named ad hoc capsule. The last argument lists the capsules in the
 // configuration.
 func (r *Roster[S]) WithoutAdHoc(name string, configured []config.Capsule) *Roster[S] {
 	next := &Roster[S]{members: r.members, capsules: maps.Clone(r.capsules)}

@@ -14,8 +14,9 @@ const (
 	adviceSeconds = 2
 )
 
-// Advice suggests fair_share when tenants wait behind each other in a queue without it, and otherwise returns "". The advice is not
-// a warning, because warnings raise an alert and the order of arrival may be intended.
+// Advice returns a text that suggests turning on fair_share, if the queue has it off and one tenant's backlog delays
+// other tenants. Otherwise it returns "". The text is not reported as a warning, because warnings raise an alert, and
+// the operator might want jobs to run in order of arrival.
 func Advice(def config.Queue, q *api.QueueStatus) string {
 	if def.FairShare.Enabled || def.SingleActiveConsumer {
 		return ""
