@@ -15,12 +15,13 @@ import (
 // name.
 const MaxName = 2048
 
-// IsName reports whether name is the name of an ad hoc capsule, such as "queues:mail,reports". A configured capsule never
-// has such a name.
+// IsName reports whether the name has the form of an ad hoc capsule's name, such as "queues:mail,reports". A capsule is
+// a list of queues that a worker serves, and an ad hoc capsule is not defined in the configuration. A configured
+// capsule never has such a name.
 func IsName(name string) bool { return strings.HasPrefix(name, api.QueuesPrefix) }
 
-// Queues parses an ad hoc capsule's name, and returns its queues sorted and without duplicates. It does not check that
-// the queues exist.
+// Queues parses a name such as "queues:mail,reports", and returns the queues that it lists, sorted and without
+// duplicates. It does not check that the queues exist.
 func Queues(name string) ([]string, error) {
 	if len(name) > MaxName {
 		return nil, fmt.Errorf(`the list of queues has %d bytes, but the limit is %d. Define a capsule for these queues in the configuration, with "order: turns"`, len(name), MaxName)
@@ -35,14 +36,17 @@ func Queues(name string) ([]string, error) {
 	return slices.Compact(queues), nil
 }
 
-// Replaces reports whether a configured capsule has exactly the given queues. If so, it is used instead of an ad hoc
-// capsule.
+// Replaces reports whether a configured capsule (a named list of queues that a worker serves) has exactly the given
+// queues. If so, a worker that asks for these queues uses the configured capsule instead of an ad hoc one.
 func Replaces(configured *config.Capsule, queues []string) bool {
 	return len(configured.Queues) == len(queues) && !slices.ContainsFunc(queues, func(queue string) bool { return !slices.Contains(configured.Queues, queue) })
 }
 
-// Capsule returns the settings of the ad hoc capsule for queues, which must be a result of [Queues]. Its lease is the
-// longest among the configured capsules that share a queue with it. [SplitByPriority] assigns its consumer priorities.
+// Capsule returns the settings for a worker that names its queues directly, instead of naming a configured list of
+// queues (a capsule). The queues must be a result of [Queues].
+//
+// The lease is the longest lease of any configured capsule that has one of these queues. [SplitByPriority] assigns the
+// consumer priorities afterwards.
 func Capsule(configured []config.Capsule, queues []string) config.Capsule {
 	c := config.NewCapsule(api.QueuesPrefix+strings.Join(queues, ","), queues...)
 	c.Order = config.OrderTurns
@@ -58,9 +62,11 @@ func Capsule(configured []config.Capsule, queues []string) config.Capsule {
 	return c
 }
 
-// SplitByPriority splits the ad hoc capsule whole into capsules of the same name, one for each consumer priority. Each queue gets
-// the lowest priority of any configured capsule that serves it. The split is needed because an agent can be a standby
-// for one queue and not for another.
+// SplitByPriority groups the queues of an ad hoc capsule (a list of queues that a worker has named directly) by
+// consumer priority. It returns one capsule for each priority, and all of them keep the original name. Each queue gets
+// the lowest priority of any configured capsule that serves it.
+//
+// The split is needed because an agent can be a standby for one queue and not for another.
 func SplitByPriority(configured []config.Capsule, whole config.Capsule) (parts []config.Capsule) {
 	for _, queue := range whole.Queues {
 		priority := lowestPriority(configured, queue)

@@ -2,21 +2,25 @@ package backlog
 
 import "cmp"
 
-// checkpoint proves that reads have skipped no message of a subject, without using memory for each message. It records
-// how many messages were waiting up to the sequence upTo. Once that many have stopped waiting, none can have been
-// skipped.
+// checkpoint detects whether reading the stream has skipped a message of one subject, without using memory for each
+// message. It counts the subject's waiting messages up to the sequence upTo, and counts down as they stop waiting. When
+// the count reaches zero, no message up to that sequence can have been skipped.
 type checkpoint struct {
 	cleared   uint64 // no message of the subject waits below this sequence
 	upTo      uint64
 	remaining int // the number of messages up to upTo that still wait
 }
 
-// ClearedBelow returns a sequence below which no message of the class is waiting. The reads and the stream's leader must
-// both confirm this, which makes it safe to purge that range.
+// ClearedBelow returns a sequence below which it is safe to purge the messages of a class (a set of subjects at one
+// priority level), because none of them is waiting. Two independent sources must agree on this: the messages that were
+// read ahead, and the information from the stream's leader.
 func (b *Backlog) ClearedBelow(c *Class) uint64 { return c.expected.clearedBelow(b.Begin(c)) }
 
-// SubjectClearedBelow returns a sequence below which no message of the subject is waiting. The reads and the subject's message
-// count must both confirm this. l is nil for a subject that was dropped, which required the same confirmation.
+// SubjectClearedBelow returns a sequence below which no message of the subject is waiting. Two independent sources must
+// agree on this: the messages that were read ahead, and the subject's message count.
+//
+// Pass nil for a subject that is no longer tracked. Such a subject has no waiting messages, because both sources had to
+// agree before it was dropped.
 func (b *Backlog) SubjectClearedBelow(l *Subject) uint64 {
 	below := b.known + 1
 	if l == nil {
@@ -31,8 +35,9 @@ func (b *Backlog) SubjectClearedBelow(l *Subject) uint64 {
 	return min(below, cmp.Or(l.NextAside(0), below))
 }
 
-// Audit checks whether the reads of any class have passed a message that the stream's leader says is still waiting. If
-// so, [Backlog.Reads] will search that range. The caller guarantees that no message waits below floor.
+// Audit checks whether reading ahead has skipped a message that is still waiting according to the stream's leader. If
+// so, [Backlog.Reads] will return reads that search for the message. The caller guarantees that no message with a
+// sequence below floor is waiting.
 func (b *Backlog) Audit(floor uint64) {
 	b.floor = floor
 	for _, c := range b.classes {
@@ -42,16 +47,18 @@ func (b *Backlog) Audit(floor uint64) {
 	}
 }
 
-// TakeWriteOff reports whether, since the last call, a search for skipped messages has ended without finding any. It
-// resets the flag.
+// TakeWriteOff reports whether the backlog has given up on messages that it expected to find in the stream. That
+// happens when a search for skipped messages ends without finding any. Each call covers the time since the previous
+// call.
 func (b *Backlog) TakeWriteOff() bool {
 	wroteOff := b.wroteOff
 	b.wroteOff = false
 	return wroteOff
 }
 
-// appendSearchRead appends the next read of a search for messages that the class's reads may have skipped. It appends
-// nothing if no search is needed, a search read is in flight, or the class uses too much memory.
+// appendSearchRead continues the search for messages that reading ahead might have skipped in a class (a set of
+// subjects at one priority level). It appends the search's next read to the list. It appends nothing if no search is
+// needed, if a search read is in flight, or if the class uses too much memory.
 func (b *Backlog) appendSearchRead(reads []Read, c *Class) []Read {
 	if c.disputed == 0 || c.searching || c.bytes >= 2*b.limit {
 		return reads
@@ -67,8 +74,8 @@ func (b *Backlog) appendSearchRead(reads []Read, c *Class) []Read {
 	return append(reads, Read{Filter: c.Filter, From: from, Max: 1, Last: c.disputed - 1, LeaderOnly: true, upTo: c.disputed - 1, class: c})
 }
 
-// handleSearchRead processes the result of a search at the stream's leader. If the search found a waiting message that
-// earlier reads skipped, it inserts the message into its subject's buffer, in sequence order.
+// handleSearchRead processes the result of a read that asked the stream's leader for a skipped message. If the message
+// that it found is still waiting, handleSearchRead inserts it into its subject's buffer, in sequence order.
 func (b *Backlog) handleSearchRead(r *Read, items []Item, complete bool) {
 	c := r.class
 	c.searching = false

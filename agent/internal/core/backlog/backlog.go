@@ -44,7 +44,7 @@ type Backlog struct {
 	listedTo uint64            // the stream's last sequence in the latest listing
 	listed   bool              // the latest listing is complete
 	floor    uint64            // no message waits below this sequence
-	begins   map[string]uint64 // see Open
+	begins   map[string]uint64 // see BeginListing
 
 	limit       int // the read-ahead limit, in bytes
 	buffered    int // the number of messages in memory
@@ -61,8 +61,9 @@ type Backlog struct {
 	wroteOff     bool // see TakeWriteOff
 }
 
-// New returns a backlog that has no messages until its first listing. perSubject says whether each subject is tracked
-// separately, and known is the newest sequence that is known to be stored.
+// New returns an empty backlog. It learns of the stream's messages when [Backlog.BeginListing] is first called.
+// perSubject says whether each subject is tracked separately. The last argument is the newest sequence that is known to
+// be stored.
 func New(host Host, perSubject bool, known uint64) *Backlog {
 	return &Backlog{host: host, perSubject: perSubject, known: known, limit: DefaultLimit, byClass: map[string]*Class{}, subjects: map[string]*Subject{}}
 }
@@ -70,10 +71,11 @@ func New(host Host, perSubject bool, known uint64) *Backlog {
 // Known returns the newest sequence that is known to be stored.
 func (b *Backlog) Known() uint64 { return b.known }
 
-// Classes returns all classes of subjects. The caller must not modify the slice.
+// Classes returns all classes. A class is a set of subjects at one priority level that are read together. The caller
+// must not modify the slice.
 func (b *Backlog) Classes() []*Class { return b.classes }
 
-// Class returns the class that has the given subject filter, or nil if there is none.
+// Class returns the set of subjects that are read together with the given subject filter, or nil if there is none.
 func (b *Backlog) Class(filter string) *Class { return b.byClass[filter] }
 
 // Subject returns the tracked subject with the given name, or nil if there is none.
@@ -96,8 +98,8 @@ func (b *Backlog) Waiting() (n int) {
 	return n
 }
 
-// Add starts tracking a subject, which has no messages yet, in the class with the given filter. It creates the class if
-// necessary.
+// Add starts tracking a subject that has no messages yet. The subject joins the class (a set of subjects that are read
+// together) that has the given filter. Add creates that class if necessary.
 func (b *Backlog) Add(name, filter string, level int, owner any) *Subject {
 	c := b.byClass[filter]
 	if c == nil {

@@ -1,18 +1,23 @@
 package backlog
 
-// BeginListing starts to apply a listing, which gives the stream's message count for each subject up to the sequence last. No
-// message waits below floor. begins maps each class's filter to the sequence at which an earlier leader believed its
-// waiting messages to start. [Backlog.Audit] checks that belief as it checks any read.
+// BeginListing starts to update the backlog from a listing, which is the stream's message count for each subject. The
+// arguments are:
 //
-// Next, call [Backlog.Recount] for every subject, and then [Backlog.CommitListing]. [Backlog.MarkNotWaiting] may be called in between,
-// but [Backlog.MarkStored] may not.
+//   - floor: no message below this sequence is waiting.
+//   - last: the listing covers the messages up to this sequence.
+//   - begins: for each subject filter, the sequence at which an earlier leader believed that the waiting messages
+//     start. [Backlog.Audit] verifies these sequences in the same way as it verifies reads.
+//
+// Next, call [Backlog.Recount] for every subject, and then [Backlog.CommitListing]. In between, the caller is allowed
+// to call [Backlog.MarkNotWaiting], but must not call [Backlog.MarkStored].
 func (b *Backlog) BeginListing(floor, last uint64, begins map[string]uint64) {
 	b.known = max(b.known, last)
 	b.listed, b.listedTo, b.floor, b.begins = false, b.known, floor, begins
 }
 
-// Recount adds change to a subject's count of waiting messages, so that the count matches the listing. stored is true
-// if the stream has any message on the subject, even a finished one. Such a subject is read regardless of its count.
+// Recount corrects a subject's count of waiting messages by the given difference, so that the count matches what the
+// stream has reported. The stored flag is true if the stream has any message on the subject, even a finished one. The
+// subject is then read regardless of its count.
 func (b *Backlog) Recount(l *Subject, change int, stored bool) {
 	c := l.Class
 	b.advanceToFloor(c)
@@ -31,7 +36,8 @@ func (b *Backlog) Recount(l *Subject, change int, stored bool) {
 
 func (b *Backlog) advanceToFloor(c *Class) { c.pos = max(c.pos, b.floor, b.begins[c.Filter]) }
 
-// CommitListing completes the listing that [Backlog.BeginListing] started, and lets reading ahead resume.
+// CommitListing completes the update of the message counts that [Backlog.BeginListing] started, and lets reading ahead
+// resume.
 func (b *Backlog) CommitListing() {
 	for _, c := range b.classes {
 		b.advanceToFloor(c)
@@ -40,14 +46,16 @@ func (b *Backlog) CommitListing() {
 	b.listed, b.begins = true, nil
 }
 
-// Listed reports whether a listing of the stream has been applied completely, and no newer listing is in progress.
+// Listed reports whether the backlog has applied the stream's message counts for all subjects. It is false before the
+// first [Backlog.CommitListing], and while a later update of the counts is in progress.
 func (b *Backlog) Listed() bool { return b.listed }
 
-// ListedTo returns the stream's last sequence at the time of the latest listing. Every later message up to
-// [Backlog.Known] was reported by a notification, in order.
+// ListedTo returns the sequence that the stream had reached when its messages were last counted by subject. The backlog
+// has learned of every later message, up to [Backlog.Known], from notifications that arrived in order.
 func (b *Backlog) ListedTo() uint64 { return b.listedTo }
 
-// notifyChanged tells the host that a subject has changed, unless the host has already dropped the subject.
+// notifyChanged tells the queue that owns the backlog that a subject has changed. It does nothing if the queue has
+// already dropped the subject.
 func (b *Backlog) notifyChanged(l *Subject) {
 	if b.subjects[l.Name] == l {
 		b.host.Changed(l)

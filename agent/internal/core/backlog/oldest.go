@@ -6,9 +6,9 @@ import (
 	"math"
 )
 
-// Bound returns the sequence of the subject's first waiting message. If that message has not been read yet, it returns
-// the lowest sequence that the message can have. ok is false if the subject has no messages. Set-aside messages are
-// ignored.
+// Bound returns the sequence of the subject's first waiting message. If that message has not been read yet, Bound
+// returns the lowest sequence that the message can have. ok is false if the subject has no messages. Bound ignores the
+// messages that [Backlog.SetAside] has passed over.
 func (l *Subject) Bound() (seq uint64, ok bool) {
 	if len(l.items) > 0 {
 		return l.items[0].Seq, true
@@ -16,11 +16,12 @@ func (l *Subject) Bound() (seq uint64, ok bool) {
 	return l.Seen() + 1, l.Unread()
 }
 
-// firstFollower returns the subject with the lowest possible first sequence among those that depend on the next class
-// read, or nil if there is none.
+// firstFollower returns the follower whose next message could be the oldest, or nil if there is no follower. A follower
+// is a subject that has no messages in memory, and that gets them from the next read of the whole class.
 //
-// On the way, it removes subjects without unread messages from the heap. If there are too many for one call, it returns
-// one of them. That is safe, because its bound is still a lower bound for the others.
+// While it searches, firstFollower removes the subjects without unread messages from the heap of followers. If it
+// reaches its work limit, it returns such a subject instead. That is safe, because no other follower can have a message
+// below that subject's lowest possible sequence.
 func (c *Class) firstFollower() *Subject {
 	for steps := 0; c.pos <= c.last && len(c.followers) > 0; steps++ {
 		l := c.followers[0]
@@ -32,8 +33,9 @@ func (c *Class) firstFollower() *Subject {
 	return nil
 }
 
-// First returns the subject that may hold the class's oldest waiting message, and the lowest sequence that this message
-// can have. The subject is nil if the class has no messages.
+// First locates the oldest waiting message among the class's subjects. That message might not have been read yet, so
+// First returns the subject that could hold it, and the lowest sequence that it can have. The subject is nil if the
+// class has no messages.
 func (c *Class) First() (*Subject, uint64) {
 	l, bound := c.firstFollower(), uint64(math.MaxUint64)
 	if l != nil {
@@ -45,22 +47,23 @@ func (c *Class) First() (*Subject, uint64) {
 	return l, bound
 }
 
-// Begin returns the lowest sequence at which a message of the class may be waiting. It relies on the reads alone; use
-// [Backlog.ClearedBelow] before deleting anything.
+// Begin returns the lowest sequence at which a message of a class (a set of subjects at one priority level) could be
+// waiting. The result is based only on reading ahead, which can skip a message. So use [Backlog.ClearedBelow] instead
+// to decide what to delete.
 func (b *Backlog) Begin(c *Class) uint64 {
 	_, bound := c.First()
 	return min(bound, b.known+1, cmp.Or(c.aside.Next(0), bound))
 }
 
-// pin protects messages from eviction while a [Walk] waits for a read. It covers the sequences up to upTo, in the given
-// level and in all levels of lower priority.
+// pin protects buffered messages from eviction while a [Walk] waits for a read from the stream. It protects the
+// messages with a sequence of at most upTo, in its own priority level and in all levels of lower priority.
 type pin struct {
 	level int
 	upTo  uint64
 }
 
-// Walk iterates over the waiting messages of a priority level, oldest first, without removing them. k steps cost O(k
-// log k), regardless of the number of subjects. A Walk is valid until the backlog changes.
+// Walk iterates over the waiting messages of a priority level, oldest first, without removing them. Visiting k messages
+// takes O(k log k) time, regardless of the number of subjects. A Walk is valid until the backlog changes.
 type Walk struct {
 	b      *Backlog
 	level  int
@@ -76,8 +79,8 @@ type walkStep struct {
 	parent bool // visiting it adds the subject's children in the class's heap
 }
 
-// Walk returns an iterator over the waiting messages of a priority level. If only is not nil, the iterator covers just
-// that subject.
+// Walk returns an iterator over the waiting messages of a priority level. If a subject is given, the iterator covers
+// just that subject. With nil, it covers all subjects of the level.
 func (b *Backlog) Walk(level int, only *Subject) *Walk {
 	w := &Walk{b: b, level: level, single: only != nil}
 	if only != nil {

@@ -90,8 +90,9 @@ func (b *Backlog) Reads(levels int) (reads []Read) {
 	return b.readSubjects(reads)
 }
 
-// readClass appends a read of the class's next messages in arrival order, if such a read is urgent or worthwhile.
-// wanted is the number of messages that are worth prefetching at the class's level.
+// readClass appends a request to read the next messages of a class (a set of subjects at one priority level), in
+// arrival order. It appends nothing unless the messages are needed urgently or are worth prefetching. The wanted
+// argument is the number of messages that are worth prefetching at this priority level.
 func (b *Backlog) readClass(reads []Read, c *Class, wanted int) []Read {
 	urgent := c.urgent
 	c.urgent = false
@@ -120,8 +121,9 @@ func (b *Backlog) readClass(reads []Read, c *Class, wanted int) []Read {
 	return append(reads, b.reserve(r))
 }
 
-// shouldPrefetch reports whether to read more messages of the class before they are needed. That requires free space in
-// the window, and either a window that is at most half full or a subject that waits for the class's next read.
+// shouldPrefetch reports whether to read more messages of a class (a set of subjects at one priority level) before they
+// are needed. The read-ahead buffer must have free space. In addition, the buffer must be at most half full, or one of
+// the subjects must be waiting for the class's next read.
 func (b *Backlog) shouldPrefetch(c *Class, wanted int) bool {
 	if wanted <= 0 || b.buffered >= Window || b.freeBytes() < b.limit/subjectReadDivisor {
 		return false
@@ -129,9 +131,9 @@ func (b *Backlog) shouldPrefetch(c *Class, wanted int) bool {
 	return b.buffered <= Window/2 || slices.ContainsFunc(b.needed, func(l *Subject) bool { return l.Class == c && !l.isBehind() })
 }
 
-// skipSettled advances the class's read position past messages that were already delivered or finished, so that a new
-// leader does not read their payloads. It reports whether it moved the position. It does not skip short runs, which
-// keeps consecutive reads adjacent.
+// skipSettled moves a class's read position past messages that were already delivered or finished, so that a new leader
+// does not read their payloads. It reports whether it moved the position. It leaves the position unchanged if only a
+// few messages could be skipped, so that each read starts where the previous one ended.
 func (b *Backlog) skipSettled(c *Class) bool {
 	next := b.nextWaiting(c.pos, c.last+1)
 	if next-c.pos < firstReadSize && next <= c.last {
@@ -141,8 +143,8 @@ func (b *Backlog) skipSettled(c *Class) bool {
 	return true
 }
 
-// nextWaiting returns the first sequence from seq on whose message is waiting. It stops early at end, or after
-// maxSequencesPerStep sequences, and then returns the sequence that it has reached.
+// nextWaiting returns the sequence of the first waiting message at or after seq. The search stops when it reaches the
+// given end, or after maxSequencesPerStep sequences. In that case nextWaiting returns the sequence at which it stopped.
 func (b *Backlog) nextWaiting(seq, end uint64) uint64 {
 	end = min(end, seq+maxSequencesPerStep)
 	for seq < end && !b.host.Waits(seq) {
@@ -151,9 +153,12 @@ func (b *Backlog) nextWaiting(seq, end uint64) uint64 {
 	return seq
 }
 
-// skipAhead handles a class whose reads are mostly discarded. It advances the class's read position to the first
-// message that a subject needs, and reports whether class reads may resume. This visits every subject of the class, so
-// each call earns credit, and the visit happens only once there is enough.
+// skipAhead tries to make it worthwhile again to read a class (a set of subjects) as a whole, after recent reads
+// returned mostly messages that had to be discarded. It moves the class's read position to the first message that one
+// of the subjects needs. It reports whether reading the whole class can resume.
+//
+// Finding that message requires a visit to every subject of the class. To spread this cost, each call adds to a work
+// budget, and the visit happens only when the budget covers all subjects.
 func (b *Backlog) skipAhead(c *Class) bool {
 	if c.subjects > maxSubjectsPerStep {
 		c.waste, c.wasteful = 0, false
@@ -183,8 +188,8 @@ func (b *Backlog) skipAhead(c *Class) bool {
 	return true
 }
 
-// readSubjects appends reads of single subjects. The subjects that are needed now come first. The subjects in the
-// refill queue follow in turn, while the window has space.
+// readSubjects appends requests that each read a single subject. It starts with the subjects whose next message is
+// needed now. It then adds the subjects that are queued for a refill, in turn, while the read-ahead buffer has space.
 func (b *Backlog) readSubjects(reads []Read) []Read {
 	for _, l := range b.needed {
 		c := l.Class
@@ -209,8 +214,8 @@ func (b *Backlog) readSubjects(reads []Read) []Read {
 	return reads
 }
 
-// readSubject returns a read of the subject's next messages, sized to its share of the window, and marks it as in
-// flight.
+// readSubject returns a request to read the subject's next messages, and records that this read is in flight. The
+// request is limited to the subject's equal part of the read-ahead buffer.
 func (b *Backlog) readSubject(l *Subject) Read {
 	c := l.Class
 	b.cancelRefill(l)
@@ -225,8 +230,9 @@ func (b *Backlog) readSubject(l *Subject) Read {
 	return b.reserve(r)
 }
 
-// reserve counts the expected size of r against the byte limit until its result arrives, and returns the updated read.
-// It reserves at least one average message, because a read returns one message however large that is.
+// reserve counts the expected size of a read's result against the read-ahead limit until the result arrives. It returns
+// the read with the reserved size filled in. It reserves at least the average message size, because a read returns its
+// first message even if that message exceeds the byte limit.
 func (b *Backlog) reserve(r Read) Read {
 	r.upTo, r.reserved = b.known, r.Bytes
 	if b.averageSize > 0 {
@@ -236,14 +242,15 @@ func (b *Backlog) reserve(r Read) Read {
 	return r
 }
 
-// sharePerSubject returns each subject's equal share of the read-ahead window, in messages and in bytes.
+// sharePerSubject divides the read-ahead buffer equally among the subjects, and returns one subject's part in messages
+// and in bytes.
 func (b *Backlog) sharePerSubject() (messages, bytes int) {
 	lines := max(len(b.subjects), 1)
 	return max(Window/lines, 1), max(b.limit/lines, 1)
 }
 
-// needsRefill reports whether a subject has unread messages, and uses at most half of its share of the read-ahead
-// window.
+// needsRefill reports whether more messages of a subject should be read ahead. That is so if the subject has unread
+// messages, and has filled at most half of its part of the read-ahead buffer.
 func (b *Backlog) needsRefill(l *Subject) bool {
 	messages, bytes := b.sharePerSubject()
 	return l.Unread() && len(l.items) <= messages/2 && l.bytes <= bytes/2

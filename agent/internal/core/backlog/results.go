@@ -13,8 +13,9 @@ const (
 	sizeAverageWindow = 8
 )
 
-// HandleRead processes the result of the read r. complete is true if the stream had no further messages for r. Report a failed
-// read with no items and complete set to false; [Backlog.Reads] then requests it again.
+// HandleRead processes the messages that were returned for a read from [Backlog.Reads]. The complete flag is true if
+// the stream had no further messages for that read. To report a failed read, pass no items and false. Reads then
+// requests it again.
 func (b *Backlog) HandleRead(r *Read, items []Item, complete bool) {
 	if b.byClass[r.class.Filter] != r.class {
 		return // an earlier backlog started this read
@@ -34,8 +35,9 @@ func (b *Backlog) HandleRead(r *Read, items []Item, complete bool) {
 	b.trim(r.line)
 }
 
-// handleClassRead distributes the messages of a class read to their subjects, and advances the class's read position.
-// If successive reads are mostly discarded, it marks the class as wasteful and queues its subjects for separate reads.
+// handleClassRead processes the result of reading a class (a set of subjects) as a whole. It distributes the messages
+// to their subjects' buffers, and advances the class's read position. If several reads in a row return mostly messages
+// that must be discarded, it marks the class as wasteful, and queues its subjects to be read one by one.
 func (b *Backlog) handleClassRead(r *Read, items []Item, complete bool) {
 	c := r.class
 	c.reading = false
@@ -64,8 +66,9 @@ func (b *Backlog) handleClassRead(r *Read, items []Item, complete bool) {
 	}
 }
 
-// bufferOrSkip adds a message from a class read to its subject's buffer. It returns false if it skips the message,
-// because the subject is behind or has enough in memory. A skipped message is read again later.
+// bufferOrSkip adds a message to its subject's buffer, after the message was read together with those of other
+// subjects. It skips the message and returns false if earlier messages of the subject are missing from the buffer, or
+// if the subject already has enough in memory. A skipped message is read again later.
 func (b *Backlog) bufferOrSkip(m Item) bool {
 	l := b.host.LineOf(m.Subject)
 	l.last = max(l.last, m.Seq)
@@ -84,9 +87,11 @@ func (b *Backlog) bufferOrSkip(m Item) bool {
 	return false
 }
 
-// hasEnoughBuffered reports whether a subject has so much in memory that a class read should skip its messages. The
-// threshold is at least twice an equal share of the window, so a subject with an ordinary backlog never reaches it. It
-// is that high because skipped messages must be read again.
+// hasEnoughBuffered reports whether a subject has so much in memory that its further messages should be skipped when
+// several subjects are read together.
+//
+// The threshold is high, because skipped messages must be read again. It is at least twice the subject's equal part of
+// the read-ahead buffer, so a subject with an ordinary backlog never reaches it.
 func (b *Backlog) hasEnoughBuffered(l *Subject) bool {
 	lines := max(l.Class.subjects, 1)
 	return len(l.items) >= max(2*Window/lines, firstReadSize) || l.bytes >= max(2*b.limit/lines, firstReadSize*smallMessage)

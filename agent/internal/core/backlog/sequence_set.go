@@ -11,11 +11,15 @@ const (
 	minWordsToCompact = 1024
 )
 
-// sequenceSet records which messages of one class are waiting, according to the stream's leader. It is independent of
-// reading ahead, so it can detect that a read has skipped a message. The zero value is empty.
+// sequenceSet records which messages of one class (a set of subjects at one priority level) are waiting, according to
+// the stream's leader. It does not depend on reading ahead, so it can detect that a read has skipped a message. The
+// zero value is empty.
 //
-// It has three sources: the count in the listing, the notification for each message stored since, and searches at the
-// stream's leader. None of these can come from a mirror or a lagging replica.
+// The set gets its information from three sources, none of which can come from a mirror or a lagging replica:
+//
+//   - the message count from the time when the stream's subjects were last listed
+//   - a notification for each message that was stored since then
+//   - searches at the stream's leader
 type sequenceSet struct {
 	listed    int    // how many messages up to listedTo still wait; their sequences are unknown
 	listedTo  uint64 // the stream's last sequence in the listing
@@ -27,7 +31,8 @@ type sequenceSet struct {
 // word is one word of a bitmap. It has a bit for each of the 64 sequences that start at base.
 type word struct{ base, bits uint64 }
 
-// add records a message that was stored after the listing. seq must be greater than all sequences added before.
+// add records a new message that was stored after the stream's messages were last counted. seq must be greater than all
+// sequences that were added before.
 func (g *sequenceSet) add(seq uint64) {
 	base := seq - seq%wordBits
 	if n := len(g.words); n == 0 || g.words[n-1].base != base {
@@ -57,8 +62,8 @@ func (g *sequenceSet) remove(seq uint64) {
 // markSearched records that a search at the stream's leader has found every waiting message below the given sequence.
 func (g *sequenceSet) markSearched(below uint64) { g.searched = max(g.searched, below) }
 
-// clearedBelow returns a sequence, at most limit, below which every message has either stopped waiting or been covered
-// by a search.
+// clearedBelow returns a sequence below which the set expects no more messages, because each one has either stopped
+// waiting or been covered by a search. The result does not exceed the given limit.
 func (g *sequenceSet) clearedBelow(limit uint64) uint64 {
 	if g.listed != 0 && g.searched <= g.listedTo {
 		return min(g.searched, limit)
@@ -76,9 +81,11 @@ func (g *sequenceSet) clearedBelow(limit uint64) uint64 {
 	return limit
 }
 
-// contradicts reports whether the set still expects a message below the given sequence, although the reads say that
-// none waits there. For listed messages the set has only a count, so it returns false until the reads have passed the
-// end of the listing.
+// contradicts reports whether the set still expects a waiting message below the given sequence. The caller passes the
+// sequence below which reading ahead has found nothing waiting, so true means that a read might have skipped a message.
+//
+// For the messages up to listedTo, the set knows only their number and not their sequences. The result is therefore
+// false until the given sequence is greater than listedTo.
 func (g *sequenceSet) contradicts(below uint64) bool {
 	return below > g.listedTo && g.clearedBelow(below) < below
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/container/ordered"
 )
 
-// Class is a set of subjects that name their priority level in the same way. One filter matches them all, so they can
-// be read together in arrival order.
+// Class is a set of subjects that belong to one priority level, and that spell this level in the same way in their
+// names. One subject filter matches them all, so their messages can be read together in arrival order.
 type Class struct {
 	Filter string
 	Level  int
@@ -43,8 +43,8 @@ type Class struct {
 // Waiting returns the number of the class's waiting messages.
 func (c *Class) Waiting() int { return c.waiting }
 
-// Subject holds the waiting messages of one subject, in order. If the queue does not schedule tenants separately, the
-// subject is a wildcard that covers a whole class.
+// Subject holds the waiting messages of one NATS subject, in order. If the queue does not schedule tenants separately,
+// the subject is a wildcard that matches all subjects of a [Class].
 type Subject struct {
 	Name  string
 	Class *Class
@@ -92,12 +92,12 @@ func (l *Subject) Idle() bool {
 	return l.waiting <= 0 && len(l.items) == 0 && l.aside == nil && !l.Unread() && !l.reading
 }
 
-// isBehind reports whether messages of the subject were skipped or evicted, so that it must be read separately from its
-// class.
+// isBehind reports whether some of the subject's messages were skipped during a read or evicted from memory. The
+// subject must then be read by itself until it has caught up with the other subjects of its [Class].
 func (l *Subject) isBehind() bool { return l.skippedTo > l.cursor }
 
-// reindex moves the subject to the right heap of its class, and to the right position in that heap. Call it after any
-// change to the subject's first item, cursor, skippedTo or last.
+// reindex updates the subject's place in the two heaps by which its [Class] finds the oldest message. Call it after any
+// change to the subject's first buffered message, or to the fields cursor, skippedTo or last.
 func (l *Subject) reindex() {
 	var in *subjectHeap
 	key := l.cursor + 1

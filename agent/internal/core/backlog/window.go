@@ -20,11 +20,12 @@ func (b *Backlog) SetLimit(bytes int) {
 	}
 }
 
-// freeBytes returns how many more bytes may be prefetched, after the buffered messages and the reads in flight.
+// freeBytes returns how many more bytes can be read ahead. That is the limit, minus the buffered messages and the
+// expected results of the reads in flight.
 func (b *Backlog) freeBytes() int { return b.limit - b.bytes - b.reserved }
 
-// insert adds m to the subject's buffer at the index at, and advances the subject's cursor. A message that is set aside
-// is not buffered.
+// insert adds a message to the subject's buffer at the given index, and advances the subject's read cursor. It does not
+// buffer a message that [Backlog.SetAside] has passed over.
 func (b *Backlog) insert(l *Subject, at int, m Item) {
 	l.cursor = max(l.cursor, m.Seq)
 	if l.IsAside(m.Seq) { // the subject is being read again from an earlier sequence
@@ -42,8 +43,8 @@ func (b *Backlog) insert(l *Subject, at int, m Item) {
 	}
 }
 
-// Pop removes the subject's first message from memory. It queues the subject for a separate read if the buffer runs low
-// and class reads will not refill it.
+// Pop removes the subject's first message from memory. If the subject's buffer then runs low, and reading all subjects
+// together would not refill it, Pop queues the subject to be read by itself.
 func (b *Backlog) Pop(l *Subject) {
 	b.addUsage(l, -1, -l.items[0].Size)
 	l.items[0] = Item{}
@@ -74,8 +75,9 @@ func (b *Backlog) touch(l *Subject) {
 	l.reindex()
 }
 
-// evict drops the subject's buffered messages from the index from on, and rewinds its cursor so that they are read
-// again. The result of [Subject.Bound] does not change, so the tenant keeps its place.
+// evict frees memory by dropping the end of a subject's buffer, starting at the given index. It rewinds the subject's
+// read cursor, so that the dropped messages are read again. The result of [Subject.Bound] does not change, so the
+// tenant keeps its place in the order of delivery.
 func (b *Backlog) evict(l *Subject, from int) {
 	if from >= len(l.items) {
 		return
@@ -91,9 +93,11 @@ func (b *Backlog) evict(l *Subject, from int) {
 	b.touch(l)
 }
 
-// trim evicts the messages of the least recently used subjects while the window exceeds its limit by more than half.
-// read is the subject that was just read, or nil. That subject's first message is not evicted, so that a message of any
-// size can be delivered.
+// trim evicts buffered messages while they exceed the read-ahead limit by more than half. It starts with the least
+// recently used subjects.
+//
+// The argument is the subject that was just read, or nil. That subject keeps its first message, so that even a message
+// larger than the limit can be delivered.
 func (b *Backlog) trim(read *Subject) {
 	for kept := 0; b.bytes > b.limit+b.limit/2 && kept < min(maxKeptPerTrim, b.lru.Len()); {
 		l := b.lru.Front().Value.(*Subject)

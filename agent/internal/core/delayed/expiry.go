@@ -26,8 +26,9 @@ const (
 	maxRetained = 1 << 16
 )
 
-// memory caches the entries that recently left the table, in two generations. They need not be in the journal, because
-// they only guard against stale reads, and no read outlasts its leader's term.
+// memory caches the entries of delayed jobs that were recently removed from the table, in two generations. The cache
+// lets the leader recognize a removed job that an outdated read of the stream still returned. It is not stored in the
+// journal, because a new leader never uses a read that its predecessor made.
 type memory struct {
 	recent, older map[string]journal.Delayed
 	rotatedAt     journal.Instant
@@ -53,8 +54,9 @@ func (m *memory) rotate(now journal.Instant) {
 	}
 }
 
-// retainUntil returns the time until which a completed entry must be kept: the end of its dedup window or, if later,
-// the last time at which a late copy may appear.
+// retainUntil returns the time until which the table must keep the entry of a job that is no longer delayed. That is
+// the end of the job's dedup window. If another copy of the job could still appear in the queue after that, it is the
+// last time at which the copy could appear.
 func retainUntil(d *journal.Delayed) journal.Instant {
 	if d.Doubt {
 		return max(d.Holds, d.At.Add(uncertaintyPeriod))
@@ -62,8 +64,8 @@ func retainUntil(d *journal.Delayed) journal.Instant {
 	return d.Holds
 }
 
-// forget removes a job's entry from the journal's state. If the job was deleted from its stream, the entry stays cached
-// for [Memory].
+// forget removes a delayed job's entry from the journal's state. If the job was deleted from the stream of delayed
+// jobs, the entry stays in a cache for the duration [Memory].
 func (t *Table) forget(handle string, d journal.Delayed) {
 	t.unindex(handle, &d)
 	delete(t.inherited, handle)
@@ -74,8 +76,8 @@ func (t *Table) forget(handle string, d journal.Delayed) {
 	}
 }
 
-// Upkeep handles up to steps timers that are due, which expires old entries and retries deletions. It reports whether
-// it has handled all of them.
+// Upkeep expires old entries and retries deletions, by handling the timers that are due. It handles at most the given
+// number of timers, and reports whether no due timer is left.
 func (t *Table) Upkeep(steps int) (done bool) {
 	now := t.owner.Now()
 	t.rotate(now)
@@ -106,19 +108,21 @@ func (t *Table) handleCopyTimeout(handle string) {
 	}
 }
 
-// handleReportTimeout queues the deletion of a delayed job that has entered the queue, unless the mover has reported
-// that it deleted the job.
+// handleReportTimeout runs some time after a delayed job was copied into the queue. By then, the component that made
+// the copy (the mover) should have reported that it deleted the original. If it has not, handleReportTimeout queues the
+// original for deletion.
 func (t *Table) handleReportTimeout(handle string) {
 	if d, ok := t.state.Delayed[handle]; ok && !d.Removed {
 		t.removals = append(t.removals, Removal{handle, d})
 	}
 }
 
-// expireEntry handles an entry's timer, which was set for the time at. It drops the entry, or sets a new timer if the
-// entry is still needed. overLimit is true if the table retains too many entries.
+// expireEntry drops a delayed job's entry when its timer fires, or sets a new timer if the entry is still needed. The
+// arguments are the job's handle, the time for which the timer was set, and whether the table retains too many entries.
 //
-// Unless overLimit is true, an entry that guards against a late copy is kept until the queue has finished all messages
-// that it had when the original was removed, because any of them may be such a copy.
+// Some entries are kept in order to refuse a second copy of their job. Any message that was in the queue when the job
+// left the stream of delayed jobs could be such a copy. So these entries stay until all those messages are finished,
+// unless the table retains too many entries.
 func (t *Table) expireEntry(handle string, at journal.Instant, overLimit bool) {
 	d, ok := t.state.Delayed[handle]
 	now, unseen := t.owner.Now(), d.Doubt && d.Removed && t.state.Finished.Floor() <= d.Rank

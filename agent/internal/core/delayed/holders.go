@@ -12,8 +12,9 @@ func Key(subject, id string) string {
 	return subject[strings.LastIndexByte(subject, '.')+1:] + ":" + id
 }
 
-// Holder returns the handle and entry of the latest delayed job that holds the deduplication key. The job may since
-// have been withdrawn; see [Table.Withdrawn]. The handle is "" if no such job is known.
+// Holder returns the handle and the entry of the latest delayed job that holds the given deduplication key. The handle
+// is "" if no such job is known. The job might have been cancelled or otherwise removed since, which [Table.Withdrawn]
+// reports.
 func (t *Table) Holder(key string) (handle string, d journal.Delayed) {
 	handle = t.holders[key]
 	if d = t.state.Delayed[handle]; d.Holds <= t.owner.Now() {
@@ -38,9 +39,11 @@ func (t *Table) hasFreeID(job *Job) bool {
 	return job.ID != "" && !job.Loose && holder == ""
 }
 
-// mayBeClaimedLate reports whether the job's publisher may still ask the leader for an id that another job holds. That
-// request would end the job as a duplicate. If the job enters the queue first, its entry must be kept, so that the
-// leader can see that the request is too late.
+// mayBeClaimedLate reports whether a request to claim the job's id could still arrive from its publisher, although
+// another job holds that id.
+//
+// The leader would normally answer such a request by ending the job as a duplicate. It is too late for that once the
+// job has entered the queue. So the table must keep the job's entry, which tells the leader that the job has entered.
 func (t *Table) mayBeClaimedLate(job *Job) bool {
 	inWindow := job.ID != "" && !job.Loose && t.holdsUntil(journal.InstantOf(job.Published)) != 0
 	return inWindow && t.Get(job.Handle).Line == "" && !t.hasFreeID(job)
@@ -64,14 +67,15 @@ func (t *Table) Hold(job *Job) {
 }
 
 // Prolong restarts the dedup window of the delayed job with the given handle. Call it after JetStream has stored a
-// duplicate of that job, because JetStream's own window restarts then.
+// duplicate of that job. Storing the duplicate restarts JetStream's own window, and the table must do the same.
 func (t *Table) Prolong(handle string) {
 	d := t.state.Delayed[handle]
 	d.Holds = t.owner.Now().Add(t.owner.DedupWindow())
 	t.set(handle, d)
 }
 
-// index updates the holders map after the entry d has changed. Only one entry holds an id at a time.
+// index updates the map from deduplication ids to delayed jobs, after a job's entry has changed. Only one job holds an
+// id at a time.
 func (t *Table) index(handle string, d *journal.Delayed) {
 	if d.Holds > t.owner.Now() {
 		t.holders[Key(d.Line, d.ID)] = handle
@@ -89,8 +93,8 @@ func (t *Table) unindex(handle string, d *journal.Delayed) {
 	}
 }
 
-// Withdrawn reports whether a delayed job was removed in a way that frees its id, such as a cancellation. That may have
-// happened before or after it entered the queue.
+// Withdrawn reports whether a delayed job was removed in a way that frees its id, such as a cancellation. It makes no
+// difference whether that happened before or after the job entered the queue.
 func (t *Table) Withdrawn(d *journal.Delayed) bool {
 	return journal.Withdraws(d.Why) || d.Seq != 0 && t.state.IDs.Withdrawn.Has(d.Seq)
 }

@@ -104,8 +104,8 @@ func (t *Table) set(handle string, d journal.Delayed) {
 	t.index(handle, &d)
 }
 
-// entryOf returns the job's entry. If there is none, it returns a new entry without storing it. The new entry holds the
-// job's id if that id is free.
+// entryOf returns the table's entry for a delayed job. If there is none, it returns a new entry without storing it. The
+// new entry makes the job the holder of its deduplication id, unless another job holds that id.
 func (t *Table) entryOf(job *Job) journal.Delayed {
 	d := t.Get(job.Handle)
 	if d.Line != "" {
@@ -118,8 +118,9 @@ func (t *Table) entryOf(job *Job) journal.Delayed {
 	return d
 }
 
-// Enter decides whether a job that is due may be copied into the queue, and records the decision. It returns false if
-// the job has already ended or entered the queue. The leader then deletes it from the stream of delayed jobs.
+// Enter decides whether a delayed job that is due is allowed to be copied into the queue, and records the decision. It
+// returns false if the job has already ended or entered the queue. In that case the leader deletes the job from the
+// stream of delayed jobs.
 func (t *Table) Enter(job *Job) bool {
 	before := t.Get(job.Handle)
 	if isDecided(&before) {
@@ -139,16 +140,19 @@ func (t *Table) Enter(job *Job) bool {
 	return true
 }
 
-// Refuses reports whether the queue's message seq is a copy of a delayed job that must not run, because the job has
-// ended or another copy was admitted. Any publisher can forge a handle, so the handle counts only if its job has the
-// same subject.
+// Refuses reports whether a message in the queue must not run, because it is an unwanted copy of a delayed job. A copy
+// is unwanted if the job has ended, or if another copy was accepted as the job.
+//
+// The message names the delayed job by its handle. Any publisher can forge a handle, so the handle is ignored unless
+// the message has the same subject as that job.
 func (t *Table) Refuses(handle, subject string, seq uint64) bool {
 	d := t.Get(handle)
 	return d.Line == subject && isDecided(&d) && d.Seq != seq
 }
 
-// Admit reports whether the queue's message seq, which carries the handle of a delayed job, may run. The first copy of
-// a job that is entering the queue is recorded as the job. All other copies are refused from then on.
+// Admit reports whether a message in the queue is allowed to run, given that it carries the handle of a delayed job. If
+// that job is being moved into the queue, Admit accepts the first copy and records it as the job. From then on, it
+// refuses all other copies.
 func (t *Table) Admit(handle, subject string, seq uint64) bool {
 	d := t.Get(handle)
 	if d.Line != subject || isDecided(&d) || !d.Entering {
@@ -166,8 +170,8 @@ func (t *Table) Admit(handle, subject string, seq uint64) bool {
 	return true
 }
 
-// End records that a delayed job has ended for the reason why, and queues its deletion. It returns false if the job has
-// already ended or has entered the queue.
+// End records that a delayed job has ended for the given reason, and queues the job for deletion. It returns false if
+// the job has already ended or has entered the queue.
 func (t *Table) End(job *Job, why string) bool {
 	d := t.entryOf(job)
 	if isDecided(&d) {
@@ -197,16 +201,16 @@ func (t *Table) Removals() []Removal {
 	return list
 }
 
-// Moved records that a mover has copied a delayed job into the queue and deleted the original. It does nothing if the
-// job has ended in the meantime.
+// Moved tells the table that a delayed job was copied into the queue, and that its original was deleted from the stream
+// of delayed jobs. It does nothing if the job has ended in the meantime.
 func (t *Table) Moved(handle string) {
 	if d := t.state.Delayed[handle]; d.Entering && d.Why == "" {
 		t.Removed(handle)
 	}
 }
 
-// Removed records that a job was deleted from the stream of delayed jobs. The job's entry is dropped, unless it still
-// holds an id or a late copy may appear.
+// Removed tells the table that a job was deleted from the stream of delayed jobs. The table drops the job's entry,
+// unless the job still holds a deduplication id, or another copy of it could still appear in the queue.
 func (t *Table) Removed(handle string) {
 	d, ok := t.state.Delayed[handle]
 	if !ok || d.Removed {

@@ -56,8 +56,8 @@ type Batch struct {
 	Body []byte
 }
 
-// Pack encodes the leading entries into one batch, taking as many as fit into a body of maxBytes. It always takes at
-// least one entry. term is the term of the leader that writes the batch.
+// Pack encodes history entries into one batch. It takes entries from the start of the slice while the body fits into
+// maxBytes, but always takes at least one. The batch records the given leadership term as that of its writer.
 func Pack(term int64, entries []Entry, maxBytes int) Batch {
 	const usualEntry = 256
 	b := Batch{Contents: Contents{Term: term}, Body: make([]byte, 0, min(len(entries)*usualEntry, batchBytes))}

@@ -19,7 +19,8 @@ const (
 	delayedClass = 128
 )
 
-// End locates and summarizes the history entry that records a job's final state.
+// End is the catalog's summary of a history entry that records a job's final state. It includes the entry's position in
+// the history.
 type End struct {
 	Pos     uint64
 	Seq     uint64 // see Summary
@@ -60,8 +61,10 @@ func (e endIdentity) sameJob(o endIdentity) bool {
 	return e.owner == o.owner || e.owner == 0 || o.owner == 0
 }
 
-// Add indexes the entries of the batch with the given stream sequence. Batches must be added in ascending order. A
-// deposed leader's batch adds no attempts, and does not override a final state that is already known.
+// Add indexes the entries of the batch with the given stream sequence. Batches must be added in ascending order.
+//
+// If the batch comes from a leader that had already been replaced, Add ignores its entries about attempts. It also
+// ignores the final state of any job whose final state is already known.
 func (c *Catalog) Add(batch uint64, contents Contents) {
 	deposed := contents.Term < c.term
 	c.term = max(c.term, contents.Term)
@@ -84,9 +87,11 @@ func (c *Catalog) Add(batch uint64, contents Contents) {
 	}
 }
 
-// Ends returns the positions of the entries that record the final state of the latest job with the sequence seq, newest
-// first. There are several if a leader wrote an entry twice, or wrote one that its journal never confirmed. The newest
-// entry is authoritative, and entries with a different state are omitted.
+// Ends returns the positions of the history entries that record a job's final state, newest first. If several jobs have
+// had the given sequence, it selects the latest of them.
+//
+// A job has several such entries if a leader wrote one twice, or wrote one that the journal never confirmed. The newest
+// entry is authoritative, so Ends omits the entries that have a different state.
 func (c *Catalog) Ends(seq uint64) []uint64 { return c.EndsWith(seq, math.MaxUint64) }
 
 // EndsWith is like [Catalog.Ends], but selects the job whose final state is recorded at pos. This matters if several
@@ -116,8 +121,8 @@ func (c *Catalog) HasDone(seq uint64) bool {
 	return false
 }
 
-// IsListed reports whether e is the entry that represents its job in job lists. A job can have several end entries, and
-// exactly one of them is listed.
+// IsListed reports whether a list of jobs should show this entry. The history can record a job's final state several
+// times, and IsListed is true for exactly one of those entries.
 func (c *Catalog) IsListed(e End) bool {
 	if e.Delayed {
 		return true
@@ -126,7 +131,8 @@ func (c *Catalog) IsListed(e End) bool {
 	return len(ends) > 0 && ends[len(ends)-1] == e.Pos
 }
 
-// Steps returns the positions of the latest entries about the attempts of the job seq, newest first.
+// Steps returns the positions of the latest history entries that record the attempts of the job with the given
+// sequence, newest first.
 func (c *Catalog) Steps(seq uint64) (list []uint64) {
 	for r := range c.steps.ByGroup(jobindex.Group(seq), math.MaxUint64) {
 		if list = append(list, r.Pos); len(list) == stepsPerJob {
@@ -136,8 +142,8 @@ func (c *Catalog) Steps(seq uint64) (list []uint64) {
 	return list
 }
 
-// StepByID searches the next part of the range w, and yields the ended jobs there whose id has the given hash, newest
-// first. Different ids can share a hash, so the caller must confirm each match.
+// StepByID performs one bounded step of a search by job id, and advances the cursor w. It yields the ended jobs that it
+// finds for the given id hash, newest first. Different ids can share a hash, so the caller must confirm each match.
 func (c *Catalog) StepByID(id jobindex.ID, w *jobindex.Walk) iter.Seq[End] {
 	return asEnds(c.ends.StepByID(id, w))
 }
@@ -151,7 +157,7 @@ func asEnds(rows iter.Seq[jobindex.Row[uint64]]) iter.Seq[End] {
 	}
 }
 
-// DropBelow removes the entries of all batches whose stream sequence is less than batch.
+// DropBelow removes the entries of all batches that were stored before the batch with the given stream sequence.
 func (c *Catalog) DropBelow(batch uint64) {
 	pos := Position(batch, 0)
 	c.ends.DropBelow(pos)

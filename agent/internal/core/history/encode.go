@@ -10,8 +10,9 @@ import (
 	"github.com/fairlead/fairlead/internal/attributes"
 )
 
-// appendJob appends a job's non-empty stored fields to b as one line of JSON. It avoids reflection, because every
-// delivery waits for two such lines.
+// appendJob appends a job to b as one line of JSON. It writes only the fields that the history stores, and omits the
+// empty ones. It avoids reflection for speed, because each delivery of a job has to wait until two such lines are
+// encoded.
 func appendJob(b []byte, j *api.Job) []byte {
 	b = strconv.AppendUint(append(b, `{"seq":`...), j.Seq, 10)
 	b = appendText(b, `,"state":`, string(j.State))
@@ -47,8 +48,8 @@ func appendAttempt(b []byte, a *api.JobAttempt) []byte {
 	return append(b, '}')
 }
 
-// appendOutput appends the job's output as compact JSON, because a line break would end the entry. It marks the output
-// as dropped if it was dropped earlier or is invalid.
+// appendOutput appends the job's output as compact JSON, because a line break would end the history entry. If the
+// output is invalid JSON or was dropped earlier, it appends the output_dropped flag instead.
 func appendOutput(b []byte, j *api.Job) []byte {
 	if j.Output == nil && !j.OutputDropped {
 		return b

@@ -7,8 +7,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// IsComplete reports whether job already has all the details that older history entries could add. A job that ran under
-// several leaders usually lacks some.
+// IsComplete reports whether a job already has all its details, so that older history entries could add nothing. A job
+// that ran under several leaders usually lacks some details.
 func IsComplete(job *api.Job) bool {
 	unstarted := slices.ContainsFunc(job.Attempts, func(a api.JobAttempt) bool { return a.StartedAt.IsZero() || a.Agent == "" })
 	unrun := job.State == api.JobDone && job.Attempt == 0
@@ -34,8 +34,9 @@ func Merge(job, older *api.Job) {
 	}
 }
 
-// MergeAttempt adds the attempt a to job, or fills in that attempt's missing fields. It ignores an attempt that is too
-// old to show, or that the job does not count, such as a delivery that never reached a worker.
+// MergeAttempt adds an attempt to a job's list of attempts. If the list already has that attempt, MergeAttempt fills in
+// its missing fields. It ignores an attempt that is too old for the API to show. It also ignores one that does not
+// count as an attempt of the job, such as a delivery that never reached a worker.
 func MergeAttempt(job *api.Job, a api.JobAttempt) {
 	if a.Attempt > job.Attempt || a.Attempt <= max(job.Attempt-api.MaxJobAttempts, 0) {
 		return

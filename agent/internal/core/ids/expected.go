@@ -11,9 +11,12 @@ import (
 // id. The publisher needs two round trips to store and announce the job, unless it was refused or has died.
 const ExpectedFor = time.Second
 
-// Expect records that a placeholder has reserved the id key for a delayed job that is still being published. Until the
-// publisher announces the job, it is unknown whether the job holds the id. This state is not in the journal, because it
-// expires in about the time that a change of leader takes.
+// Expect records that a delayed job with the given id is being published. The leader knows this from a placeholder
+// message, which the publisher stores first to reserve the id. Until the publisher announces the job itself, it is
+// unknown whether the job holds the id.
+//
+// The expectation is not written to the journal, because it would expire in about the time that a new leader needs to
+// take over.
 func (r *Registry) Expect(key string) {
 	if r.expected == nil {
 		r.expected = map[string]journal.Instant{}

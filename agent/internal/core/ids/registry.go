@@ -46,6 +46,7 @@ func (r *Registry) set(key string, n journal.Newest) {
 	r.owner.Decide(journal.Op{Kind: journal.Replace, Line: key, Newest: &n})
 }
 
-// minTurnAt returns the lowest version number (turn) for a replacing job that is published at the time now. Deriving
-// the number from the time keeps it increasing even after the journal has forgotten the id.
+// minTurnAt returns the lowest version number that a job can get if it is published with the replace option at the
+// given time. The number is derived from the time, so that an id's version numbers keep increasing even after the
+// journal has forgotten the id.
 func minTurnAt(now journal.Instant) uint64 { return uint64(now / journal.Instant(time.Microsecond)) }

@@ -11,9 +11,11 @@ import (
 // id is still reserved.
 const ReservedFor = 20 * time.Second
 
-// Reserve tries to reserve the id key for the publish request named by, and reports whether that request holds the
-// reservation. The reservation lets one publisher at a time check for an unfinished job with the id, and store a job if
-// there is none. Calling Reserve again renews it.
+// Reserve tries to reserve a job id (key) for one publish request (by), and reports whether that request now holds the
+// reservation. Calling Reserve again renews the reservation.
+//
+// The reservation lets one publisher at a time check for an unfinished job with the id, and store a job if there is
+// none.
 func (r *Registry) Reserve(key, by string) bool {
 	now := r.owner.Now()
 	// A reservation that ends too far in the future was made by a leader whose clock was ahead, and is ignored.
@@ -24,7 +26,8 @@ func (r *Registry) Reserve(key, by string) bool {
 	return true
 }
 
-// Release ends the reservation of the id key, if the publish request named by holds it.
+// Release ends the reservation of a job id (key). It does nothing unless the given publish request (by) holds the
+// reservation.
 func (r *Registry) Release(key, by string) {
 	if had, ok := r.state.IDs.Reserved[key]; ok && had.By == by {
 		r.owner.Decide(journal.Op{Kind: journal.ReserveID, Line: key})

@@ -61,9 +61,12 @@ func (r *Registry) StandingOf(h Holder) Standing {
 	return s
 }
 
-// publishedAfter reports whether sequences prove that version, a replacing job, was published after the message seq. A
-// delayed version gets its sequence only when it is due, so that sequence proves nothing. Once the sweep of a delayed
-// version has marked the older messages, the function returns false, and only those marks count.
+// publishedAfter reports whether stream sequences prove that a job with the replace option (version) was published
+// after the message seq.
+//
+// If that job was delayed, it got its sequence only when it became due, so the sequence does not show when it was
+// published. For such a job, the leader searches for the older messages and marks them in the journal. Once that search
+// is complete, publishedAfter returns false, and the caller must rely on the marks.
 func publishedAfter(version *journal.Newest, seq uint64) bool {
 	switch {
 	// A leader that did not record the publish time did not sweep either.
@@ -75,7 +78,8 @@ func publishedAfter(version *journal.Newest, seq uint64) bool {
 	return false
 }
 
-// erasedTo returns the sequence up to which the jobs of key's tenant were erased, or 0 if the tenant was never erased.
+// erasedTo returns the sequence up to which a tenant's jobs were erased, or 0 if the tenant was never erased. The
+// argument is a deduplication key, which begins with the tenant.
 func (r *Registry) erasedTo(key string) uint64 {
 	token, _, _ := strings.Cut(key, ":")
 	tenant, _ := names.DecodeKey(token)
@@ -97,8 +101,9 @@ func takenBy(handle string, d *journal.Delayed) Claim {
 	return Claim{Taken: true, Holder: handle, Line: d.Line, Entered: d.Seq != 0 || d.Removed}
 }
 
-// ClaimOn reports whether the id key is really taken, after JetStream has rejected a delayed job as a duplicate. first
-// is the handle of the earlier job that JetStream named, or "" if that job is no longer stored.
+// ClaimOn reports whether a deduplication id is really taken, after JetStream has rejected a delayed job as a
+// duplicate. The second argument is the handle of the earlier job that JetStream named as the original, or "" if that
+// job is no longer stored.
 func (r *Registry) ClaimOn(key, first string) Claim {
 	if d := r.delayed.Get(first); first != "" && d.Why == "" && d.Seq == 0 {
 		return takenBy(first, &d)
@@ -110,9 +115,13 @@ func (r *Registry) ClaimOn(key, first string) Claim {
 	return takenBy(handle, &d)
 }
 
-// isFreed reports whether the id key is free again, because the delayed job d that held it was withdrawn, or the job
-// that replaced d was. If handle is "" and nothing replaced the job, the id is still taken: the job has run or is still
-// going, since the publisher has already looked for a withdrawal mark.
+// isFreed reports whether a deduplication id is free again after the delayed job d held it. The id is free if that job
+// was withdrawn, for example by a cancellation. If a newer job has replaced d, the id is free if the newer job was
+// withdrawn.
+//
+// An empty handle means that the leader no longer knows the delayed job. Unless a newer job has replaced it, the id
+// then counts as taken. The reason is that the publisher has already looked for the marker that a withdrawal leaves, so
+// the job has either run or is still unfinished.
 func (r *Registry) isFreed(key, handle string, d *journal.Delayed) bool {
 	n := r.state.Newest[key]
 	if n.Turn > 0 && n.Handle != handle && (handle == "" || d.Why == journal.Replaced || d.Seq != 0 && d.Seq < n.Seq) {
@@ -121,18 +130,18 @@ func (r *Registry) isFreed(key, handle string, d *journal.Delayed) bool {
 	return r.delayed.Withdrawn(d) || r.isErased(key, d.Seq)
 }
 
-// isErased reports whether the job seq has ended, and the tenant of key was erased after the job was stored. It is
-// false if seq is 0.
+// isErased reports whether the job with the given sequence has ended, and its tenant was erased after the job was
+// stored. The tenant is taken from the deduplication key. The result is false if seq is 0.
 func (r *Registry) isErased(key string, seq uint64) bool {
 	return seq != 0 && seq <= r.erasedTo(key) && r.state.Finished.Has(seq)
 }
 
-// Claim makes a delayed job that JetStream has stored the holder of its id, and returns the zero Claim. If another job
-// holds the id, which JetStream may have forgotten, Claim ends the new job as a duplicate and returns the holder. Claim
-// is idempotent.
+// Claim gives a newly stored delayed job its deduplication id, and returns the zero Claim if that succeeds. Another job
+// can still hold the id, because JetStream can forget ids and so store a duplicate. Claim then ends the new job as a
+// duplicate, and returns the job that holds the id. Claim is idempotent.
 //
-// withdrawn is the handle of a job that has a withdrawal mark, or "". An older agent may have withdrawn that job
-// without telling the journal.
+// The second argument is the handle of a job whose id was freed according to a marker in the stream, or "". It is
+// needed because an older agent can cancel a delayed job without recording that in the journal.
 func (r *Registry) Claim(job *delayed.Job, withdrawn string) Claim {
 	key := delayed.Key(job.Line, job.ID)
 	delete(r.expected, key)
@@ -151,8 +160,9 @@ func (r *Registry) Claim(job *delayed.Job, withdrawn string) Claim {
 	return takenBy(handle, &d)
 }
 
-// EndDelayed ends a delayed job for a reason that frees its id, and returns the result of [delayed.Table.End]. If the
-// job is the newest version of its id, the jobs that it replaced in the queue stop holding the id too.
+// EndDelayed ends a delayed job for a reason that frees its id, such as a cancellation. It returns the result of
+// [delayed.Table.End]. If the job is the latest one that was published with the replace option for its id, the queued
+// jobs that it replaced stop holding the id too.
 func (r *Registry) EndDelayed(job *delayed.Job, why string) bool {
 	if !r.delayed.End(job, why) {
 		return false
@@ -169,9 +179,11 @@ func (r *Registry) EndDelayed(job *delayed.Job, why string) bool {
 // could push the versions of other ids out of the journal.
 const maxFreed = 1 << 16
 
-// Finished frees the id of a retried dead letter if the retry ends for a reason that frees ids, such as a cancellation.
-// It does nothing for an id that was published with the replace option, because the newest version decides whether that
-// id is free.
+// Finished tells the registry that a job has ended. If the job was a retry of a dead letter, and was cancelled or ended
+// in another way that frees ids, Finished frees its id.
+//
+// It does nothing for an id that was published with the replace option, because the latest such job determines whether
+// that id is free.
 func (r *Registry) Finished(job *Job, why string) {
 	if !job.Retried || job.ID == "" || !journal.Withdraws(why) || r.owner.Now().Sub(journal.InstantOf(job.Published)) > r.owner.DedupWindow() {
 		return
@@ -181,15 +193,17 @@ func (r *Registry) Finished(job *Job, why string) {
 	}
 }
 
-// Supersede records that a newer job with the same id has replaced the dead letter seq.
+// Supersede records that the dead letter with the given sequence is obsolete, because a newer job with the same id has
+// replaced it.
 func (r *Registry) Supersede(seq uint64) {
 	if !r.state.IDs.Superseded.Has(seq) {
 		r.owner.Decide(journal.Op{Kind: journal.Stale, Seq: seq})
 	}
 }
 
-// ForgetWithdrawn drops the records of withdrawn messages below the given sequence. Call it once JetStream has
-// forgotten their ids. It also drops expired reservations.
+// ForgetWithdrawn forgets which messages below the given sequence were withdrawn, which means removed in a way that
+// freed their ids. Call it once JetStream no longer remembers those ids for deduplication. It also drops the expired
+// reservations of ids.
 func (r *Registry) ForgetWithdrawn(below uint64) {
 	r.forgetReservations()
 	r.forgetExpected()

@@ -38,8 +38,9 @@ type Replacement struct {
 	First journal.Newest `json:"first,omitzero"`
 }
 
-// Newest returns the newest job that was published to replace others with the id key. The next such job must use the
-// result's Turn plus one as its version number. Since is zero if the job is no longer waiting.
+// Newest returns the latest job that was published with the replace option for the given id. In the result, Turn is a
+// version number, and the next such job must use that number plus one. The Since field is zero if the job is no longer
+// waiting.
 func (r *Registry) Newest(key string) journal.Newest {
 	n := r.state.Newest[key]
 	if !r.isPending(&n) {
@@ -49,8 +50,9 @@ func (r *Registry) Newest(key string) journal.Newest {
 	return n
 }
 
-// Published records a replacing job that its publisher has announced, and replaces the previous version of its id. It
-// is idempotent. If the job is in the queue, the leader must already know its sequence.
+// Published tells the registry of a new job that was published with the replace option. The job replaces the previous
+// such job with the same id. If the new job is in the queue rather than delayed, the leader must already know its
+// sequence. Published is idempotent.
 func (r *Registry) Published(v *Replacement) {
 	_, id, _ := strings.Cut(v.ID, ":")
 	job := jobOf(&v.Newest, id)
@@ -64,8 +66,8 @@ func (r *Registry) Published(v *Replacement) {
 	}
 }
 
-// Judge compares a job with the newest version of its id, and replaces whichever of the two is out of date. It is
-// idempotent.
+// Judge compares a job with the latest job that was published with the replace option for the same id. It ends the
+// outdated one of the two as replaced. It is idempotent.
 func (r *Registry) Judge(job *Job) {
 	switch {
 	case job.ID == "" || r.hasEnded(job) || r.state.Stale[job.Seq]:
@@ -86,9 +88,11 @@ func (r *Registry) hasEnded(job *Job) bool {
 	return r.state.Finished.Has(job.Seq)
 }
 
-// applyVersion makes a replacing job the newest version of its id, and replaces the previous version unless that has
-// waited too long. If a newer version is already known, it replaces job instead. The queue's jobs with a sequence less
-// than below count as older than job.
+// applyVersion records a job that was published with the replace option as the newest version of its id. The previous
+// version is ended as replaced, unless it has already reached the maximum wait. If an even newer version is known, the
+// given job is ended as replaced instead.
+//
+// The second argument is a sequence. Jobs in the queue with a lower sequence count as older than the given job.
 func (r *Registry) applyVersion(job *Job, below uint64) {
 	v, key := job.Version, job.key()
 	m := journal.Newest{Turn: v.Turn, Seq: job.Seq, Line: job.Line, Handle: job.Handle, Since: v.Since, Published: journal.InstantOf(v.Since)}
@@ -132,11 +136,12 @@ func (r *Registry) applyVersion(job *Job, below uint64) {
 	r.set(key, m)
 }
 
-// keptBefore returns the new value of KeptBefore when another version takes the place of n.Kept. The value lists the
-// delayed versions that must still run because they exceeded the maximum wait.
+// keptBefore returns the handles of the delayed jobs that must still run although newer jobs have replaced them,
+// because they had reached the maximum wait. The result is the new value of n.KeptBefore. It includes the job in
+// n.Kept, which is about to be overwritten.
 //
-// A due job needs at least a quarter of a second to enter the queue. Without this list, no version would ever get there
-// if the maximum wait were shorter than that.
+// The list is needed because a due job takes at least a quarter of a second to enter the queue. With a shorter maximum
+// wait and no list, each job would be replaced before it got there.
 func (r *Registry) keptBefore(n *journal.Newest, now time.Time) string {
 	handles := slices.DeleteFunc(append(strings.Fields(n.KeptBefore), n.Kept), func(handle string) bool {
 		due, wasDelayed := names.ParseHandle(handle)
@@ -168,11 +173,12 @@ func jobOf(n *journal.Newest, id string) *Job {
 	return &Job{Job: job, Seq: n.Seq}
 }
 
-// waitingSince returns the time from which version's maximum wait (within) is measured, after it has replaced a job
-// that had been waiting since the given time. Normally the version inherits that time.
+// waitingSince returns the start of the maximum wait for a new job (version) that has replaced an older job. The other
+// arguments are the time at which the older job began to wait, and the length of the maximum wait. Normally the new job
+// inherits the older job's start time.
 //
-// If the replaced job's maximum wait was already over, the version starts a new wait, as its publisher assumed. With
-// the old time, no later version would ever be due early enough to be kept.
+// If the older job's maximum wait was already over, the new job starts a new wait, as its publisher assumed. If it
+// inherited the old start time, no later job would ever be due early enough to be exempt from replacement.
 func waitingSince(version *journal.Newest, since time.Time, within time.Duration) time.Time {
 	if since.IsZero() || !since.Before(version.Since) || isOverdue(since, version.Published.Time(), within) {
 		return version.Since
@@ -180,21 +186,23 @@ func waitingSince(version *journal.Newest, since time.Time, within time.Duration
 	return since
 }
 
-// isOverdue reports whether a job that has been waiting since the given time has reached the maximum wait, within. It
-// is false if within or since is zero.
+// isOverdue reports whether a job has reached its maximum wait. The job began to wait at the first time argument, and
+// the duration argument is the maximum wait. The result is false if either of them is zero.
 func isOverdue(since, now time.Time, within time.Duration) bool {
 	return within > 0 && !since.IsZero() && now.Sub(since) >= within
 }
 
-// mustKeep reports whether the job old has reached the maximum wait, and so must run although a replacement arrives at
-// the time now. A job that is not due yet is never kept, because it would only run after its replacement.
+// mustKeep reports whether an older job must still run although its replacement arrives now, because the older job has
+// reached the maximum wait. The result is false for a delayed job that is not due yet, because that job would run only
+// after its replacement.
 func mustKeep(old *Job, since, now time.Time, within time.Duration) bool {
 	due, _ := names.ParseHandle(old.Handle)
 	return isOverdue(since, now, within) && due.Before(now.Add(time.Microsecond)) // the time in a handle is rounded up
 }
 
-// replaceIfOlder replaces a job that was published without the replace option, if the newest version of its id is still
-// sweeping for older jobs and this job is one. A job that has reached the maximum wait runs once instead.
+// replaceIfOlder ends an ordinary job as replaced, if it is older than the latest job that was published with the
+// replace option for the same id. It acts only while the search for such older jobs is still in progress. If the older
+// job has reached the maximum wait, it is not replaced, and runs once without retries.
 func (r *Registry) replaceIfOlder(job *Job) {
 	key := job.key()
 	n := r.state.Newest[key]
@@ -212,9 +220,12 @@ func (r *Registry) replaceIfOlder(job *Job) {
 	r.replace(job)
 }
 
-// isOlder reports whether job was published before the replacing job n, which must have a sweep. A job whose sequence
-// is less than n.Sweep.Below is older. Any other job is newer if neither job was delayed. If one was, the publish times
-// decide, with a margin of concurrencyMargin.
+// isOlder reports whether a job was published before n, which is a job with the replace option. n.Sweep must not be
+// nil. The first rule that applies decides:
+//
+//   - The job is older if its sequence is less than n.Sweep.Below.
+//   - The job is newer if neither of the two was delayed.
+//   - The job is older if it was published at most concurrencyMargin after n.
 func isOlder(job *Job, n *journal.Newest) bool {
 	switch {
 	case job.Seq > 0 && job.Seq < n.Sweep.Below:
@@ -225,15 +236,15 @@ func isOlder(job *Job, n *journal.Newest) bool {
 	return journal.InstantOf(job.Published) <= n.Published.Add(concurrencyMargin)
 }
 
-// Sweeping returns the version number of the newest replacing job with the id key, and whether older jobs of that id
-// remain to be found and replaced.
+// Sweeping reports whether the older jobs with the given id have yet to be found and replaced. It also returns the
+// version number of the job that replaces them, which is the latest job with the replace option.
 func (r *Registry) Sweeping(key string) (turn uint64, sweeping bool) {
 	n := r.state.Newest[key]
 	return n.Turn, n.Sweep != nil
 }
 
-// Swept records that the search for jobs to replace is complete for the version turn of the id key. Call it once every
-// job of the id that was stored when the search began has been passed to [Registry.Judge].
+// Swept tells the registry that the search for older jobs to replace is complete, for the given id and version number.
+// Before the call, pass every job with that id to [Registry.Judge], if the job was stored when the search began.
 func (r *Registry) Swept(key string, turn uint64) {
 	if n := r.state.Newest[key]; n.Turn == turn && n.Sweep != nil {
 		n.Sweep = nil
@@ -249,8 +260,8 @@ func (r *Registry) isPending(n *journal.Newest) bool {
 	return r.owner.Pending(n.Seq)
 }
 
-// replace ends a delayed or waiting job as replaced. A running job may complete its current attempt, but is marked so
-// that it is not retried.
+// replace ends a delayed or waiting job with the state "replaced". A running job is allowed to complete its current
+// attempt, but is marked so that it is not retried.
 func (r *Registry) replace(job *Job) {
 	seq := job.Seq
 	if seq == 0 && !r.delayed.End(&job.Job, journal.Replaced) {

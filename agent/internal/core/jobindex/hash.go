@@ -28,17 +28,17 @@ type Group uint64
 
 const classBits = 8
 
-// GroupOf returns the group for the tenant key and a class from 0 to 255. The tenant's hash has 56 bits, so collisions
-// are rare enough to count jobs by group.
+// GroupOf returns the lookup key that combines a tenant with a number from 0 to 255, such as a priority level. The
+// tenant is hashed to 56 bits, so collisions are rare enough that jobs can be counted by this key.
 func GroupOf(key string, class int) Group {
 	return Group(maphash.String(seed, key)<<classBits) | Group(uint8(class))
 }
 
-// Class returns the class that was passed to [GroupOf].
+// Class returns the small number, such as a priority level, that [GroupOf] combined with the tenant.
 func (g Group) Class() int { return int(uint8(g)) }
 
-// OfTenant returns a predicate that matches the groups of the tenant key, in any class. If key is nil, the predicate
-// matches every group.
+// OfTenant returns a predicate that reports whether a [Group] belongs to the given tenant. If the tenant is nil, the
+// predicate is always true.
 func OfTenant(key *string) func(Group) bool {
 	if key == nil {
 		return func(Group) bool { return true }
@@ -52,7 +52,7 @@ func (id ID) bucket() int { return int(id % buckets) }
 func (g Group) bucket() int { return int((g ^ g>>classBits) % buckets) }
 
 // Fingerprint is a second hash of a job's id, which confirms an index match without reading the job. It is independent
-// of [ID], so the two have 88 bits together.
+// of the first hash, [ID], so together they provide 88 bits.
 type Fingerprint [7]byte
 
 var fingerprintSeed = maphash.MakeSeed()

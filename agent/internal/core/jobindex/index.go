@@ -152,8 +152,9 @@ func (x *Index[T]) Delete(pos uint64) {
 	}
 }
 
-// Sweep removes the rows for which shouldRemove is true from one segment. Each call handles the next segment. After the
-// last segment, a call returns false and resets the sweep to the first segment.
+// Sweep performs one step of an incremental cleanup. It removes the rows for which shouldRemove is true from one
+// segment of the index, and the next call continues with the following segment. When no segment is left, Sweep returns
+// false, and the next call starts again with the first segment.
 func (x *Index[T]) Sweep(shouldRemove func(Row[T]) bool) (more bool) {
 	i, _ := x.find(x.swept)
 	if i == len(x.segments) {

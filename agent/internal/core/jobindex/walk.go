@@ -8,9 +8,9 @@ import (
 // StepRows limits the number of rows that one step of a [Walk] examines, whether or not they match.
 const StepRows = 2 * segmentRows
 
-// Walk is the cursor of an incremental lookup. It holds the range of positions that remain to be searched, and each
-// step lowers Below. The index may change between steps: a row that is present throughout is yielded exactly once. The
-// zero value is a finished walk.
+// Walk is the cursor of a lookup that runs in several steps. It holds the range of positions that remain to be
+// searched, and each step lowers the upper end of that range. The index is allowed to change between steps. A row that
+// is present throughout is yielded exactly once. The zero value is a finished walk.
 type Walk struct{ From, Below uint64 }
 
 // Everything returns a walk over all positions.
@@ -21,7 +21,8 @@ func (w *Walk) Done() bool { return w.Below <= w.From }
 
 func (w *Walk) covers(pos uint64) bool { return pos >= w.From && pos < w.Below }
 
-// StepByID searches the next part of the range w, and yields the rows there that have the hash id, newest first.
+// StepByID performs one bounded step of a search by job id, and advances the cursor w. It yields the rows that it finds
+// for the given id hash, newest first.
 func (x *Index[T]) StepByID(id ID, w *Walk) iter.Seq[Row[T]] {
 	return func(yield func(Row[T]) bool) {
 		x.step(w, func(s *segment[T]) (looked int, more bool) {
@@ -36,8 +37,8 @@ func (x *Index[T]) StepByID(id ID, w *Walk) iter.Seq[Row[T]] {
 	}
 }
 
-// StepByGroup searches the next part of the range w, and yields the rows there that belong to the group g, newest
-// first.
+// StepByGroup performs one bounded step of a search by [Group], and advances the cursor w. It yields the rows that it
+// finds for the given group, newest first.
 func (x *Index[T]) StepByGroup(g Group, w *Walk) iter.Seq[Row[T]] {
 	return func(yield func(Row[T]) bool) {
 		x.step(w, func(s *segment[T]) (looked int, more bool) {
@@ -52,8 +53,9 @@ func (x *Index[T]) StepByGroup(g Group, w *Walk) iter.Seq[Row[T]] {
 	}
 }
 
-// step calls search on the segments in the range w, newest first, and shrinks w accordingly. It stops when one more
-// segment could bring the number of examined rows above StepRows. An empty bucket counts as one row.
+// step performs one bounded step of a lookup. It calls the search function for the segments in the cursor's range,
+// newest first, and advances the cursor past them. It stops when one more segment could bring the number of examined
+// rows above StepRows. A segment in which no row was examined counts as one row.
 func (x *Index[T]) step(w *Walk, search func(*segment[T]) (looked int, more bool)) {
 	i, offset := x.find(w.Below)
 	if offset == 0 {
@@ -73,8 +75,8 @@ func (x *Index[T]) step(w *Walk, search func(*segment[T]) (looked int, more bool
 	w.Below = w.From
 }
 
-// ByGroup yields all rows of the group g whose position is less than below, newest first. Its work is not bounded, so
-// use it only if every group is small.
+// ByGroup yields all rows that have the given [Group] and lie below the given position, newest first. Its work is not
+// bounded, so use it only if every group has few rows.
 func (x *Index[T]) ByGroup(g Group, below uint64) iter.Seq[Row[T]] {
 	return func(yield func(Row[T]) bool) {
 		for w := (Walk{Below: below}); !w.Done(); {

@@ -8,9 +8,9 @@ import (
 // maxDeadlines limits the number of jobs that a [Deadlines] tracks.
 const maxDeadlines = 1 << 14
 
-// Deadlines tracks the expiry times of jobs that have never started, with a value for each job. It keeps only the
-// maxDeadlines jobs that expire first. A job that does not fit is offered again when it is next read. The zero value is
-// empty.
+// Deadlines tracks the expiry times of jobs that have never started, with a value for each job. Its capacity is
+// maxDeadlines jobs, and it keeps those that expire first. A job that does not fit gets another chance when the queue
+// next reads its message. The zero value is empty.
 type Deadlines[T any] struct {
 	byDue ordered.Set
 	bySeq map[uint64]deadline[T]
@@ -21,8 +21,8 @@ type deadline[T any] struct {
 	value T
 }
 
-// Wants reports whether the job seq, which expires at the given time, should be added. It is false if the job is
-// already tracked, or if the set is full of jobs that expire no later.
+// Wants reports whether a job with the given sequence and expiry time should be added. It is false if the job is
+// already tracked. It is also false if the set is full, and no tracked job expires later than this one.
 func (d *Deadlines[T]) Wants(seq uint64, at journal.Instant) bool {
 	_, has := d.bySeq[seq]
 	return !has && (d.byDue.Len() < maxDeadlines || int64(at) < d.byDue.Last().Tag)

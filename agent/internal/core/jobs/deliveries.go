@@ -18,7 +18,8 @@ func (t *Table) Cancelled(seq uint64) bool {
 	return revoked && t.state.Finished.Has(seq)
 }
 
-// IsRevoking reports whether a running job was cancelled or has timed out. The job must occupy a slot.
+// IsRevoking reports whether a job was cancelled or has timed out, and is waiting for its handler to stop. Call it only
+// for a job that is in flight.
 func (t *Table) IsRevoking(seq uint64) bool {
 	return (t.Count(Revoking) > 0 || t.Loading()) && t.Get(seq).State == Revoking
 }

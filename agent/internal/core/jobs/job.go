@@ -88,8 +88,8 @@ func (j *Job) groupTag() int64 {
 // Len returns the number of the group's jobs.
 func (g *Group) Len() int { return g.jobs.Len() }
 
-// NextReady returns the lowest sequence greater than after among the group's ready jobs with the isolation mode i, or 0
-// if there is none.
+// NextReady returns the sequence of the group's next job that is ready to start again and has the given crash isolation
+// mode. It considers only sequences greater than the given one, and returns 0 if there is no such job.
 func (g *Group) NextReady(i journal.Isolation, after uint64) uint64 {
 	if g.n[Ready][i] == 0 {
 		return 0
@@ -97,7 +97,8 @@ func (g *Group) NextReady(i journal.Isolation, after uint64) uint64 {
 	return g.jobs.Next(after, groupTag(Ready, i))
 }
 
-// Ascend yields, in ascending order, the sequences greater than after of the group's jobs in the state s.
+// Ascend yields the sequences of the group's jobs that are in the given state, in ascending order. It starts above the
+// given sequence.
 func (g *Group) Ascend(s State, after uint64) iter.Seq[uint64] {
 	tags := []int64{groupTag(s, journal.Shared), groupTag(s, journal.Suspect), groupTag(s, journal.Alone)}
 	if s == Ready {

@@ -8,7 +8,8 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// loader lists the jobs that may be in the journal's state but have not been loaded into the table yet.
+// loader lists the jobs that have yet to be loaded from the journal's state into the table. A listed job might no
+// longer be in that state.
 type loader struct {
 	pending [][]ordered.Entry
 }
@@ -26,11 +27,11 @@ func listJobs(state *journal.State) []ordered.Entry {
 	return entries
 }
 
-// Reset empties the table, so that [Table.Load] can rebuild it from the journal's state. From now on, [Owner.GroupOf]
-// must not return a group that it created before the reset.
+// Reset empties the table, so that [Table.Load] can rebuild it from the journal's state. After the reset,
+// [Owner.GroupOf] must return only newly created groups.
 //
 // Until loading is complete, [Table.Get] and [Table.Apply] load the job that they need on demand. Counts and iterators
-// cover only the jobs loaded so far.
+// cover only the jobs that have been loaded so far.
 func (t *Table) Reset(levels int) {
 	t.loader = loader{pending: slices.Concat(t.byAge.Pages(), t.loader.pending)}
 	t.Counts, t.levels = Counts{}, make([]Counts, levels)
@@ -41,7 +42,8 @@ func (t *Table) Reset(levels int) {
 // Loading reports whether [Table.Load] still has jobs to add after a [Table.Reset].
 func (t *Table) Loading() bool { return len(t.loader.pending) > 0 }
 
-// Load adds up to limit jobs from the journal's state that the table is still missing after a [Table.Reset].
+// Load continues to rebuild the table from the journal's state after a [Table.Reset]. It adds at most the given number
+// of jobs.
 func (t *Table) Load(limit int) {
 	for l := &t.loader; limit > 0 && t.Loading(); {
 		page := l.pending[0]

@@ -59,8 +59,9 @@ func New(state *journal.State, owner Owner) *Table {
 	return &Table{state: state, owner: owner, loader: loader{pending: [][]ordered.Entry{listJobs(state)}}}
 }
 
-// Apply applies a journal operation to the journal's state and updates the table. If op changes a single job, Apply
-// returns a copy of the job from before the change, and the job's new state. Otherwise both states are Fresh.
+// Apply applies a journal operation to the journal's state, and updates the table. If the operation changes a single
+// job, Apply returns a copy of the job from before the change, and the job's new state. For any other operation, it
+// returns an empty job in the state [Fresh], and Fresh as the new state.
 func (t *Table) Apply(now journal.Instant, op *journal.Op) (was Job, is State) {
 	if t.Loading() {
 		t.Get(op.Seq) // load the job as it is before the operation
@@ -85,9 +86,13 @@ func (t *Table) NextDue(level int) journal.Instant {
 	return journal.Instant(e.Tag)
 }
 
-// Advance handles the level's earliest timer that is due, and returns its job, or nil if no timer is due. The job moves
-// from BackingOff to Ready, or from Running to Revoking. If a waiting job's TTL has ended, Advance leaves the job
-// unchanged and sets expired; the owner must finish it.
+// Advance handles the earliest due timer of a priority level, and returns the timer's job. It returns nil if no timer
+// is due. The effect depends on the timer:
+//
+//   - If a backoff has ended, the job moves from BackingOff to Ready.
+//   - If a running job has timed out, it moves from Running to Revoking.
+//   - If a waiting job's TTL has ended, the job stays unchanged and the second result is true. The caller must then
+//     finish the job.
 func (t *Table) Advance(now journal.Instant, level int) (j *Job, expired bool) {
 	e, ok := t.byDue[level].From(ordered.Entry{})
 	if !ok || journal.Instant(e.Tag) > now {
@@ -181,7 +186,8 @@ func (t *Table) move(now journal.Instant, seq uint64) (was Job, is State) {
 	return was, j.State
 }
 
-// countStored includes the job in its subject's count for [Table.StoredOn], or excludes it, according to counted.
+// countStored adds a job to its subject's count for [Table.StoredOn] if the flag is true, and removes it from that
+// count otherwise. A job is never counted twice.
 func (t *Table) countStored(j *Job, counted bool) {
 	switch {
 	case counted == j.counted:
@@ -202,8 +208,8 @@ func (t *Table) StoredOn(subject string) int { return t.stored[subject] }
 // Subjects returns a cursor over the subjects for which [Table.StoredOn] is not zero.
 func (t *Table) Subjects() *mapcursor.Cursor[string] { return mapcursor.Over(t.stored) }
 
-// link adds a job to all counts and indexes. incarnation identifies the agent process that runs the job, if it occupies
-// a slot.
+// link adds a job to all counts and indexes. If the job is in flight, the second argument is the id of the agent
+// process that runs it.
 func (t *Table) link(j *Job, incarnation string) {
 	t.addCount(j, 1)
 	j.Group.jobs.Add(ordered.Entry{Tag: j.groupTag(), Seq: j.Seq})
@@ -243,8 +249,8 @@ func (t *Table) addCount(j *Job, n int32) {
 	j.Group.n[j.State][j.Isolation] += n
 }
 
-// Park hides a ready job from [Group.NextReady] until the job next changes. The job still counts as ready. Parking is
-// not recorded in the journal.
+// Park makes [Group.NextReady] skip a job that is ready to start, until the job's entry next changes. The job still
+// counts as ready. Parking is not recorded in the journal.
 func (t *Table) Park(seq uint64) {
 	j := t.jobs[seq]
 	t.unlink(j)
@@ -264,7 +270,8 @@ func (t *Table) Get(seq uint64) *Job {
 // Level returns the job counts of a priority level.
 func (t *Table) Level(level int) *Counts { return &t.levels[level] }
 
-// Ascend yields, in ascending order, the jobs in the state s whose sequence is greater than after.
+// Ascend yields the jobs that are in the given state, in ascending order of sequence. It starts above the given
+// sequence.
 func (t *Table) Ascend(s State, after uint64) iter.Seq[*Job] {
 	var tags []int64
 	for level := 0; level < len(t.levels) && s < Fresh; level++ {
@@ -279,7 +286,7 @@ func (t *Table) ascendTags(after uint64, tags []int64) iter.Seq[*Job] {
 	}
 }
 
-// Occupying yields, in ascending order, the jobs that occupy a slot and whose sequence is greater than after.
+// Occupying yields the jobs that occupy a slot, in ascending order of sequence. It starts above the given sequence.
 func (t *Table) Occupying(after uint64) iter.Seq[*Job] {
 	var tags []int64
 	for level := range t.levels {
@@ -288,7 +295,8 @@ func (t *Table) Occupying(after uint64) iter.Seq[*Job] {
 	return t.ascendTags(after, tags)
 }
 
-// Returned yields the sequences of a level's jobs that are ready or backing off.
+// Returned yields the sequences of a priority level's jobs that were put back into the queue, and are either ready to
+// start again or in backoff.
 func (t *Table) Returned(level int) iter.Seq[uint64] {
 	return t.byAge.Ascend(0, ageTag(level, Ready), ageTag(level, BackingOff))
 }

@@ -11,7 +11,7 @@ import (
 // A group starts one job at a time, so further offers would only have to be withdrawn when it closes again.
 const maxReadmittedOffers = 8
 
-// State says whether the jobs of a group can start.
+// State says whether the jobs of a [Group], which are usually one tenant's jobs at one priority level, can start.
 type State uint8
 
 // The states of a group. Limited and Paused groups are called closed.
@@ -42,7 +42,8 @@ type Group struct {
 	awaitedSince uint64        // the value of round.starts when the wait for this group began
 }
 
-// Blocked returns the number of the group's jobs that wait for a lock and have not been offered it.
+// Blocked returns how many of the group's jobs are waiting for a lock. It does not count a job for which the lock is
+// already being kept free.
 func (g *Group) Blocked() int {
 	if g == nil {
 		return 0
@@ -50,8 +51,8 @@ func (g *Group) Blocked() int {
 	return g.blocked - g.offers.Len()
 }
 
-// NextOffer returns the lowest sequence greater than after among the group's jobs that have been offered their lock, or
-// 0 if there is none.
+// NextOffer returns the sequence of the group's next job that has an offer, which means that its lock is being kept
+// free for it. It considers only sequences greater than the given one, and returns 0 if there is no such job.
 func (g *Group) NextOffer(after uint64) uint64 {
 	if g == nil {
 		return 0
@@ -59,9 +60,12 @@ func (g *Group) NextOffer(after uint64) uint64 {
 	return g.offers.Next(after)
 }
 
-// SetState records whether a group's jobs can start. If they cannot, the locks that were offered to the group are
-// offered to other groups. Also call SetState after [Table.TakeChanged] has returned the group, so that its skipped
-// wait lists compete again as it uses up its offers.
+// SetState records whether the jobs of a group (usually one tenant's jobs at one priority level) can start. If they
+// cannot, the locks that were being kept free for the group are offered to other groups.
+//
+// Also call SetState each time that [Table.TakeChanged] returns the group. When a group can start again, only a few of
+// its wait lists rejoin the competition for their locks at once. Each further call lets more of them rejoin, as the
+// group uses the locks that it was offered.
 func (t *Table) SetState(g *Group, state State) {
 	if g == nil {
 		return
@@ -83,8 +87,9 @@ func (t *Table) SetState(g *Group, state State) {
 	}
 }
 
-// Upcoming yields the group's blocked jobs that will probably start next: each job that has been offered its lock, and
-// the later jobs of the same wait list that also fit within the lock's limit.
+// Upcoming yields the jobs of a group that wait for a lock and will probably start next. These are the jobs for which a
+// lock is being kept free. Each is followed by the jobs behind it in its wait list, as far as the lock's limit on
+// holders allows.
 func (t *Table) Upcoming(g *Group) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		if g == nil {
@@ -112,8 +117,8 @@ func (t *Table) markChanged(g *Group) {
 	}
 }
 
-// TakeChanged returns a group whose offers or blocked jobs have changed since the group was last returned, or nil if
-// there is none.
+// TakeChanged returns a group of jobs that the scheduler should look at again, or nil if there is none. A group is
+// returned if its jobs that wait for locks, or the locks offered to them, have changed since it was last returned.
 func (t *Table) TakeChanged() *Group {
 	if len(t.changed) == 0 {
 		return nil

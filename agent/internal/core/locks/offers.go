@@ -1,7 +1,8 @@
 package locks
 
-// offersAbove returns the number of the lock's offers that take precedence over the given priority level: those to
-// higher levels, and any that the starvation guard has promoted.
+// offersAbove returns how many waiting jobs have been offered the lock and take precedence over the given priority
+// level. It counts the offers to higher levels, and any offer that was given precedence to keep a lower level from
+// starving.
 func (w *waiters) offersAbove(level int) (n int) {
 	for i := range min(level, len(w.levels)) {
 		n += w.levels[i].offers
@@ -12,19 +13,21 @@ func (w *waiters) offersAbove(level int) (n int) {
 	return n
 }
 
-// hasCapacity reports whether a job with the given priority level and lock limit could take the lock without having an
-// offer. It counts the current holders, and the outstanding offers at the same or higher priority.
+// hasCapacity reports whether the lock has room for one more job with the given priority level and limit on holders. It
+// counts the current holders. It also counts the waiting jobs of the same or higher priority for which the lock is
+// being kept free.
 func (k *lock) hasCapacity(level, limit int) bool {
 	return k.holders+k.waiters.offersAbove(level+1) < limit
 }
 
-// hasWork reports whether any wait list of a priority level has been offered the lock, or is a candidate for an offer.
+// hasWork reports whether any job of a priority level is competing for the lock. That includes the jobs that have been
+// offered the lock, and those that are in line for an offer.
 func (w *waiters) hasWork(level int) bool {
 	return level < len(w.levels) && w.levels[level].offers+len(w.levels[level].candidates) > 0
 }
 
-// updateOffers offers a lock's free capacity to its waiting jobs, or deletes the lock if it has no holders and no
-// waiters. Every change to a lock ends with this call, so no wake-up is lost.
+// updateOffers offers a lock's free capacity to its waiting jobs. It deletes the lock if no job holds it or waits for
+// it. Every change to a lock ends with this call, so a waiting job never misses that the lock has become free.
 func (t *Table) updateOffers(k *lock) {
 	if k.waiters == nil {
 		if k.holders == 0 {
@@ -38,8 +41,8 @@ func (t *Table) updateOffers(k *lock) {
 	}
 }
 
-// offerWithin offers the lock to the candidate wait lists of one priority level, in turn, for as long as it has free
-// capacity.
+// offerWithin offers the lock to the waiting jobs of one priority level, for as long as the lock has free capacity. The
+// level's wait lists, one for each tenant, get their offers in turn.
 func (t *Table) offerWithin(k *lock, level int) {
 	var tooLow []*waitList // lists whose first job's own limit is already reached
 	waiting := &k.waiters.levels[level]
@@ -61,7 +64,8 @@ func (t *Table) offerWithin(k *lock, level int) {
 	}
 }
 
-// makeOffer offers the lock to the first job of a detached wait list.
+// makeOffer keeps the lock free for the first job of a wait list. The list must be detached, which means that it has no
+// offer, is not in line for one, and is not marked as skipped.
 func (t *Table) makeOffer(l *waitList) {
 	l.offer = l.first()
 	l.group.offers.Add(l.offer)
@@ -72,7 +76,8 @@ func (t *Table) makeOffer(l *waitList) {
 	t.markChanged(l.group)
 }
 
-// withdrawOffer takes back the lock that was offered to a wait list, and ends the list's reservation if it has one.
+// withdrawOffer stops keeping the lock free for the first job of a wait list. If the offer had been made firm for a
+// limited time (a reservation), the reservation ends too.
 func (t *Table) withdrawOffer(l *waitList) {
 	g, w := l.group, l.lock.waiters
 	if g.reserved == l {

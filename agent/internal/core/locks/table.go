@@ -40,9 +40,11 @@ type lock struct {
 	waiters *waiters // nil if it has no wait lists
 }
 
-// New returns an empty table. levels is the queue's number of priority levels, and guard is its starvation guard
-// setting, or 0. heldBack reports whether a level is unable to start a job now, even in a turn that the guard grants.
-// It is needed only if guard is not 0.
+// New returns an empty table for a queue with the given number of priority levels.
+//
+// The second argument is the queue's starvation guard setting, which limits how long higher levels can go ahead of a
+// lower one. 0 turns the guard off. The heldBack callback reports whether a level is unable to start a job now, even if
+// the guard gives it a turn. The callback is needed only if the guard is on.
 func New(levels, guard int, heldBack func(level int) bool) *Table {
 	return &Table{
 		locks: map[string]*lock{}, waitLists: map[waitListKey]*waitList{}, blocked: blockedJobs{blocks: map[int64][]jobBitmap{}},
@@ -55,8 +57,9 @@ func (t *Table) nextSerial() int64 {
 	return t.serial
 }
 
-// Intern returns a copy of a lock's name that is cheap to keep. The argument may be a slice of a message's headers, and
-// would keep them in memory. While a lock is in use, every call returns the same copy.
+// Intern returns a copy of a lock's name that is cheap to keep. The original string could be a slice of a message's
+// headers, and keeping it would keep all those headers in memory. While a lock is in use, every call returns the same
+// copy.
 func (t *Table) Intern(name string) string {
 	if k := t.locks[name]; k != nil {
 		return k.name
@@ -74,8 +77,9 @@ func (t *Table) lockNamed(name string) *lock {
 	return k
 }
 
-// Hold records that the job seq has taken the named lock. If the job was blocked, its wait list moves behind the other
-// tenants' lists. The table retains name, so pass the result of [Table.Intern].
+// Hold records that the job with the given sequence has taken the named lock. If the job was waiting for the lock, its
+// tenant's wait list moves behind the lists of the other tenants. The table keeps the name without copying it, so pass
+// the result of [Table.Intern].
 func (t *Table) Hold(seq uint64, name string) {
 	k := t.lockNamed(name)
 	k.holders++
@@ -115,8 +119,8 @@ func (t *Table) MayStart(j Job) bool {
 	return k.hasCapacity(j.Group.Level, j.Limit)
 }
 
-// Block adds a job to the wait list of its lock. If the job is already blocked, its offer is withdrawn and it keeps its
-// place in the list.
+// Block adds a job to the wait list of its lock. If the job is already in the list, it keeps its place, but the lock is
+// no longer kept free for it.
 func (t *Table) Block(j Job) {
 	k := t.lockNamed(t.Intern(j.Lock))
 	l := t.waitListOf(k, j)
@@ -135,8 +139,8 @@ func (t *Table) Block(j Job) {
 // is not blocked.
 func (t *Table) Forget(seq uint64) { t.unblock(seq, false) }
 
-// unblock removes the job seq from its wait list, if it is blocked. hadTurn is true if the job has taken the lock,
-// which moves its list behind the other lists.
+// unblock removes a job from the wait list of its lock, if it is in one. hadTurn is true if the job leaves because it
+// has taken the lock. Its list then moves behind the other tenants' lists.
 func (t *Table) unblock(seq uint64, hadTurn bool) {
 	l := t.blocked.get(seq).waitList
 	if l == nil {
@@ -165,13 +169,13 @@ func (t *Table) Blocked() int { return t.blocked.size }
 // IsBlocked reports whether the job seq waits for its lock, even if the lock has already been offered to it.
 func (t *Table) IsBlocked(seq uint64) bool { return t.blocked.get(seq).waitList != nil }
 
-// HasOffer reports whether the job seq is blocked and has been offered its lock.
+// HasOffer reports whether the job with the given sequence is waiting for a lock that is now being kept free for it.
 func (t *Table) HasOffer(seq uint64) bool {
 	l := t.blocked.get(seq).waitList
 	return l != nil && l.offer == seq
 }
 
-// GroupOf returns the group of the job seq, or nil if the job is not blocked.
+// GroupOf returns the [Group] of a job that is waiting for a lock, or nil if the job is not waiting for one.
 func (t *Table) GroupOf(seq uint64) *Group {
 	if l := t.blocked.get(seq).waitList; l != nil {
 		return l.group

@@ -15,15 +15,16 @@ const (
 	maxDoublings = 16
 )
 
-// round measures how long the groups of one priority level leave a lock unused that was offered to them and that other
-// groups want. It measures time by counting the level's job starts.
+// round detects tenants that are slow to use a lock that is being kept free for them, while other tenants want it.
+// There is one round for each priority level. It measures a tenant's delay as the number of jobs that the level has
+// started in the meantime.
 type round struct {
 	starts  uint64    // the level's job starts, counted only while awaited is not empty
 	awaited list.List // the groups with contested offers, least recently started first
 }
 
-// addContested records that l has been offered a lock that other wait lists may want. It starts to measure how long l's
-// group takes to start a job.
+// addContested records that a lock is being kept free for the given wait list, while other lists might want it too. It
+// starts to measure how long the list's tenant takes to start a job.
 func (t *Table) addContested(l *waitList) {
 	g := l.group
 	l.element = g.contested.PushBack(l)
@@ -42,17 +43,20 @@ func (t *Table) removeContested(l *waitList) {
 	}
 }
 
-// restart resets the wait for g, which gives the group another full scheduling round to use its lock offers.
+// restart gives a group of jobs more time to use the locks that are being kept free for it. The group gets another full
+// round of the scheduler, counted from now.
 func (r *round) restart(g *Group) {
 	g.awaitedSince = r.starts
 	r.awaited.MoveToBack(g.awaited)
 }
 
-// RecordStart records that any job of a priority level has started. Call it after [Table.Hold]. g is the job's group, or
-// nil if no job of that group has needed a lock.
+// RecordStart tells the table that a job of a priority level has started, whether or not the job has a lock. Call it
+// after [Table.Hold]. g is the job's group, which is usually its tenant's jobs at that level. It is nil if no job of
+// the group has needed a lock.
 //
-// turns is the number of starts in one scheduling round, in which every group should get a turn. A group that gets none
-// is in debt or has a small weight, so its lock offers pass to the next wait lists.
+// The last argument is the number of job starts in one round of the scheduler, in which every group should get a turn.
+// If a group starts no job for a whole round, it has used more than its fair share or has a small weight. The locks
+// that were being kept free for it then pass to the next wait lists.
 func (t *Table) RecordStart(g *Group, level, turns int) {
 	r := &t.rounds[level]
 	if g != nil {
@@ -79,8 +83,9 @@ func (t *Table) RecordStart(g *Group, level, turns int) {
 	}
 }
 
-// skipIfClosed withdraws the lock that was offered to l if l's group cannot start jobs. The offer stays if no other
-// list wants the lock, or if it is reserved. A skipped list keeps its place in the order of turns.
+// skipIfClosed stops keeping a lock free for a wait list whose tenant cannot start jobs now, so that other tenants can
+// use the lock. The skipped list keeps its place in the order of turns. The list keeps its offer of the lock if no
+// other list wants the lock, or if the offer is reserved until a timeout.
 func (t *Table) skipIfClosed(l *waitList) {
 	if l.group.state == Open || !l.isContested() || t.tryKeepOffer(l) {
 		return
@@ -90,7 +95,8 @@ func (t *Table) skipIfClosed(l *waitList) {
 	l.missTurn()
 }
 
-// sendToBack withdraws the lock that was offered to l, and moves l behind the other wait lists of its level.
+// sendToBack stops keeping the lock free for a wait list, and moves the list behind the other wait lists of its
+// priority level.
 func (t *Table) sendToBack(l *waitList) {
 	t.withdrawOffer(l)
 	l.turn = t.nextSerial()
@@ -99,24 +105,27 @@ func (t *Table) sendToBack(l *waitList) {
 	t.updateOffers(l.lock)
 }
 
-// missTurn records that the wait list could not use an offer. The list becomes entitled to a reservation once its group
-// starts another job, unless an earlier turn has already set that point.
+// missTurn records that the wait list was offered its lock and could not use it. As soon as the list's tenant starts
+// any other job, the list becomes entitled to have the lock reserved for it. If an earlier turn has already set the
+// point at which the list becomes entitled, that point stays.
 func (l *waitList) missTurn() {
 	if l.owedFrom == 0 {
 		l.owedFrom = l.group.starts + 1
 	}
 }
 
-// takeTurn moves a wait list behind the others after its first job has taken the lock. The list becomes entitled to a
-// reservation once its group starts another job. The offset is 2 because the current start has not been counted yet.
+// takeTurn moves a wait list behind the other lists, after its first job has taken the lock. As soon as the list's
+// tenant starts one more job, the list becomes entitled to have the lock reserved for it again. That point is two
+// starts ahead of the tenant's counter, because the counter does not include the current start yet.
 func (t *Table) takeTurn(l *waitList) {
 	l.turn, l.owedFrom, l.expired = t.nextSerial(), l.group.starts+2, 0
 	l.lock.waiters.countTurn(l)
 }
 
-// tryKeepOffer reports whether l may keep its lock offer although its group cannot use it now. That requires a
-// reservation, which this function makes if the list is owed a turn. A group gets only one reservation, because it may
-// be able to start only one job.
+// tryKeepOffer reports whether a lock stays free for a wait list although the list's group (usually one tenant's jobs
+// at one priority level) cannot use it now. The lock stays free only if it is reserved for the list, and tryKeepOffer
+// reserves it if the list is owed a turn. A group gets only one reservation, because it might be able to start only one
+// job.
 func (t *Table) tryKeepOffer(l *waitList) bool {
 	g := l.group
 	if g.state == Paused {
@@ -128,8 +137,8 @@ func (t *Table) tryKeepOffer(l *waitList) bool {
 	return g.reserved == l
 }
 
-// reserve turns l's lock offer into a reservation, which stays in place until it times out. It does nothing if l's
-// group already has a reservation.
+// reserve makes the offer of a lock to a wait list firm, so that the lock stays free for the list until a timeout. It
+// does nothing if the list's [Group] already has such a reservation.
 func (t *Table) reserve(l *waitList) {
 	if g := l.group; g.reserved == nil {
 		g.reserved, g.reservedUntil = l, t.ticks+firstReservationTicks<<l.expired

@@ -15,9 +15,14 @@ type waitListKey struct {
 	key   string
 }
 
-// waitList holds the blocked jobs of one lock, priority level and tenant. A list is in one of three states: it has been
-// offered the lock, it is a candidate for an offer, or it was skipped because its group could not start jobs. During an
-// update it is in none of them, and is called detached.
+// waitList holds the jobs of one tenant and priority level that wait for the same lock. A list is in one of three
+// states:
+//
+//   - It has an offer: the lock is being kept free for its first job.
+//   - It is a candidate, which means that it is in line for an offer.
+//   - It was skipped, because its tenant could not start jobs.
+//
+// During an update, a list is in none of these states, and is called detached.
 type waitList struct {
 	waitListKey
 	jobs      ordered.Seqs
@@ -32,7 +37,8 @@ type waitList struct {
 
 func (l *waitList) first() uint64 { return l.jobs.Next(0) }
 
-// isContested reports whether another wait list has also waited for this list's lock.
+// isContested reports whether this list has had competition for its lock. It is false as long as this is the only wait
+// list that the lock has had.
 func (l *waitList) isContested() bool { return l.lock.waiters.only != l }
 
 // waiters holds the wait lists of one lock.
@@ -84,7 +90,7 @@ func (t *Table) waitListOf(k *lock, j Job) *waitList {
 	return l
 }
 
-// dropWaitList deletes a wait list. The list must be empty and detached.
+// dropWaitList deletes a wait list. The list must be empty, and [Table.detach] must have been called for it.
 func (t *Table) dropWaitList(l *waitList) {
 	delete(t.waitLists, l.waitListKey)
 	l.lock.waiters.waitLists--
@@ -93,15 +99,18 @@ func (t *Table) dropWaitList(l *waitList) {
 	}
 }
 
-// attach makes a detached wait list a candidate for the next offer of its lock.
+// attach puts a wait list in line for its lock. The list must be new, or have been taken out of line by [Table.detach].
 func (t *Table) attach(l *waitList) {
 	level := &l.lock.waiters.levels[l.group.Level]
 	heap.Push(&level.candidates, l)
 	level.maxLimit = max(level.maxLimit, t.limitOf(l))
 }
 
-// detach takes a wait list out of the competition for its lock. Depending on the list's state, it withdraws the list's
-// offer, or removes the list from the lock's candidates or from its group's skipped lists.
+// detach takes a wait list out of the competition for its lock. What it does depends on the list's state:
+//
+//   - A list that is in line for the lock leaves the line.
+//   - A list that was offered the lock loses the offer.
+//   - A list that was skipped is removed from its group's skipped lists.
 func (t *Table) detach(l *waitList) {
 	switch {
 	case l.heapIndex >= 0:

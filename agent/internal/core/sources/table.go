@@ -21,8 +21,8 @@ const (
 	maxPauses = 256
 )
 
-// Origin identifies the source stream's message from which a message in the queue was copied. It is the zero value for
-// a message that was published to the queue directly.
+// Origin says where a message in the queue was copied from: it identifies the original message in a source stream. It
+// is the zero value for a message that was published to the queue directly.
 type Origin struct {
 	Stream, Subject string // as in the source's definition
 	Seq             uint64
@@ -31,8 +31,8 @@ type Origin struct {
 	EventID         uint64 // see [journal.SourcePosition]
 }
 
-// key returns the key under which the source's position is stored. An event subscription has a single key, whatever its
-// topic patterns are.
+// key returns the map key under which the table records how far this origin's source has been copied. A queue's event
+// subscription has a single key, regardless of its topic patterns.
 func (o *Origin) key() string {
 	if o.Event {
 		return journal.Subscription
@@ -40,8 +40,8 @@ func (o *Origin) key() string {
 	return keyOf(o.Stream, o.Subject)
 }
 
-// keyOf returns the key under which a source's position is stored. The key omits the source's priority level and
-// tenant, so that changing them keeps the position.
+// keyOf returns the map key under which the table records how far a source stream has been copied. The key omits the
+// priority level and the tenant that are configured for the source, so that changing them does not lose the position.
 func keyOf(stream, subject string) string { return stream + " " + subject }
 
 // Verdict says whether a message in the queue is a new job, or a repeated copy of a source's message.
@@ -62,8 +62,9 @@ type Reply struct {
 	HasOlder bool
 }
 
-// Question is a query to a source stream for the messages that it stored before and after a time. The reply shows
-// whether the stream was recreated, and so whether a reused sequence is a repeat.
+// Question is a query that asks a source stream which messages it stored before and after a given time. It is sent when
+// the queue receives a source sequence for the second time. The reply shows whether the stream was recreated, in which
+// case the message is new and not a repeated copy.
 type Question struct {
 	Stream string
 	After  time.Time
@@ -89,14 +90,14 @@ type Table struct {
 	pauses    []journal.SourcePosition // see TakePauses
 }
 
-// NewTable returns a table that keeps its positions in the journal's state. The table calls record with each operation
-// to write to the journal, after it has applied the operation to the state.
+// NewTable returns a table that keeps its positions in the journal's state. The table applies each operation to that
+// state itself. It later passes the operation to the record callback, which must write it to the journal.
 func NewTable(state *journal.State, record func(journal.Op)) *Table {
 	return &Table{state: state, record: record, changed: map[string]bool{}, written: state.Sources.Scanned, confirmed: map[string]uint64{}}
 }
 
-// Define updates the tracked sources to match a queue's definition. A source that was removed from the definition loses
-// its position, although a scan can recover it from copies that are still stored.
+// Define updates the tracked source streams to match a queue's definition. The table forgets how far a removed source
+// was copied. A later scan of the queue can recover that position from the copies that are still stored.
 func (t *Table) Define(def *config.Queue) {
 	var defined []string
 	for _, s := range def.Sources {
@@ -118,8 +119,9 @@ func (t *Table) Define(def *config.Queue) {
 	}
 }
 
-// positionOf returns the position of the source key. For an unknown source it adds a position and restarts the scan of
-// the queue, because the scan may already have passed that source's messages.
+// positionOf returns how far the source with the given key has been copied. If the source is unknown, positionOf adds
+// it and restarts the scan of the queue's messages, because the scan might already have passed messages from that
+// source.
 func (t *Table) positionOf(key string) journal.SourcePosition {
 	p, known := t.state.Sources.Positions[key]
 	if !known {
@@ -135,8 +137,9 @@ func (t *Table) set(key string, p *journal.SourcePosition) {
 	delete(t.confirmed, key)
 }
 
-// Judge reports whether the queue's message seq is new, is a repeated copy from its source, or is in doubt. For a
-// message in doubt, it opens a [Question] unless one is open. It may be called repeatedly, for messages in any order.
+// Judge reports whether a message in the queue is a new job, or a repeated copy of a message from its source stream. If
+// only the source stream can tell, Judge returns [InDoubt] and opens a [Question] for that stream, unless a question is
+// already open. Judge can be called repeatedly, and for messages in any order.
 func (t *Table) Judge(seq uint64, from *Origin) Verdict {
 	if from.Seq == 0 {
 		return New
@@ -168,9 +171,12 @@ func (t *Table) Events() journal.SourcePosition {
 	return t.state.Sources.Positions[journal.Subscription]
 }
 
-// TakePauses returns the positions at which the copying of events has paused since the last call, oldest first. The
-// event stream's server may have restarted in such a pause. If that lost the end of the stream, the last event copied
-// before the loss is at one of these positions or at the current one.
+// TakePauses returns the positions in the event stream at which copying into the queue has paused since the last call,
+// oldest first.
+//
+// A pause can mean that the event stream's server restarted, and a restart can lose the newest events. If events were
+// lost, then the last event that was copied before the loss is at one of the returned positions, or at the current
+// position.
 func (t *Table) TakePauses() []journal.SourcePosition {
 	pauses := t.pauses
 	t.pauses = nil
@@ -186,13 +192,16 @@ func (t *Table) Next() uint64 {
 	return t.state.Sources.Scanned + 1
 }
 
-// Scanned reports whether the source positions already account for the queue's message seq. Only then is it safe to
-// remove the message.
+// Scanned reports whether the table has already examined the queue's message with the given sequence, and updated its
+// source's position. Only then is it safe to remove the message.
 func (t *Table) Scanned(seq uint64) bool { return t.Next() == 0 || seq < t.Next() }
 
-// Scan updates the source positions with m, which must be the queue's first message at or after the sequence from. If m
-// is a Repeat, the caller must finish it first. The scan advances only if [Table.Next] lies between from and m, and m
-// is not in doubt.
+// Scan examines the next message of the queue, and updates how far that message's source has been copied. m must be the
+// queue's first message at or after the given start sequence. If [Table.Judge] calls m a [Repeat], the caller must
+// finish m before this call.
+//
+// The scan advances only if [Table.Next] lies between the start sequence and m, and if Judge does not return [InDoubt]
+// for m.
 func (t *Table) Scan(from uint64, m journal.Mark, origin *Origin) {
 	var p journal.SourcePosition
 	var key string
@@ -221,11 +230,12 @@ func (t *Table) Scan(from uint64, m journal.Mark, origin *Origin) {
 	t.state.Apply(&journal.Op{Kind: journal.Scanned, Seq: m.Seq})
 }
 
-// Skip advances the scan over the sequences from through to, inclusive, in which the queue has no message.
+// Skip advances the scan of the queue's messages over a range of sequences in which the queue has no message. The range
+// includes both of its ends.
 func (t *Table) Skip(from, to uint64) { t.Scan(from, journal.Mark{Seq: to}, new(Origin)) }
 
 // Ask returns the query that the caller must send to a source stream. It returns false if no query is open, or if it
-// has already returned this one. known is the queue's newest sequence that is known to be stored.
+// has already returned the open one. The argument is the queue's newest sequence that is known to be stored.
 func (t *Table) Ask(known uint64) (Question, bool) {
 	if t.question == nil || t.asked {
 		return Question{}, false
@@ -238,9 +248,10 @@ func (t *Table) Ask(known uint64) (Question, bool) {
 // Waiting reports whether a query to a source stream is open, and needs a call of [Table.Answer].
 func (t *Table) Waiting() bool { return t.question != nil }
 
-// Answer closes the query q with the source's reply r. Pass the zero Reply if the source could not be queried.
-// renumbered is true if the source may have reused sequences that were already copied, for example because it was
-// recreated. The position then moves back, so that those messages count as new.
+// Answer closes a query with the source stream's reply. Pass the zero Reply if the source could not be queried.
+//
+// Answer returns true if the source might have reused sequences that were already copied, for example because it was
+// recreated. In that case it moves the source's position back, so that the messages with those sequences count as new.
 func (t *Table) Answer(q *Question, r Reply) (renumbered bool) {
 	t.question, t.asked = nil, false
 	first := r.First
@@ -261,8 +272,9 @@ func (t *Table) Answer(q *Question, r Reply) (renumbered bool) {
 	return renumbered
 }
 
-// Flush records the position changes since the last call in the journal. Call it before removing messages from the
-// queue. Until then no write is needed, because a new leader would find the same positions by scanning.
+// Flush writes to the journal how far each source has been copied, if that has changed since the last call. Call it
+// before removing messages from the queue. As long as the messages are stored, no write is needed, because a new leader
+// would find the same positions by scanning them.
 func (t *Table) Flush() {
 	now := &t.state.Sources
 	// Record a restart of the scan first. The journal must never have a new source together with the old scan position.

@@ -11,8 +11,8 @@ type instant int64
 
 const never instant = 0
 
-// instantOf converts t to an instant. The zero time becomes never, and other times are clamped to the range of an
-// instant.
+// instantOf converts t to an instant. The zero time becomes the constant never. Other times are clamped to the range of
+// an instant.
 func instantOf(t time.Time) instant {
 	if t.IsZero() {
 		return never

@@ -13,7 +13,8 @@ const (
 	maxClockSkew = time.Minute
 )
 
-// Progress records which ticks of a schedule have been handled, and the outcome of the latest publish.
+// Progress records which ticks (scheduled times) of a schedule have been handled, and the outcome of the latest
+// publish.
 type Progress struct {
 	// Through is the time up to which every tick has been handled. It starts as the time at which the schedule's times
 	// were set.
@@ -26,11 +27,12 @@ type Progress struct {
 	Refused bool `json:"refused,omitempty"`
 }
 
-// Horizon returns the cutoff for catching up on missed ticks. A tick that was missed before the cutoff indicates an
-// outage, after which only the latest tick is published. started is the agent's start time.
+// Horizon returns the cutoff for catching up on a schedule's missed ticks (scheduled times). Ticks that were missed
+// after the cutoff are all published. A tick that was missed before the cutoff indicates an outage, and then only the
+// latest tick is published. The second argument is the agent's start time.
 //
-// Publishing a tick again is safe only while the queue remembers its id, so the cutoff is at most half of dedupWindow
-// before now.
+// Catching up can publish a tick twice, which is safe only while the queue still deduplicates the tick's id. So the
+// cutoff lies at most half of dedupWindow in the past.
 func Horizon(now, started time.Time, dedupWindow time.Duration) time.Time {
 	horizon := now.Add(-min(maxFailoverGap, dedupWindow/2))
 	if earliest := started.Add(-maxRestartGap); earliest.After(horizon) {
@@ -42,8 +44,9 @@ func Horizon(now, started time.Time, dedupWindow time.Duration) time.Time {
 // IsFarAhead reports whether t is so far after now that the clock which produced it must have been wrong.
 func IsFarAhead(t, now time.Time) bool { return t.After(now.Add(maxClockSkew)) }
 
-// Due returns the tick to publish now, or the zero time if none is due. That is normally the oldest unhandled tick. If
-// that tick is before horizon, or the last publish was refused, Due skips to the latest tick.
+// Due returns the tick (a scheduled time) to publish now, or the zero time if none is due. Normally that is the oldest
+// unhandled tick. Due skips to the latest tick if the oldest one is before the given horizon, or if the last publish
+// was refused.
 func (p Progress) Due(times Times, now, horizon time.Time) time.Time {
 	first := times.Next(p.Through)
 	switch {
@@ -57,9 +60,11 @@ func (p Progress) Due(times Times, now, horizon time.Time) time.Time {
 	return first
 }
 
-// Predecessors returns the earlier ticks whose jobs may still be unfinished when tick is due. These are the last tick
-// that is known to have published a job, and the first unhandled tick, which a leader may have published just before it
-// crashed.
+// Predecessors returns the earlier ticks (scheduled times) whose jobs could still be unfinished when the given tick is
+// due. There are at most two:
+//
+//   - the last tick that is known to have published a job
+//   - the first unhandled tick, because a leader might have published it and crashed before recording that
 func (p Progress) Predecessors(times Times, tick time.Time) (ticks []time.Time) {
 	if !p.Last.IsZero() {
 		ticks = append(ticks, p.Last)
@@ -70,8 +75,8 @@ func (p Progress) Predecessors(times Times, tick time.Time) (ticks []time.Time) 
 	return ticks
 }
 
-// Retimed returns the progress for a schedule whose times are changed at the time now. The schedule resumes with its
-// first new tick after now.
+// Retimed returns the progress to use after a schedule's cron expression or interval has been changed. The schedule
+// resumes with the first of its new times that comes after now.
 func (p Progress) Retimed(now time.Time) Progress {
 	// The leader's clock is slightly ahead, and the ticks that it has published must not repeat.
 	if p.Through.After(now) && !IsFarAhead(p.Through, now) {

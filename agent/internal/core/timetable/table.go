@@ -30,7 +30,7 @@ type Ref struct {
 	Name string
 }
 
-// Run is a request to check a schedule now, and to publish its tick if one is due.
+// Run is a request to check a schedule now, and to publish its job if one is due.
 type Run struct {
 	Ref
 	Unsaved *Progress // progress that the previous run could not store, or nil
@@ -66,7 +66,7 @@ type Table struct {
 	pausedUntil time.Time // no run starts before this time
 }
 
-// Len returns the number of schedules, including deleted ones that have not run since.
+// Len returns the number of schedules in the table. A deleted schedule counts until its next run finds that it is gone.
 func (t *Table) Len() int { return len(t.entries) }
 
 // Failing returns how many schedules have an error.
@@ -75,9 +75,10 @@ func (t *Table) Failing() int { return t.failing }
 // Running returns the number of runs that [Table.Take] has returned and [Table.Done] has not yet completed.
 func (t *Table) Running() int { return t.running }
 
-// Wake ensures that the schedule ref is checked no later than at, and adds it to the table if necessary. A zero at sets
-// no deadline. Wake never postpones a check, because the caller's information may be older than the table's. failing
-// says whether the schedule has an error.
+// Wake ensures that a schedule is checked no later than the given time, and adds the schedule to the table if
+// necessary. The zero time sets no deadline. The last argument says whether the schedule has an error.
+//
+// Wake never postpones a check, because the caller's information might be older than the table's.
 func (t *Table) Wake(ref Ref, at time.Time, failing bool) {
 	id := idOf(ref)
 	e := t.entries[id]
@@ -157,8 +158,8 @@ func (t *Table) Next() time.Time {
 	return t.alarms.next().time()
 }
 
-// Forget removes all schedules that are waiting for their next tick, except those with unsaved progress. The caller
-// must then call [Table.Wake] for every schedule that still exists.
+// Forget clears the table so that it can be rebuilt. It keeps only the schedules that are ready to run, are running, or
+// have unsaved progress. The caller must then call [Table.Wake] for every schedule that still exists.
 func (t *Table) Forget() {
 	before := t.entries
 	if before == nil {

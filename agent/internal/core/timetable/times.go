@@ -25,8 +25,9 @@ func TimesOf(s config.Schedule) Times {
 	return Times{Cron: s.Cron, Timezone: s.Timezone, Every: s.Every}
 }
 
-// Spread returns times with the interval every, which must be at least a millisecond. The offset within the interval is
-// a hash of the schedule's tenant and name, so that schedules with the same interval do not all tick at once.
+// Spread returns the times of a schedule that repeats at the given interval, which must be at least a millisecond. The
+// times are shifted by an offset that is a hash of the schedule's tenant and name, so that schedules with the same
+// interval are not all due at once.
 func Spread(every time.Duration, ref Ref) Times {
 	sum := sha256.Sum256([]byte(ref.Key + "\x00" + ref.Name))
 	millis := binary.BigEndian.Uint64(sum[:]) % uint64(every.Milliseconds())
@@ -53,11 +54,12 @@ func (s Times) previous(t time.Time) time.Time {
 	return s.walk(t, cron.ScheduleWithPrev.Prev)
 }
 
-// walk returns the nearest tick after or before t, depending on step, and handles daylight saving time.
+// walk returns the scheduled time that is nearest to t in one direction. The step function determines whether it
+// searches forwards or backwards.
 //
-// When clocks are put back, one hour occurs twice. A schedule that ticks in every hour ticks in both occurrences. Any
-// other schedule ticks only in the first. When clocks are put forward, the cron library moves a skipped time to after
-// the gap.
+// walk also handles daylight saving time. When clocks are put back, one hour occurs twice. A schedule that runs in
+// every hour runs in both occurrences, and any other schedule runs only in the first. When clocks are put forward, the
+// cron library moves a skipped time to after the gap.
 func (s Times) walk(t time.Time, step func(cron.ScheduleWithPrev, time.Time) time.Time) time.Time {
 	if s.Every > 0 {
 		return step(cron.AlignedSchedule{Interval: s.Every}, t.UTC().Add(-s.Offset)).Add(s.Offset)

@@ -22,9 +22,11 @@ const (
 	tombstoneBytes = hashBytes + 8 + 8
 )
 
-// Mark identifies a stored message by its sequence and time. Time may be zero if the tombstones are stored in the same
-// stream as the message. If that stream loses its last messages and reuses sequences, it loses the later tombstones
-// too.
+// Mark identifies a stored message by its sequence and time. The time tells two messages apart if a stream has lost its
+// last messages and reuses their sequences.
+//
+// Time is allowed to be zero if the tombstones are stored in the same stream as the message, because such a loss then
+// removes the later tombstones too.
 type Mark struct {
 	Seq  uint64
 	Time time.Time
@@ -44,15 +46,16 @@ type Name struct {
 	hash [hashBytes]byte
 }
 
-// NameIn returns the Name for a subject or a group of subjects in the given table of tombstones. table becomes part of
-// the bucket key, and name is only hashed.
+// NameIn returns the [Name] under which the deletion of a subject, or of a group of subjects, is recorded in a table of
+// tombstones. The table's name appears in the bucket key as it is. Only a hash of the subject or group is stored.
 func NameIn(table, name string) Name {
 	sum := sha256.Sum256([]byte(name))
 	record := int(binary.BigEndian.Uint16(sum[hashBytes:])) % recordsPerTable
 	return Name{Key: Prefix + table + "." + strconv.Itoa(record), hash: [hashBytes]byte(sum[:hashBytes])}
 }
 
-// Covers reports whether record has a tombstone for this name that marks the message m as deleted.
+// Covers reports whether the message m was deleted, according to the tombstone that the given record has for this name.
+// It is false if the record has no such tombstone.
 func (n Name) Covers(record []byte, m Mark) bool {
 	for tombstone := range slices.Chunk(record, tombstoneBytes) {
 		if n.matches(tombstone) {
@@ -67,8 +70,9 @@ func (n Name) matches(tombstone []byte) bool {
 	return len(tombstone) == tombstoneBytes && bytes.Equal(tombstone[:hashBytes], n.hash[:])
 }
 
-// Add returns a copy of record with a tombstone for all messages of this name up to upTo. It drops the oldest tombstone
-// if the record is full. If grow is false, the result is no longer than record, so an empty record stays empty.
+// Add returns a copy of a record with a new tombstone, which marks all messages of this name as deleted, up to and
+// including the given one. If the record is full, Add drops its oldest tombstone. If the grow flag is false, the result
+// is no longer than the original, so an empty record stays empty.
 func (n Name) Add(record []byte, upTo Mark, grow bool) []byte {
 	var next []byte
 	for tombstone := range slices.Chunk(record, tombstoneBytes) {

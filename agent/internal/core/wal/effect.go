@@ -38,8 +38,8 @@ const (
 	Close
 )
 
-// Effect is an action that the owner of a log must carry out. If ID is not 0, the owner must pass a [Result] with that
-// ID to [Log.Step].
+// Effect is an action, such as a write or a read, that a [Log] asks its caller to carry out. If ID is not 0, the caller
+// must pass a [Result] with that ID to [Log.Step].
 type Effect struct {
 	Kind Kind
 	ID   uint64
@@ -57,7 +57,8 @@ type Result struct {
 	Err  error
 }
 
-// Next removes and returns the oldest pending effect. ok is false if there is none.
+// Next removes and returns the oldest pending [Effect], which is an action that the caller must carry out. ok is false
+// if there is none.
 func (l *Log) Next() (e Effect, ok bool) {
 	if len(l.effects) == 0 {
 		return e, false
@@ -67,10 +68,11 @@ func (l *Log) Next() (e Effect, ok bool) {
 	return e, true
 }
 
-// emit queues an effect for the owner, without changing the log's phase.
+// emit queues an action for the log's caller to carry out. Unlike await, it does not make the log wait for the result.
 func (l *Log) emit(e Effect) { l.effects = append(l.effects, e) }
 
-// await queues an effect for the owner, and enters the phase p until the effect's result arrives.
+// await queues an action for the log's caller to carry out. The log enters the given phase, and stays there until the
+// action's result arrives.
 func (l *Log) await(p phase, e Effect) {
 	l.awaited++
 	l.phase, e.ID = p, l.awaited

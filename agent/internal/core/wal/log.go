@@ -17,8 +17,8 @@ type Config struct {
 	Disabled   Rules
 }
 
-// Rules selects safety rules of the protocol to disable. Tests disable a rule to check that their simulation detects
-// the resulting failure.
+// Rules lists the safety rules of the journal protocol that can be disabled. A test disables a rule in order to check
+// that its simulation detects the resulting failure.
 type Rules struct{ Resolve, Spill, Trim bool }
 
 // Ticket is a position in the log's sequence of operations: the number of operations added before that point.
@@ -71,8 +71,8 @@ type Log struct {
 	space      spaceState
 }
 
-// author identifies the write that produced a record. A sequence alone is not enough, because a journal that has lost
-// its last records reuses their sequences.
+// author identifies which leader wrote a journal record, and in which of its writes. The record's sequence alone does
+// not identify it, because a journal that has lost its last records reuses their sequences.
 type author struct {
 	term int64
 	journal.Writing
@@ -86,8 +86,8 @@ type inFlightRecord struct {
 	sent time.Time
 }
 
-// New returns a log for a candidate for leadership. Its first record will follow the journal's last record, which h
-// describes.
+// New returns a log for an agent that wants to become the queue's leader. h describes the journal's last record, and
+// the log writes its first record directly after that one.
 func New(c Config, h Head) *Log {
 	l := &Log{config: c, last: h.Last, author: author{h.Term, h.Writing}, features: h.Features}
 	// Take the first snapshot early, to keep the next recovery short.
@@ -96,8 +96,8 @@ func New(c Config, h Head) *Log {
 	return l
 }
 
-// Lead writes the first record of the term, which claims leadership for agent. The candidate has won once [Log.ProvenAt]
-// is not zero.
+// Lead writes the first record of the term, which claims leadership for the named agent. The agent has become the
+// leader once [Log.ProvenAt] returns a non-zero time.
 func (l *Log) Lead(now time.Time, agent string) {
 	l.now = now
 	l.newRecord()
@@ -113,8 +113,8 @@ func (l *Log) Open(state *journal.State) { l.state = state }
 // Add queues copies of the operations, to be written in the next records.
 func (l *Log) Add(ops ...journal.Op) { l.pending = append(l.pending, ops...) }
 
-// Force queues a record even if there are no operations to write. Only a successful write proves that this agent is
-// still the leader.
+// Force makes the log write a record even if there are no operations to write. This is how an agent checks that it is
+// still the leader, because only a successful write proves that.
 func (l *Log) Force() { l.Add(journal.Op{}) }
 
 // Added returns the position after the last operation that was added or forced.
@@ -123,15 +123,17 @@ func (l *Log) Added() Ticket { return l.stored + Ticket(len(l.pending)) }
 // Stored returns the position up to which JetStream has confirmed the operations.
 func (l *Log) Stored() Ticket { return l.stored }
 
-// Released returns the position up to which operations may take effect. It is ahead of [Log.Stored] only while the
-// server's store is full.
+// Released returns the position up to which the added operations are allowed to take effect. Normally that equals
+// [Log.Stored]. While the server's store is full, it can be further ahead, because operations then take effect before
+// they are stored.
 func (l *Log) Released() Ticket { return l.released }
 
 // Last returns the sequence of the last confirmed record.
 func (l *Log) Last() uint64 { return l.last }
 
-// ProvenAt returns the time at which the last confirmed record was sent. No other agent can have taken over before that
-// time. It is zero until the term's first record is confirmed.
+// ProvenAt returns the latest time at which this agent is known to have been the leader. That is the time at which the
+// last confirmed record was sent, because no other agent can have taken over before then. It is zero until the term's
+// first record is confirmed.
 func (l *Log) ProvenAt() time.Time { return l.proven }
 
 // Failure returns why the latest record is not stored yet, or nil.
@@ -140,8 +142,9 @@ func (l *Log) Failure() error { return l.failure }
 // Features returns the journal features that the log declares in each record.
 func (l *Log) Features() journal.Features { return l.features }
 
-// SetFeatures sets the journal features that records declare, and requests a snapshot if they have changed. The snapshot stores
-// the state of a newly enabled feature, and lets recovery skip the records that required a disabled one.
+// SetFeatures sets the optional journal features that each record declares. If the features have changed, it requests a
+// snapshot. The snapshot stores the state that a newly enabled feature needs. It also lets a recovery skip the older
+// records, which might require a feature that is now disabled.
 func (l *Log) SetFeatures(f journal.Features) {
 	l.features.Required = l.features.Required || f.Required // this change alone needs no snapshot
 	if !f.Equal(l.features) {
@@ -193,13 +196,15 @@ func (l *Log) send() {
 	l.await(appending, Effect{Kind: Append, Seq: l.last, Data: f.text})
 }
 
-// RequireVerify tells the log that the server may have restarted unnoticed and lost records. JetStream checks only the sequence
-// of a record's predecessor, and sequences can be reused. So the log verifies the journal's last record before its next
-// write.
+// RequireVerify makes the log read and check the journal's last record before its next write. Call it when the server
+// might have restarted unnoticed and lost records.
+//
+// A write alone would not detect the loss, because JetStream checks only the sequence of the preceding record, and a
+// lost sequence can be reused.
 func (l *Log) RequireVerify() { l.mustVerify = true }
 
-// Tick checks whether the write in flight has gone unanswered for timeout. If so, the log reads the journal to find out
-// whether the record was stored.
+// Tick checks whether the write in flight has gone unanswered for at least the given timeout. If so, the log reads the
+// journal to find out whether the record was stored.
 func (l *Log) Tick(now time.Time, timeout time.Duration) {
 	l.now = now
 	if l.phase == appending && now.Sub(l.inFlight.sent) >= timeout {
@@ -207,8 +212,8 @@ func (l *Log) Tick(now time.Time, timeout time.Duration) {
 	}
 }
 
-// Step processes the result of an effect, and moves the log to its next phase. It ignores a result that the log is no
-// longer waiting for.
+// Step gives the log the result of an action that [Log.Next] requested, and moves the log to its next phase. It ignores
+// a result that the log is no longer waiting for.
 func (l *Log) Step(now time.Time, r Result) {
 	if r.ID == scrubID {
 		l.handleScrub(r)
@@ -244,8 +249,8 @@ func (l *Log) Step(now time.Time, r Result) {
 	}
 }
 
-// handleAppend processes the result of a write. An error that does not prove that nothing was written leaves the
-// outcome unknown, so the log reads the journal before it decides anything.
+// handleAppend processes the result of a write. Some errors prove that nothing was written. After any other error the
+// outcome is unknown, so the log reads the journal before it decides anything.
 func (l *Log) handleAppend(r Result) {
 	l.failure = r.Err
 	switch {

@@ -47,7 +47,8 @@ type Recovery struct {
 	gap    bool
 }
 
-// Recover returns a Recovery that starts at the record with the sequence from. 0 means the oldest record.
+// Recover returns a Recovery that starts at the journal record with the given sequence. A sequence of 0 means the
+// oldest record.
 func Recover(from uint64) *Recovery { return &Recovery{replay: journal.NewReplayer(), next: from} }
 
 // Next returns the sequence from which the caller should continue to read the journal.
@@ -71,8 +72,8 @@ func (r *Recovery) Add(seq uint64, data []byte) error {
 // Damaged reports whether the journal is missing records, and has no later snapshot that replaces them.
 func (r *Recovery) Damaged() bool { return r.gap && !r.replay.HasSnapshot() }
 
-// State ends the recovery and returns the rebuilt state. If the replay had no snapshot, it first corrects the parts of
-// the state that are only valid with a complete history.
+// State ends the recovery and returns the rebuilt state. If the replayed records included no snapshot, earlier records
+// might be missing. State then first corrects the parts of the state that are valid only if every record was replayed.
 func (r *Recovery) State() *journal.State {
 	s := r.replay.State()
 	if r.replay.HasSnapshot() {

@@ -39,8 +39,8 @@ func authorOf(r Result) author {
 	return author{found.Term, found.Writing}
 }
 
-// resolve starts a read to find out whether the record in flight was stored. A refusal proves nothing: JetStream also
-// refuses a record that it has stored before.
+// resolve starts a read of the journal to find out whether the record in flight was stored. This is needed even if
+// JetStream refused the write, because JetStream also refuses a resent record that it has already stored.
 func (l *Log) resolve() { l.await(resolving, Effect{Kind: ReadNext, Seq: l.last}) }
 
 // handleResolve examines the record that follows the last confirmed one. If it is the record in flight, the write
@@ -61,9 +61,12 @@ func (l *Log) handleResolve(r Result) {
 	}
 }
 
-// handleCheck examines the journal's last record after a write was not found. If the journal is unchanged, it retries
-// the write. If the journal was purged, it rewrites the whole state. If the journal has lost its end or has a new
-// leader, it closes the log.
+// handleCheck examines the journal's last record, after the record in flight was not found in the journal. There are
+// three cases:
+//
+//   - If the journal is unchanged, it retries the write.
+//   - If the journal was purged, it writes the whole state again.
+//   - If the journal has lost its newest records, or another leader has written to it, it closes the log.
 func (l *Log) handleCheck(r Result) {
 	if l.handleReadError(r.Err) {
 		return
@@ -103,8 +106,8 @@ func (l *Log) handleReadError(err error) bool {
 	return true
 }
 
-// recreate asks the owner to create the journal's stream again after it was deleted. A candidate has no state to
-// restore, so its log closes instead.
+// recreate asks the log's caller to create the journal's stream again, after the stream was deleted. If this agent is
+// still only a candidate for leadership, it has no state to write into a new stream, so the log closes instead.
 func (l *Log) recreate() {
 	if l.state == nil {
 		l.close(errNoStream)
@@ -122,8 +125,9 @@ func (l *Log) handleCreate(r Result) {
 	l.rewrite(Result{})
 }
 
-// rewrite restarts the journal after the record last, with a snapshot of the whole state. No operation is lost, because
-// those of the abandoned record are still pending.
+// rewrite restarts the journal with a snapshot of the whole state. The argument holds the journal's current last
+// record, which the snapshot will follow. The record in flight is abandoned, but its operations are not lost, because
+// they are still pending.
 func (l *Log) rewrite(last Result) {
 	l.last, l.author, l.space.trimmed = last.Seq, authorOf(last), 0
 	l.markSnapshotLost()
@@ -131,9 +135,11 @@ func (l *Log) rewrite(last Result) {
 	l.advance()
 }
 
-// Anchor returns the sequence of the oldest record that a recovery needs, or 0 if that is unknown. The owner should
-// check periodically that this record exists, and call [Log.ReportMissing] if it does not. Writes cannot detect every purge:
-// a purge that keeps the last record fails no write, and an idle leader attempts none.
+// Anchor returns the sequence of the oldest journal record that a recovery needs, or 0 if that is unknown. The caller
+// should check periodically that this record exists, and call [Log.ReportMissing] if it does not.
+//
+// The check is needed because writes do not detect every purge of the journal. Writes still succeed if the purge kept
+// the last record, and an idle leader does not write at all.
 func (l *Log) Anchor() uint64 {
 	if l.snapshot.lost {
 		return 0
@@ -141,8 +147,9 @@ func (l *Log) Anchor() uint64 {
 	return l.snapshot.from
 }
 
-// ReportMissing tells the log that the record anchor, which [Log.Anchor] returned, is no longer in the journal. The log
-// requests a new snapshot, unless the anchor has changed since.
+// ReportMissing tells the log that the journal no longer has a record that a recovery needs. The argument is the
+// sequence that [Log.Anchor] returned. The log requests a new snapshot, unless Anchor returns a different sequence by
+// now.
 func (l *Log) ReportMissing(anchor uint64) {
 	if anchor == l.Anchor() {
 		l.emit(Effect{Kind: Warn, Err: errPurged})

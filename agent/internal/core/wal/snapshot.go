@@ -53,8 +53,9 @@ type keptSnapshot struct {
 // RequestSnapshot asks the log to write a snapshot as soon as it can.
 func (l *Log) RequestSnapshot() { l.snapshot.wanted = true }
 
-// Scrub requests the removal of all records written so far. The log first writes a new snapshot, and waits twice
-// [Config.Sync] until that is certainly on the server's disk. The next call of [Log.TrimScrubbed] then removes the records.
+// Scrub requests that all journal records written so far be removed. The log first writes a new snapshot to replace
+// them. It then waits for twice [Config.Sync], so that the snapshot is certainly on the server's disk. After that wait,
+// the next call of [Log.TrimScrubbed] removes the records.
 func (l *Log) Scrub() { l.snapshot.wanted, l.snapshot.scrubNext = true, true }
 
 // TrimScrubbed trims the records that [Log.Scrub] asked to remove, once the snapshot that replaces them is certainly on the
@@ -71,8 +72,11 @@ func (l *Log) TrimScrubbed(now time.Time) {
 	}
 }
 
-// handleScrub processes the result of the trim that [Log.Scrub] requested. After a failure, it forces a write before
-// the trim is retried. The write proves that the journal is still the same stream; the trim would empty an older one.
+// handleScrub processes the result of removing the records that [Log.Scrub] asked to remove. If the removal failed, it
+// forces a write before the removal is retried.
+//
+// That write proves that the journal is still the same stream. If the stream had been replaced by an older one,
+// removing the records below the same sequence would empty it.
 func (l *Log) handleScrub(r Result) {
 	if r.Err != nil {
 		l.snapshot.scrubFailed = true
@@ -80,8 +84,8 @@ func (l *Log) handleScrub(r Result) {
 	}
 }
 
-// Seal forces a final record for this term, so that the next leader has little to replay. The record contains a
-// complete snapshot if that fits.
+// Seal makes the log write a last record for this leader's term. The record contains a complete snapshot if one fits,
+// so that the next leader has little to replay.
 func (l *Log) Seal() {
 	l.snapshot.wanted, l.snapshot.final = true, true
 	l.Force()
@@ -89,9 +93,11 @@ func (l *Log) Seal() {
 
 func (l *Log) maySnapshot() bool { return !l.StoreFull() && !l.now.Before(l.space.retryAt) }
 
-// nextPart returns the snapshot part to include in the record being built, or nil. It starts a new snapshot if one is
-// due. A snapshot starts only in a record that includes all pending operations, because the state already reflects all
-// of them.
+// nextPart returns the part of a snapshot to include in the record that is being built, or nil if there is none. It
+// starts a new snapshot if one is due.
+//
+// A snapshot starts only in a record that includes all pending operations. The snapshot is taken from the state in
+// memory, which already reflects those operations, so they must not appear in later records.
 func (l *Log) nextPart() *journal.Part {
 	b, size := &l.snapshot, l.partBytes()
 	if b.encoder == nil {
@@ -143,8 +149,9 @@ func (l *Log) trackSnapshotProgress() {
 	l.trim()
 }
 
-// trim removes the records that no recovery needs. It keeps the newest snapshot that is certainly on the server's disk.
-// It also keeps the snapshot before that as reserved space, which a candidate can free if the store is full.
+// trim removes the journal records that no recovery needs. It keeps the newest snapshot that is certainly on the
+// server's disk. It also keeps the previous snapshot, purely to reserve space. If the store is full, an agent that
+// wants to become leader can delete that snapshot to make room.
 func (l *Log) trim() {
 	b := &l.snapshot
 	b.kept = append(b.kept, keptSnapshot{b.from, l.now, b.scrubCurrent})
@@ -171,8 +178,8 @@ func (l *Log) abandonSnapshot() {
 }
 
 // markSnapshotLost records that the journal no longer suffices to rebuild the state, and requests a new snapshot. Until
-// that is complete, records keep pointing to the lost snapshot, so that the next leader can tell that records are
-// missing.
+// the new snapshot is complete, each record keeps pointing to the lost one, so that the next leader can tell that
+// records are missing.
 func (l *Log) markSnapshotLost() {
 	l.abandonSnapshot()
 	l.snapshot.lost, l.snapshot.wanted, l.snapshot.kept = true, true, nil

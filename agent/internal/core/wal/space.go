@@ -27,8 +27,8 @@ const (
 	lowSpaceSnapshotBytes = 8 << 10
 )
 
-// spaceState tracks the size limit of records, and the log's attempts to free space after a write was refused for lack
-// of it.
+// spaceState tracks the size limit of journal records. It also tracks the log's attempts to free space after the server
+// has refused a write for lack of space.
 type spaceState struct {
 	budget     int
 	refusals   int       // consecutive refusals by a full store
@@ -40,8 +40,9 @@ type spaceState struct {
 	retryAt    time.Time // when to retry a snapshot that did not fit; zero if the last one did
 }
 
-// budgetFor returns how many bytes of content a record may have, given the server's max_payload. It allows for base64,
-// in which JetStream returns records, because a leaf node drops its connection if a response exceeds max_payload.
+// budgetFor returns how many bytes of content fit into a journal record, given the server's max_payload. It leaves room
+// for base64 encoding, because JetStream returns records in base64 when they are read. A response that exceeded
+// max_payload would make a leaf node drop its connection.
 func budgetFor(maxPayload int) int {
 	return min(max(maxPayload/10*7-envelopeBytes, minBudget), maxBudget)
 }
@@ -50,8 +51,8 @@ func budgetFor(maxPayload int) int {
 // operation should be larger.
 func (l *Log) OpBytes() int { return l.space.budget / 2 }
 
-// partBytes returns the largest snapshot part that fits into one record. That is half of the space that operations
-// leave, because quoting can double a part's size.
+// partBytes returns the maximum size of the snapshot data in one record. Half of a record is set aside for operations.
+// The snapshot data gets only half of the rest, because quoting can double its size.
 func (l *Log) partBytes() int { return l.space.budget / 4 }
 
 // StoreFull reports whether the server refused the latest record because its store was full.
@@ -81,9 +82,9 @@ func (l *Log) freeSpace() {
 	}
 }
 
-// trimAtLimit trims a journal that has reached its size limit. The first attempt removes the records before the latest
-// snapshot. The next removes all but the last record, which must stay so that a deposed leader's writes are still
-// refused.
+// trimAtLimit removes old records from a journal that has reached its size limit. The first call removes the records
+// before the latest snapshot. If that is not enough, the next call removes all but the last record. The last record
+// must stay, so that JetStream still refuses the writes of a leader that has been replaced.
 func (l *Log) trimAtLimit() {
 	b := &l.snapshot
 	if l.space.trimmed < b.from && !b.lost {
@@ -105,8 +106,9 @@ func (l *Log) trimForSpace(then phase, before uint64) {
 	l.await(trimming, Effect{Kind: Trim, Seq: before})
 }
 
-// handleTrim resumes writing after a trim that was meant to free space. If the trim failed, the next refused write
-// repeats the same trim, because a failure does not show that more records must be removed.
+// handleTrim resumes writing after the log has tried to free space by removing old records. If the removal failed, the
+// log tries the same removal again when a write is next refused. It does not remove more records, because the failure
+// does not show that the first removal would have been too small.
 func (l *Log) handleTrim(r Result) {
 	switch l.space.trimFailed = r.Err != nil; {
 	case l.space.trimFailed:
@@ -119,8 +121,9 @@ func (l *Log) handleTrim(r Result) {
 	}
 }
 
-// shrinkRecords halves the size limit of future records, and abandons the current record and snapshot. If a write is
-// refused again, the journal is trimmed again.
+// shrinkRecords halves the size limit of future records, and abandons the record and the snapshot that are being
+// written. It also forgets the earlier attempts to free space, so that old records are removed again if another write
+// is refused.
 func (l *Log) shrinkRecords() {
 	l.space.budget = max(l.space.budget/2, minBudget)
 	l.space.trimmed = 0
@@ -128,8 +131,9 @@ func (l *Log) shrinkRecords() {
 	l.pause(backingOff)
 }
 
-// handleSalvage trims the journal to make space for a candidate's first record, after the candidate has recovered the
-// state. The record is sent right after the trim, because publishers compete for the freed space.
+// handleSalvage removes old journal records to make space for the first record of an agent that wants to become leader.
+// It runs after that agent has recovered the state from those records. The new record is sent right after the removal,
+// because publishers compete for the freed space.
 func (l *Log) handleSalvage() {
 	switch {
 	case l.space.trimmed < l.snapshot.from:
@@ -142,11 +146,13 @@ func (l *Log) handleSalvage() {
 	}
 }
 
-// spill handles a write that a full store refused. It asks the owner to delete the messages of finished jobs, after
-// which the pending operations may take effect without being stored.
+// spill keeps the queue working after the server has refused a journal write because its store is full. It asks the
+// log's caller to delete the messages of finished jobs. After that deletion, the pending operations are allowed to take
+// effect without being stored.
 //
-// This agent is still the leader, because the refusal shows that the record's position was right. All pending
-// operations are included, even those beyond the refused record, because any of them may free the needed space.
+// This agent is still the leader, because a refusal for lack of space shows that the record's position in the journal
+// was right. The deletion covers all pending operations, even those that did not fit into the refused record, because
+// any of them could free the needed space.
 func (l *Log) spill() {
 	l.space.refusals++
 	l.space.refusedAt = l.now
@@ -164,8 +170,8 @@ func (l *Log) spill() {
 	l.await(spilling, Effect{Kind: Spill, Seqs: finished})
 }
 
-// handleSpill lets the pending operations take effect once their finished messages have been deleted, and schedules
-// another attempt to store them.
+// handleSpill continues after the messages of finished jobs were deleted to free space in a full store. It lets the
+// pending operations take effect, and schedules another attempt to store them.
 func (l *Log) handleSpill(r Result) {
 	if r.Err != nil {
 		l.pause(resending)

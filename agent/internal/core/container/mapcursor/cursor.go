@@ -5,8 +5,9 @@ import "reflect"
 
 // Cursor iterates over the keys of a map, and can be paused and resumed. Unlike [iter.Pull], it needs no cleanup.
 //
-// The map may change between calls, under the rules of a range loop. A key that is present throughout is returned
-// exactly once. A key that is added in the meantime may or may not be returned. The order is arbitrary.
+// The map is allowed to change between calls, with the same effects as in a range loop. A key that is present
+// throughout is returned exactly once. A key that is added in the meantime might or might not be returned. The order is
+// arbitrary.
 type Cursor[K comparable] struct {
 	at  *reflect.MapIter // nil at the end
 	key K

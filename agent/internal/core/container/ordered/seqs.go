@@ -13,8 +13,8 @@ func BlockOf(seq uint64) (block int64, bit uint64) {
 	return int64(seq / blockSize), 1 << (seq % blockSize)
 }
 
-// Seqs is a sorted set of sequences, stored as a sparse bitmap. A long run of consecutive sequences takes less than a
-// byte for each. The zero value is empty.
+// Seqs is a sorted set of sequence numbers, stored as a sparse bitmap. In a long run of consecutive numbers, each
+// number takes less than a byte. The zero value is empty.
 type Seqs struct {
 	words Set // each entry's Tag is the index of a word, and its Seq holds the word's bits
 	size  int
@@ -62,7 +62,7 @@ func (x *Seqs) Has(seq uint64) bool {
 	return w != nil && w.Tag == block && w.Seq&bit != 0
 }
 
-// Next returns the lowest sequence greater than after, or 0 if there is none.
+// Next returns the lowest sequence in the set that is greater than the given one, or 0 if there is none.
 func (x *Seqs) Next(after uint64) uint64 {
 	block, bit := BlockOf(after)
 	if w := x.word(block); w != nil && w.Tag == block {

@@ -100,8 +100,8 @@ func (x *Set) Last() Entry {
 	return p[len(p)-1]
 }
 
-// Next returns the lowest sequence greater than after among the entries with any of the given tags, or 0 if there is
-// none.
+// Next returns the lowest sequence that is greater than the given one, or 0 if there is none. It considers only the
+// entries that have one of the given tags.
 func (x *Set) Next(after uint64, tags ...int64) (seq uint64) {
 	for _, tag := range tags {
 		e, ok := x.From(Entry{tag, after + 1})
@@ -112,8 +112,9 @@ func (x *Set) Next(after uint64, tags ...int64) (seq uint64) {
 	return seq
 }
 
-// Ascend yields, in ascending order, the sequences greater than after among the entries with any of the given tags. The
-// set may be modified during the iteration, because each step searches it again.
+// Ascend yields the sequences of the entries that have one of the given tags, in ascending order. It starts above the
+// given sequence. The caller is allowed to modify the set during the iteration, because each step searches the set
+// again.
 func (x *Set) Ascend(after uint64, tags ...int64) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		for seq := x.Next(after, tags...); seq != 0 && yield(seq); {
@@ -131,5 +132,6 @@ func (x *Set) Has(e Entry) bool {
 	return ok && found == e
 }
 
-// Pages returns all entries in order, as the set's own pages. The slices are valid until the set changes.
+// Pages returns all entries in order, without copying them. The result consists of the slices in which the set stores
+// its entries, so it is valid only until the set changes.
 func (x *Set) Pages() [][]Entry { return x.pages }
