@@ -29,8 +29,9 @@ func (b *Balance) Add(n int) int {
 	return b.led
 }
 
-// Yield reports whether the agent should hand a queue to another agent that currently leads peer queues. After it has
-// returned true, it returns false for the duration of pause.
+// Yield reports whether this agent should hand the leadership of a queue to another agent. The first argument is the
+// number of queues that the other agent leads. After Yield has returned true, it returns false until the given pause
+// has passed.
 func (b *Balance) Yield(peer int, now time.Time, pause time.Duration) bool {
 	if b == nil {
 		return false

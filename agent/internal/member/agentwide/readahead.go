@@ -13,11 +13,13 @@ const ReadAheadBytes = 32 << 20
 // zero value is ready to use. It is safe for concurrent use.
 type ReadAhead struct{ queues atomic.Int64 }
 
-// ReadShare records whether one queue's leader has claimed a share of the agent's [ReadAhead] memory.
+// ReadShare records whether one queue is currently using a part of the memory that its agent has for reading messages
+// ahead. See [ReadAhead].
 type ReadShare struct{ claimed bool }
 
-// Update claims a share of pool if claim is true, and releases it otherwise. It returns the current size of a share in
-// bytes. If pool is nil, it returns the default limit for one queue.
+// Update records whether the queue needs a part of the agent's read-ahead memory, according to the claim flag. It
+// returns how many bytes each queue that needs memory is currently allowed to use. If the pool is nil, it returns the
+// default limit for one queue.
 func (s *ReadShare) Update(pool *ReadAhead, claim bool) int {
 	switch {
 	case pool == nil:

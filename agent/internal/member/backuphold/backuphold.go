@@ -37,8 +37,9 @@ type Holds struct {
 	ends map[string]time.Time // when each hold expires, by its key in the bucket
 }
 
-// Note records a change of the hold record with the given key. It removes the hold if released is true, and otherwise
-// starts or renews it for [Life].
+// Note records that a backup has started, renewed or ended its request to keep messages. The key identifies the
+// backup's record in the coordination bucket. If the released flag is true, the request ends. Otherwise it lasts for
+// [Life] from now.
 func (h *Holds) Note(key string, released bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

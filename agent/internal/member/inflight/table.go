@@ -27,8 +27,9 @@ func (j *Job) Revoked() bool { return j != nil && j.revoked.Load() }
 // Isolation returns the job's crash isolation mode, which restricts the other jobs that may run in the same worker.
 func (j *Job) Isolation() journal.Isolation { return j.risk.Isolation }
 
-// Assign gives the job to the worker w, which may be nil, and counts it in load. It returns false and changes nothing
-// if crash isolation forbids the worker to run the job now.
+// Assign gives the job to a worker, and adds the job to the given counter of jobs in flight. The worker is nil for an
+// app without a session. Assign returns false and changes nothing if crash isolation forbids the worker to run the job
+// now.
 func (j *Job) Assign(load *Load, w *Worker) bool {
 	if !w.admit(j.risk) {
 		return false
@@ -53,8 +54,9 @@ func (t *Table) Add(token journal.Delivery, taken []queue.Taken) []Job {
 	return jobs
 }
 
-// Adopt inserts a job that another agent process delivered, and that this agent now takes over. take is the number of
-// the adoption request. If a delivery is adopted several times, the highest number counts, as it does at the leader.
+// Adopt inserts a job that another agent process delivered, and that this agent now takes over. The last argument is
+// the number of the request in which this agent asked the leader for the job. If the same delivery is adopted several
+// times, the table keeps the highest number, as the leader does.
 func (t *Table) Adopt(seq uint64, token journal.Delivery, take uint64) {
 	if j := t.find(seq, token); j != nil {
 		j.take = max(j.take, take)
@@ -63,24 +65,25 @@ func (t *Table) Adopt(seq uint64, token journal.Delivery, take uint64) {
 	t.put(seq, &Job{take: take, token: token})
 }
 
-// Settling records that a delivery's settlement was sent to the leader. Revocations of that delivery are ignored from
-// then on.
+// Settling tells the table that a delivery's result (an ack, nack, reject or snooze) was sent to the leader. From then
+// on, the table ignores it if the leader revokes that delivery.
 func (t *Table) Settling(seq uint64, token journal.Delivery) {
 	if j := t.find(seq, token); j != nil {
 		j.settling = true
 	}
 }
 
-// Settled removes a delivery after the leader has responded to its settlement. It does not affect a later delivery of
-// the same job.
+// Settled removes a delivery from the table, after the leader has responded to its ack, nack, reject or snooze. It does
+// not affect a later delivery of the same job.
 func (t *Table) Settled(seq uint64, token journal.Delivery) {
 	if t.find(seq, token) != nil {
 		t.remove(seq)
 	}
 }
 
-// Revoke marks the jobs in list as revoked by the leader. It returns the revocations that are new, and those that have
-// now freed a slot. A job keeps its slot if its handler has yet to stop; see [KeepsSlot].
+// Revoke marks the listed jobs as taken back by the leader. It returns the jobs for which something has changed: those
+// that were not marked before, and those whose slot it has now freed. A job keeps its slot while its handler has yet to
+// stop; see [KeepsSlot].
 func (t *Table) Revoke(list []queue.Holding) (revoked []queue.Holding) {
 	for _, h := range list {
 		j := t.jobs[h.Seq]
@@ -99,7 +102,8 @@ func (t *Table) Revoke(list []queue.Holding) (revoked []queue.Holding) {
 	return revoked
 }
 
-// KeepsSlot reports whether a revoked job occupies its slot at the agent until it is settled.
+// KeepsSlot reports whether a job that the leader has revoked keeps its slot at this agent until the job's result, such
+// as an ack or a nack, is reported.
 func KeepsSlot(h queue.Holding) bool { return h.Keep || h.Cancelled }
 
 // Holdings returns up to limit jobs to report in a heartbeat, and whether the list is complete. It omits the jobs whose
@@ -135,7 +139,8 @@ func (t *Table) put(seq uint64, j *Job) {
 	t.jobs[seq] = j
 }
 
-// remove deletes the job seq and subtracts it from its load and its worker. No other function frees a slot.
+// remove deletes the job with the given sequence from the table, and subtracts it from the job counts of its [Load] and
+// its [Worker]. No other function frees a slot.
 func (t *Table) remove(seq uint64) {
 	j := t.jobs[seq]
 	if j == nil {

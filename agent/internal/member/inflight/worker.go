@@ -8,8 +8,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Load counts the in-flight jobs that [Job.Assign] has attributed to it. A job stops counting when it leaves its
-// [Table]. The zero value is ready to use.
+// Load is a counter of jobs in flight. A job counts from the call of [Job.Assign] until it leaves its [Table]. The zero
+// value is ready to use.
 type Load struct{ jobs atomic.Int64 }
 
 // Jobs returns the number of in-flight jobs that count in this load.
@@ -42,8 +42,9 @@ func (w *Worker) Occupancy() Occupancy {
 	return Occupancy{Jobs: w.occupancy.Jobs, Accepts: w.occupancy.Accepts(), Exclusive: w.occupancy.Exclusive()}
 }
 
-// HasRoom records that the worker has asked for n more jobs, and raises the estimate of its slots to match. The request
-// can raise the estimate to at most limit.
+// HasRoom records that the worker has asked for n more jobs. The worker must then have slots for its running jobs and
+// for n more, so HasRoom raises the estimated number of its slots to that sum. It does not raise the estimate above the
+// given limit.
 func (w *Worker) HasRoom(n, limit int) {
 	if w == nil {
 		return
@@ -53,8 +54,9 @@ func (w *Worker) HasRoom(n, limit int) {
 	w.occupancy.Slots = max(w.occupancy.Slots, min(w.occupancy.Jobs+n, limit))
 }
 
-// Reserve stops all callers except holder from giving the worker new jobs before the time until, so that the worker
-// drains. It does nothing while another holder's reservation is active. A zero until ends the holder's own reservation.
+// Reserve lets the worker drain, by stopping all other callers from giving it new jobs until the given end time. The
+// holder argument identifies the caller. Reserve does nothing while another caller's reservation is active. A zero end
+// time ends the caller's own reservation.
 func (w *Worker) Reserve(holder any, now, until time.Time) {
 	if w == nil {
 		return
@@ -66,8 +68,8 @@ func (w *Worker) Reserve(holder any, now, until time.Time) {
 	}
 }
 
-// ClosedTo reports whether caller must not give the worker a job now, because the worker is running a job alone or
-// another caller has reserved it.
+// ClosedTo reports whether the given caller must not give the worker a job now. That is so if the worker is running a
+// job that must run alone, or if another caller has reserved the worker.
 func (w *Worker) ClosedTo(caller any, now time.Time) bool {
 	if w == nil {
 		return false
@@ -77,8 +79,9 @@ func (w *Worker) ClosedTo(caller any, now time.Time) bool {
 	return w.occupancy.Exclusive() || w.holder != caller && now.Before(w.until)
 }
 
-// admit adds a job with the crash risk r to the worker, and reports whether isolation allowed that. The check and the
-// update are atomic, because several queues may offer jobs concurrently.
+// admit adds a job to the worker if crash isolation allows that, and reports whether it did. The argument describes the
+// job's risk of crashing the worker. The check and the update are atomic, because several queues can offer jobs
+// concurrently.
 func (w *Worker) admit(r queue.Risk) bool {
 	if w == nil {
 		return true

@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Interval returns the time between two measurements, for an event stream whose max_age is maxAge. An event that is
-// younger than the interval is assumed to be on its way into the queue, and does not count as waiting.
+// Interval returns how often to measure a queue's lag behind an event stream with the given max_age. An event that is
+// younger than this interval is assumed to be on its way into the queue, and does not count as waiting.
 func Interval(maxAge time.Duration) time.Duration {
 	if maxAge <= 0 {
 		return time.Second
@@ -31,9 +31,11 @@ type Meter struct {
 	unsaved *Skipped // set while the report with this value could not be written
 }
 
-// Measure compares a queue's position with the event stream, and updates the queue's report. It also copies the events
-// that JetStream has skipped. The caller must read position, and the positions for AddPauses, before it fetches stream.
-// Otherwise they could be ahead of the stream's last sequence.
+// Measure updates the report of how far a queue lags behind the event stream, and how many events it has lost. It also
+// copies into the queue any events that JetStream has skipped.
+//
+// The caller must read the queue's position, and the positions that it passes to [Meter.AddPauses], before it fetches
+// the stream's info. Otherwise a position could be ahead of the last sequence in that info.
 func (m *Meter) Measure(ctx context.Context, s *Stream, q *config.Queue, position journal.SourcePosition, stream *wire.StreamInfo) error {
 	before := s.Report(q.Name)
 	report := before
@@ -70,8 +72,9 @@ type measurement struct {
 	report   *Report
 }
 
-// isOutdated reports whether the oldest waiting event was dropped after the measurement fetched the stream's state. The
-// new count would then omit events that the state still includes, and their loss would never be reported.
+// isOutdated reports whether the measurement must be discarded, because the event stream dropped the oldest waiting
+// event after the stream's state was fetched. The count of waiting events would then omit events that the fetched state
+// still includes, and the loss of those events would never be reported.
 func (now *measurement) isOutdated(ctx context.Context, s *Stream) (bool, error) {
 	before := &now.report.Backlog
 	if before.Count == 0 || now.stream.State.FirstSeq > before.Oldest {
@@ -131,8 +134,9 @@ func (m *Meter) update(ctx context.Context, s *Stream, q *config.Queue, now *mea
 	return nil
 }
 
-// lostSince returns how many events were dropped without being copied, since the backlog in the report was counted.
-// waiting is the number of events that are waiting now, and start is the subscription's start sequence.
+// lostSince returns how many events the event stream has dropped without copying them into the queue, since the
+// report's count of waiting events was taken. The last two arguments are the number of events that are waiting now, and
+// the sequence at which the subscription starts.
 func lostSince(ctx context.Context, s *Stream, q *config.Queue, now *measurement, waiting, start uint64) (uint64, error) {
 	before := &now.report.Backlog
 	if before.Count == 0 || now.stream.State.FirstSeq <= before.Oldest || now.position.Copies < before.Copies || start > before.Last {

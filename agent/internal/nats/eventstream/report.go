@@ -41,11 +41,12 @@ type Backlog struct {
 	Copies uint64 `json:"copies"`
 }
 
-// reportKey returns the bucket key of a queue's report. The key has three tokens, because every agent watches all such
-// keys.
+// reportKey returns the key of a queue's report in the coordination bucket. The key has three dot-separated tokens so
+// that the report reaches every agent, because agents watch all keys of that form.
 func reportKey(queue string) string { return "events." + queue + ".report" }
 
-// Report returns a queue's report from this agent's copy of the bucket.
+// Report returns the latest measurement of a queue's event lag and loss. It reads this agent's copy of the coordination
+// bucket.
 func (s *Stream) Report(queue string) (r Report) {
 	entry, _ := s.Bucket.Get(reportKey(queue))
 	_ = json.Unmarshal(entry.Value, &r) // the leader replaces a damaged record

@@ -36,13 +36,16 @@ type Skipped struct {
 	NoticedAt time.Time    `json:"noticed_at"`
 }
 
-// AddPauses gives the meter positions of the subscription at which the event stream's server may have restarted. The
-// next measurement checks whether the events at those positions were lost.
+// AddPauses tells the meter at which positions the copying of events has paused. A pause can mean that the event
+// stream's server restarted and lost events. So the next measurement checks whether the stream still has the events at
+// those positions.
 func (m *Meter) AddPauses(pauses []journal.SourcePosition) { m.pauses = append(m.pauses, pauses...) }
 
-// findSkipped checks whether the stream still has the events that were copied at the current position and at each
-// position from AddPauses. It records the latest lost position in the report, so that copySkipped copies the events up
-// to it.
+// findSkipped detects whether the event stream has lost events that were already copied into the queue. JetStream would
+// then skip the new events that reuse their sequences.
+//
+// It checks the event at the queue's current position, and at each position from [Meter.AddPauses]. It records the
+// latest position with a lost event in the report, so that copySkipped copies the new events up to that position.
 func (m *Meter) findSkipped(ctx context.Context, s *Stream, now *measurement) error {
 	state := &now.stream.State
 	checked := checkedState{now.position.Copy.Seq, state.LastSeq, state.LastTime.UnixNano()}

@@ -37,8 +37,8 @@ func (s *Stream) Describe(ctx context.Context) (*wire.StreamInfo, error) {
 	return s.Wire.Info(ctx, s.Names.EventStream(), "", 0)
 }
 
-// MaxAge returns how long events are retained, or 0 if there is no event stream. known is false if the request failed,
-// for example because the agent lacks the permission.
+// MaxAge returns how long events are retained, or 0 if there is no event stream. The second result is false if the
+// request failed, for example because the agent lacks the NATS permission.
 func (s *Stream) MaxAge(ctx context.Context) (age time.Duration, known bool) {
 	defer s.Wire.Optional(rights.Publish, "$JS.API.STREAM.INFO."+s.Names.EventStream())()
 	ctx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
@@ -50,8 +50,8 @@ func (s *Stream) MaxAge(ctx context.Context) (age time.Duration, known bool) {
 	return info.Config.MaxAge, true
 }
 
-// firstEvent returns the first event at or after sequence from that matches the queue's subscription, or nil if there
-// is none.
+// firstEvent returns the first event that matches the queue's subscription, starting at the given sequence. It returns
+// nil if there is none.
 func (s *Stream) firstEvent(ctx context.Context, q *config.Queue, from uint64) (first *wire.Stored, err error) {
 	for _, pattern := range q.Subscribe {
 		event, err := s.Wire.Read(ctx, s.Names.EventStream(), wire.Look{Seq: from, Filter: s.Names.EventFilter(pattern)})
@@ -65,8 +65,8 @@ func (s *Stream) firstEvent(ctx context.Context, q *config.Queue, from uint64) (
 	return first, nil
 }
 
-// countEvents returns how many events at or after sequence from match the queue's subscription. It creates a temporary
-// consumer, because JetStream has no other way to count them.
+// countEvents returns how many events match the queue's subscription, starting at the given sequence. It creates a
+// temporary consumer, because JetStream has no other way to count them.
 func (s *Stream) countEvents(ctx context.Context, q *config.Queue, from uint64) (uint64, error) {
 	c := jetstream.ConsumerConfig{
 		Name: rand.Text(), Description: "Fairlead counts events", DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: from,

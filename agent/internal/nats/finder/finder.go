@@ -43,9 +43,9 @@ type Finder struct {
 	limiters sync.Map // queue name -> *queryLimiter
 }
 
-// collectAsync runs collect on the queue's worker pool, and returns immediately. It calls q to build the query when a
-// worker is free, and passes the result to then exactly once. The callback must not block, because the worker is shared
-// with other callers.
+// collectAsync runs [Finder.collect] on the queue's pool of goroutines, and returns immediately. When a goroutine is
+// free, it calls q to build the query. It then passes the result to the second callback, exactly once. That callback
+// must not block, because other callers share the goroutine.
 func (f *Finder) collectAsync(ctx context.Context, queue string, q func() tracker.Query, then func(tracker.Result, error)) {
 	limiter := f.limiterFor(queue)
 	place := limiter.newTicket()
@@ -81,8 +81,9 @@ func (f *Finder) sendQuery(ctx context.Context, queue string, q tracker.Query) (
 	return r, nil
 }
 
-// collect repeats a query until it has q.Max jobs, the page is too large, or there are no more jobs. The counts of
-// cancelled jobs in the result are valid even if it returns an error.
+// collect gathers one page of jobs by sending a query to the leader repeatedly. It stops when it has q.Max jobs, when
+// the page is too large, or when there are no more jobs. The counts of cancelled jobs in the result are valid even if
+// collect returns an error.
 func (f *Finder) collect(ctx context.Context, queue string, q tracker.Query) (all tracker.Result, err error) {
 	limit, size, moved := q.Max, 0, time.Now()
 	for {
@@ -137,8 +138,8 @@ func isSameJob(a, b *api.Job) bool {
 	return a.Delayed != "" && a.Delayed == b.Delayed
 }
 
-// Job returns the job with sequence seq. If wait is positive, it first waits up to that long for the job to end. If ctx
-// ends during the wait, it returns the last known state of the job.
+// Job returns the job with the given sequence. If the wait duration is positive, Job first waits up to that long for
+// the job to end. If ctx ends during the wait, Job returns the last known state of the job.
 func (f *Finder) Job(ctx context.Context, def config.Queue, seq uint64, wait time.Duration) (*api.Job, error) {
 	if seq > 0 {
 		r, err := f.await(ctx, def.Name, tracker.Query{Seq: seq, Max: 1}, wait)
@@ -156,8 +157,9 @@ func unknownJob(def *config.Queue, which string) error {
 	return &api.Error{Code: api.CodeUnknownJob, Message: fmt.Sprintf("queue %s has no job %s; %s", def.Name, which, retentionNote(def))}
 }
 
-// Follow is the non-blocking form of [Finder.Job]. It finds the job with sequence w.Seq, or the newest job with id w.ID
-// if w.Seq is 0, and waits up to wait for it to end. It calls done once on a new goroutine, so done may block.
+// Follow is the non-blocking form of [Finder.Job]. It finds the job with the sequence w.Seq, or the newest job with the
+// id w.ID if w.Seq is 0. It waits for that job to end, for at most the given duration. It then calls the callback once,
+// on a new goroutine, so the callback is allowed to block.
 func (f *Finder) Follow(ctx context.Context, def *config.Queue, w *api.JobWait, wait time.Duration, done func(*api.Job, error)) {
 	q := tracker.Query{Seq: w.Seq, Max: 1}
 	if w.Seq == 0 {
@@ -208,15 +210,15 @@ func (f *Finder) Jobs(ctx context.Context, def config.Queue, q api.JobQuery) (*a
 	return list, nil
 }
 
-// Cancel cancels the unfinished jobs that have the given id and belong to the tenant key. A nil key matches all
-// tenants. The returned counts are valid even if it returns an error.
+// Cancel cancels a tenant's unfinished jobs that have the given id. The key argument names the tenant, and nil matches
+// all tenants. The returned counts are valid even if Cancel returns an error.
 func (f *Finder) Cancel(ctx context.Context, queue, id string, key *string) (api.Cancelled, error) {
 	r, err := f.collect(ctx, queue, tracker.Query{ID: id, Key: key, Cancel: true, Max: defaultPage})
 	return r.Cancelled, err
 }
 
-// CancelDelayed cancels the selected delayed jobs. The returned count is valid even if it returns an error. It returns
-// [ErrOldLeader] if the leader runs a version that does not decide about delayed jobs.
+// CancelDelayed asks the queue's leader to cancel the selected delayed jobs. The returned count is valid even if there
+// is an error. It returns [ErrOldLeader] if the leader runs an older version that cannot cancel delayed jobs.
 func (f *Finder) CancelDelayed(ctx context.Context, queue string, which tracker.Selection) (done api.Cancelled, err error) {
 	for q, most := (tracker.Query{Delayed: &which}), which.Most; ; {
 		r, err := f.sendQuery(ctx, queue, q)
@@ -265,8 +267,8 @@ func (f *Finder) Unfinished(ctx context.Context, queue, key, id string) (*api.Jo
 }
 
 // Reserve returns an unfinished job that has the given tenant and id. If there is none, it returns nil and reserves the
-// id for the publish that by identifies. Other publishers that try to reserve the id then wait until [Finder.Release]
-// is called.
+// id for one publish request, whose unique name is the last argument. Other publishers that try to reserve the id then
+// wait until [Finder.Release] is called.
 func (f *Finder) Reserve(ctx context.Context, queue, key, id, by string) (*api.Job, error) {
 	for q := (tracker.Query{ID: id, Key: &key, Unfinished: true, Reserve: by, Max: 1}); ctx.Err() == nil; {
 		r, err := f.sendQuery(ctx, queue, q)

@@ -35,7 +35,8 @@ type outage struct {
 	err      error
 }
 
-// ticket records when a query began to wait for a slot, and which outage would fail it.
+// ticket belongs to a query that is waiting for a slot. It records when the wait began, and holds the signal that makes
+// the query fail if the leader stops answering.
 type ticket struct {
 	since  time.Time
 	outage *outage
@@ -73,9 +74,11 @@ func (t *queryLimiter) checkTicket(place ticket) error {
 	return nil
 }
 
-// run waits for a free slot, and calls send while it holds the slot. send must return an error if the leader did not
-// answer. That error also fails all waiting queries, unless ctx has ended or the leader answered another query in the
-// meantime.
+// run waits for a free query slot, and calls the send function while it holds the slot. That function must return an
+// error if the leader did not answer.
+//
+// run passes such an error on to all queries that are waiting for a slot. It does not do so if ctx has ended, or if the
+// leader has answered another query in the meantime.
 func (t *queryLimiter) run(ctx context.Context, send func() error) error {
 	place := t.newTicket()
 	select {

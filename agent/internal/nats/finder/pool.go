@@ -13,8 +13,8 @@ type workerPool struct {
 	pending []func()
 }
 
-// submit queues ask to run on one of the pool's shared goroutines, and does not block. Functions start in the order in
-// which they were submitted.
+// submit queues a function to run on one of the pool's shared goroutines, and does not block. Functions start in the
+// order in which they were submitted.
 func (l *workerPool) submit(ask func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

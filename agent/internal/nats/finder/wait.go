@@ -35,7 +35,8 @@ func (w *waiter) wakeLocked() {
 	}
 }
 
-// waiters is the registry of a finder's waiters. Each has a number, which the leader includes in its notifications.
+// waiters is the registry of the callers that are waiting for jobs to end. Each caller has a number, which the leader
+// includes in its notifications to that caller.
 type waiters struct {
 	mu   sync.Mutex
 	last uint64
@@ -59,9 +60,11 @@ func (ws *waiters) remove(number uint64) {
 	delete(ws.all, number)
 }
 
-// addEnded adds to r the jobs that were announced to w as ended, but are missing from r because the queue keeps no
-// history. It adds none once r has most jobs. It fills in missing details from first, the result of the wait's first
-// query, because a leader that ends a job without reading it does not know the job's id.
+// addEnded completes a query's result with the jobs whose end the leader has announced to the waiter. Such jobs are
+// missing from the result if the queue keeps no history. The last argument is the maximum number of jobs in the result.
+//
+// A leader that ends a job without reading its message does not know details such as the job's id. addEnded copies
+// those details from the jobs that the waiter's first query returned.
 func (ws *waiters) addEnded(w *waiter, r *tracker.Result, first []tracker.Found, most int) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -93,8 +96,8 @@ func (f *Finder) Notice(data []byte) {
 	}
 }
 
-// Wake makes all callers that wait for jobs of a queue repeat their queries. An empty name means all queues. Call it
-// when notifications from the leader may have been lost. It does not block.
+// Wake tells every caller that is waiting for jobs of the named queue to repeat its query. An empty name means all
+// queues. Call it when notifications from the leader might have been lost. It does not block.
 func (f *Finder) Wake(queue string) {
 	f.waiters.mu.Lock()
 	defer f.waiters.mu.Unlock()
@@ -105,7 +108,8 @@ func (f *Finder) Wake(queue string) {
 	}
 }
 
-// await runs a query, and repeats it until all jobs in the result have ended or wait has passed. It blocks until then.
+// await runs a query, and repeats it until all jobs in the result have ended or the given duration has passed. It
+// blocks until then.
 func (f *Finder) await(ctx context.Context, queue string, q tracker.Query, wait time.Duration) (r tracker.Result, err error) {
 	if wait <= 0 {
 		return f.collect(ctx, queue, q)
@@ -132,8 +136,8 @@ type asyncWait struct {
 	done   func(tracker.Result, error)
 }
 
-// awaitAsync repeats a query in the background until all jobs in the result have ended or wait has passed. It then
-// calls done once on a new goroutine, so done may block.
+// awaitAsync repeats a query in the background, until all jobs in the result have ended or the given duration has
+// passed. It then calls the callback once, on a new goroutine, so the callback is allowed to block.
 func (f *Finder) awaitAsync(ctx context.Context, queue string, q tracker.Query, wait time.Duration, done func(tracker.Result, error)) {
 	w := &asyncWait{waiter: waiter{queue: queue}, finder: f, ctx: ctx, query: q, until: time.Now().Add(wait)}
 	w.next = time.AfterFunc(math.MaxInt64, w.runRound)
@@ -155,8 +159,8 @@ func (f *Finder) awaitAsync(ctx context.Context, queue string, q tracker.Query, 
 	w.scheduleRound(0)
 }
 
-// runRound starts the wait's query, unless one is already running. A wait that has finished keeps its querying flag
-// set, so no timer or notification can restart it.
+// runRound sends the waiting caller's query once more, unless the query is already running. After the wait has
+// finished, the querying flag stays set, so that no timer or notification can send the query again.
 func (w *asyncWait) runRound() {
 	f := w.finder
 	f.waiters.mu.Lock()
@@ -179,8 +183,8 @@ func (w *asyncWait) nextQuery() tracker.Query {
 	return w.query
 }
 
-// handleResult processes the result of one round. It finishes the wait if all jobs have ended, the time is up, or the
-// first query has failed. Otherwise it schedules the next round.
+// handleResult processes one result of a waiting caller's query. It finishes the wait if all jobs have ended, if the
+// time is up, or if the very first query has failed. Otherwise it schedules the query to run again.
 func (w *asyncWait) handleResult(r tracker.Result, err error) {
 	f := w.finder
 	if w.last == nil {
@@ -213,7 +217,8 @@ func (w *asyncWait) handleResult(r tracker.Result, err error) {
 	w.scheduleRound(sleep)
 }
 
-// scheduleRound schedules the next round after sleep, or immediately if the waiter was woken during the last query.
+// scheduleRound schedules the query to run again after the given delay. If a wake-up arrived while the last query was
+// running, the query runs again immediately.
 func (w *asyncWait) scheduleRound(sleep time.Duration) {
 	w.finder.waiters.mu.Lock()
 	defer w.finder.waiters.mu.Unlock()

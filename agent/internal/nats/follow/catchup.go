@@ -10,16 +10,16 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// catchUp is a background task that reads the sequences from through last of a stream, and adds the messages to the
-// follower's index.
+// catchUp is a background task that reads a range of a stream's messages, and adds them to the follower's index. The
+// fields from and last hold the first and the last sequence of the range.
 type catchUp[R any] struct {
 	*Follower[R]
 	epoch      int
 	from, last uint64
 }
 
-// run reads the whole range, and then reports the outcome to the event loop. It uses a consumer for large gaps where
-// that is allowed, and single reads otherwise.
+// run reads the whole range of messages, and then reports the outcome to the event loop. If many messages remain and
+// the stream allows consumers, it reads them through a consumer. Otherwise it requests each message separately.
 func (c *catchUp[R]) run() {
 	var err error
 	var scanned time.Time
@@ -40,8 +40,9 @@ func (c *catchUp[R]) run() {
 	})
 }
 
-// apply adds rows to the index in steps on the event loop, and advances c.from. next is the first sequence that the
-// read did not cover. If the index was reset or the term is over, apply ends the catch-up early.
+// apply adds rows to the index, in short steps on the event loop, and advances the catch-up's position. The second
+// argument is the first sequence that the rows do not cover. If the index was reset or this agent no longer leads,
+// apply ends the catch-up early.
 func (c *catchUp[R]) apply(rows []Numbered[R], next uint64) {
 	for more := true; more; {
 		more = false
@@ -78,8 +79,8 @@ func (c *catchUp[R]) scan() error {
 	})
 }
 
-// readPage reads and indexes the next page of messages with single reads. It splits the page into ranges that are read
-// in parallel. The last range determines where the next page begins.
+// readPage reads and indexes the next page of messages, with one request for each message. It splits the page into
+// ranges that are read in parallel. The next page begins where the last of these ranges stopped.
 func (c *catchUp[R]) readPage() error {
 	const width = pageRows / MaxConcurrentReads
 	ranges := min((c.last-c.from)/width+1, MaxConcurrentReads)
@@ -102,8 +103,8 @@ func (c *catchUp[R]) readPage() error {
 	return nil
 }
 
-// readRange reads the messages with sequences in [from, end), one by one. next is the sequence at which to continue:
-// the stream has no message between the last returned row and next.
+// readRange reads the messages with sequences in [from, end), one by one. It returns their index rows, and the sequence
+// at which to continue. The stream has no message between the last returned row and that sequence.
 func (c *catchUp[R]) readRange(from, end uint64) (rows []Numbered[R], next uint64, err error) {
 	for from < end {
 		s, err := c.Wire.Read(c.Term.Ctx, c.Stream, wire.Look{Seq: from, Filter: ">"})

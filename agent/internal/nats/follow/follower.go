@@ -44,8 +44,8 @@ type Numbered[R any] struct {
 	Row    R
 }
 
-// Follower keeps an index complete up to some sequence of a stream. Notifications of new messages extend the index
-// without a read, and any gap is read from the stream.
+// Follower keeps an in-memory index of a stream's messages up to date. When it is notified of a new message, it adds
+// the message to the index without reading the stream. It reads the stream only for the messages that it has missed.
 //
 // Set the exported fields before the first call. Call Sync outside the leader's event loop, and all other methods on
 // the loop.
@@ -54,8 +54,8 @@ type Follower[R any] struct {
 	Wire    *wire.Wire
 	Stream  string
 	CanScan bool // agents may create consumers on the stream
-	// LeaderOnly is true if only the leader appends to the stream. The leader must then call Heard or Outdate for each
-	// message.
+	// LeaderOnly is true if only the leader appends to the stream. The leader must then call RecordStored,
+	// RecordWritten or MarkStale for each message.
 	LeaderOnly bool
 	Parse      func(*wire.Stored) R // builds a message's row; runs outside the loop
 	RowsOf     func(R) int          // how many rows a message adds to the index; nil means one
@@ -72,7 +72,7 @@ type Follower[R any] struct {
 	// newest is the latest indexed message whose stored time is known. As long as the stream still has this message, it
 	// has not reused any earlier sequence.
 	newest journal.Mark
-	wrote  uint64 // the sequence of the leader's latest write, if Own is set
+	wrote  uint64 // the sequence of the leader's latest write; see RecordWritten
 
 	removed uint64 // messages removed from the stream, as of the latest sync
 }
@@ -87,15 +87,18 @@ type freshness struct {
 // MarkStale records that the stream may have a message that the index lacks, so that the next Sync checks the stream.
 func (f *Follower[R]) MarkStale() { f.freshness.outdated = time.Now() }
 
-// round lets queries wait for the progress of a catch-up. It ends when the follower has indexed more messages or has
-// stopped.
+// round lets queries wait while the follower reads missing messages from the stream. A round ends as soon as the
+// follower has indexed more messages, or has stopped reading.
 type round struct {
 	over chan struct{} // closed by the loop; queries wait on it
 	err  error
 }
 
-// RecordStored handles the notification that a message was stored. It indexes the message if it is the next one in sequence. A
-// message that is further ahead is buffered during a catch-up, and otherwise left for the next Sync to read.
+// RecordStored handles the notification that a message was stored. It indexes the message if it is the next one in
+// sequence.
+//
+// If earlier messages are missing from the index, the message cannot be added yet. It is buffered if the follower is
+// already reading the missing messages. Otherwise the next Sync reads it from the stream.
 func (f *Follower[R]) RecordStored(r Numbered[R]) {
 	if r.Seq > f.next {
 		f.MarkStale()
@@ -111,9 +114,9 @@ func (f *Follower[R]) RecordStored(r Numbered[R]) {
 	}
 }
 
-// RecordWritten indexes a message that the leader itself has written, as Heard does. The leader's writes are confirmed in
-// order, so a sequence that does not increase shows that the stream has lost its newest messages. Written then resets
-// the index.
+// RecordWritten indexes a message that the leader itself has written, as [Follower.RecordStored] does. The leader's
+// writes are confirmed in order, so a sequence that does not increase shows that the stream has lost its newest
+// messages. RecordWritten then resets the index.
 func (f *Follower[R]) RecordWritten(seq uint64, row R) {
 	if seq <= f.wrote {
 		f.Reset()
@@ -138,8 +141,8 @@ func (f *Follower[R]) Reset() {
 // Next returns the sequence below which every stored message is indexed. It returns 0 before the first query.
 func (f *Follower[R]) Next() uint64 { return f.next }
 
-// Epoch returns how often the index has been emptied. A search that takes several steps must restart if the epoch
-// changes.
+// Epoch returns how many times the index has been emptied. A search that takes several steps must restart if this
+// number changes.
 func (f *Follower[R]) Epoch() int { return f.epoch }
 
 // Removed returns how many messages had been removed from the stream at the time of the latest Sync.
@@ -155,7 +158,8 @@ func (f *Follower[R]) DropIfIdle(now time.Time) {
 	}
 }
 
-// endRound wakes the queries that wait for the current round, if there is one, and passes err to them.
+// endRound wakes the queries that are waiting for the follower to index more messages, if there are any, and passes the
+// error to them.
 func (f *Follower[R]) endRound(err error) {
 	if f.round != nil {
 		f.round.err = err
@@ -164,9 +168,11 @@ func (f *Follower[R]) endRound(err error) {
 	}
 }
 
-// Sync waits until the index has every message that the stream holds now, and returns the stream's message count. It
-// returns early if enough, which may be nil and runs on the event loop, returns true. At the deadline it returns
-// [ErrAskAgain], and indexing continues in the background.
+// Sync waits until the index has every message that the stream holds now, and returns the stream's message count. At
+// the deadline it returns [ErrAskAgain], and indexing continues in the background.
+//
+// The optional callback lets the caller stop waiting early. It runs on the event loop, and Sync returns as soon as the
+// callback returns true.
 func (f *Follower[R]) Sync(deadline time.Time, enough func() bool) (messages uint64, err error) {
 	var before uint64
 	var known freshness
@@ -209,8 +215,8 @@ func (f *Follower[R]) Sync(deadline time.Time, enough func() bool) (messages uin
 	}
 }
 
-// isSequenceReused reports whether the stream now has a different message at the sequence of the indexed one. It runs
-// outside the event loop.
+// isSequenceReused reports whether the stream has replaced an indexed message with a different message that has the
+// same sequence. It runs outside the event loop.
 func (f *Follower[R]) isSequenceReused(indexed journal.Mark, info *wire.StreamInfo) (bool, error) {
 	state := &info.State
 	if indexed.Seq < max(state.FirstSeq, 1) || indexed.Seq > state.LastSeq || indexed.Is(journal.Mark{Seq: state.LastSeq, At: state.LastTime}) {
@@ -220,9 +226,11 @@ func (f *Follower[R]) isSequenceReused(indexed journal.Mark, info *wire.StreamIn
 	return s != nil && !s.Time.Equal(indexed.At), err
 }
 
-// startCatchUp starts indexing up to the end of the stream that info describes, unless a catch-up is already running.
-// asked is when info was requested. It returns the round to wait for, or nil if the index is complete or enough returns
-// true.
+// startCatchUp starts to read the messages that the index lacks, unless they are already being read. It reads up to the
+// last sequence in the given stream info. The time argument says when that info was requested.
+//
+// It returns a value on which the caller can wait for progress. It returns nil if the index is already complete, or if
+// the optional callback reports that the index has enough.
 func (f *Follower[R]) startCatchUp(info *wire.StreamInfo, asked time.Time, enough func() bool) *round {
 	first, last := info.State.FirstSeq, info.State.LastSeq
 	f.used = time.Now()
@@ -242,15 +250,18 @@ func (f *Follower[R]) startCatchUp(info *wire.StreamInfo, asked time.Time, enoug
 }
 
 // SetBounds tells the follower the stream's first sequence, and how many messages have been removed from the stream. It
-// drops the rows below first. After this call, notifications of new messages extend the index.
+// drops the index rows below that sequence. After this call, the follower adds new messages to the index when it is
+// notified of them.
 func (f *Follower[R]) SetBounds(first, removed uint64) {
 	f.removed = max(f.removed, removed)
 	f.next = max(f.next, first, 1)
 	f.Index.DropBelow(first)
 }
 
-// extend indexes rows, which cover the stream below sequence next, and then the buffered notifications that follow
-// them. It stops after about rowsPerStep new rows. Call it again with the same arguments until it returns true.
+// extend adds rows that were read from the stream to the index. The second argument is the first sequence that the rows
+// do not cover. After the rows, extend adds the following messages whose notifications were buffered.
+//
+// Each call stops after about rowsPerStep new rows. Call extend again with the same arguments until it returns true.
 func (f *Follower[R]) extend(rows []Numbered[R], next uint64) (done bool) {
 	budget := rowsPerStep
 	for ; len(rows) > 0 && budget > 0; rows = rows[1:] {

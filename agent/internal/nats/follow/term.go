@@ -31,8 +31,8 @@ func (t *Term) After(d time.Duration, f func()) {
 	})
 }
 
-// Call runs f on the event loop and waits until it returns. It returns an error if the term is over. f may then still be
-// running, so the caller must not touch the variables that f writes.
+// Call runs f on the leader's event loop, and waits until f returns. It returns an error if this agent's leadership has
+// ended. In that case f might still be running, so the caller must not touch the variables that f writes.
 func (t *Term) Call(f func()) error {
 	return t.Await(func(done func()) {
 		f()
@@ -40,8 +40,8 @@ func (t *Term) Call(f func()) error {
 	})
 }
 
-// Await runs start on the event loop, and waits until the done callback is called. It returns an error if the term ends
-// first.
+// Await runs a function on the leader's event loop, and passes it a callback. It then waits until that callback is
+// called. It returns an error if this agent's leadership ends first.
 func (t *Term) Await(start func(done func())) error {
 	over := make(chan struct{})
 	t.Post(func() { start(func() { close(over) }) })

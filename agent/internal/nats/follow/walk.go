@@ -2,9 +2,13 @@ package follow
 
 import "github.com/fairlead/fairlead/agent/internal/core/jobindex"
 
-// Walk searches a whole index in bounded steps. Call it outside the event loop. It runs step on the loop until the walk
-// is done, and passes the results of each step to take on the caller's goroutine. It returns [ErrAskAgain] if the value
-// of epoch changes between two steps, which means that the index was emptied.
+// Walk searches a whole index in bounded steps, so that the search does not block the event loop for long. Call it
+// outside the loop. It takes three callbacks:
+//
+//   - epoch returns how many times the index has been emptied. If that number changes between two steps, Walk returns
+//     [ErrAskAgain].
+//   - step searches the next part of the index. It runs on the event loop, repeatedly until the search is complete.
+//   - take receives the results of each step, on the caller's goroutine.
 func Walk[T any](t *Term, epoch func() int, step func(*jobindex.Walk) []T, take func([]T)) error {
 	var began, now int
 	for w, first := jobindex.Everything(), true; !w.Done(); first = false {

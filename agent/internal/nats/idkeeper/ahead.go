@@ -7,9 +7,10 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/jobindex"
 )
 
-// aheadCount counts the jobs of one tenant and priority level that are waiting ahead of sequence seq. It works in
-// bounded steps, because it may have to skip any number of jobs that are finished or in backoff. While the index is
-// being built, each walk covers the rows added since the previous walk.
+// aheadCount holds the state for counting how many jobs of one tenant and priority level are waiting ahead of a given
+// job. The count runs in bounded steps, because it might have to skip any number of jobs that are finished or in
+// backoff. If the index is still being built, the count makes several passes, and each pass covers the rows that were
+// added since the previous one.
 type aheadCount struct {
 	x     *Index
 	group jobindex.Group
@@ -21,9 +22,9 @@ type aheadCount struct {
 	ahead   int
 }
 
-// CountAhead returns how many jobs of a tenant and priority level are waiting ahead of sequence seq, up to
-// [api.MaxJobsAhead]. Once the count reaches that limit, it does not wait for the index to be complete. It runs outside
-// the event loop.
+// CountAhead returns how many jobs of a tenant and priority level are waiting ahead of the given sequence. It counts at
+// most [api.MaxJobsAhead] jobs, and returns as soon as it has found that many, even if the index is still being built.
+// It runs outside the event loop.
 func (x *Index) CountAhead(key string, level int, seq uint64, deadline time.Time) (int, error) {
 	c := &aheadCount{x: x, group: jobindex.GroupOf(key, level), seq: seq}
 	if err := c.countIndexed(); err != nil {

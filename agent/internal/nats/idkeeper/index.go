@@ -23,7 +23,8 @@ const (
 	staleRowSlack = 256
 )
 
-// Source identifies one of the three streams that can hold a job.
+// Source identifies one of the three streams that can hold a job: the delayed jobs, the queue itself, or the dead
+// letters.
 type Source uint8
 
 // The sources, in the order in which a job moves through them.
@@ -84,8 +85,8 @@ func (x *Index) recordStored(m *queue.Message) {
 	}
 }
 
-// recordFinished records that the job with sequence seq has ended, for the reason why. If the job became a dead letter,
-// it marks the index of dead letters as out of date.
+// recordFinished records that the job with the given sequence has ended for the given reason. If the job became a dead
+// letter, it marks the index of dead letters as out of date.
 func (x *Index) recordFinished(seq uint64, why string) {
 	x.finishedSinceSweep = true
 	x.queuedRows.recordFinished(seq)
@@ -141,8 +142,8 @@ func (x *Index) syncSide(f *follow.Follower[*sideRow], rows *sideIndex, deadline
 	return err
 }
 
-// Sync brings the index of one source up to date. It runs outside the event loop. See [follow.Follower.Sync] for
-// deadline and enough.
+// Sync updates the index of the given stream until it has all of the stream's messages. It runs outside the event loop.
+// [follow.Follower.Sync] explains the deadline, and the callback that can stop the wait early.
 func (x *Index) Sync(from Source, deadline time.Time, enough func() bool) error {
 	switch from {
 	case Delayed:
@@ -154,9 +155,9 @@ func (x *Index) Sync(from Source, deadline time.Time, enough func() bool) error 
 	return err
 }
 
-// syncDelayed brings the index of the delayed jobs up to date. If the index advanced during that sync, it syncs again,
-// because a job that becomes due moves to the end of the stream and could have been missed. A job moves only once, so
-// two passes are enough.
+// syncDelayed brings the index of the delayed jobs up to date. When a job becomes due, it moves to the end of its
+// stream, so a sync that is running at that moment can miss it. syncDelayed therefore syncs a second time if the first
+// pass advanced the index. Two passes are enough, because a job moves only once.
 func (x *Index) syncDelayed(deadline time.Time, enough func() bool) error {
 	var before, after uint64
 	if err := x.term.Call(func() { before = x.delayed.Next() }); err != nil {

@@ -13,7 +13,8 @@ import (
 // cleanupInterval is the minimum time between two cleanups of withdrawn ids. The queue's dedup window is added to it.
 const cleanupInterval = time.Minute
 
-// Keeper replaces, reserves and frees the job ids of one queue, during one term of the queue's leader.
+// Keeper manages the job ids of one queue, for as long as this agent leads the queue. It finds the jobs that a newer
+// job with the same id replaces, reserves ids for publishers, and frees the ids of cancelled jobs.
 type Keeper struct {
 	*Index
 	commit func(then func()) // see [leader.Term]
@@ -25,9 +26,11 @@ type Keeper struct {
 	knownAtCleanup uint64 // the queue's newest sequence at cleanedAt
 }
 
-// New returns the keeper for a queue that a leader has recovered, and resumes the previous leader's unfinished
-// replacements. commit must write the queue's decisions to the journal, and call then once the write is confirmed. The
-// keeper stops when the term ends.
+// New returns the keeper for a queue whose state a new leader has recovered. It resumes any searches for replaced jobs
+// that the previous leader left unfinished. The keeper stops when the leader's term ends.
+//
+// The commit function must write the queue's decisions to the journal, and call its callback once the write is
+// confirmed.
 func New(p Dependencies, term *follow.Term, q *queue.Queue, commit func(then func())) *Keeper {
 	k := &Keeper{Index: newIndex(p, term, q), commit: commit, cleanedAt: time.Now()}
 	k.resumeSweeps()
@@ -37,8 +40,9 @@ func New(p Dependencies, term *follow.Term, q *queue.Queue, commit func(then fun
 // Stored tells the keeper that a new message was stored in the queue.
 func (k *Keeper) Stored(m *queue.Message) { k.recordStored(m) }
 
-// Decided updates the keeper for an operation that the queue has decided. It records a finished job in the index, or
-// starts the search for the jobs that a new version replaces.
+// Decided tells the keeper of an operation that the queue has added to the journal. If the operation finishes a job,
+// the keeper updates its index. If it records a job with the replace option, the keeper starts to search for the older
+// jobs with that id.
 func (k *Keeper) Decided(op *journal.Op) {
 	switch op.Kind {
 	case journal.Done:
@@ -48,17 +52,19 @@ func (k *Keeper) Decided(op *journal.Op) {
 	}
 }
 
-// Interrupted tells the keeper that the NATS server may have lost writes. It resets the indexes of the delayed jobs and
-// dead letters. An index detects lost writes by checking its newest message, but in these streams that message has
-// often been removed. The queue's own index needs no reset, because the term ends if the queue's stream loses its
-// newest messages.
+// Interrupted tells the keeper that the NATS server might have lost writes. It resets the indexes of the delayed jobs
+// and of the dead letters.
+//
+// An index normally detects lost writes by checking that the stream still has the newest indexed message. That check is
+// unreliable in these two streams, because the message has often been removed anyway. The index of the queue's own
+// stream needs no reset, because the leader's term ends if that stream loses its newest messages.
 func (k *Keeper) Interrupted() {
 	k.delayed.Reset()
 	k.dead.Reset()
 }
 
-// Upkeep removes unneeded rows from the index, and forgets withdrawn ids once JetStream no longer treats them as
-// duplicates. Call it about once a second.
+// Upkeep removes unneeded rows from the index. It also forgets which ids were freed by cancellations and similar
+// removals, once JetStream no longer treats those ids as duplicates. Call it about once a second.
 func (k *Keeper) Upkeep(now time.Time) {
 	k.collectGarbage(now)
 	age := k.q.Definition().DedupWindow + cleanupInterval
@@ -70,13 +76,13 @@ func (k *Keeper) Upkeep(now time.Time) {
 	k.forgetMarks(now.Add(-age))
 }
 
-// CancelDelayed cancels delayed jobs and frees their ids. began is when the caller started to read the jobs. It returns
-// how many jobs it cancelled, and the sequences of the jobs that have entered the queue in the meantime. It runs
-// outside the event loop.
+// CancelDelayed cancels delayed jobs and frees their ids. It returns how many jobs it cancelled, and the sequences of
+// the jobs that have entered the queue in the meantime. It runs outside the event loop.
 //
-// The leader remembers only for [delayed.Memory] that a delayed job has ended or entered the queue. If began is longer
-// ago than that, cancelling could end a job twice. CancelDelayed then changes nothing, and returns [follow.ErrAskAgain]
-// so that the query starts again.
+// The time argument is when the caller started to read the jobs from their stream. After a delayed job has ended or
+// entered the queue, the leader remembers that only for [delayed.Memory]. If the read is older than that, cancelling
+// could end a job twice. So CancelDelayed then changes nothing, and returns [follow.ErrAskAgain] to make the query
+// start again.
 func (k *Keeper) CancelDelayed(jobs []queue.DelayedJob, began time.Time) (cancelled int, entered []uint64, err error) {
 	var ended int
 	var seqs []uint64

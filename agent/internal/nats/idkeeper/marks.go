@@ -14,16 +14,18 @@ import (
 // This file writes the markers that free the ids of withdrawn delayed jobs; see [legacy.Marks]. Older agents need them,
 // because they do not ask the leader about delayed jobs. A rollback can bring such agents back at any time.
 
-// JobEnded remembers an ended job for the next call of WriteMarks, if the job was delayed and the way it ended frees
-// its id.
+// JobEnded tells the keeper that a job has ended. If the job was delayed, and ended in a way that frees its id, such as
+// a cancellation, the next call of [Keeper.WriteMarks] writes a marker that frees the id.
 func (k *Keeper) JobEnded(job *api.Job) {
 	if journal.Withdraws(string(job.State)) && job.Delayed != "" && job.ID != "" {
 		k.unmarked = append(k.unmarked, *job)
 	}
 }
 
-// WriteMarks starts to write the markers that free the ids of the jobs passed to JobEnded. It returns a replacement for
-// proceed. proceed runs once the replacement has been called, and the markers are written or timeout has passed.
+// WriteMarks starts to write the marker messages that free the ids of the jobs that were passed to [Keeper.JobEnded].
+//
+// It returns a function that the caller must call instead of the proceed callback. That function calls the callback as
+// soon as the markers are written, or when the timeout has passed.
 func (k *Keeper) WriteMarks(timeout time.Duration, proceed func()) func() {
 	if len(k.unmarked) == 0 {
 		return proceed
@@ -44,7 +46,8 @@ func (k *Keeper) WriteMarks(timeout time.Duration, proceed func()) func() {
 	return arrive
 }
 
-// forgetMarks deletes, in the background, the markers of freed ids that were stored before the given time.
+// forgetMarks deletes the old marker messages that freed the ids of delayed jobs. It deletes those that were stored
+// before the given time, and runs in the background.
 func (k *Keeper) forgetMarks(before time.Time) {
 	go func() {
 		if err := (legacy.Marks{Delays: k.Delays}).Forget(k.term.Ctx, k.name, before); err != nil && k.term.Ctx.Err() == nil {
@@ -53,8 +56,8 @@ func (k *Keeper) forgetMarks(before time.Time) {
 	}()
 }
 
-// EndDeletedByOldAgent records the end of delayed jobs that an older agent has deleted directly from their stream. It calls
-// then once that is committed to the journal.
+// EndDeletedByOldAgent records the end of delayed jobs that an older agent has deleted directly from their stream. It
+// calls the callback once the journal has stored those ends.
 func (k *Keeper) EndDeletedByOldAgent(jobs []api.Job, then func()) {
 	for i := range jobs {
 		job := &jobs[i]

@@ -25,8 +25,9 @@ type Place struct {
 	cached *queue.Message // rebuilt from the index; nil if it has to be read
 }
 
-// PlacesOfID searches one source for the jobs that have the given id and belong to the tenant key. A nil key matches
-// every tenant. It works in steps, and passes the results of each step to take. It runs outside the event loop.
+// PlacesOfID searches one stream's index for a tenant's jobs that have the given id. The key argument names the tenant,
+// and nil matches every tenant. The search runs in steps, and passes the positions that each step finds to the
+// callback. PlacesOfID runs outside the event loop.
 func (x *Index) PlacesOfID(from Source, key *string, id string, take func([]Place)) error {
 	hash, ofTenant := jobindex.IDOf(id), jobindex.OfTenant(key)
 	if from == Queued {
@@ -50,15 +51,15 @@ func (x *Index) PlacesOfID(from Source, key *string, id string, take func([]Plac
 	}, take)
 }
 
-// allOfID returns the positions of all jobs in one source that may have the given tenant and id. It runs outside the
-// event loop.
+// allOfID returns the positions of all jobs in the given stream that might have the given tenant and id. It runs
+// outside the event loop.
 func (x *Index) allOfID(from Source, key, id string) (places []Place, err error) {
 	err = x.PlacesOfID(from, &key, id, func(found []Place) { places = append(places, found...) })
 	return places, err
 }
 
-// side returns the follower and the rows of the delayed jobs if from is Delayed, and otherwise those of the dead
-// letters.
+// side returns the index of the delayed jobs or of the dead letters, together with the follower that keeps the index up
+// to date. It selects the delayed jobs if the argument is [Delayed], and the dead letters otherwise.
 func (x *Index) side(from Source) (*follow.Follower[*sideRow], *sideIndex) {
 	if from == Delayed {
 		return &x.delayed, &x.delayedRows
@@ -66,9 +67,11 @@ func (x *Index) side(from Source) (*follow.Follower[*sideRow], *sideIndex) {
 	return &x.dead, &x.deadRows
 }
 
-// Places iterates over the indexed positions of a source that are greater than after. The boolean is true if the
-// position may hold an unfinished job of the given tenant and kind. A nil key and an empty kind match every job.
-// Positions that do not match are yielded too, so that the caller can bound the work of one step.
+// Places iterates over the indexed positions of one stream, starting above the given position. With each position it
+// yields whether the position might hold an unfinished job of the given tenant and kind. A nil tenant and an empty kind
+// match every job.
+//
+// Positions that do not match are yielded too, so that the caller can count them and limit the work of one step.
 func (x *Index) Places(from Source, after uint64, key *string, kind string) iter.Seq2[Place, bool] {
 	ofTenant := jobindex.OfTenant(key)
 	return func(yield func(Place, bool) bool) {

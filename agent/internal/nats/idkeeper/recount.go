@@ -9,9 +9,11 @@ import (
 // recountInterval is the minimum time between two recounts of the unfinished jobs in the index.
 const recountInterval = time.Minute
 
-// recount is the state of a running recount of the unfinished jobs in the index. It corrects the total for jobs that
-// left the queue without an individual decision by the leader. If more jobs leave in that way after the cursor has
-// passed them, the total stays too high. Lookups then read jobs from the stream until the next recount.
+// recount holds the progress of counting the unfinished jobs in the index again. A recount corrects the index's total
+// after jobs have left the queue without the leader ending each of them.
+//
+// If another job leaves in that way after the recount has counted it, the total stays too high. Until the next recount,
+// lookups then read jobs from the stream instead of trusting the index.
 type recount struct {
 	next       uint64
 	unfinished int // the unfinished jobs below sequence next
@@ -29,9 +31,11 @@ func (x *queuedIndex) recordFinished(seq uint64) {
 	}
 }
 
-// removalsAccountedFor reports whether the number of messages removed from the stream matches what the leader expects.
-// If it does not, a removal is in progress or a job was deleted by hand, and an index row does not prove that its job
-// still exists. A mismatch starts a recount, at most once per recountInterval.
+// removalsAccountedFor reports whether an index row proves that its job still exists. That is so if the number of
+// messages that were removed from the stream matches what the leader expects.
+//
+// A mismatch means that a removal is in progress, or that a job was deleted by hand. It starts a recount of the
+// unfinished jobs, at most once per recountInterval.
 func (x *Index) removalsAccountedFor() bool {
 	rows := &x.queuedRows
 	agrees := func() bool {

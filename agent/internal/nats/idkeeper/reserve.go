@@ -12,15 +12,18 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Reserve ensures that an id has only one unfinished job. It returns that job if it exists. Otherwise it returns nil,
-// and the publish named by may store a job. Other publishers then get [follow.ErrAskAgain] until [Keeper.Release] is
-// called, or until the reservation expires after [ids.ReservedFor]. The reservation also stays if the search fails.
-// Reserve runs outside the event loop.
+// Reserve ensures that a tenant's job id has only one unfinished job. It returns that job if it exists. Otherwise it
+// returns nil, and reserves the id for the given publish request (by), which is then allowed to store a job. Reserve
+// runs outside the event loop.
 //
-// The id is reserved before the search begins, and the search first syncs the index with the streams. It therefore
-// finds every job that an earlier publisher stored while it held the reservation. The caller must commit to the journal
-// before it answers the publisher. If a job was found, a successful commit also proves that no other leader has ended
-// it.
+// While the id is reserved, other publishers get [follow.ErrAskAgain]. The reservation lasts until [Keeper.Release] is
+// called, or until it expires after [ids.ReservedFor]. It also remains if the search for the job fails.
+//
+// The id is reserved before the search begins, and the search first syncs the index with the streams. So the search
+// finds every job that an earlier publisher stored under its own reservation.
+//
+// The caller must commit to the journal before it answers the publisher. If a job was found, a successful commit also
+// proves that no other leader has ended the job.
 func (k *Keeper) Reserve(key, id, by string, deadline time.Time) (*api.Job, error) {
 	name, err := nameOf(key, id)
 	if err != nil {
@@ -40,8 +43,11 @@ func (k *Keeper) Reserve(key, id, by string, deadline time.Time) (*api.Job, erro
 	return holder, k.term.Call(func() { k.q.IDs(time.Now()).Release(name, by) })
 }
 
-// Release ends the reservation that the publish by holds on an id. It waits until the journal has the release, because
-// the publisher is answered next, and this leader may die together with the publisher. It runs outside the event loop.
+// Release ends the reservation that the given publish request (by) holds on a tenant's job id. It runs outside the
+// event loop.
+//
+// Release waits until the journal has stored the change, before the publisher gets its answer. Otherwise, if this
+// leader and the publisher died together, the next leader would still find the id reserved.
 func (k *Keeper) Release(key, id, by string) error {
 	name, err := nameOf(key, id)
 	if err != nil {
@@ -108,9 +114,11 @@ func (k *Keeper) unfinishedDelayed(p Place) (*api.Job, error) {
 	return &shown, nil
 }
 
-// unfinishedInQueue returns the queue's job at p, or nil if it has ended. If the job may no longer start, for example
-// because it has expired, this call ends it. Otherwise a later change of the queue's TTL could revive it alongside the
-// new job with the same id.
+// unfinishedInQueue returns the job at the given position in the queue, or nil if the job has ended.
+//
+// If the job is no longer allowed to start, for example because it has expired, unfinishedInQueue ends it and returns
+// nil. Ending it is necessary because a new job with the same id can be published next, and a later change of the
+// queue's TTL could otherwise revive the old job beside the new one.
 func (k *Keeper) unfinishedInQueue(p Place) (*api.Job, error) {
 	m, err := k.MessageAt(p)
 	if m == nil {

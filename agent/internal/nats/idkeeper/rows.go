@@ -42,7 +42,7 @@ func (x *queuedIndex) Add(seq uint64, r queuedRow) {
 }
 
 // sideRow is the index row of a delayed job or a dead letter. For a dead letter, Value is the sequence that the job had
-// in the queue. A nil *sideRow stands for a message that is neither.
+// in the queue. A nil *sideRow stands for a message in those streams that is not a job, and is not indexed.
 type sideRow = jobindex.Row[uint64]
 
 // sideIndex indexes delayed jobs or dead letters. Any agent can remove these without telling the leader, so a row can

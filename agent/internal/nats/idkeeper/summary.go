@@ -53,9 +53,11 @@ func (x *queuedIndex) kindOf(n kindNumber) string {
 	return x.kinds[n-1]
 }
 
-// rowOf builds the index row for a message. The row may be used instead of the message only if it holds everything that
-// a lookup or a cancellation needs. When messages get a new such field that summary lacks, add it to the condition
-// here.
+// rowOf builds the index row for a message. For a simple job, the row holds everything that a lookup or a cancellation
+// needs, and rowOf marks it as usable in place of the message.
+//
+// When you add a message field that lookups or cancellations need, and the row does not store it, extend the condition
+// in this function. Messages with that field are then read from the stream.
 func rowOf(m *queue.Message) queuedRow {
 	row := queuedRow{subject: m.Line, kindName: m.Kind, id: jobindex.IDOf(m.ID), summary: summary{delay: m.Delay > 0}}
 	if m.ID != "" && !m.Stored.IsZero() && m.Expires.IsZero() && m.Delayed == "" && !m.Retried && m.Replaces == nil && m.Lock == "" && !m.HasAttributes() {

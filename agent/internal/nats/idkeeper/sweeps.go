@@ -34,9 +34,11 @@ type version struct {
 	below   uint64 // dead letters with a lower sequence are older
 }
 
-// sweeps tracks the pending sweeps. When a job is published with the replace option, a sweep finds all jobs with the
-// same id and passes them to the queue, which replaces the older ones. It also marks the id's dead letters as
-// superseded in the journal, because the journal forgets the new version as soon as that job has finished.
+// sweeps tracks the pending searches for jobs to replace. When a job is published with the replace option, such a
+// search (a sweep) finds all jobs with the same id. It passes them to the queue, which replaces the older ones.
+//
+// A sweep also marks the dead letters with that id as superseded in the journal. They need their own marks, because the
+// journal forgets the replacing job as soon as that job has finished.
 type sweeps struct {
 	due     []string // the names of the ids to sweep, without duplicates
 	isDue   map[string]bool
@@ -58,8 +60,8 @@ func (k *Keeper) resumeSweeps() {
 	}
 }
 
-// enqueueSweep is called when the newest version of an id changes. It schedules a search for the older jobs that n
-// replaces, if one is needed and not already queued.
+// enqueueSweep schedules a search for the older jobs that n replaces. It is called when n has become the latest job
+// with the replace option for the named id. It does nothing if no search is needed, or if one is already queued.
 func (k *Keeper) enqueueSweep(name string, n *journal.Newest) {
 	if s := &k.sweeps; n.Sweep != nil && !s.isDue[name] {
 		s.due, s.isDue[name] = append(s.due, name), true
@@ -67,8 +69,8 @@ func (k *Keeper) enqueueSweep(name string, n *journal.Newest) {
 	}
 }
 
-// WhenSwept calls then once the older jobs with the id name have been found and replaced, or after [ids.SweepPatience]
-// at the latest. It calls then immediately if no such search is pending.
+// WhenSwept calls the callback once the older jobs with the named id have been found and replaced, or after
+// [ids.SweepPatience] at the latest. It calls the callback immediately if no search for such jobs is pending.
 func (k *Keeper) WhenSwept(name string, then func()) {
 	if k.q.State().Newest[name].Sweep == nil {
 		then()
@@ -79,7 +81,8 @@ func (k *Keeper) WhenSwept(name string, then func()) {
 	k.term.After(ids.SweepPatience, once)
 }
 
-// scheduleSweep starts the next batch of sweeps after pause, unless a batch is running or no id is queued.
+// scheduleSweep starts the next batch of searches for jobs to replace, after the given delay. It does nothing if a
+// batch is running, or if no id is queued.
 func (k *Keeper) scheduleSweep(pause time.Duration) {
 	s := &k.sweeps
 	if s.running || len(s.due) == 0 {
@@ -100,8 +103,9 @@ func (k *Keeper) scheduleSweep(pause time.Duration) {
 	})
 }
 
-// takeSweepBatch dequeues up to sweepBatchSize ids, and returns the newest version of each id that still needs a sweep.
-// It notifies the waiters of the other ids.
+// takeSweepBatch dequeues up to sweepBatchSize ids whose older jobs are to be found and replaced. For each id that
+// still needs this search, it returns the replacing job. For the other ids, it runs the callbacks that
+// [Keeper.WhenSwept] has registered.
 func (k *Keeper) takeSweepBatch() (round []version) {
 	s := &k.sweeps
 	n := min(len(s.due), sweepBatchSize)
@@ -119,8 +123,8 @@ func (k *Keeper) takeSweepBatch() (round []version) {
 	return round
 }
 
-// finishSweep records the outcome of a batch of sweeps, and schedules the next batch. An id is queued again if it still
-// needs a sweep, because the batch failed or a newer version has arrived.
+// finishSweep records the outcome of a batch of searches for jobs to replace, and schedules the next batch. It queues
+// an id again if the batch failed, or if an even newer job with the replace option has arrived for that id.
 func (k *Keeper) finishSweep(round []version, err error) {
 	var pause time.Duration
 	if err != nil && !errors.Is(err, follow.ErrAskAgain) {
@@ -151,8 +155,9 @@ func (k *Keeper) notifySwept(name string) {
 	}
 }
 
-// sweep finds the jobs that share an id with the versions in round, and passes them to the queue for a decision. It
-// searches each source up to and including last. It runs outside the event loop.
+// sweep finds the jobs that have the same id as one of the given replacing jobs, and lets the queue decide whether each
+// is replaced. It searches the delayed jobs, the queue and the dead letters in that order, and stops after the given
+// last stream. It runs outside the event loop.
 func (k *Keeper) sweep(round []version, last Source, deadline time.Time) error {
 	for from := Delayed; from <= last; from++ {
 		for moved := true; moved; {
@@ -169,8 +174,8 @@ func (k *Keeper) sweep(round []version, last Source, deadline time.Time) error {
 	return nil
 }
 
-// sweepSource searches one source for the jobs that the versions in round may replace, and passes them to the queue. It
-// reports whether any job was missing from its indexed position.
+// sweepSource searches one stream for the jobs that have the same id as one of the given replacing jobs, and lets the
+// queue decide whether each is replaced. It reports whether any job was no longer at its indexed position.
 func (k *Keeper) sweepSource(from Source, round []version) (moved bool, err error) {
 	var reads errgroup.Group
 	var missed atomic.Bool
@@ -195,8 +200,8 @@ func (k *Keeper) sweepSource(from Source, round []version) (moved bool, err erro
 	return missed.Load(), err
 }
 
-// sweepOne reads the job at p, and lets the queue decide whether it is replaced. It skips version v itself, and dead
-// letters that are not older than v.
+// sweepOne reads the job at the given position, and lets the queue decide whether the job v replaces it. It skips v
+// itself, and dead letters that are not older than v.
 func (k *Keeper) sweepOne(v *version, from Source, p Place) error {
 	switch {
 	case from == Delayed:
@@ -221,7 +226,8 @@ func (k *Keeper) sweepOne(v *version, from Source, p Place) error {
 	return nil
 }
 
-// supersede marks the dead letter at p as superseded if it has the same id as v, so that it is not retried.
+// supersede prevents a dead letter from being retried after a newer job has replaced it. It marks the dead letter at
+// the given position as superseded, if that dead letter has the same id as the replacing job v.
 func (k *Keeper) supersede(v *version, p Place) error {
 	var marked bool
 	if err := k.term.Call(func() { marked = k.q.State().IDs.Superseded.Has(p.Seq) }); err != nil || marked {

@@ -34,8 +34,8 @@ type attempt struct {
 	Dead      string `json:"dead"` // why the job failed permanently, if its dead letter may not be stored yet
 }
 
-// Store migrates the retry state of old agents from the coordination bucket into a queue's journal. It needs only the
-// NATS permissions of an agent that may lead.
+// Store migrates the retry state of old agents from the coordination bucket into a queue's journal. It needs no NATS
+// permissions beyond those that a queue's leader needs.
 type Store struct {
 	Wire   *wire.Wire
 	Names  names.Names
@@ -118,8 +118,9 @@ func (s Store) operation(ctx context.Context, queue string, e bucket.Entry) (*jo
 	return op, nil
 }
 
-// write appends ops to the queue's journal, in as many records as needed. It fails if another writer has appended since
-// tail. The records have no term, because the queue has no leader yet.
+// write appends operations to the queue's journal, in as many records as needed. The tail argument is the journal's
+// last record as the caller read it, and write fails if another writer has appended since. The new records have no
+// leadership term, because the queue has no leader yet.
 func (s Store) write(ctx context.Context, queue string, tail journal.Entry, ops []journal.Op) error {
 	last := tail.Seq
 	for len(ops) > 0 {
@@ -138,8 +139,8 @@ func (s Store) write(ctx context.Context, queue string, tail journal.Entry, ops 
 	return nil
 }
 
-// inParallel calls step concurrently for each index below n, with at most parallelRequests calls at a time. It stops at
-// the first error.
+// inParallel calls the given function concurrently for each index from 0 to n-1, with at most parallelRequests calls at
+// a time. It stops at the first error.
 func inParallel(ctx context.Context, n int, step func(context.Context, int) error) error {
 	steps, ctx := errgroup.WithContext(ctx)
 	steps.SetLimit(parallelRequests)

@@ -29,9 +29,11 @@ type Canceller struct {
 	Ended func(queue string, jobs []api.Job)
 }
 
-// Cancel deletes the delayed job with the given handle, and reports it to the leader as ended in state. token is the
-// job's encoded tenant, or "*" for any tenant. It returns false if the job does not exist, is due, or is about to
-// become due. After [wire.ErrOutcomeUnknown] the job may be gone, so the caller should ask again.
+// Cancel deletes the delayed job with the given handle, and tells the leader that the job has ended in the given state.
+// The token argument is the job's encoded tenant, or "*" for any tenant.
+//
+// Cancel returns false if the job does not exist, is due, or is about to become due. After [wire.ErrOutcomeUnknown] the
+// job might be gone, so the caller should ask again.
 func (c Canceller) Cancel(ctx context.Context, q config.Queue, token, handle string, state api.JobState) (bool, error) {
 	began := time.Now()
 	info, err := c.Wire.Info(ctx, c.Names.DelayStream(q.Name), "", 0)
@@ -58,8 +60,9 @@ func (c Canceller) Cancel(ctx context.Context, q config.Queue, token, handle str
 	return true, nil
 }
 
-// CancelAll cancels the delayed jobs that match the key and id of r, up to r.Max. It returns how many it removed, even
-// with an error, and is safe to retry. A job that is moving into its queue at that moment may still arrive there.
+// CancelAll cancels up to r.Max delayed jobs that match the request's tenant and id. It returns how many jobs it
+// removed, even if there is an error, and it is safe to retry. A job that is moving into its queue during the call
+// might still arrive there.
 func (c Canceller) CancelAll(ctx context.Context, q config.Queue, r api.CancelRequest) (n int, err error) {
 	token := "*"
 	if r.Key != nil {
@@ -109,7 +112,8 @@ func (c Canceller) delete(ctx context.Context, queue string, seq uint64) (bool, 
 	return removed, nil
 }
 
-// endedJob returns the API's description of the delayed job s, which has ended in state without entering its queue.
+// endedJob converts the stored message of a delayed job into the form that the API returns. It shows the job as ended
+// in the given state, without having entered its queue.
 func (c Canceller) endedJob(q config.Queue, s *wire.Stored, state api.JobState) api.Job {
 	described, _ := c.Job(q.Name, s)
 	job := delays.Show(&q, &described.Job)

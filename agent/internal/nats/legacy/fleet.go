@@ -12,7 +12,8 @@ import (
 // HeartbeatPrefix is the key prefix of the heartbeats of both old and current agents.
 const HeartbeatPrefix = "hb."
 
-// heartbeat is the record that an old agent writes for each capsule.
+// heartbeat is the record that an old agent writes for each of its capsules. A capsule is a named list of queues that
+// workers serve.
 type heartbeat struct {
 	Agent       string              `json:"agent"`
 	Capsule     *string             `json:"capsule"` // later releases do not write this field
@@ -47,9 +48,11 @@ func (f *Fleet) Observe(now time.Time, e bucket.Entry) bool {
 	return true
 }
 
-// StaleKeys returns the keys of the heartbeats that have not changed for staleAfter, or for two of their own intervals if
-// that is longer. Their agents count as live until the heartbeats are deleted. A confirmed deletion proves that the
-// silence was not caused by this agent's own connection.
+// StaleKeys returns the bucket keys of the old agents' heartbeats that have stopped. A heartbeat has stopped if it has
+// not changed for staleAfter, or for twice its own interval if that is longer.
+//
+// These agents still count as live until their heartbeats are deleted. A successful deletion proves that this agent's
+// connection works, so the heartbeats have really stopped and were not merely missed.
 func (f *Fleet) StaleKeys(now time.Time, staleAfter time.Duration) (keys []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

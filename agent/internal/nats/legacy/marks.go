@@ -19,13 +19,15 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Marks reads and writes the markers that make the id of a withdrawn delayed job usable again. They are needed by
-// agents that do not ask the leader about delayed jobs, and when the leader has forgotten a job.
+// Marks reads and writes marker messages, which make the id of a delayed job usable again after the job was cancelled
+// or otherwise withdrawn. Older agents need the markers, because they do not ask the leader about delayed jobs. The
+// markers are also needed when the leader has forgotten a job.
 //
-// JetStream rejects a repeated id for the whole dedup window, even if the first message was deleted. A withdrawal
-// therefore leaves a marker, which is an empty message on gone.<hash of tenant and id>. If JetStream reports a
-// duplicate and a marker is newer than the first message, the publisher stores its message under an id derived from the
-// marker's sequence. All publishers find the same marker, so they still deduplicate against each other.
+// JetStream rejects a repeated id for the whole dedup window, even if the first message was deleted. So withdrawing a
+// job leaves a marker, which is an empty message on the subject gone.<hash of tenant and id>. When JetStream reports a
+// duplicate, the publisher looks for a marker that is newer than the first message. If it finds one, it stores its
+// message under an id that is derived from the marker's sequence. All publishers find the same marker, so they still
+// deduplicate against each other.
 type Marks struct{ *delays.Delays }
 
 // goneToken is the first token of a marker's subject after the queue's prefix. goneID is the prefix of a marker's
@@ -37,8 +39,9 @@ func (d Marks) subject(queue, token, id string) string {
 	return d.Names.DelayPrefix(queue) + goneToken + "." + hex.EncodeToString(sum[:sha256.Size/2])
 }
 
-// Release writes a marker for each withdrawn job, so that its id can be published with a delay again. It skips jobs
-// that have no id or are older than the dedup window. It blocks until the writes finish, and logs failures.
+// Release frees the ids of delayed jobs that were cancelled or otherwise withdrawn, so that the ids can be published
+// with a delay again. It writes a marker message for each job, except for jobs that have no id or are older than the
+// dedup window. It blocks until the writes finish, and logs failures.
 func (d Marks) Release(q config.Queue, jobs []api.Job) {
 	var marks sync.WaitGroup
 	for i := range jobs {
@@ -59,8 +62,9 @@ func (d Marks) Release(q config.Queue, jobs []api.Job) {
 	marks.Wait()
 }
 
-// Latest returns the sequence of the latest marker for an id, and the handle of the withdrawn job. The sequence is 0 if
-// the id has no marker. token is the encoded tenant.
+// Latest looks up the newest marker message that has freed a job id. It returns the marker's sequence, and the handle
+// of the delayed job that held the id. The sequence is 0 if the id has no marker. The token argument is the encoded
+// tenant.
 func (d Marks) Latest(ctx context.Context, queue, token, id string) (seq uint64, handle string, err error) {
 	mark, err := d.Wire.Read(ctx, d.Names.DelayStream(queue), wire.Look{Last: d.subject(queue, token, id)})
 	if mark == nil {
@@ -69,7 +73,7 @@ func (d Marks) Latest(ctx context.Context, queue, token, id string) (seq uint64,
 	return mark.Seq, strings.TrimPrefix(mark.Header.Get(headers.MsgID), goneID), nil
 }
 
-// Forget deletes a queue's markers that were stored before the given time.
+// Forget deletes the marker messages that freed job ids in a queue, if they were stored before the given time.
 func (d Marks) Forget(ctx context.Context, queue string, before time.Time) error {
 	stream := d.Names.DelayStream(queue)
 	for look := (wire.Look{Seq: 1, Filter: d.Names.DelayPrefix(queue) + goneToken + ".*"}); ; {

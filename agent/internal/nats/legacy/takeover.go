@@ -85,8 +85,8 @@ func (t *Takeover) Guard(queue string) bool {
 	return t.barred[queue]
 }
 
-// Run tries to take over the queues whenever a record of an old agent changes, and keeps retrying while any queue is
-// blocked. It returns when ctx ends.
+// Run takes over queues from old agents once those agents have stopped. It tries whenever a record of an old agent
+// changes, and keeps retrying while this agent is prevented from leading any queue. It returns when ctx ends.
 func (t *Takeover) Run(ctx context.Context) {
 	for {
 		select {
@@ -104,8 +104,9 @@ func (t *Takeover) Run(ctx context.Context) {
 	}
 }
 
-// tryTakeovers deletes the heartbeats of silent old agents, and migrates each blocked queue that no old agent serves
-// any more. It returns true only if no queue was blocked when it began.
+// tryTakeovers makes one attempt to take over the queues that this agent cannot lead because of old agents. It deletes
+// the heartbeats of the old agents that have gone silent. It then migrates each such queue that no old agent serves any
+// more. It returns true only if there was no such queue when the call began.
 func (t *Takeover) tryTakeovers(ctx context.Context) (done bool) {
 	var barred []config.Queue
 	for _, def := range t.host.Definitions() {
@@ -148,8 +149,9 @@ func (t *Takeover) isBucketCurrent() bool {
 	}
 }
 
-// migrate restores the settings of a queue's streams. If this agent may lead, it also moves the old attempt records
-// into the journal.
+// migrate prepares a queue for its first leader after old agents have served it. It restores the configured settings of
+// the queue's streams. If this agent is allowed to lead, it also moves the old agents' attempt records into the
+// journal.
 func (t *Takeover) migrate(ctx context.Context, def config.Queue) error {
 	// An old agent changes the stream to its own settings when it starts.
 	err := t.host.EnsureStreams(ctx, def)
@@ -162,8 +164,9 @@ func (t *Takeover) migrate(ctx context.Context, def config.Queue) error {
 	return nil
 }
 
-// release records the outcome of a queue's migration. A nil err allows this agent to lead the queue, and any other err
-// becomes the reason why it cannot. It does nothing if an old agent has appeared in the meantime.
+// release records the outcome of a queue's migration. If the error is nil, this agent is now allowed to lead the queue.
+// Otherwise the error is reported as the reason why it cannot lead. release does nothing if an old agent has started to
+// serve the queue in the meantime.
 func (t *Takeover) release(queue string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -26,8 +26,8 @@ const (
 	concurrentBytes = 2 << 20
 )
 
-// freeBytesIn returns how many bytes can be added to the stream before it reaches its reserve. The result can be
-// negative.
+// freeBytesIn returns how many bytes can be added to the stream of schedules. It excludes the space that a replicated
+// stream reserves for updating the schedules' progress, so the result can be negative.
 func freeBytesIn(info *wire.StreamInfo) int64 {
 	size := info.Config.MaxBytes
 	if size <= 0 {
@@ -40,9 +40,12 @@ func freeBytesIn(info *wire.StreamInfo) int64 {
 	return room
 }
 
-// checkReserve returns an error that wraps [wire.ErrQueueFull] if storing m would use the space that a replicated
-// stream reserves for progress. Close to the reserve, it makes the write of m conditional on the stream not having
-// changed since the check. old is the schedule that m replaces, or nil.
+// checkReserve checks that storing a schedule's message would leave free the space that a replicated stream reserves
+// for updating progress. If it would not, the error wraps [wire.ErrQueueFull]. The last argument is the schedule that
+// the message replaces, or nil.
+//
+// If little other space is left, checkReserve adds a header to the message, so that the write fails if the stream has
+// changed since this check.
 func (s *Store) checkReserve(ctx context.Context, def *config.Queue, m *nats.Msg, old *Schedule) error {
 	growth := int64(wire.Size(m) + len(m.Subject))
 	if old != nil {

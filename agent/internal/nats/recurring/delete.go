@@ -28,8 +28,9 @@ func (s *Store) isRevived(ref timetable.Ref, m *wire.Stored) bool {
 	return s.Tombstones.Revived(s.tombstoneOf(ref), mark) || s.Tombstones.Revived(s.tombstoneOf(timetable.Ref{Key: ref.Key}), mark)
 }
 
-// Delete removes a schedule, and reports whether it existed. It writes the tombstone before it deletes the message,
-// because a retry could not write the tombstone once the schedule is gone.
+// Delete removes a schedule, and reports whether it existed. It also writes a tombstone, which keeps a crash of NATS
+// from bringing the schedule back. The tombstone is written first, because a retry that found the schedule already gone
+// could no longer write it.
 func (s *Store) Delete(ctx context.Context, ref timetable.Ref) (found bool, err error) {
 	err = retryConflicts(ctx, func() error {
 		old, err := s.Get(ctx, ref)

@@ -25,8 +25,8 @@ const FileRecordPrefix = "schedule."
 //	{"nightly": {"times": "0 3 * * * Europe/Berlin", "last": "2026-12-17T02:00:00Z"}}
 type fileRecord map[string]fileProgress
 
-// fileProgress is the stored form of a [timetable.Progress], which all releases share. Older agents know only the first
-// two fields.
+// fileProgress is the form in which a configured schedule's [timetable.Progress] is stored. All releases read and write
+// this form, but older agents know only its first two fields.
 type fileProgress struct {
 	Times   string    `json:"times"` // a schedule whose times differ starts afresh
 	Through time.Time `json:"last"`
@@ -48,8 +48,9 @@ func readFileRecord(b Bucket, queue string) (record fileRecord) {
 	return record
 }
 
-// schedule converts the configured schedule c to a Schedule, with its progress from the record. If the record lacks the
-// schedule or has other times for it, the schedule starts at now.
+// schedule converts a schedule from the configuration to a [Schedule], and takes its progress from this record. If the
+// record lacks the schedule, or was written for a different cron expression or interval, the schedule starts afresh at
+// the given time.
 func (r fileRecord) schedule(c config.Schedule, now time.Time) *Schedule {
 	s := &Schedule{Ref: timetable.Ref{Key: c.Key, Name: c.Name}, Times: timetable.TimesOf(c), Header: headerOf(c), Data: []byte(c.Data)}
 	p := r[c.Name]
@@ -105,7 +106,8 @@ func ConfiguredSchedules(b Bucket, def *config.Queue) []*Schedule {
 	return list
 }
 
-// File is the [Source] of the schedules in a queue's definition.
+// File provides the schedules that the configuration file defines for a queue, and stores their progress in the
+// coordination bucket. It implements [Source].
 type File struct {
 	bucket Bucket
 	queue  string
@@ -121,13 +123,15 @@ type File struct {
 	dirty     bool // the record may differ from the bucket's
 }
 
-// NewFile returns the source of a queue's configured schedules, for one term of its leader. The bucket must already be
-// loaded.
+// NewFile returns a [File] that provides a queue's configured schedules, for one term of the queue's leader. The bucket
+// must already be loaded.
 func NewFile(b Bucket, queue string, warn func(text string, args ...any)) *File {
 	return &File{bucket: b, queue: queue, warn: warn, saving: make(chan struct{}, 1), record: readFileRecord(b, queue)}
 }
 
-// Changes implements [Source]. It never fails, so that schedules keep publishing while their progress cannot be stored.
+// Changes passes every configured schedule to the callback, on the first call and whenever the configured schedules
+// have changed. It also stores any unsaved progress, and returns the number of schedules. It never returns an error, so
+// that schedules keep publishing while their progress cannot be stored.
 func (f *File) Changes(ctx context.Context, def *config.Queue, note func(Hint)) (int, error) {
 	if !f.reportedValid || !reflect.DeepEqual(f.reported, def.Schedules) {
 		f.reported, f.reportedValid = def.Schedules, true
@@ -141,8 +145,8 @@ func (f *File) Changes(ctx context.Context, def *config.Queue, note func(Hint)) 
 	return len(def.Schedules), nil
 }
 
-// setSchedules replaces the configured schedules with list, and drops the progress of removed schedules. It returns a
-// hint for each schedule in list.
+// setSchedules replaces the configured schedules with the given ones, and drops the progress of the schedules that were
+// removed. For each given schedule, it returns a [Hint], which says when the schedule is due.
 func (f *File) setSchedules(list []config.Schedule) (hints []Hint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -157,10 +161,10 @@ func (f *File) setSchedules(list []config.Schedule) (hints []Hint) {
 	return hints
 }
 
-// Rewind implements [Source].
+// Rewind makes the next call of [File.Changes] report all schedules again.
 func (f *File) Rewind() { f.reportedValid = false }
 
-// Get implements [Source].
+// Get returns a configured schedule with its current progress, or nil if the schedule does not exist.
 func (f *File) Get(_ context.Context, ref timetable.Ref) (*Schedule, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -170,7 +174,9 @@ func (f *File) Get(_ context.Context, ref timetable.Ref) (*Schedule, error) {
 	return nil, nil
 }
 
-// Advance implements [Source].
+// Advance records the new progress of a configured schedule, and tries to store it in the coordination bucket. If that
+// write fails, [File.Changes] retries it. Advance returns [wire.ErrConflict] if the schedule was removed, or its times
+// have changed, since [File.Get] returned it.
 func (f *File) Advance(ctx context.Context, s *Schedule) error {
 	f.mu.Lock()
 	unchanged := f.record[s.Name].Times == timesText(s.Times)
@@ -186,8 +192,8 @@ func (f *File) Advance(ctx context.Context, s *Schedule) error {
 	return nil
 }
 
-// save writes the progress record to the bucket, unless the bucket is up to date. Callers that arrive during a write
-// are all covered by the next write.
+// save writes the progress of all configured schedules to the bucket, unless the bucket is already up to date. Only one
+// write runs at a time. If several callers arrive during a write, a single further write stores all their changes.
 func (f *File) save(ctx context.Context) error {
 	f.saving <- struct{}{}
 	defer func() { <-f.saving }()
@@ -206,8 +212,8 @@ func (f *File) save(ctx context.Context) error {
 	return err
 }
 
-// takeUnsaved returns the encoded progress record and clears the dirty flag, or returns nil if no write is needed.
-// exists says whether the bucket has the record.
+// takeUnsaved returns the encoded progress record and clears the dirty flag, or returns nil if no write is needed. The
+// argument says whether the bucket already has the record.
 func (f *File) takeUnsaved(exists bool) []byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()

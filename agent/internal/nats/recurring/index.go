@@ -19,8 +19,8 @@ import (
 // minScanChanges is the number of unread messages from which a consumer is cheaper than single reads.
 const minScanChanges = 200
 
-// Index is the [Source] of the schedules in a [Store]. It finds changes by reading the store's stream in sequence
-// order.
+// Index provides the schedules that were set through the API and are kept in a [Store]. It finds new and changed
+// schedules by reading the store's stream in sequence order. It implements [Source].
 type Index struct {
 	*Store
 	warn func(text string, args ...any)
@@ -38,12 +38,14 @@ type Index struct {
 	own map[uint64]bool // sequences above the cursor that Advance has written
 }
 
-// NewIndex returns the source of the schedules in s, for one term of the queue's leader.
+// NewIndex returns an [Index] that provides the schedules in the given store, for one term of the queue's leader.
 func NewIndex(s *Store, warn func(text string, args ...any)) *Index {
 	return &Index{Store: s, warn: warn, own: map[uint64]bool{}}
 }
 
-// Changes implements [Source].
+// Changes reads the stream's new messages, and passes each new or changed schedule to the callback. It returns the
+// number of stored schedules. It reports all schedules again if the stream might have reused sequences, for example
+// after a restore or a reconnect.
 func (x *Index) Changes(ctx context.Context, def *config.Queue, note func(Hint)) (int, error) {
 	_, used := x.Summary()
 	if x.idle && !used {
@@ -82,7 +84,8 @@ func (x *Index) applyStorage(ctx context.Context, def *config.Queue) {
 	}
 }
 
-// catchUp reads the stream from the cursor up to sequence last, and calls note for each schedule that it finds.
+// catchUp reads the stream from the index's cursor up to the given sequence, and passes each schedule that it finds to
+// the callback.
 func (x *Index) catchUp(ctx context.Context, last uint64, note func(Hint)) error {
 	visit := func(m *wire.Stored) {
 		x.cursor = max(x.cursor, m.Seq)
@@ -114,7 +117,8 @@ func (x *Index) catchUp(ctx context.Context, last uint64, note func(Hint)) error
 	return nil
 }
 
-// countForeignWrites returns how many sequences after the cursor, up to last, were not written by this index's Advance.
+// countForeignWrites returns how many of the stream's new messages have to be read. It counts the sequences after the
+// cursor, up to the given one, and excludes those that [Index.Advance] wrote itself.
 func (x *Index) countForeignWrites(last uint64) int64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -122,8 +126,8 @@ func (x *Index) countForeignWrites(last uint64) int64 {
 	return int64(last) - int64(x.cursor) - int64(len(x.own))
 }
 
-// skipOwn moves the cursor past the messages that Advance has written. They need no read, because the timetable already
-// has their content from the runs that wrote them.
+// skipOwn moves the cursor past the messages that [Index.Advance] has written. These messages need not be read, because
+// the runner already updated its timetable when it wrote them.
 func (x *Index) skipOwn() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -133,7 +137,7 @@ func (x *Index) skipOwn() {
 	}
 }
 
-// Rewind implements [Source].
+// Rewind makes the next call of [Index.Changes] read the stream from its start, and report all schedules again.
 func (x *Index) Rewind() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -141,7 +145,8 @@ func (x *Index) Rewind() {
 	clear(x.own)
 }
 
-// Advance implements [Source].
+// Advance stores a schedule with its new progress. It returns [wire.ErrConflict] if the schedule has changed since it
+// was read. If the stream is full, Advance stores a shortened message that is no larger than the previous one.
 func (x *Index) Advance(ctx context.Context, s *Schedule) error {
 	subject, err := x.subject(s.Ref)
 	if err != nil {

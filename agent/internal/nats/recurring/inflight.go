@@ -2,9 +2,11 @@ package recurring
 
 import "sync"
 
-// InFlight counts, for each tenant, the schedule runs in flight that may still publish a job. A run is counted before
-// it reads its schedule. So if a tenant's count reaches 0 after its schedules were deleted, those schedules will
-// publish no more jobs. The zero value is ready to use. It is safe for concurrent use.
+// InFlight counts, for each tenant, the schedules that are being processed and might still publish a job. The zero
+// value is ready to use. It is safe for concurrent use.
+//
+// A schedule is counted before it is read from storage. So once a tenant's schedules were deleted and its count has
+// reached 0, those schedules will publish no more jobs.
 type InFlight struct {
 	mu   sync.Mutex
 	runs map[string]int

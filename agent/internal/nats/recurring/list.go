@@ -26,9 +26,9 @@ func Compare(a, b timetable.Ref) int {
 	return strings.Compare(a.Name, b.Name)
 }
 
-// Refs returns the tenants and names of up to maxRefs schedules that sort after the cursor after, in the order of
-// [Compare]. A nil key means all tenants, and a zero cursor starts at the beginning. It needs memory for twice maxRefs
-// entries.
+// Refs returns the tenants and names of up to maxRefs schedules, in the order of [Compare]. It starts after the given
+// cursor, or at the beginning if the cursor is zero. The key argument selects one tenant, and nil selects all tenants.
+// Refs needs memory for twice maxRefs entries.
 func (s *Store) Refs(ctx context.Context, key *string, after timetable.Ref, maxRefs int) (refs []timetable.Ref, err error) {
 	// A NATS user from an older release may lack the permission to ask. The queue then has no schedules in the stream.
 	if _, used := s.Summary(); !used {
@@ -72,8 +72,8 @@ func firstSorted(refs []timetable.Ref, maxRefs int) []timetable.Ref {
 	return refs[:min(len(refs), maxRefs)]
 }
 
-// Describe reads the schedules that refs name, and returns them in the same order without their payloads. The entry of
-// a schedule that does not exist is nil.
+// Describe reads the given schedules, and returns them in the same order, without their payloads. The result has nil
+// for each schedule that does not exist.
 func (s *Store) Describe(ctx context.Context, refs []timetable.Ref) ([]*Schedule, error) {
 	list := make([]*Schedule, len(refs))
 	reads, ctx := errgroup.WithContext(ctx)

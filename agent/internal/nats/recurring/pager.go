@@ -21,8 +21,9 @@ const (
 // would otherwise cost as much as the whole list. When a second page is requested, the pager lists many schedules at
 // once, and serves later pages from that cache.
 //
-// A request for a first page always goes to NATS, and discards the cache. A caller therefore sees every schedule that
-// exists from before its first page until its last. The zero value is ready to use. It is safe for concurrent use.
+// A request for a first page always goes to NATS, and discards the cache. So a caller never misses a schedule that
+// exists for the whole time from its first request to its last. The zero value is ready to use. It is safe for
+// concurrent use.
 type Pager struct {
 	mu      sync.Mutex
 	listed  *listing // the cached listing, or nil
@@ -62,8 +63,9 @@ func (p *Pager) Refs(ctx context.Context, s *Store, key *string, after timetable
 	return refs[:min(len(refs), maxRefs)], err
 }
 
-// cache keeps a listing for cacheTTL. started is the value of p.started from before the listing was read. If a first
-// page has been requested since then, the listing could be too old for that caller, and is not kept.
+// cache keeps a list of schedule names for cacheTTL. The second argument is the value that p.started had before the
+// list was read. If another caller has requested a first page since then, the list could be too old for that caller, so
+// cache does not keep it.
 func (p *Pager) cache(l *listing, started uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -81,14 +83,14 @@ func (p *Pager) cache(l *listing, started uint64) {
 	})
 }
 
-// isOf reports whether the listing was made for the tenant key, where nil means all tenants. It returns false for a nil
-// listing.
+// isOf reports whether this cached list of schedules was read for the given tenant, where nil means all tenants. It
+// returns false if the receiver is nil.
 func (l *listing) isOf(key *string) bool {
 	return l != nil && (l.key == nil) == (key == nil) && (key == nil || *l.key == *key)
 }
 
-// page returns up to maxRefs cached schedules that sort after the cursor after. ok is false if the listing may not
-// cover the whole page.
+// page returns up to maxRefs cached schedules that sort after the given cursor. ok is false if the cache might not have
+// all schedules of that page.
 func (l *listing) page(key *string, after timetable.Ref, maxRefs int) (refs []timetable.Ref, ok bool) {
 	if !l.isOf(key) || Compare(after, l.after) < 0 {
 		return nil, false

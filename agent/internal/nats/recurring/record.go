@@ -45,8 +45,8 @@ func parseSubjectSuffix(text string) (ref timetable.Ref, ok bool) {
 	return ref, ok
 }
 
-// encode returns the message that stores a schedule. condition holds the compare-and-set headers of the write, and
-// encode adds the schedule's own headers to it.
+// encode returns the message that stores a schedule. The last argument holds the compare-and-set headers of the write,
+// and encode adds the schedule's own headers to that same map.
 func encode(subject string, s *Schedule, condition nats.Header) *nats.Msg {
 	h, hint := condition, s.hint()
 	h.Set(headerThrough, hint.Through.Format(time.RFC3339Nano))
@@ -58,8 +58,8 @@ func encode(subject string, s *Schedule, condition nats.Header) *nats.Msg {
 	return &nats.Msg{Subject: subject, Header: h, Data: data}
 }
 
-// growthTo returns by how many bytes m is larger than the stored message that s was read from. The result is negative
-// if m is smaller.
+// growthTo returns how many bytes the stream would grow if m replaced the schedule's stored message. The result is
+// negative if m is smaller.
 func (s *Schedule) growthTo(m *nats.Msg) int {
 	kept := maps.Clone(m.Header)
 	if !s.keepsConditions {
@@ -68,9 +68,12 @@ func (s *Schedule) growthTo(m *nats.Msg) int {
 	return wire.Size(&nats.Msg{Header: kept, Data: m.Data}) - s.storedSize
 }
 
-// encodeInPlace encodes a schedule for a full stream, as a message of the same size as the one that it replaces. It
-// omits the hint headers, which frees more bytes than a tick can add, and truncates the error text if necessary. It
-// pads the message to the old size, so that the next tick fits too.
+// encodeInPlace encodes a schedule so that it fits into a full stream: the message has the same size as the one that it
+// replaces.
+//
+// To save space, it omits the headers that repeat the schedule's next time. They take more bytes than an update of the
+// progress can add. If necessary, it also truncates the error text. It then pads the message to the old size, so that
+// the next update fits too.
 func encodeInPlace(subject string, s Schedule) *nats.Msg {
 	m := &nats.Msg{Subject: subject, Header: wire.ExpectLast(s.revision)}
 	for {
@@ -84,8 +87,8 @@ func encodeInPlace(subject string, s Schedule) *nats.Msg {
 	}
 }
 
-// decode parses a stored schedule. For a damaged message, it returns a schedule that never ticks and whose error
-// explains why. The schedule can then still be listed, replaced and deleted.
+// decode parses a stored schedule. If the message is damaged, decode returns a schedule that is never due, with an
+// error text that explains why. The schedule can then still be listed, replaced and deleted.
 func decode(ref timetable.Ref, m *wire.Stored) *Schedule {
 	s := &Schedule{}
 	if err := json.Unmarshal(m.Data, s); err != nil {
@@ -96,9 +99,11 @@ func decode(ref timetable.Ref, m *wire.Stored) *Schedule {
 	return s
 }
 
-// decodeHint reads the time of a stored schedule's next tick from its headers. If the headers are missing or damaged,
-// it makes the schedule due immediately, so that the runner reads the body. It does the same if they name no next tick,
-// which is what an older agent writes for a cron expression that it cannot parse.
+// decodeHint reads from a stored schedule's headers when the schedule is next due, without parsing the body.
+//
+// If the headers are missing or damaged, it reports the schedule as due immediately, so that the runner reads the body.
+// It does the same if the headers say that the schedule is never due, because an older agent writes that for a cron
+// expression that it cannot parse.
 func decodeHint(ref timetable.Ref, m *wire.Stored) Hint {
 	h := Hint{Ref: ref, Failing: m.Header.Get(headerFailing) != ""}
 	h.Through, _ = time.Parse(time.RFC3339Nano, m.Header.Get(headerThrough))

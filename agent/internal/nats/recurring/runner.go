@@ -28,8 +28,9 @@ const (
 // publish that NATS did not answer.
 var ErrRefused = errors.New("refused")
 
-// Runner publishes the jobs of one [Source] of a queue's schedules when they are due. Its fields must not change after
-// Run is called.
+// Runner publishes the jobs of a queue's schedules when they are due. It handles the schedules of one [Source]: either
+// those in the configuration file, or those that were set through the API. Its fields must not change after Run is
+// called.
 type Runner struct {
 	// Definition returns the queue's definition while this agent leads it, and false otherwise.
 	Definition func() (config.Queue, bool)
@@ -75,8 +76,9 @@ func (r *Runner) Run(ctx context.Context) {
 	}
 }
 
-// term holds a runner's state for one continuous period of leadership. One goroutine owns it. Each run of a schedule
-// has its own goroutine, and therefore gets the queue's definition as an argument.
+// term holds a runner's state for one continuous period in which this agent leads the queue. One goroutine owns this
+// state. Due schedules are processed on other goroutines, so they get the queue's definition as an argument instead of
+// reading it from here.
 type term struct {
 	*Runner
 	source   Source
@@ -88,8 +90,8 @@ type term struct {
 	rebuilt time.Time
 }
 
-// lead starts a run for each schedule that becomes due, and polls the source for changes. It stops when this agent no
-// longer leads or ctx ends, and returns once all runs have finished.
+// lead processes each schedule on a new goroutine when it becomes due, and polls for changed schedules. It stops when
+// this agent no longer leads the queue, or when ctx ends. It returns once all those goroutines have finished.
 func (t *term) lead(ctx context.Context) {
 	runs, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer t.finish(cancel)
@@ -122,7 +124,8 @@ func (t *term) lead(ctx context.Context) {
 	}
 }
 
-// finish waits for the runs in flight, and cancels them after stopGrace.
+// finish waits for the schedules that are still being processed. If they take longer than stopGrace, it cancels their
+// context.
 func (t *term) finish(cancel context.CancelFunc) {
 	defer cancel()
 	defer time.AfterFunc(stopGrace, cancel).Stop()
@@ -135,8 +138,9 @@ func (t *term) finish(cancel context.CancelFunc) {
 // clock.
 func wallClock() time.Time { return time.Now().UTC() }
 
-// poll applies the source's changes to the timetable, and reports the source's state. It rebuilds the timetable if the
-// clock was set back, or if its size disagrees with the source's count.
+// poll updates the timetable with the schedules that are new or have changed, and reports how many schedules exist and
+// are failing. It rebuilds the timetable if the clock was set back. It also does so if the timetable has fewer
+// schedules than really exist, or far more.
 func (t *term) poll(ctx context.Context) {
 	now := wallClock()
 	if timetable.IsFarAhead(t.polled, now) { // the clock was set back
@@ -176,8 +180,8 @@ func (t *term) report(ctx context.Context, s State) {
 	}
 }
 
-// run reads one schedule, handles one tick if any is due, and stores the new progress. The outcome tells the timetable
-// when to run the schedule again.
+// run reads one schedule, publishes its job if one is due, and stores the new progress. It handles at most one
+// scheduled time. The outcome tells the timetable when to run the schedule again.
 func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) timetable.Outcome {
 	t.InFlight.add(run.Key, 1)
 	defer t.InFlight.add(run.Key, -1)
@@ -218,8 +222,9 @@ func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) ti
 	return o
 }
 
-// publishTick publishes the job for a tick, or skips the tick if the schedule must wait for an unfinished earlier job.
-// It records the result in s.Progress, and returns false if the tick has to be retried.
+// publishTick publishes a schedule's job for one tick (a scheduled time). It skips the tick if an earlier job is
+// unfinished and the schedule is set to skip in that case. It records the result in s.Progress, and returns false if
+// the tick has to be retried.
 func (t *term) publishTick(ctx context.Context, def *config.Queue, s *Schedule, tick time.Time) bool {
 	last, err := t.unfinishedTick(ctx, def, s, tick)
 	if err == nil && last.IsZero() {
@@ -235,8 +240,9 @@ func (t *term) publishTick(ctx context.Context, def *config.Queue, s *Schedule, 
 	return err == nil
 }
 
-// unfinishedTick returns the time of an earlier tick whose job is still unfinished, in which case tick must be skipped.
-// It returns the zero time if there is none, or if the schedule does not set SkipWhileUnfinished.
+// unfinishedTick checks whether a tick (a scheduled time) must be skipped because the job of an earlier tick is still
+// unfinished. If so, it returns the earlier tick. It returns the zero time if there is no such job, or if the schedule
+// does not set SkipWhileUnfinished.
 func (t *term) unfinishedTick(ctx context.Context, def *config.Queue, s *Schedule, tick time.Time) (time.Time, error) {
 	if !s.SkipWhileUnfinished {
 		return time.Time{}, nil

@@ -37,7 +37,7 @@ type Schedule struct {
 	keepsConditions bool // the server stored the compare-and-set header with it
 }
 
-// JobID returns the id of a tick's job.
+// JobID returns the id of the job that the schedule publishes for the given scheduled time.
 func (s *Schedule) JobID(tick time.Time) string {
 	return s.Name + "@" + tick.UTC().Format(time.RFC3339Nano)
 }
@@ -47,8 +47,9 @@ func (s *Schedule) NextAt(now time.Time) time.Time {
 	return s.Times.Next(s.Progress.Retimed(now).Through)
 }
 
-// replacing returns the schedule to store when s is set at time now, with the right initial or inherited progress. old
-// is the currently stored schedule, or nil. If s does not differ from old, it returns old and false.
+// replacing returns the schedule to store when a client sets s. The first argument is the currently stored schedule, or
+// nil. The result continues the stored schedule's progress, or starts at the given time if the schedule is new or its
+// times have changed. If s does not differ from the stored schedule, replacing returns the stored schedule and false.
 func (s Schedule) replacing(old *Schedule, now time.Time) (next *Schedule, changed bool) {
 	if s.Header.Get(api.HeaderPlan) != "" {
 		s.SetAt = now

@@ -60,8 +60,9 @@ func (s *Store) filter(key string) (string, error) {
 	return s.prefix() + token + ".*", err
 }
 
-// ignoreUnusedStream interprets the error of a missing schedule stream. It returns [ErrStreamLost] if the queue is
-// known to have schedules, and nil otherwise. Other errors are returned unchanged.
+// ignoreUnusedStream suppresses the error that the schedule stream is missing, because a queue without schedules needs
+// no stream. If the queue is known to have schedules, it returns [ErrStreamLost] instead. It returns other errors
+// unchanged.
 func (s *Store) ignoreUnusedStream(err error) error {
 	if !errors.Is(err, wire.ErrStreamMissing) {
 		return err
@@ -72,9 +73,10 @@ func (s *Store) ignoreUnusedStream(err error) error {
 	return nil
 }
 
-// info returns the state of the schedule stream. If the queue has no recorded schedules and the stream is missing, it
-// returns nil without an error. It does the same if the queue has never used the stream and the agent lacks the
-// permission to see it.
+// info returns the state of the schedule stream. It returns nil without an error in two cases:
+//
+//   - The stream is missing, and the queue has no recorded schedules.
+//   - The agent lacks the permission to see the stream, and the queue has never used it.
 func (s *Store) info(ctx context.Context) (*wire.StreamInfo, error) {
 	_, used := s.Summary()
 	if !used {
@@ -136,8 +138,8 @@ func (s *Store) Put(ctx context.Context, def *config.Queue, wanted Schedule) (st
 }
 
 // putOnce makes one compare-and-set attempt to store a schedule. It returns [wire.ErrConflict] if a concurrent write
-// interferes. Before the queue's first schedule it stores the summary record, which tells the leader to watch the
-// stream.
+// interferes. If this is the queue's first schedule, putOnce first stores the [Summary] record, whose existence tells
+// the leader to watch the stream.
 func (s *Store) putOnce(ctx context.Context, def *config.Queue, wanted Schedule) (*Schedule, error) {
 	old, err := s.read(ctx, wanted.Ref)
 	if err != nil {
@@ -167,13 +169,16 @@ func (s *Store) putOnce(ctx context.Context, def *config.Queue, wanted Schedule)
 	return next, err
 }
 
-// creationCondition returns the compare-and-set headers with which to create a schedule, or [ErrTooMany] if the tenant
-// has reached limit. A limit of 0 means no limit. It returns [wire.ErrConflict] if it finds that the schedule exists by
-// now.
+// creationCondition returns the compare-and-set headers with which to create a schedule without exceeding the tenant's
+// limit on schedules. A limit of 0 means no limit. It returns [ErrTooMany] if the tenant has reached the limit, and
+// [wire.ErrConflict] if it finds that the schedule exists by now.
 //
-// Within limitMargin of the limit, the headers require that none of the tenant's schedules has been written since they
-// were counted, so only one of several concurrent creations succeeds. Further below, they require only that this
-// schedule does not exist. More than limitMargin concurrent creations can therefore exceed the limit.
+// The headers depend on how many schedules the tenant has:
+//
+//   - Within limitMargin of the limit, they require that none of the tenant's schedules has been written since the
+//     count. So only one of several concurrent creations succeeds.
+//   - Further from the limit, they require only that this schedule does not exist. So the limit can be exceeded if more
+//     than limitMargin schedules are created concurrently.
 func (s *Store) creationCondition(ctx context.Context, ref timetable.Ref, limit int64) (nats.Header, error) {
 	if limit == 0 {
 		return wire.ExpectLast(0), nil
@@ -211,8 +216,8 @@ func (s *Store) creationCondition(ctx context.Context, ref timetable.Ref, limit 
 	return condition, nil
 }
 
-// retryConflicts calls attempt again while it returns [wire.ErrConflict], with a random exponential backoff. It gives
-// up after conflictTimeout, or when ctx ends.
+// retryConflicts calls the given function repeatedly, with a random exponential backoff, for as long as it returns
+// [wire.ErrConflict]. It gives up after conflictTimeout, or when ctx ends.
 func retryConflicts(ctx context.Context, attempt func() error) error {
 	end := time.Now().Add(conflictTimeout)
 	for pause := time.Millisecond; ; pause = min(2*pause, maxConflictPause) {

@@ -13,11 +13,12 @@ type Summary struct {
 	Failing int `json:"failing"`
 }
 
-// summaryKey returns the bucket key of the queue's summary. The key has three tokens, because every agent watches all
-// such keys.
+// summaryKey returns the key of the queue's [Summary] in the coordination bucket. The key has three dot-separated
+// tokens so that the summary reaches every agent, because agents watch all keys of that form.
 func (s *Store) summaryKey() string { return "schedules." + s.Queue + ".summary" }
 
-// Summary returns the summary from this agent's copy of the bucket. used is false if no schedule was ever stored for the queue.
+// Summary returns the counts of the queue's schedules, from this agent's copy of the coordination bucket. The second
+// result is false if no schedule was ever stored for the queue.
 func (s *Store) Summary() (summary Summary, used bool) {
 	entry, used := s.Bucket.Get(s.summaryKey())
 	_ = json.Unmarshal(entry.Value, &summary) // the leader replaces a damaged record

@@ -29,8 +29,9 @@ type Hub struct {
 	buffered int               // bytes in all buffers
 }
 
-// topic is the NATS subscription that all local subscribers to one topic share. With a subscription for each
-// subscriber, the copies could flood the connection, which jobs also use.
+// topic is the NATS subscription that all of this agent's subscribers to one topic share. If each subscriber had its
+// own subscription, NATS would send a copy of every broadcast for each. Those copies could flood the connection, which
+// jobs also use.
 type topic struct {
 	name  string
 	ready chan struct{} // closed when sub and err are set
@@ -55,9 +56,9 @@ func New(w *wire.Wire, n names.Names) *Hub {
 	return &Hub{wire: w, names: n, topics: map[string]*topic{}}
 }
 
-// Publish sends a broadcast to the topic name, and blocks until NATS has received it. If the error wraps
+// Publish sends a broadcast to the named topic, and blocks until NATS has received it. If the error wraps
 // [wire.ErrTooLarge] or [wire.ErrUnavailable], nothing was sent. If it wraps [wire.ErrOutcomeUnknown], the broadcast
-// may have been sent.
+// might have been sent.
 func (h *Hub) Publish(ctx context.Context, name string, b Broadcast) error {
 	m := &nats.Msg{Subject: h.names.Topic(name), Data: b.Data}
 	if b.ContentType != "" {
@@ -72,9 +73,11 @@ func (h *Hub) Publish(ctx context.Context, name string, b Broadcast) error {
 	return h.sendAndConfirm(ctx, rights.Publish, m.Subject, func() error { return h.wire.NC.PublishMsg(m) })
 }
 
-// sendAndConfirm calls send, which publishes or subscribes to subject, and flushes the connection to confirm that the
-// server has read it. It returns an error if the server denied permission. The server reports a denial as an error on
-// the connection, which arrives before the reply to the flush.
+// sendAndConfirm calls a function that publishes or subscribes to the given subject. It then flushes the connection, to
+// confirm that the server has read the command.
+//
+// It returns an error if the server denied permission. The flush is enough to detect that, because the server reports a
+// denial as an error on the connection before it replies to the flush.
 func (h *Hub) sendAndConfirm(ctx context.Context, dir rights.Direction, subject string, send func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()

@@ -26,8 +26,8 @@ const (
 	agentRetention = 10 * time.Minute
 )
 
-// jobInfo holds the details of a job that are in its stored message but not in the journal. They are unknown if stored
-// is zero.
+// jobInfo holds the details of a job that are in its stored message but not in the journal. If the stored field is the
+// zero time, the details are unknown.
 type jobInfo struct {
 	id, kind, handle string
 	// extras is nil if the job has none. The pointer keeps a runningAttempt small enough for a map to store it without
@@ -36,14 +36,14 @@ type jobInfo struct {
 	stored time.Time
 }
 
-// extras holds the properties that most jobs do not have.
+// extras holds a job's lock and attributes, which most jobs do not have.
 type extras struct {
 	attributes api.Attributes
 	lock       string
 	lockLimit  int
 }
 
-// newExtras returns nil if the job has neither a lock nor attributes.
+// newExtras bundles a job's lock and attributes. It returns nil if the job has neither.
 func newExtras(lock string, lockLimit int, a api.Attributes) *extras {
 	if lock == "" && a == (api.Attributes{}) {
 		return nil
@@ -58,8 +58,9 @@ func jobInfoOf(m *queue.Message) jobInfo {
 	return jobInfo{id: m.ID, kind: m.Kind, handle: m.Delayed, extras: newExtras(m.Lock, m.LockLimit, m.Attributes), stored: m.Stored}
 }
 
-// fill copies the details into job, unless the job already has them or they are unknown. It copies a missing id in any
-// case, because only the id is known of a job that was replaced before its message was read.
+// fill copies the details from a job's message into the job, unless the job already has them or they are unknown. It
+// fills in a missing id even if the other details are unknown. That case occurs when a job was replaced before its
+// message was read, so that only its id is known.
 func (o jobInfo) fill(job *api.Job) {
 	if job.EnqueuedAt.IsZero() && !o.stored.IsZero() {
 		job.ID, job.Kind, job.Delayed, job.EnqueuedAt = o.id, o.kind, o.handle, o.stored.UTC()
@@ -90,8 +91,8 @@ type knownAgent struct {
 	lastSeen time.Time
 }
 
-// attemptHistory holds the details of unfinished jobs' attempts that this leader has seen and the journal does not
-// keep, such as start times and agent names. Jobs are keyed by sequence.
+// attemptHistory holds details about the attempts of unfinished jobs, such as start times and agent names. The journal
+// does not keep these details, so they cover only the attempts that this leader has seen. Jobs are keyed by sequence.
 type attemptHistory struct {
 	running map[uint64]runningAttempt
 	pasts   map[uint64]pastAttempts
@@ -123,8 +124,9 @@ func (s *attemptHistory) forget(seq uint64) {
 	delete(s.pasts, seq)
 }
 
-// sweep removes agents that have not been heard from for agentRetention. It also checks a sample of the saved jobs and
-// removes the finished ones, because a job can leave the stream without a decision by the leader.
+// sweep frees memory by forgetting the agents that have not been heard from for agentRetention. It also checks a sample
+// of the saved jobs, and forgets those that are finished. Finished jobs can be left over, because a job can leave the
+// stream without the leader ending it.
 func (s *attemptHistory) sweep(now time.Time, finished *journal.Set) {
 	maps.DeleteFunc(s.agents, func(_ string, a knownAgent) bool { return now.Sub(a.lastSeen) > agentRetention })
 	left := pastsPerSweep
@@ -138,8 +140,8 @@ func (s *attemptHistory) sweep(now time.Time, finished *journal.Set) {
 	}
 }
 
-// Heard records the name of the agent with the incarnation id boot. The journal stores only that id, but a job's
-// attempts show the name.
+// Heard tells the tracker the name of the agent process with the given incarnation id. The tracker needs the name
+// because the API shows it in a job's attempts, and the journal stores only the id.
 func (t *Tracker) Heard(now time.Time, boot, name string) {
 	t.attempts.agents[boot] = knownAgent{name, now}
 }
@@ -151,8 +153,9 @@ func (t *Tracker) jobBefore(c *queue.Transition) api.Job {
 	return job
 }
 
-// unfinishedJob builds the API's view of an unfinished job from the leader's memory. line is the job's subject without
-// the queue's prefix. out and back are the journal's entries for a running and for a returned job, or zero values.
+// unfinishedJob builds the API's view of an unfinished job from the leader's memory. The line argument is the job's
+// subject without the queue's prefix. The last two arguments are the journal's entries for a running job and for a job
+// that was put back into the queue. An entry that does not apply is the zero value.
 func (t *Tracker) unfinishedJob(seq uint64, state jobs.State, line string, out *journal.Running, back *journal.Returned) api.Job {
 	p, at := t.attempts.pasts[seq], queue.AddressOf(t.q.Definition(), line)
 	job := api.Job{Seq: seq, Key: at.Key, Priority: at.Level, State: api.JobWaiting, Attempts: slices.Clone(p.attempts)}
@@ -176,8 +179,8 @@ func (t *Tracker) unfinishedJob(seq uint64, state jobs.State, line string, out *
 	return job
 }
 
-// shownState returns the API state of a job that has returned to the queue, given its state in the job table and its
-// journal entry back.
+// shownState returns the state that the API shows for a job that was put back into the queue. The arguments are the
+// job's state in the job table, and its entry in the journal.
 func shownState(state jobs.State, back *journal.Returned) api.JobState {
 	switch {
 	case state == jobs.GivenUp:
@@ -189,8 +192,8 @@ func shownState(state jobs.State, back *journal.Returned) api.JobState {
 	}
 }
 
-// isPostponed reports whether a job was put back before its first attempt. That happens if a plain NATS publisher has
-// delayed the job, or if its tenant is snoozed.
+// isPostponed reports whether a job was told to wait before its first attempt, rather than after a failed one. That
+// happens if the job was published directly to NATS with a delay, or if its tenant is snoozed.
 func isPostponed(back *journal.Returned) bool {
 	return back.Line != "" && back.Attempt == 0 && back.From.Boot == ""
 }

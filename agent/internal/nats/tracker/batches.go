@@ -10,8 +10,9 @@ import (
 // maxCachedBatches is the number of history batches that the cache holds. Each round of upkeep empties the cache.
 const maxCachedBatches = 16
 
-// batchCache caches recently read batches of the history, because the jobs of one page, and jobs that ended together,
-// are usually in the same batches. It is safe for concurrent use.
+// batchCache caches the recently read batches of the history. A batch is a message that holds several history entries.
+// The cache saves reads, because the jobs of one page, and jobs that ended together, are usually in the same batches.
+// It is safe for concurrent use.
 type batchCache struct {
 	mu     sync.Mutex
 	recent []cachedBatch // oldest first

@@ -10,7 +10,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/nats/idkeeper"
 )
 
-// pageOfID returns the next page of locations of the jobs with the query's id, newest first.
+// pageOfID finds where the jobs with the query's id are stored, and returns the next page of those locations, newest
+// first.
 //
 // It searches the streams in the order in which a job moves through them. A job is stored in the next stream before it
 // is deleted from the previous one, so the search cannot miss a job that moves meanwhile.
@@ -40,8 +41,9 @@ func (s *search) pageOfID() (page, error) {
 	return page{refs: refs[:s.Max], next: &refs[s.Max-1].at}, nil
 }
 
-// trimToPage sorts refs with the newest job first, and removes duplicates and the refs of earlier pages. It keeps at
-// most s.Max+1 refs. The extra ref shows that another page follows.
+// trimToPage reduces a list of job locations to those of the next page. It sorts them with the newest job first, and
+// removes duplicates and the locations that earlier pages have covered. It keeps at most s.Max+1 locations, where the
+// extra one shows that another page follows.
 func (s *search) trimToPage(refs []ref) []ref {
 	if s.After.Source == fromID {
 		refs = slices.DeleteFunc(refs, func(r ref) bool { return newestFirst(r.at, s.After) <= 0 })
@@ -55,8 +57,9 @@ func newestFirst(a, b Cursor) int {
 	return cmp.Or(cmp.Compare(b.Rank, a.Rank), cmp.Compare(b.Pos, a.Pos))
 }
 
-// appendRefsOfID appends a ref to refs for each place where the index has found a job with the query's id. Delayed jobs
-// rank as the newest. A job with a sequence gets the same cursor in every stream, so that duplicates can be removed.
+// appendRefsOfID converts the positions at which an index has found a job id into job locations with paging cursors,
+// and appends them to the list. The cursors sort delayed jobs as the newest. A job that has a sequence gets the same
+// cursor in every stream, so that a job that was found twice can be recognized.
 func appendRefsOfID(refs []ref, from source, places []idkeeper.Place) []ref {
 	for _, p := range places {
 		rank := p.Seq
@@ -76,8 +79,8 @@ func refOfID(from source, p idkeeper.Place, rank uint64) ref {
 	return ref{Place: p, source: from, at: at}
 }
 
-// stepHistoryByID advances the walk w through the history's index by one step, and returns the ended jobs that may have
-// the query's id and tenant. It must run on the leader's loop.
+// stepHistoryByID searches the next part of the history's index, and advances the cursor w. It returns the locations of
+// the ended jobs that might have the query's id and tenant. It must run on the leader's event loop.
 func (s *search) stepHistoryByID(w *jobindex.Walk) (refs []ref) {
 	ofTenant := jobindex.OfTenant(s.Key)
 	for e := range s.catalog.StepByID(jobindex.IDOf(s.ID), w) {

@@ -39,8 +39,8 @@ func (s *search) cancel(p page) (r Result, err error) {
 	return r, errors.Join(err, s.awaitStored())
 }
 
-// cancelDelayed cancels the job at the sequence pos of the delay stream if it matches the query, and adds it to count.
-// If the job has entered the queue meanwhile, it is cancelled there.
+// cancelDelayed cancels the job at the given sequence in the stream of delayed jobs, if the job matches the query. It
+// adds the cancellation to the given counts. If the job has entered the queue meanwhile, it is cancelled there.
 func (s *search) cancelDelayed(pos uint64, count *api.Cancelled) error {
 	began := time.Now()
 	job, err := s.index.DelayedAt(pos)
@@ -57,8 +57,8 @@ func (s *search) cancelDelayed(pos uint64, count *api.Cancelled) error {
 	return s.cancelQueued(idkeeper.Place{Seq: entered[0]}, count)
 }
 
-// cancelDelayedJobs cancels delayed jobs, and adds their number to count.Waiting. entered has the sequences of the jobs
-// that had already entered the queue. See [idkeeper.Keeper.CancelDelayed].
+// cancelDelayedJobs cancels delayed jobs, and adds their number to count.Waiting. It returns the sequences of the jobs
+// that it could not cancel because they had already entered the queue. See [idkeeper.Keeper.CancelDelayed].
 func (s *search) cancelDelayedJobs(jobs []queue.DelayedJob, began time.Time, count *api.Cancelled) (entered []uint64, err error) {
 	cancelled, entered, err := s.ids.CancelDelayed(jobs, began)
 	count.Waiting += cancelled
@@ -96,7 +96,8 @@ func (s *search) cancelSelected() (r Result, err error) {
 	return r, err
 }
 
-// cancelQueued cancels the waiting or running job at the given place if it matches the query, and adds it to count.
+// cancelQueued cancels the waiting or running job at the given position in the queue, if the job matches the query. It
+// adds the cancellation to the given counts.
 func (s *search) cancelQueued(at idkeeper.Place, count *api.Cancelled) error {
 	m, err := s.index.MessageAt(at)
 	if m == nil {

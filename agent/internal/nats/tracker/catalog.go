@@ -23,7 +23,7 @@ type historyIndex struct {
 	purgeBelow uint64
 }
 
-// followHistory sets up the follower that reads the history stream into the catalog.
+// followHistory sets up the reader that keeps the in-memory index of the history up to date with the history stream.
 func (t *Tracker) followHistory() {
 	t.history = follow.Follower[history.Contents]{
 		Term: t.loop, Wire: t.Wire, Stream: t.Names.History(t.name), CanScan: true, LeaderOnly: true, Parse: t.parseBatch, Index: &t.catalog,
@@ -40,8 +40,8 @@ func (t *Tracker) parseBatch(s *wire.Stored) history.Contents {
 	return contents
 }
 
-// syncHistory reads new history batches into the catalog, and then drops the oldest jobs from the catalog if it has
-// more than max_jobs. It blocks, and must not run on the leader's loop.
+// syncHistory brings the in-memory index of the history up to date with the history stream. If the index then has more
+// than max_jobs jobs, it drops the oldest from the index. It blocks, and must not run on the leader's event loop.
 func (t *Tracker) syncHistory(deadline time.Time) error {
 	if _, err := t.history.Sync(deadline, nil); err != nil {
 		return fmt.Errorf("the history cannot be read: %w", err)
@@ -81,7 +81,7 @@ func (t *Tracker) trimHistory() {
 	}()
 }
 
-// purgeHistory deletes the history batches with a sequence less than below.
+// purgeHistory deletes the messages of the history stream that come before the given sequence.
 func (t *Tracker) purgeHistory(below uint64) error {
 	if below <= 1 { // JetStream would purge the whole stream
 		return nil

@@ -78,11 +78,12 @@ func deadJob(d *api.DeadLetter) *api.Job {
 // latestPos is a position after all entries of the history. Pass it to readHistory to get the latest job.
 const latestPos = math.MaxUint64
 
-// readHistory returns the ended job with the sequence seq from the history, merged with its earlier entries. pos is the
-// position of one of the job's end entries, or latestPos for the latest job with that sequence.
+// readHistory returns an ended job from the history, merged with the job's earlier entries. Several jobs can have had
+// the same sequence, so pos selects one of them. It is the position of an entry that records the job's end, or
+// latestPos for the latest such job.
 //
-// It returns nil if the history has no such job. It also returns nil if the journal does not list the job as finished:
-// the history is written first, so it can contain an end that never took effect.
+// readHistory returns nil if the history has no such job. It also returns nil if the journal does not list the job as
+// finished. The history is written before the journal, so it can contain an end that never took effect.
 func (s *search) readHistory(seq, pos uint64) (*api.Job, error) {
 	ends, err := s.queryCatalog(func() []uint64 {
 		if !s.q.State().Finished.Has(seq) {
@@ -121,8 +122,8 @@ func (s *search) addEarlierAttempts(job *api.Job) error {
 	return s.mergeEntries(job, steps)
 }
 
-// queryCatalog brings the history's index up to date, calls ask on the leader's loop, and returns the entry positions
-// that ask found. It returns nil if the queue has no history.
+// queryCatalog brings the history's index up to date, and then runs the given lookup function on the leader's event
+// loop. It returns the positions of the history entries that the function found, or nil if the queue has no history.
 func (s *search) queryCatalog(ask func() []uint64) ([]uint64, error) {
 	if s.def.History == nil {
 		return nil, nil

@@ -64,8 +64,9 @@ func (t *Tracker) onReturned(c *queue.Transition) {
 	t.attempts.remember(&job)
 }
 
-// endAttempt sets the end time and the error of a running job's last attempt. why is the error in the journal, which
-// may be truncated. The reason in the settlement s is used instead if it is longer. s may be nil.
+// endAttempt sets the end time and the error of a running job's last attempt. The why argument is the error text from
+// the journal, which might be truncated. s is the worker's report of the result, such as a nack, or nil. If that report
+// has a longer error text, endAttempt uses it instead.
 func endAttempt(now time.Time, job *api.Job, why string, s *queue.Settlement) {
 	if s != nil && s.Result != queue.Ack && len(s.Reason) > len(why) {
 		why = s.Reason
@@ -74,8 +75,8 @@ func endAttempt(now time.Time, job *api.Job, why string, s *queue.Settlement) {
 	a.EndedAt, a.Error = now.UTC(), history.Truncate(why, maxErrorBytes)
 }
 
-// onEnded records a finished job in the history, and notifies the callers that wait for it and the id keeper. It
-// ignores messages that never counted as jobs.
+// onEnded records a finished job in the history. It notifies the callers that are waiting for the job, and the keeper
+// of job ids. It ignores messages that never counted as jobs.
 func (t *Tracker) onEnded(c *queue.Transition) {
 	op := c.Op
 	defer t.attempts.forget(op.Seq)
@@ -105,8 +106,9 @@ func (t *Tracker) onEnded(c *queue.Transition) {
 	t.ids.JobEnded(&job)
 }
 
-// DelayedEnded records the end of a delayed job that never entered the queue, and notifies the callers that wait for
-// it. It calls then once the history has stored the entry, or has turned out to be slow or failing.
+// DelayedEnded records the end of a delayed job that never entered the queue, and notifies the callers that are waiting
+// for the job. It calls the callback once the history has stored the entry, or once the history has turned out to be
+// slow or failing.
 func (t *Tracker) DelayedEnded(r delayed.Removal, then func()) {
 	job := endedDelayedJob(t.q.Definition(), r.Handle, &r.Delayed)
 	t.record(history.Entry{Job: job, Rank: r.Rank})
@@ -125,7 +127,7 @@ func endedDelayedJob(def *config.Queue, handle string, d *journal.Delayed) api.J
 	return job
 }
 
-// recordAttempt adds a history entry for the start or the failure of the attempt a of an unfinished job. It does
+// recordAttempt adds a history entry which says that an attempt of an unfinished job has started or failed. It does
 // nothing if the queue has no history.
 func (t *Tracker) recordAttempt(seq uint64, state api.JobState, enqueued time.Time, a api.JobAttempt) {
 	if t.q.Definition().History != nil {

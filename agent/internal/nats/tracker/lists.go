@@ -19,9 +19,9 @@ import (
 // blocked for long.
 const maxRowsPerStep = 1 << 15
 
-// needsSource reports whether the query must search the source from. That is so if the queue has the source, and the
-// source can hold jobs in the query's state. Dead jobs are listed from the dead letters, and from the history only if
-// dead letters are disabled.
+// needsSource reports whether the query must search the given stream. That is so if the queue has this stream, and the
+// stream can hold jobs in the state that the query asks for. Dead jobs are listed from the dead letters. They are
+// listed from the history only if dead letters are disabled.
 func (s *search) needsSource(from source) bool {
 	switch {
 	case !from.canHold(s.State):
@@ -34,8 +34,8 @@ func (s *search) needsSource(from source) bool {
 	return true
 }
 
-// syncSource brings the index of the source from up to date. enough may be nil, and otherwise can stop the sync early,
-// except for the history. See [follow.Follower.Sync].
+// syncSource brings the index of the given stream up to date. The optional callback can stop the wait early, as in
+// [follow.Follower.Sync]. It is ignored for the history stream.
 func (s *search) syncSource(from source, enough func() bool) error {
 	if from != fromHistory {
 		return s.index.Sync(idkeeper.Source(from), s.deadline, enough)
@@ -46,8 +46,8 @@ func (s *search) syncSource(from source, enough func() bool) error {
 	return s.syncCatalog()
 }
 
-// pageOfList returns the job locations for the next page of a list. They all come from one source. It can return a full
-// page before the source's index is completely built.
+// pageOfList returns the locations of the jobs for the next page of a list. All jobs of a page come from the same
+// stream. It returns as soon as the page is full, even if that stream's index is still being built.
 func (s *search) pageOfList() (page, error) {
 	at := s.After
 	for ; at.Source <= fromHistory && !s.needsSource(at.Source); at.Pos = 0 {
@@ -79,8 +79,9 @@ func (s *search) pageOfList() (page, error) {
 	return p, nil
 }
 
-// collectPage gathers one page of job locations that follow the cursor after, in that cursor's source. p.next is nil if
-// the source's index has no more rows. It must run on the leader's loop.
+// collectPage gathers one page of job locations from the stream that the given cursor points into, starting after the
+// cursor. The page's next cursor is nil if that stream's index has no more rows. collectPage must run on the leader's
+// event loop.
 func (s *search) collectPage(after Cursor) (p page) {
 	examined := 0
 	for place, wanted := range s.rows(after) {
@@ -96,8 +97,8 @@ func (s *search) collectPage(after Cursor) (p page) {
 	return p
 }
 
-// rows yields the job locations that follow the cursor after, in that cursor's source. The second value is false if the
-// job cannot match the query.
+// rows yields the job locations in the stream that the given cursor points into, starting after the cursor. The second
+// value is false if the job cannot match the query.
 func (s *search) rows(after Cursor) iter.Seq2[idkeeper.Place, bool] {
 	switch {
 	case after.Source == fromDelayed, after.Source == fromDead:
@@ -114,8 +115,9 @@ func (s *search) rows(after Cursor) iter.Seq2[idkeeper.Place, bool] {
 	}
 }
 
-// unfinishedRows yields the queue's jobs with a sequence above after. The second value is false if the job cannot match
-// the query. The query's state must be waiting, delayed or empty.
+// unfinishedRows yields the locations of the jobs in the queue's own stream, starting above the given sequence. The
+// second value is false if the job cannot match the query. Use it only for a query that asks for waiting jobs, delayed
+// jobs, or jobs in any state.
 func (s *search) unfinishedRows(after uint64) iter.Seq2[idkeeper.Place, bool] {
 	now := time.Now()
 	return func(yield func(idkeeper.Place, bool) bool) {
@@ -135,8 +137,8 @@ func (s *search) unfinishedRows(after uint64) iter.Seq2[idkeeper.Place, bool] {
 	}
 }
 
-// tableRows yields the location of each job in table. The second value is false if the job belongs to another tenant
-// than the query's, or was postponed before its first attempt.
+// tableRows yields the location of each of the given jobs. The second value is false if the job cannot match the query,
+// because it belongs to a different tenant or was postponed before its first attempt.
 func (s *search) tableRows(table iter.Seq[*jobs.Job]) iter.Seq2[idkeeper.Place, bool] {
 	state := s.q.State()
 	return func(yield func(idkeeper.Place, bool) bool) {
@@ -150,8 +152,8 @@ func (s *search) tableRows(table iter.Seq[*jobs.Job]) iter.Seq2[idkeeper.Place, 
 	}
 }
 
-// endedRows yields the history's ended jobs with a position less than below. The second value is false if the job
-// cannot match the query, or if the journal has not confirmed its end.
+// endedRows yields the locations of the ended jobs in the history, newest first, starting below the given position. The
+// second value is false if the job cannot match the query, or if the journal has not confirmed the job's end.
 func (s *search) endedRows(below uint64) iter.Seq2[idkeeper.Place, bool] {
 	ofTenant, states := jobindex.OfTenant(s.Key), []api.JobState{s.State}
 	if s.State == "" { // the list has already covered the dead letters

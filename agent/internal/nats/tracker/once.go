@@ -1,8 +1,8 @@
 package tracker
 
-// once returns a function that calls read on its first use, and returns the same result to every caller. Unlike with
-// sync.OnceValues, concurrent callers wait on a channel. Waiting on a mutex during I/O would stop the clock in tests
-// that use virtual time.
+// once wraps a function so that it runs only on the first call, and every caller gets the same result. It differs from
+// sync.OnceValues in that concurrent callers wait on a channel instead of a mutex. Waiting on a mutex during I/O would
+// stop the clock in tests that use virtual time.
 func once[T any](read func() (T, error)) func() (T, error) {
 	var value T
 	var err error

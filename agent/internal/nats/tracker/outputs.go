@@ -12,9 +12,9 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// attachOutput copies the output of the ack s into job. It marks the output as dropped if the queue has no history or
-// the output exceeds max_output. The leader checks that again because the agent that received the ack may have an older
-// queue definition.
+// attachOutput copies the output that a worker sent with its ack into the job. It marks the output as dropped if the
+// queue has no history, or if the output exceeds max_output. The agent that received the ack has checked this already,
+// but it might have used an older queue definition.
 func (t *Tracker) attachOutput(job *api.Job, s *queue.Settlement) {
 	switch h := t.q.Definition().History; {
 	case s == nil || s.Output == "" && !s.OutputDropped:
@@ -25,20 +25,23 @@ func (t *Tracker) attachOutput(job *api.Job, s *queue.Settlement) {
 	}
 }
 
-// Settle calls [queue.Queue.Settle]. It exists only because the released interface [leader.Tracker] requires it.
+// Settle applies a worker's ack, nack, reject or snooze by calling [queue.Queue.Settle]. It exists only because
+// [leader.Tracker] requires it, and that interface is part of a published release.
 func (t *Tracker) Settle(now time.Time, s *queue.Settlement) queue.Status { return t.q.Settle(now, s) }
 
-// recordOutput adds a history entry with the output of the repeated ack s. The entry has no other details, because the
-// leader that finished the job may have died with them.
+// recordOutput adds a history entry with the output of an ack that a worker has sent a second time. The entry has no
+// other details of the job, because they might have been lost with the leader that handled the first ack.
 func (t *Tracker) recordOutput(now time.Time, s *queue.Settlement) {
 	job := api.Job{Seq: s.Seq, State: api.JobDone, EndedAt: now.UTC()}
 	t.attachOutput(&job, s)
 	t.record(history.Entry{Job: job})
 }
 
-// Secure delays the response to a list of settlements until the history has stored their outputs. It returns a function
-// that waits for the outputs and then calls answer. If an output is not stored in time, that ack's entry in statuses
-// becomes unavailable, so the app sends it again. Call Secure right after the queue has processed the settlements.
+// Secure delays the response to a list of settlements (acks, nacks, rejects and snoozes) until the history has stored
+// the outputs of the acks. Call it right after the queue has processed the settlements.
+//
+// It returns a function that waits for the outputs, and then calls the answer callback. If an output is not stored in
+// time, the status of its ack is changed to unavailable, so that the app sends the ack again.
 func (t *Tracker) Secure(list []queue.Settlement, statuses []queue.Status, answer func()) func() {
 	defer clear(t.outputs)
 	if t.q.Definition().History == nil {
@@ -82,18 +85,18 @@ func (t *Tracker) Secure(list []queue.Settlement, statuses []queue.Status, answe
 	}
 }
 
-// isRepeatedAck reports whether the settlement s is an ack from the same delivery whose ack finished the job.
+// isRepeatedAck reports whether s repeats the ack that finished its job. Both acks must belong to the same delivery.
 func (t *Tracker) isRepeatedAck(s *queue.Settlement) bool {
 	by, why := t.q.State().FinishedBy(s.Seq)
 	return s.Result == queue.Ack && why == journal.Acked && by == s.Delivery
 }
 
-// restoreOutputs stores the outputs of repeated acks whose jobs are missing from the history, because the first output
-// may have been lost with its leader. It never replaces a stored output. repeated has the indexes of those acks in
-// list.
+// restoreOutputs stores the outputs of acks that workers have sent a second time, because the output of the first ack
+// might have been lost with an earlier leader. It does so only for the jobs that the history does not show as done, so
+// it never replaces a stored output. The second argument holds the indexes of the repeated acks in the list.
 //
-// It calls finish once, at the deadline at the latest. unstored has the indexes of the acks whose outputs may not be
-// stored.
+// It calls the callback exactly once, no later than the deadline. The callback receives the indexes of the acks whose
+// outputs might not have been stored.
 func (t *Tracker) restoreOutputs(list []queue.Settlement, repeated []int, deadline time.Time, finish func(unstored []int)) {
 	unstored := repeated
 	end := sync.OnceFunc(func() { finish(unstored) })

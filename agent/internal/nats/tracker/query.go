@@ -42,8 +42,8 @@ type Query struct {
 	StoreFull bool `json:"store_full,omitempty"`
 }
 
-// Selection selects the delayed jobs to cancel. A job must match each of Handle, Key and ID that is set. Most limits
-// the number of jobs, unless it is 0.
+// Selection says which delayed jobs to cancel. Handle, Key and ID are optional filters, and a job must match all that
+// are set. The Most field limits the number of jobs, and 0 means no limit.
 type Selection struct {
 	Handle string  `json:"handle,omitempty"`
 	Key    *string `json:"key,omitempty"`
@@ -53,8 +53,8 @@ type Selection struct {
 	Overwrite bool `json:"overwrite,omitempty"`
 }
 
-// Result is the response to a [Query]. The tracker limits its work for each request, so the caller may have to continue
-// at Next.
+// Result is the response to a [Query]. The tracker limits its work for each request, so a result can be partial. The
+// caller then repeats the query with the cursor in the Next field.
 type Result struct {
 	Found []Found `json:"found,omitempty"`
 	// Next is the After value for the next request, or nil if the result is complete. It equals the query's own After
@@ -70,7 +70,8 @@ type Result struct {
 	Reserved bool `json:"reserved,omitempty"`
 }
 
-// Found is one job in a [Result], with the details that a caller needs to page or to wait.
+// Found is one job in a [Result]. It also has the job's cursor for paging, and the details that a caller needs in order
+// to wait for the job's end.
 type Found struct {
 	Job api.Job `json:"job"`
 	At  Cursor  `json:"at"` // the cursor that continues after this job
@@ -81,16 +82,16 @@ type Found struct {
 	ExpiresIn time.Duration `json:"expires_in,omitempty"`
 }
 
-// Watch subscribes a caller to the ends of a query's jobs for the duration For. The leader sends each [Notice] to the
-// NATS subject Inbox. Waiter identifies the caller within its agent.
+// Watch asks the leader to send a [Notice] whenever one of a query's jobs ends. The For field says how long the request
+// lasts. The leader sends the notices to the NATS subject in Inbox, and Waiter identifies the caller within its agent.
 type Watch struct {
 	Inbox  string        `json:"inbox"`
 	Waiter uint64        `json:"waiter"`
 	For    time.Duration `json:"for"`
 }
 
-// Notice tells a waiting caller that a job has ended, so that the caller repeats its query. It includes the job without
-// its output, because a queue without a history cannot return the job afterwards.
+// Notice tells a waiting caller that a job has ended, so that the caller repeats its query. It includes the job,
+// because the repeated query cannot find an ended job if the queue has no history. The job's output is left out.
 type Notice struct {
 	Waiter uint64  `json:"waiter"`
 	Job    api.Job `json:"job"`
@@ -106,7 +107,8 @@ func Encode(v any) []byte {
 	return b.Bytes()
 }
 
-// source identifies the stream that a list is reading. A list reads the sources in the order of their values.
+// source identifies one of the streams that hold jobs. A query for a list of jobs reads the streams in ascending order
+// of these values.
 type source uint8
 
 const (

@@ -37,8 +37,9 @@ const (
 	maxUnwrittenBytes = 32 << 20
 )
 
-// recorder buffers history entries, and writes them in order with at most one write in flight. Entries are numbered
-// from 1. recorded is the number of the last buffered entry, and written is that of the last stored entry.
+// recorder buffers history entries, and writes them in order, with at most one write in flight. Entries are numbered
+// from 1. The recorded field is the number of the last entry that was buffered, and the written field is the number of
+// the last entry that was stored.
 type recorder struct {
 	pending []history.Entry // entries that wait for the next write
 	// inFlight receives the entries that the current write fails to store. It is nil if no write is in flight.
@@ -73,8 +74,8 @@ type writeWaiter struct {
 }
 
 // record buffers an entry for the next history write. It drops the entry if the queue has no history, or if the buffer
-// is full while the history is slow or failing. The journal's next record waits for every entry except a start; see
-// [Tracker.Before].
+// is full while the history is slow or failing. The journal's next write waits until the entry is stored, unless the
+// entry only records the start of an attempt. See [Tracker.Before].
 func (t *Tracker) record(e history.Entry) {
 	r := &t.recorder
 	switch {
@@ -92,14 +93,17 @@ func (t *Tracker) record(e history.Entry) {
 	}
 }
 
-// Before starts to write the pending history entries, and calls proceed when the journal may write all decisions made
-// so far. It waits at most half a second, and does not wait for a history that is slow or failing. It also waits for
-// the markers of withdrawn delayed jobs; see [idkeeper.Keeper.WriteMarks].
+// Before makes a journal write wait for the history. It starts to write the pending history entries, and calls the
+// callback when the journal is allowed to write all decisions made so far. It waits at most half a second, and does not
+// wait if the history is slow or failing. It also waits for the markers that free the ids of cancelled delayed jobs;
+// see [idkeeper.Keeper.WriteMarks].
 //
-// The journal waits for the entries of ends and failures, because it does not keep their details. If it went first, a
-// leader that died between the two writes would leave a finished job without its output. The journal does not wait for
-// the entries of starts, so those two writes run in parallel. That is safe because the job's delivery waits for both.
-// See [Tracker.AfterStarts].
+// The journal must wait for the entries that record a job's end or a failed attempt, because the journal does not keep
+// their details. If the journal were written first, a leader that died between the two writes would leave a finished
+// job without its output.
+//
+// The journal does not wait for the entries that record the start of an attempt, so those two writes run in parallel.
+// That is safe because the job is delivered only after both writes. See [Tracker.AfterStarts].
 func (t *Tracker) Before(proceed func()) {
 	proceed = t.ids.WriteMarks(writeTimeout, proceed)
 	t.recorder.requested = t.recorder.recorded
@@ -109,9 +113,11 @@ func (t *Tracker) Before(proceed func()) {
 
 var _ leader.Observer = (*Tracker)(nil)
 
-// AfterStarts delays a delivery until the history has stored the starts of its jobs. It returns a function that calls
-// deliver once all entries recorded before the call of AfterStarts are stored. That function waits at most half a
-// second, and does not wait while the history is slow or failing.
+// AfterStarts delays the delivery of jobs until the history has recorded that their attempts have started. It returns a
+// function that the caller must call instead of the deliver callback.
+//
+// That function calls the callback once the history has stored all entries that were buffered before the call of
+// AfterStarts. It waits at most half a second, and does not wait while the history is slow or failing.
 func (t *Tracker) AfterStarts(deliver func()) func() {
 	mark := t.recorder.recorded
 	if t.recorder.written >= mark {
@@ -120,9 +126,9 @@ func (t *Tracker) AfterStarts(deliver func()) func() {
 	return func() { t.whenWrittenOrSlow(mark, deliver) }
 }
 
-// whenWrittenOrSlow calls then once the history entries up to the number mark are stored, or the write has failed or
-// timed out. After one waiter has timed out, later callers do not wait for the same write, so a slow history delays the
-// leader only once.
+// whenWrittenOrSlow calls the callback once the history entries up to the given number are stored, or once the write
+// has failed or timed out. After one caller has timed out, later callers do not wait for the same write. So a slow
+// history delays the leader only once.
 func (t *Tracker) whenWrittenOrSlow(mark uint64, then func()) {
 	if r := &t.recorder; r.written >= mark || r.slow {
 		then()
@@ -131,17 +137,19 @@ func (t *Tracker) whenWrittenOrSlow(mark uint64, then func()) {
 	t.addWaiter(writeWaiter{entry: mark, impatient: true, then: func(bool) { then() }})
 }
 
-// whenRecorded calls then once all history entries recorded so far are stored. written is false if the write has failed
-// or timed out.
+// whenRecorded calls the callback once all history entries that were buffered so far are stored. The callback receives
+// false if the write has failed or timed out.
 func (t *Tracker) whenRecorded(then func(written bool)) { t.whenWritten(t.recorder.recorded, then) }
 
-// whenWritten calls then(true) once the history entries up to the number mark are stored, and starts a write if needed.
-// It calls then(false) if a write fails, if the previous write has failed, or after writeTimeout.
+// whenWritten waits for the history entries up to the given number, without blocking, and starts a write if needed. It
+// calls the callback with true once those entries are stored. It calls the callback with false if a write fails, if the
+// previous write has already failed, or after writeTimeout.
 func (t *Tracker) whenWritten(mark uint64, then func(written bool)) {
 	t.addWaiter(writeWaiter{entry: mark, then: then})
 }
 
-// addWaiter gives w its deadline and starts a write. If there is nothing to wait for, it calls w back at once.
+// addWaiter registers a callback that waits for a history entry to be stored. It sets the callback's deadline, and
+// starts a write. It runs the callback immediately if the entry is already stored, or if the last write has failed.
 func (t *Tracker) addWaiter(w writeWaiter) {
 	r := &t.recorder
 	if r.written >= w.entry || r.failure != nil {
@@ -167,9 +175,12 @@ func (t *Tracker) armWaiterTimer() {
 	})
 }
 
-// releaseWaiters calls back the waiters whose entries are stored or whose deadline has passed. After a failed write it
-// calls back all waiters. It marks the history as slow if a waiter's entries are still unwritten. It then also
-// calls back the impatient waiters, because later deliveries no longer wait and would overtake them.
+// releaseWaiters runs the callbacks that no longer need to wait for the history. A callback runs if its entries are
+// stored, if its deadline has passed, or if the last write has failed.
+//
+// If a callback runs although its entries are not stored, the history is marked as slow, and later deliveries of jobs
+// stop waiting for it. So after a timeout, releaseWaiters also runs all callbacks with the impatient flag, because
+// those later deliveries would otherwise overtake them.
 func (t *Tracker) releaseWaiters() {
 	r, now := &t.recorder, time.Now()
 	timedOut := slices.ContainsFunc(r.waiters, func(w writeWaiter) bool { return r.written < w.entry && !now.Before(w.deadline) })
@@ -212,9 +223,9 @@ func (t *Tracker) flush() {
 	}()
 }
 
-// finishWrite handles the result of a history write on the leader's loop, and releases the waiters. After a success it
-// starts the next write if one is needed. After an error it puts the unwritten entries back at the front of the buffer,
-// and schedules a retry.
+// finishWrite handles the result of a history write, and runs the callbacks that were waiting for it. After a success,
+// it starts the next write if one is needed. After an error, it puts the unwritten entries back at the front of the
+// buffer, and schedules a retry. It runs on the leader's event loop.
 func (t *Tracker) finishWrite(unwritten []history.Entry, err error) {
 	r := &t.recorder
 	behind := r.slow || r.failure != nil // the journal went on without flushing later entries
@@ -245,18 +256,21 @@ func (t *Tracker) endPause() {
 	}
 }
 
-// Drain tries at once to write all unwritten history entries, even if the last write failed, because they would be lost
-// when the process exits. It calls then when they are stored, or after at most half a second.
+// Drain tries to write all buffered history entries immediately, even if the last write failed, because the entries
+// would be lost when the process exits. It calls the callback when they are stored, or after half a second at the
+// latest.
 func (t *Tracker) Drain(then func()) {
 	t.recorder.failure, t.recorder.slow = nil, false
 	t.endPause()
 	t.whenRecorded(func(bool) { then() })
 }
 
-// writeAfterTerm keeps trying to write the remaining history entries after the leader's term has ended, for up to
-// lateWriteTimeout. The journal may have gone on without these entries, and the next leader cannot recreate them. If
-// flight is not nil, the function first waits for the entries that the write in flight leaves over. It runs off the
-// leader's loop.
+// writeAfterTerm writes the remaining history entries after this agent has stopped leading the queue. It keeps trying
+// for up to lateWriteTimeout, because the journal might already have recorded these jobs' ends, and the next leader
+// cannot recreate the entries. It runs outside the leader's event loop.
+//
+// The channel is not nil if a write is still in flight. writeAfterTerm then first receives from it the entries that
+// this write failed to store.
 func (t *Tracker) writeAfterTerm(def config.Queue, flight <-chan []history.Entry, entries []history.Entry) {
 	ctx, cancel := context.WithTimeout(t.Life, lateWriteTimeout)
 	defer cancel()
@@ -294,7 +308,8 @@ func (t *Tracker) Warning() string {
 func (t *Tracker) maxJobBytes() int { return int(min(t.Wire.MaxPayload()/2, maxUnwrittenBytes)) }
 
 // write stores entries in the history stream in batches, and returns how many of them need no retry. If JetStream's
-// store is full, it deletes the older half of the history and tries the batch once more. It runs off the leader's loop.
+// store is full, it deletes the older half of the history and tries the batch once more. It runs outside the leader's
+// event loop.
 func (t *Tracker) write(ctx context.Context, def *config.Queue, entries []history.Entry) (n int, err error) {
 	if def.History == nil { // the history was disabled meanwhile
 		return len(entries), nil
@@ -325,9 +340,11 @@ func (t *Tracker) readMessage(ctx context.Context, seq uint64) (*queue.Message, 
 	return t.Parse(s), nil
 }
 
-// identifyJobs fills in the id, tenant and other details of ended jobs whose messages this leader has never read. The
-// messages are normally still stored, because the journal waits for the history before they are deleted. If a message
-// cannot be read, its job can later be found only by its sequence.
+// identifyJobs fills in the id, the tenant and other details of the ended jobs whose messages this leader has never
+// read. It reads those messages from the queue's stream.
+//
+// The messages are normally still stored, because they are deleted only after the journal has recorded the jobs' ends,
+// and the journal waits for the history. If a message cannot be read, its job can later be found only by its sequence.
 func (t *Tracker) identifyJobs(ctx context.Context, def *config.Queue, entries []history.Entry) {
 	var reads errgroup.Group
 	reads.SetLimit(follow.MaxConcurrentReads)
@@ -350,8 +367,8 @@ func (t *Tracker) identifyJobs(ctx context.Context, def *config.Queue, entries [
 	}
 }
 
-// storeBatch writes one batch to the history stream, and returns its sequence. It bypasses this agent's queued
-// publishes, because the journal is waiting for the write.
+// storeBatch writes one batch to the history stream, and returns its sequence. The write does not queue behind this
+// agent's pending publishes, because the journal is waiting for it.
 func (t *Tracker) storeBatch(ctx context.Context, b history.Batch) (seq uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, wire.Wait(int64(len(b.Body))))
 	defer cancel()
@@ -385,9 +402,11 @@ func (t *Tracker) freeHistorySpace() {
 	}()
 }
 
-// halveHistory deletes the older half of the history's batches to free space in a full store, because the queue's jobs
-// matter more than its history. Later calls in the same term keep at least as many batches as the first call did. If
-// another stream is taking the freed space, deleting more would not help.
+// halveHistory frees space in a full store by deleting the older half of the history, because the queue's jobs matter
+// more than its history.
+//
+// Later calls by the same leader keep at least as many messages as the first call kept. Another stream might be taking
+// the freed space, and deleting more of the history would then not help.
 func (t *Tracker) halveHistory() error {
 	info, err := t.Wire.Info(t.loop.Ctx, t.history.Stream, "", 0)
 	if err != nil {

@@ -48,8 +48,9 @@ type page struct {
 	next *Cursor
 }
 
-// run waits for a free query slot, and answers the query. If no slot becomes free, an index is not ready, or a job has
-// just moved, the result tells the agent to repeat the query.
+// run waits until the limit on concurrent queries allows this one to start, and then answers it. The result tells the
+// agent to repeat the query if that wait times out, if an index is not ready, or if a job has just moved to another
+// position.
 func (s *search) run() Result {
 	select {
 	case s.querySlots <- struct{}{}:
@@ -112,8 +113,8 @@ func (s *search) reserve() (r Result, err error) {
 	return r, s.awaitStored()
 }
 
-// nextPage returns the job locations for the query's result, according to whether the query is by sequence, by id, or
-// for a list.
+// nextPage returns the locations of the jobs to read for the query's result. It handles all three kinds of query: by
+// sequence, by id, and for a list.
 func (s *search) nextPage() (page, error) {
 	switch {
 	case s.Seq > 0:
@@ -152,8 +153,8 @@ func (s *search) readPage(p page) (Result, error) {
 	return r, nil
 }
 
-// readAll reads the jobs at refs in parallel. The result has one element for each ref, which is nil if the job is gone
-// or its tenant was erased.
+// readAll reads the jobs at the given locations in parallel. The result has one element for each location. An element
+// is nil if the job is gone, or if its tenant was erased.
 func (s *search) readAll(refs []ref) ([]*Found, error) {
 	found := make([]*Found, len(refs))
 	var reads errgroup.Group
@@ -172,8 +173,8 @@ func (s *search) readAll(refs []ref) ([]*Found, error) {
 	return found, s.hideErased(found)
 }
 
-// hideErased sets an element of found to nil if the job ended before its tenant was erased. The history still stores
-// such jobs until they age out.
+// hideErased hides the jobs that ended before their tenant was erased, by setting their elements in the slice to nil.
+// This is needed because the history still stores such jobs until they age out.
 func (s *search) hideErased(found []*Found) error {
 	ended := func(f *Found) bool { return f != nil && !f.Open }
 	if !slices.ContainsFunc(found, ended) {
@@ -195,8 +196,9 @@ func (s *search) matches(job *api.Job) bool {
 		(s.Kind == "" || s.Kind == job.Kind) && !(s.Unfinished && job.State.Ended())
 }
 
-// finalize sets the cursor and the queue name of a found job, and returns its encoded size. If the job alone exceeds
-// the limit of a result, it truncates the job's id and errors, but still returns the original size.
+// finalize prepares a job for the query's result by setting its cursor and its queue name, and returns the job's
+// encoded size. If the job alone exceeds the size limit of a result, finalize truncates the job's id and error texts.
+// It still returns the size from before the truncation.
 func (s *search) finalize(f *Found, at Cursor) int {
 	f.At, f.Job.Queue = at, s.name
 	size := len(Encode(f))

@@ -67,7 +67,8 @@ type Tracker struct {
 	historyIndex
 }
 
-// New starts a tracker for the queue that a leader has recovered for term. Call [Tracker.Stop] when the term ends.
+// New starts a tracker for one term of a queue's leader, after the leader has recovered the queue's state. Call
+// [Tracker.Stop] when the term ends.
 func New(p Dependencies, term leader.Term) *Tracker {
 	q := term.Queue
 	t := &Tracker{
@@ -95,8 +96,8 @@ func (t *Tracker) Stop() {
 	}
 }
 
-// stopWithLoop cancels the running queries if the leader's loop closes, which happens when the agent stops before its
-// leader could resign. It returns when the term is over.
+// stopWithLoop waits until the leader's term is over or its event loop closes. If the loop closes first, it cancels the
+// running queries. That happens when the agent stops before it could give up its leadership.
 func (t *Tracker) stopWithLoop() {
 	select {
 	case <-t.Loop.Done():
@@ -105,8 +106,8 @@ func (t *Tracker) stopWithLoop() {
 	}
 }
 
-// upkeep removes expired watches and cached state, and trims the history. It schedules itself to run again after
-// upkeepInterval.
+// upkeep removes expired subscriptions to job ends, drops cached state, and trims the history. It schedules itself to
+// run again after upkeepInterval.
 func (t *Tracker) upkeep() {
 	t.loop.After(upkeepInterval, t.upkeep)
 	now := time.Now()
@@ -118,8 +119,8 @@ func (t *Tracker) upkeep() {
 	t.ids.Upkeep(now)
 }
 
-// Stored is called for each new message in the queue's stream. It passes the message to the id keeper, and adds the job
-// to the watches that wait for its id.
+// Stored tells the tracker of a new message in the queue's stream. The tracker passes the message on to the keeper of
+// job ids. If callers are waiting for jobs with the message's id, they now wait for this job too.
 func (t *Tracker) Stored(m *queue.Message) {
 	t.ids.Stored(m)
 	if len(t.watches.byID[m.ID]) > 0 {
@@ -127,15 +128,16 @@ func (t *Tracker) Stored(m *queue.Message) {
 	}
 }
 
-// Interrupted tells the id keeper that JetStream did not respond, so its server may have restarted and lost writes.
+// Interrupted tells the tracker that JetStream did not respond, so its server might have restarted and lost writes. The
+// tracker passes this on to [idkeeper.Keeper.Interrupted].
 func (t *Tracker) Interrupted() { t.ids.Interrupted() }
 
-// WhenSwept calls then once the newest version of a job id has replaced all older jobs with that id, or after a
-// timeout.
+// WhenSwept calls the callback once a job that was published with the replace option has replaced all older jobs with
+// the given id, or after a timeout.
 func (t *Tracker) WhenSwept(id string, then func()) { t.ids.WhenSwept(id, then) }
 
-// Ask handles a JSON-encoded [Query] without blocking. It calls reply with the encoded [Result], usually after Ask has
-// returned.
+// Ask handles a JSON-encoded [Query] without blocking. It passes the encoded [Result] to the callback, usually after
+// Ask has returned.
 func (t *Tracker) Ask(query []byte, reply func(result []byte)) {
 	s := &search{Tracker: t, def: *t.q.Definition(), deadline: time.Now().Add(queryTimeout)}
 	if err := json.Unmarshal(query, &s.Query); err != nil {

@@ -32,7 +32,7 @@ func (s *search) read(r ref) (*Found, error) {
 	return foundEnded(job), err
 }
 
-// foundEnded wraps an ended job for a result. It returns nil if job is nil.
+// foundEnded wraps a job that has ended in a [Found], for use in a query's result. It returns nil if the job is nil.
 func foundEnded(job *api.Job) *Found {
 	if job == nil {
 		return nil
@@ -40,8 +40,8 @@ func foundEnded(job *api.Job) *Found {
 	return &Found{Job: *job}
 }
 
-// readDelayed returns the job at the sequence pos of the delay stream. It also checks the journal, because the job may
-// already have entered the queue or ended, although its message has not been deleted yet.
+// readDelayed returns the job at the given sequence in the stream of delayed jobs. The message can still be there after
+// the job has entered the queue or ended. So readDelayed also checks the journal, and returns the job's current state.
 func (s *search) readDelayed(pos uint64) (*Found, error) {
 	job, err := s.index.DelayedAt(pos)
 	if err != nil {
@@ -112,9 +112,11 @@ func (s *search) inspectStored(p idkeeper.Place) (job *api.Job, expiresIn time.D
 	return job, expiresIn, err
 }
 
-// inspect returns the current state of the job seq from the leader's loop, or nil if the job is finished. m is the
-// job's message, or nil if it was not read. In the same step it adds the job to the query's watch, so the job cannot
-// end unnoticed in between.
+// inspect returns the current state of the job with the given sequence, or nil if the job is finished. m is the job's
+// message, or nil if it was not read.
+//
+// If the query waits for jobs to end, inspect also subscribes it to this job's end. It reads the state and subscribes
+// in one step on the leader's event loop, so the job cannot end unnoticed in between.
 //
 // inspect does not change the job. A job whose TTL has passed is shown as expired, and the queue ends it later.
 func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
@@ -153,9 +155,9 @@ func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
 	return found, nil
 }
 
-// heldBack returns the rule that keeps a waiting job from starting, or nil if there is none. If several apply, a pause
-// comes first because it lasts longest. The job's lock comes next, because it is more specific than a limit. If m is
-// nil, locks are not checked.
+// heldBack returns the reason why a waiting job cannot start, or nil if there is none. If several reasons apply, it
+// prefers a pause, because a pause lasts longest. Next it prefers the job's lock, because that is more specific than a
+// limit. It checks the lock only if the job's message m is not nil.
 func (s *search) heldBack(now time.Time, seq uint64, line string, m *queue.Message) *api.HeldBack {
 	held := s.q.HeldBackFor(now, seq, line)
 	if m == nil || held != nil && held.Because == queue.HeldByPause {

@@ -12,14 +12,15 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/history"
 )
 
-// waiter identifies a caller that waits for jobs to end, by its agent's inbox and its number at that agent.
+// waiter identifies a caller that is waiting for jobs to end. It consists of the inbox subject of the caller's agent,
+// and the number that this agent has given the caller.
 type waiter struct {
 	inbox  string
 	number uint64
 }
 
-// watch is a waiter's subscription to the ends of jobs. It is registered before its query reads anything, so no job can
-// end unnoticed between the query's result and the start of the watch.
+// watch is a caller's subscription to be notified when certain jobs end. It is registered before the caller's query
+// reads anything, so no job can end unnoticed between the query's result and the start of the subscription.
 type watch struct {
 	waiter
 	until time.Time
@@ -30,10 +31,11 @@ type watch struct {
 
 func (w *watch) matchesTenant(key string) bool { return w.key == nil || *w.key == key }
 
-// watchSet holds the watches for one job or one id. They are notified in no particular order.
+// watchSet holds the subscriptions that wait for the end of one job, or of the jobs with one id. They are notified in
+// no particular order.
 type watchSet map[*watch]bool
 
-// watches indexes the active watches by waiter, by job sequence and by job id.
+// watches holds the active subscriptions to the ends of jobs. It indexes them by caller, by job sequence and by job id.
 type watches struct {
 	all     map[waiter]*watch
 	bySeq   map[uint64]watchSet
@@ -45,8 +47,8 @@ func newWatches() watches {
 	return watches{all: map[waiter]*watch{}, bySeq: map[uint64]watchSet{}, byID: map[string]watchSet{}}
 }
 
-// begin registers the watch that the query q requests, or renews it if the same waiter already has one. It returns nil
-// if q requests no watch.
+// begin registers a query's subscription to the ends of its jobs, or renews the subscription if the same caller already
+// has one. It returns nil if the query does not ask to be notified.
 func (ws *watches) begin(q *Query, now time.Time) *watch {
 	if q.Watch == nil {
 		return nil
@@ -64,7 +66,8 @@ func (ws *watches) begin(q *Query, now time.Time) *watch {
 	return w
 }
 
-// follow adds the unfinished job seq to the watch w. It does nothing if w is nil or has been removed.
+// follow makes a subscription wait for the end of the unfinished job with the given sequence. It does nothing if the
+// subscription is nil or has been removed.
 func (ws *watches) follow(w *watch, seq uint64) {
 	if w != nil && ws.all[w.waiter] == w {
 		w.seqs[seq] = true
@@ -72,7 +75,8 @@ func (ws *watches) follow(w *watch, seq uint64) {
 	}
 }
 
-// followNewJob adds a job that has just entered the queue to all watches for its id and its tenant key.
+// followNewJob handles a job that has just entered the queue. Every subscription that matches the job's id and tenant
+// now also waits for this job's end.
 func (ws *watches) followNewJob(seq uint64, id, key string) {
 	for w := range ws.byID[id] {
 		if w.matchesTenant(key) {
@@ -81,8 +85,8 @@ func (ws *watches) followNewJob(seq uint64, id, key string) {
 	}
 }
 
-// removeIfDone removes the watch w if there is nothing to wait for. That is so if r is the complete result of the query
-// q, and all of its jobs have ended.
+// removeIfDone removes a subscription to the ends of jobs if there is nothing left to wait for. That is so if the given
+// result is the query's only page, and all jobs in it have ended.
 func (ws *watches) removeIfDone(w *watch, q *Query, r *Result) {
 	whole := q.After == Cursor{} && r.Next == nil
 	if w != nil && whole && !slices.ContainsFunc(r.Found, func(f Found) bool { return f.Open }) {
@@ -150,8 +154,9 @@ func (t *Tracker) notify(job *api.Job) {
 	}
 }
 
-// queueNotice queues a notice about job for the watch w. The queued notices are sent after the next journal commit. The
-// commit is posted to the loop, because the queue may be in the middle of a decision.
+// queueNotice queues a [Notice] that tells one subscriber of a job's end. The queued notices are sent after the next
+// journal commit. queueNotice requests that commit in a later step of the event loop, because the queue might be in the
+// middle of a decision now.
 func (t *Tracker) queueNotice(w *watch, job *api.Job) {
 	ws := &t.watches
 	ws.notices = append(ws.notices, &nats.Msg{Subject: w.inbox, Data: Encode(Notice{Waiter: w.number, Job: *job})})
