@@ -10,13 +10,14 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// accounts decides when rate limits, cost budgets and snoozes allow the next job to start, for the queue and for each
-// tenant.
+// accounts decides when the next job is allowed to start, given the rate limits, cost budgets and snoozes of the queue
+// and of each tenant.
 //
-// The amounts spent are kept in [journal.Ledger]. That state changes at once, but each account is written to the
-// journal only once per batch of decisions, however many jobs were charged to it. Every change recomputes the time of
-// the next allowed start, so the scheduler only has to compare that time with the clock. A caller that changes a
-// tenant's account must then call Queue.refreshTenant.
+// The queue and each tenant have an account in [journal.Ledger], which records the amounts spent. An account changes in
+// memory at once. It is written to the journal only once per batch of decisions, however many jobs were charged to it.
+//
+// Every change recomputes the time of the next allowed start, so the scheduler only has to compare that time with the
+// clock. A caller that changes a tenant's account must then call Queue.refreshTenant.
 type accounts struct {
 	state *journal.State
 	def   *config.Queue
@@ -66,9 +67,9 @@ func (s *accounts) reset(keyed bool) {
 
 func (s *accounts) get(key string) journal.Account { return s.state.Ledger.Tenants[key] }
 
-// dropExpired deletes a batch of expired tenant accounts, and reports whether none is left to check. An expired account
-// is equivalent to an empty one. The deletion needs no journal operation, because the next leader drops the same
-// accounts.
+// dropExpired deletes one batch of expired tenant accounts, and returns true if no more are left to check. Deleting
+// them loses nothing, because an expired account is equivalent to an empty one. The deletion is not written to the
+// journal, because the next leader drops the same accounts by itself.
 func (s *accounts) dropExpired() bool {
 	for range maxPerStep {
 		key, ok := s.expiries.Take(s.clock.now)
@@ -85,8 +86,8 @@ func (s *accounts) dropExpired() bool {
 	return false
 }
 
-// erasedUntil returns the time until which the account must be kept to remember that its tenant's data was erased, or
-// is being erased. It returns 0 if there was no erasure.
+// erasedUntil returns how long the account must be kept because of an erasure of its tenant's data. The account is the
+// record that the erasure has happened or is in progress. The result is a point in time, or 0 if there was no erasure.
 func (s *accounts) erasedUntil(a *journal.Account) journal.Instant {
 	if a.Erased == 0 {
 		return a.Erasing
@@ -98,7 +99,8 @@ func (s *accounts) erasedUntil(a *journal.Account) journal.Instant {
 	return max(until, a.Erasing)
 }
 
-// appendChanges appends an operation for each account that has changed since the last call.
+// appendChanges appends to ops one journal operation for each account that has changed since the last call, and returns
+// the extended slice.
 func (s *accounts) appendChanges(ops []journal.Op) []journal.Op {
 	ledger := &s.state.Ledger
 	if s.queueChanged {
@@ -120,8 +122,11 @@ func (s *accounts) appendChanges(ops []journal.Op) []journal.Op {
 	return ops
 }
 
-// save stores a as the account of key, marks it for the journal, and recomputes when t may next start a job. t is the
-// tenant under which key is scheduled; if tenants are not tracked separately, all keys have the same t.
+// save stores a tenant's updated account, and marks it to be written to the journal. It then recomputes when the tenant
+// can next start a job.
+//
+// The parameter t is the tenant's entry in the scheduler. If the queue does not track tenants separately, all keys use
+// the same entry.
 func (s *accounts) save(t *tenant, key string, a journal.Account) {
 	a.Expires = max(a.Full, a.Snoozed, budget(t.plan.CostRate).refilledAt(&a, a.Spent), a.Crashed.Add(crashRetention), s.erasedUntil(&a))
 	if _, known := s.state.Ledger.Tenants[key]; !known {
@@ -132,8 +137,9 @@ func (s *accounts) save(t *tenant, key string, a journal.Account) {
 	s.updateNextStart(t)
 }
 
-// updateNextStart recomputes from the tenant's account when it may next start a job, and whether it is quarantined. It
-// sets a timer for the next time at which either changes.
+// updateNextStart recomputes two fields of the tenant from its account: the earliest time at which it can start a job,
+// and whether it is quarantined for crashing workers. It sets a timer for the next moment at which the wait or the
+// quarantine ends.
 func (s *accounts) updateNextStart(t *tenant) {
 	if !s.keyed {
 		return
@@ -151,8 +157,9 @@ func (s *accounts) updateNextStart(t *tenant) {
 	}
 }
 
-// setTimer adds the tenant's pending timer to the heap of the highest level in which the tenant has jobs. It does
-// nothing if the timer is already in that level's heap or a higher one.
+// setTimer schedules the timer that ends a tenant's throttling or quarantine. Each priority level has its own heap of
+// timers, and this timer goes into the heap of the highest level in which the tenant has jobs. setTimer does nothing if
+// the timer is already in that heap or in that of a higher level.
 func (s *accounts) setTimer(t *tenant) {
 	if t.timerAt > s.clock.at && len(t.shares) > 0 && t.shares[0].level < t.timerLevel {
 		t.timerLevel = t.shares[0].level
@@ -167,7 +174,8 @@ func (s *accounts) isThrottled(t *tenant) bool { return t.nextStart > s.clock.at
 // snooze.
 func (s *accounts) isQueueThrottled() bool { return s.nextStart > s.clock.at }
 
-// updateQueueStart recomputes from the queue's account when the queue may next start a job.
+// updateQueueStart recomputes the earliest time at which the queue's own rate limit, cost budget and snooze allow a job
+// to start.
 func (s *accounts) updateQueueStart() {
 	a := &s.state.Ledger.Queue
 	s.nextStart = max(s.nextStartByRate(), budget(s.def.Limits.CostRate).nextStartAt(a), a.Snoozed)
@@ -203,7 +211,8 @@ func (s *accounts) applyPlan(t *tenant) {
 	s.updateNextStart(t)
 }
 
-// snoozeKey keeps all jobs of the tenant key from starting for delay. It never shortens an existing snooze.
+// snoozeKey snoozes one tenant, so that none of its jobs starts until the delay has passed. It never shortens an
+// existing snooze.
 func (s *accounts) snoozeKey(t *tenant, key string, delay time.Duration) {
 	a := s.get(key)
 	a.Snoozed = max(a.Snoozed, s.clock.at.Add(delay))
@@ -219,7 +228,8 @@ func (s *accounts) noteSnooze(key string) {
 	}
 }
 
-// snoozeQueue keeps all jobs of the queue from starting for delay. It never shortens an existing snooze.
+// snoozeQueue snoozes the whole queue, so that no job starts until the delay has passed. It never shortens an existing
+// snooze.
 func (s *accounts) snoozeQueue(delay time.Duration) {
 	s.setQueueSnooze(max(s.state.Ledger.Queue.Snoozed, s.clock.at.Add(delay)))
 }

@@ -10,8 +10,8 @@ import (
 
 // This file describes snoozes, rates and budgets for status.
 
-// snoozeHeld returns the status entry that says that the tenant key is snoozed, or nil if it is not. waiting is the
-// number of jobs to report.
+// snoozeHeld returns a status entry that describes the given tenant's snooze, or nil if the tenant is not snoozed. The
+// entry reports the given number of waiting jobs.
 func (s *accounts) snoozeHeld(key string, waiting int) *Held {
 	until := s.get(key).Snoozed
 	if until <= s.clock.at {
@@ -20,8 +20,8 @@ func (s *accounts) snoozeHeld(key string, waiting int) *Held {
 	return s.heldBySnooze(Held{Key: &key, Waiting: waiting}, "it is", until)
 }
 
-// heldBySnooze completes the status entry h for a snooze that ends at until. who begins the explanation, as in "the
-// queue is".
+// heldBySnooze returns a copy of the status entry h that explains that jobs are snoozed until the given time. The "who"
+// argument supplies the first words of the explanation, such as "the queue is".
 func (s *accounts) heldBySnooze(h Held, who string, until journal.Instant) *Held {
 	h.Because, h.Until = api.HeldBySnooze, until.Time()
 	return explain(h, who+" snoozed for another "+max(until.Sub(s.clock.at).Round(time.Second), time.Second).String())

@@ -8,9 +8,11 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Admit checks a message that the leader has read or was notified of. If the message must never start, the queue
-// finishes it. Otherwise the queue sets a timer for its expiry, if it has one. Admit may be called any number of times
-// for a message, and the queue repeats the check before each start.
+// Admit checks whether a message is still allowed to run. The leader calls it for messages that it has read or was
+// notified of. If the message must never start, the queue marks it as finished. Otherwise, if the message has an expiry
+// time, the queue sets a timer for that time.
+//
+// Calling Admit repeatedly for one message is safe. The queue also repeats the check before each start.
 func (q *Queue) Admit(now time.Time, m *Message) {
 	q.advance(now)
 	q.Saw(m.Mark())
@@ -26,9 +28,11 @@ func (q *Queue) Admit(now time.Time, m *Message) {
 	}
 }
 
-// admit reports whether m may still run, and finishes it if it must not. A message must not run if it has expired, was
-// replaced, or is a duplicate copy of a delayed job or of a source stream's message. Every start passes through admit,
-// so such a message cannot reach a worker.
+// admit reports whether the message is still allowed to run. If it is not, admit marks it as finished. A message must
+// not run if it has expired, was replaced, or is a duplicate. A duplicate is a second copy of a delayed job, or of a
+// message from a source stream.
+//
+// The queue calls admit before every start, so such a message cannot reach a worker.
 func (q *Queue) admit(m *Message) bool {
 	if m.Delayed == "" && m.ID == "" && m.Expires.IsZero() && m.Source.Seq == 0 {
 		return true
@@ -52,9 +56,9 @@ func (q *Queue) admit(m *Message) bool {
 	return !q.state.Finished.Has(m.Seq)
 }
 
-// WouldEnd returns the reason for which [Queue.Admit] would finish the waiting message m: [journal.Superfluous] if it
-// is a duplicate or a placeholder, or [journal.Expired]. Otherwise it returns "". It changes nothing, so lookups can
-// use it.
+// WouldEnd predicts whether [Queue.Admit] would discard a waiting message, and returns the reason. The result is
+// [journal.Superfluous] for a duplicate or a placeholder, [journal.Expired] for an expired message, and otherwise "".
+// WouldEnd changes nothing, so job lookups can use it.
 func (q *Queue) WouldEnd(now time.Time, m *Message) string {
 	fresh := q.Waits(m.Seq)
 	back, returned := q.state.Back[m.Seq]
@@ -69,8 +73,9 @@ func (q *Queue) WouldEnd(now time.Time, m *Message) string {
 	return ""
 }
 
-// sourceVerdict determines whether m repeats a message that JetStream has already copied from a source stream. Only
-// fresh messages are checked: a job that has started once is never dropped as a repeat.
+// sourceVerdict determines whether the message is a duplicate, which arises when JetStream copies the same message from
+// a source stream twice. Only messages that are still in the backlog are checked, so a job that has started once is
+// never dropped as a duplicate.
 func (q *Queue) sourceVerdict(m *Message) sources.Verdict {
 	if m.Source.Seq == 0 || !q.Waits(m.Seq) {
 		return sources.New
@@ -80,8 +85,9 @@ func (q *Queue) sourceVerdict(m *Message) sources.Verdict {
 
 func (q *Queue) hasExpired(at time.Time) bool { return !at.IsZero() && !at.After(q.now) }
 
-// watchExpiry sets a timer that ends a job in the backlog when its TTL expires, even if its turn is far off. The timer
-// keeps the headers but not the payload. The job table handles the expiry of jobs that have left the backlog.
+// watchExpiry sets a timer that ends a job in the backlog as soon as its TTL expires, even if the job is far from the
+// front. The timer keeps the message's headers, but not its payload. Jobs that have left the backlog need no such
+// timer, because the job table handles their expiry.
 func (q *Queue) watchExpiry(m *Message) {
 	if m.Expires.IsZero() || !q.Waits(m.Seq) {
 		return

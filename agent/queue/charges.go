@@ -27,8 +27,9 @@ func (s *accounts) chargeStart(t *tenant, seq uint64, cost int64) {
 	s.chargeTenant(t, t.bucket, cost)
 }
 
-// chargeQueue charges cost to the queue's budget; a negative cost is a refund. One tenant's job must not stop all other
-// tenants for long, so any debt beyond one period's budget is written off. chargeQueue returns the amount written off.
+// chargeQueue charges a cost to the queue's cost budget. A negative cost is a refund. If the queue's debt then exceeds
+// one period's budget, the excess is written off, so that one tenant's costly job cannot stop all other tenants for
+// long. chargeQueue returns the amount written off.
 func (s *accounts) chargeQueue(cost int64) (forgiven int64) {
 	if b := budget(s.def.Limits.CostRate); b.Cost > 0 || s.bucket.tokenInterval > 0 {
 		b.spend(&s.state.Ledger.Queue, s.clock.at, cost)
@@ -39,8 +40,8 @@ func (s *accounts) chargeQueue(cost int64) (forgiven int64) {
 	return forgiven
 }
 
-// chargeTenant charges cost to the tenant's budget, and takes a token from its rate limit, bucket. Pass the zero
-// tokenBucket to charge only the cost.
+// chargeTenant charges a cost to the tenant's cost budget, and takes one token from the given bucket, which is the
+// tenant's rate limit. Pass the zero tokenBucket to charge only the cost.
 func (s *accounts) chargeTenant(t *tenant, bucket tokenBucket, cost int64) {
 	if b := budget(t.plan.CostRate); b.Cost > 0 || bucket.tokenInterval > 0 {
 		a := s.get(t.key)
@@ -50,8 +51,9 @@ func (s *accounts) chargeTenant(t *tenant, bucket tokenBucket, cost int64) {
 	}
 }
 
-// refundStart gives a tenant back the rate token of a job that was handed out at started but reached no app. At ten
-// jobs an hour, that start would otherwise cost the tenant six minutes. It reports whether the account has changed.
+// refundStart gives a tenant back the rate-limit token that it spent on a job that never reached an app. The "started"
+// argument is the time at which the job was handed out. Without the refund, a tenant that is limited to ten jobs an
+// hour would lose six minutes. refundStart reports whether the account has changed.
 func (s *accounts) refundStart(t *tenant, started journal.Instant) bool {
 	a := s.get(t.key)
 	if !t.bucket.refund(&a, max(s.clock.at.Sub(started), 0)) {
@@ -61,8 +63,8 @@ func (s *accounts) refundStart(t *tenant, started journal.Instant) bool {
 	return true
 }
 
-// refundQueueStart takes a start back out of the queue's rate limit, for a job that was handed out at started but
-// reached no app.
+// refundQueueStart stops counting a job against the queue's rate limit, because the job never reached an app. The
+// argument is the time at which the job was handed out.
 func (s *accounts) refundQueueStart(started journal.Instant) {
 	if s.bucket.tokenInterval == 0 {
 		return
@@ -95,9 +97,12 @@ func (s *accounts) correctQueueCharge(seq uint64, declared, actual int64) {
 	s.chargeQueue(max(actual-declared, 0) + min(actual-charged, 0)) // a debt that was written off is not refunded
 }
 
-// correctCharge adjusts the accounts to the actual cost of a delivery that is ending, and returns that cost. Call it
-// while the job still has its slot. A delivery that reached no app is refunded. If erased is true, the job's tenant was
-// erased and its key may belong to a new tenant by now, so only the accounts of the whole queue change.
+// correctCharge replaces a job's declared cost with its actual cost in the accounts, when a delivery of the job ends.
+// It returns the actual cost. A delivery that reached no app is refunded. Call correctCharge before the job's slot is
+// freed.
+//
+// Set erased if the data of the job's tenant was erased. Only the queue-wide accounts change then, because the tenant's
+// key might belong to a new tenant by now.
 func (q *Queue) correctCharge(j *jobs.Job, declared int64, how *Settlement, erased bool) (actual int64) {
 	t := shareOfJob(j).tenant
 	actual = declared

@@ -14,12 +14,12 @@ import (
 // cost. Searching that far takes the server 100 to 300 ms, during which the stream serves no reads or publishes.
 const maxPurgeDistance = 300_000
 
-// cleaner chooses the finished messages that may be removed from the stream. It only reads the journal's state, the job
-// table and the backlog; the queue writes each choice into the journal.
+// cleaner chooses the finished messages that can be removed from the stream. It reads the journal's state, the job
+// table and the backlog, and changes none of them. The queue writes each choice into the journal.
 //
-// Removing an unfinished job would lose it, so the cleaner chooses a range only if the range provably has none. The job
-// table knows all jobs that have started. For jobs that have never started, the backlog's reads must agree with an
-// independent count from the stream's leader.
+// Removing an unfinished job would lose it, so the cleaner chooses a range only if the range provably has no unfinished
+// job. For jobs that have started, the job table is the proof. For jobs that have never started, the messages that the
+// backlog has read must agree with an independent count from the NATS server that leads the stream.
 type cleaner struct {
 	def      *config.Queue
 	state    *journal.State
@@ -44,8 +44,9 @@ func (c *cleaner) stored() int {
 	return c.state.Remains.Len() + len(c.state.Out) + len(c.state.Back) + c.backlog.Waiting()
 }
 
-// choose returns the next removal of finished messages, and whether another removal may follow at once. [Queue.Clean]
-// describes the parameters. The backlog must have a complete listing of the stream.
+// choose returns an operation that removes the next batch of finished messages, and reports whether another batch might
+// follow at once. [Queue.Clean] describes the parameters. The backlog must have loaded complete message counts from the
+// stream.
 func (c *cleaner) choose(now time.Time, all bool, garbage Litter, batch int) (op journal.Op, more bool) {
 	finished := c.state.Remains.Len()
 	if finished == 0 {
@@ -71,9 +72,10 @@ func (c *cleaner) choose(now time.Time, all bool, garbage Litter, batch int) (op
 	return op, more || erased.Kind == journal.Clean
 }
 
-// chooseRegular returns the next removal that is not for an erased tenant. It prefers one purge of everything below the
-// oldest message that has to stay. If that would remove nothing, it chooses among the finished messages that lie
-// between unfinished ones. With garbage.NoPurges, it chooses only single deletes.
+// chooseRegular returns the next operation of ordinary cleaning, as opposed to the removals for erased tenants. It
+// prefers a single purge of all messages before the oldest one that has to stay. If that purge would remove nothing, it
+// chooses among the finished messages that lie between unfinished ones. If garbage.NoPurges is set, it chooses only
+// deletes of individual messages.
 func (c *cleaner) chooseRegular(kept keepRule, all bool, garbage Litter, batch int) (op journal.Op, more bool) {
 	if garbage.NoPurges {
 		if singles := c.survey(kept, batch).singles; len(singles) > 0 {
@@ -102,15 +104,17 @@ func (c *cleaner) chooseRegular(kept keepRule, all bool, garbage Litter, batch i
 	return op, more
 }
 
-// waitingBound returns a lower bound for the sequences of the jobs in class that were never handed out. The bound is at
-// most one past the newest message that the journal names. A higher bound would be unsafe: if the server lost later
-// messages and reused their sequences, no leader would notice.
+// waitingBound returns a sequence before which the class (a priority level's subject filter, such as "p0.>") has no job
+// that still waits in the backlog.
+//
+// The result is at most one past the newest message that the journal has recorded. A higher result would be unsafe,
+// because the server could lose later messages and reuse their sequences without any leader noticing.
 func (c *cleaner) waitingBound(class *backlog.Class) uint64 {
 	return min(c.backlog.Begin(class), c.state.Seen.Seq+1)
 }
 
-// unfinishedBound returns a lower bound for the sequences of all unfinished jobs in class, whether they have started or
-// not.
+// unfinishedBound returns a sequence before which the class (a priority level's subject filter, such as "p0.>") has no
+// unfinished job, whether started or not.
 func (c *cleaner) unfinishedBound(class *backlog.Class) uint64 {
 	if seq := c.jobs.Oldest(class.Level); seq != 0 {
 		return min(seq, c.waitingBound(class))

@@ -6,7 +6,8 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// clock is the leader's time. The queue advances it, and its parts read it.
+// clock holds the current time as the queue's leader sees it. Only the Queue advances the clock; its components read
+// it.
 type clock struct {
 	now        time.Time       // the latest time that a caller has passed in
 	began      time.Time       // when this leader created the queue
@@ -18,8 +19,8 @@ func newClock(now time.Time) clock {
 	return clock{now: now, began: now, at: origin, origin: origin}
 }
 
-// instant converts t to the leader's clock, which starts at the wall time when the leader began and is monotonic from
-// then on. The zero time becomes 0.
+// instant converts t to an instant on the leader's monotonic clock. That clock is set to the wall time when the leader
+// begins, and ignores later jumps of the wall time. The zero time becomes 0.
 func (c *clock) instant(t time.Time) journal.Instant {
 	if t.IsZero() {
 		return 0

@@ -31,8 +31,8 @@ func (q *Queue) Control(set api.QueueControls) {
 // tenants separately.
 func (q *Queue) isKeyPaused(key string) bool { return q.pauses[key] && q.def.KeysApart() }
 
-// refreshKey tells the scheduler again whether the tenant key may start jobs. It does nothing if the tenant has no
-// jobs, or tenants are not tracked separately.
+// refreshKey re-evaluates whether the given tenant is allowed to start jobs, and updates the scheduler. It does nothing
+// if the tenant has no jobs, or if the queue does not track tenants separately.
 func (q *Queue) refreshKey(key string) {
 	if t := q.tenants[key]; t != nil && q.keyed {
 		q.refreshTenant(t)

@@ -52,11 +52,11 @@ func AttemptLimit(maxAttempts, excused int) int {
 	return maxAttempts + excused
 }
 
-// recordOutcome updates the crash counters of the job r and of its tenant after a delivery has ended. It reports
-// whether the attempt is excused, that is, exempt from max_attempts.
+// recordOutcome updates the crash counters of a job and of its tenant after a delivery has ended. It reports whether
+// the attempt is excused, which means that it does not count towards max_attempts.
 //
-// A crash loses all jobs of a worker, so it is proof only against a job that ran by itself. A job is excused at most
-// maxExcuses times, so it still reaches max_attempts in the end.
+// A worker crash interrupts all jobs of that worker, so a job is blamed for the crash only if it was running alone. A
+// job is excused at most maxExcuses times, so it still reaches max_attempts in the end.
 func (q *Queue) recordOutcome(s *share, r *journal.Running, how *Settlement) bool {
 	past, isolated := &r.Past, r.Past.Isolation == journal.Alone
 	excused, settled := how.Stop == AgentStop || how.Stop == WorkerStop && q.retry.excusesLosses(), how.Result != Unused && how.Result != Lost
@@ -83,8 +83,8 @@ func (q *Queue) recordOutcome(s *share, r *journal.Running, how *Settlement) boo
 	return true
 }
 
-// recordSoloCrash counts a worker crash during which r was the only running job, so that no other job can have caused
-// it. After provenCrashes such crashes, the job's earlier losses are no longer excused.
+// recordSoloCrash blames a job for a worker crash, because it was the only job running on that worker. Once the job has
+// caused provenCrashes such crashes, its earlier lost deliveries count towards max_attempts too.
 func (q *Queue) recordSoloCrash(s *share, r *journal.Running) {
 	past, isolated := &r.Past, r.Past.Isolation == journal.Alone
 	wasCulprit := isCulprit(past)
@@ -98,8 +98,8 @@ func (q *Queue) recordSoloCrash(s *share, r *journal.Running) {
 	q.raiseCrashScore(s, q.keyOf(s, r.Line), !wasCulprit && (isCulprit(past) || isolated && q.retry.finalReason(r.Attempt, *past) != ""))
 }
 
-// isCulprit reports whether a job has crashed a worker while running alone, and has lost enough deliveries to count
-// against its tenant.
+// isCulprit reports whether a job's crashes should count against its tenant. They do once the job has crashed a worker
+// while running alone, and at least culpritLosses of its deliveries were lost in crashes.
 func isCulprit(past *journal.Past) bool { return past.Crashes > 0 && past.Losses >= culpritLosses }
 
 func saturatingIncrement(n *uint8) { *n = min(*n, math.MaxUint8-1) + 1 }

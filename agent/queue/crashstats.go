@@ -1,8 +1,8 @@
 package queue
 
-// crashStats counts how many recent deliveries of a tenant, or of the whole queue, were lost in worker crashes and how
-// many were settled. The counts are not journalled. That is safe, because they only influence which jobs run in
-// isolation, and never make a job fail.
+// crashStats counts the recent deliveries of a tenant, or of the whole queue, by outcome: lost in a worker crash, or
+// ended without a crash ("settled"). The counts are not written to the journal. Losing them is safe, because they only
+// influence which jobs run in isolation, and never make a job fail.
 type crashStats struct{ lost, settled int }
 
 const (
@@ -14,8 +14,8 @@ const (
 	outlierFactor = 2
 )
 
-// record counts one delivery as lost or settled. It halves both counts when their sum reaches window, so that old
-// deliveries fade.
+// record counts one delivery, either as lost in a crash or as ended without one. When the sum of the two counts reaches
+// the window size, it halves both, so that old deliveries weigh less.
 func (o *crashStats) record(lost bool, window int) {
 	if lost {
 		o.lost++
@@ -27,8 +27,8 @@ func (o *crashStats) record(lost bool, window int) {
 	}
 }
 
-// isOutlier reports whether a tenant with these statistics loses most of its deliveries to crashes, and loses far more
-// of them than the whole queue, whose statistics are all.
+// isOutlier reports whether a tenant loses most of its deliveries to crashes, and does so at a far higher rate than the
+// queue as a whole. The receiver holds the tenant's statistics, and the argument holds the queue's.
 func (o crashStats) isOutlier(all crashStats) bool {
 	return o.lost > o.settled && o.lost*all.settled > outlierFactor*all.lost*o.settled
 }

@@ -26,9 +26,11 @@ func (q *Queue) Delayed(now time.Time) *delayed.Table {
 	return q.delayed
 }
 
-// Publish registers a delayed job that was just stored. Unless the job is a replacement, it tries to claim its id;
-// claim is the result. If the id was not already taken, the plan that the job names applies to its tenant from now on.
-// after is the sequence of the newest message that the leader has heard of.
+// Publish registers a delayed job that was just stored. Unless the job was published with the replace option, Publish
+// tries to claim the job's id, and returns the outcome. If no other job has taken the id, the plan that the job names
+// applies to its tenant from now on.
+//
+// The "after" argument is the sequence of the newest message that the leader has heard of.
 func (q *Queue) Publish(now time.Time, job *DelayedJob, after uint64) (claim ids.Claim) {
 	q.advance(now)
 	if job.Replaces == nil {
@@ -40,15 +42,17 @@ func (q *Queue) Publish(now time.Time, job *DelayedJob, after uint64) (claim ids
 	return claim
 }
 
-// JudgeDelayed compares a delayed job with the newest version of its id, and records a replacement if one supersedes
-// the other.
+// JudgeDelayed applies the replace option to a delayed job. It compares the job with the newest known job that has the
+// same id. If either job supersedes the other, it records that replacement.
 func (q *Queue) JudgeDelayed(now time.Time, job *DelayedJob) {
 	q.IDs(now).Judge(&ids.Job{Job: job.Job, Version: job.Replaces})
 }
 
-// Enter reports whether a delayed job that is due should be copied into the queue. It ends the job instead if it has
-// expired or was replaced. Enter also applies the job's version and plan again, because the publisher may have failed
-// to notify the leader.
+// Enter decides whether a delayed job that has become due should be copied into the queue. If the job has expired or
+// was replaced, Enter ends it and returns false.
+//
+// The job's publisher might have failed to notify the leader. So Enter also repeats what that notification does: it
+// lets the job replace older jobs with its id, and gives the tenant the plan that the job names.
 func (q *Queue) Enter(now time.Time, job *DelayedJob) bool {
 	q.JudgeDelayed(now, job)
 	if q.hasExpired(job.Expires) {

@@ -6,8 +6,8 @@
 //
 //   - A key is a tenant's name, and a level is a priority. Level 0 is the highest.
 //   - A share holds the jobs of one tenant in one level. Shares take turns.
-//   - A line ([backlog.Line]) lists the waiting jobs of one subject, in order. Fields named Line hold a subject without
-//     the queue's prefix.
+//   - A line ([backlog.Subject]) lists the waiting jobs of one subject, in order. Fields named Line hold a subject
+//     without the queue's prefix.
 //   - A class is a subject filter, such as "p0.>", that covers all subjects that name a level in the same way.
 //   - A take is an agent's request for jobs, and a delivery is one job that was handed out in answer to a take.
 //   - An incarnation is one run of an agent's process. Fields and parameters named Boot hold its id.

@@ -21,9 +21,11 @@ func (q *Queue) GivenUpOf(key string) (seqs []uint64) {
 	return seqs
 }
 
-// Erase forgets a tenant's account, its usage figures and the plan that its messages named. The caller must already
-// have cancelled the tenant's jobs up to the sequence upTo. From now on, [Queue.Erased] is true for the tenant's jobs
-// that have ended so far, their ids are free, and [Queue.Clean] removes their messages as soon as that is safe.
+// Erase forgets what the queue knows about a tenant: its account, its usage figures, and the plan that its messages
+// named. The caller must already have cancelled the tenant's jobs up to the sequence upTo.
+//
+// The erasure covers the tenant's jobs that have ended so far. [Queue.Erased] returns true for them, their ids can be
+// used again, and [Queue.Clean] removes their messages as soon as that is safe.
 func (q *Queue) Erase(now time.Time, key string, upTo uint64) {
 	q.advance(now)
 	q.saveAccount(key, journal.Account{Erased: q.wall(), ErasedTo: upTo, Overwrite: q.accounts.get(key).Overwrite})
@@ -34,7 +36,8 @@ func (q *Queue) Erase(now time.Time, key string, upTo uint64) {
 	q.cleaner.resumeErasure(key, q.wall(), q.wall())
 }
 
-// Erased reports whether the tenant key was erased at or after ended, the time at which one of its jobs ended.
+// Erased reports whether an ended job is covered by an erasure of its tenant's data. That is the case if the tenant was
+// erased at or after the given time, at which the job ended.
 func (q *Queue) Erased(key string, ended time.Time) bool {
 	at := q.accounts.get(key).Erased
 	return at != 0 && journal.InstantOf(ended) <= at
@@ -48,9 +51,9 @@ func (q *Queue) TakeScrub() bool {
 	return scrub
 }
 
-// BeginErasure announces that a tenant's jobs are about to be cancelled for [Queue.Erase]. If the tenant has at most
-// 10,000 stored messages, they will be overwritten on the server's disk, and regular cleaning leaves them alone from
-// now on.
+// BeginErasure prepares the erasure of a tenant's data. Call it before cancelling the tenant's jobs and calling
+// [Queue.Erase]. If the tenant has at most 10,000 stored messages, the erasure will overwrite them on the server's
+// disk, so ordinary cleaning skips them from now on.
 func (q *Queue) BeginErasure(now time.Time, key string) {
 	p := q.Profile(now, key)
 	stored := p.Waiting + p.InFlight + p.Later + q.cleaner.countFinished(func(tenant string) bool { return tenant == key })
@@ -63,8 +66,8 @@ func (q *Queue) BeginErasure(now time.Time, key string) {
 	q.saveAccount(key, a)
 }
 
-// Overwrites reports whether the messages of the erased tenant key will be overwritten on the server's disk. pending
-// estimates how many messages of all erased tenants have yet to be overwritten.
+// Overwrites reports whether the given erased tenant's messages will be overwritten on the server's disk. The second
+// result estimates how many messages have yet to be overwritten, summed over all erased tenants.
 func (q *Queue) Overwrites(key string) (overwrites bool, pending int) {
 	return q.accounts.get(key).Overwrite, q.cleaner.countFinished(func(tenant string) bool { return q.accounts.get(tenant).Overwrite })
 }

@@ -25,21 +25,22 @@ type erasures struct {
 	overwrote  bool            // the last removal overwrote messages, so regular cleaning goes next
 }
 
-// erasedRun stands for the finished messages of the erased tenant key, up to and including the sequence upTo.
+// erasedRun identifies messages to remove for an erased tenant: all of the tenant's finished messages up to and
+// including the sequence upTo.
 type erasedRun struct {
 	key  string
 	upTo uint64
 }
 
-// deferredErasure is an erased tenant whose remaining messages are removed one dedup_window after at, the time of the
-// erasure.
+// deferredErasure names an erased tenant whose remaining messages cannot be removed yet, and records when the tenant
+// was erased. The messages are removed one dedup_window after that time.
 type deferredErasure struct {
 	key string
 	at  journal.Instant
 }
 
-// resumeErasures schedules the removals for all tenants that were erased under previous leaders, which may not have
-// finished them.
+// resumeErasures schedules the removal of messages for all tenants that were erased under previous leaders, because
+// those leaders might not have completed the removal.
 func (c *cleaner) resumeErasures(now journal.Instant) {
 	for _, key := range slices.Sorted(maps.Keys(c.state.Ledger.Tenants)) {
 		a := c.accounts.get(key)
@@ -50,18 +51,23 @@ func (c *cleaner) resumeErasures(now journal.Instant) {
 	}
 }
 
-// resumeErasure schedules the removal of an erased tenant's finished messages, and a trim of the journal. It does
-// nothing if the time of the erasure, erased, is more than dedup_window plus erasureRetention ago.
+// resumeErasure schedules the removal of an erased tenant's finished messages, and of the old journal records that
+// might mention the tenant. The "erased" argument is the time of the erasure. Nothing is scheduled if the erasure is
+// older than dedup_window plus erasureRetention.
 func (c *cleaner) resumeErasure(key string, erased, now journal.Instant) {
 	if now.Sub(erased) < c.def.DedupWindow+erasureRetention {
 		c.erasures.unclassified, c.erasures.scrub = append(c.erasures.unclassified, key), true
 	}
 }
 
-// chooseErased returns the next removal of an erased tenant's messages, or the zero Op if there is none. Messages that
-// must be overwritten are deleted one by one, unless needsSpace says that the stream needs their space now. For other
-// messages, it first purges each large subject as far as is safe, if mayPurge is true. It then deletes the rest one by
-// one, at most maxSingles at a time.
+// chooseErased returns an operation that removes the next batch of an erased tenant's messages, or the zero Op if none
+// can be removed.
+//
+// Messages that must be overwritten on disk are deleted individually. If needsSpace is true, the stream needs their
+// space now, so they are treated like the other messages instead.
+//
+// For the other messages, chooseErased first purges each large subject as far as is safe, provided that mayPurge is
+// true. It then deletes the rest individually, at most maxSingles at a time.
 func (c *cleaner) chooseErased(needsSpace, mayPurge bool, maxSingles int) journal.Op {
 	for e := &c.erasures; len(e.removable) > 0; e.removable = e.removable[1:] {
 		key := e.removable[0].key
@@ -98,13 +104,13 @@ func (c *cleaner) chooseErased(needsSpace, mayPurge bool, maxSingles int) journa
 }
 
 // classifyErased determines which finished messages of erased tenants can be removed now, and which must wait. It
-// handles all tenants in one scan: a new leader starts with a day's erasures or more, and one scan per tenant would
-// block it for seconds.
+// handles all tenants in one scan, because a new leader inherits at least a day's erasures, and one scan per tenant
+// would block it for seconds.
 //
-// Once a tenant has a message that is kept for deduplication, that message and the tenant's later ones stay until a
-// dedup_window after the erasure. JetStream still suppresses the message's id during that time, so a new job with that
-// id is stored under a different one. After a restart, however, JetStream knows only the ids of the messages that it
-// still stores.
+// A message must wait if it is still needed for deduplication. That message and the tenant's later ones stay until one
+// dedup_window after the erasure. During that time JetStream still treats the message's id as a duplicate, so a new job
+// with that id is stored under a different id. The message has to stay for this, because after a restart JetStream
+// knows only the ids of the messages that it still stores.
 func (c *cleaner) classifyErased(now time.Time, kept keepRule) {
 	e := &c.erasures
 	over := func(erased journal.Instant) bool { return journal.InstantOf(now).Sub(erased) >= c.def.DedupWindow }
@@ -145,8 +151,8 @@ type erasedTenant struct {
 	deferred bool
 }
 
-// erasedSubjects maps each subject on which one of the erased tenants in keys has finished messages to that tenant.
-// last is the highest sequence that their erasures cover.
+// erasedSubjects finds the subjects on which the given erased tenants still have finished messages. It returns a map
+// from each such subject to its tenant, and the highest sequence that the erasures of those tenants cover.
 func (c *cleaner) erasedSubjects(keys []string) (bySubject map[string]*erasedTenant, last uint64) {
 	tenants := make(map[string]*erasedTenant, len(keys))
 	for _, key := range keys {

@@ -66,8 +66,9 @@ type eviction struct {
 	freedBytes int // the total size of victims
 }
 
-// evictAt adds the waiting jobs of one level to e.victims, the oldest first, until the new message fits. It merges
-// fresh jobs, jobs blocked on a lock, and returned jobs. It returns AllInHand if the level runs out of jobs first.
+// evictAt chooses waiting jobs of one priority level to evict, and adds them to e.victims until the new message fits.
+// It chooses the oldest jobs first, whether they are in the backlog, blocked on a lock, or waiting for another attempt.
+// It returns the verdict AllInHand if the level has no more waiting jobs and the message still does not fit.
 func (q *Queue) evictAt(level int, e *eviction) Verdict {
 	var only *backlog.Subject
 	returned := q.jobs.Returned(level)
@@ -111,8 +112,8 @@ func (q *Queue) evictAt(level int, e *eviction) Verdict {
 	return Victims
 }
 
-// oldestReturned returns the sorted sequences of jobs on l's subject that wait for another attempt. The result includes
-// the n oldest such jobs, or all of them if there are fewer.
+// oldestReturned returns the sequences of the oldest jobs on the given subject that wait for another attempt, in
+// ascending order. The result includes at least the n oldest such jobs, or all of them if there are fewer.
 func (q *Queue) oldestReturned(l *backlog.Subject, n int) (seqs []uint64) {
 	for _, state := range []jobs.State{jobs.Ready, jobs.BackingOff} {
 		end := len(seqs) + n
@@ -129,9 +130,12 @@ func (q *Queue) oldestReturned(l *backlog.Subject, n int) (seqs []uint64) {
 	return seqs
 }
 
-// returnedVictim returns the message of a returned job that is to be evicted. If the message is not in memory and the
-// eviction needs no bytes, the result has only the sequence and the subject. If the size matters, returnedVictim
-// requests a read and returns readPending.
+// returnedVictim returns the message of a requeued job that was chosen for eviction. If the message is not in memory,
+// the result depends on the limit that the queue has reached:
+//
+//   - If the eviction has to free a number of bytes, the message's size matters. returnedVictim requests a read, and
+//     returns the placeholder readPending.
+//   - Otherwise it returns a message that has only the sequence and the subject.
 func (q *Queue) returnedVictim(seq uint64, n Newcomer) *Message {
 	if n.Bytes == 0 && q.rereads.get(seq) == nil {
 		return &Message{Seq: seq, Line: q.state.Back[seq].Line}
@@ -139,7 +143,7 @@ func (q *Queue) returnedVictim(seq uint64, n Newcomer) *Message {
 	return q.rereads.victim(seq)
 }
 
-// giveUpReturned marks a job that waits for another attempt as permanently failed, for the reason why. The job keeps
+// giveUpReturned marks a job that waits for another attempt as permanently failed, with the given reason. The job keeps
 // its attempt count and its last error.
 func (q *Queue) giveUpReturned(seq uint64, why string) {
 	b := q.state.Back[seq]
@@ -148,8 +152,9 @@ func (q *Queue) giveUpReturned(seq uint64, why string) {
 	q.refresh(s)
 }
 
-// DeadLetter marks a waiting job as permanently failed, so that it becomes a dead letter with the reason why. For
-// example, a queue may keep dead letters of evicted jobs. DeadLetter does nothing if the job is not waiting.
+// DeadLetter marks a waiting job as permanently failed, so that it becomes a dead letter with the given reason. It is
+// used, for example, when a queue keeps evicted jobs as dead letters. DeadLetter does nothing if the job is not
+// waiting.
 func (q *Queue) DeadLetter(m *Message, why string) {
 	if b, back := q.state.Back[m.Seq]; back && b.Final == "" {
 		q.giveUpReturned(m.Seq, why)

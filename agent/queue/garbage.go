@@ -20,8 +20,9 @@ const (
 	maxSurveyedSubjects = maxSurveyed / minPurgeCount
 )
 
-// purgeRange describes finished messages that one purge can remove, because they precede all messages that must stay.
-// It covers either one subject, or a class: the filter for all subjects of a level.
+// purgeRange describes a run of finished messages that a single purge can remove, because no message that must stay
+// comes before them. Its filter is either one subject, or a class: a wildcard such as "p0.>" that matches all subjects
+// of a priority level.
 type purgeRange struct {
 	filter      string
 	below       uint64 // no message below this sequence has to stay
@@ -33,8 +34,8 @@ type purgeRange struct {
 	class      *purgeRange // for a subject: the range of its class
 }
 
-// add extends the range with the finished message seq, or ends the range there if that message stays. Call it in
-// ascending order of seq.
+// add extends the range to include the finished message seq. If that message has to stay in the stream, add ends the
+// range before it instead. Add the messages in ascending order of sequence.
 func (w *purgeRange) add(seq uint64, stays bool) {
 	switch {
 	case seq >= w.below:
@@ -60,8 +61,9 @@ type survey struct {
 	scattered         int           // how many finished messages follow a waiting job of their class
 }
 
-// survey scans up to maxSurveyed finished messages, the oldest first. It returns the ranges that can be purged, and up
-// to batch messages that can be deleted singly.
+// survey looks for finished messages to remove. It scans at most maxSurveyed of them, the oldest first. It returns the
+// ranges that can be purged, and messages that can be deleted individually. The batch argument limits the number of
+// individual messages.
 func (c *cleaner) survey(kept keepRule, batch int) (v survey) {
 	classes, subjects, seen := map[string]*purgeRange{}, map[string]*purgeRange{}, 0
 	classFor := func(subject string) *purgeRange {
@@ -124,14 +126,16 @@ func (c *cleaner) finishedBelow(w *purgeRange) uint64 {
 	return min(below, w.class.oldestJobs.rest, cmp.Or(w.class.oldestJobs.bySubject[subject], below))
 }
 
-// oldestJobs holds the sequences of a share's oldest unfinished jobs in the job table. A purge must stop before them.
+// oldestJobs holds the sequences of the oldest unfinished jobs that have left the backlog, for one share (one tenant's
+// jobs at one priority level). A purge must stop before these sequences.
 type oldestJobs struct {
 	bySubject map[string]uint64 // the oldest job on each subject, among the jobs that were examined
 	rest      uint64            // the oldest job that was not examined, on any subject
 }
 
-// findOldestJobs returns the sequence of the share's oldest unfinished job on each subject. It examines at most limit
-// jobs in each state, and reports the oldest unexamined job as a bound for all subjects.
+// findOldestJobs finds the oldest unfinished job on each subject of a share (one tenant's jobs at one priority level),
+// so that a purge can stop before that job. The limit argument caps how many jobs it examines in each job state. If
+// some jobs remain unexamined, the oldest of them is returned as a bound that applies to all subjects.
 func (c *cleaner) findOldestJobs(s *share, limit int) *oldestJobs {
 	h := &oldestJobs{bySubject: map[string]uint64{}, rest: math.MaxUint64}
 	for state := range jobs.Fresh {
@@ -155,9 +159,12 @@ func isPurgeable(subject string) bool {
 	return subject != "" && !strings.ContainsAny(subject, "*>?") && utf8.ValidString(subject)
 }
 
-// chooseGarbage returns the next removal of finished messages that lie among unfinished ones. It uses the cheapest
-// method that applies: purging a level's filter, then purging subjects, then deleting single messages. A purge reaches
-// only as far as the stream's leader has confirmed the backlog's reads, so it cannot remove a job that a read missed.
+// chooseGarbage returns an operation that removes finished messages that lie among unfinished ones. It uses the
+// cheapest method that applies: a purge of a whole priority level, then purges of single subjects, then deletes of
+// individual messages.
+//
+// A read of the backlog can miss a job. So a purge covers only sequences for which the NATS server that leads the
+// stream has confirmed what the reads found.
 func (c *cleaner) chooseGarbage(kept keepRule, all bool, garbage Litter, batch int) (op journal.Op, more bool) {
 	if len(c.purges) > 0 { // an earlier choice is still safe: a finished message stays finished
 		op, c.purges = c.purges[0], c.purges[1:]

@@ -57,7 +57,8 @@ func (q *Queue) waitingFrom(level int) (n int) {
 }
 
 // HeldBack returns the limits that currently keep jobs from starting. The queue-wide limit comes first. The limits of
-// individual tenants follow, ordered by their number of waiting jobs; tenants is the maximum number of those entries.
+// individual tenants follow, ordered by each tenant's number of waiting jobs. The tenants argument caps the number of
+// per-tenant entries.
 func (q *Queue) HeldBack(now time.Time, tenants int) (list []Held) {
 	q.advance(now)
 	q.recount()
@@ -79,7 +80,8 @@ func (q *Queue) HeldBack(now time.Time, tenants int) (list []Held) {
 }
 
 // HeldBackFor returns the rule that keeps the waiting job seq from starting, or nil if the job only waits for its turn
-// or its backoff. It does not check locks, because only the job's message names its lock: see [LockGate.HeldBack].
+// or its backoff. It does not check locks, because that needs the job's message, which names the lock. Use
+// [LockGate.HeldBack] for locks.
 func (q *Queue) HeldBackFor(now time.Time, seq uint64, subject string) *Held {
 	q.advance(now)
 	a := AddressOf(&q.def, subject)
@@ -192,8 +194,8 @@ func heldByCost(h Held, r config.CostRate, until journal.Instant) *Held {
 
 func unitOf(period time.Duration) string { return config.Rate{Starts: 1, Per: period}.Unit() }
 
-// explain sets h.Says to a sentence that gives the number of waiting jobs and the reason why, and returns the completed
-// entry.
+// explain returns a copy of the status entry with its Says field filled in. That field is a sentence that gives the
+// number of waiting jobs, followed by the given reason.
 func explain(h Held, why string) *Held {
 	noun, verb := "jobs", "are"
 	if h.Waiting == 1 {

@@ -34,9 +34,9 @@ type Beat struct {
 	Held []Holding `json:"held,omitempty"`
 }
 
-// Beat handles an agent's heartbeat by comparing the deliveries that it lists with the queue's records. Jobs that were
-// lost on their way to the agent are requeued without using an attempt. Beat returns the deliveries that the agent
-// holds and must give up.
+// Beat handles an agent's heartbeat. It compares the deliveries that the heartbeat lists with those that the queue has
+// recorded for that agent. Jobs that were lost on their way to the agent are requeued without using an attempt. The
+// result lists the deliveries that the agent still has, but must give up.
 func (q *Queue) Beat(now time.Time, b *Beat) (revoked []Holding) {
 	q.lastHeard[b.Boot] = now
 	q.advance(now)
@@ -70,12 +70,13 @@ func (q *Queue) Beat(now time.Time, b *Beat) (revoked []Holding) {
 // answers.
 const maxReclaimedPerBeat = 4 * maxPerStep
 
-// reclaim takes back the deliveries that the queue has recorded for an agent, but that its heartbeat b does not list.
-// That uses no attempt, unless the job was revoked or adopted, which shows that an app had it. Beyond
-// maxReclaimedPerBeat deliveries, reclaim leaves the rest to later heartbeats.
+// reclaim takes back the jobs that the queue has recorded as delivered to an agent, but that are missing from the
+// agent's heartbeat. Such a job normally never reached an app, so no attempt is used. A job that was revoked or
+// transferred between agents did reach an app, so it uses an attempt. One call takes back at most maxReclaimedPerBeat
+// jobs, and leaves the rest to later heartbeats.
 //
-// It skips the deliveries for requests from b.Open on. Those may still be in transit, and taking them back would give a
-// job to two apps.
+// Jobs that were sent in answer to request number b.Open or a later request are skipped. They might still be in
+// transit, so taking them back could give a job to two apps.
 func (q *Queue) reclaim(b *Beat) {
 	takes := make(map[uint64]uint64, len(b.Held))
 	for _, h := range b.Held {
@@ -97,8 +98,8 @@ func (q *Queue) reclaim(b *Beat) {
 	}
 }
 
-// markLost ends the delivery of job seq as lost in a crash, because its agent is gone. Set alone if that agent had no
-// other job; the crash then counts as this job's own.
+// markLost ends the delivery of job seq because its agent is gone, and counts the delivery as lost in a crash. Pass
+// true for "alone" if the agent had no other job. The crash is then blamed on this job.
 func (q *Queue) markLost(seq uint64, alone bool, why string) {
 	r, _ := q.jobs.Delivery(seq)
 	how := Settlement{Seq: seq, Result: Lost, Crashed: true, Reason: why}
@@ -108,7 +109,8 @@ func (q *Queue) markLost(seq uint64, alone bool, why string) {
 	q.endDelivery(&r, how)
 }
 
-// Heard records that the agent incarnation boot is alive, which restarts its ack_wait timeout.
+// Heard tells the queue that an agent is alive, which restarts that agent's ack_wait timeout. boot is the id of the
+// agent's current process.
 func (q *Queue) Heard(now time.Time, boot string) { q.lastHeard[boot] = now }
 
 // Listen restarts the ack_wait timeout of all agents. Call it after the leader was frozen or disconnected, because the
@@ -119,10 +121,12 @@ func (q *Queue) Listen(now time.Time) {
 	}
 }
 
-// GiveUp takes back the jobs of agents that have been silent for longer than the queue's ack_wait, and returns the ids
-// of those agent incarnations. Each delivery counts as lost in a crash: it uses an attempt, which may be exempt from
-// max_attempts. Call GiveUp once a second, because it also does the queue's periodic work. Work that does not fit in
-// one step is left to [Queue.Chores].
+// GiveUp takes back the jobs of agents that have been silent for longer than the queue's ack_wait. It returns the boot
+// ids of those agents, which identify their processes. Each of their deliveries counts as lost in a crash, so it uses
+// an attempt, although that attempt can be exempt from max_attempts.
+//
+// GiveUp also does the queue's periodic work, so call it once a second. It leaves work that does not fit in one step to
+// [Queue.Chores].
 func (q *Queue) GiveUp(now time.Time) (silent []string) {
 	q.advance(now)
 	if q.jobs.Loading() { // the table does not know yet which agent has which job
@@ -148,14 +152,14 @@ func (q *Queue) GiveUp(now time.Time) (silent []string) {
 	return silent
 }
 
-// silentAgent is an agent incarnation that has missed its heartbeats, and whose jobs are being taken back.
+// silentAgent is an agent process that has missed its heartbeats, and whose jobs the queue is taking back.
 type silentAgent struct {
 	boot  string
 	alone bool // the agent had only one job
 }
 
-// reclaimFromSilent takes back one batch of the jobs of agents that have missed their heartbeats, and reports whether
-// none is left. An agent that is heard from again in the meantime keeps the jobs that it still has.
+// reclaimFromSilent takes back one batch of jobs from agents that have missed their heartbeats. It returns true if no
+// such job is left. If one of those agents is heard from again between two batches, it keeps its remaining jobs.
 func (q *Queue) reclaimFromSilent() bool {
 	for left := maxPerStep; len(q.silent) > 0; q.silent = q.silent[1:] {
 		if _, heard := q.lastHeard[q.silent[0].boot]; heard {
@@ -172,9 +176,9 @@ func (q *Queue) reclaimFromSilent() bool {
 	return true
 }
 
-// Adopt transfers a running delivery to another agent incarnation, because the job's app has reconnected to that agent.
-// token identifies the original delivery and stays valid; by identifies the new holder. Adopt returns false if job seq
-// is not running under that token, or is being revoked.
+// Adopt transfers a running job to another agent process, because the job's app has reconnected to that agent. The
+// token argument identifies the original delivery, and stays valid. The "by" argument identifies the new holder. Adopt
+// returns false if job seq is not running under that token, or is being revoked.
 func (q *Queue) Adopt(now time.Time, seq uint64, token, by journal.Delivery) bool {
 	q.advance(now)
 	r, out := q.state.Out[seq]
@@ -189,9 +193,11 @@ func (q *Queue) Adopt(now time.Time, seq uint64, token, by journal.Delivery) boo
 	return true
 }
 
-// Tenure checks the fencing token of a single active consumer, and returns false if it is stale. A newer token starts a
-// new lease epoch, and marks all running jobs as lost, except those that the calling agent incarnation boot has
-// adopted. The app goes on with an adopted job, and the next job waits for it.
+// Tenure checks the fencing token of a queue's single active consumer, and returns false if the token is stale.
+//
+// A token newer than the recorded one means that a new consumer has taken over, so Tenure marks all running jobs as
+// lost. The exception is a job that was transferred to the calling agent with [Queue.Adopt]: its app goes on running
+// it, and the next job waits for it. boot is the id of the calling agent's process.
 func (q *Queue) Tenure(now time.Time, fence uint64, boot string) bool {
 	if fence <= q.state.Fence {
 		return fence == q.state.Fence

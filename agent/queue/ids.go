@@ -8,9 +8,11 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// These aliases expose types of the internal package ids to callers outside agent/. A Replacement is a version of a job
-// that replaces waiting jobs with its id. A Holder is a message that was stored under an id. A Standing is an id's
-// status: whether its holder still has it.
+// These aliases expose types of the internal package ids to callers outside agent/:
+//
+//   - A Replacement is a version of a job that replaces the waiting jobs with the same id.
+//   - A Holder is a message that was stored under a job id.
+//   - A Standing says whether that message still holds the id.
 type (
 	Replacement = ids.Replacement
 	Holder      = ids.Holder
@@ -54,8 +56,8 @@ func (h idHost) Replace(seq uint64, subject, id string) {
 	h.Remove(&Message{Seq: seq, Line: subject, ID: id}, journal.Replaced)
 }
 
-// freeID tells the id registry that m has ended without an ack, if m is a retried dead letter. The journal's Done
-// operation is enough for other messages.
+// freeID tells the id registry that a retried dead letter has ended without an ack. It does nothing for other messages,
+// because for them the journal's Done operation already gives the registry that information.
 func (q *Queue) freeID(m *Message, why string) {
 	if m.Retried {
 		q.ids.Finished(m.job(), why)

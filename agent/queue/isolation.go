@@ -35,9 +35,9 @@ const (
 // an idle worker is the rarer opportunity.
 var isolationDegrees = [...]journal.Isolation{journal.Alone, journal.Suspect}
 
-// isolation schedules the jobs that are suspected of crashing workers, which only some workers can accept. These jobs
-// wait in separate queues, called lanes, in which tenants take turns. They therefore never block a request from a
-// worker that cannot run them.
+// isolation schedules the jobs that are suspected of crashing workers. Only some workers can accept such a job, for
+// example idle ones. These jobs therefore wait in separate queues, called lanes, so that they never block the requests
+// of other workers. Tenants take turns within each lane.
 type isolation struct {
 	clock *clock
 	jobs  *jobs.Table
@@ -58,8 +58,8 @@ type isolation struct {
 	drains   map[string]*drain // by agent incarnation
 }
 
-// drain records the leader's latest request that an agent empty one of its workers, so that a job can run there alone.
-// It is deleted when the agent starts such a job.
+// drain records the leader's latest request to an agent to empty one of its workers, so that a job that is suspected of
+// crashing workers can run there alone. The record is deleted when the agent starts such a job.
 type drain struct {
 	since    journal.Instant
 	failures int
@@ -88,8 +88,9 @@ func countRunningAlone(c *jobs.Counts) int {
 	return c.CountOf(jobs.Running, journal.Alone) + c.CountOf(jobs.Revoking, journal.Alone)
 }
 
-// refreshLanes adds the share to the queue for each degree of isolation in which it has a job that may start, and
-// removes it from the others. open says that no limit holds the share back.
+// refreshLanes updates a share's membership of the lanes. A share is one tenant's jobs at one priority level, and a
+// lane is the queue for one degree of crash isolation. The share joins each lane in which it has a job that can start,
+// and leaves the other lanes. The "open" argument is true if no limit holds the share back.
 func (i *isolation) refreshLanes(s *share, open bool) {
 	for _, degree := range isolationDegrees {
 		seq := s.jobs.NextReady(degree, 0)
@@ -103,9 +104,11 @@ func (i *isolation) refreshLanes(s *share, open bool) {
 	}
 }
 
-// laneTurn returns the share whose isolated job of the given degree should start before any ordinary job, or nil if
-// there is none. Ordinary jobs of a higher level go first, subject to the starvation guard. While ordinary jobs wait, a
-// job runs alone only if mayIsolate allows it.
+// laneTurn decides whether a job that needs the given degree of crash isolation should start before the ordinary jobs.
+// It returns that job's share (its tenant's jobs at its priority level), or nil if no such job should start.
+//
+// Ordinary jobs of a higher priority go first, until the queue's starvation_guard setting gives the isolated job a
+// turn. While ordinary jobs wait, a job that needs a worker to itself starts only if mayIsolate allows it.
 func (q *Queue) laneTurn(degree journal.Isolation) *share {
 	if q.jobs.CountOf(jobs.Ready, degree) == 0 {
 		return nil
@@ -127,17 +130,20 @@ func (q *Queue) laneTurn(degree journal.Isolation) *share {
 	return q.shares[shareKey{level, key}]
 }
 
-// mayIsolate reports whether one more worker may be taken away from ordinary jobs to run a job alone.
+// mayIsolate reports whether one more worker can be taken away from ordinary jobs, to run a job that is suspected of
+// crashing workers by itself.
 func (i *isolation) mayIsolate() bool {
 	return i.crashedAt == 0 && i.cooldownEnd <= i.clock.at && len(i.alone) < i.maxAlone()
 }
 
-// maxAlone returns how many jobs may run alone at the same time while ordinary jobs wait.
+// maxAlone returns how many jobs are allowed to have a worker to themselves at the same time, while ordinary jobs are
+// waiting.
 func (i *isolation) maxAlone() int { return max(i.jobs.Holders()/agentsPerLane, 1) }
 
-// peekIsolated returns the next isolated job that a worker with the given accepts can run: its share, its message and
-// its degree of isolation. The share is nil if there is no such job. The message is nil if it has to be read first.
-// Jobs that must not start are finished or postponed on the way.
+// peekIsolated finds the next job that needs crash isolation and that the requesting worker can accept. It returns the
+// job's share (its tenant's jobs at its priority level), its message and its degree of isolation. The share is nil if
+// there is no such job. The message is nil if it has to be read first. Any job that the search finds unfit to start is
+// finished or postponed.
 func (q *Queue) peekIsolated(accepts Accepts) (*share, *Message, journal.Isolation) {
 	for n := 0; n < len(isolationDegrees); n++ {
 		degree := isolationDegrees[n]
@@ -160,9 +166,12 @@ func (q *Queue) peekIsolated(accepts Accepts) (*share, *Message, journal.Isolati
 	return nil, nil, journal.Shared
 }
 
-// postpone moves m, the share's next job, to the job table if it must not start now, and reports whether it did. That
-// happens if the job's tenant is quarantined and the job is not yet isolated, if the job is not due, or if its tenant
-// is snoozed in a queue that cannot skip tenants. Postponing uses no attempt.
+// postpone sets aside the job whose turn has come if that job must not start yet, and reports whether it did. The job
+// moves to the job table, and uses no attempt. A job is postponed in three cases:
+//
+//   - Its tenant is quarantined for crashing workers, and the job is not yet marked to run alone.
+//   - It is not due yet.
+//   - Its tenant is snoozed, and the queue cannot skip that tenant because it does not track tenants separately.
 func (q *Queue) postpone(s *share, m *Message) bool {
 	if m.Delay == 0 && (len(q.state.Ledger.Tenants) == 0 || q.keyed && !s.tenant.quarantined) {
 		return false
@@ -193,8 +202,11 @@ func (q *Queue) postpone(s *share, m *Message) bool {
 	return true
 }
 
-// noteStart records that job seq has started at the agent incarnation boot with the given degree of isolation. A job
-// that runs alone completes the current drain, and begins an isolation period unless one is under way.
+// noteStart records that a job has started with the given degree of crash isolation. boot is the id of the agent
+// process that received the job.
+//
+// If the job runs alone on its worker, the pending request to empty a worker is complete. An isolation period (a time
+// in which a worker is reserved for such jobs) then begins, unless one is already under way.
 func (i *isolation) noteStart(seq uint64, degree journal.Isolation, boot string) {
 	if degree == journal.Shared {
 		i.sharedStarts++
@@ -209,8 +221,9 @@ func (i *isolation) noteStart(seq uint64, degree journal.Isolation, boot string)
 	}
 }
 
-// noteAloneEnded records that job seq, which ran alone, has freed its slot. It ends the isolation period if the period
-// has lasted long enough, or no other job waits to run alone.
+// noteAloneEnded records that a job that had a worker to itself has freed its slot. It also ends the isolation period
+// (the time in which a worker is reserved for such jobs) if that period has lasted long enough, or if no other job
+// waits to run alone.
 func (i *isolation) noteAloneEnded(seq uint64) {
 	delete(i.alone, seq)
 	if i.periodStart != 0 && i.crashedAt == 0 && (i.clock.at.Sub(i.periodStart) >= isolationPeriod || i.jobs.CountOf(jobs.Ready, journal.Alone) == 0) {
@@ -224,8 +237,9 @@ func (i *isolation) beginPeriod() {
 	}
 }
 
-// endPeriod ends the current isolation period, and starts a cooldown in which ordinary jobs have the workers. After a
-// crash, it extends the cooldown so that crashing jobs take no more worker time than one tenant's equal share.
+// endPeriod ends the current isolation period, the time in which a worker is reserved for jobs that must run alone. A
+// cooldown follows, in which ordinary jobs have all workers. If the worker crashed, the cooldown is extended, so that
+// crashing jobs use no more worker time than one tenant would get under an equal split.
 func (i *isolation) endPeriod() {
 	var took time.Duration
 	if i.periodStart != 0 {
@@ -239,9 +253,11 @@ func (i *isolation) endPeriod() {
 	i.periodStart, i.crashedAt, i.cooldownEnd = 0, 0, i.clock.at.Add(cooldown)
 }
 
-// considerDrain asks the agent incarnation boot to empty one of its workers, if the next job must run alone and no
-// drain is under way. Call it when that agent has requested jobs without having an idle worker. An agent is skipped
-// while all the jobs that blocked its last drain are still running.
+// considerDrain asks an agent to drain (empty) one of its workers, if the next job must run alone and no other drain is
+// under way. Call it when the agent has requested jobs but has no idle worker. boot is the id of the agent's process.
+//
+// If the agent's last drain timed out, the agent is not asked again until one of the jobs that blocked that drain has
+// ended.
 func (q *Queue) considerDrain(boot string) {
 	i := &q.isolation
 	if i.draining != "" || q.laneTurn(journal.Alone) == nil || !q.isolation.mayIsolate() {
@@ -258,8 +274,8 @@ func (q *Queue) considerDrain(boot string) {
 	}
 }
 
-// Advise returns what the agent incarnation boot should do about waiting jobs that need isolation: nothing, ask again
-// when a worker can accept them, or drain a worker.
+// Advise returns what an agent should do about waiting jobs that need crash isolation: nothing, ask again when a worker
+// can accept them, or empty a worker for them. boot is the id of the agent's process.
 func (q *Queue) Advise(now time.Time, boot string) Advice {
 	q.advance(now)
 	switch {
@@ -271,9 +287,12 @@ func (q *Queue) Advise(now time.Time, boot string) Advice {
 	return AskAgain
 }
 
-// tick does the periodic work of isolation, and must be called once a second. It ends a drain that is no longer needed
-// or has timed out. After a timeout, the agent is not asked again until one of the blocking jobs has ended, so a hung
-// job idles its worker only once. heard has an entry for each live agent incarnation.
+// tick does the periodic work of crash isolation, and must be called once a second. The keys of the "heard" map are the
+// ids of the live agent processes.
+//
+// It ends a drain (a request to an agent to empty one worker) that is no longer needed or has timed out. After a
+// timeout, that agent is not asked again until one of the jobs that blocked the drain has ended. A hung job therefore
+// idles its worker only once.
 func (i *isolation) tick(heard map[string]time.Time) {
 	maps.DeleteFunc(i.alone, func(_ uint64, since journal.Instant) bool { return i.clock.at.Sub(since) >= aloneCountedFor })
 	for boot, d := range i.drains { // order does not matter: the entries are independent
@@ -298,8 +317,8 @@ func (i *isolation) tick(heard map[string]time.Time) {
 	}
 }
 
-// abandonDrain ends the current drain, if there is one. The drain has used a worker's time, so a cooldown for ordinary
-// jobs follows.
+// abandonDrain withdraws the current request to an agent to empty a worker, if there is one. The worker has already
+// lost time to that request, so a cooldown follows in which ordinary jobs have all workers.
 func (i *isolation) abandonDrain() {
 	if i.draining != "" {
 		i.draining = ""
@@ -307,7 +326,8 @@ func (i *isolation) abandonDrain() {
 	}
 }
 
-// countHeldSince counts the running jobs of the agent incarnation boot that started at or before since.
+// countHeldSince counts the jobs that are running on one agent and started at or before the given time. boot is the id
+// of the agent's process.
 func (i *isolation) countHeldSince(boot string, since journal.Instant) (n int) {
 	for seq := range i.jobs.HeldBy(boot) {
 		if i.jobs.Get(seq).Since <= since {

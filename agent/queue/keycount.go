@@ -16,7 +16,8 @@ type keyCount struct {
 // tally holds a tenant's job counts by state, or a change to those counts.
 type tally struct{ waiting, inFlight, later int }
 
-// add adds n to the count that corresponds to state. Fresh and finished jobs are not counted here.
+// add adds n to the count for the given job state. It ignores the states of finished jobs and of jobs that are still in
+// the backlog.
 func (t *tally) add(state jobs.State, n int) {
 	switch {
 	case state == jobs.Ready:
@@ -37,8 +38,8 @@ type countedKey struct {
 func (k *countedKey) name() string     { return k.key }
 func (k *countedKey) rankIn(int) *rank { return &k.rank }
 
-// add applies change to the counts of the tenant key, and updates its rank. It forgets a tenant whose counts are all
-// zero.
+// add adds the given change to a tenant's job counts, and updates the tenant's position in the ranking by size. It
+// forgets a tenant whose counts are all zero.
 func (c *keyCount) add(key string, change tally) {
 	k := c.byKey[key]
 	if k == nil {

@@ -24,8 +24,8 @@ func (q *Queue) largestKeys(n int) (keys []string, total int) {
 	return keys, q.totals.unkeyed.bySize.Len()
 }
 
-// keyNumbers returns the status figures of the tenant key. runnable is how many jobs the whole queue could start now,
-// and caps the tenant's own figure.
+// keyNumbers returns the status figures of the given tenant. The runnable argument is how many jobs the whole queue
+// could start now. The tenant's own number of runnable jobs is capped at that value.
 func (q *Queue) keyNumbers(key string, runnable int) KeyNumbers {
 	k := KeyNumbers{Key: key}
 	if counted := q.totals.unkeyed.byKey[key]; counted != nil {
@@ -77,8 +77,9 @@ const (
 	evidenceStarts  = 2
 )
 
-// suggestion returns a sentence that recommends sharing by time, if sharing by number of jobs gives one tenant far more
-// worker time than its weight justifies. Otherwise it returns "". Call recount first.
+// suggestion returns a status message that recommends dividing the workers among tenants by time instead of by number
+// of jobs. It does so if one tenant gets far more worker time than its weight justifies, and otherwise returns "". Call
+// recount first.
 func (q *Queue) suggestion() string {
 	if !q.def.FairShare.Enabled || q.def.FairShare.By != config.ShareByTurns || q.totals.byAge.Len() == 0 {
 		return ""
@@ -103,7 +104,8 @@ func (q *Queue) suggestion() string {
 	return ""
 }
 
-// waitsBeside reports whether t has a job ready in a level in which the tenant named other has a job ready or running.
+// waitsBeside reports whether two tenants compete for workers. They do if, at some priority level, t has a job ready
+// and the other tenant has a job ready or running.
 func (q *Queue) waitsBeside(t *tenant, other string) bool {
 	return slices.ContainsFunc(t.shares, func(s *share) bool {
 		o := q.shares[shareKey{s.level, other}]

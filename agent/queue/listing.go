@@ -18,8 +18,8 @@ type Listing struct {
 	subjects    []string // sorted
 }
 
-// NewListing returns the listing of a stream whose first and last sequences are given, with counts by subject. Sorting
-// the subjects can be slow, so the leader calls it outside its own goroutine.
+// NewListing returns a [Listing] built from a stream's first and last sequences and its message counts by subject. It
+// sorts the subjects, which can be slow, so the leader calls it on a background goroutine.
 func NewListing(first, last uint64, counts map[string]int) *Listing {
 	return &Listing{first: first, last: last, counts: counts, subjects: slices.Sorted(maps.Keys(counts))}
 }
@@ -34,12 +34,12 @@ type listingProgress struct {
 	stages []func() (complete bool)
 }
 
-// TakeIn does one step of replacing the queue's message counts with those of list, and reports whether it has finished.
-// Jobs that an operator has removed from the stream are recorded as purged. The tenants' turns and the messages that
-// were read ahead are kept.
+// TakeIn replaces the queue's message counts with those in a listing of the stream. Each call does one bounded step,
+// and reports whether the work is complete. Jobs that an operator has removed from the stream are recorded as purged.
+// The order of the tenants' turns and the messages that were read ahead are kept.
 //
-// Between two steps, jobs may be settled and removed, and the definition may change. Handing out jobs, cleaning and
-// [Queue.Stored] have to wait until TakeIn has finished.
+// Between two steps, the caller is allowed to settle and remove jobs, and to change the definition. It must not hand
+// out jobs, clean the stream or call [Queue.Stored] until the work is complete.
 func (q *Queue) TakeIn(now time.Time, list *Listing) (done bool) {
 	in := &q.listing
 	if in.Listing != list {
@@ -56,14 +56,15 @@ func (q *Queue) TakeIn(now time.Time, list *Listing) (done bool) {
 	return done
 }
 
-// Begin loads list in a single call, by running all steps of [Queue.TakeIn].
+// Begin loads the stream's message counts into the queue in a single call, by running all steps of [Queue.TakeIn].
 func (q *Queue) Begin(now time.Time, list *Listing) {
 	for done := false; !done; {
 		done = q.TakeIn(now, list)
 	}
 }
 
-// stagesOf returns the stages of loading list, in the order in which TakeIn runs them.
+// stagesOf returns the stages that load the given message counts into the queue, in the order in which TakeIn runs
+// them.
 func (q *Queue) stagesOf(list *Listing) []func() bool {
 	return []func() bool{
 		q.loadJobs,
@@ -79,8 +80,8 @@ func (q *Queue) stagesOf(list *Listing) []func() bool {
 	}
 }
 
-// finishBelow marks one batch of the job table's jobs below first, the stream's first sequence, as purged. It reports
-// whether none is left.
+// finishBelow ends the jobs in the job table that the stream no longer has, because they precede its first sequence. It
+// records them as purged. Each call handles one batch, and returns true if none is left.
 func (q *Queue) finishBelow(first uint64) bool {
 	left := maxPerStep
 	for _, state := range []jobs.State{jobs.Running, jobs.Revoking, jobs.Ready, jobs.BackingOff, jobs.GivenUp} {
@@ -97,8 +98,8 @@ func (q *Queue) finishBelow(first uint64) bool {
 	return left > 0
 }
 
-// openListing treats all messages below the stream's first sequence as finished and deleted, and prepares the backlog
-// for new counts. It reports whether it has finished; if not, call it again.
+// openListing prepares the backlog for new message counts from the stream. It also records that all messages before the
+// stream's first sequence are finished and deleted. Call it repeatedly until it returns true.
 func (q *Queue) openListing(list *Listing) bool {
 	q.state.Finished.Raise(list.first)
 	q.removedUpTo = max(q.removedUpTo, list.first)
@@ -106,7 +107,8 @@ func (q *Queue) openListing(list *Listing) bool {
 	return q.state.Remains.Drop(list.first)
 }
 
-// recountListed returns a stage of TakeIn that recounts the subjects in list, one batch per call.
+// recountListed returns the stage of TakeIn that corrects the queue's job count for each subject in the given listing.
+// Each call of the stage handles one batch of subjects.
 func (q *Queue) recountListed(list *Listing) func() bool {
 	subjects := list.subjects
 	return func() bool {
@@ -119,8 +121,9 @@ func (q *Queue) recountListed(list *Listing) func() bool {
 	}
 }
 
-// recountUnlisted returns a stage of TakeIn that recounts the subjects for which the queue has messages on record, but
-// list has none. known returns a cursor over the subjects to check.
+// recountUnlisted returns a stage of TakeIn that corrects the job counts of subjects that have disappeared from the
+// stream. These are the subjects that the queue still has on record, but that the given listing lacks. The "known"
+// callback returns a cursor over the subjects to check.
 func (q *Queue) recountUnlisted(list *Listing, known func() *mapcursor.Cursor[string]) func() bool {
 	var cursor *mapcursor.Cursor[string]
 	return func() (complete bool) {
@@ -142,12 +145,15 @@ func (q *Queue) recountUnlisted(list *Listing, known func() *mapcursor.Cursor[st
 	}
 }
 
-// recountSubject corrects the number of fresh jobs on a subject: it is the number stored in the stream, minus the jobs
-// in the job table and the finished messages.
+// recountSubject corrects the number of jobs that wait in the backlog on a subject. That number is the subject's
+// message count in the stream, minus its jobs in the job table and its finished messages.
 //
-// This is safe at any step of a listing, and can be repeated, because a job that changes state only moves between the
-// terms of that sum. The one exception is a message that is newer than the listing and is removed before its
-// notification arrives. It leaves the count one too low, until the leader notices and lists the stream again.
+// The correction is safe at any step of [Queue.TakeIn], and can be repeated, because a job that changes state only
+// moves from one of those counts to another.
+//
+// There is one exception: a message that is newer than the stream's count, and is removed before its notification
+// arrives. Such a message leaves the number one too low, until the leader notices the difference and fetches the
+// stream's counts again.
 func (q *Queue) recountSubject(subject string, stored int) {
 	l := q.lineOf(subject)
 	change := stored - q.jobs.StoredOn(subject) - q.state.Remains.On(subject) - q.freshOn(subject)
@@ -166,6 +172,7 @@ func (q *Queue) freshOn(subject string) int {
 	return 0
 }
 
-// HasListing reports whether the queue's message counts are valid: a [Listing] was fully loaded under the current
-// definition, and no other is being loaded. While it is false, no job may be handed out or evicted.
+// HasListing reports whether the queue's message counts are valid. They are valid if a [Listing] was fully loaded under
+// the current definition, and no other is being loaded. While the result is false, the caller must not hand out or
+// evict jobs.
 func (q *Queue) HasListing() bool { return q.backlog.Listed() }

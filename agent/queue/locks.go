@@ -24,14 +24,14 @@ const (
 	maxConcurrentScans = 32
 )
 
-// LockGate keeps jobs from starting while other jobs hold their locks. Package locks has the rules. The gate connects
-// those rules to the journal, which records the holders, and to the backlog and the job table, which keep the blocked
-// jobs.
+// LockGate keeps a job from starting while other jobs hold the lock that it needs. Package locks has the rules. The
+// gate connects those rules to the journal, which records the holders, and to the backlog and the job table, which
+// store the blocked jobs.
 //
-// A lock is named in a job's headers, so a blocked job is found only when its turn comes. A tenant may have very many
-// blocked jobs in a row to scan through. After a window of them, the tenant gives up its turn whenever its next job is
-// still being read. It continues once that job has been read, and another tenant has started a job or no other tenant
-// has work.
+// A job names its lock in its headers, so the gate learns that a job is blocked only when the job's turn comes. A
+// tenant can have a very long run of blocked jobs, and reading through them must not stall other tenants. So after
+// scanWindow blocked jobs, the tenant gives up its turn whenever its next job is still being read. The tenant continues
+// once that job has been read, provided that another tenant has started a job or that no other tenant has work.
 type LockGate struct {
 	def     *config.Queue
 	state   *journal.State
@@ -49,7 +49,8 @@ type LockGate struct {
 // Locks returns the gate that enforces the locks of the queue's jobs.
 func (q *Queue) Locks() *LockGate { return &q.locks }
 
-// refreshLockOffers refreshes every share for which a freed lock was offered or withdrawn. The refresh is deferred to
+// refreshLockOffers updates the scheduler after freed locks were offered to blocked jobs, or such offers were
+// withdrawn. It refreshes each affected share (one tenant's jobs at one priority level). The refresh is deferred to
 // this call, because a lock can become free in the middle of a change to another share.
 func (q *Queue) refreshLockOffers() {
 	for g := q.locks.table.TakeChanged(); g != nil; g = q.locks.table.TakeChanged() {
@@ -59,8 +60,10 @@ func (q *Queue) refreshLockOffers() {
 	}
 }
 
-// lockState returns the state to report to the lock table for a share: able to use a lock, held back by a limit, or
-// paused. A lock may wait for a limited share, but not for a paused one. open says that no limit holds the share back.
+// lockState tells the lock table whether a share (one tenant's jobs at one priority level) could use a lock now. The
+// share is either able to, held back by a limit, or paused. The difference matters because a free lock can wait for a
+// share that a limit holds back, but never waits for a paused share. The "open" argument is true if no limit holds the
+// share back.
 func (q *Queue) lockState(s *share, open bool) locks.State {
 	switch {
 	case open:
@@ -71,8 +74,9 @@ func (q *Queue) lockState(s *share, open bool) locks.State {
 	return locks.Limited
 }
 
-// resumeScan puts one share back into the scheduler that gave up its turn while scanning past blocked jobs, and can now
-// continue. It reports whether there was such a share.
+// resumeScan resumes one tenant's search for a job that is not blocked on a lock. A tenant gives up its turn during
+// such a search while its next job is being read. resumeScan puts one tenant that can now continue back into the
+// scheduler, and reports whether there was one.
 func (q *Queue) resumeScan() bool {
 	s := q.locks.takeScan()
 	if s != nil {
@@ -91,24 +95,25 @@ func (g *LockGate) reset(b *backlog.Backlog) {
 	}
 }
 
-// isHeldByHeadroom reports whether jobs of the given level cannot start, because the levels below the highest already
-// use every slot that is not reserved as headroom.
+// isHeldByHeadroom reports whether headroom (the slots that are reserved for the highest priority level) keeps jobs of
+// the given level from starting. That is the case for all lower levels once their jobs occupy every unreserved slot.
 func (g *LockGate) isHeldByHeadroom(level int) bool {
 	limits := &g.def.Limits
 	return level > 0 && limits.Headroom > 0 && g.jobs.InFlight()-g.jobs.Level(0).InFlight() >= limits.InFlight-limits.Headroom
 }
 
-// Expect tells the gate that messages up to and including seq may need locks.
+// Expect tells the gate that messages up to and including seq might need locks.
 func (g *LockGate) Expect(seq uint64) { g.newest = max(g.newest, seq) }
 
-// noteMessage records that locks are in use if m, which the leader has read or was notified of, names a lock.
+// noteMessage records that locks are in use, if the given message names a lock. It is called for messages that the
+// leader has read or was notified of.
 func (g *LockGate) noteMessage(m *Message) {
 	if m.Lock != "" {
 		g.Expect(m.Seq)
 	}
 }
 
-// InUse reports whether any unfinished job may have a lock.
+// InUse reports whether any unfinished job might hold or need a lock.
 func (g *LockGate) InUse() bool {
 	if len(g.state.Locks)+g.table.Blocked() > 0 || g.mayBePostponed() {
 		return true
@@ -117,8 +122,8 @@ func (g *LockGate) InUse() bool {
 	return g.newest > 0 && (!g.backlog.Listed() || g.backlog.Known() < g.newest || slices.ContainsFunc(g.backlog.Classes(), mayWait))
 }
 
-// mayBePostponed reports whether the job table may hold a job that has yet to take its lock, because the job was
-// delayed or isolated before its first start.
+// mayBePostponed reports whether a job might have left the backlog without yet taking the lock that it needs. That
+// happens when a job is postponed before its first start, because of a delay or for crash isolation.
 func (g *LockGate) mayBePostponed() bool {
 	return g.newest > 0 && (g.jobs.Loading() || g.unstarted.Len() > 0 && g.unstarted.Next(0) <= g.newest)
 }
@@ -150,11 +155,12 @@ func (g *LockGate) neededLock(m *Message) string {
 	return m.Lock
 }
 
-// nameToHold returns the name of the lock that m takes as it starts, or "". The name is interned, because the journal's
-// state and the lock table keep it until the job ends.
+// nameToHold returns the name of the lock that the job takes as it starts, or "" if it takes none. The name is
+// interned, because the journal's state and the lock table keep it until the job ends.
 func (g *LockGate) nameToHold(m *Message) string { return g.table.Intern(g.neededLock(m)) }
 
-// jobOf describes m for the lock table. It creates the share's group in that table on first use.
+// jobOf converts a message to the form that the lock table uses. That table groups jobs by share (one tenant's jobs at
+// one priority level), and jobOf creates the share's group on first use.
 func (g *LockGate) jobOf(s *share, m *Message) locks.Job {
 	if s.locks == nil {
 		s.locks = &locks.Group{Level: s.level, Owner: s}
@@ -162,7 +168,7 @@ func (g *LockGate) jobOf(s *share, m *Message) locks.Job {
 	return locks.Job{Seq: m.Seq, Lock: m.Lock, Limit: max(m.LockLimit, 1), Key: AddressOf(g.def, m.Line).Key, Group: s.locks}
 }
 
-// mayTake reports whether a job that needs a lock may take it now.
+// mayTake reports whether a job that needs a lock is allowed to take it now.
 func (g *LockGate) mayTake(s *share, m *Message) bool {
 	if !g.table.MayStart(g.jobOf(s, m)) {
 		return false
@@ -177,15 +183,16 @@ func (g *LockGate) mayTake(s *share, m *Message) bool {
 	return !s.mayHaveOlder(m.Seq) && (returned == 0 || returned >= m.Seq)
 }
 
-// keepPlace adds a job that waits to run alone to its lock's wait list, unless it is already there.
+// keepPlace adds a job to the wait list of its lock, unless it is already there. It is used for a job that is waiting
+// for a worker to itself, so that the job keeps its place for the lock meanwhile.
 func (g *LockGate) keepPlace(s *share, m *Message) {
 	if !g.table.IsBlocked(m.Seq) {
 		g.table.Block(g.jobOf(s, m))
 	}
 }
 
-// block sets m, the share's next job, aside if it cannot take its lock now, and reports whether it did. The caller must
-// then refresh the share.
+// block sets aside the job whose turn has come if that job cannot take its lock now, and reports whether it did. If it
+// did, the caller must call Queue.refresh for s, because s now has a different next job.
 func (g *LockGate) block(s *share, m *Message) bool {
 	if g.neededLock(m) == "" || g.mayTake(s, m) {
 		return false
@@ -204,8 +211,9 @@ func (g *LockGate) block(s *share, m *Message) bool {
 	return true
 }
 
-// syncJob updates the lock table after a journal operation on job seq, which may have taken or freed a lock. before and
-// heldBefore are the job and its lock before the operation, and state is the job's new state.
+// syncJob updates the lock table after a journal operation on job seq, because the operation might have taken or freed
+// a lock. The "before" argument is the job before the operation, and heldBefore is the lock that it held then. The
+// state argument is the job's new state.
 func (g *LockGate) syncJob(seq uint64, before *jobs.Job, heldBefore string, state jobs.State) {
 	g.trackUnstarted(seq, state)
 	switch holds := g.state.Locks[seq]; {
@@ -231,8 +239,8 @@ func (g *LockGate) dropLost(seq uint64) {
 	}
 }
 
-// dropLostBelow forgets one batch of the blocked jobs below first, the stream's first sequence. It reports whether none
-// is left.
+// dropLostBelow forgets the jobs that are blocked on a lock but are no longer in the stream, because they precede its
+// first sequence. Each call handles one batch, and returns true if none is left.
 func (g *LockGate) dropLostBelow(first uint64) bool {
 	left := maxPerStep
 	for level := range g.def.Levels {
@@ -250,8 +258,8 @@ func (g *LockGate) tick() {
 	g.dropPayloads()
 }
 
-// dropPayloads frees the messages of blocked jobs that were read again but have no offer of a lock. It skips a round if
-// an eviction has recently needed such messages.
+// dropPayloads frees memory by dropping the cached messages of jobs that are still blocked on a lock, unless the lock
+// is being offered to them. It does nothing if an eviction has needed cached messages since the last call.
 func (g *LockGate) dropPayloads() {
 	r := g.rereads
 	if r.evicting || g.table.Blocked() == 0 {
@@ -265,9 +273,11 @@ func (g *LockGate) dropPayloads() {
 	}
 }
 
-// noteStart tells the lock table that the share has started a job. waiting is the number of shares with work in its
-// level. The table counts twice that many starts as a full round of turns, which allows for a share that has only just
-// had its turn.
+// noteStart tells the lock table that a share (one tenant's jobs at one priority level) has started a job. The
+// "waiting" argument is the number of shares with work at that level.
+//
+// The lock table needs to know after how many starts every share has had a turn. noteStart passes twice the number of
+// shares, to allow for a share that has only just had its turn.
 func (g *LockGate) noteStart(s *share, waiting int) {
 	g.table.RecordStart(s.locks, s.level, 2*waiting)
 	s.blockedLast = false
@@ -276,9 +286,10 @@ func (g *LockGate) noteStart(s *share, waiting int) {
 	}
 }
 
-// updateYielding decides whether a share that is scanning past blocked jobs should give up its turn until its next job
-// is read. It adds the share to the list of scanning shares or removes it, and returns the decision. ready says that
-// the share has a job for its turn.
+// updateYielding decides whether a share (one tenant's jobs at one priority level) should give up its turn until its
+// next job has been read, and returns the decision. A share gives up its turn after a long run of jobs that were
+// blocked on locks. updateYielding adds the share to g.scanning or removes it accordingly. The "ready" argument is true
+// if the share has a job for its turn.
 func (g *LockGate) updateYielding(s *share, ready bool) bool {
 	yields := ready && s.blockedLast && g.scanned >= scanWindow && s.toReread() == 0 && (s.scanning != nil || s.firstLine().Buffered() == 0)
 	switch {
@@ -291,8 +302,9 @@ func (g *LockGate) updateYielding(s *share, ready bool) bool {
 	return yields
 }
 
-// scans iterates over the first maxConcurrentScans shares that have given up their turn, each with the backlog line of
-// its next job. The line is nil if the share has no more jobs.
+// scans iterates over the shares (each is one tenant's jobs at one priority level) that have given up their turn while
+// they search for a job that no lock blocks. It stops after maxConcurrentScans shares. With each share it yields the
+// backlog subject that holds the share's next job, or nil if the share has no more jobs.
 func (g *LockGate) scans(yield func(*share, *backlog.Subject) bool) {
 	for e, n := g.scanning.Front(), 0; e != nil && n < maxConcurrentScans; e, n = e.Next(), n+1 {
 		if s := e.Value.(*share); !yield(s, s.firstLine()) {
@@ -301,8 +313,9 @@ func (g *LockGate) scans(yield func(*share, *backlog.Subject) bool) {
 	}
 }
 
-// takeScan removes and returns a share that gave up its turn while scanning past blocked jobs, and can now continue. It
-// returns nil if there is none. The caller must refresh the share.
+// takeScan returns a share (one tenant's jobs at one priority level) that can continue its search for a job that no
+// lock blocks, or nil if there is none. Such a share gave up its turn to wait for a read. takeScan removes it from
+// g.scanning, and the caller must then call Queue.refresh for it.
 func (g *LockGate) takeScan() *share {
 	for s, l := range g.scans {
 		if l == nil || l.Buffered() > 0 {
@@ -314,8 +327,8 @@ func (g *LockGate) takeScan() *share {
 	return nil
 }
 
-// firstScanning returns the first share that gave up its turn while scanning past blocked jobs, or nil if there is
-// none.
+// firstScanning returns the first share (one tenant's jobs at one priority level) that has given up its turn while it
+// searches for a job that no lock blocks. It returns nil if there is none.
 func (g *LockGate) firstScanning() *share {
 	if e := g.scanning.Front(); e != nil {
 		return e.Value.(*share)
@@ -323,8 +336,8 @@ func (g *LockGate) firstScanning() *share {
 	return nil
 }
 
-// readScans asks the backlog to read the next jobs of the shares that gave up their turn while scanning past blocked
-// jobs.
+// readScans asks the backlog to read the next jobs of the tenants that are searching for a job that no lock blocks, and
+// have given up their turn meanwhile.
 func (g *LockGate) readScans() {
 	for _, l := range g.scans {
 		if l != nil && l.Buffered() == 0 {

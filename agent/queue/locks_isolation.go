@@ -11,8 +11,8 @@ import (
 // cannot take the lock, the job is recalled: it leaves the lane and gets an ordinary turn again. That turn blocks it on
 // the lock, or isolates it again if the quarantine still lasts.
 
-// recallIfBlocked moves m, the next job that is to run alone, back among the ordinary jobs if it cannot take its lock.
-// It reports whether it did.
+// recallIfBlocked handles a job that is about to run alone on a worker, but cannot take the lock that it needs. It ends
+// the job's isolation, so that the job waits among the ordinary jobs again. It reports whether it did so.
 func (q *Queue) recallIfBlocked(s *share, m *Message) bool {
 	if m.Lock == "" || !q.locks.awaitsFirstStart(m.Seq) {
 		return false
@@ -27,12 +27,12 @@ func (q *Queue) recallIfBlocked(s *share, m *Message) bool {
 	return true
 }
 
-// recallInherited moves jobs that were isolated before their first start back among the share's ordinary jobs. An
-// earlier leader may have isolated these jobs, and the journal does not say which locks they need. Newer jobs with the
-// same locks could otherwise overtake them.
+// recallInherited keeps newer jobs from overtaking isolated jobs that need the same lock. An earlier leader might have
+// marked jobs to run alone before their first start, and the journal does not say which locks those jobs need. So
+// recallInherited moves them back among the ordinary jobs.
 //
-// It makes one pass over the share's isolated jobs, before the share's first job with a lock gets a turn. Each call
-// examines one job. It returns false once the pass is complete.
+// It makes one pass over the isolated jobs of the share (one tenant's jobs at one priority level), before any job of
+// that share with a lock gets a turn. Each call examines one job. It returns false once the pass is complete.
 func (q *Queue) recallInherited(s *share) bool {
 	const all = math.MaxUint64
 	if s.recalledTo == all {
@@ -50,8 +50,9 @@ func (q *Queue) recallInherited(s *share) bool {
 	return true
 }
 
-// recall ends the isolation of job seq, so that it gets an ordinary turn. The job must never have run: then only its
-// tenant's quarantine, and no crash of its own, can have isolated it.
+// recall ends the crash isolation of job seq, so that the job is scheduled like an ordinary one. Call it only for a job
+// that has never run. Such a job has crashed no worker itself, and was isolated only because its tenant was
+// quarantined.
 func (q *Queue) recall(seq uint64) {
 	past := q.state.Back[seq].Past
 	past.Isolation = journal.Shared

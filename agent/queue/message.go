@@ -50,8 +50,9 @@ func (m *Message) Mark() journal.Mark { return journal.Mark{Seq: m.Seq, At: m.St
 // HasAttributes reports whether the publisher has set any of the message's [api.Attributes].
 func (m *Message) HasAttributes() bool { return m.Attributes != api.Attributes{} }
 
-// expiry returns the message's expiry in the journal's encoding: the time of expiry, or the negated stored time if the
-// queue's TTL applies. See [journal.Op.At].
+// expiry returns when the message expires, in the form that the journal stores (see [journal.Op.At]). That is normally
+// the time of expiry. If the expiry comes from the queue's TTL, it is instead the time at which the message was stored,
+// negated.
 func (m *Message) expiry() journal.Instant {
 	if m.ByQueue {
 		return -journal.InstantOf(m.Stored)
@@ -59,7 +60,8 @@ func (m *Message) expiry() journal.Instant {
 	return journal.InstantOf(m.Expires)
 }
 
-// dueAt returns when the delay that a plain NATS publisher has set on the message ends, or 0 if it has no delay.
+// dueAt returns the time at which the message's delay ends, or 0 if it has no delay. Only messages that were published
+// directly to NATS, without an agent, carry such a delay.
 func (m *Message) dueAt(c *clock) journal.Instant {
 	if m.Delay == 0 {
 		return 0
@@ -84,9 +86,10 @@ type Address struct {
 	Odd bool
 }
 
-// AddressOf parses a message's subject, given without the queue's prefix, into a level and a tenant. It accepts any
-// subject. A level may be given by its name, and an unknown level counts as the lowest. A key that is not in an agent's
-// encoding is used as it stands, up to the next dot.
+// AddressOf parses a message's subject into a priority level and a tenant. Pass the subject without the queue's prefix.
+//
+// Any subject is accepted. The subject can give the level by its name, and an unknown level counts as the lowest. If
+// the tenant's key is not encoded in the way that agents encode it, the text up to the next dot is used unchanged.
 func AddressOf(def *config.Queue, subject string) Address {
 	token, rest, _ := strings.Cut(subject, ".")
 	level, ok := names.ClassLevel(token)

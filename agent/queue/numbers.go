@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/fairshare"
 )
 
-// Numbers are the figures of a queue that its status shows.
+// Numbers holds the statistics that a queue's status report shows.
 type Numbers struct {
 	Levels []LevelNumbers `json:"levels"`
 	Keys   []KeyNumbers   `json:"keys"`  // the tenants with the most jobs, largest first
@@ -55,8 +55,9 @@ type KeyNumbers struct {
 // busiestKeys is the maximum length of Numbers.Busiest.
 const busiestKeys = 32
 
-// Numbers returns the queue's status figures from the leader's memory, listing at most keys tenants. It leaves the
-// times of the oldest jobs unset, because they may need a read: see [Queue.Oldest] and [Queue.OldestRunnable].
+// Numbers returns the queue's status figures from the leader's memory. The keys argument caps the number of tenants
+// that it lists. The stored times of the oldest jobs are left unset, because finding them can require a read from the
+// stream. Get them from [Queue.Oldest] and [Queue.OldestRunnable].
 func (q *Queue) Numbers(now time.Time, keys int) *Numbers {
 	n := &Numbers{Held: q.HeldBack(now, max(keys, 1)), Odd: max(q.waiting.odd, 0)}
 	n.Usage, n.Suggestion = q.usage.queue.read(q.at), q.suggestion()
@@ -96,9 +97,9 @@ func (q *Queue) startable() int {
 	return n
 }
 
-// OldestRunnable returns the stored time of the oldest waiting job that no tenant limit holds back, over all levels. It
-// returns the zero time if there is no such job. If the job is not in memory, known is false, and r is the read that
-// fetches it.
+// OldestRunnable returns the time at which the oldest runnable job was stored, or the zero time if there is none. A job
+// is runnable if it is waiting, at any priority level, and no limit of its tenant holds it back. If that job is not in
+// memory, the "known" result is false, and the caller can fetch the job with the returned [Read].
 func (q *Queue) OldestRunnable() (at time.Time, r Read, known bool) {
 	q.recount()
 	if q.totals.byAge.Len() == 0 {
@@ -119,8 +120,9 @@ func (q *Queue) OldestRunnable() (at time.Time, r Read, known bool) {
 	return at, Read{From: seq, Max: 1}, false // the job is not in the backlog, so read it by its sequence
 }
 
-// Oldest returns when the level's oldest waiting job was stored, or the zero time if no job waits. If that job is not
-// in memory, known is false, and r is the read that fetches it.
+// Oldest returns the time at which the oldest waiting job of a priority level was stored, or the zero time if no job
+// waits. If that job is not in memory, the "known" result is false, and the caller can fetch the job with the returned
+// [Read].
 func (q *Queue) Oldest(level int) (at time.Time, r Read, known bool) {
 	var first *backlog.Subject // nil if the oldest job is a returned job, or is blocked on a lock
 	least := min(cmp.Or(q.jobs.First(level, jobs.Ready), math.MaxUint64), cmp.Or(q.backlog.NextAside(level, 0), math.MaxUint64))
@@ -140,8 +142,9 @@ func (q *Queue) Oldest(level int) (at time.Time, r Read, known bool) {
 	return at, Read{Filter: first.Class.Filter, From: least, Max: 1}, false
 }
 
-// Unfinished returns the reads that cover all unfinished jobs of a level. If key is not nil, the reads cover that
-// tenant's jobs. They then include other tenants' jobs too if the queue does not track tenants separately.
+// Unfinished returns stream read requests that together cover all unfinished jobs of a priority level. If key is not
+// nil, the requests cover only that tenant's jobs. The exception is a queue that does not track tenants separately,
+// where they always cover the jobs of all tenants.
 func (q *Queue) Unfinished(level int, key *string) (reads []Read) {
 	if key != nil && q.keyed {
 		if s := q.shares[shareKey{level, *key}]; s != nil {

@@ -2,8 +2,8 @@ package queue
 
 import "github.com/fairlead/fairlead/agent/journal"
 
-// Company is a worker's occupancy: it counts the jobs that one worker process is running, and decides which crash
-// suspects may run beside them. The zero value is an idle worker.
+// Company tracks the occupancy of one worker process. It counts the jobs that the worker is running, and decides
+// whether a job that is suspected of crashing workers can run beside them. The zero value is an idle worker.
 type Company struct {
 	Jobs          int
 	Slots         int // how many jobs the process can run, as far as is known
@@ -20,9 +20,9 @@ type Risk struct {
 // Risk returns the job's degree of isolation and its number of deliveries lost in crashes.
 func (t *Taken) Risk() Risk { return Risk{t.Isolation, t.Losses} }
 
-// weight returns how many of a worker's slots this job closes to other crash suspects, or 0 if the job is not a
-// suspect. The weight quadruples with each lost delivery, so each loss quarters the number of suspects that run
-// together.
+// weight returns how many of a worker's slots a job that is suspected of crashing workers makes unavailable to other
+// suspected jobs. It returns 0 if the job is not a suspect. The weight quadruples with each delivery that the job has
+// lost in a crash, so only a quarter as many suspects run together after each loss.
 func (r Risk) weight() int {
 	if r.Isolation != journal.Suspect {
 		return 0

@@ -21,7 +21,8 @@ const (
 	erasureTimeout = 15 * time.Minute
 )
 
-// countFinished counts the finished messages that are still stored for the tenants for which chosen returns true.
+// countFinished counts the finished messages that are still in the stream, for the tenants that the given predicate
+// selects.
 func (c *cleaner) countFinished(chosen func(key string) bool) (n int) {
 	subjects := c.state.Remains.Subjects()
 	for subject, ok := subjects.Next(); ok; subject, ok = subjects.Next() {
@@ -32,9 +33,9 @@ func (c *cleaner) countFinished(chosen func(key string) bool) (n int) {
 	return n
 }
 
-// awaitsOverwriting returns a predicate that reports whether a finished message belongs to an erased tenant and must be
-// overwritten, so that regular cleaning must skip it. The predicate caches accounts, so it is valid for only one call
-// of Clean.
+// awaitsOverwriting returns a predicate that tells ordinary cleaning which finished messages to skip. The predicate is
+// true for a message that belongs to an erased tenant and must be overwritten on disk. It caches the tenants' accounts,
+// so it is valid for only one call of Clean.
 func (c *cleaner) awaitsOverwriting(now journal.Instant) func(seq uint64, subject string) bool {
 	if e := &c.erasures; e.begunUntil <= now && len(e.unclassified)+len(e.removable)+len(e.deferred) == 0 {
 		return func(uint64, string) bool { return false }
@@ -50,7 +51,8 @@ func (c *cleaner) awaitsOverwriting(now journal.Instant) func(seq uint64, subjec
 	}
 }
 
-// beginErasure keeps regular cleaning from removing messages that are to be overwritten, until the given time.
+// beginErasure makes ordinary cleaning skip the messages that a tenant's erasure is going to overwrite on disk. The
+// protection lasts until the given time.
 func (c *cleaner) beginErasure(until journal.Instant) {
 	c.erasures.begunUntil = until
 	c.purges = nil // the pending purges may cover the tenant's messages

@@ -11,14 +11,15 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// isKnownPlan reports whether the queue's definition has a plan with this name. Callers ignore other names.
+// isKnownPlan reports whether the queue's definition has a plan with this name. Callers ignore a plan name that is
+// unknown.
 func (q *Queue) isKnownPlan(name string) bool {
 	_, ok := q.def.Plans[name]
 	return ok
 }
 
-// learnPlan gives a tenant the plan that one of its messages names, unless a later message has already named a plan.
-// subject and at identify the message. An unknown plan is ignored.
+// learnPlan assigns a tenant the plan that one of its messages names, unless a later message has already named a plan.
+// The subject gives the tenant, and the mark gives the message's sequence and stored time. An unknown plan is ignored.
 func (q *Queue) learnPlan(subject string, at journal.Mark, plan string) {
 	if !q.isKnownPlan(plan) {
 		q.reload.unknownPlan = q.reload.unknownPlan || plan != ""
@@ -29,9 +30,12 @@ func (q *Queue) learnPlan(subject string, at journal.Mark, plan string) {
 	}
 }
 
-// NamePlan gives a tenant the plan named by a delayed job or a schedule that was just stored outside the queue's
-// stream. after is the sequence of the newest message that the leader has heard of, and only later messages override
-// the plan. A plan that the definition does not have is ignored.
+// NamePlan assigns a tenant the plan that a newly stored delayed job or schedule names. A plan that the queue's
+// definition does not have is ignored.
+//
+// Delayed jobs and schedules are stored outside the queue's stream, so they have no sequence in it. The "after"
+// argument supplies one: it is the sequence of the newest message that the leader has heard of. Only later messages
+// override the plan.
 func (q *Queue) NamePlan(now time.Time, key, plan string, published time.Time, after uint64) {
 	q.advance(now)
 	if q.isKnownPlan(plan) {
@@ -39,16 +43,17 @@ func (q *Queue) NamePlan(now time.Time, key, plan string, published time.Time, a
 	}
 }
 
-// RepeatPlan applies the plan of a delayed or scheduled job again when the job enters the queue, because its publisher
-// may have failed to notify the leader ([Queue.NamePlan]). It changes nothing if a later publish has named a plan.
+// RepeatPlan assigns a tenant the plan that a delayed or scheduled job names, when that job enters the queue.
+// [Queue.NamePlan] has normally done so already, but the job's publisher might have failed to notify the leader.
+// RepeatPlan changes nothing if a later publish has named a plan.
 func (q *Queue) RepeatPlan(now time.Time, key, plan string, published time.Time) {
 	if had := q.state.Plans[key]; had.Plan != plan && (had.Plan == "" || journal.InstantOf(published) > had.At) {
 		q.NamePlan(now, key, plan, published, 0)
 	}
 }
 
-// setPlan records in the journal the plan that the tenant's latest publish named, and applies the plan if it has
-// changed.
+// setPlan records in the journal which plan the tenant's latest publish named. If that plan differs from the previous
+// one, setPlan also applies it.
 func (q *Queue) setPlan(key string, latest journal.Named) {
 	// Notifications of new messages arrive in order, but reads do not. So a message between the recorded one and the
 	// latest may still turn up with another plan. While that is possible, an unchanged plan must be recorded again with
@@ -71,7 +76,8 @@ func (q *Queue) ReplanAll() {
 	}
 }
 
-// Replan looks up and applies the current plan of the tenant key. Call it when the tenant's plan may have changed.
+// Replan looks up the given tenant's current plan, and applies its limits. Call it when the tenant's plan might have
+// changed.
 func (q *Queue) Replan(now time.Time, key string) {
 	q.advance(now)
 	if t := q.tenants[key]; t != nil {
@@ -100,8 +106,8 @@ func (q *Queue) planFrom(key string) (plan, from string) {
 	return q.UnassignedPlan(key)
 }
 
-// UnassignedPlan returns the plan that the tenant has if no operator assigns one. from says whether the plan comes from
-// the configuration, from the tenant's messages or from the default.
+// UnassignedPlan returns the plan that the tenant would have without an operator's assignment. The second result says
+// whether that plan comes from the configuration, from the tenant's messages or from the default.
 func (q *Queue) UnassignedPlan(key string) (plan, from string) {
 	named := q.state.Plans[key].Plan
 	switch plan = q.def.PlanOf(key, named); plan {
@@ -127,7 +133,7 @@ func (q *Queue) applyPlan(t *tenant) {
 	q.accounts.applyPlan(t)
 }
 
-// inFlightLimit returns how many jobs a tenant may have in flight under plan. 0 means no limit.
+// inFlightLimit returns how many jobs a tenant with the given plan is allowed to have in flight. 0 means no limit.
 func (q *Queue) inFlightLimit(plan *config.Plan) int {
 	switch {
 	case q.def.SingleActiveConsumer:

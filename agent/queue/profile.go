@@ -17,7 +17,7 @@ type Profile struct {
 	Held     []Held       `json:"held,omitempty"`
 }
 
-// Profile returns the status report on the tenant key, which need not have any jobs.
+// Profile returns the status report for the given tenant. It also works for a tenant that has no jobs.
 func (q *Queue) Profile(now time.Time, key string) *Profile {
 	q.advance(now)
 	q.recount()

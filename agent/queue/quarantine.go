@@ -20,10 +20,16 @@ const (
 	quarantineJobs = 8
 )
 
-// raiseCrashScore counts a worker crash against the tenant key. Outside a quarantine, a crash counts only if newCulprit
-// is true. Callers set it if the crash has identified a job as the cause, or if a warned tenant with an unusual loss
-// rate has lost a suspect job. The first counted crash is a warning, and a second one within crashRetention starts a
-// quarantine. During a quarantine, every call restarts the quarantine.
+// raiseCrashScore counts a worker crash against a tenant, which can put the tenant in quarantine: each of its jobs then
+// runs alone on a worker. The first counted crash is a warning, and a second one within crashRetention starts the
+// quarantine.
+//
+// During a quarantine, every call restarts the quarantine. At other times, a crash counts only if newCulprit is true.
+// Callers pass true in two cases:
+//
+//   - The crash has identified one of the tenant's jobs as the cause.
+//   - The tenant has been warned, loses unusually many deliveries to crashes, and has just lost a job that was already
+//     under suspicion.
 func (q *Queue) raiseCrashScore(s *share, key string, newCulprit bool) {
 	a := q.accounts.get(key)
 	quarantined := q.accounts.isQuarantined(&a)
@@ -42,9 +48,11 @@ func (q *Queue) raiseCrashScore(s *share, key string, newCulprit bool) {
 	}
 }
 
-// clearSuspects lowers the loss count of waiting jobs that were suspected of crashing workers, so that they are no
-// longer suspects. It runs when a culprit was found, which explains their losses. It skips jobs that have crashed alone
-// or whose tenant has a recent crash, and looks at no more than maxPerStep jobs.
+// clearSuspects stops suspecting waiting jobs of crashing workers, by lowering their counts of lost deliveries. It runs
+// when another job was found to cause crashes, because that job explains their losses.
+//
+// A job stays a suspect if it has crashed a worker while running alone, or if its tenant has a recent crash.
+// clearSuspects examines at most maxPerStep jobs.
 func (q *Queue) clearSuspects() {
 	var cleared []uint64
 	looked := 0
@@ -65,8 +73,9 @@ func (q *Queue) clearSuspects() {
 	}
 }
 
-// lowerCrashScore takes one point off a quarantined tenant's crash score. Call it when an app has settled a job of the
-// tenant that ran alone.
+// lowerCrashScore moves a quarantined tenant one step closer to the end of its quarantine, by taking one point off its
+// crash score. Call it when one of the tenant's jobs has run alone on a worker, and the app has reported a result
+// instead of crashing.
 func (q *Queue) lowerCrashScore(s *share, key string) {
 	if a := q.accounts.get(key); q.accounts.isQuarantined(&a) {
 		a.Blame--
@@ -75,15 +84,17 @@ func (q *Queue) lowerCrashScore(s *share, key string) {
 	}
 }
 
-// isCrashOutlier reports whether the job with this past is suspected of crashing workers, and its tenant loses far more
-// deliveries to crashes than the queue as a whole.
+// isCrashOutlier reports whether both a job and its tenant look like the cause of worker crashes. The job's attempt
+// history must make it a suspect, and the tenant must lose far more of its deliveries to crashes than the queue as a
+// whole.
 func (q *Queue) isCrashOutlier(s *share, past *journal.Past) bool {
 	return past.Losses >= suspectLosses && s.tenant.crashStats.isOutlier(q.isolation.crashStats)
 }
 
-// pickForEarlyIsolation reports whether a job that was just lost in a crash should run alone next, before its own loss
-// count requires that. It picks a suspect whose tenant loses unusually many deliveries. It records the time of the
-// pick, so that it picks at most one job per crash.
+// pickForEarlyIsolation reports whether a job that a worker crash has just interrupted should run alone on its next
+// attempt, earlier than its own crash history requires. It picks a job that is already suspected of crashing workers,
+// if the job's tenant loses unusually many deliveries to crashes. It records the time of each pick, so that it picks at
+// most one job per crash.
 func (q *Queue) pickForEarlyIsolation(s *share, past journal.Past) bool {
 	i := &q.isolation
 	if q.at.Sub(i.lastEarlyPick) < crashWindow || !q.isCrashOutlier(s, &past) {

@@ -70,16 +70,19 @@ type shareKey struct {
 	key   string
 }
 
-// New returns a queue for the recovered journal state, and takes ownership of state. The queue knows of no fresh jobs
-// until [Queue.TakeIn] has loaded a listing of the stream. Agents that have running jobs count as last heard from at
-// now, so each gets a full ack_wait to reach the new leader.
+// New returns a queue that starts from the state recovered from the journal, and takes ownership of that state. The
+// queue does not know the jobs in the backlog until [Queue.TakeIn] has loaded the stream's message counts. The ack_wait
+// timeout of each agent with running jobs starts at the given time, so each agent has the full timeout to reach the new
+// leader.
 func New(def config.Queue, state *journal.State, now time.Time) *Queue {
 	return NewAssigned(def, state, now, nil)
 }
 
-// NewAssigned is like [New], but takes a callback that returns the plan that an operator has assigned to a tenant, or
-// "". The queue needs the assignments from the start: applying another plan first would cut the tenant's debt. Call
-// [Queue.Replan] when the callback's result changes.
+// NewAssigned is like [New], but also takes a callback for looking up operators' plan assignments. The callback returns
+// the plan that is assigned to a tenant, or "". Call [Queue.Replan] when its result changes.
+//
+// The queue needs the assignments from the start. Applying a plan caps the tenant's debt according to that plan's
+// limits, so applying the wrong plan first would forgive part of the debt.
 func NewAssigned(def config.Queue, state *journal.State, now time.Time, assigned func(key string) string) *Queue {
 	q := &Queue{def: def, state: state, assigned: assigned, clock: newClock(now), lastHeard: map[string]time.Time{}}
 	q.retry, q.previousAttempts = (*retryPolicy)(&q.def.Retry), map[uint64]journal.Returned{}
@@ -108,8 +111,9 @@ func NewAssigned(def config.Queue, state *journal.State, now time.Time, assigned
 	return q
 }
 
-// Define replaces the queue's definition, and forgets the fresh jobs. The caller must then load a new listing with
-// [Queue.TakeIn]. If the job table is large, [Queue.Chores] has to finish rebuilding it.
+// Define replaces the queue's definition, and discards what the queue knows about its backlog. The caller must then
+// load the stream's message counts again with [Queue.TakeIn]. Define also starts rebuilding the job table. If that
+// table is large, the caller must finish the rebuild with [Queue.Chores].
 func (q *Queue) Define(def config.Queue) {
 	q.def = def
 	q.keyed = q.needsKeys()
@@ -119,9 +123,9 @@ func (q *Queue) Define(def config.Queue) {
 	q.Forget()
 }
 
-// needsKeys reports whether the queue has to track tenants separately. That costs memory and time for each tenant, so a
-// queue without per-tenant rules starts doing so only when a tenant is snoozed. With a single active consumer, a snooze
-// is no such reason, because no job may overtake a snoozed one there.
+// needsKeys reports whether the queue has to track tenants separately. Tracking costs memory and time for each tenant,
+// so a queue without per-tenant rules starts it only when a tenant is snoozed. A queue with a single active consumer
+// does not start it even then, because no job is allowed to overtake a snoozed job in such a queue.
 func (q *Queue) needsKeys() bool {
 	return q.def.KeysApart() || !q.def.SingleActiveConsumer && q.accounts.snoozedUntil > q.at
 }
@@ -154,9 +158,9 @@ func (q *Queue) Sources() *sources.Table { return q.sources }
 // State returns the journal's state of the queue's messages. The caller must not change it.
 func (q *Queue) State() *journal.State { return q.state }
 
-// JournalIsolation tells the queue whether all agents understand [journal.FeatureIsolation]; a new queue assumes that
-// they do. While they do not, the queue still applies all rules of that feature, but leaves their operations out of the
-// journal. The next leader may then not know of them.
+// JournalIsolation tells the queue whether all agents understand [journal.FeatureIsolation]. A new queue assumes that
+// they do. If some agent does not, the queue still enforces all rules of that feature, but leaves the feature's
+// operations out of the journal. The next leader might then not know about those decisions.
 func (q *Queue) JournalIsolation(understood bool) { q.omitIsolation = !understood }
 
 // NeedsIsolation reports whether the queue uses a timeout, cost budget, burst, headroom or snooze, which a leader

@@ -11,9 +11,10 @@ import (
 // This file has the arithmetic of the three limits over time: token buckets, ceilings and cost budgets. Their state is
 // in [journal.Ledger], and account.go does the bookkeeping.
 
-// tokenBucket holds the parameters of a token bucket. The bucket's state is a single time, [journal.Account.Full], at
-// which it will be full again. Each start moves that time forward by tokenInterval, and is allowed if the result is at
-// most fillTime ahead. The zero value allows any number of starts.
+// tokenBucket holds the parameters of a token-bucket rate limit. The bucket's state is kept separately, as the time at
+// which the bucket will be full again ([journal.Account.Full]). Each job start moves that time forward by
+// tokenInterval. A start is allowed if the new time is at most fillTime in the future. The zero value allows any number
+// of starts.
 type tokenBucket struct {
 	tokenInterval time.Duration
 	fillTime      time.Duration // how long an empty bucket takes to fill
@@ -34,8 +35,8 @@ func newTokenBucket(r config.Rate, burst int) tokenBucket {
 	return tokenBucket{every, time.Duration(fills)}
 }
 
-// nextStartAt returns the earliest time at which the bucket in account a has a token. It returns 0 if there is no
-// limit.
+// nextStartAt returns the earliest time at which the account's token bucket has a token. It returns 0 if there is no
+// rate limit.
 func (p tokenBucket) nextStartAt(a *journal.Account) journal.Instant {
 	if p.tokenInterval == 0 {
 		return 0
@@ -43,15 +44,16 @@ func (p tokenBucket) nextStartAt(a *journal.Account) journal.Instant {
 	return a.Full.Add(p.tokenInterval - p.fillTime)
 }
 
-// takeToken takes one token from the bucket in account a. It does not check that a token is available.
+// takeToken takes one token from the account's token bucket. It does not check that a token is available.
 func (p tokenBucket) takeToken(a *journal.Account, now journal.Instant) {
 	if p.tokenInterval > 0 {
 		a.Full = max(a.Full, now).Add(p.tokenInterval)
 	}
 }
 
-// refund puts back the token that an earlier start took, and reports whether it did. age is the time since that start.
-// refund refuses once age reaches tokenInterval, because the bucket may have refilled the token by then.
+// refund puts back the token that an earlier job start took, and reports whether it did. The age argument is the time
+// since that start. Once that time reaches tokenInterval, nothing is refunded, because the bucket might have refilled
+// the token by then.
 func (p tokenBucket) refund(a *journal.Account, age time.Duration) bool {
 	if age >= p.tokenInterval || a.Full == 0 {
 		return false
@@ -60,8 +62,8 @@ func (p tokenBucket) refund(a *journal.Account, age time.Duration) bool {
 	return true
 }
 
-// adapt fits the bucket state in account a to these parameters after a change of rate: at worst, the bucket is now
-// empty. It reports whether the account has changed.
+// adapt adjusts the account's token bucket after the rate limit has changed. If the account has used more than the new
+// bucket holds, the excess is forgiven and the bucket is left empty. adapt reports whether the account has changed.
 func (p tokenBucket) adapt(a *journal.Account, now journal.Instant) bool {
 	empty := now.Add(p.fillTime)
 	if p.tokenInterval == 0 || a.Full <= empty {
@@ -71,7 +73,8 @@ func (p tokenBucket) adapt(a *journal.Account, now journal.Instant) bool {
 	return true
 }
 
-// tokensLeft returns how many tokens the bucket in account a holds at now. The bucket must not be the zero value.
+// tokensLeft returns how many tokens the account's bucket holds at the given time. The receiver must not be the zero
+// tokenBucket.
 func (p tokenBucket) tokensLeft(a *journal.Account, now journal.Instant) int64 {
 	return max(int64((p.fillTime-max(a.Full.Sub(now), 0))/p.tokenInterval), 0)
 }
@@ -84,9 +87,9 @@ func (p tokenBucket) capToBurst(n int) int {
 	return min(n, int(p.fillTime/p.tokenInterval))
 }
 
-// ceiling is a sliding-window rate limit: it allows at most limit starts in any window. Starts are counted in short
-// intervals, and each start counts until one window after the last start of its interval. The zero value allows any
-// number of starts.
+// ceiling is a sliding-window rate limit: it allows a fixed number of job starts in any window of time. Starts are not
+// recorded individually, but counted in short intervals. All starts of an interval stop counting one window after the
+// last of them. The zero value allows any number of starts.
 type ceiling struct {
 	limit  int
 	window time.Duration
@@ -105,9 +108,9 @@ const (
 	burstDivisor = 5
 )
 
-// newQueueLimiters returns the limiters that enforce the rate of a whole queue. If the limits set a burst, that is a
-// token bucket alone. Otherwise it is a sliding-window ceiling, and a small bucket that spreads the starts over the
-// period.
+// newQueueLimiters returns the two limiters that enforce the rate limit of a whole queue. If the limits set a burst,
+// only the token bucket is used. Otherwise the ceiling (a sliding window) enforces the rate, and a small token bucket
+// spreads the starts over the period.
 func newQueueLimiters(l *config.Limits) (tokenBucket, ceiling) {
 	r := l.Rate
 	p := newTokenBucket(r, l.Burst)
@@ -129,8 +132,9 @@ func (c ceiling) nextStartAt(log []journal.Starts) journal.Instant {
 	return 0
 }
 
-// countStart returns the log entry that counts one more start at now: the updated newest entry, or a new entry if that
-// entry's interval is over. It does not change log.
+// countStart returns the entry that records one more job start in the log of recent starts. If the log's newest
+// interval is still open, the result is that entry with its count increased. Otherwise it is the entry for a new
+// interval. The log itself is not changed.
 func (c ceiling) countStart(log []journal.Starts, now journal.Instant) journal.Starts {
 	if n := len(log); n > 0 && now.Sub(log[n-1].First) < c.window/intervalsPerWindow {
 		last := log[n-1]
@@ -143,8 +147,8 @@ func (c ceiling) countStart(log []journal.Starts, now journal.Instant) journal.S
 // allows any cost.
 type budget config.CostRate
 
-// spend refills account a up to now, and then charges cost to it, even if that leaves a debt. A negative cost is a
-// refund.
+// spend charges a cost to the account, even if that leaves a debt. It first credits the amount that the budget has
+// refilled so far. A negative cost is a refund.
 func (b budget) spend(a *journal.Account, now journal.Instant, cost int64) {
 	if b.Cost == 0 {
 		return
@@ -158,7 +162,7 @@ func (b budget) spend(a *journal.Account, now journal.Instant, cost int64) {
 	a.Spent, a.Budget, a.BudgetPer = min(max(a.Spent+cost, 0), saturated), b.Cost, b.Per
 }
 
-// capDebt reduces the debt in account a to at most one period's allowance, and returns the amount written off.
+// capDebt reduces the account's debt to at most one period's allowance, and returns the amount written off.
 func (b budget) capDebt(a *journal.Account) int64 {
 	if b.Cost == 0 {
 		return 0
@@ -168,8 +172,8 @@ func (b budget) capDebt(a *journal.Account) int64 {
 	return rest
 }
 
-// adapt carries the spending in account a over from a previous budget to this one, and caps any debt at one period's
-// allowance. It reports whether the account has changed.
+// adapt converts an account from its previous cost budget to this one. It keeps the amount spent, but caps any debt at
+// one period's allowance. It reports whether the account has changed.
 func (b budget) adapt(a *journal.Account, now journal.Instant) bool {
 	before := budget{Cost: a.Budget, Per: a.BudgetPer}
 	if a.Spent == 0 || b.Cost == 0 || before == b { // without a budget, the account simply expires
@@ -181,15 +185,15 @@ func (b budget) adapt(a *journal.Account, now journal.Instant) bool {
 	return true
 }
 
-// remaining returns how much account a may still spend at now. A negative result is a debt.
+// remaining returns how much the account can still spend at the given time. A negative result is a debt.
 func (b budget) remaining(a journal.Account, now journal.Instant) int64 {
 	b.adapt(&a, now)
 	b.spend(&a, now, 0)
 	return b.Cost - a.Spent
 }
 
-// nextStartAt returns the earliest time at which account a has a positive balance. It returns 0 if the recorded
-// spending leaves one already.
+// nextStartAt returns the earliest time at which the account has a positive balance, so that a job can start. It
+// returns 0 if the recorded balance is already positive.
 func (b budget) nextStartAt(a *journal.Account) journal.Instant {
 	if a.Spent < b.Cost {
 		return 0
@@ -197,8 +201,8 @@ func (b budget) nextStartAt(a *journal.Account) journal.Instant {
 	return b.refilledAt(a, a.Spent-b.Cost+1)
 }
 
-// refilledAt returns the time at which the budget has refilled cost units, counting from a.SpentAt. It returns 0 if
-// there is no budget.
+// refilledAt returns the time at which the budget will have refilled the given amount, counting from the account's
+// SpentAt time. It returns 0 if there is no budget.
 func (b budget) refilledAt(a *journal.Account, cost int64) journal.Instant {
 	if b.Cost == 0 {
 		return 0
@@ -211,7 +215,7 @@ func (b budget) refilledAt(a *journal.Account, cost int64) journal.Instant {
 const saturated = 1 << 61
 
 // mulDiv returns a × b / c and the remainder, without overflow in the product. The arguments must not be negative. The
-// quotient is capped at saturated.
+// quotient is capped at the constant "saturated" (2^61).
 func mulDiv(a, b, c int64) (quotient, rest int64) {
 	high, low := bits.Mul64(uint64(a), uint64(b))
 	if high >= uint64(c) {

@@ -9,7 +9,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// reload tracks a change of the definition's plans while it is applied to the tenants in batches.
+// reload tracks the progress of applying changed plans to the tenants, which happens in batches after the queue's
+// definition is reloaded.
 type reload struct {
 	version uint32   // counts the changes; a tenant with a different planVersion is outdated
 	pending []string // keys of the tenants that Chores has yet to visit
@@ -18,9 +19,10 @@ type reload struct {
 	unknownPlan bool
 }
 
-// Reload replaces the definition like [Queue.Define], but keeps the waiting jobs and the tenants' turns if the new
-// settings allow that. In that case [Queue.HasListing] stays true, and [Queue.Chores] applies the new plans to the
-// tenants. No job starts under an outdated plan, because a tenant whose turn comes first gets its new plan at once.
+// Reload replaces the definition like [Queue.Define], but keeps the backlog and the order of the tenants' turns if the
+// new settings allow that. In that case [Queue.HasListing] stays true, and [Queue.Chores] applies the new plans to the
+// tenants in batches. No job starts under an outdated plan: if a tenant's turn comes before its batch, the tenant gets
+// its new plan at once.
 func (q *Queue) Reload(now time.Time, def config.Queue) {
 	q.advance(now)
 	before := q.def
@@ -36,9 +38,11 @@ func (q *Queue) Reload(now time.Time, def config.Queue) {
 	}
 }
 
-// sameLayout reports whether two definitions sort messages into the same levels and tenants, and interpret their
-// headers alike, so that the backlog can be kept. It lists the settings that may differ. A setting that is added later
-// therefore causes a rebuild, which is always safe.
+// sameLayout reports whether the backlog can be kept when the queue's definition changes. That requires both
+// definitions to sort messages into the same levels and tenants, and to interpret their headers alike.
+//
+// The function names the settings that are allowed to differ, and compares all others. A change to a newly introduced
+// setting therefore causes a rebuild by default, which is always safe.
 func sameLayout(before, after *config.Queue) bool {
 	rest := *after
 	rest.Revision, rest.Limits, rest.ConcurrencyPerKey = before.Revision, before.Limits, before.ConcurrencyPerKey
@@ -56,7 +60,8 @@ func addsPlans(before, after *config.Queue) bool {
 	return false
 }
 
-// applyReload applies the current plans to t if t has outdated ones, and reports whether it did. t may be nil.
+// applyReload gives a tenant its current plan if the plans were reloaded since the tenant last got one, and reports
+// whether it did. A nil tenant is ignored.
 func (q *Queue) applyReload(t *tenant) bool {
 	if t == nil || t.planVersion == q.reload.version {
 		return false

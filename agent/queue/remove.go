@@ -10,8 +10,8 @@ func (q *Queue) DeadLettered(seq uint64) {
 	}
 }
 
-// Remove finishes a waiting job without running it, for the reason why, such as an eviction. It returns false if the
-// job is running, finished, or about to become a dead letter.
+// Remove finishes a waiting job without running it, and records the given reason, such as an eviction. It returns false
+// if the job is running, finished, or about to become a dead letter.
 func (q *Queue) Remove(m *Message, why string) bool {
 	if b, back := q.state.Back[m.Seq]; back {
 		if b.Final != "" {
@@ -33,8 +33,9 @@ func (q *Queue) Remove(m *Message, why string) bool {
 	return true
 }
 
-// Cancel finishes a job that is waiting or running. running reports that an app has the job; [Effects] then includes
-// its revocation. ok is false if the job is already finished, or is about to become a dead letter.
+// Cancel finishes a job that is waiting or running. The "running" result is true if an app has the job. In that case,
+// [Effects] includes a revocation that tells the app to stop. The ok result is false if the job is already finished, or
+// is about to become a dead letter.
 func (q *Queue) Cancel(m *Message) (running, ok bool) {
 	if _, out := q.state.Out[m.Seq]; out {
 		q.cancelRunning(m)

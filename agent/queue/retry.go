@@ -18,15 +18,17 @@ func (r *retryPolicy) finalReason(attempt int, past journal.Past) string {
 	return ""
 }
 
-// excusesLosses reports whether max_attempts is high enough for an attempt to be exempt from it when the job is lost
-// through no fault of its own.
+// excusesLosses reports whether an attempt is exempt from max_attempts if its worker stops, or crashes through no fault
+// of the job. The exemption applies if max_attempts is unlimited, or at least protectedAttempts.
 func (r *retryPolicy) excusesLosses() bool {
 	return r.MaxAttempts == 0 || r.MaxAttempts >= protectedAttempts
 }
 
-// isolationAfter returns the degree of isolation for a job's next attempt, given its number of attempts so far and its
-// crash history. A last attempt runs alone if the job has been lost before and another loss would not be excused, so
-// that another job's crash cannot make it fail.
+// isolationAfter returns how strictly a job's next attempt must be isolated from other jobs, given its number of
+// attempts so far and its crash history.
+//
+// It also protects a job's last attempt. If the job has been lost before, and a further loss would count towards
+// max_attempts, that attempt runs alone. Another job's crash then cannot make it fail permanently.
 func (r *retryPolicy) isolationAfter(attempts int, past journal.Past) journal.Isolation {
 	exposed := past.Excused >= maxExcuses || !r.excusesLosses() && past.Losses > 0 // a crash caused by another job would use an attempt
 	switch {
@@ -38,9 +40,9 @@ func (r *retryPolicy) isolationAfter(attempts int, past journal.Past) journal.Is
 	return journal.Shared
 }
 
-// delay returns how long a job waits after the given attempt has failed: the settlement's own delay, or the queue's
-// backoff. Jitter only lengthens the backoff, and is derived from the job's sequence and attempt, so it is
-// deterministic.
+// delay returns how long a job waits before its retry, after the given attempt has failed. That is the delay in the
+// reported result s, or the queue's backoff if s asks for it. Jitter only lengthens the backoff. The jitter is
+// deterministic, because it is derived from the job's sequence and attempt number.
 func (r *retryPolicy) delay(s *Settlement, attempt int) time.Duration {
 	if s.Delay != Backoff || len(r.Backoff) == 0 {
 		return max(s.Delay, 0)

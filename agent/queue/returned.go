@@ -20,8 +20,8 @@ const (
 // message.
 var readPending = &Message{Size: maxRereadBytes / maxRereadsPerShare}
 
-// rereads caches the messages of jobs that have left the read-ahead window and must be read again, such as retries. It
-// also records which messages to read next.
+// rereads caches messages that the queue has dropped from memory and has to read from the stream again, such as those
+// of jobs to be retried. It also records which messages to read next.
 type rereads struct {
 	fetched       map[uint64]*Message       // by sequence; readPending while the read is in flight
 	size          int                       // the total size of fetched, in bytes
@@ -32,7 +32,7 @@ type rereads struct {
 	evicting      bool                      // an eviction has needed a message within the last second
 }
 
-// reset empties the cache, and the list of shares that wait for reads.
+// reset empties the cache of messages, and forgets which tenants are waiting for their messages to be read ahead.
 func (r *rereads) reset() { r.fetched, r.pendingShares, r.size = map[uint64]*Message{}, nil, 0 }
 
 // get returns the cached message seq, or nil if it has not been read again yet.
@@ -58,8 +58,8 @@ func (r *rereads) drop(seq uint64) {
 	}
 }
 
-// victim returns the cached message of job seq, which is to be evicted from the queue. If the message is not cached,
-// victim requests a read and returns readPending.
+// victim returns the cached message of job seq, which was chosen for eviction from the queue. If the message is not
+// cached, victim requests a read, and returns the placeholder readPending.
 func (r *rereads) victim(seq uint64) *Message {
 	r.evicting = true
 	if m := r.get(seq); m != nil {
@@ -69,9 +69,9 @@ func (r *rereads) victim(seq uint64) *Message {
 	return readPending
 }
 
-// nextRereads returns the reads for messages that must be read again, and marks them as in flight. Messages whose turn
-// has come, or that an eviction needs, are always read. It reads ahead for the shares only within the memory limits,
-// because very many jobs can return at once.
+// nextRereads returns read requests for the messages that must be fetched from the stream again, such as retries, and
+// marks those reads as in flight. A message is always read if its job's turn has come, or if an eviction needs it.
+// Other messages are read ahead only within the memory limits, because very many jobs can be requeued at once.
 func (q *Queue) nextRereads() (reads []Read) {
 	read := func(seq uint64) {
 		if q.rereads.fetched[seq] == nil && (q.jobs.IsReady(seq) || q.locks.table.IsBlocked(seq)) {
@@ -115,8 +115,8 @@ func (q *Queue) nextRereads() (reads []Read) {
 	return reads
 }
 
-// handleReread handles the result of reading job seq again, for a retry or because it was blocked on a lock. It caches
-// the message. If the read was complete and found nothing, the message was deleted from the stream, and the queue drops
+// handleReread caches the result of reading a job's message again, either for a retry or because the job was blocked on
+// a lock. If the read was complete but found nothing, the message has been deleted from the stream, so the queue drops
 // the job.
 func (q *Queue) handleReread(seq uint64, messages []*Message, complete bool) {
 	q.rereads.drop(seq)

@@ -17,8 +17,9 @@ func (q *Queue) announceRevocation(seq uint64) {
 	q.effects.Revocations = append(q.effects.Revocations, Revocation{r.Boot, q.revocation(seq, r.Take)})
 }
 
-// revocation returns the heartbeat answer that tells an agent to stop job seq, because it was cancelled or has timed
-// out. The delivery keeps its slot until it ends.
+// revocation returns the entry for a heartbeat's answer that tells an agent to stop job seq, because the job was
+// cancelled or has timed out. The "take" argument is the number of the request with which the agent got the job. The
+// job keeps its slot until the delivery ends.
 func (q *Queue) revocation(seq, take uint64) Holding {
 	cancelled := q.jobs.Cancelled(seq)
 	return Holding{Seq: seq, Take: take, Cancelled: cancelled, TimedOut: !cancelled, Keep: true}

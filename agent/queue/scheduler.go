@@ -10,8 +10,8 @@ import (
 )
 
 // scheduler chooses which tenant starts the next job. It picks a priority level first, and then a tenant with work in
-// that level, sharing by number of jobs, by cost or by worker time. In all its methods, now is the time since the
-// leader began.
+// that level. Tenants share a level fairly, measured by number of jobs, by cost or by worker time. The "now" parameter
+// of its methods is the time elapsed since the leader began.
 type scheduler struct {
 	levels *priority.Levels
 	turns  []fairshare.Picker     // by level; nil when sharing by time
@@ -30,8 +30,9 @@ func newScheduler(def *config.Queue) *scheduler {
 	return c
 }
 
-// wake adds the share to its level's picker, or updates its order there. A share that yielded claims its turn again
-// once its next message has been read.
+// wake makes a share (one tenant's jobs at one priority level) eligible for turns, or updates its position if it
+// already is. If the share let others go first while its next message was being read, and that read has finished, the
+// share claims its turn again.
 func (c *scheduler) wake(now time.Duration, s *share) {
 	if c.times != nil {
 		c.times[s.level].Wake(micros(now), s.key, s.order)
@@ -48,8 +49,9 @@ func (c *scheduler) wake(now time.Duration, s *share) {
 // costly.
 const yieldThreshold = 256
 
-// yield lets other tenants go first while the next message of a share that was just served has not been read. It
-// applies only when sharing by time among more than yieldThreshold tenants; see [fairshare.TimePicker.Yield].
+// yield lets other tenants go first if the tenant that was just served has to wait for its next message to be read. It
+// applies only if fair sharing is by worker time, and more than yieldThreshold tenants are waiting. See
+// [fairshare.TimePicker.Yield].
 func (c *scheduler) yield(s *share) {
 	if c.times != nil && s.awake && s.unread && c.times[s.level].Waiting() > yieldThreshold {
 		s.yields = true
@@ -74,8 +76,8 @@ func (c *scheduler) hasWork(level int) bool {
 	return ok
 }
 
-// waiting counts the shares that have work in the level whose turn it is. That is the highest level with work, unless
-// the starvation guard prefers a lower one.
+// waiting counts the tenants that have work in the priority level whose turn it is. That is the highest level with
+// work, unless the starvation_guard setting gives a lower level a turn.
 func (c *scheduler) waiting() int {
 	level, ok := c.levels.Next(c.hasWork)
 	if !ok {
@@ -84,7 +86,7 @@ func (c *scheduler) waiting() int {
 	return c.waitingIn(level)
 }
 
-// waitingIn counts the shares of a level that have work.
+// waitingIn counts the tenants that have work in the given priority level.
 func (c *scheduler) waitingIn(level int) int {
 	if c.times != nil {
 		return c.times[level].Waiting()
@@ -92,7 +94,7 @@ func (c *scheduler) waitingIn(level int) int {
 	return c.turns[level].Waiting()
 }
 
-// next returns the tenant whose turn it is in a level that has work.
+// next returns the tenant whose turn it is in the given priority level. The level must have work.
 func (c *scheduler) next(now time.Duration, level int) (key string) {
 	if c.times != nil {
 		key, _ = c.times[level].Next(micros(now))
@@ -102,8 +104,8 @@ func (c *scheduler) next(now time.Duration, level int) (key string) {
 	return key
 }
 
-// start charges the share for starting a job with weight w and the given cost. It returns the ticket that end and
-// correct need to adjust the charge.
+// start charges a tenant in the fair-share accounting for starting a job with the given weight and cost. It returns a
+// ticket, which scheduler.end and scheduler.correct use to adjust the charge later.
 func (c *scheduler) start(now time.Duration, s *share, w fairshare.Weight, cost int64) fairshare.Ticket {
 	c.levels.Serve(s.level, c.hasWork)
 	switch {
@@ -116,31 +118,32 @@ func (c *scheduler) start(now time.Duration, s *share, w fairshare.Weight, cost 
 	return fairshare.Ticket{}
 }
 
-// resume counts a running job that was started under an earlier leader or definition. Only sharing by time needs that.
+// resume adds a job that is already running to the fair-share accounting, because it was started under an earlier
+// leader or queue definition. It has an effect only if fair sharing is by worker time.
 func (c *scheduler) resume(now time.Duration, s *share, w fairshare.Weight) {
 	if c.times != nil {
 		c.times[s.level].Start(micros(now), s.key, w)
 	}
 }
 
-// end charges j's tenant for the time, held, that the job has occupied its slot. It has an effect only when sharing by
-// time.
+// end charges a job's tenant for the duration for which the job has occupied its slot. It has an effect only if fair
+// sharing is by worker time.
 func (c *scheduler) end(now time.Duration, j *jobs.Job, held time.Duration) {
 	if s := shareOfJob(j); c.times != nil {
 		c.times[s.level].End(micros(now), s.key, j.Ticket, micros(held))
 	}
 }
 
-// correct replaces the declared cost of j with its actual cost in the tenant's share. It has an effect only when
-// sharing by cost.
+// correct replaces a job's declared cost with its actual cost in the fair-share accounting of its tenant. It has an
+// effect only if fair sharing is by cost.
 func (c *scheduler) correct(j *jobs.Job, declared, actual int64) {
 	if s := shareOfJob(j); c.byCost {
 		c.turns[s.level].Correct(s.key, j.Ticket, declared, actual)
 	}
 }
 
-// nextLevel returns the priority level whose turn it is, or level 0 if the only free slots are reserved for that level
-// as headroom. ok is false if no level can start a job.
+// nextLevel returns the priority level whose turn it is. If all free slots are headroom, which is reserved for level 0,
+// it returns level 0. ok is false if no level can start a job.
 func (q *Queue) nextLevel() (level int, ok bool) {
 	level, ok = q.sched.levels.Next(q.sched.hasWork)
 	if ok && q.onlyHeadroomLeft(level) {
@@ -149,8 +152,8 @@ func (q *Queue) nextLevel() (level int, ok bool) {
 	return level, ok
 }
 
-// onlyHeadroomLeft reports whether the given level may not start a job, because all free slots are headroom, which is
-// reserved for level 0.
+// onlyHeadroomLeft reports whether jobs of the given priority level must wait because all free slots are headroom,
+// which is reserved for level 0.
 func (q *Queue) onlyHeadroomLeft(level int) bool {
 	limits := &q.def.Limits
 	if level == 0 || limits.Headroom == 0 {

@@ -61,7 +61,7 @@ type Settlement struct {
 	By string
 }
 
-// Status is the answer to a settlement, as apps receive it.
+// Status is the answer that an app receives when it reports a job's result, such as an ack or a nack.
 type Status = api.Status
 
 // The answers to settlements.
@@ -74,9 +74,11 @@ const (
 	Unavailable    Status = "unavailable" // the job cannot be moved to the dead letters now, and will be as soon as possible
 )
 
-// Settle ends the delivery that s names, and returns the answer for the app. A settlement for a delivery that has
-// already ended changes nothing. The first snooze of a tenant may reset the backlog as [Queue.Define] does, so check
-// [Queue.HasListing] afterwards.
+// Settle applies the reported result of a delivery, such as an ack or a nack, and returns the answer for the app. If
+// the delivery has already ended, nothing changes.
+//
+// Check [Queue.HasListing] afterwards. Snoozing a tenant can make the queue start tracking tenants separately, which
+// resets the backlog as [Queue.Define] does.
 func (q *Queue) Settle(now time.Time, s *Settlement) Status {
 	if q.def.SingleActiveConsumer && s.Fence > 0 && s.Fence < q.state.Fence {
 		return LeaseLost
@@ -98,9 +100,11 @@ func (q *Queue) Settle(now time.Time, s *Settlement) Status {
 	return status
 }
 
-// endDelivery ends the running delivery r with the result how, and returns the answer for the app. It corrects the
-// accounts, frees the slot, and then finishes the job, requeues it or marks it as permanently failed. Settlements and
-// deliveries that the leader takes back both use it, so they free a slot in the same way.
+// endDelivery ends a running delivery with the given result, and returns the answer for the app. It corrects the
+// accounts and frees the slot. It then finishes the job, requeues it, or marks it as permanently failed.
+//
+// It is used both when an app reports a result and when the leader takes a job back, so that a slot is always freed in
+// the same way.
 func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 	j := q.jobs.Get(how.Seq)
 	s, status := shareOfJob(j), OK
@@ -144,8 +148,8 @@ func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 }
 
 // buildBackOp returns the journal operation for a job whose delivery has ended without an ack. The operation says
-// whether the job has failed permanently, when it may be retried, and how it must be isolated. excused says that the
-// attempt is exempt from max_attempts.
+// whether the job has failed permanently, when it can be retried, and how it must be isolated. The "excused" argument
+// is true if the attempt does not count towards max_attempts.
 func (q *Queue) buildBackOp(r *journal.Running, how Settlement, excused bool) journal.Op {
 	op := journal.Op{Kind: journal.Back, Seq: how.Seq, Line: r.Line, Attempt: r.Attempt, Why: how.Reason, Past: r.Past}
 	op.Past.Scope = scopeOf(&how)
@@ -179,9 +183,9 @@ func (q *Queue) buildBackOp(r *journal.Running, how Settlement, excused bool) jo
 	return op
 }
 
-// settleLate returns the answer to a settlement for a delivery that has already ended, and changes nothing. A repeated
-// request gets the same answer as the first one. An app that settles a finished job a second time gets AlreadySettled,
-// whichever agent it asks.
+// settleLate returns the answer for an app that reports a result (such as an ack or a nack) after the delivery has
+// already ended. It changes nothing. A request that an agent has resent gets the same answer as the original. An app
+// that reports a second result for a finished job gets AlreadySettled, whichever agent it asks.
 func (q *Queue) settleLate(s *Settlement) Status {
 	if q.state.Finished.Has(s.Seq) {
 		switch by, why := q.state.FinishedBy(s.Seq); {
@@ -223,8 +227,8 @@ func shorten(reason string) string {
 	return strings.ToValidUTF8(reason[:min(len(reason), maxReasonBytes)], "")
 }
 
-// applyBackOp records op, which requeues a job or marks it as permanently failed, and refreshes the job's share. If the
-// job would be retried but a newer version has replaced it, applyBackOp finishes the job instead.
+// applyBackOp records an operation that requeues a job or marks it as permanently failed, and updates the scheduler. If
+// the job would be retried, but a newer job with the same id has replaced it, applyBackOp finishes the job instead.
 func (q *Queue) applyBackOp(s *share, op journal.Op) {
 	if op.Final == "" {
 		if q.state.Stale[op.Seq] {
@@ -237,8 +241,9 @@ func (q *Queue) applyBackOp(s *share, op journal.Op) {
 	q.refreshAfterChange(s)
 }
 
-// refreshAfterChange tells the scheduler about a change to the share's jobs. If the tenant has just reached or dropped
-// below its in-flight limit, it refreshes the tenant's shares in all levels.
+// refreshAfterChange updates the scheduler after a change to the jobs of a share (one tenant's jobs at one priority
+// level). If the tenant has just reached its in-flight limit or dropped below it, the tenant's other levels are updated
+// too.
 func (q *Queue) refreshAfterChange(s *share) {
 	if q.updateCapped(s.tenant) {
 		q.refreshTenant(s.tenant)
@@ -247,8 +252,9 @@ func (q *Queue) refreshAfterChange(s *share) {
 	}
 }
 
-// refreshAfterRelease is a cheaper refreshAfterChange for a share that has freed a slot and has the same jobs waiting.
-// If the share is already in the scheduler, no limit held it back, so freeing a slot can change only its totals.
+// refreshAfterRelease is a cheaper form of refreshAfterChange. Use it when a share (one tenant's jobs at one priority
+// level) has freed a slot, and its waiting jobs are unchanged. If the share is already eligible for turns, no limit was
+// holding it back, so only the totals for status reports need an update.
 func (q *Queue) refreshAfterRelease(s *share) {
 	if s.awake {
 		q.totals.markDirty(s.tenant)
@@ -257,10 +263,12 @@ func (q *Queue) refreshAfterRelease(s *share) {
 	}
 }
 
-// finish ends job seq for the reason why, and refreshes its share. The job must be in the job table.
+// finish ends job seq with the given reason, and updates the scheduler. The job must be in the job table, which means
+// that it has left the backlog.
 func (q *Queue) finish(seq uint64, why string) { q.finishWith(q.rereads.get(seq), seq, why) }
 
-// finishWith ends job seq like finish, and passes its message m to the observer. m may be nil.
+// finishWith is like Queue.finish, but also passes the job's message to the callback registered with [Queue.Observe].
+// The message can be nil.
 func (q *Queue) finishWith(m *Message, seq uint64, why string) {
 	s := shareOfJob(q.jobs.Get(seq))
 	q.decideOn(m, journal.Op{Kind: journal.Done, Seq: seq, Line: q.jobs.SubjectOf(seq), Why: why})

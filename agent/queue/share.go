@@ -31,12 +31,13 @@ type share struct {
 	order        uint64                  // the sequence of its next message, or a lower bound until that is read
 }
 
-// firstReturned returns the sequence of the share's oldest job that is ready for another attempt and needs no
-// isolation, or 0 if there is none.
+// firstReturned returns the sequence of the oldest job that is ready for another attempt and needs no crash isolation,
+// among this tenant's jobs at this priority level. It returns 0 if there is none.
 func (s *share) firstReturned() uint64 { return s.jobs.NextReady(journal.Shared, 0) }
 
-// toReread returns the sequence of the job that goes before the share's backlog, or 0 if there is none. That is a job
-// that is ready for another attempt, or else a blocked job to which its lock is offered. Its message has to be read
+// toReread returns the sequence of a job that should start before the backlog of this share (one tenant's jobs at one
+// priority level), or 0 if there is none. A job that is ready for another attempt comes first. Next comes a job that
+// was blocked on a lock and is now offered that lock. In both cases, the job's message has to be read from the stream
 // again.
 func (s *share) toReread() uint64 {
 	if seq := s.firstReturned(); seq != 0 {
@@ -48,8 +49,9 @@ func (s *share) toReread() uint64 {
 	return 0
 }
 
-// firstOffer returns the sequence of the share's oldest blocked job to which a freed lock is offered, or 0 if there is
-// none. It skips jobs that wait to run alone.
+// firstOffer returns the sequence of the oldest job that was blocked on a lock and is now offered that lock, among this
+// tenant's jobs at this priority level. It skips jobs that are waiting for a worker to themselves. It returns 0 if
+// there is no such job.
 func (s *share) firstOffer() uint64 {
 	seq := s.locks.NextOffer(0)
 	for seq != 0 && s.jobs.NextReady(journal.Alone, seq-1) == seq {
@@ -58,8 +60,8 @@ func (s *share) firstOffer() uint64 {
 	return seq
 }
 
-// mayHaveOlder reports whether the share's backlog may hold a job older than seq, not counting jobs that are known to
-// be blocked on a lock.
+// mayHaveOlder reports whether this tenant's backlog at this priority level might hold a job older than seq. Jobs that
+// are known to be blocked on a lock do not count.
 func (s *share) mayHaveOlder(seq uint64) bool {
 	return slices.ContainsFunc(s.lines, func(l *backlog.Subject) bool {
 		bound, ok := l.Bound()
@@ -67,8 +69,8 @@ func (s *share) mayHaveOlder(seq uint64) bool {
 	})
 }
 
-// firstLine returns the backlog line (the list of waiting jobs on a subject) with the share's oldest job, or nil if
-// there is none. Jobs that are known to be blocked on a lock do not count.
+// firstLine returns the backlog subject that holds the oldest waiting job of this share (one tenant's jobs at one
+// priority level), or nil if there is none. Jobs that are known to be blocked on a lock do not count.
 func (s *share) firstLine() (best *backlog.Subject) {
 	var at uint64
 	for _, l := range s.lines {
@@ -79,7 +81,8 @@ func (s *share) firstLine() (best *backlog.Subject) {
 	return best
 }
 
-// waiting returns the number of the share's jobs that wait for their first attempt, or for a retry that is due.
+// waiting counts this tenant's jobs at this priority level that wait for their first attempt, or for a retry that is
+// due.
 func (s *share) waiting() (n int) {
 	for _, l := range s.lines {
 		n += l.Waiting()
@@ -92,7 +95,8 @@ func (q *Queue) waitingIn(level int) int {
 	return max(q.freshIn(level), 0) + q.jobs.Level(level).Count(jobs.Ready)
 }
 
-// shareOf returns the share of the tenant key in a level. It creates the share and the tenant if they do not exist.
+// shareOf returns the share (one tenant's jobs at one priority level) for the given level and tenant. It creates the
+// share and the tenant if they do not exist.
 func (q *Queue) shareOf(level int, key string) *share {
 	k := shareKey{level, key}
 	if s := q.shares[k]; s != nil {
@@ -113,8 +117,8 @@ func (q *Queue) shareOf(level int, key string) *share {
 	return s
 }
 
-// dropIfIdle deletes the share if it has no jobs left, and its tenant too if that was the tenant's last share. An idle
-// tenant therefore costs the scheduler no memory.
+// dropIfIdle deletes a share (one tenant's jobs at one priority level) if it has no jobs left. If that was the tenant's
+// last share, it deletes the tenant too, so that an idle tenant costs the scheduler no memory.
 func (q *Queue) dropIfIdle(s *share) {
 	if !q.keyed || s.awake || s.jobs.Len() > 0 {
 		return
@@ -138,8 +142,9 @@ func (q *Queue) dropIfIdle(s *share) {
 	}
 }
 
-// refresh re-evaluates whether the share has a job that may start now, and updates the scheduler, the lanes of isolated
-// jobs and the lock table. It deletes a share that has no jobs left.
+// refresh re-evaluates whether a share (one tenant's jobs at one priority level) has a job that can start now. It
+// updates the scheduler, the queues of isolated jobs and the lock table accordingly. It deletes a share that has no
+// jobs left.
 func (q *Queue) refresh(s *share) {
 	q.dropRemoved(s)
 	q.totals.markDirty(s.tenant)
@@ -161,16 +166,17 @@ func (q *Queue) refresh(s *share) {
 	}
 }
 
-// refreshTenant refreshes the tenant's shares in all levels. Call it when one of the tenant's limits may have started
-// or stopped holding its jobs back.
+// refreshTenant re-evaluates, for each priority level, whether the tenant has a job that can start now. Call it when
+// one of the tenant's limits might have started or stopped holding its jobs back.
 func (q *Queue) refreshTenant(t *tenant) {
 	for _, s := range slices.Clone(t.shares) {
 		q.refresh(s)
 	}
 }
 
-// limitsAllowStart reports whether the share may start a job, given its tenant's pause, limits and quarantine, and the
-// queue's ordering rule. It does not check the queue-wide limits.
+// limitsAllowStart reports whether a tenant is allowed to start a job from the given share (its jobs at one priority
+// level). It checks whether the tenant is paused, limited or quarantined, and whether an ordered queue has to wait for
+// an earlier job. It does not check the queue-wide limits.
 func (q *Queue) limitsAllowStart(s *share) bool {
 	t := s.tenant
 	if q.keyed && (q.isKeyPaused(s.key) || t.capped || q.accounts.isThrottled(t) || t.quarantined && countRunningAlone(&s.jobs.Counts) > 0) {
@@ -179,8 +185,8 @@ func (q *Queue) limitsAllowStart(s *share) bool {
 	return !q.serial || s.jobs.InFlight()+s.jobs.Count(jobs.BackingOff) == 0
 }
 
-// hasReadyJob reports whether the share has a job that can start without isolation, provided that its limits allow a
-// start.
+// hasReadyJob reports whether a share (one tenant's jobs at one priority level) has a job that is ready to start and
+// needs no crash isolation. It does not check the tenant's limits.
 func (q *Queue) hasReadyJob(s *share) bool {
 	if (q.serial || s.tenant.quarantined) && countIsolatedReady(&s.jobs.Counts) > 0 {
 		return false
@@ -199,8 +205,9 @@ func (q *Queue) hasReadyJob(s *share) bool {
 	return false
 }
 
-// wake adds the share to the scheduler, or updates its order there. If its next job has to be read again, wake also
-// queues that read.
+// wake makes a share (one tenant's jobs at one priority level) eligible for turns in the scheduler, or updates its
+// position if it already is. If the share's next message has to be read from the stream again, wake also queues that
+// read.
 func (q *Queue) wake(s *share) {
 	var order uint64
 	m, l := q.firstMessage(s)
@@ -225,9 +232,9 @@ func (q *Queue) sleep(s *share) {
 	q.sched.sleep(s)
 }
 
-// firstMessage returns the share's next message, and the backlog line that it is in. The message is nil if it has not
-// been read yet. The line is nil if the next job has already left the backlog, as a retry has. Both are nil if the
-// share has no job.
+// firstMessage returns the next message of a share (one tenant's jobs at one priority level), and the backlog subject
+// that holds it. The message is nil if it has not been read yet. The subject is nil if the job is no longer in the
+// backlog, for example because it is a retry. Both are nil if the share has no job.
 func (q *Queue) firstMessage(s *share) (*Message, *backlog.Subject) {
 	if seq := s.toReread(); seq != 0 {
 		return q.rereads.get(seq), nil

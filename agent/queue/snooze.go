@@ -7,7 +7,8 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// scopeOf returns whether a settlement snoozes the whole queue or the job's tenant. It returns 0 if it does neither.
+// scopeOf returns what a job's reported result snoozes besides the job itself: the whole queue, or the job's tenant. It
+// returns 0 if the result snoozes neither.
 func scopeOf(s *Settlement) journal.Scope {
 	switch {
 	case s.Result != Snooze:
@@ -20,8 +21,8 @@ func scopeOf(s *Settlement) journal.Scope {
 	return 0
 }
 
-// Unsnooze ends the snooze of the tenant key, or of the whole queue if key is nil. The jobs that asked for that snooze
-// become ready too. Unsnooze reports whether there was a snooze to end.
+// Unsnooze ends the snooze of the given tenant, or of the whole queue if key is nil. The jobs whose handlers requested
+// that snooze become ready too. Unsnooze reports whether there was a snooze to end.
 func (q *Queue) Unsnooze(now time.Time, key *string) bool {
 	q.advance(now)
 	if key == nil {
@@ -48,7 +49,8 @@ func (q *Queue) Unsnooze(now time.Time, key *string) bool {
 	return true
 }
 
-// wakeSnoozed ends the wait of every backing-off job for which chosen returns true.
+// wakeSnoozed makes jobs ready at once that are waiting out a snooze or a backoff. The given predicate selects the
+// jobs.
 func (q *Queue) wakeSnoozed(chosen func(*jobs.Job, journal.Scope) bool) {
 	var seqs []uint64
 	for j := range q.Jobs().Ascend(jobs.BackingOff, 0) {
@@ -63,7 +65,8 @@ func (q *Queue) wakeSnoozed(chosen func(*jobs.Job, journal.Scope) bool) {
 	}
 }
 
-// makeReady ends any backoff of the returned job seq, and replaces its attempt history with past.
+// makeReady makes the requeued job seq ready at once, by ending any backoff. It also replaces the job's attempt history
+// with the given one.
 func (q *Queue) makeReady(seq uint64, past journal.Past) {
 	b, s := q.state.Back[seq], shareOfJob(q.jobs.Get(seq))
 	q.decide(journal.Op{Kind: journal.Back, Seq: seq, Line: b.Line, Attempt: b.Attempt, Why: b.Why, Past: past, Plain: b.Plain})

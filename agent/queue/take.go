@@ -25,9 +25,14 @@ type Taken struct {
 	Isolation   journal.Isolation // an isolated job is the only job in its answer
 }
 
-// Take hands out up to n jobs in answer to the agent's request to. fence is the single active consumer's fencing token,
-// or 0. Take returns fewer jobs if no more can start, after an isolated job, or if the next message has not been read
-// yet. In the last case, [Queue.Reads] returns the read that is needed.
+// Take hands out up to n jobs to an agent. The "to" argument identifies the agent and its request. The fence argument
+// is the fencing token of the single active consumer, or 0.
+//
+// Take returns fewer than n jobs in three cases:
+//
+//   - No more jobs can start.
+//   - It has handed out a job that needs crash isolation.
+//   - The next message has not been read yet. [Queue.Reads] then returns the read that is needed.
 func (q *Queue) Take(now time.Time, to journal.Delivery, fence uint64, n int) (taken []Taken) {
 	t := Taker{Delivery: to, Fence: fence}
 	for len(taken) < n {
@@ -42,9 +47,9 @@ func (q *Queue) Take(now time.Time, to journal.Delivery, fence uint64, n int) (t
 	return taken
 }
 
-// Next hands out one job for the request t. It returns false if no job can start for that request, or if the next
-// message is still being read; [Queue.HasWorkFor] tells the two apart. After an isolated job, the caller must add no
-// more jobs to the same answer.
+// Next hands out one job for the given request. It returns false if no job can start for that request, or if the next
+// message is still being read. [Queue.HasWorkFor] tells those two cases apart. If the job needs crash isolation, the
+// caller must not add further jobs to the same answer.
 func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 	q.advance(now)
 	if q.isolation.crashedAt != 0 && t.Accepts == AcceptsAlone {
@@ -72,9 +77,12 @@ func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 	return q.start(s, m, t), true
 }
 
-// choose returns the share whose turn it is, its next message, and that job's degree of isolation. accepts says which
-// isolated jobs the worker can run. The share is nil if no job can start. The message is nil if it has not been read
-// yet, or if choose has used up its step. Jobs that cannot start are finished, blocked or postponed on the way.
+// choose finds the next job to start. It returns the job's share (its tenant's jobs at its priority level), its
+// message, and its degree of crash isolation. The "accepts" argument says which isolated jobs the worker can run. Any
+// job that the search finds unfit to start is finished, blocked or postponed.
+//
+// The share is nil if no job can start. The message is nil if it has not been read yet, or if the search has reached
+// its limit of work for one call.
 func (q *Queue) choose(accepts Accepts) (*share, *Message, journal.Isolation) {
 	for steps := 0; ; steps++ {
 		q.refreshLockOffers()
@@ -107,8 +115,8 @@ func (q *Queue) choose(accepts Accepts) (*share, *Message, journal.Isolation) {
 	}
 }
 
-// start hands out m, the share's next job, in answer to the request to. It records the delivery for the journal, and
-// charges the scheduler and the accounts.
+// start hands out the job whose turn has come, in answer to the given request. It records the delivery for the journal,
+// and charges the job to the fair-share accounting, the rate limits and the cost budgets.
 func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	b, cost := q.state.Back[m.Seq], m.DeclaredCost()
 	got := Taken{
@@ -164,8 +172,8 @@ func (q *Queue) isAtInFlightLimit() bool {
 	return most > 0 && q.jobs.InFlight() >= most
 }
 
-// Tight reports whether a waiting job may be held back by an in-flight limit, by isolation or by a lock. If so, a
-// settlement may allow another job to start.
+// Tight reports whether a waiting job might be held back by an in-flight limit, by crash isolation or by a lock. If so,
+// the end of a running job might allow another job to start.
 func (q *Queue) Tight() bool {
 	return q.cappedTenants > 0 || q.isAtInFlightLimit() || q.onlyHeadroomLeft(q.def.Levels-1) || countIsolatedReady(&q.jobs.Counts) > 0 || q.locks.table.Blocked() > 0
 }
@@ -188,9 +196,12 @@ func (q *Queue) HasWorkFor(now time.Time, accepts Accepts) bool {
 	return s != nil
 }
 
-// peek returns the share whose turn it is among the ordinary jobs, and its next message. The share is nil if none has
-// work. The message is nil if it is not available yet; the share then keeps its turn, so a slow read cannot cost a
-// tenant its place. Messages that must not start are finished on the way.
+// peek finds the next job among those that need no crash isolation. It returns the share (one tenant's jobs at one
+// priority level) whose turn it is, and that share's next message. Any message that the search finds unfit to start is
+// marked as finished.
+//
+// The share is nil if none has work. The message is nil if it is not available yet. The share then keeps its turn, so a
+// slow read cannot cost a tenant its place.
 func (q *Queue) peek() (*share, *Message) {
 	for steps := 0; ; steps++ {
 		q.refreshLockOffers()
@@ -225,8 +236,8 @@ func (q *Queue) peek() (*share, *Message) {
 	}
 }
 
-// popMessage removes m, the share's next message, from the backlog. It does nothing for a job that is already in the
-// job table, such as a retry.
+// popMessage removes the message whose turn has come from the backlog. It does nothing for a job that has already left
+// the backlog, such as a retry.
 func (q *Queue) popMessage(s *share, m *Message) {
 	if s.jobs.Count(jobs.Ready) > 0 && q.jobs.IsReady(m.Seq) {
 		return

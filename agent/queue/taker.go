@@ -2,8 +2,8 @@ package queue
 
 import "github.com/fairlead/fairlead/agent/journal"
 
-// Accepts says which isolated jobs the workers behind a request can run now. Each value also allows the jobs of the
-// values after it.
+// Accepts says which jobs that need crash isolation the requesting workers can run now. The constants go from the most
+// permissive to the least, and each one allows all jobs that the later ones allow.
 type Accepts uint8
 
 // The zero value is also used for apps without a session and for older agents, which cannot isolate any job.
@@ -13,13 +13,14 @@ const (
 	AcceptsShared                 // the workers can run only jobs that need no isolation
 )
 
-// Allows reports whether a request that accepts a may be given a job with the degree of isolation i.
+// Allows reports whether a request with this Accepts value can be given a job that needs the given degree of crash
+// isolation.
 func (a Accepts) Allows(i journal.Isolation) bool {
 	return i == journal.Shared || a == AcceptsAlone || a == AcceptsSuspect && i == journal.Suspect
 }
 
-// Advice tells an agent what to do about waiting jobs that need isolation. The leader sends it in its answers to
-// requests for jobs and to heartbeats.
+// Advice tells an agent what to do about waiting jobs that need crash isolation. The leader includes it when it answers
+// a request for jobs or a heartbeat.
 type Advice uint8
 
 // An Advice stays in force until the leader's next answer.
@@ -29,7 +30,7 @@ const (
 	Drain           // like AskAgain, and give one worker no new jobs until it is idle
 )
 
-// Taker is an agent's request for jobs, while the queue is filling it.
+// Taker holds an agent's request for jobs while the queue hands out jobs for it, one at a time.
 type Taker struct {
 	journal.Delivery
 	Fence   uint64

@@ -33,7 +33,8 @@ type tenant struct {
 func (t *tenant) name() string           { return t.key }
 func (t *tenant) rankIn(which int) *rank { return &t.ranks[which] }
 
-// sum applies count to the tenant's job counts in each level, and returns the total.
+// sum adds up one of the tenant's job counts over all priority levels. The callback extracts that count from each
+// level's counters.
 func (t *tenant) sum(count func(*jobs.Counts) int) (n int) {
 	for _, s := range t.shares {
 		n += count(&s.jobs.Counts)
@@ -74,8 +75,8 @@ func (q *Queue) updateCapped(t *tenant) bool {
 	return true
 }
 
-// saveAccount stores the account of the tenant key, and refreshes the tenant in the scheduler. The tenant need not have
-// any jobs.
+// saveAccount stores the given tenant's account, and updates the scheduler. It also works for a tenant that has no
+// jobs.
 func (q *Queue) saveAccount(key string, a journal.Account) {
 	t := q.tenantOf(key)
 	if t == nil {

@@ -27,8 +27,8 @@ func (q *Queue) Due(now time.Time) time.Time {
 // overduePause is the pause between two batches of timers, when more are due than one step can handle.
 const overduePause = time.Millisecond
 
-// advance moves the queue's clock forward to now, and fires the timers that are due. It does nothing unless now is
-// later than the clock. That is safe, because timers are only ever set for the future.
+// advance moves the queue's clock forward to the given time, and fires the timers that are due. It does nothing unless
+// that time is later than the clock. No timer is missed in that case, because timers are only ever set for the future.
 func (q *Queue) advance(now time.Time) {
 	if !now.After(q.now) {
 		return
@@ -45,7 +45,8 @@ func sooner(a, b journal.Instant) journal.Instant {
 	return a
 }
 
-// nextTimer returns when the earliest timer in levels 0 to lowest is due, or 0 if they have no timer.
+// nextTimer returns when the next timer is due, looking at the priority levels from 0 through the given level. It
+// returns 0 if those levels have no timer.
 func (q *Queue) nextTimer(lowest int) (next journal.Instant) {
 	for level := range lowest + 1 {
 		next = sooner(next, sooner(q.jobs.NextDue(level), q.instant(q.accounts.refills[level].Next())))
@@ -53,8 +54,9 @@ func (q *Queue) nextTimer(lowest int) (next journal.Instant) {
 	return next
 }
 
-// hasOverdueTimersAt reports whether the given level or a higher one has timers that are due but have not fired yet. No
-// job of that level may start until they have, because a timer may release a job that should go first.
+// hasOverdueTimersAt reports whether the given priority level or a higher one has timers that are due but have not
+// fired yet. No job of the given level is allowed to start until they have fired, because one of them might release a
+// job that should go first.
 func (q *Queue) hasOverdueTimersAt(level int) bool {
 	next := q.nextTimer(level)
 	return next != 0 && next <= q.at
@@ -80,8 +82,8 @@ func (q *Queue) fireTimers() {
 	}
 }
 
-// fireJob fires one due timer of a job in the level: the job expires, its backoff ends, or it exceeds its time limit.
-// It reports whether a timer was due.
+// fireJob fires one due job timer at the given priority level, and reports whether any was due. Depending on the timer,
+// the job expires, ends its backoff, or is revoked for exceeding its time limit.
 func (q *Queue) fireJob(level int) bool {
 	j, expired := q.jobs.Advance(q.at, level)
 	if j == nil {
@@ -103,8 +105,8 @@ func (q *Queue) fireJob(level int) bool {
 	return true
 }
 
-// fireRefill fires one due timer of a throttled or quarantined tenant in the level, and re-evaluates that tenant. It
-// reports whether a timer was due.
+// fireRefill fires one due tenant timer at the given priority level, and reports whether any was due. Such a timer
+// marks the end of a tenant's throttling or quarantine, so fireRefill re-evaluates whether that tenant can start jobs.
 func (q *Queue) fireRefill(level int) bool {
 	t, ok := q.accounts.refills[level].Take(q.now)
 	if ok && t.timerAt <= q.at && len(t.shares) > 0 {

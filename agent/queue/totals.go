@@ -55,8 +55,9 @@ func (q *Queue) recount() {
 	q.totals.dirty = nil
 }
 
-// recountTenant recomputes how many of the tenant's jobs could start in each level, and updates the tenant's scores in
-// the three rankings.
+// recountTenant recomputes how many of the tenant's jobs could start in each priority level. It also updates the
+// tenant's position in the rankings for status reports: by number of jobs, by number of jobs held back, and by age of
+// the oldest runnable job.
 func (q *Queue) recountTenant(t *tenant) {
 	c := &q.totals
 	capacity := t.bucket.capToBurst(math.MaxInt)
@@ -92,8 +93,8 @@ func (q *Queue) recountTenant(t *tenant) {
 	c.byAge.set(t, age)
 }
 
-// firstRunnable returns the sequence of the share's oldest job that could start, or a lower bound if that job has not
-// been read. It returns 0 if there is no such job.
+// firstRunnable returns the sequence of the oldest job that could start now, among this tenant's jobs at this priority
+// level. If that job has not been read yet, the result is a lower bound. It returns 0 if there is no such job.
 func (s *share) firstRunnable() (seq uint64) {
 	if s.awake {
 		seq = s.order

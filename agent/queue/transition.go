@@ -9,9 +9,12 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Transition describes a change of a job's state, for the observer. When another agent adopts a running job, From and
-// To are both Running. When a job is postponed without having run, Op is a Back operation, but From is not a running
-// state.
+// Transition describes a change of a job's state, for the callback registered with [Queue.Observe]. There are two
+// special cases:
+//
+//   - When a running job is transferred to another agent, From and To are both Running.
+//   - When a job is postponed without having run, Op is a [journal.Back] operation, as for a retry, but From is not a
+//     running state.
 type Transition struct {
 	Seq      uint64
 	From, To jobs.State
@@ -26,12 +29,12 @@ type Transition struct {
 	Back journal.Returned
 }
 
-// Observe registers f as the callback for every change of a job's state, and for each new version of an id. f must not
-// change the queue.
+// Observe registers a callback that the queue calls for every change of a job's state. The queue also calls it when a
+// job becomes the newest version of its id under the replace option. The callback must not change the queue.
 func (q *Queue) Observe(f func(Transition)) { q.observer = f }
 
-// Jobs returns the table of the jobs that have left the backlog and have not ended. The caller must not change it. Jobs
-// first finishes rebuilding the table, which can be slow while [Queue.Indexing] is true.
+// Jobs returns the table of the jobs that have left the backlog and have not ended. The caller must not change the
+// table. If the table is being rebuilt ([Queue.Indexing]), this method first completes the rebuild, which can be slow.
 func (q *Queue) Jobs() *jobs.Table {
 	q.jobs.Load(math.MaxInt)
 	return q.jobs
@@ -49,12 +52,15 @@ func (q *Queue) StateOf(now time.Time, seq uint64) jobs.State {
 	return jobs.Fresh
 }
 
-// decide applies op to the queue's state, and queues it for the journal. The caller must refresh the job's share.
+// decide applies an operation to the queue's state, and queues it to be written to the journal. It does not update the
+// scheduler, so the caller must call Queue.refresh for the affected job's tenant and level.
 func (q *Queue) decide(op journal.Op) { q.decideOn(nil, op) }
 
-// decideOn applies op to the queue's state and queues it for the journal, like decide. m is the job's message for the
-// observer, and may be nil. All consequences of a job's change of state happen here, whatever its cause, so the locks,
-// timers, caches and meters stay consistent with the journal.
+// decideOn is like Queue.decide: it applies an operation to the queue's state, and queues it for the journal. It also
+// passes the job's message, which can be nil, to the callback registered with [Queue.Observe].
+//
+// Every change of a job's state has its side effects here, whatever its cause. That keeps the locks, timers, caches and
+// usage meters consistent with the journal.
 func (q *Queue) decideOn(m *Message, decided journal.Op) {
 	q.effects.Ops = append(q.effects.Ops, decided)
 	op := &q.effects.Ops[len(q.effects.Ops)-1]
@@ -98,8 +104,8 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 	}
 }
 
-// resetJobs creates a new scheduler, and starts rebuilding the job table from the journal's state. The queue must have
-// no shares yet.
+// resetJobs creates a new scheduler, and starts rebuilding the job table from the journal's state. The caller must
+// already have emptied q.shares, the per-tenant scheduling state.
 func (q *Queue) resetJobs() {
 	q.sched = newScheduler(&q.def)
 	q.isolation.reset(q.def.Levels, q.sched)
@@ -126,8 +132,8 @@ func (h host) Expiry(kept journal.Instant) journal.Instant {
 	return 0
 }
 
-// Moved updates the per-tenant counts for status after a job has changed state, if the queue does not track tenants
-// separately.
+// Moved is the job table's callback for a job that has changed state. If the queue does not track tenants separately,
+// Moved updates the per-tenant counts that status reports use. Otherwise it does nothing.
 func (h host) Moved(subject string, from, to jobs.State) {
 	if h.keyed {
 		return
@@ -138,8 +144,9 @@ func (h host) Moved(subject string, from, to jobs.State) {
 	h.totals.unkeyed.add(AddressOf(&h.def, subject).Key, change)
 }
 
-// Loaded is the job table's callback for each job that it loads from the journal's state. It counts a running job from
-// an earlier leader or definition in the scheduler, the usage meters and the tenant's limit.
+// Loaded is the job table's callback for each job that it loads from the journal's state. If the job is still running
+// from an earlier leader or queue definition, Loaded adds it to the fair-share accounting, the usage meters and its
+// tenant's in-flight limit.
 func (h host) Loaded(j *jobs.Job) {
 	h.locks.trackUnstarted(j.Seq, j.State)
 	if !j.State.HasSlot() {
@@ -167,7 +174,8 @@ func (q *Queue) inFlight() iter.Seq[*jobs.Job] {
 
 func shareOfJob(j *jobs.Job) *share { return j.Group.Owner.(*share) }
 
-// keyOf returns the tenant of a subject in the share s. It works even if the queue does not track tenants separately.
+// keyOf returns the key of the tenant that owns a job, given the job's scheduling group s and its subject. If the queue
+// does not track tenants separately, s holds the jobs of all tenants, so the key is parsed from the subject.
 func (q *Queue) keyOf(s *share, subject string) string {
 	if q.keyed {
 		return s.key
@@ -175,8 +183,8 @@ func (q *Queue) keyOf(s *share, subject string) string {
 	return AddressOf(&q.def, subject).Key
 }
 
-// tenantOf returns the tenant under which key is scheduled, or nil if that tenant has no jobs. If the queue does not
-// track tenants separately, all keys map to one tenant.
+// tenantOf returns the scheduling state for the given tenant key, or nil if that tenant has no jobs. If the queue does
+// not track tenants separately, all keys have the same scheduling state.
 func (q *Queue) tenantOf(key string) *tenant {
 	if !q.keyed {
 		key = ""

@@ -37,8 +37,9 @@ func newMeter(now journal.Instant, key string) *meter {
 	return &meter{Usage: Usage{Since: now.Time()}, key: key, at: now}
 }
 
-// update adds the worker time since the last call, and halves the recent figures once per halfLife. All meters halve at
-// the same instants, so their recent figures can be added up.
+// update brings the meter up to the given time. It adds the worker time used since the last call, and decays the
+// counters of recent activity by halving them once per halfLife. All meters halve at the same instants, so their
+// counters can be added up.
 func (m *meter) update(now journal.Instant) {
 	if now == m.at {
 		return
@@ -96,8 +97,8 @@ func (u *meters) reset(now journal.Instant, levels int) {
 	}
 }
 
-// forJob returns the meters of the queue, the level and the tenant key, updated to now. It creates the tenant's meter
-// if necessary.
+// forJob returns the three usage meters in which a job is counted: those of the queue, of its priority level and of its
+// tenant. It brings each meter up to date, and creates the tenant's meter if necessary.
 func (u *meters) forJob(now journal.Instant, level int, key string) [3]*meter {
 	if u.last == nil || u.last.key != key {
 		u.last = u.tenants[key]
@@ -114,7 +115,8 @@ func (u *meters) forJob(now journal.Instant, level int, key string) [3]*meter {
 	return all
 }
 
-// evictIdle drops the least busy meters of tenants without running jobs, once there are about maxIdleMeters of them.
+// evictIdle bounds the memory that usage meters take. Once about maxIdleMeters tenants have a meter but no running job,
+// it drops the meters of the least busy ones.
 func (u *meters) evictIdle(now journal.Instant) {
 	if len(u.tenants) < maxIdleMeters+u.busy {
 		return
@@ -182,7 +184,8 @@ func (u *meters) end(now journal.Instant, level int, key string, held time.Durat
 	}
 }
 
-// settle counts the result and the cost of a delivery in the meters of the queue, the job's level and the tenant key.
+// settle counts the result and the cost of a delivery in the usage meters of the queue, of the job's priority level and
+// of its tenant.
 func (u *meters) settle(now journal.Instant, j *jobs.Job, key string, s *Settlement, cost int64) {
 	held := max(now.Sub(j.Since), 0).Seconds()
 	for _, m := range u.forJob(now, j.Group.Level, key) {
@@ -212,7 +215,7 @@ func (u *meters) settle(now journal.Instant, j *jobs.Job, key string, s *Settlem
 	}
 }
 
-// forget clears the usage counters of the tenant key. If the tenant still has running jobs, their number is kept.
+// forget clears the given tenant's usage counters. If the tenant still has running jobs, their number is kept.
 func (u *meters) forget(key string) {
 	m := u.tenants[key]
 	if m == nil {

@@ -5,14 +5,15 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// subjectCounts holds the counts of never-delivered jobs that the backlog does not keep itself.
+// subjectCounts supplements the backlog's counts of jobs that were never delivered. It counts the jobs on irregular
+// subjects and, if the queue does not track tenants separately, the jobs on each subject.
 type subjectCounts struct {
 	odd       int            // jobs on subjects that no Fairlead publisher writes
 	bySubject map[string]int // used only if tenants are not tracked separately
 }
 
-// addWaiting adds n, which may be negative, to the queue's own counts of never-delivered jobs for subject. It does not
-// change the backlog's counts.
+// addWaiting adjusts q.waiting, the queue's supplementary counts of never-delivered jobs, by n jobs on the given
+// subject. n can be negative. The backlog has separate counts, which addWaiting does not change.
 func (q *Queue) addWaiting(subject string, n int) {
 	if n == 0 {
 		return
@@ -41,7 +42,8 @@ func (q *Queue) waitingSubjects() *mapcursor.Cursor[string] {
 	return mapcursor.Over(q.waiting.bySubject)
 }
 
-// Saw records at as the newest message that the journal knows, unless it knows a newer one.
+// Saw tells the queue that a message with the given sequence and stored time exists. If it is the newest message so
+// far, the queue records it in [journal.State.Seen].
 func (q *Queue) Saw(at journal.Mark) {
 	if at.Seq > q.state.Seen.Seq {
 		q.state.Seen = at

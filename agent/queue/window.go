@@ -36,8 +36,8 @@ func (h host) Changed(l *backlog.Subject)             { h.refresh(shareOfLine(l)
 func shareOfLine(l *backlog.Subject) *share { return l.Owner.(*share) }
 func messageOf(m *backlog.Item) *Message    { return m.Value.(*Message) }
 
-// lineOf returns the backlog line that lists the waiting jobs of subject. It creates the line and its share if
-// necessary.
+// lineOf returns the backlog's list of waiting jobs for a subject. If necessary, it creates that list, and the
+// scheduling state for the subject's tenant and priority level.
 func (q *Queue) lineOf(subject string) *backlog.Subject {
 	name := lineName(&q.def, q.keyed, subject)
 	if l := q.backlog.Subject(name); l != nil {
@@ -74,9 +74,11 @@ func (q *Queue) Reads() []Read {
 	return reads
 }
 
-// Got gives the queue the result of the read r. Set complete if the stream had no further matching message when the
-// read was requested; a replica that may be lagging cannot confirm that. If the read failed, pass no messages and
-// false, and the queue will request the read again.
+// Got passes the queue the result of a read that [Queue.Reads] requested.
+//
+// Pass true for "complete" if the stream had no further matching message when the read was requested. An answer from a
+// replica that might be lagging is not enough to establish that. If the read failed, pass no messages and false, and
+// the queue will request the read again.
 func (q *Queue) Got(r Read, messages []*Message, complete bool) {
 	items := make([]backlog.Item, len(messages))
 	for i := len(messages) - 1; i >= 0; i-- { // the newest first, so that each tenant's plan is recorded only once
@@ -93,12 +95,13 @@ func (q *Queue) Got(r Read, messages []*Message, complete bool) {
 	q.backlog.HandleRead(r.ahead, items, complete)
 }
 
-// Audit checks that the reads have found as many messages as the stream's leader reports. If they differ, [Queue.Reads]
-// searches the range again at the stream's leader, and the skipped messages are delivered late.
+// Audit checks that reading the backlog has not skipped any message. It compares the number of messages found with the
+// count from the NATS server that leads the stream. If the numbers differ, [Queue.Reads] requests the range again from
+// that server, and the skipped messages are delivered late.
 func (q *Queue) Audit() { q.backlog.Audit(q.state.Finished.Floor()) }
 
-// TakeWriteOff reports whether [Queue.Audit] has given up on a message since the last call, and clears that flag. Such
-// a message was counted, but no read can find it.
+// TakeWriteOff reports whether [Queue.Audit] has given up searching for a message since the last call, and clears that
+// flag. Audit gives up on a message that the stream's counts include, but that no read can find.
 func (q *Queue) TakeWriteOff() bool { return q.backlog.TakeWriteOff() }
 
 // freshIn counts the jobs in a level that were never handed out.
@@ -111,7 +114,8 @@ func (q *Queue) freshIn(level int) (n int) {
 	return n
 }
 
-// uncountWaiting subtracts m from the counts of waiting jobs, because it is about to leave the backlog line l.
+// uncountWaiting subtracts a message from the counts of waiting jobs, because the message is about to leave the
+// backlog. l is the backlog subject that holds it.
 func (q *Queue) uncountWaiting(l *backlog.Subject, m *Message) {
 	q.backlog.MarkNotWaiting(l, m.Seq)
 	if m.Seq <= q.Known() {
@@ -119,8 +123,9 @@ func (q *Queue) uncountWaiting(l *backlog.Subject, m *Message) {
 	}
 }
 
-// dropRemoved pops messages from the front of the share's read-ahead buffers if their jobs stopped waiting after they
-// were read, for example through a cancellation.
+// dropRemoved discards messages that were read ahead, but whose jobs are no longer waiting, for example because they
+// were cancelled. It looks only at the front of the read-ahead buffers of the given share (one tenant's jobs at one
+// priority level).
 func (q *Queue) dropRemoved(s *share) {
 	for _, l := range s.lines {
 		for l.Buffered() > 0 && l.Head().Seq <= q.removedUpTo && !q.Waits(l.Head().Seq) {
@@ -129,8 +134,9 @@ func (q *Queue) dropRemoved(s *share) {
 	}
 }
 
-// lineName returns the name of the backlog line for subject. That is the subject itself if tenants are tracked
-// separately (keyed), and otherwise the filter for its level.
+// lineName returns the name under which the backlog lists the waiting jobs of a subject. If the queue tracks tenants
+// separately (keyed is true), the name is the subject itself. Otherwise it is the filter for the subject's priority
+// level, such as "p0.>".
 func lineName(def *config.Queue, keyed bool, subject string) string {
 	if keyed {
 		return subject
