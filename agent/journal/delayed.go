@@ -42,8 +42,8 @@ type Delayed struct {
 	Rank uint64  `json:"rank,omitempty"`
 }
 
-// Sweep marks a new version of a job that has yet to replace the older jobs with its id that were published without the
-// replace option.
+// Sweep describes replacement work that is still to be done. A job was published with the replace option, and has yet
+// to replace the older jobs that have the same id but were published without that option.
 type Sweep struct {
 	Below  uint64        `json:"below,omitempty"`  // jobs in the queue below this sequence are older than the version
 	Within time.Duration `json:"within,omitempty"` // a job that has waited this long is not replaced; 0 means no limit
@@ -57,8 +57,9 @@ func (s *State) applyDelay(op *Op) {
 	s.Delayed[op.Line] = *op.Delayed
 }
 
-// cutDelayed forgets the queue's copies of delayed jobs from seq on, because the stream has lost them. The originals
-// enter the queue again if they are still stored.
+// cutDelayed updates the records of delayed jobs after the queue's stream has lost its messages from seq on. It forgets
+// the copies that those jobs had in the lost range. If such a job is still in the stream of delayed jobs, it is copied
+// into the queue again.
 func (s *State) cutDelayed(seq uint64) {
 	for handle, d := range s.Delayed { // order does not matter: the entries are independent
 		if d.Seq >= seq {

@@ -19,7 +19,7 @@ const (
 	maxPieceEffort = 1 << 15
 )
 
-// Encoder writes a snapshot of a State as of one moment, piece by piece, while the state keeps changing.
+// Encoder writes a point-in-time snapshot of a [State] piece by piece, while the state keeps changing.
 //
 // It does not copy the maps that grow with the number of jobs or tenants. Instead, [State.Apply] lets the encoder save
 // each entry before changing it, so the snapshot still sees the old value.
@@ -42,8 +42,8 @@ type Encoder struct {
 // step encodes a small part of a snapshot, and reports whether it must be called again.
 type step func() (more bool)
 
-// Snapshot returns an encoder for the state as it is now. Only one encoder may be open at a time, and no Cut operation
-// may be applied while it is open.
+// Snapshot returns an encoder that writes the state as it is now. While that encoder is open, the caller must not open
+// another one, and must not apply a [Cut] operation.
 func (s *State) Snapshot() *Encoder {
 	s.encoder = newEncoder(s)
 	return s.encoder
@@ -146,7 +146,8 @@ func newEncoder(s *State) *Encoder {
 	return e
 }
 
-// finishedStep returns the step that writes the set of finished sequences as run lengths, one chunk per call.
+// finishedStep returns the encoder step that writes the set of finished sequences in run-length encoding. Each call of
+// the step encodes one bitmap chunk of the set.
 func (e *Encoder) finishedStep(r *runs) step {
 	g := container{e: e, open: `,"finished":[`, end: ']'}
 	return func() bool {
@@ -173,8 +174,8 @@ func (e *Encoder) addAccountSteps(l Ledger) {
 		objectStep(e, `,"tenants":{`, e.accounts, nil), e.literalStep("}"))
 }
 
-// undeletedStep returns the step that writes the finished messages that are still stored. Remains keeps them by
-// sequence, but the snapshot lists them by subject, so the step first regroups a copy.
+// undeletedStep returns the encoder step that writes the finished messages that are still in the stream. The [Remains]
+// type stores them by sequence, but a snapshot lists them by subject, so the step first regroups a copy of them.
 func (e *Encoder) undeletedStep(r *Remains) step {
 	numbers, subjects := slices.Sorted(maps.Keys(r.chunks)), slices.Clone(r.subjects)
 	chunks := make([][]undeletedEntry, len(numbers))
@@ -208,8 +209,9 @@ func (e *Encoder) undeletedStep(r *Remains) step {
 	}
 }
 
-// deltasStep returns the step that writes, for each subject in indexes, the sequence deltas of its finished messages.
-// It writes one message per call, because a single subject can have a million.
+// deltasStep returns the encoder step that writes the finished messages of each subject, as differences between
+// consecutive sequences. The indexes argument selects the subjects, and byIndex holds the differences for each of them.
+// The step writes one message per call, because a single subject can have a million messages.
 func (e *Encoder) deltasStep(subjects []subjectCount, indexes []int, byIndex [][]uint64) step {
 	all, one := container{e: e, open: `,"remains":{`, end: '}'}, container{e: e, open: ":[", end: ']'}
 	return func() bool {
@@ -253,8 +255,8 @@ func (g *container) writeNumber(n uint64) {
 	g.e.text = strconv.AppendUint(g.e.text, n, 10)
 }
 
-// close writes the closing bracket if the container has any elements. It always returns false, so that a step can end
-// by returning its result.
+// close writes the closing bracket if the container has any elements. It always returns false, so that an encoder step
+// can finish with "return g.close()".
 func (g *container) close() (more bool) {
 	if g.begun {
 		g.e.text = append(g.e.text, g.end)
@@ -263,8 +265,8 @@ func (g *container) close() (more bool) {
 	return false
 }
 
-// tableStep returns a step that writes one entry of f per call, between the delimiters open and end. It skips the
-// entries for which omit returns true. omit may be nil.
+// tableStep returns an encoder step that writes a map as a JSON array or object, one entry per call. The open and end
+// arguments are the text before and after the entries. The omit callback, which can be nil, selects entries to skip.
 func tableStep[K cmp.Ordered, V any](e *Encoder, open string, end byte, f *frozenMap[K, V], omit func(V) bool, write func(K, V)) step {
 	g := container{e: e, open: open, end: end}
 	return func() bool {

@@ -44,7 +44,8 @@ func (f Features) append(b []byte) []byte {
 	return b
 }
 
-// readFeatures returns the features of a record, or an error that wraps [ErrVersion] if this version must not act on it.
+// readFeatures returns the features of a record, given its format version and its feature names. It returns an error
+// that wraps [ErrVersion] if the record has a newer format, or requires a feature that this agent lacks.
 func readFeatures(version int, names []string) (Features, error) {
 	f := Features{Names: names, Required: version == requiredVersion}
 	if version > requiredVersion || f.Required && len(names) == 0 {

@@ -5,16 +5,18 @@ import "slices"
 // maxFinishers is the number of recently finished jobs for which the state remembers the final delivery.
 const maxFinishers = 1 << 14
 
-// finisher records the delivery during which job seq was acked or cancelled.
+// finisher records which delivery of a job was running when the job was acked or cancelled.
 type finisher struct {
 	Delivery
 	seq       uint64
 	cancelled bool
 }
 
-// finishers is a ring buffer of the deliveries that finished the most recent jobs. The leader needs them to answer a
-// repeated ack, and to tell an app that its job was cancelled. Such lookups are rare, so the index is updated only when
-// find is called. The zero value is empty.
+// finishers remembers, for the most recently finished jobs, which delivery was running when each job ended. The leader
+// needs that to answer a repeated ack, and to tell an app that its job was cancelled.
+//
+// The entries are in a ring buffer with an index by sequence. Lookups are rare, so the index is updated only during a
+// lookup. The zero value is empty.
 type finishers struct {
 	ring    []finisher     // entry n is at index n % maxFinishers
 	count   int            // how many entries were ever added
@@ -31,7 +33,8 @@ func (f *finishers) add(one finisher) {
 	f.count++
 }
 
-// oldest returns the number of the oldest entry that is still in the ring.
+// oldest returns the number of the oldest entry that is still in the ring buffer. Entries are numbered from 0, in the
+// order in which they were added.
 func (f *finishers) oldest() int { return f.count - len(f.ring) }
 
 // find returns the entry for job seq, if the ring still has it. It first brings the index up to date, and rebuilds it

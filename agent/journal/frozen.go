@@ -8,11 +8,11 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/container/mapcursor"
 )
 
-// frozenMap iterates over a live map as it was when a snapshot began. It copies an entry only when that entry is about
-// to change.
+// frozenMap iterates over the contents that a map had when a snapshot began, while the map keeps changing. It copies an
+// entry only when that entry is about to change.
 //
-// In a large map, an entry that changes after it was visited is yielded a second time, with the same old value. That is
-// harmless, because the decoder of every version puts the entries into a map.
+// In a large map, an entry that changes after it was visited is yielded a second time, with the same old value. The
+// duplicate is harmless, because every version of Fairlead decodes these entries into a map.
 type frozenMap[K cmp.Ordered, V any] struct {
 	live    map[K]V
 	before  map[K]*V             // old values of the changed keys; nil if the key was absent
@@ -20,7 +20,8 @@ type frozenMap[K cmp.Ordered, V any] struct {
 	pending []K                  // keys to visit after the cursor: those it may have missed, or all keys of a small map
 }
 
-// freeze starts an iteration over the current contents of live. A small map is visited in key order.
+// freeze starts an iteration over the current contents of the given map, which is allowed to change afterwards. A small
+// map is visited in key order.
 func freeze[K cmp.Ordered, V any](live map[K]V) *frozenMap[K, V] {
 	f := &frozenMap[K, V]{live: live, before: map[K]*V{}}
 	if len(live) <= maxSortedKeys {
@@ -52,7 +53,7 @@ func (f *frozenMap[K, V]) preserve(key K) {
 }
 
 // next visits one key, and returns the value that it had when the snapshot began. ok is false if this call has no entry
-// to write; only done says that the iteration is over.
+// to return. That does not mean that the iteration is over: check frozenMap.done for that.
 func (f *frozenMap[K, V]) next() (key K, value V, ok bool) {
 	if f.cursor != nil {
 		if key, ok = f.cursor.Next(); !ok {

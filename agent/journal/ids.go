@@ -6,9 +6,11 @@ import (
 	"slices"
 )
 
-// IDs holds the facts about finished messages that deduplication and retries of dead letters need. Most of it is
-// derived from operations that every version of Fairlead writes. An older version drops it from its snapshots, with no
-// other effect.
+// IDs holds the state that is needed to deduplicate jobs by id and to retry dead letters: which finished messages have
+// given up their ids or were superseded, and which ids are reserved.
+//
+// Most of this state is derived from operations that every version of Fairlead writes. An older version leaves it out
+// of its snapshots, which has no other effect.
 type IDs struct {
 	// Withdrawn has the messages that were cancelled, purged, evicted or found expired. Their ids may be published
 	// again. The leader drops entries that are older than the dedup window.
@@ -45,13 +47,15 @@ func (i IDs) Clone() IDs {
 	return IDs{maps.Clone(i.Withdrawn), maps.Clone(i.Superseded), maps.Clone(i.Reserved)}
 }
 
-// Withdraws reports whether a job that finishes for the reason why frees its id, so that the id can be published again.
+// Withdraws reports whether a job that finishes with the given reason gives up its id, so that the id can be published
+// again.
 func Withdraws(why string) bool {
 	return why == Cancelled || why == Purged || why == Evicted || why == Expired
 }
 
-// noteID updates s.IDs for op, the Done operation of a message that may have an id. It marks the message as withdrawn,
-// or as a superseded dead letter, if either applies.
+// noteID updates s.IDs when a message that might have an id finishes with the given [Done] operation. If the reason
+// frees the id, it adds the message to IDs.Withdrawn. If the message becomes a dead letter and has a newer version, it
+// adds the message to IDs.Superseded.
 func (s *State) noteID(op *Op) {
 	switch {
 	case Withdraws(op.Why):

@@ -12,7 +12,7 @@ import (
 // slots of cancelled jobs.
 const FeatureIsolation = "isolation"
 
-// Isolation says which other jobs may run in the same worker as a job that is suspected of crashing workers.
+// Isolation says how strictly a job that is suspected of crashing workers is kept apart from other jobs.
 type Isolation uint8
 
 // The degrees of isolation, the weakest first.
@@ -22,7 +22,8 @@ const (
 	Alone                    // no job may run beside it
 )
 
-// Instant is a time in nanoseconds since 1970, a third of the size of a time.Time. 0 is the zero time.
+// Instant is a time in nanoseconds since 1970. It takes a third of the memory of a time.Time. 0 stands for the zero
+// time.
 type Instant int64
 
 // lastInstant is the latest supported time, in Unix seconds: the year 2200. A period can be added to it without
@@ -57,7 +58,8 @@ func (i Instant) Add(d time.Duration) Instant {
 // Sub returns the time since an earlier instant.
 func (i Instant) Sub(earlier Instant) time.Duration { return time.Duration(i - earlier) }
 
-// Terms holds the start time, the time limit and the cost of one attempt. An Out operation sets them.
+// Terms holds the start time, the time limit and the cost of one attempt at a job. They are set by the [Out] operation
+// that hands the job out.
 type Terms struct {
 	Started   Instant       `json:"started,omitempty"`   // 0 if unknown
 	Timeout   time.Duration `json:"timeout,omitempty"`   // 0 means no time limit
@@ -67,8 +69,8 @@ type Terms struct {
 // Cost returns the declared cost.
 func (t Terms) Cost() int64 { return t.Surcharge + 1 }
 
-// Past is a job's attempt history: the counters and the isolation that carry over from one attempt to the next. A Back
-// operation sets it.
+// Past is a job's attempt history: the counters and the degree of crash isolation that carry over from one attempt to
+// the next. It is set by the [Back] operation that requeues the job.
 type Past struct {
 	Snoozes   uint32    `json:"snoozes,omitempty"`
 	Losses    uint8     `json:"losses,omitempty"`  // deliveries lost in a crash of the worker or agent; stops at 255
@@ -121,15 +123,15 @@ type Starts struct {
 // KeptStarts is the maximum number of intervals in [Ledger.Starts].
 const KeptStarts = 160
 
-// Usage is the payload of a Use operation: the new state of one account. It holds absolute values, not differences, so
-// applying it twice is harmless.
+// Usage is the new state of one [Account], as a [Use] operation records it. It holds absolute values, not differences,
+// so applying it twice is harmless.
 type Usage struct {
 	Account
 	Queue  bool     `json:"queue,omitempty"`  // the account is the whole queue's, not that of the tenant in Op.Line
 	Starts []Starts `json:"starts,omitempty"` // the newest intervals; only set with Queue
 }
 
-// Revoked is a cancelled delivery that keeps its slot while its handler stops.
+// Revoked describes a job that was cancelled while running. The job keeps its slot until its handler has stopped.
 type Revoked struct {
 	Line   string   `json:"line"`
 	Holder Delivery `json:"holder"`
@@ -137,8 +139,8 @@ type Revoked struct {
 	Terms
 }
 
-// Ledger holds the accounts of the queue and its tenants, and the cancelled deliveries that still occupy a slot. It is
-// the part of a [State] that keeps tenants from hurting each other. The zero value is empty.
+// Ledger is the part of a [State] that enforces the limits that protect tenants from each other. It holds the [Account]
+// of the queue and of each tenant, and the cancelled jobs that still occupy a slot. The zero value is empty.
 type Ledger struct {
 	Queue   Account            `json:"queue,omitzero"`
 	Starts  []Starts           `json:"starts,omitempty"` // the oldest first
@@ -151,8 +153,8 @@ func (l Ledger) IsZero() bool {
 	return l.Queue == Account{} && len(l.Starts)+len(l.Tenants)+len(l.Revoked) == 0
 }
 
-// Use stores u as the account of the tenant key, or as the queue's account if u.Queue is set. For the queue, it also
-// replaces the newest intervals of l.Starts with u.Starts.
+// Use stores a new account state for the given tenant, or for the whole queue if u.Queue is set. For the queue, it also
+// updates the log of recent job starts: the intervals in u.Starts replace the newest ones in l.Starts.
 func (l *Ledger) Use(key string, u *Usage) {
 	if !u.Queue {
 		if l.Tenants == nil {
@@ -220,8 +222,9 @@ func (op *Op) isolationSize() int {
 	return 0
 }
 
-// appendIsolation appends op's [FeatureIsolation] fields to the JSON object that is open in b. For a Use, Revoke or
-// Release, it also opens the object. It never writes the closing brace.
+// appendIsolation appends the operation's [FeatureIsolation] fields to an unfinished JSON object in b. The [Use],
+// [Revoke] and [Release] operations consist only of such fields, so for them it also writes the opening brace. It never
+// writes the closing brace.
 func appendIsolation(b []byte, op *Op) []byte {
 	field := func(name string, n int64) {
 		if n != 0 {

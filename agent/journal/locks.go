@@ -5,9 +5,10 @@ package journal
 // and then always marks it as required.
 const FeatureLocks = "locks"
 
-// takeLock records that an unfinished job holds the lock that op names, if any. It does not intern the name: most locks
-// have one holder, and passing each name through [intern] would nearly double the time that the leader needs to start
-// such a job.
+// takeLock records that a job holds the lock that the operation names, if it names one.
+//
+// The lock's name is deliberately not passed through [intern]. Most locks have only one holder, so that would save
+// little, and it would nearly double the time that the leader needs to start such a job.
 func (s *State) takeLock(op *Op) {
 	if op.Lock != "" {
 		s.Locks[op.Seq] = op.Lock
@@ -43,7 +44,8 @@ func appendLocks(b []byte, ops []Op) []byte {
 	return b
 }
 
-// lockAt returns the name of the lock that the group's i-th job takes, or "".
+// lockAt returns the name of the lock that the i-th job in this group of decoded operations takes, or "" if it takes
+// none.
 func (g *group) lockAt(i int) string {
 	if i < len(g.Locks) {
 		return intern(g.Locks[i])

@@ -13,9 +13,10 @@ const (
 	maxSamples = 8
 )
 
-// Losses counts the jobs that have disappeared from the stream without ending. JetStream assigns sequences without
-// gaps, so each sequence belongs to a job that is finished, stored or lost. The value is part of [Stream], which
-// records share, so it must not be changed in place.
+// Losses counts the jobs that have disappeared from the stream without ending. They can be counted because JetStream
+// assigns sequences without gaps: a sequence that is neither finished nor stored belongs to a lost job.
+//
+// Do not change a Losses in place. It is part of a [Stream] value that several records share.
 type Losses struct {
 	// From is the sequence below which all losses have been counted. It is 0 until a leader has determined which gaps
 	// existed beforehand: older versions and replaced streams leave gaps that are not losses.
@@ -34,7 +35,7 @@ type Losses struct {
 	Samples []uint64 `json:"samples,omitempty"`
 }
 
-// Recent returns how many jobs were lost, if the latest loss was less than a day ago.
+// Recent returns how many jobs were lost, or 0 if the latest loss was a day ago or more.
 func (l Losses) Recent(now time.Time) uint64 {
 	if InstantOf(now).Sub(l.At) >= lossesShownFor {
 		return 0
@@ -42,8 +43,8 @@ func (l Losses) Recent(now time.Time) uint64 {
 	return l.Lost
 }
 
-// Unreadable reports whether the stream still counts some of the missing jobs as stored, as it does when a stored
-// record is damaged.
+// Unreadable reports whether some of the missing jobs are still included in the stream's message count, although no
+// read finds them. That happens when a stored record is damaged.
 func (l Losses) Unreadable() bool { return l.Gaps > l.Estimate }
 
 // add counts n more lost jobs. The count starts from zero again if the previous loss is at least lossesShownFor old.
@@ -53,7 +54,8 @@ func (l *Losses) add(n uint64, now time.Time) {
 	}
 }
 
-// addSamples merges the missing sequences seqs into l.Samples, and keeps the lowest maxSamples.
+// addSamples adds the sequences of missing jobs to l.Samples. If the list then exceeds maxSamples, it keeps the lowest
+// sequences.
 func (l *Losses) addSamples(seqs ...uint64) {
 	all := slices.Concat(l.Samples, seqs)
 	slices.Sort(all)
@@ -77,8 +79,8 @@ func (s *State) setLosses(l Losses) {
 	}
 }
 
-// CountLostBelow counts the unfinished jobs below first, the stream's first sequence, as lost. Call it before those
-// jobs are marked as finished.
+// CountLostBelow counts as lost all unfinished jobs that precede the stream's first sequence, which is passed as the
+// first argument. Call it before those jobs are marked as finished.
 func (s *State) CountLostBelow(first uint64, now time.Time) {
 	l := s.Losses()
 	if l.From == 0 {
@@ -97,9 +99,11 @@ func (s *State) CountLostBelow(first uint64, now time.Time) {
 	s.setLosses(l)
 }
 
-// CountGaps updates the count of lost jobs after a search of the whole stream. gaps are the ranges in which the search
-// found no message; an unfinished sequence in a gap is a lost job. first is the stream's first sequence, and estimate
-// is the number of missing jobs that the stream's counts implied. The first search only sets the baseline.
+// CountGaps updates the count of lost jobs after a search of the whole stream. The gaps are the ranges in which the
+// search found no message, and each unfinished sequence in a gap is a lost job.
+//
+// The "first" argument is the stream's first sequence. The estimate is the number of missing jobs that the stream's
+// message counts implied. The very first search counts no losses, and only sets the baseline for later searches.
 func (s *State) CountGaps(first uint64, gaps []Span, estimate uint64, now time.Time) {
 	l := s.Losses()
 	var found uint64
@@ -131,16 +135,20 @@ func (s *State) RestartLosses() {
 	s.setLosses(Losses{Lost: l.Lost, At: l.At, Samples: l.Samples})
 }
 
-// DropSample removes seq from [Losses.Samples], so that this missing sequence no longer holds up purges.
+// DropSample removes the sequence of a missing job from [Losses.Samples]. A listed sequence blocks purges, because a
+// replica might still have the job, so removing it lets purges pass that sequence.
 func (s *State) DropSample(seq uint64) {
 	l := s.Losses()
 	l.Samples = slices.DeleteFunc(slices.Clone(l.Samples), func(sample uint64) bool { return sample == seq })
 	s.setLosses(l)
 }
 
-// lossesAfter returns the counts of lost jobs to carry over to the stream that a new leader has found. It keeps them if
-// the stream matches the journal, adds the lost jobs if the stream has lost its end, and otherwise resets them. cut and
-// why are the results of mismatch.
+// lossesAfter returns the counts of lost jobs with which a new leader starts, after it has compared the stream with the
+// journal. The last two arguments are the results of that comparison; see State.mismatch.
+//
+//   - If the stream matches the journal, the counts are kept.
+//   - If the stream has lost its newest messages, the unfinished jobs among them are added.
+//   - After any other mismatch, the counts are reset.
 func (s *State) lossesAfter(e *Evidence, cut uint64, why Mismatch) Losses {
 	if s.Stream == nil || s.Stream.Created != e.Created { // the stream was replaced on purpose; some restores keep the creation time
 		return Losses{}

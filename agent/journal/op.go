@@ -6,7 +6,7 @@ import (
 	"github.com/fairlead/fairlead/internal/attributes"
 )
 
-// Kind is the kind of an operation.
+// Kind says what a journal operation ([Op]) records, such as a job's start or its end.
 type Kind uint8
 
 // The kinds of operations; see the package comment.
@@ -41,8 +41,8 @@ const (
 	Replaced  = "replaced" // a newer job with the same id has replaced it
 )
 
-// Delivery identifies one hand-out of a job. Boot is the id of the receiving agent's incarnation, that is, of one run
-// of its process. Take is the number of that agent's request for jobs.
+// Delivery identifies one delivery of a job to an agent. The Boot field is the id of the agent's process, which changes
+// with each restart. The Take field is the number of the request with which the agent asked for jobs.
 type Delivery struct {
 	Boot string
 	Take uint64
@@ -128,7 +128,8 @@ func (op *Op) Size() int {
 	return size
 }
 
-// SeqsIn returns how many sequences fit into Op.Seqs of a Clean operation of at most size bytes. It returns at least 1.
+// SeqsIn returns how many sequences a [Clean] operation can list in Op.Seqs without exceeding the given size in bytes.
+// It returns at least 1.
 func SeqsIn(size int) int { return max((size-fixedBytes)/seqBytes, 1) }
 
 // textSize returns an upper bound on the total size of texts in JSON, allowing for escapes.

@@ -18,8 +18,9 @@ const Version = 1
 // read the journal must not lead.
 var ErrVersion = errors.New("an agent with a newer version of Fairlead has written the queue's journal")
 
-// Writing identifies one write of a record within a term, and stays the same if the write is sent twice. By is the
-// writing agent's incarnation id. N counts the term's writes, and starts again at 1 in each term.
+// Writing identifies one write of a journal record, and stays the same if the write is sent twice. The By field is the
+// id of the writing agent's process. The N field numbers that leader's writes, and starts again at 1 after each
+// election.
 type Writing struct {
 	By string
 	N  uint64
@@ -53,14 +54,14 @@ type Part struct {
 // JetStream accepts any message that begins below its limit, so a full store exceeds the limit by part of a message.
 const reserveBytes = 128 << 10
 
-// Reserve returns the first record of a new journal, which contains only padding. If the store is full, a candidate for
-// leader deletes this record to free space for its own.
+// Reserve returns the first record of a new journal, which contains only padding to reserve space. If the NATS store is
+// full, an agent that wants to become the leader deletes this record to make room for its own first record.
 func Reserve() []byte {
 	return append((&Record{}).Encode(nil), bytes.Repeat([]byte{' '}, reserveBytes)...)
 }
 
-// Beginning returns the record that follows the padding of [Reserve] in a new journal. seq is this record's own
-// sequence. It tells recovery that no earlier record is needed.
+// Beginning returns the second record of a new journal, which follows the padding from [Reserve]. The record tells a
+// recovering leader that no earlier record is needed. seq is the sequence at which the record itself is stored.
 func Beginning(seq uint64) []byte { return (&Record{From: seq}).Encode(nil) }
 
 // Encode appends the record to b as JSON, and returns the extended slice.
@@ -118,8 +119,8 @@ func appendOps(b []byte, ops []Op) []byte {
 	return b
 }
 
-// canGroupWith reports whether o can be encoded in the same JSON object as op. Only Out and Done operations are
-// grouped.
+// canGroupWith reports whether two operations can be encoded in the same JSON object. Only [Out] and [Done] operations
+// are grouped.
 func (op *Op) canGroupWith(o *Op) bool {
 	switch {
 	case op.Kind != o.Kind:
@@ -132,7 +133,8 @@ func (op *Op) canGroupWith(o *Op) bool {
 	return false
 }
 
-// appendGroup appends one JSON object for ops, which is a single operation or a run for which canGroupWith is true.
+// appendGroup appends one JSON object that encodes all the given operations. If there are several, Op.canGroupWith must
+// allow them to share an object.
 func appendGroup(b []byte, ops []Op) []byte {
 	op := &ops[0]
 	switch op.Kind {

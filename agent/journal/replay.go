@@ -19,8 +19,8 @@ func Replay(entries []Entry) (*State, error) {
 	return r.State(), nil
 }
 
-// Replayer rebuilds a State from journal records, one record at a time. It keeps only the records that lie between the
-// parts of a snapshot.
+// Replayer rebuilds a [State] from journal records, one record at a time. It holds records in memory only while it is
+// collecting the parts of a snapshot, because it must reapply those records once the snapshot is complete.
 type Replayer struct {
 	state    *State
 	snapshot bool // state is based on a complete snapshot
@@ -72,7 +72,8 @@ func (r *Replayer) Add(e Entry) error {
 	return nil
 }
 
-// applyRecord applies the operations of r, and adopts its Seen and Stream fields. It ignores any snapshot part in r.
+// applyRecord applies the record's operations to the state, and copies the record's Seen and Stream fields into the
+// state. It ignores any part of a snapshot that the record carries.
 func (s *State) applyRecord(r *Record) {
 	for i := range r.Ops {
 		s.Apply(&r.Ops[i])

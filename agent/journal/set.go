@@ -11,8 +11,8 @@ const (
 	wordsPerChunk = chunkBits / 64
 )
 
-// chunk is a bitmap of 4,096 consecutive sequences. All full chunks share the single value fullChunk. The set therefore
-// stays small when one job remains unfinished for days while a billion others finish.
+// chunk is a bitmap for 4,096 consecutive sequences of a [Set]. All full chunks point to the same value, fullChunk. The
+// set of finished jobs therefore stays small even if one job remains unfinished for days while a billion others finish.
 type chunk [wordsPerChunk]uint64
 
 var fullChunk = func() *chunk {
@@ -87,8 +87,8 @@ func (s *Set) Raise(floor uint64) {
 	}
 }
 
-// raise sets the set's floor to the first sequence at or above floor that is not in the set, and frees the chunks below
-// it.
+// raise adds all sequences below the given one to the set. It moves the set's floor up to the lowest sequence that is
+// still missing, and frees the bitmaps below that floor.
 func (s *Set) raise(floor uint64) {
 	old := s.floor / chunkBits
 	for {
@@ -165,8 +165,8 @@ func (s *Set) clone() *Set {
 	return c
 }
 
-// runs iterates over the run-length encoding of a set above its floor. The lengths alternate between missing and
-// present sequences, starting with missing ones.
+// runs iterates over the run-length encoding of a [Set], starting at the set's lowest missing sequence. The lengths
+// alternate between runs of missing sequences and runs of present ones, starting with missing ones.
 type runs struct {
 	set    *Set
 	chunks []uint64 // the numbers of the remaining chunks, ascending
@@ -178,7 +178,8 @@ func (s *Set) runs() *runs {
 	return &runs{set: s, chunks: slices.Sorted(maps.Keys(s.chunks)), from: s.floor}
 }
 
-// next calls emit with the length of each run that ends in the next chunk. It returns false if no chunk is left.
+// next encodes the set's next bitmap chunk: it passes the callback the length of each run that ends in that chunk. It
+// returns false if no chunk is left.
 func (r *runs) next(emit func(length uint64)) bool {
 	if len(r.chunks) == 0 {
 		return false

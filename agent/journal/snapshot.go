@@ -14,7 +14,8 @@ import (
 	"unicode/utf8"
 )
 
-// snapshot is the JSON form of a State. It omits the "back" field, a list of backBody that is decoded separately.
+// snapshot is the JSON form of a [State]. The struct has no field for the JSON member "back", which lists the requeued
+// jobs, because that large list is decoded separately.
 type snapshot struct {
 	Version  int                 `json:"v"`
 	Floor    uint64              `json:"floor"`
@@ -78,8 +79,9 @@ const snapshotFinishers = 512
 // the memory that decoding a damaged snapshot can take.
 const maxFinished = 1 << 34
 
-// isPlausible reports whether a snapshot's run lengths describe a set that is safe to build: no sequence overflows, and
-// at most maxFinished are present. Runs of missing sequences take no memory, so they may have any length.
+// isPlausible guards against a damaged snapshot. It reports whether the snapshot's run-length encoding of the finished
+// sequences is safe to expand: no sequence overflows, and the runs contain at most maxFinished finished sequences. The
+// runs of unfinished sequences take no memory, so their length is not limited.
 func isPlausible(floor uint64, runs []uint64) bool {
 	at, finished := floor, uint64(0)
 	for i, n := range runs {
@@ -127,8 +129,9 @@ func backBodyOf(seq uint64, b Returned) *backBody {
 	return &backBody{seq, b.Line, b.From.Boot, b.From.Take, b.Attempt, b.Until, b.Why, b.Final, b.Past, b.Expires}
 }
 
-// read decodes a snapshot from its parts into j, and puts its returned jobs into back. That list can take tens of
-// megabytes, so read streams it, and never joins the parts.
+// read decodes a snapshot from its parts into the receiver, except for the requeued jobs, which it puts into the given
+// map. The list of those jobs can take tens of megabytes, so it is decoded as a stream, and the parts are never joined
+// in memory.
 func (j *snapshot) read(parts [][]byte, back map[uint64]Returned) error {
 	readers := make([]io.Reader, len(parts))
 	for i, part := range parts {
@@ -161,8 +164,8 @@ func readBack(d *json.Decoder, back map[uint64]Returned) error {
 	return nil
 }
 
-// forEachElement consumes the next JSON object or array from d, which must begin with open, and calls read for each
-// element.
+// forEachElement consumes the next JSON object or array from the decoder, and calls the callback to decode each
+// element. It returns an error if the value does not begin with the given delimiter.
 func forEachElement(d *json.Decoder, open json.Delim, read func() error) error {
 	if token, err := d.Token(); token != open {
 		return cmp.Or(err, fmt.Errorf("%v is missing", open))

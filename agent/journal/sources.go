@@ -6,9 +6,10 @@ import (
 	"strconv"
 )
 
-// Sources records how far JetStream has copied each source stream into the queue. JetStream derives its own position
-// from the stored copies, so it may copy messages again after the cleaner has removed those. This record lets the
-// leader recognize the repeats. Older versions of Fairlead skip it, and deliver the repeats.
+// Sources records how far JetStream has copied each source stream into the queue, so that the leader can recognize
+// messages that are copied twice. That can happen because JetStream derives its own position from the copies in the
+// queue, and the leader deletes those copies when their jobs are finished. Older versions of Fairlead ignore this
+// state, and deliver the duplicates.
 type Sources struct {
 	// Scanned is the queue's sequence up to which every message is reflected in Positions.
 	Scanned uint64 `json:"scanned,omitempty"`
@@ -58,8 +59,9 @@ func (s *Sources) apply(op *Op) {
 	}
 }
 
-// cut forgets the positions whose copies in the queue have sequences from seq on. The stream has lost those copies, so
-// their messages must be accepted when they are copied again.
+// cut updates the positions after the queue's stream has lost its messages from seq on. It forgets the position of each
+// source whose newest copied message was among them. The lost messages are then accepted when JetStream copies them
+// again, instead of being dropped as duplicates.
 func (s *Sources) cut(seq uint64) {
 	before := len(s.Positions)
 	maps.DeleteFunc(s.Positions, func(_ string, p SourcePosition) bool { return p.Copy.Seq >= seq })

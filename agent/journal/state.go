@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Running describes a job that was handed out and has not been settled.
+// Running describes a job that was handed out to an agent, and whose result has not been reported yet.
 type Running struct {
 	Line     string
 	Delivery          // the agent that currently holds the job, and its request
@@ -26,8 +26,8 @@ type Running struct {
 	Expires  Instant // see Op.At; 0 means never, or unknown
 }
 
-// Token returns the delivery that the app's token names. That is the original delivery, even after another agent has
-// adopted the job.
+// Token returns the delivery by which the app identifies the job. That is always the original delivery, even after the
+// job was transferred to another agent.
 func (r Running) Token() Delivery {
 	if r.Origin.Boot != "" {
 		return r.Origin
@@ -59,15 +59,16 @@ type Mark struct {
 // Is reports whether two marks name the same message.
 func (m Mark) Is(o Mark) bool { return m.Seq == o.Seq && m.At.Equal(o.At) }
 
-// Named records a tenant's plan, and the sequence of the message that named it.
+// Named records which plan (set of limits) a tenant's messages have most recently named, together with the sequence of
+// the message that named it.
 type Named struct {
 	Plan string  `json:"plan"`
 	Seq  uint64  `json:"seq"`
 	At   Instant `json:"at,omitempty"` // when that message was published; 0 if unknown
 }
 
-// Newest describes the newest version of a job id that is published with the replace option. Each such version replaces
-// the waiting job with the same id.
+// Newest describes the latest job that was published under one id with the replace option. Such jobs are called
+// versions of the id, and each new version replaces the one that is still waiting.
 type Newest struct {
 	api.Attributes // set for a delayed version, for the history
 
@@ -94,8 +95,8 @@ type Newest struct {
 	Sweep     *Sweep  `json:"sweep,omitempty"`
 }
 
-// Name returns an identifier for this version that stays the same from its publish to its end: its handle if it was
-// delayed, and otherwise its sequence.
+// Name returns an identifier for this version of a job that stays the same for the version's whole life. The identifier
+// is the handle if the version was published with a delay, and otherwise its sequence.
 func (n *Newest) Name() string { return cmp.Or(n.Handle, strconv.FormatUint(n.Seq, 10)) }
 
 // maxRemembered limits the number of entries in State.Plans and in State.Newest. Publishers can invent any number of
@@ -138,8 +139,8 @@ func NewState() *State {
 	}
 }
 
-// Apply applies op to the state. It ignores an Out, Back or Done for a job that is already finished, so a finished job
-// cannot run again unless a Cut forgets it.
+// Apply applies a journal operation to the state. It ignores an [Out], [Back] or [Done] operation for a job that is
+// already finished. A finished job therefore cannot run again, unless a [Cut] operation makes the state forget it.
 func (s *State) Apply(op *Op) {
 	if s.encoder != nil {
 		s.encoder.preserve(op)
@@ -203,12 +204,12 @@ func (s *State) Apply(op *Op) {
 	}
 }
 
-// intern returns a canonical copy of text, which many returned jobs can share. It also avoids retaining the message
-// headers that text may point into.
+// intern returns a canonical copy of the text, so that many requeued jobs can share one string. Copying also keeps the
+// text from retaining the message headers that it might point into.
 func intern(text string) string { return unique.Make(text).Value() }
 
-// evictOlderHalf deletes the older half of the entries in all, if it has more than maxRemembered. An entry with a lower
-// result of age is older.
+// evictOlderHalf bounds the size of a map: if the map has more than maxRemembered entries, it deletes the older half.
+// The callback returns an entry's position in time, so a lower result means an older entry.
 func evictOlderHalf[T any](all map[string]T, age func(T) uint64) {
 	if len(all) <= maxRemembered {
 		return
@@ -221,8 +222,8 @@ func evictOlderHalf[T any](all map[string]T, age func(T) uint64) {
 	maps.DeleteFunc(all, func(_ string, one T) bool { return age(one) < ages[len(ages)/2] })
 }
 
-// finish applies a Done operation: it moves the job to the finished set and the undeleted messages, and updates its id
-// and its lock.
+// finish applies a [Done] operation. It marks the job as finished, and adds its message to s.Remains to await deletion
+// from the stream. It also updates the state of the job's id and of its lock.
 func (s *State) finish(op *Op) {
 	if s.Finished.Has(op.Seq) {
 		return
@@ -247,8 +248,9 @@ func (s *State) finish(op *Op) {
 	s.freeLock(op.Seq)
 }
 
-// FinishedBy returns the delivery during which the recently finished job seq ended, and the reason: Acked or Cancelled.
-// why is "" if the job ended in another way, or is no longer remembered.
+// FinishedBy looks up a job that was recently acked or cancelled while running. It returns the delivery that was
+// running, and the reason, which is [Acked] or [Cancelled]. The reason is "" if the job ended in another way, or is no
+// longer remembered.
 func (s *State) FinishedBy(seq uint64) (d Delivery, why string) {
 	f, ok := s.finishers.find(seq)
 	switch {
@@ -281,8 +283,8 @@ func Covers(filter, subject string) bool {
 	return filter == "" || filter == subject
 }
 
-// cut forgets everything about the messages from seq on. The stream has lost them and reuses their sequences, so any
-// fact that was kept would be applied to a different job.
+// cut forgets everything about the messages from seq on, because the stream has lost them. The stream reuses their
+// sequences for new messages, so anything that the state kept would be applied to the wrong job.
 func (s *State) cut(seq uint64) {
 	s.Finished.Cut(seq)
 	s.IDs.cut(seq)

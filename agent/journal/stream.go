@@ -5,11 +5,12 @@ import (
 	"time"
 )
 
-// Stream identifies the stream that a journal describes. A sequence means nothing without this identity, because an
-// operator can restore a backup, or create a different stream, under the same name.
+// Stream identifies the JetStream stream that a journal describes. The stream's name is not enough, because an operator
+// can restore a backup or create a different stream under the same name, and the same sequences then refer to other
+// messages.
 //
-// Every record of a serving leader carries it. Older agents ignore the field, and their records clear it. That is
-// intended, because such an agent may have moved on to another stream.
+// Every record that a serving leader writes carries this identity. Older agents ignore it and write records without it,
+// which clears it from the state. That is intended, because such an agent might have switched to another stream.
 type Stream struct {
 	// Origin is the stream's first_seq setting, which survives backup and restore. Fairlead sets it to the time of
 	// creation in microseconds. It is 0 for a stream that Fairlead did not create.
@@ -37,8 +38,8 @@ type Span struct {
 	To   uint64 `json:"to"`
 }
 
-// Evidence holds what a new leader has read from the queue's stream, so that [State.Bind] can check the journal against
-// it. A zero Mark means that there is no such message.
+// Evidence holds what a new leader has read from the queue's stream, so that [State.Bind] can check that the journal
+// still matches the stream. A zero [Mark] in a field means that the read found no such message.
 type Evidence struct {
 	Origin      uint64
 	Created     int64
@@ -56,8 +57,9 @@ type Evidence struct {
 	Restart time.Duration
 }
 
-// skew estimates how far the server's clock is ahead of the leader's, in milliseconds. The evidence gives a range, and
-// skew returns the value in that range that is nearest to known, the previous estimate.
+// skew estimates how far the server's clock is ahead of the leader's, in milliseconds. The evidence only narrows the
+// difference down to a range. The argument is the previous estimate, and the result is the value in that range that is
+// nearest to it.
 func (e *Evidence) skew(known int64) int64 {
 	if e.Now.IsZero() {
 		return known
@@ -73,7 +75,7 @@ func (s *Stream) skew() int64 {
 	return s.Skew
 }
 
-// Mismatch says how a stream differs from its journal.
+// Mismatch says in what way the queue's stream differs from what the journal has recorded about it.
 type Mismatch string
 
 // The mismatches, as sentences for the log.
@@ -84,8 +86,9 @@ const (
 	Foreign     Mismatch = "the queue's journal has finished messages that its stream never had"
 )
 
-// Probes returns the sequences from which the leader must read to fill in Evidence.AtSeen and Evidence.AtFork. 0 means
-// that the read is not needed.
+// Probes returns the two sequences at which a new leader must read the stream, to check it against the journal. The
+// results of those reads go into Evidence.AtSeen and Evidence.AtFork. A sequence of 0 means that the read is not
+// needed.
 func (s *State) Probes(e *Evidence) (seen, fork uint64) {
 	switch {
 	case s.Stream == nil:
@@ -96,8 +99,9 @@ func (s *State) Probes(e *Evidence) (seen, fork uint64) {
 	return s.Seen.Seq, s.Stream.Fork.Seq
 }
 
-// Kept returns the sequence from which the leader must read to fill in Evidence.AtKept: the newest sequence that
-// [State.Bind] will keep. Call it once the rest of the evidence is complete. It returns 0 if Bind will cut nothing.
+// Kept returns the newest sequence that the state will still know after [State.Bind] has discarded the part that no
+// longer matches the stream. It returns 0 if Bind will discard nothing. Call it once the rest of the evidence is
+// complete, and then read the stream at the returned sequence to fill in Evidence.AtKept.
 func (s *State) Kept(e *Evidence) uint64 {
 	from, why := s.mismatch(e)
 	if why == "" {
@@ -106,13 +110,14 @@ func (s *State) Kept(e *Evidence) uint64 {
 	return min(s.Seen.Seq, from-1)
 }
 
-// Bind reconciles the state with the stream that a new leader has found, and records that stream's identity. If the
-// evidence shows a mismatch, Bind forgets every message from the first sequence that may be affected. It may forget
-// more than was lost. That is safe, because a forgotten message that is still stored just runs again: a wide cut can
-// repeat work, but never lose it.
+// Bind reconciles the state with the stream that a new leader has found, and records that stream's identity.
 //
-// Bind returns the Cut that it has applied, which the next record must carry, and the reason. It returns nil and "" if
-// the evidence shows no mismatch.
+// If the evidence shows a mismatch, Bind forgets every message from the first sequence that might be affected. It can
+// forget more messages than the stream has lost. That is safe, because a forgotten message that is still stored just
+// runs again: work can be repeated, but is never lost.
+//
+// Bind returns the [Cut] operation that it has applied, and the kind of mismatch. The caller must write that operation
+// in the next record. If there is no mismatch, Bind returns nil and "".
 func (s *State) Bind(e *Evidence) (*Op, Mismatch) {
 	from, why := s.mismatch(e)
 	clockWentBack, fork := s.clockWentBack(e), from
@@ -144,8 +149,9 @@ func (s *State) Bind(e *Evidence) (*Op, Mismatch) {
 	return cut, why
 }
 
-// updateSeenTime corrects the stored time in s.Seen from found, if found has the same sequence. It is needed because a
-// cut lowers only the sequence of s.Seen.
+// updateSeenTime corrects the stored time in s.Seen, the newest known message, using a message that was read from the
+// stream. It does nothing unless both have the same sequence. The correction is needed because a [Cut] operation lowers
+// the sequence in s.Seen, but leaves its time unchanged.
 func (s *State) updateSeenTime(found Mark) {
 	if found.Seq == s.Seen.Seq && found.Seq > 0 {
 		s.Seen = found
@@ -153,11 +159,15 @@ func (s *State) updateSeenTime(found Mark) {
 }
 
 // seenIsIntact reports whether the stream still has the newest message that the journal knows, with the same stored
-// time. If so, no older sequence can have been reused either, whatever the server's clock has done.
+// time. If it does, the stream cannot have lost and reused any older sequence either, even if the server's clock has
+// jumped.
 func (s *State) seenIsIntact(e *Evidence) bool { return e.AtSeen.Seq > 0 && e.AtSeen.Is(s.Seen) }
 
-// seenIsReused reports whether a different message now has the sequence of the newest message that the journal knows.
-// It returns false right after a cut, because an older agent leaves the time of a lost message in s.Seen then.
+// seenIsReused reports whether the stream now has a different message under the sequence of s.Seen, the newest message
+// that the journal knows. It compares their stored times.
+//
+// It returns false directly after a [Cut] operation. An older agent lowers the sequence in s.Seen during a cut but
+// keeps the time of a lost message, so different times prove nothing then.
 func (s *State) seenIsReused(e *Evidence) bool {
 	justCut := s.Stream != nil && s.Stream.Fork.Seq == s.Seen.Seq+1
 	return e.AtSeen.Seq > 0 && e.AtSeen.Seq == s.Seen.Seq && !s.seenIsIntact(e) && !justCut
@@ -169,23 +179,30 @@ func (s *State) clockWentBack(e *Evidence) bool {
 	return !e.Now.IsZero() && e.Now.Before(s.Seen.At) || s.seenIsReused(e) && e.AtSeen.At.Before(s.Seen.At)
 }
 
-// clockFellBehind reports whether the server's clock has fallen back by more than e.Restart relative to the leader's
-// clock, compared with the previous term. A difference between the two leaders' clocks may be the cause, so this does
-// not prove that messages were lost. It only widens the cut for a loss that other evidence shows.
+// clockFellBehind reports whether the server's clock seems to have been set back since the previous leader's election.
+// It compares the server's offset from the leader's clock then and now, and returns true if the offset has dropped by
+// more than e.Restart.
+//
+// The drop could also come from a difference between the two leaders' clocks, so it does not prove that messages were
+// lost. It only makes the state forget more messages when other evidence shows a loss.
 func (s *State) clockFellBehind(e *Evidence) bool {
 	known := s.Stream.skew()
 	return e.skew(known) < known-e.Restart.Milliseconds()
 }
 
-// removedNewest reports whether the newest message that the journal knows was finished and deleted on purpose, or there
-// is none. Its absence from the stream is then no sign of a loss.
+// removedNewest reports whether the journal expects its newest message to be absent from the stream, because that
+// message was finished and deleted. It also returns true if the journal knows no message. In both cases, failing to
+// find the message is no sign of a loss.
 func (s *State) removedNewest() bool {
 	return s.Seen.Seq == 0 || s.Finished.Has(s.Seen.Seq) && !s.Remains.has(s.Seen.Seq)
 }
 
-// lostByTime returns the first sequence at which the stream may differ from the journal, assuming that the server's
-// clock has not gone back. A known sequence must have been reused if its message was stored after the journal's newest
-// message. Without such a message, the result is the sequence after the stream's last.
+// lostByTime uses stored times to find the first sequence at which the stream might differ from the journal. It assumes
+// that the server's clock has not gone back.
+//
+// If a sequence that the journal knows now holds a message that was stored later than the journal's newest message, the
+// stream must have reused that sequence, so lostByTime returns it. Otherwise it returns the stream's last sequence plus
+// one.
 func (s *State) lostByTime(e *Evidence) uint64 {
 	if e.Later.Seq > 0 && e.Later.Seq <= s.Seen.Seq {
 		return min(e.Last+1, e.Later.Seq)
@@ -193,12 +210,14 @@ func (s *State) lostByTime(e *Evidence) uint64 {
 	return e.Last + 1
 }
 
-// lostFrom returns the first sequence that the stream may have lost and reused, or 0 if the evidence shows no loss.
-// Comparing the journal's newest message with the stored one shows whether there was a loss. Stored times only narrow
-// down where it began, and replace that comparison if the newest message was deleted.
+// lostFrom returns the first sequence that the stream might have lost and reused, or 0 if the evidence shows no loss.
 //
-// The times cannot locate a loss if the server's clock has gone back or fallen behind. If there is a sign of a loss
-// then, lostFrom distrusts every stored message. A clock that has changed is not such a sign by itself.
+// Whether there was a loss is decided by comparing the journal's newest message with the message that the stream has
+// under that sequence. The stored times of other messages only narrow down where the loss began. They decide by
+// themselves only if the newest message was deleted.
+//
+// Stored times cannot locate a loss if the server's clock has gone back or fallen behind. If there is also a sign of a
+// loss in that case, lostFrom treats the whole stream as affected. A changed clock alone is not a sign of a loss.
 func (s *State) lostFrom(e *Evidence) uint64 {
 	if s.seenIsIntact(e) && e.Last+1 >= s.Finished.Floor() {
 		return 0
@@ -213,8 +232,8 @@ func (s *State) lostFrom(e *Evidence) uint64 {
 	return from
 }
 
-// mismatch compares the state with the evidence, and returns the first sequence about which the state is wrong, and
-// why. why is "" if the stream matches the journal.
+// mismatch compares the state with what a new leader has read from the stream. It returns the first sequence about
+// which the state is wrong, and the kind of mismatch. The second result is "" if the stream matches the journal.
 func (s *State) mismatch(e *Evidence) (from uint64, why Mismatch) {
 	from = e.Last + 1
 	if lost := s.lostFrom(e); lost > 0 {

@@ -8,7 +8,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/container/mapcursor"
 )
 
-// undeletedEntry is the compact form of a finished message that is still in the stream. There can be a million of them.
+// undeletedEntry describes a finished message that is still in the stream. The form is compact because there can be a
+// million such messages.
 type undeletedEntry struct {
 	offset  uint16
 	plain   bool   // the message has no publisher's id
@@ -17,8 +18,8 @@ type undeletedEntry struct {
 
 const undeletedChunkSize = 1024
 
-// Remains is the set of undeleted messages: those that are finished, but still stored in the stream. The leader
-// subtracts them from the stream's counts, and deletes them in batches. The zero value is empty.
+// Remains is the set of messages that are finished, but not yet deleted from the stream. The leader subtracts them from
+// the stream's message counts, and deletes them in batches. The zero value is empty.
 type Remains struct {
 	chunks   map[uint64][]undeletedEntry // keyed by sequence / undeletedChunkSize; a chunk is not kept sorted
 	count    int
@@ -49,8 +50,8 @@ func (r *Remains) Subjects() *mapcursor.Cursor[string] { return mapcursor.Over(r
 // maxDroppedPerCall is the approximate limit on the messages that one call of Remains.Drop forgets.
 const maxDroppedPerCall = 1 << 14
 
-// Drop forgets one batch of the messages with sequences lower than below, because the stream no longer has them. It
-// starts with the oldest, and reports whether none is left.
+// Drop forgets the messages that precede the given sequence, because the stream no longer has them. Each call handles
+// one batch, starting with the oldest, and returns true if none is left.
 func (r *Remains) Drop(below uint64) (all bool) {
 	end, n := below, 0
 	for seq := range r.All() {
@@ -84,7 +85,8 @@ func (r *Remains) add(seq uint64, subject string, plain bool) {
 	r.count++
 }
 
-// decrement lowers the total and the count of m's subject. At zero, it frees the subject's index for reuse.
+// decrement updates the counts for a message that is leaving the set: the total, and the count of the message's
+// subject. If the subject's count reaches zero, its index is freed for reuse.
 func (r *Remains) decrement(m undeletedEntry) {
 	r.count--
 	l := &r.subjects[m.subject]
@@ -136,7 +138,8 @@ func (r *Remains) drop(seq uint64) {
 	}
 }
 
-// remove forgets every message with a sequence lower than below for which gone returns true.
+// remove forgets the messages that precede the given sequence and match the predicate. The predicate receives each
+// message's sequence and subject.
 func (r *Remains) remove(below uint64, gone func(seq uint64, line string) bool) {
 	for k, list := range r.chunks { // order does not matter: the chunks are independent
 		if k*undeletedChunkSize >= below {

@@ -10,8 +10,9 @@ import (
 // first, because they are the least likely to reappear.
 const maxFinishedRuns = 16
 
-// NoteFirst records that the stream now begins at first, and adds the unfinished sequences below it to
-// [Stream.Vanished]. Call it before those sequences are marked as finished.
+// NoteFirst tells the state the stream's current first sequence. Any unfinished job before that sequence has
+// disappeared from the stream, so NoteFirst adds it to [Stream.Vanished]. Call it before those jobs are marked as
+// finished.
 func (s *State) NoteFirst(first uint64) {
 	if s.Stream == nil {
 		return
@@ -30,8 +31,9 @@ func (s *State) NoteFirst(first uint64) {
 	s.Stream = &changed
 }
 
-// addVanished extends s.Vanished to the end of run, a later range of messages that left the stream unfinished. It adds
-// the finished messages in between to s.Spared.
+// addVanished records a further range of messages that disappeared from the stream while unfinished. It extends
+// s.Vanished to the end of that range. The messages between the old end and the new range had finished normally, so it
+// lists them in s.Spared as exceptions.
 func (s *Stream) addVanished(run Span) {
 	switch v := &s.Vanished; {
 	case v.To == 0:
@@ -42,7 +44,8 @@ func (s *Stream) addVanished(run Span) {
 	s.Vanished.To = run.To
 }
 
-// cutVanished shrinks s.Vanished and s.Spared, so that they cover no sequence at or above from.
+// cutVanished removes the given sequence and all higher ones from the record of messages that disappeared while
+// unfinished (s.Vanished and s.Spared).
 func (s *Stream) cutVanished(from uint64) {
 	v := &s.Vanished
 	v.To = min(v.To, from)
@@ -54,9 +57,11 @@ func (s *Stream) cutVanished(from uint64) {
 	}
 }
 
-// Suspect returns the first sequence that left the stream unfinished and, as far as the evidence shows, may have
-// reappeared. It returns 0 if there is none. If the stream has no message at that sequence, set e.Gone to the next
-// stored sequence and call Suspect again.
+// Suspect helps a new leader check whether messages that disappeared from the stream while unfinished are back. It
+// returns the first such sequence that the evidence has not ruled out yet, or 0 if there is none.
+//
+// The caller should read the stream at that sequence. If no message is there, set e.Gone to the next stored sequence,
+// and call Suspect again.
 func (s *State) Suspect(e *Evidence) uint64 {
 	known := s.Stream
 	if known == nil || known.Origin != e.Origin {
@@ -90,8 +95,8 @@ func (s *Set) nextMissing(seq, limit uint64) uint64 {
 	return seq
 }
 
-// nextPresent returns the first sequence after seq that is in the set, or limit if that is lower. seq itself must be
-// missing from the set. chunks lists the set's chunk numbers in ascending order.
+// nextPresent returns the first sequence after seq that is in the set, capped at the limit. seq itself must be missing
+// from the set. The chunks argument must list the keys of s.chunks in ascending order.
 func (s *Set) nextPresent(chunks []uint64, seq, limit uint64) uint64 {
 	at, _ := slices.BinarySearch(chunks, seq/chunkBits)
 	for _, k := range chunks[at:] {
@@ -102,8 +107,9 @@ func (s *Set) nextPresent(chunks []uint64, seq, limit uint64) uint64 {
 	return limit
 }
 
-// next searches the chunk from seq on. With skip 0 it finds the first present sequence, and with all bits of skip set
-// it finds the first missing one. If there is none, it returns the first sequence of the next chunk and false.
+// next searches the chunk's bitmap, starting at seq. Pass 0 for "skip" to find the first sequence that is present, or a
+// word with all bits set to find the first one that is missing. If the search finds nothing, it returns the first
+// sequence of the next chunk, and false.
 func (c *chunk) next(seq, skip uint64) (next uint64, found bool) {
 	end := (seq/chunkBits + 1) * chunkBits
 	if c == fullChunk && skip != 0 {

@@ -19,9 +19,9 @@ const (
 	maxHandOverMessages = 10_000
 )
 
-// tryHandOver resigns in favour of the sender of the heartbeat r, if the queue is idle and that agent leads fewer
-// queues. It reports whether it has resigned, in which case it also answers r. If the successor fails to take over, an
-// ordinary election follows.
+// tryHandOver spreads leadership over the agents. If the queue is idle, and the agent that sent this heartbeat leads
+// fewer queues, the leader resigns in that agent's favour. tryHandOver reports whether it has resigned, in which case
+// it also answers the heartbeat. If the successor fails to take over, an ordinary election follows.
 func (l *leader) tryHandOver(r *Request, reply func(*Answer)) bool {
 	now, beat, e := l.w.Now(), l.m.o.Beat, &l.m.election
 	switch {
@@ -43,8 +43,8 @@ func (l *leader) tryHandOver(r *Request, reply func(*Answer)) bool {
 	return true
 }
 
-// campaignAsSuccessor starts a campaign without the usual delay, because the leader has resigned in this member's
-// favour.
+// campaignAsSuccessor makes this agent try to become the leader at once, without the usual delay, because the previous
+// leader has resigned in its favour.
 func (m *Member) campaignAsSuccessor() {
 	if !m.election.running && m.lead == nil {
 		m.campaign(m.w.Now())

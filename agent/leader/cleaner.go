@@ -27,22 +27,24 @@ const (
 	maxDeleteBatch = 4096
 )
 
-// garbageThreshold returns the number of finished messages at which the cleaner works at full speed. It is three
-// quarters of the garbage limit, which leaves headroom for the jobs that finish during a cleanup.
+// garbageThreshold returns the number of finished messages in the stream at which the leader deletes them at full
+// speed. That number is three quarters of the most that are allowed to stay stored, which leaves room for the jobs that
+// finish during a cleanup.
 func garbageThreshold(ends Ends) int {
 	size := max(ends.Bytes/max(ends.Messages, 1), 1)
 	return max(int(min(maxGarbageMessages, maxGarbageBytes/size))/4*3, 1)
 }
 
-// deleteBatchSize returns how many messages one cleanup may delete, given the number of finished messages and the
-// result of garbageThreshold as bound. A [World] deletes a larger batch with more concurrency, so deletion speeds up
-// until it keeps pace with the jobs that finish.
+// deleteBatchSize returns how many messages one cleanup is allowed to delete. The batch grows as the number of finished
+// messages approaches the bound, which is the result of garbageThreshold. A [World] deletes a larger batch with more
+// concurrency, so deletion speeds up until it keeps pace with the jobs that finish.
 func deleteBatchSize(finished, bound int) int {
 	return min(max(finished/max(bound/maxDeleteBatch, 1), minDeleteBatch), maxDeleteBatch)
 }
 
-// collectGarbage runs twice per heartbeat interval until the term ends. It removes finished messages and the originals
-// of delayed jobs, and scrubs erased tenants from the journal.
+// collectGarbage does the leader's periodic cleanup, twice per heartbeat interval until its leadership ends. It removes
+// finished messages from the queue's stream, and deletes delayed jobs that have ended or entered the queue. It also
+// removes the records of erased tenants from the journal.
 func (l *leader) collectGarbage() {
 	if l.isStopped() {
 		l.share.Update(l.m.o.ReadAhead, false)
@@ -62,9 +64,12 @@ func (l *leader) collectGarbage() {
 // ageQueryInterval is the minimum time between two queries of queryMessageAges.
 const ageQueryInterval = 5 * time.Second
 
-// queryMessageAges finds out which messages from earlier terms are older than the dedup window, and tells the queue.
-// Without it, finished jobs with ids would never be removed while leaders change more often than the window lasts. It
-// compares stored times only with the server's clock, so clock skew between agent and server does not matter.
+// queryMessageAges finds out which messages from before this leader's election are older than the deduplication window,
+// and tells the queue.
+//
+// A finished job with an id is removed only once it is known to be that old. Without this query, such jobs would never
+// be removed if no leader lasted for a whole window. Stored times are compared only with the server's clock, so clock
+// skew between agent and server does not matter.
 func (l *leader) queryMessageAges() {
 	now := l.w.Now()
 	if !l.q.NeedsAges(now) || now.Sub(l.agesQueriedAt) < ageQueryInterval || l.ends.Now.IsZero() {
@@ -85,11 +90,14 @@ func (l *leader) queryMessageAges() {
 }
 
 // startCleanup selects a batch of finished messages, records their removal in the journal, and then deletes them from
-// the stream. Set all to remove every finished message, as a stream at its limit needs. No cleanup starts while another
-// one or a listing is in progress. A backup's hold also prevents it, unless a publisher is waiting for capacity.
+// the stream. Pass true to remove every finished message, which is needed when the stream has reached its limit.
 //
-// The record comes first for two reasons: a deposed leader cannot write it and so starts no cleanup, and a successor
-// can complete an interrupted one. While the store is full, the deletion can precede the record; see whenReleased.
+// No cleanup starts during another cleanup, or while the leader is loading the stream's message counts. A running
+// backup also prevents a cleanup, unless a publisher is waiting for capacity.
+//
+// The journal record comes first for two reasons. A deposed leader cannot write the record, and so deletes nothing. And
+// if the deletion is interrupted, the next leader can complete it. While the NATS store is full, the deletion can
+// precede the record; see whenReleased.
 func (l *leader) startCleanup(all bool) {
 	if l.cleaning || l.listing {
 		l.cleanAgain = l.cleanAgain || all
@@ -120,14 +128,15 @@ func (l *leader) startCleanup(all bool) {
 	})
 }
 
-// isHeldForBackup reports whether removals are postponed so that a running backup can read every message. A full store
-// overrides the backup's hold.
+// isHeldForBackup reports whether the leader should postpone deleting messages, so that a running backup can read all
+// of them. It returns false while the NATS store is full, even during a backup.
 func (l *leader) isHeldForBackup() bool {
 	return l.m.o.BackupHold != nil && !l.log.StoreFull() && l.m.o.BackupHold()
 }
 
-// executeCleanup deletes the messages that op names, retries until that succeeds, and calls then. op must already be
-// committed. If op is not a Clean operation, it just calls then.
+// executeCleanup deletes the messages that a [journal.Clean] operation names, and retries until that succeeds. It then
+// calls the callback. The operation must already be committed to the journal. For any other kind of operation,
+// executeCleanup only calls the callback.
 func (l *leader) executeCleanup(op journal.Op, then func()) {
 	if op.Kind != journal.Clean {
 		then()
@@ -144,8 +153,8 @@ func (l *leader) executeCleanup(op journal.Op, then func()) {
 	})
 }
 
-// finishCleanup tells the publishers that waited for the cleanup to retry, and goes on with the remaining requests for
-// capacity.
+// finishCleanup runs when a cleanup of the stream is over. It tells the publishers that were waiting for it to retry
+// their publishes, and then serves the remaining requests for free capacity.
 func (l *leader) finishCleanup() {
 	waiting := l.afterCleanup
 	l.afterCleanup = nil
@@ -155,8 +164,8 @@ func (l *leader) finishCleanup() {
 	l.freeCapacity()
 }
 
-// isNearLimit reports whether the store is full, or the stream is above 90% of its message or byte limit. A cleanup
-// then removes all finished messages.
+// isNearLimit reports whether the NATS store is full, or the stream is above 90% of its message or byte limit. If so, a
+// cleanup removes all finished messages.
 func (l *leader) isNearLimit() bool {
 	if l.log.StoreFull() {
 		return true

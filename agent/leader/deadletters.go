@@ -29,8 +29,8 @@ func (d *deadLetters) add(seqs ...uint64) { d.waiting = append(d.waiting, seqs..
 
 func (d *deadLetters) isBacklogged() bool { return len(d.waiting) > maxAwaitedDeadLetters }
 
-// next dequeues a job and reserves a write slot for it, which done releases. ok is false if no job waits or all slots
-// are in use.
+// next dequeues a job whose dead letter is to be stored, and reserves one of the limited slots for concurrent writes.
+// The caller must release the slot with deadLetters.done. ok is false if no job waits or all slots are in use.
 func (d *deadLetters) next() (seq uint64, ok bool) {
 	if len(d.waiting) == 0 || d.storing == maxDeadLetterWrites {
 		return 0, false
@@ -40,7 +40,8 @@ func (d *deadLetters) next() (seq uint64, ok bool) {
 	return seq, true
 }
 
-// done releases the slot of a write that ended with err. It returns the backoff before a retry, or 0 after a success.
+// done releases the write slot that deadLetters.next reserved, given the result of the write. It returns the backoff
+// before a retry, or 0 if the write succeeded.
 func (d *deadLetters) done(err error) time.Duration {
 	d.storing--
 	d.backoff = min(d.backoff+time.Second, maxDeadLetterBackoff)
@@ -50,8 +51,9 @@ func (d *deadLetters) done(err error) time.Duration {
 	return d.backoff
 }
 
-// moveDeadLetters starts storing the dead letters of the queued jobs, as far as write slots are free. A job is queued
-// only after the journal has its final failure, so no later leader delivers a job that has a dead letter.
+// moveDeadLetters starts storing the dead letters of the jobs in l.dead, up to the limit on concurrent writes. A job is
+// added to l.dead only after the journal has recorded its permanent failure, so no later leader delivers a job that has
+// a dead letter.
 func (l *leader) moveDeadLetters() {
 	for l.isReady() {
 		seq, ok := l.dead.next()
@@ -74,8 +76,8 @@ func (l *leader) moveDeadLetters() {
 	}
 }
 
-// handleDeadLetterResult marks job seq as finished once its dead letter is stored. If the write failed, it tells the
-// waiters and schedules a retry.
+// handleDeadLetterResult marks job seq as finished once its dead letter is stored. If the write failed, it notifies the
+// requests that wait for that job, and schedules a retry.
 func (l *leader) handleDeadLetterResult(seq uint64, err error) {
 	if l.isStopped() {
 		return
@@ -106,7 +108,8 @@ type finishWaiter struct {
 	failed func(error)
 }
 
-// whenFinished calls g.then once the journal has recorded all jobs in g.seqs as finished.
+// whenFinished waits until the journal has recorded all of the waiter's jobs as finished, and then calls the waiter's
+// callback. It does not block.
 func (l *leader) whenFinished(g *finishWaiter) {
 	// This runs after every dead letter, so drop the finished prefix instead of rescanning a long list.
 	for len(g.seqs) > 0 && l.q.State().Finished.Has(g.seqs[0]) {
@@ -119,8 +122,8 @@ func (l *leader) whenFinished(g *finishWaiter) {
 	l.dead.waiters = append(l.dead.waiters, g)
 }
 
-// notifyFinishWaiters rechecks all finish waiters after an attempt to store a dead letter. If the attempt failed,
-// failed is the job's sequence and why is the error. Otherwise failed is 0.
+// notifyFinishWaiters rechecks all requests that wait for jobs to finish, after an attempt to store a dead letter. If
+// the attempt failed, pass the job's sequence and the error. If it succeeded, pass 0 and nil.
 func (l *leader) notifyFinishWaiters(failed uint64, why error) {
 	waiters := l.dead.waiters
 	l.dead.waiters = nil

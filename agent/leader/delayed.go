@@ -17,8 +17,8 @@ type Delays struct {
 	Moved []string `json:"moved,omitempty"`
 }
 
-// Suppressed describes a delayed publish that JetStream reported as a duplicate: the id, and the earlier job with that
-// id.
+// Suppressed describes the publish of a delayed job that JetStream rejected as a duplicate. It holds the job's id, and
+// identifies the earlier job that has the same id.
 type Suppressed struct {
 	ID    string `json:"id"`              // combines the tenant and the job's id
 	First string `json:"first,omitempty"` // the earlier job's handle; "" if it is no longer stored
@@ -30,9 +30,11 @@ type Ruling struct {
 	Enter []bool `json:"enter,omitempty"` // for each job in Delays.Due: whether to copy it into the queue
 }
 
-// handleDelays decides a request about delayed jobs. It replies once the decision is in the journal, and waits briefly
-// for the removal of any delayed jobs that the decision ended. If a job were copied into the queue before that record,
-// the next leader could confirm its cancellation and still run the copy.
+// handleDelays decides a request about delayed jobs, such as which due jobs to copy into the queue. If the decision
+// ends delayed jobs, the reply waits briefly for their deletion.
+//
+// The reply also waits until the decision is in the journal. Otherwise a job could be copied into the queue without the
+// next leader knowing. That leader could then confirm the job's cancellation, and still run the copy.
 func (l *leader) handleDelays(d *Delays, reply func(*Answer)) {
 	now, decision := l.w.Now(), new(Ruling)
 	switch {
@@ -55,8 +57,9 @@ func (l *leader) handleDelays(d *Delays, reply func(*Answer)) {
 	l.commitAndAwaitRemovals(answer)
 }
 
-// withDelayedCounts wraps reply so that it adds the number of delayed jobs in each level to the answer, if d asks for
-// them. Only the leader's agent counts them, so that all agents share one count.
+// withDelayedCounts wraps a reply callback so that it adds the number of delayed jobs per priority level to the answer,
+// if the request asks for those numbers. Only the leader's agent counts delayed jobs, so that all agents share one
+// count.
 func (l *leader) withDelayedCounts(d *Do, reply func(*Answer)) func(*Answer) {
 	count := l.m.o.CountDelayed
 	if !d.Delayed || count == nil {

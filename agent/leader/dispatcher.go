@@ -9,8 +9,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// dispatcher holds the leader's state for matching takes (requests for jobs) with jobs. A take is answered as soon as
-// it has one job, even if more jobs are still being read.
+// dispatcher holds the leader's state for assigning jobs to the agents' requests for jobs, which are called takes. A
+// take is answered as soon as one job is available for it, even if more jobs are still being read.
 type dispatcher struct {
 	takes       []*pendingTake // waiting for a read or a notice
 	parked      []*pendingTake // found the queue empty, and wait for a new job
@@ -20,7 +20,7 @@ type dispatcher struct {
 	timerAt     time.Time // when the timer of armTimer is due; zero if none is set
 }
 
-// pendingTake is a member's request for jobs that the leader has not answered yet.
+// pendingTake is an agent's request for jobs that the leader has not answered yet.
 type pendingTake struct {
 	Take
 	incarnation    string
@@ -44,13 +44,16 @@ const (
 	maxRemoteAnswerBytes = 512 << 10
 )
 
-// noticeTimeout returns how long a take waits for the notice of a message that its member has stored. The wait must end
-// before the take's deadline. The server may have lost the message, and the member keeps naming it until the leader has
-// tried to fill a take.
+// noticeTimeout returns how long a request for jobs waits for the leader to learn of a message that the requesting
+// agent has just published.
+//
+// The timeout must be shorter than the request's deadline, because the server might have lost the message. The agent
+// names that message in every request until the leader has actually looked for jobs, so each request would otherwise
+// wait and expire again.
 func (l *leader) noticeTimeout() time.Duration { return l.m.o.Patience / 20 }
 
-// handleTake queues a member's request for jobs, which dispatch then serves. It answers LeaseLost if the request has a
-// stale fencing token of a single active consumer.
+// handleTake queues an agent's request for jobs, to be served by leader.dispatch. If the queue has a single active
+// consumer and the request carries a stale fencing token, handleTake answers LeaseLost instead.
 func (l *leader) handleTake(r *Request, reply func(*Answer), work func()) {
 	now := l.w.Now()
 	l.markAlive(now, r)
@@ -73,13 +76,17 @@ func (l *leader) handleTake(r *Request, reply func(*Answer), work func()) {
 	l.takes = append(l.takes, t)
 }
 
-// stalledKinds records, for each value of Take.Accepts, that a take has just found its next job not to be in memory.
-// dispatch skips the other takes of that kind. Each attempt may process a batch of a large backlog, so attempts for a
-// large fleet would together block the leader for long.
+// stalledKinds records which kinds of request for jobs cannot be served now, because their next job is not in memory.
+// It is indexed by Take.Accepts.
+//
+// Once one request has stalled, leader.dispatch skips the others of the same kind. Each attempt to serve a request can
+// process a batch of a large backlog, so trying the requests of many agents would block the leader for a long time.
 type stalledKinds [queue.AcceptsShared + 1]bool
 
-// dispatch tries to serve each pending take, in order. An answer to the local member can trigger its next take
-// synchronously. The nested call of dispatch then returns at once, and the running loop serves that take.
+// dispatch tries to serve each pending request for jobs, in order.
+//
+// Answering the leader's own agent can make that agent send its next request synchronously, which calls dispatch again.
+// The nested call returns at once, and the outer call serves the new request.
 func (l *leader) dispatch(now time.Time) {
 	if l.dispatching {
 		return
@@ -99,8 +106,9 @@ func (l *leader) dispatch(now time.Time) {
 	l.takes, l.dispatching = waiting, false
 }
 
-// resumeParked moves the oldest parked take back to the pending takes if the queue has work, and reports whether it
-// did. That take is not parked again.
+// resumeParked resumes the oldest parked request if the queue now has work, and reports whether it did. A parked
+// request is a request for jobs that found the queue empty and waits at the leader. It moves back to the pending
+// requests, and is not parked again.
 func (l *leader) resumeParked(now time.Time) bool {
 	if len(l.parked) == 0 || !l.q.HasWork(now) {
 		return false
@@ -112,8 +120,12 @@ func (l *leader) resumeParked(now time.Time) bool {
 	return true
 }
 
-// tryServe answers or parks the take t. It returns false if t must stay pending, because it waits for a notice or a
-// read. If t waits for a read, tryServe marks its kind in stuck.
+// tryServe tries to answer a request for jobs. If the queue is empty and the request allows it, tryServe parks the
+// request instead, so that it waits for a new job.
+//
+// It returns false if the request must stay pending, because it waits for the notification of a new message or for a
+// read from the stream. In the case of a read, it also records the request's kind in "stuck", so that similar requests
+// are skipped.
 func (l *leader) tryServe(t *pendingTake, now time.Time, stuck *stalledKinds) bool {
 	if t.After > l.q.Known() && now.Before(t.noticeDeadline) {
 		return false // the notice of a message that the member stored is still due
@@ -137,8 +149,8 @@ func (l *leader) tryServe(t *pendingTake, now time.Time, stuck *stalledKinds) bo
 	return true
 }
 
-// fillTake assigns jobs that are in memory to t, up to its limits on count and size. It reports whether the queue has
-// no more jobs for t.
+// fillTake assigns jobs that are in memory to the given request for jobs, up to the request's limits on count and size.
+// It reports whether the queue has no more jobs for that request.
 func (l *leader) fillTake(t *pendingTake, now time.Time) (empty bool) {
 	bytesLeft := math.MaxInt
 	if !t.local {
@@ -163,8 +175,8 @@ func (t *pendingTake) delivery() journal.Delivery {
 	return journal.Delivery{Boot: t.incarnation, Take: t.No}
 }
 
-// awaitStreamEnd fetches the stream's last sequence, and makes t wait until the leader knows all messages up to it. The
-// wait ends after noticeTimeout at the latest.
+// awaitStreamEnd holds back a request for jobs until the leader knows of every message that is now in the stream. For
+// that purpose it fetches the stream's last sequence. The wait ends after noticeTimeout at the latest.
 func (l *leader) awaitStreamEnd(t *pendingTake, now time.Time) {
 	t.Sure, t.After, t.noticeDeadline = false, math.MaxUint64, now.Add(l.noticeTimeout())
 	l.w.Look(func(ends Ends, _ error) { // after an error, the take goes on with the known messages
@@ -174,9 +186,9 @@ func (l *leader) awaitStreamEnd(t *pendingTake, now time.Time) {
 	l.w.After(l.noticeTimeout(), l.makeProgress)
 }
 
-// commitTake answers t once the journal and the history have recorded the starts of its jobs. If the answer went out
-// first and the leader then died, its successor would deliver the same jobs again. empty says that the queue has no
-// more jobs for t.
+// commitTake answers a request for jobs, once the journal and the job history have recorded that its jobs have started.
+// If the answer were sent first and the leader then died, the next leader would deliver the same jobs again. The
+// "empty" argument is true if the queue has no more jobs for this request.
 func (l *leader) commitTake(t *pendingTake, empty bool) {
 	now := l.w.Now()
 	a := Answer{Tight: l.q.Tight(), Advice: l.q.Advise(now, t.incarnation)}
@@ -199,8 +211,9 @@ func (l *leader) commitTake(t *pendingTake, empty bool) {
 	l.commit(deliver)
 }
 
-// answerTake sends the answer a with the jobs of t. If the queue was empty, it then registers the member for a wake-up.
-// That order matters, because older agents ignore a wake-up that arrives before the answer.
+// answerTake sends the answer to a request for jobs, with the jobs that were assigned to it. If the queue is now empty,
+// it then registers the requesting agent to be woken when there is work. The answer must go first, because older agents
+// ignore a wake-up that arrives before the answer.
 func (l *leader) answerTake(t *pendingTake, a Answer) {
 	a.Taken = t.taken
 	t.reply(l.stampAnswer(a))
@@ -210,22 +223,24 @@ func (l *leader) answerTake(t *pendingTake, a Answer) {
 	}
 }
 
-// returnUndelivered returns the jobs of t to the queue after NATS has reported that nobody received the answer. That
-// happens if the agent exited while its take was parked. No app has seen the jobs, so they need not wait for ack_wait.
+// returnUndelivered requeues the jobs of an answer that, according to NATS, nobody received. That happens if an agent
+// exits while its request for jobs is waiting at the leader. No app has seen the jobs, so they are requeued without
+// waiting for ack_wait.
 func (l *leader) returnUndelivered(t *pendingTake) {
 	l.returnUnused(t, t.taken)
 	l.waiters.drop(t.incarnation)
 	l.makeProgress()
 }
 
-// returnUnused returns jobs that were assigned to t to the queue, without counting an attempt.
+// returnUnused requeues jobs that were assigned to the given request but never delivered. This does not count as an
+// attempt.
 func (l *leader) returnUnused(t *pendingTake, messages []queue.Taken) {
 	for _, m := range messages {
 		l.q.Settle(l.w.Now(), &queue.Settlement{Seq: m.Seq, Delivery: t.delivery(), Result: queue.Unused, Reason: "it did not arrive", By: t.incarnation})
 	}
 }
 
-// extractTakes removes the takes for which match is true from list, and returns them.
+// extractTakes removes the requests for jobs that match the predicate from the given list, and returns them.
 func extractTakes(list *[]*pendingTake, match func(*pendingTake) bool) (found []*pendingTake) {
 	*list = slices.DeleteFunc(*list, func(t *pendingTake) bool {
 		if !match(t) {
@@ -237,9 +252,9 @@ func extractTakes(list *[]*pendingTake, match func(*pendingTake) bool) (found []
 	return found
 }
 
-// expireTakes sends an empty answer to each take that is past its deadline, so that members do not replace a leader
-// that is just busy reading a large backlog. A leader that can no longer read or write sends no answer, and is
-// replaced.
+// expireTakes sends an empty answer to each request for jobs that is past its deadline. Agents elect a new leader if
+// they get no answer, and these answers keep them from replacing a leader that is only busy reading a large backlog. A
+// leader that can no longer read the stream or write the journal sends no answer, so it is replaced.
 func (l *leader) expireTakes() {
 	if l.phase != serving {
 		return
@@ -260,8 +275,9 @@ func (l *leader) expireTakes() {
 	}
 }
 
-// unpark answers the parked takes of one member, and keeps its pending takes from being parked. The member asks for
-// this when its apps stop waiting.
+// unpark stops one agent's requests for jobs from waiting at the leader for new work. It answers the requests that are
+// already waiting ("parked"), and keeps the agent's other pending requests from starting to wait. The agent asks for
+// this when its apps stop waiting for jobs. The argument is the id of the agent's process.
 func (l *leader) unpark(incarnation string) {
 	for _, t := range l.takes {
 		if t.incarnation == incarnation {
@@ -273,7 +289,8 @@ func (l *leader) unpark(incarnation string) {
 	}
 }
 
-// dismissTakes answers all pending and parked takes with Gone, so that their members turn to the next leader.
+// dismissTakes answers every outstanding request for jobs with the state [Gone], so that the requesting agents turn to
+// the next leader.
 func (l *leader) dismissTakes() {
 	all := slices.Concat(l.takes, l.parked)
 	l.takes, l.parked = nil, nil
@@ -282,8 +299,8 @@ func (l *leader) dismissTakes() {
 	}
 }
 
-// wakeOne tells the longest-waiting member that can run an available job that there is work. If no take arrives within
-// wakeTimeout, it wakes the next member.
+// wakeOne tells one idle agent that the queue has work. It picks the agent that has waited longest, among those that
+// can run an available job. If no request for jobs arrives within wakeTimeout, it wakes the next agent.
 func (l *leader) wakeOne() {
 	if l.phase != serving || l.listing || l.waking || l.dispatching || l.waiters.len() == 0 || len(l.takes) > 0 {
 		return
@@ -310,7 +327,8 @@ func (l *leader) wakeOne() {
 	})
 }
 
-// wakeAll wakes every waiting member after a resignation. Each then sends a take, and so finds the next leader.
+// wakeAll wakes every agent that is waiting for work, after this leader has resigned. Each agent then sends a request
+// for jobs, and so finds the next leader.
 func (l *leader) wakeAll() {
 	for w := l.waiters.pop(queue.AcceptsShared); w != nil; w = l.waiters.pop(queue.AcceptsShared) {
 		w.wake()

@@ -62,8 +62,8 @@ func (l *leader) handleDo(d *Do, reply func(*Answer)) {
 	}
 }
 
-// readOne reads the message seq and passes it to then, or nil if the stream does not have it. It retries until the
-// stream gives a definite answer.
+// readOne reads the message seq from the stream, and passes it to the callback. It passes nil if the stream does not
+// have the message. It retries until the stream gives a definite answer.
 func (l *leader) readOne(seq uint64, then func(*queue.Message)) {
 	l.w.Read(queue.Read{From: seq, Max: 1}, func(m []*queue.Message, complete bool, err error) {
 		switch {

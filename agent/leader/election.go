@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/wal"
 )
 
-// election holds a member's state for campaigning to become the leader.
+// election holds an agent's state for its attempts to become the queue's leader.
 type election struct {
 	scheduled    bool              // a campaign is scheduled, and its backoff still applies
 	running      bool              // a campaign is in progress
@@ -32,14 +32,15 @@ const (
 	restoreGraceHeartbeats = 3
 )
 
-// resetBackoff clears the election backoff. It also allows a new campaign to be scheduled ahead of one that still has
-// the old, longer delay.
+// resetBackoff clears the delay that this agent waits before it tries to become the leader. If an attempt is already
+// scheduled with the old, longer delay, a new attempt can now be scheduled ahead of it.
 func (e *election) resetBackoff() { e.tries, e.scheduled = 0, false }
 
 func (m *Member) mayLead() bool { return !m.closed && !m.o.Watch && len(m.election.holds) == 0 }
 
-// Hold keeps the member from leading, and makes it resign if it leads now. cause identifies the hold, and why explains
-// it to operators. An empty why lifts the hold with that cause.
+// Hold keeps this agent from leading the queue, and makes it resign if it leads now. Several holds can be in force at
+// once, and the "cause" argument is the key that identifies each one. The "why" argument is the explanation for
+// operators. Pass an empty explanation to lift the hold.
 func (m *Member) Hold(cause, why string) {
 	holds := m.election.holds
 	switch {
@@ -54,7 +55,8 @@ func (m *Member) Hold(cause, why string) {
 	}
 }
 
-// resign ends this member's term, if it leads, and wakes the members that wait for work. It then calls done.
+// resign gives up the leadership if this agent has it, and wakes the agents that are waiting for work. It then calls
+// the callback.
 func (m *Member) resign(done func()) {
 	l := m.lead
 	if l == nil {
@@ -67,9 +69,11 @@ func (m *Member) resign(done func()) {
 	})
 }
 
-// scheduleCampaign schedules a campaign, after a random backoff, because a request that was sent at the time sent got
-// no answer. It does nothing if the member has since learned of a newer leader. That leader must be asked first, or
-// members that start together would keep replacing each other.
+// scheduleCampaign schedules an attempt to become the leader, after a random backoff. Call it when a request to the
+// leader got no answer, and pass the time at which that request was sent.
+//
+// It does nothing if this agent has learned of a newer leader since that time. The newer leader must be asked first, or
+// agents that start together would keep replacing each other.
 func (m *Member) scheduleCampaign(sent time.Time) {
 	e, now := &m.election, m.w.Now()
 	m.idle.reset(now)
@@ -96,13 +100,13 @@ func (m *Member) scheduleCampaign(sent time.Time) {
 	})
 }
 
-// hasNewLeaderSince reports whether the member has learned of a newer term after the time sent.
+// hasNewLeaderSince reports whether this agent has learned of a new leader after the given time.
 func (m *Member) hasNewLeaderSince(sent time.Time) bool {
 	return sent.Before(m.termLearnedAt) && !m.isDisabled(ruleAskNewerLeader)
 }
 
-// reportCannotLead records why this agent cannot lead a queue that has no leader. It logs the reason unless that is the
-// same as last time.
+// reportCannotLead records why this agent cannot become the leader of a queue that has none. It also logs the reason,
+// unless it is the same as the one logged last.
 func (m *Member) reportCannotLead(why string) {
 	if why == lostElection {
 		return
@@ -114,9 +118,11 @@ func (m *Member) reportCannotLead(why string) {
 	m.failures.record(leading, why, m.w.Now())
 }
 
-// campaign reads the journal's last record, and makes the member a candidate that tries to write the next one. asked is
-// when the unanswered request was sent. If the record shows a term that the member did not know, the member asks that
-// term's leader instead of deposing it.
+// campaign tries to make this agent the queue's leader. It reads the journal's last record, and then tries to write the
+// next one. The argument is the time at which the agent sent the unanswered request that prompted the attempt.
+//
+// If the last record comes from a leader that this agent did not know of, the agent sends its requests to that leader
+// instead of deposing it.
 func (m *Member) campaign(asked time.Time) {
 	if m.closed {
 		return
@@ -148,8 +154,9 @@ func (m *Member) campaign(asked time.Time) {
 	})
 }
 
-// handleMissingJournal reports that the journal does not exist, and recreates it after a grace period. It does so only
-// if the member has seen an earlier term, because the first journal is created with the queue's other streams.
+// handleMissingJournal reports that the queue's journal does not exist, and recreates the journal after a grace period.
+// It recreates the journal only if this agent has seen the queue have a leader before, because the first journal is
+// created together with the queue's other streams.
 func (m *Member) handleMissingJournal() {
 	const missing = "the queue's journal does not exist: restore the journal from a backup, or run fairlead setup"
 	if m.term == 0 || m.failures.duration(leading, m.w.Now()) < restoreGraceHeartbeats*m.o.Beat {
@@ -161,8 +168,9 @@ func (m *Member) handleMissingJournal() {
 	m.w.MakeJournal(func(error) { m.election.running = false }) // the next campaign sees whether it worked
 }
 
-// newLeader returns a candidate for the term that follows head, the journal's last record. The term's number is the
-// current time in microseconds, raised if necessary to exceed every known term.
+// newLeader returns a leader that has yet to win its election. The head argument is the journal's last record. The new
+// term (period of leadership) is numbered with the current time in microseconds, raised if necessary so that it exceeds
+// every known term.
 func (m *Member) newLeader(head wal.Head) *leader {
 	l := &leader{m: m, w: m.w, term: max(m.w.Now().UnixMicro(), head.Term+1, m.term+1)}
 	l.recovery = recovery{head: head, records: wal.Recover(head.From)}
@@ -173,8 +181,9 @@ func (m *Member) newLeader(head wal.Head) *leader {
 	return l
 }
 
-// becomeCandidate subscribes to the queue's requests, and then tries to write the first record of a new term. The
-// candidate answers Wait from the start, so that other members do not campaign too.
+// becomeCandidate stands for election as the queue's leader. It subscribes to the queue's requests, and then tries to
+// write the first journal record of a new term. Meanwhile the candidate answers requests with the state [Wait], so that
+// other agents do not stand for election too.
 func (m *Member) becomeCandidate(head wal.Head) {
 	m.election.running = true
 	l := m.newLeader(head)
@@ -198,8 +207,8 @@ func (m *Member) becomeCandidate(head wal.Head) {
 	})
 }
 
-// handleElected updates the member when its own term starts serving. It abandons the requests that were sent to the
-// previous leader, so that their callers retry.
+// handleElected updates the member's state when its own agent starts serving as the leader. It fails the pending
+// requests that were sent to the previous leader, so that their callers retry.
 func (m *Member) handleElected() {
 	m.election.running = false
 	m.leaderID = m.o.Agent
@@ -209,9 +218,11 @@ func (m *Member) handleElected() {
 	m.sendFirstHeartbeat()
 }
 
-// Reconnected tells the member that its NATS connection was lost and is back. If the member leads, its term ends,
-// because the server may have lost writes meanwhile. The next leader, on this agent or another one, then checks the
-// streams in its recovery. The election backoff is reset, because no other agent has deposed this one.
+// Reconnected tells the member that its NATS connection was lost and is back.
+//
+// If this agent leads the queue, it stops leading, because the server might have lost writes meanwhile. The next
+// leader, which can be this agent again, checks the streams for such losses while it recovers. The election backoff is
+// reset, because this agent did not lose its leadership to another agent.
 func (m *Member) Reconnected() {
 	m.election.resetBackoff()
 	if m.lead != nil && !m.isDisabled(ruleDetectTruncation) {

@@ -2,8 +2,8 @@ package leader
 
 import "github.com/fairlead/fairlead/agent/journal"
 
-// EventPosition returns the position of the newest event that was copied into the queue. ok is false unless this agent
-// leads the queue and has scanned all of its messages.
+// EventPosition returns the position in the event stream of the newest event that was copied into the queue. ok is true
+// only if this agent leads the queue and has scanned all of the queue's messages.
 func (s *Seat) EventPosition() (p journal.SourcePosition, ok bool) {
 	done := make(chan struct{})
 	posted := s.Post(func(m *Member) {
@@ -19,8 +19,8 @@ func (s *Seat) EventPosition() (p journal.SourcePosition, ok bool) {
 	return p, ok
 }
 
-// EventPauses returns the positions in the event stream at which the queue's subscription has paused since the last
-// call. It returns nil unless this agent leads the queue.
+// EventPauses returns the pauses of the queue's subscription to events that have occurred since the last call. Each
+// pause is given as a position in the event stream. EventPauses returns nil unless this agent leads the queue.
 func (s *Seat) EventPauses() (pauses []journal.SourcePosition) {
 	done := make(chan struct{})
 	posted := s.Post(func(m *Member) {

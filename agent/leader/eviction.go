@@ -77,9 +77,10 @@ func (l *leader) freeCapacity() {
 	}
 }
 
-// isCaughtUpFor reports whether the leader knows all messages that were stored when it found nothing to evict for r.
-// Only then may r be refused, because an unknown message might be evictable. If the result is false, freeCapacity is
-// scheduled to run again.
+// isCaughtUpFor reports whether the leader knows enough to refuse a publisher's request for capacity, after finding no
+// job to evict. The leader must first know of every message that was in the stream at that point, because a message
+// that it does not know of yet might be evictable. If the result is false, leader.freeCapacity is scheduled to run
+// again.
 func (l *leader) isCaughtUpFor(r *capacityRequest) bool {
 	if r.last > 0 && l.q.Known() >= r.last {
 		return true
@@ -107,8 +108,8 @@ func (l *leader) isCaughtUpFor(r *capacityRequest) bool {
 	return false
 }
 
-// evict ends the waiting jobs in victims, with dead letters if the queue is configured so. It replies once they are
-// removed from the stream.
+// evict ends the given waiting jobs to free capacity. They become dead letters if the queue is configured to keep
+// evicted jobs. evict replies once the jobs are removed from the stream.
 func (l *leader) evict(victims []*queue.Message, reply func(*Answer)) {
 	l.evicting = true
 	dead := l.q.Definition().DeadLetters

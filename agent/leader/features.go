@@ -19,8 +19,8 @@ const (
 	featureLingerHeartbeats = 5
 )
 
-// feature is an extension of the journal's format that older agents do not understand. To add one, give it a name in package journal,
-// list it in [journal.KnownFeatures], and add a row to features.
+// feature describes an extension of the journal's format that older agents do not understand. To add one, give it a
+// name in package journal, list it in [journal.KnownFeatures], and add a row to the features table in this file.
 type feature struct {
 	name string
 	// inUse reports whether the queue depends on the feature now. While it does and the feature is on, an agent without
@@ -61,7 +61,8 @@ var features = [featureCount]feature{
 	},
 }
 
-// featureState is what one leader knows about one feature.
+// featureState is what the current leader knows about one extension of the journal's format: whether all agents support
+// it, when the queue last needed it, and whether records list it.
 type featureState struct {
 	// understood is true if the leader may assume that every member that could lead supports the feature. For a feature
 	// that is not negotiated, it only means that the inherited journal shows this, so publishers need not wait until
@@ -71,7 +72,7 @@ type featureState struct {
 	named      bool      // journal records list the feature
 }
 
-// featureStates holds a leader's state for each row of the features table.
+// featureStates holds the leader's featureState for each extension of the journal's format.
 type featureStates struct {
 	of [featureCount]featureState
 	// names lists the features whose named flag is set. Records share the slice, so it is replaced, never modified.
@@ -79,7 +80,8 @@ type featureStates struct {
 	notice string // says which features wait for older agents
 }
 
-// forgetNeeds ends the linger period of all features, so that the next record requires only those that are in use then.
+// forgetNeeds makes the next journal record require only the features that are in use at that moment. Normally a
+// feature stays required for a few heartbeat intervals after its last use.
 func (s *featureStates) forgetNeeds() {
 	for i := range s.of {
 		s.of[i].neededAt = time.Time{}
@@ -90,9 +92,11 @@ func understandsAll(p Peer) bool {
 	return !slices.ContainsFunc(journal.KnownFeatures(), func(name string) bool { return !slices.Contains(p.Features, name) })
 }
 
-// inheritFeatures starts a term with the features that the previous leader's last record lists. They stay on until a
-// heartbeat reveals an older agent. A journal without an earlier term starts with all features. That is safe because an
-// older agent, had it been there first, would have led the queue.
+// inheritFeatures turns on, for a new leader, the journal features that the previous leader's last record lists. They
+// stay on until a heartbeat reveals an older agent that lacks them.
+//
+// If the queue has never had a leader, all features are turned on. That is safe because no older agent can have been
+// there first: such an agent would already have become the leader.
 func (l *leader) inheritFeatures(head wal.Head) {
 	for i, f := range features {
 		named := slices.Contains(head.Features.Names, f.name)
@@ -106,8 +110,8 @@ func (l *leader) inheritFeatures(head wal.Head) {
 	l.requireFeatures(l.w.Now())
 }
 
-// negotiate turns each negotiated feature on if every member that could lead supports it, and off otherwise. It also
-// updates the status notice about features that are off.
+// negotiate turns the optional journal features on or off. A feature is on only if every agent that could become the
+// leader supports it. negotiate also updates the status warning about features that are off.
 func (l *leader) negotiate(now time.Time) {
 	var notices []string
 	for i, f := range features {
@@ -130,17 +134,19 @@ func (l *leader) negotiate(now time.Time) {
 	l.requireFeatures(l.w.Now())
 }
 
-// hasDiscoveredFleet reports whether the leader has listened long enough for every member to have sent a heartbeat.
+// hasDiscoveredFleet reports whether the leader has been listening long enough to have received a heartbeat from every
+// agent.
 func (l *leader) hasDiscoveredFleet(now time.Time) bool {
 	return now.Sub(l.fleet.listeningSince) >= discoveryHeartbeats*l.m.o.Beat
 }
 
-// requireFeatures tells the log which features its next records list, and whether they are required. An older agent
-// cannot lead from a record with required features. requireFeatures runs before each record, so the requirement starts
-// with the first operation that depends on it.
+// requireFeatures sets which journal features the next records list, and whether those features are required. An agent
+// that lacks a required feature cannot become the leader. requireFeatures runs before each record is written, so a
+// feature is required from the first operation that depends on it.
 //
-// A record requires either all of its features or none. So a feature that is not negotiated is listed only while it is
-// in use. Otherwise an agent that lacks only that feature could not lead a queue that needs a different one.
+// A record requires either all the features that it lists, or none of them. So a feature that cannot be turned off,
+// such as locks, is listed only while it is in use. If it were always listed, it would become required along with any
+// other feature, and would needlessly keep agents that lack it from leading.
 func (l *leader) requireFeatures(now time.Time) {
 	required, changed := false, false
 	for i := range features {
@@ -172,9 +178,15 @@ func (s *featureStates) listNames() (names []string) {
 	return names
 }
 
-// permit tells a publisher whether it may store jobs that use the feature features[row]. The answer is empty if a
-// member lacks the feature, Wait if that is not known yet, and granted otherwise. The leader sends granted only after
-// the journal requires the feature, so no agent without it can take over and mishandle those jobs.
+// permit tells a publisher whether it is allowed to store jobs that use a journal feature. The row argument is the
+// feature's index in the features table. The reply is one of these:
+//
+//   - An empty answer, if some agent lacks the feature.
+//   - The state [Wait], if it is not known yet whether all agents support the feature.
+//   - Otherwise, the answer that was passed as "granted".
+//
+// The permission is sent only after the journal requires the feature, so no agent without the feature can become the
+// leader and mishandle those jobs.
 func (l *leader) permit(row int, granted Answer, reply func(*Answer)) {
 	now, name, state := l.w.Now(), features[row].name, &l.features.of[row]
 	switch {

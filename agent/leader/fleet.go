@@ -8,8 +8,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Peer describes a member's agent to the leader, in each heartbeat. Older agents send no Peer. The zero value therefore
-// means an agent that may lead and supports no feature.
+// Peer is the description of itself that an agent sends to the leader in each heartbeat. Older agents send none, so the
+// zero value describes such an agent: it can become the leader, and supports no journal feature.
 type Peer struct {
 	Features []string `json:"features,omitempty"` // the journal features that it supports, and "erasures"
 	Watch    bool     `json:"watch,omitempty"`    // it never leads
@@ -17,7 +17,7 @@ type Peer struct {
 	Leads    int      `json:"leads,omitempty"`    // how many queues it leads
 }
 
-// fleet tracks the members that send heartbeats to the leader.
+// fleet tracks the agents that send heartbeats to the leader.
 type fleet struct {
 	peers          map[string]*peer // by incarnation id
 	listeningSince time.Time        // the start of the term, or the end of the last freeze
@@ -32,7 +32,8 @@ type peer struct {
 	requestHeartbeat func() // asks for an early heartbeat; nil once it was used
 }
 
-// recordHeartbeat stores the data of a member's latest heartbeat, and reports whether the member is new to the fleet.
+// recordHeartbeat stores the data of an agent's latest heartbeat under the id of the agent's process. It reports
+// whether the leader did not know that process before.
 func (f *fleet) recordHeartbeat(incarnation string, p peer) (first bool) {
 	if f.peers == nil {
 		f.peers = map[string]*peer{}
@@ -42,8 +43,8 @@ func (f *fleet) recordHeartbeat(incarnation string, p peer) (first bool) {
 	return first
 }
 
-// resetLiveness treats every member as seen at now. Call it after the leader was frozen, because it could not receive
-// heartbeats during that time.
+// resetLiveness treats every agent as if it had sent a heartbeat at the given time. Call it after the leader's process
+// was paused, because the leader could not receive heartbeats during the pause.
 func (f *fleet) resetLiveness(now time.Time) {
 	f.listeningSince = now
 	for _, p := range f.peers {
@@ -51,7 +52,7 @@ func (f *fleet) resetLiveness(now time.Time) {
 	}
 }
 
-// expire removes the members whose last heartbeat is older than before, and returns their incarnation ids.
+// expire forgets the agents that have sent no heartbeat since the given time, and returns the ids of their processes.
 func (f *fleet) expire(before time.Time) (incarnations []string) {
 	for incarnation, p := range f.peers {
 		if p.lastSeen.Before(before) {
@@ -62,7 +63,7 @@ func (f *fleet) expire(before time.Time) (incarnations []string) {
 	return incarnations
 }
 
-// countLacking returns the number of members that could become the leader but do not support feature.
+// countLacking returns the number of agents that could become the leader but do not support the given journal feature.
 func (f *fleet) countLacking(feature string) (n int) {
 	for _, p := range f.peers {
 		if !p.Watch && !slices.Contains(p.Features, feature) {
@@ -72,8 +73,8 @@ func (f *fleet) countLacking(feature string) (n int) {
 	return n
 }
 
-// lacks reports whether a member's heartbeat has shown that it does not support feature. It is false for an unknown
-// member.
+// lacks reports whether an agent's heartbeat has shown that the agent does not support the given journal feature. The
+// first argument is the id of the agent's process. The result is false for an unknown agent.
 func (f *fleet) lacks(incarnation, feature string) bool {
 	p := f.peers[incarnation]
 	return p != nil && !slices.Contains(p.Features, feature)
@@ -82,8 +83,9 @@ func (f *fleet) lacks(incarnation, feature string) bool {
 // peerExpiryHeartbeats is how long a member may be silent before the leader drops it from the fleet.
 const peerExpiryHeartbeats = 5
 
-// reviewFleet drops the members that have fallen silent. It then updates the data for hand-overs, and renegotiates the
-// features.
+// reviewFleet updates the leader's view of the other agents. It forgets those that have stopped sending heartbeats. It
+// then finds the lowest number of queues that any possible successor leads, which is used to balance leadership.
+// Finally, it rechecks which journal features all agents support.
 func (l *leader) reviewFleet(now time.Time) {
 	for _, incarnation := range l.fleet.expire(now.Add(-peerExpiryHeartbeats * l.m.o.Beat)) {
 		l.waiters.drop(incarnation) // if it returns, its next heartbeat tells it about work
@@ -97,12 +99,13 @@ func (l *leader) reviewFleet(now time.Time) {
 	l.negotiate(now)
 }
 
-// handleHeartbeat records that a member is alive, and compares its running jobs with the queue's state. The answer
-// lists the jobs that the member has lost, and carries the queue's status.
+// handleHeartbeat records that an agent is alive, and compares the jobs that it is running with the queue's state. The
+// answer lists the jobs that the agent must give up, and carries the queue's status.
 //
-// The member takes the answer as confirmation that it still owns its other jobs. A deposed leader must not confirm that
-// while its successor reassigns them. So if the member has jobs, the leader writes a record first, unless it has
-// written one within a third of ack_wait.
+// The agent treats the answer as confirmation that it still owns its other jobs. A deposed leader must not confirm
+// that, because its successor might be reassigning those jobs. So if the agent has jobs, the leader first proves that
+// it still leads by writing a journal record. It skips that write if it has written a record within the last third of
+// ack_wait.
 func (l *leader) handleHeartbeat(r *Request, reply func(*Answer), requestHeartbeat func()) {
 	now, f := l.w.Now(), &l.fleet
 	if f.recordHeartbeat(r.Boot, peer{r.Peer, now, requestHeartbeat}) && !understandsAll(r.Peer) {
@@ -129,8 +132,9 @@ func (l *leader) handleHeartbeat(r *Request, reply func(*Answer), requestHeartbe
 	l.commit(func() { reply(l.stampAnswer(a)) })
 }
 
-// pushRevocations asks the members that run revoked jobs to send a heartbeat at once. The answer to that heartbeat
-// lists the revoked jobs, and waits for the journal. So it does no harm if this request is lost or repeated.
+// pushRevocations lets agents learn quickly that jobs they are running were revoked. It asks each affected agent to
+// send a heartbeat at once. The revocations themselves travel in the answer to that heartbeat, which is sent only after
+// the journal has recorded them. So it does no harm if the request for a heartbeat is lost or repeated.
 func (l *leader) pushRevocations(list []queue.Revocation) {
 	for _, r := range list {
 		if p := l.fleet.peers[r.Boot]; p != nil && p.requestHeartbeat != nil {
@@ -140,7 +144,8 @@ func (l *leader) pushRevocations(list []queue.Revocation) {
 	}
 }
 
-// markAlive tells the queue that the sender of r is alive, and gives the tracker the sender's agent id.
+// markAlive tells the queue that the agent that sent the request is alive. It also tells the [Tracker], which writes
+// the job history, that agent's id.
 func (l *leader) markAlive(now time.Time, r *Request) {
 	l.q.Heard(now, r.Boot)
 	if r.Agent != "" {

@@ -13,8 +13,9 @@ const (
 	holdingBytes = 100
 )
 
-// tick runs once per heartbeat interval. It reports the current problems to the agent, and sends a heartbeat. While the
-// queue is dormant, a follower without running jobs skips every other heartbeat.
+// tick runs once per heartbeat interval. It reports the current problems to the agent, and sends a heartbeat to the
+// leader. If the queue has long been empty and idle, an agent that neither leads nor runs jobs skips every other
+// heartbeat.
 func (m *Member) tick() {
 	if m.closed {
 		return
@@ -31,8 +32,8 @@ func (m *Member) tick() {
 // sendHeartbeat tells the leader that this agent is alive, and which jobs its apps are running. The leader can request
 // the next heartbeat early.
 //
-// The heartbeat also names the oldest unanswered take. Jobs of that take or a later one may still be in transit, so the
-// leader must not conclude that they are lost.
+// The heartbeat also names the agent's oldest unanswered request for jobs. Jobs that were sent in answer to that
+// request or a later one might still be in transit, so the leader must not conclude that they are lost.
 func (m *Member) sendHeartbeat() {
 	b := &queue.Beat{Boot: m.o.Boot, Open: m.lastTakeNo + 1}
 	for no := range m.openTakes {
@@ -51,8 +52,8 @@ func (m *Member) sendHeartbeat() {
 	m.ask(Request{Beat: b, Agent: m.o.Agent, Peer: self}, m.handleHeartbeatAnswer, m.sendHeartbeat)
 }
 
-// handleHeartbeatAnswer applies the leader's answer to a heartbeat: it updates the member's status, reports revoked
-// jobs, and wakes the agent if there is work. a is nil if no leader answered.
+// handleHeartbeatAnswer applies the leader's answer to a heartbeat. It updates the member's view of the queue's status,
+// reports revoked jobs, and wakes the agent if there is work. The answer is nil if no leader answered.
 func (m *Member) handleHeartbeatAnswer(a *Answer) {
 	if a == nil {
 		m.reportAdvice(queue.NoAdvice)

@@ -16,10 +16,14 @@ type inspection struct {
 	evidence journal.Evidence
 }
 
-// begin starts the inspection. It fetches the stream's bounds first, and then the first message that was stored after
-// the journal's newest one. With that order, new messages cannot hide a truncation: either the bounds still show it, or
-// the second request finds a new message under a reused sequence. The second case assumes that the server's clock has
-// not gone back, so the later steps also read the journal's newest message and compare its stored time.
+// begin starts checking whether the stream still matches the journal. It first fetches the stream's bounds. It then
+// fetches the first message that was stored later than the journal's newest message.
+//
+// In that order, new messages cannot hide the loss of the stream's end. Either the bounds still show that the stream is
+// too short, or the second request finds a new message under a sequence that the journal already knows.
+//
+// The second request relies on the server's clock not having gone back. So a later step also reads the journal's newest
+// message from the stream, and compares its stored time.
 func (i *inspection) begin() {
 	i.l.bufferedNotices = nil // they may describe lost messages; the listing covers the rest
 	asked := i.l.w.Now()
@@ -34,8 +38,9 @@ func (i *inspection) begin() {
 	})
 }
 
-// handleLaterMessage records the first message that was stored after the journal's newest one, and starts the reads
-// that the journal state asks for.
+// handleLaterMessage is the second step of checking the stream against the journal. It receives the first message that
+// was stored later than the journal's newest message, and adds it to the evidence. It then reads the further messages
+// that [journal.State.Probes] asks for.
 func (i *inspection) handleLaterMessage(later journal.Mark, err error) {
 	if i.handleError(err) {
 		return
@@ -45,8 +50,8 @@ func (i *inspection) handleLaterMessage(later journal.Mark, err error) {
 	i.probe(seen, &i.evidence.AtSeen, func() { i.probe(fork, &i.evidence.AtFork, i.probeVanished) })
 }
 
-// probeVanished checks whether messages that left the stream unfinished have reappeared. It reads once for each range
-// of such messages, and then makes the inspection's last read.
+// probeVanished checks whether messages that once disappeared from the stream while unfinished are back, for example
+// after a restore. It makes one read for each range of such messages, and then goes on to the inspection's last read.
 func (i *inspection) probeVanished() {
 	suspect := i.state.Suspect(&i.evidence)
 	if suspect == 0 || suspect == i.evidence.Gone { // the suspect is in the stream again
@@ -62,8 +67,9 @@ func (i *inspection) probeVanished() {
 
 var errInconclusiveRead = errors.New("NATS did not report whether a message is still in the stream")
 
-// probe stores in found the mark of the first message at or after the sequence from, and then calls next. It leaves
-// found unchanged if there is no such message, or if from is 0.
+// probe reads the first message at or after the given sequence, and stores that message's sequence and stored time in
+// *found. It then calls the callback. It leaves *found unchanged if there is no such message, or if the given sequence
+// is 0.
 func (i *inspection) probe(from uint64, found *journal.Mark, next func()) {
 	if from == 0 {
 		next()
@@ -83,7 +89,8 @@ func (i *inspection) probe(from uint64, found *journal.Mark, next func()) {
 	})
 }
 
-// conclude reconciles the journal state with the collected evidence, and resumes the recovery.
+// conclude ends the inspection. It corrects the journal's state according to what was read from the stream, and then
+// resumes the leader's recovery.
 func (i *inspection) conclude() {
 	cut, why := i.state.Bind(&i.evidence)
 	if cut != nil {
@@ -92,8 +99,9 @@ func (i *inspection) conclude() {
 	i.l.finishInspection(i.state, cut)
 }
 
-// handleError reports whether the current step of the inspection must stop, because of err or because the term has
-// ended. A missing stream or permission ends the term. Any other error restarts the inspection after a delay.
+// handleError reports whether the current step of the inspection must stop, either because of the error or because this
+// agent no longer leads. If the stream does not exist or a NATS permission is missing, the leader steps down. Any other
+// error restarts the inspection after a delay.
 func (i *inspection) handleError(err error) bool {
 	switch l := i.l; {
 	case l.isStopped():

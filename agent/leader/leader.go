@@ -7,7 +7,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// phase is a stage in the life of a term. A term never returns to an earlier phase.
+// phase is a stage in a leader's life, from its candidacy until it has resigned or stopped. A leader never returns to
+// an earlier phase.
 type phase uint8
 
 const (
@@ -19,8 +20,8 @@ const (
 	stopped   // was deposed or gave up, and answers nothing
 )
 
-// leader makes the decisions for one queue during one term. It runs on its member's goroutine. Each of its components
-// is defined in a separate file.
+// leader makes the decisions for one queue during one term, which lasts from an election until the leader resigns or is
+// deposed. It runs on the goroutine of its [Member]. Each of its components is defined in a separate file.
 type leader struct {
 	m           *Member
 	w           World
@@ -65,9 +66,11 @@ func (l *leader) unlessStopped(f func()) func() {
 	}
 }
 
-// setPhase changes the phase, and updates the count of queues that this agent leads. All phase changes go through it. A
-// queue counts as soon as the election is won. Otherwise other agents would hand this one more queues during the
-// recovery.
+// setPhase moves the leader to the given phase, and updates the count of queues that this agent leads. All phase
+// changes go through this method.
+//
+// A queue is counted as soon as the election is won, before the recovery. Otherwise the agent would look less busy than
+// it is, and other agents would hand more queues over to it.
 func (l *leader) setPhase(next phase) {
 	if next == recovering {
 		l.m.o.Balance.Add(1)
@@ -77,8 +80,9 @@ func (l *leader) setPhase(next phase) {
 	l.phase = next
 }
 
-// startServing ends the recovery. It starts the periodic work, resumes the pending dead letters and removals, and
-// announces the term.
+// startServing ends the new leader's recovery, so that it begins to serve requests. It starts the periodic work, and
+// resumes storing dead letters and deleting delayed jobs. It then announces its leadership, so that a previous leader
+// stops.
 func (l *leader) startServing() {
 	l.setPhase(serving)
 	l.lastTick = l.w.Now()
@@ -92,14 +96,15 @@ func (l *leader) startServing() {
 	l.announceTerm()
 }
 
-// announceTerm sends a harmless request with the new term's number, which stops a previous leader that was only slow.
-// An idle leader writes nothing, so it would not notice that it was deposed, and would keep answering from stale state.
+// announceTerm makes sure that the previous leader stops, in case it was only slow and is still running. It sends a
+// harmless request that carries the new, higher term number. Without that request, an idle previous leader would keep
+// answering from stale state, because it writes nothing and so never finds out that it was deposed.
 func (l *leader) announceTerm() {
 	l.w.Ask(&Request{Term: l.term, Boot: l.m.o.Boot, Do: &Do{Plan: new(string)}}, func(*Answer, error) {}, nil)
 }
 
-// stop ends the term at once, without writing pending decisions, and reports why. It is used when the leader was
-// deposed or cannot go on.
+// stop ends this agent's leadership at once, without writing the pending decisions, and reports the given reason. It is
+// used when the leader was deposed or cannot go on.
 func (l *leader) stop(why string) {
 	switch {
 	case l.isStopped():
@@ -112,9 +117,9 @@ func (l *leader) stop(why string) {
 	l.endTerm(stopped)
 }
 
-// resign ends the term gracefully: it writes the pending decisions and sends their answers first. It calls done once
-// requests no longer reach this leader. If the last write is not confirmed within Options.Patience, the leader stops
-// anyway.
+// resign ends this agent's leadership gracefully: it first writes the pending decisions and sends their answers. It
+// calls the callback once requests no longer reach this leader. If the last write is not confirmed within
+// Options.Patience, the leader stops anyway.
 func (l *leader) resign(done func()) {
 	l.afterResign = append(l.afterResign, done)
 	if l.phase < serving {
@@ -129,7 +134,8 @@ func (l *leader) resign(done func()) {
 	}
 }
 
-// endTerm moves the leader to the final phase how, stops the tracker, and unsubscribes from the queue's requests.
+// endTerm moves the leader to the given final phase, either resigned or stopped. It stops the [Tracker], and
+// unsubscribes from the queue's requests.
 func (l *leader) endTerm(how phase) {
 	if l.isStopped() {
 		return
@@ -149,7 +155,7 @@ func (l *leader) endTerm(how phase) {
 	l.m.abandonRequests() // the local member's requests to this leader
 }
 
-// stampAnswer returns a with the leader's agent id and term filled in.
+// stampAnswer returns a copy of the answer with the leader's agent id and term number filled in.
 func (l *leader) stampAnswer(a Answer) *Answer {
 	a.Leader = l.m.o.Agent
 	// A candidate may still lose. If it named its term, members would pass the number on and stop a healthy leader.
@@ -159,7 +165,9 @@ func (l *leader) stampAnswer(a Answer) *Answer {
 	return &a
 }
 
-// Handle implements Server.
+// Handle passes an agent's request to the handler for its kind; see [Server]. A leader that is not ready yet answers
+// [Wait], one that is resigning or has resigned answers [Gone], and one that has stopped does not answer. If the
+// request shows that a newer leader was elected, this leader stops.
 func (l *leader) Handle(r *Request, reply func(*Answer), work func()) {
 	switch {
 	case l.phase == resigning || l.phase == resigned:
@@ -186,9 +194,9 @@ func (l *leader) Handle(r *Request, reply func(*Answer), work func()) {
 	l.makeProgress()
 }
 
-// makeProgress does all work that an event may have made possible. It serves takes from memory, frees capacity, wakes a
-// waiting member, starts reads, and commits the decisions. The leader calls it after every event. It does nothing
-// during a listing.
+// makeProgress does all the work that an event might have made possible, so the leader calls it after every event. It
+// answers requests for jobs from memory, frees capacity for publishers, wakes a waiting agent, starts reads, and
+// commits the decisions to the journal. It does nothing while the leader is loading the stream's message counts.
 func (l *leader) makeProgress() {
 	if l.phase != serving || l.listing {
 		return
@@ -204,9 +212,9 @@ func (l *leader) makeProgress() {
 	l.commit(nil)
 }
 
-// tick does the leader's periodic work, once per heartbeat interval. It returns the jobs of silent agents to the queue,
-// and checks the fleet, the journal and the stream. If this process was frozen, it first restarts all agents' timeouts,
-// because their silence proves nothing.
+// tick does the leader's periodic work, once per heartbeat interval. It requeues the jobs of agents that have stopped
+// sending heartbeats, and checks the other agents, the journal and the stream. If this process was paused, tick first
+// restarts the timeouts of all agents, because the leader could not hear their heartbeats during the pause.
 func (l *leader) tick() {
 	if l.phase != serving {
 		return
@@ -251,8 +259,8 @@ func (l *leader) isDormant(now time.Time) bool {
 	return now.Sub(l.lastDecision) >= dormantHeartbeats*l.m.o.Beat && l.q.Size() == 0
 }
 
-// watchDeadlines handles overdue journal writes and takes, four times per heartbeat interval. It runs that often
-// because a member that waits much longer for an answer assumes that there is no leader.
+// watchDeadlines handles journal writes and requests for jobs that are overdue. It runs four times per heartbeat
+// interval, because an agent that has to wait much longer for an answer assumes that there is no leader.
 func (l *leader) watchDeadlines() {
 	if l.isStopped() {
 		return
@@ -269,8 +277,9 @@ func (l *leader) reloadDefinition(def config.Queue) {
 	l.afterReload()
 }
 
-// afterReload does the work that a changed definition leaves to the leader: it lists the stream again if the queue has
-// dropped its listing, and resumes background work and dispatching.
+// afterReload updates the leader after the queue's definition has changed. If the change made the queue discard its
+// message counts, afterReload fetches them from the stream again. It then resumes the background work and the delivery
+// of jobs.
 func (l *leader) afterReload() {
 	if !l.isReady() { // the recovery is about to list the stream
 		return
@@ -283,8 +292,8 @@ func (l *leader) afterReload() {
 }
 
 // runBackgroundWork runs the queue's long tasks one step at a time, and lets other events run between the steps. Each
-// step waits until the journal has the previous one. Otherwise the record of an urgent job would queue behind all the
-// steps.
+// step starts only after the previous step's decisions are in the journal. Otherwise the decisions of many steps could
+// pile up, and the journal record for an urgent job would have to wait behind them.
 func (l *leader) runBackgroundWork() {
 	if l.backgroundScheduled || l.phase != serving || !l.q.Chores(l.w.Now()) {
 		return

@@ -17,8 +17,9 @@ const (
 	cleanupPollInterval = 5 * time.Millisecond
 )
 
-// startListing rebuilds the queue's view of the backlog from the stream's message counts by subject. Until that is
-// done, the leader delivers no jobs, starts no cleanup, and buffers the notices of new messages.
+// startListing rebuilds the queue's view of the backlog from a listing, which is the stream's count of messages on each
+// subject. Until the rebuild is done, the leader delivers no jobs, starts no cleanup, and buffers the notifications of
+// new messages.
 func (l *leader) startListing() {
 	if l.listing {
 		return
@@ -27,8 +28,8 @@ func (l *leader) startListing() {
 	l.requestListing(maxCleanupPolls)
 }
 
-// requestListing asks JetStream for the message counts by subject. While a cleanup is running, it first waits for up to
-// polls intervals.
+// requestListing asks JetStream for the number of messages on each subject. If a cleanup is running, requestListing
+// first waits for it to end. The argument limits how many times it waits for cleanupPollInterval.
 func (l *leader) requestListing(polls int) {
 	if l.cleaning && polls > 0 {
 		l.w.After(cleanupPollInterval, l.unlessStopped(func() { l.requestListing(polls - 1) }))
@@ -49,8 +50,9 @@ func (l *leader) requestListing(polls int) {
 	})
 }
 
-// retryListing schedules another attempt after a failed listing. Meanwhile the leader serves from the previous listing.
-// If there is none, it delivers nothing, because new jobs would overtake the jobs that it does not know about.
+// retryListing schedules another attempt after the request for the stream's message counts has failed. Meanwhile the
+// leader delivers jobs based on its previous counts. If it has no previous counts, it delivers nothing, because new
+// jobs would overtake the jobs that it does not know about.
 func (l *leader) retryListing() {
 	l.bufferedNotices = nil // the next listing includes these messages
 	if !l.isReady() || !l.q.HasListing() {
@@ -65,8 +67,8 @@ func (l *leader) retryListing() {
 	l.makeProgress()
 }
 
-// prepareListing converts list into the queue's format on a background goroutine, and then applies it. The conversion
-// does not touch the queue, so it can run while the leader handles other events.
+// prepareListing converts the stream's message counts into the queue's format on a background goroutine, and then loads
+// them into the queue. The conversion does not touch the queue, so it can run while the leader handles other events.
 func (l *leader) prepareListing(list *Listing) {
 	var prepared *queue.Listing
 	var invalid []string
@@ -87,8 +89,8 @@ func (l *leader) prepareListing(list *Listing) {
 	}))
 }
 
-// applyListing passes list to the queue in steps, and lets other events run between the steps. It then applies the
-// buffered notices.
+// applyListing loads the stream's message counts into the queue in steps, and lets other events run between the steps.
+// It then applies the notifications of new messages that were buffered meanwhile.
 func (l *leader) applyListing(list *queue.Listing) {
 	if l.q.TakeIn(l.w.Now(), list) {
 		l.checkListing()
@@ -101,9 +103,11 @@ func (l *leader) applyListing(list *queue.Listing) {
 	l.w.After(0, l.unlessStopped(func() { l.applyListing(list) }))
 }
 
-// applyBufferedNotices passes the notices that arrived during a listing to the queue, in steps, and then ends the
-// listing. before is the buffer's length after the previous step. Each step shrinks the buffer to noticesPerStep below
-// that length, so the work ends however fast new notices arrive.
+// applyBufferedNotices passes the queue the notifications of new messages that arrived while the stream's message
+// counts were being loaded. When none is left, the leader resumes normal work.
+//
+// It works in steps, and its argument is the buffer's length after the previous step. Each step leaves the buffer
+// shorter than that by noticesPerStep, so the work ends however fast new notifications arrive.
 func (l *leader) applyBufferedNotices(before int) {
 	for len(l.bufferedNotices) > max(before-noticesPerStep, 0) {
 		m := l.bufferedNotices[0]

@@ -62,8 +62,9 @@ type gapSearch struct {
 	gaps []journal.Span
 }
 
-// checkListing compares a new listing with the journal. It starts a gap search if the number of missing jobs differs
-// from the journal's estimate, or if a recount was requested.
+// checkListing checks newly loaded message counts for signs that the stream has lost jobs. It computes how many
+// unfinished jobs the counts lack. If that number differs from the one recorded in the journal, or if a recount was
+// requested, it starts a search of the stream for the missing jobs.
 func (l *leader) checkListing() {
 	state := l.q.State()
 	known := state.Losses()
@@ -82,24 +83,27 @@ func (l *leader) checkListing() {
 	}
 }
 
-// requestRecount requests a new listing, followed by a gap search. Without the listing, the search's result would be
+// requestRecount schedules a new check for lost jobs. The leader will fetch the stream's message counts again, and then
+// search the stream for missing jobs. The counts are fetched first, because the search's result would otherwise be
 // compared with stale counts.
 func (l *leader) requestRecount() {
 	l.losses.recountFrom = l.w.Now()
 }
 
-// isCounting reports whether a gap search is running or requested, so that the set of missing jobs is not known yet.
+// isCounting reports whether a search for lost jobs is running or has been requested. While that is so, the leader does
+// not know which jobs are missing.
 func (w *lossDetector) isCounting() bool { return w.search != nil || !w.recountFrom.IsZero() }
 
-// recountIfWrittenOff requests a recount if the queue has given up on a job that it had counted but no read could find.
+// recountIfWrittenOff schedules a new check for lost jobs if the queue has given up searching for a job. The queue
+// gives up on a job that the stream's counts include, but that no read can find.
 func (l *leader) recountIfWrittenOff() {
 	if l.q.TakeWriteOff() {
 		l.requestRecount()
 	}
 }
 
-// searchGaps starts a gap search from the oldest unfinished job to the newest known one. If a search is already
-// running, another one follows it.
+// searchGaps starts scanning the stream for unfinished jobs that are missing from it. The scan runs from the oldest
+// unfinished job to the newest known one. If a scan is already running, another one starts when it ends.
 func (l *leader) searchGaps() {
 	if l.losses.search != nil {
 		l.losses.searchAgain = true
@@ -110,7 +114,8 @@ func (l *leader) searchGaps() {
 	l.continueSearch()
 }
 
-// continueSearch reads the next page of the gap search. After the last page, it records the gaps in the journal.
+// continueSearch reads the next page of messages in the search for lost jobs. After the last page, it records in the
+// journal what the search found missing.
 func (l *leader) continueSearch() {
 	s := l.losses.search
 	if s.next > s.last {
@@ -135,9 +140,9 @@ func (l *leader) continueSearch() {
 	})
 }
 
-// advance moves the search past messages, the result of one read. An empty result means that the stream has no more
-// messages. A lagging replica can show a false gap, so a gap is recorded only after a read at the stream's leader has
-// confirmed it.
+// advance moves the search past the messages that one read has returned, and notes the gaps between them in which
+// unfinished jobs are missing. An empty slice means that the stream has no more messages. A lagging replica can show a
+// false gap, so a gap is recorded only after a read from the NATS server that leads the stream has confirmed it.
 func (s *gapSearch) advance(finished *journal.Set, messages []*queue.Message) {
 	confirmed := s.page == 1
 	s.page = min(max(2*s.page, firstSearchPage), lastSearchPage)
@@ -157,8 +162,12 @@ func (s *gapSearch) advance(finished *journal.Set, messages []*queue.Message) {
 	}
 }
 
-// watchLosses runs once per heartbeat interval. It starts a requested recount, has the journal record the newest
-// message, logs newly lost jobs, and checks whether a replica still has a lost job.
+// watchLosses does the periodic work of detecting jobs that the stream has lost, once per heartbeat interval:
+//
+//   - It starts a new check for lost jobs, if one was requested.
+//   - It has the journal record the stream's newest message, so that the loss of that message can be detected.
+//   - It logs newly lost jobs.
+//   - It checks whether a replica still has a lost job.
 func (l *leader) watchLosses(now time.Time) {
 	state, w := l.q.State(), &l.losses
 	if l.recountIfWrittenOff(); !w.recountFrom.IsZero() && !l.relisting {
@@ -186,9 +195,12 @@ func (l *leader) watchLosses(now time.Time) {
 	}
 }
 
-// probeReplicas checks which servers still have the missing job seq. If only a replica has it, purges stay disabled. If
-// the stream's leader has it again, they stay disabled until a recount has finished. Otherwise the leader drops seq
-// from its samples of missing jobs, and checks the next one.
+// probeReplicas checks which NATS servers still have a missing job, to decide whether purges of the stream are safe
+// again. There are three outcomes:
+//
+//   - Only a replica has the job. Purges stay disabled, because a purge would delete that copy too.
+//   - The server that leads the stream has the job again. Purges stay disabled until the stream has been recounted.
+//   - No server has the job. The leader removes it from its sample of missing jobs, and checks the next one.
 func (l *leader) probeReplicas(seq uint64) {
 	w := &l.losses
 	w.probing = true
@@ -213,8 +225,8 @@ func (l *leader) probeReplicas(seq uint64) {
 	})
 }
 
-// mayPurge reports whether a cleanup may purge a range of messages instead of deleting them one by one. A purge is
-// unsafe if the range may contain a damaged record, or a job that only another replica still has.
+// mayPurge reports whether a cleanup is allowed to purge a range of messages instead of deleting them one by one. A
+// purge is unsafe if the range might contain a damaged record, or a job that only another replica still has.
 func (l *leader) mayPurge() bool {
 	l.recountIfWrittenOff()
 	losses := l.q.State().Losses()

@@ -74,8 +74,8 @@ type Options struct {
 	disabledRules rule                    // the protocol rules that a test has turned off
 }
 
-// Member is one agent's participant in one queue. It sends the agent's requests to the queue's leader, and campaigns to
-// become the leader if none answers. Call its methods only on the goroutine of its [World].
+// Member represents one agent in one queue. It sends the agent's requests to the queue's leader, and tries to become
+// the leader itself if no leader answers. Call its methods only on the goroutine of its [World].
 type Member struct {
 	o             Options
 	w             World
@@ -144,9 +144,11 @@ func NewMember(o Options) *Member {
 	return m
 }
 
-// ask sends r to the leader, with a direct call if this agent leads. done receives the answer, or nil if none came in
-// time or the leader has gone. The leader may still have executed a request that ends with nil. work is the wake-up
-// callback of [World.Ask]. A closed member sends nothing, and does not call done.
+// ask sends a request to the leader, by a direct call if this agent is the leader.
+//
+// The done callback receives the answer, or nil if none came in time or the leader has gone. After nil, the leader
+// might still have executed the request. The work callback lets the leader wake this agent later; see [World.Ask]. A
+// closed member sends nothing, and does not call done.
 func (m *Member) ask(r Request, done func(*Answer), work func()) {
 	if m.closed {
 		return
@@ -188,8 +190,8 @@ func (m *Member) ask(r Request, done func(*Answer), work func()) {
 	m.w.Ask(&r, answer, work)
 }
 
-// recordAnswer updates the member's knowledge of the leader from the answer a: its term, its agent id and the
-// round-trip time. sent is when the request was sent.
+// recordAnswer updates what this agent knows about the leader from one of its answers: the leader's term, its agent id
+// and the round-trip time. The second argument is the time at which the request was sent.
 func (m *Member) recordAnswer(a *Answer, sent time.Time) {
 	if a.Term > m.term {
 		// Only older requests need to be repeated. Later ones have reached the new leader too, and so have the first
@@ -213,8 +215,8 @@ func (m *Member) recordAnswer(a *Answer, sent time.Time) {
 	}
 }
 
-// sendFirstHeartbeat sends a heartbeat at once to a leader that has started serving, once per term. The leader needs a
-// heartbeat from this member before it can push revocations to it.
+// sendFirstHeartbeat sends a heartbeat to a new leader as soon as that leader is serving, and does so once per leader.
+// The leader cannot notify this agent of revoked jobs until it has received a heartbeat from it.
 func (m *Member) sendFirstHeartbeat() {
 	if m.greetedTerm != m.term {
 		m.greetedTerm = m.term
@@ -222,14 +224,14 @@ func (m *Member) sendFirstHeartbeat() {
 	}
 }
 
-// learnTerm records that a newer term has begun, and notifies the agent.
+// learnTerm records that a new leader was elected with the given term number, and notifies the agent.
 func (m *Member) learnTerm(term int64) {
 	m.term, m.termLearnedAt = term, m.w.Now()
 	m.notifyLeaderChange()
 }
 
-// notifyLeaderChange tells the agent that there is a new leader, and wakes its consumers. They must send their takes
-// again, because the new leader does not know which members are waiting.
+// notifyLeaderChange tells the agent that there is a new leader, and wakes the agent's consumers. They must request
+// jobs again, because the new leader does not know which agents are waiting for work.
 func (m *Member) notifyLeaderChange() {
 	m.minRoundTrip = 0
 	m.notifyWork()
@@ -238,8 +240,8 @@ func (m *Member) notifyLeaderChange() {
 	}
 }
 
-// runInBackground runs work on another goroutine, and then done on the member's goroutine. A member without a [Seat]
-// runs both synchronously.
+// runInBackground runs the first function on another goroutine, and then runs the second on the member's goroutine. If
+// the member was not started through a [Seat], both run synchronously.
 func (m *Member) runInBackground(work, done func()) {
 	if m.o.background != nil {
 		m.o.background(work, done)
@@ -256,9 +258,11 @@ func (m *Member) abandonRequests() {
 	}
 }
 
-// redirectRequests fails the pending requests that were sent earlier than before, so that their callers retry with the
-// new leader. That leader may already have received them. So a [Do] gets another quarter of a heartbeat interval for
-// its answer, because a retry could not report what the first attempt did.
+// redirectRequests fails the pending requests that were sent before the given time, so that their callers retry with
+// the new leader.
+//
+// The new leader might already have received those requests. A [Do] request therefore gets another quarter of a
+// heartbeat interval for its answer to arrive, because a retry could not report what the first attempt did.
 func (m *Member) redirectRequests(before time.Time) {
 	for _, q := range m.popRequestsBefore(before) {
 		if q.slow && q.done != nil {
@@ -295,8 +299,9 @@ func (m *Member) ensureExpiryTimer() {
 	}
 }
 
-// scheduleExpiry runs expireRequests after d. If the timer fires late, this agent was frozen or overloaded, and the
-// answers may already be queued behind the timer. The requests then get a short grace period.
+// scheduleExpiry sets a timer that fails overdue requests after the given delay. If the timer fires late, this agent
+// was paused or overloaded, so the answers might already be waiting to be processed. The requests then get a short
+// grace period.
 func (m *Member) scheduleExpiry(d time.Duration) {
 	due, grace := m.w.Now().Add(d), m.o.Beat/4
 	m.w.After(d, func() {
@@ -308,8 +313,8 @@ func (m *Member) scheduleExpiry(d time.Duration) {
 	})
 }
 
-// expireRequests fails the requests that are past their deadline, and schedules a campaign if the leader seems to be
-// gone.
+// expireRequests fails the requests that are past their deadline. If the leader seems to be gone, it schedules an
+// attempt to become the leader.
 func (m *Member) expireRequests() {
 	m.expiryScheduled = false
 	if m.closed {
@@ -340,7 +345,8 @@ func (m *Member) expireRequests() {
 	}
 }
 
-// reportAdvice calls Options.Advised if the leader's advice about isolated jobs has changed.
+// reportAdvice calls the Options.Advised callback if the leader has changed its advice on what to do about jobs that
+// need crash isolation.
 func (m *Member) reportAdvice(a queue.Advice) {
 	if a != m.advice && m.o.Advised != nil {
 		m.advice = a
@@ -348,8 +354,8 @@ func (m *Member) reportAdvice(a queue.Advice) {
 	}
 }
 
-// Adopt transfers the running job seq to this agent from the agent incarnation that delivered it. token identifies that
-// delivery, and stays valid. Adopt retries until the leader answers, and passes the result to done.
+// Adopt transfers the running job seq to this agent from the agent process that delivered it. The token identifies that
+// original delivery, and stays valid. Adopt retries until the leader answers, and passes the result to the callback.
 func (m *Member) Adopt(seq uint64, token journal.Delivery, done func(queue.Status)) {
 	m.lastTakeNo++
 	no := m.lastTakeNo
@@ -379,8 +385,8 @@ func (m *Member) Do(d Do, done func(*Answer)) {
 	m.sendDo(d, func(a *Answer, _ error) { done(a) })
 }
 
-// sendDo is like [Member.Do], but also tells done why there was no answer. The error is [ErrAnswerLost] if the request
-// may have been executed, and [ErrNoAnswer] if it was not.
+// sendDo is like [Member.Do], but also tells the callback why there was no answer. The error is [ErrAnswerLost] if the
+// leader might have executed the request, and [ErrNoAnswer] if it did not.
 func (m *Member) sendDo(d Do, done func(*Answer, error)) {
 	if m.closed {
 		done(nil, ErrNoAnswer)
@@ -430,8 +436,9 @@ func (m *Member) Leads() bool { return m.lead != nil && m.lead.isReady() }
 // Leader returns the id of the agent that this member believes to lead the queue, or "" if it knows of none.
 func (m *Member) Leader() string { return m.leaderID }
 
-// Close shuts the member down. If it leads, it resigns, so that another agent can take over at once. Pending requests
-// get no answer from the leader. done is called once the other members can see that this one no longer leads.
+// Close shuts the member down. If this agent leads the queue, it resigns, so that another agent can take over at once.
+// Pending requests get no answer from the leader. The callback is called once the other agents can see that this agent
+// no longer leads.
 func (m *Member) Close(done func()) {
 	m.flushUpTo(math.MaxInt) // send the apps' remaining settlements
 	m.Unpark()

@@ -10,12 +10,12 @@ import (
 // new message, the leader can assume that the stream has lost no writes.
 const minRestartTime = 100 * time.Millisecond
 
-// noticeTracker follows the notices of new messages, to detect that the stream may have lost its newest writes. The
-// zero value has seen no notice.
+// noticeTracker follows the notifications of newly stored messages, to detect that the stream might have lost its
+// newest writes. The zero value has seen no notification.
 //
 // A stream that has lost writes reuses their sequences. The leader detects that by comparing the stream with the
-// journal's newest mark (a sequence and its stored time). So the mark must not advance past the lost messages before
-// the term has ended, or the evidence would be gone.
+// sequence and stored time of the newest message that the journal has recorded. So the leader must not record a newer
+// message after such a loss, because that would overwrite the evidence before the leader has stepped down.
 type noticeTracker struct {
 	last       journal.Mark
 	extendedAt time.Time // when a notice last extended the known messages
@@ -24,8 +24,9 @@ type noticeTracker struct {
 	unverified  bool // notices may have been missed since the stream was last checked
 }
 
-// record takes the mark m from a notice, and reports whether it proves that the stream is reusing sequences. newest is
-// the newest mark in the journal.
+// record notes the sequence and stored time from the notification of a new message. It reports whether they prove that
+// the stream has lost messages and is reusing their sequences. The second argument identifies the newest message that
+// the journal has recorded.
 func (n *noticeTracker) record(m, newest journal.Mark) (reused bool) {
 	before := n.last
 	n.last = m
@@ -42,12 +43,13 @@ func (n *noticeTracker) record(m, newest journal.Mark) (reused bool) {
 	return false
 }
 
-// isFlowing reports whether a notice of a new message has arrived within minRestartTime. If so, the server cannot have
-// restarted since, and the leader may accept messages from a read before their notices arrive.
+// isFlowing reports whether a notification of a new message has arrived within the last minRestartTime. If so, the
+// server cannot have restarted and lost writes since. The leader can then trust new messages that a read returns, even
+// before their notifications arrive.
 func (n *noticeTracker) isFlowing(now time.Time) bool { return now.Sub(n.extendedAt) < minRestartTime }
 
-// markAdmitted records that the message seq is being passed to the queue. Only the latest run of consecutive sequences
-// is remembered.
+// markAdmitted records that the leader is passing the newly stored message seq to the queue. The tracker remembers only
+// the latest run of consecutive sequences.
 func (n *noticeTracker) markAdmitted(seq uint64) {
 	if seq != n.next {
 		n.first = seq

@@ -14,8 +14,8 @@ const (
 	noticePause = 5 * time.Millisecond
 )
 
-// handleNumbers replies with the queue's statistics, including those of up to keys tenants. The counts come from the
-// leader's memory.
+// handleNumbers replies with the queue's statistics, which it takes from the leader's memory. The keys argument caps
+// the number of tenants that the reply lists.
 func (l *leader) handleNumbers(keys int, reply func(*Answer)) {
 	l.whenCounted(reply, func(ends Ends) {
 		n := l.q.Numbers(l.w.Now(), keys)
@@ -24,8 +24,9 @@ func (l *leader) handleNumbers(keys int, reply func(*Answer)) {
 	})
 }
 
-// whenCounted fetches the stream's bounds, and calls then once the queue's counts include every publish that was
-// confirmed before. The wait is bounded; see awaitCounts.
+// whenCounted waits until the queue's counts include every publish that was confirmed before this call. It then passes
+// the stream's bounds to the "then" callback. The wait is limited, and can end with a [Wait] reply instead; see
+// awaitCounts.
 func (l *leader) whenCounted(reply func(*Answer), then func(Ends)) {
 	l.w.Look(func(ends Ends, err error) {
 		// A replica's bounds are good enough for statistics, because no decision depends on them. After any other
@@ -36,8 +37,9 @@ func (l *leader) whenCounted(reply func(*Answer), then func(Ends)) {
 	})
 }
 
-// awaitCounts calls then once the leader knows all messages up to ends.Last, or after tries more checks. If the queue
-// has no listing by then, it replies Wait instead.
+// awaitCounts waits until the leader knows of all messages up to ends.Last, and then calls the "then" callback. The
+// "tries" argument limits how many more times it checks before it goes ahead anyway. If the queue has no valid message
+// counts at that point, awaitCounts replies with the state [Wait] instead.
 func (l *leader) awaitCounts(ends Ends, tries int, reply func(*Answer), then func(Ends)) {
 	switch {
 	case l.isStopped():
@@ -50,8 +52,8 @@ func (l *leader) awaitCounts(ends Ends, tries int, reply func(*Answer), then fun
 	}
 }
 
-// addAges fills in the times at which the oldest waiting jobs in n were stored, and calls then. It reads the jobs that
-// are not in memory. If a read fails, that time stays unknown.
+// addAges completes the queue's statistics with the times at which the oldest waiting jobs were stored, and then calls
+// the callback. Jobs that are not in memory are read from the stream. If a read fails, that job's time is left unset.
 func (l *leader) addAges(n *queue.Numbers, then func()) {
 	open := 1
 	done := func() {

@@ -20,21 +20,24 @@ const (
 	requestBytes    = 1024
 )
 
-// outbox holds a member's settlements until the leader has answered them. Acks, rejects and other results use separate
-// lanes, because the answer to a failure may wait for its dead letter, and acks must not be delayed by that.
+// outbox holds an agent's settlements (job results, such as acks and nacks) until the leader has answered them. Acks,
+// rejects and all other results each have their own queue. That keeps failures from delaying acks, because the leader's
+// answer to a failure can wait until a dead letter is stored.
 type outbox struct {
 	acks, rejects, others lane
 	flushScheduled        bool
 	answeredAt            time.Time // when the leader last confirmed settlements
 }
 
-// lane is a queue of settlements that are waiting to be sent, with a count of its requests in flight.
+// lane is a queue of job results that are waiting to be sent to the leader. It also counts its requests that are in
+// flight.
 type lane struct {
 	waiting  []settleCall
 	inFlight int
 }
 
-// settleCall is one call of [Member.Settle], or a part of a call that was split to fit into requests.
+// settleCall holds the job results and the callback of one call of [Member.Settle]. If the results do not fit into one
+// request, they are split over several settleCalls.
 type settleCall struct {
 	list []queue.Settlement
 	size int
@@ -51,8 +54,8 @@ func (o *outbox) laneOf(list []queue.Settlement) *lane {
 	return &o.others
 }
 
-// popBatch removes as many calls from the front of the lane as fit into one request of maxBytes. It returns the calls
-// and their combined settlements. The lane must not be empty.
+// popBatch dequeues as many [Member.Settle] calls as fit into one request of at most maxBytes. It returns those calls,
+// and their job results as one list. At least one call must be queued.
 func (n *lane) popBatch(maxBytes int) (calls []settleCall, list []queue.Settlement) {
 	list, maxBytes = slices.Clip(n.waiting[0].list), maxBytes-n.waiting[0].size
 	count := 1
@@ -70,8 +73,8 @@ func (n *lane) popBatch(maxBytes int) (calls []settleCall, list []queue.Settleme
 	return calls, list
 }
 
-// add queues the settlements in list, split into parts that each fit into a request of maxBytes. done is called once,
-// when all parts have been answered.
+// add queues job results to be sent to the leader. It splits them into parts that each fit into a request of at most
+// maxBytes. The callback is called once, when all parts have been answered.
 func (n *lane) add(list []queue.Settlement, maxBytes int, done func([]queue.Status)) {
 	size, fit := 0, 0
 	for fit < min(len(list), MaxSettle) {
@@ -100,8 +103,8 @@ func (n *lane) add(list []queue.Settlement, maxBytes int, done func([]queue.Stat
 	n.add(list[fit:], maxBytes, part(statuses[fit:]))
 }
 
-// fitSettlement drops the job's output from s if s would exceed maxBytes with it. It returns an upper bound on the
-// encoded size of s.
+// fitSettlement returns an upper bound on the encoded size of a job's result. If the job's output would make that size
+// exceed maxBytes, fitSettlement first removes the output from s.
 func fitSettlement(s *queue.Settlement, maxBytes int) int {
 	size := settlementBytes + len(s.Boot) + len(s.By) + len(s.Reason)
 	output := base64.StdEncoding.EncodedLen(len(s.Output))
@@ -112,8 +115,8 @@ func fitSettlement(s *queue.Settlement, maxBytes int) int {
 	return size + output
 }
 
-// Settle sends settlements to the leader, and retries until they are answered. done receives one status for each
-// settlement. The member takes ownership of list.
+// Settle sends settlements (job results, such as acks and nacks) to the leader, and retries until they are answered.
+// The callback receives one status for each settlement. The member takes ownership of the slice.
 func (m *Member) Settle(list []queue.Settlement, done func([]queue.Status)) {
 	for i := range list {
 		m.held.Settling(list[i].Seq, list[i].Delivery)
@@ -131,7 +134,8 @@ func (m *Member) flush() {
 	m.flushUpTo(maxRequestsPerLane)
 }
 
-// flushUpTo sends the waiting settlements, until each lane is empty or has flights requests in flight.
+// flushUpTo sends the queued job results to the leader. For each of the outbox's queues, it stops when that queue is
+// empty or has the given number of requests in flight.
 func (m *Member) flushUpTo(flights int) {
 	for _, n := range []*lane{&m.outbox.acks, &m.outbox.others, &m.outbox.rejects} {
 		most := flights
@@ -149,8 +153,9 @@ func (m *Member) flushUpTo(flights int) {
 	}
 }
 
-// handleSettleAnswer passes the statuses in a to the calls that made up the request, and releases their jobs. It
-// resends the calls unless a has a status for each of the count settlements.
+// handleSettleAnswer handles the leader's answer to a request with job results. It passes the statuses to the
+// [Member.Settle] calls that made up the request, and stops tracking their jobs as in flight. The count argument is the
+// number of results in the request. If the answer does not have that many statuses, the calls are sent again.
 func (m *Member) handleSettleAnswer(n *lane, calls []settleCall, count int, a *Answer) {
 	if a == nil || a.State == Wait || len(a.Statuses) != count {
 		m.resend(n, calls)
@@ -169,9 +174,9 @@ func (m *Member) handleSettleAnswer(n *lane, calls []settleCall, count int, a *A
 	m.flushUpTo(maxRequestsPerLane)
 }
 
-// resend puts unanswered calls back at the front of the lane n, marked as repeats. Their request keeps counting as in
-// flight during the retry delay, which slows the lane down. The calls are split again, because the server's max_payload
-// may have shrunk.
+// resend puts unanswered job results back at the front of their queue in the outbox, and marks them as repeats. The
+// failed request keeps counting as in flight during the retry delay, which slows that queue down. The results are split
+// into requests afresh, because the server's max_payload might have shrunk.
 func (m *Member) resend(n *lane, calls []settleCall) {
 	later := n.waiting
 	n.waiting = nil

@@ -22,8 +22,9 @@ const (
 	peekPages = 40
 )
 
-// peek appends the waiting jobs of level and of the following levels to found, until it has p.Max jobs. It then replies
-// with them.
+// peek collects waiting jobs for a [Peek] request, and replies with them. It starts at the given priority level, and
+// continues with the lower priorities until it has p.Max jobs. The "found" argument holds the jobs that were collected
+// from higher levels.
 func (l *leader) peek(p *Peek, level int, found []queue.Taken, reply func(*Answer)) {
 	for p.Level != nil && level != *p.Level && level < l.q.Definition().Levels {
 		level++
@@ -49,8 +50,9 @@ func (l *leader) peek(p *Peek, level int, found []queue.Taken, reply func(*Answe
 	done(nil)
 }
 
-// peekPaged reads the stream from r on, and appends the waiting jobs that match p to found. It calls done when it has
-// p.Max jobs, reaches the end of the stream, or has made pages reads.
+// peekPaged collects the waiting jobs that match a [Peek] request by reading the stream page by page, starting with the
+// read r. It appends the jobs to the "found" slice, and passes that slice to the callback. It stops when it has p.Max
+// jobs, reaches the end of the stream, or has read the given number of pages.
 func (l *leader) peekPaged(p *Peek, r queue.Read, pages int, found []queue.Taken, done func([]queue.Taken)) {
 	r.Max = min(2*r.Max, peekPage)
 	l.w.Read(r, func(messages []*queue.Message, complete bool, err error) {

@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Problem says why a queue cannot be led or served.
+// Problem describes a fault that keeps a queue from electing a leader, or keeps its leader from working.
 type Problem struct {
 	Reason  string `json:"reason"` // a short name, for a metric's label
 	Message string `json:"message"`
@@ -46,7 +46,8 @@ var problemOf = [activityCount]Problem{
 
 var journalTooSmall = Problem{"journal_full", "the queue's journal is too small to hold the state of all jobs. Jobs could run again if another agent becomes the queue's leader. Raise storage.journal_bytes"}
 
-// failures holds the current run of consecutive failures for each activity.
+// failures records, for each kind of retried operation, whether it is currently failing, since when, and with which
+// error.
 type failures [activityCount]failure
 
 type failure struct {
@@ -77,7 +78,8 @@ func (f *failure) isCurrent(now time.Time) bool {
 	return f.why != "" && now.Sub(f.last) < failureExpiry
 }
 
-// duration returns the time from the first to the latest consecutive failure of activity a, or 0 if a is not failing.
+// duration returns how long the given kind of operation has kept failing, measured from its first consecutive failure
+// to its latest. It returns 0 if the operation is not failing.
 func (f *failures) duration(a activity, now time.Time) time.Duration {
 	if !f[a].isCurrent(now) {
 		return 0
@@ -85,8 +87,9 @@ func (f *failures) duration(a activity, now time.Time) time.Duration {
 	return f[a].last.Sub(f[a].first)
 }
 
-// backoff returns an extra retry delay that grows with the longest-lasting failure, up to half of the heartbeat
-// interval beat. It ignores failures to store dead letters, which have their own backoff.
+// backoff returns an extra delay before a retry. The delay grows with the longest time for which any operation has kept
+// failing, up to half of the given heartbeat interval. Failures to store dead letters do not count, because they have
+// their own backoff.
 func (f *failures) backoff(now time.Time, beat time.Duration) (pause time.Duration) {
 	for a := range storingDeadLetters {
 		pause = max(pause, f.duration(a, now)/backoffDivisor)
@@ -105,7 +108,8 @@ func (f *failures) problems(now time.Time, beat time.Duration) (list []Problem) 
 	return list
 }
 
-// recordResult records the result of one attempt at activity a. A nil err clears the activity's failure.
+// recordResult records whether an attempt at the given kind of operation has failed, so that lasting failures are
+// reported as problems. A nil error clears the recorded failure.
 func (l *leader) recordResult(a activity, err error) {
 	if err == nil {
 		l.failures.clear(a)
@@ -137,8 +141,8 @@ type reports struct {
 	reported     []Problem
 }
 
-// reportProblems passes each current problem to Options.Problem, and reports the problems that have ended with an empty
-// message.
+// reportProblems calls the Options.Problem callback for each current problem. For each problem that has ended, it calls
+// the callback with an empty message.
 func (m *Member) reportProblems() {
 	if m.lead != nil { // the problem itself may be blocking the leader's answers
 		m.reports.relayed = m.lead.problems()
@@ -180,7 +184,7 @@ type monitoredWorld struct {
 	l *leader
 }
 
-// Look implements World.
+// Look fetches the stream's bounds, and records the outcome so that lasting failures are reported as a problem.
 func (o monitoredWorld) Look(done func(Ends, error)) {
 	o.World.Look(func(ends Ends, err error) {
 		o.l.recordResult(readingStreamInfo, err)
@@ -188,7 +192,8 @@ func (o monitoredWorld) Look(done func(Ends, error)) {
 	})
 }
 
-// List implements World.
+// List fetches the stream's message counts by subject, and records the outcome so that lasting failures are reported as
+// a problem.
 func (o monitoredWorld) List(done func(*Listing, error)) {
 	o.World.List(func(list *Listing, err error) {
 		o.l.recordResult(listingStream, err)
@@ -196,7 +201,8 @@ func (o monitoredWorld) List(done func(*Listing, error)) {
 	})
 }
 
-// Since implements World.
+// Since finds the first message that was stored after the given time, and records the outcome so that lasting failures
+// are reported as a problem.
 func (o monitoredWorld) Since(at time.Time, done func(journal.Mark, error)) {
 	o.World.Since(at, func(found journal.Mark, err error) {
 		o.l.recordResult(readingStream, err)
@@ -204,7 +210,7 @@ func (o monitoredWorld) Since(at time.Time, done func(journal.Mark, error)) {
 	})
 }
 
-// Read implements World.
+// Read fetches messages from the stream, and records the outcome so that lasting failures are reported as a problem.
 func (o monitoredWorld) Read(r queue.Read, done func([]*queue.Message, bool, error)) {
 	o.World.Read(r, func(messages []*queue.Message, complete bool, err error) {
 		o.l.recordResult(readingStream, err)
@@ -212,7 +218,8 @@ func (o monitoredWorld) Read(r queue.Read, done func([]*queue.Message, bool, err
 	})
 }
 
-// Remove implements World.
+// Remove deletes finished messages from the stream, and records the outcome so that lasting failures are reported as a
+// problem.
 func (o monitoredWorld) Remove(op journal.Op, done func(error)) {
 	o.World.Remove(op, func(err error) {
 		o.l.recordResult(cleaningStream, err)

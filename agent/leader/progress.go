@@ -36,8 +36,8 @@ func (m *Member) sendProgress() {
 	}
 }
 
-// recordProgress stores the reports in list whose deliveries are still running. It deletes stale reports once they are
-// the majority, so the amortized cost per report is constant.
+// recordProgress stores the given progress reports, except those whose deliveries have already ended. Stored reports of
+// ended deliveries are deleted in bulk once they are the majority, so the amortized cost per report is constant.
 func (l *leader) recordProgress(list []Progress) {
 	if l.progress == nil {
 		l.progress = map[uint64]Progress{}

@@ -21,8 +21,9 @@ type Purge struct {
 // that times out is repeated, and the jobs that its first attempt removed are then missing from the count.
 const purgePage = 512
 
-// purgeRead returns the stream read for the next page of p. For a single tenant it filters by subject, unless the
-// member has seen an invalid subject, which the filter could miss.
+// purgeRead returns the read request for the next page of messages that a purge has to examine. A purge of one tenant
+// normally reads only that tenant's subjects. If this agent has seen a message with an invalid subject, the read covers
+// all subjects, because the tenant's filter could miss such a message.
 func (l *leader) purgeRead(p *Purge) queue.Read {
 	r := queue.Read{Filter: ">", From: p.From, Max: purgePage}
 	if p.From == p.Until {
@@ -37,7 +38,7 @@ func (l *leader) purgeRead(p *Purge) queue.Read {
 }
 
 // handlePurge removes or cancels the matching jobs in one page of the stream. It replies once the journal has recorded
-// that.
+// those changes.
 func (l *leader) handlePurge(p *Purge, reply func(*Answer)) {
 	if p.Until == 0 {
 		p.Until = l.q.Known()

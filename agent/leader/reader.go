@@ -37,7 +37,9 @@ type reader struct {
 // client deletes messages from the stream.
 const minRelistInterval = 5 * time.Second
 
-// Stored implements Server.
+// Stored handles the notification that a message was stored in the queue's stream; see [Server]. It passes the message
+// to the [Tracker] and to the queue. If the notification shows that the stream is reusing sequences, the leader stops
+// instead.
 func (l *leader) Stored(m *queue.Message) {
 	if l.q != nil && !l.m.isDisabled(ruleDetectTruncation) && l.notices.record(m.Mark(), l.q.State().Seen) {
 		l.stop(errReplaced.Error())
@@ -48,8 +50,9 @@ func (l *leader) Stored(m *queue.Message) {
 	l.handleNotice(m)
 }
 
-// handleNotice passes the newly stored message m to the queue. During a listing or the recovery, it buffers m instead.
-// If earlier notices were lost, it lists the stream again.
+// handleNotice passes a newly stored message to the queue. While the leader is recovering, or is loading the stream's
+// message counts, it buffers the message instead. If the notifications of earlier messages were lost, it fetches the
+// stream's counts again.
 func (l *leader) handleNotice(m *queue.Message) {
 	if l.isStopped() || l.q == nil || l.listing {
 		l.bufferedNotices = append(l.bufferedNotices, m)
@@ -68,12 +71,13 @@ func (l *leader) handleNotice(m *queue.Message) {
 	}
 }
 
-// hasGapBefore reports whether the leader may have missed the notices of messages that were stored before m.
+// hasGapBefore reports whether the leader might have missed the notification of a message that was stored before m.
 func (l *leader) hasGapBefore(m *queue.Message) bool {
 	return m.Seq > l.q.Known()+1 || l.notices.unverified && m.Seq > l.q.State().Seen.Seq
 }
 
-// applyNotice adds the new message m to the queue. The caller must have checked that no notice before m is missing.
+// applyNotice adds a newly stored message to the queue. The caller must have checked that the leader has missed no
+// notification of an earlier message.
 func (l *leader) applyNotice(m *queue.Message) {
 	l.warnIfInvalid(m.Line)
 	now := l.w.Now()
@@ -137,9 +141,11 @@ func (l *leader) prefetch() {
 	}
 }
 
-// dropUnannounced returns messages without those that are newer than every message the leader knows. The server could
-// have stored them after losing writes, and accepting them would hide that loss. Nothing is dropped if the notice of a
-// new message has arrived within minRestartTime, because a server cannot restart in that time.
+// dropUnannounced filters the result of a read: it drops the messages that are newer than any that the leader knows of.
+// The server could have stored them after restarting and losing writes, and accepting them would hide that loss.
+//
+// Nothing is dropped if a notification of a new message has arrived within the last minRestartTime, because a server
+// cannot restart so quickly.
 func (l *leader) dropUnannounced(messages []*queue.Message) []*queue.Message {
 	if l.notices.isFlowing(l.w.Now()) {
 		return messages
@@ -164,8 +170,9 @@ func (l *leader) scheduleResume() {
 	})
 }
 
-// confirmMiscount compares the stream's message count with the queue's, and remembers the difference. It reports
-// whether two consecutive polls have found the same nonzero difference.
+// confirmMiscount reports whether the queue's message count is really wrong. It compares that count with the stream's,
+// and remembers the difference for the next call. It returns true only if two consecutive calls have found the same
+// nonzero difference.
 func (l *leader) confirmMiscount(ends Ends) bool {
 	before := l.lastCountDiff
 	l.lastCountDiff = 0
@@ -175,8 +182,8 @@ func (l *leader) confirmMiscount(ends Ends) bool {
 	return l.lastCountDiff != 0 && l.lastCountDiff == before
 }
 
-// warnIfSkipped logs a warning if the verifying read r has found a waiting job m that earlier reads had skipped. It
-// logs at most once a minute.
+// warnIfSkipped logs a warning if a waiting job was skipped by earlier reads, and was only found by a verifying read
+// from the NATS server that leads the stream. It logs at most once a minute.
 func (l *leader) warnIfSkipped(r queue.Read, m *queue.Message) {
 	if r.Sure && m.Seq <= r.Last && l.q.Waits(m.Seq) && l.w.Now().Sub(l.skipLoggedAt) > time.Minute {
 		l.skipLoggedAt = l.w.Now()
@@ -184,15 +191,17 @@ func (l *leader) warnIfSkipped(r queue.Read, m *queue.Message) {
 	}
 }
 
-// admit passes a message that was read from the stream to [queue.Queue.Admit]. The leader may never have received its
-// notice, so call admit before making any decision about the message.
+// admit passes a message that was read from the stream to [queue.Queue.Admit], which discards it if it must never run.
+// Call admit before making any decision about such a message. The leader might have missed the message's notification,
+// in which case the queue has not checked the message yet.
 func (l *leader) admit(m *queue.Message) { l.q.Admit(l.w.Now(), m) }
 
-// answerFromNotice answers the read r from the latest notice, if r asks for exactly that message, and reports whether
-// it did. The notice has all headers that a decision needs, so the content can be read while the journal is written. A
-// message that this agent published may already have its content.
+// answerFromNotice speeds up a read that asks for exactly the message that the leader was last notified of. It answers
+// the read from that notification, and reports whether it did.
 //
-// Only one such content read runs at a time, because batched reads are better when many messages arrive.
+// The notification has all the headers that scheduling needs, so the message's content can be fetched while the journal
+// is being written. If this agent published the message, the content might already be present. Only one such fetch runs
+// at a time, because batched reads are better when many messages arrive.
 func (l *leader) answerFromNotice(r queue.Read) bool {
 	m := l.lastNotice
 	if m == nil || l.awaitingContent != nil && m.Content == nil || r.Max != 1 || r.From != m.Seq || r.Filter == "" || !journal.Covers(r.Filter, m.Line) {
@@ -207,8 +216,9 @@ func (l *leader) answerFromNotice(r queue.Read) bool {
 	return true
 }
 
-// readContent fetches the content of m, a message that the queue knows only from its notice. Takes that wait for the
-// content are released when the read ends, or after a quarter of Options.Patience.
+// readContent fetches the content of a message for which the queue has only the headers from its notification. Requests
+// for jobs that are waiting for this content continue when the read ends, or after a quarter of Options.Patience at the
+// latest.
 func (l *leader) readContent(m *queue.Message) {
 	l.awaitingContent = m
 	over := func(found []*queue.Message, _ bool, _ error) {
@@ -228,9 +238,11 @@ func (l *leader) readContent(m *queue.Message) {
 	l.w.After(l.m.o.Patience/4, func() { over(nil, false, nil) })
 }
 
-// awaitContent calls then once the jobs of the take t have their content. If a job's content could not be read, that
-// job and the later ones in t return to the queue at once, so that later takes do not overtake it. The queue then reads
-// it again.
+// awaitContent waits until the content of every job assigned to the given request has been read, and then calls the
+// callback.
+//
+// If a job's content could not be read, that job and the ones after it are removed from the request. They are requeued
+// at once, so that jobs for later requests do not overtake them. The queue then reads the job again.
 func (l *leader) awaitContent(t *pendingTake, then func()) {
 	if l.awaitingContent != nil && slices.ContainsFunc(t.taken, func(x queue.Taken) bool { return x.Message == l.awaitingContent }) {
 		l.afterContent = append(l.afterContent, func() { l.awaitContent(t, then) })
@@ -246,9 +258,9 @@ func (l *leader) awaitContent(t *pendingTake, then func()) {
 	then()
 }
 
-// pollStream fetches the stream's bounds and message count, and compares them with the leader's view, because notices
-// can be lost. It lists the stream again if they disagree, and ends the term if the stream is gone or has lost its
-// newest messages.
+// pollStream checks the leader's view of the stream, because notifications of new messages can be lost. It fetches the
+// stream's bounds and total message count. If they disagree with the leader's view, it reloads the counts of all
+// subjects. If the stream is gone or has lost its newest messages, the leader steps down.
 func (l *leader) pollStream() {
 	if l.polling || l.listing {
 		return

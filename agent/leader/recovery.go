@@ -12,9 +12,10 @@ import (
 //
 //	beginTerm ─> handleElectionWon ─> readRecords ─> inspection ─> buildQueue ─> installQueue ─> startListing ─> startServing
 //
-// If the store is too full for the term's first record, the candidate reads and inspects the journal before it has won;
-// see salvage. That state is still valid after the election, because the first record can only be stored directly after
-// the last record that was read.
+// A candidate wins the election by writing a journal record. If the NATS store is too full for that record, the
+// candidate recovers the state before it has won, in order to free space; see leader.salvage. That state is still valid
+// after the election, because JetStream accepts the winning record only directly after the last record that the
+// candidate read.
 type recovery struct {
 	head      wal.Head
 	records   *wal.Recovery
@@ -31,24 +32,24 @@ const recoveryLimit = 16
 // minRecoveryProgress is how many bytes of records a recovery must read within its timeout to get an extension.
 const minRecoveryProgress = 1 << 20
 
-// giveUp ends a term in which this agent cannot serve. It raises the member's election backoff, so that other agents
-// campaign first.
+// giveUp ends this agent's leadership because the agent cannot serve the queue. It also raises the agent's election
+// backoff, so that other agents get the first chance to lead.
 func (l *leader) giveUp(why string) {
 	l.m.election.tries = min(l.m.election.tries+1, maxBackoffDoublings)
 	l.m.election.gaveUpAt = l.w.Now()
 	l.stop(why)
 }
 
-// beginTerm starts writing the term's first record. The candidate has won the election if JetStream accepts that
-// record.
+// beginTerm starts writing the new leader's first journal record. The candidate has won the election if JetStream
+// accepts that record.
 func (l *leader) beginTerm() {
 	l.limitRecovery()
 	l.log.Lead(l.w.Now(), l.m.o.Agent)
 	l.watchDeadlines()
 }
 
-// limitRecovery sets a timer that gives up the term if the recovery stops making progress. A slow recovery may
-// continue, because a successor would have to start from the beginning.
+// limitRecovery sets a timer that makes the new leader step down if its recovery stops making progress. A recovery that
+// is slow but advancing is allowed to continue, because a successor would have to start from the beginning.
 func (l *leader) limitRecovery() {
 	before := l.recovery.bytesRead
 	l.w.After(recoveryLimit*l.m.o.Patience<<l.m.election.tries, func() {
@@ -62,8 +63,8 @@ func (l *leader) limitRecovery() {
 	})
 }
 
-// handleElectionWon starts the recovery, once JetStream has stored the term's first record. From here on no earlier
-// leader can write, so the journal that is read is complete.
+// handleElectionWon starts the recovery, once JetStream has stored the new leader's first journal record. From then on
+// no earlier leader can write, so the recovery reads a complete journal.
 func (l *leader) handleElectionWon() {
 	l.setPhase(recovering)
 	l.m.election.tries = min(l.m.election.tries+1, maxBackoffDoublings)
@@ -75,8 +76,8 @@ func (l *leader) handleElectionWon() {
 	l.recoverState(l.buildQueue)
 }
 
-// recoverState replays the journal and checks the result against the stream, unless that has been done already. It then
-// calls then.
+// recoverState replays the journal, checks the result against the stream, and then calls the callback. If the state has
+// already been recovered, it calls the callback at once.
 func (l *leader) recoverState(then func()) {
 	if l.recovery.state != nil {
 		then()
@@ -86,7 +87,8 @@ func (l *leader) recoverState(then func()) {
 	l.readRecords()
 }
 
-// readRecords requests the next batch of journal records. After the last batch, it starts the inspection of the stream.
+// readRecords requests the next batch of journal records during the recovery. After the last batch, it starts checking
+// the recovered state against the queue's stream.
 func (l *leader) readRecords() {
 	records := l.recovery.records
 	switch {
@@ -136,8 +138,9 @@ func (l *leader) replay(list []Raw) {
 	}))
 }
 
-// finishInspection stores the recovered state, and continues the recovery. cut is the operation with which the
-// inspection discarded part of the state, or nil. After a cut or a damaged journal, it requests a new snapshot.
+// finishInspection continues the recovery after the journal's state has been checked against the stream. If the check
+// discarded part of the state, the cut argument is the operation that did so; otherwise it is nil. If state was
+// discarded or the journal is damaged, finishInspection requests a new snapshot.
 func (l *leader) finishInspection(state *journal.State, cut *journal.Op) {
 	r := &l.recovery
 	r.state, r.cut = state, cut
@@ -154,8 +157,9 @@ func (l *leader) finishInspection(state *journal.State, cut *journal.Op) {
 	r.then()
 }
 
-// buildQueue builds the queue and its indexes from the recovered state on a background goroutine, and then installs it.
-// If the definition changes meanwhile, the new one is applied first.
+// buildQueue builds the queue and its indexes from the recovered state on a background goroutine, and then installs the
+// queue in the leader. If the queue's definition has changed during the build, the new definition is applied before the
+// installation.
 func (l *leader) buildQueue() {
 	var q *queue.Queue
 	def, defined, assigned, state, now := l.m.o.Definition, l.m.definitionVersion, l.m.o.Assigned, l.recovery.state, l.w.Now()
@@ -167,8 +171,8 @@ func (l *leader) buildQueue() {
 	}))
 }
 
-// installQueue installs the recovered queue, and opens the journal for its decisions. It finishes the previous leader's
-// deletions, and then lists the stream.
+// installQueue makes the leader use the recovered queue, and starts journalling that queue's decisions. It completes
+// the previous leader's deletions, and then fetches the stream's message counts.
 func (l *leader) installQueue(q *queue.Queue) {
 	state := q.State()
 	if l.losses.salvaged {
@@ -198,9 +202,9 @@ func (l *leader) installQueue(q *queue.Queue) {
 	})
 }
 
-// salvage frees storage for a candidate whose first record does not fit into the full store. It recovers the state, and
-// deletes finished messages from the stream. That is safe before the election is won, because the journal already
-// records those jobs as finished.
+// salvage frees storage when the NATS store is too full for the journal record that would win this agent the election.
+// It recovers the queue's state, and deletes finished messages from the stream. Deleting them is safe even before the
+// election is won, because the journal already records those jobs as finished.
 func (l *leader) salvage(done func(error)) {
 	l.recoverState(func() {
 		state := l.recovery.state

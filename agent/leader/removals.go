@@ -11,8 +11,8 @@ import (
 // limit is low because an agent overwrites only one message at a time.
 const maxDelayedDeletes, maxDelayedOverwrites = 64, 2
 
-// removals queues the delayed jobs that must be deleted from the stream of delayed jobs, because the journal has
-// recorded that they ended or entered the queue.
+// removals holds the delayed jobs that are waiting to be deleted from the stream of delayed jobs. A job is queued here
+// once the journal has recorded that it has ended or has entered the queue.
 type removals struct {
 	// Overwrites are slow, so they use a separate lane and do not delay other tenants' jobs.
 	deletes, overwrites removalLane
@@ -51,7 +51,8 @@ func (c *removalWaiter) call() {
 	}
 }
 
-// addPending registers removals that were just decided, before the journal has confirmed them.
+// addPending registers delayed jobs that the queue has just decided to delete, before the journal has confirmed that
+// decision.
 func (r *removals) addPending(list []delayed.Removal) {
 	if r.pending == nil {
 		r.pending = map[string]int{}
@@ -61,7 +62,8 @@ func (r *removals) addPending(list []delayed.Removal) {
 	}
 }
 
-// done marks one removal of the job handle as complete. It returns the waiters whose jobs are now all removed.
+// done records that one deletion of the delayed job with the given handle is complete. It returns the waiting callbacks
+// whose jobs have now all been deleted.
 func (r *removals) done(handle string) (ready []*removalWaiter) {
 	if r.pending[handle]--; r.pending[handle] == 0 {
 		delete(r.pending, handle)
@@ -78,9 +80,12 @@ func (r *removals) done(handle string) (ready []*removalWaiter) {
 	return ready
 }
 
-// commitAndAwaitRemovals is like commit, but also waits for the removal of any delayed jobs that the decisions have
-// ended. Lists and counts then agree with the answer. That wait is best effort, and ends after a quarter of
-// Options.Patience, so that the requester does not think that the leader is gone.
+// commitAndAwaitRemovals writes the pending decisions to the journal like leader.commit, and then calls the callback.
+// If the decisions have ended delayed jobs, it also waits until those jobs are deleted, so that a requester no longer
+// finds them in lists and counts.
+//
+// That extra wait is best effort. It ends after a quarter of Options.Patience, so that the requester does not conclude
+// that the leader is gone.
 func (l *leader) commitAndAwaitRemovals(then func()) {
 	c := &removalWaiter{then: then}
 	for _, r := range l.collectEffects().Removals {
@@ -94,8 +99,8 @@ func (l *leader) commitAndAwaitRemovals(then func()) {
 	l.commit(func() { l.w.After(l.m.o.Patience/4, l.unlessStopped(c.call)) })
 }
 
-// beginRemovals queues and starts the removal of the delayed jobs in list. Call it only once the decisions may take
-// effect; see whenReleased.
+// beginRemovals queues the given delayed jobs for deletion, and starts deleting them. Call it only from a callback of
+// leader.whenReleased, which runs once it is safe to act on the decisions to delete them.
 func (l *leader) beginRemovals(list []delayed.Removal) {
 	for _, r := range list {
 		lane := l.removals.laneOf(&r)
@@ -104,8 +109,9 @@ func (l *leader) beginRemovals(list []delayed.Removal) {
 	l.removeDelayed()
 }
 
-// removeDelayed starts the queued removals of delayed jobs, up to the concurrency limits. A job's end is written to the
-// history before the job is deleted, because no leader reports that end again once the journal has the deletion.
+// removeDelayed starts deleting the delayed jobs that are queued for deletion, up to the concurrency limits. A job's
+// end is written to the job history before the job is deleted. That order matters because once the journal has recorded
+// the deletion, no leader tries to write the history entry again.
 func (l *leader) removeDelayed() {
 	if len(l.removals.deletes.waiting) > 0 && !l.isHeldForBackup() {
 		l.removeFrom(&l.removals.deletes, maxDelayedDeletes)

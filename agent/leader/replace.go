@@ -13,8 +13,9 @@ type pendingVersion struct {
 	reply func(*Answer)
 }
 
-// applyVersions handles the pending replace requests whose messages the leader now knows. It answers each request once
-// the journal has recorded which jobs were replaced.
+// applyVersions lets newly published jobs replace the older jobs with the same id. It handles those pending replace
+// requests whose new job the leader has learned of by now. It answers each request once the journal has recorded which
+// jobs were replaced.
 func (l *leader) applyVersions() {
 	var heard []pendingVersion
 	l.pendingVersions = slices.DeleteFunc(l.pendingVersions, func(r pendingVersion) bool {
@@ -39,9 +40,12 @@ func (l *leader) applyVersions() {
 // maxCatchUpMessages limits how many messages a new leader reads in catchUp.
 const maxCatchUpMessages = 1024
 
-// catchUp reads the messages that were stored after seen, the newest message in the journal, and then calls then. It
-// admits replacements and copies of delayed jobs early, because otherwise a replaced job could start before its
-// replacement is read. A failed read is ignored, because the publishers also report their replacements.
+// catchUp lets a new leader read the messages that were stored after the given one, which is the newest that the
+// journal has recorded. It then calls the callback.
+//
+// Jobs that replace other jobs, and copies of delayed jobs, are passed to the queue at once. Otherwise a replaced job
+// could start before the leader has read its replacement. A failed read is ignored, because publishers also report
+// their replacements to the leader.
 func (l *leader) catchUp(seen journal.Mark, then func()) {
 	l.w.Read(queue.Read{Filter: ">", From: seen.Seq + 1, Max: maxCatchUpMessages}, func(messages []*queue.Message, _ bool, _ error) {
 		if l.isStopped() {

@@ -14,16 +14,16 @@ import (
 // ErrNoAnswer means that the queue has no leader at the moment, or that the leader did not answer in time.
 var ErrNoAnswer = errors.New("the queue's leader did not answer")
 
-// Seat is a handle to a [Member] that is safe for concurrent use. Callbacks that are passed to it or to the member run
-// on the member's goroutine, and must not block.
+// Seat is a concurrency-safe handle to a [Member], which represents this agent in one queue. Callbacks that are passed
+// to the Seat or to the Member run on the Member's goroutine, and must not block.
 type Seat struct {
 	loop       *loop.Loop
 	m          *Member
 	background sync.WaitGroup // the goroutines of Member.runInBackground
 }
 
-// Sit starts a member on loop, and returns a handle to it. The handle takes ownership of loop, and closes it in
-// [Seat.Close].
+// Sit starts a [Member] on the given event loop, and returns a concurrency-safe handle to it. The handle takes
+// ownership of the loop, and closes it in [Seat.Close].
 func Sit(loop *loop.Loop, o Options) *Seat {
 	s := &Seat{loop: loop}
 	o.background = func(work, done func()) {
@@ -41,16 +41,18 @@ func Sit(loop *loop.Loop, o Options) *Seat {
 // Post schedules f to run on the member's goroutine. After Close it does nothing, and returns false.
 func (s *Seat) Post(f func(*Member)) bool { return s.loop.Post(func() { f(s.m) }) }
 
-// Take calls [Member.Take] on the member's goroutine.
+// Take requests jobs from the leader, by calling [Member.Take] on the member's goroutine.
 func (s *Seat) Take(t Take, done func(TakeResult)) {
 	s.Post(func(m *Member) { m.Take(t, done) })
 }
 
-// Stored calls [Member.Stored] on the member's goroutine, but does not wake that goroutine. Only the next take or
-// heartbeat needs the value, so this saves a wake-up per publish.
+// Stored tells the member that this agent has published the message seq. It queues a call of [Member.Stored] without
+// waking the member's goroutine. That saves one wake-up per publish, and is enough because the value is not needed
+// until the next request for jobs or the next heartbeat.
 func (s *Seat) Stored(seq uint64) { s.loop.Leave(func() { s.m.Stored(seq) }) }
 
-// Unpark calls [Member.Unpark] on the member's goroutine.
+// Unpark asks the leader to answer this agent's waiting requests for jobs now, by calling [Member.Unpark] on the
+// member's goroutine.
 func (s *Seat) Unpark() { s.Post((*Member).Unpark) }
 
 // ErrAnswerLost means that a request got no answer, but the leader may have executed it. It wraps [ErrNoAnswer].
@@ -75,7 +77,7 @@ func (s *Seat) Do(ctx context.Context, d Do) (*Answer, error) {
 	}
 }
 
-// Position is a member's local view of its queue's leader and health.
+// Position is one agent's local view of a queue: which agent leads it, and how healthy it is.
 type Position struct {
 	Leader      string    // the id of the leading agent; "" if there is none
 	Leads       bool      // this agent is the leader

@@ -8,8 +8,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// settleReply is the pending answer to a request with settlements. Several events can trigger it, but it is sent only
-// once.
+// settleReply is the leader's pending answer to a request that reports job results, such as acks and nacks. Several
+// events can trigger the answer, but it is sent only once.
 type settleReply struct {
 	l        *leader
 	list     []queue.Settlement
@@ -19,8 +19,9 @@ type settleReply struct {
 	reply    func(*Answer) // nil once it is sent
 }
 
-// handleSettle applies the settlements in r, and replies with their statuses once they are committed. If it replied
-// earlier, an app could hear ok for an ack that is never written.
+// handleSettle applies the job results (such as acks and nacks) in the request, and replies with a status for each. It
+// replies only once the results are committed to the journal. Otherwise an app could be told that its ack succeeded
+// although the ack is never written.
 func (l *leader) handleSettle(r *Request, reply func(*Answer)) {
 	now := l.w.Now()
 	l.q.Heard(now, r.Boot)
@@ -52,9 +53,11 @@ func (l *leader) handleSettle(r *Request, reply func(*Answer)) {
 	}
 }
 
-// handleCommitted sends the answer once the journal has the settlements. It first waits for their dead letters, so that
-// the app can find those immediately. It skips that wait if the request includes an ack or many dead letters are
-// queued. It ends the wait after half of Options.Patience, so that the member does not think that the leader is gone.
+// handleCommitted sends the answer once the journal has recorded the reported job results. If some of the jobs have
+// failed permanently, it first waits until their dead letters are stored, so that the app can find them immediately.
+//
+// That wait is skipped if the request also includes an ack, or if many dead letters are queued. It lasts at most half
+// of Options.Patience, so that the requesting agent does not conclude that the leader is gone.
 func (v *settleReply) handleCommitted() {
 	if len(v.dead) == 0 || v.acks || v.l.dead.isBacklogged() {
 		v.send()
@@ -65,8 +68,9 @@ func (v *settleReply) handleCommitted() {
 }
 
 // handleDeadLetterFailure sends the answer after a dead letter could not be stored. If NATS refused the dead letter or
-// has no stream for it, the affected jobs get the status Unavailable. A broken or silent connection changes no status,
-// because the journal has the settlements and the dead letters follow later.
+// has no stream for it, the affected jobs get the status Unavailable. If the connection broke or NATS did not answer,
+// the statuses stay unchanged, because the journal already has the job results and the dead letters will be stored
+// later.
 func (v *settleReply) handleDeadLetterFailure(why error) {
 	if v.reply == nil || errors.Is(why, ErrUnanswered) {
 		v.send()
@@ -87,8 +91,11 @@ func (v *settleReply) send() {
 	}
 }
 
-// handleAdopt transfers a running job to the sender of r, or replies why the delivery has ended. A refusal waits for a
-// journal write, because a deposed leader does not know about its successor's deliveries.
+// handleAdopt transfers a running job to the agent that sent the request. If the job's delivery has already ended, it
+// refuses, and replies with the reason.
+//
+// Before it sends a refusal, the leader writes a journal record to prove that it still leads. A deposed leader could
+// refuse wrongly, because it does not know what its successor has delivered.
 func (l *leader) handleAdopt(r *Request, reply func(*Answer)) {
 	status := queue.OK
 	if !l.q.Adopt(l.w.Now(), r.Adopt.Seq, r.Adopt.Token, journal.Delivery{Boot: r.Boot, Take: r.Adopt.No}) {

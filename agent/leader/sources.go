@@ -21,8 +21,9 @@ type sourceScan struct {
 	logged  time.Time
 }
 
-// followSources advances the scan for repeated copies. It queries a source stream if some copies may be repeats, and
-// reads the messages that the scan has not seen yet.
+// followSources advances the scan that detects messages that JetStream has copied twice from a source stream. If some
+// messages might be such duplicates, it queries the source stream to find out. It also reads the queue's messages that
+// the scan has not seen yet.
 func (l *leader) followSources() {
 	table := l.q.Sources()
 	if question, open := table.Ask(l.q.Known()); open {
@@ -62,8 +63,9 @@ func (l *leader) readForScan(from uint64) {
 	})
 }
 
-// scanMessages passes the result of a read that started at the sequence from to the source scan. known was the newest
-// known sequence when the read began. Newer messages are skipped, because they are scanned when their notices arrive.
+// scanMessages passes the result of one read to the scan that detects duplicates from source streams. The "from"
+// argument is the sequence at which the read started. The "known" argument is the newest sequence that the leader knew
+// of at that time. Newer messages are skipped, because they are scanned when their notifications arrive.
 func (l *leader) scanMessages(from, known uint64, messages []*queue.Message, complete bool) {
 	table := l.q.Sources()
 	for _, m := range messages {
@@ -80,8 +82,9 @@ func (l *leader) scanMessages(from, known uint64, messages []*queue.Message, com
 	}
 }
 
-// logRestart logs that JetStream is copying sequences of the source stream that it has copied before. countAsNew says
-// whether the copies are delivered as new jobs or dropped. err is the error from querying the source, if any.
+// logRestart logs that JetStream has gone back in a source stream, and is copying sequences that it has copied before.
+// countAsNew is true if the copies are delivered as new jobs, and false if they are dropped. err is the error from
+// querying the source stream, if any.
 func (l *leader) logRestart(stream string, countAsNew bool, err error) {
 	now := l.w.Now()
 	if !countAsNew && now.Sub(l.scan.logged) < sourceWarningPause {

@@ -7,12 +7,12 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// streamGuard wraps the [World] for one term, and ends the term if the queue's stream is replaced, restored or
-// truncated. The leader's state would then describe other messages. The next leader inspects the stream before it
-// removes anything.
+// streamGuard wraps a leader's [World], and makes the leader step down if the queue's stream is replaced, restored or
+// truncated. After such a change, the sequences in the leader's state could refer to different messages. The next
+// leader inspects the stream before it removes anything.
 //
-// A NATS connection can survive a restart of the server that has the stream, so the guard checks on every Look and
-// List.
+// Watching for a lost connection is not enough, because a NATS connection can survive a restart of the server that has
+// the stream. So streamGuard checks the stream in every call of Look and List.
 type streamGuard struct {
 	World
 	l    *leader
@@ -21,8 +21,9 @@ type streamGuard struct {
 
 var errReplaced = errors.New("the queue's stream was replaced or restored")
 
-// streamBaseline is what the leader knew about the stream when it sent a request. Answers can arrive out of order, so
-// each answer is compared with the baseline of its own request.
+// streamBaseline is what the leader knew about the stream at the moment when it sent a request to NATS. The answer is
+// compared with this knowledge to detect a replaced stream. Each request has its own baseline, because answers can
+// arrive out of order.
 type streamBaseline struct {
 	ends   *Ends
 	newest journal.Mark
@@ -35,7 +36,7 @@ func (p *streamGuard) baseline() streamBaseline {
 	return streamBaseline{p.seen, p.l.q.State().Seen}
 }
 
-// Look implements [World]. It also checks that the stream is still the same.
+// Look fetches the stream's bounds, and checks that the stream has not been replaced, restored or truncated.
 func (p *streamGuard) Look(done func(Ends, error)) {
 	before := p.baseline()
 	p.World.Look(func(ends Ends, err error) {
@@ -43,8 +44,11 @@ func (p *streamGuard) Look(done func(Ends, error)) {
 	})
 }
 
-// List implements [World]. It also checks that the stream is still the same, and makes the listing's last message the
-// journal's newest mark. Later reads of the backlog then cannot replace that mark with an unverified one.
+// List fetches the stream's message counts by subject, and checks that the stream has not been replaced, restored or
+// truncated.
+//
+// It also records the stream's last message as the newest one that the journal knows, because later checks compare the
+// stream with that message. Otherwise a later read of the backlog could record a message that has not been verified.
 func (p *streamGuard) List(done func(*Listing, error)) {
 	before := p.baseline()
 	p.World.List(func(list *Listing, err error) {
@@ -70,9 +74,10 @@ func endsOf(list *Listing) Ends {
 	return list.Ends
 }
 
-// Remove implements [World]. It checks the stream first, because a purge names only a sequence, and would empty an
-// older stream that was restored. JetStream has no conditional purge, so a complete restore between the check and the
-// purge would go unnoticed.
+// Remove deletes finished messages, after checking that the stream has not been replaced or restored. The check is
+// needed because a purge names only a sequence, and so would empty a stream that was restored from an older backup.
+// JetStream has no conditional purge, so a restore that happens entirely between the check and the purge goes
+// unnoticed.
 func (p *streamGuard) Remove(op journal.Op, done func(error)) {
 	p.Look(func(_ Ends, err error) {
 		if err != nil {
@@ -83,9 +88,12 @@ func (p *streamGuard) Remove(op journal.Op, done func(error)) {
 	})
 }
 
-// check verifies that now, the stream's current bounds, belongs to the same stream as before, and passes the result to
-// done. err is the error of the request that fetched now. check also reads the newest known message to compare its
-// stored time, unless the bounds already confirm it or show that it was removed.
+// check verifies that the stream has not been replaced, restored or truncated, and passes the result to the callback.
+// It compares the stream's current bounds (the "now" argument) with the given baseline. err is the error from the
+// request that fetched those bounds.
+//
+// check also reads the newest known message and compares its stored time. That read is skipped if the bounds already
+// confirm the message, or show that it was removed.
 func (p *streamGuard) check(before streamBaseline, now Ends, err error, done func(error)) {
 	newest := before.newest
 	switch was := before.ends; {
@@ -105,8 +113,8 @@ func (p *streamGuard) check(before streamBaseline, now Ends, err error, done fun
 	}
 }
 
-// readMark reads the message seq from the stream's leader, and passes its sequence and stored time to done. The mark is
-// zero if the message was removed.
+// readMark reads the message seq from the NATS server that leads the stream, and passes the message's sequence and
+// stored time to the callback. It passes the zero Mark if the message was removed.
 func (p *streamGuard) readMark(seq uint64, done func(journal.Mark, error)) {
 	p.World.Read(queue.Read{From: seq, Max: 1, Sure: true}, func(m []*queue.Message, complete bool, err error) {
 		switch {
@@ -120,9 +128,9 @@ func (p *streamGuard) readMark(seq uint64, done func(journal.Mark, error)) {
 	})
 }
 
-// conclude acts on the result of a check, and passes it to done. A replaced stream ends the term. Any other error may
-// hide a server restart, so the leader stops trusting its notices and the journal's last record until they are
-// verified.
+// conclude acts on the result of checking the stream, and passes that result to the callback. If the stream was
+// replaced, the leader steps down. Any other error might mean that the server has restarted and lost writes. The leader
+// then stops trusting the notifications of new messages and the journal's last record, until they have been verified.
 func (p *streamGuard) conclude(now Ends, err error, done func(error)) {
 	p.l.notices.unverified = err != nil
 	switch {

@@ -37,8 +37,8 @@ const (
 	minParkRoundTrip = time.Millisecond
 )
 
-// idlePeriod tracks a period in which the leader has had no jobs for a member. The member uses it to send fewer takes
-// and heartbeats.
+// idlePeriod tracks a period in which the leader has had no jobs for this agent. During that period, the agent sends
+// fewer requests for jobs and fewer heartbeats.
 type idlePeriod struct {
 	since         time.Time // when the member last saw a sign of work
 	emptyAt       time.Time // when the last take that found no jobs was sent
@@ -49,16 +49,18 @@ type idlePeriod struct {
 
 func (l *idlePeriod) reset(now time.Time) { *l = idlePeriod{since: now} }
 
-// covers reports whether the leader's last empty answer still applies to the take t, so that the member need not send
-// t. beat is the heartbeat interval.
+// covers reports whether the agent can skip sending a request for jobs, because the leader's last answer that the queue
+// is empty still applies to that request. The last argument is the heartbeat interval.
 func (l *idlePeriod) covers(t Take, now time.Time, beat time.Duration) bool {
 	same := !t.Sure && t.After == 0 && t.Fence == l.take.Fence && t.Accepts == l.take.Accepts
 	return same && l.emptyAt.After(l.since.Add(idleHeartbeats*beat)) && now.Sub(l.emptyAt) < renewHeartbeats*beat
 }
 
-// Take requests jobs from the leader, and passes the result to done. It sets t.No and t.After itself. Unless t.Park is
-// set, the leader does not wait for new jobs. After a result with the state Dry, Options.Work is called when there is
-// work again.
+// Take requests jobs from the leader, and passes the result to the callback. The caller need not set t.No or t.After,
+// because Take fills them in.
+//
+// If the queue is empty, the leader answers at once, unless t.Park allows it to wait for a new job. After a result with
+// the state [Dry] (the queue is empty), Options.Work is called when there is work again.
 func (m *Member) Take(t Take, done func(TakeResult)) {
 	m.lastTakeNo++
 	sent := m.w.Now()
@@ -75,14 +77,14 @@ func (m *Member) Take(t Take, done func(TakeResult)) {
 	m.ask(r, func(a *Answer) { done(m.handleTakeAnswer(t, sent, a)) }, m.notifyWork)
 }
 
-// shouldPark reports whether a take should wait at the leader for a new job. That pays off only if the leader is far
-// away and the member has had work recently.
+// shouldPark reports whether a request for jobs should wait at the leader for a new job if the queue is empty. Waiting
+// there pays off only if the round trip to the leader is slow, and this agent has had work recently.
 func (m *Member) shouldPark(now time.Time) bool {
 	return m.lead == nil && m.minRoundTrip >= minParkRoundTrip && now.Sub(m.idle.since) < parkHeartbeats*m.o.Beat
 }
 
-// handleTakeAnswer registers the jobs in the leader's answer a as in flight, and returns the result of the take t. a is
-// nil if no leader answered.
+// handleTakeAnswer converts the leader's answer to a request for jobs into a [TakeResult], and registers the received
+// jobs as in flight. The answer is nil if no leader answered.
 func (m *Member) handleTakeAnswer(t Take, sent time.Time, a *Answer) TakeResult {
 	delete(m.openTakes, t.No)
 	now := m.w.Now()
@@ -105,7 +107,8 @@ func (m *Member) handleTakeAnswer(t Take, sent time.Time, a *Answer) TakeResult 
 	return TakeResult{Taken: a.Taken, Jobs: jobs, No: t.No, Asked: sent.Add(a.Parked), State: a.State, Tight: a.Tight, Parks: a.Modern && m.shouldPark(now)}
 }
 
-// Unpark asks the leader to answer this member's parked takes now, instead of waiting for new jobs.
+// Unpark asks the leader to answer this agent's parked requests now. A parked request is a request for jobs that found
+// the queue empty, and waits at the leader for a new job.
 func (m *Member) Unpark() {
 	for _, parked := range m.openTakes {
 		if parked {
@@ -115,14 +118,15 @@ func (m *Member) Unpark() {
 	}
 }
 
-// Stored records that this agent has published the message seq. The next take then makes the leader wait briefly for
-// that message, if it does not know it yet.
+// Stored tells the member that this agent has published the message seq. If the leader has not heard of that message
+// when the agent next requests jobs, the leader waits briefly for it.
 func (m *Member) Stored(seq uint64) {
 	m.lastStored = max(m.lastStored, seq)
 	m.idle.skipHeartbeat = false
 }
 
-// notifyWork ends the idle period, and tells the agent that the queue may have jobs to take.
+// notifyWork tells the agent that the queue might have jobs for it. It also ends the idle period, during which the
+// agent contacts the leader less often.
 func (m *Member) notifyWork() {
 	m.idle.reset(m.w.Now())
 	if !m.closed && m.o.Work != nil {

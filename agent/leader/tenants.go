@@ -40,8 +40,9 @@ type Tenant struct {
 	Plan *SchedulePlan `json:"plan,omitempty"`
 }
 
-// SchedulePlan is the plan that a schedule names for its tenant. As with a delayed job, the choice dates from when the
-// schedule was set, not from each tick.
+// SchedulePlan tells the leader which plan (set of limits) a recurring schedule names for its tenant. When several
+// publishes name different plans, the latest one wins. A schedule's plan counts as named when the schedule was set, not
+// each time the schedule publishes a job. Delayed jobs follow the same rule.
 type SchedulePlan struct {
 	Key   string    `json:"key"`
 	Plan  string    `json:"plan"`
@@ -50,7 +51,7 @@ type SchedulePlan struct {
 	Tick bool `json:"tick,omitempty"`
 }
 
-// TenantAnswer is the answer to a [Tenant] request. An older leader does not send one.
+// TenantAnswer is the answer to a [Tenant] request. A leader that runs an older version does not send it.
 type TenantAnswer struct {
 	Profile *queue.Profile `json:"profile,omitempty"`
 	// Older is the number of members that could become the leader but do not support erasures.
@@ -119,8 +120,8 @@ func (l *leader) scrub() {
 	l.runLogEffects()
 }
 
-// Replan tells the member that an operator has changed the plan of the tenant key. If the member leads, it applies the
-// new plan.
+// Replan tells the member that an operator has changed the given tenant's plan. If this agent leads the queue, it
+// applies the new plan.
 func (m *Member) Replan(key string) {
 	if m.lead != nil && m.lead.q != nil {
 		m.lead.q.Replan(m.w.Now(), key)

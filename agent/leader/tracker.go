@@ -11,7 +11,7 @@ import (
 )
 
 // Tracker follows individual jobs for a leader: it writes the job history, and answers queries about jobs. The leader
-// calls it on the member's goroutine, and it must run its callbacks there too.
+// calls its methods on the goroutine of the [Member], and the Tracker must run its callbacks on that goroutine too.
 type Tracker interface {
 	// Stored tells the tracker that m was stored in the queue's stream.
 	Stored(m *queue.Message)
@@ -45,19 +45,21 @@ type Tracker interface {
 	Stop()
 }
 
-// Observer is a [Tracker] that stays out of a job's way, as the agent's own tracker does. It is a separate interface so
-// that existing implementations of Tracker keep working.
+// Observer is a [Tracker] that adds less latency to jobs. The agent's own tracker is one. Observer is a separate
+// interface so that existing implementations of Tracker keep working. It differs from a plain Tracker in two ways:
 //
-// An Observer learns of each settlement from a [queue.Transition], so the leader settles with the queue directly. Its
-// Before does not wait until job starts are in the history. The leader delays the delivery of those jobs instead, so
-// the history and the journal can be written in parallel.
+//   - It learns of each job result from a [queue.Transition]. So the leader passes results directly to the queue, and
+//     does not call Tracker.Settle.
+//   - Its Before method does not wait until job starts are in the history. The leader delays the delivery of those jobs
+//     instead, so the history and the journal can be written in parallel.
 type Observer interface {
 	// AfterStarts wraps deliver, the answer to a take that was just decided, so that it waits until the history has
 	// recorded the starts of its jobs. The wait lasts half a second at most.
 	AfterStarts(deliver func()) func()
 }
 
-// Term gives a [Tracker] access to the leader that it works for. Use it only on the member's goroutine.
+// Term gives a [Tracker] access to the current leader, for one period of leadership. Use it only on the goroutine of
+// the [Member].
 type Term struct {
 	Number int64
 	Queue  *queue.Queue
@@ -71,7 +73,8 @@ type Term struct {
 	Progress func(seq uint64) api.JSON
 }
 
-// startTracker creates the term's tracker, if Options.Track is set. It must run before the queue makes any decision.
+// startTracker creates this leader's [Tracker], which writes the job history, if Options.Track is set. It must run
+// before the queue makes any decision.
 func (l *leader) startTracker() {
 	if l.m.o.Track == nil {
 		return
@@ -117,8 +120,8 @@ func (noopTracker) Secure(_ []queue.Settlement, _ []queue.Status, answer func())
 	return answer
 }
 
-// handleIDStatuses replies with the current status of each job in holders, which are jobs that were published with an
-// id. The reply waits until the journal has all decisions that it reflects.
+// handleIDStatuses tells a requester whether each of the given jobs still holds the id under which it was published.
+// The reply waits until the journal has recorded all decisions on which those statuses depend.
 func (l *leader) handleIDStatuses(holders []queue.Holder, reply func(*Answer)) {
 	list := make([]queue.Standing, len(holders))
 	for i, h := range holders {
@@ -128,8 +131,9 @@ func (l *leader) handleIDStatuses(holders []queue.Holder, reply func(*Answer)) {
 	l.commit(func() { reply(l.stampAnswer(Answer{Standings: list})) })
 }
 
-// Optional returns a copy of d that is safe to send to an older leader that does not know the request. It adds an empty
-// Plan query, so that such a leader answers at once without a result, instead of staying silent.
+// Optional returns a copy of the request that is safe to send to a leader with an older version. Such a leader would
+// stay silent if it does not know the request. The copy therefore also has an empty Plan query, which makes that leader
+// answer at once, without a result.
 func (d Do) Optional() Do {
 	d.Plan = new(string)
 	return d

@@ -6,7 +6,7 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// waiter is a member that waits to be woken when the queue has work.
+// waiter is an agent that waits for the leader to wake it when the queue has work.
 type waiter struct {
 	incarnation string
 	accepts     queue.Accepts
@@ -14,7 +14,8 @@ type waiter struct {
 	arrival     uint64
 }
 
-// waiters holds the members whose last take found the queue empty, each at most once. The zero value is empty.
+// waiters holds the agents whose last request for jobs found the queue empty, so that the leader can wake them when
+// there is work. Each agent is listed at most once. The zero value is empty.
 type waiters struct {
 	lists         [queue.AcceptsShared + 1]list.List // one for each value of Take.Accepts, in order of arrival
 	byIncarnation map[string]*list.Element
@@ -23,8 +24,8 @@ type waiters struct {
 
 func (ws *waiters) len() int { return len(ws.byIncarnation) }
 
-// add appends a member to the waiters, and replaces any earlier entry of that member. work is the callback that wakes
-// it.
+// add appends an agent to the waiters, and replaces any earlier entry of that agent. The first argument is the id of
+// the agent's process, and the callback wakes the agent.
 func (ws *waiters) add(incarnation string, accepts queue.Accepts, work func()) {
 	if ws.byIncarnation == nil {
 		ws.byIncarnation = map[string]*list.Element{}
@@ -41,8 +42,8 @@ func (ws *waiters) drop(incarnation string) {
 	}
 }
 
-// pop removes and returns the longest-waiting member whose accepts value is at most weakest, which means that it
-// accepts at least the same jobs. It returns nil if there is none.
+// pop removes and returns the longest-waiting agent that can run all the jobs that the given [queue.Accepts] value
+// allows. It returns nil if there is none.
 func (ws *waiters) pop(weakest queue.Accepts) (first *waiter) {
 	for accepts := range weakest + 1 {
 		if e := ws.lists[accepts].Front(); e != nil && (first == nil || e.Value.(*waiter).arrival < first.arrival) {

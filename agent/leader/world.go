@@ -36,9 +36,10 @@ var (
 	ErrUnanswered = errors.New("NATS did not answer")
 )
 
-// World is a member's environment: the clock, the network and JetStream. Its methods do not block. A method with a done
-// callback calls it once, later, on the member's goroutine, unless the member was closed. That takes a few seconds at
-// most, unless the method says otherwise.
+// World is the environment in which a [Member] runs: the clock, the network and JetStream. Its methods do not block.
+//
+// A method that has a done callback calls it once, later, on the member's goroutine, unless the member was closed. The
+// call comes within a few seconds, unless the method's comment says otherwise.
 type World interface {
 	Now() time.Time
 	// After calls f once d has passed.
@@ -99,7 +100,8 @@ type World interface {
 	DeadLetter(m *queue.Message, given journal.Returned, done func(error))
 }
 
-// Server is the interface through which a [World] passes requests and notices to a leader.
+// Server is the interface through which a [World] passes a leader the agents' requests and the notifications of new
+// messages.
 type Server interface {
 	// Handle processes the request r. The leader calls reply on the member's goroutine, during the call or later. It
 	// may call work later, to tell the sender that there are new jobs or that it should send a heartbeat.
@@ -135,8 +137,8 @@ type Listing struct {
 	Lines map[string]int // message counts by subject, without the queue's prefix
 }
 
-// Request is a member's request to the leader. Exactly one of Take, Settle, Beat, Adopt, Do and Unpark is set. A
-// [World] encodes the fields that are excluded from JSON separately, as it does for [Answer].
+// Request is an agent's request to the queue's leader. Exactly one of Take, Settle, Beat, Adopt, Do and Unpark is set.
+// Some fields of Request and [Answer] are excluded from JSON, so a [World] has to encode those fields separately.
 type Request struct {
 	Term   int64              `json:"-"` // the newest term that the member knows of
 	Boot   string             `json:"-"`
@@ -157,7 +159,7 @@ type Request struct {
 	Near bool `json:"-"`
 }
 
-// Take is a member's request for up to Max jobs.
+// Take is an agent's request to the leader for up to Max jobs.
 type Take struct {
 	No    uint64
 	Max   int
@@ -175,7 +177,8 @@ type Take struct {
 	TopUp bool
 }
 
-// Adopt is a request to transfer a running job to the sending member, from the agent incarnation that delivered it.
+// Adopt is a request to transfer a running job from the agent process that delivered it to the agent that sends the
+// request.
 type Adopt struct {
 	Seq   uint64           `json:"seq"`
 	Token journal.Delivery `json:"token"`

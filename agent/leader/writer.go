@@ -9,8 +9,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// writer holds the leader's state for writing the journal. The leader adds the queue's decisions to log, a state
-// machine without I/O, and performs the I/O that log requests.
+// writer holds the leader's state for writing the journal. Its log field is a state machine that does no I/O itself.
+// The leader adds the queue's decisions to that state machine, and performs the I/O that it requests.
 type writer struct {
 	log             *wal.Log
 	onRelease       barriers
@@ -21,7 +21,8 @@ type writer struct {
 	anchorCheckedAt time.Time // when checkAnchor last read the journal
 }
 
-// barriers is a list of callbacks that each wait for the log to reach a position. It is sorted by position.
+// barriers is a list of callbacks that each wait until the writing of the journal has reached a certain position. The
+// list is sorted by position.
 type barriers []barrier
 
 type barrier struct {
@@ -29,7 +30,8 @@ type barrier struct {
 	then func()
 }
 
-// pop removes and returns the first callback if its position is at most reached. Otherwise it returns nil.
+// pop removes and returns the first callback, if the journal has reached the position for which that callback waits.
+// The argument is the journal's current position. Otherwise pop returns nil.
 func (b *barriers) pop(reached wal.Ticket) func() {
 	list := *b
 	if len(list) == 0 || list[0].at > reached {
@@ -40,9 +42,11 @@ func (b *barriers) pop(reached wal.Ticket) func() {
 	return then
 }
 
-// commit writes the queue's pending decisions to the journal, and calls then once they and all earlier decisions may
-// take effect. then may be nil. It waits even if there is no new decision, because an answer may depend on an earlier
-// one that is not confirmed yet.
+// commit writes the queue's pending decisions to the journal. It calls the callback, which can be nil, once it is safe
+// to act on those decisions and on all earlier ones.
+//
+// The callback waits even if there is no new decision, because the caller's answer might depend on an earlier decision
+// that is not confirmed yet.
 func (l *leader) commit(then func()) {
 	decided := len(l.collectEffects().Ops) > 0
 	switch {
@@ -55,10 +59,12 @@ func (l *leader) commit(then func()) {
 	l.flushSoon()
 }
 
-// collectEffects moves the queue's pending operations to the log, and returns all of the queue's effects. It holds back
-// two kinds of effects, because they cannot be undone. Dead letters wait until JetStream has confirmed the operations.
-// Removals of delayed jobs wait only until the operations may take effect, which can be earlier while the store is
-// full; see whenReleased.
+// collectEffects takes the effects of the queue's latest decisions, queues their operations for the journal, and
+// returns the effects. Two kinds of effect cannot be undone, so it defers them:
+//
+//   - Dead letters are stored only after JetStream has confirmed the operations.
+//   - Delayed jobs are deleted once leader.whenReleased allows it. That is normally after the same confirmation, but
+//     can be earlier while the NATS store is full.
 func (l *leader) collectEffects() queue.Effects {
 	e := l.q.Effects()
 	for i := range e.Ops {
@@ -88,8 +94,8 @@ func (l *leader) collectEffects() queue.Effects {
 	return e
 }
 
-// whenReleased calls then once all operations that are now in the log may take effect. That is normally when JetStream
-// has confirmed them, but can be earlier while the store is full.
+// whenReleased calls the callback once it is safe to act on all operations that have been queued for the journal so
+// far. That is normally when JetStream has confirmed them, but can be earlier while the NATS store is full.
 func (l *leader) whenReleased(then func()) {
 	if l.log.Released() == l.log.Added() && len(l.onRelease) == 0 {
 		then()
@@ -98,17 +104,19 @@ func (l *leader) whenReleased(then func()) {
 	l.onRelease = append(l.onRelease, barrier{l.log.Added(), then})
 }
 
-// proveLeadership makes the next commit write a record even if there are no decisions. A deposed leader cannot write
-// it, and so never sends the answer that waits for it. Call it before a negative answer, such as telling an app that it
-// has lost a job: a deposed leader does not know what its successor has delivered.
+// proveLeadership makes the next commit write a journal record even if there are no decisions. A deposed leader cannot
+// write that record, so it never sends an answer that waits for the commit.
+//
+// Call it before a negative answer, such as telling an app that it has lost a job. From a deposed leader, such an
+// answer could be wrong, because that leader does not know what its successor has delivered.
 func (l *leader) proveLeadership() {
 	if !l.m.isDisabled(ruleRefusalProof) {
 		l.log.Force()
 	}
 }
 
-// flushSoon schedules a journal write for after the events that have already arrived, so that their decisions share one
-// record. Apps typically settle jobs and request new ones at the same time.
+// flushSoon schedules a journal write to run after the events that have already arrived, so that their decisions share
+// one record. That saves writes, because apps typically report results and request new jobs at the same time.
 func (l *leader) flushSoon() {
 	if !l.flushing && l.log.Due() {
 		l.flushing = true
@@ -116,8 +124,8 @@ func (l *leader) flushSoon() {
 	}
 }
 
-// flush makes the log write its pending operations. If this process was frozen, the server may have restarted
-// unnoticed, so the log first verifies the journal's last record.
+// flush starts writing the pending operations to the journal. If this process was paused, the server might have
+// restarted unnoticed, so the journal's last record is verified first.
 func (l *leader) flush() {
 	l.flushing = false
 	if l.isStopped() {
@@ -133,7 +141,8 @@ func (l *leader) flush() {
 	l.runLogEffects()
 }
 
-// runLogEffects starts each action that the log has requested, such as a write, a read or a timer.
+// runLogEffects starts each action that the journal's state machine (l.log) has requested, such as a write, a read or a
+// timer.
 func (l *leader) runLogEffects() {
 	for e, ok := l.log.Next(); ok && !l.isStopped(); e, ok = l.log.Next() {
 		l.performEffect(e)
@@ -171,10 +180,12 @@ func (l *leader) performEffect(e wal.Effect) {
 	}
 }
 
-// readLast reads the journal's last record, and reports it to o. missing says that a write got no answer, which may be
-// the only sign that the server lost power. readLast then checks the queue's stream first, which ends the term if the
-// pending record refers to lost messages. It waits only briefly for that check, because acks are waiting too, and the
-// stream's servers may be electing a leader.
+// readLast reads the journal's last record, and passes it to the given reporter.
+//
+// The "missing" argument is true if a journal write got no answer, which can be the only sign that the server lost
+// power. In that case readLast checks the queue's stream first, so that the leader steps down if its unwritten record
+// refers to lost messages. It waits only briefly for that check, because acks are waiting too, and the stream's NATS
+// servers might be busy with their own election.
 func (l *leader) readLast(missing bool, o effectReporter) {
 	if !missing || l.q == nil {
 		l.w.Last(o.read)
@@ -191,8 +202,8 @@ func (l *leader) readLast(missing bool, o effectReporter) {
 	l.w.Look(func(Ends, error) { read() })
 }
 
-// effectReporter passes the result of one I/O action back to the log. id identifies the effect that requested the
-// action.
+// effectReporter passes the result of one I/O action back to the journal's state machine (leader.log), which requested
+// the action. The id field identifies that request.
 type effectReporter struct {
 	l  *leader
 	id uint64
@@ -225,8 +236,8 @@ func (l *leader) writeRetryDelay(err error) time.Duration {
 	return l.m.retryDelay()
 }
 
-// handleLogAdvance runs the callbacks that waited for the log's new position. For a candidate, an advance means that it
-// has won the election.
+// handleLogAdvance runs when the writing of the journal has advanced, and calls the callbacks that were waiting for
+// that progress. If this leader is still a candidate, its first record has been stored, so it has won the election.
 func (l *leader) handleLogAdvance() {
 	l.recordResult(writingJournal, l.log.Failure())
 	if l.phase == candidate {
@@ -240,9 +251,11 @@ func (l *leader) handleLogAdvance() {
 	l.flushSoon()
 }
 
-// retryHistoryAfterStall makes the tracker retry its history writes at once if the last journal record took longer than
-// a heartbeat interval. That delay shows that NATS as a whole had stalled, not just the history. The next record must
-// then not go ahead without its history entries.
+// retryHistoryAfterStall makes the [Tracker] retry its writes to the job history at once, if the last journal record
+// took longer than a heartbeat interval to write.
+//
+// Such a delay shows that all of NATS had stalled, and that the history itself is not broken. The next journal record
+// must therefore wait for its history entries, instead of going ahead without them.
 func (l *leader) retryHistoryAfterStall() {
 	if l.gatedAt.IsZero() || l.log.Failure() != nil {
 		return
@@ -259,7 +272,7 @@ func (l *leader) runBarriers(b *barriers, reached wal.Ticket) {
 	}
 }
 
-// handleLogClosed ends the term because the log can no longer write, for the reason why.
+// handleLogClosed ends this agent's leadership because the journal can no longer be written. The argument is the cause.
 func (l *leader) handleLogClosed(why error) {
 	switch {
 	case errors.Is(why, ErrForbidden):
