@@ -30,10 +30,12 @@ func (c *Client) Content(ctx context.Context, q *config.Queue, job *api.Job) (*a
 	return contentOf(q, stored), err
 }
 
-// deadContent reads the payload and headers of the dead job seq, or returns nil if it is no longer stored.
+// deadContent reads the payload and headers of the permanently failed job with the given sequence. It returns nil if
+// the job is no longer stored.
 //
-// A job counts as dead before its dead letter is stored, and its message leaves the queue's stream only after that.
-// Reading the dead letters, then the queue, and then the dead letters again therefore finds a job that moves meanwhile.
+// Such a job moves between two streams: its dead letter is stored first, and then its message leaves the queue's
+// stream. The job already counts as dead before this move. To find a job that is just moving, deadContent reads the
+// dead letters, then the queue's stream, and then the dead letters again.
 func (c *Client) deadContent(ctx context.Context, q *config.Queue, seq uint64) (*api.Content, error) {
 	if content, err := c.letterContent(ctx, q.Name, seq); content != nil || err != nil {
 		return content, err

@@ -36,8 +36,9 @@ type delayedPublish struct {
 	job     queue.DelayedJob
 }
 
-// completeDelayed returns the receipt for the message m, which was written to the delay stream with the result w. If
-// the job has a plan or an id with a dedup window, it first consults the queue's leader, and so may block.
+// completeDelayed finishes the publish of a delayed job after the job was written to the delay stream, and returns the
+// receipt. It can block, because it must consult the queue's leader if the job sets its tenant's plan or has an id with
+// a dedup window.
 func (j *publishOp) completeDelayed(m *nats.Msg, w writeResult) (Receipt, error) {
 	l := &delayedPublish{c: j.c, queue: j.queue, msg: m, subject: w.delayed, job: delays.Describe(w.delayed, m.Header)}
 	// The job has a generated message id, so it can only be a duplicate of its own first write.
@@ -47,16 +48,17 @@ func (j *publishOp) completeDelayed(m *nats.Msg, w writeResult) (Receipt, error)
 	return l.complete(w.ack)
 }
 
-// receipt returns a receipt for the delayed job with the given handle and subject (line). It reports a duplicate unless
-// that job is the one being published.
+// receipt builds a publisher's receipt that refers to the delayed job with the given handle. The line argument holds
+// that job's priority and tenant as subject tokens. The receipt reports a duplicate unless the handle belongs to the
+// job that is being published.
 func (l *delayedPublish) receipt(handle, line string) Receipt {
 	return Receipt{Delayed: handle, Level: queue.AddressOf(l.queue, line).Level, Duplicate: handle != l.job.Handle}
 }
 
 func (l *delayedPublish) storedReceipt() Receipt { return l.receipt(l.job.Handle, l.job.Line) }
 
-// duplicateReceipt returns the receipt for a delayed publish whose id belongs to another job, according to the leader's
-// decision r. The receipt has that job's handle only if the job is known and still delayed.
+// duplicateReceipt builds the receipt for a delayed publish after the queue's leader has found that another job has the
+// same id. The receipt includes the other job's handle only if the leader knows that job and the job is still delayed.
 func (l *delayedPublish) duplicateReceipt(r *leader.Ruling) Receipt {
 	if r.Holder != l.job.Handle && (r.Entered || r.Holder == "") {
 		return l.receipt("", l.job.Line)
@@ -64,11 +66,12 @@ func (l *delayedPublish) duplicateReceipt(r *leader.Ruling) Receipt {
 	return l.receipt(r.Holder, r.Line)
 }
 
-// complete turns JetStream's ack for a delayed job into a receipt, and announces a stored job to the leader.
+// complete turns JetStream's ack for a delayed job into a receipt. If the job was stored, complete also tells the
+// queue's leader about it.
 //
-// JetStream also reports a duplicate if the earlier job with the id was cancelled. In that case complete writes the job
-// again, under a message id that is derived from the cancelled job. That id may belong to a newer cancelled job in
-// turn, so it loops.
+// JetStream reports a duplicate even if the earlier job with the same id was cancelled. In that case complete writes
+// the job again, under a message id that is derived from the cancelled job. The derived id might also have been used by
+// a job that was cancelled later, so complete repeats this step as often as necessary.
 func (l *delayedPublish) complete(ack wire.PubAck) (Receipt, error) {
 	for ack.Duplicate && !l.job.Loose {
 		receipt, after, err := l.resolveDuplicate(ack.Sequence)
@@ -94,11 +97,13 @@ func (l *delayedPublish) complete(ack wire.PubAck) (Receipt, error) {
 	return l.announce(), nil
 }
 
-// resolveDuplicate handles a delayed job that JetStream reported as a duplicate of the message seq in the delay stream.
+// resolveDuplicate checks whether a delayed job really is a duplicate, after JetStream has reported that the message
+// with the given sequence in the delay stream has the same id. There are two outcomes:
 //
-// If the earlier job still holds the id, it returns the receipt, and after is 0. If the earlier job was withdrawn, for
-// example by a cancellation, after is the number from which the caller derives a new message id. All publishers get the
-// same number, so JetStream still detects duplicates among them.
+//   - The earlier job still holds the id. The results are then the receipt and the number 0.
+//   - The earlier job was withdrawn, for example by a cancellation. The second result is then a number from which the
+//     caller derives a new message id. All publishers get the same number, so JetStream still detects duplicates among
+//     them.
 func (l *delayedPublish) resolveDuplicate(seq uint64) (r Receipt, after uint64, err error) {
 	ctx, name := context.Background(), l.queue.Name
 	s, err := l.c.wire.Read(ctx, l.c.names.DelayStream(name), wire.Look{Seq: seq})
@@ -124,8 +129,10 @@ func (l *delayedPublish) resolveDuplicate(seq uint64) (r Receipt, after uint64, 
 	return r, seq, nil
 }
 
-// announce tells the queue's leader about a delayed job that was stored, and returns the receipt. The leader may find
-// that another job holds the id. If no leader responds, JetStream's duplicate check is final, and the job's plan takes
+// announce tells the queue's leader about a delayed job that was stored, and returns the receipt. The receipt reports a
+// duplicate if the leader finds that another job holds the id.
+//
+// If no leader responds, JetStream's duplicate check is final. Any plan that the job sets for its tenant then takes
 // effect only when the job enters the queue.
 func (l *delayedPublish) announce() Receipt {
 	if l.job.Replaces != nil && l.job.Plan == "" { // replaceWith announces a replacing job
@@ -154,8 +161,8 @@ func (c *Client) askDecisionBriefly(name string, d leader.Delays) (*leader.Rulin
 	return decision, err
 }
 
-// askDecision sends the request d about delayed jobs to the leader of the named queue, and returns its decision. The
-// decision is nil if the leader's version is too old to give one, or if Lead is not set.
+// askDecision sends a request about delayed jobs to the leader of the named queue, and returns the leader's decision.
+// The decision is nil if the leader's version is too old to give one, or if the Client.Lead callback is not set.
 func (c *Client) askDecision(ctx context.Context, name string, d leader.Delays) (*leader.Ruling, error) {
 	if c.Lead == nil {
 		return nil, nil
@@ -172,7 +179,7 @@ func (c *Client) askDecision(ctx context.Context, name string, d leader.Delays) 
 }
 
 // NewLeader tells the client that the named queue has a new leader. The client forgets what it knew about the previous
-// leader, and callers that wait for jobs ask again. It does not block.
+// leader, and wakes the callers that are waiting for a job so that they ask the new leader. NewLeader does not block.
 func (c *Client) NewLeader(name string) {
 	c.leaderless.Delete(name)
 	c.leaderDecides.Delete(name)
@@ -208,16 +215,18 @@ func (c *Client) CancelAllDelayed(ctx context.Context, q config.Queue, r api.Can
 	return n + more, err
 }
 
-// EraseDelayed cancels all delayed jobs of the tenant key, and returns their number. The number is valid even if there
-// is an error. The leader overwrites the jobs on the server's disk in the background, possibly after the call has
-// returned.
+// EraseDelayed cancels all delayed jobs of the given tenant, and returns how many it cancelled. That count is valid
+// even if there is an error. The leader also overwrites the jobs on the server's disk. It does so in the background,
+// possibly after EraseDelayed has returned.
 func (c *Client) EraseDelayed(ctx context.Context, queue, key string) (int, error) {
 	return c.cancelAtLeader(ctx, queue, tracker.Selection{Key: &key, Overwrite: true})
 }
 
-// cancelAtLeader asks the leader of the named queue to cancel the selected delayed jobs, and returns their number. It
-// returns [finder.ErrOldLeader] if the leader does not support that. It checks this with an empty request first,
-// because an older leader would treat the cancellation as a list query, and index the whole queue.
+// cancelAtLeader asks the leader of the named queue to cancel the selected delayed jobs, and returns how many were
+// cancelled. It returns [finder.ErrOldLeader] if the leader is too old to cancel delayed jobs.
+//
+// It first sends an empty request to detect such a leader. An old leader must not receive the cancellation itself,
+// because it would mistake it for a request to list jobs, and would index the whole queue.
 func (c *Client) cancelAtLeader(ctx context.Context, name string, which tracker.Selection) (int, error) {
 	switch decision, err := c.askDecision(ctx, name, leader.Delays{}); {
 	case err != nil:

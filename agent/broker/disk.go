@@ -16,7 +16,8 @@ import (
 // Usually the job has already finished and was deleted.
 var errNoTime = errors.New("the agent cannot measure the disk's sync time, because NATS did not report when a message was stored")
 
-// queueStream implements [groupcommit.Stream] for one queue's stream.
+// queueStream gives the writer that batches publishes its access to one queue's stream and to the clock. It implements
+// [groupcommit.Stream].
 type queueStream struct {
 	*wire.Wire
 	c     *Client
@@ -29,8 +30,8 @@ func (queueStream) Now() time.Time { return time.Now() }
 // After calls done on its own goroutine after the duration d.
 func (queueStream) After(d time.Duration, done func()) { time.AfterFunc(d, done) }
 
-// Measure estimates the server's disk sync time in the background, from the times at which the messages seqs were
-// stored. It calls done once with the result.
+// Measure estimates in the background how long the server's disk takes to sync, and calls done once with the result.
+// The estimate is based on the times at which the server stored the messages with the given sequences.
 func (s queueStream) Measure(seqs []uint64, size int, done func(groupcommit.Disk, error)) {
 	go func() {
 		ctx, cancel := context.WithTimeout(s.c.life, leaderTimeout)
@@ -61,8 +62,8 @@ func (s queueStream) measure(ctx context.Context, seqs []uint64, size int) (grou
 	return groupcommit.Disk{Sync: sync, OneSubject: groups.PerKey}, nil
 }
 
-// storedTimes returns the times at which the messages seqs were stored. It asks the queue's leader, because only agents
-// that may lead have permission to read the stream.
+// storedTimes returns the times at which the server stored the messages with the given sequences. It asks the queue's
+// leader instead of reading the stream, because an agent that never leads has no permission to read the stream.
 func (s queueStream) storedTimes(ctx context.Context, seqs []uint64) ([]time.Time, error) {
 	stored := make([]time.Time, len(seqs))
 	var all errgroup.Group

@@ -26,13 +26,13 @@ const (
 // cancelled or purged. Storing the job again would undo that, so the outcome is reported as unknown.
 var errOwnWithdrawn = wire.Explain(wire.ErrOutcomeUnknown, "a job with this id was cancelled or purged while the agent was repeating your publish")
 
-// resolveDuplicate handles the message m, which JetStream has rejected because an earlier message had the same id. It
-// returns a duplicate receipt, or stores the job after all.
+// resolveDuplicate checks whether a job really is a duplicate, after JetStream has rejected its message because an
+// earlier message had the same id. It either returns a receipt that reports the duplicate, or stores the job after all.
 //
-// JetStream does not know whether the earlier job was withdrawn (cancelled, purged, evicted or expired), so
-// resolveDuplicate asks the queue's leader. If it was, the message is stored under a new id that is derived from the
-// withdrawn job's sequence. That is safe with concurrent publishers: they all derive the same id, so JetStream stores
-// only one of their jobs.
+// An earlier job that was withdrawn (cancelled, purged, evicted or expired) no longer blocks its id. JetStream does not
+// know about withdrawals, so resolveDuplicate asks the queue's leader. If the earlier job was withdrawn, the message is
+// stored under a new id that is derived from that job's sequence. Concurrent publishers all derive the same id, so
+// JetStream stores only one of their jobs.
 func (j *publishOp) resolveDuplicate(m *nats.Msg, ack wire.PubAck) (Receipt, error) {
 	s, err := j.awaitIDStatus(m, ack.Sequence)
 	if err != nil {
@@ -57,8 +57,9 @@ func (j *publishOp) resolveDuplicate(m *nats.Msg, ack wire.PubAck) (Receipt, err
 	return j.complete(again, j.write(again))
 }
 
-// awaitIDStatus asks the leader whether the message with the sequence holder still holds the id of m. While a delayed
-// job with that id is being published, it asks again, for up to [ids.ExpectedFor].
+// awaitIDStatus asks the queue's leader whether an earlier message, given by its sequence, still blocks the id of the
+// job being published. While another publish of a delayed job with that id is in progress, awaitIDStatus repeats the
+// question, for up to [ids.ExpectedFor].
 func (j *publishOp) awaitIDStatus(m *nats.Msg, holder uint64) (queue.Standing, error) {
 	for end := time.Now().Add(ids.ExpectedFor); ; time.Sleep(expectedPollInterval) {
 		s, err := j.publisher.idStatuses.ask(queue.Holder{Seq: holder, ID: j.qualifiedID()})

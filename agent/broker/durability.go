@@ -8,9 +8,9 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// Storage describes how durably a queue's stream stores its messages. It lacks the server's sync_interval, which NATS
-// shows only to the system account and on its monitoring port. The zero value means that the agent has no permission to
-// inspect the stream.
+// Storage describes how durably a queue's stream stores its messages. The zero value means that the agent has no
+// permission to inspect the stream. Storage does not include the server's sync_interval, because NATS shows that
+// setting only to the system account and on its monitoring port.
 type Storage struct {
 	Replicas int
 	Lacking  int // how many of the replicas are down or behind

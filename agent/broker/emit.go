@@ -20,9 +20,9 @@ import (
 // id, because no encoded tenant key starts with it.
 const eventIDPrefix = "=event:"
 
-// Emit stores an event with the topic p.Kind, and blocks until JetStream has confirmed it. subscribers lists the known
-// queues that will get a copy. It returns the same errors as [Client.Publish], except that it never returns a
-// [wire.FullError].
+// Emit publishes an event, and blocks until JetStream has confirmed that it is stored. The event's topic is p.Kind. The
+// subscribers are the queues that are known to get a copy of the event. Emit returns the same errors as
+// [Client.Publish], except that it never returns a [wire.FullError].
 func (c *Client) Emit(ctx context.Context, p Publication, subscribers []config.Queue) (Receipt, error) {
 	token, err := names.EncodeKey(p.Key)
 	if err != nil {

@@ -23,9 +23,9 @@ const (
 	holderReadConcurrency = 8
 )
 
-// Standings asks the leader of the named queue whether each of the messages in holders still holds its deduplication
-// id. It returns one id status (a standing) for each holder. An older leader gives no statuses, so they are zero, which
-// means that the ids are still held.
+// Standings asks the leader of the named queue whether each of the given messages still blocks other publishes with its
+// id. It returns one status for each message. An older leader cannot answer this question. All statuses are then zero,
+// which means that the ids are still blocked.
 func (c *Client) Standings(ctx context.Context, name string, holders []queue.Holder) ([]queue.Standing, error) {
 	answer, err := c.Lead(ctx, name, leader.Do{Standings: holders}.Optional())
 	if err != nil {
@@ -36,8 +36,9 @@ func (c *Client) Standings(ctx context.Context, name string, holders []queue.Hol
 	return statuses, nil
 }
 
-// idStatusBatcher combines the id status requests of concurrent duplicate publishes to one queue, so that a flood of
-// duplicates needs few requests to the leader.
+// idStatusBatcher batches the questions that concurrent publishes ask one queue's leader after JetStream has reported
+// them as duplicates. Each question is whether an earlier job still blocks an id. Thanks to the batching, a flood of
+// duplicates needs only a few requests to the leader.
 type idStatusBatcher struct {
 	c     *Client
 	queue string
@@ -54,8 +55,8 @@ type idStatusRequest struct {
 	answered chan struct{} // closed by askAll once the fields above are set
 }
 
-// ask returns whether the message holder still holds its id. It blocks until the batch with this request is answered.
-// Errors wrap [wire.ErrOutcomeUnknown].
+// ask finds out whether the given message still blocks other publishes with its id. It blocks until the leader has
+// answered the batch that contains this question. Errors wrap [wire.ErrOutcomeUnknown].
 func (s *idStatusBatcher) ask(holder queue.Holder) (queue.Standing, error) {
 	r := &idStatusRequest{holder: holder, answered: make(chan struct{})}
 	s.mu.Lock()
@@ -88,8 +89,8 @@ func (s *idStatusBatcher) askAll() {
 	}
 }
 
-// takeWaiting removes and returns the waiting requests. If there are none, it clears busy, so that the next request
-// starts a new askAll.
+// takeWaiting removes and returns the requests that wait to be sent to the leader. If there are none, it marks the
+// batcher as idle, so that the next request starts a new askAll goroutine.
 func (s *idStatusBatcher) takeWaiting() []*idStatusRequest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -118,9 +119,12 @@ func (s *idStatusBatcher) askBatch(list []*idStatusRequest) error {
 	return nil
 }
 
-// readUnseen completes the id statuses of the holders that the leader has not seen yet, by reading their messages from
-// the stream. A stand-in or an expired job does not hold its id, so it is marked as withdrawn in statuses. The result
-// has one error for each holder, which is nil on success.
+// readUnseen finds out whether messages still block their ids when the queue's leader could not tell, because it has
+// not seen those messages yet. It reads them from the stream, and updates their entries in statuses.
+//
+// Two kinds of message do not block their id, and are marked as withdrawn: an expired job, and the placeholder that a
+// delayed job stores in the queue's stream. The result has one error for each of the given messages, which is nil on
+// success.
 func (c *Client) readUnseen(name string, holders []queue.Holder, statuses []queue.Standing) []error {
 	failed := make([]error, len(holders))
 	var reads errgroup.Group

@@ -18,16 +18,16 @@ import (
 // reportTimeout is how long the agent waits for the leader to accept a report.
 const reportTimeout = time.Second
 
-// Tracking returns the function that starts a job tracker each time this agent becomes a queue's leader. The tracker
-// answers job lookups and writes the history. loop is the event loop of the queue's member, and parse converts stored
-// messages as the leader does.
+// Tracking returns a factory for job trackers, to be called each time this agent becomes a queue's leader. A tracker
+// answers job lookups and writes the queue's history. It runs on the given loop, which must be this agent's event loop
+// for the queue. The parse function must convert stored messages in the same way as the leader does.
 func (c *Client) Tracking(loop *loop.Loop, parse func(*wire.Stored) *queue.Message) func(leader.Term) leader.Tracker {
 	parts := tracker.Dependencies{Wire: c.wire, Names: c.names, Dead: c.Dead, Delays: c.Delays, Loop: loop, Life: c.life, Parse: parse, Warn: c.throttled.Warn}
 	return func(term leader.Term) leader.Tracker { return tracker.New(parts, term) }
 }
 
-// initJobs creates c.Jobs, and subscribes it to the leaders' notices about ended jobs. The subscription ends when the
-// connection is closed.
+// initJobs creates c.Jobs, which looks up jobs, and subscribes it to the messages in which queue leaders announce that
+// a job has ended. The subscription ends when the connection is closed.
 func (c *Client) initJobs() error {
 	lead := func(ctx context.Context, queue string, d leader.Do) (*leader.Answer, error) {
 		return c.Lead(ctx, queue, d)
@@ -54,7 +54,8 @@ func (c *Client) LastSeq(ctx context.Context, queue string) (uint64, error) {
 	return info.State.LastSeq, nil
 }
 
-// report sends q to the tracker at the queue's leader, and ignores the result. It blocks for at most reportTimeout.
+// report sends a one-way notification to the job tracker that runs on the queue's leader. It waits for at most
+// reportTimeout for the leader's answer, and ignores the answer's content.
 func (c *Client) report(queue string, q tracker.Query) error {
 	if c.Lead == nil {
 		return nil
@@ -65,9 +66,9 @@ func (c *Client) report(queue string, q tracker.Query) error {
 	return err
 }
 
-// requestFreeSpace asks a queue's leader to shrink the history and release its reserved space, after JetStream has
-// refused a job because the store is full. It does not block, and sends at most one request per reportTimeout for each
-// queue.
+// requestFreeSpace asks a queue's leader to free space in JetStream's store, after JetStream has refused a job because
+// the store is full. The leader then shrinks the queue's history and releases the space that it has reserved.
+// requestFreeSpace does not block, and sends at most one request per reportTimeout for each queue.
 func (c *Client) requestFreeSpace(queue string) {
 	if _, busy := c.freeingSpace.LoadOrStore(queue, true); busy {
 		return

@@ -32,8 +32,9 @@ type lockPermit struct {
 	inFlight  chan struct{} // closed when the request in flight ends; nil if there is none
 }
 
-// isValid reports whether a job with a lock may be published without asking the leader first. It starts a renewal in
-// the background if the permit is past half of its TTL. It does not block.
+// isValid reports whether the cached permit still allows publishing a job with a lock, so that the leader need not be
+// asked first. If more than half of the permit's lifetime has passed, isValid starts a renewal in the background. It
+// does not block.
 func (p *lockPermit) isValid() bool {
 	if p.c.Lead == nil { // the client is used without an agent, so there is no leader
 		return true
@@ -47,8 +48,8 @@ func (p *lockPermit) isValid() bool {
 	return p.granted && age < permitTTL
 }
 
-// await returns nil if a job with a lock may be published, and otherwise an error for the publisher. Unless a valid
-// permit is cached, it blocks while it asks the leader.
+// await checks that the queue accepts jobs with locks. It returns nil if the queue does, and otherwise an error to show
+// to the publisher. Unless a valid permit is cached, await blocks while it asks the leader.
 func (p *lockPermit) await() error {
 	if p.isValid() {
 		return nil
@@ -72,8 +73,8 @@ func (p *lockPermit) refreshLocked() <-chan struct{} {
 	return p.inFlight
 }
 
-// refresh asks the leader whether locks are allowed, and caches the response. granted is the previous result, which
-// stays in force if no leader responds.
+// refresh asks the leader whether jobs with locks are allowed, and caches the response. The argument is the previous
+// response, which stays in force if no leader responds.
 func (p *lockPermit) refresh(granted bool) {
 	timeout := leaderTimeout
 	if granted {

@@ -49,8 +49,9 @@ func NewMessage(name string, t *queue.Taken) *Message {
 	}
 }
 
-// Taken converts a job that the leader has assigned to this agent into a Message, like [NewMessage], and sets its Boot,
-// Take, Asked and Tenure. It also counts an invalid weight header in the metrics.
+// Taken converts a job that the leader has assigned to this agent into a Message, like [NewMessage]. It also fills in
+// the fields that identify the delivery: Boot, Take (the number of the agent's request for jobs), Asked and Tenure. If
+// the job has an invalid weight header, Taken counts that in the metrics.
 func (c *Client) Taken(name string, t *queue.Taken, take uint64, asked time.Time, tenure *Tenure) *Message {
 	m := NewMessage(name, t)
 	m.Boot, m.Take, m.Asked, m.Tenure = c.boot, take, asked, tenure
@@ -77,8 +78,9 @@ func (m *Message) Peeked(limit int64) api.Peeked {
 // Expired reports whether the job's TTL has ended at the time now, so that it must not be delivered.
 func (m *Message) Expired(now time.Time) bool { return !m.Expires.IsZero() && !now.Before(m.Expires) }
 
-// AppendReference appends the second part of the job's delivery token to b, in the form ".take.seq.queue". This part
-// lets any agent of the queue settle the job. It appends nothing if Boot is empty.
+// AppendReference appends the second part of the job's delivery token to b. That part lets any agent of the queue
+// accept an ack, nack, reject or snooze for the job. It has the form ".take.seq.queue", made from the fields Take, Seq
+// and Queue. AppendReference appends nothing if the Boot field is empty.
 func (m *Message) AppendReference(b []byte) []byte {
 	if m.Boot == "" {
 		return b
@@ -88,9 +90,11 @@ func (m *Message) AppendReference(b []byte) []byte {
 	return append(append(b, '.'), m.Queue...)
 }
 
-// Referred parses the reference in a delivery token that another agent, or an earlier run of this agent, has issued.
-// boot is the issuer's incarnation id, and reference is the output of [Message.AppendReference]. The result identifies
-// only the job and its delivery. It returns false if reference is malformed.
+// Referred rebuilds a Message from a delivery token that was issued by another agent, or by an earlier run of this
+// agent. The Message identifies only the job and its delivery.
+//
+// The boot argument is the id of the agent run that issued the token. The reference is the part of the token that
+// [Message.AppendReference] wrote. Referred returns false if the reference is malformed.
 func Referred(boot, reference string) (*Message, bool) {
 	parts := strings.SplitN(reference, ".", 4)
 	if len(parts) != 4 || parts[3] == "" {

@@ -61,14 +61,16 @@ type Publication struct {
 	single bool
 }
 
-// dedupsAcrossDelay reports whether a delayed job and an undelayed job with the publication's id count as duplicates.
-// They do only if the publisher has set Dedup or Replace, because a delayed reminder often has the same id as the job
-// that it refers to.
+// dedupsAcrossDelay reports whether a delayed job and an undelayed job count as duplicates of each other if both have
+// this publication's id. By default they do not, because a delayed reminder often has the same id as the job that it
+// refers to. The publisher opts in by setting Dedup or Replace.
 func (p *Publication) dedupsAcrossDelay() bool { return p.Dedup != "" || p.Replace }
 
-// NeedsOneWrite reports whether the publication normally needs only one write to the queue's stream. Only such
-// publications can share disk syncs at full speed. A delayed job goes to another stream, and a job with Replace or
-// [api.DedupUnfinished] asks the leader first.
+// NeedsOneWrite reports whether the publication normally needs nothing but one write to the queue's stream. Only such
+// publications can be batched at full speed to share disk syncs.
+//
+// The result is false for a delayed job, which goes to another stream. It is also false for a job with Replace or
+// [api.DedupUnfinished], because its publish must ask the leader first.
 func (p *Publication) NeedsOneWrite() bool {
 	return p.At.IsZero() && !p.Replace && !p.dedupsUnfinished()
 }
@@ -116,14 +118,15 @@ func (c *Client) PublishAsync(q config.Queue, p Publication, done func(Receipt, 
 	c.PublishUnder(&q, p, done)
 }
 
-// PublishUnder is like [Client.PublishAsync], but does not copy the queue's definition. All publishes in flight share
-// q, so the caller must never modify it.
+// PublishUnder is like [Client.PublishAsync], but takes the queue's definition by pointer to avoid a copy. All
+// publishes in flight read that definition, so the caller must never modify it.
 func (c *Client) PublishUnder(q *config.Queue, p Publication, done func(Receipt, error)) {
 	c.publishAt(time.Now(), q, p, done)
 }
 
-// SharesSyncs reports whether publishes to the queue are being grouped, because the server syncs its disk after each
-// write. If so, a caller gets the best throughput with many publishes in flight. SharesSyncs does not block.
+// SharesSyncs reports whether publishes to the queue are being sent in batches that share one disk sync. The agent does
+// that when the server syncs its disk after each write. A caller then gets the best throughput by keeping many
+// publishes in flight. SharesSyncs does not block.
 func (c *Client) SharesSyncs(queue string) bool { return c.publisherOf(queue).writer.Grouping() }
 
 // levelOf returns the priority level of a message with the given full subject in the queue q.
@@ -131,8 +134,9 @@ func (c *Client) levelOf(q *config.Queue, subject string) int {
 	return queue.AddressOf(q, strings.TrimPrefix(subject, c.names.SubjectPrefix(q.Name))).Level
 }
 
-// recordRefusal counts a publish in the metrics if err says that the queue or the store is full. A full store affects
-// all queues, so it also logs a warning, and asks the leader to free space.
+// recordRefusal counts a refused publish in the metrics if the error says that the queue or JetStream's store is full.
+// A full store affects all queues, so in that case recordRefusal also logs a warning, and asks the leader to free
+// space.
 func (c *Client) recordRefusal(queue string, err error) {
 	if full := new(wire.FullError); errors.As(err, &full) {
 		c.counters.Refused.Add(queue, full.Reason)
@@ -143,16 +147,18 @@ func (c *Client) recordRefusal(queue string, err error) {
 	}
 }
 
-// generateID returns a unique JetStream message id, as a header value. It cannot collide with a publisher's id, because
-// no encoded tenant key starts with "~".
+// generateID returns a unique JetStream message id, as a header value. The id starts with "~". It cannot collide with
+// an id from a publisher, because those start with an encoded tenant key, and no encoded key starts with "~".
 func (c *Client) generateID() []string {
 	var digits [13]byte // fits any serial number, and stays on the stack
 	return []string{generatedIDPrefix + c.boot + string(strconv.AppendUint(digits[:0], c.serial.Add(1), 36))}
 }
 
-// setIDHeaders writes the job's id into h, and the message id by which JetStream detects duplicates. keyToken is the
-// encoded tenant key. A job that must not be deduplicated gets a generated message id, so that it is still stored only
-// once if its write times out and is retried.
+// setIDHeaders writes two headers into h: the id that the publisher gave the job, and the message id by which JetStream
+// detects duplicates. keyToken is the tenant's encoded key.
+//
+// A job that must not be deduplicated against other jobs still gets a message id, which is generated. That id keeps the
+// job from being stored twice if its write times out and is retried.
 func (c *Client) setIDHeaders(h nats.Header, p *Publication, keyToken string) {
 	if p.ID == "" {
 		h[headers.MsgID] = c.generateID()

@@ -51,11 +51,12 @@ func rulesOf(q *config.Queue) lanes.Rules {
 	return lanes.Rules{Terms: terms, MaxBytes: q.Limits.MaxBytes, Evict: q.Limits.Overflow == config.OverflowRing}
 }
 
-// laneOf returns the name of the lane that orders the publishes of a tenant. token is the tenant's encoded key.
+// laneOf returns the name of the lane for a tenant's publishes. A lane is a sequence of publishes that are sent in
+// order. The token is the tenant's encoded key.
 //
-// Normally each tenant has its own lane. A queue with a single active consumer and without fair shares keeps the order
-// across tenants, so they all share one lane. They do not if there is a per-tenant limit, because a tenant at its limit
-// would then block the others.
+// Normally each tenant has its own lane. All tenants share one lane if the queue has a single active consumer and no
+// fair sharing, because such a queue keeps the order across tenants. The exception is a queue with a per-tenant limit.
+// There each tenant keeps its own lane, because in a shared lane a tenant at its limit would block the others.
 func laneOf(q *config.Queue, token string) string {
 	if q.SingleActiveConsumer && !q.FairShare.Enabled && q.Limits.MaxMessagesPerKey == 0 {
 		return ""
@@ -81,14 +82,14 @@ func (c *Client) enterAndWait(ctx context.Context, q config.Queue, m *nats.Msg) 
 // tokenOf returns the encoded tenant key of m, which is the last token of its subject.
 func tokenOf(m *nats.Msg) string { return m.Subject[strings.LastIndexByte(m.Subject, '.')+1:] }
 
-// leaderAdapter implements [lanes.Leader] by sending requests to one queue's leader.
+// leaderAdapter lets the publish path ask one queue's leader to free capacity when the queue is full. It implements
+// [lanes.Leader].
 type leaderAdapter struct {
 	c     *Client
 	queue string
 }
 
-// MakeRoom asks the leader to free capacity in the queue for the shortage s, and calls done with the outcome. It does
-// not block.
+// MakeRoom asks the queue's leader to free the requested capacity, and calls done with the outcome. It does not block.
 func (r leaderAdapter) MakeRoom(s lanes.CapacityRequest, done func(lanes.CapacityResult)) {
 	if r.c.Room == nil {
 		done(lanes.Full)

@@ -17,9 +17,11 @@ import (
 // publishOp holds the state of one publish in flight, to a queue or to its delay stream.
 //
 // Every publish takes the same steps: it asks the leader if necessary, writes the message, and turns JetStream's ack
-// into a receipt. Its ticket, which is its place in the tenant's lane, determines when each step may run. An ordinary
-// publish that need not wait takes a fast path: it is sent at once, and gets a goroutine only if the response needs
-// more work.
+// into a receipt. The publish holds a ticket, which is its place in the order of the tenant's publishes. The ticket
+// determines when each step can run.
+//
+// An ordinary publish that need not wait takes a fast path. It is sent at once, and gets a goroutine only if the
+// response needs more work.
 type publishOp struct {
 	Publication
 	c         *Client
@@ -63,8 +65,8 @@ func (c *Client) publishAt(now time.Time, q *config.Queue, p Publication, done f
 // qualifiedID returns the job's id in the form that the leader uses: the encoded tenant key, a colon and the id.
 func (j *publishOp) qualifiedID() string { return j.token + ":" + j.ID }
 
-// level returns the job's effective priority level. That is the queue's default if the publisher gave none, and never
-// beyond the queue's lowest level.
+// level returns the job's effective priority level. If the publisher gave no level, the result is the queue's default.
+// A level that the queue does not have is clamped to the queue's lowest priority.
 func (j *publishOp) level() int {
 	if j.Level < 0 {
 		return j.queue.DefaultPriority
@@ -95,8 +97,8 @@ func (j *publishOp) runSlowPath() (Receipt, error) {
 	return j.storeNew()
 }
 
-// finish releases the publish's ticket, so that later publishes can proceed, and counts a refusal in the metrics. It
-// returns r and err unchanged.
+// finish ends the publish. It gives up the publish's place in the tenant's order, so that later publishes can proceed,
+// and counts a refusal in the metrics. It returns its arguments unchanged.
 func (j *publishOp) finish(r Receipt, err error) (Receipt, error) {
 	j.ticket.End()
 	if err != nil {
@@ -106,7 +108,7 @@ func (j *publishOp) finish(r Receipt, err error) (Receipt, error) {
 }
 
 // sendFastPath sends an ordinary publish that need not wait for others, and calls done once with the result. It does
-// not block. If handling the response may block, it does that on a new goroutine.
+// not block. A response whose handling might block is handled on a new goroutine.
 func (j *publishOp) sendFastPath(done func(Receipt, error)) {
 	m, err := j.newMessage()
 	if err != nil {
@@ -138,8 +140,9 @@ func (j *publishOp) storeNew() (Receipt, error) {
 	return j.retryIfNoStream(j.store(m))
 }
 
-// newMessage builds the publication's NATS message. For a single undelayed job with a generated id, it also caches the
-// payload, so that a leader in this agent need not read it back.
+// newMessage builds the publication's NATS message. It also caches the payload, so that this agent need not read it
+// back from the stream if it leads the queue. The payload is cached only if the job is not delayed, is not part of a
+// batch, and has a generated message id.
 func (j *publishOp) newMessage() (*nats.Msg, error) {
 	m, err := j.c.buildMessage(j.queue, &j.Publication, j.token, j.now)
 	if err != nil {
@@ -151,9 +154,11 @@ func (j *publishOp) newMessage() (*nats.Msg, error) {
 	return m, nil
 }
 
-// retryIfNoStream returns r and err unchanged, unless err says that the stream did not respond. The stream may still be
-// being created, or its servers may be electing a leader. So it stores the job again after a pause, until the stream
-// has been absent for leaderTimeout. Retrying is safe, because that error means that nothing was stored.
+// retryIfNoStream stores the job again, after a pause, if the given error says that no stream responded to the write.
+// For any other outcome it returns its arguments unchanged.
+//
+// A stream can fail to respond while it is being created, or while its servers elect a leader. The retries end once the
+// stream has been absent for leaderTimeout. Retrying is safe, because this error means that nothing was stored.
 func (j *publishOp) retryIfNoStream(r Receipt, err error) (Receipt, error) {
 	if !errors.Is(err, wire.ErrNobody) {
 		j.c.streamAbsentSince.Delete(j.queue.Name)
@@ -166,8 +171,9 @@ func (j *publishOp) retryIfNoStream(r Receipt, err error) (Receipt, error) {
 	return j.storeNew()
 }
 
-// store writes m to the queue's stream, or to the delay stream if the job is not due yet, and returns the receipt. For
-// a delayed job it first stores a stand-in, which claims the job's id in the queue's stream. It blocks.
+// store writes the message to the queue's stream, or to the delay stream if the job is not due yet. It blocks, and
+// returns the receipt. For a delayed job it first stores a placeholder in the queue's stream, to claim the job's id
+// there too.
 func (j *publishOp) store(m *nats.Msg) (Receipt, error) {
 	if j.isDelayed() {
 		if r, err := j.storeStandIn(m); r.Duplicate || err != nil {
@@ -177,8 +183,9 @@ func (j *publishOp) store(m *nats.Msg) (Receipt, error) {
 	return j.complete(m, j.write(m))
 }
 
-// write waits until the earlier publishes of the lane have been sent, sends m, and blocks for the response. The next
-// publish may proceed as soon as m is sent, so writes are pipelined but stay in order.
+// write sends the message in its turn, and blocks until JetStream responds. Its turn comes when the tenant's earlier
+// publishes have been sent. The next publish can proceed as soon as this message is sent, so writes are pipelined but
+// stay in order.
 func (j *publishOp) write(m *nats.Msg) writeResult {
 	answer := make(chan writeResult, 1)
 	// A stand-in is not worth freeing capacity for, and its order does not matter.
@@ -192,10 +199,11 @@ func (j *publishOp) write(m *nats.Msg) writeResult {
 	return <-answer
 }
 
-// send sends m without blocking, and calls then with the result.
+// send sends the message without blocking, and passes the result to the callback.
 //
-// If the result means that the message may be sent again, send holds back the lane's later publishes before it calls
-// then. Responses arrive in the order of the writes, so the publishes that are sent again keep their order too.
+// Some results mean that the message might have to be sent again. In that case send holds back the tenant's later
+// publishes before it calls the callback. Responses arrive in the order of the writes, so the publishes that are sent
+// again keep their order too.
 func (j *publishOp) send(m *nats.Msg, then func(writeResult)) {
 	switch {
 	case j.isDelayed():

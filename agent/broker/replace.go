@@ -16,12 +16,13 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// replace publishes a job that replaces the waiting jobs with the same id. Such a job is called a version of the id. It
-// blocks until the leader has removed the older jobs.
+// replace publishes a job that replaces the waiting jobs with the same id. It blocks until the queue's leader has
+// removed the older jobs. Other comments call each such job a version of the id.
 //
 // The request to replace is stored in a header of the message, so the leader carries it out even if this agent dies. If
-// no leader responds, the next leader does so before it delivers any job. That leader does not search the delay stream,
-// however, so the outcome for a delayed version is then reported as unknown.
+// no leader responds, the next leader carries out the request before it delivers any job. However, a new leader does
+// not search the delay stream for such requests. So if no leader responds and the new job is delayed, replace reports
+// the outcome as unknown.
 func (j *publishOp) replace() (Receipt, error) {
 	r := &queue.Replacement{ID: j.qualifiedID(), Within: j.Within}
 	r.Kind = j.Kind
@@ -46,8 +47,9 @@ func (j *publishOp) replace() (Receipt, error) {
 	return receipt, err
 }
 
-// replacesDelayed reports whether a delayed job has the publication's id. After the dedup window only the leader's
-// index knows that, so it falls back to a job lookup.
+// replacesDelayed reports whether a delayed job has the publication's id. It first asks the leader for the status of
+// the id. That status covers only the dedup window, so replacesDelayed falls back to a job lookup, which uses the
+// leader's index.
 func (j *publishOp) replacesDelayed() bool {
 	if j.isHeldByDelayed() {
 		return true
@@ -58,8 +60,11 @@ func (j *publishOp) replacesDelayed() bool {
 	return job != nil && job.Seq == 0
 }
 
-// replaceWith stores the new version r of a job id, and asks the leader to remove the older jobs with that id. since is
-// the publish time of the first job in the chain that r replaces, or zero if r is the first.
+// replaceWith stores a job that replaces older jobs with the same id, and then asks the leader to remove those older
+// jobs.
+//
+// The same id can be replaced many times in a row. The since argument is the publish time of the first job in that
+// chain, or zero if the new job is the first.
 func (j *publishOp) replaceWith(r *queue.Replacement, since time.Time) (Receipt, error) {
 	receipt, err := j.storeVersion(r, since)
 	if err != nil {
@@ -77,8 +82,9 @@ func (j *publishOp) replaceWith(r *queue.Replacement, since time.Time) (Receipt,
 	return receipt, nil
 }
 
-// storeVersion stores the replacing job r under its id. If JetStream reports that an earlier job has that id, it stores
-// the job again under a generated message id, and names the earlier job in r.First. since is as in replaceWith.
+// storeVersion stores a job that replaces older jobs with the same id. It first uses the job's id as the message id. If
+// JetStream reports that an earlier job has that id, storeVersion records the earlier job in r.First, and stores the
+// new job under a generated message id. See replaceWith for the since argument.
 func (j *publishOp) storeVersion(r *queue.Replacement, since time.Time) (Receipt, error) {
 	if j.queue.OrderedKeys || j.queue.SingleActiveConsumer {
 		// A second write is likely, and in an ordered queue the batch's next job must not overtake it.
@@ -103,9 +109,12 @@ func (j *publishOp) storeVersion(r *queue.Replacement, since time.Time) (Receipt
 	return j.writeVersion(r, first.Since, true)
 }
 
-// writeVersion stores the job with the replacement r in a header. If j.Within is set, it shortens the job's delay so
-// that the job is due at most that long after since. If that time has already passed, the limit counts from r.Since
-// instead. If idTaken is true, another message has the job's id, so the job gets a generated message id.
+// writeVersion makes one attempt to store a job that replaces older jobs, with the request to replace them in a header.
+// If idTaken is true, another message already has the job's id, so the job gets a generated message id.
+//
+// j.Within limits how long repeated replacing can postpone a job. If it is set, writeVersion shortens the delay so that
+// the job is due at most j.Within after the given time, at which the first of the replaced jobs was published. If that
+// deadline has already passed, the limit counts from the new job's publish time, r.Since.
 func (j *publishOp) writeVersion(r *queue.Replacement, since time.Time, idTaken bool) (Receipt, error) {
 	latest := since.Add(j.Within)
 	if !latest.After(r.Since) { // the first version's wait is over, or this is the first
@@ -129,8 +138,8 @@ func (j *publishOp) writeVersion(r *queue.Replacement, since time.Time, idTaken 
 	return version.store(m)
 }
 
-// holderOf describes the earlier job that the duplicate receipt r refers to. It returns the zero value if that job is
-// no longer stored, or cannot be looked up.
+// holderOf looks up the earlier job that made a publish a duplicate, given the receipt of that publish. It returns the
+// zero value if the earlier job is no longer stored, or cannot be looked up.
 func (j *publishOp) holderOf(r Receipt) (n journal.Newest) {
 	switch ctx := context.Background(); {
 	case r.Seq > 0:

@@ -19,8 +19,8 @@ func (c *Client) OldServer() string {
 	return fmt.Sprintf("the NATS server has version %s, but Fairlead needs %s or later. Queues may not work until you upgrade the server", version, OldestServer)
 }
 
-// isOlderVersion reports whether version is lower than the version than. It compares the three numbers of a version
-// such as 2.14.10, and ignores any suffix. It returns false if version does not have that form.
+// isOlderVersion reports whether the first version is older than the second. It compares the three numbers of a version
+// such as 2.14.10, and ignores any suffix. It returns false if the first version does not have that form.
 func isOlderVersion(version, than string) bool {
 	var a, b [3]int
 	_, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d.%d", &a[0], &a[1], &a[2])

@@ -28,9 +28,11 @@ import (
 
 func isStandIn(h nats.Header) bool { return len(h[headers.StandIn]) > 0 }
 
-// storeStandIn claims the id of the delayed job m in the queue's stream, by storing an expired placeholder there. It
-// returns a duplicate receipt or an error if the job must not be stored. If no placeholder can be stored, for example
-// in a full queue, the publish goes on, and its id is compared only with other delayed jobs.
+// storeStandIn claims a delayed job's id in the queue's stream, by storing an already expired placeholder with that id
+// there. If the job must not be stored, the result is an error or a receipt that reports a duplicate.
+//
+// The publish continues even if the placeholder cannot be stored, for example because the queue is full. The job's id
+// is then compared only with the ids of other delayed jobs.
 func (j *publishOp) storeStandIn(m *nats.Msg) (Receipt, error) {
 	if !headers.HasWindow(m.Header) || strings.HasPrefix(m.Header.Get(headers.MsgID), generatedIDPrefix) || !j.c.leaderDecidesDelays(j.queue.Name) || j.willBeRefused() {
 		return Receipt{}, nil
@@ -46,8 +48,9 @@ func (j *publishOp) storeStandIn(m *nats.Msg) (Receipt, error) {
 	return Receipt{}, nil
 }
 
-// willBeRefused reports whether the tenant has reached its limit of delayed jobs, and no delayed job holds this job's
-// id. Such a publish skips the stand-in, because every refused try would leave one behind.
+// willBeRefused predicts whether this delayed publish will be refused. That happens if the tenant has reached its limit
+// of delayed jobs, and none of those jobs has the same id. The caller then does not store the placeholder that claims
+// the id in the queue's stream, because every refused attempt would leave a placeholder behind.
 func (j *publishOp) willBeRefused() bool {
 	limit := j.queue.Limits.MaxDelayedPerKey
 	if limit == 0 {
@@ -57,16 +60,16 @@ func (j *publishOp) willBeRefused() bool {
 	return err == nil && n >= uint64(limit) && !j.isHeldByDelayed()
 }
 
-// isHeldByDelayed asks the leader whether a job that is still delayed holds the publication's id. The leader knows that
-// only within the dedup window. It returns false after an error.
+// isHeldByDelayed asks the leader whether a job that is still delayed has the publication's id. The leader can tell
+// only within the dedup window. isHeldByDelayed returns false after an error.
 func (j *publishOp) isHeldByDelayed() bool {
 	statuses, err := j.c.Standings(context.Background(), j.queue.Name, []queue.Holder{{ID: j.qualifiedID()}})
 	return err == nil && statuses[0].Delayed.Taken && !statuses[0].Delayed.Entered
 }
 
-// leaderDecidesDelays reports whether the named queue has a leader that is new enough to track delayed jobs. An older
-// leader could mistake a stand-in for a waiting job. It may block while it asks the leader, and caches a positive
-// result.
+// leaderDecidesDelays reports whether the named queue's leader is new enough to track delayed jobs. This matters
+// because a delayed publish stores a placeholder in the queue's stream, which an older leader could mistake for a
+// waiting job. The call can block while it asks the leader. A positive result is cached.
 func (c *Client) leaderDecidesDelays(name string) bool {
 	if _, known := c.leaderDecides.Load(name); known {
 		return true

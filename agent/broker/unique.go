@@ -66,11 +66,11 @@ func (c *Client) RetryDead(ctx context.Context, q *config.Queue, d *deadletters.
 // waits for this one.
 const reservedTurnTimeout = 2 * time.Second
 
-// storeUnlessHeld calls store unless an unfinished job has the publication's id. In that case it returns a duplicate
-// receipt for that job.
+// storeUnlessHeld enforces that only one unfinished job has a given id. If an unfinished job already has the
+// publication's id, it returns a receipt that reports a duplicate of that job. Otherwise it calls the store callback.
 //
-// Only the queue's leader knows which jobs are unfinished. It reserves the id for one publish at a time, so two
-// publishers cannot both find the id free and both store a job.
+// Only the queue's leader knows which jobs are unfinished, so storeUnlessHeld asks the leader to reserve the id. The
+// leader reserves an id for one publish at a time, so two publishers cannot both find the id free and both store a job.
 func (j *publishOp) storeUnlessHeld(store func() (Receipt, error)) (Receipt, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), ids.ReservedFor+leaderTimeout)
 	defer cancel()

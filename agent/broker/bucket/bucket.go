@@ -127,8 +127,8 @@ func (b *Bucket) listLocked(prefix string) (list []Entry) {
 	return list
 }
 
-// Read bypasses the cache and reads a record from the leader of the bucket's stream. If the record does not exist, the
-// entry has Deleted set, and its Revision is that of the delete marker, or 0 without a marker.
+// Read reads a record from the NATS server that leads the bucket's stream, bypassing the cache. If the record does not
+// exist, the entry has Deleted set. Its Revision is then the revision of the delete marker, or 0 if there is no marker.
 func (b *Bucket) Read(ctx context.Context, key string) (Entry, error) {
 	m, err := b.w.Read(ctx, "KV_"+b.name, wire.Look{Last: "$KV." + b.name + "." + key})
 	if m == nil || err != nil {
@@ -151,9 +151,10 @@ func (b *Bucket) Start() {
 	}
 }
 
-// Connection must be called when the NATS connection goes up or down. After a reconnect it reopens the watch, because
-// the watch's consumer was in the server's memory and may be gone. The watch would take seconds to notice that by
-// itself.
+// Connection tells the bucket that the NATS connection has gone up or down, and must be called on every such change.
+//
+// After a reconnect it reopens the watch that updates the cache. The watch's consumer lived in the server's memory and
+// might be gone, and the watch would take seconds to notice that by itself.
 func (b *Bucket) Connection(up bool) {
 	b.mu.Lock()
 	started := b.started
@@ -261,8 +262,11 @@ func (b *Bucket) watch() error {
 	}
 }
 
-// apply stores a record from the watch in the cache, and notifies the subscribers if it has changed. It also wakes the
-// writers that wait for its revision, unless watched, the scope of that watch, is outdated.
+// apply stores a record from the watch in the cache, and notifies the subscribers if the record has changed. It also
+// wakes the writers that are waiting for the record's revision to reach the cache.
+//
+// The scope argument says which keys the delivering watch covers. If the bucket has since switched to another scope,
+// apply wakes no writers.
 func (b *Bucket) apply(e Entry, watched scope) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -292,8 +296,9 @@ func (b *Bucket) notifyLocked(e Entry) {
 	}
 }
 
-// dropMissing removes the cached records in the watched scope that the snapshot does not contain, and notifies the
-// subscribers. Those records were deleted while no watch was open, or the whole bucket was recreated.
+// dropMissing removes from the cache the records that a new watch should have delivered in its initial snapshot, but
+// did not. It notifies the subscribers of each removal. Such records were deleted while no watch was open, or were lost
+// when the whole bucket was recreated.
 func (b *Bucket) dropMissing(snapshot map[string]bool, watched scope) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -328,8 +333,8 @@ func (b *Bucket) evictMarker(e Entry) {
 }
 
 // Put writes a record and returns its revision. After a successful Put, the cache contains this record and all earlier
-// writes, and the subscribers have been notified. Put can return [wire.ErrOutcomeUnknown] although the record was
-// written. The same holds for the other write methods.
+// writes, and the subscribers have been notified. If the error is [wire.ErrOutcomeUnknown], the record might have been
+// written anyway. The bucket's other write methods behave in the same way.
 func (b *Bucket) Put(ctx context.Context, key string, value []byte) (revision uint64, err error) {
 	return b.write(ctx, key, value, nil)
 }
@@ -416,9 +421,9 @@ func (b *Bucket) waitForRevision(ctx context.Context, revision uint64) error {
 	}
 }
 
-// abandonWatchIfSilent reports whether the caller should reopen the watch because it has been silent for too long. A
-// new watch reloads the whole bucket, so only one of several waiting writers gets true. Each further watch gets twice
-// as much time, because a server can need seconds to start a watch on many records.
+// abandonWatchIfSilent reports whether the watch has been silent for so long that the caller should reopen it. If
+// several writers are waiting, only one of them gets true, because each new watch reloads the whole bucket. The allowed
+// silence doubles with each abandoned watch, because a server can need seconds to start a watch on many records.
 func (b *Bucket) abandonWatchIfSilent() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

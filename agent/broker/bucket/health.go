@@ -12,10 +12,13 @@ import (
 // loaded. A cluster takes about 6 s to elect the meta leader, which creates consumers.
 const watchFailureGrace = 15 * time.Second
 
-// Blind returns an error if the cache cannot follow the bucket, so that the agent may be missing other agents' writes.
-// It returns [ErrLoading] until the first watch has caught up or failed. Once the cache has loaded, it reports a
-// failing watch only after 15 seconds, unless the cause is a consumer limit. It returns nil if the bucket does not
-// exist, because there are then no writes to miss.
+// Blind returns an error if the cache is not receiving the bucket's updates, so that the agent might be missing other
+// agents' writes. These cases are special:
+//
+//   - Until the first watch has caught up or failed, the error is [ErrLoading].
+//   - Once the cache has loaded, a failing watch is reported only after 15 seconds, unless the cause is a consumer
+//     limit.
+//   - If the bucket does not exist, the result is nil, because there are no writes to miss.
 func (b *Bucket) Blind() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -33,8 +36,8 @@ func (b *Bucket) Blind() error {
 // ErrLoading reports that the first watch has neither caught up nor failed yet.
 var ErrLoading = errors.New("the coordination bucket has not been read yet")
 
-// recordFailure stores the error that ended a watch, and tracks since when the watch has been failing. Time without a
-// connection does not count.
+// recordFailure stores the error that ended a watch, and tracks how long the watch has been failing. That duration
+// restarts while the agent is disconnected from NATS.
 func (b *Bucket) recordFailure(err error) {
 	connected := b.w.Connected()
 	b.mu.Lock()

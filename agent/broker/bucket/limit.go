@@ -16,8 +16,8 @@ func atConsumerLimit(err error) bool {
 	return ok && refused.ErrorCode == codeMaxConsumers
 }
 
-// explainLimit wraps the error of a watch that hit a consumer limit with advice on which limit to raise. NATS gives the
-// same error for the limits of the stream, the account and the server.
+// explainLimit adds advice on which limit to raise to the error of a watch that hit a consumer limit. The advice is
+// needed because NATS gives the same error for the limits of the stream, the account and the server.
 func (b *Bucket) explainLimit(ctx context.Context, refusal error) error {
 	name := "KV_" + b.name
 	stream, err := b.w.Stream(ctx, name)

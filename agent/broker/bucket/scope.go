@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// scope describes which keys of the bucket are watched. It covers every key except the two-token keys of one skipped
-// family. A key's family is its first token.
+// scope describes which keys of the bucket are watched. A key consists of dot-separated tokens, and its first token is
+// called its family. A scope covers every key, except that it can skip the keys of one family that have exactly two
+// tokens, such as all keys that match "a.*".
 type scope struct {
 	skipped    string // the skipped family; "" if there is none
 	except     string // a key of that family that is watched anyway
@@ -19,8 +20,8 @@ func (s scope) covers(key string) bool {
 	return !two || family != s.skipped || key == s.except || strings.Contains(rest, ".")
 }
 
-// filters returns non-overlapping key patterns that cover the scope. A pattern cannot exclude keys, so the result lists
-// each of the given families except the skipped one.
+// filters returns non-overlapping key patterns with which to watch the scope. A pattern cannot exclude keys. So to skip
+// one family (the keys with one first token), the result has a pattern for each of the other given families.
 func (s scope) filters(families map[string]bool) []string {
 	if s.skipped == "" {
 		return []string{">"}
@@ -37,12 +38,15 @@ func (s scope) filters(families map[string]bool) []string {
 	return list
 }
 
-// SkipSiblings stops watching the keys that differ from the two-token key only in their second token. For "a.b", it
-// skips "a.c" but still watches "a.b". An empty key resumes watching everything. The cache keeps the last known values
-// of the skipped keys. A write that begins after this call returns only when the new watch has caught up.
+// SkipSiblings narrows the watch, so that it ignores the siblings of the given key. The key has two dot-separated
+// tokens, and its siblings differ from it only in the second token. For "a.b", the watch skips "a.c" but still covers
+// "a.b". An empty key makes the watch cover everything again.
 //
-// While keys are skipped, any other two-token key is kept current only if this Bucket has subscribed to or written a
-// key with the same first token.
+// The cache keeps the last known values of the skipped keys. A write that begins after this call returns only when the
+// new watch has caught up.
+//
+// The narrowed watch also affects other keys with two tokens, such as "x.y". It keeps such a key current only if this
+// Bucket has subscribed to or written a key with the same first token.
 func (b *Bucket) SkipSiblings(key string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -51,8 +55,8 @@ func (b *Bucket) SkipSiblings(key string) {
 	b.rescopeLocked()
 }
 
-// includeLocked adds the first token of a key or prefix to the watched families. It reopens the watch if that changes
-// the watch's filters.
+// includeLocked makes sure that the watch covers the keys with the same first token as the given key or prefix, even
+// while other keys are skipped. It reopens the watch if that changes the watch's filters.
 func (b *Bucket) includeLocked(key string) {
 	family, _, two := strings.Cut(key, ".")
 	if !two || b.families[family] {

@@ -28,8 +28,9 @@ const (
 	tombstoneTries, tombstonePause = 50, 20 * time.Millisecond
 )
 
-// KeepDeleted makes deletions of keys with these prefixes survive a crash of NATS, which can bring deleted records
-// back. Each such deletion also writes a tombstone; see package tombstones. Call it before [Bucket.Start].
+// KeepDeleted protects deletions against a crash of NATS, which can bring deleted records back. It applies to the keys
+// with the given prefixes. Deleting such a key also writes a tombstone, which is a separate record of the deletion; see
+// package tombstones. Call KeepDeleted before [Bucket.Start].
 func (b *Bucket) KeepDeleted(prefixes ...string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -59,9 +60,11 @@ func (b *Bucket) writeMarker(ctx context.Context, key string, h nats.Header) (ui
 	return b.write(ctx, key, nil, h)
 }
 
-// PutTombstone records that all messages with the given name, up to the position upTo, are deleted. Deleting must still
-// work when the bucket is nearly full. In that case the tombstone replaces an older one, or is omitted without an
-// error.
+// PutTombstone records that all messages with the given name are deleted, up to the given position. Such a record is
+// called a tombstone.
+//
+// A deletion must succeed even when the bucket is nearly full. In that case the new tombstone replaces an older one, or
+// PutTombstone writes none and returns no error.
 func (b *Bucket) PutTombstone(ctx context.Context, name tombstones.Name, upTo tombstones.Mark) (err error) {
 	grow := b.hasRoomForTombstones(ctx)
 	for range tombstoneTries {
@@ -97,8 +100,8 @@ func (b *Bucket) hasRoomForTombstones(ctx context.Context) bool {
 	return float64(taken) < tombstonesShare*float64(size) && float64(used) < usedShare*float64(size)
 }
 
-// Revived reports whether a cached tombstone covers the message with the given name and position. If so, the message
-// was deleted, and exists only because a crash of NATS brought it back.
+// Revived reports whether the message with the given name and position was deleted, and exists only because a crash of
+// NATS brought it back. It decides by the cached tombstones, which are the records of past deletions.
 func (b *Bucket) Revived(name tombstones.Name, m tombstones.Mark) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -120,8 +123,9 @@ func (b *Bucket) looksRevivedLocked(e Entry) bool {
 	return name.Covers(b.entries[name.Key].Value, tombstones.Mark{Seq: e.Revision})
 }
 
-// hideIfRevivedLocked checks whether a tombstone says that e was deleted, and reports the result. If so, it turns e
-// into a delete marker, and queues the record to be deleted again in NATS.
+// hideIfRevivedLocked hides a deleted record that a crash of NATS has brought back, and reports whether e was such a
+// record. It recognizes the record by the tombstone that its deletion left. It turns e into a delete marker, and queues
+// the record to be deleted again in NATS.
 func (b *Bucket) hideIfRevivedLocked(e *Entry) bool {
 	if !b.looksRevivedLocked(*e) {
 		return false
@@ -131,8 +135,9 @@ func (b *Bucket) hideIfRevivedLocked(e *Entry) bool {
 	return true
 }
 
-// queueStaleMarker queues the delete marker e to be rewritten if it should have expired long ago. Such a marker was
-// brought back by a crash of NATS, and no longer expires. It must not stay, because its key may name an erased tenant.
+// queueStaleMarker queues a delete marker to be written again if the marker should have expired long ago. Such a marker
+// was brought back by a crash of NATS, and would never expire. It must not stay in the bucket, because its key might
+// contain the name of an erased tenant.
 func (b *Bucket) queueStaleMarker(e Entry, stored time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -141,10 +146,12 @@ func (b *Bucket) queueStaleMarker(e Entry, stored time.Time) {
 	}
 }
 
-// deleteRevivedLocked removes the deleted records that a crash of NATS has brought back. It runs at the end of a
-// snapshot and checks all records again, because a record arrives before its tombstone. It also deletes those records
-// in NATS, so that older agents do not see them and erased data is really gone. Every agent may try this, and the next
-// snapshot retries any failures.
+// deleteRevivedLocked removes the deleted records that a crash of NATS has brought back. It runs when the watch has
+// delivered all existing records. It checks every cached record again, because a record arrives before the tombstone
+// that proves its deletion.
+//
+// It also deletes those records in NATS, so that older agents do not see them and erased data is really gone. Several
+// agents can attempt this at once. A failed deletion is retried when the watch is next reopened.
 func (b *Bucket) deleteRevivedLocked() {
 	for key, e := range b.entries { // order does not matter: the records are independent
 		if b.hideIfRevivedLocked(&e) {

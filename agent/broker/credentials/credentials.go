@@ -76,9 +76,9 @@ func Options(cfg config.NATS) ([]nats.Option, error) {
 // hasUserInfo reports whether a URL contains its own credentials. Those take precedence over a token file.
 func hasUserInfo(url string) bool { return strings.Contains(url, "@") }
 
-// secretReloader returns a function that reads the secret at path again on each call, for each connection attempt.
-// While the file is unusable, as in the middle of a rotation, the function returns the last good secret. first is the
-// initial secret.
+// secretReloader returns a function that rereads the secret at the given path, to be called for each connection
+// attempt. While the file is unusable, as in the middle of a rotation, the function returns the last good secret. The
+// second argument is the secret to start with.
 func secretReloader(path, first string) func() string {
 	var last atomic.Pointer[string]
 	last.Store(&first)

@@ -15,8 +15,8 @@ import (
 // The nats.go options that take paths read the files byte for byte, and fail on a byte order mark. The options in this
 // file use the decoded text instead.
 
-// withCreds returns an option that authenticates with the JWT and the seed of a credentials file. text returns the
-// file's contents.
+// withCreds returns an option that authenticates with the JWT and the seed in a NATS credentials file. The callback
+// must return the file's contents.
 func withCreds(text func() string) nats.Option {
 	jwt := func() (string, error) { return nkeys.ParseDecoratedJWT([]byte(text() + "\n")) }
 	return nats.UserJWT(jwt, func(nonce []byte) ([]byte, error) {

@@ -17,8 +17,9 @@ import (
 // 58 capitals and digits.
 var envNamePattern = regexp.MustCompile(`^[A-Z_][A-Z0-9_]{0,47}$`)
 
-// fileError removes the path from the error of reading a file, because the "path" may be a secret that was configured
-// by mistake. It returns err unchanged if the file exists, or if the path names an existing folder other than . and /.
+// fileError removes the path from the error of reading a file, because the user might have configured the secret itself
+// in place of a path. It returns err unchanged if the value is evidently a path. That is the case if the file exists,
+// or if its parent folder exists and is neither "." nor "/".
 func fileError(path string, err error) error {
 	failure, ok := errors.AsType[*fs.PathError](err)
 	if folder := filepath.Dir(path); !ok || exists(path) || folder != "." && folder != "/" && exists(folder) {
@@ -31,8 +32,8 @@ func fileError(path string, err error) error {
 	return fmt.Errorf("%w (%s): write the path of a file, or env:NAME for an environment variable", failure.Err, hidden)
 }
 
-// unsetError returns the error for an environment variable that is not set. It omits name if that may be a secret that
-// was configured by mistake.
+// unsetError returns the error for an environment variable that is not set. The error omits the variable's name if the
+// user might have configured the secret itself in place of a name.
 func unsetError(name string) error {
 	if holder := variableHolding(name); holder != "" {
 		return fmt.Errorf("env: is followed by the value of the variable %s, and no variable of that name is set: write env:%[1]s instead of env:${%[1]s}", holder)

@@ -30,8 +30,8 @@ func readPEM(path string) ([]byte, error) {
 	return text, fileError(path, err)
 }
 
-// variableOf returns NAME if a setting has the form env:NAME. ok is false if a file with that literal name exists,
-// because released versions read that file.
+// variableOf returns NAME if a setting has the form env:NAME. It returns false if a file is literally named "env:NAME",
+// because earlier versions of Fairlead read that file and such a setup must keep working.
 func variableOf(setting string) (name string, ok bool) {
 	if exists(setting) {
 		return "", false

@@ -54,9 +54,9 @@ func GroupOf(d *api.DeadLetter) GroupID {
 	return groupID(line, d.Kind)
 }
 
-// lineGroupOf returns the group id that version 0.5.0 gives a dead letter, which hashes the exact first line of the
-// error. Filters still accept such ids, so that one from a script or an older agent's summary selects the same dead
-// letters as before.
+// lineGroupOf computes a dead letter's group id in the way that version 0.5.0 did, from the exact first line of the
+// error. Filters still accept these old ids, so that an id from a script or from an older agent's summary selects the
+// same dead letters as before.
 func lineGroupOf(d *api.DeadLetter) GroupID { return groupID(FirstLine(d.LastError), d.Kind) }
 
 func groupID(text, kind string) GroupID {

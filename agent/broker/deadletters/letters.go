@@ -86,8 +86,8 @@ func (l *Letters) parse(queue string, s *wire.Stored) (d *Letter, ok bool) {
 }
 
 // Latest returns up to limit of a queue's most recent dead letters, the newest first and without payloads. It searches
-// only the last 4*limit positions, so it can return fewer than exist if many of those were removed. Errors wrap
-// [wire.ErrUnavailable].
+// only the last 4*limit sequences of the dead-letter stream. If many dead letters in that range were removed, the
+// result can be short although older dead letters exist. Errors wrap [wire.ErrUnavailable].
 func (l *Letters) Latest(ctx context.Context, queue string, limit int) ([]api.DeadLetter, error) {
 	last, err := l.Last(ctx, queue)
 	if err != nil || last == 0 {
@@ -101,8 +101,8 @@ func (l *Letters) Latest(ctx context.Context, queue string, limit int) ([]api.De
 	return list[:min(len(list), limit)], err
 }
 
-// list scans up to limit messages of a queue's dead-letter stream, starting at from, and returns the dead letters
-// without payloads. A missing stream counts as empty.
+// list scans up to limit messages of a queue's dead-letter stream, and returns the dead letters without payloads. The
+// consumer configuration says where the scan starts. A missing stream counts as empty.
 func (l *Letters) list(ctx context.Context, queue string, from jetstream.ConsumerConfig, limit int) (list []api.DeadLetter, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -133,8 +133,8 @@ func (l *Letters) Get(ctx context.Context, queue string, seq uint64) (*Letter, e
 	return d, nil
 }
 
-// findFirst returns the first valid dead letter that matches at, or nil if there is none. It skips messages that are
-// not dead letters.
+// findFirst returns the first valid dead letter that matches the given query, or nil if there is none. It skips
+// messages that are not dead letters.
 func (l *Letters) findFirst(ctx context.Context, queue string, at wire.Look) (*Letter, error) {
 	for {
 		s, err := l.Wire.Read(ctx, l.Names.DeadStream(queue), at)
@@ -202,7 +202,7 @@ func (l *Letters) Purge(ctx context.Context, queue string) (uint64, error) {
 	return l.purge(ctx, queue, "")
 }
 
-// PurgeOf deletes all dead letters of the tenant key in a queue, and returns how many it deleted. Errors wrap
+// PurgeOf deletes all of one tenant's dead letters in a queue, and returns how many it deleted. Errors wrap
 // [wire.ErrUnavailable] or [names.ErrInvalidKey].
 func (l *Letters) PurgeOf(ctx context.Context, queue, key string) (uint64, error) {
 	token, err := names.EncodeKey(key)
@@ -221,7 +221,7 @@ func (l *Letters) purge(ctx context.Context, queue, filter string) (uint64, erro
 	return n, err
 }
 
-// CountOf returns how many dead letters the tenant key has in a queue.
+// CountOf returns how many dead letters the given tenant has in a queue.
 func (l *Letters) CountOf(ctx context.Context, queue, key string) (uint64, error) {
 	token, err := names.EncodeKey(key)
 	if err != nil {

@@ -22,8 +22,8 @@ type trimmer struct {
 	running bool
 }
 
-// scheduleTrim arranges for all but the newest keep dead letters of the tenant o to be purged in the background. It
-// does not block. Calls for a tenant that is already waiting share one purge.
+// scheduleTrim arranges for a tenant's oldest dead letters to be purged in the background, so that only the given
+// number remain. It does not block. If the tenant is already waiting for a purge, the calls share that purge.
 func (l *Letters) scheduleTrim(o queueTenant, keep int64) {
 	t := &l.trimmer
 	t.mu.Lock()
@@ -38,8 +38,8 @@ func (l *Letters) scheduleTrim(o queueTenant, keep int64) {
 	t.keep[o] = keep
 }
 
-// next dequeues the tenant that has waited longest, and returns how many dead letters it may keep. If ok is false, the
-// trimmer is marked as stopped and the calling goroutine must exit.
+// next dequeues the tenant that has waited longest for a purge, and returns it with the number of dead letters to keep.
+// If no tenant is waiting, next marks the trimmer as stopped and returns false. The calling goroutine must then exit.
 func (t *trimmer) next() (o queueTenant, keep int64, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

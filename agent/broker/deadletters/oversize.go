@@ -18,8 +18,9 @@ const (
 	maxHeaderBytes = 1<<16 - 1
 )
 
-// encodeRecordInClass appends the failure record r, in base64, to the subject's priority token class. It shortens the
-// record's error text to fit. It is used for jobs that are too large for another header.
+// encodeRecordInClass embeds a failure record in a dead letter's subject, for a job that is too large to take another
+// header. It appends the record in base64 to the subject's priority token (the class), and returns the extended token.
+// It shortens the record's error text to fit.
 func encodeRecordInClass(class string, r record) string {
 	for len(r.String()) > maxRecordInSubject && r.Error != "" {
 		r.Error = strings.ToValidUTF8(r.Error[:len(r.Error)*3/4], "")
@@ -27,8 +28,9 @@ func encodeRecordInClass(class string, r record) string {
 	return class + recordSeparator + base64.RawURLEncoding.EncodeToString([]byte(r.String()))
 }
 
-// splitClassAndRecord returns a dead letter's priority token and the JSON of its failure record. The record is decoded
-// from the subject token if that token embeds one. Otherwise it is header, the value of the record header.
+// splitClassAndRecord returns a dead letter's priority token and the JSON of its failure record. The record of a very
+// large job is embedded in the given subject token, and is decoded from there. For any other job, the record is the
+// given header value.
 func splitClassAndRecord(token, header string) (class, text string) {
 	class, encoded, found := strings.Cut(token, recordSeparator)
 	if !found {

@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// OverwriteOf deletes the dead letters of the tenant key one by one, and has NATS overwrite each on its disk. That is
+// OverwriteOf deletes one tenant's dead letters one by one, and makes NATS overwrite each of them on its disk. That is
 // slow; see [wire.Wire.Overwrite]. It returns how many it has deleted, even after an error. It is safe to retry.
 func (l *Letters) OverwriteOf(ctx context.Context, queue, key string) (deleted uint64, err error) {
 	token, err := names.EncodeKey(key)

@@ -28,9 +28,9 @@ func (l *Letters) Describe(queue string, s *wire.Stored) (_ api.DeadLetter, ok b
 	return d.DeadLetter, true
 }
 
-// Page returns up to limit dead letters that match f, without their payloads. It starts at the sequence from in the
-// dead-letter stream. JetStream filters by tenant, and the agent checks the other conditions against the headers.
-// Errors wrap [wire.ErrUnavailable] or [names.ErrInvalidKey].
+// Page returns up to limit dead letters that match the filter, without their payloads. It starts at the given sequence
+// of the dead-letter stream. JetStream filters by tenant, and the agent checks the other conditions against the
+// headers. Errors wrap [wire.ErrUnavailable] or [names.ErrInvalidKey].
 func (l *Letters) Page(ctx context.Context, queue string, f Filter, from uint64, limit int) (page []*Letter, err error) {
 	if limit <= 0 {
 		return nil, nil
@@ -76,9 +76,10 @@ func (l *Letters) parseFirstLine(queue string, s *wire.Stored) (*Letter, bool) {
 	return l.parse(queue, s)
 }
 
-// walk calls visit for each dead letter from the stream sequence from onwards, until visit returns false. A non-nil key
-// restricts it to that tenant. It reads headers in batches: first scanSize messages, and then twice as many each time,
-// up to maxScanSize.
+// walk calls the visit function for each dead letter, starting at the given stream sequence, until that function
+// returns false. If key is not nil, walk visits only that tenant's dead letters.
+//
+// It reads the headers in batches. The first batch has scanSize messages, and the size then doubles up to maxScanSize.
 func (l *Letters) walk(ctx context.Context, queue string, key *string, from uint64, scanSize int, parse parseFunc, visit func(*Letter) bool) error {
 	look := wire.Look{Seq: max(from, 1), Filter: l.Names.DeadPrefix(queue) + ">"}
 	if key != nil {
@@ -121,8 +122,9 @@ func (l *Letters) walk(ctx context.Context, queue string, key *string, from uint
 	return nil
 }
 
-// At returns the dead letter with the sequence position in the dead-letter stream, or nil if it is gone. The result
-// includes the stored payload, as [Letters.Retry] needs. Errors wrap [wire.ErrStreamMissing] or [wire.ErrUnavailable].
+// At returns the dead letter that has the given sequence in the dead-letter stream, or nil if it is gone. The result
+// includes the stored payload, so it can be passed to [Letters.Retry]. Errors wrap [wire.ErrStreamMissing] or
+// [wire.ErrUnavailable].
 func (l *Letters) At(ctx context.Context, queue string, position uint64) (*Letter, error) {
 	s, err := l.Wire.Read(ctx, l.Names.DeadStream(queue), wire.Look{Seq: position})
 	if s == nil {
@@ -132,13 +134,15 @@ func (l *Letters) At(ctx context.Context, queue string, position uint64) (*Lette
 	return d, nil
 }
 
-// Holder returns the sequence and the tenant-qualified id of the dead letter's job. Use it to ask the queue's leader
-// for the status of that id.
+// Holder identifies the dead letter's job by its sequence and by its id, prefixed with the tenant. Use the result to
+// ask the queue's leader which job, if any, has that id now.
 func (d *Letter) Holder() queue.Holder { return queue.Holder{Seq: d.Seq, ID: d.token + ":" + d.ID} }
 
-// replaceHeader returns the Fairlead-Replace header for the retried copy, which lets a later job with the same id
-// replace the copy. It returns nil if the original job had no id or no such header. The header has the id's current
-// version number (Turn) instead of the next, so that a version published at the same moment wins.
+// replaceHeader returns the Fairlead-Replace header for the job that retries this dead letter. The header lets a later
+// job with the same id replace the retried job. The result is nil if the original job had no id or no such header.
+//
+// Jobs that replace each other are numbered (Turn). The header has the id's current number instead of the next one, so
+// that a replacing job that is published at the same moment wins over the retry.
 func (d *Letter) replaceHeader() []string {
 	if d.ID == "" || d.header.Get(headers.Replace) == "" {
 		return nil

@@ -40,9 +40,11 @@ type record struct {
 // maxErrorBytes limits how much of an error's text is kept.
 const maxErrorBytes = 4096
 
-// Store stores m, a job that the queue has given up on, as a dead letter with its headers and payload. given describes
-// the failure. If the queue keeps no dead letters for that reason, Store only counts the job as dropped. It calls done
-// once. If done receives nil, the caller can remove the job from the queue.
+// Store saves a job that has failed permanently as a dead letter, with its headers and payload. The [journal.Returned]
+// argument describes the failure. If the queue is configured to keep no dead letters for that kind of failure, Store
+// only counts the job as dropped.
+//
+// Store calls done once. If done receives nil, the caller can remove the job from the queue.
 func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Returned, done func(error)) {
 	if !def.DeadLetters.Enabled || given.Final == journal.Evicted && !def.DeadLetters.Evicted {
 		l.Counters.Dropped.Add(def.Name, given.Final)
@@ -79,8 +81,9 @@ func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Return
 // errStoredBefore means that the job already has a dead letter.
 var errStoredBefore = errors.New("the dead letter is already stored")
 
-// storeOnce stores letter, the dead letter of job m, unless the job already has one. It first tries a conditional
-// write. After a conflict, or if the letter has no room for the condition, it falls back to storeIfAbsent.
+// storeOnce stores the dead letter of job m, unless the job already has one. It first tries a write that succeeds only
+// if the dead letter's subject is unused. It falls back to storeIfAbsent if the subject is in use, or if the message is
+// too large to carry the header with that condition.
 func (l *Letters) storeOnce(name string, m *queue.Message, letter *nats.Msg, done func(error)) {
 	checked := func() { done(l.storeIfAbsent(name, m, letter)) }
 	if letter.Header.Get(headerRecord) == "" { // the letter has no room for the condition's header either
@@ -96,9 +99,9 @@ func (l *Letters) storeOnce(name string, m *queue.Message, letter *nats.Msg, don
 	})
 }
 
-// storeIfAbsent searches the dead letters that have m's sequence, and stores letter if none belongs to m. Otherwise it
-// returns errStoredBefore. It also compares stored times, because a server that has lost its last writes reuses
-// sequences.
+// storeIfAbsent stores the dead letter of job m after searching for an existing one. If it finds one, it returns
+// errStoredBefore. It identifies the job by both its sequence and the time at which it was stored, because a server
+// that has lost its last writes reuses sequences.
 func (l *Letters) storeIfAbsent(name string, m *queue.Message, letter *nats.Msg) error {
 	ctx := context.Background()
 	look := wire.Look{Seq: 1, Filter: l.Names.DeadPrefix(name) + "*.*." + strconv.FormatUint(m.Seq, 10)}
@@ -125,12 +128,14 @@ func messageIdentity(seq uint64, stored time.Time) string {
 	return strconv.FormatUint(seq, 36) + "@" + strconv.FormatInt(stored.UnixNano(), 36)
 }
 
-// buildLetter builds the message that stores job m as a dead letter. The message has the job's payload and headers,
-// without the Nats-* headers, plus the failure record. If the added headers do not fit, the record goes into the
-// subject, and the two protections below are omitted.
+// buildLetter builds the message that stores job m as a dead letter. The message has the job's payload, its headers
+// other than Nats-*, and a header with the failure record.
 //
-// The write is conditional on being the first on its subject. It also has a message id. For as long as the server
-// remembers that id, a very late write stores nothing, even if the dead letter has been removed meanwhile.
+// Two more headers keep the dead letter from being stored twice. One makes the write succeed only if it is the first on
+// its subject. The other is a message id. While the server remembers that id, a very late write stores nothing, even if
+// the dead letter has been removed meanwhile.
+//
+// If the added headers do not fit, the failure record goes into the subject, and the other two headers are omitted.
 func (l *Letters) buildLetter(def config.Queue, m *queue.Message, given journal.Returned) (*nats.Msg, error) {
 	stored := m.Content.(*nats.Msg)
 	a := queue.AddressOf(&def, m.Line)
@@ -179,17 +184,18 @@ func (d *Letter) Unique() bool {
 	return d.ID != "" && headers.DedupOf(d.header) == api.DedupUnfinished && len(d.header[headers.Replace]) == 0
 }
 
-// Retry puts a dead letter back into its queue as a new job, and then deletes the dead letter. The job's priority is
-// level. If level is nil, it is the queue's dead_letters.retry_priority, or else the original priority, which may be
-// none. The tenant, payload and headers are those of the original. The job's attempts and age start at zero, and it
-// loses any expiry time and plan.
+// Retry puts a dead letter back into its queue as a new job, and then deletes the dead letter. The new job has the
+// original's tenant, payload and headers, but no expiry time and no plan. Its attempts and age start at zero. It gets
+// the given priority level. If that is nil, it gets the queue's dead_letters.retry_priority, or else the original's
+// priority, if there was one.
 //
-// The copy is stored before the dead letter is deleted, under a message id made from the original's sequence and stored
-// time. A job that fails again and is retried again is therefore not mistaken for a duplicate.
+// The new job is stored before the dead letter is deleted. Its message id is made from the original's sequence and
+// stored time. Those differ for each retry of a job that keeps failing, so a later retry is not mistaken for a
+// duplicate.
 //
-// If the error wraps [wire.ErrOutcomeUnknown], both the copy and the dead letter may exist, and calling Retry again
-// completes the operation. Check for that error first, because it can wrap [wire.ErrUnavailable] too. Otherwise, after
-// [wire.ErrQueueFull], [wire.ErrTooLarge] or wire.ErrUnavailable, nothing was stored and the dead letter remains.
+// If the error wraps [wire.ErrOutcomeUnknown], both the new job and the dead letter might exist, and calling Retry
+// again completes the operation. Check for that error first, because it can wrap [wire.ErrUnavailable] too. Otherwise,
+// after [wire.ErrQueueFull], [wire.ErrTooLarge] or wire.ErrUnavailable, nothing was stored and the dead letter remains.
 func (l *Letters) Retry(ctx context.Context, q config.Queue, d *Letter, level *int) (wire.PubAck, error) {
 	class := d.class
 	if level == nil {

@@ -18,14 +18,15 @@ const (
 	minHandlesPerLane = 16
 )
 
-// subjectHead holds the tokens of a delayed job's subject that precede the tenant: the state (scheduled or due) and the
-// priority class.
+// subjectHead holds the first two tokens of a delayed job's subject: the job's state (scheduled or due) and its
+// priority.
 type subjectHead struct {
 	due   bool
 	class string
 }
 
-// address is a delayed job's subject without the final handle token. It identifies a lane of the backlog.
+// address is a delayed job's subject without the last token, which is the job's handle. The mover's backlog keeps the
+// due jobs with the same address together in one lane.
 type address struct {
 	subjectHead
 	token string
@@ -39,8 +40,8 @@ func (a address) message(handle string) names.Delayed {
 	return names.Delayed{Due: a.due, Class: a.class, Token: a.token, Handle: handle, At: at}
 }
 
-// lane holds the due jobs of one tenant that share a priority class and state. To bound memory, it stores the handles
-// of the earliest jobs and only counts the rest.
+// lane lists the due jobs of one tenant that have the same priority and the same state (scheduled or due) in their
+// subjects. To bound memory, it stores the handles of the earliest jobs and only counts the rest.
 type lane struct {
 	address
 	level        int
@@ -62,8 +63,8 @@ func (l *lane) head() string {
 	return l.firstOmitted
 }
 
-// backlog is the mover's bounded in-memory view of the jobs that are due. It does no I/O. It may list jobs that are
-// already gone, which the mover finds out when it reads them.
+// backlog is an in-memory list, of bounded size, of the delayed jobs that are due and wait to be moved into their
+// queue. It does no I/O. It can include jobs that are already gone, which the mover finds out when it reads them.
 type backlog struct {
 	def    config.Queue
 	lanes  map[address]*lane
@@ -108,7 +109,8 @@ func (b *backlog) laneOf(d names.Delayed) *lane {
 	return l
 }
 
-// add inserts a due job into its lane. If the job lies beyond the handles that the lane stores, add only counts it.
+// add inserts a due job into its lane, the list for its tenant and priority. A long lane stores only the handles of its
+// earliest jobs. If the new job is later than those, add only counts it.
 func (b *backlog) add(d names.Delayed) {
 	l := b.laneOf(d)
 	if l.firstOmitted != "" && d.Handle >= l.firstOmitted {
@@ -128,8 +130,9 @@ func (b *backlog) add(d names.Delayed) {
 	}
 }
 
-// beginListing returns a function that adds the jobs of one new listing to the backlog. The listing's first job in each
-// lane replaces that lane's previous contents.
+// beginListing prepares the backlog for a fresh list of delayed jobs from the server. It returns a function to call for
+// each listed job. When that function first sees a job of a lane (one tenant's jobs at one priority), it discards the
+// lane's previous contents.
 func (b *backlog) beginListing() func(names.Delayed) {
 	b.listing++
 	return func(d names.Delayed) {
@@ -141,8 +144,8 @@ func (b *backlog) beginListing() func(names.Delayed) {
 	}
 }
 
-// markForListing clears the lane of the job first, and records that job as the lane's earliest. The mover lists the
-// lane's jobs when its turn comes.
+// markForListing makes the mover reload a lane (one tenant's due jobs at one priority) from the server when the lane's
+// turn comes. It empties the lane to which the given job belongs, and records that job as the lane's earliest.
 func (b *backlog) markForListing(first names.Delayed) {
 	l := b.laneOf(first)
 	b.clearLane(l)
@@ -164,8 +167,9 @@ func (b *backlog) releaseIfEmpty(l *lane) {
 	}
 }
 
-// trim bounds memory by cutting each lane's stored handles to its share of handleBudget. The share is proportional to
-// the lane's length, because the cost of listing the lane again is too.
+// trim bounds the backlog's memory by dropping the latest handles from long lanes. A lane holds one tenant's due jobs
+// at one priority. Each lane keeps a part of handleBudget that is proportional to its length, because a longer lane is
+// more expensive to reload from the server.
 func (b *backlog) trim() {
 	b.added = 0
 	for _, l := range b.lanes {
@@ -178,8 +182,8 @@ func (b *backlog) trim() {
 	}
 }
 
-// fixHeap updates the heap of ready lanes after l has changed. A lane is in the heap only while it has jobs and is not
-// parked.
+// fixHeap updates the position of a changed lane in the heap from which the next job is picked. A lane is in the heap
+// only while it has jobs and is not parked. A lane is parked when its jobs cannot enter the queue for now.
 func (b *backlog) fixHeap(l *lane) {
 	switch ready := l.head() != "" && l.parkedAt.IsZero(); {
 	case ready && l.index < 0:

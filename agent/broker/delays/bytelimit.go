@@ -33,14 +33,14 @@ type byteLimit struct {
 	sizes           map[string]int64 // sizes of jobs that were set aside, by handle; saves reading them again
 }
 
-// cannotFit reports whether a job of size bytes is not worth trying, because it is not clearly smaller than a refused
-// job.
+// cannotFit reports whether a job of the given size in bytes is not worth sending to the queue. That is the case if the
+// queue's max_bytes has just refused another job, and this job is not clearly smaller.
 func (r *byteLimit) cannotFit(size int64) bool {
 	return r.smallestRefused > 0 && size > r.smallestRefused-r.smallestRefused/smallerDivisor
 }
 
-// setAside records that t's job did not fit under max_bytes and must wait for the next round. It reports whether more
-// jobs may be set aside.
+// setAside records that a job did not fit under the queue's max_bytes, so that it is not retried until the mover has
+// paused. It returns false once the limit on such waiting jobs is reached.
 func (r *byteLimit) setAside(t *transfer) bool {
 	if r.sizes == nil || len(r.sizes) > 2*maxSetAside {
 		r.sizes = map[string]int64{}
@@ -63,7 +63,7 @@ func (r *byteLimit) reset() []pick {
 	return aside
 }
 
-// stall tracks since when, and why, the mover has been unable to move due jobs into the queue.
+// stall records why the mover cannot move due jobs into the queue, and the time at which that problem began.
 type stall struct {
 	since time.Time
 	cause error // an error since the mover last paused; nil if no job was blocked
@@ -77,8 +77,9 @@ func (d *Delays) Stalled(queue string) string {
 	return text
 }
 
-// report updates the message that Delays.Stalled returns, at the end of a round of the mover. It sets the message once
-// jobs have been blocked for stallAfter, and clears it after a round in which no job was blocked.
+// report updates the status message that Delays.Stalled returns. The mover calls it after each of its pauses. It sets
+// the message once due jobs have been unable to enter the queue for stallAfter. It clears the message if no job was
+// blocked since the previous call.
 func (s *stall) report(d *Delays, queue string) {
 	switch {
 	case s.cause == nil:

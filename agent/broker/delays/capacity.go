@@ -26,20 +26,21 @@ const (
 // quota is one limit of a stream and its current usage. A limit of zero or less means unlimited.
 type quota struct{ limit, used int64 }
 
-// fitsUnfenced reports whether n more bytes or messages fit even if other agents write at the same time, so that the
-// write needs no condition.
+// fitsUnfenced reports whether n more bytes or messages fit under the limit even if other agents write at the same
+// time. If they do, the write need not be made conditional on the stream's last sequence.
 func (q quota) fitsUnfenced(n int64) bool {
 	return q.limit <= 0 || q.used <= q.limit/2 && n <= q.limit/unfencedDivisor
 }
 
-// fits reports whether n more bytes or messages fit if no other agent writes meanwhile. It keeps room free for one
-// message of the size largest, because JetStream stores a job's due message before it removes the scheduled one.
+// fits reports whether n more bytes or messages fit under the limit, provided that no other agent writes meanwhile. The
+// second argument is the size of the largest allowed message, and fits keeps that much room free. The room is needed
+// when a job falls due, because JetStream stores a copy of the job before it removes the scheduled original.
 func (q quota) fits(n, largest int64) bool {
 	return q.limit <= 0 || n <= largest && q.used+n+largest+q.limit/slackDivisor <= q.limit
 }
 
-// capacity holds the limits and the usage of a delay stream. The usage is an upper bound for as long as lastSeq is the
-// stream's last sequence. The zero value has no limits.
+// capacity holds the limits and the usage of a delay stream. While the stream's last sequence still equals lastSeq,
+// nothing has been added, so the real usage is at most the recorded one. The zero value has no limits.
 type capacity struct {
 	bytes, messages quota
 	maxAge          time.Duration
@@ -49,8 +50,8 @@ type capacity struct {
 
 func (c capacity) hasLimits() bool { return c.bytes.limit > 0 || c.messages.limit > 0 }
 
-// checkFits returns a FullError if a limit of the delay stream cannot admit a message of size bytes that must be kept
-// for the duration keep.
+// checkFits returns a FullError if the delay stream's limits do not allow storing a message of the given size in bytes
+// for the given duration.
 func (c capacity) checkFits(size int64, keep time.Duration) error {
 	switch {
 	case c.maxAge > 0 && keep+overdueAfter > c.maxAge:
@@ -73,7 +74,7 @@ type FullError struct {
 	Limit string // max_bytes | max_messages | max_age | max_delayed_per_key
 }
 
-// Error implements error.
+// Error returns a message that names the limit that refused the job.
 func (e *FullError) Error() string {
 	return "the stream of delayed jobs cannot store this job because of the limit " + e.Limit
 }

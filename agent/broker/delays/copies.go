@@ -82,8 +82,9 @@ func (m *mover) move(ctx context.Context, def config.Queue, list []pick) ([]tran
 
 func (m *mover) heldForBackup() bool { return m.BackupHold != nil && m.BackupHold() }
 
-// keepOriginals remembers the moved jobs of batch instead of deleting their originals, because a backup is running.
-// deleteKept deletes them later. If this mover ends first, the leader deletes them itself, as it does after a crash.
+// keepOriginals is used instead of deleteOriginals while a backup is running. It leaves the jobs that were copied into
+// the queue in the delay stream, and remembers them so that deleteKept can delete them later. If this mover ends before
+// that, the queue's leader deletes them, as it does after a crash.
 func (m *mover) keepOriginals(batch []transfer) {
 	for i := range batch {
 		if t := &batch[i]; t.isActive() {
@@ -92,8 +93,8 @@ func (m *mover) keepOriginals(batch []transfer) {
 	}
 }
 
-// deleteKept deletes the originals of moved jobs that were kept for a backup. It does nothing while the backup still
-// needs them.
+// deleteKept deletes from the delay stream the jobs that were already copied into the queue, but were left in place for
+// a running backup. It does nothing while the backup still needs them.
 func (m *mover) deleteKept(ctx context.Context) error {
 	if len(m.kept) == 0 || m.heldForBackup() {
 		return nil
@@ -127,8 +128,9 @@ func (m *mover) load(ctx context.Context, t *transfer) {
 	}
 }
 
-// askLeader asks the queue's leader which jobs of batch may enter the queue, and deactivates the transfers of the
-// others. The leader has cancelled, replaced or expired those jobs, or already has their copies.
+// askLeader asks the queue's leader which jobs of the batch are allowed to enter the queue, and stops the transfers of
+// the others. The leader turns a job down if it was cancelled, replaced or expired, or if the queue already has a copy
+// of it.
 func (m *mover) askLeader(ctx context.Context, batch []transfer) error {
 	var asked []*transfer
 	var due []queue.DelayedJob
@@ -179,8 +181,8 @@ func (m *mover) deleteOriginals(ctx context.Context, batch []transfer) {
 	}
 }
 
-// copyOf builds the message that puts a delayed job into the queue called name. The copy has no plan header, because
-// the plan took effect when the job was published.
+// copyOf builds the message that puts a delayed job into the named queue. It omits the header that sets the tenant's
+// plan, because that plan already took effect when the job was published.
 func (d *Delays) copyOf(name string, subj names.Delayed, stored nats.Header, data []byte, now time.Time) *nats.Msg {
 	h := headers.Copy(stored, headers.Plan)
 	h[headers.MsgID], h[headers.Delayed] = []string{copyIDPrefix + subj.Handle}, []string{subj.Handle}

@@ -32,8 +32,9 @@ type countCache struct {
 
 // Counts returns the number of delayed jobs at each priority level of the queue, under its current definition.
 //
-// Counts for a large stream are cached, for one second per 20,000 jobs outside the fullest level. In such a stream,
-// jobs of levels that the queue no longer has are attributed to the fullest level.
+// For a large stream, the server counts every level except the one with the most jobs, which gets the remainder of the
+// total. That remainder also includes the jobs of levels that the queue no longer has. The result is cached for one
+// second per 20,000 jobs that the server had to count.
 func (d *Delays) Counts(ctx context.Context, q config.Queue) ([]uint64, error) {
 	counts := make([]uint64, q.Levels)
 	info, err := wire.Roughly(d.Wire.Info(ctx, d.Names.DelayStream(q.Name), "", 0))
@@ -95,7 +96,7 @@ func (d *Delays) recountLocked(ctx context.Context, q config.Queue, t *countCach
 	return nil
 }
 
-// CountOf returns the number of delayed jobs that the tenant key has in the queue.
+// CountOf returns the number of delayed jobs that the given tenant has in the queue.
 func (d *Delays) CountOf(ctx context.Context, queue, key string) (uint64, error) {
 	token, err := names.EncodeKey(key)
 	if err != nil {
@@ -112,14 +113,14 @@ func (d *Delays) countOf(ctx context.Context, queue, token string) (uint64, erro
 	return d.countMatching(ctx, queue, "*.*."+token+".*")
 }
 
-// countMatching returns how many subjects of the queue's delay stream match filter, which excludes the stream's subject
-// prefix.
+// countMatching returns how many subjects of the queue's delay stream match the filter. Pass the filter without the
+// stream's subject prefix.
 func (d *Delays) countMatching(ctx context.Context, queue, filter string) (uint64, error) {
 	return d.Wire.CountSubjects(ctx, d.Names.DelayStream(queue), d.Names.DelayPrefix(queue)+filter)
 }
 
-// classesOf returns the subject tokens that select a priority level. The default level has two, because jobs without a
-// priority belong to it too.
+// classesOf returns the priority tokens that appear in the subjects of a level's jobs. The default level has two such
+// tokens, because jobs without a priority belong to it too.
 func classesOf(q config.Queue, level int) []string {
 	if level == q.DefaultPriority {
 		return []string{names.Class(level), names.NoPriority}

@@ -56,9 +56,10 @@ type Delays struct {
 	stalls      sync.Map // queue -> string; see Stalled
 }
 
-// Store stores m, a message addressed to queue q, in the queue's delay stream with the due time at. now is recorded as
-// the time of publishing. Store modifies m, and refuses a job that is too large ever to enter the queue. It calls done
-// once, with the subject and handle that the job was given.
+// Store schedules a message that is addressed to the queue, by storing it in the queue's delay stream. The first time
+// argument is the due time, and the second is recorded as the time of publishing. Store modifies the message. It
+// refuses a job that is so large that it could never enter the queue. It calls done once, with the subject and handle
+// that the job was given.
 func (d *Delays) Store(q config.Queue, m *nats.Msg, at, now time.Time, done func(names.Delayed, wire.PubAck, error)) {
 	class, token, _ := names.Split(strings.TrimPrefix(m.Subject, d.Names.SubjectPrefix(q.Name)))
 	subj := names.Delayed{Class: class, Token: token, Handle: names.NewHandle(at), At: at}
@@ -78,8 +79,8 @@ func (d *Delays) Store(q config.Queue, m *nats.Msg, at, now time.Time, done func
 	d.Write(q, m, at, func(ack wire.PubAck, err error) { done(subj, ack, err) })
 }
 
-// Write stores m unchanged in the queue's delay stream, if the limits of the stream and of the tenant allow keeping it
-// up to the time until. It calls done once.
+// Write stores a message unchanged in the queue's delay stream, and calls done once with the result. It refuses the
+// message if the limits of the stream or of the tenant do not allow keeping it until the given time.
 func (d *Delays) Write(q config.Queue, m *nats.Msg, until time.Time, done func(wire.PubAck, error)) {
 	w := pendingWrite{msg: m, at: until, dedupWindow: q.DedupWindow}
 	if job, is := names.ParseDelayed(strings.TrimPrefix(m.Subject, d.Names.DelayPrefix(q.Name))); is {

@@ -34,12 +34,13 @@ type pendingWrite struct {
 	tenantLimit int64  // the most delayed jobs that the tenant may have; 0 is unlimited
 }
 
-// gate enforces the limits of one delay stream, and admits writes in order. JetStream cannot do this: a stream with
-// schedules must use "discard: old", so at a limit it would drop jobs that it had already accepted.
+// gate enforces the limits of one delay stream, and admits writes in order. JetStream cannot enforce these limits
+// safely. A stream with schedules must use "discard: old", so at a limit it would drop jobs that it had already
+// accepted.
 //
-// Each round reads the stream's limits and usage once for all waiting writes. Far from the limits, the writes are sent
-// together. Near a limit, each write is fenced, that is, conditional on the stream's last sequence. Two agents
-// therefore never take the same free space.
+// The gate reads the stream's limits and usage once for all waiting writes. If the stream is far from its limits, the
+// gate sends the writes together. Near a limit, it makes each write conditional on the stream's last sequence, so that
+// two agents never take the same free space.
 type gate struct {
 	*Delays
 	queue, stream string
@@ -87,8 +88,8 @@ func (g *gate) run() {
 	}
 }
 
-// admitRound measures the delay stream's usage, and then sends or refuses at least one of writes. It returns the
-// remaining writes, which need a new measurement.
+// admitRound measures the delay stream's usage, and then sends or refuses at least one of the given writes. It returns
+// the remaining writes, which need a new measurement.
 func (g *gate) admitRound(writes []pendingWrite) []pendingWrite {
 	err := g.measure()
 	if err == nil {
@@ -143,8 +144,9 @@ func (g *gate) measure() error {
 	return nil
 }
 
-// storeUnfenced sends the leading writes that are far enough from the stream's limits to need no condition. It sends
-// them concurrently, and returns how many it sent.
+// storeUnfenced sends writes from the front of the list for as long as the stream stays far from its limits. Such
+// writes need not be conditional on the stream's last sequence, so it sends them concurrently. It returns how many it
+// sent.
 func (g *gate) storeUnfenced(writes []pendingWrite) (n int) {
 	var stored sync.WaitGroup
 	var bytes int64

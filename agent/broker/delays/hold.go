@@ -20,9 +20,11 @@ const (
 	searchCacheTTL = 100 * time.Millisecond
 )
 
-// hold limits how long a flood of due jobs is held back for more urgent jobs that JetStream has not yet released.
-// JetStream releases jobs at most four times a second, so with a steady flow of urgent jobs one is always late. Without
-// a time budget, the flood would starve.
+// hold is a time budget for keeping a flood of due jobs out of the queue. The mover holds a flood back when a more
+// urgent job is past its due time, but JetStream has not yet marked that job as due.
+//
+// JetStream marks jobs as due at most four times a second. With a steady flow of urgent jobs, one of them is therefore
+// always late, and without a budget the flood would starve.
 type hold struct {
 	since time.Time // when the current hold began; zero if there is none
 	last  time.Time // the time up to which debt is counted
@@ -32,8 +34,8 @@ type hold struct {
 
 func (h *hold) active() bool { return !h.since.IsZero() }
 
-// update accounts for the time since its last call, and reports whether the budget allows holding back the flood now.
-// Time spent holding adds to the debt, and time spent running pays it off.
+// update reports whether the time budget still allows holding back a flood of due jobs. It first accounts for the time
+// since its last call. Time spent holding the flood back uses up the budget, and time spent moving jobs restores it.
 func (h *hold) update(now time.Time) bool {
 	passed := now.Sub(h.last)
 	h.last = now
@@ -45,7 +47,7 @@ func (h *hold) update(now time.Time) bool {
 	return h.debt <= maxHold*3/4 // a shorter hold would end before JetStream's next run
 }
 
-// upcoming caches the earliest job of a priority class that JetStream has not yet released.
+// upcoming caches the earliest delayed job of one priority that JetStream has not yet marked as due.
 type upcoming struct {
 	first      names.Delayed // zero if there is none, or if there are too many to search
 	seq        uint64        // the stream's last sequence at the time of the search
@@ -54,8 +56,9 @@ type upcoming struct {
 
 func (u upcoming) isLate(now time.Time) bool { return !u.first.At.IsZero() && !u.first.At.After(now) }
 
-// shouldHoldBack reports whether the next batch must wait, because a more urgent job is due but JetStream has not yet
-// released it. It starts or ends the hold accordingly. Only a flood of more than one batch is held back.
+// shouldHoldBack reports whether the next batch of due jobs must wait for a more urgent job. That is the case if the
+// urgent job is past its due time, but JetStream has not yet marked it as due. Jobs are held back only if more than one
+// batch of them is due. shouldHoldBack also records when the waiting starts and ends.
 func (m *mover) shouldHoldBack(ctx context.Context) (bool, error) {
 	if err := m.discountHold(ctx); err != nil {
 		return false, err
@@ -75,8 +78,9 @@ func (m *mover) shouldHoldBack(ctx context.Context) (bool, error) {
 	return late, err
 }
 
-// discountHold exempts the time since the last poll from the hold's budget, if JetStream is still releasing jobs that
-// were due before the hold began. There is a finite number of those jobs, so the hold still ends.
+// discountHold extends the time for which due jobs can be held back for a more urgent one, while JetStream is still
+// catching up. If JetStream has just marked a job as due whose due time lies before the start of the hold, the time
+// since the last poll is not charged to the hold's budget. The number of such jobs is finite, so the hold still ends.
 func (m *mover) discountHold(ctx context.Context) error {
 	if !m.hold.active() || m.hold.seq == m.info.State.LastSeq {
 		return nil
@@ -90,8 +94,8 @@ func (m *mover) discountHold(ctx context.Context) error {
 	return err
 }
 
-// urgentIsLate reports whether a job that is more urgent than the current level is past its due time, but has not been
-// released by JetStream.
+// urgentIsLate reports whether the mover is about to overtake a more urgent job. Such a job has a higher priority than
+// the next job to move and is past its due time, but JetStream has not yet marked it as due.
 func (m *mover) urgentIsLate(ctx context.Context) (bool, error) {
 	searched := false
 	for _, class := range m.classesAbove(m.currentLevel()) {
@@ -121,8 +125,9 @@ func (m *mover) urgentIsLate(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-// findEarliest returns the earliest job of a priority class that is still scheduled, and how long that result may be
-// cached. It finds no job if the class has more than maxSearchSize scheduled jobs.
+// findEarliest finds the earliest job that JetStream has not yet marked as due, among the jobs with the given priority
+// token. The result also says how long it can be cached. If there are more than maxSearchSize such jobs, findEarliest
+// does not search them, and the result has no job.
 func (m *mover) findEarliest(ctx context.Context, class string) (upcoming, error) {
 	u, filter := upcoming{seq: m.info.State.LastSeq}, names.ScheduledToken+"."+class+".>"
 	began := time.Now()

@@ -31,8 +31,8 @@ func Describe(subj names.Delayed, h nats.Header) queue.DelayedJob {
 	}
 }
 
-// Job converts a message from the delay stream of the queue called name into the description that the queue's leader
-// uses. ok is false if the message is not a job.
+// Job converts a message from the named queue's delay stream into the description that the queue's leader uses. It
+// returns false if the message is not a job.
 func (d *Delays) Job(name string, s *wire.Stored) (job queue.DelayedJob, ok bool) {
 	subj, ok := names.ParseDelayed(strings.TrimPrefix(s.Subject, d.Names.DelayPrefix(name)))
 	if !ok {
@@ -45,8 +45,8 @@ func (d *Delays) Job(name string, s *wire.Stored) (job queue.DelayedJob, ok bool
 	return job, true
 }
 
-// Next returns the first job in the queue's delay stream at or after the sequence from, or nil if there is none. token
-// (the tenant's encoded key) and handle restrict the search, and "*" matches any value.
+// Next returns the first job in the named queue's delay stream at or after the given sequence, or nil if there is none.
+// The job must have the given token (its tenant's encoded key) and handle. Pass "*" for either to match any value.
 func (d *Delays) Next(ctx context.Context, name, token, handle string, from uint64) (*wire.Stored, error) {
 	return d.Wire.Read(ctx, d.Names.DelayStream(name), wire.Look{Seq: max(from, 1), Filter: d.Names.DelayPrefix(name) + "*.*." + token + "." + handle})
 }

@@ -21,9 +21,12 @@ const (
 	allPages = math.MaxInt
 )
 
-// forEachListed calls f for each of the queue's delayed jobs that matches filter, without holding them in memory. It
-// reads at most pages pages, each with up to 100,000 subjects in alphabetical order. A listing of several pages repeats
-// some jobs, and can miss some while many are being deleted.
+// forEachListed calls f for each of the queue's delayed jobs that matches the filter, without holding the jobs in
+// memory.
+//
+// The server lists the jobs' subjects in alphabetical order, in pages of up to 100,000. forEachListed reads at most the
+// given number of pages. If it reads several, it reports some jobs twice, and it can miss some while many jobs are
+// being deleted.
 func (d *Delays) forEachListed(ctx context.Context, queue, filter string, pages int, f func(names.Delayed)) error {
 	stream, prefix := d.Names.DelayStream(queue), d.Names.DelayPrefix(queue)
 	visit := func(subject string) {

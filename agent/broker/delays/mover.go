@@ -35,8 +35,9 @@ const (
 	batchSize = 64
 )
 
-// Move moves a queue's delayed jobs into the queue as they fall due, and blocks until ctx ends. definition returns the
-// queue's current definition. It returns false while another agent is responsible for the moves, and Move then waits.
+// Move moves a queue's delayed jobs into the queue as they fall due, and blocks until ctx ends. The callback must
+// return the queue's current definition, or false while another agent is responsible for moving the jobs. Move waits
+// for as long as the callback returns false.
 //
 // A job enters the queue as if it had just been published: at its level, with its tenant, weight, id and headers, and
 // subject to the queue's limits. The queue's leader decides which jobs enter.
@@ -69,8 +70,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// mover moves the due jobs of one queue from the delay stream into the queue. It takes over from any agent that did so
-// before. One goroutine owns it, and discards it after an error.
+// mover moves the due jobs of one queue from the delay stream into the queue. It continues any work that another
+// agent's mover left unfinished. One goroutine owns a mover, and replaces it with a new one after an error.
 type mover struct {
 	*Delays
 	streamProgress
@@ -128,8 +129,8 @@ func (m *mover) run(ctx context.Context, definition func() (config.Queue, bool))
 	}
 }
 
-// startRound makes all jobs that were set aside or parked eligible again, after the mover has paused. It also updates
-// the status that says why due jobs cannot enter the queue.
+// startRound lets the mover retry the due jobs that could not enter the queue before its last pause. It also updates
+// the status message that says why due jobs cannot enter the queue.
 func (m *mover) startRound() {
 	m.streak = 0
 	for _, p := range slices.Backward(m.byteLimit.reset()) {
@@ -194,8 +195,8 @@ func (m *mover) step(ctx context.Context, def config.Queue) (time.Duration, erro
 	return 0, err
 }
 
-// nextBatch removes the next jobs to move from the backlog, and returns them. All are of one priority level, because a
-// lower level may have to be held back.
+// nextBatch removes the next jobs to move from the backlog, and returns them. A batch never mixes priority levels,
+// because the jobs of a lower level might have to wait for a more urgent job.
 func (m *mover) nextBatch(ctx context.Context) (batch []pick, err error) {
 	limit := batchSize
 	if m.streak == 0 {

@@ -35,14 +35,15 @@ type streamProgress struct {
 	nextClassList                       map[string]time.Time
 }
 
-// nextListTime returns the earliest time to repeat a listing that started at began and has just ended. The wait is
-// proportional to the listing's duration.
+// nextListTime returns the earliest time at which the mover should list delayed jobs on the server again. Call it when
+// a listing ends, with the time at which that listing started. The wait is proportional to the listing's duration.
 func nextListTime(began time.Time) time.Time {
 	return time.Now().Add(listBackoffFactor * time.Since(began))
 }
 
-// poll adds newly due jobs to the backlog. It reads a few new messages one by one, and lists subjects if that is
-// cheaper. While no new message is stored in the delay stream, a poll costs one small request.
+// poll adds the jobs that have newly fallen due to the backlog. It either reads the delay stream's new messages one by
+// one, or lists the stream's subjects, whichever is cheaper. If the stream has no new messages, a poll costs one small
+// request.
 func (m *mover) poll(ctx context.Context) error {
 	info, err := m.Wire.Info(ctx, m.Names.DelayStream(m.queue), "", 0)
 	if err != nil {
@@ -87,8 +88,8 @@ func (m *mover) listDue(ctx context.Context) error {
 	return err
 }
 
-// list loads the delayed jobs that match filter into the backlog, replacing the contents of their lanes. It returns how
-// many jobs it found.
+// list loads the delayed jobs that match the filter into the backlog, and returns how many it found. They replace what
+// the backlog held for the same tenants and priorities.
 func (m *mover) list(ctx context.Context, filter string) (found int, err error) {
 	add := m.backlog.beginListing()
 	err = m.forEachListed(ctx, m.queue, filter, allPages, func(d names.Delayed) {
@@ -133,10 +134,11 @@ func (m *mover) parse(s *wire.Stored) (names.Delayed, bool) {
 	return names.ParseDelayed(strings.TrimPrefix(s.Subject, m.Names.DelayPrefix(m.queue)))
 }
 
-// followBurst updates the backlog when too many messages have arrived to read them one by one. It first lists the
-// levels that are more urgent than the current one, which is cheap however many jobs wait below them. If those levels
-// are empty, it lists all due jobs, unless the time notBefore has not come or the mover is holding jobs back. After
-// that listing it advances notBefore.
+// followBurst updates the backlog when too many messages have arrived in the delay stream to read them one by one.
+//
+// It first lists the due jobs with a higher priority than the next job to move. That is cheap however many jobs wait at
+// lower priorities. If there are no such jobs, it lists all due jobs, and sets *notBefore to the earliest time for the
+// next full listing. It skips the full listing if that time has not come yet, or if the mover is holding jobs back.
 func (m *mover) followBurst(ctx context.Context, notBefore *time.Time) error {
 	level := m.currentLevel()
 	for _, class := range m.classesAbove(level) {
@@ -179,8 +181,9 @@ func (m *mover) classesAbove(level int) (classes []string) {
 	return classes
 }
 
-// refill reloads a lane that has run out of handles, by listing its subjects. It skips the jobs in batch, which are
-// already being moved. One page is enough, because the first page has the lane's earliest jobs.
+// refill reloads a lane (one tenant's due jobs at one priority) from the server, after the lane has run out of handles
+// in memory. It skips the jobs in the given batch, which are already being moved. It reads only the first page of the
+// lane's subjects, because that page has the earliest jobs.
 func (m *mover) refill(ctx context.Context, l *lane, batch []pick) error {
 	m.backlog.clearLane(l)
 	own := slices.DeleteFunc(slices.Clone(batch), func(p pick) bool { return p.lane != l })

@@ -42,9 +42,11 @@ func (d *Delays) reserveFilter(queue string) string {
 	return d.Names.DelayPrefix(queue) + reserveToken + ".*"
 }
 
-// ensureReserve stores placeholder messages until enough space is reserved to move the largest of writes into its
-// queue. That takes space for the job's due message, its copy in the queue, and some journal records. If the delay
-// stream has its own limit, it deletes the placeholders instead.
+// ensureReserve reserves enough space in JetStream's store to move the largest of the given jobs into its queue later.
+// It does so by storing placeholder messages. A move needs space for the message that marks the job as due, for the
+// job's copy in the queue, and for some journal records.
+//
+// A delay stream with its own limit needs no reserve, so in that case ensureReserve deletes the placeholders instead.
 func (g *gate) ensureReserve(writes []pendingWrite) error {
 	if g.capacity.hasLimits() {
 		return g.dropReserve()
@@ -72,8 +74,8 @@ func (g *gate) ensureReserve(writes []pendingWrite) error {
 	return nil
 }
 
-// dropReserve deletes the placeholder messages that were stored before an operator set a limit on the delay stream.
-// They would count against that limit.
+// dropReserve deletes the placeholder messages that reserve space for moving due jobs. It is called once an operator
+// has set a limit on the delay stream, because the placeholders would count against that limit.
 func (g *gate) dropReserve() error {
 	if len(g.reserve.pieces) == 0 {
 		return nil
@@ -84,8 +86,9 @@ func (g *gate) dropReserve() error {
 	return g.measure()
 }
 
-// notSentError converts the error of a write or delete of reserved space into the error for the waiting job. It
-// replaces an unknown outcome with wire.ErrUnavailable, because the job itself was never sent.
+// notSentError converts an error from storing or deleting the placeholders that reserve space into the error to report
+// for the job that waited for them. An unknown outcome becomes wire.ErrUnavailable, because the job itself was never
+// sent.
 func notSentError(err error) error {
 	if errors.Is(err, wire.ErrOutcomeUnknown) {
 		return wire.ErrUnavailable

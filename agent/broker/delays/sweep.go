@@ -17,16 +17,18 @@ const (
 	sweepBackoffFactor = 100
 )
 
-// nextSweep returns the earliest time for the next sweep, after one that started at began and has just ended.
+// nextSweep returns the earliest time for the next search for overdue jobs. Call it when a search ends, with the time
+// at which that search started.
 func nextSweep(began time.Time) time.Time {
 	return time.Now().Add(max(minSweepInterval, sweepBackoffFactor*time.Since(began)))
 }
 
-// sweep is one background search for overdue jobs, which JetStream has failed to release. JetStream tries only once to
-// release a job. If the store is full or the stream has no leader at that moment, the job stays scheduled until the
+// sweep is one background search for overdue jobs, which JetStream has failed to mark as due. JetStream tries only once
+// to mark a job. If the store is full or the stream has no leader at that moment, the job stays scheduled until the
 // server restarts or the stream's leader changes.
 //
-// Only a listing of all scheduled jobs reveals such jobs, so the sweep runs concurrently with the mover.
+// The only way to find such jobs is to list all scheduled jobs. That can be slow, so the sweep runs concurrently with
+// the mover.
 type sweep struct {
 	cancel context.CancelFunc
 	done   chan struct{} // closed by the sweep; the mover reads the fields below only after that

@@ -23,9 +23,9 @@ const (
 	processDigits = timeDigits + 1 + 6
 )
 
-// tiedHandles returns the lane's leading handles if they have the same due time but come from several agents. Only
-// stream sequences can order such jobs. It returns nil if there is no such tie, or if more than maxTied jobs share the
-// time.
+// tiedHandles returns the handles of the lane's earliest jobs if their order is ambiguous, because they have the same
+// due time but were published by several agents. Only their stream sequences can order such jobs. It returns nil if
+// there is no such tie, or if more than maxTied jobs have that due time.
 func (l *lane) tiedHandles() []string {
 	first, n := l.handles[0], 1
 	if len(first) < processDigits { // Fairlead did not write this handle
@@ -59,8 +59,9 @@ func (l *lane) takeFirst() string {
 	return handle
 }
 
-// readTied reads the stream sequences of the lane's leading jobs that have the same due time, so that takeFirst can
-// order them. An unreadable job gets sequence 0. It then goes first, and moving it reports the error.
+// readTied reads the stream sequences of the lane's earliest jobs if they have the same due time, so that takeFirst can
+// break the tie. A job that cannot be read gets sequence 0. It therefore goes first, and the attempt to move it reports
+// the error.
 func (m *mover) readTied(ctx context.Context, l *lane) {
 	tied := l.tiedHandles()
 	if len(tied) == 0 {

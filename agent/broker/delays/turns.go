@@ -15,8 +15,8 @@ type pick struct {
 	previousTurn uint64 // the lane's lastTurn before the job was taken
 }
 
-// next returns the lane whose job should move next, or nil if no lane is ready. If that lane stores no handles, the
-// caller must refill it first.
+// next returns the lane (one tenant's due jobs at one priority) from which the next job should be moved, or nil if no
+// lane is ready. If that lane has no handles in memory, the caller must refill it first.
 func (b *backlog) next() *lane {
 	if len(b.ready) == 0 {
 		return nil
@@ -34,15 +34,17 @@ func (b *backlog) take(l *lane) pick {
 	return p
 }
 
-// putBack undoes take: it returns a job to its lane, and restores the tenant's place in the round robin. This is needed
-// because a full queue accepts only the first few jobs of a batch. Put several jobs back in reverse order.
+// putBack undoes [backlog.take] for a job that the queue has refused, as happens when a full queue accepts only the
+// first few jobs of a batch. It returns the job to the backlog, and restores its tenant's place in the round robin. To
+// put several jobs back, use the reverse of the order in which they were taken.
 func (b *backlog) putBack(p pick) {
 	b.add(p.Delayed) // this recreates the lane if it was released
 	b.setTurn(p.lane, p.previousTurn)
 }
 
-// setTurn records turn as the last round-robin turn of l's tenant, in all of that tenant's lanes at l's level. It does
-// nothing for a queue that serves jobs in arrival order.
+// setTurn records when a tenant last had its turn in the round robin between tenants. It stores the turn's number in
+// every lane with the same tenant and priority level as l. It does nothing for a queue that serves jobs in arrival
+// order.
 func (b *backlog) setTurn(l *lane, turn uint64) {
 	if !b.def.KeysApart() {
 		return
@@ -53,8 +55,9 @@ func (b *backlog) setTurn(l *lane, turn uint64) {
 	}
 }
 
-// siblings yields all lanes with the same tenant and priority level as l. There can be several: overdue jobs that are
-// still scheduled have their own lane, and a job at the default level may name that level or have no priority.
+// siblings yields all lanes with the same tenant and priority level as l. There can be several, for two reasons.
+// Overdue jobs that JetStream has not marked as due have their own lane. And at the default level, jobs that name the
+// level are kept apart from jobs without a priority.
 func (b *backlog) siblings(l *lane) iter.Seq[*lane] {
 	return func(yield func(*lane) bool) {
 		for _, k := range b.heads {
@@ -65,7 +68,8 @@ func (b *backlog) siblings(l *lane) iter.Seq[*lane] {
 	}
 }
 
-// park excludes a lane from selection until it is unparked, because its jobs cannot enter the queue now.
+// park makes the mover skip a lane (one tenant's due jobs at one priority) until unpark is called. It is used when the
+// lane's jobs cannot enter the queue for now.
 func (b *backlog) park(l *lane, now time.Time) {
 	if l.parkedAt.IsZero() {
 		l.parkedAt = now
@@ -74,8 +78,9 @@ func (b *backlog) park(l *lane, now time.Time) {
 	}
 }
 
-// unpark makes up to limit parked lanes selectable again, the longest parked first. It skips the lanes that were parked
-// after the time by.
+// unpark lets the mover pick jobs again from lanes that were parked because their jobs could not enter the queue. It
+// unparks at most limit lanes, starting with the one that has waited longest. Lanes that were parked after the given
+// time stay parked.
 func (b *backlog) unpark(by time.Time, limit int) {
 	for ; limit > 0 && len(b.parked) > 0 && !b.parked[0].parkedAt.After(by); limit-- {
 		l := b.parked[0]

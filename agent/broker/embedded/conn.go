@@ -5,9 +5,11 @@ import (
 	"sync"
 )
 
-// InProcessConn implements nats.InProcessConnProvider, and returns an in-memory connection to the server whose writes
-// are buffered. The server's own in-process connection is unbuffered: each write waits for the server to read it while
-// nats.go holds its lock, so client and server could only work in turns.
+// InProcessConn returns an in-memory connection to the server that buffers its writes. It implements
+// nats.InProcessConnProvider.
+//
+// The server's own in-process connection is not used directly, because it has no buffer. Each write would wait for the
+// server to read it while nats.go holds its lock, so the client and the server could never work at the same time.
 func (s *Server) InProcessConn() (net.Conn, error) {
 	conn, err := s.ns.InProcessConn()
 	if err != nil {

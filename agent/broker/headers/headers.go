@@ -90,8 +90,8 @@ func ReadOwn(h nats.Header) Fields {
 	return f
 }
 
-// read parses stored headers into f, for both Read and ReadOwn. It passes each of the application's headers to set,
-// unless set is nil.
+// read parses stored headers into f, for both Read and ReadOwn. It passes each of the application's headers to the
+// callback, unless the callback is nil.
 func (f *Fields) read(h nats.Header, set func(name, value string)) {
 	for name, values := range h {
 		if len(values) == 0 {
@@ -164,8 +164,8 @@ func (f *Fields) readOwn(name, value string) bool {
 }
 
 // Copy returns a copy of h for a message that goes into another stream. It omits the server's Nats-* headers and the
-// headers named in without. If the message came from a source stream, the copy keeps its origin in fairlead-source-*
-// headers.
+// headers whose names are given. If the message came from a source stream, the copy records that origin in
+// fairlead-source-* headers.
 func Copy(h nats.Header, without ...string) nats.Header {
 	c := make(nats.Header, len(h)+4)
 next:
@@ -189,8 +189,8 @@ next:
 // isNATSHeader reports whether a header name starts with Nats-, which marks headers for or from the server.
 func isNATSHeader(name string) bool { return hasPrefixFold(name, "Nats-") }
 
-// Matters reports whether a header must be passed on to the agent that delivers a job. That holds for all headers
-// except the server's Nats-* headers, of which only Nats-Stream-Source is needed.
+// Matters reports whether the queue's leader must pass a header on to the agent that delivers the job. The server's
+// Nats-* headers are not needed, except for Nats-Stream-Source. All other headers are needed.
 func Matters(name string) bool { return !isNATSHeader(name) || strings.EqualFold(name, originHeader) }
 
 // MarksDeadRetry reports whether a header marks its job as created by retrying a dead letter.
@@ -207,9 +207,11 @@ func hasPrefixFold(s, prefix string) bool {
 // than any job runs.
 const expiryMargin = 24 * time.Hour
 
-// SetExpiry sets the header that stops a job from being delivered after the time at. It also sets a Nats-TTL, so that
-// JetStream removes the message later if no agent does. That TTL is at least window, the dedup window, because a
-// restarted server remembers only the ids of messages that are still stored.
+// SetExpiry sets the header that stops a job from being delivered after the given expiry time. It also sets a Nats-TTL
+// header, so that JetStream removes the message later if no agent does.
+//
+// That TTL is never shorter than the given dedup window. The message must outlast the window, because a restarted
+// server remembers only the ids of messages that are still stored.
 func SetExpiry(h nats.Header, at, now time.Time, window time.Duration) {
 	h[Expires] = []string{at.UTC().Format(time.RFC3339Nano)}
 	left := max(max(at.Sub(now), 0)+expiryMargin, window)

@@ -30,9 +30,9 @@ func CheckLock(name string) error {
 	return nil
 }
 
-// ParseLock decodes the value of the [Lock] header into the lock's name. On an error it still returns a usable name,
-// which is always the same for the same value. The jobs of a plain NATS publisher thus exclude each other even if their
-// lock header is malformed.
+// ParseLock decodes the value of the [Lock] header into the lock's name. Even with an error it returns a usable name,
+// which is always the same for the same value. So if a client publishes directly to NATS with a malformed lock header,
+// its jobs still exclude each other.
 func ParseLock(value string) (string, error) {
 	value = textproto.TrimString(value)
 	name, err := url.PathUnescape(value)

@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/names"
 )
 
-// IsSourced reports whether JetStream copied a message from a source stream. If so, any header that refers to other
-// jobs refers to that other stream.
+// IsSourced reports whether JetStream copied a message into the queue from a source stream. In such a message, a header
+// that refers to other jobs means jobs in the source stream, not in the queue.
 func IsSourced(h nats.Header) bool { return len(h[originHeader]) > 0 }
 
 // originHeader is the header that JetStream adds to a message that it copies from another stream. It holds the stream,
@@ -25,7 +25,7 @@ const originHeader = "Nats-Stream-Source"
 const originPrefix = "fairlead-source-"
 
 // readOrigin converts the value of a Nats-Stream-Source header into fairlead-source-* headers for the stream, sequence
-// and subject, and passes each to set. It ignores a value in an unknown format.
+// and subject. It passes each of these headers to the callback. It ignores a value in an unknown format.
 func readOrigin(value string, set func(name, value string)) {
 	if f := strings.Split(value, " "); len(f) >= 5 {
 		stream, _, _ := strings.Cut(f[0], ":") // the part after the colon identifies the account or domain
@@ -89,9 +89,9 @@ func EventID(h nats.Header) uint64 {
 	return sum.Sum64()
 }
 
-// CopyOfEvent returns the headers for a copy of an event that an agent, instead of JetStream, puts into a queue. To an
-// application, the job looks the same as one that JetStream copied. The copy keeps the event's message id, so that the
-// queue drops a second copy.
+// CopyOfEvent returns the headers with which an agent copies an event into a queue. JetStream normally makes such
+// copies, and to an application both kinds look the same. The copy keeps the event's message id, so that the queue
+// drops a second copy.
 func CopyOfEvent(stream string, seq uint64, subject string, h nats.Header) nats.Header {
 	c := Copy(h)
 	c[originPrefix+"stream"], c[originPrefix+"seq"], c[originPrefix+"subject"] = []string{stream}, []string{strconv.FormatUint(seq, 10)}, []string{subject}

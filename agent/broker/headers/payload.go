@@ -25,11 +25,12 @@ func Compress(data []byte, h nats.Header) []byte {
 	return packed
 }
 
-// Expand decompresses a stored payload, or returns data unchanged if compressed is false. The result may have at most
-// limit bytes, where 0 means [payload.Most].
+// Expand decompresses a stored payload, or returns the data unchanged if it is not compressed. The limit is the maximum
+// size of the result in bytes, where 0 means [payload.Most].
 //
-// size is the original size from the job's header. If it is larger than limit, it replaces limit, so that lowering the
-// limit does not break jobs that were published earlier. The result never exceeds payload.Most.
+// The size argument is the payload's original size, from the job's header. A size above the limit raises the limit to
+// that size, so that lowering a queue's limit does not break jobs that were published earlier. The result never exceeds
+// payload.Most.
 //
 // Errors wrap [payload.ErrDamaged] or [payload.ErrTooLarge], and mean that the job can never be delivered.
 func Expand(data []byte, compressed bool, size, limit int64) ([]byte, error) {

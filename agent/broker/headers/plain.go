@@ -41,8 +41,8 @@ func IsDelay(name string) bool {
 	return strings.EqualFold(name, api.HeaderDelay) || strings.EqualFold(name, api.HeaderAt)
 }
 
-// ParseDelay parses a Fairlead-Delay or Fairlead-At header, and returns the job's delay. The delay counts from stored,
-// the time at which the message was stored. On an error it returns 0.
+// ParseDelay parses a Fairlead-Delay or Fairlead-At header, and returns the job's delay. The delay counts from the
+// given time, at which the message was stored. On an error it returns 0.
 func ParseDelay(name, value string, stored time.Time) (delay time.Duration, err error) {
 	if strings.EqualFold(name, api.HeaderAt) {
 		var at time.Time
@@ -77,8 +77,8 @@ func applicationName(name string) string {
 func IsOwn(name string) bool { return hasPrefixFold(name, ownPrefix) }
 
 // Unheeded validates a Fairlead-* header of a stored message. It returns an error that explains why the header is
-// ignored, or nil if the header takes effect. Agents check headers before they store a job, but plain NATS publishers
-// bypass that check.
+// ignored, or nil if the header takes effect. It is needed for clients that publish directly to NATS, because they
+// bypass the checks that an agent makes before it stores a job.
 func Unheeded(name, value string) (err error) {
 	is := func(known string) bool { return strings.EqualFold(name, known) }
 	switch {

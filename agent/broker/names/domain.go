@@ -2,9 +2,10 @@ package names
 
 import "strings"
 
-// Domain is the name of a JetStream domain. "" means the domain of the server to which the agent is connected. Leaf
-// nodes do not forward $JS.API and $KV subjects, so a request to another domain uses a subject that names the domain.
-// That domain's servers map the subject back.
+// Domain is the name of a JetStream domain. "" means the domain of the server to which the agent is connected.
+//
+// Leaf nodes do not forward $JS.API and $KV subjects, so a request to another domain uses a subject that contains the
+// domain's name. That domain's servers convert the subject back to its usual form.
 type Domain string
 
 const (

@@ -26,8 +26,11 @@ func (n Names) EventClaim() string { return n.EventPrefix() + "id" }
 const subscriptionPrefix = "=subscribed-"
 
 // SubscriptionLabel returns a subject filter that matches no event, and serves only to label a queue's event
-// subscription. It is the subscription's first filter, so it appears in the header in which NATS records where a copy
-// came from. It contains the time created, so NATS treats a subscription that was removed and added again as new.
+// subscription.
+//
+// The label is the subscription's first filter, so NATS includes it in the header that records where a copied message
+// came from. The label also contains the given creation time, so NATS treats a subscription that was removed and added
+// again as a new one.
 func (n Names) SubscriptionLabel(created time.Time) string {
 	return n.EventPrefix() + subscriptionPrefix + strconv.FormatInt(created.UnixMicro(), 36)
 }

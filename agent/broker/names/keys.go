@@ -21,8 +21,8 @@ var ErrInvalidKey = errors.New("invalid key")
 // escapes . and ~, which have or may get a special meaning in NATS.
 var keyEscaper = strings.NewReplacer("%", "=", "+", "=20", ".", "=2E", "~", "=7E")
 
-// isPlainKey reports whether a key is its own subject token and needs no escaping. This is a fast path: most keys
-// qualify, and each job's key is decoded several times.
+// isPlainKey reports whether a tenant's key can be used as a subject token without escaping. It is a fast path for
+// encoding and decoding. That pays off because most keys need no escaping, and each job's key is decoded several times.
 func isPlainKey(key string) bool {
 	for _, c := range []byte(key) {
 		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '-' && c != '_' {

@@ -42,9 +42,11 @@ func OfRestore(n names.Names, queues []config.Queue) []Permission {
 	return append([]Permission{{Subject: "$JS.API.INFO", For: "NATS: ask for the server's version"}}, list...)
 }
 
-// permissionsForAllStreams returns the permissions to list and inspect the streams of these queues, plus the rights
-// that extraRights returns for each stream. It covers the bucket, the event stream and every kind of stream of each
-// queue, even if the definition does not need it, because a stream stays when its setting is turned off.
+// permissionsForAllStreams returns the permissions to list and inspect the streams of these queues, plus those that the
+// callback returns for each stream.
+//
+// It covers the coordination bucket, the event stream and every kind of stream that a queue can have. That includes
+// streams that a queue's definition does not need, because turning a setting off does not delete its stream.
 func permissionsForAllStreams(n names.Names, queues []config.Queue, extraRights func(stream string) []Right) []Permission {
 	var all []Group
 	for _, q := range queues {

@@ -21,9 +21,11 @@ func OfEvents(n names.Names) Group {
 	)...)}
 }
 
-// ForEmitting returns the additional permissions to emit events, if the configuration has an events section but no
-// queue that subscribes. Otherwise it returns nil. An agent with neither gets no right to emit, because an event
-// reaches queues that are not in that agent's configuration.
+// ForEmitting returns the additional permissions to emit events, for a configuration that has an events section but no
+// queue that subscribes to events. It returns nil for any other configuration.
+//
+// An agent whose configuration has neither an events section nor a subscribing queue is deliberately not allowed to
+// emit. Its events would reach queues that are not in its configuration.
 func ForEmitting(n names.Names, c *config.Config) []Permission {
 	if c.Events == nil || config.AnySubscribes(c.Queues) {
 		return nil

@@ -23,7 +23,7 @@ const (
 	kindCount
 )
 
-// kindRow describes one kind of stream. Only behindLeaf and onDemand are optional.
+// kindRow describes one kind of stream that a queue can have. All fields must be set, except behindLeaf and onDemand.
 type kindRow struct {
 	// stream returns the name of a queue's stream. The name must end with the queue's name.
 	stream func(n names.Names, queue string) string
@@ -70,8 +70,8 @@ func Kinds() []Kind {
 	return all
 }
 
-// KindOf returns the kind of the named stream, and the queue that it belongs to. ok is false if the name is not that of
-// a queue's stream under the prefix of n.
+// KindOf returns the kind of the named stream, and the queue that it belongs to. It returns false if the stream belongs
+// to no queue, or if its name has a different prefix than n uses.
 func KindOf(n names.Names, stream string) (kind Kind, queue string, ok bool) {
 	for k := range kindCount {
 		if name, found := strings.CutPrefix(stream, k.Stream(n, "")); found {

@@ -14,8 +14,8 @@ func ForTopics(n names.Names) []Permission {
 	}
 }
 
-// ForPayloads returns the additional permissions that an agent which never leads uses to read payloads for job lookups.
-// Agents that can lead already have them.
+// ForPayloads returns the additional permissions that an agent needs to read a job's payload for a job lookup. Only
+// agents that never lead a queue need them, because the other agents already have them.
 func ForPayloads(n names.Names, queues []config.Queue) (list []Permission) {
 	for _, q := range queues {
 		list = append(list, Call("STREAM.MSG.GET", n.Stream(q.Name), "read the payloads of jobs that are looked up").permission("queue "+q.Name))
@@ -35,9 +35,12 @@ func ForFormerDeadLetters(n names.Names, queues []config.Queue) (list []Permissi
 	return list
 }
 
-// ForSources returns the additional permissions that a leader uses on the source streams of these queues. When NATS
-// copies messages again, the leader reads the timestamp of one message to tell repeats from the messages of a recreated
-// source stream. Without these permissions, the leader can tell them apart only on nats-server 2.15 or later.
+// ForSources returns the additional permissions that a leader uses on the streams from which these queues copy
+// messages.
+//
+// When NATS copies sequences that it has copied before, the messages are either repeats or new messages of a recreated
+// source stream. The leader tells these cases apart by reading the timestamp of one message in the source. Without
+// these permissions, it can tell them apart only on nats-server 2.15 or later.
 func ForSources(queues []config.Queue) (list []Permission) {
 	seen := map[string]bool{}
 	for _, q := range queues {

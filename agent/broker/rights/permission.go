@@ -45,14 +45,15 @@ func OfAgent(n names.Names, queues []config.Queue) []Permission {
 	return append(list, Answers(n).permission("other agents"), inboxRight(n).permission("NATS"))
 }
 
-// Following returns a copy of list without the permissions that only leaders need. The result is for an agent that
-// never leads a queue.
+// Following filters a list of permissions for an agent that never leads a queue. It returns a copy without the
+// permissions that only leaders need.
 func Following(list []Permission) []Permission {
 	return slices.DeleteFunc(slices.Clone(list), func(p Permission) bool { return p.Leading })
 }
 
-// InDomain returns list with the domain-qualified form of each JetStream subject added. The unqualified subjects stay,
-// because a server in that domain maps a subject to its unqualified form before it checks permissions.
+// InDomain extends a list of permissions for use with a JetStream domain. For each JetStream subject, it adds the form
+// of that subject that names the domain. The original subjects are needed too, because a server in that domain removes
+// the domain from a subject before it checks permissions.
 func InDomain(list []Permission, domain names.Domain) (all []Permission) {
 	for _, p := range list {
 		all = append(all, p)
@@ -76,14 +77,14 @@ func OfSetup(n names.Names, queues []config.Queue) []Permission {
 	return append(list, inboxRight(n).permission("NATS"))
 }
 
-// SetupGroups returns the rights needed to set up these queues, in one Group for each stream. Unlike an agent's groups,
-// these include the right to inspect the stream.
+// SetupGroups returns the rights needed to set up these queues, in one Group for each stream. Each Group includes the
+// right to inspect its stream, which the Groups for running an agent omit.
 func SetupGroups(n names.Names, queues []config.Queue) []Group {
 	return toSetupGroups(agentGroups(n, queues))
 }
 
-// toSetupGroups replaces the rights in each group with the rights needed to set up the group's stream. It modifies all,
-// and returns it.
+// toSetupGroups replaces the rights in each group with the rights needed to set up the group's stream. It modifies the
+// given slice, and returns it.
 func toSetupGroups(all []Group) []Group {
 	for i, group := range all {
 		purge := Call("STREAM.PURGE", group.Stream, "create the stream without erasing what NATS has on disk")
@@ -105,13 +106,15 @@ func toSetupGroups(all []Group) []Group {
 	return all
 }
 
-// permission converts r to a Permission. owner, such as "queue orders", starts the description of its purpose.
+// permission converts r to a Permission. The description of the permission's purpose starts with the given owner, such
+// as "queue orders".
 func (r Right) permission(owner string) Permission {
 	return Permission{Direction: r.Direction, Subject: r.Subject, For: owner + ": " + r.May, Leading: r.Leading}
 }
 
-// Wanted returns the permission that covers publishing or subscribing to subject, among those that agents or setup use
-// for these queues. It returns the zero Permission if none of them covers the subject.
+// Wanted finds the permission that an operator must grant to allow publishing or subscribing to the subject. It
+// searches the permissions that agents and setup use for these queues, and returns the zero Permission if none of them
+// covers the subject.
 func Wanted(n names.Names, queues []config.Queue, dir Direction, subject string) Permission {
 	setup := append(OfSetup(n, queues), ForScheduleSetup(n, queues)...)
 	agent := append(OfAgent(n, queues), ForSchedules(n, queues)...)

@@ -46,15 +46,17 @@ var wrongStreamHeader = nats.Header{"Nats-Expected-Stream": {probeName}}
 // any other body as a request to purge everything.
 const invalidPurgeBody = `{"keep":"fairlead checks access"}`
 
-// Call returns the right to call the JetStream API operation verb, such as "STREAM.INFO", on a stream. may describes
-// the purpose, worded to follow "may not".
+// Call returns the right to call a JetStream API operation, such as "STREAM.INFO", on a stream. The last argument
+// describes the purpose of the call. Error messages put it after the words "may not", as in "may not inspect the
+// stream".
 func Call(verb, stream, may string) Right {
 	return Right{Subject: "$JS.API." + verb + "." + stream, May: may, Body: invalidBody}
 }
 
-// consumerCall returns the right to call the JetStream consumer operation verb, such as "CREATE", on a stream. Its
-// probe names a consumer that does not exist. JetStream then replies with an error, or there is no responder, and
-// either result proves the right.
+// consumerCall returns the right to call a JetStream consumer operation, such as "CREATE", on a stream.
+//
+// The request that tests this right names a consumer that does not exist. JetStream then replies with an error, or
+// there is no responder. Either result proves that the request was permitted.
 func consumerCall(verb, stream, may string) Right {
 	r := Right{Subject: "$JS.API.CONSUMER." + verb + "." + stream + ".*", May: may, Body: invalidBody}
 	r.Silent = verb == "MSG.NEXT" // a leaf node does not report that there are no responders
@@ -65,8 +67,8 @@ func consumerCall(verb, stream, may string) Right {
 	return r
 }
 
-// storeRight returns the right to publish messages to a stream on all subjects under prefix. Its probe is a publish to
-// prefix+probeSuffix that JetStream rejects.
+// storeRight returns the right to publish messages to a stream on all subjects with the given prefix. The right is
+// tested by publishing a message that JetStream rejects, on the subject prefix+probeSuffix.
 func storeRight(prefix, probeSuffix, may string) Right {
 	return Right{Subject: prefix + ">", May: may, Try: prefix + probeSuffix, Header: wrongStreamHeader}
 }
@@ -76,7 +78,7 @@ func subscribeRight(subject, may string) Right {
 	return Right{Direction: Subscribe, Subject: subject, May: may}
 }
 
-// Tried returns the subject that the right's probe uses.
+// Tried returns the subject of the harmless request that tests whether an identity has this right.
 func (r Right) Tried() string { return cmp.Or(r.Try, r.Subject) }
 
 // leaderOnly marks the given rights as needed only by agents that can lead a queue, and returns them.
@@ -157,8 +159,8 @@ func OfHistory(n names.Names, q config.Queue) Group {
 	)}
 }
 
-// OfBucket returns the rights for the coordination bucket. Set leased if any queue has a single active consumer, which
-// adds the right to read leases.
+// OfBucket returns the rights for the coordination bucket. Pass true if any queue has a single active consumer. The
+// result then includes the right to read consumer leases.
 func OfBucket(n names.Names, leased bool) Group {
 	bucket := n.Bucket()
 	stream := "KV_" + bucket
@@ -179,7 +181,7 @@ func inboxRight(n names.Names) Right {
 	return subscribeRight(n.InboxPrefix()+".>", "receive responses")
 }
 
-// Answers returns the right to reply to other agents' requests, which a queue's leader needs.
+// Answers returns the right to reply to requests from other agents. A queue's leader needs this right.
 func Answers(n names.Names) Right {
 	return Right{Subject: n.InboxPrefix() + ".>", May: "be answered", Try: n.InboxPrefix() + "." + probeName, Silent: true, Leading: true}
 }

@@ -10,9 +10,9 @@ import (
 // about how long an agent needs to read and parse a full group.
 const minBurstWait = 20 * time.Millisecond
 
-// burst counts the newest waiting writes whose callers have all announced another write with [WriteOptions.More]. The writer
-// holds these writes back while no other write is waiting, so that the batch from one request becomes one group instead
-// of several.
+// burst tracks a run of writes whose callers have each announced, with [WriteOptions.More], that another write follows.
+// While only such writes are waiting, the writer delays them. The jobs from one request are thus sent as one atomic
+// batch instead of several.
 type burst struct {
 	writes int
 	bytes  int
@@ -20,8 +20,9 @@ type burst struct {
 	number int  // counts the bursts, so that an old timer cannot end a later burst
 }
 
-// add counts a newly queued write towards the burst. It ends the burst if the write announces no further write, if
-// writes are not being grouped, or if the burst fills a group.
+// add counts a newly queued write towards the burst, which is the run of writes that wait to be batched together. It
+// ends the burst if the write announces no further write, if batching is off, or if there are enough writes to fill a
+// batch.
 func (b *burst) add(x *write, p *sizer) {
 	b.writes++
 	b.bytes += wire.Size(x.msg)
@@ -33,8 +34,9 @@ func (b *burst) add(x *write, p *sizer) {
 // end resets the burst, so that the writer no longer holds its writes back.
 func (b *burst) end() { *b = burst{number: b.number + 1} }
 
-// awaitBurstLocked returns a function that starts the burst's timeout, or nil if that timer is already running. The
-// timeout is needed because the announced write may never arrive, for example if its client has stalled.
+// awaitBurstLocked limits how long queued writes wait for the next write that their caller has announced. That write
+// might never arrive, for example if its client has stalled. The result is a function that starts the timer, or nil if
+// the timer is already running.
 func (w *Writer) awaitBurstLocked() func() {
 	if w.burst.timed {
 		return nil

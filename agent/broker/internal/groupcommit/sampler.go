@@ -63,8 +63,9 @@ func (g *sampler) finish(now time.Time, err error) {
 	g.next = now.Add(g.pause)
 }
 
-// sampleLocked advances the collection of writes for a measurement. It returns a function to run outside the lock,
-// which starts a timer or sends the sample. It returns nil while it waits for more writes.
+// sampleLocked takes the next step in collecting a sample, which is a few writes that are sent back to back to measure
+// the server's sync time. It returns a function to run outside the lock, which either starts a timer or sends the
+// sample. It returns nil while it waits for more writes.
 func (w *Writer) sampleLocked() func() {
 	switch {
 	// Before the first measurement, start to limit the writes in flight. If more than busyWrites are in flight already,
@@ -92,9 +93,9 @@ func (w *Writer) sampleLocked() func() {
 	return func() { w.stream.After(sampleWait, func() { w.updateAndSend(giveUp) }) }
 }
 
-// cautiousLocked reports whether the writes in flight are limited because the disk has not been measured yet. A burst
-// could otherwise overload a slow disk before the first measurement ends. The limit is lifted after cautionTime or a
-// failed write, because a measurement may never succeed.
+// cautiousLocked reports whether the writer is limiting its writes in flight because it has not measured the server's
+// disk yet. Without the limit, a burst could overload a slow disk before the first measurement ends. A measurement
+// might never succeed, so the limit is also lifted after cautionTime or after a failed write.
 func (w *Writer) cautiousLocked() bool {
 	return !w.sizer.known && w.stream.Now().Before(w.sampler.cautionEnds)
 }

@@ -30,7 +30,7 @@ const (
 	slowAnswer = wire.AnswerWait / 4
 )
 
-// Disk is the result of measuring how a server stores a stream's messages. The zero value disables groups.
+// Disk is the result of measuring how a server stores a stream's messages. With the zero value, writes are not batched.
 type Disk struct {
 	// Sync is how long the server waits for its disk after each write. It is 0 if the server does not wait, or if
 	// groups would not help.
@@ -40,9 +40,9 @@ type Disk struct {
 	OneSubject bool
 }
 
-// EstimateSyncTime estimates how long a server's disk sync takes. stored holds the server's timestamps of messages that were sent
-// back to back, and size is the size of the largest in bytes. It returns 0 if the server does not sync, or if its clock
-// does not show the delay.
+// EstimateSyncTime estimates how long a server's disk sync takes. Its arguments are the server's timestamps of messages
+// that were sent back to back, and the size in bytes of the largest of those messages. It returns 0 if the server does
+// not sync after each write, or if the timestamps do not show the delay.
 func EstimateSyncTime(stored []time.Time, size int) time.Duration {
 	var least time.Duration
 	for i := 1; i < len(stored); i++ {
@@ -57,8 +57,8 @@ func EstimateSyncTime(stored []time.Time, size int) time.Duration {
 	return least
 }
 
-// sizer decides how many writes form a group, and how many single writes may be in flight. The zero value has no
-// measurement of the disk, and forms no groups.
+// sizer decides how many writes are sent together as a group (one atomic batch), and how many ungrouped writes can be
+// in flight. The zero value has no measurement of the disk, and forms no groups.
 type sizer struct {
 	Disk
 	known    bool // a measurement has succeeded
@@ -73,7 +73,8 @@ type sizer struct {
 	ungroupable bool
 }
 
-// recordMeasurement applies the result of a successful measurement, and ends any suspension of groups.
+// recordMeasurement applies the result of a successful measurement of the server's disk. It also allows batching again
+// if a full store had suspended it.
 func (p *sizer) recordMeasurement(d Disk) {
 	if p.Sync == 0 {
 		p.clean = 2 * groupWrites
@@ -81,23 +82,23 @@ func (p *sizer) recordMeasurement(d Disk) {
 	p.Disk, p.known, p.suspended, p.ungroupable = d, true, false, d.OneSubject
 }
 
-// grouping reports whether a burst of writes is likely to be sent in groups.
+// grouping reports whether writes that arrive together are likely to be sent as atomic batches.
 func (p *sizer) grouping() bool {
 	return p.Sync > 0 && !p.ungroupable && p.maxGroupSize() >= p.minGroupSize()
 }
 
-// groupTime returns the fixed cost of a group.
+// groupTime returns how long the server needs for an atomic batch, regardless of the number of writes in it.
 func (p *sizer) groupTime() time.Duration { return groupCost + groupSyncs*p.Sync }
 
-// minGroupSize returns the smallest number of writes for which a group is faster than sending them one by one. Sync
-// must not be 0.
+// minGroupSize returns the smallest number of writes for which an atomic batch is faster than sending them one by one.
+// p.Sync must not be 0.
 func (p *sizer) minGroupSize() int { return int(p.groupTime()/p.Sync) + 1 }
 
-// baseSingles returns how many single writes in flight keep the server busy without starving other agents. Sync must
-// not be 0.
+// baseSingles returns how many unbatched writes must be in flight to keep the server busy without starving other
+// agents. p.Sync must not be 0.
 func (p *sizer) baseSingles() int { return int(groupCost/p.Sync) + busyWrites }
 
-// maxGroupSize returns the size of the largest group to try.
+// maxGroupSize returns the largest number of writes to put into the next atomic batch.
 func (p *sizer) maxGroupSize() int {
 	if p.suspended {
 		return 0
@@ -105,13 +106,14 @@ func (p *sizer) maxGroupSize() int {
 	return p.clean / 2
 }
 
-// maxSingles returns the limit on single writes in flight, including the write next. Writes beyond the limit wait, and
-// can form a group. The limit also keeps a refused group from being resent as a burst that a slow disk cannot answer in
-// time. After a measurement, Sync must not be 0.
+// maxSingles returns how many unbatched writes are allowed in flight, counting the given write, which is the next to be
+// sent. Writes beyond this limit wait, and can form a batch. The limit also keeps the writes of a refused batch from
+// being resent all at once, which a slow disk could not answer in time. If the disk has been measured, p.Sync must not
+// be 0.
 //
-// The limit grows during a run of duplicates, which need no sync. Otherwise it grows only while answers are quick.
-// Without that rule, the single writes of a few agents could keep the server so busy that every group times out, and is
-// resent as even more single writes.
+// The limit grows during a run of duplicates, because duplicates need no sync. Otherwise it grows only while the server
+// answers quickly. Without that rule, the unbatched writes of a few agents could keep the server so busy that every
+// batch times out. Each batch would then be resent as even more unbatched writes.
 func (p *sizer) maxSingles(next *write) int {
 	switch {
 	case !p.known:
@@ -126,30 +128,33 @@ func (p *sizer) maxSingles(next *write) int {
 	return max(p.baseSingles(), min(p.baseSingles()+p.quick, recoverySingles), min(duplicates, int(burstTime/p.Sync)))
 }
 
-// recordLatency records how long a single write waited for its answer. A slow answer resets the count of quick ones.
+// recordLatency records how long an unbatched write waited for its answer. It counts consecutive quick answers, and a
+// slow answer resets that count.
 func (p *sizer) recordLatency(wait time.Duration) {
 	if p.quick++; wait > slowAnswer {
 		p.quick = 0
 	}
 }
 
-// recordStored records that the given number of writes were stored as new messages, which allows larger groups.
+// recordStored records that the given number of writes were stored as new messages. Each such success allows later
+// batches to be larger.
 func (p *sizer) recordStored(writes int) {
 	p.clean, p.unstored, p.found = min(p.clean+writes, 2*groupWrites), 0, 0
 }
 
-// recordRecovered records that a resent write had already been stored by its unanswered group. Unlike other duplicates,
-// it does not suggest that the next group will contain a duplicate, so it does not reduce the group size.
+// recordRecovered records that a resent write turned out to be a duplicate, because the server had stored its batch
+// without answering. Such a duplicate does not suggest that the next batch will contain one too. So unlike other
+// duplicates, it does not reduce the batch size.
 func (p *sizer) recordRecovered() { p.found, p.clean = p.found+1, min(p.clean+1, 2*groupWrites) }
 
-// halve limits the next group to half of writes. It is called when a group of that size was refused because it
-// contained a duplicate.
+// halve limits the next batch to half the given number of writes. It is called when the server has refused a batch of
+// that size because the batch contained a duplicate.
 func (p *sizer) halve(writes int) { p.clean = writes }
 
-// avoidGroups disables groups until enough single writes have succeeded. It is called when a group has failed for a
-// reason that would also fail a smaller one.
+// avoidGroups turns batching off until enough unbatched writes have succeeded. It is called when a batch has failed for
+// a reason that would also make a smaller batch fail.
 func (p *sizer) avoidGroups() { p.clean, p.found, p.quick = 0, 0, 0 }
 
-// recordNotStored records a single write that was a duplicate or failed. It would have failed a whole group, so the
-// group size is reset.
+// recordNotStored records that an unbatched write failed or was a duplicate. In a batch, that write would have made the
+// whole batch fail, so recordNotStored resets the batch size.
 func (p *sizer) recordNotStored() { p.clean, p.unstored = 0, p.unstored+1 }

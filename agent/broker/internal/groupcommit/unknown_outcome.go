@@ -16,12 +16,13 @@ const (
 	abandonTries = 3600
 )
 
-// unknownOutcome collects the results for a group that the server did not answer, and whose writes were resent one by
-// one.
+// unknownOutcome tracks an atomic batch that the server did not answer. The batch's writes are resent one by one, and
+// unknownOutcome collects their results.
 //
-// The server may have stored the whole group, none of it, or a first part. It syncs such a part only with the next
-// message that it stores. Unless it is told to abandon the group, it may also add the rest when it restarts, regardless
-// of their ids. No single result can therefore be trusted until all have arrived.
+// The server might have stored all of the batch, none of it, or only its first messages. In the last case, it does not
+// sync those messages to disk until it stores another one. Unless it is told to abandon the batch, it might also add
+// the remaining messages when it restarts, without checking their ids. So no result can be trusted until all have
+// arrived.
 type unknownOutcome struct {
 	sent time.Time // when the group was sent
 
@@ -40,8 +41,9 @@ type answer struct {
 	err   error
 }
 
-// markUnknown links the writes of an unanswered group to a shared unknownOutcome, and asks the server to abandon the
-// group, with retries. It must be called before the writes are resent.
+// markUnknown prepares the writes of an atomic batch that the server did not answer for being resent, and must be
+// called before they are. It links them to one unknownOutcome, which collects their results. It also asks the server to
+// abandon the batch, and retries that request if it fails.
 func markUnknown(s Stream, id string, list []*write, sent time.Time) {
 	d, subject := &unknownOutcome{sent: sent, pending: len(list) + 1}, list[0].msg.Subject
 	for _, x := range list {
@@ -71,8 +73,8 @@ func (x *write) windowLeft(s Stream) (time.Duration, bool) {
 	return left, left > wire.Wait(int64(len(x.msg.Data)))
 }
 
-// answer reports the result of a write that was sent alone or not sent at all. If the write belonged to an unanswered
-// group, its callback is deferred until all results of that group have arrived.
+// answer passes the result of an unbatched or unsent write to the write's callback. If the write was first part of a
+// batch that the server did not answer, the callback is deferred until all writes of that batch have their results.
 func (x *write) answer(ack wire.PubAck, err error) {
 	d := x.unknown
 	if d == nil {
@@ -85,13 +87,15 @@ func (x *write) answer(ack wire.PubAck, err error) {
 	})
 }
 
-// addResult calls record under the lock to store one pending result. After the last result, it answers all writes of
-// the group. A write gets [wire.ErrOutcomeUnknown] in three cases:
+// addResult stores one of the results that an unanswered batch is waiting for, by running the callback under the lock.
+// After the last result, it reports the outcome of every write in the batch. A write gets [wire.ErrOutcomeUnknown] in
+// three cases:
 //
-//   - Its resend failed. The group may have stored it anyway.
-//   - It was a duplicate, and another write failed. It may belong to a first part that the server has not synced.
-//   - Not all writes were duplicates, and the first attempt to abandon the group failed. The server may add the rest of
-//     the group when it restarts.
+//   - Resending the write failed. The original batch might have stored it anyway.
+//   - The resent write was a duplicate, and another write failed. The server might have stored only the start of the
+//     batch, and not synced it.
+//   - Not all writes were duplicates, and the first attempt to abandon the batch failed. The server might add the rest
+//     of the batch when it restarts.
 func (d *unknownOutcome) addResult(record func()) {
 	d.mu.Lock()
 	record()

@@ -104,7 +104,7 @@ func (w *Writer) tryFastPath() bool {
 func (w *Writer) boundedLocked() bool { return w.sizer.Sync > 0 || w.cautiousLocked() }
 
 // updateAndSend calls f under the lock, and then sends the waiting writes that are ready. If another goroutine is
-// already sending, it leaves them to that goroutine, which keeps the writes in order.
+// already sending, updateAndSend leaves the writes to that goroutine. Having only one sender keeps the writes in order.
 func (w *Writer) updateAndSend(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -154,7 +154,7 @@ func (w *Writer) nextLocked() func() {
 	return func() { w.sendSingle(x, nil) }
 }
 
-// groupableLocked returns how many writes from the front of the waiting list can be sent as one group.
+// groupableLocked returns how many writes from the front of the waiting list can be sent as one atomic batch.
 func (w *Writer) groupableLocked() int {
 	most, bytes := min(len(w.waiting), w.sizer.maxGroupSize()), 0
 	if w.singles > 0 { // no group can be sent yet, so only check whether there are enough
@@ -170,8 +170,8 @@ func (w *Writer) groupableLocked() int {
 	return most
 }
 
-// takeLocked removes and returns the first n waiting writes. It ends the current burst if that includes any of its
-// writes.
+// takeLocked removes and returns the first n waiting writes. If any of them was being delayed for an announced next
+// write, that delay ends for the remaining writes too.
 func (w *Writer) takeLocked(n int) []*write {
 	list := slices.Clone(w.waiting[:n])
 	clear(w.waiting[:n])
@@ -182,8 +182,8 @@ func (w *Writer) takeLocked(n int) []*write {
 	return list
 }
 
-// sendSingle sends one write outside a group. onAnswer, if not nil, receives the message's sequence, or 0 if the write
-// failed or was a duplicate.
+// sendSingle sends one write by itself, not in a batch. The optional onAnswer callback receives the message's sequence,
+// or 0 if the write failed or was a duplicate.
 func (w *Writer) sendSingle(x *write, onAnswer func(seq uint64)) {
 	sent := w.stream.Now()
 	answered := func(ack wire.PubAck, err error) {
@@ -258,8 +258,8 @@ func (w *Writer) sendGroup(list []*write) {
 	})
 }
 
-// requeueLocked puts the writes of a failed group back at the front of the waiting list. It halves the group size if
-// err reports a duplicate, and otherwise disables groups for a while.
+// requeueLocked puts the writes of a failed batch back at the front of the waiting list. If the batch failed because of
+// a duplicate, it halves the batch size. After any other error, it turns batching off for a while.
 func (w *Writer) requeueLocked(list []*write, err error) {
 	w.group, w.waiting = false, slices.Concat(list, w.waiting)
 	if errors.Is(err, wire.ErrDuplicateInGroup) {

@@ -75,8 +75,9 @@ type waitList struct {
 	active bool // the list's goroutine is running, and may hold a batch of writes
 }
 
-// enqueueIfBlocked adds w to a wait list if earlier writes are waiting for capacity in its tenant's list or in the
-// shared list. This keeps w from overtaking them. It reports whether w was added.
+// enqueueIfBlocked keeps a write from overtaking earlier writes that are waiting for free capacity. If such writes are
+// in the tenant's own wait list, or in the list that all tenants share, it adds the write to that list. It reports
+// whether the write was added.
 func (p *Path) enqueueIfBlocked(w *write) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -91,10 +92,14 @@ func (p *Path) enqueueIfBlocked(w *write) bool {
 	return true
 }
 
-// enqueueRefused adds a write that a limit has refused to a wait list. It uses the tenant's own list if that list is
-// active, or if the tenant's own limit refused the write and the shared list is idle. An active shared list may hold
-// earlier writes of the tenant, so only moveToTenantLists, which moves them all together, may then start the tenant's
-// list.
+// enqueueRefused makes a write wait for free capacity after a limit has refused it. The write joins its tenant's own
+// wait list in two cases:
+//
+//   - The tenant's list is already in use.
+//   - The tenant's own limit refused the write, and the list that all tenants share is not in use.
+//
+// Otherwise the write joins the shared list, because that list might hold earlier writes of the same tenant.
+// moveToTenantLists can later move all of those writes together, which keeps their order.
 func (p *Path) enqueueRefused(w *write) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -127,8 +132,9 @@ func (p *Path) drain(list *waitList, lane string) {
 	}
 }
 
-// nextBatch removes and returns the first writes of a wait list that can be retried together. If the list is empty, it
-// marks the list as inactive, and drops the lane if that is idle.
+// nextBatch removes and returns as many writes from the front of a wait list as can be retried together. If the list is
+// empty, nextBatch marks it as inactive. It then also deletes the named lane, unless other publishes are waiting in
+// that lane.
 func (p *Path) nextBatch(list *waitList, lane string) []*write {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -144,8 +150,9 @@ func (p *Path) nextBatch(list *waitList, lane string) []*write {
 	return waiting[:n:n]
 }
 
-// canBatch reports whether one request for capacity can cover both writes. They must have the same priority level, and
-// neither may be marked to go alone. Neither may be subject to deduplication, because a duplicate needs no capacity.
+// canBatch reports whether two refused writes can share one request to the leader for free capacity. They must have the
+// same priority level, and neither must be marked to be retried alone. A write that could be a duplicate is never
+// batched, because a duplicate needs no capacity.
 func (p *Path) canBatch(a, b *write) bool {
 	levelA, _, _ := strings.Cut(p.subjectOf(a), ".")
 	levelB, _, _ := strings.Cut(p.subjectOf(b), ".")
@@ -154,8 +161,9 @@ func (p *Path) canBatch(a, b *write) bool {
 
 func (p *Path) subjectOf(w *write) string { return strings.TrimPrefix(w.msg.Subject, p.prefix) }
 
-// admit sends a batch of waiting writes, and asks the leader to free capacity while a limit refuses them. It returns
-// when each write has been answered, or is back in a wait list.
+// admit tries to store a batch of writes that were waiting for free capacity. For as long as a limit refuses them, it
+// asks the leader to free capacity and sends them again. It returns when each write has its result, or is back in a
+// wait list.
 func (p *Path) admit(list *waitList, batch []*write) {
 	began := time.Now()
 	for range maxAttempts {
@@ -187,8 +195,8 @@ func (p *Path) admit(list *waitList, batch []*write) {
 	refuse(batch, Full)
 }
 
-// refuse fails each write in batch with the error of the limit that refused it. If why is LowerThanAll, the error says
-// instead that the job's priority is too low to evict others.
+// refuse fails each of the writes with the error of the limit that refused it. If the leader's answer was LowerThanAll,
+// the error says instead that the job's priority is too low to evict other jobs.
 func refuse(batch []*write, why CapacityResult) {
 	for _, w := range batch {
 		if why == LowerThanAll {
@@ -198,9 +206,9 @@ func refuse(batch []*write, why CapacityResult) {
 	}
 }
 
-// moveToTenantLists finds the tenants in batch that have reached their own limit, so that they do not delay other
-// tenants. It moves all their writes from batch and from the shared wait list to their own wait lists, which preserves
-// each tenant's order. It returns the rest of the batch.
+// moveToTenantLists keeps tenants that have reached their own limit from delaying other tenants. It finds such tenants
+// in the batch, and moves their writes to their own wait lists. It moves their writes from the shared wait list too, so
+// that each tenant's order is preserved. It returns the rest of the batch.
 func (p *Path) moveToTenantLists(batch []*write) []*write {
 	full := map[string]bool{}
 	for _, w := range batch {
@@ -234,8 +242,8 @@ func (p *Path) requeueSingly(list *waitList, batch []*write) {
 	list.writes = slices.Concat(batch, list.writes)
 }
 
-// requestCapacity asks the leader to free capacity for a batch of n refused writes that begins with first. It returns
-// the leader's answer, or NoAnswer after leaderTimeout.
+// requestCapacity asks the leader to free capacity for a batch of n refused writes, of which the given write is the
+// first. It returns the leader's answer, or NoAnswer after leaderTimeout.
 func (p *Path) requestCapacity(first *write, n int) CapacityResult {
 	s := CapacityRequest{Subject: p.subjectOf(first), Messages: n, Evict: first.rules.Evict}
 	switch first.full.Reason {
@@ -275,8 +283,9 @@ func (p *Path) sendAll(batch []*write) (left []*write) {
 	return left
 }
 
-// send sends one write, and calls then with the result. refused is true if a limit rejected the write and freeing
-// capacity could help. In every other case, the write's done callback has already been called.
+// send sends one write, and tells the callback whether the write should wait for capacity. The callback receives true
+// if a limit refused the write and freeing capacity could help. If it receives false, the write's own done callback has
+// already been given the result.
 func (p *Path) send(w *write, then func(refused bool)) {
 	p.writer.Store(w.msg, w.rules.Terms, func(ack wire.PubAck, err error) {
 		limit := w.rules.MaxBytes // the stream can have a size limit even if the definition has none

@@ -1,8 +1,8 @@
 package lanes
 
-// idGroup is a set of publishes with the same id that may run concurrently. It holds either one exclusive publish, or
-// consecutive non-exclusive ones. The groups of an id run one after the other, in order of arrival. The path's mutex
-// guards every field.
+// idGroup is a set of publishes with the same job id that are allowed to run concurrently. An exclusive publish, which
+// must not overlap with any other publish of its id, forms a group alone. Other consecutive publishes share a group.
+// The groups of an id run one after the other, in order of arrival. The Path's mutex guards every field.
 type idGroup struct {
 	id         string
 	exclusive  bool
@@ -11,8 +11,9 @@ type idGroup struct {
 	next       *idGroup
 }
 
-// joinGroupLocked adds a publish to the latest group of its id, and returns that group. If the publish or the latest
-// group is exclusive, it starts a new group that waits for the latest one.
+// joinGroupLocked adds a publish to a group of publishes with the same id that can run concurrently, and returns that
+// group. Normally the publish joins the id's latest group. If either of the two is exclusive, the publish starts a new
+// group, which waits for the latest one to end.
 func (p *Path) joinGroupLocked(pub Publish) *idGroup {
 	g := p.lastOfID[pub.ID]
 	if g == nil || g.exclusive || pub.Exclusive {

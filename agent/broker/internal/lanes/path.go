@@ -55,10 +55,12 @@ type Publish struct {
 	NeedsQuery bool   // it needs the answer to a query before it can be sent
 }
 
-// Arrive registers a new publish and returns its ticket, without blocking. If fastPath is true, the publish need not
-// wait, and the caller must call [Ticket.Store] before its next call of Arrive. Otherwise the publish needs its own
-// goroutine, which calls [Ticket.AwaitID], [Ticket.AwaitTurn], Store and [Ticket.Release] in that order. Call
-// [Ticket.End] when the outcome of the publish is known.
+// Arrive registers a new publish, and returns a ticket that represents its place in the order of publishes. It does not
+// block.
+//
+// If fastPath is true, the publish need not wait. The caller must then call [Ticket.Store] before it calls Arrive
+// again. Otherwise the publish needs its own goroutine, which calls [Ticket.AwaitID], [Ticket.AwaitTurn], Store and
+// [Ticket.Release] in that order. In both cases, call [Ticket.End] when the outcome of the publish is known.
 func (p *Path) Arrive(pub Publish) (t *Ticket, fastPath bool) {
 	t = &Ticket{path: p, lane: pub.Lane, ordered: pub.Ordered}
 	p.mu.Lock()

@@ -13,8 +13,8 @@ import (
 // lookAhead is how many places before its turn a publish is released from [Ticket.AwaitNear].
 const lookAhead = 16
 
-// Ticket is one publish's position in the order of its lane. Only one goroutine at a time may call the Await methods.
-// Any goroutine may call the other methods.
+// Ticket is one publish's position in its lane, the sequence of a tenant's publishes that are sent in order. Only one
+// goroutine at a time is allowed to call the Await methods. The other methods are safe for concurrent use.
 type Ticket struct {
 	path    *Path
 	lane    string
@@ -31,16 +31,17 @@ type Ticket struct {
 	granted bool          // turn is closed
 }
 
-// AwaitID waits until the earlier publishes with the same id have ended. Consecutive non-exclusive publishes do not
-// wait for each other.
+// AwaitID waits until the earlier publishes with the same job id have ended. Consecutive publishes of an id do not wait
+// for each other if none of them has Publish.Exclusive set.
 func (t *Ticket) AwaitID() {
 	if t.idFree != nil {
 		<-t.idFree
 	}
 }
 
-// AwaitNear waits until only a few publishes are ahead of the ticket in its lane. A publish calls it before it acquires
-// something that other publishes may need.
+// AwaitNear waits until only a few publishes are ahead of this one in its lane. A publish calls it before it acquires
+// something that other publishes might need, such as the reservation of an id. It then does not hold that resource
+// during a long wait for its turn.
 func (t *Ticket) AwaitNear() {
 	if t.near != nil {
 		<-t.near
@@ -81,9 +82,9 @@ func (t *Ticket) currentTurn() <-chan struct{} {
 	return t.turn
 }
 
-// Hold makes the later ordered publishes of the lane wait until a matching call of [Ticket.Release]. A ticket that did
-// not take the fast path in [Path.Arrive] starts with one hold. Hold never blocks its caller, and does nothing for an
-// unordered publish.
+// Hold makes the later ordered publishes in the ticket's lane wait until a matching call of [Ticket.Release]. Hold
+// never blocks its caller, and does nothing for an unordered publish. If [Path.Arrive] did not grant the fast path, the
+// ticket starts as if Hold had been called once.
 func (t *Ticket) Hold() {
 	t.path.mu.Lock()
 	defer t.path.mu.Unlock()
@@ -148,14 +149,18 @@ func (t *Ticket) grantLocked() {
 	}
 }
 
-// indexOf returns the index of t among the lane's holders, or the index at which to insert it.
+// indexOf returns the index of t among the tickets that are blocking later publishes in the lane. If t is not among
+// them, it returns the index at which to insert t.
 func (l *lane) indexOf(t *Ticket) int {
 	at, _ := slices.BinarySearchFunc(l.holders, t.arrival, func(o *Ticket, arrival uint64) int { return cmp.Compare(o.arrival, arrival) })
 	return at
 }
 
-// End releases the ticket's holds, and lets the next publish with the same id begin. Call it once, and not before
-// [Ticket.AwaitID] would return. A fast-path publish without an id may skip it if it has never called Hold.
+// End tells the path that the publish has finished. Later publishes in the lane can then proceed, and so can the next
+// publish with the same id.
+//
+// Call End once, and only when [Ticket.AwaitID] would no longer block. The call can be omitted if the publish took the
+// fast path, has no id, and has never called Hold.
 func (t *Ticket) End() {
 	p := t.path
 	p.mu.Lock()
