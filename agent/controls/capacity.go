@@ -28,8 +28,8 @@ type sizedBucket interface {
 	Usage(ctx context.Context) (used, size int64, err error)
 }
 
-// checkCapacity returns an error that wraps [ErrNoRoom] if record would be a new tenant record in a nearly full bucket.
-// Existing records and the pauses of whole queues always pass.
+// checkCapacity returns an error that wraps [ErrNoRoom] if the bucket is nearly full and the named record would add a
+// new setting for a tenant. It never refuses a change to an existing record, or the pause of a whole queue.
 func (s *Store) checkCapacity(ctx context.Context, record string) error {
 	b, sized := s.bucket.(sizedBucket)
 	if _, exists := s.bucket.Get(record); exists || !sized || strings.Count(record, ".") < 2 {

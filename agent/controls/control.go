@@ -17,8 +17,8 @@ const (
 	planPrefix   = "plan."
 )
 
-// Pause returns the name of the record that pauses a queue or, if key is not nil, one tenant in that queue. An empty
-// key means the jobs that have no key.
+// Pause returns the name of the bucket record that pauses a queue, or one tenant in that queue. Pass a nil key for the
+// whole queue, and an empty key for the jobs that have no tenant.
 func Pause(queue string, key *string) string {
 	if key == nil {
 		return pausePrefix + queue
@@ -48,7 +48,7 @@ type Control struct {
 	api.Said
 }
 
-// value is the JSON content of a control's record.
+// value is the JSON content of the bucket record that stores a pause, a weight or a plan.
 type value struct {
 	Weight json.Number `json:"weight,omitempty"`
 	Plan   string      `json:"plan,omitempty"`

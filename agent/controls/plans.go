@@ -11,8 +11,9 @@ import (
 // Every tenant may have a plan, so [Store.Queue] does not include plans. They are reported and read one tenant at a
 // time.
 
-// FollowPlans calls follow for each tenant that already has an assigned plan, and again whenever an assignment changes.
-// follow must not block, or call the store or the bucket. Call FollowPlans only once.
+// FollowPlans reports the plans that operators assign to tenants. It calls the callback for each tenant that already
+// has an assigned plan, and again whenever an assignment changes. The callback must not block, and must not call the
+// store or the bucket. Call FollowPlans only once.
 func (s *Store) FollowPlans(follow func(queue, key string)) {
 	s.bucket.Subscribe(planPrefix, func(e bucket.Entry) {
 		c, err := decodeControl(e)

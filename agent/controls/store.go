@@ -27,8 +27,8 @@ const (
 	writeTimeout = 10 * time.Second
 )
 
-// Bucket is the part of the coordination bucket that a [Store] uses. [bucket.Bucket] implements it. A successful write
-// is passed to subscribers before it returns.
+// Bucket is the interface through which a [Store] uses the coordination bucket. [bucket.Bucket] implements it. A write
+// method that succeeds has notified the subscribers by the time it returns.
 type Bucket interface {
 	// Subscribe calls f with every record under a prefix, and with every later change, in order for each record. f must
 	// not block or call the bucket.
@@ -60,9 +60,11 @@ type Store struct {
 	queues sync.Map
 }
 
-// New returns a store that watches the bucket. It calls follow with the name of each queue that already has a pause or
-// a weight, and again when these change. Further changes of a queue are not reported until [Store.Queue] has been
-// called for it. follow must not block, or call the store or the bucket.
+// New returns a store that watches the bucket. It calls the callback with the name of each queue that already has a
+// pause or a weight, and again when a queue's pauses or weights change.
+//
+// After reporting a queue, the store does not report that queue again until [Store.Queue] has been called for it. The
+// callback must not block, and must not call the store or the bucket.
 func New(b Bucket, agent string, log hclog.Logger, follow func(queue string)) *Store {
 	s := &Store{bucket: b, agent: agent, log: log, follow: follow}
 	if durable, ok := b.(durableBucket); ok {
@@ -73,8 +75,9 @@ func New(b Bucket, agent string, log hclog.Logger, follow func(queue string)) *S
 	return s
 }
 
-// recordChanged is the bucket's callback for pause and weight records. It logs the change, invalidates the queue's
-// cached controls, and calls follow unless they were already invalid.
+// recordChanged is called when a pause or a weight changes in the bucket. It logs the change, and invalidates the
+// cached pauses and weights of the queue. It then notifies the store's callback, unless the queue has an earlier change
+// that nobody has read yet.
 func (s *Store) recordChanged(e bucket.Entry) {
 	c, err := decodeControl(e)
 	switch {
@@ -88,8 +91,8 @@ func (s *Store) recordChanged(e bucket.Entry) {
 	}
 }
 
-// Known tells the store that the bucket's initial contents have been loaded. It logs one summary line for the existing
-// controls, and later changes are logged individually. Call it once.
+// Known tells the store that the bucket's initial contents have been loaded. The store then logs one summary line for
+// the existing pauses and weights, and logs each later change individually. Call Known once.
 func (s *Store) Known() {
 	s.known.Store(true)
 	pauses, weights, queues := s.bucket.List(pausePrefix), s.bucket.List(weightPrefix), 0
@@ -103,7 +106,7 @@ func (s *Store) Known() {
 	}
 }
 
-// logChange logs that a pause or a weight was set or, if set is false, removed.
+// logChange logs that a pause or a weight was set or removed. The last argument is false for a removal.
 func (s *Store) logChange(c Control, isWeight, set bool) {
 	log, begins, ends := s.log.With("queue", c.Queue), "the queue is paused: no jobs are delivered", "the queue is resumed"
 	if c.Key != nil {
@@ -136,8 +139,8 @@ func (s *Store) Queue(name string) api.QueueControls {
 	return look()
 }
 
-// loadQueue reads a queue's pauses and weight overrides from the mirror of the bucket. Its cost is proportional to the
-// number of records in the whole bucket.
+// loadQueue reads a queue's pauses and weight overrides from this agent's in-memory copy of the bucket. Its cost is
+// proportional to the number of records in the whole bucket.
 func (s *Store) loadQueue(name string) (q api.QueueControls) {
 	for _, e := range append(s.bucket.List(pausePrefix+name), s.bucket.List(weightPrefix+name)...) { // sorted below
 		c, err := decodeControl(e)
@@ -156,15 +159,17 @@ func (s *Store) loadQueue(name string) (q api.QueueControls) {
 	return q
 }
 
-// Get returns the control in the named record. The boolean is false if the record is missing or invalid.
+// Get returns the pause, weight or plan that the named record stores. It returns false if the record is missing or
+// invalid.
 func (s *Store) Get(record string) (Control, bool) {
 	e, there := s.bucket.Get(record)
 	c, err := decodeControl(e)
 	return c, there && err == nil
 }
 
-// Set writes the record of a pause, or of a weight if w is above 0, and blocks until it is stored. The error wraps
-// [ErrNoRoom] or one of the broker's errors. After [wire.ErrOutcomeUnknown], the record may have been stored.
+// Set stores a pause or a weight in the named record, and blocks until the write is confirmed. Pass a weight of 0 for a
+// pause. The error wraps [ErrNoRoom] or one of the broker's errors. After [wire.ErrOutcomeUnknown], the record might
+// have been stored.
 func (s *Store) Set(ctx context.Context, record string, w fairshare.Weight) (api.Said, error) {
 	var v value
 	if w > 0 {
@@ -185,8 +190,9 @@ func (s *Store) put(ctx context.Context, record string, v value) (api.Said, erro
 	})
 }
 
-// Unset removes the control in the named record, and blocks until the deletion is stored. Removing a control that is
-// not set has no effect. It returns the same errors as [Store.Set], except that it never returns [ErrNoRoom].
+// Unset removes the pause, weight or plan in the named record, and blocks until the deletion is stored. If the record
+// does not exist, Unset has no effect. It returns the same errors as [Store.Set], except that it never returns
+// [ErrNoRoom].
 func (s *Store) Unset(ctx context.Context, record string) error {
 	if errors.Is(s.checkCapacity(ctx, record), ErrNoRoom) {
 		return nil // the record does not exist, and a delete marker would use space
@@ -194,8 +200,8 @@ func (s *Store) Unset(ctx context.Context, record string) error {
 	return writeWithRetry(ctx, func(ctx context.Context) error { return s.bucket.Delete(ctx, record) })
 }
 
-// writeWithRetry calls once, and repeats the call while the write's outcome is unknown, up to writeAttempts calls in
-// total.
+// writeWithRetry calls the given function to perform a write, and repeats the call while the write's outcome is
+// unknown. It makes at most writeAttempts calls in total.
 func writeWithRetry(ctx context.Context, once func(context.Context) error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()

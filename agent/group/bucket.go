@@ -8,12 +8,12 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/bucket"
 )
 
-// Bucket is the part of the coordination bucket that the group uses: an in-memory mirror, and confirmed writes.
-// [bucket.Bucket] implements it.
+// Bucket is the interface through which a [Group] uses the coordination bucket, the key-value store that all agents
+// share. [bucket.Bucket] implements it, and keeps a copy of the records in memory.
 //
-// If a write fails with [bucket.ErrConflict], nothing was written. After any other error, the write may have been
-// applied, or may still be applied later. When a write succeeds, the mirror includes it and everything that was written
-// before the call, and subscribers have been called with it.
+// When a write succeeds, that copy includes the write and everything that was written before the call, and the
+// subscribers have been notified of it. If a write fails with [bucket.ErrConflict], nothing was written. After any
+// other error, the write might have been applied, or might still be applied later.
 type Bucket interface {
 	// Subscribe calls f with every record under a prefix, and with every later change, in order for each key. f must
 	// not call the bucket.
@@ -38,7 +38,8 @@ const (
 	definitionPrefix = "def."
 )
 
-// sleep waits until d has passed, wake receives a signal, or ctx ends. It returns false if ctx has ended.
+// sleep waits until the duration has passed, the wake channel receives a signal, or ctx ends. It returns false if ctx
+// has ended.
 func sleep(ctx context.Context, wake <-chan struct{}, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -50,5 +51,6 @@ func sleep(ctx context.Context, wake <-chan struct{}, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// jitter returns a random duration from 0 to most. It keeps agents that started together from writing at the same time.
+// jitter returns a random duration between 0 and the given maximum. It keeps agents that started together from writing
+// at the same time.
 func jitter(most time.Duration) time.Duration { return rand.N(most + 1) }

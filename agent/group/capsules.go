@@ -7,8 +7,9 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// SetCapsules adds the capsules that are new, updates the queue lists of the existing ones, and announces the change to
-// other agents. It leaves the Demand flag of existing capsules unchanged.
+// SetCapsules updates this agent's capsules, which are the named lists of queues that its workers serve, and announces
+// the change to other agents. It adds the capsules that are new, and updates the queue lists of the existing ones. It
+// does not change whether an existing capsule counts as used by an app.
 func (g *Group) SetCapsules(capsules []config.Capsule) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -22,8 +23,9 @@ func (g *Group) SetCapsules(capsules []config.Capsule) {
 	loop.Signal(g.heartbeatDue)
 }
 
-// AddCapsule announces a capsule that is not in the configuration file. All entries of parts have the same name, and
-// each lists the queues of one consumer priority.
+// AddCapsule announces a capsule (a named list of queues that a worker serves) that is not in the configuration file.
+// The capsule is given as one entry for each consumer priority. All entries have the same name, and each lists the
+// queues with that priority.
 func (g *Group) AddCapsule(parts []config.Capsule) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -33,7 +35,8 @@ func (g *Group) AddCapsule(parts []config.Capsule) {
 	loop.Signal(g.heartbeatDue)
 }
 
-// RemoveCapsule removes a capsule that was added with AddCapsule, and announces the change to other agents.
+// RemoveCapsule removes a capsule (a named list of queues) that was added with AddCapsule, and announces the change to
+// other agents.
 func (g *Group) RemoveCapsule(name string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

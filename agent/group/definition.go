@@ -10,7 +10,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// definitionRecord is the JSON record in the bucket that holds the definition that all agents use for a queue.
+// definitionRecord is the JSON form of a queue's definition in the coordination bucket. All agents use the definition
+// that is stored there.
 type definitionRecord struct {
 	Revision   int64           `json:"revision"`
 	Hash       string          `json:"hash"`
@@ -19,7 +20,8 @@ type definitionRecord struct {
 	SetBy      string          `json:"set_by"`
 }
 
-// definition is a queue's definition in force, decoded from its record by this version of Fairlead.
+// definition is the definition of a queue that all agents currently share, as decoded from the coordination bucket by
+// this version of Fairlead.
 type definition struct {
 	record uint64 // the record's revision, for compare-and-set
 	stamp  stamp  // as written by the agent that stored the record
@@ -41,8 +43,9 @@ func encodeDefinition(q config.Queue, agent string) []byte {
 	return record
 }
 
-// decodeDefinition parses a definition record, and never fails. If the record is unusable, the result's problem field
-// says why. An unreadable record matches no live agent's configuration, so it gets replaced.
+// decodeDefinition parses a queue's definition from its record in the coordination bucket, and never fails. If the
+// record is unusable, the result's problem field says why. An unreadable record does not stay for long: it matches no
+// live agent's configuration, so an agent replaces it.
 func decodeDefinition(queue string, value []byte, revision uint64) *definition {
 	d := &definition{record: revision, setBy: "an unknown agent"}
 	var r definitionRecord
@@ -77,13 +80,14 @@ func decodeDefinition(queue string, value []byte, revision uint64) *definition {
 	return d
 }
 
-// matches reports whether d is usable and equals the configured definition that own identifies.
+// matches reports whether d is usable and equals a definition from this agent's configuration file, which is given by
+// its revision and hash.
 func (d *definition) matches(own stamp) bool {
 	return d.problem == "" && (d.hash == own.Hash || d.stamp.Hash == own.Hash)
 }
 
-// carriedBy reports whether s, a stamp from an agent's heartbeat, shows that the agent has this definition in its
-// configuration file.
+// carriedBy reports whether an agent has this definition in its configuration file. The argument is the revision and
+// hash that the agent's heartbeat lists for the queue.
 func (d *definition) carriedBy(s stamp) bool {
 	return s.Hash != "" && (s.Hash == d.stamp.Hash || s.Hash == d.hash)
 }
@@ -126,8 +130,8 @@ func settingsOf(q config.Queue) map[string]string {
 	return flattenSettings(b)
 }
 
-// flattenSettings maps the dotted path of each leaf in a JSON object to its JSON text. It descends into nested objects,
-// and treats everything else as a leaf.
+// flattenSettings flattens a JSON object into a map from dotted paths, such as "limits.max_bytes", to JSON values. It
+// descends only into nested objects, so an array counts as one value.
 func flattenSettings(object json.RawMessage) map[string]string {
 	out := map[string]string{}
 	var fields map[string]json.RawMessage

@@ -25,8 +25,8 @@ const (
 	changeOverhead = 64
 )
 
-// digest is the summary of all heartbeats that one agent, the relay, writes so that the others need not watch every
-// heartbeat. In an idle fleet it lists no changes, and its size is constant.
+// digest is a summary of all agents' heartbeats. One agent, called the relay, writes it so that the other agents need
+// not watch every heartbeat. While nothing changes in the fleet, the digest lists no changes and has a constant size.
 type digest struct {
 	Relay      string   `json:"relay"`    // the key of the relay's heartbeat
 	Standbys   []string `json:"standbys"` // the heartbeat keys of the agents that are ready to take over
@@ -39,7 +39,8 @@ func (d digest) interval() time.Duration {
 	return time.Duration(min(d.IntervalMS, maxPeerInterval.Milliseconds())) * time.Millisecond
 }
 
-// change is an entry of a digest. It reports that a heartbeat has new content, has gone stale, or was deleted.
+// change is one entry in the summary of all heartbeats (the digest). It reports that an agent's heartbeat has new
+// content, has gone stale, or was deleted.
 type change struct {
 	Key      string `json:"key"`
 	Revision uint64 `json:"revision"`
@@ -51,8 +52,8 @@ type change struct {
 	sent int
 }
 
-// checksumOf returns the checksum of a heartbeat record, or 0 if it is deleted. It hashes the raw bytes, so that
-// versions that know different fields get the same result.
+// checksumOf returns the checksum of a heartbeat record, or 0 if the record is deleted. It hashes the raw bytes instead
+// of the parsed fields, so that all versions of Fairlead get the same result even if they know different fields.
 func checksumOf(e bucket.Entry) uint64 {
 	if e.Deleted {
 		return 0
@@ -73,8 +74,9 @@ func (g *Group) fleetLocked() (size int, checksum uint64) {
 	return size, checksum
 }
 
-// recordChangeLocked saves a heartbeat change for future digests, in case this agent is or becomes the relay. It saves
-// the change only while this agent watches all heartbeats itself.
+// recordChangeLocked remembers that a heartbeat has changed, so that this agent can report the change if it is or
+// becomes the relay. The relay is the agent that summarizes all heartbeats for the others. The change is saved only
+// while this agent watches all heartbeats itself.
 func (g *Group) recordChangeLocked(c change) {
 	if g.relay.seesAll {
 		c.seen = time.Now()
@@ -87,8 +89,9 @@ func changeOf(e bucket.Entry) change {
 	return change{Key: e.Key, Revision: e.Revision, Value: e.Value, Deleted: e.Deleted}
 }
 
-// buildDigestLocked encodes the next digest. It lists the changes that have been sent least often first, and leaves
-// those that do not fit for another digest.
+// buildDigestLocked encodes the next digest, which is the summary of all heartbeats for the other agents. Each change
+// is repeated in several digests, and those that were sent least often come first. Changes that do not fit are left for
+// a later digest.
 func (g *Group) buildDigestLocked() []byte {
 	d := digest{Relay: g.key, IntervalMS: g.cfg.Interval.Milliseconds()}
 	_, d.Checksum = g.fleetLocked()
@@ -113,8 +116,10 @@ func (g *Group) buildDigestLocked() []byte {
 	return value
 }
 
-// digestChanged is the bucket's callback for the digest record. If this agent follows the relay, it applies the
-// digest's changes. If the checksums then agree, the digest counts as a fresh heartbeat of every live peer.
+// digestChanged is called when the digest in the bucket changes. The digest is one agent's summary of all heartbeats.
+//
+// If this agent relies on digests instead of watching all heartbeats, it applies the listed changes. If its checksum of
+// all heartbeats then equals the digest's, it treats the digest as a fresh heartbeat from every live peer.
 func (g *Group) digestChanged(e bucket.Entry) {
 	if e.Key != digestKey {
 		return
@@ -146,8 +151,8 @@ func (g *Group) digestChanged(e bucket.Entry) {
 	}
 }
 
-// applyRelayedLocked applies a heartbeat change from the relay's digest, unless this agent already has a newer revision
-// of that heartbeat.
+// applyRelayedLocked updates what this agent knows about a peer, from a change in another agent's summary of all
+// heartbeats. It ignores the change if this agent already has a newer revision of that peer's heartbeat.
 func (g *Group) applyRelayedLocked(c change) {
 	p := g.peers[c.Key]
 	switch {

@@ -26,7 +26,7 @@ const (
 	deleteAttempts = 3
 )
 
-// Config configures a group.
+// Config holds the settings of a [Group]: this agent's identity, the timing of its heartbeats, and what it serves.
 type Config struct {
 	Agent       string        // this agent's id
 	Boot        string        // unique to this run of the agent
@@ -50,7 +50,8 @@ type Capsule struct {
 	Failing          bool     `json:"failing,omitempty"` // that app keeps crashing on the jobs that it receives
 }
 
-// Peer is one capsule of a live agent, together with that agent's id.
+// Peer identifies a live agent together with one of its capsules, which are named lists of queues that its workers
+// serve.
 type Peer struct {
 	Agent string
 	Capsule
@@ -58,8 +59,9 @@ type Peer struct {
 	Age time.Duration
 }
 
-// Group is this agent's membership in the fleet. It writes the agent's heartbeats, tracks the other agents, and
-// determines which definition of each queue is in force. It is safe for concurrent use.
+// Group is this agent's membership in the fleet. It writes the agent's heartbeats and tracks the other agents. If the
+// agents' configuration files differ, it also determines which definition of each queue is in force, which means that
+// all agents use it. It is safe for concurrent use.
 type Group struct {
 	bucket   Bucket
 	cfg      Config
@@ -122,9 +124,13 @@ func New(b Bucket, cfg Config) *Group {
 	return g
 }
 
-// Start announces this agent, and returns nil once the definitions in force are known. If ctx ends first, it returns an
-// error that wraps [ErrUndecided] and gives the cause. The group then still works, and keeps trying in the background.
-// If another agent has the same id, the error wraps [ErrDuplicateAgent]. After Stop, it returns [ErrStopped].
+// Start announces this agent to the others, and waits until it knows which definition of each queue all agents use. It
+// can return these errors:
+//
+//   - [ErrUndecided], wrapped with the cause, if ctx ends first. The group still works, and keeps trying in the
+//     background.
+//   - [ErrDuplicateAgent], wrapped, if another agent has the same id.
+//   - [ErrStopped], if Stop was called.
 func (g *Group) Start(ctx context.Context) error {
 	g.mu.Lock()
 	if g.end == nil && !g.stopping {
@@ -174,13 +180,14 @@ func (g *Group) Stop(ctx context.Context) error {
 	return g.stopErr
 }
 
-// SetDemand sets whether an app uses a capsule. The other agents are told immediately, but at most ten times a second.
+// SetDemand records whether an app is using the named capsule, which is a list of queues to serve. The other agents are
+// told at once, except that this agent sends at most ten updates a second.
 func (g *Group) SetDemand(capsule string, demand bool) {
 	g.setCapsule(capsule, func(c *Capsule) { c.Demand = demand })
 }
 
-// SetFailing sets whether a capsule's app keeps crashing on the jobs that it receives. The other agents are told as for
-// [Group.SetDemand].
+// SetFailing records whether the app that uses the named capsule (a list of queues) keeps crashing on its jobs. The
+// other agents are told at once, as with [Group.SetDemand].
 func (g *Group) SetFailing(capsule string, failing bool) {
 	g.setCapsule(capsule, func(c *Capsule) { c.Failing = failing })
 }
@@ -221,7 +228,7 @@ func (g *Group) Definitions() []config.Queue {
 	return list
 }
 
-// Peers returns the capsules of the other live agents, sorted by agent id.
+// Peers returns one entry for each capsule (a named list of queues) of each other live agent, sorted by agent id.
 func (g *Group) Peers() (list []Peer) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -248,10 +255,12 @@ func (g *Group) IgnoresSchedules(agent string) bool {
 	return false
 }
 
-// Rivals returns the other capsules that compete with this agent's capsule for the jobs of a queue. These are the
-// capsules of all live agents, including this one, that serve the queue and are used by an app. If any of the queue's
-// apps is healthy, capsules whose apps keep crashing are left out. behind reports whether the given capsule would be
-// left out for that reason.
+// Rivals returns the capsules that compete with one of this agent's capsules for the jobs of a queue. A capsule is a
+// named list of queues that a worker serves. A rival is any other capsule that includes the queue and is used by an
+// app, on this agent or on another live one.
+//
+// Capsules whose apps keep crashing are left out, provided that the queue has at least one healthy app. The second
+// result reports whether the given capsule would itself be left out for that reason.
 func (g *Group) Rivals(queue, capsule string) (rivals []Peer, behind bool) {
 	all := g.Peers()
 	g.mu.Lock()
@@ -272,9 +281,9 @@ func (g *Group) Rivals(queue, capsule string) (rivals []Peer, behind bool) {
 	return rivals, behind
 }
 
-// Notify registers f to be called after every change, once the new state can be read. f receives the names of the
-// queues whose definition in use has changed. It is always called from the same goroutine, and must not block or call
-// Stop.
+// Notify registers f to be called after every change of the peers or of the queues' definitions, once the new state can
+// be read. f receives the names of the queues for which this agent now uses a different definition. f is always called
+// from the same goroutine, and must not block or call Stop.
 func (g *Group) Notify(f func(queues []string)) {
 	g.mu.Lock()
 	g.listeners = append(g.listeners, f)
@@ -316,9 +325,9 @@ func (g *Group) runNotifications(ctx context.Context) {
 	}
 }
 
-// Reload replaces the definitions from this agent's configuration file. It returns before other agents know of the
-// change, and the listeners of [Group.Notify] receive the outcome. A changed definition applies only once it has been
-// put in force.
+// Reload gives the group the queue definitions from this agent's reloaded configuration file. A changed definition does
+// not apply at once, but only when it has become the definition that all agents share. Reload returns before the other
+// agents know of the change. Use [Group.Notify] to learn the outcome.
 func (g *Group) Reload(defs []config.Queue) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -332,9 +341,10 @@ func (g *Group) Reload(defs []config.Queue) {
 }
 
 // recordBucketResult records whether a write to the bucket succeeded, and logs the start and the end of a long outage.
-// After a long gap between successful writes, it moves the peers' staleness deadlines by the length of the gap. The
-// peers could not be heard during that time, or this agent was paused. A single lost write does not count as such a
-// gap.
+//
+// During a long gap between successful writes, this agent could not see its peers' heartbeats, because the bucket was
+// unusable or the agent was paused. So after such a gap, each peer gets that much more time before it counts as gone. A
+// single lost write does not count as a long gap.
 func (g *Group) recordBucketResult(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return

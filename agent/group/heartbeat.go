@@ -45,16 +45,18 @@ func decodeHeartbeat(value []byte) heartbeat {
 	return h
 }
 
-// same reports whether two heartbeats have the same content, ignoring Born. Most heartbeats only repeat the previous
-// one.
+// same reports whether two heartbeats have the same content, apart from the Born field. It is used to recognize a
+// heartbeat that only repeats the previous one, as most do.
 func (h heartbeat) same(other heartbeat) bool {
 	h.Born = other.Born
 	return reflect.DeepEqual(h, other)
 }
 
-// runHeartbeats writes a heartbeat every interval, soon after its content changes, and when a peer is about to go
-// stale. Each successful write is followed by a review of the peers and definitions. It does not wait for one write
-// before it starts the next. It returns when ctx ends, or when another agent turns out to have this id.
+// runHeartbeats writes this agent's heartbeats until ctx ends, or until another agent turns out to have the same id.
+//
+// It writes one in every interval, soon after the heartbeat's content changes, and when a peer is about to count as
+// gone. It does not wait for one write before it starts the next. After each successful write, it checks which peers
+// are gone and which queue definitions to replace.
 func (g *Group) runHeartbeats(ctx context.Context) {
 	var gone time.Time // when the next peer may go stale
 	for next := true; next; next = sleep(ctx, nil, minHeartbeatGap) && sleep(ctx, g.heartbeatDue, min(g.cfg.Interval-minHeartbeatGap-jitter(g.cfg.Interval/10), time.Until(gone))) {
@@ -111,8 +113,8 @@ func (g *Group) recordChanged(e bucket.Entry) {
 	}
 }
 
-// peerChangedLocked updates a peer from its heartbeat record, which comes either from the watch or from the relay's
-// digest.
+// peerChangedLocked updates what this agent knows about a peer from the peer's heartbeat record. The record comes
+// either directly from the bucket, or from another agent's summary of all heartbeats.
 func (g *Group) peerChangedLocked(e bucket.Entry) {
 	old, checksum := g.peers[e.Key], checksumOf(e)
 	if old != nil && !e.Deleted {
@@ -135,8 +137,9 @@ func (g *Group) peerChangedLocked(e bucket.Entry) {
 	g.changedLocked()
 }
 
-// changedLocked wakes the listeners after a change of the peers or of the definitions in force. If this agent should
-// now replace a definition, it also triggers a heartbeat.
+// changedLocked wakes the listeners after a change of the peers or of the queue definitions that all agents share. If
+// this agent should now replace one of those definitions with its own, changedLocked also triggers a heartbeat, because
+// the replacement happens after the next heartbeat is stored.
 func (g *Group) changedLocked() {
 	if len(g.replacementsLocked()) > 0 {
 		loop.Signal(g.heartbeatDue) // the review after the heartbeat does the replacement

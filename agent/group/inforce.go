@@ -33,8 +33,9 @@ type peer struct {
 	checksum uint64
 }
 
-// staleAtLocked returns the time at which a peer counts as gone, unless another heartbeat arrives. That is StaleAfter
-// after its last heartbeat. A peer whose own interval is at least StaleAfter gets two of its intervals instead.
+// staleAtLocked returns the time at which a peer will count as gone unless it sends another heartbeat. Normally that is
+// Config.StaleAfter after its last heartbeat. If the peer's own heartbeat interval is at least that long, the peer is
+// given two of its intervals instead.
 func (g *Group) staleAtLocked(p *peer) time.Time {
 	limit := g.cfg.StaleAfter
 	if every := time.Duration(min(p.heartbeat.IntervalMS, maxPeerInterval.Milliseconds())) * time.Millisecond; every >= limit {
@@ -43,16 +44,20 @@ func (g *Group) staleAtLocked(p *peer) time.Time {
 	return p.changed.Add(limit)
 }
 
-// review marks stale peers as gone, and puts this agent's definitions in force where the rules call for that. It skips
-// both steps while this agent follows the relay. It also deletes the unused parts of large definitions. It runs after a
-// heartbeat has been stored. began is when that write started, and generation is the value of g.generation at that
-// time.
+// review marks silent peers as gone, and replaces shared queue definitions with this agent's own where the rules call
+// for that. It skips both steps while this agent relies on another agent's summary of the heartbeats. It also deletes
+// the leftover chunks of large definitions.
 //
-// The stored heartbeat makes both steps safe. First, it proves that the mirror has everything that was stored before
-// began. Without that, an agent that has just started, or whose watch has stalled, would consider live agents gone.
-// Second, it has announced this agent's definitions. Without that, other agents would find no live agent with the new
-// definition, and replace it. A reload or a wider watch invalidates this reasoning, so review does nothing if the
-// generation has changed.
+// Call it after a heartbeat has been stored, with the time and the value of g.generation from when that write started.
+// The stored heartbeat makes both steps safe:
+//
+//   - It proves that this agent's copy of the bucket has everything that was stored before the write started. Otherwise
+//     an agent that has just started, or whose watch has stalled, would consider live agents gone.
+//   - It has announced this agent's definitions. Otherwise other agents would find no live agent with the new
+//     definition, and would replace it.
+//
+// Those proofs no longer hold if the configuration was reloaded or the watch was widened in the meantime. Either event
+// changes the generation, and review then does nothing.
 func (g *Group) review(ctx context.Context, began time.Time, generation int) error {
 	g.mu.Lock()
 	if generation < g.generation || g.duplicate != nil {
@@ -91,15 +96,15 @@ func (g *Group) review(ctx context.Context, began time.Time, generation int) err
 	return g.dropUnusedParts(ctx)
 }
 
-// replacement is a definition that this agent has decided to put in force. record is the revision of the bucket record
-// on which the decision was based, for compare-and-set.
+// replacement is this agent's decision to make its own definition of a queue the one that all agents use. The record
+// field is the revision of the bucket record on which the decision was based, for compare-and-set.
 type replacement struct {
 	queue  ownQueue
 	record uint64
 }
 
-// replacementsLocked returns this agent's definitions that should be put in force, because their queues have none in
-// force or one that should be replaced.
+// replacementsLocked lists the queues for which this agent's own definition should become the one that all agents use.
+// Such a queue either has no shared definition yet, or has one that should be replaced.
 func (g *Group) replacementsLocked() (list []replacement) {
 	for _, o := range g.own {
 		d := g.inForce[o.Name]
@@ -120,16 +125,20 @@ func (g *Group) replacementsLocked() (list []replacement) {
 	return list
 }
 
-// replaces reports whether this agent's definition, own, should replace d, the definition in force. carried is true if
-// another live agent has d in its configuration; only a higher revision then replaces d. outranked is true if another
-// live agent has a higher revision than own. The replacement is then left to that agent, so that the definition does
-// not change twice.
+// replaces reports whether this agent's own definition of a queue should replace d, the definition that all agents
+// currently use. A definition that differs from d replaces it, with two restrictions:
+//
+//   - carried means that another live agent has d in its configuration file. Only a definition with a higher revision
+//     then replaces d.
+//   - outranked means that another live agent has a higher revision than this agent. The replacement is then left to
+//     that agent, so that the definition does not change twice.
 func replaces(own stamp, d *definition, carried, outranked bool) bool {
 	return !d.matches(own) && !outranked && (!carried || own.Revision > d.stamp.Revision)
 }
 
-// replaceAll puts the listed definitions in force. It writes them in parallel batches, which is safe because each has
-// its own record. It stops after a batch with an error, and returns the first error in the order of list.
+// replaceAll stores the listed definitions in the bucket, so that all agents use them. It writes them in parallel
+// batches, which is safe because each has its own record. If a batch has errors, replaceAll stops, and returns the
+// error of the earliest definition in the list.
 func (g *Group) replaceAll(ctx context.Context, list []replacement) error {
 	for len(list) > 0 {
 		// A batch has at most partBytes, so that heartbeats do not wait long behind it. A larger definition is written
@@ -154,8 +163,9 @@ func (g *Group) replaceAll(ctx context.Context, list []replacement) error {
 	return nil
 }
 
-// replace puts a definition in force by compare-and-set, so it fails if the record has changed since the decision. An
-// unknown outcome is harmless, because the next review sees which definition is in force.
+// replace stores one of this agent's queue definitions in the bucket, so that all agents use it. It uses
+// compare-and-set, so it fails if the record has changed since the agent decided to replace it. A write with an unknown
+// outcome is harmless, because the check after the next heartbeat sees which definition is stored.
 func (g *Group) replace(ctx context.Context, r replacement) error {
 	record, err := g.prepareRecord(ctx, r)
 	if err == nil {
@@ -169,8 +179,8 @@ func (g *Group) replace(ctx context.Context, r replacement) error {
 	return err
 }
 
-// inUseLocked returns the definition that this agent uses for the configured queue o. That is the definition in force
-// if it is known and usable, and otherwise the agent's own.
+// inUseLocked returns the definition that this agent uses for one of its configured queues. That is the definition that
+// all agents share, if it is known and usable. Otherwise it is the one from this agent's configuration file.
 func (g *Group) inUseLocked(o ownQueue) config.Queue {
 	if d := g.followedLocked(o); d != nil {
 		return d.queue
@@ -186,8 +196,8 @@ func (g *Group) hashInUseLocked(o ownQueue) string {
 	return o.stamp.Hash
 }
 
-// followedLocked returns the definition in force if this agent uses it instead of its own definition o. It returns nil
-// if the two are equal, or if the definition in force is unknown or unusable.
+// followedLocked returns a queue's shared definition if this agent uses it in place of the one from its own
+// configuration file. It returns nil if the two are equal, or if the shared definition is unknown or unusable.
 func (g *Group) followedLocked(o ownQueue) *definition {
 	if d := g.inForce[o.Name]; g.known && d != nil && d.problem == "" && !d.matches(o.stamp) {
 		return d

@@ -40,9 +40,9 @@ func basePrefix(queue string, base uint64) string {
 	return fmt.Sprintf("%s%s.%d-", partPrefix, queue, base)
 }
 
-// prepareRecord returns the record to write in order to put a definition in force. If the definition is too large for
-// one record, it first stores the definition in parts, and returns a record that names them. It returns
-// [bucket.ErrConflict] if the definition in force changes in the meantime.
+// prepareRecord builds the bucket record that makes this agent's definition of a queue the shared one. If the
+// definition is too large for one record, prepareRecord first stores it in chunks, and returns a record that refers to
+// them. It returns [bucket.ErrConflict] if the shared definition changes in the meantime.
 func (g *Group) prepareRecord(ctx context.Context, r replacement) ([]byte, error) {
 	whole, most := r.queue.record(), g.bucket.MaxValue()
 	if len(whole) <= most {
@@ -85,8 +85,9 @@ func (g *Group) partChanged(e bucket.Entry) {
 	g.parts[e.Key] = e.Value
 }
 
-// assembleLocked completes a definition that is stored in parts, and returns any other definition unchanged. The parts
-// were stored before the definition's record, so the watch has already delivered them.
+// assembleLocked joins the chunks of a definition that was too large for one record, and returns any other definition
+// unchanged. It need not wait for the chunks. They were stored before the record that refers to them, so the bucket's
+// watch has already delivered them.
 func (g *Group) assembleLocked(queue string, d *definition) *definition {
 	if d.parts == nil {
 		return d
@@ -117,8 +118,8 @@ func (g *Group) assembleLocked(queue string, d *definition) *definition {
 	return assembled
 }
 
-// dropUnusedParts deletes the leftover parts of large definitions that can no longer come into force. It handles only
-// the queues whose current definition this agent has written.
+// dropUnusedParts deletes the leftover chunks of large queue definitions that are not in use and can no longer be put
+// into use. It cleans up only the queues whose current shared definition was written by this agent.
 func (g *Group) dropUnusedParts(ctx context.Context) error {
 	var unused []string
 	g.mu.Lock()

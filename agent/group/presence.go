@@ -8,8 +8,8 @@ import (
 // HeartbeatKeys is the wildcard pattern that matches the keys of all heartbeats in the bucket.
 const HeartbeatKeys = heartbeatPrefix + ">"
 
-// IsPresence reports whether a bucket key belongs to a heartbeat or to the digest of heartbeats. Such records only say
-// which agents are running.
+// IsPresence reports whether a bucket key belongs to a record that only says which agents are running. Those records
+// are the agents' heartbeats and the summary of all heartbeats.
 func IsPresence(key string) bool { return key == digestKey || strings.HasPrefix(key, heartbeatPrefix) }
 
 // Beating parses a heartbeat record, and returns the id of the agent that wrote it and that agent's heartbeat interval.

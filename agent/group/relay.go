@@ -24,8 +24,9 @@ const (
 	relayChecks = 4
 )
 
-// relay holds this agent's state in the relaying of heartbeats, in which one agent summarizes all heartbeats in a
-// digest for the others. The group's mutex guards it.
+// relay holds this agent's state for the relaying of heartbeats. In a large fleet one agent, called the relay, writes a
+// summary of all heartbeats (the digest), so that the other agents need not watch each heartbeat. The group's mutex
+// guards this state.
 type relay struct {
 	due chan struct{} // wakes runRelay
 
@@ -41,8 +42,9 @@ type relay struct {
 	changes     map[string]*change // recent heartbeat changes, by key
 }
 
-// runRelay switches this agent between following the relay's digests and watching all heartbeats. While this agent is
-// the relay, it also writes the digests. It returns when ctx ends.
+// runRelay runs this agent's part in the relaying of heartbeats until ctx ends. One agent, the relay, writes a summary
+// of all heartbeats for the others. runRelay switches this agent between relying on that summary and watching all
+// heartbeats itself. While this agent is the relay, runRelay also writes the summary.
 func (g *Group) runRelay(ctx context.Context) {
 	for failing := false; sleep(ctx, g.relay.due, g.cfg.Interval/relayChecks); {
 		g.chooseWatch()
@@ -64,9 +66,12 @@ func (g *Group) runRelay(ctx context.Context) {
 	}
 }
 
-// chooseWatch decides whether this agent watches all heartbeats or relies on the relay's digests, and changes the
-// bucket's watch to match. It sets the following flag before it narrows the watch, and clears the flag only after it
-// has widened the watch. No review can therefore rely on heartbeats that were not being watched.
+// chooseWatch decides whether this agent watches all heartbeats itself, or relies on another agent's summary of them.
+// It changes the bucket's watch to match.
+//
+// It sets g.relay.following before it narrows the watch, and clears that flag only after it has widened the watch.
+// [Group.review] judges peers only while the flag is clear, so it never relies on heartbeats that were not being
+// watched.
 func (g *Group) chooseWatch() {
 	g.mu.Lock()
 	was, follow := g.relay.following, g.mayFollowLocked()
@@ -87,9 +92,13 @@ func (g *Group) chooseWatch() {
 	}
 }
 
-// mayFollowLocked reports whether this agent may rely on the relay's digests instead of watching all heartbeats. It may
-// not in a small fleet, as the relay or a standby, or without a recent digest that matches its checksum. Nor may an
-// agent that is about to replace a definition, because it must have seen every heartbeat.
+// mayFollowLocked reports whether this agent is allowed to rely on another agent's summary of all heartbeats (the
+// digest), instead of watching the heartbeats itself. The result is false in these cases:
+//
+//   - The fleet is small.
+//   - This agent writes the digest, or is a standby for the agent that does.
+//   - No recent digest matches this agent's checksum of all heartbeats.
+//   - This agent is about to replace a queue's definition, for which it must have seen every heartbeat.
 func (g *Group) mayFollowLocked() bool {
 	r := &g.relay
 	size, _ := g.fleetLocked()
@@ -102,9 +111,11 @@ func (g *Group) mayFollowLocked() bool {
 	return g.usableAt.Sub(r.agreedAt) < followerTimeoutIntervals*r.last.interval() // time without a usable bucket does not count
 }
 
-// nextDigest returns the digest that this agent should write now, and the revision of the digest that it replaces. It
-// returns nil if none is due. An agent that is not the relay gets a digest only to take over from a relay that is gone
-// or silent.
+// nextDigest returns the summary of all heartbeats (the digest) that this agent should write now, or nil if none is
+// due. It also returns the revision of the digest to be replaced.
+//
+// Normally only one agent, the relay, writes digests. For any other agent, a digest is due only if the relay is gone or
+// silent, and writing it makes that agent the new relay.
 func (g *Group) nextDigest() (value []byte, revision uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -7,8 +7,9 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Warnings returns one message for each problem of the group. The first reports an unusable bucket, if that applies.
-// The others report queues whose definitions differ between agents, in the order of this agent's configuration file.
+// Warnings returns one message for each problem that this agent has in coordinating with the others. If the
+// coordination bucket is unusable, the first message says so. The remaining messages report queues whose definitions
+// differ between agents, in the order of this agent's configuration file.
 func (g *Group) Warnings() []string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -19,8 +20,8 @@ func (g *Group) Warnings() []string {
 	return append(list, g.differencesLocked()...)
 }
 
-// differencesLocked returns warnings about the queues whose definition in force is unusable, or differs from the
-// configuration of this agent or of a peer.
+// differencesLocked returns warnings about the queue definitions that all agents share. It warns if this version cannot
+// use such a definition, or if the definition differs from the configuration file of this agent or of a peer.
 func (g *Group) differencesLocked() (all []string) {
 	if !g.known {
 		return nil
@@ -70,17 +71,18 @@ func (d *definition) differencesFrom(o ownQueue) string {
 	return d.differences
 }
 
-// String names the definition in warnings.
+// String describes the definition for use in warnings, by its revision and the agent that stored it.
 func (d *definition) String() string {
 	return fmt.Sprintf("revision %d set by %s", d.stamp.Revision, d.setBy)
 }
 
-// Record returns the bucket key of the record that holds a queue's definition in force.
+// Record returns the bucket key under which the definition that all agents use for a queue is stored.
 func Record(queue string) string { return definitionPrefix + queue }
 
-// Compare describes how the configured queue q differs from the definition in force, which is stored in record, and
-// when q would take effect. It returns "" if they are the same. It is for commands that check a configuration file
-// without running an agent.
+// Compare describes how a queue from a configuration file differs from the definition that the agents currently use,
+// and says when the file's version would take effect. The record is the current definition as stored in the bucket.
+// Compare returns "" if the two are the same. It is for commands that check a configuration file without running an
+// agent.
 func Compare(q config.Queue, record []byte) string {
 	d := decodeDefinition(q.Name, record, 0)
 	if own := stampOf(q); d.matches(own) || d.parts != nil && d.stamp == own {

@@ -18,8 +18,8 @@ func (s *Streams) fetchAccount(ctx context.Context) (a account, err error) {
 	return a, err
 }
 
-// release subtracts the stream old from the account's usage, as if the stream had been deleted. NATS counts a stream's
-// reserved bytes once, but its used bytes once for each replica.
+// release subtracts the given stream from the account's usage, as if the stream had been deleted. It subtracts the
+// reserved bytes once and the used bytes once for each replica, because that is how NATS counts them.
 func (a *account) release(old Replaced) {
 	left := a.allowanceFor(old.StreamConfig)
 	reserved, used := &left.ReservedStore, &left.Store

@@ -11,12 +11,13 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Audit finds and reverts settings that make JetStream drop data that a queue's streams have accepted. It keeps limits
-// that only reject new messages.
+// Audit finds and reverts stream settings that would make JetStream drop data that a queue has already accepted. It
+// keeps limits that only reject new messages. It also records the health of each stream's replicas in
+// [Streams.Replicas].
 //
-// It returns a message for each problem that it cannot or may not repair, and one for a failed disk. Until the next
-// audit, [Streams.Pending] repeats the former and [Streams.DiskFailure] the latter. Audit also records the health of
-// each stream's replicas in [Streams.Replicas].
+// It returns a message for each problem that it is unable or not allowed to repair. [Streams.Pending] repeats those
+// messages until the next audit. If the server's disk has failed, Audit returns one more message, which
+// [Streams.DiskFailure] repeats.
 func (s *Streams) Audit(ctx context.Context, q config.Queue) []string {
 	problems, found := s.audit(ctx, q.Name, s.plans(q))
 	if failure := s.auditDisk(ctx, q, found); failure != "" {
@@ -36,9 +37,11 @@ func (s *Streams) AuditBucket(ctx context.Context, c config.Coordination) []stri
 	return problems
 }
 
-// audit checks the streams of plans for missing replicas and for settings that drop data, and reverts those settings if
-// this agent may. It returns the remaining problems, which it also records under queue, and the configurations of the
-// streams that it could read.
+// audit checks the planned streams for missing replicas and for settings that drop data. It reverts such settings if
+// this agent is allowed to change streams.
+//
+// It returns the problems that remain, and saves them under the given queue name. It also returns the configurations of
+// the streams that it could read.
 func (s *Streams) audit(ctx context.Context, queue string, plans []plan) (problems []string, found []jetstream.StreamConfig) {
 	for _, p := range plans {
 		stream, err := s.wire.Stream(ctx, p.name)
@@ -75,8 +78,9 @@ func (s *Streams) audit(ctx context.Context, queue string, plans []plan) (proble
 	return problems, found
 }
 
-// repairAdvice tells an operator how to revert a setting of stream c that drops data. Setup does not change a stream
-// whose retention policy is not limits, because the stream may belong to another application.
+// repairAdvice returns instructions for an operator on how to revert a stream setting that drops data. The usual advice
+// is to run fairlead setup. A wrong retention policy must be fixed by hand, because such a stream might belong to
+// another application and setup therefore leaves it alone.
 func repairAdvice(c jetstream.StreamConfig) string {
 	switch c.Retention {
 	case jetstream.InterestPolicy:
@@ -88,8 +92,9 @@ func repairAdvice(c jetstream.StreamConfig) string {
 	}
 }
 
-// withoutLossySettings returns c without the settings that drop data and that the plan does not ask for. It also
-// returns the names of those settings, or "" if there were none.
+// withoutLossySettings returns the stream configuration without the settings that make JetStream drop data. It keeps
+// such a setting only if the plan asks for it. The second result names the removed settings, and is "" if there were
+// none.
 func (p plan) withoutLossySettings(c jetstream.StreamConfig) (jetstream.StreamConfig, string) {
 	want, _ := p.desiredConfig(c)
 	var lossy []string

@@ -47,10 +47,11 @@ func (v *Survey) newAndUnsized(plans ...plan) bool {
 	return !slices.ContainsFunc(plans, func(p plan) bool { return p.size.configured > 0 || !v.awaitResult(p.name).missing })
 }
 
-// setUpInBatches calls setUp for each queue, and passes the results to report in order. Consecutive queues for which
-// independent returns true are set up concurrently, if the account has no limits; any other queue is set up alone. The
-// first batch has one queue, and the duration of each batch decides the size of the next. A failure resets the size to
-// one.
+// setUpInBatches calls setUp for each queue, and passes the results to the report callback in the order of the queues.
+//
+// Consecutive queues are set up concurrently if the independent callback returns true for them and the NATS account has
+// no limits. Any other queue is set up alone. The first batch has one queue, and the duration of each batch decides the
+// size of the next. A failure resets the size to one.
 func (s *Streams) setUpInBatches(ctx context.Context, queues []config.Queue, independent func(config.Queue) bool, setUp func(config.Queue) error, report func(config.Queue, error)) {
 	limits := sync.OnceValues(func() (account, error) {
 		defer s.wire.Optional(rights.Publish, "$JS.API.INFO")()
@@ -90,15 +91,16 @@ func (s *Streams) setUpInBatches(ctx context.Context, queues []config.Queue, ind
 	}
 }
 
-// nextBatchSize returns how many queues can be set up within targetBatchTime, given that the last n queues needed the
-// duration took. It assumes that the server handled them one at a time. The result is from 1 to maxBatchSize.
+// nextBatchSize estimates how many queues can be set up within targetBatchTime, from the size and the duration of the
+// previous batch. It assumes that the server handled that batch's queues one at a time. The result is between 1 and
+// maxBatchSize.
 func nextBatchSize(n int, took time.Duration) int {
 	fitting := time.Duration(n) * targetBatchTime / max(took, 1)
 	return int(min(max(fitting, 1), maxBatchSize))
 }
 
-// isUnlimited reports whether the account limits neither the number nor the bytes of the streams that the allowance
-// covers.
+// isUnlimited reports whether the account allows any number of streams, of any size, with this storage type and replica
+// count.
 func (a allowance) isUnlimited() bool {
 	return a.tierExists && !a.limitsStreams() && a.unreserved == math.MaxInt64
 }

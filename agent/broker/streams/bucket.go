@@ -23,8 +23,8 @@ func (s *Streams) EnsureBucket(ctx context.Context, c config.Coordination) error
 	return nil
 }
 
-// bucketPlan returns the plan for the stream behind the coordination bucket. Agents with other queues share the bucket,
-// so the plan never lowers its number of replicas.
+// bucketPlan returns the desired configuration of the stream behind the coordination bucket. It never lowers the number
+// of replicas, because the bucket is shared with agents whose queues might need more.
 func (s *Streams) bucketPlan(settings config.Coordination) plan {
 	return plan{name: "KV_" + s.names.Bucket(), size: size{settings.MaxBytes, bucketBytes}, configure: func(c *jetstream.StreamConfig) {
 		if len(c.Subjects) == 0 { // the stream is new

@@ -48,7 +48,8 @@ func (s *Streams) predictSetupProblems(ctx context.Context, plans []plan) (probl
 	return slices.DeleteFunc(problems, func(p string) bool { return p == "" })
 }
 
-// plannedChange compares a stream with its plan. needed is true if the stream is missing or differs from the plan.
+// plannedChange returns the change that setup would make to bring a stream to its planned configuration. The second
+// result is true if a change is needed, because the stream is missing or differs from the plan.
 func (s *Streams) plannedChange(ctx context.Context, p plan) (c change, needed bool) {
 	stream, err := s.wire.Stream(ctx, p.name)
 	if err != nil { // checkStream reports any other error
@@ -59,8 +60,8 @@ func (s *Streams) plannedChange(ctx context.Context, p plan) (c change, needed b
 	return c, needed
 }
 
-// predictRefusal returns the reason why JetStream would refuse the change c on its own, regardless of the capacity that
-// other streams use. It returns "" if it finds none.
+// predictRefusal returns the reason why JetStream would refuse to create or update one stream, or "" if it finds no
+// reason. It considers only that stream, and ignores the capacity that other streams use.
 func (s *Streams) predictRefusal(ctx context.Context, c change, left allowance) string {
 	switch {
 	case !left.tierExists:
@@ -86,9 +87,11 @@ func (s *Streams) predictRefusal(ctx context.Context, c change, left allowance) 
 	return ""
 }
 
-// probeReservation tests whether the server can reserve bytes for a stream like c. It asks to create an invalid stream
-// of that size, and returns the resulting error. A single server checks its storage limits first, so the error shows
-// whether the size fits. A cluster always answers that the stream is invalid.
+// probeReservation tests whether the server can reserve the given number of bytes for a stream with the configuration
+// c. It asks the server to create a deliberately invalid stream of that size, and returns the resulting error.
+//
+// A single server checks its storage limits before the rest of the configuration, so its error shows whether the size
+// fits. A cluster always answers that the stream is invalid, so the test tells nothing there.
 func (s *Streams) probeReservation(ctx context.Context, c jetstream.StreamConfig, bytes int64) error {
 	c.MaxBytes, c.Duplicates = bytes, -1
 	c.MaxConsumers = -1 // an error about this limit would hide an error about the size
@@ -156,9 +159,11 @@ func (s *Streams) checkAddedBytes(ctx context.Context, a account, changes []chan
 	return s.checkCapacity(ctx, a, *sample, added, 0)
 }
 
-// checkCapacity returns a message if the account or the server cannot reserve added more bytes for streams like sample,
-// and "" otherwise. added includes every replica that the account counts. freed is the number of bytes that the server
-// has reserved for streams that will be deleted first.
+// checkCapacity returns a message if the account or the server cannot reserve more storage, and "" if both can.
+//
+//   - sample is the configuration of one of the streams that need the storage.
+//   - added is the number of bytes to reserve, including every replica that the account counts.
+//   - freed is the number of bytes that the server has reserved for streams that will be deleted first.
 func (s *Streams) checkCapacity(ctx context.Context, a account, sample jetstream.StreamConfig, added, freed int64) string {
 	const advice = "lower limits.max_bytes and the sizes in the queue's storage section, or raise the storage limit in NATS"
 	left := a.allowanceFor(sample)

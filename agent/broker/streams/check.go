@@ -17,12 +17,14 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Check tests whether this agent could run the queues. It verifies that the server has JetStream, that each stream
-// exists or may be created, and that this identity may publish, read, take and finish jobs. It returns a message for
-// each problem, in the order of the queues, or nil if there is none. The agent must be connected to NATS.
+// Check tests whether this agent could run the queues. It returns a message for each problem, in the order of the
+// queues, or nil if there is none. The agent must be connected to NATS.
 //
-// Check creates, changes and stores nothing. It probes permissions concurrently, with requests that JetStream rejects,
-// such as a publish that expects another stream.
+// It verifies that the server has JetStream, and that each stream exists or can be created. It also verifies that the
+// agent's NATS user is allowed to publish, read, receive and finish jobs.
+//
+// Check creates, changes and stores nothing. It tests the permissions concurrently, with requests that JetStream always
+// rejects, such as a publish that names the wrong stream.
 func (s *Streams) Check(ctx context.Context, queues []config.Queue) []string {
 	// All other checks need the right to receive replies, and a server with JetStream.
 	if err := s.probeSubscribe(ctx, s.wire.NC.NewInbox()+".*"); err != nil {
@@ -118,8 +120,9 @@ func (s *Streams) explainError(subject string, err error) string {
 	return err.Error()
 }
 
-// checkRights probes the rights in list concurrently, and returns a message, prefixed with owner, for each one that
-// this identity lacks. It skips the leader's rights if this agent never leads.
+// checkRights tests the given rights concurrently, and returns a message for each one that the agent's NATS user lacks.
+// Each message starts with the given owner, such as "queue orders". If this agent never leads a queue, checkRights
+// skips the rights that only a leader needs.
 func (s *Streams) checkRights(ctx context.Context, owner string, list []rights.Right) []string {
 	ctx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
 	defer cancel()
@@ -192,9 +195,11 @@ func (s *Streams) awaitDenial(ctx context.Context, dir rights.Direction, subject
 	return nil
 }
 
-// checkStream checks that a stream is available and probes the rights in group, plus the right to update the stream if
-// it differs from p. For a missing stream, it probes only the right to create it. info is nil unless the stream exists,
-// is available and has the limits retention policy.
+// checkStream returns the problems that would keep this agent from using a stream. It checks that the stream is
+// available, and that the agent has the given rights. If the stream differs from its plan, the agent also needs the
+// right to update it. If the stream is missing, checkStream tests only the right to create it.
+//
+// The returned info is nil unless the stream exists, is available and has the "limits" retention policy.
 func (s *Streams) checkStream(ctx context.Context, group rights.Group, p plan) (problems []string, info *jetstream.StreamInfo) {
 	infoCtx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
 	defer cancel()
@@ -221,8 +226,8 @@ func (s *Streams) checkStream(ctx context.Context, group rights.Group, p plan) (
 	return s.checkRights(ctx, group.Owner, list), info
 }
 
-// unavailableAdvice takes the result of a stream info request. If the request timed out or shows that the stream has no
-// leader, it returns advice for the operator. Otherwise it returns "".
+// unavailableAdvice returns advice for the operator if the result of a stream info request shows that the stream is
+// unavailable. That is the case if the request timed out, or if the stream has no leader. Otherwise it returns "".
 func unavailableAdvice(stream jetstream.Stream, err error) string {
 	const advice = "check that the stream's servers are running and have a leader"
 	switch {
@@ -236,7 +241,8 @@ func unavailableAdvice(stream jetstream.Stream, err error) string {
 	return ""
 }
 
-// checkKind returns the problems of one of a queue's streams.
+// checkKind checks that this agent can use the queue's stream of the given kind, and returns a message for each
+// problem.
 func (s *Streams) checkKind(ctx context.Context, q config.Queue, kind rights.Kind) []string {
 	if kind == rights.KindJobs {
 		return s.checkQueue(ctx, q)
@@ -245,8 +251,9 @@ func (s *Streams) checkKind(ctx context.Context, q config.Queue, kind rights.Kin
 	return problems
 }
 
-// checkQueue returns the problems of a queue's job stream and of its sources. If the stream is missing, it also checks
-// that the journal allows creating it, and that no other stream uses its subjects.
+// checkQueue checks a queue's job stream and the streams that the queue copies from, and returns a message for each
+// problem. If the job stream is missing, it also checks that the stream can be created: the queue's journal must show
+// no unfinished jobs, and no other stream must use the same subjects.
 func (s *Streams) checkQueue(ctx context.Context, q config.Queue) []string {
 	group := rights.OfQueue(s.names, q)
 	problems, info := s.checkStream(ctx, group, s.queuePlan(q))

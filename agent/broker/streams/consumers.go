@@ -22,17 +22,22 @@ const (
 )
 
 // hasDefaultConsumerLimit reports whether a server version limits the consumers of a stream by default, as 2.15 and
-// later do. On older servers the bucket needs no limit of its own. A limit would harm on 2.11, which cannot change it,
-// and does not load the stream once the account has a lower limit.
+// later do. Only on those servers does the coordination bucket need a higher limit of its own.
+//
+// On 2.11 such a limit would even do harm. That version cannot change the limit later, and it fails to load the stream
+// once the account has a lower limit.
 func hasDefaultConsumerLimit(version string) bool {
 	var major, minor int
 	_, err := fmt.Sscanf(version, "%d.%d", &major, &minor)
 	return err == nil && (major > 2 || major == 2 && minor >= 15)
 }
 
-// raiseConsumerLimit sets max_consumers on the bucket's stream, if the stream has no limit of its own and has at least
-// minConsumers consumers. Failures are not returned, because the bucket still works, and an agent that cannot get a
-// consumer reports that itself.
+// raiseConsumerLimit lifts the server's default limit on the consumers of the coordination bucket, by setting a high
+// max_consumers on the named stream. It does so only if the stream has no limit of its own, and has at least
+// minConsumers consumers.
+//
+// It returns no error, because the bucket still works after a failure. An agent that later cannot get a consumer
+// reports that itself.
 func (s *Streams) raiseConsumerLimit(ctx context.Context, name string, minConsumers int) {
 	stream, err := s.wire.Stream(ctx, name)
 	if err != nil {
@@ -50,9 +55,9 @@ func (s *Streams) raiseConsumerLimit(ctx context.Context, name string, minConsum
 	s.log.Info("updated a stream to match its definition", "stream", name, "max_consumers", bucketMaxConsumers)
 }
 
-// withConsumerLimitFallback wraps write so that it retries without a consumer limit if the account rejects
-// bucketMaxConsumers. An account can get a lower limit at any time, and NATS then rejects every update that keeps the
-// higher one.
+// withConsumerLimitFallback wraps a function that creates or updates a stream. If NATS rejects the stream's limit of
+// bucketMaxConsumers, the wrapper tries again without a consumer limit. This is needed because the account can get a
+// lower limit at any time, and NATS then rejects every update that keeps the higher one.
 func withConsumerLimitFallback(write writeStream) writeStream {
 	return func(ctx context.Context, c jetstream.StreamConfig) (jetstream.Stream, error) {
 		stream, err := write(ctx, c)

@@ -66,7 +66,8 @@ func (s *Streams) auditDisk(ctx context.Context, q config.Queue, streams []jetst
 }
 
 // probeWriteError returns the text of the disk error that has stopped the writes to one of a queue's streams, or "" if
-// it finds none. It sends a delete or a purge that matches no message.
+// it finds none. The server includes that error in its reply to a delete or a purge, so probeWriteError sends one that
+// matches no message.
 func (s *Streams) probeWriteError(ctx context.Context, q config.Queue, stream string) string {
 	verb, request := "STREAM.MSG.DELETE.", map[string]any{"seq": unreachableSeq, "no_erase": true}
 	switch kind, _, _ := rights.KindOf(s.names, stream); {

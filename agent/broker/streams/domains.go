@@ -21,15 +21,17 @@ var ErrSharedPrefix = errors.New("another JetStream domain uses the same nats.pr
 // domainProbeTimeout is how long to wait for a journal in another JetStream domain to answer a probe.
 const domainProbeTimeout = 300 * time.Millisecond
 
-// CheckDomains returns an error that wraps [ErrSharedPrefix] if another JetStream domain has one of the queues. Call it
-// at startup. It sends no probe, and so does not wait, if the server has no domain and already has the queues.
+// CheckDomains returns an error that wraps [ErrSharedPrefix] if one of the queues also exists in another JetStream
+// domain. Call it at startup. Searching other domains means waiting for replies, so it skips the search if the server
+// has no domain and already has the queues.
 func (s *Streams) CheckDomains(ctx context.Context, queues []config.Queue) error {
 	v := s.startSurvey(ctx, queues, nil)
 	defer v.Close()
 	return v.CheckDomains(ctx, queues)
 }
 
-// CheckDomains is like [Streams.CheckDomains], but uses the survey's results. The queues must be part of the survey.
+// CheckDomains is like [Streams.CheckDomains], but uses the stream infos that the survey has fetched. The survey must
+// cover the given queues.
 func (v *Survey) CheckDomains(ctx context.Context, queues []config.Queue) error {
 	s := v.s
 	inDomain := s.wire.NC.Domain() != "" || s.wire.NC.Current().ConnectedDomain() != ""
@@ -45,14 +47,14 @@ func (v *Survey) CheckDomains(ctx context.Context, queues []config.Queue) error 
 	return errors.Join(errs...)
 }
 
-// CheckDomain returns an error that wraps [ErrSharedPrefix] if a journal in another JetStream domain answers on the
-// queue's journal subject.
+// CheckDomain returns an error that wraps [ErrSharedPrefix] if the queue also exists in another JetStream domain. It
+// detects that by a reply from that domain's journal stream to a message on the queue's journal subject.
 func (s *Streams) CheckDomain(ctx context.Context, queue string) error {
 	return s.checkDomain(ctx, queue, false)
 }
 
-// checkDomain implements [Streams.CheckDomain]. Set hasJournal if the caller has just seen the queue's journal in this
-// domain, which saves one request.
+// checkDomain returns an error if the queue also exists in another JetStream domain; see [Streams.CheckDomain]. Set
+// hasJournal if the caller has just seen the queue's journal in this domain, which saves one request.
 func (s *Streams) checkDomain(ctx context.Context, queue string, hasJournal bool) error {
 	if s.Fixed && s.Follows {
 		return nil // this agent may not publish to the journal's subject
@@ -71,8 +73,9 @@ func (s *Streams) lacksJournal(ctx context.Context, queue string) bool {
 	return errors.Is(err, jetstream.ErrStreamNotFound)
 }
 
-// countRespondingJournals publishes a probe on the queue's journal subject, and returns how many journal streams reply,
-// up to two. The probe expects a stream that does not exist, so every journal rejects it.
+// countRespondingJournals returns how many streams listen on the queue's journal subject, counting up to two. It
+// publishes a test message on that subject, and counts the replies. The message names a stream that does not exist as
+// its destination, so every journal rejects it and stores nothing.
 func (s *Streams) countRespondingJournals(ctx context.Context, queue string) (n int) {
 	ctx, cancel := context.WithTimeout(ctx, domainProbeTimeout)
 	defer cancel()

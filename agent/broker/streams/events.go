@@ -21,7 +21,7 @@ const EventWindow = 2 * time.Minute
 var ErrNoEventStream = errors.New("the event stream does not exist, and this agent runs with --no-setup. " +
 	`To create the stream, run fairlead setup with a configuration that has "subscribe" or "events"`)
 
-// ExpectEvents records the events section of the configuration c. Later calls use it to set up and check the event
+// ExpectEvents saves the events section of the configuration. Other methods use it later to set up and check the event
 // stream.
 func (s *Streams) ExpectEvents(c *config.Config) {
 	s.mu.Lock()
@@ -37,9 +37,11 @@ func (s *Streams) usesEvents(queues []config.Queue) bool {
 	return s.eventBounds != nil || config.AnySubscribes(queues)
 }
 
-// eventPlan returns the plan for the event stream. Agents with other configurations share the stream, so the plan never
-// lowers its replicas, and changes its age and size limits only if the configuration has an events section. At either
-// limit the stream drops its oldest events, so that one full queue never blocks the other subscribers.
+// eventPlan returns the desired configuration of the event stream. Agents with other configuration files share this
+// stream. So the plan never lowers its number of replicas, and changes its age and size limits only if this agent's
+// configuration has an events section.
+//
+// At either limit the stream drops its oldest events, so that one full queue never blocks the other subscribers.
 func (s *Streams) eventPlan() plan {
 	s.mu.Lock()
 	configured, queues := s.eventBounds, s.queues

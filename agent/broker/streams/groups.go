@@ -45,7 +45,8 @@ func groupsOf(c jetstream.StreamConfig) Groups {
 }
 
 // AllowGroups enables atomic batches on a queue's job stream, if they would save disk syncs. The setting is not part of
-// the stream's plan, so a stream without it is never reported as different from its definition.
+// the stream's desired configuration, so a stream without it is never reported as differing from the queue's
+// definition.
 func (s *Streams) AllowGroups(ctx context.Context, queue string) error {
 	stream, err := s.wire.Stream(ctx, s.names.Stream(queue))
 	if err != nil {

@@ -8,9 +8,9 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// historyPlan returns the plan for the stream that records a queue's ended jobs. At any limit the stream drops its
-// oldest entries, so it never rejects the leader's writes. If the queue keeps no history, the plan sets only the
-// replicas and the size.
+// historyPlan returns the desired configuration of the stream that records a queue's ended jobs. At any limit the
+// stream drops its oldest entries, so it never rejects the leader's writes. If the queue keeps no history, the plan
+// sets only the stream's size and its number of replicas.
 func (s *Streams) historyPlan(q config.Queue) plan {
 	return plan{name: s.names.History(q.Name), size: size{q.Storage.HistoryBytes, historyBytes}, configure: func(c *jetstream.StreamConfig) {
 		if q.History == nil { // a restore found a stream that is left from an earlier definition

@@ -32,7 +32,8 @@ func kindsStartingWith(first ...rights.Kind) []rights.Kind {
 	return slices.Concat(first, rest)
 }
 
-// plans returns the plans of the streams that the definition q calls for, in the order of their creation.
+// plans returns the desired configuration of each stream that the queue needs, in the order in which the streams are
+// created.
 func (s *Streams) plans(q config.Queue) (list []plan) {
 	for _, kind := range setupOrder {
 		if kind.NeededBy(q) {
@@ -42,8 +43,8 @@ func (s *Streams) plans(q config.Queue) (list []plan) {
 	return list
 }
 
-// requiredPlans is like plans, but omits the streams that are set up on demand, because the queue works without them.
-// See [Streams.EnsureSchedules].
+// requiredPlans returns the desired configuration of each stream without which the queue cannot start. Unlike
+// [Streams.plans], it omits the streams that are set up on demand; see [Streams.EnsureSchedules].
 func (s *Streams) requiredPlans(q config.Queue) (list []plan) {
 	for _, kind := range setupOrder {
 		if kind.NeededBy(q) && !kind.OnDemand() {

@@ -19,17 +19,19 @@ import (
 // one priority level. While a tenant is above or near the configured limit, the stream gets a limit slightly above that
 // tenant's backlog, which stops the backlog from growing. The configured limit applies once the backlog has shrunk.
 
-// growthMargin returns how many new messages to allow for on a subject that holds n, during the few milliseconds
-// between counting them and updating the stream. If more arrive, JetStream drops the excess from the oldest messages,
-// because an update cannot be made conditional on the count.
+// growthMargin returns how far above a subject's current n messages to set a per-subject limit. The margin covers
+// messages that arrive in the few milliseconds between counting the messages and updating the stream. The update cannot
+// be made conditional on the count, so if more messages arrive than the margin allows, JetStream drops the oldest ones.
 func growthMargin(n int64) int64 { return min(max(n/4, 10), 1000) }
 
-// canSetLimit reports whether a per-subject limit can be set safely while the fullest subject holds fullest messages.
-// It leaves a margin for messages that arrive during the update.
+// canSetLimit reports whether a per-subject limit can be set without dropping messages. The second argument is the
+// number of messages on the subject that has the most. canSetLimit leaves a margin for messages that arrive during the
+// update.
 func canSetLimit(limit, fullest int64) bool { return fullest+min(max(limit/4, 1), 1000) <= limit }
 
-// deferSubjectLimit keeps an update of a queue's job stream from dropping jobs. If want lowers the per-subject limit
-// too far for the fullest subject, it raises the limit in want, and records a warning for [Streams.Pending].
+// deferSubjectLimit keeps an update of a queue's job stream from dropping jobs. JetStream deletes messages when its
+// per-subject limit is lowered below what a subject holds. If the wanted configuration risks that, deferSubjectLimit
+// raises the limit in that configuration, and records a warning for [Streams.Pending].
 func (s *Streams) deferSubjectLimit(ctx context.Context, q config.Queue, have jetstream.StreamConfig, want *jetstream.StreamConfig) error {
 	limit, fullest := want.MaxMsgsPerSubject, int64(0)
 	lowered := limit > 0 && (have.MaxMsgsPerSubject <= 0 || have.MaxMsgsPerSubject > limit)
@@ -55,8 +57,8 @@ func (s *Streams) deferSubjectLimit(ctx context.Context, q config.Queue, have je
 	return nil
 }
 
-// recordMismatch records why a queue's job stream differs from its definition. An empty why clears the record. It logs
-// a warning if the queue had no mismatch before.
+// recordMismatch records the reason why a queue's job stream differs from its definition. An empty reason clears the
+// record. It logs a warning if the queue had no mismatch before.
 func (s *Streams) recordMismatch(queue, why string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,8 +73,8 @@ func (s *Streams) recordMismatch(queue, why string) {
 }
 
 // Pending returns the sorted names of the queues whose job streams do not match their definitions yet. The caller
-// should retry those queues periodically. warnings has the reason for each, followed by the problems that the latest
-// audits found.
+// should periodically set those queues up again. The warnings give the reason for each queue, followed by the problems
+// that the latest audits found.
 func (s *Streams) Pending() (queues, warnings []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

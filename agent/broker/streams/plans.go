@@ -23,12 +23,13 @@ func setCommonConfig(c *jetstream.StreamConfig, q config.Queue, description stri
 	}
 }
 
-// queuePlan returns the plan for the stream that stores a queue's jobs. To apply the plan to a queue that subscribes to
-// events, use queuePlanFromEvent instead.
+// queuePlan returns the desired configuration of the stream that stores a queue's jobs. To create or update the stream
+// of a queue that subscribes to events, use queuePlanFromEvent instead.
 func (s *Streams) queuePlan(q config.Queue) plan { return s.queuePlanFromEvent(q, 0) }
 
-// queuePlanFromEvent returns the plan for the stream that stores a queue's jobs. next is the sequence that the next
-// event will get, at which a new subscription starts. It is ignored if the queue does not subscribe.
+// queuePlanFromEvent returns the desired configuration of the stream that stores a queue's jobs. The second argument is
+// the sequence that the next event will get. A new event subscription starts at that sequence, and a queue that does
+// not subscribe ignores it.
 func (s *Streams) queuePlanFromEvent(q config.Queue, next uint64) plan {
 	subjects := s.names.Subjects(q.Name)
 	adjust := func(ctx context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error {
@@ -64,7 +65,7 @@ func orUnlimited(n int64) int64 {
 	return n
 }
 
-// journalPlan returns the plan for the stream that stores a queue's journal.
+// journalPlan returns the desired configuration of the stream that stores a queue's journal.
 func (s *Streams) journalPlan(q config.Queue) plan {
 	return plan{name: s.names.Journal(q.Name), size: size{q.Storage.JournalBytes, journalBytes}, configure: func(c *jetstream.StreamConfig) {
 		setCommonConfig(c, q, "Fairlead journal of queue "+q.Name+": what became of its messages", s.names.JournalSubject(q.Name))
@@ -76,9 +77,11 @@ func (s *Streams) journalPlan(q config.Queue) plan {
 	}}
 }
 
-// delayedPlan returns the plan for the stream that stores a queue's delayed jobs. The queue's limits apply only when a
-// job falls due. JetStream does not allow message schedules in a stream that rejects new messages at its limits, so
-// package delays enforces this stream's limits.
+// delayedPlan returns the desired configuration of the stream that stores a queue's delayed jobs. The queue's own
+// limits do not apply to this stream, and affect a job only when it falls due.
+//
+// Package delays, not JetStream, refuses jobs beyond this stream's limits. JetStream does not allow scheduled messages
+// in a stream that is configured to reject new messages when it is full.
 func (s *Streams) delayedPlan(q config.Queue) plan {
 	return plan{name: s.names.DelayStream(q.Name), size: size{q.Storage.DelayedBytes, delayedBytes}, adjust: s.keepSizeAboveUsage, configure: func(c *jetstream.StreamConfig) {
 		setCommonConfig(c, q, "Fairlead delayed messages of queue "+q.Name, s.names.DelayPrefix(q.Name)+">")
@@ -88,8 +91,8 @@ func (s *Streams) delayedPlan(q config.Queue) plan {
 	}}
 }
 
-// deadLetterPlan returns the plan for the stream that stores a queue's dead letters. When the stream is full, it
-// rejects new dead letters instead of dropping old ones.
+// deadLetterPlan returns the desired configuration of the stream that stores a queue's dead letters. When the stream is
+// full, it rejects new dead letters instead of dropping old ones.
 func (s *Streams) deadLetterPlan(q config.Queue) plan {
 	return plan{name: s.names.DeadStream(q.Name), size: size{q.Storage.DeadLetterBytes, deadLetterBytes}, configure: func(c *jetstream.StreamConfig) {
 		setCommonConfig(c, q, "Fairlead dead letters of queue "+q.Name, s.names.DeadPrefix(q.Name)+">")

@@ -23,11 +23,11 @@ const journalReadConcurrency = 64
 // newJournalRecords is the number of records that initJournal writes to a new journal.
 const newJournalRecords = 2
 
-// checkSafeToCreate returns an error if a queue's missing job stream must not be created. origin is the first_seq
-// setting that the lost stream had, or 0 if that is unknown.
+// checkSafeToCreate returns an error if a queue's job stream is missing and creating an empty one could lose jobs.
+// Otherwise it returns the first_seq setting that the lost stream had, or 0 if that is unknown.
 //
-// If the journal records unfinished jobs, they may still be on an unmounted disk or in a backup. A leader that finds an
-// empty stream forgets those jobs, so an operator must allow the creation with --recreate.
+// If the queue's journal records unfinished jobs, those jobs might still be on an unmounted disk or in a backup. A
+// leader that finds an empty stream forgets them, so an operator must allow the creation with --recreate.
 func (s *Streams) checkSafeToCreate(ctx context.Context, q config.Queue) (origin uint64, err error) {
 	if q.Storage.Type == "memory" {
 		return 0, nil // the jobs were in memory, so they cannot be recovered
@@ -54,8 +54,8 @@ func (s *Streams) checkSafeToCreate(ctx context.Context, q config.Queue) (origin
 		"To continue with any jobs that the server can still load, run %q", command)
 }
 
-// hasUnfinished reports whether the journal's state shows any unfinished job, up to the newest job that the journal has
-// seen. origin is the job stream's first_seq setting.
+// hasUnfinished reports whether a queue's journal shows any unfinished job. It considers the sequences from origin, the
+// job stream's first_seq setting, up to the newest job that the journal mentions.
 func hasUnfinished(state *journal.State, origin uint64) bool {
 	seq := max(state.Finished.Floor(), origin, 1)
 	for seq <= state.Seen.Seq && state.Finished.Has(seq) {

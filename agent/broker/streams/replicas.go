@@ -69,8 +69,8 @@ func JudgeReplicas(info *jetstream.StreamInfo) (h ReplicaHealth) {
 	return h
 }
 
-// timeSinceContact returns how long ago a stream's leader last heard from the replica peer. NATS reports 0 for a
-// replica that the leader has never heard from, so the result is then the time since the leader's election.
+// timeSinceContact returns how long ago a stream's leader last heard from the given replica. If the leader has never
+// heard from the replica, NATS reports 0, and timeSinceContact returns the time since the leader's election instead.
 func timeSinceContact(peer *jetstream.PeerInfo, info *jetstream.StreamInfo) time.Duration {
 	if since := info.Cluster.LeaderSince; peer.Active == 0 && !peer.Current && since != nil {
 		return info.TimeStamp.Sub(*since)
@@ -130,9 +130,9 @@ func (r *Replicas) recentLocked(queue string) map[string]observation {
 	return r.replicated[queue]
 }
 
-// Unhealthy returns the highest numbers of replicas that are down and that are behind, over a queue's streams and the
-// coordination bucket. known is false if the queue is not replicated, or if the agent has not observed its streams
-// recently.
+// Unhealthy returns how many replicas of a queue are down, and how many are behind. Each number is the maximum over the
+// queue's streams and the coordination bucket. The last result is false if the queue is not replicated, or if the agent
+// has not observed its streams recently.
 func (r *Replicas) Unhealthy(queue string) (down, behind int, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -162,8 +162,11 @@ func (r *Replicas) degradedStreams() map[string]ReplicaHealth {
 	return degraded
 }
 
-// Warnings returns a message for each server that is down or behind. It adds one message for streams with a replica
-// that has no server, and one for those of the given queues that have a single copy on a cluster.
+// Warnings returns messages about problems with replicas:
+//
+//   - one for each server that is down or behind;
+//   - one that lists the streams with a replica for which NATS has no server;
+//   - one that lists which of the given queues have only one copy, although NATS runs as a cluster.
 func (r *Replicas) Warnings(queues []config.Queue) (warnings []string) {
 	down, behind := map[string][]string{}, map[string][]string{} // streams by server
 	var unassigned []string

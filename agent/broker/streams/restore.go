@@ -37,13 +37,14 @@ type Replaced struct {
 	Bytes uint64
 }
 
-// PlanRestore adapts the streams in list to this account and these servers. It gives each stream the replicas, storage
-// type, size, max age and duplicate window that setup would give it. The next setup updates the other settings.
-// replaced lists the existing streams that the restore will delete. Set uploadCounts for a server before 2.15, which
-// needs storage for a stream's upload in addition to the stream's size.
+// PlanRestore adapts the configurations of a backup's streams to this account and these servers. It gives each stream
+// the replicas, storage type, size, max age and duplicate window that setup would give it. The next setup updates the
+// other settings. PlanRestore changes nothing in NATS.
 //
-// The error lists the reasons why JetStream would refuse the streams, as far as they can be predicted. PlanRestore
-// changes nothing in NATS.
+// The replaced argument lists the existing streams that the restore will delete. Set uploadCounts for a server before
+// 2.15, which needs storage for a stream's upload in addition to the stream's size.
+//
+// The error lists the reasons why JetStream would refuse the streams, as far as they can be predicted.
 func (s *Streams) PlanRestore(ctx context.Context, cfg *config.Config, list []*Restored, replaced []Replaced, uploadCounts bool) error {
 	s.Expect(cfg.Queues)
 	a, err := s.fetchAccount(ctx)
@@ -73,8 +74,8 @@ func (s *Streams) PlanRestore(ctx context.Context, cfg *config.Config, list []*R
 	return nil
 }
 
-// restoredPlans returns the plans of all streams that the queues of cfg can have, and of the event stream and the
-// bucket, by stream name.
+// restoredPlans returns, by stream name, the desired configuration of every stream that a restore might need. It covers
+// the event stream, the coordination bucket, and every kind of stream that the configured queues can have.
 func (s *Streams) restoredPlans(cfg *config.Config) map[string]plan {
 	bucket := cfg.Coordination
 	list := []plan{s.eventPlan()}
@@ -91,9 +92,12 @@ func (s *Streams) restoredPlans(cfg *config.Config) map[string]plan {
 	return plans
 }
 
-// applyPlan copies from p into r.Config the settings that depend on the target account and servers. p is the zero plan
-// for a stream that the configuration does not describe, such as a queue of another file. Such a stream gets the given
-// number of replicas and keeps its other settings, except for a size that was only a default.
+// applyPlan adapts a backed-up stream to the account and servers that it is restored to. It copies the settings that
+// depend on them from the plan into r.Config.
+//
+// The plan is zero for a stream that the configuration does not describe, such as that of a queue from another
+// configuration file. Such a stream gets the given number of replicas and keeps its other settings. It loses its size
+// limit only if that limit was a default.
 func (r *Restored) applyPlan(p plan, replicas int) {
 	c := &r.Config
 	if c.Metadata[defaultSizeKey] != "" {
@@ -118,8 +122,8 @@ func (r *Restored) applyPlan(p plan, replicas int) {
 	}
 }
 
-// restoreTarget checks whether the streams of a backup fit into the target account and servers. Its account shows the
-// usage after the replaced streams have been deleted.
+// restoreTarget checks whether the streams of a backup fit into the account and servers that they are restored to. Its
+// account field holds the usage that remains once the restore has deleted the streams that it replaces.
 type restoreTarget struct {
 	*Streams
 	account      account
@@ -128,8 +132,9 @@ type restoreTarget struct {
 	uploadCounts bool
 }
 
-// chooseDefaultSizes sets max_bytes for each restored stream that needs a default size, to the size of its messages
-// plus some headroom. While the streams do not fit together, it halves the headroom, down to minDefaultBytes.
+// chooseDefaultSizes sets max_bytes for each restored stream that needs a default size. That size is the size of the
+// stream's messages plus some headroom. If the streams do not fit together, it halves the headroom until they do, or
+// until the headroom is down to minDefaultBytes.
 func (t *restoreTarget) chooseDefaultSizes(ctx context.Context, plans map[string]plan) {
 	extra := map[*Restored]int64{}
 	for _, r := range t.list {
@@ -171,8 +176,9 @@ func (t *restoreTarget) predictRefusals(ctx context.Context) (problems []string)
 	return slices.DeleteFunc(problems, func(p string) bool { return p == "" })
 }
 
-// chooseUploadSizes sets the UploadSize of each restored stream, and returns the reasons why the streams do not fit, if
-// any. It tries the final sizes first, because those need no update after the upload.
+// chooseUploadSizes sets the UploadSize of each restored stream, which is the size limit that the stream has while it
+// is uploaded. It first tries each stream's final size limit, because the stream then needs no update after the upload.
+// If the streams do not fit, it returns the reasons.
 func (t *restoreTarget) chooseUploadSizes(ctx context.Context) []string {
 	for _, r := range t.list {
 		r.UploadSize = r.Config.MaxBytes
@@ -195,8 +201,9 @@ func (t *restoreTarget) chooseUploadSizes(ctx context.Context) []string {
 // uploadOverhead is the approximate number of bytes that a stream's upload takes in addition to its messages.
 const uploadOverhead = 16 << 10
 
-// checkPeakUsage simulates the restore stream by stream, to find the peak storage demand for each account tier and
-// storage type. It returns a message for each one whose demand exceeds the free capacity.
+// checkPeakUsage checks that there is enough storage at every moment of a restore. It simulates the restore stream by
+// stream to find the peak demand, separately for each storage type and account tier (the limits for one replica count).
+// It returns a message for each peak that exceeds the free capacity.
 func (t *restoreTarget) checkPeakUsage(ctx context.Context) (problems []string) {
 	type pool struct {
 		tier    string

@@ -14,8 +14,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// schedulePlan returns the plan for the stream that stores a queue's schedules set through the API. Each schedule is
-// one message.
+// schedulePlan returns the desired configuration of the stream for a queue's schedules. The stream stores the schedules
+// that were set through the API, each as one message.
 func (s *Streams) schedulePlan(q config.Queue) plan {
 	return plan{name: s.names.ScheduleStream(q.Name), size: size{q.Storage.ScheduleBytes, scheduleBytes}, adjust: s.keepSizeAboveUsage, configure: func(c *jetstream.StreamConfig) {
 		setCommonConfig(c, q, "Fairlead schedules of queue "+q.Name, s.names.SchedulePrefix(q.Name)+">")
@@ -30,7 +30,7 @@ func (s *Streams) schedulePlan(q config.Queue) plan {
 var ErrNoScheduleStream = errors.New("the stream for schedules does not exist, and this agent runs with --no-setup")
 
 // EnsureSchedules creates a queue's schedule stream, or updates it to match the definition. [Streams.Ensure] skips this
-// stream, so that the queue works for an identity that may not use it.
+// stream, so that the queue still works for a NATS user without permission to use the stream.
 func (s *Streams) EnsureSchedules(ctx context.Context, q config.Queue) error {
 	if !s.Fixed {
 		return s.ensure(ctx, s.schedulePlan(q))
@@ -42,10 +42,12 @@ func (s *Streams) EnsureSchedules(ctx context.Context, q config.Queue) error {
 	return err
 }
 
-// SetUpSchedules creates or updates the schedule streams of the queues, for use by agents that may not create streams.
-// A queue without limits.max_schedules_per_key may never use its stream. Such a queue gets one only if this identity
-// may create it, and if the account limits neither the number of streams nor the size of each. A failure for such a
-// queue is only logged.
+// SetUpSchedules creates or updates the schedule streams of the queues in advance, for agents that are not allowed to
+// create streams themselves.
+//
+// The stream is optional for a queue without limits.max_schedules_per_key, which might never use it. An optional stream
+// is created only if this NATS user is allowed to create it, and the account limits neither the number of streams nor
+// the size of each. A failure to set up an optional stream is only logged.
 func (s *Streams) SetUpSchedules(ctx context.Context, queues []config.Queue) error {
 	var streams []string
 	for _, q := range queues {
@@ -85,8 +87,9 @@ func (a allowance) limitsStreams() bool {
 	return a.Limits.MaxStreams > 0 || a.Limits.MaxBytesRequired || a.perStream != math.MaxInt64
 }
 
-// ensureOptionalSchedules updates the schedule stream of a queue that does not need one. It creates a missing stream
-// only if create is true. It does nothing if this identity may not inspect the stream.
+// ensureOptionalSchedules sets up the schedule stream of a queue whose definition does not require one. It updates an
+// existing stream, but creates a missing one only if the create argument is true. It does nothing if this NATS user is
+// not allowed to inspect the stream.
 func (s *Streams) ensureOptionalSchedules(ctx context.Context, q config.Queue, create bool) error {
 	name := s.names.ScheduleStream(q.Name)
 	done := s.wire.Optional(rights.Publish, "$JS.API.STREAM.INFO."+name)

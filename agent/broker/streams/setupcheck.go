@@ -9,9 +9,9 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// SetupOnly reports whether this NATS identity is meant only for setup: it may create the coordination bucket, but has
-// none of the rights to use it. The result is false for an agent's identity that lacks only some rights. SetupOnly
-// changes nothing.
+// SetupOnly reports whether this NATS user is meant only for setup. Such a user is allowed to create the coordination
+// bucket, but has none of the rights to use it. The result is false for an agent's user that lacks only some of those
+// rights. SetupOnly changes nothing.
 func (s *Streams) SetupOnly(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
 	defer cancel()

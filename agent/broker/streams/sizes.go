@@ -49,8 +49,8 @@ type size struct {
 	defaultBytes int64
 }
 
-// apply sets c.MaxBytes to the configured size, and removes the mark of a default size. If no size is configured, it
-// leaves c unchanged.
+// apply sets c.MaxBytes to the configured size, and removes the metadata entry that labels the stream's size as a
+// default. If no size is configured, it leaves c unchanged.
 func (z size) apply(c *jetstream.StreamConfig) {
 	if z.configured <= 0 {
 		return
@@ -62,16 +62,18 @@ func (z size) apply(c *jetstream.StreamConfig) {
 	}
 }
 
-// Expect records the queues of the configuration. Their streams share the account's bytes when default sizes are
-// chosen, and the event stream gets at least their number of replicas.
+// Expect tells s which queues are configured. The list is used in two ways. Default stream sizes are chosen so that the
+// streams of all these queues fit into the account. And the event stream gets at least as many replicas as any of these
+// queues.
 func (s *Streams) Expect(queues []config.Queue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.queues = queues
 }
 
-// defaultSize returns the max_bytes for a stream without a configured size. It scales the plan's default down so that
-// the defaults of all expected streams fit into accountShare of the bytes that remain after the configured sizes.
+// defaultSize returns the max_bytes for a stream without a configured size. It starts from the standard size for that
+// kind of stream, and scales it down in a small account. The default sizes of all expected streams together take at
+// most the fraction accountShare of the bytes that the configured sizes leave free.
 func (s *Streams) defaultSize(p plan, left allowance) int64 {
 	s.mu.Lock()
 	queues := s.queues
@@ -94,8 +96,9 @@ func (s *Streams) defaultSize(p plan, left allowance) int64 {
 	return min(max(share, minDefaultBytes), left.perStream)
 }
 
-// writeWithSize creates or updates a stream by calling write with c. If the account requires a size, it retries with a
-// default size, which it lowers while the servers lack storage. have is the existing stream, or nil for a new one.
+// writeWithSize creates or updates a stream by passing the configuration c to the callback. If NATS refuses because the
+// account requires a size limit, writeWithSize retries with a default size. It keeps lowering that size while the
+// servers lack the storage for it. The have argument describes the existing stream, and is nil for a new one.
 func (s *Streams) writeWithSize(ctx context.Context, p plan, c jetstream.StreamConfig, have *jetstream.StreamInfo, write writeStream) (jetstream.Stream, error) {
 	stream, err := write(ctx, c)
 	if !refusedWith(err, codeMaxBytesRequired) {
@@ -149,9 +152,9 @@ func (s *Streams) reservableBytes(ctx context.Context, c jetstream.StreamConfig,
 	return bytes
 }
 
-// keepSizeAboveUsage keeps a lowered size limit from making JetStream drop delayed jobs or schedules. It raises
-// want.MaxBytes to twice the stream's current bytes, or to the current limit if that is less, and logs a warning when
-// it does.
+// keepSizeAboveUsage keeps a lowered size limit from making JetStream drop delayed jobs or schedules. The wanted limit
+// must be at least twice the stream's current bytes, or at least the current limit if that is less. If want.MaxBytes is
+// lower, keepSizeAboveUsage raises it and logs a warning.
 func (s *Streams) keepSizeAboveUsage(_ context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error {
 	needed := 2 * int64(have.State.Bytes)
 	if have.Config.MaxBytes > 0 {

@@ -46,8 +46,9 @@ func sourcesOf(n names.Names, q config.Queue) []*jetstream.StreamSource {
 	return list
 }
 
-// sourceKey returns the tenant token for the destination of a source's subject transform. It is either a wildcard
-// reference or the encoded fixed key.
+// sourceKey returns the subject token that gives a tenant to the messages copied from a source stream. If the tenant
+// comes from the original subject, the token is a reference to a wildcard in that subject. Otherwise it is the source's
+// fixed tenant key, encoded.
 func sourceKey(s config.Source) string {
 	if w := s.Wildcard(); w > 0 {
 		return fmt.Sprintf("{{wildcard(%d)}}", w)
@@ -56,8 +57,9 @@ func sourceKey(s config.Source) string {
 	return token
 }
 
-// transforms returns the subject transforms that map every subject matching the pattern subject to the destination to.
-// A pattern that ends in > needs several transforms, because a transform cannot drop the tokens that > matches.
+// transforms returns the JetStream subject transforms that map every subject matching a pattern to one destination
+// subject. A pattern that ends in ">" needs several transforms, because a transform cannot drop the tokens that ">"
+// matches.
 func transforms(subject, to string) []jetstream.SubjectTransformConfig {
 	head, open := strings.CutSuffix(subject, ">")
 	if !open {
@@ -77,8 +79,8 @@ func sameSource(a, b *jetstream.StreamSource) bool {
 		slices.Equal(a.SubjectTransforms, b.SubjectTransforms)
 }
 
-// mergeSources returns want, after replacing each source that is also in have with the existing entry. Those sources
-// keep their state.
+// mergeSources returns the wanted list of stream sources, but reuses the existing entry for each source that the stream
+// already has. Those sources therefore keep their state.
 func mergeSources(have, want []*jetstream.StreamSource) []*jetstream.StreamSource {
 	for i, w := range want {
 		if known := slices.IndexFunc(have, func(h *jetstream.StreamSource) bool { return sameSource(h, w) }); known >= 0 {
@@ -88,9 +90,11 @@ func mergeSources(have, want []*jetstream.StreamSource) []*jetstream.StreamSourc
 	return want
 }
 
-// continueSources sets the start sequence of each source in want whose priority level or tenant key has changed, so
-// that it continues after the last message that it has copied. JetStream would otherwise treat it as a new source. A
-// message that is copied between the read of that position and the stream's update is copied twice.
+// continueSources keeps a source stream from being copied again from the start when the priority level or tenant key of
+// its jobs changes. JetStream treats such a source as new. So continueSources sets its start sequence in the wanted
+// list to follow the last message that was copied.
+//
+// A message is still copied twice if JetStream copies it after that position was read and before the stream is updated.
 func (s *Streams) continueSources(ctx context.Context, have *jetstream.StreamInfo, want []*jetstream.StreamSource) error {
 	var moved []*jetstream.StreamSource
 	for _, w := range want {
@@ -159,8 +163,8 @@ func (s *Streams) SourceProblems(ctx context.Context, q config.Queue) ([]string,
 	return slices.Compact(problems), nil
 }
 
-// checkSources returns a message for each of a queue's sources whose stream does not exist, or has no subject that
-// matches the source's.
+// checkSources returns a message for each of a queue's sources that cannot deliver messages. That is the case if the
+// source's stream does not exist, or if none of that stream's subjects matches the subject configured for the source.
 func (s *Streams) checkSources(ctx context.Context, q config.Queue) []string {
 	ctx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
 	defer cancel()

@@ -48,9 +48,12 @@ func New(w *wire.Wire, n names.Names, log hclog.Logger) *Streams {
 	return &Streams{wire: w, names: n, log: log, mismatches: map[string]string{}, findings: map[string][]string{}, diskFailures: map[string]string{}}
 }
 
-// Ensure creates the streams that the definition q calls for, or updates them to match it. It skips the schedule
-// stream; see [Streams.EnsureSchedules]. A stream that the queue no longer needs, such as that of its dead letters, is
-// kept with its contents. If s.Fixed is set, Ensure only checks that the job stream and the journal exist.
+// Ensure creates the streams that the queue's definition calls for, or updates them to match it. It skips the schedule
+// stream; see [Streams.EnsureSchedules]. It never deletes a stream that the queue no longer needs, such as the
+// dead-letter stream after dead letters were turned off.
+//
+// If this agent is not allowed to change streams (s.Fixed), Ensure only checks that the job stream and the journal
+// exist.
 func (s *Streams) Ensure(ctx context.Context, q config.Queue) error {
 	if s.Fixed {
 		return s.verifyExisting(ctx, q)
@@ -102,9 +105,11 @@ func (s *Streams) EnsureJournal(ctx context.Context, q config.Queue) error {
 	return s.ensure(ctx, s.journalPlan(q))
 }
 
-// initJournal writes the first records of an empty journal, before anything else can fill the server's store. It
-// ignores errors, because another agent may have written the records first, and an agent that may not write them never
-// leads the queue.
+// initJournal writes the first records of an empty journal, so that they are stored before anything else can fill the
+// server's store.
+//
+// It ignores errors, because both likely causes are harmless. Another agent might have written the records first. Or
+// this agent lacks the permission to write them, in which case it never leads the queue.
 func (s *Streams) initJournal(ctx context.Context, queue string) {
 	write := func(last uint64, record []byte) (uint64, error) {
 		m := &nats.Msg{Subject: s.names.JournalSubject(queue), Header: wire.ExpectLast(last), Data: record}
@@ -135,8 +140,8 @@ func (p plan) newConfig() jetstream.StreamConfig {
 	return c
 }
 
-// desiredConfig applies the plan to the configuration have. It returns the result, and whether the result differs from
-// have.
+// desiredConfig applies the plan to a stream's current configuration. It returns the resulting configuration, and
+// whether that differs from the current one.
 func (p plan) desiredConfig(have jetstream.StreamConfig) (want jetstream.StreamConfig, differs bool) {
 	want = have
 	p.configure(&want)

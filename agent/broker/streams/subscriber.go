@@ -33,7 +33,8 @@ const (
 	maxCopySearch = 256
 )
 
-// subscriptionOf returns the source of stream c that is the queue's event subscription, or nil if there is none.
+// subscriptionOf returns a queue's event subscription, which is the entry in its job stream's sources that copies from
+// the event stream. It returns nil if there is none.
 func subscriptionOf(c *jetstream.StreamConfig) *jetstream.StreamSource {
 	for _, source := range c.Sources {
 		if len(source.SubjectTransforms) > 0 && names.IsSubscriptionLabel(source.SubjectTransforms[0].Source) {
@@ -43,8 +44,8 @@ func subscriptionOf(c *jetstream.StreamConfig) *jetstream.StreamSource {
 	return nil
 }
 
-// newSubscription returns a stream source that copies the events matching a queue's patterns, beginning at the sequence
-// start.
+// newSubscription returns a JetStream source that copies events into a queue. It copies the events whose topics match
+// the queue's patterns, beginning at the given sequence.
 func (s *Streams) newSubscription(q *config.Queue, start uint64) *jetstream.StreamSource {
 	to := s.names.SubjectPrefix(q.Name) + names.NoPriority + "."
 	list := []jetstream.SubjectTransformConfig{{Source: s.names.SubscriptionLabel(time.Now()), Destination: to + names.Unkeyed}}
@@ -54,14 +55,14 @@ func (s *Streams) newSubscription(q *config.Queue, start uint64) *jetstream.Stre
 	return &jetstream.StreamSource{Name: s.names.EventStream(), OptStartSeq: start, SubjectTransforms: list}
 }
 
-// hasPatterns reports whether the event subscription source has exactly the topic patterns of q. It returns false for a
-// nil source.
+// hasPatterns reports whether an existing event subscription has exactly the topic patterns that the queue's definition
+// lists. It returns false for a nil subscription.
 func (s *Streams) hasPatterns(source *jetstream.StreamSource, q *config.Queue) bool {
 	return source != nil && slices.Equal(source.SubjectTransforms[1:], s.newSubscription(q, 0).SubjectTransforms[1:])
 }
 
-// setSources sets the sources of the job stream c to match the sources and the event subscription that q defines. A new
-// or changed subscription starts at the event sequence next.
+// setSources sets the sources in a job stream's configuration to match the queue's definition, including the source
+// that subscribes to events. A new or changed subscription starts at the event with the given sequence.
 func (s *Streams) setSources(c *jetstream.StreamConfig, q *config.Queue, next uint64) {
 	subscription := subscriptionOf(c)
 	c.Sources = mergeSources(c.Sources, sourcesOf(s.names, *q))
@@ -78,8 +79,8 @@ func (s *Streams) setSources(c *jetstream.StreamConfig, q *config.Queue, next ui
 	}
 }
 
-// subscribeAt replaces any event subscription of the job stream c with a new one that begins at the sequence start. It
-// also records start in the stream's metadata.
+// subscribeAt replaces any event subscription in a job stream's configuration with a new one that begins at the given
+// sequence. It also records that sequence in the stream's metadata.
 func (s *Streams) subscribeAt(c *jetstream.StreamConfig, q *config.Queue, start uint64) {
 	old := subscriptionOf(c)
 	c.Sources = slices.DeleteFunc(slices.Clone(c.Sources), func(source *jetstream.StreamSource) bool { return source == old })
@@ -90,10 +91,12 @@ func (s *Streams) subscribeAt(c *jetstream.StreamConfig, q *config.Queue, start 
 	c.Metadata = metadata
 }
 
-// prepareSubscription sets up the event stream, and returns the sequence that the next event will get.
+// prepareSubscription sets up the event stream, and returns the sequence that the next event will get. A new
+// subscription starts at that sequence.
 //
-// Call it before reading the queue's job stream. If that stream then has no subscription, it had none when the sequence
-// was read either. So agents that subscribe the same queue concurrently cannot skip any event.
+// Call it before reading the queue's job stream. If the job stream then turns out to have no subscription, it had none
+// when the sequence was read either. So even if several agents subscribe the queue concurrently, none of them skips an
+// event that was emitted after the queue was subscribed.
 func (s *Streams) prepareSubscription(ctx context.Context) (uint64, error) {
 	if err := s.EnsureEvents(ctx); err != nil {
 		return 0, err
@@ -110,9 +113,13 @@ func (s *Streams) readNextEventSeq(ctx context.Context) (uint64, error) {
 	return info.State.LastSeq + 1, nil
 }
 
-// continueSubscription adjusts want so that a subscription with changed patterns starts at the first event that the old
-// subscription has not copied. If the event stream was recreated with lower sequences, it restarts the subscription
-// from the beginning, because JetStream would wait for the old sequences. next is the sequence of the next event.
+// continueSubscription adjusts the wanted configuration of a job stream, so that the queue's existing event
+// subscription misses no events. The last argument is the sequence that the next event will get. There are two cases:
+//
+//   - The topic patterns have changed. The new subscription then starts at the first event that the old one has not
+//     copied.
+//   - The event stream was recreated with lower sequences. The subscription then restarts from the beginning, because
+//     JetStream would otherwise wait for the old sequences.
 func (s *Streams) continueSubscription(ctx context.Context, q *config.Queue, have *jetstream.StreamInfo, want *jetstream.StreamConfig, next uint64) error {
 	start, _ := strconv.ParseUint(have.Config.Metadata[subscriptionKey], 10, 64)
 	if len(q.Subscribe) == 0 || start == 0 {
@@ -141,8 +148,9 @@ func (s *Streams) continueSubscription(ctx context.Context, q *config.Queue, hav
 	return nil
 }
 
-// firstUncopied returns the sequence of the first event at or after from that matches the subscription source. It
-// returns next if there is no such event before next. After a read error it returns from, which skips no event.
+// firstUncopied returns the sequence of the first event that an event subscription would copy, searching from the first
+// given sequence up to the second. If there is no such event, it returns the end of that range. After a read error it
+// returns the start of the range, so that the caller skips no event.
 func (s *Streams) firstUncopied(ctx context.Context, source *jetstream.StreamSource, from, next uint64) uint64 {
 	for _, transform := range source.SubjectTransforms[1:] {
 		event, err := s.wire.Read(ctx, source.Name, wire.Look{Seq: from, Filter: transform.Source})
@@ -217,8 +225,8 @@ func (s *Streams) subscriptionProblem(ctx context.Context, q *config.Queue, info
 	return ""
 }
 
-// KeepSubscribed checks a queue's event subscription, and repairs it if this agent may change streams. It returns a
-// message about any problem that remains, or "".
+// KeepSubscribed checks a queue's event subscription, and repairs it if this agent is allowed to change streams. It
+// returns a message about any problem that remains, or "".
 func (s *Streams) KeepSubscribed(ctx context.Context, q config.Queue) (string, error) {
 	if len(q.Subscribe) == 0 {
 		return "", nil

@@ -19,9 +19,9 @@ const (
 	memberSubscriptions = 1
 )
 
-// checkSubscriptions returns a message if NATS allows this identity fewer subscriptions than an agent with the given
-// number of queues needs. No request reports that limit, so it briefly opens that many subscriptions. It assumes that
-// an agent that may lead will lead every queue.
+// checkSubscriptions returns a message if NATS allows this user fewer subscriptions than an agent with the given number
+// of queues needs. NATS has no request that reports the limit, so checkSubscriptions briefly opens the needed number.
+// Unless this agent never leads, that number assumes that it leads every queue.
 func (s *Streams) checkSubscriptions(ctx context.Context, queues int) string {
 	needed := agentSubscriptions + leaderSubscriptions*queues
 	if s.Follows {

@@ -17,12 +17,14 @@ import (
 // must stay well below that.
 const surveyConcurrency = 32
 
-// Survey fetches the infos of many streams concurrently, so that setup need not wait for each request in turn.
+// Survey fetches the state and configuration of many streams concurrently, so that setup need not wait for each request
+// in turn.
 //
-// An info can be seconds old when it is used, so no write is based on it. If an info shows that a queue needs a change,
-// or could not be fetched, [Streams.Ensure] reads that queue's streams again, and reports any errors and warnings.
+// The results can be seconds old when they are used, so they serve only to skip queues that are up to date. If a queue
+// needs a change, or if one of its streams could not be read, [Streams.Ensure] reads that queue's streams again and
+// reports any errors and warnings.
 //
-// A Survey serves one pass over the queues. It is safe for concurrent use.
+// Use a Survey for only one pass over the queues. It is safe for concurrent use.
 type Survey struct {
 	s       *Streams
 	results map[string]*surveyResult // by stream name; the map is not modified after startSurvey
@@ -56,8 +58,8 @@ func (s *Streams) Survey(ctx context.Context, queues []config.Queue) *Survey {
 	return s.startSurvey(ctx, queues, others)
 }
 
-// startSurvey starts fetching stream infos in the background. It requests the journals of queues first, because the
-// domain check waits for them, and then the streams named in others, in that order.
+// startSurvey starts fetching stream infos in the background. It requests the journal streams of the given queues
+// first, because [Survey.CheckDomains] waits for them. It then requests the other named streams, in the given order.
 func (s *Streams) startSurvey(ctx context.Context, queues []config.Queue, others []string) *Survey {
 	ctx, cancel := context.WithCancel(ctx)
 	v := &Survey{s: s, results: map[string]*surveyResult{}, cancel: cancel, ended: make(chan struct{})}

@@ -10,11 +10,11 @@ import (
 // descriptors. It wraps [ErrUnavailable].
 var ErrUnreadable error = unreadableError{}
 
-// unreadableError is the type of ErrUnreadable. It wraps ErrUnavailable but has its own text, because NATS is
-// reachable.
+// unreadableError is the type of ErrUnreadable. It wraps ErrUnavailable, but does not use that error's text, which
+// would wrongly say that NATS is not reachable.
 type unreadableError struct{}
 
-// Error implements error.
+// Error returns a message that tells the operator to check the server's store.
 func (unreadableError) Error() string {
 	return "the NATS server cannot read one of its stored messages, so its store may be damaged. Run " +
 		"fairlead store check on the server's machine. Also check the server's log, disk and limit of open files"
@@ -34,11 +34,12 @@ const (
 	anySubjectLast = "*.>"
 )
 
-// confirmAbsent reports whether independent evidence confirms that no message matches l. A "no message found" reply is
-// not enough, because a failing store gives the same reply.
+// confirmAbsent double-checks a "no message found" reply, and reports whether there really is no message that matches
+// the query. The reply alone is not enough, because a failing store gives the same reply.
 //
-// Two kinds of evidence count. The stream's counts are reliable because the server keeps them in memory. A successful
-// read is reliable because the server stops at a block that it cannot load, and never reads past it.
+// It accepts two kinds of evidence. One is the stream's message counts, which are reliable because the server keeps
+// them in memory. The other is a successful read that passes over the place where the message would be. That is
+// reliable because the server never reads past a block that it cannot load.
 func (w *Wire) confirmAbsent(ctx context.Context, stream string, l Look) (bool, error) {
 	if l.Last != "" {
 		return w.hasNoSubjects(ctx, stream, l.Last)
@@ -63,7 +64,8 @@ func (w *Wire) confirmAbsent(ctx context.Context, stream string, l Look) (bool, 
 	return w.endsBefore(ctx, stream, l)
 }
 
-// endsBefore reports whether all messages that match l's filter lie before the position at which l starts.
+// endsBefore reports whether the query starts after the last message that matches its filter, so that it cannot find a
+// message.
 func (w *Wire) endsBefore(ctx context.Context, stream string, l Look) (bool, error) {
 	filter := l.Filter
 	if filter == "" || filter == anySubject {

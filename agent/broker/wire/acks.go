@@ -36,8 +36,9 @@ func ParseAck(answer *nats.Msg) (PubAck, error) {
 	return ack, nil
 }
 
-// parseSimpleAck is the fast path for the usual reply, {"stream":"…","seq":17}. ok is false for any other reply,
-// because the server puts an error before "stream" and all other fields after "seq".
+// parseSimpleAck is a fast path for parsing JetStream's usual reply to a write, {"stream":"…","seq":17}. It returns
+// false for any other reply. Checking both ends of the text is enough to tell, because the server puts an error before
+// "stream" and all other fields after "seq".
 func parseSimpleAck(data []byte) (seq uint64, ok bool) {
 	head, tail, _ := bytes.Cut(data, []byte(`","seq":`))
 	digits, closed := bytes.CutSuffix(tail, []byte("}"))
@@ -68,7 +69,7 @@ func translateRefusal(a PubAck) error {
 }
 
 // ExpectLast returns a header that makes a write conditional. JetStream refuses the write with [ErrConflict] unless the
-// last message on its subject has the sequence revision. A revision of 0 requires that the subject has no message.
+// last message on its subject has the given sequence. Pass 0 to require that the subject has no message.
 func ExpectLast(revision uint64) nats.Header {
 	return nats.Header{"Nats-Expected-Last-Subject-Sequence": {strconv.FormatUint(revision, 10)}}
 }

@@ -13,9 +13,12 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/names"
 )
 
-// Conn wraps a nats.go connection so that the connection can be replaced. nats.go closes a connection permanently after
-// a server error that it does not recognize. [Conn.Replace] then moves the subscriptions to a new connection. Conn also
-// rewrites the subjects of requests for the JetStream domain. It is safe for concurrent use.
+// Conn wraps a nats.go connection so that the connection can be replaced. That is needed because nats.go closes a
+// connection permanently after a server error that it does not recognize. [Conn.Replace] then moves the subscriptions
+// to a new connection.
+//
+// Conn also rewrites the subjects of requests so that they reach the configured JetStream domain. It is safe for
+// concurrent use.
 type Conn struct {
 	domain  names.Domain
 	current atomic.Pointer[clientConn]
@@ -82,8 +85,8 @@ func (c *Conn) Close() {
 // IsClosed reports whether Close was called.
 func (c *Conn) IsClosed() bool { return c.closed.Load() }
 
-// Stats returns the counters of the current connection. Reconnects also includes those of the connections that it
-// replaced.
+// Stats returns the statistics of the current connection. The Reconnects field also counts the reconnects of all
+// earlier connections that were replaced.
 func (c *Conn) Stats() nats.Statistics {
 	l := c.current.Load()
 	stats := l.nc.Stats()
@@ -96,7 +99,7 @@ func (c *Conn) Publish(subject string, data []byte) error {
 	return c.Current().Publish(c.domain.Qualify(subject), data)
 }
 
-// PublishRequest publishes data to subject, and asks for the response on the subject reply.
+// PublishRequest publishes data to the subject, and asks for the response to be sent to the given reply subject.
 func (c *Conn) PublishRequest(subject, reply string, data []byte) error {
 	return c.Current().PublishRequest(c.domain.Qualify(subject), reply, data)
 }

@@ -56,13 +56,17 @@ func (w *Wire) lookUpStream(ctx context.Context, name string) (jetstream.Stream,
 	})
 }
 
-// FindOrMake returns the stream that cfg names, and creates it if it does not exist. Many agents can call it at once. A
-// new stream's sequences start at the current time in microseconds. Journals and deliveries identify jobs by sequence,
-// so a stream that is deleted and recreated must never reuse one.
+// FindOrMake returns the stream that cfg names, and creates it if it does not exist. Many agents can call it at once.
 //
-// If the server still has the files of a stream with that name, the new stream keeps their messages. This requires the
-// permissions to purge and update the stream. Such a stream gets cfg.FirstSeq, which must be 0 or its previous setting.
-// It gets no sources and no per-subject limit that refuses messages, because those settings depend on its contents.
+// A new stream's sequences start at the current time in microseconds, so that a stream that is deleted and recreated
+// never reuses a sequence. That matters because journals and deliveries identify jobs by sequence.
+//
+// The server might still have the files of an earlier stream with the same name. The new stream then keeps their
+// messages, provided that the agent has the permissions to purge and update the stream. In that case:
+//
+//   - The stream gets cfg.FirstSeq, which must be 0 or the earlier stream's setting.
+//   - The stream gets no sources, and no per-subject limit that refuses messages, because the right values for those
+//     settings depend on its contents.
 func (w *Wire) FindOrMake(ctx context.Context, cfg jetstream.StreamConfig) (jetstream.Stream, error) {
 	stream, err := w.lookUpStream(ctx, cfg.Name)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
@@ -75,9 +79,11 @@ func (w *Wire) FindOrMake(ctx context.Context, cfg jetstream.StreamConfig) (jets
 }
 
 // openWithRetries finishes the creation of a stream, and retries for up to AnswerWait while NATS reports that the
-// stream does not exist. In a cluster, the stream's server can confirm the creation before the meta leader has applied
-// it. Until then, the meta leader answers "not found". Each try starts from the stream's current state, so it purges no
-// more than a first try would.
+// stream does not exist.
+//
+// In a cluster, the stream's server can confirm the creation before the cluster's meta leader has applied it. Until
+// then, the meta leader answers "not found". Retrying is safe because each try starts from the stream's current state,
+// so it never purges more than a first try would.
 func (w *Wire) openWithRetries(ctx context.Context, stream jetstream.Stream, cfg jetstream.StreamConfig) (jetstream.Stream, error) {
 	deadline := time.Now().Add(AnswerWait)
 	stream, err := w.open(ctx, stream, cfg)
@@ -95,7 +101,8 @@ func (w *Wire) openWithRetries(ctx context.Context, stream jetstream.Stream, cfg
 }
 
 // create creates a stream, or returns the existing one if another agent created it first. A file-backed stream with one
-// replica is created closed (accepting no messages) if the agent has the permissions to open it afterwards.
+// replica is created in a state that accepts no messages, and [Wire.open] must finish it. That state is skipped if the
+// agent lacks the permissions that open needs.
 func (w *Wire) create(ctx context.Context, cfg jetstream.StreamConfig) (jetstream.Stream, error) {
 	cfg.FirstSeq = uint64(time.Now().UnixMicro())
 	if cfg.Storage == jetstream.FileStorage && cfg.Replicas <= 1 {
@@ -114,8 +121,9 @@ func (w *Wire) create(ctx context.Context, cfg jetstream.StreamConfig) (jetstrea
 	return stream, err
 }
 
-// closedConfig returns the configuration for the first step of creating a stream. The result accepts no real messages,
-// and keeps c.FirstSeq in its metadata instead of applying it.
+// closedConfig returns the temporary configuration with which a stream is first created, before [Wire.open] applies the
+// real one. The temporary configuration accepts no real messages. It saves c.FirstSeq in the stream's metadata instead
+// of applying it.
 func closedConfig(c jetstream.StreamConfig) jetstream.StreamConfig {
 	metadata := map[string]string{closedKey: strconv.FormatUint(c.FirstSeq, 10)}
 	maps.Copy(metadata, c.Metadata)
@@ -127,8 +135,9 @@ func closedConfig(c jetstream.StreamConfig) jetstream.StreamConfig {
 	return c
 }
 
-// open finishes the creation of a stream that is still marked as closed. It advances the sequence unless the server has
-// recovered old messages, and then applies the subjects of cfg. It returns any other stream unchanged.
+// open finishes the creation of a stream that still has the temporary configuration from closedConfig. It advances the
+// stream's sequence, unless the server has recovered old messages from its disk. It then applies the subjects of cfg,
+// so that the stream accepts messages. If the creation is already finished, open returns the stream unchanged.
 func (w *Wire) open(ctx context.Context, stream jetstream.Stream, cfg jetstream.StreamConfig) (jetstream.Stream, error) {
 	c, state := stream.CachedInfo().Config, stream.CachedInfo().State
 	if c.Metadata[closedKey] == "" {
@@ -155,8 +164,9 @@ func (w *Wire) open(ctx context.Context, stream jetstream.Stream, cfg jetstream.
 	return w.UpdateStream(ctx, c)
 }
 
-// advanceSequence purges an empty stream so that its next message gets the sequence first. It verifies the result,
-// because a restart of the server purges all messages before first_seq.
+// advanceSequence purges an empty stream so that its next message gets the given sequence. It then verifies that the
+// sequence has advanced. The caller is about to set first_seq to that sequence, and a restarting server purges all
+// messages below first_seq.
 func (w *Wire) advanceSequence(ctx context.Context, name string, first uint64) error {
 	if err := w.API(ctx, listTimeout, "STREAM.PURGE."+name, map[string]uint64{"seq": first}, &struct{}{}); err != nil {
 		return err
@@ -168,9 +178,12 @@ func (w *Wire) advanceSequence(ctx context.Context, name string, first uint64) e
 	return err
 }
 
-// mayOpen reports whether the agent has the permissions to purge and update a stream. It finds out by sending two
-// requests that JetStream always rejects, whether or not the stream exists: a purge with two bounds, and an update that
-// names another stream. Both are valid JSON, so the server logs no warning.
+// mayOpen reports whether the agent has the permissions to purge and update a stream, which it needs to create a stream
+// in several steps.
+//
+// It sends two requests that JetStream always rejects, whether or not the stream exists. One is a purge with two
+// conflicting bounds, and the other is an update that names another stream. Both are valid JSON, so the server logs no
+// warning.
 func (w *Wire) mayOpen(ctx context.Context, name string) (bool, error) {
 	if may, err := w.probePermission(ctx, "STREAM.PURGE."+name, map[string]int{"seq": 2, "keep": 1}); !may {
 		return false, err
@@ -178,8 +191,8 @@ func (w *Wire) mayOpen(ctx context.Context, name string) (bool, error) {
 	return w.probePermission(ctx, "STREAM.UPDATE."+name, map[string]string{"name": "fairlead-checks-access", "storage": "file"})
 }
 
-// probePermission sends an invalid request to the JetStream API endpoint call, and reports whether the agent may use
-// that endpoint. An API error proves that the request got through.
+// probePermission reports whether the agent is allowed to use a JetStream API endpoint. It sends the given request,
+// which must be invalid, to that endpoint. An error reply from JetStream proves that the request was permitted.
 func (w *Wire) probePermission(ctx context.Context, call string, request any) (bool, error) {
 	defer w.Optional(rights.Publish, "$JS.API."+call)()
 	for range permissionProbeTries {

@@ -22,9 +22,9 @@ func (w *Wire) Delete(ctx context.Context, stream string, seq uint64) (removed b
 	return w.delete(ctx, stream, seq, false)
 }
 
-// Overwrite is like [Wire.Delete], but the server also overwrites the message on its disk. To do so, the server locks
-// the stream and rewrites a file of up to 8 MiB. The agent therefore overwrites one message at a time, and then pauses
-// for as long as the request took, up to 25 ms.
+// Overwrite is like [Wire.Delete], but the server also overwrites the message on its disk. That is expensive, because
+// the server locks the stream and rewrites a file of up to 8 MiB. So the agent overwrites only one message at a time.
+// After each, it pauses for as long as the request took, up to 25 ms.
 func (w *Wire) Overwrite(ctx context.Context, stream string, seq uint64) (removed bool, err error) {
 	select {
 	case w.overwriteSlot <- struct{}{}:
@@ -38,7 +38,8 @@ func (w *Wire) Overwrite(ctx context.Context, stream string, seq uint64) (remove
 	return removed, err
 }
 
-// delete implements Delete and Overwrite. It waits for a free delete slot, and retries the request after a timeout.
+// delete deletes one message from a stream, and optionally has the server overwrite it on disk. It first waits if too
+// many deletes are in flight. It retries the request after a timeout.
 func (w *Wire) delete(ctx context.Context, stream string, seq uint64, overwrite bool) (removed bool, err error) {
 	w.deleteSlots <- struct{}{}
 	defer func() { <-w.deleteSlots }()

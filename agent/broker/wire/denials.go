@@ -29,7 +29,7 @@ type NotPermittedError struct {
 	Optional  bool              // the agent can work without it; see [Wire.Optional]
 }
 
-// Error implements error.
+// Error returns the same message as [NotPermittedError.Sentence].
 func (e *NotPermittedError) Error() string { return e.Sentence() }
 
 // Sentence returns a message for the operator that names the missing permission and says how to grant it.
@@ -152,8 +152,9 @@ func (w *Wire) Missing() (list []string) {
 	return list
 }
 
-// Permitted runs call, which sends a request to subject. If NATS denies permission for that subject, Permitted cancels
-// the call's context and returns a [*NotPermittedError].
+// Permitted runs a callback that sends a request to the given subject, and makes it fail at once if NATS denies
+// permission for that subject. NATS does not reply to a denied request, so the callback would otherwise wait for its
+// timeout. After a denial, Permitted cancels the callback's context and returns a [*NotPermittedError].
 func Permitted[T any](ctx context.Context, w *Wire, subject string, call func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -174,8 +175,8 @@ func Permitted[T any](ctx context.Context, w *Wire, subject string, call func(co
 	return v, err
 }
 
-// Optional marks a permission as one that the caller can work without, so that [Wire.Missing] does not list its denial.
-// Call done when the request has ended.
+// Optional marks a permission as one that the caller can work without, so that [Wire.Missing] does not report it if
+// NATS denies it. Call the returned function when the request has ended.
 func (w *Wire) Optional(dir rights.Direction, subject string) (done func()) {
 	key := optionalRight{dir, subject}
 	w.mu.Lock()

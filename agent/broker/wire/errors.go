@@ -50,11 +50,11 @@ func Unanswered(err error) bool {
 	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrOutcomeUnknown)
 }
 
-// noJetStreamError is the type of ErrNoJetStream. It wraps ErrUnavailable but has its own text, because NATS is
-// reachable.
+// noJetStreamError is the type of ErrNoJetStream. It wraps ErrUnavailable, but does not use that error's text, which
+// would wrongly say that NATS is not reachable.
 type noJetStreamError struct{}
 
-// Error implements error.
+// Error returns a message that tells the operator how to enable JetStream.
 func (noJetStreamError) Error() string {
 	return "JetStream is not enabled on this server or for this account. Enable JetStream (nats-server -js), or use another account. If you connect through a leaf node, check nats.domain"
 }
@@ -69,7 +69,7 @@ type RefusedError struct {
 	Description string
 }
 
-// Error implements error.
+// Error returns a message with JetStream's description and code for the refusal.
 func (e *RefusedError) Error() string {
 	what := "JetStream refused to store the message"
 	if e.isStoreFull() {
@@ -109,7 +109,7 @@ const (
 	FullLower    = "lower_than_all"
 )
 
-// Error implements error.
+// Error returns a message that says that the queue is full, and names the limit.
 func (e *FullError) Error() string { return ErrQueueFull.Error() + ": " + e.Reason }
 
 // Unwrap makes errors.Is(err, ErrQueueFull) true.

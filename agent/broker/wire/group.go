@@ -42,10 +42,12 @@ func (w *Wire) FitsGroup(m *nats.Msg) bool { return int64(Size(m)+batchHeaderByt
 // NewGroupID returns a random id for an atomic batch. Pass it to [Wire.WriteGroup].
 func NewGroupID() string { return rand.Text()[:batchIDLength] }
 
-// AbandonGroup makes the server discard what it has staged for an interrupted atomic batch. Otherwise the server would
-// add those messages to the stream at its next start. AbandonGroup sends an out-of-order batch message, which is never
-// stored, to subject, one of the batch's subjects. done receives nil once the server holds nothing of the batch. A full
-// store refuses even this message.
+// AbandonGroup makes the server discard the messages that it has received for an interrupted atomic batch. Otherwise
+// the server would add those messages to the stream at its next start. The subject must be one of the batch's subjects.
+// The callback receives nil once the server holds nothing of the batch.
+//
+// AbandonGroup works by sending a message with an invalid position in the batch. That message is never stored, but a
+// server whose store is full refuses it anyway, and AbandonGroup then fails.
 func (w *Wire) AbandonGroup(id, subject string, done func(error)) {
 	w.Write(&nats.Msg{Subject: subject, Header: nats.Header{batchIDHeader: {id}, batchSeqHeader: {invalidBatchSeq}}}, func(ack PubAck, err error) {
 		if ack.Error != nil && slices.Contains([]int{codeBatchesDisabled, codeBatchIncomplete, codeBatchTooLarge}, ack.Error.ErrCode) {
@@ -55,10 +57,12 @@ func (w *Wire) AbandonGroup(id, subject string, done func(error)) {
 	})
 }
 
-// WriteGroup writes up to 1,000 messages as one atomic batch (a group) with the id group, and does not retry. The
-// stream must allow atomic batches. done is called once and must not block. It receives the sequence of the last
-// message, and the other messages have the sequences directly before it. After any error except [ErrOutcomeUnknown], a
-// server that syncs every write has stored nothing.
+// WriteGroup writes up to 1,000 messages as one atomic batch with the given id, and does not retry. The stream must
+// allow atomic batches.
+//
+// done is called once and must not block. It receives the sequence of the last message, and the other messages have the
+// sequences directly before that one. After any error except [ErrOutcomeUnknown], nothing was stored, provided that the
+// server syncs every write.
 func (w *Wire) WriteGroup(group string, list []*nats.Msg, done func(last uint64, err error)) {
 	id := []string{group}
 	member := &nats.Msg{Header: nats.Header{}} // sending copies the message, so it can be reused

@@ -58,12 +58,15 @@ func (w *Wire) SubjectsWithin(ctx context.Context, timeout time.Duration, stream
 	return mergePages(func(offset int) (*StreamInfo, error) { return w.infoPage(ctx, timeout, stream, filter, offset) })
 }
 
-// Align makes LastSeq and Messages consistent with the per-subject counts of a listing of all subjects. The server
-// reads a stream's state first and its subjects a moment later, so the counts can include messages beyond LastSeq. A
-// queue's leader would count those messages again when it is notified of them.
+// Align corrects the LastSeq and Messages fields of a stream info that lists all subjects, so that they agree with its
+// per-subject counts.
 //
-// fetchState must return the stream's current state. If Align advances LastSeq, it sets LastTime to zero. It leaves a
-// listing of several pages unchanged, because such a listing describes no single moment.
+// The server reads a stream's state first and its subjects a moment later, so the counts can include messages after
+// LastSeq. Without the correction, a queue's leader would count those messages a second time when it is notified of
+// them.
+//
+// fetchState must return the stream's current state. If Align advances LastSeq, it sets LastTime to zero. It does not
+// change an info that was merged from several pages, because such an info describes no single moment.
 func (i *StreamInfo) Align(fetchState func() (*StreamInfo, error)) error {
 	var counted uint64
 	for _, n := range i.State.Subjects {
@@ -85,9 +88,11 @@ func (i *StreamInfo) Align(fetchState func() (*StreamInfo, error)) error {
 // pageRewind is how many subjects mergePages steps back after deletions have shifted the listing.
 const pageRewind = 1000
 
-// mergePages fetches all pages of a subject listing and merges them. Pages are sorted alphabetically, and each request
-// overlaps the previous page by one subject. If the overlap is missing, deletions have shifted later subjects forward
-// and some may have been skipped. mergePages then retries from an earlier offset.
+// mergePages fetches all pages of a stream's alphabetical list of subjects, and merges them.
+//
+// Deletions between two requests shift later subjects forward, so a subject could be skipped. To detect that, each
+// request overlaps the previous page by one subject. If that subject is missing from the reply, mergePages retries from
+// an earlier offset.
 func mergePages(fetchPage func(offset int) (*StreamInfo, error)) (*StreamInfo, error) {
 	all, err := fetchPage(0)
 	if err != nil {
@@ -127,8 +132,8 @@ func (w *Wire) Info(ctx context.Context, stream, filter string, offset int) (*St
 	return w.infoPage(ctx, listTimeout, stream, filter, offset)
 }
 
-// infoPage implements Info with a given timeout, and caches the stream's location. It reports a stream whose creation
-// is unfinished as missing.
+// infoPage is like [Wire.Info], but takes a timeout. It also caches whether the stream is in this agent's cluster. It
+// reports a stream whose creation is unfinished as missing.
 func (w *Wire) infoPage(ctx context.Context, timeout time.Duration, stream, filter string, offset int) (*StreamInfo, error) {
 	var info StreamInfo
 	if err := w.requestInfo(ctx, timeout, stream, filter, offset, &info); err != nil {
@@ -141,9 +146,9 @@ func (w *Wire) infoPage(ctx context.Context, timeout time.Duration, stream, filt
 	return &info, info.checkHasLeader(stream)
 }
 
-// VisitPage calls visit for each subject on one page of a stream's subject listing, without holding the subjects in a
-// map. It returns the page size as limit, and the number of all matching subjects as total. After an error, visit may
-// have seen only part of the page.
+// VisitPage calls the visit function for each subject on one page of a stream's list of subjects, without holding the
+// subjects in a map. It returns the page size and the total number of matching subjects. After an error, the function
+// might have seen only part of the page.
 func (w *Wire) VisitPage(ctx context.Context, stream, filter string, offset int, visit func(subject string)) (limit, total int, err error) {
 	var page struct {
 		StreamInfo
@@ -158,10 +163,11 @@ func (w *Wire) VisitPage(ctx context.Context, stream, filter string, offset int,
 	return page.Limit, page.Total, page.checkHasLeader(stream)
 }
 
-// keyVisitor decodes a JSON object of numbers by calling itself with each key. That avoids building a map.
+// keyVisitor is a callback that can be used as the target of JSON decoding. When a JSON object of numbers is decoded
+// into it, it is called with each key. That avoids building a map.
 type keyVisitor func(key string)
 
-// UnmarshalJSON implements [json.Unmarshaler].
+// UnmarshalJSON calls v with each key of the JSON object.
 func (v *keyVisitor) UnmarshalJSON(data []byte) error {
 	for tokens := json.NewDecoder(bytes.NewReader(data)); tokens.More(); {
 		token, err := tokens.Token()
@@ -200,8 +206,9 @@ func (i *StreamInfo) checkHasLeader(stream string) error {
 // from the counts. The info received so far is returned with the error. It wraps [ErrUnavailable].
 var ErrLeaderless = Explain(ErrUnavailable, "the stream's NATS servers have not elected a leader")
 
-// Roughly passes on a call's results, but clears the error if it is [ErrLeaderless]. Use it for figures that may be
-// stale because no decision depends on them.
+// Roughly wraps a call that reads a stream's info, and accepts a possibly stale result from a stream that has no
+// leader. It returns its arguments unchanged, except that [ErrLeaderless] becomes nil. Use it only for figures on which
+// no decision depends.
 func Roughly[T any](result T, err error) (T, error) {
 	if errors.Is(err, ErrLeaderless) {
 		err = nil

@@ -10,9 +10,9 @@ import (
 // bytesPerListedSubject is an upper bound on the bytes that one subject takes in a listing.
 const bytesPerListedSubject = 256
 
-// SubjectsAnywhere is like [Wire.Subjects], but is also safe behind a leaf node, where a reply larger than max_payload
-// would close the link. It builds a long listing of a remote stream by scanning the messages through a consumer. Use it
-// only for streams with about one message per subject.
+// SubjectsAnywhere is like [Wire.Subjects], but also works for a stream behind a leaf node, where a reply larger than
+// max_payload would close the link. If such a stream has many subjects, SubjectsAnywhere collects them by scanning the
+// messages through a consumer. So use it only for streams with about one message per subject.
 func (w *Wire) SubjectsAnywhere(ctx context.Context, stream, filter string) (*StreamInfo, error) {
 	at, err := w.locate(ctx, stream)
 	if err != nil {

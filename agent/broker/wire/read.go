@@ -39,12 +39,12 @@ func (l Look) startsAfter(seq uint64, stored time.Time) bool {
 	return l.Seq > seq
 }
 
-// Read returns the message that l selects, or nil if there is none. It never relies on a mirror or a lagging replica to
-// say that a message is absent. It also checks an absence against the stream's counts, and returns [ErrUnreadable] if
-// they disagree.
+// Read returns the message that l selects, or nil if there is none. Before it reports that there is none, it checks the
+// stream's message counts, and returns [ErrUnreadable] if they show that the message exists. It never accepts "no
+// message found" from a mirror or a lagging replica.
 //
-// Read is safe across a leaf node's link. Only across such a link may it return a message that was deleted a moment
-// ago.
+// Read also works for a stream behind a leaf node. Only for such a stream can it return a message that was deleted a
+// moment ago.
 func (w *Wire) Read(ctx context.Context, stream string, l Look) (*Stored, error) {
 	for range maxAbsenceChecks {
 		if m, err := w.readOnce(ctx, stream, l); m != nil || err != nil {
@@ -57,8 +57,8 @@ func (w *Wire) Read(ctx context.Context, stream string, l Look) (*Stored, error)
 	return nil, fmt.Errorf("stream %s cannot be read: %w", stream, ErrUnreadable)
 }
 
-// readOnce reads the message that l selects, without verifying an absence. A nil result may therefore also mean that
-// the server's store has failed.
+// readOnce reads the message that l selects. Unlike [Wire.Read], it does not double-check a "no message found" reply.
+// So a nil result means either that there is no such message, or that the server's store has failed.
 func (w *Wire) readOnce(ctx context.Context, stream string, l Look) (*Stored, error) {
 	at, err := w.locate(ctx, stream)
 	switch {
@@ -142,7 +142,7 @@ type APIError struct {
 // CodeStreamNotFound is JetStream's error code for a stream that does not exist.
 const CodeStreamNotFound = 10059
 
-// Error implements error.
+// Error returns JetStream's description of the error, and its code.
 func (e *APIError) Error() string { return fmt.Sprintf("%s (%d)", e.Description, e.ErrCode) }
 
 // Unwrap returns [ErrStreamMissing] if the stream does not exist, and [ErrUnavailable] otherwise.

@@ -30,7 +30,8 @@ const (
 	remoteLocationTTL = 5 * time.Second
 )
 
-// location says whether a stream is local or remote, as seen from the server to which the agent was connected.
+// location says whether a stream is in the agent's own NATS cluster (local) or outside it (remote). It is valid only
+// while the agent stays connected to the same server.
 type location struct {
 	server   string
 	expires  time.Time
@@ -75,8 +76,9 @@ func (w *Wire) cachedLocation(stream string) location {
 	return w.locations.byStream[stream]
 }
 
-// locate returns whether a stream is local or remote, and asks JetStream if the cached answer is stale. It returns an
-// error only if that request times out or is cancelled. Any other error is left for the following read to report.
+// locate finds out whether a stream is in the agent's own NATS cluster. It asks JetStream if the cached answer is
+// stale. It returns an error only if that request times out or is cancelled. It ignores other errors, and leaves it to
+// the caller's next read to report them.
 func (w *Wire) locate(ctx context.Context, stream string) (location, error) {
 	if at := w.cachedLocation(stream); at.server == w.NC.ConnectedServerName() && time.Now().Before(at.expires) {
 		return at, nil
@@ -89,23 +91,25 @@ func (w *Wire) locate(ctx context.Context, stream string) (location, error) {
 	return w.cachedLocation(stream), nil
 }
 
-// Local reports whether a stream is known to be in this agent's own cluster. A stream that allows no direct reads, such
-// as a journal, counts as local wherever it is. Local does not block.
+// Local reports whether a stream is known to be in this agent's own NATS cluster. A stream that does not allow
+// JetStream's direct reads (DIRECT.GET), such as a journal, counts as local wherever it is. Local does not block.
 func (w *Wire) Local(stream string) bool {
 	at := w.cachedLocation(stream)
 	return !at.remote && at.server == w.NC.ConnectedServerName()
 }
 
-// SawSize tells the Wire the size of a stored message, including its headers. If the size is close to max_payload, the
-// Wire avoids direct reads of remote streams for a while; see [Wire.DistrustDirect].
+// SawSize tells the Wire the size of a stored message, including its headers. If the size is close to max_payload, a
+// direct read (DIRECT.GET) of the message could be too large for a leaf node's link. The Wire then avoids direct reads
+// of streams in other clusters for a while; see [Wire.DistrustDirect].
 func (w *Wire) SawSize(bytes int) {
 	if bytes > directReadOverhead && int64(bytes) > w.MaxPayload()-directReadOverhead {
 		w.DistrustDirect()
 	}
 }
 
-// DistrustDirect makes the Wire read remote streams through consumers instead of direct reads for the next ten minutes.
-// Call it when a direct read times out. An oversized reply may have closed the leaf node's link, and would do so again.
+// DistrustDirect makes the Wire avoid direct reads (DIRECT.GET) of streams in other clusters for the next ten minutes,
+// and use consumers instead. Call it when a direct read times out. The cause might be an oversized reply that closed a
+// leaf node's link, and another direct read would close the link again.
 func (w *Wire) DistrustDirect() {
 	w.locations.mu.Lock()
 	defer w.locations.mu.Unlock()
@@ -121,9 +125,11 @@ func (w *Wire) DirectSafe(stream string) bool {
 	return !at.remote || !at.large && time.Now().After(w.locations.distrustDirectUntil)
 }
 
-// readRemote reads one message of a stream that may lie behind a leaf node's link. The reply of the stream's leader is
-// in base64 and could exceed the link's limit. So readRemote asks the leader only to confirm an absence, to verify a
-// small message from a replica, or when NATS allows no other way to read.
+// readRemote reads one message of a stream that might lie behind a leaf node's link.
+//
+// It avoids asking the stream's leader, because the leader encodes its reply in base64, which could exceed the link's
+// size limit. It asks the leader in only three cases: to confirm that there is no message, to verify a small message
+// that came from a replica, or if NATS allows no other way to read.
 func (w *Wire) readRemote(ctx context.Context, stream string, l Look, at location) (*Stored, error) {
 	ctx, cancel := context.WithTimeout(ctx, AnswerWait+Wait(w.NC.MaxPayload()))
 	defer cancel()
@@ -188,8 +194,8 @@ func (w *Wire) readDirect(ctx context.Context, stream string, l Look) *Stored {
 	return s
 }
 
-// popLastValue removes and returns the last value of a header. The server appends its own value after any that the
-// publisher set.
+// popLastValue removes and returns the last value of a header. Use it for headers that the server adds, because the
+// server's value comes after any that the publisher set.
 func popLastValue(h nats.Header, name string) string {
 	values := h[name]
 	switch len(values) {

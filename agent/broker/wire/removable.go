@@ -17,19 +17,23 @@ import (
 // removal.
 const maxRemovalHold = 20 * time.Second
 
-// Span is the range of sequences that a removal affects, with both ends included.
+// Span is the range of sequences that a delete or a purge affects, with both ends included.
 type Span struct {
 	First, Last uint64
 	Filter      string // "" matches any subject
 }
 
-// Removable checks that the server can read the messages at both ends of s. If it returns an error, the caller should
-// retry the removal later. An unreadable message ([ErrUnreadable]) postpones a stream's removals for up to 20 seconds.
+// Removable checks that it is safe to remove the messages in a span, by reading the messages at both ends. The check is
+// needed because a server that fails to load a message while removing it stops accepting writes to the stream. After an
+// error, the caller should retry later. The check can fail in these ways:
 //
-// It also fails if the reads take longer than [AnswerWait], because the stream may have been restored since the caller
-// examined it. After that error, or any other except ErrUnreadable, the next call allows the removal without a check,
-// unless those 20 seconds are still running. A remote stream with users' messages is never checked, because reading a
-// large message can close the link to it.
+//   - A message is unreadable ([ErrUnreadable]). That postpones the stream's removals for up to 20 seconds.
+//   - The reads take longer than [AnswerWait]. The stream might have been restored since the caller examined it.
+//   - A read fails with any other error.
+//
+// In the last two cases, the next call allows the removal without a check, unless the 20 seconds are still running. A
+// stream with users' messages in another cluster is never checked, because reading a large message can close the link
+// to that cluster.
 func (w *Wire) Removable(ctx context.Context, stream string, s Span) error {
 	if w.holds.expire(stream, time.Now()) {
 		return nil
@@ -61,21 +65,22 @@ func (w *Wire) readEnds(ctx context.Context, stream string, s Span) error {
 	return err
 }
 
-// startsAfterSpan reports whether the stream's first message lies after s, as it does when a removal is repeated. Such
-// a removal loads no blocks, so it is safe.
+// startsAfterSpan reports whether the stream's first message lies after the span, as it does if the span's messages
+// were already removed. Removing such a span again is safe, because the server need not load any messages from disk.
 func (w *Wire) startsAfterSpan(ctx context.Context, stream string, s Span) bool {
 	info, err := w.Info(ctx, stream, "", 0)
 	return err == nil && info.State.FirstSeq > s.Last
 }
 
-// removalHolds tracks the streams whose removals are postponed by a failed read check. For each stream, it holds the
-// time at which a removal proceeds anyway.
+// removalHolds tracks the streams in which deletes and purges are postponed, because the server failed to read the
+// messages to be removed. For each stream, it holds the time at which removing is allowed again anyway.
 type removalHolds struct {
 	mu    sync.Mutex
 	until map[string]time.Time
 }
 
-// expire ends the hold on a stream's removals if its deadline has passed, and reports whether it did.
+// expire stops postponing the deletes and purges in a stream if the deadline for that has passed. It reports whether it
+// did.
 func (h *removalHolds) expire(stream string, now time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -87,8 +92,9 @@ func (h *removalHolds) expire(stream string, now time.Time) bool {
 	return true
 }
 
-// recordCheck records err, the result of the reads before a removal. Success ends the stream's hold. A first failure
-// starts a hold, which lasts maxRemovalHold for an unreadable message and expires at once for any other error.
+// recordCheck records the result of the test reads that precede a delete or a purge. After a success, the stream's
+// removals are no longer postponed. The first failure sets a deadline after which removals proceed without a test. The
+// deadline is maxRemovalHold away if a message was unreadable, and is immediate for any other error.
 func (h *removalHolds) recordCheck(stream string, err error, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// Requester sends many concurrent requests and receives their replies on one inbox, without a goroutine per request. At
-// most limit requests are in flight. The others wait in order.
+// Requester sends many concurrent requests and receives their replies on one inbox, without a goroutine per request. It
+// limits the number of requests in flight, and further requests wait in order.
 type Requester struct {
 	nc      *Conn
 	prefix  string // inbox, with a trailing dot
@@ -157,8 +157,8 @@ func (r *Requester) expire() {
 	failUnsent(failed)
 }
 
-// handleDenial shortens the deadline of the in-flight requests to the subject that NATS has denied. They fail with e
-// unless a reply arrives within denialGrace.
+// handleDenial makes the requests in flight fail early after NATS has denied permission for their subject. It shortens
+// their deadline, so that they fail with the given error unless a reply arrives within denialGrace.
 func (r *Requester) handleDenial(e *NotPermittedError) {
 	soon := time.Now().Add(denialGrace)
 	r.mu.Lock()

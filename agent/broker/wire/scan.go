@@ -17,8 +17,8 @@ const scanBatchSize = 5000
 const leaderScanTries = 8
 
 // Scan calls f for the messages of a stream, in order and without their payloads. It stops at the end of the stream or
-// after limit messages. from sets the start position and the subject filter. Errors wrap [ErrStreamMissing] or
-// [ErrUnavailable].
+// after limit messages. The consumer configuration gives the start position and the subject filter. Errors wrap
+// [ErrStreamMissing] or [ErrUnavailable].
 func (w *Wire) Scan(ctx context.Context, stream string, from jetstream.ConsumerConfig, limit int, f func(*Stored)) error {
 	consumer, err := w.createScanConsumer(ctx, stream, from)
 	if err != nil {
@@ -45,7 +45,8 @@ func (w *Wire) ScanAtLeader(ctx context.Context, stream string, from jetstream.C
 	return Explain(ErrUnavailable, "no consumer could be created on the server that leads stream %s", stream)
 }
 
-// createScanConsumer creates a temporary consumer that delivers only headers, from the position and subjects in from.
+// createScanConsumer creates a temporary consumer that delivers only headers. It takes the start position and the
+// subject filter from the given configuration.
 func (w *Wire) createScanConsumer(ctx context.Context, stream string, from jetstream.ConsumerConfig) (jetstream.Consumer, error) {
 	from.Description = "Fairlead reads headers"
 	from.AckPolicy, from.HeadersOnly, from.MemoryStorage, from.Replicas = jetstream.AckNonePolicy, true, true, 1
@@ -102,7 +103,7 @@ func scan(ctx context.Context, consumer jetstream.Consumer, limit int, f func(*S
 	return nil
 }
 
-// Purge removes the messages of a stream whose sequence is lower than before, or all messages if before is 0. A
+// Purge removes the messages of a stream that come before the given sequence, or all messages if that sequence is 0. A
 // non-empty filter restricts the purge to matching subjects. It returns how many messages it removed.
 func (w *Wire) Purge(ctx context.Context, stream string, before uint64, filter string) (purged uint64, err error) {
 	var r struct {
@@ -115,8 +116,8 @@ func (w *Wire) Purge(ctx context.Context, stream string, before uint64, filter s
 	return r.Purged, err
 }
 
-// KeepNewest removes all but the newest keep messages that match filter, in one request. It returns how many messages
-// it removed. keep must be at least 1.
+// KeepNewest removes the oldest messages that match the filter, so that only the given number of them remain. That
+// number must be at least 1. KeepNewest needs one request, and returns how many messages it removed.
 func (w *Wire) KeepNewest(ctx context.Context, stream, filter string, keep int64) (purged uint64, err error) {
 	var r struct {
 		Purged uint64 `json:"purged"`

@@ -12,8 +12,8 @@ type Subscription struct {
 	sub             *nats.Subscription
 }
 
-// Subscribe creates a subscription that ends when the connection is replaced. Use it only for replies that the caller
-// requests again, with a new subscription, if they do not arrive. Otherwise use [Conn.Listen].
+// Subscribe creates a subscription that ends when the connection is replaced. Use it only to receive replies, and only
+// if the caller subscribes and asks again when a reply does not arrive. Otherwise use [Conn.Listen].
 func (c *Conn) Subscribe(subject string, handler nats.MsgHandler) (*nats.Subscription, error) {
 	return c.Current().Subscribe(subject, handler)
 }

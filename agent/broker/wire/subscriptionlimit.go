@@ -19,8 +19,8 @@ var ErrSubscriptionLimit = errors.New("NATS allows this agent no more subscripti
 const errorCallbackDelay = 100 * time.Millisecond
 
 // subscriptionRefusals counts the subscriptions that the server refused because of its subscription limit. The server
-// does not say which subscription it refused, and nats.go keeps it. That subscription receives nothing until the next
-// connection.
+// does not say which subscription it refused, so nats.go still treats that subscription as open. It receives no
+// messages until the next connection.
 type subscriptionRefusals struct {
 	total         atomic.Uint64
 	onCurrentConn atomic.Bool // a refusal has happened since the last disconnect
@@ -47,9 +47,9 @@ func (w *Wire) SubscriptionWarning() string {
 		", then restart the agent. To see how many subscriptions the queues need, run fairlead validate --connect"
 }
 
-// WatchSubscriptions returns a function that reports whether the server has refused a subscription since this call.
-// Subscribe and flush the connection before you call that function. It blocks briefly if the server had already refused
-// a subscription earlier.
+// WatchSubscriptions returns a function that reports whether the server has refused a subscription since
+// WatchSubscriptions was called. Make the subscriptions and flush the connection before calling that function. The
+// function blocks briefly if the server had already refused an earlier subscription.
 func (w *Wire) WatchSubscriptions() (refused func() bool) {
 	nc := w.NC.Current()
 	atLimit := func() bool { return errors.Is(nc.LastError(), nats.ErrMaxSubscriptionsExceeded) }

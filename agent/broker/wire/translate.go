@@ -37,8 +37,8 @@ func isConnectionError(err error) bool {
 	return false
 }
 
-// Making is like [Translate], for the error of a request that creates or updates a stream. If such a request has no
-// responders, JetStream is not enabled, so Making returns [ErrNoJetStream].
+// Making translates the error of a request that creates or updates a stream. It works like [Translate], except that "no
+// responders" becomes [ErrNoJetStream]. Such a request has no responders only if JetStream is not enabled.
 func Making(err error) error {
 	if errors.Is(err, nats.ErrNoResponders) || errors.Is(err, jetstream.ErrJetStreamNotEnabled) {
 		return ErrNoJetStream

@@ -92,8 +92,8 @@ func (w *Wire) MaxPayload() int64 {
 	return math.MaxInt64
 }
 
-// Disconnected fails all pending writes. Those that were in flight get [ErrOutcomeUnknown]. Call it when the connection
-// is lost.
+// Disconnected tells the Wire that the connection to NATS is lost, and must be called whenever that happens. It fails
+// all pending writes. Those that were already sent get [ErrOutcomeUnknown].
 func (w *Wire) Disconnected() {
 	w.refusedSubs.onCurrentConn.Store(false) // the next connection sends all subscriptions again
 	w.Writes.failAll()

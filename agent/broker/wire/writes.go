@@ -52,10 +52,11 @@ func (w *Wire) Write(m *nats.Msg, done func(PubAck, error)) {
 	})
 }
 
-// Store publishes m to JetStream, and tries up to three times while the outcome is unknown. m must carry an id, so that
-// the stream drops a repeated write. window is how long the stream remembers ids, and Store retries only within it. A
-// window of 0 means that the stream remembers ids for longer than all tries take. done is called once, and must not
-// block.
+// Store publishes m to JetStream, and tries up to three times while the outcome is unknown. done is called once, and
+// must not block.
+//
+// m must have a message id, so that the stream drops a repeated write. The window is how long the stream remembers ids,
+// and Store retries only within that time. Pass 0 if the stream remembers ids for longer than all tries can take.
 func (w *Wire) Store(m *nats.Msg, window time.Duration, done func(PubAck, error)) {
 	s := &retryingWrite{wire: w, first: nats.Msg{Subject: m.Subject, Header: m.Header, Data: m.Data}, done: done}
 	if window > 0 { // the last try must arrive within the window
@@ -74,8 +75,8 @@ type retryingWrite struct {
 	done         func(PubAck, error)
 }
 
-// handleResult receives the result of one try. It retries if the outcome is unknown and the limits allow it. Otherwise
-// it calls done.
+// handleResult receives the result of one try. If the outcome is unknown, it sends the message again, provided that
+// tries and time remain and the agent is connected. Otherwise it passes the result to the caller's callback.
 func (s *retryingWrite) handleResult(ack PubAck, err error) {
 	if errors.Is(err, ErrOutcomeUnknown) {
 		if s.unknownTries++; s.unknownTries < maxTries && (s.retryUntil.IsZero() || time.Now().Before(s.retryUntil)) && s.wire.Connected() {
@@ -91,8 +92,9 @@ func (s *retryingWrite) handleResult(ack PubAck, err error) {
 	s.done(ack, err)
 }
 
-// Await turns a callback-style call into a blocking one. It calls start, and returns the values that start passes to
-// done, which must be called once. If ctx ends first, the error wraps [ErrOutcomeUnknown].
+// Await turns a callback-style call into a blocking one. It runs the start function, and waits until the callback that
+// it gave to that function is called. It returns the callback's arguments. The callback must be called exactly once. If
+// ctx ends first, the error wraps [ErrOutcomeUnknown].
 func Await[T any](ctx context.Context, start func(done func(T, error))) (T, error) {
 	type outcome struct {
 		value T

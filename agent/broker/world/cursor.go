@@ -26,9 +26,12 @@ const (
 	cursorIdleTimeout = 10 * time.Second
 )
 
-// cursor is a JetStream consumer without acks that serves consecutive large reads of one subject filter. A message read
-// this way costs the server a third of a direct read, and does not delay this agent's other requests. The consumer
-// learns of new messages a moment late, so it cannot prove that the stream has ended. World.mu guards the fields.
+// cursor is a JetStream consumer without acks that serves consecutive large reads of one subject filter. Reading a
+// message this way costs the server a third as much as a DIRECT.GET request, and does not delay this agent's other
+// requests.
+//
+// The consumer learns of new messages a moment late, so a cursor cannot prove that there are no more messages. World.mu
+// guards the fields.
 type cursor struct {
 	filter   string
 	next     uint64 // the sequence at which the next read starts
@@ -39,8 +42,9 @@ type cursor struct {
 	consumer string
 }
 
-// claimCursorLocked returns the cursor that is positioned at the start of r, and assigns it to the current read. It
-// returns nil if r is small, or if the filter has no free cursor. It drops a free cursor that is positioned elsewhere.
+// claimCursorLocked finds an idle cursor (a reusable consumer) that is positioned where the read r starts, and reserves
+// it for that read. It returns nil if the read is small, or if there is no idle cursor for its filter. If the filter's
+// idle cursor is positioned elsewhere, it drops that cursor and returns nil.
 func (w *World) claimCursorLocked(r queue.Read) *cursor {
 	c := w.cursors[r.Filter]
 	if c == nil || c.readID > 0 || r.Max < cursorMinMessages {
@@ -54,8 +58,9 @@ func (w *World) claimCursorLocked(r queue.Read) *cursor {
 	return c
 }
 
-// advanceCursor updates the cursor of x's filter after the read x has ended. If x was large and returned all requested
-// messages, it positions a cursor where x ended, for the next read. If x returned fewer, it drops x's cursor.
+// advanceCursor prepares a cursor (a reusable consumer) for the next read with the same filter, after the given read
+// has ended. If that read was large and returned all requested messages, advanceCursor positions a cursor where the
+// read ended. If the read returned fewer messages, advanceCursor drops the cursor that it used.
 func (w *World) advanceCursor(x *pendingRead) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -156,8 +161,8 @@ func (w *World) handleCursorMessage(c *cursor, m *nats.Msg) {
 	}
 }
 
-// finishCursorRead ends the read id when its cursor delivers no more messages. If the cursor delivered none at all, it
-// drops the cursor and restarts the read without it.
+// finishCursorRead ends the read with the given id when its cursor's consumer delivers no more messages. If the
+// consumer delivered none at all, finishCursorRead drops the cursor and restarts the read without it.
 func (w *World) finishCursorRead(id uint64) {
 	w.mu.Lock()
 	x := w.openReads[id]

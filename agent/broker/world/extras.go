@@ -10,15 +10,17 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// extras holds fields of requests and answers that the fixed binary rows of a packet have no place for. They are sent
-// in the JSON section, where older agents ignore them. Plain acks and first attempts need none.
+// extras holds the fields of requests to a queue's leader, and of its answers, that do not fit into their fixed binary
+// encoding. These fields are sent in the JSON section of the packet, where older agents ignore them. The common cases,
+// a plain ack and a job's first attempt, need no extras.
 type extras struct {
 	Accepts queue.Accepts `json:"x_accepts,omitempty"`
 	Settle  []settleExtra `json:"x_settle,omitempty"`
 	Taken   []takenExtra  `json:"x_taken,omitempty"`
 }
 
-// settleExtra holds the additional fields of the settlement at index Row of a request.
+// settleExtra holds the fields of one settlement (an ack, nack, reject or snooze) that do not fit into its binary
+// encoding. Row is the settlement's index in the request.
 type settleExtra struct {
 	Row        uint          `json:"row"`
 	Result     queue.Result  `json:"result,omitempty"` // the real result, if the row holds a substitute
@@ -33,7 +35,8 @@ type settleExtra struct {
 	OutputDropped bool   `json:"dropped,omitempty"`
 }
 
-// takenExtra holds the additional fields of the delivered job at index Row of an answer.
+// takenExtra holds the fields of one delivered job that do not fit into its binary encoding. Row is the job's index in
+// the leader's answer.
 type takenExtra struct {
 	Row       uint              `json:"row"`
 	Snoozes   int               `json:"snoozes,omitempty"`
@@ -42,8 +45,9 @@ type takenExtra struct {
 	Isolation journal.Isolation `json:"isolation,omitempty"`
 }
 
-// compatibleResult maps a settlement's result to the closest result that leaders of all versions understand. An older
-// leader would confirm an unknown result without acting on it.
+// compatibleResult maps the result of a job's attempt, such as a snooze, to the closest result that leaders of all
+// versions understand. This is needed because an older leader would confirm a result that it does not know, but would
+// not act on it.
 func compatibleResult(r queue.Result) queue.Result {
 	if r == queue.Snooze || r == queue.TimedOut {
 		return queue.Nack
@@ -51,7 +55,8 @@ func compatibleResult(r queue.Result) queue.Result {
 	return r
 }
 
-// requestJSON encodes the JSON section of a request, including the extra fields that its binary rows cannot hold.
+// requestJSON encodes the JSON section of a request to a queue's leader. It includes the fields that do not fit into
+// the request's binary section.
 func requestJSON(r *leader.Request) []byte {
 	var x extras
 	if r.Take != nil {
@@ -75,7 +80,8 @@ func requestJSON(r *leader.Request) []byte {
 	return text
 }
 
-// answerJSON encodes the JSON section of an answer, including the extra fields that its binary rows cannot hold.
+// answerJSON encodes the JSON section of an answer from a queue's leader. It includes the fields that do not fit into
+// the answer's binary section.
 func answerJSON(a *leader.Answer) []byte {
 	var x extras
 	for i := range a.Taken {
@@ -90,8 +96,8 @@ func answerJSON(a *leader.Answer) []byte {
 	return text
 }
 
-// readExtras decodes the extra fields in the JSON text, and copies them into body. body is a request or an answer whose
-// binary rows are already decoded.
+// readExtras completes a request or an answer whose binary section is already decoded. It decodes the additional fields
+// from the JSON text, and copies them into the given body.
 func readExtras(text []byte, body any) error {
 	if !bytes.Contains(text, []byte(`"x_`)) {
 		return nil

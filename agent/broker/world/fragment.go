@@ -59,9 +59,9 @@ type partialPacket struct {
 	at   time.Time
 }
 
-// join processes one received NATS payload. It returns the whole packet if the payload is unfragmented or is the last
-// fragment, and nil otherwise. NATS keeps messages in order, so a gap means that a fragment was lost, and join discards
-// the packet.
+// join reassembles a packet from the NATS messages that carry it, one message for each call. It returns the whole
+// packet if the message is unfragmented or is the last fragment, and nil otherwise. If a fragment is missing, join
+// discards the packet. NATS keeps messages in order, so the missing fragment will not arrive later.
 func (f *reassembler) join(message []byte, now time.Time) []byte {
 	rest, ok := bytes.CutPrefix(message, []byte(fragmentMark))
 	if !ok {

@@ -14,8 +14,8 @@ import (
 	"github.com/fairlead/fairlead/agent/leader"
 )
 
-// Append implements [leader.World]. It writes record to the journal if the journal's last record has the sequence last,
-// and passes the new sequence to done.
+// Append writes a record to the queue's journal, and passes the record's sequence to done. The write succeeds only if
+// the journal's last record has the given sequence.
 func (w *World) Append(last uint64, record []byte, done func(uint64, error)) {
 	m := &nats.Msg{Subject: w.Names.JournalSubject(w.name), Data: append([]byte(nil), record...), Header: wire.ExpectLast(last)}
 	if !w.Wire.Fits(m) {
@@ -48,8 +48,9 @@ func (w *World) Append(last uint64, record []byte, done func(uint64, error)) {
 	})
 }
 
-// classifyStoreError converts JetStream's error 10077 into leader.ErrAtLimit for a stream limit, or leader.ErrNoRoom
-// for a failing disk. Only the description tells the two apart.
+// classifyStoreError converts JetStream's error 10077 into an error of package leader. JetStream uses that code for two
+// problems, which only the description tells apart. A stream limit becomes leader.ErrAtLimit, and a failing disk
+// becomes leader.ErrNoRoom.
 func classifyStoreError(description string) error {
 	kind := leader.ErrNoRoom
 	if strings.HasPrefix(description, "maximum ") {
@@ -58,14 +59,14 @@ func classifyStoreError(description string) error {
 	return fmt.Errorf("%w (%s)", kind, description)
 }
 
-// Last implements [leader.World]. It passes the journal's last record and its sequence to done, or nil if the journal
-// is empty.
+// Last reads the last record of the queue's journal, and passes it and its sequence to done. The record is nil if the
+// journal is empty.
 func (w *World) Last(done func([]byte, uint64, error)) {
 	w.getMessage(w.Names.Journal(w.name), wire.Look{Last: w.Names.JournalSubject(w.name)}, func(s *wire.Stored, err error) { passRecord(s, err, done) })
 }
 
-// Next implements [leader.World]. It passes done the first journal record whose sequence is above after, or nil if
-// there is none.
+// Next reads the first journal record that follows the given sequence, and passes it and its sequence to done. The
+// record is nil if there is none.
 func (w *World) Next(after uint64, done func([]byte, uint64, error)) {
 	w.getMessage(w.Names.Journal(w.name), wire.Look{Seq: after + 1, Filter: w.Names.JournalSubject(w.name)}, func(s *wire.Stored, err error) { passRecord(s, err, done) })
 }
@@ -81,8 +82,9 @@ func passRecord(s *wire.Stored, err error, done func([]byte, uint64, error)) {
 // recordReadConcurrency is how many journal records are read in parallel. Each can be half a megabyte.
 const recordReadConcurrency = 64
 
-// Records implements [leader.World]. It reads a batch of consecutive journal records between the sequences from and to.
-// If the record at from is gone, it reads only the next one that exists.
+// Records reads a batch of consecutive journal records from the start of the given range of sequences, and passes them
+// to done. The range includes both ends. If the first record of the range is gone, Records reads only the next one that
+// exists.
 func (w *World) Records(from, to uint64, done func([]leader.Raw, error)) {
 	var records []leader.Raw
 	w.runInBackground(func(err error) { done(records, streamError(err)) }, func(ctx context.Context) (err error) {
@@ -100,8 +102,8 @@ func (w *World) Records(from, to uint64, done func([]leader.Raw, error)) {
 	})
 }
 
-// readConsecutiveRecords reads up to recordReadConcurrency journal records in parallel, between the sequences from and
-// to. It returns the records before the first missing one.
+// readConsecutiveRecords reads the journal records at the start of the given range of sequences. It reads up to
+// recordReadConcurrency of them, in parallel. If a record is missing, it returns only the records before that one.
 func (w *World) readConsecutiveRecords(ctx context.Context, from, to uint64) (records []leader.Raw, err error) {
 	list := make([]*wire.Stored, min(to-from+1, recordReadConcurrency))
 	errs := make([]error, len(list))
@@ -119,7 +121,7 @@ func (w *World) readConsecutiveRecords(ctx context.Context, from, to uint64) (re
 	return records, nil
 }
 
-// Trim implements [leader.World]. It purges the journal records whose sequence is lower than before.
+// Trim purges the journal records that come before the given sequence.
 func (w *World) Trim(before uint64, done func(error)) {
 	w.runInBackground(done, func(ctx context.Context) error {
 		_, err := w.Wire.Purge(ctx, w.Names.Journal(w.name), before, "")
@@ -127,7 +129,7 @@ func (w *World) Trim(before uint64, done func(error)) {
 	})
 }
 
-// MakeJournal implements [leader.World]. It creates the journal's stream if that is missing, unless the agent runs with
+// MakeJournal creates the stream for the queue's journal if that stream is missing. It fails if the agent runs with
 // --no-setup.
 func (w *World) MakeJournal(done func(error)) {
 	w.runInBackground(done, func(ctx context.Context) error {
@@ -138,8 +140,8 @@ func (w *World) MakeJournal(done func(error)) {
 	})
 }
 
-// runInBackground runs the blocking function do on a new goroutine, with a timeout. It then calls done with the result
-// on the event loop.
+// runInBackground runs a blocking function on a new goroutine, with a timeout. It then passes the function's error to
+// done, on the event loop.
 func (w *World) runInBackground(done func(error), do func(context.Context) error) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), readTimeout)

@@ -21,8 +21,9 @@ func (w *World) toQueueMessage(s *wire.Stored) *queue.Message {
 	return q
 }
 
-// parseNotice converts JetStream's headers-only notice of a new message into a queue.Message. The result has Content
-// only if this agent has just published the message and still has its payload cached.
+// parseNotice builds a queue.Message from the notification that JetStream sends when it stores a new job. The
+// notification has the job's headers, but not its payload. So the result has Content only if this agent has just
+// published the job and still has its payload cached.
 func (w *World) parseNotice(subject string, h nats.Header) *queue.Message {
 	at := markOf(h)
 	s := &wire.Stored{Subject: subject, Seq: at.Seq, Time: at.At, Header: h}
@@ -36,8 +37,8 @@ func (w *World) parseNotice(subject string, h nats.Header) *queue.Message {
 	return m
 }
 
-// Parse converts a stored message into the metadata that the queue schedules by. It leaves Content nil. It is safe for
-// concurrent use.
+// Parse extracts from a stored message the metadata that the queue needs to schedule the job. It leaves the result's
+// Content nil. It is safe for concurrent use.
 func (w *World) Parse(s *wire.Stored) *queue.Message {
 	header, own := measureHeaders(s.Header)
 	q := &queue.Message{
@@ -59,8 +60,8 @@ func (w *World) Parse(s *wire.Stored) *queue.Message {
 	return q
 }
 
-// applyFields copies the parsed headers f into the queue's message q. It does not warn about invalid values, because
-// the agent that delivers the job does.
+// applyFields copies a job's parsed headers into its queue.Message. It does not warn about invalid values, because the
+// agent that delivers the job does so.
 func applyFields(q *queue.Message, f *headers.Fields) {
 	q.ID, q.Kind, q.StandIn, q.Delayed = f.ID, f.Kind, f.StandIn, f.Delayed
 	q.Lock, q.LockLimit, q.Attributes = f.Lock, f.LockLimit, f.Attributes
@@ -71,7 +72,7 @@ func applyFields(q *queue.Message, f *headers.Fields) {
 	}
 }
 
-// measureHeaders returns the approximate encoded size of h. own reports whether h has any Fairlead-* header.
+// measureHeaders returns the approximate encoded size of the headers, and whether any of them is a Fairlead-* header.
 func measureHeaders(h nats.Header) (size int, own bool) {
 	for name, values := range h {
 		own = own || headers.IsOwn(name)
@@ -82,8 +83,8 @@ func measureHeaders(h nats.Header) (size int, own bool) {
 	return size, own
 }
 
-// payloadSize returns the size of a message's payload. For a headers-only notice, it takes the size from the
-// Nats-Msg-Size header.
+// payloadSize returns the size of a message's payload. If the server sent only the message's headers, it takes the size
+// from the Nats-Msg-Size header.
 func payloadSize(s *wire.Stored) int {
 	if len(s.Data) > 0 {
 		return len(s.Data)

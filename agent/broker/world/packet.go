@@ -14,13 +14,13 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// packet batches the requests to a queue's leader, or the leader's answers to one agent. The batch is sent as one NATS
-// message, because the overhead of a message is much larger than the cost of its contents. Only the event loop may use
-// a packet.
+// packet batches several requests to a queue's leader, or several of the leader's answers to one agent. The batch is
+// sent as one NATS message, because the overhead of a message is much larger than the cost of its contents. A packet
+// must be used only on the event loop.
 //
-// Each part of a packet consists of the request's id, a JSON section and binary rows. The rows hold the per-job data,
-// which would be expensive as JSON. A binary field is either a varint, or a length followed by that many bytes. New
-// fields belong in the JSON section, where older agents ignore them.
+// Each request or answer is encoded as the request's id, a JSON section and a binary section. The binary section has
+// one row for each job, because that data would be expensive as JSON. A binary field is either a varint, or a length
+// followed by that many bytes. Add new fields to the JSON section, where older agents ignore them.
 type packet struct {
 	subject, reply string
 	parts          []func([]byte) []byte // each appends its encoding to a buffer
@@ -33,8 +33,9 @@ const (
 	maxInlinePayload = 64 << 10
 )
 
-// addPart adds an encoded request or answer to p. The packet is sent after the event loop has handled all events that
-// are already queued, so that their parts share one message.
+// addPart adds a request or an answer to a packet, in the form of a function that encodes it. The packet is sent only
+// after the event loop has handled all events that are already queued. Anything that those events add is thus sent in
+// the same NATS message.
 func (w *World) addPart(p *packet, part func([]byte) []byte) {
 	if p.parts = append(p.parts, part); len(p.parts) == 1 {
 		w.loop.Soon(func() { w.send(p) })
@@ -46,8 +47,9 @@ func (w *World) send(p *packet) {
 	p.parts = nil
 }
 
-// split encodes the packet's parts, and calls send for each resulting message of at most limit bytes. Only a single
-// oversized part can exceed the limit. It uses b as its buffer, and returns it for reuse.
+// split encodes the packet's requests or answers into messages of at most limit bytes, and passes each message to the
+// callback. A message exceeds the limit only if one request or answer is too large by itself. split uses b as its
+// buffer, and returns the buffer for reuse.
 func (p *packet) split(b []byte, limit int, send func([]byte)) []byte {
 	for i, part := range p.parts {
 		before := len(b)
@@ -108,12 +110,12 @@ func appendRequest(b []byte, id uint64, r *leader.Request) []byte {
 	return b
 }
 
-// appendWakeup appends a wake-up to b, encoded as an empty answer to the request id. It tells an agent whose request
-// found no jobs that there is work now.
+// appendWakeup appends a wake-up to b. With a wake-up, the leader tells an agent that jobs are available, after that
+// agent's request had found none. It is encoded as an empty answer with the id of that request.
 func appendWakeup(b []byte, id uint64) []byte { return appendText(binary.AppendUvarint(b, id), "") }
 
-// appendAnswer appends the encoding of the answer to request id to b. It omits the job payloads that would grow b
-// beyond maxBytes.
+// appendAnswer encodes the leader's answer to the request with the given id, and appends it to b. It omits the job
+// payloads that would grow b beyond maxBytes.
 func appendAnswer(b []byte, id uint64, a *leader.Answer, maxBytes int) []byte {
 	text := answerJSON(a)
 	b = appendText(binary.AppendUvarint(b, id), text)
@@ -190,15 +192,16 @@ func (f *fieldReader) flag() bool { return f.number() == 1 }
 
 func (f *fieldReader) time() time.Time { return time.Unix(int64(f.number()), int64(f.number())).UTC() }
 
-// each decodes a count, and then calls read that many times. It stops early if the packet is truncated.
+// each decodes a list: it reads the number of items, and then calls the callback once for each item. It stops early if
+// the packet is truncated.
 func (f *fieldReader) each(read func()) {
 	for n := f.number(); n > 0 && !f.truncated; n-- {
 		read()
 	}
 }
 
-// part is one decoded request or answer of a packet, with the id of the request. body is nil for a wake-up, by which
-// the leader says that there is work.
+// part is one decoded request or answer of a packet, with the id of the request. The body is nil for a wake-up, which
+// is the leader's signal that jobs have become available.
 type part[T any] struct {
 	id   uint64
 	body *T
@@ -206,8 +209,8 @@ type part[T any] struct {
 
 var errPacket = errors.New("a message from another agent is truncated, or comes from another version of Fairlead")
 
-// readPacket decodes all requests or answers in a packet. It decodes the JSON section of each, and calls rows to decode
-// the binary fields.
+// readPacket decodes all requests or answers in a packet. It decodes the JSON section of each itself, and calls the
+// callback to decode the binary section.
 func readPacket[T any](data []byte, rows func(*fieldReader, *T)) (parts []part[T], err error) {
 	f := &fieldReader{rest: data}
 	for len(f.rest) > 0 {

@@ -16,9 +16,10 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// applyPlainHeaders applies to m the Fairlead-* headers that an agent would have translated before storing the message,
-// such as a delay or a TTL. Only a message that was published directly to NATS still has those. It logs a warning for
-// each header that has no effect. The message is delivered either way.
+// applyPlainHeaders handles the Fairlead-* headers of a job that was published directly to NATS, such as a delay or a
+// TTL. An agent would have translated those headers before storing the job. applyPlainHeaders applies them to m
+// instead, and logs a warning for each header that has no effect. Such a header does not keep the job from being
+// delivered.
 func (w *World) applyPlainHeaders(def *config.Queue, m *queue.Message, h nats.Header) {
 	var ttl time.Duration
 	for name, values := range h {
@@ -62,8 +63,8 @@ func (w *World) warnIfKeyFromIgnored(def *config.Queue, m *queue.Message, h nats
 	}
 }
 
-// resolvePlan returns the plan name as the queue's definition spells it. For an unknown plan it returns an error and
-// the name unchanged, because a later definition may add that plan.
+// resolvePlan looks up a tenant plan by name, and returns the name as the queue's definition spells it. For an unknown
+// plan it returns an error. It then still returns the name unchanged, because a later definition might add that plan.
 func resolvePlan(def *config.Queue, name string) (string, error) {
 	if _, ok := def.Plans[name]; ok {
 		return name, nil
@@ -76,8 +77,8 @@ func resolvePlan(def *config.Queue, name string) (string, error) {
 	return plans[i], nil
 }
 
-// warnIgnoredHeader logs that a header has no effect. The warning is throttled per queue and header. All header names
-// that publishers invent share one throttle, so they cannot flood the log.
+// warnIgnoredHeader logs that a header has no effect. The warning is rate-limited separately for each queue and header.
+// All unknown header names count as one header, so that publishers cannot flood the log by inventing names.
 func (w *World) warnIgnoredHeader(seq uint64, name, value string, why error) {
 	which := strings.ToLower(name)
 	if errors.Is(why, headers.ErrUnknown) || strings.Count(name, "-") > 1 && !strings.EqualFold(name, headers.LockLimit) {

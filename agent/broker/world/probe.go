@@ -17,8 +17,8 @@ const replicaProbes = 32
 
 var errReplicaUnavailable = errors.New("a replica of the stream is offline or behind")
 
-// Locate implements [leader.World]. It finds out whether the message seq is on the stream's leader, only on a replica,
-// or nowhere.
+// Locate finds out where the message with the given sequence is stored: on the server that leads the queue's stream,
+// only on another replica, or nowhere. It passes the result to done.
 func (w *World) Locate(seq uint64, done func(leader.Location, error)) {
 	var found leader.Location
 	w.runInBackground(func(err error) { done(found, err) }, func(ctx context.Context) (err error) {
@@ -27,8 +27,8 @@ func (w *World) Locate(seq uint64, done func(leader.Location, error)) {
 	})
 }
 
-// locate is the blocking part of Locate. It reports Nowhere without asking if the stream has one replica, or if direct
-// reads are unsafe.
+// locate does the blocking work of [World.Locate]. It reports Nowhere without asking NATS in two cases: if the stream
+// has only one replica, or if the reply to a direct read might be too large for a leaf node's link.
 func (w *World) locate(ctx context.Context, seq uint64) (leader.Location, error) {
 	stream := w.Names.Stream(w.name)
 	if w.replicas.Load() == 1 || !w.Wire.DirectSafe(stream) {
@@ -50,7 +50,7 @@ func (w *World) locate(ctx context.Context, seq uint64) (leader.Location, error)
 }
 
 // checkReplicasCurrent returns an error if a replica of the stream is offline or lagging. Such a replica does not
-// answer direct reads.
+// answer direct reads, so a search of the replicas might have missed a message that it holds.
 func (w *World) checkReplicasCurrent(ctx context.Context, stream string) error {
 	s, err := w.Wire.Stream(ctx, stream)
 	if err != nil || s.CachedInfo().Cluster == nil {

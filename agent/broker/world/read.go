@@ -14,8 +14,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// pendingRead is the state of a read from the queue's stream that is in progress. World.mu guards its fields while it
-// is in World.openReads.
+// pendingRead is the state of an unfinished read from the queue's stream. While the read is registered in
+// World.openReads, World.mu guards its fields.
 type pendingRead struct {
 	queue.Read
 	cursor        *cursor // the source of the messages; nil if they are read by sequence
@@ -36,13 +36,15 @@ const (
 	directTries = 3
 )
 
-// Read implements [leader.World]. It reads the messages that r requests from the queue's stream. done receives the
-// messages, and whether the read reached the end of the matching messages.
+// Read reads the requested messages from the queue's stream. It passes them to done, together with whether it reached
+// the end of the matching messages.
 //
-// Any replica or mirror of the stream may answer a direct read. A mirror can lag, filter, rename subjects or drop old
-// messages, so its replies are discarded. A replica can lag, so its "no more messages" does not count. A replica can
-// also hold different messages; see verifyRead. A reply without a message does not name its sender, so only the
-// stream's leader can confirm it.
+// It normally uses DIRECT.GET, which any replica or mirror of the stream can answer. So it does not trust every reply:
+//
+//   - A mirror can lag, filter, rename subjects or drop old messages, so its replies are discarded.
+//   - A replica can hold different messages than the stream's leader, so its messages are verified; see verifyRead.
+//   - A "no more messages" reply does not name its sender, which might be a mirror or a lagging replica. So only the
+//     stream's leader can confirm the end.
 func (w *World) Read(r queue.Read, done func([]*queue.Message, bool, error)) {
 	x := &pendingRead{Read: r, next: r.From, done: done}
 	// An agent that does not lead the queue reads only large payloads, by sequence. It may not know yet whether the
@@ -54,8 +56,8 @@ func (w *World) Read(r queue.Read, done func([]*queue.Message, bool, error)) {
 	w.startRead(x)
 }
 
-// startRead sends the read x through a cursor, a temporary consumer or a direct read. It gives each try a new id, so
-// that late replies to an earlier try are dropped.
+// startRead begins one try of a read from the queue's stream. It uses a cursor (a reusable consumer), a temporary
+// consumer or a DIRECT.GET request. Each try gets a new id, so that late replies to an earlier try are dropped.
 func (w *World) startRead(x *pendingRead) {
 	w.mu.Lock()
 	w.lastReadID++
@@ -97,8 +99,8 @@ func (w *World) readBySequence(id uint64, r queue.Read) {
 	}
 }
 
-// handleDirectReply processes one reply to a direct read: a message, the end of the batch, or an error. text is the
-// last token of the reply's subject, which holds the id of the read.
+// handleDirectReply processes one reply to a DIRECT.GET request. The reply is a message, the end of the batch, or an
+// error. The first argument is the last token of the reply's subject, which contains the id of the read.
 func (w *World) handleDirectReply(text string, m *nats.Msg) {
 	id, err := strconv.ParseUint(text[1:], 36, 64)
 	if err != nil {
@@ -129,8 +131,8 @@ func byteLimit(r queue.Read) int { return cmp.Or(r.Bytes, defaultReadBytes) }
 
 func (x *pendingRead) isSingle() bool { return x.Filter == "" || x.Max == 1 }
 
-// isNextInBatch reports whether the reply with headers h directly follows the last message that the read id has
-// received. NATS may drop messages between servers.
+// isNextInBatch reports whether a reply directly follows the last message that the read with the given id has received.
+// It detects gaps, which occur because NATS can drop messages between servers.
 func (w *World) isNextInBatch(id uint64, h nats.Header) bool {
 	before, _ := strconv.ParseUint(lastValue(h["Nats-Last-Sequence"]), 10, 64)
 	w.mu.Lock()
@@ -145,8 +147,8 @@ func (w *World) isNextInBatch(id uint64, h nats.Header) bool {
 	}
 }
 
-// addToRead appends m to the messages of the read id, and returns that read. It returns nil if the read has already
-// ended.
+// addToRead appends m to the messages of the read with the given id, and returns that read. It returns nil if the read
+// has already ended.
 func (w *World) addToRead(id uint64, m *queue.Message) *pendingRead {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -158,8 +160,8 @@ func (w *World) addToRead(id uint64, m *queue.Message) *pendingRead {
 	return x
 }
 
-// detachRead unregisters the read id, so that further replies are ignored, and returns it. It returns nil if the read
-// has already ended.
+// detachRead unregisters and returns the read with the given id, so that further replies to it are ignored. It returns
+// nil if the read has already ended.
 func (w *World) detachRead(id uint64) *pendingRead {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -171,8 +173,9 @@ func (w *World) detachRead(id uint64) *pendingRead {
 	return x
 }
 
-// retryAfterMirror repeats a read that a mirror has answered. A read of one message goes to the stream's leader. A
-// batch is tried directly up to directTries times, and then through a consumer.
+// retryAfterMirror repeats a read that was answered by a mirror of the stream, whose messages cannot be trusted. A read
+// of one message is sent to the stream's leader instead. A read of a batch is tried with DIRECT.GET up to directTries
+// times, and then through a consumer.
 func (w *World) retryAfterMirror(id uint64) {
 	x := w.detachRead(id)
 	if x == nil {
@@ -206,17 +209,19 @@ func (w *World) readByConsumer(x *pendingRead) {
 	w.completeRead(x, false, nil)
 }
 
-// endRead completes the read id, unless it has already ended. ended is true if the responding server signalled that it
-// has no more messages to send.
+// endRead completes the read with the given id, unless it is already complete. The ended argument is true if the
+// responding server signalled that it has no more messages to send.
 func (w *World) endRead(id uint64, ended bool, err error) {
 	if x := w.detachRead(id); x != nil {
 		w.completeRead(x, ended, err)
 	}
 }
 
-// completeRead verifies the messages of x, and passes them to its callback. If the read seems to have reached the end,
-// it first asks the stream's leader for the next message, because a mirror or a lagging replica may have answered. It
-// skips that request only if the read returned messages and the stream has one replica.
+// completeRead verifies the messages that a read has returned, and passes them to the read's callback.
+//
+// If the read seems to have reached the end of the stream, completeRead first confirms that with the stream's leader,
+// because the reply might have come from a mirror or a lagging replica. It skips the confirmation only if the read
+// returned messages and the stream has one replica.
 func (w *World) completeRead(x *pendingRead, ended bool, err error) {
 	size := 0
 	for _, m := range x.messages {

@@ -39,9 +39,11 @@ func (r *Recent) slot(id string) *recentJob {
 	return &r.slots[maphash.String(recentSeed, id)%recentSlots]
 }
 
-// Keep caches a copy of the payload of a message that is about to be published, and may evict another entry. It ignores
-// large payloads. id must never be used for another message: if two publishers gave one id to different payloads, the
-// cache might hold the one that was not stored.
+// Keep caches a copy of the payload of a message that is about to be published. It ignores large payloads, and might
+// evict another entry.
+//
+// The id must be unique to this message. If two publishers used one id for different payloads, JetStream would store
+// only one of them, and the cache might hold the other.
 func (r *Recent) Keep(id, subject string, data []byte) {
 	if len(data) > maxRecentPayload {
 		return

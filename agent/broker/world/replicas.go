@@ -30,8 +30,9 @@ var (
 	errDiverged = errors.New("two NATS servers hold conflicting copies of the same job")
 )
 
-// runEnds splits messages into runs and returns the last message of each. A run ends where the stored time goes
-// backwards, or jumps forward by at least runGap.
+// runEnds picks the messages of a read that must be verified against the stream's leader. It splits the messages into
+// runs that were stored without a long pause, and returns the last message of each run. A run ends where the stored
+// time goes backwards, or jumps forward by at least runGap.
 func runEnds(messages []*queue.Message) (ends []*queue.Message) {
 	for i, m := range messages {
 		if i == len(messages)-1 || messages[i+1].Stored.Before(m.Stored) || messages[i+1].Stored.Sub(m.Stored) >= runGap {
@@ -41,9 +42,11 @@ func runEnds(messages []*queue.Message) (ends []*queue.Message) {
 	return ends
 }
 
-// shouldReadAtLeader reports whether x should go straight to the stream's leader, because a replica's reply would need
-// to be verified there anyway. That is the case for a single message, which costs no more than its verification, and
-// after a replica has recently been found to differ.
+// shouldReadAtLeader reports whether a read should go straight to the stream's leader instead of any replica. A
+// replica's reply must be verified with the leader, so asking a replica is not worthwhile in two cases:
+//
+//   - The read is for a single message, so reading it from the leader costs no more than verifying it.
+//   - A replica was recently found to hold different messages than the leader.
 func (w *World) shouldReadAtLeader(x *pendingRead) bool {
 	if !x.Stored.IsZero() || w.replicas.Load() == 1 {
 		return false
@@ -53,8 +56,9 @@ func (w *World) shouldReadAtLeader(x *pendingRead) bool {
 	return x.isSingle() || time.Since(w.divergedAt) < replicaDistrustPeriod
 }
 
-// verifyRead checks that the messages of x did not come from a replica that has diverged from the stream's leader. If
-// they pass, it calls then, possibly on another goroutine. Otherwise it discards them and reads again from the leader.
+// verifyRead checks that a read's messages did not come from a replica whose contents differ from those of the stream's
+// leader. If the check passes, it calls the callback, possibly on another goroutine. Otherwise it discards the messages
+// and repeats the read at the leader.
 func (w *World) verifyRead(x *pendingRead, then func()) {
 	switch {
 	case len(x.messages) == 0:
@@ -79,9 +83,9 @@ func (w *World) rereadAtLeader(x *pendingRead) {
 	w.finishAtLeader(x)
 }
 
-// agreesWithLeader reports whether the stream's leader has the same messages, by comparing the stored time of the last
-// message of each run. It blocks, and returns false if the leader does not answer. After a mismatch, it logs a warning
-// and records the time.
+// agreesWithLeader reports whether the stream's leader holds the same messages as were read from a replica. It compares
+// only the stored times of the messages that runEnds picks. It blocks, and returns false if the leader does not answer.
+// If the times differ, it logs a warning and records when that happened.
 func (w *World) agreesWithLeader(messages []*queue.Message) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()

@@ -15,9 +15,10 @@ const (
 	bounceTimeout = 2 * time.Second
 )
 
-// reply sends a, the leader's answer to request id. If a.Undelivered is set, the answer is sent in its own message with
-// a reply subject. The server then reports "no responders" if the requesting agent is gone, which triggers that
-// callback.
+// reply sends the leader's answer to the request with the given id.
+//
+// If the answer has an Undelivered callback, reply sends it in a separate NATS message with a reply subject. If the
+// requesting agent is gone, the server sends "no responders" to that subject, which triggers the callback.
 func (w *World) reply(to *packet, id uint64, a *leader.Answer) {
 	if a.Undelivered != nil {
 		if w.bounces == nil {
@@ -32,7 +33,8 @@ func (w *World) reply(to *packet, id uint64, a *leader.Answer) {
 	w.addPart(to, func(b []byte) []byte { return appendAnswer(b, id, a, min(w.MaxPayload(), defaultMaxPayload)/4*3) })
 }
 
-// handleBounce calls the Undelivered callback of the answer that the server has reported as having no receiver.
+// handleBounce handles the server's report that one of the leader's answers had no receiver. It calls the Undelivered
+// callback of the answer with the given number.
 func (w *World) handleBounce(number uint64) {
 	if undelivered := w.bounces[number]; undelivered != nil {
 		delete(w.bounces, number)

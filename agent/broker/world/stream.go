@@ -54,9 +54,11 @@ const (
 	sourceRetryPause = 250 * time.Millisecond
 )
 
-// List implements [leader.World]. It counts the messages on each subject of the queue's stream. After a slow listing,
-// the next one gets a longer timeout. The server finishes an abandoned request anyway, so retries with a fixed timeout
-// would add to its load and never succeed.
+// List counts the messages on each subject of the queue's stream, and passes the result to done.
+//
+// After a slow call, the next call gets a longer timeout. With a fixed timeout, retries against a slow server would
+// never succeed. They would also add to its load, because the server finishes a request even after the agent has given
+// up on it.
 func (w *World) List(done func(*leader.Listing, error)) {
 	began, pageTimeout := time.Now(), min(max(2*w.lastListDuration, readTimeout), maxPageTimeout)
 	go func() {
@@ -68,7 +70,7 @@ func (w *World) List(done func(*leader.Listing, error)) {
 	}()
 }
 
-// Look implements [leader.World]. It fetches the first and last sequence and the size of the queue's stream.
+// Look fetches the first and last sequence and the size of the queue's stream, and passes them to done.
 func (w *World) Look(done func(leader.Ends, error)) {
 	go func() {
 		var ends leader.Ends
@@ -116,8 +118,8 @@ func endsOf(i *wire.StreamInfo) leader.Ends {
 	}
 }
 
-// Since implements [leader.World]. It passes done the position of the first message that was stored after at, or a zero
-// Mark if there is none.
+// Since finds the first message in the queue's stream that was stored after the given time. It passes that message's
+// sequence and stored time to done, or a zero Mark if there is no such message.
 func (w *World) Since(at time.Time, done func(journal.Mark, error)) {
 	from := at.Add(1)
 	w.getMessage(w.Names.Stream(w.name), wire.Look{Time: &from, Filter: w.Names.Subjects(w.name)}, func(s *wire.Stored, err error) {
@@ -129,8 +131,9 @@ func (w *World) Since(at time.Time, done func(journal.Mark, error)) {
 	})
 }
 
-// SourceSince implements [leader.World]. It asks a stream that feeds the queue for its first message after at, and
-// whether it has older ones. It retries while that stream's servers elect a leader, as they do after a restart.
+// SourceSince queries a source stream, from which the queue copies messages. It finds the first message that was stored
+// after the given time, and checks whether the stream also has older ones. It retries while that stream's servers elect
+// a leader, as they do after a restart.
 func (w *World) SourceSince(stream string, at time.Time, done func(sources.Reply, error)) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), sourceTimeout)
@@ -144,9 +147,9 @@ func (w *World) SourceSince(stream string, at time.Time, done func(sources.Reply
 	}()
 }
 
-// askSource finds the source stream's first message after at, and checks whether the stream also holds older messages.
-// It reads the oldest message last, so that a stream that is recreated between the two reads is not mistaken for the
-// old one.
+// askSource finds the first message that a source stream stored after the given time, and checks whether the stream
+// also holds older messages. It does the check second, so that a stream that is recreated between the two reads is not
+// mistaken for the old stream.
 func (w *World) askSource(ctx context.Context, stream string, at time.Time) (sources.Reply, error) {
 	from := at.Add(1)
 	first, err := w.Wire.Read(ctx, stream, wire.Look{Time: &from, Filter: ">"})
@@ -164,16 +167,19 @@ func (w *World) askSource(ctx context.Context, stream string, at time.Time) (sou
 	return reply, nil
 }
 
-// deleteConcurrency returns how many deletes may run in parallel when total messages are to be deleted. The limit is 4
-// for up to about 700 messages, and grows to 128 at 4,096. A low limit leaves the server free for publishes and reads,
-// but cannot keep up with a flood, especially over a network.
+// deleteConcurrency returns how many deletes to run in parallel, given the number of messages to delete. The result is
+// 4 for up to about 700 messages, and grows to 128 at 4,096 messages.
+//
+// Low concurrency leaves the server free for publishes and reads. It grows because a few parallel deletes cannot keep
+// up with a flood of messages, especially over a network.
 func deleteConcurrency(total int) int {
 	const minLimit, maxLimit, maxLimitAt = 4, 128, 4096
 	n := min(total, maxLimitAt)
 	return max(n*n/(maxLimitAt*maxLimitAt/maxLimit), minLimit)
 }
 
-// Remove implements [leader.World]. It purges and deletes the messages that op names from the queue's stream.
+// Remove deletes messages from the queue's stream. The journal operation says which: it can name a range to purge,
+// individual sequences, or both.
 func (w *World) Remove(op journal.Op, done func(error)) {
 	go func() {
 		err := w.remove(op)
@@ -184,8 +190,8 @@ func (w *World) Remove(op journal.Op, done func(error)) {
 	}()
 }
 
-// remove is the blocking part of Remove. It checks that the messages are readable, purges those below op.Seq, and then
-// deletes op.Seqs one by one.
+// remove does the blocking work of [World.Remove]. It first checks that the server can read the affected messages. It
+// then purges the messages with a sequence lower than op.Seq, and deletes those in op.Seqs one by one.
 func (w *World) remove(op journal.Op) error {
 	ctx, stream := context.Background(), w.Names.Stream(w.name) // each request has its own timeout
 	filter := ""
@@ -219,11 +225,11 @@ func (w *World) remove(op journal.Op) error {
 	return errors.Join(errs...)
 }
 
-// purge removes the messages that match filter and have a sequence lower than below.
+// purge removes the messages that match the filter and come before the given sequence.
 //
-// nats-server 2.15.3 crashes if a purge without a filter makes a record with a bad checksum the first of the stream.
-// The first remaining message normally has the sequence below. If no message can be read there, purge deletes the
-// earlier messages one by one instead.
+// It works around a bug in nats-server 2.15.3. That server crashes if a purge without a filter leaves a message with a
+// bad checksum as the stream's first. The message with the given sequence normally becomes the first, so purge reads it
+// beforehand. If it cannot be read, purge deletes the earlier messages one by one instead.
 func (w *World) purge(ctx context.Context, stream string, below uint64, filter string) error {
 	if filter == "" && w.Wire.Local(stream) {
 		stays, err := w.Wire.Read(ctx, stream, wire.Look{Seq: below, Filter: ">"})
@@ -235,7 +241,7 @@ func (w *World) purge(ctx context.Context, stream string, below uint64, filter s
 	return err
 }
 
-// deleteBelow deletes the messages with a sequence lower than below one by one. It stops at the first unreadable
+// deleteBelow deletes, one by one, the messages that come before the given sequence. It stops at the first unreadable
 // message.
 func (w *World) deleteBelow(ctx context.Context, stream string, below uint64) error {
 	for from := uint64(1); from < below; {
@@ -251,8 +257,9 @@ func (w *World) deleteBelow(ctx context.Context, stream string, below uint64) er
 	return nil
 }
 
-// spanOf returns the range of sequences that covers both op's purge and its single deletes. filter is the subject
-// filter of the purge. The span is zero if op removes nothing.
+// spanOf returns the range of sequences from which a journal operation removes messages, by its purge or by its
+// individual deletes. The filter is the subject filter of the purge. The result is zero if the operation removes
+// nothing.
 func spanOf(op journal.Op, filter string) wire.Span {
 	switch purges, deletes := op.Seq > 1, len(op.Seqs) > 0; {
 	case purges && deletes:
@@ -265,13 +272,12 @@ func spanOf(op journal.Op, filter string) wire.Span {
 	return wire.Span{}
 }
 
-// RemoveDelayed implements [leader.World]. It deletes a job from the queue's stream of delayed jobs, if the job is
-// there.
+// RemoveDelayed deletes a job from the queue's stream of delayed jobs, if the job is there.
 func (w *World) RemoveDelayed(r delayed.Removal, done func(error)) {
 	w.runInBackground(done, func(ctx context.Context) error { return w.Delays.Remove(ctx, w.def(), r) })
 }
 
-// DeadLetter implements [leader.World]. It stores m as a dead letter, if the queue keeps dead letters.
+// DeadLetter stores m as a dead letter, if the queue keeps dead letters.
 func (w *World) DeadLetter(m *queue.Message, given journal.Returned, done func(error)) {
 	w.Dead.Store(w.def(), m, given, func(err error) {
 		if wire.Unanswered(err) {

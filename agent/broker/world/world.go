@@ -37,8 +37,8 @@ type Parts struct {
 	Recent  *Recent // may be nil
 }
 
-// World is the environment in which one agent takes part in one queue. It connects the agent to the other agents and to
-// the queue's streams over NATS, and implements [leader.World].
+// World does all of one agent's I/O for one queue. It exchanges requests with the other agents over NATS, reads and
+// writes the queue's streams, and provides the clock. It implements [leader.World].
 type World struct {
 	Parts
 	def  func() config.Queue
@@ -67,7 +67,8 @@ type World struct {
 	replicas atomic.Int32 // the stream's actual replica count; 0 if unknown
 }
 
-// pendingRequest is a request to the queue's leader that awaits its answer, or a wake-up after the answer.
+// pendingRequest is a request to the queue's leader that has not been answered yet. An answered request also stays
+// pending if the leader can still follow it with a wake-up, which signals that jobs have become available.
 type pendingRequest struct {
 	at         time.Time
 	done       func(*leader.Answer, error) // nil once it was answered
@@ -77,8 +78,9 @@ type pendingRequest struct {
 
 var _ leader.World = (*World)(nil)
 
-// New returns the World for the named queue, and subscribes to its reply inbox. All callbacks run on loop. def returns
-// the queue's current definition. Call [World.Close] when done.
+// New returns the World for the named queue, and subscribes to the inbox on which it receives replies. The World runs
+// all callbacks on the given event loop. The def function must return the queue's current definition. Call
+// [World.Close] when done.
 func New(p Parts, name string, def func() config.Queue, loop *loop.Loop) (*World, error) {
 	w := &World{Parts: p, def: def, name: name, loop: loop, inbox: p.Wire.NC.NewInbox() + ".", pending: map[uint64]*pendingRequest{}, requests: packet{subject: p.Names.Lead(name)}}
 	w.openReads, w.cursors = map[uint64]*pendingRead{}, map[string]*cursor{}
@@ -104,26 +106,27 @@ func (w *World) Close() {
 	}
 }
 
-// Now implements [leader.World]. It returns the current time.
+// Now returns the current time.
 func (w *World) Now() time.Time { return time.Now() }
 
-// After implements [leader.World]. It runs f on the event loop after d.
+// After runs f on the event loop after the duration d.
 func (w *World) After(d time.Duration, f func()) { w.loop.After(d, f) }
 
-// Soon implements [leader.World]. It runs f on the event loop after the events that are already queued.
+// Soon runs f on the event loop after the events that are already queued.
 func (w *World) Soon(f func()) { w.loop.Soon(f) }
 
-// Chance implements [leader.World]. It returns a random duration in [0, n).
+// Chance returns a random duration in [0, n).
 func (w *World) Chance(n time.Duration) time.Duration { return rand.N(max(n, 1)) }
 
 // defaultMaxPayload is the default max_payload of NATS. It is assumed until a server has announced its own limit.
 const defaultMaxPayload = 1 << 20
 
-// MaxPayload implements [leader.World]. It returns the size in bytes of the largest message that the server accepts.
+// MaxPayload returns the size in bytes of the largest message that the server accepts.
 func (w *World) MaxPayload() int { return int(cmp.Or(w.Wire.NC.MaxPayload(), defaultMaxPayload)) }
 
-// Ask implements [leader.World]. It sends r to the queue's leader, and passes the answer to done. done is never called
-// if the answer is lost. work is called when the leader later sends a wake-up for this request.
+// Ask sends a request to the queue's leader, and passes the answer to done. If the answer is lost, done is never
+// called. The work callback is called if the leader later follows up on this request to say that jobs have become
+// available.
 func (w *World) Ask(r *leader.Request, done func(*leader.Answer, error), work func()) {
 	a := &pendingRequest{at: time.Now(), done: done, work: work, wakeupSlot: -1}
 	if r.Take != nil {
@@ -145,8 +148,9 @@ func (w *World) Ask(r *leader.Request, done func(*leader.Answer, error), work fu
 	w.addPart(&w.requests, func(b []byte) []byte { return appendRequest(b, id, r) })
 }
 
-// handleInbox receives every message on the World's inbox: replies to direct reads, "no responders" statuses and the
-// leader's answers. It runs on a goroutine of the connection, and posts the last two kinds to the event loop.
+// handleInbox receives every message on the World's inbox, on a goroutine of the connection. It handles replies to
+// DIRECT.GET requests on that goroutine. It passes the leader's answers and "no responders" statuses on to the event
+// loop.
 func (w *World) handleInbox(m *nats.Msg) {
 	id := m.Subject[len(w.inbox):]
 	if id != "" && id[0] == 'r' {
@@ -174,9 +178,11 @@ func (w *World) handleInbox(m *nats.Msg) {
 	})
 }
 
-// handleNoResponders handles the server's report that the message with the id last had no receiver. For a request, this
-// means that the queue has no leader. That request fails with leader.ErrNobody, and earlier unanswered requests are
-// forgotten. For a tracked answer, it calls handleBounce.
+// handleNoResponders handles the server's report that nobody received the message with the given id.
+//
+// If that message was a request, the queue has no leader. The request then fails with leader.ErrNobody, and earlier
+// unanswered requests are forgotten. If the message was an answer that this agent sent as the leader, handleBounce
+// deals with it.
 func (w *World) handleNoResponders(last uint64) {
 	if last&bounceBit != 0 {
 		w.handleBounce(last)
@@ -189,8 +195,8 @@ func (w *World) handleNoResponders(last uint64) {
 	}
 }
 
-// dispatchAnswer passes the leader's answer to the callback of the request id. A nil answer is a wake-up, for which it
-// calls the request's work function instead.
+// dispatchAnswer passes the leader's answer to the callback of the request with the given id. A nil answer is a
+// wake-up, which means that jobs have become available. For a wake-up, it calls the request's work callback instead.
 func (w *World) dispatchAnswer(id uint64, answer *leader.Answer) {
 	a := w.pending[id]
 	switch {
@@ -212,8 +218,9 @@ func (w *World) dispatchAnswer(id uint64, answer *leader.Answer) {
 	}
 }
 
-// Serve implements [leader.World]. It starts passing the queue's requests and new-message notices to l, or stops doing
-// so if l is nil. It calls done once the server has processed the change.
+// Serve starts passing the queue's traffic to l, which acts as the queue's leader. That traffic consists of the agents'
+// requests and JetStream's notifications of new messages. If l is nil, Serve stops passing it on. It calls done once
+// the NATS server has processed the change.
 func (w *World) Serve(l leader.Server, done func(error)) {
 	before := w.serverSubs
 	w.serverSubs = nil
@@ -240,8 +247,8 @@ func (w *World) Serve(l leader.Server, done func(error)) {
 // drainTimeout is how long Serve waits for an old subscription to drain.
 const drainTimeout = 500 * time.Millisecond
 
-// subscribeAsLeader subscribes to the queue's requests and to the notices of new messages. It passes both to l on the
-// event loop.
+// subscribeAsLeader subscribes to the requests for the queue's leader, and to JetStream's notifications of new
+// messages. It passes both to l on the event loop.
 func (w *World) subscribeAsLeader(l leader.Server) error {
 	requests, err := w.Wire.NC.Listen(w.Names.Lead(w.name), func(m *nats.Msg) {
 		requests, err := readPacket(w.fragments.join(m.Data, time.Now()), readRequest)
@@ -284,8 +291,8 @@ func markOf(h nats.Header) (at journal.Mark) {
 	return at
 }
 
-// lastValue returns the last value of a header, or "" if there is none. The server appends its own value after any that
-// the publisher set.
+// lastValue returns the last value of a header, or "" if there is none. Use it for headers that the server adds,
+// because the server's value comes after any that the publisher set.
 func lastValue(values []string) string {
 	if len(values) == 0 {
 		return ""
@@ -293,9 +300,9 @@ func lastValue(values []string) string {
 	return values[len(values)-1]
 }
 
-// fetchLargePayloads reads from the stream the job payloads that did not fit into the answer a, and then calls done. It
-// removes from a the jobs whose payload cannot be read. The next heartbeat tells the leader that those jobs did not
-// arrive.
+// fetchLargePayloads completes the leader's answer by reading from the stream the job payloads that did not fit into
+// it, and then calls done. If a payload cannot be read, it removes that job from the answer. This agent's next
+// heartbeat then tells the leader that the job did not arrive.
 func (w *World) fetchLargePayloads(a *leader.Answer, done func()) {
 	remaining := 1
 	finishOne := func() {
@@ -327,7 +334,8 @@ func (w *World) fetchLargePayloads(a *leader.Answer, done func()) {
 	finishOne()
 }
 
-// readState tracks the reads from the queue's stream that are in progress, and their cursors. mu guards its fields.
+// readState tracks the unfinished reads from the queue's stream, and the cursors (reusable consumers) that serve large
+// reads. mu guards its fields.
 type readState struct {
 	mu         sync.Mutex
 	lastReadID uint64
