@@ -146,6 +146,9 @@ func (s *State) DropSample(seq uint64) {
 // lossesAfter returns the counts of lost jobs with which a new leader starts, after it has compared the stream with the
 // journal. The last two arguments are the results of that comparison; see State.mismatch.
 //
+// The counts are reset if the journal has not recorded the stream's creation time, or has recorded a different one.
+// Otherwise they depend on the comparison:
+//
 //   - If the stream matches the journal, the counts are kept.
 //   - If the stream has lost its newest messages, the unfinished jobs among them are added.
 //   - After any other mismatch, the counts are reset.

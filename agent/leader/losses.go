@@ -200,7 +200,8 @@ func (l *leader) watchLosses(now time.Time) {
 //
 //   - Only a replica has the job. Purges stay disabled, because a purge would delete that copy too.
 //   - The server that leads the stream has the job again. Purges stay disabled until the stream has been recounted.
-//   - No server has the job. The leader removes it from its sample of missing jobs, and checks the next one.
+//   - No server has the job, or that recount has finished. The leader removes the job from its sample of missing jobs,
+//     and checks the next one.
 func (l *leader) probeReplicas(seq uint64) {
 	w := &l.losses
 	w.probing = true

@@ -59,8 +59,8 @@ func (l *idlePeriod) covers(t Take, now time.Time, beat time.Duration) bool {
 // Take requests jobs from the leader, and passes the result to the callback. The caller need not set t.No or t.After,
 // because Take fills them in.
 //
-// If the queue is empty, the leader answers at once, unless t.Park allows it to wait for a new job. After a result with
-// the state [Dry] (the queue is empty), Options.Work is called when there is work again.
+// If the queue is empty, the leader does not wait for a new job to be published, unless t.Park allows it to. After a
+// result with the state [Dry] (the queue is empty), Options.Work is called when there is work again.
 func (m *Member) Take(t Take, done func(TakeResult)) {
 	m.lastTakeNo++
 	sent := m.w.Now()

@@ -29,10 +29,11 @@ func (l Litter) threshold(others int) int { return max(l.Some, min(others/2, 5*l
 // in garbage, it chooses those at the front of a priority level or of a subject. Failing that, it chooses individual
 // messages, and the batch argument limits their number.
 //
-// Two kinds of finished message stay, unless the "all" argument is true:
+// Some finished messages stay, unless the "all" argument is true:
 //
 //   - A message with an id stays for the queue's dedup_window.
 //   - Any message stays until the scan for duplicates from source streams has passed it.
+//   - A message that a tenant's erasure is going to overwrite on disk stays until that erasure removes it.
 //
 // If there is nothing to remove, op.Kind is not [journal.Clean]. If the "more" result is true, call Clean again as soon
 // as op has been carried out.

@@ -1,8 +1,8 @@
 package queue
 
 // crashStats counts the recent deliveries of a tenant, or of the whole queue, by outcome: lost in a worker crash, or
-// ended without a crash ("settled"). The counts are not written to the journal. Losing them is safe, because they only
-// influence which jobs run in isolation, and never make a job fail.
+// settled by an ack, a nack, a reject, a snooze or a timeout. The counts are not written to the journal. Losing them is
+// safe, because they only influence which jobs run in isolation, and never make a job fail.
 type crashStats struct{ lost, settled int }
 
 const (
@@ -14,8 +14,8 @@ const (
 	outlierFactor = 2
 )
 
-// record counts one delivery, either as lost in a crash or as ended without one. When the sum of the two counts reaches
-// the window size, it halves both, so that old deliveries weigh less.
+// record counts one delivery, either as lost in a crash or as settled. When the sum of the two counts reaches the
+// window size, it halves both, so that old deliveries weigh less.
 func (o *crashStats) record(lost bool, window int) {
 	if lost {
 		o.lost++

@@ -126,16 +126,17 @@ func (c *cleaner) finishedBelow(w *purgeRange) uint64 {
 	return min(below, w.class.oldestJobs.rest, cmp.Or(w.class.oldestJobs.bySubject[subject], below))
 }
 
-// oldestJobs holds the sequences of the oldest unfinished jobs that have left the backlog, for one share (one tenant's
-// jobs at one priority level). A purge must stop before these sequences.
+// oldestJobs holds the sequences of the oldest unfinished jobs that have left the backlog, for one share. A purge must
+// stop before these sequences. A share holds one tenant's jobs at one priority level, or all jobs of that level if the
+// queue does not track tenants separately.
 type oldestJobs struct {
 	bySubject map[string]uint64 // the oldest job on each subject, among the jobs that were examined
 	rest      uint64            // the oldest job that was not examined, on any subject
 }
 
-// findOldestJobs finds the oldest unfinished job on each subject of a share (one tenant's jobs at one priority level),
-// so that a purge can stop before that job. The limit argument caps how many jobs it examines in each job state. If
-// some jobs remain unexamined, the oldest of them is returned as a bound that applies to all subjects.
+// findOldestJobs finds, for each subject of the scheduling group s, the oldest unfinished job that has left the
+// backlog, so that a purge can stop before that job. The limit argument caps how many jobs it examines in each job
+// state. If some jobs remain unexamined, the oldest of them is returned as a bound that applies to all subjects.
 func (c *cleaner) findOldestJobs(s *share, limit int) *oldestJobs {
 	h := &oldestJobs{bySubject: map[string]uint64{}, rest: math.MaxUint64}
 	for state := range jobs.Fresh {
@@ -160,8 +161,8 @@ func isPurgeable(subject string) bool {
 }
 
 // chooseGarbage returns an operation that removes finished messages that lie among unfinished ones. It uses the
-// cheapest method that applies: a purge of a whole priority level, then purges of single subjects, then deletes of
-// individual messages.
+// cheapest method that applies: a purge of the finished messages at the front of a priority level, then such purges for
+// single subjects, then deletes of individual messages.
 //
 // A read of the backlog can miss a job. So a purge covers only sequences for which the NATS server that leads the
 // stream has confirmed what the reads found.

@@ -195,9 +195,9 @@ func (q *Queue) Adopt(now time.Time, seq uint64, token, by journal.Delivery) boo
 
 // Tenure checks the fencing token of a queue's single active consumer, and returns false if the token is stale.
 //
-// A token newer than the recorded one means that a new consumer has taken over, so Tenure marks all running jobs as
-// lost. The exception is a job that was transferred to the calling agent with [Queue.Adopt]: its app goes on running
-// it, and the next job waits for it. boot is the id of the calling agent's process.
+// A token newer than the recorded one means that a new lease has begun, so Tenure marks all running jobs as lost. The
+// exception is a job that was transferred to the calling agent with [Queue.Adopt]: its app goes on running it, and the
+// next job waits for it. boot is the id of the calling agent's process.
 func (q *Queue) Tenure(now time.Time, fence uint64, boot string) bool {
 	if fence <= q.state.Fence {
 		return fence == q.state.Fence

@@ -238,8 +238,8 @@ func (i *isolation) beginPeriod() {
 }
 
 // endPeriod ends the current isolation period, the time in which a worker is reserved for jobs that must run alone. A
-// cooldown follows, in which ordinary jobs have all workers. If the worker crashed, the cooldown is extended, so that
-// crashing jobs use no more worker time than one tenant would get under an equal split.
+// cooldown follows, in which no job starts alone while ordinary jobs are waiting. If the worker crashed, the cooldown
+// is extended, so that crashing jobs use no more worker time than one tenant would get under an equal split.
 func (i *isolation) endPeriod() {
 	var took time.Duration
 	if i.periodStart != 0 {
@@ -318,7 +318,7 @@ func (i *isolation) tick(heard map[string]time.Time) {
 }
 
 // abandonDrain withdraws the current request to an agent to empty a worker, if there is one. The worker has already
-// lost time to that request, so a cooldown follows in which ordinary jobs have all workers.
+// lost time to that request, so a cooldown follows in which ordinary jobs go before jobs that must run alone.
 func (i *isolation) abandonDrain() {
 	if i.draining != "" {
 		i.draining = ""

@@ -30,8 +30,9 @@ const (
 //
 // A job names its lock in its headers, so the gate learns that a job is blocked only when the job's turn comes. A
 // tenant can have a very long run of blocked jobs, and reading through them must not stall other tenants. So after
-// scanWindow blocked jobs, the tenant gives up its turn whenever its next job is still being read. The tenant continues
-// once that job has been read, provided that another tenant has started a job or that no other tenant has work.
+// scanWindow blocked jobs, or fewer if they are large, the tenant gives up its turn whenever its next job is still
+// being read. The tenant continues once that job has been read, provided that another tenant has started a job or that
+// no other tenant has work.
 type LockGate struct {
 	def     *config.Queue
 	state   *journal.State

@@ -175,8 +175,9 @@ func (q *Queue) refreshTenant(t *tenant) {
 }
 
 // limitsAllowStart reports whether a tenant is allowed to start a job from the given share (its jobs at one priority
-// level). It checks whether the tenant is paused, limited or quarantined, and whether an ordered queue has to wait for
-// an earlier job. It does not check the queue-wide limits.
+// level). It returns false if the tenant is paused or held back by one of its limits, or if an ordered queue has to
+// wait for an earlier job. A quarantine holds the share back only while one of the share's jobs is running alone. The
+// queue-wide limits are not checked.
 func (q *Queue) limitsAllowStart(s *share) bool {
 	t := s.tenant
 	if q.keyed && (q.isKeyPaused(s.key) || t.capped || q.accounts.isThrottled(t) || t.quarantined && countRunningAlone(&s.jobs.Counts) > 0) {
