@@ -117,7 +117,8 @@ func (x *exchange) startSettlements(t *pullParams, list []delivery.Settlement) {
 // returns false if none of the jobs can be delivered, and deliver then fetches again.
 //
 // Before it registers the jobs, deliver waits until the results of earlier jobs that came with the pull have been
-// applied. Registering starts the jobs' leases, and those should start only when the response can be written.
+// applied, or have timed out. Registering starts the jobs' leases, and those should start only when the response can be
+// written.
 func (x *exchange) deliver(t *pullParams, write func([]delivery.Delivery) bool) error {
 	end := time.Now().Add(t.request.Wait)
 	for try := 0; try < maxPullAttempts || t.request.Wait > 0; try++ {

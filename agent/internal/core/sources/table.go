@@ -63,8 +63,8 @@ type Reply struct {
 }
 
 // Question is a query that asks a source stream which messages it stored before and after a given time. It is sent when
-// the queue receives a source sequence for the second time. The reply shows whether the stream was recreated, in which
-// case the message is new and not a repeated copy.
+// the queue receives a message whose source sequence is no higher than one that was already copied. The reply shows
+// whether the stream was recreated, in which case the message is new and not a repeated copy.
 type Question struct {
 	Stream string
 	After  time.Time
@@ -193,7 +193,7 @@ func (t *Table) Next() uint64 {
 }
 
 // Scanned reports whether the table has already examined the queue's message with the given sequence, and updated its
-// source's position. Only then is it safe to remove the message.
+// source's position. Only then is it safe to remove the message. Scanned is always true if the table tracks no source.
 func (t *Table) Scanned(seq uint64) bool { return t.Next() == 0 || seq < t.Next() }
 
 // Scan examines the next message of the queue, and updates how far that message's source has been copied. m must be the

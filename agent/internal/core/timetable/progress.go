@@ -27,9 +27,9 @@ type Progress struct {
 	Refused bool `json:"refused,omitempty"`
 }
 
-// Horizon returns the cutoff for catching up on a schedule's missed ticks (scheduled times). Ticks that were missed
-// after the cutoff are all published. A tick that was missed before the cutoff indicates an outage, and then only the
-// latest tick is published. The second argument is the agent's start time.
+// Horizon returns the cutoff for catching up on a schedule's missed ticks (scheduled times). Missed ticks are normally
+// published one by one. A tick that was missed before the cutoff indicates an outage, and then only the latest tick is
+// published. The second argument is the agent's start time.
 //
 // Catching up can publish a tick twice, which is safe only while the queue still deduplicates the tick's id. So the
 // cutoff lies at most half of dedupWindow in the past.
@@ -75,8 +75,8 @@ func (p Progress) Predecessors(times Times, tick time.Time) (ticks []time.Time) 
 	return ticks
 }
 
-// Retimed returns the progress to use after a schedule's cron expression or interval has been changed. The schedule
-// resumes with the first of its new times that comes after now.
+// Retimed returns the progress to use after a schedule's cron expression, time zone or interval has been changed. The
+// schedule resumes with the first of its new times that comes after now.
 func (p Progress) Retimed(now time.Time) Progress {
 	// The leader's clock is slightly ahead, and the ticks that it has published must not repeat.
 	if p.Through.After(now) && !IsFarAhead(p.Through, now) {

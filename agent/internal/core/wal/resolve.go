@@ -61,12 +61,13 @@ func (l *Log) handleResolve(r Result) {
 	}
 }
 
-// handleCheck examines the journal's last record, after the record in flight was not found in the journal. There are
-// three cases:
+// handleCheck examines the journal's last record, after the record in flight was not found in the journal. What it does
+// depends on that last record:
 //
 //   - If the journal is unchanged, it retries the write.
 //   - If the journal was purged, it writes the whole state again.
 //   - If the journal has lost its newest records, or another leader has written to it, it closes the log.
+//   - Otherwise the record in flight was stored between the two reads, so it looks for that record again.
 func (l *Log) handleCheck(r Result) {
 	if l.handleReadError(r.Err) {
 		return

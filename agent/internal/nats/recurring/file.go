@@ -49,8 +49,8 @@ func readFileRecord(b Bucket, queue string) (record fileRecord) {
 }
 
 // schedule converts a schedule from the configuration to a [Schedule], and takes its progress from this record. If the
-// record lacks the schedule, or was written for a different cron expression or interval, the schedule starts afresh at
-// the given time.
+// record lacks the schedule, or was written for a different cron expression, time zone or interval, the schedule starts
+// afresh at the given time.
 func (r fileRecord) schedule(c config.Schedule, now time.Time) *Schedule {
 	s := &Schedule{Ref: timetable.Ref{Key: c.Key, Name: c.Name}, Times: timetable.TimesOf(c), Header: headerOf(c), Data: []byte(c.Data)}
 	p := r[c.Name]

@@ -128,8 +128,8 @@ func (svc *Service) eraseQueued(ctx context.Context, done *api.Erased) (until ui
 }
 
 // eraseDelayed cancels the delayed jobs of the tenant that the result (done) names, and adds their count to that
-// result. The queue's leader then overwrites the stored jobs to destroy their data. eraseDelayed returns how many jobs
-// are still to be overwritten.
+// result. The queue's leader then overwrites the stored jobs to destroy their data, unless there are more than
+// maxOverwritesPerErase. eraseDelayed returns how many jobs are still to be overwritten.
 func (svc *Service) eraseDelayed(ctx context.Context, def config.Queue, done *api.Erased) (overwriting uint64, err error) {
 	stored, err := wire.Roughly(svc.node.Client.Delays.CountOf(ctx, def.Name, done.Key))
 	if err != nil {

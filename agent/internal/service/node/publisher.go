@@ -37,8 +37,8 @@ func (pub *Publisher) PublishAsync(queue string, p broker.Publication, done func
 }
 
 // begin starts the tracing span of a publish. It returns the queue's definition, and a function that the caller must
-// call once with the broker's result. That function announces the new job to this agent's workers, finishes the span
-// and updates the metrics. It returns the result, with any error converted to an API error.
+// call once with the broker's result. That function calls [Publisher.AnnounceStored], finishes the span and updates the
+// metrics. It returns the result, with any error converted to an API error.
 func (pub *Publisher) begin(queue string, p *broker.Publication) (def *config.Queue, end func(broker.Receipt, error) (broker.Receipt, error)) {
 	if applied, ok := pub.node.Applied(queue); ok {
 		def = applied
