@@ -183,9 +183,9 @@ func (j *publishOp) store(m *nats.Msg) (Receipt, error) {
 	return j.complete(m, j.write(m))
 }
 
-// write sends the message in its turn, and blocks until JetStream responds. Its turn comes when the tenant's earlier
-// publishes have been sent. The next publish can proceed as soon as this message is sent, so writes are pipelined but
-// stay in order.
+// write sends the message in its turn, and blocks until JetStream responds. Its turn comes when the earlier publishes
+// in its lane have been sent. A lane normally holds the publishes of one tenant; see laneOf. The next publish can
+// proceed as soon as this message is sent, so writes are pipelined but stay in order.
 func (j *publishOp) write(m *nats.Msg) writeResult {
 	answer := make(chan writeResult, 1)
 	// A stand-in is not worth freeing capacity for, and its order does not matter.

@@ -281,9 +281,9 @@ func (g *Group) Rivals(queue, capsule string) (rivals []Peer, behind bool) {
 	return rivals, behind
 }
 
-// Notify registers f to be called after every change of the peers or of the queues' definitions, once the new state can
-// be read. f receives the names of the queues for which this agent now uses a different definition. f is always called
-// from the same goroutine, and must not block or call Stop.
+// Notify registers f to be called after every change of the peers, of the queues' definitions, or of the apps that use
+// this agent's capsules. The new state can be read by then. f receives the names of the queues for which this agent now
+// uses a different definition. f is always called from the same goroutine, and must not block or call Stop.
 func (g *Group) Notify(f func(queues []string)) {
 	g.mu.Lock()
 	g.listeners = append(g.listeners, f)

@@ -135,7 +135,7 @@ func (l *Letters) At(ctx context.Context, queue string, position uint64) (*Lette
 }
 
 // Holder identifies the dead letter's job by its sequence and by its id, prefixed with the tenant. Use the result to
-// ask the queue's leader which job, if any, has that id now.
+// ask the queue's leader for the status of that id, such as whether a newer job has replaced this one.
 func (d *Letter) Holder() queue.Holder { return queue.Holder{Seq: d.Seq, ID: d.token + ":" + d.ID} }
 
 // replaceHeader returns the Fairlead-Replace header for the job that retries this dead letter. The header lets a later

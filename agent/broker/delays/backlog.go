@@ -18,8 +18,8 @@ const (
 	minHandlesPerLane = 16
 )
 
-// subjectHead holds the first two tokens of a delayed job's subject: the job's state (scheduled or due) and its
-// priority.
+// subjectHead holds the two tokens that precede the tenant in a delayed job's subject: the job's state (scheduled or
+// due) and its priority.
 type subjectHead struct {
 	due   bool
 	class string

@@ -77,9 +77,9 @@ func (d *Delays) Stalled(queue string) string {
 	return text
 }
 
-// report updates the status message that Delays.Stalled returns. The mover calls it after each of its pauses. It sets
-// the message once due jobs have been unable to enter the queue for stallAfter. It clears the message if no job was
-// blocked since the previous call.
+// report updates the status message that Delays.Stalled returns. The mover calls it after a pause, unless it paused to
+// wait for a more urgent job. It sets the message once due jobs have been unable to enter the queue for stallAfter. It
+// clears the message if no job was blocked since the previous call.
 func (s *stall) report(d *Delays, queue string) {
 	switch {
 	case s.cause == nil:

@@ -32,9 +32,10 @@ type countCache struct {
 
 // Counts returns the number of delayed jobs at each priority level of the queue, under its current definition.
 //
-// For a large stream, the server counts every level except the one with the most jobs, which gets the remainder of the
-// total. That remainder also includes the jobs of levels that the queue no longer has. The result is cached for one
-// second per 20,000 jobs that the server had to count.
+// For a large stream, the server counts every level except one, which gets the remainder of the total. That level is
+// the one with the most jobs at the previous count, and at first the default level. The remainder also includes the
+// jobs of levels that the queue no longer has. The result is cached for one second per 20,000 jobs that the server had
+// to count.
 func (d *Delays) Counts(ctx context.Context, q config.Queue) ([]uint64, error) {
 	counts := make([]uint64, q.Levels)
 	info, err := wire.Roughly(d.Wire.Info(ctx, d.Names.DelayStream(q.Name), "", 0))

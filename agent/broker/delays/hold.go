@@ -35,7 +35,7 @@ type hold struct {
 func (h *hold) active() bool { return !h.since.IsZero() }
 
 // update reports whether the time budget still allows holding back a flood of due jobs. It first accounts for the time
-// since its last call. Time spent holding the flood back uses up the budget, and time spent moving jobs restores it.
+// since its last call. Time spent holding the flood back uses up the budget, and all other time restores it.
 func (h *hold) update(now time.Time) bool {
 	passed := now.Sub(h.last)
 	h.last = now

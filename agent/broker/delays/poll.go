@@ -137,8 +137,8 @@ func (m *mover) parse(s *wire.Stored) (names.Delayed, bool) {
 // followBurst updates the backlog when too many messages have arrived in the delay stream to read them one by one.
 //
 // It first lists the due jobs with a higher priority than the next job to move. That is cheap however many jobs wait at
-// lower priorities. If there are no such jobs, it lists all due jobs, and sets *notBefore to the earliest time for the
-// next full listing. It skips the full listing if that time has not come yet, or if the mover is holding jobs back.
+// lower priorities. If there are no such jobs, it lists all due jobs, unless the time *notBefore has not come yet or
+// the mover is holding jobs back. After a full listing, it sets *notBefore to the earliest time for the next one.
 func (m *mover) followBurst(ctx context.Context, notBefore *time.Time) error {
 	level := m.currentLevel()
 	for _, class := range m.classesAbove(level) {

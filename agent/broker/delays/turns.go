@@ -34,7 +34,7 @@ func (b *backlog) take(l *lane) pick {
 	return p
 }
 
-// putBack undoes [backlog.take] for a job that the queue has refused, as happens when a full queue accepts only the
+// putBack undoes [backlog.take] for a job that could not enter the queue, as happens when a full queue accepts only the
 // first few jobs of a batch. It returns the job to the backlog, and restores its tenant's place in the round robin. To
 // put several jobs back, use the reverse of the order in which they were taken.
 func (b *backlog) putBack(p pick) {

@@ -252,8 +252,8 @@ func (s *Streams) checkKind(ctx context.Context, q config.Queue, kind rights.Kin
 }
 
 // checkQueue checks a queue's job stream and the streams that the queue copies from, and returns a message for each
-// problem. If the job stream is missing, it also checks that the stream can be created: the queue's journal must show
-// no unfinished jobs, and no other stream must use the same subjects.
+// problem. If the job stream is missing, it also checks that no other stream uses the same subjects, and that
+// [Streams.checkSafeToCreate] allows creating an empty stream.
 func (s *Streams) checkQueue(ctx context.Context, q config.Queue) []string {
 	group := rights.OfQueue(s.names, q)
 	problems, info := s.checkStream(ctx, group, s.queuePlan(q))

@@ -23,8 +23,8 @@ const journalReadConcurrency = 64
 // newJournalRecords is the number of records that initJournal writes to a new journal.
 const newJournalRecords = 2
 
-// checkSafeToCreate returns an error if a queue's job stream is missing and creating an empty one could lose jobs.
-// Otherwise it returns the first_seq setting that the lost stream had, or 0 if that is unknown.
+// checkSafeToCreate returns an error if a queue's missing job stream must not be created, because an empty replacement
+// could lose jobs. Otherwise it returns the first_seq setting that the lost stream had, or 0 if that is unknown.
 //
 // If the queue's journal records unfinished jobs, those jobs might still be on an unmounted disk or in a backup. A
 // leader that finds an empty stream forgets them, so an operator must allow the creation with --recreate.

@@ -72,8 +72,9 @@ func (s *Streams) Expect(queues []config.Queue) {
 }
 
 // defaultSize returns the max_bytes for a stream without a configured size. It starts from the standard size for that
-// kind of stream, and scales it down in a small account. The default sizes of all expected streams together take at
-// most the fraction accountShare of the bytes that the configured sizes leave free.
+// kind of stream. In a small account it scales that size down, so that the default sizes of all expected streams fit
+// into the fraction accountShare of the bytes that the configured sizes leave free. The scaling stops at
+// minDefaultBytes, and the result never exceeds the account's limit for one stream.
 func (s *Streams) defaultSize(p plan, left allowance) int64 {
 	s.mu.Lock()
 	queues := s.queues

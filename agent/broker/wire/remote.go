@@ -30,7 +30,8 @@ const (
 	remoteLocationTTL = 5 * time.Second
 )
 
-// location says whether a stream is in the agent's own NATS cluster (local) or outside it (remote). It is valid only
+// location says whether a stream is local or remote. A stream is remote if it lies outside the agent's own NATS cluster
+// and allows direct reads. So a journal and the coordination bucket always count as local. A location is valid only
 // while the agent stays connected to the same server.
 type location struct {
 	server   string
@@ -76,9 +77,9 @@ func (w *Wire) cachedLocation(stream string) location {
 	return w.locations.byStream[stream]
 }
 
-// locate finds out whether a stream is in the agent's own NATS cluster. It asks JetStream if the cached answer is
-// stale. It returns an error only if that request times out or is cancelled. It ignores other errors, and leaves it to
-// the caller's next read to report them.
+// locate finds out whether a stream is local or remote, as [location] defines those terms. It asks JetStream if the
+// cached answer is stale. It returns an error only if that request times out or is cancelled. It ignores other errors,
+// and leaves it to the caller's next read to report them.
 func (w *Wire) locate(ctx context.Context, stream string) (location, error) {
 	if at := w.cachedLocation(stream); at.server == w.NC.ConnectedServerName() && time.Now().Before(at.expires) {
 		return at, nil

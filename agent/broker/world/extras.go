@@ -19,8 +19,8 @@ type extras struct {
 	Taken   []takenExtra  `json:"x_taken,omitempty"`
 }
 
-// settleExtra holds the fields of one settlement (an ack, nack, reject or snooze) that do not fit into its binary
-// encoding. Row is the settlement's index in the request.
+// settleExtra holds the fields of one settlement that do not fit into its binary encoding. A settlement reports how a
+// delivery ended, for example with an ack or a timeout. Row is the settlement's index in the request.
 type settleExtra struct {
 	Row        uint          `json:"row"`
 	Result     queue.Result  `json:"result,omitempty"` // the real result, if the row holds a substitute

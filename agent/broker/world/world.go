@@ -37,8 +37,9 @@ type Parts struct {
 	Recent  *Recent // may be nil
 }
 
-// World does all of one agent's I/O for one queue. It exchanges requests with the other agents over NATS, reads and
-// writes the queue's streams, and provides the clock. It implements [leader.World].
+// World does the I/O that one agent needs to receive jobs from one queue, or to lead that queue. It exchanges requests
+// with the other agents over NATS, reads and writes the queue's streams, and provides the clock. It implements
+// [leader.World].
 type World struct {
 	Parts
 	def  func() config.Queue

@@ -87,7 +87,8 @@ func (p *sizer) grouping() bool {
 	return p.Sync > 0 && !p.ungroupable && p.maxGroupSize() >= p.minGroupSize()
 }
 
-// groupTime returns how long the server needs for an atomic batch, regardless of the number of writes in it.
+// groupTime returns the fixed time that the server needs for any atomic batch. It does not include the time for the
+// individual writes.
 func (p *sizer) groupTime() time.Duration { return groupCost + groupSyncs*p.Sync }
 
 // minGroupSize returns the smallest number of writes for which an atomic batch is faster than sending them one by one.

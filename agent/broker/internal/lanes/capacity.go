@@ -150,8 +150,8 @@ func (p *Path) nextBatch(list *waitList, lane string) []*write {
 	return waiting[:n:n]
 }
 
-// canBatch reports whether two refused writes can share one request to the leader for free capacity. They must have the
-// same priority level, and neither must be marked to be retried alone. A write that could be a duplicate is never
+// canBatch reports whether two refused writes can share one request to the leader for free capacity. They cannot if
+// their priority levels differ, or if either is marked to be retried alone. A write that could be a duplicate is never
 // batched, because a duplicate needs no capacity.
 func (p *Path) canBatch(a, b *write) bool {
 	levelA, _, _ := strings.Cut(p.subjectOf(a), ".")
