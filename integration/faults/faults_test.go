@@ -17,7 +17,7 @@ import (
 func TestTheMatrixNamesTestsThatExist(t *testing.T) {
 	longtest.Only(t)
 	seen := map[string]bool{}
-	for _, r := range slices.Concat(matrix, soaks, loads) {
+	for _, r := range slices.Concat(matrix, soakRows, scaleRows) {
 		if seen[r.name] || r.name == "" || r.fault == "" || r.promises == "" || len(r.tests) == 0 {
 			t.Errorf("row %+v", r)
 		}
@@ -43,7 +43,7 @@ func TestARowsTestsAreFoundInTheirSuites(t *testing.T) {
 // which asks for the promise itself.
 func TestTheMatrixAsksForThePromisedTimes(t *testing.T) {
 	strict := []string{sizingTest}
-	for _, r := range slices.Concat(matrix, loads) {
+	for _, r := range slices.Concat(matrix, scaleRows) {
 		strict = append(strict, r.tests...)
 	}
 	files, err := filepath.Glob("../*/*_test.go")
@@ -81,7 +81,7 @@ func TestTheDocumentationListsAllRows(t *testing.T) {
 			t.Errorf("README.md does not have\n%s", line)
 		}
 	}
-	for _, r := range soaks {
+	for _, r := range soakRows {
 		if !strings.Contains(string(text), "`"+r.name+"`") {
 			t.Errorf("README.md does not have row %s", r.name)
 		}
@@ -108,9 +108,9 @@ func TestARowIsJudgedByTheLog(t *testing.T) {
 		{"it hit something else", both, []event{{Test: "TestA", Fault: "kill -9", Target: "nats-server"}, good}, false, "nothing hit agent"},
 		{"a promise was not held", both, []event{kill, {Test: "TestA", Promise: "S5", Figures: "1 lost"}}, false, "1 lost"},
 	} {
-		l := judge(r, c.passed, c.events)
+		l := evaluateRow(r, c.passed, c.events)
 		var out bytes.Buffer
-		if held := table(&out, []line{l}); held != c.want || !strings.Contains(out.String(), c.says) {
+		if held := writeTable(&out, []rowResult{l}); held != c.want || !strings.Contains(out.String(), c.says) {
 			t.Errorf("%s: held %v, want %v: %s", c.name, held, c.want, out.String())
 		}
 	}
@@ -118,7 +118,7 @@ func TestARowIsJudgedByTheLog(t *testing.T) {
 
 // A test that was skipped has not passed, and an event that cannot be read is an error.
 func TestResults(t *testing.T) {
-	passed := results(strings.NewReader(`{"Action":"pass","Test":"TestA"}
+	passed := parseTestOutput(strings.NewReader(`{"Action":"pass","Test":"TestA"}
 {"Action":"skip","Test":"TestB"}
 {"Action":"output","Test":"TestC","Output":"why\n"}
 {"Action":"fail","Test":"TestC"}

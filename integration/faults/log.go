@@ -33,17 +33,17 @@ func readEvents(r io.Reader) ([]event, error) {
 	return all, nil
 }
 
-// line is one line of the table.
-type line struct {
+// rowResult is one line of the table.
+type rowResult struct {
 	row      row
 	injected string
 	held     bool
 	figures  string
 }
 
-// judge makes a row's line of the table from its tests' results and the event log.
-func judge(r row, passed map[string]bool, events []event) line {
-	l := line{row: r, held: true}
+// evaluateRow makes a row's line of the table from its tests' results and the event log.
+func evaluateRow(r row, passed map[string]bool, events []event) rowResult {
+	l := rowResult{row: r, held: true}
 	var figures []string
 	for _, test := range r.tests {
 		if !passed[test] {
@@ -52,7 +52,7 @@ func judge(r row, passed map[string]bool, events []event) line {
 		}
 	}
 	counts := map[string]int{}
-	aimed := r.target == ""
+	targetHit := r.target == ""
 	verdicts := 0
 	for _, e := range events {
 		root, _, _ := strings.Cut(e.Test, "/")
@@ -61,7 +61,7 @@ func judge(r row, passed map[string]bool, events []event) line {
 		}
 		if e.Fault != "" {
 			counts[e.Fault]++
-			aimed = aimed || strings.Contains(e.Target, r.target)
+			targetHit = targetHit || strings.Contains(e.Target, r.target)
 		}
 		if e.Promise != "" {
 			verdicts++
@@ -79,18 +79,18 @@ func judge(r row, passed map[string]bool, events []event) line {
 			figures = append(figures, kind+" was not injected")
 		}
 	}
-	if !aimed {
+	if !targetHit {
 		l.held = false
 		figures = append(figures, "nothing hit "+r.target)
 	}
-	var what []string
+	var injected []string
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
-		what = append(what, fmt.Sprintf("%d × %s", counts[kind], kind))
+		injected = append(injected, fmt.Sprintf("%d × %s", counts[kind], kind))
 	}
 	if len(counts) == 0 {
-		what = append(what, fmt.Sprintf("%d scenarios", len(r.tests)))
+		injected = append(injected, fmt.Sprintf("%d scenarios", len(r.tests)))
 	}
-	l.injected = strings.Join(what, ", ")
+	l.injected = strings.Join(injected, ", ")
 	l.figures = strings.Join(figures, "; ")
 	if l.figures == "" {
 		l.figures = fmt.Sprintf("%d of %d scenarios passed", len(r.tests), len(r.tests))
@@ -100,8 +100,8 @@ func judge(r row, passed map[string]bool, events []event) line {
 	return l
 }
 
-// table writes the lines as Markdown, which is also readable in a terminal, and reports whether all promises held.
-func table(w io.Writer, lines []line) (held bool) {
+// writeTable writes the lines as Markdown, which is also readable in a terminal, and reports whether all promises held.
+func writeTable(w io.Writer, lines []rowResult) (held bool) {
 	held = true
 	fmt.Fprintln(w, "| fault | injected | promise | held |\n| --- | --- | --- | --- |")
 	for _, l := range lines {

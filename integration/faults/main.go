@@ -19,16 +19,16 @@ import (
 func main() {
 	only := flag.String("only", "", "run the rows whose name contains this `word`")
 	seed := flag.Uint64("seed", 1, "what chance begins with")
-	long := flag.Duration("soak", 0, "run random faults for this `long` instead of the matrix")
+	soakTime := flag.Duration("soak", 0, "run random faults for this `long` instead of the matrix")
 	list := flag.Bool("list", false, "list the rows and do nothing")
 	verbose := flag.Bool("v", false, "show what the scenarios log")
 	scale := flag.Bool("scale", false, "measure costs under load instead of the matrix")
 	sizing := flag.Bool("sizing", false, "measure the sizing table instead of the matrix")
 	size := flag.String("size", "both", "for --scale and --sizing: usual, tenth or both")
 	flag.Parse()
-	rows := chosen(*only, *long)
+	rows := selectRows(*only, *soakTime)
 	if *scale {
-		rows = named(loads, *only)
+		rows = filterByName(scaleRows, *only)
 	}
 	if *list {
 		for _, r := range rows {
@@ -48,7 +48,7 @@ func main() {
 	case *scale:
 		held, err = runScale(rows, *size)
 	default:
-		held, err = run(rows, *seed, *long, *verbose)
+		held, err = run(rows, *seed, *soakTime, *verbose)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -59,19 +59,19 @@ func main() {
 	}
 }
 
-// chosen are the rows to run.
-func chosen(only string, long time.Duration) []row {
+// selectRows are the rows to run.
+func selectRows(only string, soakTime time.Duration) []row {
 	all := matrix
-	if long > 0 {
-		if all = soaks; only == "" {
+	if soakTime > 0 {
+		if all = soakRows; only == "" {
 			return all[:1]
 		}
 	}
-	return named(all, only)
+	return filterByName(all, only)
 }
 
-// named returns the rows whose name contains only.
-func named(all []row, only string) []row {
+// filterByName returns the rows whose name contains only.
+func filterByName(all []row, only string) []row {
 	var rows []row
 	for _, r := range all {
 		if strings.Contains(r.name, only) {
@@ -82,7 +82,7 @@ func named(all []row, only string) []row {
 }
 
 // run runs the scenarios of the rows and prints the table.
-func run(rows []row, seed uint64, long time.Duration, verbose bool) (held bool, err error) {
+func run(rows []row, seed uint64, soakTime time.Duration, verbose bool) (held bool, err error) {
 	dir, err := os.MkdirTemp("", "faults")
 	if err != nil {
 		return false, fmt.Errorf("faults: %w", err)
@@ -90,26 +90,26 @@ func run(rows []row, seed uint64, long time.Duration, verbose bool) (held bool, 
 	log := filepath.Join(dir, "events.jsonl")
 	began := time.Now()
 	fmt.Printf("seed %d; events go to %s\n", seed, log)
-	env := append(os.Environ(), "FAIRLEAD_FAULT_LOG="+log, "FAIRLEAD_SLOW=1", fmt.Sprint("FAIRLEAD_SEED=", seed), "FAIRLEAD_SOAK="+long.String())
-	var lines []line
+	env := append(os.Environ(), "FAIRLEAD_FAULT_LOG="+log, "FAIRLEAD_SLOW=1", fmt.Sprint("FAIRLEAD_SEED=", seed), "FAIRLEAD_SOAK="+soakTime.String())
+	var lines []rowResult
 	for _, r := range rows {
-		passed, err := test(r, env, long, os.Stdout, verbose)
+		passed, err := runRowTests(r, env, soakTime, os.Stdout, verbose)
 		if err != nil {
 			return false, err
 		}
-		events, err := events(log)
+		events, err := readEventFile(log)
 		if err != nil {
 			return false, err
 		}
-		l := judge(r, passed, events)
+		l := evaluateRow(r, passed, events)
 		lines = append(lines, l)
 		fmt.Printf("%6s  %-16s held %v\n", time.Since(began).Round(time.Second), r.name, l.held)
 	}
 	fmt.Println()
-	return table(os.Stdout, lines), nil
+	return writeTable(os.Stdout, lines), nil
 }
 
-func events(log string) ([]event, error) {
+func readEventFile(log string) ([]event, error) {
 	file, err := os.Open(log)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
@@ -121,15 +121,15 @@ func events(log string) ([]event, error) {
 	return readEvents(file)
 }
 
-// test runs the scenarios of a row, and returns which have passed. A test that was skipped has not.
-func test(r row, env []string, long time.Duration, show io.Writer, verbose bool) (map[string]bool, error) {
+// runRowTests runs the scenarios of a row, and returns which have passed. A test that was skipped has not.
+func runRowTests(r row, env []string, soakTime time.Duration, show io.Writer, verbose bool) (map[string]bool, error) {
 	tests, err := testsByPackage(r)
 	if err != nil {
 		return nil, err
 	}
 	all := map[string]bool{}
 	for _, pkg := range slices.Sorted(maps.Keys(tests)) {
-		passed, err := testPackage(pkg, tests[pkg], env, long, show, verbose)
+		passed, err := runPackageTests(pkg, tests[pkg], env, soakTime, show, verbose)
 		if err != nil {
 			return nil, err
 		}
@@ -138,9 +138,9 @@ func test(r row, env []string, long time.Duration, show io.Writer, verbose bool)
 	return all, nil
 }
 
-// testPackage runs the named tests of one package, one at a time, and returns which have passed.
-func testPackage(pkg string, tests, env []string, long time.Duration, show io.Writer, verbose bool) (map[string]bool, error) {
-	cmd := exec.Command("go", "test", "-json", "-count=1", "-parallel=1", "-timeout", (20*time.Minute + 2*long).String(),
+// runPackageTests runs the named tests of one package, one at a time, and returns which have passed.
+func runPackageTests(pkg string, tests, env []string, soakTime time.Duration, show io.Writer, verbose bool) (map[string]bool, error) {
+	cmd := exec.Command("go", "test", "-json", "-count=1", "-parallel=1", "-timeout", (20*time.Minute + 2*soakTime).String(),
 		"-run", "^("+strings.Join(tests, "|")+")$", pkg)
 	cmd.Env, cmd.Stderr = env, os.Stderr
 	out, err := cmd.StdoutPipe()
@@ -150,15 +150,15 @@ func testPackage(pkg string, tests, env []string, long time.Duration, show io.Wr
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("faults: go test: %w", err)
 	}
-	passed := results(out, show, verbose)
+	passed := parseTestOutput(out, show, verbose)
 	_ = cmd.Wait() // what failed is not among those that passed
 	return passed, nil
 }
 
-// results reads the output of go test -json. What a failing test says is shown, and all of it when verbose.
-func results(out io.Reader, show io.Writer, verbose bool) map[string]bool {
+// parseTestOutput reads the output of go test -json. What a failing test says is shown, and all of it when verbose.
+func parseTestOutput(out io.Reader, show io.Writer, verbose bool) map[string]bool {
 	passed := map[string]bool{}
-	said := map[string]*strings.Builder{}
+	outputs := map[string]*strings.Builder{}
 	lines := bufio.NewScanner(out)
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
@@ -166,12 +166,12 @@ func results(out io.Reader, show io.Writer, verbose bool) map[string]bool {
 		if json.Unmarshal(lines.Bytes(), &e) != nil {
 			continue
 		}
-		if said[e.Test] == nil {
-			said[e.Test] = new(strings.Builder)
+		if outputs[e.Test] == nil {
+			outputs[e.Test] = new(strings.Builder)
 		}
 		switch e.Action {
 		case "output":
-			said[e.Test].WriteString(e.Output)
+			outputs[e.Test].WriteString(e.Output)
 			if verbose {
 				_, _ = io.WriteString(show, e.Output)
 			}
@@ -179,7 +179,7 @@ func results(out io.Reader, show io.Writer, verbose bool) map[string]bool {
 			passed[e.Test] = true
 		case "fail":
 			if !verbose {
-				_, _ = io.WriteString(show, said[e.Test].String())
+				_, _ = io.WriteString(show, outputs[e.Test].String())
 			}
 		}
 	}

@@ -77,8 +77,8 @@ var matrix = []row{
 		}, ""},
 }
 
-// soaks are the rows that only --soak runs: the first one, or those that --only asks for.
-var soaks = []row{
+// soakRows are the rows that only --soak runs: the first one, or those that --only asks for.
+var soakRows = []row{
 	{"soak", "random faults over a mix of queues, on one server", "S1 S3-S6 S8 S10 L6", nil, "", []string{"TestSoak"}, ""},
 	{"soak-cluster", "random faults over a mix of queues, on three servers", "S1 S3-S6 S8 S10 L6", nil, "", []string{"TestSoakOfACluster"}, ""},
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
-// loads are the rows of the scale table. Their tests report figures through package scaletest.
-var loads = []row{
+// scaleRows are the rows of the scale table. Their tests report figures through package scaletest.
+var scaleRows = []row{
 	{name: "fleet", fault: "200 idle agents", promises: "traffic per agent at most 30% above that of 10", tests: []string{"TestAnIdleFleetCostsTheSamePerAgent"}},
 	{name: "beats", fault: "1,000 agents holding 64 jobs each, simulated", promises: "50 ms of CPU a second", tests: []string{"TestBeatsOfAThousandAgents"}, pkg: "./agent/leader"},
 	{name: "queues", fault: "50 idle queues, three agents", promises: "under 10 messages a second per queue; spread within 45 s", tests: []string{"TestIdleQueuesSpreadAndStayQuiet"}},
@@ -41,17 +41,17 @@ var loads = []row{
 // sizingTest reports the lines of the sizing table.
 const sizingTest = "TestSizing"
 
-// outcome is what the tests of some rows did at one size.
-type outcome struct {
+// measurement is what the tests of some rows did at one size.
+type measurement struct {
 	size   string
 	passed map[string]bool
 	output string
 }
 
 // measure runs the tests one at a time, building each package once. Their log goes to stderr, which leaves stdout to the table.
-func measure(rows []row, size string) (outcome, error) {
+func measure(rows []row, size string) (measurement, error) {
 	if size != scaletest.Usual && size != scaletest.Tenth {
-		return outcome{}, fmt.Errorf("faults: --size %q: say usual, tenth or both", size)
+		return measurement{}, fmt.Errorf("faults: --size %q: say usual, tenth or both", size)
 	}
 	tests := map[string][]string{}
 	for _, r := range rows {
@@ -61,13 +61,13 @@ func measure(rows []row, size string) (outcome, error) {
 	all := map[string]bool{}
 	var output strings.Builder
 	for _, pkg := range slices.Sorted(maps.Keys(tests)) {
-		passed, err := test(row{pkg: pkg, tests: tests[pkg]}, env, 0, io.MultiWriter(os.Stderr, &output), true)
+		passed, err := runRowTests(row{pkg: pkg, tests: tests[pkg]}, env, 0, io.MultiWriter(os.Stderr, &output), true)
 		if err != nil {
-			return outcome{}, err
+			return measurement{}, err
 		}
 		maps.Copy(all, passed)
 	}
-	return outcome{size, all, output.String()}, nil
+	return measurement{size, all, output.String()}, nil
 }
 
 // runScale measures the rows at one size or both, and prints the table.
@@ -76,17 +76,17 @@ func runScale(rows []row, size string) (held bool, err error) {
 	if size == "both" {
 		sizes = []string{scaletest.Tenth, scaletest.Usual}
 	}
-	outcomes := make([]outcome, len(sizes))
+	outcomes := make([]measurement, len(sizes))
 	for i, size := range sizes {
 		if outcomes[i], err = measure(rows, size); err != nil {
 			return false, err
 		}
 	}
-	return scaleTable(os.Stdout, rows, outcomes), nil
+	return writeScaleTable(os.Stdout, rows, outcomes), nil
 }
 
-// scaleTable writes a Markdown table with a column for each size. A test that reported nothing counts as failed.
-func scaleTable(w io.Writer, rows []row, outcomes []outcome) (held bool) {
+// writeScaleTable writes a Markdown table with a column for each size. A test that reported nothing counts as failed.
+func writeScaleTable(w io.Writer, rows []row, outcomes []measurement) (held bool) {
 	held = true
 	fmt.Fprint(w, "| row | case at the usual size | target |")
 	for _, o := range outcomes {

@@ -12,9 +12,9 @@ import (
 
 func (s *session) path(rest string) string { return "/v1/queues/" + s.queue.name + rest }
 
-// awaitOwnInstant keeps two calls from replacing one id in the same nanosecond, which only a virtual clock allows. Agents tell versions
+// awaitUniqueTimestamp keeps two calls from replacing one id in the same nanosecond, which only a virtual clock allows. Agents tell versions
 // apart by their times.
-func (s *session) awaitOwnInstant(messages ...message) {
+func (s *session) awaitUniqueTimestamp(messages ...message) {
 	for {
 		now, taken := time.Now(), false
 		s.locked(func() {
@@ -34,17 +34,17 @@ func (s *session) awaitOwnInstant(messages ...message) {
 }
 
 func (s *session) publish(agent int, m message) {
-	s.awaitOwnInstant(m)
+	s.awaitUniqueTimestamp(m)
 	c, body := s.send(request{agent: agent, method: http.MethodPost, path: s.path("/messages"), headers: m.headers(), body: m.payload()})
 	answer, _ := decode[api.Published](c, body)
 	s.recordPublishes(c, &publish{call: c, request: c, message: m, duplicate: answer.Duplicate, seq: answer.Seq, handle: answer.Delayed})
 }
 
 func (s *session) publishBatch(agent int, messages []message) {
-	s.awaitOwnInstant(messages...)
+	s.awaitUniqueTimestamp(messages...)
 	var lines []string
 	for _, m := range messages {
-		lines = append(lines, encode(m.line()))
+		lines = append(lines, encode(m.batchLine()))
 	}
 	c, body := s.send(request{agent: agent, method: http.MethodPost, path: s.path("/batch"), body: strings.Join(lines, "\n")})
 	answers := decodeLines[api.BatchResult](c, body)
@@ -53,7 +53,7 @@ func (s *session) publishBatch(agent int, messages []message) {
 	}
 	var publishes []*publish
 	for i, m := range messages {
-		p := &publish{call: new(*c), request: c, message: m, line: i}
+		p := &publish{call: new(*c), request: c, message: m, batchIndex: i}
 		if c.outcome == confirmed {
 			p.duplicate, p.seq, p.handle = answers[i].Duplicate, answers[i].Seq, answers[i].Delayed
 			if answers[i].Error != nil {
@@ -69,7 +69,7 @@ func (s *session) recordPublishes(c *call, publishes ...*publish) {
 	s.record(c, func(h *history) {
 		h.publishes = append(h.publishes, publishes...)
 		for _, p := range publishes {
-			if p.handle != "" && p.delay < far {
+			if p.handle != "" && p.delay < longDuration {
 				s.lastDue = p.from + p.delay
 			}
 		}
@@ -77,8 +77,8 @@ func (s *session) recordPublishes(c *call, publishes ...*publish) {
 }
 
 // pull returns how many jobs it got.
-func (s *session) pull(agent, most int, wait, lease time.Duration) int {
-	p := s.ask(request{agent: agent, wait: wait}, most, lease, "")
+func (s *session) pull(agent, maxJobs int, wait, lease time.Duration) int {
+	p := s.sendPull(request{agent: agent, wait: wait}, maxJobs, lease, "")
 	s.record(p.call, func(h *history) {
 		h.pulls = append(h.pulls, p)
 		s.held = append(s.held, p.deliveries...)
@@ -86,9 +86,9 @@ func (s *session) pull(agent, most int, wait, lease time.Duration) int {
 	return len(p.deliveries)
 }
 
-// ask sends a pull, with more in its query.
-func (s *session) ask(req request, most int, lease time.Duration, more string) *pull {
-	req.method, req.path = http.MethodPost, fmt.Sprintf("/v1/capsules/%s/pull?max=%d&wait=%s&lease=%s%s", s.queue.name, most, req.wait, lease, more)
+// sendPull sends a pull, with more in its query.
+func (s *session) sendPull(req request, maxJobs int, lease time.Duration, extraQuery string) *pull {
+	req.method, req.path = http.MethodPost, fmt.Sprintf("/v1/capsules/%s/pull?max=%d&wait=%s&lease=%s%s", s.queue.name, maxJobs, req.wait, lease, extraQuery)
 	c, body := s.send(req)
 	p := &pull{call: c, lease: lease}
 	var got []string
@@ -100,14 +100,14 @@ func (s *session) ask(req request, most int, lease time.Duration, more string) *
 	return p
 }
 
-// crash is a worker that takes jobs in a session, and is killed. It may have announced its stop.
-func (s *session) crash(agent, most int, announce bool) {
+// crashWorker is a worker that takes jobs in a session, and is killed. It may have announced its stop.
+func (s *session) crashWorker(agent, maxJobs int, announce bool) {
 	id, kill := s.openSession(agent)
 	defer kill()
 	if id == "" {
 		return
 	}
-	p := s.ask(request{agent: agent, pinned: true}, most, far, "&session="+id)
+	p := s.sendPull(request{agent: agent, pinned: true}, maxJobs, longDuration, "&session="+id)
 	if announce {
 		c, _ := s.send(request{agent: agent, pinned: true, method: http.MethodPost, path: "/v1/session/" + id + "/stop"})
 		s.record(c, func(*history) { p.announced = c.outcome == confirmed })
@@ -119,10 +119,10 @@ func (s *session) crash(agent, most int, announce bool) {
 // settle asks again until the answer is definite, as apps must. Every try of an ack has another output, so the job shows which one counted.
 func (s *session) settle(agent int, d *delivery, in intent) {
 	if in.outlastTTL && s.expiresSoon(d) {
-		in.delayed, in.delay = true, far
+		in.delayed, in.delay = true, longDuration
 	}
 	began := s.now()
-	s.insist("a settlement gets an answer", func() bool {
+	s.retryUntil("a settlement gets an answer", func() bool {
 		st := &settlement{intent: in, began: began}
 		entry := api.Settlement{Token: d.Token, Result: in.result, Scope: in.scope}
 		if in.delayed {
@@ -131,12 +131,12 @@ func (s *session) settle(agent int, d *delivery, in intent) {
 		if in.output {
 			s.locked(func() {
 				s.outputs++
-				st.sent = fmt.Sprint(s.outputs)
+				st.sentOutput = fmt.Sprint(s.outputs)
 			})
-			entry.Output = api.JSON(st.sent)
+			entry.Output = api.JSON(st.sentOutput)
 		}
 		var body []byte
-		st.call, body, st.heard = s.sendWitnessed(request{agent: agent, method: http.MethodPost, path: "/v1/settle", body: encode([]api.Settlement{entry})})
+		st.call, body, st.receivedBy = s.sendWithReceipt(request{agent: agent, method: http.MethodPost, path: "/v1/settle", body: encode([]api.Settlement{entry})})
 		if answer, _ := decode[api.SettleResponse](st.call, body); len(answer.Results) == 1 {
 			st.answer = answer.Results[0].Status
 			st.summarise([]string{string(st.answer)})
@@ -159,7 +159,7 @@ func (s *session) expiresSoon(d *delivery) (soon bool) {
 		}
 		p := s.history.publishes[i]
 		ttl := s.queue.ttlOf(p.message)
-		soon = ttl > 0 && ttl < far && (p.seq == d.Seq || !s.retried)
+		soon = ttl > 0 && ttl < longDuration && (p.seq == d.Seq || !s.retried)
 	})
 	return soon
 }

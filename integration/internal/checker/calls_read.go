@@ -83,7 +83,7 @@ func describe(j api.Job) string {
 	return strings.Join(strings.Fields(strings.Join(append(words, string(j.State), string(j.Output)), " ")), " ")
 }
 
-func (s *session) count(agent int) (api.QueueStatus, bool) {
+func (s *session) readStatus(agent int) (api.QueueStatus, bool) {
 	c, body := s.send(request{agent: agent, method: http.MethodGet, path: s.path("")})
 	status, ok := decode[api.QueueStatus](c, body)
 	c.summarise([]string{describeCounts(status)})

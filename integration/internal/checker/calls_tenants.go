@@ -8,17 +8,17 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// atBoth sends an operator's request to each agent until it is confirmed: an agent follows its own call at once, but another's only within
+// sendToBothAgents sends an operator's request to each agent until it is confirmed: an agent follows its own call at once, but another's only within
 // a second. It returns one call that spans them all, or nil if the queue cannot do that.
-func (s *session) atBoth(req request, each func(*history, *call)) *call {
+func (s *session) sendToBothAgents(req request, onAttempt func(*history, *call)) *call {
 	whole := &call{text: fmt.Sprint("both agents have confirmed ", req)}
 	whole.from = s.now()
 	req.pinned, req.admin = true, true
 	for req.agent = range Agents {
 		var last *call
-		s.insist("an agent confirms "+req.String(), func() bool {
+		s.retryUntil("an agent confirms "+req.String(), func() bool {
 			last, _ = s.send(req)
-			s.record(last, func(h *history) { each(h, last) })
+			s.record(last, func(h *history) { onAttempt(h, last) })
 			return last.outcome == confirmed || last.code == api.CodeNeedsFairShare
 		})
 		if last.outcome != confirmed {
@@ -30,7 +30,7 @@ func (s *session) atBoth(req request, each func(*history, *call)) *call {
 }
 
 func (s *session) pause(target selector) {
-	if c := s.atBoth(request{method: http.MethodPost, path: s.tenantPath(target, "pause")}, func(*history, *call) {}); c != nil {
+	if c := s.sendToBothAgents(request{method: http.MethodPost, path: s.tenantPath(target, "pause")}, func(*history, *call) {}); c != nil {
 		s.record(c, func(h *history) {
 			h.pauses, s.paused = append(h.pauses, &control{c, target}), append(s.paused, target)
 		})
@@ -39,7 +39,7 @@ func (s *session) pause(target selector) {
 
 // resume ends a pause and a snooze.
 func (s *session) resume(target selector) {
-	s.atBoth(request{method: http.MethodPost, path: s.tenantPath(target, "resume")}, func(h *history, c *call) {
+	s.sendToBothAgents(request{method: http.MethodPost, path: s.tenantPath(target, "resume")}, func(h *history, c *call) {
 		h.resumes = append(h.resumes, &control{c, target})
 	})
 }
@@ -63,7 +63,7 @@ func (s *session) assign(key, plan string) {
 	}
 	a := &assignment{span: span{s.now(), forever}, key: key, plan: plan}
 	s.locked(func() { s.history.assignments = append(s.history.assignments, a) })
-	if c := s.atBoth(req, func(*history, *call) {}); c != nil {
+	if c := s.sendToBothAgents(req, func(*history, *call) {}); c != nil {
 		s.record(c, func(*history) { a.to = c.to })
 	}
 }
@@ -71,7 +71,7 @@ func (s *session) assign(key, plan string) {
 // erase asks again until the tenant is erased, as the manual says. A try that fails may have done any part of it.
 func (s *session) erase(agent int, key string) {
 	target := selector{key: &key}
-	s.insist("an erasure is confirmed", func() bool {
+	s.retryUntil("an erasure is confirmed", func() bool {
 		c, body := s.send(request{agent: agent, admin: true, method: http.MethodPost, path: s.tenantPath(target, "erase")})
 		// An erasure hides the jobs that end at its instant. On a virtual clock many calls share an instant, so the call lasts until it is over.
 		time.Sleep(time.Nanosecond)

@@ -14,41 +14,41 @@ import (
 const (
 	// dayLength is when the last event of a day happens at the latest. The history, which keeps jobs for 24 hours, still has them all then.
 	dayLength = 23 * time.Hour
-	// margin is how long before or after a promised time a day probes it. It exceeds rounding.
-	margin = 5 * time.Millisecond
-	// longestWatch is the longest gap between two events in which the agents keep running. Idle agents poll NATS, so a whole day of
+	// probeMargin is how long before or after a promised time a day probes it. It exceeds rounding.
+	probeMargin = 5 * time.Millisecond
+	// maxIdleGap is the longest gap between two events in which the agents keep running. Idle agents poll NATS, so a whole day of
 	// that would take minutes of processor time.
-	longestWatch = 3 * time.Minute
+	maxIdleGap = 3 * time.Minute
 	// chainLength is how many versions of one job a day publishes.
 	chainLength = 24
 )
 
 // An event is a move at a fixed time after the start of a day.
-type event struct {
+type timedAction struct {
 	at moment
-	move
+	stepAction
 }
 
 // A day is a timeline that is being drawn. Each of its stories has a tenant of its own.
-type day struct {
+type dayBuilder struct {
 	*rapid.T
-	queue   definition
-	events  []event
-	stories int
-	drawn   int // messages so far
+	queue         definition
+	timeline      []timedAction
+	scenarioCount int
+	messageCount  int // messages so far
 }
 
 // DrawDay returns the plan of a seed that spans almost a day, and so needs virtual time. It has one queue without limits. Its calls
 // come just before and just after the times at which ids become free, jobs fall due, and TTLs and longest waits end.
 func DrawDay(seed int) Plan {
 	return rapid.Custom(func(t *rapid.T) Plan {
-		d := &day{T: t, queue: definition{name: "day", levels: 1, fair: true, history: true, punctual: true, ackWait: 10 * time.Second}}
+		d := &dayBuilder{T: t, queue: definition{name: "day", levels: 1, fair: true, history: true, punctual: true, ackWait: 10 * time.Second}}
 		d.queue.window = oneOf(t, 2*time.Minute, 20*time.Minute, 6*time.Hour)
-		for _, story := range []func(){d.repeatID, d.repeatID, d.repeatID, d.delayJob, d.delayJob, d.retryNearTTL, d.retryNearTTL} {
-			story()
+		for _, addScenario := range []func(){d.repeatID, d.repeatID, d.repeatID, d.delayJob, d.delayJob, d.retryNearTTL, d.retryNearTTL} {
+			addScenario()
 		}
-		d.editOften(4 * time.Second) // under one leader
-		d.editOften(11 * time.Minute)
+		d.debounceJob(4 * time.Second) // under one leader
+		d.debounceJob(11 * time.Minute)
 		d.addFaults()
 		p := Plan{scripts: []script{{queue: d.queue, drill: drawDrill(t), steps: d.steps()}}}
 		for agent := range Agents {
@@ -58,99 +58,99 @@ func DrawDay(seed int) Plan {
 	}).Example(seed)
 }
 
-// begin returns the tenant of a new story, and a start from which it ends within the day.
-func (d *day) begin(length time.Duration) (key string, at moment) {
-	d.stories++
+// startScenario returns the tenant of a new story, and a start from which it ends within the day.
+func (d *dayBuilder) startScenario(length time.Duration) (key string, at moment) {
+	d.scenarioCount++
 	latest := dayLength - length - time.Minute
 	at = time.Minute + latest/8*time.Duration(oneOf(d.T, 0, 1, 2, 3, 4, 5, 6, 7))
-	return fmt.Sprint("t", d.stories), at.Truncate(time.Second) + time.Duration(rapid.IntRange(0, 60_000).Draw(d.T, "offset"))*time.Millisecond
+	return fmt.Sprint("t", d.scenarioCount), at.Truncate(time.Second) + time.Duration(rapid.IntRange(0, 60_000).Draw(d.T, "offset"))*time.Millisecond
 }
 
-func (d *day) add(at moment, name string, run action) {
-	d.events = append(d.events, event{at: at, move: move{name: name, run: run}})
+func (d *dayBuilder) add(at moment, name string, run action) {
+	d.timeline = append(d.timeline, timedAction{at: at, stepAction: stepAction{name: name, run: run}})
 }
 
-// publish adds a publish, after which the app works on whatever can run.
-func (d *day) publish(at moment, m message) {
-	d.drawn++
-	m.name = fmt.Sprint("m", d.drawn)
+// addPublish adds a publish, after which the app works on whatever can run.
+func (d *dayBuilder) addPublish(at moment, m message) {
+	d.messageCount++
+	m.name = fmt.Sprint("m", d.messageCount)
 	agent := drawAgent(d.T)
 	d.add(at, "publish", func(s *session) {
 		s.publish(agent, m)
-		s.collect(agent)
+		s.pullUntilEmpty(agent)
 	})
 }
 
-// probe adds a pull just before a job may start, and one just after it must have become available.
-func (d *day) probe(due moment, allowed time.Duration) {
-	for _, at := range []moment{due - margin, due + allowed + margin} {
+// addProbes adds a pull just before a job may start, and one just after it must have become available.
+func (d *dayBuilder) addProbes(due moment, allowed time.Duration) {
+	for _, at := range []moment{due - probeMargin, due + allowed + probeMargin} {
 		agent := drawAgent(d.T)
-		d.add(at, "collect", func(s *session) { s.collect(agent) })
+		d.add(at, "collect", func(s *session) { s.pullUntilEmpty(agent) })
 	}
 }
 
 // repeatID publishes an id again just inside its dedup_window, and just outside.
-func (d *day) repeatID() {
-	key, at := d.begin(d.queue.window + time.Minute)
+func (d *dayBuilder) repeatID() {
+	key, at := d.startScenario(d.queue.window + time.Minute)
 	m := message{key: key, id: "order", dedup: oneOf(d.T, "", api.DedupWindow), delay: oneOf(d.T, 0, 0, 10*time.Second)}
-	for _, after := range []time.Duration{0, d.queue.window - margin, d.queue.window + windowSweep + margin} {
-		d.publish(at+after, m)
+	for _, after := range []time.Duration{0, d.queue.window - probeMargin, d.queue.window + windowSweep + probeMargin} {
+		d.addPublish(at+after, m)
 	}
 }
 
-func (d *day) delayJob() {
+func (d *dayBuilder) delayJob() {
 	delay := oneOf(d.T, 90*time.Second, 50*time.Minute, 7*time.Hour, 20*time.Hour)
-	key, at := d.begin(delay)
-	d.publish(at, message{key: key, delay: delay})
-	d.probe(at+delay, moverPoll)
+	key, at := d.startScenario(delay)
+	d.addPublish(at, message{key: key, delay: delay})
+	d.addProbes(at+delay, moverPoll)
 }
 
 // retryNearTTL fails a job once, with a backoff that ends just before or just after its TTL.
-func (d *day) retryNearTTL() {
+func (d *dayBuilder) retryNearTTL() {
 	ttl := oneOf(d.T, 2*time.Minute, 3*time.Hour, 12*time.Hour)
-	key, at := d.begin(ttl)
-	m := message{key: key, ttl: ttl, failFor: ttl + oneOf(d.T, -3*margin, margin)}
-	d.publish(at, m)
-	d.probe(at+m.failFor, 0)
+	key, at := d.startScenario(ttl)
+	m := message{key: key, ttl: ttl, failFor: ttl + oneOf(d.T, -3*probeMargin, probeMargin)}
+	d.addPublish(at, m)
+	d.addProbes(at+m.failFor, 0)
 }
 
-// editOften replaces a job at every gap. Each version asks for a delay beyond the next one, so only the longest wait lets some through.
-func (d *day) editOften(gap time.Duration) {
-	key, at := d.begin((chainLength + 2) * gap)
+// debounceJob replaces a job at every gap. Each version asks for a delay beyond the next one, so only the longest wait lets some through.
+func (d *dayBuilder) debounceJob(gap time.Duration) {
+	key, at := d.startScenario((chainLength + 2) * gap)
 	m := message{key: key, id: "document", replace: true, delay: 2 * gap, maxWait: gap*oneOf[time.Duration](d.T, 3, 5, 9) + gap/2}
 	for i := range time.Duration(chainLength) {
-		d.publish(at+i*gap, m)
+		d.addPublish(at+i*gap, m)
 	}
-	d.probe(at+m.maxWait, moverPoll)
+	d.addProbes(at+m.maxWait, moverPoll)
 }
 
 // addFaults puts faults shortly before some events. They are over by then, so the event's promise still holds.
-func (d *day) addFaults() {
-	times := slices.Clone(d.events)
+func (d *dayBuilder) addFaults() {
+	times := slices.Clone(d.timeline)
 	for range 4 {
-		m := drawFault(d.T, &style{queue: d.queue})
-		d.add(oneOf(d.T, times...).at-recovery-2*freeze, m.name, m.run)
+		m := drawFault(d.T, &messageStyle{queue: d.queue})
+		d.add(oneOf(d.T, times...).at-recoveryTime-2*freezeDuration, m.name, m.run)
 	}
 }
 
 // steps returns the timeline in order. The agents are stopped during its long gaps.
-func (d *day) steps() (steps []step) {
-	slices.SortStableFunc(d.events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
+func (d *dayBuilder) steps() (steps []step) {
+	slices.SortStableFunc(d.timeline, func(a, b timedAction) int { return cmp.Compare(a.at, b.at) })
 	var last moment
-	for _, e := range d.events {
-		if e.at-last > longestWatch {
-			wake := e.at - recovery - time.Second
-			steps = append(steps, step{at: last + time.Second, moves: []move{{name: string(fleetStopped), run: func(s *session) { s.stopFleet(wake) }}}})
+	for _, e := range d.timeline {
+		if e.at-last > maxIdleGap {
+			wake := e.at - recoveryTime - time.Second
+			steps = append(steps, step{at: last + time.Second, actions: []stepAction{{name: string(fleetStopped), run: func(s *session) { s.stopFleet(wake) }}}})
 		}
-		steps, last = append(steps, step{at: e.at, moves: []move{e.move}}), e.at
+		steps, last = append(steps, step{at: e.at, actions: []stepAction{e.stepAction}}), e.at
 	}
 	return steps
 }
 
-// collect pulls until nothing comes. It acks each job, except the first attempt of one that is meant to fail.
-func (s *session) collect(agent int) {
-	for s.pull(agent, 20, 0, far) > 0 {
-		for d := s.claim(0, intent{}); d != nil; d = s.claim(0, intent{}) {
+// pullUntilEmpty pulls until nothing comes. It acks each job, except the first attempt of one that is meant to fail.
+func (s *session) pullUntilEmpty(agent int) {
+	for s.pull(agent, 20, 0, longDuration) > 0 {
+		for d := s.claimDelivery(0, intent{}); d != nil; d = s.claimDelivery(0, intent{}) {
 			in := intent{result: api.Ack, output: true}
 			s.locked(func() {
 				for _, p := range s.history.publishes {

@@ -11,7 +11,7 @@ import (
 
 const (
 	// longWindow is the dedup_window of a queue with a script. It outlasts every run but a day, so an id never becomes free by age.
-	longWindow = far
+	longWindow = longDuration
 	// shortWindow is that of [drillQueue].
 	shortWindow = time.Second
 )
@@ -25,7 +25,7 @@ type definition struct {
 	levels                 int
 	fair, ordered, plans   bool
 	history, subscribes    bool
-	older                  bool // it is for a release without locks, events and schedules by a call
+	forRelease             bool // it is for a release without locks, events and schedules by a call
 	inFlight, perKey       int
 	maxMessages, maxPerKey int
 	maxBytes               int
@@ -43,10 +43,10 @@ func drawDefinition(t *rapid.T, name string) definition {
 		name:        name,
 		window:      longWindow,
 		levels:      oneOf(t, 1, 1, 3),
-		fair:        chance(t, 2),
-		ordered:     chance(t, 3),
-		plans:       chance(t, 3),
-		history:     !chance(t, 4),
+		fair:        oneIn(t, 2),
+		ordered:     oneIn(t, 3),
+		plans:       oneIn(t, 3),
+		history:     !oneIn(t, 4),
 		inFlight:    oneOf(t, 0, 0, 0, 3),
 		perKey:      oneOf(t, 0, 0, 0, 2),
 		maxAttempts: oneOf(t, 0, 1, 2, 3, 5),
@@ -69,15 +69,15 @@ func drawDefinition(t *rapid.T, name string) definition {
 	case "bytes":
 		d.maxBytes = 16 << 10
 	}
-	d.subscribes = d.maxPerKey == 0 && !chance(t, 4)
+	d.subscribes = d.maxPerKey == 0 && !oneIn(t, 4)
 	return d
 }
 
-// bounded reports whether the queue can be full.
-func (d definition) bounded() bool { return d.maxMessages+d.maxPerKey+d.maxBytes > 0 }
+// isBounded reports whether the queue can be full.
+func (d definition) isBounded() bool { return d.maxMessages+d.maxPerKey+d.maxBytes > 0 }
 
-// keysApart reports whether the queue tells tenants apart, which pausing or erasing one requires.
-func (d definition) keysApart() bool { return d.fair || d.ordered || d.plans || d.perKey > 0 }
+// tracksTenants reports whether the queue tells tenants apart, which pausing or erasing one requires.
+func (d definition) tracksTenants() bool { return d.fair || d.ordered || d.plans || d.perKey > 0 }
 
 // slots returns how many jobs a tenant of this plan may run at once; 0 is any number.
 func (d definition) slots(plan string) int {

@@ -46,8 +46,8 @@ var drillQueue = definition{name: "drills", levels: 1, fair: true, plans: true, 
 
 // drillMessage returns a message with a name that the script does not use.
 func (s *session) drillMessage(key string) message {
-	s.drilled++
-	return message{name: fmt.Sprint("d", s.drilled), key: key, drill: true}
+	s.drillCount++
+	return message{name: fmt.Sprint("d", s.drillCount), key: key, drill: true}
 }
 
 // feedIdleWorkers sends small bursts to a waiting worker with one slot, at each agent in turn. One of them is not the leader, and parks its
@@ -58,12 +58,12 @@ func (s *session) feedIdleWorkers() {
 			messages := make([]message, burst)
 			for i := range messages {
 				messages[i] = s.drillMessage(busyTenant)
-				messages[i].free = true
+				messages[i].unblocked = true
 			}
 			var worker sync.WaitGroup
 			worker.Go(func() {
 				for range burst {
-					s.pull(agent, 1, time.Second, far)
+					s.pull(agent, 1, time.Second, longDuration)
 					s.ackHeld(agent)
 				}
 			})
@@ -77,7 +77,7 @@ func (s *session) feedIdleWorkers() {
 // shareIDs publishes ids with and without a delay, in both orders and under each rule for duplicates.
 func (s *session) shareIDs() {
 	for _, dedup := range []api.Dedup{"", api.DedupWindow, api.DedupUnfinished} {
-		for i, delays := range [][2]time.Duration{{0, far}, {far, 0}} {
+		for i, delays := range [][2]time.Duration{{0, longDuration}, {longDuration, 0}} {
 			first, second := s.drillMessage(remindingTenant), s.drillMessage(remindingTenant)
 			first.id, first.delay, first.dedup = fmt.Sprint("order", dedup, i), delays[0], s.drill.firstDedup
 			if first.dedup == api.DedupUnfinished && dedup == api.DedupWindow { // only a job that is published under a window opens one
@@ -91,17 +91,17 @@ func (s *session) shareIDs() {
 	}
 }
 
-// keepEditing debounces one id for longer than its longest wait. Nobody pulls meanwhile, so the lookup tells which versions were replaced.
+// debounceID debounces one id for longer than its longest wait. Nobody pulls meanwhile, so the lookup tells which versions were replaced.
 //
 // Versions must come faster than their delay ends. So on a slow machine, the wait is as long as the run's calls have taken so far.
-func (s *session) keepEditing() {
+func (s *session) debounceID() {
 	wait := min(max(s.drill.editWait, s.now().Round(wallDrift)), longestEditWait)
 	target := selector{key: new(editingTenant), id: "document"}
 	time.Sleep(time.Nanosecond) // the longest wait then ends between two microseconds, and handles round that up
 	edit := func() {
 		m := s.drillMessage(editingTenant)
 		m.id, m.replace, m.delay, m.maxWait = target.id, true, wait*9/10, wait
-		s.publish(s.drilled%Agents, m)
+		s.publish(s.drillCount%Agents, m)
 	}
 	edit()
 	for end := s.now() + max(wait, editTime) + wallDrift; s.now() <= end; time.Sleep(editGap) {
@@ -111,11 +111,11 @@ func (s *session) keepEditing() {
 	s.lookUp(s.drill.agent, target, 0)
 }
 
-// work publishes a job, pulls it and settles it. A job that does not come in time is left to the ending.
-func (s *session) work(m message, in intent) {
+// runJob publishes a job, pulls it and settles it. A job that does not come in time is left to the ending.
+func (s *session) runJob(m message, in intent) {
 	s.publish(s.drill.agent, m)
-	s.pull(s.drill.agent, 1, time.Second, far)
-	if d := s.claim(0, in); d != nil {
+	s.pull(s.drill.agent, 1, time.Second, longDuration)
+	if d := s.claimDelivery(0, in); d != nil {
 		s.settle(s.drill.agent, d, in)
 	}
 }
@@ -123,10 +123,10 @@ func (s *session) work(m message, in intent) {
 // erasedTenant names the tenant that is erased just before an agent is restarted.
 func erasedTenant(agent int) string { return fmt.Sprint("erased", agent) }
 
-// leaveState gives the leader the state that its successor must keep: an assigned plan, a pause, and the snoozes of a tenant and of the
+// setUpLeaderState gives the leader the state that its successor must keep: an assigned plan, a pause, and the snoozes of a tenant and of the
 // queue. It also finishes jobs of the tenants that are about to be erased.
-func (s *session) leaveState() {
-	if s.queue.keysApart() {
+func (s *session) setUpLeaderState() {
+	if s.queue.tracksTenants() {
 		// Routine cleaning spares a few finished jobs behind one that waits, so only the erasure removes them. Their ids keep it from
 		// doing so at once.
 		s.pause(selector{key: new(pausedTenant)})
@@ -134,26 +134,26 @@ func (s *session) leaveState() {
 		for agent := range Agents {
 			m := s.drillMessage(erasedTenant(agent))
 			m.id = m.name
-			s.work(m, intent{result: api.Ack, output: true})
+			s.runJob(m, intent{result: api.Ack, output: true})
 		}
 		s.assign(plannedTenant, "free")
-		s.work(s.drillMessage(snoozedTenant), intent{result: api.Snooze, delayed: true, delay: far, scope: api.ScopeKey})
+		s.runJob(s.drillMessage(snoozedTenant), intent{result: api.Snooze, delayed: true, delay: longDuration, scope: api.ScopeKey})
 	}
-	s.work(s.drillMessage(otherTenant), intent{result: api.Snooze, delayed: true, delay: far, scope: api.ScopeQueue})
+	s.runJob(s.drillMessage(otherTenant), intent{result: api.Snooze, delayed: true, delay: longDuration, scope: api.ScopeQueue})
 }
 
-// probeState offers the new leader jobs that the state from leaveState forbids, and ends the snoozes one by one.
-func (s *session) probeState() {
+// probeLeaderState offers the new leader jobs that the state from setUpLeaderState forbids, and ends the snoozes one by one.
+func (s *session) probeLeaderState() {
 	offer := func(keys ...string) {
 		for _, key := range keys {
 			s.publish(s.drill.agent, s.drillMessage(key))
 		}
-		s.pull(s.drill.agent, 20, 0, far)
+		s.pull(s.drill.agent, 20, 0, longDuration)
 		s.ackHeld(s.drill.agent)
 	}
 	offer(otherTenant)
 	s.resume(selector{})
-	if !s.queue.keysApart() {
+	if !s.queue.tracksTenants() {
 		return
 	}
 	offer(snoozedTenant)
@@ -168,7 +168,7 @@ func (s *session) probeState() {
 // awaitErasures waits until the queue's stream has no payload of the drill's erased tenants. They leave soon after the dedup_window.
 func (s *session) awaitErasures() {
 	var left []*job
-	s.consult(func(o *oracle) {
+	s.withOracle(func(o *oracle) {
 		left = filter(o.jobs, func(j *job) bool {
 			return (j.key == erasedTenant(0) || j.key == erasedTenant(1)) && o.erasedBy(j) < forever
 		})
@@ -180,6 +180,6 @@ func (s *session) awaitErasures() {
 		return len(left) == 0
 	})
 	if !gone {
-		s.note(finding{promise: promiseRemoved, jobs: left, text: fmt.Sprintf("for %v, the stream has kept the payloads of %v", patience, left)})
+		s.addFinding(finding{promise: promiseRemoved, jobs: left, text: fmt.Sprintf("for %v, the stream has kept the payloads of %v", progressTimeout, left)})
 	}
 }

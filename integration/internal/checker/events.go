@@ -21,13 +21,13 @@ const (
 	eventWindow = 2 * time.Minute
 )
 
-func drawEmit(t *rapid.T, st *style) action {
+func drawEmit(t *rapid.T, st *messageStyle) action {
 	agent, like := drawAgent(t), st.drawMessage(t)
 	m := message{name: st.queue.name + like.name, key: like.key, kind: sharedTopic, event: true}
 	if like.id != "" {
 		m.id = "event-" + like.id
 	}
-	if !chance(t, 3) {
+	if !oneIn(t, 3) {
 		m.kind, m.lock, m.limit = fmt.Sprint(st.queue.name, ".", oneOf(t, "created", "paid.late")), like.lock, like.limit
 	}
 	return func(s *session) { s.emit(agent, m) }
@@ -56,7 +56,7 @@ func caughtUp(status api.QueueStatus) bool {
 // checkEventIDs wants an event to be a duplicate exactly if another one has its tenant, topic and id within the window.
 func (o *oracle) checkEventIDs() {
 	for _, p := range o.publishes {
-		if !p.event || p.outcome != confirmed || !o.calm(p.call) {
+		if !p.event || p.outcome != confirmed || !o.isSingleTry(p.call) {
 			continue
 		}
 		others := filter(o.publishes, func(other *publish) bool {
@@ -77,15 +77,15 @@ func (o *oracle) checkEventIDs() {
 }
 
 // windowBegunBefore reports whether a failed call can have opened the window of an event's id, so that it ends early.
-func windowBegunBefore(p *publish, namesakes []*publish) bool {
-	return slices.ContainsFunc(namesakes, func(other *publish) bool { return other.outcome != confirmed && other.from < p.from })
+func windowBegunBefore(p *publish, sameID []*publish) bool {
+	return slices.ContainsFunc(sameID, func(other *publish) bool { return other.outcome != confirmed && other.from < p.from })
 }
 
 // checkEventOrder wants events to enter a queue in the order in which they were stored.
 func (o *oracle) checkEventOrder(j *job) {
 	for _, earlier := range o.jobs {
 		if j.event && earlier.event && j.promised && earlier.promised && earlier.origin.to < j.origin.from && j.seq != 0 && earlier.seq > j.seq {
-			o.report(promiseOrder, j.born().to, j, "entered the queue before the earlier event %v", earlier)
+			o.report(promiseOrder, j.storedSpan().to, j, "entered the queue before the earlier event %v", earlier)
 		}
 	}
 }

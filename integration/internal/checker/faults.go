@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// freeze is how long NATS stands still: longer than any timeout of a queue.
-const freeze = 3 * time.Second
+// freezeDuration is how long NATS stands still: longer than any timeout of a queue.
+const freezeDuration = 3 * time.Second
 
 type faultKind string
 
@@ -31,16 +31,16 @@ type fault struct {
 func AgentID(agent int) string { return fmt.Sprint("agent", agent) }
 
 // drawFault mostly hits the queue's leader. Freezes take long, so they go mainly to queues whose time limit they can overrun.
-func drawFault(t *rapid.T, st *style) move {
+func drawFault(t *rapid.T, st *messageStyle) stepAction {
 	kind := oneOf(t, agentStopped, agentStopped, agentStopped, agentKilled, agentKilled, brokerRestarted)
-	if st.queue.timeout > time.Second && chance(t, 2) || chance(t, 30) {
+	if st.queue.timeout > time.Second && oneIn(t, 2) || oneIn(t, 30) {
 		kind = brokerFrozen
 	}
-	follower := chance(t, 5)
-	return move{name: string(kind), run: func(s *session) {
+	follower := oneIn(t, 5)
+	return stepAction{name: string(kind), run: func(s *session) {
 		victim := 0
 		if kind == agentStopped || kind == agentKilled {
-			if status, ok := s.count(0); ok && (status.Leader == AgentID(1)) != follower {
+			if status, ok := s.readStatus(0); ok && (status.Leader == AgentID(1)) != follower {
 				victim = 1
 			}
 		}
@@ -54,7 +54,7 @@ func (r *run) inject(kind faultKind, agent int) {
 	case brokerRestarted:
 		r.recordFault(kind, agent, r.fleet.RestartNATS)
 	case brokerFrozen:
-		r.recordFault(kind, agent, func() { r.fleet.FreezeNATS(freeze) })
+		r.recordFault(kind, agent, func() { r.fleet.FreezeNATS(freezeDuration) })
 	default:
 		r.recordFault(kind, agent, func() { r.fleet.Restart(agent, kind == agentKilled) })
 	}
@@ -62,7 +62,7 @@ func (r *run) inject(kind faultKind, agent int) {
 
 // stopFleet stops both agents, and starts them again at a time after the start of the script.
 func (s *session) stopFleet(until moment) {
-	s.recordFault(fleetStopped, 0, func() { s.fleet.StopUntil(s.began.Add(s.played + until)) })
+	s.recordFault(fleetStopped, 0, func() { s.fleet.StopUntil(s.began.Add(s.scriptStart + until)) })
 }
 
 func (r *run) recordFault(kind faultKind, agent int, cause func()) {

@@ -17,10 +17,10 @@ const (
 	rounding = 2 * time.Millisecond
 	// wallDrift allows for a wall clock that is being adjusted.
 	wallDrift = 100 * time.Millisecond
-	// hesitation is how long a call can take, besides its wait, before the agent may have repeated a request or given up on one.
-	hesitation = 900 * time.Millisecond
-	// parking is how long an agent's request for jobs can stay at the leader.
-	parking = time.Second
+	// slowCallThreshold is how long a call can take, besides its wait, before the agent may have repeated a request or given up on one.
+	slowCallThreshold = 900 * time.Millisecond
+	// maxParkTime is how long an agent's request for jobs can stay at the leader.
+	maxParkTime = time.Second
 )
 
 // A span is the time within which something happened.
@@ -62,11 +62,11 @@ func (c *call) effect() span {
 type publish struct {
 	*call
 	message
-	request   *call // shared by the lines of a batch
-	line      int
-	duplicate bool
-	seq       uint64
-	handle    string
+	request    *call // shared by the lines of a batch
+	batchIndex int
+	duplicate  bool
+	seq        uint64
+	handle     string
 }
 
 // A pull is a request for deliveries.
@@ -82,11 +82,11 @@ type pull struct {
 	announced bool
 }
 
-// reach returns when the agent can have asked for jobs on behalf of the pull. Its request can stay parked at the leader after a pull that
+// requestSpan returns when the agent can have asked for jobs on behalf of the pull. Its request can stay parked at the leader after a pull that
 // waited in vain.
-func (p *pull) reach() span {
+func (p *pull) requestSpan() span {
 	if p.wait > 0 && len(p.deliveries) == 0 {
-		return span{p.from, p.to + parking}
+		return span{p.from, p.to + maxParkTime}
 	}
 	return p.span
 }
@@ -98,8 +98,8 @@ type delivery struct {
 	settlements []*settlement
 }
 
-// fatal reports whether this result gives the job up.
-func (d *delivery) fatal(result api.Result) bool {
+// isFatal reports whether this result gives the job up.
+func (d *delivery) isFatal(result api.Result) bool {
 	return result == api.Reject || result == api.Nack && d.Attempt == d.MaxAttempts
 }
 
@@ -118,19 +118,19 @@ type intent struct {
 type settlement struct {
 	*call
 	intent
-	began  moment // the first try
-	heard  moment // by when the agent surely had it
-	sent   string // the output
-	answer api.Status
+	began      moment // the first try
+	receivedBy moment // by when the agent surely had it
+	sentOutput string // the output
+	answer     api.Status
 }
 
-// counted reports whether the answer says that nothing is left to do.
-func (s *settlement) counted() bool {
+// isAccepted reports whether the answer says that nothing is left to do.
+func (s *settlement) isAccepted() bool {
 	return s.answer == api.StatusOK || s.answer == api.StatusAlreadySettled
 }
 
-// mayCount reports whether the settlement can have taken effect.
-func (s *settlement) mayCount() bool { return s.counted() || s.outcome == unknown }
+// mayHaveApplied reports whether the settlement can have taken effect.
+func (s *settlement) mayHaveApplied() bool { return s.isAccepted() || s.outcome == unknown }
 
 // A selector names jobs. The zero value names all.
 type selector struct {
@@ -140,8 +140,8 @@ type selector struct {
 	handle string
 }
 
-// single reports whether the selector is one that a lookup takes.
-func (s selector) single() bool { return s.id != "" || s.seq != 0 }
+// isLookup reports whether the selector is one that a lookup takes.
+func (s selector) isLookup() bool { return s.id != "" || s.seq != 0 }
 
 func (s selector) hasKey(key string) bool { return s.key == nil || *s.key == key }
 
@@ -220,13 +220,13 @@ func (h *history) drift() time.Duration {
 	return wallDrift
 }
 
-// disturbed reports whether a fault overlaps s.
-func (h *history) disturbed(s span) bool {
+// overlapsFault reports whether a fault overlaps s.
+func (h *history) overlapsFault(s span) bool {
 	return slices.ContainsFunc(h.faults, func(f fault) bool { return f.overlaps(s) })
 }
 
-// calm reports whether the agent surely carried out the call in one go. Otherwise the answer may describe a second try, which found the
+// isSingleTry reports whether the agent surely carried out the call in one go. Otherwise the answer may describe a second try, which found the
 // work of the first one done.
-func (h *history) calm(c *call) bool {
-	return c.outcome != unknown && c.to-c.from < c.wait+hesitation && !h.disturbed(c.span)
+func (h *history) isSingleTry(c *call) bool {
+	return c.outcome != unknown && c.to-c.from < c.wait+slowCallThreshold && !h.overlapsFault(c.span)
 }

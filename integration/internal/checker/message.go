@@ -14,76 +14,76 @@ import (
 
 // A message is what a publisher sends. Zero values are left out.
 type message struct {
-	name    string // unique in its queue; the payload begins with it
-	padding int    // bytes that follow the name
-	key, id string
-	kind    string
-	lock    string
-	limit   int // of the lock; 0 means 1
-	dedup   api.Dedup
-	level   int
-	plan    string
-	replace bool
-	maxWait time.Duration // with replace
-	delay   time.Duration
-	ttl     time.Duration
-	failFor time.Duration // in a day, the backoff with which the app fails its first attempt
-	event   bool          // it is emitted, and kind is its topic
-	tick    bool          // a schedule publishes it
-	drill   bool          // it belongs to a drill, and not to the script
-	free    bool          // its drill makes sure that no limit holds it back while a worker is idle
+	name      string // unique in its queue; the payload begins with it
+	padding   int    // bytes that follow the name
+	key, id   string
+	kind      string
+	lock      string
+	limit     int // of the lock; 0 means 1
+	dedup     api.Dedup
+	level     int
+	plan      string
+	replace   bool
+	maxWait   time.Duration // with replace
+	delay     time.Duration
+	ttl       time.Duration
+	failFor   time.Duration // in a day, the backoff with which the app fails its first attempt
+	event     bool          // it is emitted, and kind is its topic
+	tick      bool          // a schedule publishes it
+	drill     bool          // it belongs to a drill, and not to the script
+	unblocked bool          // its drill makes sure that no limit holds it back while a worker is idle
 }
 
 // A style says what the messages of one script are like. Its odds are those of [chance].
-type style struct {
-	queue                  definition
-	keys, ids              []string
-	dedups                 []api.Dedup
-	replaceOdds, delayOdds int
-	ttlOdds, anonymousOdds int
-	lockOdds               int
-	epoch                  int // of the ids
-	drawn                  int // messages so far
+type messageStyle struct {
+	queue                    definition
+	keys, ids                []string
+	dedups                   []api.Dedup
+	replaceOneIn, delayOneIn int
+	ttlOneIn, noIDOneIn      int
+	lockOneIn                int
+	idGeneration             int // of the ids
+	messageCount             int // messages so far
 }
 
-func drawStyle(t *rapid.T, queue definition) *style {
+func drawStyle(t *rapid.T, queue definition) *messageStyle {
 	plain, window, mixed := []api.Dedup{""}, []api.Dedup{api.DedupWindow}, []api.Dedup{"", api.DedupWindow}
 	unfinished, none := []api.Dedup{api.DedupUnfinished}, []api.Dedup{api.DedupNone}
-	return &style{
-		queue:         queue,
-		keys:          oneOf(t, []string{""}, []string{"a"}, []string{"a", "b"}, []string{"", "a", "b"}),
-		ids:           oneOf(t, []string{"x"}, []string{"x", "y"}, []string{"u", "v", "w", "x", "y", "z"}),
-		dedups:        oneOf(t, plain, plain, window, mixed, unfinished, unfinished, none),
-		replaceOdds:   oneOf(t, 0, 0, 1, 2, 4),
-		delayOdds:     oneOf(t, 0, 2, 2, 4),
-		ttlOdds:       oneOf(t, 0, 0, 2, 5),
-		anonymousOdds: oneOf(t, 0, 2, 2, 5),
-		lockOdds:      oneOf(t, 0, 0, 1, 2),
+	return &messageStyle{
+		queue:        queue,
+		keys:         oneOf(t, []string{""}, []string{"a"}, []string{"a", "b"}, []string{"", "a", "b"}),
+		ids:          oneOf(t, []string{"x"}, []string{"x", "y"}, []string{"u", "v", "w", "x", "y", "z"}),
+		dedups:       oneOf(t, plain, plain, window, mixed, unfinished, unfinished, none),
+		replaceOneIn: oneOf(t, 0, 0, 1, 2, 4),
+		delayOneIn:   oneOf(t, 0, 2, 2, 4),
+		ttlOneIn:     oneOf(t, 0, 0, 2, 5),
+		noIDOneIn:    oneOf(t, 0, 2, 2, 5),
+		lockOneIn:    oneOf(t, 0, 0, 1, 2),
 	}
 }
 
-func (s *style) drawMessage(t *rapid.T) message {
-	s.drawn++
-	m := message{name: fmt.Sprint("m", s.drawn), key: oneOf(t, s.keys...), level: oneOf(t, 0, 1, 2) % s.queue.levels}
-	if !chance(t, s.anonymousOdds) {
+func (s *messageStyle) drawMessage(t *rapid.T) message {
+	s.messageCount++
+	m := message{name: fmt.Sprint("m", s.messageCount), key: oneOf(t, s.keys...), level: oneOf(t, 0, 1, 2) % s.queue.levels}
+	if !oneIn(t, s.noIDOneIn) {
 		// Ids change now and then, or all later publishes would be duplicates.
-		m.id = fmt.Sprint(oneOf(t, s.ids...), s.epoch)
-		m.replace, m.dedup = chance(t, s.replaceOdds), oneOf(t, s.dedups...)
+		m.id = fmt.Sprint(oneOf(t, s.ids...), s.idGeneration)
+		m.replace, m.dedup = oneIn(t, s.replaceOneIn), oneOf(t, s.dedups...)
 	}
 	m.kind = oneOf(t, "", "mail", "sync")
-	if !s.queue.ordered && !s.queue.older && chance(t, s.lockOdds) {
+	if !s.queue.ordered && !s.queue.forRelease && oneIn(t, s.lockOneIn) {
 		m.lock, m.limit = oneOf(t, "doc", "doc", "mail"), oneOf(t, 0, 0, 2)
 	}
-	if chance(t, s.delayOdds) {
-		m.delay = oneOf(t, 50*time.Millisecond, 200*time.Millisecond, 200*time.Millisecond, 700*time.Millisecond, far)
-		if m.replace && chance(t, 6) {
+	if oneIn(t, s.delayOneIn) {
+		m.delay = oneOf(t, 50*time.Millisecond, 200*time.Millisecond, 200*time.Millisecond, 700*time.Millisecond, longDuration)
+		if m.replace && oneIn(t, 6) {
 			m.maxWait = 500 * time.Millisecond
 		}
 	}
-	if chance(t, s.ttlOdds) {
+	if oneIn(t, s.ttlOneIn) {
 		m.ttl = m.delay + millis(t, 100, 400, 1000)
 	}
-	if s.queue.plans && chance(t, 3) {
+	if s.queue.plans && oneIn(t, 3) {
 		m.plan = oneOf(t, "free", "premium")
 	}
 	if s.queue.maxBytes > 0 {
@@ -94,10 +94,10 @@ func (s *style) drawMessage(t *rapid.T) message {
 
 func (m message) payload() string { return m.name + strings.Repeat(".", m.padding) }
 
-// line returns the message as a line of a batch.
-func (m message) line() api.BatchMessage {
+// batchLine returns the message as a line of a batch.
+func (m message) batchLine() api.BatchMessage {
 	line := api.BatchMessage{Data: json.RawMessage(strconv.Quote(m.payload())), Priority: json.RawMessage(strconv.Itoa(m.level)),
-		Key: m.key, ID: m.id, Kind: m.kind, Dedup: m.dedup, Plan: m.plan, Delay: optional(m.delay), TTL: optional(m.ttl),
+		Key: m.key, ID: m.id, Kind: m.kind, Dedup: m.dedup, Plan: m.plan, Delay: formatOptional(m.delay), TTL: formatOptional(m.ttl),
 		Lock: m.lock, LockLimit: m.limit}
 	if m.maxWait > 0 {
 		line.Replace = json.RawMessage(strconv.Quote(m.maxWait.String()))
@@ -109,7 +109,7 @@ func (m message) line() api.BatchMessage {
 
 // headers returns the message's headers for a single publish. Empty values are not to be sent.
 func (m message) headers() map[string]string {
-	line, limit := m.line(), ""
+	line, limit := m.batchLine(), ""
 	if m.limit > 0 {
 		limit = strconv.Itoa(m.limit)
 	}
@@ -118,7 +118,7 @@ func (m message) headers() map[string]string {
 		api.HeaderDelay: line.Delay, api.HeaderTTL: line.TTL, api.HeaderReplace: strings.Trim(string(line.Replace), `"`)}
 }
 
-func optional(d time.Duration) string {
+func formatOptional(d time.Duration) string {
 	if d == 0 {
 		return ""
 	}

@@ -14,20 +14,20 @@ type action func(*session)
 
 // An operation is a kind of action.
 type operation struct {
-	name   string
-	weight int
-	always bool // no script goes without it
-	recent bool // older releases do not have it
-	draw   func(*rapid.T, *style) action
+	name          string
+	weight        int
+	always        bool // no script goes without it
+	needsNewAgent bool // older releases do not have it
+	draw          func(*rapid.T, *messageStyle) action
 }
 
 var operations = []operation{
 	{name: "publish", weight: 10, always: true, draw: drawPublish},
 	{name: "batch", weight: 3, draw: drawBatch},
-	{name: "emit", weight: 5, recent: true, draw: drawEmit},
-	{name: "set a schedule", weight: 2, recent: true, draw: drawSetSchedule},
-	{name: "delete a schedule", weight: 1, recent: true, draw: drawDeleteSchedule},
-	{name: "await a tick", weight: 2, recent: true, draw: drawAwaitTick},
+	{name: "emit", weight: 5, needsNewAgent: true, draw: drawEmit},
+	{name: "set a schedule", weight: 2, needsNewAgent: true, draw: drawSetSchedule},
+	{name: "delete a schedule", weight: 1, needsNewAgent: true, draw: drawDeleteSchedule},
+	{name: "await a tick", weight: 2, needsNewAgent: true, draw: drawAwaitTick},
 	{name: "pull", weight: 4, always: true, draw: drawPull},
 	{name: "settle", weight: 5, always: true, draw: drawSettle},
 	{name: "pull and settle", weight: 5, always: true, draw: drawWork},
@@ -50,12 +50,12 @@ func drawAgent(t *rapid.T) int { return oneOf(t, 0, 1) }
 
 func drawAge(t *rapid.T) int { return oneOf(t, 0, 0, 0, 1, 1, 2, 3, 5, 8) }
 
-func drawPublish(t *rapid.T, st *style) action {
+func drawPublish(t *rapid.T, st *messageStyle) action {
 	agent, m := drawAgent(t), st.drawMessage(t)
 	return func(s *session) { s.publish(agent, m) }
 }
 
-func drawBatch(t *rapid.T, st *style) action {
+func drawBatch(t *rapid.T, st *messageStyle) action {
 	agent, messages := drawAgent(t), make([]message, oneOf(t, 1, 2, 3, 5))
 	for i := range messages {
 		messages[i] = st.drawMessage(t)
@@ -63,38 +63,38 @@ func drawBatch(t *rapid.T, st *style) action {
 	return func(s *session) { s.publishBatch(agent, messages) }
 }
 
-func drawPull(t *rapid.T, _ *style) action {
-	agent, most, wait := drawAgent(t), oneOf(t, 1, 1, 2, 5), millis(t, 0, 0, 0, 100)
-	lease := oneOf(t, far, far, far, far, 200*time.Millisecond)
-	return func(s *session) { s.pull(agent, most, wait, lease) }
+func drawPull(t *rapid.T, _ *messageStyle) action {
+	agent, maxJobs, wait := drawAgent(t), oneOf(t, 1, 1, 2, 5), millis(t, 0, 0, 0, 100)
+	lease := oneOf(t, longDuration, longDuration, longDuration, longDuration, 200*time.Millisecond)
+	return func(s *session) { s.pull(agent, maxJobs, wait, lease) }
 }
 
 func drawIntent(t *rapid.T) intent {
 	in := intent{result: oneOf(t, api.Ack, api.Ack, api.Ack, api.Ack, api.Nack, api.Nack, api.Nack, api.Reject, api.Snooze, api.Extend)}
 	switch in.result {
 	case api.Ack:
-		in.output = !chance(t, 4)
+		in.output = !oneIn(t, 4)
 	case api.Nack:
-		in.delayed = !chance(t, 3)
+		in.delayed = !oneIn(t, 3)
 		in.delay = millis(t, 0, 100, 500)
-		in.outlastTTL = chance(t, 2)
+		in.outlastTTL = oneIn(t, 2)
 	case api.Snooze:
 		in.delayed, in.delay, in.scope = true, millis(t, 100, 500), oneOf(t, "", "", api.ScopeKey, api.ScopeQueue)
-		in.outlastTTL = in.scope == "" && chance(t, 2)
+		in.outlastTTL = in.scope == "" && oneIn(t, 2)
 	}
 	return in
 }
 
-func drawSettle(t *rapid.T, _ *style) action {
-	elsewhere, age, in := oneOf(t, 0, 0, 1), drawAge(t), drawIntent(t)
+func drawSettle(t *rapid.T, _ *messageStyle) action {
+	agentOffset, age, in := oneOf(t, 0, 0, 1), drawAge(t), drawIntent(t)
 	return func(s *session) {
-		if d := s.claim(age, in); d != nil {
-			s.settle((d.pull.agent+elsewhere)%Agents, d, in)
+		if d := s.claimDelivery(age, in); d != nil {
+			s.settle((d.pull.agent+agentOffset)%Agents, d, in)
 		}
 	}
 }
 
-func drawWork(t *rapid.T, st *style) action {
+func drawWork(t *rapid.T, st *messageStyle) action {
 	pull, settle := drawPull(t, st), drawSettle(t, st)
 	return func(s *session) {
 		pull(s)
@@ -102,32 +102,32 @@ func drawWork(t *rapid.T, st *style) action {
 	}
 }
 
-func drawAckAgain(t *rapid.T, _ *style) action {
+func drawAckAgain(t *rapid.T, _ *messageStyle) action {
 	agent, age := drawAgent(t), drawAge(t)
 	return func(s *session) {
-		if d := s.settled(age, func(_ *delivery, result api.Result) bool { return result == api.Ack }); d != nil {
+		if d := s.pickSettled(age, func(_ *delivery, result api.Result) bool { return result == api.Ack }); d != nil {
 			s.settle(agent, d, intent{result: api.Ack, output: true})
 		}
 	}
 }
 
-func drawCancel(t *rapid.T, _ *style) action {
+func drawCancel(t *rapid.T, _ *messageStyle) action {
 	agent, age := drawAgent(t), drawAge(t)
-	by, asApp := oneOf(t, byID, byID, byID, byIDInAllKeys, byName, byName, byKey), chance(t, 3)
+	by, asApp := oneOf(t, byID, byID, byID, byIDInAllKeys, byName, byName, byKey), oneIn(t, 3)
 	return func(s *session) {
-		if target, ok := s.target(age, by); ok {
+		if target, ok := s.pickTarget(age, by); ok {
 			s.cancel(agent, target, asApp)
 		}
 	}
 }
 
-func drawPurge(t *rapid.T, st *style) action {
+func drawPurge(t *rapid.T, st *messageStyle) action {
 	agent, target := drawAgent(t), drawTenants(t, st)
 	return func(s *session) { s.purge(agent, target) }
 }
 
-func drawPause(t *rapid.T, st *style) action {
-	target, paused := drawTenants(t, st), chance(t, 2)
+func drawPause(t *rapid.T, st *messageStyle) action {
+	target, paused := drawTenants(t, st), oneIn(t, 2)
 	return func(s *session) {
 		s.resumeAll()
 		if paused {
@@ -136,50 +136,50 @@ func drawPause(t *rapid.T, st *style) action {
 	}
 }
 
-func drawResume(t *rapid.T, st *style) action {
+func drawResume(t *rapid.T, st *messageStyle) action {
 	target := drawTenants(t, st)
 	return func(s *session) { s.resume(target) }
 }
 
-func drawAssign(t *rapid.T, st *style) action {
+func drawAssign(t *rapid.T, st *messageStyle) action {
 	key, plan := oneOf(t, st.keys...), oneOf(t, "", "free", "premium")
 	return func(s *session) { s.assign(key, plan) }
 }
 
-func drawErase(t *rapid.T, st *style) action {
+func drawErase(t *rapid.T, st *messageStyle) action {
 	agent, key := drawAgent(t), oneOf(t, st.keys...)
 	return func(s *session) { s.erase(agent, key) }
 }
 
-func drawCrash(t *rapid.T, _ *style) action {
-	agent, most, announce := drawAgent(t), oneOf(t, 1, 2, 5), chance(t, 2)
-	return func(s *session) { s.crash(agent, most, announce) }
+func drawCrash(t *rapid.T, _ *messageStyle) action {
+	agent, maxJobs, announce := drawAgent(t), oneOf(t, 1, 2, 5), oneIn(t, 2)
+	return func(s *session) { s.crashWorker(agent, maxJobs, announce) }
 }
 
 // drawTenants selects one tenant or all.
-func drawTenants(t *rapid.T, st *style) selector {
-	if chance(t, 2) {
+func drawTenants(t *rapid.T, st *messageStyle) selector {
+	if oneIn(t, 2) {
 		return selector{}
 	}
 	return selector{key: new(oneOf(t, st.keys...))}
 }
 
-func drawRetry(t *rapid.T, _ *style) action {
+func drawRetry(t *rapid.T, _ *messageStyle) action {
 	agent, age := drawAgent(t), drawAge(t)
 	return func(s *session) {
-		if d := s.settled(age, (*delivery).fatal); d != nil {
+		if d := s.pickSettled(age, (*delivery).isFatal); d != nil {
 			s.retry(agent, d.Seq)
 		}
 	}
 }
 
-func drawLookup(t *rapid.T, _ *style) action {
+func drawLookup(t *rapid.T, _ *messageStyle) action {
 	agent, age, by := drawAgent(t), drawAge(t), oneOf(t, byID, byIDInAllKeys, byName)
 	wait := oneOf(t, 0, 0, 0, 50*time.Millisecond, longWait)
 	return func(s *session) {
-		target, ok := s.target(age, by)
+		target, ok := s.pickTarget(age, by)
 		switch {
-		case !ok || !target.single():
+		case !ok || !target.isLookup():
 		case wait == longWait:
 			s.waiters.Go(func() { s.lookUp(agent, target, wait) })
 		default:
@@ -188,9 +188,9 @@ func drawLookup(t *rapid.T, _ *style) action {
 	}
 }
 
-func drawList(t *rapid.T, st *style) action {
+func drawList(t *rapid.T, st *messageStyle) action {
 	agent, target := drawAgent(t), drawTenants(t, st)
-	state, letters := oneOf(t, append(api.JobStates(), "", "", "", "")...), chance(t, 5)
+	state, letters := oneOf(t, append(api.JobStates(), "", "", "", "")...), oneIn(t, 5)
 	return func(s *session) {
 		if letters {
 			s.listDead(agent)
@@ -200,12 +200,12 @@ func drawList(t *rapid.T, st *style) action {
 	}
 }
 
-func drawCount(t *rapid.T, _ *style) action {
+func drawCount(t *rapid.T, _ *messageStyle) action {
 	agent := drawAgent(t)
 	return func(s *session) { s.compareCounts(agent) }
 }
 
-func drawPlanRead(t *rapid.T, st *style) action {
-	agent, key, profile := drawAgent(t), oneOf(t, st.keys...), chance(t, 2)
+func drawPlanRead(t *rapid.T, st *messageStyle) action {
+	agent, key, profile := drawAgent(t), oneOf(t, st.keys...), oneIn(t, 2)
 	return func(s *session) { s.readPlan(agent, key, profile) }
 }

@@ -25,9 +25,9 @@ type job struct {
 	// exclusive says that it takes effect after the earlier lines of its id in its batch, and before the later ones.
 	exclusive bool
 
-	deliveries []*delivery // by the end of their pulls
-	sightings  []sighting
-	ends       []end
+	deliveries   []*delivery // by the end of their pulls
+	observations []observation
+	ends         []endEvidence
 }
 
 func (j *job) String() string {
@@ -41,7 +41,7 @@ func (j *job) String() string {
 }
 
 // A sighting is a job in the answer to a read.
-type sighting struct {
+type observation struct {
 	*read
 	shown api.Job
 }
@@ -65,7 +65,7 @@ func newOracle(h *history) *oracle {
 	o.addPublished()
 	o.addTicks()
 	o.addDeliveries()
-	o.addSightings()
+	o.addObservations()
 	o.addEnds()
 	return o
 }
@@ -100,12 +100,12 @@ func (o *oracle) bySeq(seq uint64) *job {
 func (o *oracle) addPublished() {
 	for _, p := range o.publishes {
 		// An agent that repeats its own write can be told that it is a duplicate.
-		if p.outcome == refused || p.duplicate && o.calm(p.call) {
+		if p.outcome == refused || p.duplicate && o.isSingleTry(p.call) {
 			continue
 		}
 		stored := p.outcome == confirmed && !p.duplicate
 		j := &job{message: p.message, origin: p.call, publish: p, certain: stored && !p.event, promised: stored && p.event}
-		j.exclusive = !o.queue.older && (j.replace || j.unique())
+		j.exclusive = !o.queue.forRelease && (j.replace || j.wantsUnique())
 		if j.certain {
 			if other := o.bySeq(p.seq); other != nil {
 				o.report(promiseStored, p.to, j, "got the sequence of %v", other)
@@ -119,7 +119,7 @@ func (o *oracle) addPublished() {
 // addRetried adds the jobs that a dead letter has become, or may have.
 func (o *oracle) addRetried(dead *job) {
 	for _, r := range o.retries {
-		if r.dead != dead.seq || r.outcome == refused && o.calm(r.call) || o.bySeq(r.seq) != nil {
+		if r.dead != dead.seq || r.outcome == refused && o.isSingleTry(r.call) || o.bySeq(r.seq) != nil {
 			continue
 		}
 		m := dead.message
@@ -133,7 +133,7 @@ func (o *oracle) addDeliveries() {
 	for _, p := range pulls {
 		p.taken = p.span
 		for _, other := range pulls {
-			if other.agent == p.agent && other.reach().overlaps(p.span) {
+			if other.agent == p.agent && other.requestSpan().overlaps(p.span) {
 				p.taken.from = min(p.taken.from, other.from)
 			}
 		}
@@ -155,7 +155,7 @@ func (o *oracle) addDeliveries() {
 	}
 }
 
-func (o *oracle) addSightings() {
+func (o *oracle) addObservations() {
 	for _, r := range o.reads { // first, because a dead letter shows no handle
 		for _, shown := range r.jobs {
 			if j := o.byHandle(shown.Delayed); j != nil && j.seq == 0 {
@@ -167,7 +167,7 @@ func (o *oracle) addSightings() {
 		for _, shown := range r.jobs {
 			j := cmp.Or(o.bySeq(shown.Seq), o.byHandle(shown.Delayed))
 			if j == nil {
-				o.explainStranger(r, shown)
+				o.checkUnidentifiedJob(r, shown)
 				continue
 			}
 			if shown.Seq != 0 && shown.Seq != j.seq {
@@ -176,7 +176,7 @@ func (o *oracle) addSightings() {
 			if shown.Key != j.key || shown.ID != j.id || shown.Priority != j.level || shown.Kind != j.kind && !shown.EnqueuedAt.IsZero() {
 				o.report(promiseIntact, r.to, j, "is shown with key %q, id %q, kind %q and level %d", shown.Key, shown.ID, shown.Kind, shown.Priority)
 			}
-			j.sightings = append(j.sightings, sighting{r, shown})
+			j.observations = append(j.observations, observation{r, shown})
 		}
 	}
 }
@@ -185,26 +185,26 @@ func (o *oracle) byHandle(handle string) *job {
 	return o.find(func(j *job) bool { return handle != "" && j.handle == handle })
 }
 
-// explainStranger accepts a job of an unknown name if the answer that would have named it was lost.
-func (o *oracle) explainStranger(r *read, shown api.Job) {
-	nameless := func(j *job) bool {
+// checkUnidentifiedJob accepts a job of an unknown name if the answer that would have named it was lost.
+func (o *oracle) checkUnidentifiedJob(r *read, shown api.Job) {
+	unidentified := func(j *job) bool {
 		return j.key == shown.Key && j.id == shown.ID && j.origin.from <= r.to && (!j.certain || j.seq == 0 && shown.Delayed == "")
 	}
-	if o.find(nameless) == nil {
+	if o.find(unidentified) == nil {
 		o.report(promiseStored, r.to, nil, "a read shows %s, which belongs to no accepted publish or retry", describe(shown))
 	}
 }
 
-// born returns the time within which the job was stored, if it was.
-func (j *job) born() span {
+// storedSpan returns the time within which the job was stored, if it was.
+func (j *job) storedSpan() span {
 	if j.certain {
 		return j.origin.span
 	}
-	born := span{j.origin.from, forever}
+	stored := span{j.origin.from, forever}
 	if len(j.deliveries) > 0 {
-		born.to = j.deliveries[0].pull.to
+		stored.to = j.deliveries[0].pull.to
 	}
-	return born
+	return stored
 }
 
 // before reports whether j was surely stored before other. The lines of a batch can overtake each other, unless one of them is
@@ -212,14 +212,14 @@ func (j *job) born() span {
 func (j *job) before(other *job) bool {
 	published := j.certain && other.certain && j.parent == nil && other.parent == nil
 	if published && j.publish.request == other.publish.request && j.sharesID(other) {
-		return j.publish.line < other.publish.line && (other.replace || j.exclusive || other.exclusive)
+		return j.publish.batchIndex < other.publish.batchIndex && (other.replace || j.exclusive || other.exclusive)
 	}
-	return j.born().to < other.born().from
+	return j.storedSpan().to < other.storedSpan().from
 }
 
 func (j *job) sharesID(other *job) bool { return j.id != "" && j.id == other.id && j.key == other.key }
 
-// namesakes returns the other jobs of j's tenant and id.
-func (o *oracle) namesakes(j *job) []*job {
+// othersWithSameID returns the other jobs of j's tenant and id.
+func (o *oracle) othersWithSameID(j *job) []*job {
 	return filter(o.jobs, func(other *job) bool { return other != j && other.sharesID(j) })
 }

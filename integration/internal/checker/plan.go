@@ -11,8 +11,8 @@ import (
 
 const (
 	queuesInPlan = 4
-	// far is a delay or backoff that outlasts every run but a day, which uses it only in its drills.
-	far = time.Hour
+	// longDuration is a delay or backoff that outlasts every run but a day, which uses it only in its drills.
+	longDuration = time.Hour
 )
 
 // A Plan is all that a seed decides.
@@ -33,15 +33,15 @@ type script struct {
 
 // A step is operations that run concurrently. The next step begins when all have returned.
 type step struct {
-	at   moment        // after the start of the script, before which the step does not begin
-	rest time.Duration // before the step
+	at    moment        // after the start of the script, before which the step does not begin
+	pause time.Duration // before the step
 	// atDue counts the rest from the end of the latest delay, so that operations meet a job as it falls due.
-	atDue bool
-	moves []move
+	atDue   bool
+	actions []stepAction
 }
 
 // A move is an operation within a step.
-type move struct {
+type stepAction struct {
 	name  string
 	after time.Duration // from the start of the step
 	run   action
@@ -53,14 +53,14 @@ func Draw(seed int) Plan { return draw(seed, false) }
 // DrawForRelease returns a plan without locks, events and schedules by a call, which older releases do not have.
 func DrawForRelease(seed int) Plan { return draw(seed, true) }
 
-func draw(seed int, older bool) Plan {
+func draw(seed int, forRelease bool) Plan {
 	return rapid.Custom(func(t *rapid.T) Plan {
 		var p Plan
 		for agent := range Agents {
 			p.restarts[agent] = oneOf(t, agentStopped, agentKilled)
 		}
 		for i := range queuesInPlan {
-			p.scripts = append(p.scripts, drawScript(t, fmt.Sprint("q", i), older))
+			p.scripts = append(p.scripts, drawScript(t, fmt.Sprint("q", i), forRelease))
 		}
 		p.scripts = append(p.scripts, script{queue: drillQueue, drill: drawDrill(t)})
 		p.Distance = oneOf(t, 0, 250*time.Microsecond, time.Millisecond)
@@ -73,33 +73,33 @@ func (p Plan) Settings() string {
 	var queues, capsules strings.Builder
 	for _, s := range p.scripts {
 		fmt.Fprintf(&queues, "  - %s\n", s.queue)
-		fmt.Fprintf(&capsules, "  - {name: %s, queues: [%[1]s], concurrency: 1000, lease: %s}\n", s.queue.name, far)
+		fmt.Fprintf(&capsules, "  - {name: %s, queues: [%[1]s], concurrency: 1000, lease: %s}\n", s.queue.name, longDuration)
 	}
 	return "queues:\n" + queues.String() + "capsules:\n" + capsules.String()
 }
 
-func drawScript(t *rapid.T, name string, older bool) script {
+func drawScript(t *rapid.T, name string, forRelease bool) script {
 	s := script{queue: drawDefinition(t, name), drill: drawDrill(t)}
-	s.queue.older, s.queue.subscribes = older, s.queue.subscribes && !older
+	s.queue.forRelease, s.queue.subscribes = forRelease, s.queue.subscribes && !forRelease
 	style := drawStyle(t, s.queue)
-	choices := slices.DeleteFunc(drawMix(t), func(op operation) bool { return op.recent && older })
+	choices := slices.DeleteFunc(drawMix(t), func(op operation) bool { return op.needsNewAgent && forRelease })
 	faults := oneOf(t, 0, 1, 1, 2)
 	length := oneOf(t, 30, 45, 60)
 	for i := range length {
-		style.epoch = i / 15
-		next := step{rest: millis(t, 0, 0, 0, 0, 0, 5, 20, 60, 150), atDue: chance(t, 10)}
+		style.idGeneration = i / 15
+		next := step{pause: millis(t, 0, 0, 0, 0, 0, 5, 20, 60, 150), atDue: oneIn(t, 10)}
 		width := oneOf(t, 1, 1, 1, 1, 2, 2, 3)
-		if faults > 0 && chance(t, length/2) {
+		if faults > 0 && oneIn(t, length/2) {
 			faults--
-			next.moves, width = []move{drawFault(t, style)}, oneOf(t, 0, 2, 4)
+			next.actions, width = []stepAction{drawFault(t, style)}, oneOf(t, 0, 2, 4)
 		}
 		for range width {
 			op := oneOf(t, choices...)
-			m := move{name: op.name, run: op.draw(t, style)}
-			if len(next.moves) > 0 {
+			m := stepAction{name: op.name, run: op.draw(t, style)}
+			if len(next.actions) > 0 {
 				m.after = millis(t, 0, 0, 1, 3, 10)
 			}
-			next.moves = append(next.moves, m)
+			next.actions = append(next.actions, m)
 		}
 		s.steps = append(s.steps, next)
 	}
@@ -126,14 +126,14 @@ func oneOf[T any](t *rapid.T, values ...T) T {
 	return rapid.Permutation(values).Draw(t, "choice")[0]
 }
 
-// chance is true once in n draws, and never if n is 0.
-func chance(t *rapid.T, n int) bool {
+// oneIn is true once in n draws, and never if n is 0.
+func oneIn(t *rapid.T, n int) bool {
 	if n == 0 {
 		return false
 	}
-	lots := make([]bool, n)
-	lots[0] = true
-	return oneOf(t, lots...)
+	choices := make([]bool, n)
+	choices[0] = true
+	return oneOf(t, choices...)
 }
 
 func millis(t *rapid.T, values ...time.Duration) time.Duration {

@@ -13,8 +13,8 @@ func outline(p Plan) string {
 	text.WriteString(p.Settings())
 	for _, s := range p.scripts {
 		for _, next := range s.steps {
-			for _, m := range next.moves {
-				fmt.Fprintf(&text, "%v %v [%s]\n", next.rest, m.after, m.name)
+			for _, m := range next.actions {
+				fmt.Fprintf(&text, "%v %v [%s]\n", next.pause, m.after, m.name)
 			}
 		}
 	}
@@ -33,7 +33,7 @@ func TestFourSeedsShareIDsAfterEachHeader(t *testing.T) {
 	drawn := map[api.Dedup]bool{}
 	for seed := range 4 {
 		for _, s := range Draw(seed + 1).scripts {
-			drawn[s.drill.firstDedup] = drawn[s.drill.firstDedup] || !s.queue.bounded()
+			drawn[s.drill.firstDedup] = drawn[s.drill.firstDedup] || !s.queue.isBounded()
 		}
 	}
 	for _, dedup := range []api.Dedup{"", api.DedupWindow, api.DedupUnfinished} {

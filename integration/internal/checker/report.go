@@ -22,13 +22,13 @@ type Report struct {
 type Violation struct{ Promise, Text, Trace string }
 
 func (s *session) report() (r Report) {
-	s.consult(func(o *oracle) {
+	s.withOracle(func(o *oracle) {
 		r = Report{Queue: s.queue.name, Trace: o.trace(finding{at: forever})}
 		for _, j := range filter(o.jobs, func(j *job) bool { return !j.drill }) {
 			r.Jobs++
 			r.Deliveries += len(j.deliveries)
 		}
-		findings := append(o.judge(), s.findings...)
+		findings := append(o.applyRules(), s.findings...)
 		slices.SortStableFunc(findings, func(a, b finding) int { return cmp.Compare(a.at, b.at) })
 		for _, f := range findings {
 			if !slices.ContainsFunc(r.Violations, func(v Violation) bool { return v.Promise == f.promise }) {
@@ -59,7 +59,7 @@ func (o *oracle) trace(f finding) string {
 		if !strings.Contains(c.text, " GET ") && !strings.HasSuffix(c.text, "[]") {
 			recent = nil
 		}
-		lines = append(lines, fmt.Sprintf("%s-%s %s", clock(c.from), clock(c.to), shorten(c.text)))
+		lines = append(lines, fmt.Sprintf("%s-%s %s", formatMoment(c.from), formatMoment(c.to), shorten(c.text)))
 	}
 	return strings.Join(lines, "\n")
 }
@@ -87,7 +87,7 @@ func (o *oracle) markCalls(j *job, about map[*call]bool) {
 		}
 	}
 	for _, p := range o.pulls {
-		mark(p.call, p.outcome == unknown || p.to-p.from > p.wait+hesitation)
+		mark(p.call, p.outcome == unknown || p.to-p.from > p.wait+slowCallThreshold)
 	}
 	for _, r := range o.removals {
 		mark(r.call, r.target.matches(j))
@@ -98,7 +98,7 @@ func (o *oracle) markCalls(j *job, about map[*call]bool) {
 	for _, r := range o.reads {
 		mark(r.call, r.complete && r.target.matches(j))
 	}
-	for _, s := range j.sightings {
+	for _, s := range j.observations {
 		mark(s.call, true)
 	}
 	for _, p := range o.pauses {
@@ -134,4 +134,4 @@ func shorten(text string) string {
 	return strings.ReplaceAll(text, "\n", " ")
 }
 
-func clock(t moment) string { return fmt.Sprintf("%.3f", t.Seconds()) }
+func formatMoment(t moment) string { return fmt.Sprintf("%.3f", t.Seconds()) }

@@ -86,8 +86,8 @@ var queueRules = []func(*oracle){
 	(*oracle).checkReads,
 }
 
-// judge applies every rule.
-func (o *oracle) judge() []finding {
+// applyRules applies every rule.
+func (o *oracle) applyRules() []finding {
 	for _, j := range o.jobs {
 		for _, rule := range jobRules {
 			rule(o, j)

@@ -9,11 +9,11 @@ import (
 
 func (o *oracle) checkTimes(j *job) {
 	for _, d := range j.deliveries {
-		if due := o.dueFrom(j); d.pull.to < due {
-			o.report(promiseNotEarly, d.pull.to, j, "was delivered at %s, and is not due before %s", clock(d.pull.to), clock(due))
+		if due := o.earliestDue(j); d.pull.to < due {
+			o.report(promiseNotEarly, d.pull.to, j, "was delivered at %s, and is not due before %s", formatMoment(d.pull.to), formatMoment(due))
 		}
 		if expired := o.expiry(j).to; d.pull.taken.from > expired {
-			o.report(promiseTTL, d.pull.to, j, "expired by %s, and was delivered at %s", clock(expired), clock(d.pull.to))
+			o.report(promiseTTL, d.pull.to, j, "expired by %s, and was delivered at %s", formatMoment(expired), formatMoment(d.pull.to))
 		}
 		for _, s := range d.settlements {
 			if s.scope != "" && s.answer == api.StatusOK {
@@ -39,7 +39,7 @@ func (o *oracle) backoff(j *job, s *settlement) span {
 	}
 	until := s.began + delay - rounding
 	if s.scope != "" {
-		until = min(until, o.resumedFrom(s.snoozed(j), s.began))
+		until = min(until, o.earliestResume(s.snoozed(j), s.began))
 	}
 	return span{s.to, until}
 }
@@ -49,7 +49,7 @@ func (o *oracle) forbidStarts(promise string, c *call, target selector, s span) 
 	for _, j := range filter(o.jobs, target.matches) {
 		for _, d := range j.deliveries {
 			if s.covers(d.pull.taken) {
-				o.report(promise, d.pull.to, j, "was delivered at %s, despite: %s", clock(d.pull.to), c.text)
+				o.report(promise, d.pull.to, j, "was delivered at %s, despite: %s", formatMoment(d.pull.to), c.text)
 			}
 		}
 	}
@@ -65,11 +65,11 @@ func (o *oracle) checkRedeliveries(j *job) {
 		least, most, since := 1, 1, j.origin.from
 		if last != nil {
 			least, most, since = last.Attempt+1, last.Attempt+1, last.pull.taken.from
-			if slices.ContainsFunc(last.settlements, func(s *settlement) bool { return s.result == api.Snooze && s.mayCount() }) {
+			if slices.ContainsFunc(last.settlements, func(s *settlement) bool { return s.result == api.Snooze && s.mayHaveApplied() }) {
 				least--
 			}
 			if slices.ContainsFunc(last.settlements, func(s *settlement) bool {
-				return s.result == api.Snooze && s.answer == api.StatusOK && s.to < o.safeUntil(last)
+				return s.result == api.Snooze && s.answer == api.StatusOK && s.to < o.earliestExpiry(last)
 			}) {
 				most--
 			}
@@ -80,10 +80,10 @@ func (o *oracle) checkRedeliveries(j *job) {
 			since = j.origin.from
 		}
 		if most += o.unseenAttempts(span{since, d.pull.to}); d.Attempt < least || d.Attempt > most {
-			o.report(promiseAttempts, d.pull.to, j, "was delivered as attempt %d at %s, and not as %d to %d", d.Attempt, clock(d.pull.to), least, most)
+			o.report(promiseAttempts, d.pull.to, j, "was delivered as attempt %d at %s, and not as %d to %d", d.Attempt, formatMoment(d.pull.to), least, most)
 		}
 		if last != nil {
-			o.checkHandover(j, last, d)
+			o.checkAgainstPrevious(j, last, d)
 		}
 		last = d
 	}
@@ -98,9 +98,9 @@ func (o *oracle) checkExcuses(j *job) {
 		for _, earlier := range j.deliveries {
 			switch {
 			case earlier == d || earlier.pull.taken.from > d.pull.to:
-			case o.excused(earlier) && earlier.pull.to < d.pull.taken.from:
+			case o.isExcused(earlier) && earlier.pull.to < d.pull.taken.from:
 				least, most = least+1, most+1
-			case earlier.pull.lostAt > 0 || o.keptUntil(earlier) < d.pull.to:
+			case earlier.pull.lostAt > 0 || o.earliestAgentLoss(earlier) < d.pull.to:
 				most, crashed = most+1, true
 			}
 		}
@@ -108,14 +108,14 @@ func (o *oracle) checkExcuses(j *job) {
 			least = o.queue.maxAttempts
 		}
 		if o.queue.maxAttempts > 0 && (d.MaxAttempts < least || d.MaxAttempts > most) {
-			o.report(promiseExcused, d.pull.to, j, "was delivered with a limit of %d attempts at %s, and not %d to %d", d.MaxAttempts, clock(d.pull.to), least, most)
+			o.report(promiseExcused, d.pull.to, j, "was delivered with a limit of %d attempts at %s, and not %d to %d", d.MaxAttempts, formatMoment(d.pull.to), least, most)
 		}
 	}
 }
 
-func (o *oracle) checkHandover(j *job, last, d *delivery) {
-	if d.pull.to < min(o.hold(last).to, o.hold(d).to) {
-		o.report(promiseOneHolder, d.pull.to, j, "was delivered again at %s, while the app had it", clock(d.pull.to))
+func (o *oracle) checkAgainstPrevious(j *job, last, d *delivery) {
+	if d.pull.to < min(o.heldSpan(last).to, o.heldSpan(d).to) {
+		o.report(promiseOneHolder, d.pull.to, j, "was delivered again at %s, while the app had it", formatMoment(d.pull.to))
 	}
 	if last.pull.to >= d.pull.taken.from {
 		return
@@ -124,9 +124,9 @@ func (o *oracle) checkHandover(j *job, last, d *delivery) {
 		switch {
 		case s.answer != api.StatusOK || s.result == api.Extend:
 		case s.result == api.Ack || s.result == api.Reject:
-			o.report(promiseOneHolder, max(s.to, d.pull.to), j, "was delivered again at %s, although the %s of the delivery before is ok", clock(d.pull.to), s.result)
+			o.report(promiseOneHolder, max(s.to, d.pull.to), j, "was delivered again at %s, although the %s of the delivery before is ok", formatMoment(d.pull.to), s.result)
 		case s.to < d.pull.to && d.pull.to < o.backoff(j, s).to:
-			o.report(promiseNotEarly, d.pull.to, j, "was delivered at %s, and backs off until %s", clock(d.pull.to), clock(o.backoff(j, s).to))
+			o.report(promiseNotEarly, d.pull.to, j, "was delivered at %s, and backs off until %s", formatMoment(d.pull.to), formatMoment(o.backoff(j, s).to))
 		}
 	}
 }
@@ -142,7 +142,7 @@ func (o *oracle) checkSettlements(j *job) {
 			case s.answer == api.StatusUnknown || s.answer == api.StatusLeaseLost:
 				o.report(promiseAnswers, s.to, j, "has a token that was answered %s", s.answer)
 			case s.answer == api.StatusExpired && !repeated && o.inTime(d, s):
-				o.report(promiseInTime, s.to, j, "was settled %v after its pull began, and the answer is %s", (s.heard - d.pull.from).Round(time.Millisecond), s.answer)
+				o.report(promiseInTime, s.to, j, "was settled %v after its pull began, and the answer is %s", (s.receivedBy - d.pull.from).Round(time.Millisecond), s.answer)
 			}
 		}
 	}
@@ -153,5 +153,5 @@ func (o *oracle) checkSettlements(j *job) {
 func (o *oracle) inTime(d *delivery, s *settlement) bool {
 	moved := slices.ContainsFunc(d.settlements, func(other *settlement) bool { return other.agent != d.pull.agent })
 	restarted := slices.ContainsFunc(o.faults, func(f fault) bool { return f.kind != brokerFrozen && f.overlaps(span{d.pull.taken.from, s.to}) })
-	return s.to < o.safeUntil(d) || s.result == api.Ack && !moved && !restarted && s.heard < o.safeUntil(d) && s.to < o.keptUntil(d)
+	return s.to < o.earliestExpiry(d) || s.result == api.Ack && !moved && !restarted && s.receivedBy < o.earliestExpiry(d) && s.to < o.earliestAgentLoss(d)
 }

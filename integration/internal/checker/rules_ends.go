@@ -8,7 +8,7 @@ import (
 
 // checkEnd wants all answers to agree on how the job ended, and a cause for that.
 func (o *oracle) checkEnd(j *job) {
-	agreed := j.agreedEnds()
+	agreed := j.consistentEndStates()
 	if len(agreed) == 0 {
 		var told [][]api.JobState
 		var last moment
@@ -20,21 +20,21 @@ func (o *oracle) checkEnd(j *job) {
 		o.report(promiseOneEnd, last, j, "has ended as each of %v", told)
 		return
 	}
-	if by := j.overBy(); by < forever && !slices.ContainsFunc(agreed, func(state api.JobState) bool { return o.mayEnd(j, state, by) }) {
-		o.report(promiseCause, by, j, "had ended by %s as one of %v, but nothing explains that", clock(by), agreed)
+	if by := j.endedBy(); by < forever && !slices.ContainsFunc(agreed, func(state api.JobState) bool { return o.mayEnd(j, state, by) }) {
+		o.report(promiseCause, by, j, "had ended by %s as one of %v, but nothing explains that", formatMoment(by), agreed)
 	}
 }
 
 func (o *oracle) checkFinal(j *job) {
-	by := j.overBy()
+	by := j.endedBy()
 	for _, d := range j.deliveries {
 		if d.pull.taken.from > by {
-			o.report(promiseFinal, d.pull.to, j, "had ended by %s, and was delivered at %s", clock(by), clock(d.pull.to))
+			o.report(promiseFinal, d.pull.to, j, "had ended by %s, and was delivered at %s", formatMoment(by), formatMoment(d.pull.to))
 		}
 	}
-	for _, s := range j.sightings {
+	for _, s := range j.observations {
 		if s.from > by && !s.shown.State.Ended() {
-			o.report(promiseFinal, s.to, j, "had ended by %s, and was %s at %s", clock(by), s.shown.State, clock(s.to))
+			o.report(promiseFinal, s.to, j, "had ended by %s, and was %s at %s", formatMoment(by), s.shown.State, formatMoment(s.to))
 		}
 	}
 }
@@ -42,26 +42,28 @@ func (o *oracle) checkFinal(j *job) {
 // checkRemovals bounds each count from above. The bound from below is that every removed job needs a removal that counted something.
 func (o *oracle) checkRemovals() {
 	for _, r := range o.removals {
-		if j := o.byHandle(r.target.handle); r.code == api.CodeUnknownHandle && j != nil && r.to < o.dueFrom(j) && o.unfinished(j, r.to) {
-			o.report(promiseCancel, r.to, j, "was delayed, but its handle was unknown at %s", clock(r.to))
+		if j := o.byHandle(r.target.handle); r.code == api.CodeUnknownHandle && j != nil && r.to < o.earliestDue(j) && o.unfinished(j, r.to) {
+			o.report(promiseCancel, r.to, j, "was delayed, but its handle was unknown at %s", formatMoment(r.to))
 		}
 		if r.outcome != confirmed {
 			continue
 		}
-		candidates := filter(o.jobs, func(j *job) bool { return o.mayHit(r, j) && j.overBy() >= r.from })
+		candidates := filter(o.jobs, func(j *job) bool { return o.mayAffect(r, j) && j.endedBy() >= r.from })
 		// A job with two ends is reported by itself.
-		ended := filter(candidates, func(j *job) bool { return slices.Contains(j.agreedEnds(), r.state) || len(j.agreedEnds()) == 0 })
+		ended := filter(candidates, func(j *job) bool {
+			return slices.Contains(j.consistentEndStates(), r.state) || len(j.consistentEndStates()) == 0
+		})
 		if r.count > len(ended) {
-			o.report(promiseCancel, r.to, nil, "the call at %s counts %d jobs as %s, but of %v only %v can be", clock(r.from), r.count, r.state, filter(o.jobs, r.target.matches), ended)
+			o.report(promiseCancel, r.to, nil, "the call at %s counts %d jobs as %s, but of %v only %v can be", formatMoment(r.from), r.count, r.state, filter(o.jobs, r.target.matches), ended)
 		}
 		only := filter(candidates, func(j *job) bool {
-			return slices.Equal(j.agreedEnds(), []api.JobState{r.state}) &&
+			return slices.Equal(j.consistentEndStates(), []api.JobState{r.state}) &&
 				!slices.ContainsFunc(o.removals, func(other *removal) bool {
-					return other != r && other.state == r.state && other.from <= j.overBy() && o.mayHit(other, j)
+					return other != r && other.state == r.state && other.from <= j.endedBy() && o.mayAffect(other, j)
 				})
 		})
-		if o.exact(r) && r.count < len(only) {
-			o.report(promiseCancel, r.to, nil, "the call at %s counts %d jobs as %s, but it ended %v", clock(r.from), r.count, r.state, only)
+		if o.hasExactCount(r) && r.count < len(only) {
+			o.report(promiseCancel, r.to, nil, "the call at %s counts %d jobs as %s, but it ended %v", formatMoment(r.from), r.count, r.state, only)
 		}
 	}
 }
@@ -72,9 +74,9 @@ func (o *oracle) checkOutput(j *job) {
 	confirmedAt := forever
 	for _, d := range j.deliveries {
 		for _, s := range d.settlements {
-			if s.result == api.Ack && s.mayCount() {
+			if s.result == api.Ack && s.mayHaveApplied() {
 				acks = append(acks, s)
-				if s.counted() {
+				if s.isAccepted() {
 					confirmedAt = min(confirmedAt, s.to)
 				}
 			}
@@ -83,16 +85,16 @@ func (o *oracle) checkOutput(j *job) {
 	var outputs []string
 	for _, s := range acks {
 		if s.from <= confirmedAt {
-			outputs = append(outputs, s.sent)
+			outputs = append(outputs, s.sentOutput)
 		}
 	}
-	for _, s := range j.sightings {
+	for _, s := range j.observations {
 		if !o.queue.history || s.shown.State != api.JobDone || s.from <= confirmedAt {
 			continue
 		}
 		shown := string(s.shown.Output)
 		if !slices.Contains(outputs, shown) {
-			o.report(promiseOutput, s.to, j, "shows the output %q at %s, and not one of %q", shown, clock(s.to), outputs)
+			o.report(promiseOutput, s.to, j, "shows the output %q at %s, and not one of %q", shown, formatMoment(s.to), outputs)
 			return
 		}
 		outputs = []string{shown}

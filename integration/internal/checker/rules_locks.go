@@ -19,7 +19,7 @@ func (o *oracle) checkLock(j *job) {
 			(o.unfinished(other, start.to) || o.heldDuring(other, span{start.to, start.to}))
 	})
 	if len(holders) >= max(j.limit, 1) {
-		o.report(promiseLock, start.to, j, "started at %s, while %v held its lock", clock(start.to), holders)
+		o.report(promiseLock, start.to, j, "started at %s, while %v held its lock", formatMoment(start.to), holders)
 	}
 	if j.limit > 0 {
 		return
@@ -37,7 +37,7 @@ func (o *oracle) firstStart(j *job) span {
 	first := j.deliveries[0].pull
 	start := first.taken
 	for _, p := range o.pulls { // an agent gives back a job that it has taken for a pull that has ended
-		if p != first && p.reach().overlaps(span{j.origin.from, start.to}) && (p.wait > 0 || p.overlaps(first.span) || p.lostAt > 0) {
+		if p != first && p.requestSpan().overlaps(span{j.origin.from, start.to}) && (p.wait > 0 || p.overlaps(first.span) || p.lostAt > 0) {
 			start.from = min(start.from, p.taken.from)
 		}
 	}
@@ -49,9 +49,9 @@ func (o *oracle) firstStart(j *job) span {
 
 func (o *oracle) heldTogether(j, other *job) bool {
 	return slices.ContainsFunc(j.deliveries, func(d *delivery) bool {
-		hold := o.hold(d)
+		hold := o.heldSpan(d)
 		return slices.ContainsFunc(other.deliveries, func(e *delivery) bool {
-			theirs := o.hold(e)
+			theirs := o.heldSpan(e)
 			return max(hold.from, theirs.from) < min(hold.to, theirs.to)
 		})
 	})
@@ -59,5 +59,5 @@ func (o *oracle) heldTogether(j, other *job) bool {
 
 // mayBeBlocked reports whether a job's lock can have let another job go first. Jobs of one tenant, level and lock keep their order.
 func (j *job) mayBeBlocked(by *job) bool {
-	return j.lock != "" && (j.lock != by.lock || !j.sharesLine(by))
+	return j.lock != "" && (j.lock != by.lock || !j.sameTenantAndLevel(by))
 }

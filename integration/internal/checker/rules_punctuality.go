@@ -16,8 +16,8 @@ const (
 	// wakeTime is how long a waiting pull and a ready job need to meet. It covers the round trips, and one member that is woken in vain.
 	// It is far below the poll_interval, which would hide a lost wake-up.
 	wakeTime = 100 * time.Millisecond
-	// recovery is how long after a fault the queue serves again at the latest.
-	recovery = 20 * time.Second
+	// recoveryTime is how long after a fault the queue serves again at the latest.
+	recoveryTime = 20 * time.Second
 )
 
 // checkPunctual wants no pull to come back empty while a job is ready. It judges only queues in which nothing else holds a job back.
@@ -26,11 +26,11 @@ func (o *oracle) checkPunctual(j *job) {
 		return
 	}
 	for _, p := range o.pulls {
-		if p.outcome != confirmed || len(p.deliveries) > 0 || o.disturbed(span{p.from - recovery, p.to}) {
+		if p.outcome != confirmed || len(p.deliveries) > 0 || o.overlapsFault(span{p.from - recoveryTime, p.to}) {
 			continue
 		}
 		if ready := o.readyBy(j, p.to); ready < p.from && o.unfinished(j, p.to) {
-			o.report(promisePunctual, p.to, j, "was ready by %s, but a pull at %s got nothing", clock(ready), clock(p.from))
+			o.report(promisePunctual, p.to, j, "was ready by %s, but a pull at %s got nothing", formatMoment(ready), formatMoment(p.from))
 			return
 		}
 	}
@@ -38,11 +38,11 @@ func (o *oracle) checkPunctual(j *job) {
 
 // checkIdleWorkers reports a pull that has waited beside the job for longer than wakeTime. It judges only jobs that nothing holds back.
 func (o *oracle) checkIdleWorkers(j *job) {
-	if !o.virtual || !j.certain || !j.free && (!o.queue.punctual || j.drill) {
+	if !o.virtual || !j.certain || !j.unblocked && (!o.queue.punctual || j.drill) {
 		return
 	}
 	for _, p := range o.pulls {
-		if p.outcome != confirmed || o.disturbed(span{p.from - recovery, p.to}) {
+		if p.outcome != confirmed || o.overlapsFault(span{p.from - recoveryTime, p.to}) {
 			continue
 		}
 		// The pull's own delivery ends the wait, so the job is judged as it was just before the pull began.
@@ -50,7 +50,7 @@ func (o *oracle) checkIdleWorkers(j *job) {
 		late := since + wakeTime
 		deliveredInTime := slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return d.pull.to >= p.taken.from && d.pull.to <= late })
 		if since < forever && p.to > late && !deliveredInTime && o.unfinished(j, late) {
-			o.report(promiseIdleWorker, late, j, "waited beside a pull from %s until %s", clock(since), clock(p.to))
+			o.report(promiseIdleWorker, late, j, "waited beside a pull from %s until %s", formatMoment(since), formatMoment(p.to))
 			return
 		}
 	}
@@ -78,5 +78,5 @@ func (o *oracle) readyBy(j *job, t moment) moment {
 
 // windowEnded reports whether the dedup_window that the job opened was surely over at t. On the real clock, NATS may be late by any time.
 func (o *oracle) windowEnded(j *job, t moment) bool {
-	return o.virtual && j.born().to+o.queue.window+windowSweep < t
+	return o.virtual && j.storedSpan().to+o.queue.window+windowSweep < t
 }

@@ -9,13 +9,13 @@ import (
 
 // checkFound applies to queues with a history. In others, a job that is not found counts as ended.
 func (o *oracle) checkFound(j *job) {
-	if missed := o.missedBy(j); o.queue.history && len(missed) > 0 {
+	if missed := o.readsMissing(j); o.queue.history && len(missed) > 0 {
 		last := missed[len(missed)-1]
-		o.report(promiseFound, last.to, j, "is missing from %d answers, the first at %s and the last at %s", len(missed), clock(missed[0].to), clock(last.to))
+		o.report(promiseFound, last.to, j, "is missing from %d answers, the first at %s and the last at %s", len(missed), formatMoment(missed[0].to), formatMoment(last.to))
 	}
-	for i, s := range j.sightings {
-		if i > 0 && s.complete && j.sightings[i-1].read == s.read {
-			o.report(promiseFound, s.to, j, "is in one answer twice, at %s", clock(s.to))
+	for i, s := range j.observations {
+		if i > 0 && s.complete && j.observations[i-1].read == s.read {
+			o.report(promiseFound, s.to, j, "is in one answer twice, at %s", formatMoment(s.to))
 			return
 		}
 	}
@@ -23,22 +23,22 @@ func (o *oracle) checkFound(j *job) {
 
 // checkDueTime wants a delayed job to be due after its delay, or when its longest wait ends if that is sooner.
 func (o *oracle) checkDueTime(j *job) {
-	for _, s := range j.sightings {
+	for _, s := range j.observations {
 		if s.shown.State != api.JobDelayed || !j.certain {
 			continue
 		}
 		switch due := s.shown.NextAt.Sub(o.began); {
-		case due < o.dueFrom(j)-o.drift() || due > j.origin.to+j.delay+o.drift():
-			o.report(promiseState, s.to, j, "is shown as due at %s", clock(due))
+		case due < o.earliestDue(j)-o.drift() || due > j.origin.to+j.delay+o.drift():
+			o.report(promiseState, s.to, j, "is shown as due at %s", formatMoment(due))
 		case j.maxWait > 0 && due > o.firstWaiting(j).origin.to+j.maxWait+o.drift():
-			o.report(promiseLongestWait, s.to, j, "is due at %s", clock(due))
+			o.report(promiseLongestWait, s.to, j, "is due at %s", formatMoment(due))
 		}
 	}
 }
 
 // checkShownAttempts compares the attempt of each read with the deliveries. Whether a snoozed attempt is shown is left open.
 func (o *oracle) checkShownAttempts(j *job) {
-	for _, s := range j.sightings {
+	for _, s := range j.observations {
 		least, most := 0, 0
 		for _, d := range j.deliveries {
 			snoozed := slices.ContainsFunc(d.settlements, func(st *settlement) bool { return st.result == api.Snooze })
@@ -53,7 +53,7 @@ func (o *oracle) checkShownAttempts(j *job) {
 			most++
 		}
 		if most += o.unseenAttempts(span{j.origin.from, s.to}); s.shown.Attempt < least || s.shown.Attempt > most {
-			o.report(promiseAttempts, s.to, j, "is shown as %s after %d attempts at %s, and not %d to %d", s.shown.State, s.shown.Attempt, clock(s.to), least, most)
+			o.report(promiseAttempts, s.to, j, "is shown as %s after %d attempts at %s, and not %d to %d", s.shown.State, s.shown.Attempt, formatMoment(s.to), least, most)
 			return
 		}
 	}
@@ -61,15 +61,15 @@ func (o *oracle) checkShownAttempts(j *job) {
 
 // checkStates judges the states of an unfinished job.
 func (o *oracle) checkStates(j *job) {
-	for _, s := range j.sightings {
-		if why := o.contradiction(j, s); why != "" {
-			o.report(promiseState, s.to, j, "is shown as %s at %s, but %s", s.shown.State, clock(s.to), why)
+	for _, s := range j.observations {
+		if why := o.stateContradiction(j, s); why != "" {
+			o.report(promiseState, s.to, j, "is shown as %s at %s, but %s", s.shown.State, formatMoment(s.to), why)
 			return
 		}
 	}
 }
 
-func (o *oracle) contradiction(j *job, s sighting) string {
+func (o *oracle) stateContradiction(j *job, s observation) string {
 	state := s.shown.State
 	started := func(d *delivery) bool { return d.pull.taken.from <= s.to }
 	backsOff := func(d *delivery) bool {
@@ -84,7 +84,7 @@ func (o *oracle) contradiction(j *job, s sighting) string {
 		return ""
 	case state == api.JobDelayed && (j.delay == 0 || j.enteredBy() < s.from):
 		return "it had entered its queue"
-	case state != api.JobDelayed && s.to < o.dueFrom(j):
+	case state != api.JobDelayed && s.to < o.earliestDue(j):
 		return "it was not due"
 	case state != api.JobRunning && o.heldDuring(j, s.span):
 		return "the app had it"
@@ -98,7 +98,7 @@ func (o *oracle) contradiction(j *job, s sighting) string {
 
 // mayBeTaken reports whether an agent can have had the job within s without delivering it.
 func (o *oracle) mayBeTaken(j *job, s span) bool {
-	return slices.ContainsFunc(o.pulls, func(p *pull) bool { return p.reach().overlaps(span{j.origin.from, s.to}) }) ||
+	return slices.ContainsFunc(o.pulls, func(p *pull) bool { return p.requestSpan().overlaps(span{j.origin.from, s.to}) }) ||
 		o.unseenAttempts(span{j.origin.from, s.to}) > 0
 }
 
@@ -108,12 +108,12 @@ func (o *oracle) checkReads() {
 		for _, shown := range r.jobs {
 			named := &job{message: message{key: shown.Key, id: shown.ID}, seq: shown.Seq}
 			if !r.target.matches(named) || r.state != "" && shown.State != r.state {
-				o.report(promiseState, r.to, nil, "the read at %s did not ask for %s", clock(r.from), describe(shown))
+				o.report(promiseState, r.to, nil, "the read at %s did not ask for %s", formatMoment(r.from), describe(shown))
 			}
 			// An agent that stops ends its waits, and a job that was published during the wait need not be awaited.
 			j := cmp.Or(o.bySeq(shown.Seq), o.byHandle(shown.Delayed))
-			if j != nil && j.born().to < r.from && !shown.State.Ended() && r.to < r.from+r.wait-rounding && !o.disturbed(r.span) {
-				o.report(promiseWait, r.to, j, "is %s, but the wait from %s returned at %s", shown.State, clock(r.from), clock(r.to))
+			if j != nil && j.storedSpan().to < r.from && !shown.State.Ended() && r.to < r.from+r.wait-rounding && !o.overlapsFault(r.span) {
+				o.report(promiseWait, r.to, j, "is %s, but the wait from %s returned at %s", shown.State, formatMoment(r.from), formatMoment(r.to))
 			}
 		}
 	}
@@ -132,7 +132,7 @@ func (o *oracle) checkAnswers() {
 		switch {
 		case p.outcome == confirmed && !p.duplicate && !p.event && p.seq == 0 && p.handle == "":
 		case p.outcome != refused, p.code == api.CodeBroker, p.code == api.CodeOverloaded,
-			p.code == api.CodeQueueFull && o.queue.bounded(),
+			p.code == api.CodeQueueFull && o.queue.isBounded(),
 			p.code == api.CodePayloadTooLarge && p.padding > o.queue.maxBytes,
 			p.code == api.CodeBadRequest && ttl > 0 && ttl <= p.delay+p.to-p.from:
 			continue

@@ -7,7 +7,7 @@ import (
 )
 
 // A gap between ticks is an outage, which may drop some, if it lasts for failover, or began restartGap before an agent's start.
-const failover, restartGap = 15 * time.Second, 2 * time.Second
+const failoverTime, restartGap = 15 * time.Second, 2 * time.Second
 
 func (o *oracle) callsOf(ref scheduleRef, method string) []*scheduleCall {
 	return filter(o.scheduleCalls, func(c *scheduleCall) bool { return c.scheduleRef == ref && c.method == method && c.outcome != refused })
@@ -78,7 +78,7 @@ func (o *oracle) addTick(ref scheduleRef, tick time.Time) {
 	}
 	id, versions := ref.name+"@"+tick.UTC().Format(time.RFC3339Nano), o.versions(ref, span{at.from, forever})
 	payloads, copies := o.payloadsOf(ref.key, id), 1
-	if o.disturbed(span{at.from - failover, at.to + failover}) {
+	if o.overlapsFault(span{at.from - failoverTime, at.to + failoverTime}) {
 		copies = 2
 	}
 	for n := range copies {
@@ -126,14 +126,14 @@ func (o *oracle) hasPublished(ref scheduleRef, tick time.Time) bool {
 			since = max(since, c.from)
 		}
 	}
-	return ref.name == plainSchedule && !o.queue.bounded() && slices.ContainsFunc(calls, func(c *scheduleCall) bool {
+	return ref.name == plainSchedule && !o.queue.isBounded() && slices.ContainsFunc(calls, func(c *scheduleCall) bool {
 		return c.last.After(tick) && o.exists(ref, span{tick.Sub(o.began) - o.drift(), c.to}) && !o.mayBeOutage(span{since - o.drift(), c.to})
 	})
 }
 
 // mayBeOutage reports whether a leader can have taken the ticks within s for those of an outage.
 func (o *oracle) mayBeOutage(s span) bool {
-	return s.to-s.from >= failover || slices.ContainsFunc(o.faults, func(f fault) bool {
+	return s.to-s.from >= failoverTime || slices.ContainsFunc(o.faults, func(f fault) bool {
 		return f.kind != brokerFrozen && f.kind != brokerRestarted && f.overlaps(span{s.from + restartGap, s.to})
 	})
 }
@@ -143,12 +143,12 @@ func (o *oracle) checkTick(j *job) {
 	if j.schedule == nil || j.seq == 0 {
 		return
 	}
-	t := j.born().to
+	t := j.storedSpan().to
 	for _, earlier := range o.jobs {
 		switch {
 		case earlier.schedule == nil || *earlier.schedule != *j.schedule || earlier.seq == 0 || earlier.seq >= j.seq:
 		case earlier.id == j.id:
-			if !slices.ContainsFunc(o.fates(earlier, t), isWithdrawal) && !o.mayErase(earlier, t) && !o.mayForgetIDs(span{j.origin.from, t}) {
+			if !slices.ContainsFunc(o.possibleEndStates(earlier, t), freesID) && !o.mayErase(earlier, t) && !o.mayForgetIDs(span{j.origin.from, t}) {
 				o.report(promiseTickOnce, t, j, "repeats the tick %s of %v", j.id, earlier)
 			}
 		case j.schedule.name == soloSchedule && o.unfinished(earlier, t) && o.exists(*j.schedule, span{earlier.origin.from, t}):
@@ -163,9 +163,9 @@ func (o *oracle) checkSchedules() {
 		switch {
 		case c.outcome != confirmed || c.method != http.MethodGet:
 		case c.missing && o.exists(c.scheduleRef, c.span):
-			o.report(promiseSchedule, c.to, nil, "schedule %s of tenant %q is missing at %s", c.name, c.key, clock(c.to))
+			o.report(promiseSchedule, c.to, nil, "schedule %s of tenant %q is missing at %s", c.name, c.key, formatMoment(c.to))
 		case !c.missing && len(o.versions(c.scheduleRef, c.span)) == 0:
-			o.report(promiseSchedule, c.to, nil, "schedule %s of tenant %q is shown at %s, after its deletion", c.name, c.key, clock(c.to))
+			o.report(promiseSchedule, c.to, nil, "schedule %s of tenant %q is shown at %s, after its deletion", c.name, c.key, formatMoment(c.to))
 		}
 	}
 }

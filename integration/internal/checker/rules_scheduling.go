@@ -12,19 +12,19 @@ func (o *oracle) checkSlots(j *job) {
 		now := span{d.pull.to, d.pull.to}
 		all := filter(o.jobs, func(other *job) bool { return o.heldDuring(other, now) })
 		if o.queue.inFlight > 0 && len(all) > o.queue.inFlight {
-			o.report(promiseSlots, now.to, nil, "%v ran together at %s", all, clock(now.to))
+			o.report(promiseSlots, now.to, nil, "%v ran together at %s", all, formatMoment(now.to))
 		}
 		own, started := filter(all, func(other *job) bool { return other.key == j.key }), now
 		for _, other := range own {
 			for _, held := range other.deliveries {
-				if o.hold(held).covers(now) {
+				if o.heldSpan(held).covers(now) {
 					started.from = min(started.from, held.pull.taken.from)
 				}
 			}
 		}
 		allows := func(plan string) bool { return o.queue.slots(plan) == 0 || len(own) <= o.queue.slots(plan) }
 		if plans := o.possiblePlans(j.key, started); !slices.ContainsFunc(plans, allows) {
-			o.report(promiseSlots, now.to, nil, "%v of one tenant ran together at %s, under one of the plans %q", own, clock(now.to), plans)
+			o.report(promiseSlots, now.to, nil, "%v of one tenant ran together at %s, under one of the plans %q", own, formatMoment(now.to), plans)
 		}
 	}
 }
@@ -35,22 +35,24 @@ func (o *oracle) checkSize(j *job) {
 		o.report(promiseSize, j.origin.to, j, "was accepted, and can never fit")
 	}
 	t := j.enteredBy()
-	if !o.queue.bounded() || t == forever {
+	if !o.queue.isBounded() || t == forever {
 		return
 	}
 	all := filter(o.jobs, func(other *job) bool { return other.enteredBy() <= t && o.unfinished(other, t) })
-	line := filter(all, j.sharesLine)
+	sameSubject := filter(all, j.sameTenantAndLevel)
 	bytes := 0
 	for _, other := range all {
 		bytes += other.padding
 	}
 	exceeds := func(n, limit int) bool { return limit > 0 && n > limit }
-	if exceeds(len(all), o.queue.maxMessages) || exceeds(len(line), o.queue.maxPerKey) || exceeds(bytes, o.queue.maxBytes) {
-		o.report(promiseSize, t, nil, "%v were in the queue at %s", all, clock(t))
+	if exceeds(len(all), o.queue.maxMessages) || exceeds(len(sameSubject), o.queue.maxPerKey) || exceeds(bytes, o.queue.maxBytes) {
+		o.report(promiseSize, t, nil, "%v were in the queue at %s", all, formatMoment(t))
 	}
 }
 
-func (j *job) sharesLine(other *job) bool { return j.key == other.key && j.level == other.level }
+func (j *job) sameTenantAndLevel(other *job) bool {
+	return j.key == other.key && j.level == other.level
+}
 
 // checkOrder finds the earlier jobs of its tenant and level that the job has overtaken.
 func (o *oracle) checkOrder(j *job) {
@@ -59,11 +61,11 @@ func (o *oracle) checkOrder(j *job) {
 	}
 	p := j.deliveries[0].pull
 	for _, earlier := range o.jobs {
-		if !earlier.sharesLine(j) || earlier.seq == 0 || earlier.seq >= j.seq || earlier.mayBeBlocked(j) || !o.unfinished(earlier, p.to) {
+		if !earlier.sameTenantAndLevel(j) || earlier.seq == 0 || earlier.seq >= j.seq || earlier.mayBeBlocked(j) || !o.unfinished(earlier, p.to) {
 			continue
 		}
-		if o.queue.ordered || o.passedOver(earlier, p) {
-			o.report(promiseOrder, p.to, j, "overtook %v at %s", earlier, clock(p.to))
+		if o.queue.ordered || o.wasSkipped(earlier, p) {
+			o.report(promiseOrder, p.to, j, "overtook %v at %s", earlier, formatMoment(p.to))
 		}
 	}
 }
@@ -76,19 +78,19 @@ func (o *oracle) checkLevels(j *job) {
 			if higher.key != j.key || higher.level >= j.level || o.queue.ordered || higher.lock != "" {
 				continue
 			}
-			seen := slices.ContainsFunc(higher.sightings, func(s sighting) bool {
-				return s.shown.State == api.JobWaiting && s.to < d.pull.taken.from && !o.disturbed(span{s.from, d.pull.to})
+			seen := slices.ContainsFunc(higher.observations, func(s observation) bool {
+				return s.shown.State == api.JobWaiting && s.to < d.pull.taken.from && !o.overlapsFault(span{s.from, d.pull.to})
 			})
-			if seen && o.unfinished(higher, d.pull.to) && o.passedOver(higher, d.pull) {
-				o.report(promiseLevels, d.pull.to, j, "was delivered at %s, while %v waited", clock(d.pull.to), higher)
+			if seen && o.unfinished(higher, d.pull.to) && o.wasSkipped(higher, d.pull) {
+				o.report(promiseLevels, d.pull.to, j, "was delivered at %s, while %v waited", formatMoment(d.pull.to), higher)
 			}
 		}
 	}
 }
 
-// passedOver reports whether nobody can have had the job until p was answered, not even an agent on behalf of another pull.
-func (o *oracle) passedOver(j *job, p *pull) bool {
+// wasSkipped reports whether nobody can have had the job until p was answered, not even an agent on behalf of another pull.
+func (o *oracle) wasSkipped(j *job, p *pull) bool {
 	return !slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return d.pull.taken.from <= p.to }) &&
 		o.unseenAttempts(span{j.origin.from, p.to}) == 0 &&
-		!slices.ContainsFunc(o.pulls, func(other *pull) bool { return other != p && other.reach().overlaps(p.taken) })
+		!slices.ContainsFunc(o.pulls, func(other *pull) bool { return other != p && other.requestSpan().overlaps(p.taken) })
 }

@@ -13,7 +13,7 @@ func (o *oracle) mayErase(j *job, t moment) bool {
 func (o *oracle) erasedBy(j *job) moment {
 	by := forever
 	for _, e := range o.erasures {
-		if e.target.matches(j) && e.outcome == confirmed && j.born().to < e.from {
+		if e.target.matches(j) && e.outcome == confirmed && j.storedSpan().to < e.from {
 			by = min(by, e.to)
 		}
 	}
@@ -22,18 +22,18 @@ func (o *oracle) erasedBy(j *job) moment {
 
 func (o *oracle) checkErased(j *job) {
 	by := o.erasedBy(j)
-	if i := slices.IndexFunc(j.sightings, func(s sighting) bool { return s.from > by }); i >= 0 {
-		s := j.sightings[i]
-		o.report(promiseErased, s.to, j, "was erased by %s, and is shown as %s at %s", clock(by), s.shown.State, clock(s.to))
+	if i := slices.IndexFunc(j.observations, func(s observation) bool { return s.from > by }); i >= 0 {
+		s := j.observations[i]
+		o.report(promiseErased, s.to, j, "was erased by %s, and is shown as %s at %s", formatMoment(by), s.shown.State, formatMoment(s.to))
 	}
 }
 
-// resumedFrom returns the earliest time at which a pause or snooze of the target can have been ended, if it began at since or later.
-func (o *oracle) resumedFrom(target selector, since moment) moment {
+// earliestResume returns the earliest time at which a pause or snooze of the target can have been ended, if it began at since or later.
+func (o *oracle) earliestResume(target selector, since moment) moment {
 	from := forever
 	for _, r := range o.resumes {
 		same := (r.target.key == nil) == (target.key == nil) && (target.key == nil || *r.target.key == *target.key)
-		if same && (r.to >= since || !o.calm(r.call)) {
+		if same && (r.to >= since || !o.isSingleTry(r.call)) {
 			from = min(from, r.from)
 		}
 	}
@@ -42,7 +42,7 @@ func (o *oracle) resumedFrom(target selector, since moment) moment {
 
 func (o *oracle) checkPauses() {
 	for _, p := range o.pauses {
-		o.forbidStarts(promisePause, p.call, p.target, span{p.to, o.resumedFrom(p.target, p.from)})
+		o.forbidStarts(promisePause, p.call, p.target, span{p.to, o.earliestResume(p.target, p.from)})
 	}
 }
 
@@ -98,7 +98,7 @@ func (o *oracle) checkPlans() {
 	for _, r := range o.planReads {
 		if plans := o.possiblePlans(r.key, r.span); !slices.Contains(plans, r.plan) {
 			named := filter(o.jobs, func(j *job) bool { return j.key == r.key && j.plan != "" })
-			o.report(promisePlan, r.to, nil, "tenant %q has the plan %q at %s, and not one of %q; plans came with %v", r.key, r.plan, clock(r.to), plans, named)
+			o.report(promisePlan, r.to, nil, "tenant %q has the plan %q at %s, and not one of %q; plans came with %v", r.key, r.plan, formatMoment(r.to), plans, named)
 		}
 	}
 }

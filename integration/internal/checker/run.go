@@ -14,8 +14,8 @@ import (
 const (
 	// Agents is how many agents a fleet has.
 	Agents = 2
-	// patience is how long the checker waits for what has to happen in the end. It is three times the longest ack_wait.
-	patience = 30 * time.Second
+	// progressTimeout is how long the checker waits for what has to happen in the end. It is three times the longest ack_wait.
+	progressTimeout = 30 * time.Second
 )
 
 // A Fleet is two agents on one NATS server. Its faults return when what they stopped answers again. No two run at once.
@@ -41,7 +41,7 @@ type run struct {
 	ctx          context.Context
 	fleet        Fleet
 	began        time.Time
-	latest       atomic.Int64         // the last result of now
+	lastNow      atomic.Int64         // the last result of now
 	clock        func() time.Duration // for deadlines: it stands still when the machine does
 	apps, admins [Agents]*http.Client
 	sessions     []*session
@@ -81,21 +81,21 @@ func (p Plan) Run(ctx context.Context, fleet Fleet) []Report {
 	inAll((*session).awaitLeader)
 	inAll((*session).feedIdleWorkers)
 	inAll((*session).shareIDs)
-	inAll((*session).keepEditing)
+	inAll((*session).debounceID)
 	inAll((*session).play)
 	inAll((*session).endSchedules)
-	inAll((*session).empty)
+	inAll((*session).emptyQueue)
 	inAll((*session).audit)
 
 	// The finale restarts both agents, so every queue changes its leader, and the answers come from what was stored.
-	inAll((*session).leaveState)
+	inAll((*session).setUpLeaderState)
 	for agent, kind := range p.restarts {
 		inAll(func(s *session) { s.erase(agent, erasedTenant(agent)) }) // last, so that the leader has no time to finish it
 		r.inject(kind, agent)
 		inAll((*session).awaitLeader)
 	}
-	inAll((*session).probeState)
-	inAll((*session).empty)
+	inAll((*session).probeLeaderState)
+	inAll((*session).emptyQueue)
 	inAll((*session).audit)
 	cancel()
 	var reports []Report
@@ -109,9 +109,9 @@ func (p Plan) Run(ctx context.Context, fleet Fleet) []Report {
 // now never returns the same time twice. A call takes no virtual time, and the rules would otherwise see no order between calls.
 func (r *run) now() moment {
 	for {
-		last := r.latest.Load()
+		last := r.lastNow.Load()
 		now := max(time.Since(r.began), moment(last+1))
-		if r.latest.CompareAndSwap(last, int64(now)) {
+		if r.lastNow.CompareAndSwap(last, int64(now)) {
 			return now
 		}
 	}
@@ -119,8 +119,8 @@ func (r *run) now() moment {
 
 // await reports whether done came true in time. It asks less and less often, and once more when the time is over.
 func (r *run) await(done func() bool) bool {
-	end := r.clock() + patience
-	for rest := 10 * time.Millisecond; ; rest = min(rest*3/2, time.Second) {
+	end := r.clock() + progressTimeout
+	for interval := 10 * time.Millisecond; ; interval = min(interval*3/2, time.Second) {
 		over := r.clock() > end || r.ctx.Err() != nil
 		if done() {
 			return true
@@ -128,6 +128,6 @@ func (r *run) await(done func() bool) bool {
 		if over {
 			return false
 		}
-		time.Sleep(rest)
+		time.Sleep(interval)
 	}
 }

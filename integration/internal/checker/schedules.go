@@ -32,23 +32,23 @@ type scheduleCall struct {
 	last    time.Time // the latest tick that has published, or zero
 }
 
-func drawScheduleRef(t *rapid.T, st *style) scheduleRef {
+func drawScheduleRef(t *rapid.T, st *messageStyle) scheduleRef {
 	return scheduleRef{key: oneOf(t, st.keys...), name: oneOf(t, plainSchedule, plainSchedule, soloSchedule)}
 }
 
-func drawSetSchedule(t *rapid.T, st *style) action {
+func drawSetSchedule(t *rapid.T, st *messageStyle) action {
 	agent, ref, like := drawAgent(t), drawScheduleRef(t, st), st.drawMessage(t)
 	version := message{name: like.name, key: ref.key, kind: like.kind, level: like.level, lock: like.lock, limit: like.limit, tick: true}
 	return func(s *session) { s.setSchedule(agent, ref, version) }
 }
 
-func drawDeleteSchedule(t *rapid.T, st *style) action {
+func drawDeleteSchedule(t *rapid.T, st *messageStyle) action {
 	agent, ref := drawAgent(t), drawScheduleRef(t, st)
 	return func(s *session) { s.callSchedule(agent, http.MethodDelete, ref, message{}) }
 }
 
 // drawAwaitTick lets time pass, because most scripts would be over after a few ticks.
-func drawAwaitTick(t *rapid.T, _ *style) action {
+func drawAwaitTick(t *rapid.T, _ *messageStyle) action {
 	agent, age := drawAgent(t), drawAge(t)
 	return func(s *session) {
 		if refs := s.schedules(); len(refs) > 0 {
@@ -60,7 +60,7 @@ func drawAwaitTick(t *rapid.T, _ *style) action {
 
 // setSchedule asks until it is confirmed, because only an answer tells when the ticks are.
 func (s *session) setSchedule(agent int, ref scheduleRef, version message) {
-	s.insist("a schedule is set", func() bool { return s.callSchedule(agent, http.MethodPut, ref, version).outcome == confirmed })
+	s.retryUntil("a schedule is set", func() bool { return s.callSchedule(agent, http.MethodPut, ref, version).outcome == confirmed })
 }
 
 func (s *session) callSchedule(agent int, method string, ref scheduleRef, version message) *scheduleCall {
@@ -110,10 +110,10 @@ func (h *history) scheduleRefs() (refs []scheduleRef) {
 func (s *session) endSchedules() {
 	since := time.Now()
 	for i, ref := range s.schedules() {
-		s.insist("a schedule ticks", func() bool {
+		s.retryUntil("a schedule ticks", func() bool {
 			c := s.callSchedule(i%Agents, http.MethodGet, ref, message{})
-			return c.outcome == confirmed && (c.missing || c.last.After(since) || ref.name == soloSchedule || s.queue.bounded())
+			return c.outcome == confirmed && (c.missing || c.last.After(since) || ref.name == soloSchedule || s.queue.isBounded())
 		})
-		s.insist("a schedule is deleted", func() bool { return s.callSchedule(i%Agents, http.MethodDelete, ref, message{}).outcome == confirmed })
+		s.retryUntil("a schedule is deleted", func() bool { return s.callSchedule(i%Agents, http.MethodDelete, ref, message{}).outcome == confirmed })
 	}
 }

@@ -12,9 +12,9 @@ import (
 type session struct {
 	*run
 	script
-	waiters sync.WaitGroup // long waits, which outlive their step
-	played  moment         // when the script began
-	drilled int            // messages of the drills, which make one call at a time
+	waiters     sync.WaitGroup // long waits, which outlive their step
+	scriptStart moment         // when the script began
+	drillCount  int            // messages of the drills, which make one call at a time
 
 	mu         sync.Mutex
 	history    history
@@ -28,21 +28,21 @@ type session struct {
 }
 
 func (s *session) play() {
-	s.played = s.now()
+	s.scriptStart = s.now()
 	for _, next := range s.steps {
-		rest := next.rest + max(s.played+next.at-s.now(), 0)
+		waitTime := next.pause + max(s.scriptStart+next.at-s.now(), 0)
 		if next.atDue {
-			s.locked(func() { rest += max(s.lastDue-s.now(), 0) })
+			s.locked(func() { waitTime += max(s.lastDue-s.now(), 0) })
 		}
-		time.Sleep(rest)
-		var moves sync.WaitGroup
-		for _, m := range next.moves {
-			moves.Go(func() {
+		time.Sleep(waitTime)
+		var inProgress sync.WaitGroup
+		for _, m := range next.actions {
+			inProgress.Go(func() {
 				time.Sleep(m.after)
 				m.run(s)
 			})
 		}
-		moves.Wait()
+		inProgress.Wait()
 	}
 }
 
@@ -68,8 +68,8 @@ func byAge[T any](list []*T, age int) *T {
 	return list[len(list)-1-age%len(list)]
 }
 
-// claim picks a delivery to settle, or nil. Unless it is only extended, no other action gets it.
-func (s *session) claim(age int, in intent) (d *delivery) {
+// claimDelivery picks a delivery to settle, or nil. Unless it is only extended, no other action gets it.
+func (s *session) claimDelivery(age int, in intent) (d *delivery) {
 	s.locked(func() {
 		if d = byAge(s.held, age); in.result != api.Extend {
 			s.held = slices.DeleteFunc(s.held, func(other *delivery) bool { return other == d })
@@ -78,8 +78,8 @@ func (s *session) claim(age int, in intent) (d *delivery) {
 	return d
 }
 
-// settled picks a delivery that was settled in a wanted way, or nil.
-func (s *session) settled(age int, wanted func(*delivery, api.Result) bool) *delivery {
+// pickSettled picks a delivery that was settled in a wanted way, or nil.
+func (s *session) pickSettled(age int, wanted func(*delivery, api.Result) bool) *delivery {
 	var found []*delivery
 	s.locked(func() {
 		for _, p := range s.history.pulls {
@@ -94,17 +94,17 @@ func (s *session) settled(age int, wanted func(*delivery, api.Result) bool) *del
 }
 
 // A naming is a way to select a job.
-type naming int
+type selectorKind int
 
 const (
-	byName naming = iota // its sequence, or its handle if it was delayed
+	byName selectorKind = iota // its sequence, or its handle if it was delayed
 	byID
 	byIDInAllKeys
 	byKey
 )
 
-// target selects an accepted job. One without an id is named instead.
-func (s *session) target(age int, by naming) (selector, bool) {
+// pickTarget selects an accepted job. One without an id is named instead.
+func (s *session) pickTarget(age int, by selectorKind) (selector, bool) {
 	var p *publish
 	s.locked(func() {
 		p = byAge(filter(s.history.publishes, func(p *publish) bool { return p.outcome == confirmed && !p.duplicate }), age)

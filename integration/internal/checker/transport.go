@@ -54,7 +54,7 @@ func (r *run) socketClient(agent int, admin bool) *http.Client {
 func (r *run) send(req request) (*call, []byte) {
 	c := &call{agent: req.agent, wait: req.wait}
 	c.from = r.now()
-	status, body, err := r.exchange(req)
+	status, body, err := r.roundTrip(req)
 	if errors.Is(err, errDown) && !req.pinned {
 		req.agent, req.pinned = 1-req.agent, true
 		return r.send(req)
@@ -76,15 +76,15 @@ func (r *run) send(req request) (*call, []byte) {
 	return c, body
 }
 
-// sendWitnessed also returns by when the agent surely had the request. While the answer is late, an agent shows that it reads its socket by
+// sendWithReceipt also returns by when the agent surely had the request. While the answer is late, an agent shows that it reads its socket by
 // answering several other requests, one after another, that need no NATS.
-func (r *run) sendWitnessed(req request) (c *call, body []byte, heard moment) {
+func (r *run) sendWithReceipt(req request) (c *call, body []byte, receivedBy moment) {
 	const probes, gap = 4, 100 * time.Millisecond
-	written, answered, witnessed := make(chan struct{}), make(chan struct{}), make(chan moment)
+	written, answered, receipt := make(chan struct{}), make(chan struct{}), make(chan moment)
 	req.written = sync.OnceFunc(func() { close(written) })
 	go func() {
 		at := forever
-		defer func() { witnessed <- at }()
+		defer func() { receipt <- at }()
 		select {
 		case <-written:
 		case <-answered:
@@ -95,7 +95,7 @@ func (r *run) sendWitnessed(req request) (c *call, body []byte, heard moment) {
 				return
 			case <-time.After(gap):
 			}
-			if _, _, err := r.exchange(request{agent: req.agent, method: http.MethodGet, path: "/v1/nothing"}); err != nil {
+			if _, _, err := r.roundTrip(request{agent: req.agent, method: http.MethodGet, path: "/v1/nothing"}); err != nil {
 				return
 			}
 		}
@@ -103,10 +103,10 @@ func (r *run) sendWitnessed(req request) (c *call, body []byte, heard moment) {
 	}()
 	c, body = r.send(req)
 	close(answered)
-	if heard = <-witnessed; c.agent != req.agent {
-		heard = forever
+	if receivedBy = <-receipt; c.agent != req.agent {
+		receivedBy = forever
 	}
-	return c, body, min(heard, c.to)
+	return c, body, min(receivedBy, c.to)
 }
 
 func (c *call) fail(code api.Code) {
@@ -116,8 +116,8 @@ func (c *call) fail(code api.Code) {
 	}
 }
 
-func (r *run) exchange(req request) (status int, body []byte, err error) {
-	ctx, cancel := context.WithTimeout(r.ctx, req.wait+2*patience)
+func (r *run) roundTrip(req request) (status int, body []byte, err error) {
+	ctx, cancel := context.WithTimeout(r.ctx, req.wait+2*progressTimeout)
 	defer cancel()
 	if req.written != nil {
 		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { req.written() }})
@@ -190,7 +190,7 @@ func decode[T any](c *call, body []byte) (v T, ok bool) {
 
 // openSession returns the id of a new session, or "" if the agent is away, and a function that ends it.
 func (r *run) openSession(agent int) (id string, end func()) {
-	ctx, cancel := context.WithTimeout(r.ctx, 4*patience)
+	ctx, cancel := context.WithTimeout(r.ctx, 4*progressTimeout)
 	out, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://agent/v1/session", nil)
 	if err != nil {
 		return "", cancel

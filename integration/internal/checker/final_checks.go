@@ -9,42 +9,42 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// insist repeats a step that may fail while the fleet recovers.
-func (s *session) insist(what string, done func() bool) {
+// retryUntil repeats a step that may fail while the fleet recovers.
+func (s *session) retryUntil(what string, done func() bool) {
 	if !s.await(done) {
-		s.note(finding{promise: promiseRecovery, text: fmt.Sprintf("not within %v: %s", patience, what)})
+		s.addFinding(finding{promise: promiseRecovery, text: fmt.Sprintf("not within %v: %s", progressTimeout, what)})
 	}
 }
 
-func (s *session) note(f finding) {
+func (s *session) addFinding(f finding) {
 	f.at = s.now()
 	s.locked(func() { s.findings = append(s.findings, f) })
 }
 
-// consult shows the oracle the history so far.
-func (s *session) consult(ask func(*oracle)) {
+// withOracle shows the oracle the history so far.
+func (s *session) withOracle(use func(*oracle)) {
 	s.locked(func() {
 		s.history.faults = s.faultsSoFar()
-		ask(newOracle(&s.history))
+		use(newOracle(&s.history))
 	})
 }
 
 func (s *session) awaitLeader() {
 	for agent := range Agents {
-		s.insist("the queue has a leader", func() bool {
-			status, ok := s.count(agent)
+		s.retryUntil("the queue has a leader", func() bool {
+			status, ok := s.readStatus(agent)
 			return ok && status.Leader != ""
 		})
 	}
 }
 
-// empty acks every job that can run, and cancels the rest.
-func (s *session) empty() {
+// emptyQueue acks every job that can run, and cancels the rest.
+func (s *session) emptyQueue() {
 	s.resumeAll()
 	s.drain()
 	for _, key := range s.keys() {
 		s.readPlan(0, key, false)
-		s.insist("a cancel is confirmed", func() bool { return s.cancel(1, selector{key: &key}, false).outcome == confirmed })
+		s.retryUntil("a cancel is confirmed", func() bool { return s.cancel(1, selector{key: &key}, false).outcome == confirmed })
 	}
 	var returned atomic.Bool
 	go func() { // ends with the run at the latest
@@ -52,31 +52,31 @@ func (s *session) empty() {
 		returned.Store(true)
 	}()
 	if !s.await(returned.Load) {
-		s.note(finding{promise: promiseWait, text: "every job has ended, but a wait has not returned"})
+		s.addFinding(finding{promise: promiseWait, text: "every job has ended, but a wait has not returned"})
 	}
 }
 
 // drain works until the queue has nothing that can run, and the oracle misses no job. It looks up no job, because a worker does not either.
 func (s *session) drain() {
-	var owed []*job
+	var mustRun []*job
 	var status api.QueueStatus
 	agent := 0
 	for worked := true; worked; {
 		idle := s.await(func() bool {
 			agent = 1 - agent
-			s.pull(agent, 20, 0, far)
+			s.pull(agent, 20, 0, longDuration)
 			if worked = s.ackHeld(agent); worked {
 				return true
 			}
 			var ok bool
-			var parked int
-			status, ok = s.count(agent)
-			s.consult(func(o *oracle) { owed, parked = o.owed(s.now()), o.parked() })
-			return ok && len(owed) == 0 && caughtUp(status) && status.InFlight == 0 && status.Waiting+status.Delayed <= uint64(parked)
+			var maxDelayed int
+			status, ok = s.readStatus(agent)
+			s.withOracle(func(o *oracle) { mustRun, maxDelayed = o.jobsThatMustRun(s.now()), o.maxStillDelayed() })
+			return ok && len(mustRun) == 0 && caughtUp(status) && status.InFlight == 0 && status.Waiting+status.Delayed <= uint64(maxDelayed)
 		})
 		if !idle {
-			s.note(finding{promise: promiseDelivered, jobs: owed,
-				text: fmt.Sprintf("nothing was delivered for %v; the jobs %v must still run, and the queue counts %s", patience, owed, describeCounts(status))})
+			s.addFinding(finding{promise: promiseDelivered, jobs: mustRun,
+				text: fmt.Sprintf("nothing was delivered for %v; the jobs %v must still run, and the queue counts %s", progressTimeout, mustRun, describeCounts(status))})
 		}
 	}
 }
@@ -84,7 +84,7 @@ func (s *session) drain() {
 // ackHeld reports whether the app held anything.
 func (s *session) ackHeld(agent int) (held bool) {
 	in := intent{result: api.Ack, output: true}
-	for d := s.claim(0, in); d != nil; d = s.claim(0, in) {
+	for d := s.claimDelivery(0, in); d != nil; d = s.claimDelivery(0, in) {
 		s.settle(agent, d, in)
 		held = true
 	}
@@ -107,11 +107,11 @@ func (s *session) keys() (keys []string) {
 // audit reads the empty queue in every way, at both agents.
 func (s *session) audit() {
 	for agent := range Agents {
-		s.pull(agent, 20, 0, far)
+		s.pull(agent, 20, 0, longDuration)
 		s.ackHeld(agent)
 		s.compareCounts(agent)
 	}
-	s.insist("a list is answered", func() bool {
+	s.retryUntil("a list is answered", func() bool {
 		r := s.list(0, selector{}, "")
 		s.locked(func() { r.complete = true })
 		return r.outcome == confirmed
@@ -133,22 +133,22 @@ func (s *session) compareCounts(agent int) {
 	var why string
 	agree := s.await(func() bool {
 		jobs, letters := s.list(agent, selector{}, ""), s.listDead(agent)
-		status, ok := s.count(agent)
+		status, ok := s.readStatus(agent)
 		if why = "a read fails"; !ok || jobs.outcome != confirmed || letters.outcome != confirmed {
 			return false
 		}
 		var kept int
 		s.locked(func() { kept = len(s.held) })
-		why = disagreement(jobs.jobs, len(letters.jobs), kept, status)
+		why = describeMismatch(jobs.jobs, len(letters.jobs), kept, status)
 		return why == ""
 	})
 	if !agree {
-		s.note(finding{promise: promiseCounts, text: fmt.Sprintf("for %v: %s", patience, why)})
+		s.addFinding(finding{promise: promiseCounts, text: fmt.Sprintf("for %v: %s", progressTimeout, why)})
 	}
 }
 
-// disagreement says how counts and lists differ, or is empty. Each delivery that the app holds may be a revoked one that keeps its slot.
-func disagreement(jobs []api.Job, letters, held int, status api.QueueStatus) string {
+// describeMismatch says how counts and lists differ, or is empty. Each delivery that the app holds may be a revoked one that keeps its slot.
+func describeMismatch(jobs []api.Job, letters, held int, status api.QueueStatus) string {
 	listed := map[api.JobState]uint64{}
 	for _, j := range jobs {
 		listed[j.State]++

@@ -8,32 +8,32 @@ import (
 )
 
 // A story writes a history by hand. Each call takes 10 ms, and the next begins 10 ms later.
-type story struct {
+type historyBuilder struct {
 	history
 	now moment
 	seq uint64
 }
 
-func newStory() *story {
-	return &story{history: history{queue: definition{levels: 3, history: true, window: longWindow, ackWait: time.Minute}, began: time.Now()}}
+func newHistoryBuilder() *historyBuilder {
+	return &historyBuilder{history: history{queue: definition{levels: 3, history: true, window: longWindow, ackWait: time.Minute}, began: time.Now()}}
 }
 
-func (s *story) call() *call {
+func (s *historyBuilder) call() *call {
 	c := &call{span: span{s.now + 10*time.Millisecond, s.now + 20*time.Millisecond}}
 	s.now, s.calls = c.to, append(s.calls, c)
 	return c
 }
 
-func (s *story) sleep(d time.Duration) { s.now += d }
+func (s *historyBuilder) sleep(d time.Duration) { s.now += d }
 
-// meanwhile makes the next call overlap the last one, if overlap says so.
-func (s *story) meanwhile(overlap bool) {
+// overlapNextCall makes the next call overlap the last one, if overlap says so.
+func (s *historyBuilder) overlapNextCall(overlap bool) {
 	if overlap {
 		s.now -= 15 * time.Millisecond
 	}
 }
 
-func (s *story) publish(m message) *publish {
+func (s *historyBuilder) publish(m message) *publish {
 	s.seq++
 	m.name = fmt.Sprint("m", s.seq)
 	c := s.call()
@@ -46,13 +46,13 @@ func (s *story) publish(m message) *publish {
 }
 
 // nextLine publishes a message in the same batch as the previous one.
-func (s *story) nextLine(m message) *publish {
+func (s *historyBuilder) nextLine(m message) *publish {
 	previous, p := s.publishes[len(s.publishes)-1], s.publish(m)
-	p.span, p.request, p.line = previous.span, previous.request, previous.line+1
+	p.span, p.request, p.batchIndex = previous.span, previous.request, previous.batchIndex+1
 	return p
 }
 
-func (s *story) emit(m message) *publish {
+func (s *historyBuilder) emit(m message) *publish {
 	m.event, m.dedup = true, api.DedupNone
 	p := s.publish(m)
 	p.seq = 0
@@ -60,7 +60,7 @@ func (s *story) emit(m message) *publish {
 }
 
 // schedule is a call about a schedule that ticks at each full second.
-func (s *story) schedule(method, name string) *scheduleCall {
+func (s *historyBuilder) schedule(method, name string) *scheduleCall {
 	c := &scheduleCall{call: s.call(), scheduleRef: scheduleRef{name: name}, method: method, next: s.began.Add(tickInterval),
 		version: message{name: fmt.Sprint("v", len(s.scheduleCalls)), tick: true}}
 	s.scheduleCalls = append(s.scheduleCalls, c)
@@ -68,7 +68,7 @@ func (s *story) schedule(method, name string) *scheduleCall {
 }
 
 // deliverTick waits for the nth tick, and delivers it with the payload of a PUT.
-func (s *story) deliverTick(put *scheduleCall, n int) {
+func (s *historyBuilder) deliverTick(put *scheduleCall, n int) {
 	at := time.Duration(n) * tickInterval
 	s.now, s.seq = max(s.now, at), s.seq+1
 	m := put.version
@@ -82,30 +82,30 @@ func seqOf(p *publish) (seq uint64) {
 	return seq
 }
 
-func (s *story) deliver(p *publish, attempt int) *delivery {
-	d := &delivery{pull: &pull{call: s.call(), lease: far}, Delivery: api.Delivery{Seq: seqOf(p), Key: p.key, ID: p.id, Priority: p.level,
+func (s *historyBuilder) deliver(p *publish, attempt int) *delivery {
+	d := &delivery{pull: &pull{call: s.call(), lease: longDuration}, Delivery: api.Delivery{Seq: seqOf(p), Key: p.key, ID: p.id, Priority: p.level,
 		Lock: p.lock, LockLimit: p.limit, Attempt: attempt, MaxAttempts: s.queue.maxAttempts, Content: api.Content{Data: new(p.payload())}}}
 	d.pull.deliveries = []*delivery{d}
 	s.pulls = append(s.pulls, d.pull)
 	return d
 }
 
-func (s *story) settle(d *delivery, in intent, answer api.Status) *settlement {
+func (s *historyBuilder) settle(d *delivery, in intent, answer api.Status) *settlement {
 	c := s.call()
-	st := &settlement{call: c, intent: in, began: c.from, heard: c.to, answer: answer}
+	st := &settlement{call: c, intent: in, began: c.from, receivedBy: c.to, answer: answer}
 	d.settlements = append(d.settlements, st)
 	return st
 }
 
 // finish delivers a job for the first time, and settles it.
-func (s *story) finish(p *publish, result api.Result) *delivery {
+func (s *historyBuilder) finish(p *publish, result api.Result) *delivery {
 	d := s.deliver(p, 1)
 	s.settle(d, intent{result: result}, api.StatusOK)
 	return d
 }
 
 // show is a lookup that finds the job in this state, or finds nothing if the state is empty.
-func (s *story) show(p *publish, state api.JobState) *read {
+func (s *historyBuilder) show(p *publish, state api.JobState) *read {
 	r := &read{call: s.call(), target: selector{seq: p.seq, handle: p.handle}, complete: true}
 	if p.id != "" {
 		r.target, r.complete = selector{id: p.id}, false
@@ -122,20 +122,20 @@ func (s *story) show(p *publish, state api.JobState) *read {
 	return r
 }
 
-func (s *story) remove(state api.JobState, count int) *removal {
+func (s *historyBuilder) remove(state api.JobState, count int) *removal {
 	r := &removal{call: s.call(), state: state, count: count}
 	s.removals = append(s.removals, r)
 	return r
 }
 
-func (s *story) retry(p *publish) *retry {
+func (s *historyBuilder) retry(p *publish) *retry {
 	s.seq++
 	r := &retry{call: s.call(), dead: seqOf(p), seq: s.seq}
 	s.retries = append(s.retries, r)
 	return r
 }
 
-func (s *story) fault(kind faultKind) { s.faults = append(s.faults, fault{s.call(), kind}) }
+func (s *historyBuilder) fault(kind faultKind) { s.faults = append(s.faults, fault{s.call(), kind}) }
 
 // either returns the value of the legal or the broken version of a story.
 func either[T any](legal bool, ifLegal, ifBroken T) T {
