@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// event is a line of the event log, as the scenarios write it.
+// event is one line of the event log that the scenarios write. It records an injected fault, or a verdict on whether a
+// promise held.
 type event struct {
 	Test    string `json:"test"`
 	Fault   string `json:"fault"`
@@ -20,7 +21,7 @@ type event struct {
 	Figures string `json:"figures"`
 }
 
-// readEvents reads an event log. A line that cannot be read is an error: it may have been a verdict.
+// readEvents parses an event log. A malformed line is an error, because it might have reported a broken promise.
 func readEvents(r io.Reader) ([]event, error) {
 	var all []event
 	for lines := bufio.NewScanner(r); lines.Scan(); {
@@ -33,7 +34,7 @@ func readEvents(r io.Reader) ([]event, error) {
 	return all, nil
 }
 
-// rowResult is one line of the table.
+// rowResult is the result of one row of the fault matrix, as the table shows it.
 type rowResult struct {
 	row      row
 	injected string
@@ -41,7 +42,8 @@ type rowResult struct {
 	figures  string
 }
 
-// evaluateRow makes a row's line of the table from its tests' results and the event log.
+// evaluateRow computes a row's result from its test results and the event log. The row holds only if all of its tests
+// passed, no promise was broken, and its faults were injected at the expected target.
 func evaluateRow(r row, passed map[string]bool, events []event) rowResult {
 	l := rowResult{row: r, held: true}
 	var figures []string
@@ -100,7 +102,8 @@ func evaluateRow(r row, passed map[string]bool, events []event) rowResult {
 	return l
 }
 
-// writeTable writes the lines as Markdown, which is also readable in a terminal, and reports whether all promises held.
+// writeTable writes the results as a Markdown table, which is also readable in a terminal. It reports whether all
+// promises held.
 func writeTable(w io.Writer, lines []rowResult) (held bool) {
 	held = true
 	fmt.Fprintln(w, "| fault | injected | promise | held |\n| --- | --- | --- | --- |")

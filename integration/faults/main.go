@@ -59,7 +59,8 @@ func main() {
 	}
 }
 
-// selectRows are the rows to run.
+// selectRows returns the rows to run, filtered by the value of the --only flag. If soakTime is positive, it selects
+// from the soak rows instead of the matrix, and an empty filter selects only the first soak row.
 func selectRows(only string, soakTime time.Duration) []row {
 	all := matrix
 	if soakTime > 0 {
@@ -70,7 +71,7 @@ func selectRows(only string, soakTime time.Duration) []row {
 	return filterByName(all, only)
 }
 
-// filterByName returns the rows whose name contains only.
+// filterByName returns the rows whose name contains the given substring.
 func filterByName(all []row, only string) []row {
 	var rows []row
 	for _, r := range all {
@@ -81,7 +82,7 @@ func filterByName(all []row, only string) []row {
 	return rows
 }
 
-// run runs the scenarios of the rows and prints the table.
+// run runs the tests of the rows, prints the table of results, and reports whether all promises held.
 func run(rows []row, seed uint64, soakTime time.Duration, verbose bool) (held bool, err error) {
 	dir, err := os.MkdirTemp("", "faults")
 	if err != nil {
@@ -109,6 +110,7 @@ func run(rows []row, seed uint64, soakTime time.Duration, verbose bool) (held bo
 	return writeTable(os.Stdout, lines), nil
 }
 
+// readEventFile reads the event log at the given path. A missing file counts as an empty log.
 func readEventFile(log string) ([]event, error) {
 	file, err := os.Open(log)
 	if errors.Is(err, os.ErrNotExist) {
@@ -121,7 +123,8 @@ func readEventFile(log string) ([]event, error) {
 	return readEvents(file)
 }
 
-// runRowTests runs the scenarios of a row, and returns which have passed. A test that was skipped has not.
+// runRowTests runs the tests of a row, and returns the set of tests that passed. A skipped test does not count as
+// passed.
 func runRowTests(r row, env []string, soakTime time.Duration, show io.Writer, verbose bool) (map[string]bool, error) {
 	tests, err := testsByPackage(r)
 	if err != nil {
@@ -138,7 +141,7 @@ func runRowTests(r row, env []string, soakTime time.Duration, show io.Writer, ve
 	return all, nil
 }
 
-// runPackageTests runs the named tests of one package, one at a time, and returns which have passed.
+// runPackageTests runs the named tests of one package, one at a time, and returns the set of tests that passed.
 func runPackageTests(pkg string, tests, env []string, soakTime time.Duration, show io.Writer, verbose bool) (map[string]bool, error) {
 	cmd := exec.Command("go", "test", "-json", "-count=1", "-parallel=1", "-timeout", (20*time.Minute + 2*soakTime).String(),
 		"-run", "^("+strings.Join(tests, "|")+")$", pkg)
@@ -151,11 +154,12 @@ func runPackageTests(pkg string, tests, env []string, soakTime time.Duration, sh
 		return nil, fmt.Errorf("faults: go test: %w", err)
 	}
 	passed := parseTestOutput(out, show, verbose)
-	_ = cmd.Wait() // what failed is not among those that passed
+	_ = cmd.Wait() // a failed test is simply missing from passed
 	return passed, nil
 }
 
-// parseTestOutput reads the output of go test -json. What a failing test says is shown, and all of it when verbose.
+// parseTestOutput reads the output of go test -json, and returns the set of tests that passed. It copies the output of
+// failed tests to the writer, or the output of all tests if verbose is true.
 func parseTestOutput(out io.Reader, show io.Writer, verbose bool) map[string]bool {
 	passed := map[string]bool{}
 	outputs := map[string]*strings.Builder{}

@@ -1,17 +1,20 @@
 package main
 
-// row is one line of the fault matrix.
+// row describes one case of the fault matrix or the scale table: the fault or load, the promises that must hold, and
+// the tests that check them.
 type row struct {
-	name     string   // what --only looks for
-	fault    string   // for people
-	promises string   // the invariants by name; README.md says what they are
-	kinds    []string // the faults of the event log that have to be there
-	target   string   // what the target of at least one of them contains; "" is anything
-	tests    []string // in any of the integration suites
-	pkg      string   // another package with the tests; what is counted are scenarios then
+	name     string   // the name that --only matches
+	fault    string   // a description for the table
+	promises string   // the names of the promises, which README.md defines
+	kinds    []string // the kinds of fault that the event log must contain
+	target   string   // a substring of at least one fault's target; "" matches any
+	tests    []string // test names, from any of the integration suites
+	// pkg is the package of the tests, if they are not in an integration suite. The table then counts scenarios instead
+	// of faults.
+	pkg string
 }
 
-// matrix is every fault that Fairlead promises to survive, in the order of the table.
+// matrix lists every fault that Fairlead promises to survive, in the order of the table.
 var matrix = []row{
 	{"agent-killed", "kill -9 of an agent, at any step", "S1 S3-S6 S10 L1", []string{"kill -9"}, "agent",
 		[]string{"TestAgentsAreKilledUnderLoad", "TestAKilledAgentsWorkIsRedelivered", "TestAKilledHolderIsFollowedWithinTheLease", "TestPermitsOfAKilledAgentComeBack", "TestWhatOperatorsSetHoldsForAllAgents", "TestAMessageThatKillsItsAgents"}, ""},
@@ -77,7 +80,7 @@ var matrix = []row{
 		}, ""},
 }
 
-// soakRows are the rows that only --soak runs: the first one, or those that --only asks for.
+// soakRows lists the rows that run only with --soak. The first row is the default, and --only selects others.
 var soakRows = []row{
 	{"soak", "random faults over a mix of queues, on one server", "S1 S3-S6 S8 S10 L6", nil, "", []string{"TestSoak"}, ""},
 	{"soak-cluster", "random faults over a mix of queues, on three servers", "S1 S3-S6 S8 S10 L6", nil, "", []string{"TestSoakOfACluster"}, ""},

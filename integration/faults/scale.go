@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
-// scaleRows are the rows of the scale table. Their tests report figures through package scaletest.
+// scaleRows lists the rows of the table that --scale prints. Their tests report measurements through package scaletest.
 var scaleRows = []row{
 	{name: "fleet", fault: "200 idle agents", promises: "traffic per agent at most 30% above that of 10", tests: []string{"TestAnIdleFleetCostsTheSamePerAgent"}},
 	{name: "beats", fault: "1,000 agents holding 64 jobs each, simulated", promises: "50 ms of CPU a second", tests: []string{"TestBeatsOfAThousandAgents"}, pkg: "./agent/leader"},
@@ -38,17 +38,18 @@ var scaleRows = []row{
 	{name: "hung", fault: "a million jobs of 2 KB behind a hung one of the same tenant, at 2 ms round trip", promises: "status answers; at most 1 GiB stored", tests: []string{"TestAFloodBehindItsOwnTenantsJobStaysWithinTheBound"}},
 }
 
-// sizingTest reports the lines of the sizing table.
+// sizingTest is the name of the test that reports the lines of the sizing table.
 const sizingTest = "TestSizing"
 
-// measurement is what the tests of some rows did at one size.
+// measurement holds the results and the output of the scale tests at one load size.
 type measurement struct {
 	size   string
 	passed map[string]bool
 	output string
 }
 
-// measure runs the tests one at a time, building each package once. Their log goes to stderr, which leaves stdout to the table.
+// measure runs the tests of the rows at the given load size, one at a time, and builds each package only once. The
+// tests' log goes to stderr, so that stdout has only the table.
 func measure(rows []row, size string) (measurement, error) {
 	if size != scaletest.Usual && size != scaletest.Tenth {
 		return measurement{}, fmt.Errorf("faults: --size %q: say usual, tenth or both", size)
@@ -70,7 +71,8 @@ func measure(rows []row, size string) (measurement, error) {
 	return measurement{size, all, output.String()}, nil
 }
 
-// runScale measures the rows at one size or both, and prints the table.
+// runScale runs the scale tests at the given size, which is "usual", "tenth" or "both". It prints the table, and
+// reports whether all tests passed.
 func runScale(rows []row, size string) (held bool, err error) {
 	sizes := []string{size}
 	if size == "both" {
@@ -85,7 +87,8 @@ func runScale(rows []row, size string) (held bool, err error) {
 	return writeScaleTable(os.Stdout, rows, outcomes), nil
 }
 
-// writeScaleTable writes a Markdown table with a column for each size. A test that reported nothing counts as failed.
+// writeScaleTable writes a Markdown table with a column for each load size, and reports whether all tests passed. A
+// test that reported no measurement counts as failed.
 func writeScaleTable(w io.Writer, rows []row, outcomes []measurement) (held bool) {
 	held = true
 	fmt.Fprint(w, "| row | case at the usual size | target |")
@@ -112,7 +115,7 @@ func writeScaleTable(w io.Writer, rows []row, outcomes []measurement) (held bool
 	return held
 }
 
-// runSizing prints the sizing table, whose lines the test reports.
+// runSizing runs the sizing test, prints the table lines that the test reports, and returns whether the test passed.
 func runSizing(size string) (held bool, err error) {
 	if size == "both" {
 		size = scaletest.Usual

@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// A story writes a history by hand. Each call takes 10 ms, and the next begins 10 ms later.
+// A historyBuilder builds a history without running any agent. Each call takes 10 ms, and the next begins 10 ms later.
 type historyBuilder struct {
 	history
 	now moment
@@ -26,7 +26,7 @@ func (s *historyBuilder) call() *call {
 
 func (s *historyBuilder) sleep(d time.Duration) { s.now += d }
 
-// overlapNextCall makes the next call overlap the last one, if overlap says so.
+// overlapNextCall makes the next call overlap the previous call if overlap is true.
 func (s *historyBuilder) overlapNextCall(overlap bool) {
 	if overlap {
 		s.now -= 15 * time.Millisecond
@@ -137,7 +137,7 @@ func (s *historyBuilder) retry(p *publish) *retry {
 
 func (s *historyBuilder) fault(kind faultKind) { s.faults = append(s.faults, fault{s.call(), kind}) }
 
-// either returns the value of the legal or the broken version of a story.
+// either returns ifLegal in the legal version of a test case, and ifBroken in the broken version.
 func either[T any](legal bool, ifLegal, ifBroken T) T {
 	if legal {
 		return ifLegal

@@ -6,7 +6,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// tenantPath returns the path of an action on the target's tenant, or on the whole queue.
+// tenantPath returns the URL path of an admin action on the tenant that target names. If target names no tenant, the
+// path applies to the whole queue.
 func (s *session) tenantPath(target selector, action string) string {
 	if target.key == nil {
 		return s.path("/" + action)
@@ -14,7 +15,8 @@ func (s *session) tenantPath(target selector, action string) string {
 	return s.path("/keys/" + *target.key + "/" + action)
 }
 
-// cancel uses the app's call if asApp says so and that call can name the target.
+// cancel cancels the jobs that target selects, and records the call. It uses the app socket if asApp is true and the
+// app's API can express the target. Otherwise it uses the admin socket.
 func (s *session) cancel(agent int, target selector, asApp bool) *removal {
 	req := request{agent: agent, admin: true, method: http.MethodPost, path: s.path("/cancel"),
 		body: encode(api.CancelRequest{ID: target.id, Seq: target.seq, Key: target.key})}
@@ -42,6 +44,7 @@ func (s *session) purge(agent int, target selector) {
 	})
 }
 
+// retry asks the agent to requeue the dead letter with the given sequence, and records the call.
 func (s *session) retry(agent int, dead uint64) {
 	s.locked(func() { s.retried = true })
 	c, body := s.send(request{agent: agent, admin: true, method: http.MethodPost, path: s.path("/dead/retry"), body: encode(api.DeadRetry{Seqs: []uint64{dead}})})

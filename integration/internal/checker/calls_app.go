@@ -12,13 +12,15 @@ import (
 
 func (s *session) path(rest string) string { return "/v1/queues/" + s.queue.name + rest }
 
-// awaitUniqueTimestamp keeps two calls from replacing one id in the same nanosecond, which only a virtual clock allows. Agents tell versions
-// apart by their times.
+// awaitUniqueTimestamp blocks until no other call has replaced one of the messages' ids in the current nanosecond.
+// Agents distinguish the versions of a job by their timestamps, so two versions must not share one. Such a collision is
+// only possible on a virtual clock.
 func (s *session) awaitUniqueTimestamp(messages ...message) {
 	for {
 		now, taken := time.Now(), false
 		s.locked(func() {
-			versions := filter(messages, func(m message) bool { return m.replace && !m.drill }) // drills make one call at a time
+			// Drills make one call at a time, so they cannot collide.
+			versions := filter(messages, func(m message) bool { return m.replace && !m.drill })
 			taken = slices.ContainsFunc(versions, func(m message) bool { return s.replacedAt[m.key+"/"+m.id].Equal(now) })
 			for _, m := range versions {
 				if !taken {
@@ -40,6 +42,7 @@ func (s *session) publish(agent int, m message) {
 	s.recordPublishes(c, &publish{call: c, request: c, message: m, duplicate: answer.Duplicate, seq: answer.Seq, handle: answer.Delayed})
 }
 
+// publishBatch publishes the messages in one request, and records a separate outcome for each message.
 func (s *session) publishBatch(agent int, messages []message) {
 	s.awaitUniqueTimestamp(messages...)
 	var lines []string
@@ -65,6 +68,8 @@ func (s *session) publishBatch(agent int, messages []message) {
 	s.recordPublishes(c, publishes...)
 }
 
+// recordPublishes adds a call and its publishes to the history. It also remembers when the last delayed job among them
+// is due, unless that job's delay outlasts the run.
 func (s *session) recordPublishes(c *call, publishes ...*publish) {
 	s.record(c, func(h *history) {
 		h.publishes = append(h.publishes, publishes...)
@@ -76,7 +81,7 @@ func (s *session) recordPublishes(c *call, publishes ...*publish) {
 	})
 }
 
-// pull returns how many jobs it got.
+// pull requests up to maxJobs jobs, keeps the deliveries for later settlement, and returns how many it received.
 func (s *session) pull(agent, maxJobs int, wait, lease time.Duration) int {
 	p := s.sendPull(request{agent: agent, wait: wait}, maxJobs, lease, "")
 	s.record(p.call, func(h *history) {
@@ -86,7 +91,8 @@ func (s *session) pull(agent, maxJobs int, wait, lease time.Duration) int {
 	return len(p.deliveries)
 }
 
-// sendPull sends a pull, with more in its query.
+// sendPull sends a pull request and returns the result without adding it to the history. It appends extraQuery to the
+// query string.
 func (s *session) sendPull(req request, maxJobs int, lease time.Duration, extraQuery string) *pull {
 	req.method, req.path = http.MethodPost, fmt.Sprintf("/v1/capsules/%s/pull?max=%d&wait=%s&lease=%s%s", s.queue.name, maxJobs, req.wait, lease, extraQuery)
 	c, body := s.send(req)
@@ -100,7 +106,8 @@ func (s *session) sendPull(req request, maxJobs int, lease time.Duration, extraQ
 	return p
 }
 
-// crashWorker is a worker that takes jobs in a session, and is killed. It may have announced its stop.
+// crashWorker simulates a worker that opens a session, pulls jobs, and is killed before it settles them. If announce is
+// true, the worker first tells the agent that it is stopping.
 func (s *session) crashWorker(agent, maxJobs int, announce bool) {
 	id, kill := s.openSession(agent)
 	defer kill()
@@ -116,7 +123,9 @@ func (s *session) crashWorker(agent, maxJobs int, announce bool) {
 	s.record(p.call, func(h *history) { h.pulls = append(h.pulls, p) })
 }
 
-// settle asks again until the answer is definite, as apps must. Every try of an ack has another output, so the job shows which one counted.
+// settle acks, nacks, rejects, snoozes or extends a delivery. It retries at alternating agents until the outcome is
+// known, as apps must. Each try of an ack sends a different output, so the job's stored output shows which try took
+// effect.
 func (s *session) settle(agent int, d *delivery, in intent) {
 	if in.outlastTTL && s.expiresSoon(d) {
 		in.delayed, in.delay = true, longDuration
@@ -150,7 +159,8 @@ func (s *session) settle(agent int, d *delivery, in intent) {
 	})
 }
 
-// expiresSoon reports whether the job's TTL ends during the run. The TTL of a retried dead letter is not promised.
+// expiresSoon reports whether the delivered job's TTL ends during the run. It returns false if the job might be a
+// retried dead letter, because the TTL of such a job is not promised.
 func (s *session) expiresSoon(d *delivery) (soon bool) {
 	s.locked(func() {
 		i := slices.IndexFunc(s.history.publishes, func(p *publish) bool { return p.payload() == string(d.Payload()) })

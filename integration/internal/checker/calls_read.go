@@ -10,7 +10,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// longWait outlasts every run, so a wait of this length returns only because its jobs have ended.
+// longWait is a timeout for lookups that is longer than any run. A lookup with this timeout therefore returns only
+// because its jobs have ended.
 const longWait = 5 * time.Minute
 
 func (s selector) query() url.Values {
@@ -24,6 +25,8 @@ func (s selector) query() url.Values {
 	return query
 }
 
+// lookUp reads the jobs with the target's sequence or id, and records the call. If wait is positive, the agent waits
+// that long for the jobs to end.
 func (s *session) lookUp(agent int, target selector, wait time.Duration) *read {
 	path, query := s.path("/jobs"), target.query()
 	if target.seq != 0 {
@@ -43,7 +46,8 @@ func (s *session) lookUp(agent int, target selector, wait time.Duration) *read {
 	return s.recordRead(r)
 }
 
-// list asks for one page, which holds all jobs of a script.
+// list lists the jobs that match the target and the state, and records the call. It requests a single page, which is
+// large enough for all jobs of a script.
 func (s *session) list(agent int, target selector, state api.JobState) *read {
 	query := target.query()
 	query.Set("max", fmt.Sprint(api.MaxJobsPage))
@@ -95,8 +99,9 @@ func describeCounts(q api.QueueStatus) string {
 	return fmt.Sprintf("%d waiting, %d in flight, %d delayed, %d dead, led by %s", q.Waiting, q.InFlight, q.Delayed, q.Dead, q.Leader)
 }
 
-// readPlan reads a tenant's plan from its weight or from its profile. The agent knows an assigned plan itself, so only the profile shows
-// whether the leader follows it.
+// readPlan reads a tenant's plan and records the result. It uses the tenant's profile endpoint if profile is true, and
+// the weight endpoint otherwise. An agent knows an assigned plan without asking the leader, so only the profile shows
+// whether the leader applies the plan.
 func (s *session) readPlan(agent int, key string, profile bool) {
 	if !s.queue.plans {
 		return

@@ -8,8 +8,12 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// sendToBothAgents sends an operator's request to each agent until it is confirmed: an agent follows its own call at once, but another's only within
-// a second. It returns one call that spans them all, or nil if the queue cannot do that.
+// sendToBothAgents sends an admin request to each agent in turn, and retries until that agent confirms it. Both agents
+// get the request because an agent applies its own change at once, but can take a second to see another agent's change.
+// The onAttempt callback runs for every try.
+//
+// The result is one call that spans all the tries. It is nil if the queue does not support the request, or if an agent
+// never confirms it.
 func (s *session) sendToBothAgents(req request, onAttempt func(*history, *call)) *call {
 	whole := &call{text: fmt.Sprint("both agents have confirmed ", req)}
 	whole.from = s.now()
@@ -37,7 +41,7 @@ func (s *session) pause(target selector) {
 	}
 }
 
-// resume ends a pause and a snooze.
+// resume ends the pause and the snooze of the target, which is a tenant or the whole queue.
 func (s *session) resume(target selector) {
 	s.sendToBothAgents(request{method: http.MethodPost, path: s.tenantPath(target, "resume")}, func(h *history, c *call) {
 		h.resumes = append(h.resumes, &control{c, target})
@@ -52,7 +56,7 @@ func (s *session) resumeAll() {
 	}
 }
 
-// assign gives a tenant a plan, or with "" takes its assigned plan away.
+// assign assigns a plan to a tenant at both agents. An empty plan removes the assignment.
 func (s *session) assign(key, plan string) {
 	if !s.queue.plans {
 		return
@@ -68,12 +72,14 @@ func (s *session) assign(key, plan string) {
 	}
 }
 
-// erase asks again until the tenant is erased, as the manual says. A try that fails may have done any part of it.
+// erase erases a tenant, and retries until it succeeds, as the manual instructs. A failed try might have done any part
+// of the work, so its outcome is recorded as unknown.
 func (s *session) erase(agent int, key string) {
 	target := selector{key: &key}
 	s.retryUntil("an erasure is confirmed", func() bool {
 		c, body := s.send(request{agent: agent, admin: true, method: http.MethodPost, path: s.tenantPath(target, "erase")})
-		// An erasure hides the jobs that end at its instant. On a virtual clock many calls share an instant, so the call lasts until it is over.
+		// An erasure also hides the jobs that end at the same instant. On a virtual clock many calls share an instant,
+		// so extend the call until that instant has passed.
 		time.Sleep(time.Nanosecond)
 		c.to = s.now()
 		answer, ok := decode[api.Erased](c, body)

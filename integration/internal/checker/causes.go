@@ -8,13 +8,15 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// protectedAttempts is the least max_attempts under which a stop is excused.
+// protectedAttempts is the lowest max_attempts at which a queue does not count an attempt that is lost in a worker's
+// announced stop.
 const protectedAttempts = 3
 
-// endStates are the ways in which a job can end.
+// endStates lists the final states of a job.
 var endStates = filter(api.JobStates(), api.JobState.Ended)
 
-// mayEnd reports whether something that had begun by t can have ended the job in this way.
+// mayEnd reports whether the job might have reached the given final state by time t. It looks for a possible cause,
+// such as an ack or a cancel, that had begun by then.
 func (o *oracle) mayEnd(j *job, state api.JobState, t moment) bool {
 	switch state {
 	case api.JobDone:
@@ -24,7 +26,8 @@ func (o *oracle) mayEnd(j *job, state api.JobState, t moment) bool {
 	case api.JobCancelled:
 		return o.mayRemove(j, state, t)
 	}
-	if o.heldDuring(j, span{t, t}) { // the other ways spare a running job
+	// The remaining final states never apply to a running job.
+	if o.heldDuring(j, span{t, t}) {
 		return false
 	}
 	switch state {
@@ -40,7 +43,8 @@ func (o *oracle) mayEnd(j *job, state api.JobState, t moment) bool {
 	return false
 }
 
-// possibleEndStates returns the ways in which the job can have ended by t, and which nothing that was seen contradicts.
+// possibleEndStates returns the final states that the job might have reached by time t. Each has a possible cause, and
+// no response contradicts it.
 func (o *oracle) possibleEndStates(j *job, t moment) []api.JobState {
 	if j.seenAliveAfter(t) {
 		return nil
@@ -48,23 +52,27 @@ func (o *oracle) possibleEndStates(j *job, t moment) []api.JobState {
 	return filter(j.consistentEndStates(), func(state api.JobState) bool { return o.mayEnd(j, state, t) })
 }
 
-// unfinished reports whether the job surely had not ended by t.
+// unfinished reports whether the job had certainly not ended by time t.
 func (o *oracle) unfinished(j *job, t moment) bool {
 	return len(o.possibleEndStates(j, t)) == 0 && j.endedBy() > t
 }
 
+// seenAliveAfter reports whether the job was delivered, or was shown as unfinished, after time t.
 func (j *job) seenAliveAfter(t moment) bool {
 	return slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return d.pull.taken.from > t }) ||
 		slices.ContainsFunc(j.observations, func(s observation) bool { return s.from > t && !s.shown.State.Ended() })
 }
 
+// maySettle reports whether a settlement of the job that satisfies the ending predicate might have taken effect by time
+// t.
 func (j *job) maySettle(t moment, ending func(*delivery, api.Result) bool) bool {
 	return slices.ContainsFunc(j.deliveries, func(d *delivery) bool {
 		return slices.ContainsFunc(d.settlements, func(s *settlement) bool { return s.from <= t && s.mayHaveApplied() && ending(d, s.result) })
 	})
 }
 
-// mayExhaust reports whether the job can have lost its last attempt without a settlement.
+// mayExhaust reports whether the job might have used up its attempts by time t because its last attempt was lost
+// without a settlement.
 func (o *oracle) mayExhaust(j *job, t moment) bool {
 	if o.queue.maxAttempts == 0 {
 		return false
@@ -80,16 +88,17 @@ func (o *oracle) mayExhaust(j *job, t moment) bool {
 	return attempts+o.unseenAttempts(span{o.earliestDue(j), t}) >= o.queue.maxAttempts
 }
 
-// isExcused reports whether the attempt was surely lost after an announced stop, in a queue that excuses that.
+// isExcused reports whether the delivery certainly does not count towards max_attempts. That is the case if the worker
+// announced its stop before it lost the job, and the queue's settings exempt such attempts.
 func (o *oracle) isExcused(d *delivery) bool {
-	// Nothing says when the agent has noticed the end of the session.
+	// No response shows when the agent noticed the end of the session, so allow it the time of a slow call.
 	noticed := d.pull.lostAt + slowCallThreshold
 	return d.pull.announced && o.queue.maxAttempts >= protectedAttempts && o.queue.timeout == 0 &&
 		!o.overlapsFault(span{d.pull.taken.from, noticed}) && noticed < d.pull.taken.from+o.queue.ackWait/2
 }
 
-// unseenAttempts bounds how often a job can have been handed out within s without reaching the app. An agent that asks for jobs loses
-// them in a fault, or when the answer is late.
+// unseenAttempts returns an upper bound on how often the leader can have handed out a job during s without the app
+// receiving it. An agent can lose the jobs that it has requested in a fault, or when the leader's response is late.
 func (o *oracle) unseenAttempts(s span) (n int) {
 	for _, f := range o.faults {
 		if s.overlaps(span{f.from, f.to + maxParkTime}) {
@@ -108,7 +117,7 @@ func (o *oracle) mayRemove(j *job, state api.JobState, t moment) bool {
 	return slices.ContainsFunc(o.removals, func(r *removal) bool { return r.state == state && r.from <= t && o.mayAffect(r, j) })
 }
 
-// mayAffect reports whether the removal can have ended the job.
+// mayAffect reports whether the cancel or purge r might have ended the job.
 func (o *oracle) mayAffect(r *removal, j *job) bool {
 	if !r.target.matches(j) || r.effect().to < j.origin.from || o.hasExactCount(r) && (r.outcome == refused || r.count == 0) {
 		return false
@@ -116,18 +125,19 @@ func (o *oracle) mayAffect(r *removal, j *job) bool {
 	return r.state != api.JobPurged || o.earliestDue(j) <= r.effect().to && !o.heldDuring(j, r.effect())
 }
 
-// hasExactCount reports whether the answer tells all that the removal did. Under a change of leader a count can be too low, but a cancel that
-// counts nothing must be sure.
+// hasExactCount reports whether the response to a cancel or purge counts every job that the call ended. The count can
+// be too low if the leader changes during the call. A confirmed cancel that reports zero jobs must be exact even then.
 func (o *oracle) hasExactCount(r *removal) bool {
 	return o.isSingleTry(r.call) || r.state == api.JobCancelled && r.outcome == confirmed && r.count == 0
 }
 
-// replacers returns the versions that can have replaced the job by t.
+// replacers returns the other jobs with the same tenant and id that might have replaced j by time t.
 func (o *oracle) replacers(j *job, t moment) []*job {
 	return filter(o.othersWithSameID(j), func(other *job) bool { return other.replace && other.origin.from <= t && !other.before(j) })
 }
 
-// expiry returns the time within which the job's TTL ends. A retried dead letter may have its old TTL, the queue's, or none.
+// expiry returns the earliest and the latest time at which the job's TTL can end. The range is open-ended for a retried
+// dead letter, which might have its old TTL, the queue's TTL, or none.
 func (o *oracle) expiry(j *job) span {
 	ttl := o.queue.ttlOf(j.message)
 	switch {
@@ -140,7 +150,8 @@ func (o *oracle) expiry(j *job) span {
 	}
 }
 
-// earliestDue returns the earliest time at which the job can enter its queue. A version that replaces others may inherit their longest wait.
+// earliestDue returns the earliest time at which the job's delay can end. A job that replaces others can be due before
+// its own delay ends, because it can inherit their maximum debounce wait.
 func (o *oracle) earliestDue(j *job) moment {
 	delay := j.delay
 	if j.replace {
@@ -153,7 +164,8 @@ func (o *oracle) earliestDue(j *job) moment {
 	return j.origin.from + delay - rounding
 }
 
-// waitingSince returns the earliest time from which a longest wait can count: a version carries on the wait of those that it replaced.
+// waitingSince returns the earliest time from which the job's maximum debounce wait can be measured. That can be before
+// the job's own publish, because a job continues the wait of the jobs that it replaced.
 func (o *oracle) waitingSince(j *job) moment {
 	since := j.origin.from
 	for _, version := range o.othersWithSameID(j) {
@@ -164,7 +176,8 @@ func (o *oracle) waitingSince(j *job) moment {
 	return since
 }
 
-// heldSpan returns the time in which the app surely had the job. It is empty, with from above to, if the answer came too late to tell.
+// heldSpan returns the period in which the app certainly held the delivery. If the pull's response arrived too late to
+// be sure of any period, the span is empty: its start is after its end.
 func (o *oracle) heldSpan(d *delivery) span {
 	hold := span{d.pull.to, o.earliestExpiry(d)}
 	for _, s := range d.settlements {
@@ -175,18 +188,21 @@ func (o *oracle) heldSpan(d *delivery) span {
 	return hold
 }
 
-// earliestExpiry returns the earliest time at which the delivery can expire.
+// earliestExpiry returns the earliest time at which the app can lose the delivery, through a timeout, the loss of the
+// agent or the end of the session.
 func (o *oracle) earliestExpiry(d *delivery) moment {
 	return min(d.pull.taken.from+o.timeLimit(d.pull)-rounding, o.earliestAgentLoss(d), cmp.Or(d.pull.lostAt, forever))
 }
 
-// timeLimit returns how long the app surely has for a delivery of the pull.
+// timeLimit returns how long the app is allowed to hold a job from the given pull. It is the shorter of the pull's
+// lease and the queue's timeout.
 func (o *oracle) timeLimit(p *pull) time.Duration {
 	return min(p.lease, cmp.Or(o.queue.timeout, longDuration))
 }
 
-// earliestAgentLoss returns the earliest time at which the delivery's agent can have stopped, or be taken for gone. A busy machine can silence an
-// agent at any time, and its last sign of life may be older than the pull, so only half of ack_wait is safe.
+// earliestAgentLoss returns the earliest time at which the agent that holds the delivery might have stopped, or might
+// have been presumed dead. Only half of ack_wait counts as safe, because a busy machine can silence an agent at any
+// time, and the agent's last heartbeat can be older than the pull.
 func (o *oracle) earliestAgentLoss(d *delivery) moment {
 	until := d.pull.taken.from + o.queue.ackWait/2
 	for _, f := range o.faults {
@@ -198,11 +214,13 @@ func (o *oracle) earliestAgentLoss(d *delivery) moment {
 	return until
 }
 
+// heldDuring reports whether the app certainly held a delivery of the job for the whole of s.
 func (o *oracle) heldDuring(j *job, s span) bool {
 	return slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return o.heldSpan(d).covers(s) })
 }
 
-// wasRequeued reports whether the delivery surely ended by a settlement that does not give the job up.
+// wasRequeued reports whether the delivery certainly ended with a settlement that did not make the job a dead letter.
+// An ack counts too, but an extension does not.
 func (d *delivery) wasRequeued() bool {
 	return slices.ContainsFunc(d.settlements, func(s *settlement) bool {
 		return s.answer == api.StatusOK && s.result != api.Extend && !d.isFatal(s.result)

@@ -12,34 +12,37 @@ import (
 )
 
 const (
-	// dayLength is when the last event of a day happens at the latest. The history, which keeps jobs for 24 hours, still has them all then.
+	// dayLength is the latest time of any action in a day-long plan. The queue's history keeps jobs for 24 hours, so it
+	// still has all of them at that time.
 	dayLength = 23 * time.Hour
-	// probeMargin is how long before or after a promised time a day probes it. It exceeds rounding.
+	// probeMargin is how long before or after a promised time the plan checks the queue. It is larger than the rounding
+	// tolerance.
 	probeMargin = 5 * time.Millisecond
-	// maxIdleGap is the longest gap between two events in which the agents keep running. Idle agents poll NATS, so a whole day of
-	// that would take minutes of processor time.
+	// maxIdleGap is the longest gap between two actions during which the agents keep running. They are stopped for
+	// longer gaps, because idle agents poll NATS, and a whole day of polling would take minutes of processor time.
 	maxIdleGap = 3 * time.Minute
-	// chainLength is how many versions of one job a day publishes.
+	// chainLength is how many versions of a debounced job the plan publishes.
 	chainLength = 24
 )
 
-// An event is a move at a fixed time after the start of a day.
+// A timedAction is an action that runs at a fixed time after the start of a day-long plan.
 type timedAction struct {
 	at moment
 	stepAction
 }
 
-// A day is a timeline that is being drawn. Each of its stories has a tenant of its own.
+// A dayBuilder builds the timeline of a day-long plan from several scenarios. Each scenario uses a separate tenant.
 type dayBuilder struct {
 	*rapid.T
 	queue         definition
 	timeline      []timedAction
 	scenarioCount int
-	messageCount  int // messages so far
+	messageCount  int // messages generated so far
 }
 
-// DrawDay returns the plan of a seed that spans almost a day, and so needs virtual time. It has one queue without limits. Its calls
-// come just before and just after the times at which ids become free, jobs fall due, and TTLs and longest waits end.
+// DrawDay generates a plan from the seed that spans almost a day, and therefore needs virtual time. The plan has one
+// queue without limits. It makes its calls just before and just after the times at which ids become free, jobs become
+// due, TTLs expire and maximum debounce waits end.
 func DrawDay(seed int) Plan {
 	return rapid.Custom(func(t *rapid.T) Plan {
 		d := &dayBuilder{T: t, queue: definition{name: "day", levels: 1, fair: true, history: true, punctual: true, ackWait: 10 * time.Second}}
@@ -47,7 +50,7 @@ func DrawDay(seed int) Plan {
 		for _, addScenario := range []func(){d.repeatID, d.repeatID, d.repeatID, d.delayJob, d.delayJob, d.retryNearTTL, d.retryNearTTL} {
 			addScenario()
 		}
-		d.debounceJob(4 * time.Second) // under one leader
+		d.debounceJob(4 * time.Second) // short enough to run under one leader
 		d.debounceJob(11 * time.Minute)
 		d.addFaults()
 		p := Plan{scripts: []script{{queue: d.queue, drill: drawDrill(t), steps: d.steps()}}}
@@ -58,7 +61,8 @@ func DrawDay(seed int) Plan {
 	}).Example(seed)
 }
 
-// startScenario returns the tenant of a new story, and a start from which it ends within the day.
+// startScenario returns a new tenant and a random start time for a scenario of the given length. The start is early
+// enough for the scenario to end within the day.
 func (d *dayBuilder) startScenario(length time.Duration) (key string, at moment) {
 	d.scenarioCount++
 	latest := dayLength - length - time.Minute
@@ -70,7 +74,8 @@ func (d *dayBuilder) add(at moment, name string, run action) {
 	d.timeline = append(d.timeline, timedAction{at: at, stepAction: stepAction{name: name, run: run}})
 }
 
-// addPublish adds a publish, after which the app works on whatever can run.
+// addPublish schedules a publish of m at the given time. After the publish, the app pulls and settles every job that is
+// ready.
 func (d *dayBuilder) addPublish(at moment, m message) {
 	d.messageCount++
 	m.name = fmt.Sprint("m", d.messageCount)
@@ -81,7 +86,8 @@ func (d *dayBuilder) addPublish(at moment, m message) {
 	})
 }
 
-// addProbes adds a pull just before a job may start, and one just after it must have become available.
+// addProbes schedules two pulls around a job's due time. The first comes just before the job is allowed to start. The
+// second comes just after the allowed lateness has passed, when the job must be available.
 func (d *dayBuilder) addProbes(due moment, allowed time.Duration) {
 	for _, at := range []moment{due - probeMargin, due + allowed + probeMargin} {
 		agent := drawAgent(d.T)
@@ -89,7 +95,8 @@ func (d *dayBuilder) addProbes(due moment, allowed time.Duration) {
 	}
 }
 
-// repeatID publishes an id again just inside its dedup_window, and just outside.
+// repeatID adds a scenario that publishes an id three times: at the start, just before its dedup_window ends, and just
+// after the window has ended.
 func (d *dayBuilder) repeatID() {
 	key, at := d.startScenario(d.queue.window + time.Minute)
 	m := message{key: key, id: "order", dedup: oneOf(d.T, "", api.DedupWindow), delay: oneOf(d.T, 0, 0, 10*time.Second)}
@@ -98,6 +105,7 @@ func (d *dayBuilder) repeatID() {
 	}
 }
 
+// delayJob adds a scenario that publishes a delayed job, and pulls just before and just after the job is due.
 func (d *dayBuilder) delayJob() {
 	delay := oneOf(d.T, 90*time.Second, 50*time.Minute, 7*time.Hour, 20*time.Hour)
 	key, at := d.startScenario(delay)
@@ -105,7 +113,8 @@ func (d *dayBuilder) delayJob() {
 	d.addProbes(at+delay, moverPoll)
 }
 
-// retryNearTTL fails a job once, with a backoff that ends just before or just after its TTL.
+// retryNearTTL adds a scenario in which a job fails once, with a backoff that ends just before or just after the job's
+// TTL.
 func (d *dayBuilder) retryNearTTL() {
 	ttl := oneOf(d.T, 2*time.Minute, 3*time.Hour, 12*time.Hour)
 	key, at := d.startScenario(ttl)
@@ -114,7 +123,8 @@ func (d *dayBuilder) retryNearTTL() {
 	d.addProbes(at+m.failFor, 0)
 }
 
-// debounceJob replaces a job at every gap. Each version asks for a delay beyond the next one, so only the longest wait lets some through.
+// debounceJob adds a scenario that replaces a job repeatedly, at intervals of gap. Each version is delayed until after
+// the next version arrives, so a version runs early only when the maximum debounce wait ends.
 func (d *dayBuilder) debounceJob(gap time.Duration) {
 	key, at := d.startScenario((chainLength + 2) * gap)
 	m := message{key: key, id: "document", replace: true, delay: 2 * gap, maxWait: gap*oneOf[time.Duration](d.T, 3, 5, 9) + gap/2}
@@ -124,7 +134,8 @@ func (d *dayBuilder) debounceJob(gap time.Duration) {
 	d.addProbes(at+m.maxWait, moverPoll)
 }
 
-// addFaults puts faults shortly before some events. They are over by then, so the event's promise still holds.
+// addFaults schedules faults shortly before four random actions of the timeline. The queue has recovered by the time of
+// the action, so the promise that the action tests still applies.
 func (d *dayBuilder) addFaults() {
 	times := slices.Clone(d.timeline)
 	for range 4 {
@@ -133,7 +144,8 @@ func (d *dayBuilder) addFaults() {
 	}
 }
 
-// steps returns the timeline in order. The agents are stopped during its long gaps.
+// steps converts the timeline into steps in time order. It adds a step that stops the agents during each gap longer
+// than maxIdleGap.
 func (d *dayBuilder) steps() (steps []step) {
 	slices.SortStableFunc(d.timeline, func(a, b timedAction) int { return cmp.Compare(a.at, b.at) })
 	var last moment
@@ -147,7 +159,8 @@ func (d *dayBuilder) steps() (steps []step) {
 	return steps
 }
 
-// pullUntilEmpty pulls until nothing comes. It acks each job, except the first attempt of one that is meant to fail.
+// pullUntilEmpty pulls and acks jobs until a pull returns nothing. If a job's message has failFor set, it nacks the
+// first attempt instead.
 func (s *session) pullUntilEmpty(agent int) {
 	for s.pull(agent, 20, 0, longDuration) > 0 {
 		for d := s.claimDelivery(0, intent{}); d != nil; d = s.claimDelivery(0, intent{}) {

@@ -10,22 +10,25 @@ import (
 )
 
 const (
-	// longWindow is the dedup_window of a queue with a script. It outlasts every run but a day, so an id never becomes free by age.
+	// longWindow is the dedup_window of the queues that run a random script. It is longer than such a run, so an id
+	// never becomes free because of its age. Only a day-long plan lasts longer.
 	longWindow = longDuration
-	// shortWindow is that of [drillQueue].
+	// shortWindow is the dedup_window of [drillQueue]. It is short enough to end during a run.
 	shortWindow = time.Second
 )
 
-// planSlots is the in_flight of each plan, in queues that have plans. "" is a tenant without one.
+// planSlots maps each tenant plan to its in_flight limit, in queues that have plans. The empty name stands for a tenant
+// without a plan.
 var planSlots = map[string]int{"": 2, "free": 1, "premium": 3}
 
-// A definition is a queue's settings. Zero means off, or no limit.
+// A definition holds a queue's settings. A zero value turns a feature off, or means that there is no limit.
 type definition struct {
-	name                   string
-	levels                 int
-	fair, ordered, plans   bool
-	history, subscribes    bool
-	forRelease             bool // it is for a release without locks, events and schedules by a call
+	name                 string
+	levels               int
+	fair, ordered, plans bool
+	history, subscribes  bool
+	// forRelease marks a queue for an older release, which has no locks, no events and no API for schedules.
+	forRelease             bool
 	inFlight, perKey       int
 	maxMessages, maxPerKey int
 	maxBytes               int
@@ -34,7 +37,8 @@ type definition struct {
 	backoff                time.Duration
 	ttl, timeout, ackWait  time.Duration
 	window                 time.Duration // the dedup_window
-	// punctual says that neither a limit nor the script holds a due job back. It is not a setting.
+	// punctual is true if neither a limit nor the script can hold back a job that is due. It informs the rules, and is
+	// not a queue setting.
 	punctual bool
 }
 
@@ -56,14 +60,15 @@ func drawDefinition(t *rapid.T, name string) definition {
 		ackWait:     millis(t, 3000, 3000, 3000, 10_000),
 	}
 	if d.timeout > time.Second {
-		d.ackWait = 10 * time.Second // so that the agent's silence during a freeze excuses nothing
+		// With this ack_wait, the agent's silence while NATS is frozen cannot justify a lost delivery.
+		d.ackWait = 10 * time.Second
 	}
 	switch oneOf(t, "", "", "", "", "", "reject", "ring", "key", "bytes") {
 	case "reject":
 		d.maxMessages = 6
 	case "ring":
 		d.maxMessages, d.ring = 6, true
-		d.ordered, d.perKey = false, 0 // a ring takes neither
+		d.ordered, d.perKey = false, 0 // a ring queue supports neither setting
 	case "key":
 		d.maxPerKey = 3
 	case "bytes":
@@ -73,13 +78,13 @@ func drawDefinition(t *rapid.T, name string) definition {
 	return d
 }
 
-// isBounded reports whether the queue can be full.
+// isBounded reports whether the queue has a size limit, and can therefore be full.
 func (d definition) isBounded() bool { return d.maxMessages+d.maxPerKey+d.maxBytes > 0 }
 
-// tracksTenants reports whether the queue tells tenants apart, which pausing or erasing one requires.
+// tracksTenants reports whether the queue distinguishes tenants. Only such a queue can pause or erase a single tenant.
 func (d definition) tracksTenants() bool { return d.fair || d.ordered || d.plans || d.perKey > 0 }
 
-// slots returns how many jobs a tenant of this plan may run at once; 0 is any number.
+// slots returns how many jobs a tenant with the given plan is allowed to run at once. Zero means no limit.
 func (d definition) slots(plan string) int {
 	switch {
 	case d.ordered:
@@ -118,5 +123,5 @@ func (d definition) String() string {
 	return "{" + strings.Join(fields, ", ") + "}"
 }
 
-// ttlOf returns how long after its publish a message expires; 0 is never.
+// ttlOf returns how long after its publish the message expires. Zero means that it never expires.
 func (d definition) ttlOf(m message) time.Duration { return cmp.Or(m.ttl, d.ttl) }

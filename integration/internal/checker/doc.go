@@ -1,38 +1,49 @@
-// Package checker runs random operations on two agents through their sockets, and judges the answers by what the manual promises.
+// Package checker runs random operations on two agents through their sockets, and checks the responses against the
+// promises of the manual.
 //
-// A seed gives a [Plan]: a few queue definitions, and for each a script of steps. The operations of a step run concurrently, and so do the
-// scripts. Some operations stop or kill a leader, or restart or freeze NATS. [Plan.Run] records every call with its start, its end and its
-// answer in a history. In the end it works each queue empty, and reads it once more. The rules then judge the history.
+// A seed determines a [Plan], which has a few queue definitions and a script of steps for each queue. The operations of
+// a step run concurrently, and so do the scripts. Some operations stop or kill a leader, or restart or freeze NATS.
+// [Plan.Run] records every call in a history, with its start time, its end time and its response. After the scripts, it
+// empties each queue and reads the queue once more. The rules then check the history.
 //
-// Drills (drills.go) add what chance rarely produces. Before the script, they feed idle workers, share ids between delayed and undelayed
-// jobs, and debounce an id. After it, they leave state with the leader, restart both agents, and try what that state forbids.
+// Drills (drills.go) are fixed sequences of calls that cover cases which random operations rarely produce. The drills
+// before the script publish to idle workers, use the same ids for delayed and undelayed jobs, and debounce an id. The
+// drills after the script give the leader some state, such as a pause, and restart both agents. They then attempt the
+// operations that this state forbids.
 //
-// Most plans put a distance between the agents and NATS, because agents behave differently when their leader is far away.
+// Most plans add network latency between the agents and NATS, because agents behave differently when their leader is
+// far away.
 //
-// In virtual time, the rules allow for no drift of the clock. [DrawDay] (day.go) then gives a plan that spans a day, and probes dedup
-// windows, delays, backoffs, TTLs and longest waits a few milliseconds before and after they end.
+// In virtual time, the rules allow for no clock drift. Virtual time also makes it possible to run the plan of [DrawDay]
+// (day.go), which spans a day. That plan probes dedup windows, delays, backoffs, TTLs and maximum debounce waits a few
+// milliseconds before and after they end.
 //
-// The oracle knows nothing of the agent's inside. A call takes effect at some moment between its start and its end; one whose outcome is
-// unknown may take effect at any later time, or never. So each fact about a job comes in two strengths:
+// The oracle, which evaluates the history, knows nothing about the agent's internals. It assumes that a call takes
+// effect at some moment between its start and its end. A call whose outcome is unknown might take effect at any later
+// time, or never. The oracle therefore keeps two kinds of fact about a job:
 //
-//   - What may have happened (causes.go) excuses an answer.
-//   - What has surely happened (ends.go) obliges later answers.
+//   - A fact about what might have happened (causes.go) can justify a response.
+//   - A fact about what has certainly happened (ends.go) constrains all later responses.
 //
-// Events (events.go) and the ticks of schedules (schedules.go) become jobs at a time that no answer tells. Every rule applies to them, as
-// it does to a publish whose outcome is unknown, and those that an answer has confirmed must be delivered.
+// Events (events.go) and the ticks of schedules (schedules.go) become jobs at a time that no response reveals. The
+// rules treat such a job like the job of a publish whose outcome is unknown. In addition, the job must be delivered if
+// a response has confirmed its event or tick.
 //
-// A rule reports only what no order of the overlapping calls explains.
+// A rule reports a violation only if no ordering of the overlapping calls explains the responses.
 //
-// To add an operation, add a row to the table in operations.go, and a call that records its answer. If it can end a job, add it to
-// causes.go. To add a promise, add a rule to the table in rules.go, and a history that breaks it to rules_test.go.
+// To add an operation, add a row to the table in operations.go, and a session method that makes the call and records
+// its response. If the operation can end a job, add it to causes.go too. To add a promise, add a rule to the table in
+// rules.go, and add a history that violates the promise to rules_test.go.
 //
 // # Guarantees
 //
 //   - A seed always gives the same plan.
-//   - A slow machine makes the rules weaker, never wrong. Only what has to happen in the end has a deadline: half a minute without progress.
+//   - On a slow machine the rules detect fewer violations, but they never report a false one. The only deadline applies
+//     to things that must happen eventually, and it is half a minute without progress.
 //
 // # Non-guarantees
 //
-//   - Timing is the machine's, so a seed that has found a race may need several runs to find it again.
-//   - Shares, rates, which job ran alone, cron expressions, single active consumers and plain NATS publishers are not checked.
+//   - The seed does not determine the timing, so a seed that has found a race might need several runs to find it again.
+//   - The checker does not cover fair shares, rate limits, which job ran alone, cron expressions, single active
+//     consumers or plain NATS publishers.
 package checker

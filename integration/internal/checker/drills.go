@@ -11,15 +11,17 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// The drills are fixed series of calls, for promises that random operations rarely put to the test. They run on an empty queue and have
-// tenants of their own. The rules judge their calls like any others.
+// A drill is a fixed sequence of calls that tests a promise which random operations rarely exercise. Drills run on an
+// empty queue, and use separate tenants from the script. The rules check their calls like any other calls.
 
 const (
-	// editGap is the pause between two versions of a debounced job, and editTime how long they come at least.
+	// editGap is the pause between two versions of a debounced job. editTime is the minimum time for which new versions
+	// keep being published.
 	editGap, editTime = 50 * time.Millisecond, time.Second
-	// idleGap is how long a worker waits before its jobs are published.
+	// idleGap is how long a worker's pull waits before the jobs for it are published.
 	idleGap = 20 * time.Millisecond
-	// longestEditWait stays far below the patience with which the ending waits for the last version.
+	// longestEditWait caps the maximum wait of the debounced job. It is far below progressTimeout, which limits how
+	// long the checker waits for the last version when it empties the queue.
 	longestEditWait = 8 * time.Second
 
 	editingTenant, remindingTenant             = "editing", "reminding"
@@ -27,12 +29,13 @@ const (
 	otherTenant, busyTenant                    = "other", "busy"
 )
 
-// A drill is what a seed decides about the drills of one queue.
+// A drill holds the random parameters for one queue's drills, which are fixed sequences of calls that run before and
+// after the script.
 type drill struct {
-	agent int // gets the first call
-	// firstDedup is the header of the first publish of each id that is used with and without a delay.
+	agent int // the agent that receives the first call
+	// firstDedup is the dedup header of the first of the two publishes that shareIDs makes for each id.
 	firstDedup api.Dedup
-	// editWait is the longest wait of the debounced job. A short one ends several times.
+	// editWait is the maximum wait of the debounced job. A short wait ends several times during the drill.
 	editWait time.Duration
 }
 
@@ -40,18 +43,23 @@ func drawDrill(t *rapid.T) drill {
 	return drill{agent: drawAgent(t), firstDedup: oneOf(t, "", "", api.DedupWindow, api.DedupUnfinished), editWait: millis(t, 300, 1000, 1000)}
 }
 
-// drillQueue runs only the drills. It has every feature that they try, no limit that could excuse an answer, and a dedup_window that
-// ends during the run.
+// drillQueue defines a queue that has no random script, and runs only the fixed call sequences in this file. It enables
+// every feature that they test, and has no size or queue-wide limit that could justify a wrong response. Its
+// dedup_window ends during the run.
 var drillQueue = definition{name: "drills", levels: 1, fair: true, plans: true, history: true, window: shortWindow, ackWait: 10 * time.Second}
 
-// drillMessage returns a message with a name that the script does not use.
+// drillMessage returns a new message for the given tenant. Its name cannot collide with the names in the random script.
 func (s *session) drillMessage(key string) message {
 	s.drillCount++
 	return message{name: fmt.Sprint("d", s.drillCount), key: key, drill: true}
 }
 
-// feedIdleWorkers sends small bursts to a waiting worker with one slot, at each agent in turn. One of them is not the leader, and parks its
-// takes there if the fleet has a distance. The worker acks each job before its next pull, so no limit of the queue holds a job back.
+// feedIdleWorkers tests that a waiting worker receives new jobs promptly. At each agent in turn, it publishes small
+// bursts of jobs while a worker with one slot waits in a pull.
+//
+// One of the agents is not the leader. If the network has latency, that agent leaves its requests for jobs waiting at
+// the leader, so the drill covers that path too. The worker acks each job before its next pull, so no limit of the
+// queue holds a job back.
 func (s *session) feedIdleWorkers() {
 	for agent := range Agents {
 		for _, burst := range []int{1, 3, 1} {
@@ -74,13 +82,15 @@ func (s *session) feedIdleWorkers() {
 	}
 }
 
-// shareIDs publishes ids with and without a delay, in both orders and under each rule for duplicates.
+// shareIDs publishes pairs of jobs with the same id, of which one is delayed and the other is not. It covers both
+// orders, and each deduplication mode.
 func (s *session) shareIDs() {
 	for _, dedup := range []api.Dedup{"", api.DedupWindow, api.DedupUnfinished} {
 		for i, delays := range [][2]time.Duration{{0, longDuration}, {longDuration, 0}} {
 			first, second := s.drillMessage(remindingTenant), s.drillMessage(remindingTenant)
 			first.id, first.delay, first.dedup = fmt.Sprint("order", dedup, i), delays[0], s.drill.firstDedup
-			if first.dedup == api.DedupUnfinished && dedup == api.DedupWindow { // only a job that is published under a window opens one
+			// Only a job that is published with window deduplication opens a window.
+			if first.dedup == api.DedupUnfinished && dedup == api.DedupWindow {
 				first.dedup = dedup
 			}
 			second.id, second.delay, second.dedup = first.id, delays[1], dedup
@@ -91,13 +101,16 @@ func (s *session) shareIDs() {
 	}
 }
 
-// debounceID debounces one id for longer than its longest wait. Nobody pulls meanwhile, so the lookup tells which versions were replaced.
+// debounceID keeps replacing one job for longer than the job's maximum debounce wait, and then looks the id up. No
+// worker pulls in the meantime, so the lookup shows which versions were replaced.
 //
-// Versions must come faster than their delay ends. So on a slow machine, the wait is as long as the run's calls have taken so far.
+// Each version must arrive before the delay of the previous version ends. To allow for a slow machine, the maximum wait
+// grows to the time that the run has taken so far.
 func (s *session) debounceID() {
 	wait := min(max(s.drill.editWait, s.now().Round(wallDrift)), longestEditWait)
 	target := selector{key: new(editingTenant), id: "document"}
-	time.Sleep(time.Nanosecond) // the longest wait then ends between two microseconds, and handles round that up
+	// This makes the maximum wait end between two microseconds, so the handle of the delayed job has to round it up.
+	time.Sleep(time.Nanosecond)
 	edit := func() {
 		m := s.drillMessage(editingTenant)
 		m.id, m.replace, m.delay, m.maxWait = target.id, true, wait*9/10, wait
@@ -111,7 +124,8 @@ func (s *session) debounceID() {
 	s.lookUp(s.drill.agent, target, 0)
 }
 
-// runJob publishes a job, pulls it and settles it. A job that does not come in time is left to the ending.
+// runJob publishes a job, pulls it and settles it. If the job is not delivered in time, it stays in the queue until
+// emptyQueue runs.
 func (s *session) runJob(m message, in intent) {
 	s.publish(s.drill.agent, m)
 	s.pull(s.drill.agent, 1, time.Second, longDuration)
@@ -120,15 +134,15 @@ func (s *session) runJob(m message, in intent) {
 	}
 }
 
-// erasedTenant names the tenant that is erased just before an agent is restarted.
+// erasedTenant returns the name of the tenant that is erased just before the given agent is restarted.
 func erasedTenant(agent int) string { return fmt.Sprint("erased", agent) }
 
-// setUpLeaderState gives the leader the state that its successor must keep: an assigned plan, a pause, and the snoozes of a tenant and of the
-// queue. It also finishes jobs of the tenants that are about to be erased.
+// setUpLeaderState creates state that must survive a change of leader: an assigned plan, a paused tenant, a snoozed
+// tenant and a snoozed queue. It also finishes one job for each tenant that is about to be erased.
 func (s *session) setUpLeaderState() {
 	if s.queue.tracksTenants() {
-		// Routine cleaning spares a few finished jobs behind one that waits, so only the erasure removes them. Their ids keep it from
-		// doing so at once.
+		// Routine cleanup leaves a few finished jobs in the stream if they are behind a waiting job, so only the
+		// erasure removes them. The jobs have ids, which prevents the erasure from removing them at once.
 		s.pause(selector{key: new(pausedTenant)})
 		s.publish(s.drill.agent, s.drillMessage(pausedTenant))
 		for agent := range Agents {
@@ -142,7 +156,8 @@ func (s *session) setUpLeaderState() {
 	s.runJob(s.drillMessage(otherTenant), intent{result: api.Snooze, delayed: true, delay: longDuration, scope: api.ScopeQueue})
 }
 
-// probeLeaderState offers the new leader jobs that the state from setUpLeaderState forbids, and ends the snoozes one by one.
+// probeLeaderState tests that the new leader has kept the state from setUpLeaderState. It publishes and pulls jobs that
+// this state must hold back, and ends the snoozes one at a time.
 func (s *session) probeLeaderState() {
 	offer := func(keys ...string) {
 		for _, key := range keys {
@@ -165,7 +180,8 @@ func (s *session) probeLeaderState() {
 	}
 }
 
-// awaitErasures waits until the queue's stream has no payload of the drill's erased tenants. They leave soon after the dedup_window.
+// awaitErasures waits until the queue's stream no longer stores any payload of the tenants that were erased before the
+// restarts. The payloads must be deleted soon after the dedup_window ends. If they remain, it records a violation.
 func (s *session) awaitErasures() {
 	var left []*job
 	s.withOracle(func(o *oracle) {

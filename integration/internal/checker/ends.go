@@ -7,13 +7,15 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// An end is an answer which says that a job has ended, in one of some ways, by the end of the call.
+// An endEvidence is a response that proves that a job had ended by the time the call returned. The job's final state is
+// one of the listed states.
 type endEvidence struct {
 	*call
 	states []api.JobState
 }
 
-// endedBy returns the time by which the job has surely ended.
+// endedBy returns the earliest time by which the job had certainly ended, or forever if no response proves that it
+// ended.
 func (j *job) endedBy() moment {
 	by := forever
 	for _, e := range j.ends {
@@ -22,7 +24,7 @@ func (j *job) endedBy() moment {
 	return by
 }
 
-// consistentEndStates returns the ways to end that no answer rules out.
+// consistentEndStates returns the final states of the job that no response rules out.
 func (j *job) consistentEndStates() []api.JobState {
 	states := endStates
 	for _, e := range j.ends {
@@ -35,6 +37,7 @@ func (j *job) addEnd(c *call, states ...api.JobState) {
 	j.ends = append(j.ends, endEvidence{c, states})
 }
 
+// addEnds collects the evidence that jobs have ended, from settlements, reads, retries, cancels and purges.
 func (o *oracle) addEnds() {
 	for _, j := range o.jobs {
 		for _, d := range j.deliveries {
@@ -61,6 +64,7 @@ func (o *oracle) addEnds() {
 	}
 }
 
+// addSettled records that the job has ended if the response to the settlement proves it.
 func (o *oracle) addSettled(j *job, d *delivery, s *settlement) {
 	switch {
 	case s.answer == api.StatusCancelled:
@@ -68,13 +72,15 @@ func (o *oracle) addSettled(j *job, d *delivery, s *settlement) {
 	case s.answer == api.StatusOK && s.result == api.Ack:
 		j.addEnd(s.call, api.JobDone)
 	case s.answer == api.StatusAlreadySettled && (s.result == api.Ack || s.result == api.Reject):
-		j.addEnd(s.call, endStates...) // by this delivery, or in any other way
+		j.addEnd(s.call, endStates...) // through this delivery, or in any other way
 	case s.answer == api.StatusOK && d.isFatal(s.result) && (s.result == api.Reject || s.to < o.earliestExpiry(d)):
-		j.addEnd(s.call, api.JobDead, api.JobReplaced) // a version that has a successor need not become a dead letter
+		// A job that has a newer version can end as replaced instead of becoming a dead letter.
+		j.addEnd(s.call, api.JobDead, api.JobReplaced)
 	}
 }
 
-// addAbsences takes a job that a lookup does not find for ended. A dead letter is found until it is retried.
+// addAbsences records that the job has ended for each lookup that should have found it but did not. The final state can
+// be dead only if the job might have been retried, because lookups find a dead letter until then.
 func (o *oracle) addAbsences(j *job) {
 	for _, r := range o.readsMissing(j) {
 		j.addEnd(r.call, filter(endStates, func(state api.JobState) bool { return state != api.JobDead || o.mayBeRetried(j, r.to) })...)
@@ -85,7 +91,8 @@ func (o *oracle) mayBeRetried(j *job, t moment) bool {
 	return slices.ContainsFunc(o.retries, func(r *retry) bool { return r.dead == j.seq && r.from <= t })
 }
 
-// readsMissing returns the reads that should show the job if it is known, and do not. A list has only the dead letters that still exist.
+// readsMissing returns the reads that omit the job although they must show it if the queue still knows it. Lists are
+// ignored once the job might have been retried, because a list shows only the dead letters that still exist.
 func (o *oracle) readsMissing(j *job) []*read {
 	return filter(o.reads, func(r *read) bool {
 		if !r.target.isLookup() && o.mayBeRetried(j, r.to) || o.mayErase(j, r.to) {
@@ -97,12 +104,14 @@ func (o *oracle) readsMissing(j *job) []*read {
 	})
 }
 
-// mayBeSameJob reports whether a dead letter, which need not show a handle, can be this job whose sequence nobody has seen.
+// mayBeSameJob reports whether the dead letter in a response might be job j, whose sequence is unknown. It compares the
+// tenant and the id, because a dead letter does not always show the handle that it had as a delayed job.
 func (o *oracle) mayBeSameJob(j *job, shown api.Job) bool {
 	return shown.State == api.JobDead && shown.Delayed == "" && shown.Key == j.key && shown.ID == j.id && o.bySeq(shown.Seq) == nil
 }
 
-// addRemoved notes the jobs that cannot have survived a confirmed removal. If its count leaves no choice, it also tells how they ended.
+// addRemoved records an end for each job that cannot have survived a confirmed cancel or purge. If the reported count
+// equals the number of candidate jobs, the call must have ended all of them, so their final state is recorded too.
 func (o *oracle) addRemoved(r *removal) {
 	candidates := o.candidates(r)
 	for _, j := range o.jobs {
@@ -115,21 +124,23 @@ func (o *oracle) addRemoved(r *removal) {
 	}
 }
 
-// candidates returns the jobs that a removal can have counted.
+// candidates returns the jobs that might be included in the count that a cancel or purge reported.
 func (o *oracle) candidates(r *removal) []*job {
 	return filter(o.jobs, func(j *job) bool {
 		return o.mayAffect(r, j) && j.endedBy() >= r.from && slices.Contains(j.consistentEndStates(), r.state)
 	})
 }
 
-// waitsDuring reports whether the job was surely in its queue and had not started, unless it had ended.
+// waitsDuring reports whether the job was certainly either waiting for its first attempt or already ended for the whole
+// of s.
 func (o *oracle) waitsDuring(j *job, s span) bool {
 	return j.enteredBy() < s.from && o.unseenAttempts(span{j.origin.from, s.to}) == 0 &&
 		!slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return d.pull.taken.from <= s.to }) &&
 		!slices.ContainsFunc(o.pulls, func(p *pull) bool { return p.requestSpan().overlaps(s) })
 }
 
-// enteredBy returns the time by which the job was surely no longer delayed.
+// enteredBy returns the time by which the job had certainly entered its queue, which means that it was stored and no
+// longer delayed.
 func (j *job) enteredBy() moment {
 	by := forever
 	if j.delay == 0 {
@@ -146,7 +157,7 @@ func (j *job) enteredBy() moment {
 	return by
 }
 
-// successor returns the version that was the first to surely replace the job, or nil.
+// successor returns the first newer version that certainly replaced the job, or nil if there is none.
 func (o *oracle) successor(j *job) (first *job) {
 	for _, other := range o.othersWithSameID(j) {
 		if other.replace && other.certain && j.before(other) && !o.mayHaveReachedMaxWait(j, other) && (first == nil || other.origin.to < first.origin.to) {
@@ -156,26 +167,30 @@ func (o *oracle) successor(j *job) (first *job) {
 	return first
 }
 
-// mayHaveReachedMaxWait reports whether the job can have waited for the longest wait of a version up to next. From then on it is left alone.
+// mayHaveReachedMaxWait reports whether j might have reached a maximum debounce wait by the time that the newer version
+// next was stored. It considers the wait of every version up to that one. A job that has reached the maximum wait is no
+// longer replaced.
 func (o *oracle) mayHaveReachedMaxWait(j, next *job) bool {
 	return slices.ContainsFunc(o.othersWithSameID(j), func(version *job) bool {
 		return version.maxWait > 0 && !version.before(j) && !next.before(version) && o.waitingSince(j)+version.maxWait-rounding <= version.storedSpan().to
 	})
 }
 
-// jobsThatMustRun returns the jobs that must still run, because nothing can have ended them by t.
+// jobsThatMustRun returns the accepted jobs that must still be delivered, because nothing can have ended them by time
+// t. It omits jobs whose delay outlasts the run.
 func (o *oracle) jobsThatMustRun(t moment) []*job {
 	return filter(o.jobs, func(j *job) bool {
 		return (j.storedSpan().to < forever || j.promised) && !j.mayStayDelayed() && o.unfinished(j, t)
 	})
 }
 
-// maxStillDelayed bounds how many jobs can stay in a queue that is worked empty.
+// maxStillDelayed returns an upper bound on the number of jobs that remain in a drained queue because their delay
+// outlasts the run.
 func (o *oracle) maxStillDelayed() int {
 	return len(filter(o.jobs, func(j *job) bool { return j.mayStayDelayed() && j.endedBy() == forever }))
 }
 
-// mayStayDelayed reports whether the job can stay delayed until the run is over.
+// mayStayDelayed reports whether the job might stay delayed until the run is over.
 func (j *job) mayStayDelayed() bool {
 	return j.delay == longDuration && j.maxWait == 0 && len(j.deliveries) == 0
 }

@@ -11,13 +11,15 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// An event is recorded as a publish in the history of each queue that subscribes to it. Its answer names no job, and NATS copies it at
-// any later time. So its job is never certain, but it is promised.
+// An event is recorded as a publish in the history of each queue that subscribes to it. The response to an event
+// identifies no job, and NATS can copy the event into the queue at any later time. The event's job is therefore never
+// marked as certain, but only as promised.
 
 const (
-	// sharedTopic reaches every queue that subscribes. Each of those also has topics of its own, which begin with its name.
+	// sharedTopic is the topic that all subscribing queues receive. Each of these queues also has private topics, which
+	// begin with the queue's name.
 	sharedTopic = "all"
-	// eventWindow is how long the id of an event makes another one a duplicate.
+	// eventWindow is how long after an event another event with the same id counts as a duplicate.
 	eventWindow = 2 * time.Minute
 )
 
@@ -33,7 +35,8 @@ func drawEmit(t *rapid.T, st *messageStyle) action {
 	return func(s *session) { s.emit(agent, m) }
 }
 
-// emit stores an event, whose topic is the message's kind.
+// emit sends the message as an event, with the message's kind as the topic. It records a publish in the history of
+// every queue that subscribes to the topic.
 func (s *session) emit(agent int, m message) {
 	headers := m.headers()
 	delete(headers, api.HeaderKind)
@@ -48,12 +51,13 @@ func (s *session) emit(agent int, m message) {
 	}
 }
 
-// caughtUp reports whether a queue's status shows no event that waits or is lost.
+// caughtUp reports whether the queue's status shows that its subscription has no pending events and has lost none.
 func caughtUp(status api.QueueStatus) bool {
 	return status.Subscription == nil || status.Subscription.Lag == 0 && status.Subscription.AgedOutAt.IsZero()
 }
 
-// checkEventIDs wants an event to be a duplicate exactly if another one has its tenant, topic and id within the window.
+// checkEventIDs checks that an event is reported as a duplicate if and only if another event within eventWindow has the
+// same tenant, topic and id.
 func (o *oracle) checkEventIDs() {
 	for _, p := range o.publishes {
 		if !p.event || p.outcome != confirmed || !o.isSingleTry(p.call) {
@@ -76,12 +80,13 @@ func (o *oracle) checkEventIDs() {
 	}
 }
 
-// windowBegunBefore reports whether a failed call can have opened the window of an event's id, so that it ends early.
+// windowBegunBefore reports whether an unconfirmed call with the same event id began before p. Such a call might have
+// opened the id's dedup window, which would then end earlier than p suggests.
 func windowBegunBefore(p *publish, sameID []*publish) bool {
 	return slices.ContainsFunc(sameID, func(other *publish) bool { return other.outcome != confirmed && other.from < p.from })
 }
 
-// checkEventOrder wants events to enter a queue in the order in which they were stored.
+// checkEventOrder checks that events enter a queue in the order in which they were stored.
 func (o *oracle) checkEventOrder(j *job) {
 	for _, earlier := range o.jobs {
 		if j.event && earlier.event && j.promised && earlier.promised && earlier.origin.to < j.origin.from && j.seq != 0 && earlier.seq > j.seq {

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// freezeDuration is how long NATS stands still: longer than any timeout of a queue.
+// freezeDuration is how long a fault suspends the NATS server. It is longer than the job timeout of any queue.
 const freezeDuration = 3 * time.Second
 
 type faultKind string
@@ -21,16 +21,17 @@ const (
 	fleetStopped    faultKind = "stop all agents"
 )
 
-// A fault lasts until its victim answers again.
+// A fault is the record of an injected failure. Its span ends when the affected agent or server responds again.
 type fault struct {
 	*call
 	kind faultKind
 }
 
-// AgentID returns the id that agent 0 or 1 must have.
+// AgentID returns the id with which the fleet must configure agent 0 or agent 1.
 func AgentID(agent int) string { return fmt.Sprint("agent", agent) }
 
-// drawFault mostly hits the queue's leader. Freezes take long, so they go mainly to queues whose time limit they can overrun.
+// drawFault generates a random fault. A fault that stops or kills an agent usually targets the queue's leader. Freezing
+// NATS takes long, so it is chosen mainly for queues with a job timeout that the freeze can exceed.
 func drawFault(t *rapid.T, st *messageStyle) stepAction {
 	kind := oneOf(t, agentStopped, agentStopped, agentStopped, agentKilled, agentKilled, brokerRestarted)
 	if st.queue.timeout > time.Second && oneIn(t, 2) || oneIn(t, 30) {
@@ -48,7 +49,8 @@ func drawFault(t *rapid.T, st *messageStyle) stepAction {
 	}}
 }
 
-// inject causes a fault. Only those of an agent use the argument agent.
+// inject causes a fault of the given kind, and records it. The agent parameter matters only for faults that stop or
+// kill an agent.
 func (r *run) inject(kind faultKind, agent int) {
 	switch kind {
 	case brokerRestarted:
@@ -60,11 +62,12 @@ func (r *run) inject(kind faultKind, agent int) {
 	}
 }
 
-// stopFleet stops both agents, and starts them again at a time after the start of the script.
+// stopFleet stops both agents, and starts them again at the given time, which is measured from the start of the script.
 func (s *session) stopFleet(until moment) {
 	s.recordFault(fleetStopped, 0, func() { s.fleet.StopUntil(s.began.Add(s.scriptStart + until)) })
 }
 
+// recordFault runs the cause callback once no other fault is in progress, and records the period of the fault.
 func (r *run) recordFault(kind faultKind, agent int, cause func()) {
 	r.injecting <- struct{}{}
 	defer func() { <-r.injecting }()

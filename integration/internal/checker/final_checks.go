@@ -9,7 +9,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// retryUntil repeats a step that may fail while the fleet recovers.
+// retryUntil calls the done callback until it returns true, because calls can fail while the agents recover from a
+// fault. On a timeout it records a violation with the given description.
 func (s *session) retryUntil(what string, done func() bool) {
 	if !s.await(done) {
 		s.addFinding(finding{promise: promiseRecovery, text: fmt.Sprintf("not within %v: %s", progressTimeout, what)})
@@ -21,7 +22,8 @@ func (s *session) addFinding(f finding) {
 	s.locked(func() { s.findings = append(s.findings, f) })
 }
 
-// withOracle shows the oracle the history so far.
+// withOracle builds an oracle from the history so far, and passes it to the callback. The session's mutex is held
+// during the callback.
 func (s *session) withOracle(use func(*oracle)) {
 	s.locked(func() {
 		s.history.faults = s.faultsSoFar()
@@ -38,7 +40,8 @@ func (s *session) awaitLeader() {
 	}
 }
 
-// emptyQueue acks every job that can run, and cancels the rest.
+// emptyQueue ends all pauses, acks every job that can run, and cancels the remaining jobs. It then checks that all
+// lookups that were waiting for a job have returned.
 func (s *session) emptyQueue() {
 	s.resumeAll()
 	s.drain()
@@ -47,7 +50,7 @@ func (s *session) emptyQueue() {
 		s.retryUntil("a cancel is confirmed", func() bool { return s.cancel(1, selector{key: &key}, false).outcome == confirmed })
 	}
 	var returned atomic.Bool
-	go func() { // ends with the run at the latest
+	go func() { // exits when the run ends, at the latest
 		s.waiters.Wait()
 		returned.Store(true)
 	}()
@@ -56,7 +59,9 @@ func (s *session) emptyQueue() {
 	}
 }
 
-// drain works until the queue has nothing that can run, and the oracle misses no job. It looks up no job, because a worker does not either.
+// drain pulls and acks jobs until the queue has none that can run, and the oracle expects no more deliveries. It
+// records a violation if progress stops before then. It never looks a job up, because a real worker would not do so
+// either.
 func (s *session) drain() {
 	var mustRun []*job
 	var status api.QueueStatus
@@ -81,7 +86,7 @@ func (s *session) drain() {
 	}
 }
 
-// ackHeld reports whether the app held anything.
+// ackHeld acks all deliveries that the app holds, and reports whether there were any.
 func (s *session) ackHeld(agent int) (held bool) {
 	in := intent{result: api.Ack, output: true}
 	for d := s.claimDelivery(0, in); d != nil; d = s.claimDelivery(0, in) {
@@ -91,6 +96,7 @@ func (s *session) ackHeld(agent int) (held bool) {
 	return held
 }
 
+// keys returns the sorted names of all tenants that have published a job or set a schedule.
 func (s *session) keys() (keys []string) {
 	s.locked(func() {
 		for _, p := range s.history.publishes {
@@ -104,7 +110,8 @@ func (s *session) keys() (keys []string) {
 	return slices.Compact(keys)
 }
 
-// audit reads the empty queue in every way, at both agents.
+// audit reads the emptied queue through pulls, counts, lists, lookups and plan reads, at both agents. This gives the
+// rules evidence about each job's final state.
 func (s *session) audit() {
 	for agent := range Agents {
 		s.pull(agent, 20, 0, longDuration)
@@ -128,7 +135,8 @@ func (s *session) audit() {
 	}
 }
 
-// compareCounts waits until the counts agree with the lists. Counts may lag, and jobs change state by themselves between two reads.
+// compareCounts waits until the queue's counts agree with its lists of jobs and dead letters, and records a violation
+// on a timeout. It has to retry because counts can lag, and jobs can change state between two reads.
 func (s *session) compareCounts(agent int) {
 	var why string
 	agree := s.await(func() bool {
@@ -147,7 +155,9 @@ func (s *session) compareCounts(agent int) {
 	}
 }
 
-// describeMismatch says how counts and lists differ, or is empty. Each delivery that the app holds may be a revoked one that keeps its slot.
+// describeMismatch describes how the queue's counts differ from the listed jobs and dead letters, or returns "" if they
+// agree. The in-flight count is allowed to be too high by the number of deliveries that the app holds, because a
+// revoked delivery keeps its slot.
 func describeMismatch(jobs []api.Job, letters, held int, status api.QueueStatus) string {
 	listed := map[api.JobState]uint64{}
 	for _, j := range jobs {

@@ -8,22 +8,23 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// A moment is the time since the run began.
+// A moment is a point in time, expressed as the duration since the start of the run.
 type moment = time.Duration
 
 const (
 	forever = moment(math.MaxInt64 / 2)
-	// rounding allows for times that the agent stores in milliseconds.
+	// rounding is the tolerance for times that the agent stores with millisecond precision.
 	rounding = 2 * time.Millisecond
-	// wallDrift allows for a wall clock that is being adjusted.
+	// wallDrift is the tolerance for adjustments of the wall clock during a run.
 	wallDrift = 100 * time.Millisecond
-	// slowCallThreshold is how long a call can take, besides its wait, before the agent may have repeated a request or given up on one.
+	// slowCallThreshold is how long a call can take, in addition to its requested wait, and still count as a single
+	// try. In a slower call, the agent might have repeated or abandoned an internal request.
 	slowCallThreshold = 900 * time.Millisecond
-	// maxParkTime is how long an agent's request for jobs can stay at the leader.
+	// maxParkTime is how long an agent's request for jobs can stay pending at the leader.
 	maxParkTime = time.Second
 )
 
-// A span is the time within which something happened.
+// A span is a period of time that includes both of its ends.
 type span struct{ from, to moment }
 
 func (s span) overlaps(other span) bool { return s.from <= other.to && other.from <= s.to }
@@ -39,18 +40,18 @@ const (
 	unknown
 )
 
-// A call is a request and its answer.
+// A call is the record of one HTTP request to an agent and its response.
 type call struct {
 	span
 	agent   int
-	wait    time.Duration // that the request allowed
-	status  int           // 0 without an answer
-	code    api.Code      // of an error
+	wait    time.Duration // how long the request allowed the agent to wait
+	status  int           // the HTTP status, or 0 if there was no response
+	code    api.Code      // the error code, if the call failed
 	outcome outcome
-	text    string // for the trace
+	text    string // the call's description in the trace
 }
 
-// effect returns the time within which the call took effect, if it did.
+// effect returns the period in which the call can have taken effect. The period has no end if the outcome is unknown.
 func (c *call) effect() span {
 	if c.outcome == unknown {
 		return span{c.from, forever}
@@ -58,32 +59,36 @@ func (c *call) effect() span {
 	return c.span
 }
 
-// A publish is one message of a call. The outcome in its call is its own.
+// A publish is the record of one published message. Each message of a batch has a separate copy of the call, so that it
+// can have a separate outcome.
 type publish struct {
 	*call
 	message
-	request    *call // shared by the lines of a batch
+	request    *call // shared by all messages of a batch
 	batchIndex int
 	duplicate  bool
 	seq        uint64
 	handle     string
 }
 
-// A pull is a request for deliveries.
+// A pull is the record of a request for jobs, with the deliveries that it returned.
 type pull struct {
 	*call
 	lease      time.Duration
 	deliveries []*delivery
-	// taken is when the leader can have handed out the deliveries: the agent may have asked for them on behalf of an earlier pull.
+	// taken is the period in which the leader can have handed out the deliveries. It can begin before the pull, because
+	// the agent might have requested the jobs for an earlier pull.
 	taken span
-	// lostAt is when the app began to end the pull's session without settling; 0 if it did not.
+	// lostAt is the time at which the app began to close the pull's session without settling the jobs. It is 0 if the
+	// app did not do so.
 	lostAt moment
-	// announced says that the agent had confirmed the session's stop before that.
+	// announced is true if the app announced its stop before lostAt, and the agent confirmed the announcement.
 	announced bool
 }
 
-// requestSpan returns when the agent can have asked for jobs on behalf of the pull. Its request can stay parked at the leader after a pull that
-// waited in vain.
+// requestSpan returns the period in which the agent might have been requesting jobs from the leader for this pull. If
+// the pull waited and got nothing, the period extends past the pull's end, because the agent's request can stay pending
+// at the leader.
 func (p *pull) requestSpan() span {
 	if p.wait > 0 && len(p.deliveries) == 0 {
 		return span{p.from, p.to + maxParkTime}
@@ -91,48 +96,49 @@ func (p *pull) requestSpan() span {
 	return p.span
 }
 
-// A delivery is a job in the hands of the app.
+// A delivery is one attempt of a job that the app has received, with the app's tries to settle it.
 type delivery struct {
 	api.Delivery
 	pull        *pull
 	settlements []*settlement
 }
 
-// isFatal reports whether this result gives the job up.
+// isFatal reports whether settling the delivery with this result makes the job a dead letter.
 func (d *delivery) isFatal(result api.Result) bool {
 	return result == api.Reject || result == api.Nack && d.Attempt == d.MaxAttempts
 }
 
-// An intent is how the app wants to settle a delivery.
+// An intent describes how the app will settle a delivery: the result, such as ack or nack, and its options.
 type intent struct {
 	result  api.Result
 	output  bool
-	delayed bool // delay is sent
+	delayed bool // whether the request includes the delay
 	delay   time.Duration
-	scope   string // of a snooze; "" is the job alone
-	// outlastTTL makes the delay far, if the job has a TTL that ends it.
+	scope   string // the scope of a snooze; "" snoozes only the job
+	// outlastTTL replaces the delay with longDuration if the job's TTL ends during the run, so that the job expires
+	// while it waits.
 	outlastTTL bool
 }
 
-// A settlement is one try to settle a delivery.
+// A settlement is the record of one try to ack, nack, reject, snooze or extend a delivery.
 type settlement struct {
 	*call
 	intent
-	began      moment // the first try
-	receivedBy moment // by when the agent surely had it
-	sentOutput string // the output
+	began      moment // when the first try began
+	receivedBy moment // by when the agent had certainly received the request
+	sentOutput string // the output that was sent with an ack
 	answer     api.Status
 }
 
-// isAccepted reports whether the answer says that nothing is left to do.
+// isAccepted reports whether the response says that the settlement succeeded, or that the delivery was already settled.
 func (s *settlement) isAccepted() bool {
 	return s.answer == api.StatusOK || s.answer == api.StatusAlreadySettled
 }
 
-// mayHaveApplied reports whether the settlement can have taken effect.
+// mayHaveApplied reports whether the settlement might have taken effect.
 func (s *settlement) mayHaveApplied() bool { return s.isAccepted() || s.outcome == unknown }
 
-// A selector names jobs. The zero value names all.
+// A selector selects jobs by tenant, id, sequence or the handle of a delayed job. The zero value selects all jobs.
 type selector struct {
 	key    *string
 	id     string
@@ -140,7 +146,7 @@ type selector struct {
 	handle string
 }
 
-// isLookup reports whether the selector is one that a lookup takes.
+// isLookup reports whether the selector has an id or a sequence, which the lookup API requires.
 func (s selector) isLookup() bool { return s.id != "" || s.seq != 0 }
 
 func (s selector) hasKey(key string) bool { return s.key == nil || *s.key == key }
@@ -149,49 +155,53 @@ func (s selector) matches(j *job) bool {
 	return s.hasKey(j.key) && (s.id == "" || s.id == j.id) && (s.seq == 0 || s.seq == j.seq) && (s.handle == "" || s.handle == j.handle)
 }
 
-// A removal is a cancel or a purge.
+// A removal is the record of a cancel or a purge.
 type removal struct {
 	*call
 	target selector
-	state  api.JobState // that it gives to jobs
+	state  api.JobState // the final state of the jobs that it ends
 	count  int
 }
 
-// A retry puts a dead letter back.
+// A retry is the record of a request to requeue a dead letter. It has the sequences of the dead letter and of the new
+// job.
 type retry struct {
 	*call
 	dead, seq uint64
 }
 
-// A read is a lookup, a wait or a list.
+// A read is the record of a call that looks jobs up, waits for them to end, or lists them.
 type read struct {
 	*call
 	target selector
-	state  api.JobState // the filter
-	// complete says that the answer must have every job of the target: it is a lookup, or a list while nothing changes.
+	state  api.JobState // the state filter of a list
+	// complete is true if the response must contain every job that the target selects. That holds for a lookup, and for
+	// a list that is read while no job changes.
 	complete bool
 	jobs     []api.Job
 }
 
-// A control is what an operator does to a tenant or to the whole queue.
+// A control is the record of a pause, a resume or an erasure, which an operator applies to a tenant or to the whole
+// queue.
 type control struct {
 	*call
 	target selector
 }
 
-// An assignment sets a tenant's plan at both agents. Its span ends when both have confirmed it.
+// An assignment is the record of setting a tenant's plan at both agents. Its span ends when both agents have confirmed
+// the change.
 type assignment struct {
 	span
-	key, plan string // "": none
+	key, plan string // an empty plan removes the assignment
 }
 
-// A planRead shows a tenant's plan.
+// A planRead is the record of a call that returned a tenant's plan.
 type planRead struct {
 	*call
 	key, plan string
 }
 
-// A history is everything that was asked of one queue, and the faults of the whole run.
+// A history records all calls to one queue, and all faults of the run.
 type history struct {
 	queue       definition
 	began       time.Time
@@ -202,8 +212,8 @@ type history struct {
 	removals    []*removal
 	retries     []*retry
 	reads       []*read
-	pauses      []*control // that both agents have confirmed
-	resumes     []*control // each try of whatever ends pauses and snoozes
+	pauses      []*control // only pauses that both agents have confirmed
+	resumes     []*control // every try of a call that ends pauses and snoozes
 	erasures    []*control
 	assignments []*assignment
 	planReads   []*planRead
@@ -212,7 +222,7 @@ type history struct {
 	scheduleCalls []*scheduleCall
 }
 
-// drift returns how far the agents' clock can differ from the checker's.
+// drift returns the largest difference that the rules allow between the agents' clock and the checker's clock.
 func (h *history) drift() time.Duration {
 	if h.virtual {
 		return rounding
@@ -220,13 +230,13 @@ func (h *history) drift() time.Duration {
 	return wallDrift
 }
 
-// overlapsFault reports whether a fault overlaps s.
+// overlapsFault reports whether any fault was in progress during s.
 func (h *history) overlapsFault(s span) bool {
 	return slices.ContainsFunc(h.faults, func(f fault) bool { return f.overlaps(s) })
 }
 
-// isSingleTry reports whether the agent surely carried out the call in one go. Otherwise the answer may describe a second try, which found the
-// work of the first one done.
+// isSingleTry reports whether the agent certainly executed the call only once: the outcome is known, the call was fast,
+// and no fault overlapped it. Otherwise the response might describe an internal retry that found the work already done.
 func (h *history) isSingleTry(c *call) bool {
 	return c.outcome != unknown && c.to-c.from < c.wait+slowCallThreshold && !h.overlapsFault(c.span)
 }

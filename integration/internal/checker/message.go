@@ -12,29 +12,32 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// A message is what a publisher sends. Zero values are left out.
+// A message describes a job to publish. Fields with zero values are omitted from the request.
 type message struct {
-	name      string // unique in its queue; the payload begins with it
-	padding   int    // bytes that follow the name
-	key, id   string
-	kind      string
-	lock      string
-	limit     int // of the lock; 0 means 1
-	dedup     api.Dedup
-	level     int
-	plan      string
-	replace   bool
-	maxWait   time.Duration // with replace
-	delay     time.Duration
-	ttl       time.Duration
-	failFor   time.Duration // in a day, the backoff with which the app fails its first attempt
-	event     bool          // it is emitted, and kind is its topic
-	tick      bool          // a schedule publishes it
-	drill     bool          // it belongs to a drill, and not to the script
-	unblocked bool          // its drill makes sure that no limit holds it back while a worker is idle
+	name    string // unique in its queue; the payload begins with it
+	padding int    // bytes that follow the name
+	key, id string
+	kind    string
+	lock    string
+	limit   int // the lock's limit; 0 means 1
+	dedup   api.Dedup
+	level   int
+	plan    string
+	replace bool
+	maxWait time.Duration // the maximum debounce wait; only used with replace
+	delay   time.Duration
+	ttl     time.Duration
+	// failFor, if positive, makes the app nack the first attempt with this backoff. Only day-long plans use it.
+	failFor time.Duration
+	event   bool // sent as an event, with kind as the topic
+	tick    bool // published by a schedule
+	drill   bool // published by a drill, and not by the random script
+	// unblocked is true if the message's drill ensures that no limit holds the job back while a worker is idle.
+	unblocked bool
 }
 
-// A style says what the messages of one script are like. Its odds are those of [chance].
+// A messageStyle holds the parameters from which one script's random messages are generated. A field whose name ends in
+// OneIn gives a probability of 1 in n, where 0 means never.
 type messageStyle struct {
 	queue                    definition
 	keys, ids                []string
@@ -42,8 +45,8 @@ type messageStyle struct {
 	replaceOneIn, delayOneIn int
 	ttlOneIn, noIDOneIn      int
 	lockOneIn                int
-	idGeneration             int // of the ids
-	messageCount             int // messages so far
+	idGeneration             int // the current suffix of the ids
+	messageCount             int // messages generated so far
 }
 
 func drawStyle(t *rapid.T, queue definition) *messageStyle {
@@ -66,7 +69,7 @@ func (s *messageStyle) drawMessage(t *rapid.T) message {
 	s.messageCount++
 	m := message{name: fmt.Sprint("m", s.messageCount), key: oneOf(t, s.keys...), level: oneOf(t, 0, 1, 2) % s.queue.levels}
 	if !oneIn(t, s.noIDOneIn) {
-		// Ids change now and then, or all later publishes would be duplicates.
+		// The suffix changes the ids from time to time. Otherwise all later publishes would be duplicates.
 		m.id = fmt.Sprint(oneOf(t, s.ids...), s.idGeneration)
 		m.replace, m.dedup = oneIn(t, s.replaceOneIn), oneOf(t, s.dedups...)
 	}
@@ -94,7 +97,7 @@ func (s *messageStyle) drawMessage(t *rapid.T) message {
 
 func (m message) payload() string { return m.name + strings.Repeat(".", m.padding) }
 
-// batchLine returns the message as a line of a batch.
+// batchLine returns the message as a line of a batch request.
 func (m message) batchLine() api.BatchMessage {
 	line := api.BatchMessage{Data: json.RawMessage(strconv.Quote(m.payload())), Priority: json.RawMessage(strconv.Itoa(m.level)),
 		Key: m.key, ID: m.id, Kind: m.kind, Dedup: m.dedup, Plan: m.plan, Delay: formatOptional(m.delay), TTL: formatOptional(m.ttl),
@@ -107,7 +110,8 @@ func (m message) batchLine() api.BatchMessage {
 	return line
 }
 
-// headers returns the message's headers for a single publish. Empty values are not to be sent.
+// headers returns the HTTP headers for publishing the message on its own. The caller must omit the headers with empty
+// values.
 func (m message) headers() map[string]string {
 	line, limit := m.batchLine(), ""
 	if m.limit > 0 {

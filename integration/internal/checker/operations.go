@@ -8,16 +8,17 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// An action is an operation with all its arguments drawn. Which jobs exist is known only when it runs, so it names a job by age: 0 is the
-// latest. An action that finds nothing to act on does nothing.
+// An action is an operation whose random arguments have all been chosen. The jobs are not known until the action runs,
+// so the action selects a job by age, where 0 is the newest. It does nothing if there is no suitable job.
 type action func(*session)
 
-// An operation is a kind of action.
+// An operation is a kind of call that a script can make, such as a publish or a cancel. Its draw function generates an
+// action with random arguments.
 type operation struct {
 	name          string
 	weight        int
-	always        bool // no script goes without it
-	needsNewAgent bool // older releases do not have it
+	always        bool // every script can draw this operation
+	needsNewAgent bool // older releases do not support it
 	draw          func(*rapid.T, *messageStyle) action
 }
 
@@ -156,7 +157,7 @@ func drawCrash(t *rapid.T, _ *messageStyle) action {
 	return func(s *session) { s.crashWorker(agent, maxJobs, announce) }
 }
 
-// drawTenants selects one tenant or all.
+// drawTenants returns a selector for either one random tenant or all tenants.
 func drawTenants(t *rapid.T, st *messageStyle) selector {
 	if oneIn(t, 2) {
 		return selector{}

@@ -9,23 +9,25 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// A job is one that was accepted, or may have been, with all that was seen of it.
+// A job collects everything that the history shows about one job that the queue accepted, or might have accepted.
 type job struct {
 	message
-	origin  *call    // the publish or the retry
-	publish *publish // also of a retried dead letter
-	parent  *job     // the dead letter that it was
-	// certain says that the origin's answer confirmed the job.
+	origin  *call    // the publish or retry call that created the job
+	publish *publish // the original publish, even for a retried dead letter
+	parent  *job     // the dead letter that was retried to create the job
+	// certain is true if the response to the origin call confirmed that the job was stored.
 	certain bool
-	// promised says that an answer has confirmed the event or the tick of a job that is not certain.
+	// promised is true if a response has confirmed the event or the tick that creates the job. Such a job is not
+	// certain, but it must be delivered.
 	promised bool
-	schedule *scheduleRef // that has published it
+	schedule *scheduleRef // the schedule that published the job, if any
 	seq      uint64
 	handle   string
-	// exclusive says that it takes effect after the earlier lines of its id in its batch, and before the later ones.
+	// exclusive is true if the job keeps its position among the lines of its batch that have the same id. It takes
+	// effect after the earlier lines and before the later ones.
 	exclusive bool
 
-	deliveries   []*delivery // by the end of their pulls
+	deliveries   []*delivery // sorted by the end time of their pulls
 	observations []observation
 	ends         []endEvidence
 }
@@ -40,20 +42,20 @@ func (j *job) String() string {
 	return j.name
 }
 
-// A sighting is a job in the answer to a read.
+// An observation is one appearance of a job in the response to a read.
 type observation struct {
 	*read
 	shown api.Job
 }
 
-// A finding is a broken promise.
+// A finding is a violation of a promise, as a rule or a session reports it.
 type finding struct {
 	promise, text string
-	jobs          []*job // whose calls explain it; none means all calls
+	jobs          []*job // the jobs whose calls go into the trace; empty means all calls
 	at            moment
 }
 
-// An oracle sorts a history by job, and judges it.
+// An oracle groups the calls of a history by job, and checks them against the rules.
 type oracle struct {
 	*history
 	jobs     []*job
@@ -70,6 +72,8 @@ func newOracle(h *history) *oracle {
 	return o
 }
 
+// report records a violation of the promise. The job j is optional. The violation's trace covers j and any jobs among
+// the format arguments.
 func (o *oracle) report(promise string, at moment, j *job, format string, args ...any) {
 	f := finding{promise: promise, at: at, text: fmt.Sprintf(format, args...)}
 	if j != nil {
@@ -97,9 +101,11 @@ func (o *oracle) bySeq(seq uint64) *job {
 	return o.find(func(j *job) bool { return seq != 0 && j.seq == seq })
 }
 
+// addPublished adds a job for each publish that might have been stored.
 func (o *oracle) addPublished() {
 	for _, p := range o.publishes {
-		// An agent that repeats its own write can be told that it is a duplicate.
+		// An agent that retries its own write can be told that the write is a duplicate, although the first try stored
+		// the job.
 		if p.outcome == refused || p.duplicate && o.isSingleTry(p.call) {
 			continue
 		}
@@ -116,7 +122,7 @@ func (o *oracle) addPublished() {
 	}
 }
 
-// addRetried adds the jobs that a dead letter has become, or may have.
+// addRetried adds a job for each retry of the dead letter that succeeded or might have succeeded.
 func (o *oracle) addRetried(dead *job) {
 	for _, r := range o.retries {
 		if r.dead != dead.seq || r.outcome == refused && o.isSingleTry(r.call) || o.bySeq(r.seq) != nil {
@@ -128,6 +134,8 @@ func (o *oracle) addRetried(dead *job) {
 	}
 }
 
+// addDeliveries attaches each delivery to its job. It reports deliveries that belong to no job, or that differ from the
+// published message.
 func (o *oracle) addDeliveries() {
 	pulls := slices.SortedStableFunc(slices.Values(o.pulls), func(a, b *pull) int { return cmp.Compare(a.to, b.to) })
 	for _, p := range pulls {
@@ -148,15 +156,18 @@ func (o *oracle) addDeliveries() {
 				o.report(promiseIntact, p.to, j, "was delivered as %s with key %q, id %q, kind %q and level %d", name, d.Key, d.ID, d.Kind, d.Priority)
 			}
 			j.seq, j.deliveries = d.Seq, append(j.deliveries, d)
-			if len(j.deliveries) == 1 { // only a job that was delivered is ever retried
+			if len(j.deliveries) == 1 { // the checker only retries jobs that were delivered
 				o.addRetried(j)
 			}
 		}
 	}
 }
 
+// addObservations attaches each entry in the responses to reads to its job. It reports entries that belong to no job,
+// or that differ from the published message.
 func (o *oracle) addObservations() {
-	for _, r := range o.reads { // first, because a dead letter shows no handle
+	// Learn the sequences of delayed jobs first, because a dead letter shows no handle.
+	for _, r := range o.reads {
 		for _, shown := range r.jobs {
 			if j := o.byHandle(shown.Delayed); j != nil && j.seq == 0 {
 				j.seq = shown.Seq
@@ -185,7 +196,9 @@ func (o *oracle) byHandle(handle string) *job {
 	return o.find(func(j *job) bool { return handle != "" && j.handle == handle })
 }
 
-// checkUnidentifiedJob accepts a job of an unknown name if the answer that would have named it was lost.
+// checkUnidentifiedJob handles a job in a read response whose sequence and handle match no known job. It reports a
+// violation unless the entry might be a known job whose sequence the checker never learned, for example because a
+// response was lost.
 func (o *oracle) checkUnidentifiedJob(r *read, shown api.Job) {
 	unidentified := func(j *job) bool {
 		return j.key == shown.Key && j.id == shown.ID && j.origin.from <= r.to && (!j.certain || j.seq == 0 && shown.Delayed == "")
@@ -195,7 +208,7 @@ func (o *oracle) checkUnidentifiedJob(r *read, shown api.Job) {
 	}
 }
 
-// storedSpan returns the time within which the job was stored, if it was.
+// storedSpan returns the period in which the job was stored, assuming that it was stored at all.
 func (j *job) storedSpan() span {
 	if j.certain {
 		return j.origin.span
@@ -207,8 +220,9 @@ func (j *job) storedSpan() span {
 	return stored
 }
 
-// before reports whether j was surely stored before other. The lines of a batch can overtake each other, unless one of them is
-// exclusive. A line that replaces is newer than the earlier lines of its id in older releases too.
+// before reports whether j was certainly stored before the other job. The lines of a batch can overtake each other. Two
+// lines with the same id keep their order if either is marked as exclusive. They also keep it if the later line
+// replaces, even in older releases.
 func (j *job) before(other *job) bool {
 	published := j.certain && other.certain && j.parent == nil && other.parent == nil
 	if published && j.publish.request == other.publish.request && j.sharesID(other) {
@@ -219,7 +233,7 @@ func (j *job) before(other *job) bool {
 
 func (j *job) sharesID(other *job) bool { return j.id != "" && j.id == other.id && j.key == other.key }
 
-// othersWithSameID returns the other jobs of j's tenant and id.
+// othersWithSameID returns the other jobs that have the same tenant and id as j.
 func (o *oracle) othersWithSameID(j *job) []*job {
 	return filter(o.jobs, func(other *job) bool { return other != j && other.sharesID(j) })
 }

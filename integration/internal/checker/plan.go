@@ -11,46 +11,51 @@ import (
 
 const (
 	queuesInPlan = 4
-	// longDuration is a delay or backoff that outlasts every run but a day, which uses it only in its drills.
+	// longDuration is a delay, backoff or lease that does not end during an ordinary run. A day-long plan lasts longer,
+	// so it uses this delay only in its drills.
 	longDuration = time.Hour
 )
 
-// A Plan is all that a seed decides.
+// A Plan describes one run of the checker: the queues, the operations on each queue, and the faults. A seed determines
+// all of it.
 type Plan struct {
 	scripts []script
-	// restarts says how each agent ends in the finale.
+	// restarts says whether each agent is stopped or killed in the restarts at the end of the run.
 	restarts [Agents]faultKind
-	// Distance is how long the network takes from an agent to NATS, and back as well. A request to another agent passes it four times.
+	// Distance is the one-way network latency between an agent and NATS. A request to another agent and its response
+	// incur it four times in all.
 	Distance time.Duration
 }
 
-// A script is what happens to one queue.
+// A script holds one queue's definition and the steps that run on that queue.
 type script struct {
 	queue definition
 	drill drill
 	steps []step
 }
 
-// A step is operations that run concurrently. The next step begins when all have returned.
+// A step is a group of operations that run concurrently. The next step begins when all of them have returned.
 type step struct {
-	at    moment        // after the start of the script, before which the step does not begin
-	pause time.Duration // before the step
-	// atDue counts the rest from the end of the latest delay, so that operations meet a job as it falls due.
+	at    moment        // the earliest start, measured from the start of the script
+	pause time.Duration // how long to sleep before the step
+	// atDue starts the pause only when the latest delayed job is due, so that the step's operations coincide with the
+	// end of the delay.
 	atDue   bool
 	actions []stepAction
 }
 
-// A move is an operation within a step.
+// A stepAction is one named operation within a step.
 type stepAction struct {
 	name  string
-	after time.Duration // from the start of the step
+	after time.Duration // the delay from the start of the step
 	run   action
 }
 
-// Draw returns the plan of a seed.
+// Draw generates the plan for the given seed.
 func Draw(seed int) Plan { return draw(seed, false) }
 
-// DrawForRelease returns a plan without locks, events and schedules by a call, which older releases do not have.
+// DrawForRelease generates a plan that an older release can run. The plan uses no locks, no events and no API calls for
+// schedules.
 func DrawForRelease(seed int) Plan { return draw(seed, true) }
 
 func draw(seed int, forRelease bool) Plan {
@@ -68,7 +73,7 @@ func draw(seed int, forRelease bool) Plan {
 	}).Example(seed)
 }
 
-// Settings returns the part of an agent's file that defines the plan's queues and capsules.
+// Settings returns the YAML that defines the plan's queues and capsules, for an agent's configuration file.
 func (p Plan) Settings() string {
 	var queues, capsules strings.Builder
 	for _, s := range p.scripts {
@@ -106,8 +111,9 @@ func drawScript(t *rapid.T, name string, forRelease bool) script {
 	return s
 }
 
-// drawMix repeats each operation by its weight. It leaves some out and triples others, because a fault that needs a run of related
-// operations hardly ever shows in an even mix.
+// drawMix returns the list from which a script picks its operations. Each operation appears in proportion to its
+// weight, but some are randomly omitted and others are tripled. An even mix would rarely expose a bug that needs a
+// series of related operations.
 func drawMix(t *rapid.T) (choices []operation) {
 	for _, op := range operations {
 		factor := oneOf(t, 0, 1, 1, 3)
@@ -121,12 +127,13 @@ func drawMix(t *rapid.T) (choices []operation) {
 	return choices
 }
 
-// oneOf draws evenly, whereas rapid.SampledFrom prefers the first values.
+// oneOf returns one of the values, each with the same probability. It does not use rapid.SampledFrom, which prefers the
+// first values.
 func oneOf[T any](t *rapid.T, values ...T) T {
 	return rapid.Permutation(values).Draw(t, "choice")[0]
 }
 
-// oneIn is true once in n draws, and never if n is 0.
+// oneIn returns true with a probability of 1 in n. It always returns false if n is 0.
 func oneIn(t *rapid.T, n int) bool {
 	if n == 0 {
 		return false
@@ -136,6 +143,7 @@ func oneIn(t *rapid.T, n int) bool {
 	return oneOf(t, choices...)
 }
 
+// millis picks one of the values at random, and interprets it as a number of milliseconds.
 func millis(t *rapid.T, values ...time.Duration) time.Duration {
 	return oneOf(t, values...) * time.Millisecond
 }

@@ -8,17 +8,18 @@ import (
 	"strings"
 )
 
-// A Report is the verdict on one queue.
+// A Report is the result of checking one queue.
 type Report struct {
-	// Queue is the queue's name, and Trace all its calls.
+	// Queue is the queue's name. Trace lists all calls to the queue.
 	Queue, Trace string
-	// Jobs and Deliveries say how much of the script was judged.
+	// Jobs and Deliveries count the jobs of the script that were checked, and their deliveries.
 	Jobs, Deliveries int
-	// Violations has the first violation of each promise, the earliest first.
+	// Violations holds the first violation of each promise, in time order.
 	Violations []Violation
 }
 
-// A Violation is a broken promise. Its trace has the queue's definition, the faults, and the calls about the jobs that Text names.
+// A Violation describes a broken promise. Its Trace shows the queue's definition, the faults, and the calls that
+// concern the jobs named in Text.
 type Violation struct{ Promise, Text, Trace string }
 
 func (s *session) report() (r Report) {
@@ -39,7 +40,8 @@ func (s *session) report() (r Report) {
 	return r
 }
 
-// trace lists the calls that led to a finding. Of a run of equal calls it keeps the first.
+// trace formats the calls and faults that led to a violation, one on each line. If the same read or empty response
+// repeats, only its first occurrence is shown.
 func (o *oracle) trace(f finding) string {
 	calls := slices.Clone(o.calls)
 	if len(f.jobs) > 0 {
@@ -64,7 +66,7 @@ func (o *oracle) trace(f finding) string {
 	return strings.Join(lines, "\n")
 }
 
-// callsAbout returns the calls that name the jobs or their ids, and those about their whole tenants.
+// callsAbout returns the calls that concern the given jobs, other jobs with the same ids, or their tenants as a whole.
 func (o *oracle) callsAbout(jobs []*job) []*call {
 	about := map[*call]bool{}
 	for _, named := range jobs {
@@ -78,6 +80,7 @@ func (o *oracle) callsAbout(jobs []*job) []*call {
 	return filter(o.calls, func(c *call) bool { return about[c] })
 }
 
+// markCalls adds the calls that concern the job to the given set.
 func (o *oracle) markCalls(j *job, about map[*call]bool) {
 	mark := func(c *call, relevant bool) { about[c] = about[c] || relevant && c.to >= j.origin.from }
 	for _, d := range j.deliveries {
@@ -112,7 +115,7 @@ func (o *oracle) markCalls(j *job, about map[*call]bool) {
 	}
 }
 
-// summarise replaces a confirmed call's answer in the trace with its gist.
+// summarise replaces the response body in a confirmed call's trace text with the given short list of items.
 func (c *call) summarise(items []string) {
 	if asked, _, ok := strings.Cut(c.text, " -> "); ok && c.outcome == confirmed {
 		c.text = asked + " -> [" + strings.Join(items, "; ") + "]"
@@ -126,7 +129,8 @@ var (
 	padding      = regexp.MustCompile(`\.{100,}`)
 )
 
-// shorten keeps the telling part of sequences (#), handles (@) and tokens, and the size of padding.
+// shorten abbreviates the text of a trace. It keeps only the distinguishing characters of sequences (prefixed with #),
+// handles (prefixed with @) and tokens, and replaces payload padding with its size.
 func shorten(text string) string {
 	text = longHandle.ReplaceAllString(longSequence.ReplaceAllString(text, "#$1"), "@$1")
 	text = longToken.ReplaceAllString(text, "$1")

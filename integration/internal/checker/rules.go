@@ -1,6 +1,6 @@
 package checker
 
-// The promises, as a report names them.
+// These are the promises that the rules check, in the wording that reports use.
 const (
 	promiseAnswers     = "a correct request gets a documented answer"
 	promiseStored      = "an accepted job is stored once, and a refused one is not"
@@ -44,7 +44,7 @@ const (
 	promiseRecovery    = "work resumes after a fault"
 )
 
-// jobRules judge one job each.
+// jobRules lists the rules that run once for each job.
 var jobRules = []func(*oracle, *job){
 	(*oracle).checkEnd,
 	(*oracle).checkFinal,
@@ -72,7 +72,7 @@ var jobRules = []func(*oracle, *job){
 	(*oracle).checkStates,
 }
 
-// queueRules judge calls that are about several jobs, or none.
+// queueRules lists the rules that run once for the whole queue. They check calls that concern several jobs, or no job.
 var queueRules = []func(*oracle){
 	(*oracle).checkAnswers,
 	(*oracle).checkRemovals,
@@ -86,7 +86,7 @@ var queueRules = []func(*oracle){
 	(*oracle).checkReads,
 }
 
-// applyRules applies every rule.
+// applyRules runs every rule on the history, and returns the violations.
 func (o *oracle) applyRules() []finding {
 	for _, j := range o.jobs {
 		for _, rule := range jobRules {

@@ -7,8 +7,9 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// checkLongestWait wants a version to keep its place once the longest wait is over. The wait counts from the first of the versions that
-// replaced each other. Each of them alone is due in time even if none ever runs.
+// checkLongestWait checks that a debounced job is no longer replaced once its maximum wait is over. The wait is
+// measured from the first version in the chain of replacements. Checking each version's due time would not be enough,
+// because every version can be due in time although none ever runs.
 func (o *oracle) checkLongestWait(j *job) {
 	if first := o.firstWaiting(j); j.origin.from > first.origin.to+j.maxWait+o.drift() {
 		o.report(promiseLongestWait, j.origin.to, j, "came at %s, and every version before it was replaced since %v at %s",
@@ -16,7 +17,8 @@ func (o *oracle) checkLongestWait(j *job) {
 	}
 }
 
-// firstWaiting returns the earliest version whose wait the job has surely carried on, or else the job itself.
+// firstWaiting returns the first version in the unbroken chain of replacements that certainly leads to j. The maximum
+// debounce wait of j is measured from that version. It returns j itself if there is no such chain.
 func (o *oracle) firstWaiting(j *job) *job {
 	versions := o.debouncedVersions(j)
 	for i := slices.Index(versions, j); i > 0 && o.replacedWaiting(versions[i-1]); i-- {
@@ -25,7 +27,8 @@ func (o *oracle) firstWaiting(j *job) *job {
 	return j
 }
 
-// debouncedVersions returns the jobs of j's id, oldest first, if they were surely published one after another and all have the same longest wait.
+// debouncedVersions returns all jobs with the tenant and id of j, oldest first. It returns nil unless they were
+// certainly published one after another, and all have the same nonzero maximum wait.
 func (o *oracle) debouncedVersions(j *job) []*job {
 	if j.maxWait == 0 {
 		return nil
@@ -40,7 +43,7 @@ func (o *oracle) debouncedVersions(j *job) []*job {
 	return versions
 }
 
-// replacedWaiting reports whether the job was surely replaced, and no agent can have had it before.
+// replacedWaiting reports whether the job was certainly replaced before any agent can have received it from the leader.
 func (o *oracle) replacedWaiting(j *job) bool {
 	by := j.endedBy()
 	return by < forever && slices.Equal(o.possibleEndStates(j, by), []api.JobState{api.JobReplaced}) && !o.mayBeTaken(j, span{by, by})

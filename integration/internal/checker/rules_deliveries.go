@@ -7,6 +7,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
+// checkTimes checks that the job is not delivered before it is due or after its TTL. If the job snoozed its tenant or
+// its queue, it also checks that no job started during the snooze.
 func (o *oracle) checkTimes(j *job) {
 	for _, d := range j.deliveries {
 		if due := o.earliestDue(j); d.pull.to < due {
@@ -23,7 +25,8 @@ func (o *oracle) checkTimes(j *job) {
 	}
 }
 
-// snoozed returns the jobs that a snooze with a scope holds back.
+// snoozed returns a selector for the jobs that this snooze holds back: either the whole queue or the tenant of j. The
+// snooze must have a scope.
 func (s *settlement) snoozed(j *job) selector {
 	if s.scope == api.ScopeQueue {
 		return selector{}
@@ -31,7 +34,7 @@ func (s *settlement) snoozed(j *job) selector {
 	return selector{key: &j.key}
 }
 
-// backoff returns the time in which a confirmed nack or snooze surely keeps the job from starting.
+// backoff returns the period in which a confirmed nack or snooze certainly prevents the job from starting.
 func (o *oracle) backoff(j *job, s *settlement) span {
 	delay := o.queue.backoff
 	if s.delayed {
@@ -44,7 +47,8 @@ func (o *oracle) backoff(j *job, s *settlement) span {
 	return span{s.to, until}
 }
 
-// forbidStarts reports the target's jobs that surely started within s, which the call forbade.
+// forbidStarts reports a violation for each job that matches the target and certainly started during s. The call c is
+// the pause or snooze that forbade those starts.
 func (o *oracle) forbidStarts(promise string, c *call, target selector, s span) {
 	for _, j := range filter(o.jobs, target.matches) {
 		for _, d := range j.deliveries {
@@ -55,7 +59,8 @@ func (o *oracle) forbidStarts(promise string, c *call, target selector, s span) 
 	}
 }
 
-// checkRedeliveries compares each delivery of a job with the one before.
+// checkRedeliveries checks the attempt number of each delivery of the job, and checks each redelivery against the
+// previous delivery.
 func (o *oracle) checkRedeliveries(j *job) {
 	var last *delivery
 	for _, d := range j.deliveries {
@@ -74,7 +79,7 @@ func (o *oracle) checkRedeliveries(j *job) {
 				most--
 			}
 		}
-		// The answers to concurrent pulls can arrive in any order.
+		// The responses to concurrent pulls can arrive in any order.
 		if slices.ContainsFunc(j.deliveries, func(other *delivery) bool { return other != d && other.pull.taken.overlaps(d.pull.taken) }) {
 			least, most = 1, len(j.deliveries)
 			since = j.origin.from
@@ -89,7 +94,9 @@ func (o *oracle) checkRedeliveries(j *job) {
 	}
 }
 
-// checkExcuses wants a job's limit to rise with each announced stop, and only with attempts that were lost.
+// checkExcuses checks the attempt limit that each delivery of the job shows. The limit must rise by one for each
+// attempt that was lost in a worker's announced stop. It is allowed to rise for other lost attempts, but for no other
+// reason.
 func (o *oracle) checkExcuses(j *job) {
 	for _, d := range j.deliveries {
 		most := o.queue.maxAttempts + o.unseenAttempts(span{j.origin.from, d.pull.to})
@@ -104,7 +111,8 @@ func (o *oracle) checkExcuses(j *job) {
 				most, crashed = most+1, true
 			}
 		}
-		if crashed { // it can have used its excuses up
+		// After a crash, the job might have used up its exempt attempts.
+		if crashed {
 			least = o.queue.maxAttempts
 		}
 		if o.queue.maxAttempts > 0 && (d.MaxAttempts < least || d.MaxAttempts > most) {
@@ -113,6 +121,8 @@ func (o *oracle) checkExcuses(j *job) {
 	}
 }
 
+// checkAgainstPrevious checks that the previous delivery, last, allowed the job to be delivered again as d. The app
+// must no longer hold the job, must not have acked or rejected it, and any backoff must be over.
 func (o *oracle) checkAgainstPrevious(j *job, last, d *delivery) {
 	if d.pull.to < min(o.heldSpan(last).to, o.heldSpan(d).to) {
 		o.report(promiseOneHolder, d.pull.to, j, "was delivered again at %s, while the app had it", formatMoment(d.pull.to))
@@ -131,7 +141,8 @@ func (o *oracle) checkAgainstPrevious(j *job, last, d *delivery) {
 	}
 }
 
-// checkSettlements wants every token to be good until its delivery can have expired.
+// checkSettlements checks that the agents recognize every delivery token, and that they do not refuse a settlement as
+// expired before the delivery can have expired.
 func (o *oracle) checkSettlements(j *job) {
 	for _, d := range j.deliveries {
 		for _, s := range d.settlements {
@@ -148,8 +159,8 @@ func (o *oracle) checkSettlements(j *job) {
 	}
 }
 
-// inTime reports whether a settlement surely came before its delivery expired. The agent that holds the job decides that, however late
-// the leader hears of it.
+// inTime reports whether a settlement certainly arrived before its delivery expired. For an ack, the arrival at the
+// agent that holds the job decides, no matter how late the leader learns of the ack.
 func (o *oracle) inTime(d *delivery, s *settlement) bool {
 	moved := slices.ContainsFunc(d.settlements, func(other *settlement) bool { return other.agent != d.pull.agent })
 	restarted := slices.ContainsFunc(o.faults, func(f fault) bool { return f.kind != brokerFrozen && f.overlaps(span{d.pull.taken.from, s.to}) })

@@ -6,7 +6,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// checkEnd wants all answers to agree on how the job ended, and a cause for that.
+// checkEnd checks that all responses agree on the job's final state, and that the history contains a possible cause for
+// that state.
 func (o *oracle) checkEnd(j *job) {
 	agreed := j.consistentEndStates()
 	if len(agreed) == 0 {
@@ -25,6 +26,7 @@ func (o *oracle) checkEnd(j *job) {
 	}
 }
 
+// checkFinal checks that a job which has ended is neither delivered nor shown as unfinished afterwards.
 func (o *oracle) checkFinal(j *job) {
 	by := j.endedBy()
 	for _, d := range j.deliveries {
@@ -39,7 +41,9 @@ func (o *oracle) checkFinal(j *job) {
 	}
 }
 
-// checkRemovals bounds each count from above. The bound from below is that every removed job needs a removal that counted something.
+// checkRemovals checks the number of jobs that each cancel or purge reports. The count must not exceed the jobs that
+// the call might have ended. An exact count must also include the jobs that no other call can have ended. Counts that
+// are too low are also caught by checkEnd, which rejects a removed job if every matching call certainly counted zero.
 func (o *oracle) checkRemovals() {
 	for _, r := range o.removals {
 		if j := o.byHandle(r.target.handle); r.code == api.CodeUnknownHandle && j != nil && r.to < o.earliestDue(j) && o.unfinished(j, r.to) {
@@ -49,7 +53,7 @@ func (o *oracle) checkRemovals() {
 			continue
 		}
 		candidates := filter(o.jobs, func(j *job) bool { return o.mayAffect(r, j) && j.endedBy() >= r.from })
-		// A job with two ends is reported by itself.
+		// A job with contradictory final states is counted here, because checkEnd already reports it.
 		ended := filter(candidates, func(j *job) bool {
 			return slices.Contains(j.consistentEndStates(), r.state) || len(j.consistentEndStates()) == 0
 		})
@@ -68,7 +72,8 @@ func (o *oracle) checkRemovals() {
 	}
 }
 
-// checkOutput wants one output from the first confirmed ack on: that of an ack which began before then.
+// checkOutput checks that the job's output never changes after the first confirmed ack. The output must come from an
+// ack that began before that confirmation.
 func (o *oracle) checkOutput(j *job) {
 	var acks []*settlement
 	confirmedAt := forever

@@ -7,11 +7,13 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// idFreeingStates are the ends that free an id. The id of a replaced job has passed to its successor.
+// idFreeingStates lists the final states in which a job releases its id for reuse. A replaced job passes its id to the
+// newer version.
 var idFreeingStates = []api.JobState{api.JobCancelled, api.JobPurged, api.JobEvicted, api.JobExpired, api.JobReplaced}
 
 func freesID(state api.JobState) bool { return slices.Contains(idFreeingStates, state) }
 
+// checkReplaced checks that a job does not start, and is not shown as pending, after a newer version has replaced it.
 func (o *oracle) checkReplaced(j *job) {
 	next := o.successor(j)
 	if next == nil {
@@ -31,7 +33,8 @@ func (o *oracle) checkReplaced(j *job) {
 	}
 }
 
-// checkNewest finds concurrent versions that have replaced each other: following the replacers must lead to a job that ended otherwise.
+// checkNewest checks that concurrent versions of a job have not all replaced each other. From every replaced job, the
+// chain of possible replacements must lead to a job that was not replaced.
 func (o *oracle) checkNewest() {
 	lost := filter(o.jobs, func(j *job) bool {
 		return j.certain && slices.Equal(o.possibleEndStates(j, j.endedBy()), []api.JobState{api.JobReplaced})
@@ -47,7 +50,7 @@ func (o *oracle) checkNewest() {
 	}
 }
 
-// checkIDOnce wants an accepted id to have been free.
+// checkIDOnce checks that no other job held the job's id when the queue accepted the job.
 func (o *oracle) checkIDOnce(j *job) {
 	if j.certain && j.wantsUnique() {
 		o.checkUnique(j)
@@ -64,7 +67,8 @@ func (o *oracle) checkIDOnce(j *job) {
 		if !j.mustDedupAgainst(holder) {
 			continue
 		}
-		// Between a delayed job and another, an id holds if the queue had a leader and room, and concurrent publishes took less than a second.
+		// Deduplication between a delayed and an undelayed job is promised only if the queue had a leader and free
+		// capacity, and if concurrent publishes took less than a second.
 		crossing := (holder.handle == "") != (j.handle == "")
 		stalled := !holder.before(j) && max(holder.origin.to-holder.origin.from, j.origin.to-j.origin.from) >= time.Second
 		if crossing && (stalled || !o.isSingleTry(holder.origin) || !o.isSingleTry(j.origin) || o.queue.isBounded()) {
@@ -72,7 +76,8 @@ func (o *oracle) checkIDOnce(j *job) {
 		}
 		t := max(j.origin.to, holder.origin.to)
 		freed := func(other *job) bool {
-			// The newest version decides, and a delayed one can enter the queue after a job that was published later.
+			// The newest version decides whether the id is free. A delayed version can be the newest, because it can
+			// enter the queue after a job that was published later.
 			newest := !other.before(holder) || other.replace && other.handle != "" && holder.handle == "" && other.enteredBy() > holder.origin.from
 			return newest && other.origin.from <= t && (slices.ContainsFunc(o.possibleEndStates(other, t), freesID) || o.mayErase(other, t))
 		}
@@ -83,7 +88,8 @@ func (o *oracle) checkIDOnce(j *job) {
 	}
 }
 
-// A form says whether a job was published with a delay. Without a header for duplicates, each form has its own ids.
+// A delayClass says whether a job was stored as a delayed job. Without a dedup header, delayed and undelayed jobs are
+// deduplicated separately.
 type delayClass int
 
 const (
@@ -92,7 +98,8 @@ const (
 	delayedClass
 )
 
-// delayClass is eitherClass for a retried dead letter, and if the delay can have ended before the job was stored.
+// delayClass returns whether the job was stored as delayed or undelayed. It returns eitherClass if that is unknown: for
+// a retried dead letter, and for a job whose delay might have ended before it was stored.
 func (j *job) delayClass() delayClass {
 	switch {
 	case j.parent != nil:
@@ -105,40 +112,46 @@ func (j *job) delayClass() delayClass {
 	return eitherClass
 }
 
-// mustDedupAgainst reports whether the later of two publishes of an id had to take the other one into account.
+// mustDedupAgainst reports whether the queue certainly had to deduplicate j against the other job, which has the same
+// id. That depends on their dedup headers, and on whether each job was delayed.
 func (j *job) mustDedupAgainst(other *job) bool {
 	sameForm := j.delayClass() == other.delayClass() && j.delayClass() != eitherClass
 	return sameForm || j.dedup != "" && (other.dedup != "" || other.before(j))
 }
 
-// mayDedupAgainst reports whether a publish can be a duplicate of another job of its id.
+// mayDedupAgainst reports whether the queue is allowed to treat j as a duplicate of the other job, which has the same
+// id.
 func (j *job) mayDedupAgainst(other *job) bool {
 	return j.dedup != "" || j.delayClass() == other.delayClass() || j.delayClass() == eitherClass || other.delayClass() == eitherClass
 }
 
-// wantsUnique reports whether a job, or the dead letter that it was, wants to be the only unfinished one of its id.
+// wantsUnique reports whether the job must be the only unfinished job with its id. A retried dead letter inherits this
+// requirement from its original publish.
 func (j *job) wantsUnique() bool { return j.dedup == api.DedupUnfinished && !j.publish.replace }
 
-// checkUnique wants no other job of the id to have been unfinished all through an accepted publish or retry.
+// checkUnique checks that no other job with the same id was unfinished for the whole duration of the publish or retry
+// that created j.
 func (o *oracle) checkUnique(j *job) {
 	for _, other := range o.othersWithSameID(j) {
 		t := max(j.origin.to, other.origin.to)
 		rival := other.wantsUnique() && !j.before(other) && o.unfinished(j, t)
-		same := j.parent != nil && j.parent == other.parent // two calls can name one copy
+		same := j.parent != nil && j.parent == other.parent // two retries can return the same new job
 		if other.certain && !same && (other.before(j) || rival) && o.unfinished(other, t) {
 			o.report(promiseIDOnce, t, j, "was accepted although %v had not ended", other)
 		}
 	}
 }
 
-// mayForgetIDs reports whether the dedup_window can have passed within s, or NATS restarted while a limit may have needed the room of
-// finished jobs, which remember their ids.
+// mayForgetIDs reports whether the queue might have forgotten the ids of earlier jobs during s. That can happen if s is
+// as long as the dedup_window. It can also happen if NATS restarted and the queue has a size limit, because the ids are
+// kept in finished jobs, which might have been deleted to make room.
 func (o *oracle) mayForgetIDs(s span) bool {
 	return s.to-s.from >= o.queue.window-o.drift() ||
 		o.queue.isBounded() && slices.ContainsFunc(o.faults, func(f fault) bool { return f.kind == brokerRestarted && f.overlaps(s) })
 }
 
-// checkDuplicates wants a job that can have held the id of each duplicate.
+// checkDuplicates checks that for each publish that was dropped as a duplicate, some other job might have held its id
+// at that time.
 func (o *oracle) checkDuplicates() {
 	for _, p := range o.publishes {
 		if !p.duplicate || p.event || !o.isSingleTry(p.call) {
@@ -151,10 +164,11 @@ func (o *oracle) checkDuplicates() {
 			})
 			over := p.dedup == api.DedupNone || p.dedup == api.DedupUnfinished && j.endedBy() < p.from ||
 				p.dedup != api.DedupUnfinished && o.windowEnded(j, p.from)
-			overtook := j.publish.request == p.request && o.queue.isBounded() // while the line waited for room
+			// A later line of the batch can have overtaken this line while it waited for free capacity.
+			overtook := j.publish.request == p.request && o.queue.isBounded()
 			return (!second.before(j) || overtook) && !idFreed && !over && o.erasedBy(j) >= p.from
 		}
-		// A replaced job has passed its id on, also to a version of the other form.
+		// A replaced job has passed its id to the newer version, even if only one of the two was delayed.
 		conflicts := func(j *job) bool {
 			return second.mayDedupAgainst(j) && (holds(j) || o.mayEnd(j, api.JobReplaced, p.to))
 		}
@@ -164,6 +178,8 @@ func (o *oracle) checkDuplicates() {
 	}
 }
 
+// checkRetries checks the response to each retry of a dead letter. A retry must not succeed twice, or after the job was
+// replaced or erased. A refusal as replaced or not found must have a cause.
 func (o *oracle) checkRetries() {
 	for _, r := range o.retries {
 		dead := o.bySeq(r.dead)
@@ -176,10 +192,12 @@ func (o *oracle) checkRetries() {
 		}
 		copies := filter(o.jobs, func(j *job) bool { return j.parent == dead && j.origin != r.call && j.origin.from <= r.to })
 		seenDead := slices.ContainsFunc(dead.observations, func(s observation) bool { return s.to < r.from && s.shown.State == api.JobDead })
-		// Of two concurrent retries, one can take the other's job for a newer version. It is refused, as it must be, under the wrong code.
+		// When two retries run concurrently, one can mistake the other's job for a newer version. It is then correctly
+		// refused, but with the wrong error code.
 		raced := dead.publish.replace && slices.ContainsFunc(copies, func(j *job) bool { return j.origin.effect().overlaps(r.span) })
 		held := dead.wantsUnique() && slices.ContainsFunc(o.othersWithSameID(dead), func(j *job) bool {
-			own := j.parent == dead && o.unfinished(j, r.to) // the retry has to recognize that one
+			// The retry must recognize a job that another retry of the same dead letter created.
+			own := j.parent == dead && o.unfinished(j, r.to)
 			return j.origin.from <= r.to && j.endedBy() >= r.from && !own
 		})
 		switch next := o.successor(dead); {

@@ -2,8 +2,9 @@ package checker
 
 import "slices"
 
-// checkLock counts the jobs that surely held the job's lock for the whole time in which it can have first started. A delivery that
-// reached no app is a start too.
+// checkLock checks that the job first started only while its lock had fewer holders than the limit. It counts the jobs
+// that certainly held the lock for the whole period in which that start can have happened. A delivery that never
+// reached an app counts as a start too.
 func (o *oracle) checkLock(j *job) {
 	for _, d := range j.deliveries {
 		if d.Lock != j.lock || d.LockLimit != j.limit {
@@ -24,7 +25,7 @@ func (o *oracle) checkLock(j *job) {
 	if j.limit > 0 {
 		return
 	}
-	// Whichever of two jobs with limit 1 has started first, the other one had to wait for its end.
+	// Two jobs with a limit of 1 must never run together. Whichever started first, the other had to wait for it to end.
 	for _, other := range o.jobs {
 		if other.seq < j.seq && other.lock == j.lock && other.limit == 0 && o.heldTogether(j, other) {
 			o.report(promiseLock, start.to, j, "ran together with %v", other)
@@ -32,11 +33,12 @@ func (o *oracle) checkLock(j *job) {
 	}
 }
 
-// firstStart returns the time within which a job that was delivered took its lock.
+// firstStart returns the period in which the job acquired its lock. The job must have at least one delivery.
 func (o *oracle) firstStart(j *job) span {
 	first := j.deliveries[0].pull
 	start := first.taken
-	for _, p := range o.pulls { // an agent gives back a job that it has taken for a pull that has ended
+	// The job might have started for an earlier pull. If that pull had already ended, the agent returned the job.
+	for _, p := range o.pulls {
 		if p != first && p.requestSpan().overlaps(span{j.origin.from, start.to}) && (p.wait > 0 || p.overlaps(first.span) || p.lostAt > 0) {
 			start.from = min(start.from, p.taken.from)
 		}
@@ -47,6 +49,7 @@ func (o *oracle) firstStart(j *job) span {
 	return start
 }
 
+// heldTogether reports whether the app certainly held both jobs at the same time.
 func (o *oracle) heldTogether(j, other *job) bool {
 	return slices.ContainsFunc(j.deliveries, func(d *delivery) bool {
 		hold := o.heldSpan(d)
@@ -57,7 +60,8 @@ func (o *oracle) heldTogether(j, other *job) bool {
 	})
 }
 
-// mayBeBlocked reports whether a job's lock can have let another job go first. Jobs of one tenant, level and lock keep their order.
+// mayBeBlocked reports whether j might have been waiting for its lock, so that the other job was allowed to overtake
+// it. Jobs with the same tenant, level and lock must keep their order.
 func (j *job) mayBeBlocked(by *job) bool {
 	return j.lock != "" && (j.lock != by.lock || !j.sameTenantAndLevel(by))
 }

@@ -9,18 +9,20 @@ import (
 
 // These bounds hold in virtual time, where only the network takes time.
 const (
-	// moverPoll is how long after its due time a delayed job enters its queue at the latest.
+	// moverPoll is the longest time that a delayed job can take to enter its queue after it is due.
 	moverPoll = 750 * time.Millisecond
-	// windowSweep is how long after its dedup_window NATS forgets an id at the latest.
+	// windowSweep is the longest time that NATS can take to forget an id after its dedup_window has ended.
 	windowSweep = 50 * time.Millisecond
-	// wakeTime is how long a waiting pull and a ready job need to meet. It covers the round trips, and one member that is woken in vain.
-	// It is far below the poll_interval, which would hide a lost wake-up.
+	// wakeTime is the longest time that a ready job can take to reach a waiting pull. It allows for the round trips,
+	// and for one agent that the leader wakes without result. It is far below the poll_interval, because polling would
+	// otherwise hide a lost wake-up.
 	wakeTime = 100 * time.Millisecond
-	// recoveryTime is how long after a fault the queue serves again at the latest.
+	// recoveryTime is the longest time that a queue can take to deliver jobs again after a fault.
 	recoveryTime = 20 * time.Second
 )
 
-// checkPunctual wants no pull to come back empty while a job is ready. It judges only queues in which nothing else holds a job back.
+// checkPunctual checks that no pull returns empty while the job is ready. It applies only in virtual time, and only to
+// queues in which nothing else can hold a job back.
 func (o *oracle) checkPunctual(j *job) {
 	if !o.virtual || !o.queue.punctual || !j.certain || j.drill {
 		return
@@ -36,7 +38,8 @@ func (o *oracle) checkPunctual(j *job) {
 	}
 }
 
-// checkIdleWorkers reports a pull that has waited beside the job for longer than wakeTime. It judges only jobs that nothing holds back.
+// checkIdleWorkers checks that no pull keeps waiting for longer than wakeTime while the job is ready. It applies only
+// in virtual time, and only to jobs that nothing else can hold back.
 func (o *oracle) checkIdleWorkers(j *job) {
 	if !o.virtual || !j.certain || !j.unblocked && (!o.queue.punctual || j.drill) {
 		return
@@ -45,7 +48,7 @@ func (o *oracle) checkIdleWorkers(j *job) {
 		if p.outcome != confirmed || o.overlapsFault(span{p.from - recoveryTime, p.to}) {
 			continue
 		}
-		// The pull's own delivery ends the wait, so the job is judged as it was just before the pull began.
+		// Use the job's state from just before the pull began, because a delivery to this pull ends the wait.
 		since := max(o.readyBy(j, p.taken.from-1), p.from)
 		late := since + wakeTime
 		deliveredInTime := slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return d.pull.to >= p.taken.from && d.pull.to <= late })
@@ -56,7 +59,8 @@ func (o *oracle) checkIdleWorkers(j *job) {
 	}
 }
 
-// readyBy returns when the job surely became available for the attempt that is next at t, or forever.
+// readyBy returns the time by which the job was certainly ready for its next attempt, given the deliveries up to time
+// t. It returns forever if that time is unknown.
 func (o *oracle) readyBy(j *job, t moment) moment {
 	earlier := filter(j.deliveries, func(d *delivery) bool { return d.pull.taken.from <= t })
 	switch {
@@ -76,7 +80,8 @@ func (o *oracle) readyBy(j *job, t moment) moment {
 	}
 }
 
-// windowEnded reports whether the dedup_window that the job opened was surely over at t. On the real clock, NATS may be late by any time.
+// windowEnded reports whether the dedup_window that the job opened had certainly ended at time t. It always returns
+// false on the real clock, where NATS can be arbitrarily late.
 func (o *oracle) windowEnded(j *job, t moment) bool {
 	return o.virtual && j.storedSpan().to+o.queue.window+windowSweep < t
 }

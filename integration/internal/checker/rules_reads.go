@@ -7,7 +7,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// checkFound applies to queues with a history. In others, a job that is not found counts as ended.
+// checkFound checks that reads find the job, and that no complete response contains it twice. A missing job is a
+// violation only in a queue that keeps a history. In other queues, it counts as evidence that the job has ended.
 func (o *oracle) checkFound(j *job) {
 	if missed := o.readsMissing(j); o.queue.history && len(missed) > 0 {
 		last := missed[len(missed)-1]
@@ -21,7 +22,8 @@ func (o *oracle) checkFound(j *job) {
 	}
 }
 
-// checkDueTime wants a delayed job to be due after its delay, or when its longest wait ends if that is sooner.
+// checkDueTime checks the due time that reads show for a delayed job. It must be the end of the job's delay, or the end
+// of its maximum debounce wait if that is sooner.
 func (o *oracle) checkDueTime(j *job) {
 	for _, s := range j.observations {
 		if s.shown.State != api.JobDelayed || !j.certain {
@@ -36,7 +38,8 @@ func (o *oracle) checkDueTime(j *job) {
 	}
 }
 
-// checkShownAttempts compares the attempt of each read with the deliveries. Whether a snoozed attempt is shown is left open.
+// checkShownAttempts checks that the attempt count in each read of the job agrees with the job's deliveries. A read is
+// allowed to include or omit an attempt that was snoozed.
 func (o *oracle) checkShownAttempts(j *job) {
 	for _, s := range j.observations {
 		least, most := 0, 0
@@ -59,7 +62,7 @@ func (o *oracle) checkShownAttempts(j *job) {
 	}
 }
 
-// checkStates judges the states of an unfinished job.
+// checkStates checks that each unfinished state that a read shows for the job agrees with the rest of the history.
 func (o *oracle) checkStates(j *job) {
 	for _, s := range j.observations {
 		if why := o.stateContradiction(j, s); why != "" {
@@ -69,6 +72,8 @@ func (o *oracle) checkStates(j *job) {
 	}
 }
 
+// stateContradiction explains why the job cannot have been in the state that a read showed. It returns "" if the state
+// is possible.
 func (o *oracle) stateContradiction(j *job, s observation) string {
 	state := s.shown.State
 	started := func(d *delivery) bool { return d.pull.taken.from <= s.to }
@@ -96,13 +101,14 @@ func (o *oracle) stateContradiction(j *job, s observation) string {
 	return ""
 }
 
-// mayBeTaken reports whether an agent can have had the job within s without delivering it.
+// mayBeTaken reports whether an agent might have held the job during s without having delivered it to the app.
 func (o *oracle) mayBeTaken(j *job, s span) bool {
 	return slices.ContainsFunc(o.pulls, func(p *pull) bool { return p.requestSpan().overlaps(span{j.origin.from, s.to}) }) ||
 		o.unseenAttempts(span{j.origin.from, s.to}) > 0
 }
 
-// checkReads judges filters and waits.
+// checkReads checks that reads return only jobs that match their filters, and that a lookup with a wait does not return
+// early while its jobs are unfinished.
 func (o *oracle) checkReads() {
 	for _, r := range o.reads {
 		for _, shown := range r.jobs {
@@ -110,7 +116,8 @@ func (o *oracle) checkReads() {
 			if !r.target.matches(named) || r.state != "" && shown.State != r.state {
 				o.report(promiseState, r.to, nil, "the read at %s did not ask for %s", formatMoment(r.from), describe(shown))
 			}
-			// An agent that stops ends its waits, and a job that was published during the wait need not be awaited.
+			// A wait is allowed to end early if its agent stops. It also need not wait for a job that was published
+			// after it began.
 			j := cmp.Or(o.bySeq(shown.Seq), o.byHandle(shown.Delayed))
 			if j != nil && j.storedSpan().to < r.from && !shown.State.Ended() && r.to < r.from+r.wait-rounding && !o.overlapsFault(r.span) {
 				o.report(promiseWait, r.to, j, "is %s, but the wait from %s returned at %s", shown.State, formatMoment(r.from), formatMoment(r.to))
@@ -119,7 +126,8 @@ func (o *oracle) checkReads() {
 	}
 }
 
-// checkAnswers finds errors that nothing explains. On a busy machine, NATS or the leader can seem unavailable at any time.
+// checkAnswers reports error responses that nothing in the history justifies. It accepts errors about an unavailable
+// NATS server or leader, because a busy machine can cause them at any time.
 func (o *oracle) checkAnswers() {
 	for _, c := range o.calls {
 		switch c.code {

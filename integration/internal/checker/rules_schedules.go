@@ -6,14 +6,15 @@ import (
 	"time"
 )
 
-// A gap between ticks is an outage, which may drop some, if it lasts for failover, or began restartGap before an agent's start.
+// A leader is allowed to drop the ticks that a schedule missed during an outage. A gap between ticks counts as an
+// outage if it lasts for failoverTime, or if it began at least restartGap before an agent started.
 const failoverTime, restartGap = 15 * time.Second, 2 * time.Second
 
 func (o *oracle) callsOf(ref scheduleRef, method string) []*scheduleCall {
 	return filter(o.scheduleCalls, func(c *scheduleCall) bool { return c.scheduleRef == ref && c.method == method && c.outcome != refused })
 }
 
-// deletions returns the calls that can have deleted a schedule.
+// deletions returns the calls that might have deleted the schedule, including the erasures of its tenant.
 func (o *oracle) deletions(ref scheduleRef) (calls []*call) {
 	for _, c := range o.callsOf(ref, http.MethodDelete) {
 		calls = append(calls, c.call)
@@ -26,7 +27,7 @@ func (o *oracle) deletions(ref scheduleRef) (calls []*call) {
 	return calls
 }
 
-// versions returns the PUTs that can have been in force at some time within s.
+// versions returns the PUT calls whose version of the schedule might have been in effect at some time during s.
 func (o *oracle) versions(ref scheduleRef, s span) []*scheduleCall {
 	puts, changes := o.callsOf(ref, http.MethodPut), o.deletions(ref)
 	for _, put := range puts {
@@ -39,7 +40,7 @@ func (o *oracle) versions(ref scheduleRef, s span) []*scheduleCall {
 	})
 }
 
-// exists reports whether a schedule surely existed all through s.
+// exists reports whether the schedule certainly existed for the whole of s.
 func (o *oracle) exists(ref scheduleRef, s span) bool {
 	return slices.ContainsFunc(o.callsOf(ref, http.MethodPut), func(put *scheduleCall) bool {
 		return put.outcome == confirmed && put.to < s.from &&
@@ -47,7 +48,8 @@ func (o *oracle) exists(ref scheduleRef, s span) bool {
 	})
 }
 
-// addTicks adds a job for each tick at which a schedule can have existed. A job of any other tick belongs to no publish.
+// addTicks adds a possible job for each tick at which a schedule might have existed. A delivery for any other tick then
+// matches no job, and is reported as a violation.
 func (o *oracle) addTicks() {
 	var end moment
 	for _, c := range o.calls {
@@ -69,8 +71,9 @@ func (o *oracle) addTicks() {
 	}
 }
 
-// addTick gives the job the payload of any version from the tick's time on, because the leader may read the schedule late. Around a
-// fault it adds a second job, which [oracle.checkTick] judges.
+// addTick adds the possible job for one tick of a schedule. The job can have the payload of any version of the schedule
+// from the tick's time onwards, because the leader might read the schedule late. If a fault is near the tick, addTick
+// adds a second job, and [oracle.checkTick] decides whether that repetition was allowed.
 func (o *oracle) addTick(ref scheduleRef, tick time.Time) {
 	at := span{tick.Sub(o.began) - o.drift(), tick.Sub(o.began) + o.drift()}
 	if len(o.versions(ref, at)) == 0 {
@@ -95,7 +98,7 @@ func (o *oracle) addTick(ref scheduleRef, tick time.Time) {
 	}
 }
 
-// payloadsOf returns the payload of each delivered job with an id, except retried dead letters.
+// payloadsOf returns the payload of each delivered job with the given tenant and id. It skips retried dead letters.
 func (o *oracle) payloadsOf(key, id string) (payloads []string) {
 	seen := map[uint64]bool{}
 	for _, r := range o.retries {
@@ -111,10 +114,11 @@ func (o *oracle) payloadsOf(key, id string) (payloads []string) {
 	return payloads
 }
 
-// hasPublished reports whether an answer names a tick as published, or a later one while nothing can have dropped this one.
+// hasPublished reports whether a response proves that the schedule published a job for the tick. The response must show
+// either this tick as the last one published, or a later tick when nothing can have dropped this one.
 func (o *oracle) hasPublished(ref scheduleRef, tick time.Time) bool {
 	calls := filter(o.scheduleCalls, func(c *scheduleCall) bool { return c.scheduleRef == ref && !c.next.IsZero() })
-	// since is a time up to which the schedule had no ticks pending.
+	// since is the latest known time at which the schedule had no pending ticks.
 	since := -forever
 	for _, c := range calls {
 		switch {
@@ -122,7 +126,7 @@ func (o *oracle) hasPublished(ref scheduleRef, tick time.Time) bool {
 			return true
 		case c.last.Before(tick) && !c.last.IsZero():
 			since = max(since, c.last.Sub(o.began))
-		case c.method == http.MethodPut && c.to < tick.Sub(o.began) && len(o.versions(ref, c.span)) == 1: // it has created the schedule
+		case c.method == http.MethodPut && c.to < tick.Sub(o.began) && len(o.versions(ref, c.span)) == 1: // this call created the schedule
 			since = max(since, c.from)
 		}
 	}
@@ -131,14 +135,15 @@ func (o *oracle) hasPublished(ref scheduleRef, tick time.Time) bool {
 	})
 }
 
-// mayBeOutage reports whether a leader can have taken the ticks within s for those of an outage.
+// mayBeOutage reports whether a leader might have treated the ticks during s as missed in an outage, and dropped them.
 func (o *oracle) mayBeOutage(s span) bool {
 	return s.to-s.from >= failoverTime || slices.ContainsFunc(o.faults, func(f fault) bool {
 		return f.kind != brokerFrozen && f.kind != brokerRestarted && f.overlaps(span{s.from + restartGap, s.to})
 	})
 }
 
-// checkTick compares the job of a tick with the other jobs of its schedule.
+// checkTick checks that the job does not repeat a tick that already has a job. For a schedule that skips ticks, it also
+// checks that the earlier jobs had ended when this job was published.
 func (o *oracle) checkTick(j *job) {
 	if j.schedule == nil || j.seq == 0 {
 		return
@@ -157,7 +162,8 @@ func (o *oracle) checkTick(j *job) {
 	}
 }
 
-// checkSchedules judges whether each call should have found its schedule.
+// checkSchedules checks that a request to show a schedule finds it if it certainly existed, and does not find it after
+// its deletion.
 func (o *oracle) checkSchedules() {
 	for _, c := range o.scheduleCalls {
 		switch {

@@ -6,7 +6,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// checkSlots counts what the app surely held when it got each delivery. A cancelled job keeps its slot.
+// checkSlots checks the concurrency limits of the queue and of the tenant at each delivery of the job. It counts the
+// jobs that the app certainly held at that moment. A cancelled job counts too, because it keeps its slot.
 func (o *oracle) checkSlots(j *job) {
 	for _, d := range j.deliveries {
 		now := span{d.pull.to, d.pull.to}
@@ -29,7 +30,8 @@ func (o *oracle) checkSlots(j *job) {
 	}
 }
 
-// checkSize counts what was surely in the queue when the job had entered.
+// checkSize checks the queue's size limits at the time by which the job had entered the queue. It counts only the jobs
+// that were certainly in the queue then.
 func (o *oracle) checkSize(j *job) {
 	if j.certain && o.queue.maxBytes > 0 && j.padding > o.queue.maxBytes {
 		o.report(promiseSize, j.origin.to, j, "was accepted, and can never fit")
@@ -54,7 +56,7 @@ func (j *job) sameTenantAndLevel(other *job) bool {
 	return j.key == other.key && j.level == other.level
 }
 
-// checkOrder finds the earlier jobs of its tenant and level that the job has overtaken.
+// checkOrder checks that the job did not overtake an earlier job of the same tenant and priority level.
 func (o *oracle) checkOrder(j *job) {
 	if len(j.deliveries) == 0 {
 		return
@@ -70,8 +72,9 @@ func (o *oracle) checkOrder(j *job) {
 	}
 }
 
-// checkLevels compares jobs of one tenant, because the same limits hold both back. The leader learns of a publish a moment after its
-// answer, so the higher job must have been seen waiting, under the same leader.
+// checkLevels checks that the job was not delivered while a job of higher priority was waiting. It compares only jobs
+// of one tenant, because the same limits apply to both. The leader learns of a publish shortly after the publisher gets
+// its response, so a read must have shown the higher job as waiting, with no fault since then.
 func (o *oracle) checkLevels(j *job) {
 	for _, d := range j.deliveries {
 		for _, higher := range o.jobs {
@@ -88,7 +91,8 @@ func (o *oracle) checkLevels(j *job) {
 	}
 }
 
-// wasSkipped reports whether nobody can have had the job until p was answered, not even an agent on behalf of another pull.
+// wasSkipped reports whether the job had certainly not been handed out by the time that pull p returned. It returns
+// false if an agent might have requested the job for another pull.
 func (o *oracle) wasSkipped(j *job, p *pull) bool {
 	return !slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return d.pull.taken.from <= p.to }) &&
 		o.unseenAttempts(span{j.origin.from, p.to}) == 0 &&

@@ -4,12 +4,13 @@ import (
 	"slices"
 )
 
-// mayErase reports whether an erasure that had begun by t can have taken the job's traces away.
+// mayErase reports whether an erasure of the job's tenant that had begun by time t might have deleted the records of
+// the job.
 func (o *oracle) mayErase(j *job, t moment) bool {
 	return slices.ContainsFunc(o.erasures, func(e *control) bool { return e.target.matches(j) && e.from <= t && e.effect().to >= j.origin.from })
 }
 
-// erasedBy returns the time by which the job was surely erased.
+// erasedBy returns the time by which the job had certainly been erased, or forever if no erasure certainly covered it.
 func (o *oracle) erasedBy(j *job) moment {
 	by := forever
 	for _, e := range o.erasures {
@@ -20,6 +21,7 @@ func (o *oracle) erasedBy(j *job) moment {
 	return by
 }
 
+// checkErased checks that no read shows the job after it was erased.
 func (o *oracle) checkErased(j *job) {
 	by := o.erasedBy(j)
 	if i := slices.IndexFunc(j.observations, func(s observation) bool { return s.from > by }); i >= 0 {
@@ -28,7 +30,8 @@ func (o *oracle) checkErased(j *job) {
 	}
 }
 
-// earliestResume returns the earliest time at which a pause or snooze of the target can have been ended, if it began at since or later.
+// earliestResume returns the earliest time at which a resume might have ended a pause or snooze of the target. The
+// parameter since is the earliest start of that pause or snooze.
 func (o *oracle) earliestResume(target selector, since moment) moment {
 	from := forever
 	for _, r := range o.resumes {
@@ -40,13 +43,15 @@ func (o *oracle) earliestResume(target selector, since moment) moment {
 	return from
 }
 
+// checkPauses checks that no job starts while its tenant or its queue is paused.
 func (o *oracle) checkPauses() {
 	for _, p := range o.pauses {
 		o.forbidStarts(promisePause, p.call, p.target, span{p.to, o.earliestResume(p.target, p.from)})
 	}
 }
 
-// possiblePlans returns the plans that a tenant can have had within s. An assigned one outranks the one that its publisher has named.
+// possiblePlans returns the plans that the tenant might have had during s. A plan that an operator assigned takes
+// precedence over a plan that a publisher named.
 func (o *oracle) possiblePlans(key string, s span) []string {
 	plans := o.assignedPlans(key, s)
 	if i := slices.Index(plans, ""); i >= 0 {
@@ -56,7 +61,8 @@ func (o *oracle) possiblePlans(key string, s span) []string {
 	return slices.Compact(plans)
 }
 
-// assignedPlans returns what can have been assigned within s; "" is nothing.
+// assignedPlans returns the plans that an operator might have assigned to the tenant during s. The result includes ""
+// if the tenant might have had no assigned plan.
 func (o *oracle) assignedPlans(key string, s span) (plans []string) {
 	own := filter(o.assignments, func(a *assignment) bool { return a.key == key })
 	lasts := func(one span) bool {
@@ -73,8 +79,9 @@ func (o *oracle) assignedPlans(key string, s span) (plans []string) {
 	return plans
 }
 
-// namedPlans returns what a tenant's publisher can have named within s. A publish surely counts once its job has been delivered; until
-// then the leader may not have read it.
+// namedPlans returns the plans from the tenant's publishes that might have been in effect during s. The result includes
+// "" if there might have been none. A publish certainly takes effect only once its job has been delivered, because the
+// leader might not have read the job before then.
 func (o *oracle) namedPlans(key string, s span) (plans []string) {
 	counted := filter(o.jobs, func(j *job) bool {
 		return j.key == key && j.plan != "" && len(j.deliveries) > 0 && j.deliveries[0].pull.to < s.from
@@ -94,6 +101,7 @@ func (o *oracle) namedPlans(key string, s span) (plans []string) {
 	return plans
 }
 
+// checkPlans checks that each read of a tenant's plan returns a plan that the tenant might have had at that time.
 func (o *oracle) checkPlans() {
 	for _, r := range o.planReads {
 		if plans := o.possiblePlans(r.key, r.span); !slices.Contains(plans, r.plan) {

@@ -9,7 +9,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Each story has a legal version, which must pass, and one that differs in a detail and must break exactly this promise.
+// Each case builds two histories that differ in one detail. The legal history must pass all rules, and the other must
+// violate exactly the given promise.
 var ruleCases = []struct {
 	name, promise string
 	build         func(s *historyBuilder, legal bool)

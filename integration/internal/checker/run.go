@@ -12,46 +12,51 @@ import (
 )
 
 const (
-	// Agents is how many agents a fleet has.
+	// Agents is the number of agents in a fleet.
 	Agents = 2
-	// progressTimeout is how long the checker waits for what has to happen in the end. It is three times the longest ack_wait.
+	// progressTimeout is how long the checker waits for something that must happen eventually. It is three times the
+	// longest ack_wait.
 	progressTimeout = 30 * time.Second
 )
 
-// A Fleet is two agents on one NATS server. Its faults return when what they stopped answers again. No two run at once.
+// A Fleet is the system under test: two agents on one NATS server. A method that injects a fault returns when the
+// affected agent or server responds again. The checker never injects two faults at once.
 type Fleet interface {
-	// Virtual reports whether the fleet runs in virtual time. The rules then hold it to exact times.
+	// Virtual reports whether the fleet runs in virtual time. If it does, the rules check exact times.
 	Virtual() bool
 	// Dial connects to an agent's app socket or admin socket. It is called concurrently, also during a fault.
 	Dial(ctx context.Context, agent int, admin bool) (net.Conn, error)
 	// Restart kills an agent or stops it cleanly, and starts it again.
 	Restart(agent int, kill bool)
-	// StopUntil stops both agents cleanly, and starts them again at a time.
+	// StopUntil stops both agents cleanly, and starts them again at the given time.
 	StopUntil(time.Time)
 	// RestartNATS stops the server cleanly, and starts it again.
 	RestartNATS()
-	// FreezeNATS suspends the server for a while.
+	// FreezeNATS suspends the server for the given duration.
 	FreezeNATS(time.Duration)
-	// Payloads returns what a queue's stream stores, finished jobs included. It is called concurrently.
+	// Payloads returns the payloads in a queue's stream, including those of finished jobs. It is called concurrently.
 	Payloads(ctx context.Context, queue string) ([]string, error)
 }
 
-// A run is what the sessions of a plan share.
+// A run holds the state that all sessions share while a plan executes.
 type run struct {
 	ctx          context.Context
 	fleet        Fleet
 	began        time.Time
 	lastNow      atomic.Int64         // the last result of now
-	clock        func() time.Duration // for deadlines: it stands still when the machine does
+	clock        func() time.Duration // measures deadlines; pauses while the machine is stalled
 	apps, admins [Agents]*http.Client
 	sessions     []*session
 
-	injecting chan struct{} // full during a fault; waiting for a mutex would stop a virtual clock
+	// injecting is a semaphore that is held during a fault. It is a channel because waiting for a mutex would stop a
+	// virtual clock.
+	injecting chan struct{}
 	faultsMu  sync.Mutex
 	faults    []fault
 }
 
-// Run plays the plan on a fleet whose agents have the plan's settings, and returns a report for each queue.
+// Run executes the plan on the fleet, and returns a report for each queue. The fleet's agents must be configured with
+// [Plan.Settings].
 func (p Plan) Run(ctx context.Context, fleet Fleet) []Report {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -87,10 +92,12 @@ func (p Plan) Run(ctx context.Context, fleet Fleet) []Report {
 	inAll((*session).emptyQueue)
 	inAll((*session).audit)
 
-	// The finale restarts both agents, so every queue changes its leader, and the answers come from what was stored.
+	// The last phase restarts both agents. Every queue therefore changes its leader, and later responses come from
+	// stored state.
 	inAll((*session).setUpLeaderState)
 	for agent, kind := range p.restarts {
-		inAll(func(s *session) { s.erase(agent, erasedTenant(agent)) }) // last, so that the leader has no time to finish it
+		// Erase just before the restart, so that the leader has no time to finish the erasure.
+		inAll(func(s *session) { s.erase(agent, erasedTenant(agent)) })
 		r.inject(kind, agent)
 		inAll((*session).awaitLeader)
 	}
@@ -106,7 +113,8 @@ func (p Plan) Run(ctx context.Context, fleet Fleet) []Report {
 	return reports
 }
 
-// now never returns the same time twice. A call takes no virtual time, and the rules would otherwise see no order between calls.
+// now returns the time since the start of the run, and never returns the same value twice. A call can take no virtual
+// time, so without distinct values the rules could not order the calls.
 func (r *run) now() moment {
 	for {
 		last := r.lastNow.Load()
@@ -117,7 +125,8 @@ func (r *run) now() moment {
 	}
 }
 
-// await reports whether done came true in time. It asks less and less often, and once more when the time is over.
+// await polls the done callback until it returns true or progressTimeout has passed, and reports whether it returned
+// true. The polling interval grows, and there is one last poll after the timeout.
 func (r *run) await(done func() bool) bool {
 	end := r.clock() + progressTimeout
 	for interval := 10 * time.Millisecond; ; interval = min(interval*3/2, time.Second) {

@@ -12,24 +12,26 @@ import (
 )
 
 const (
-	// tickInterval is that of every schedule, so setting one again never moves its ticks.
+	// tickInterval is the interval of every schedule. Because it never varies, setting a schedule again does not move
+	// its ticks.
 	tickInterval = time.Second
-	// plainSchedule and soloSchedule are the names that each tenant can use. The second one skips ticks while its job is unfinished.
+	// plainSchedule and soloSchedule are the two schedule names that each tenant can use. A schedule named soloSchedule
+	// skips ticks while its previous job is unfinished.
 	plainSchedule, soloSchedule = "plain", "solo"
 )
 
-// A scheduleRef names a schedule.
+// A scheduleRef identifies a schedule by its tenant and name.
 type scheduleRef struct{ key, name string }
 
-// A scheduleCall sets, deletes or shows a schedule.
+// A scheduleCall is the record of a call that sets, deletes or shows a schedule.
 type scheduleCall struct {
 	*call
 	scheduleRef
 	method  string
-	version message   // of a PUT: the job of each tick
-	missing bool      // the schedule did not exist; the call is confirmed nevertheless
-	next    time.Time // a tick, if the answer shows the schedule
-	last    time.Time // the latest tick that has published, or zero
+	version message   // for a PUT, the job that each tick publishes
+	missing bool      // the schedule did not exist; the call still counts as confirmed
+	next    time.Time // the next tick, if the response shows the schedule
+	last    time.Time // the latest tick that published a job, or zero
 }
 
 func drawScheduleRef(t *rapid.T, st *messageStyle) scheduleRef {
@@ -47,7 +49,8 @@ func drawDeleteSchedule(t *rapid.T, st *messageStyle) action {
 	return func(s *session) { s.callSchedule(agent, http.MethodDelete, ref, message{}) }
 }
 
-// drawAwaitTick lets time pass, because most scripts would be over after a few ticks.
+// drawAwaitTick generates an action that sleeps for one tick and then reads a schedule. Without these sleeps, most
+// scripts would end after only a few ticks.
 func drawAwaitTick(t *rapid.T, _ *messageStyle) action {
 	agent, age := drawAgent(t), drawAge(t)
 	return func(s *session) {
@@ -58,11 +61,14 @@ func drawAwaitTick(t *rapid.T, _ *messageStyle) action {
 	}
 }
 
-// setSchedule asks until it is confirmed, because only an answer tells when the ticks are.
+// setSchedule sets a schedule, and retries until an agent confirms it. The rules need the response, because nothing
+// else reveals the times of the ticks.
 func (s *session) setSchedule(agent int, ref scheduleRef, version message) {
 	s.retryUntil("a schedule is set", func() bool { return s.callSchedule(agent, http.MethodPut, ref, version).outcome == confirmed })
 }
 
+// callSchedule sets, deletes or shows a schedule, depending on the HTTP method, and records the call. Only a PUT uses
+// the version.
 func (s *session) callSchedule(agent int, method string, ref scheduleRef, version message) *scheduleCall {
 	req := request{agent: agent, admin: true, method: method, path: s.path(fmt.Sprint("/schedules/", ref.name, "?key=", ref.key))}
 	if method == http.MethodPut {
@@ -78,7 +84,8 @@ func (s *session) callSchedule(agent int, method string, ref scheduleRef, versio
 	case sc.missing:
 		c.outcome = confirmed
 	case method == http.MethodDelete && c.outcome == refused:
-		c.outcome = unknown // it is several requests, and the error may be that of any
+		// A deletion consists of several internal requests, and any of them might have caused the error.
+		c.outcome = unknown
 	case method != http.MethodDelete:
 		if answer, ok := decode[api.Schedule](c, body); ok && answer.NextAt != nil {
 			sc.next = *answer.NextAt
@@ -91,7 +98,7 @@ func (s *session) callSchedule(agent int, method string, ref scheduleRef, versio
 	return sc
 }
 
-// schedules returns those that were ever set.
+// schedules returns every schedule that the session has tried to set, including deleted ones.
 func (s *session) schedules() (refs []scheduleRef) {
 	s.locked(func() { refs = s.history.scheduleRefs() })
 	return refs
@@ -106,7 +113,8 @@ func (h *history) scheduleRefs() (refs []scheduleRef) {
 	return refs
 }
 
-// endSchedules deletes all schedules. First it waits for one more tick of each that nothing may hold back.
+// endSchedules deletes all schedules. Before it deletes a schedule, it waits for one more tick, unless the schedule is
+// allowed to skip ticks or the queue can be full.
 func (s *session) endSchedules() {
 	since := time.Now()
 	for i, ref := range s.schedules() {

@@ -8,25 +8,26 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// A session plays one script, as the publisher, the worker and the operator of its queue.
+// A session executes one script. It acts as the publisher, the worker and the operator of the script's queue.
 type session struct {
 	*run
 	script
-	waiters     sync.WaitGroup // long waits, which outlive their step
+	waiters     sync.WaitGroup // long-running lookups, which outlive their step
 	scriptStart moment         // when the script began
-	drillCount  int            // messages of the drills, which make one call at a time
+	drillCount  int            // messages created by drills; unguarded, as drills run sequentially
 
 	mu         sync.Mutex
 	history    history
-	held       []*delivery // that no action has begun to settle for good
+	held       []*delivery // deliveries that no action has begun to settle, except to extend
 	paused     []selector
 	outputs    int
-	retried    bool // a dead letter may have come back
+	retried    bool // a dead letter might have been requeued
 	lastDue    moment
-	replacedAt map[string]time.Time // by tenant and id
-	findings   []finding            // of the ending; the rules add theirs
+	replacedAt map[string]time.Time // the time of the last replacement, by tenant and id
+	findings   []finding            // violations found during the run, and not by the rules
 }
 
+// play runs the script's steps in order. The actions of each step run concurrently.
 func (s *session) play() {
 	s.scriptStart = s.now()
 	for _, next := range s.steps {
@@ -52,7 +53,8 @@ func (s *session) locked(do func()) {
 	do()
 }
 
-// record adds a call to the history, together with what add makes of it.
+// record adds a call to the history. It runs the add callback under the same lock, so that the caller can store the
+// call's details.
 func (s *session) record(c *call, add func(*history)) {
 	s.locked(func() {
 		s.history.calls = append(s.history.calls, c)
@@ -60,7 +62,8 @@ func (s *session) record(c *call, add func(*history)) {
 	})
 }
 
-// byAge picks from a list that is oldest first. An age beyond the list wraps around.
+// byAge returns the element with the given age from a list that is sorted oldest first. Age 0 is the newest element,
+// and an age beyond the list wraps around. It returns nil for an empty list.
 func byAge[T any](list []*T, age int) *T {
 	if len(list) == 0 {
 		return nil
@@ -68,7 +71,8 @@ func byAge[T any](list []*T, age int) *T {
 	return list[len(list)-1-age%len(list)]
 }
 
-// claimDelivery picks a delivery to settle, or nil. Unless it is only extended, no other action gets it.
+// claimDelivery picks a held delivery by age for the caller to settle, or returns nil if the app holds none. No other
+// action can pick the same delivery afterwards, unless the intent only extends the lease.
 func (s *session) claimDelivery(age int, in intent) (d *delivery) {
 	s.locked(func() {
 		if d = byAge(s.held, age); in.result != api.Extend {
@@ -78,7 +82,8 @@ func (s *session) claimDelivery(age int, in intent) (d *delivery) {
 	return d
 }
 
-// pickSettled picks a delivery that was settled in a wanted way, or nil.
+// pickSettled picks a delivery by age from those with a settlement that satisfies the wanted predicate. It returns nil
+// if there is none.
 func (s *session) pickSettled(age int, wanted func(*delivery, api.Result) bool) *delivery {
 	var found []*delivery
 	s.locked(func() {
@@ -93,17 +98,19 @@ func (s *session) pickSettled(age int, wanted func(*delivery, api.Result) bool) 
 	return byAge(found, age)
 }
 
-// A naming is a way to select a job.
+// A selectorKind says which attributes a request uses to select a job.
 type selectorKind int
 
 const (
-	byName selectorKind = iota // its sequence, or its handle if it was delayed
+	byName selectorKind = iota // by sequence, or by handle if the job was delayed
 	byID
 	byIDInAllKeys
 	byKey
 )
 
-// pickTarget selects an accepted job. One without an id is named instead.
+// pickTarget picks an accepted publish by age, and returns a selector of the requested kind for its job. For a job
+// without an id, it uses the sequence or the handle in place of the id. It returns false if no publish has been
+// accepted.
 func (s *session) pickTarget(age int, by selectorKind) (selector, bool) {
 	var p *publish
 	s.locked(func() {
@@ -112,7 +119,7 @@ func (s *session) pickTarget(age int, by selectorKind) (selector, bool) {
 	switch {
 	case p == nil:
 		return selector{}, false
-	case by == byKey || p.event && p.id == "": // the answer to an event does not name its job
+	case by == byKey || p.event && p.id == "": // the response to an event does not identify its job
 		return selector{key: &p.key}, true
 	case by == byName && !p.event || p.id == "":
 		return selector{seq: p.seq, handle: p.handle}, true

@@ -19,7 +19,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// A request is a call before it is sent.
+// A request describes an HTTP request to send to an agent.
 type request struct {
 	agent   int
 	admin   bool
@@ -28,13 +28,13 @@ type request struct {
 	headers map[string]string
 	body    string
 	wait    time.Duration
-	// pinned keeps the request from going to the other agent while this one is down.
+	// pinned prevents the request from being sent to the other agent if the chosen agent is down.
 	pinned bool
-	// written, if set, is called once the request is in the agent's socket.
+	// written, if set, is called once the request has been written to the agent's socket.
 	written func()
 }
 
-// errDown means that the request reached nobody.
+// errDown means that the connection to the agent failed, so the request was never sent.
 var errDown = errors.New("the socket does not accept connections")
 
 func (r *run) socketClient(agent int, admin bool) *http.Client {
@@ -50,7 +50,8 @@ func (r *run) socketClient(agent int, admin bool) *http.Client {
 	}}
 }
 
-// send makes a call, and returns it with the body of its answer.
+// send sends a request, and returns the record of the call and the response body. If the chosen agent is down, it tries
+// the other agent, unless the request is pinned.
 func (r *run) send(req request) (*call, []byte) {
 	c := &call{agent: req.agent, wait: req.wait}
 	c.from = r.now()
@@ -76,8 +77,10 @@ func (r *run) send(req request) (*call, []byte) {
 	return c, body
 }
 
-// sendWithReceipt also returns by when the agent surely had the request. While the answer is late, an agent shows that it reads its socket by
-// answering several other requests, one after another, that need no NATS.
+// sendWithReceipt sends a request like send, and also returns the time by which the agent had certainly received it.
+// That is normally the time of the response. While the response is late, the function sends several probe requests in
+// sequence, which need no NATS. If the agent answers them all, it is reading its socket, and so it has also received
+// the first request.
 func (r *run) sendWithReceipt(req request) (c *call, body []byte, receivedBy moment) {
 	const probes, gap = 4, 100 * time.Millisecond
 	written, answered, receipt := make(chan struct{}), make(chan struct{}), make(chan moment)
@@ -109,6 +112,8 @@ func (r *run) sendWithReceipt(req request) (c *call, body []byte, receivedBy mom
 	return c, body, min(receivedBy, c.to)
 }
 
+// fail marks the call as failed with the error code. The outcome is unknown for an internal error or an outcome_unknown
+// code, and refused otherwise.
 func (c *call) fail(code api.Code) {
 	c.code, c.outcome = code, refused
 	if code == api.CodeOutcomeUnknown || code == api.CodeInternal {
@@ -154,7 +159,7 @@ func (req request) String() string {
 	return strings.TrimSpace(strings.Join(append(words, req.body), " "))
 }
 
-// encode returns the JSON of a request's body.
+// encode returns v as JSON, for use as a request body.
 func encode(v any) string {
 	text, err := json.Marshal(v)
 	if err != nil {
@@ -163,7 +168,8 @@ func encode(v any) string {
 	return string(text)
 }
 
-// decodeLines returns the values of a confirmed call's answer. An answer that cannot be read counts as an internal error.
+// decodeLines decodes the JSON values in the response to a confirmed call, and returns nil for any other call. If the
+// body is malformed, it marks the call as failed with an internal error.
 func decodeLines[T any](c *call, body []byte) (values []T) {
 	for lines := json.NewDecoder(bytes.NewReader(body)); c.outcome == confirmed && lines.More(); {
 		var v T
@@ -176,7 +182,8 @@ func decodeLines[T any](c *call, body []byte) (values []T) {
 	return values
 }
 
-// decode returns the one value of a confirmed call's answer.
+// decode decodes the single JSON value in the response to a confirmed call, and reports whether it succeeded. If the
+// body does not have exactly one value, it marks the call as failed with an internal error.
 func decode[T any](c *call, body []byte) (v T, ok bool) {
 	values := decodeLines[T](c, body)
 	if len(values) == 1 {
@@ -188,7 +195,8 @@ func decode[T any](c *call, body []byte) (v T, ok bool) {
 	return v, false
 }
 
-// openSession returns the id of a new session, or "" if the agent is away, and a function that ends it.
+// openSession opens a worker session at the agent. It returns the session's id and a function that closes the session.
+// The id is empty if the agent is down or refuses.
 func (r *run) openSession(agent int) (id string, end func()) {
 	ctx, cancel := context.WithTimeout(r.ctx, 4*progressTimeout)
 	out, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://agent/v1/session", nil)
@@ -200,7 +208,7 @@ func (r *run) openSession(agent int) (id string, end func()) {
 		return "", cancel
 	}
 	var first api.Event
-	_ = json.NewDecoder(answer.Body).Decode(&first) // a refusal has no session
+	_ = json.NewDecoder(answer.Body).Decode(&first) // an error response leaves the id empty
 	return first.Session, func() {
 		cancel()
 		_ = answer.Body.Close()

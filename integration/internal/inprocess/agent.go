@@ -13,27 +13,29 @@ import (
 	"github.com/fairlead/fairlead/internal/memnet"
 )
 
-// stopTimeout is how long an agent may take to stop.
+// stopTimeout limits how long an agent can take to stop.
 const stopTimeout = 5 * time.Second
 
-// Agent is one run of an agent. Only one goroutine may call Reload; the other methods are safe for several.
+// Agent is an agent that runs inside the test's process, from its start until it stops. Only one goroutine is allowed
+// to call Reload. The other methods are safe for concurrent use.
 type Agent struct {
 	agent *agent.Agent
 	file  string
-	cfg   *config.Config // as the agent was started
+	cfg   *config.Config // the configuration with which the agent started
 	log   hclog.Logger
 	host  *host
 
 	terminating context.Context
 	terminate   context.CancelFunc
-	aborting    context.Context // its end also ends terminating
+	aborting    context.Context // cancelling it also cancels terminating
 	abort       context.CancelFunc
 
 	done chan struct{}
 	err  error // written before done is closed
 }
 
-// Start runs an agent with a configuration file, and does not wait for its sockets. It fails only if the file is invalid.
+// Start starts an agent with the given configuration file, and returns without waiting for the agent's sockets to open.
+// It returns an error only if the file is invalid.
 func Start(network *memnet.Network, file string, log io.Writer) (*Agent, error) {
 	cfg, _, err := config.Load(file)
 	if err != nil {
@@ -75,7 +77,8 @@ func (a *Agent) Terminate() { a.terminate() }
 // Abort begins to stop the agent without a drain.
 func (a *Agent) Abort() { a.abort() }
 
-// Kill cuts the agent off at once, as SIGKILL does. Its goroutines end a little later; see Done.
+// Kill closes all of the agent's connections at once, as SIGKILL does. The agent's goroutines exit a little later,
+// which [Agent.Done] signals. It returns an error if the agent has an embedded NATS server.
 func (a *Agent) Kill() error {
 	if a.cfg.NATS.Embedded != nil {
 		return errors.New("inprocess: an agent with an embedded server cannot be killed: give it a separate server")
@@ -85,7 +88,7 @@ func (a *Agent) Kill() error {
 	return nil
 }
 
-// Reload reads the file again and logs the outcome, as SIGHUP does.
+// Reload reloads the configuration file and logs the outcome, as SIGHUP does.
 func (a *Agent) Reload() {
 	cfg, _, err := config.Load(a.file)
 	if err != nil {
@@ -103,10 +106,10 @@ func (a *Agent) Reload() {
 	a.log.Info("reloaded", "file", a.file)
 }
 
-// Done is closed when the agent has stopped.
+// Done returns a channel that is closed when the agent has stopped.
 func (a *Agent) Done() <-chan struct{} { return a.done }
 
-// Err waits until the agent has stopped, and returns why it failed, or nil.
+// Err waits until the agent has stopped. It returns the error that made the agent fail, or nil.
 func (a *Agent) Err() error {
 	<-a.done
 	return a.err

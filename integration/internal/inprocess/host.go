@@ -10,7 +10,8 @@ import (
 	"github.com/fairlead/fairlead/internal/memnet"
 )
 
-// host implements agent.InProcess. It remembers what an agent has opened, so that it can close it all as a kernel would.
+// host connects an agent to the in-memory network, as an implementation of agent.InProcess. It tracks the agent's
+// listeners and connections, so that it can close them all, as the kernel does for a killed process.
 type host struct {
 	network *memnet.Network
 	servers config.URLs
@@ -24,7 +25,7 @@ func newHost(network *memnet.Network, servers config.URLs) *host {
 	return &host{network: network, servers: servers}
 }
 
-// InProcessConn connects to the first NATS server that answers.
+// InProcessConn connects to the first configured NATS server that accepts the connection.
 func (h *host) InProcessConn() (net.Conn, error) {
 	for _, server := range h.servers {
 		u, err := url.Parse(server)
@@ -38,7 +39,8 @@ func (h *host) InProcessConn() (net.Conn, error) {
 	return nil, memnet.ErrRefused
 }
 
-// track opens a connection and remembers it, unless the host is disconnected.
+// track opens a connection with the connect callback, and remembers it so that disconnect can close it. It returns an
+// error if the host is already disconnected.
 func (h *host) track(connect func() (net.Conn, error)) (net.Conn, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -52,13 +54,15 @@ func (h *host) track(connect func() (net.Conn, error)) (net.Conn, error) {
 	return c, err
 }
 
-// Listen listens at an address of the network.
+// Listen returns a listener for the address in the in-memory network. If the host is disconnected, the listener is
+// already closed.
 func (h *host) Listen(address string) net.Listener {
 	l := memnet.Listen(memnet.SocketBuffer)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.disconnected {
-		_ = l.Close() // and the address stays with the agent's successor
+		// Do not register the address, because a restarted agent might be using it.
+		_ = l.Close()
 		return l
 	}
 	h.open = append(h.open, l)
@@ -71,7 +75,8 @@ func (h *host) disconnect() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.disconnected = true
-	// The connections to NATS go first. Otherwise the agent could see its apps leave, and still give their jobs back.
+	// Close the connections to NATS first. Otherwise the agent could see its apps disconnect, and still return their
+	// jobs to the queue.
 	for _, c := range h.open {
 		if _, accepted := c.(acceptedConn); !accepted {
 			c.Close()
@@ -83,13 +88,14 @@ func (h *host) disconnect() {
 	h.open = nil
 }
 
-// listener hands the connections that it accepts to its host.
+// listener registers each accepted connection with its host, so that the host can close the connection when the agent
+// is killed.
 type listener struct {
 	net.Listener
 	host *host
 }
 
-// acceptedConn marks the connection of an app.
+// acceptedConn marks a connection from an app, to distinguish it from the agent's connections to NATS.
 type acceptedConn struct{ net.Conn }
 
 func (l listener) Accept() (net.Conn, error) {
