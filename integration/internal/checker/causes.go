@@ -79,7 +79,7 @@ func (o *oracle) mayExhaust(j *job, t moment) bool {
 	}
 	attempts := 0
 	for _, d := range j.deliveries {
-		if o.heldSpan(d).to <= t && d.pull.taken.from <= t && !d.wasRequeued() && !o.isExcused(d) {
+		if o.heldSpan(d).to <= t && d.pull.taken.from <= t && !d.wasSettledNonFatally() && !o.isExcused(d) {
 			attempts = max(attempts, d.Attempt)
 		} else if d.pull.taken.from <= t {
 			attempts = max(attempts, d.Attempt-1)
@@ -219,9 +219,9 @@ func (o *oracle) heldDuring(j *job, s span) bool {
 	return slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return o.heldSpan(d).covers(s) })
 }
 
-// wasRequeued reports whether the delivery certainly ended with a settlement that did not make the job a dead letter.
-// An ack counts too, but an extension does not.
-func (d *delivery) wasRequeued() bool {
+// wasSettledNonFatally reports whether the delivery certainly ended with a settlement that did not make the job a dead
+// letter. An ack counts too, but an extension does not.
+func (d *delivery) wasSettledNonFatally() bool {
 	return slices.ContainsFunc(d.settlements, func(s *settlement) bool {
 		return s.answer == api.StatusOK && s.result != api.Extend && !d.isFatal(s.result)
 	})
