@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
-// loads are the rows of the scale table. Their tests report figures through package scaletest.
-var loads = []row{
+// scaleRows lists the rows of the table that --scale prints. Their tests report measurements through package scaletest.
+var scaleRows = []row{
 	{name: "fleet", fault: "200 idle agents", promises: "traffic per agent at most 30% above that of 10", tests: []string{"TestAnIdleFleetCostsTheSamePerAgent"}},
 	{name: "beats", fault: "1,000 agents holding 64 jobs each, simulated", promises: "50 ms of CPU a second", tests: []string{"TestBeatsOfAThousandAgents"}, pkg: "./agent/leader"},
 	{name: "queues", fault: "50 idle queues, three agents", promises: "under 10 messages a second per queue; spread within 45 s", tests: []string{"TestIdleQueuesSpreadAndStayQuiet"}},
@@ -38,20 +38,21 @@ var loads = []row{
 	{name: "hung", fault: "a million jobs of 2 KB behind a hung one of the same tenant, at 2 ms round trip", promises: "status answers; at most 1 GiB stored", tests: []string{"TestAFloodBehindItsOwnTenantsJobStaysWithinTheBound"}},
 }
 
-// sizingTest reports the lines of the sizing table.
+// sizingTest is the name of the test that reports the lines of the sizing table.
 const sizingTest = "TestSizing"
 
-// outcome is what the tests of some rows did at one size.
-type outcome struct {
+// measurement holds the results and the output of the scale tests at one load size.
+type measurement struct {
 	size   string
 	passed map[string]bool
 	output string
 }
 
-// measure runs the tests one at a time, building each package once. Their log goes to stderr, which leaves stdout to the table.
-func measure(rows []row, size string) (outcome, error) {
+// measure runs the tests of the rows at the given load size, one at a time, and builds each package only once. The
+// tests' log goes to stderr, so that stdout has only the table.
+func measure(rows []row, size string) (measurement, error) {
 	if size != scaletest.Usual && size != scaletest.Tenth {
-		return outcome{}, fmt.Errorf("faults: --size %q: say usual, tenth or both", size)
+		return measurement{}, fmt.Errorf("faults: --size %q: say usual, tenth or both", size)
 	}
 	tests := map[string][]string{}
 	for _, r := range rows {
@@ -61,32 +62,34 @@ func measure(rows []row, size string) (outcome, error) {
 	all := map[string]bool{}
 	var output strings.Builder
 	for _, pkg := range slices.Sorted(maps.Keys(tests)) {
-		passed, err := test(row{pkg: pkg, tests: tests[pkg]}, env, 0, io.MultiWriter(os.Stderr, &output), true)
+		passed, err := runRowTests(row{pkg: pkg, tests: tests[pkg]}, env, 0, io.MultiWriter(os.Stderr, &output), true)
 		if err != nil {
-			return outcome{}, err
+			return measurement{}, err
 		}
 		maps.Copy(all, passed)
 	}
-	return outcome{size, all, output.String()}, nil
+	return measurement{size, all, output.String()}, nil
 }
 
-// runScale measures the rows at one size or both, and prints the table.
+// runScale runs the scale tests at the given size, which is "usual", "tenth" or "both". It prints the table, and
+// reports whether all tests passed.
 func runScale(rows []row, size string) (held bool, err error) {
 	sizes := []string{size}
 	if size == "both" {
 		sizes = []string{scaletest.Tenth, scaletest.Usual}
 	}
-	outcomes := make([]outcome, len(sizes))
+	outcomes := make([]measurement, len(sizes))
 	for i, size := range sizes {
 		if outcomes[i], err = measure(rows, size); err != nil {
 			return false, err
 		}
 	}
-	return scaleTable(os.Stdout, rows, outcomes), nil
+	return writeScaleTable(os.Stdout, rows, outcomes), nil
 }
 
-// scaleTable writes a Markdown table with a column for each size. A test that reported nothing counts as failed.
-func scaleTable(w io.Writer, rows []row, outcomes []outcome) (held bool) {
+// writeScaleTable writes a Markdown table with a column for each load size, and reports whether all tests passed. A
+// test that reported no measurement counts as failed.
+func writeScaleTable(w io.Writer, rows []row, outcomes []measurement) (held bool) {
 	held = true
 	fmt.Fprint(w, "| row | case at the usual size | target |")
 	for _, o := range outcomes {
@@ -112,7 +115,7 @@ func scaleTable(w io.Writer, rows []row, outcomes []outcome) (held bool) {
 	return held
 }
 
-// runSizing prints the sizing table, whose lines the test reports.
+// runSizing runs the sizing test, prints the table lines that the test reports, and returns whether the test passed.
 func runSizing(size string) (held bool, err error) {
 	if size == "both" {
 		size = scaletest.Usual

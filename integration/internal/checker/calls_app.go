@@ -12,13 +12,15 @@ import (
 
 func (s *session) path(rest string) string { return "/v1/queues/" + s.queue.name + rest }
 
-// awaitOwnInstant keeps two calls from replacing one id in the same nanosecond, which only a virtual clock allows. Agents tell versions
-// apart by their times.
-func (s *session) awaitOwnInstant(messages ...message) {
+// awaitUniqueTimestamp blocks until no other call has replaced one of the messages' ids in the current nanosecond.
+// Agents distinguish the versions of a job by their timestamps, so two versions must not share one. Such a collision is
+// only possible on a virtual clock.
+func (s *session) awaitUniqueTimestamp(messages ...message) {
 	for {
 		now, taken := time.Now(), false
 		s.locked(func() {
-			versions := filter(messages, func(m message) bool { return m.replace && !m.drill }) // drills make one call at a time
+			// Drills make one call at a time, so they cannot collide.
+			versions := filter(messages, func(m message) bool { return m.replace && !m.drill })
 			taken = slices.ContainsFunc(versions, func(m message) bool { return s.replacedAt[m.key+"/"+m.id].Equal(now) })
 			for _, m := range versions {
 				if !taken {
@@ -34,17 +36,18 @@ func (s *session) awaitOwnInstant(messages ...message) {
 }
 
 func (s *session) publish(agent int, m message) {
-	s.awaitOwnInstant(m)
+	s.awaitUniqueTimestamp(m)
 	c, body := s.send(request{agent: agent, method: http.MethodPost, path: s.path("/messages"), headers: m.headers(), body: m.payload()})
 	answer, _ := decode[api.Published](c, body)
 	s.recordPublishes(c, &publish{call: c, request: c, message: m, duplicate: answer.Duplicate, seq: answer.Seq, handle: answer.Delayed})
 }
 
+// publishBatch publishes the messages in one request, and records a separate outcome for each message.
 func (s *session) publishBatch(agent int, messages []message) {
-	s.awaitOwnInstant(messages...)
+	s.awaitUniqueTimestamp(messages...)
 	var lines []string
 	for _, m := range messages {
-		lines = append(lines, encode(m.line()))
+		lines = append(lines, encode(m.batchLine()))
 	}
 	c, body := s.send(request{agent: agent, method: http.MethodPost, path: s.path("/batch"), body: strings.Join(lines, "\n")})
 	answers := decodeLines[api.BatchResult](c, body)
@@ -53,7 +56,7 @@ func (s *session) publishBatch(agent int, messages []message) {
 	}
 	var publishes []*publish
 	for i, m := range messages {
-		p := &publish{call: new(*c), request: c, message: m, line: i}
+		p := &publish{call: new(*c), request: c, message: m, batchIndex: i}
 		if c.outcome == confirmed {
 			p.duplicate, p.seq, p.handle = answers[i].Duplicate, answers[i].Seq, answers[i].Delayed
 			if answers[i].Error != nil {
@@ -65,20 +68,22 @@ func (s *session) publishBatch(agent int, messages []message) {
 	s.recordPublishes(c, publishes...)
 }
 
+// recordPublishes adds a call and its publishes to the history. It also remembers when the last delayed job among them
+// is due, unless that job's delay outlasts the run.
 func (s *session) recordPublishes(c *call, publishes ...*publish) {
 	s.record(c, func(h *history) {
 		h.publishes = append(h.publishes, publishes...)
 		for _, p := range publishes {
-			if p.handle != "" && p.delay < far {
+			if p.handle != "" && p.delay < longDuration {
 				s.lastDue = p.from + p.delay
 			}
 		}
 	})
 }
 
-// pull returns how many jobs it got.
-func (s *session) pull(agent, most int, wait, lease time.Duration) int {
-	p := s.ask(request{agent: agent, wait: wait}, most, lease, "")
+// pull requests up to maxJobs jobs, keeps the deliveries for later settlement, and returns how many it received.
+func (s *session) pull(agent, maxJobs int, wait, lease time.Duration) int {
+	p := s.sendPull(request{agent: agent, wait: wait}, maxJobs, lease, "")
 	s.record(p.call, func(h *history) {
 		h.pulls = append(h.pulls, p)
 		s.held = append(s.held, p.deliveries...)
@@ -86,9 +91,10 @@ func (s *session) pull(agent, most int, wait, lease time.Duration) int {
 	return len(p.deliveries)
 }
 
-// ask sends a pull, with more in its query.
-func (s *session) ask(req request, most int, lease time.Duration, more string) *pull {
-	req.method, req.path = http.MethodPost, fmt.Sprintf("/v1/capsules/%s/pull?max=%d&wait=%s&lease=%s%s", s.queue.name, most, req.wait, lease, more)
+// sendPull sends a pull request and returns the result without adding it to the history. It appends extraQuery to the
+// query string.
+func (s *session) sendPull(req request, maxJobs int, lease time.Duration, extraQuery string) *pull {
+	req.method, req.path = http.MethodPost, fmt.Sprintf("/v1/capsules/%s/pull?max=%d&wait=%s&lease=%s%s", s.queue.name, maxJobs, req.wait, lease, extraQuery)
 	c, body := s.send(req)
 	p := &pull{call: c, lease: lease}
 	var got []string
@@ -100,14 +106,15 @@ func (s *session) ask(req request, most int, lease time.Duration, more string) *
 	return p
 }
 
-// crash is a worker that takes jobs in a session, and is killed. It may have announced its stop.
-func (s *session) crash(agent, most int, announce bool) {
+// crashWorker simulates a worker that opens a session, pulls jobs, and is killed before it settles them. If announce is
+// true, the worker first tells the agent that it is stopping.
+func (s *session) crashWorker(agent, maxJobs int, announce bool) {
 	id, kill := s.openSession(agent)
 	defer kill()
 	if id == "" {
 		return
 	}
-	p := s.ask(request{agent: agent, pinned: true}, most, far, "&session="+id)
+	p := s.sendPull(request{agent: agent, pinned: true}, maxJobs, longDuration, "&session="+id)
 	if announce {
 		c, _ := s.send(request{agent: agent, pinned: true, method: http.MethodPost, path: "/v1/session/" + id + "/stop"})
 		s.record(c, func(*history) { p.announced = c.outcome == confirmed })
@@ -116,13 +123,15 @@ func (s *session) crash(agent, most int, announce bool) {
 	s.record(p.call, func(h *history) { h.pulls = append(h.pulls, p) })
 }
 
-// settle asks again until the answer is definite, as apps must. Every try of an ack has another output, so the job shows which one counted.
+// settle acks, nacks, rejects, snoozes or extends a delivery. It retries at alternating agents until the outcome is
+// known, as apps must. Each try of an ack sends a different output, so the job's stored output shows which try took
+// effect.
 func (s *session) settle(agent int, d *delivery, in intent) {
 	if in.outlastTTL && s.expiresSoon(d) {
-		in.delayed, in.delay = true, far
+		in.delayed, in.delay = true, longDuration
 	}
 	began := s.now()
-	s.insist("a settlement gets an answer", func() bool {
+	s.retryUntil("a settlement gets an answer", func() bool {
 		st := &settlement{intent: in, began: began}
 		entry := api.Settlement{Token: d.Token, Result: in.result, Scope: in.scope}
 		if in.delayed {
@@ -131,12 +140,12 @@ func (s *session) settle(agent int, d *delivery, in intent) {
 		if in.output {
 			s.locked(func() {
 				s.outputs++
-				st.sent = fmt.Sprint(s.outputs)
+				st.sentOutput = fmt.Sprint(s.outputs)
 			})
-			entry.Output = api.JSON(st.sent)
+			entry.Output = api.JSON(st.sentOutput)
 		}
 		var body []byte
-		st.call, body, st.heard = s.sendWitnessed(request{agent: agent, method: http.MethodPost, path: "/v1/settle", body: encode([]api.Settlement{entry})})
+		st.call, body, st.receivedBy = s.sendWithReceipt(request{agent: agent, method: http.MethodPost, path: "/v1/settle", body: encode([]api.Settlement{entry})})
 		if answer, _ := decode[api.SettleResponse](st.call, body); len(answer.Results) == 1 {
 			st.answer = answer.Results[0].Status
 			st.summarise([]string{string(st.answer)})
@@ -150,7 +159,8 @@ func (s *session) settle(agent int, d *delivery, in intent) {
 	})
 }
 
-// expiresSoon reports whether the job's TTL ends during the run. The TTL of a retried dead letter is not promised.
+// expiresSoon reports whether the delivered job's TTL ends during the run. It returns false if the job might be a
+// retried dead letter, because the TTL of such a job is not promised.
 func (s *session) expiresSoon(d *delivery) (soon bool) {
 	s.locked(func() {
 		i := slices.IndexFunc(s.history.publishes, func(p *publish) bool { return p.payload() == string(d.Payload()) })
@@ -159,7 +169,7 @@ func (s *session) expiresSoon(d *delivery) (soon bool) {
 		}
 		p := s.history.publishes[i]
 		ttl := s.queue.ttlOf(p.message)
-		soon = ttl > 0 && ttl < far && (p.seq == d.Seq || !s.retried)
+		soon = ttl > 0 && ttl < longDuration && (p.seq == d.Seq || !s.retried)
 	})
 	return soon
 }

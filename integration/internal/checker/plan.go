@@ -11,56 +11,61 @@ import (
 
 const (
 	queuesInPlan = 4
-	// far is a delay or backoff that outlasts every run but a day, which uses it only in its drills.
-	far = time.Hour
+	// longDuration is a delay, backoff or lease that does not end during an ordinary run. A day-long plan lasts longer,
+	// so it uses this delay only in its drills.
+	longDuration = time.Hour
 )
 
-// A Plan is all that a seed decides.
+// A Plan describes one run of the checker: the queues, the operations on each queue, and the faults. A seed determines
+// all of it.
 type Plan struct {
 	scripts []script
-	// restarts says how each agent ends in the finale.
+	// restarts says whether each agent is stopped or killed in the restarts at the end of the run.
 	restarts [Agents]faultKind
-	// Distance is how long the network takes from an agent to NATS, and back as well. A request to another agent passes it four times.
+	// Distance is the one-way network latency between an agent and NATS. A request to another agent and its response
+	// incur it four times in all.
 	Distance time.Duration
 }
 
-// A script is what happens to one queue.
+// A script holds one queue's definition and the steps that run on that queue.
 type script struct {
 	queue definition
 	drill drill
 	steps []step
 }
 
-// A step is operations that run concurrently. The next step begins when all have returned.
+// A step is a group of operations that run concurrently. The next step begins when all of them have returned.
 type step struct {
-	at   moment        // after the start of the script, before which the step does not begin
-	rest time.Duration // before the step
-	// atDue counts the rest from the end of the latest delay, so that operations meet a job as it falls due.
-	atDue bool
-	moves []move
+	at    moment        // the earliest start, measured from the start of the script
+	pause time.Duration // how long to sleep before the step
+	// atDue starts the pause only when the latest delayed job is due, so that the step's operations coincide with the
+	// end of the delay.
+	atDue   bool
+	actions []stepAction
 }
 
-// A move is an operation within a step.
-type move struct {
+// A stepAction is one named operation within a step.
+type stepAction struct {
 	name  string
-	after time.Duration // from the start of the step
+	after time.Duration // the delay from the start of the step
 	run   action
 }
 
-// Draw returns the plan of a seed.
+// Draw generates the plan for the given seed.
 func Draw(seed int) Plan { return draw(seed, false) }
 
-// DrawForRelease returns a plan without locks, events and schedules by a call, which older releases do not have.
+// DrawForRelease generates a plan that an older release can run. The plan uses no locks, no events and no API calls for
+// schedules.
 func DrawForRelease(seed int) Plan { return draw(seed, true) }
 
-func draw(seed int, older bool) Plan {
+func draw(seed int, forRelease bool) Plan {
 	return rapid.Custom(func(t *rapid.T) Plan {
 		var p Plan
 		for agent := range Agents {
 			p.restarts[agent] = oneOf(t, agentStopped, agentKilled)
 		}
 		for i := range queuesInPlan {
-			p.scripts = append(p.scripts, drawScript(t, fmt.Sprint("q", i), older))
+			p.scripts = append(p.scripts, drawScript(t, fmt.Sprint("q", i), forRelease))
 		}
 		p.scripts = append(p.scripts, script{queue: drillQueue, drill: drawDrill(t)})
 		p.Distance = oneOf(t, 0, 250*time.Microsecond, time.Millisecond)
@@ -68,46 +73,47 @@ func draw(seed int, older bool) Plan {
 	}).Example(seed)
 }
 
-// Settings returns the part of an agent's file that defines the plan's queues and capsules.
+// Settings returns the YAML that defines the plan's queues and capsules, for an agent's configuration file.
 func (p Plan) Settings() string {
 	var queues, capsules strings.Builder
 	for _, s := range p.scripts {
 		fmt.Fprintf(&queues, "  - %s\n", s.queue)
-		fmt.Fprintf(&capsules, "  - {name: %s, queues: [%[1]s], concurrency: 1000, lease: %s}\n", s.queue.name, far)
+		fmt.Fprintf(&capsules, "  - {name: %s, queues: [%[1]s], concurrency: 1000, lease: %s}\n", s.queue.name, longDuration)
 	}
 	return "queues:\n" + queues.String() + "capsules:\n" + capsules.String()
 }
 
-func drawScript(t *rapid.T, name string, older bool) script {
+func drawScript(t *rapid.T, name string, forRelease bool) script {
 	s := script{queue: drawDefinition(t, name), drill: drawDrill(t)}
-	s.queue.older, s.queue.subscribes = older, s.queue.subscribes && !older
+	s.queue.forRelease, s.queue.subscribes = forRelease, s.queue.subscribes && !forRelease
 	style := drawStyle(t, s.queue)
-	choices := slices.DeleteFunc(drawMix(t), func(op operation) bool { return op.recent && older })
+	choices := slices.DeleteFunc(drawMix(t), func(op operation) bool { return op.needsNewAgent && forRelease })
 	faults := oneOf(t, 0, 1, 1, 2)
 	length := oneOf(t, 30, 45, 60)
 	for i := range length {
-		style.epoch = i / 15
-		next := step{rest: millis(t, 0, 0, 0, 0, 0, 5, 20, 60, 150), atDue: chance(t, 10)}
+		style.idGeneration = i / 15
+		next := step{pause: millis(t, 0, 0, 0, 0, 0, 5, 20, 60, 150), atDue: oneIn(t, 10)}
 		width := oneOf(t, 1, 1, 1, 1, 2, 2, 3)
-		if faults > 0 && chance(t, length/2) {
+		if faults > 0 && oneIn(t, length/2) {
 			faults--
-			next.moves, width = []move{drawFault(t, style)}, oneOf(t, 0, 2, 4)
+			next.actions, width = []stepAction{drawFault(t, style)}, oneOf(t, 0, 2, 4)
 		}
 		for range width {
 			op := oneOf(t, choices...)
-			m := move{name: op.name, run: op.draw(t, style)}
-			if len(next.moves) > 0 {
+			m := stepAction{name: op.name, run: op.draw(t, style)}
+			if len(next.actions) > 0 {
 				m.after = millis(t, 0, 0, 1, 3, 10)
 			}
-			next.moves = append(next.moves, m)
+			next.actions = append(next.actions, m)
 		}
 		s.steps = append(s.steps, next)
 	}
 	return s
 }
 
-// drawMix repeats each operation by its weight. It leaves some out and triples others, because a fault that needs a run of related
-// operations hardly ever shows in an even mix.
+// drawMix returns the list from which a script picks its operations. Each operation appears in proportion to its
+// weight, but some are randomly omitted and others are tripled. An even mix would rarely expose a bug that needs a
+// series of related operations.
 func drawMix(t *rapid.T) (choices []operation) {
 	for _, op := range operations {
 		factor := oneOf(t, 0, 1, 1, 3)
@@ -121,21 +127,23 @@ func drawMix(t *rapid.T) (choices []operation) {
 	return choices
 }
 
-// oneOf draws evenly, whereas rapid.SampledFrom prefers the first values.
+// oneOf returns one of the values, each with the same probability. It does not use rapid.SampledFrom, which prefers the
+// first values.
 func oneOf[T any](t *rapid.T, values ...T) T {
 	return rapid.Permutation(values).Draw(t, "choice")[0]
 }
 
-// chance is true once in n draws, and never if n is 0.
-func chance(t *rapid.T, n int) bool {
+// oneIn returns true with a probability of 1 in n. It always returns false if n is 0.
+func oneIn(t *rapid.T, n int) bool {
 	if n == 0 {
 		return false
 	}
-	lots := make([]bool, n)
-	lots[0] = true
-	return oneOf(t, lots...)
+	choices := make([]bool, n)
+	choices[0] = true
+	return oneOf(t, choices...)
 }
 
+// millis picks one of the values at random, and interprets it as a number of milliseconds.
 func millis(t *rapid.T, values ...time.Duration) time.Duration {
 	return oneOf(t, values...) * time.Millisecond
 }
