@@ -60,7 +60,7 @@ func TestExampleWorkers(t *testing.T) {
 			a := harness.StartAgent(t, s)
 			a.Batch("jobs", harness.BatchJobs(5, "low", harness.BatchJob{Priority: "low", Key: "acme"})...)
 			a.Batch("jobs", harness.BatchJobs(5, "high", harness.BatchJob{Priority: "high", Key: "acme"})...)
-			p := harness.Start(t, name, cmd, append(a.Env(), "PYTHONPATH=../clients/python")...)
+			p := harness.Start(t, name, cmd, append(a.Env(), "PYTHONPATH=../../clients/python")...)
 			var want []string
 			for _, level := range []string{"high", "low"} {
 				for i := range 5 {
