@@ -24,7 +24,7 @@ func (b *bench) withPlain(ctx context.Context, c Case, body func(plainQueue) err
 	}
 	q := plainQueue{js: s.js, name: newPrefix()}
 	defer func() { err = errors.Join(err, s.deleteStreams(q.name)) }()
-	if _, err := s.js.CreateStream(ctx, jetstream.StreamConfig{
+	if err := s.createStream(ctx, jetstream.StreamConfig{
 		Name: q.name, Subjects: []string{q.name}, Retention: jetstream.WorkQueuePolicy, Replicas: c.replicas, Compression: jetstream.S2Compression,
 	}); err != nil {
 		return fmt.Errorf("bench: %w", err)

@@ -188,6 +188,21 @@ func (s *servers) waitReady(ctx context.Context, replicas int, rtt time.Duration
 	}
 }
 
+// noSuitablePeers is JetStream's error code for a stream that too few servers can hold.
+const noSuitablePeers jetstream.ErrorCode = 10005
+
+// createStream creates a stream. A cluster that has just formed can take one of its servers for offline, even after
+// waitReady has succeeded. createStream therefore repeats a request that finds too few servers, until stallTimeout.
+func (s *servers) createStream(ctx context.Context, c jetstream.StreamConfig) error {
+	for giveUpAt := time.Now().Add(stallTimeout); ; time.Sleep(20 * time.Millisecond) {
+		_, err := s.js.CreateStream(ctx, c)
+		refusal, ok := errors.AsType[*jetstream.APIError](err)
+		if !ok || refusal.ErrorCode != noSuitablePeers || c.Replicas <= 1 || time.Now().After(giveUpAt) {
+			return err
+		}
+	}
+}
+
 // newPrefix returns a random prefix for stream names, so that a benchmark's streams do not collide with any others.
 func newPrefix() string { return "bench-" + strings.ToLower(rand.Text()[:8]) }
 
