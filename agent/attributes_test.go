@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -76,7 +77,10 @@ func (v *jobViews) followRetries() {
 	v.checkJob(seq, api.JobRetrying)
 	v.settle(api.Settlement{Token: v.pull(client.NDJSON).Token, Result: api.Reject})
 
-	time.Sleep(time.Second) // in virtual time: the dead letter is stored in the background
+	eventually(v.t, "the dead letter is stored", func() bool {
+		dead, err := v.operator.Dead(v.t.Context(), "orders", 10)
+		return err == nil && len(dead.Dead) > 0
+	})
 	dead, err := v.operator.Dead(v.t.Context(), "orders", 10)
 	v.must(err)
 	v.checkList("the list of dead letters", dead.Dead)
@@ -192,7 +196,7 @@ func (v *jobViews) ack(d api.Delivery) {
 		job, err = v.app.Wait(v.t.Context(), "orders", client.JobRef{Seq: d.Seq})
 		waited <- err
 	}()
-	time.Sleep(time.Second) // in virtual time: the wait reaches the leader first
+	synctest.Wait() // the wait has reached the leader
 	v.settle(api.Settlement{Token: d.Token, Result: api.Ack})
 	v.must(<-waited)
 	v.check("the result of a wait", *job)
@@ -238,7 +242,7 @@ func (v *jobViews) checkEnded(state api.JobState, want int) {
 	if !v.history {
 		return
 	}
-	time.Sleep(time.Second) // in virtual time: the end of a delayed job is recorded in the background
+	synctest.Wait() // the end of a delayed job is recorded in the background
 	if got := v.checkState(state); got != want {
 		v.t.Errorf("the history has %d %s jobs, want %d", got, state, want)
 	}
