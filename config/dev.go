@@ -32,12 +32,13 @@ func (d *decoder) isIgnoredInDev(f field) bool {
 }
 
 // DevAgent returns the [Dev] configuration with extra features for developing an app. Its queue keeps one day of
-// history, and lets apps cancel jobs and set schedules.
+// history, and lets apps store steps, cancel jobs and set schedules.
 func DevAgent(dir string) *Config {
 	c := Dev(dir)
 	q := &c.Queues[0]
 	q.History, q.AppCancel = &History{MaxAge: 24 * time.Hour, MaxJobs: 100_000, MaxOutput: 64 << 10}, true
 	q.Limits.MaxSchedulesPerKey = 1000
+	q.Steps = &Steps{MaxBytes: 1 << 20}
 	return c
 }
 

@@ -52,6 +52,8 @@ type Queue struct {
 	Timeout time.Duration `yaml:"timeout" range:"0s 8760h"`
 	// Keeps ended jobs with their attempts and output, but not their payload. `history: 24h` means `history: {max_age: 24h}`. Absent: off.
 	History *History `yaml:"history"`
+	// Lets jobs store steps, so that they resume where they stopped. `steps: true` means `steps: {max_bytes: 1MiB}`. Absent: off.
+	Steps *Steps `yaml:"steps"`
 	// With `single`, apps may cancel individual jobs of any tenant. With `true`, apps may also purge the waiting jobs of all tenants. Default: false.
 	AppCancel bool `yaml:"app_cancel" as:"cancel"`
 	// AppCancelSingle is true if the file sets app_cancel: single. AppCancel is false in that case.
@@ -108,6 +110,23 @@ type History struct {
 	MaxOutput int64 `yaml:"max_output" as:"size" default:"64KiB" range:"0 64MiB"`
 }
 
+// Steps configures the stored steps of a queue's jobs.
+type Steps struct {
+	// The total size of one job's step values.
+	MaxBytes int64 `yaml:"max_bytes" as:"size" default:"1MiB" range:"1 64MiB"`
+	// A job that has run this long gives up its slot between steps, for a higher level or a tenant with fewer slots. Absent: never.
+	GiveWay time.Duration `yaml:"give_way" range:"1ms 8760h"`
+}
+
+// GiveWayAfter returns how long a job of the queue runs before it may have to give up its slot. It returns 0 if the
+// queue's jobs never give way.
+func (q *Queue) GiveWayAfter() time.Duration {
+	if q.Steps == nil || q.SingleActiveConsumer {
+		return 0
+	}
+	return q.Steps.GiveWay
+}
+
 // Weight is a tenant's fair-share weight, in thousandths.
 type Weight = fairshare.Weight
 
@@ -145,6 +164,8 @@ type Limits struct {
 	Burst int `yaml:"burst" range:"1 1000000"`
 	// The total cost that jobs may use in a period, across all agents. Absent: no limit.
 	CostRate CostRate `yaml:"cost_rate"`
+	// The most that the budget of `cost_rate` can hold. Default: the amount of cost_rate.
+	CostBurst int64 `yaml:"cost_burst" range:"1 1000000000000"`
 }
 
 // The values of Limits.Overflow, which sets what a full queue does with a new job.
@@ -202,6 +223,8 @@ type Plan struct {
 	Burst int `yaml:"burst" range:"1 1000000"`
 	// The total cost that each tenant's jobs may use in a period. Absent: no limit.
 	CostRate CostRate `yaml:"cost_rate"`
+	// The most that each tenant's budget can hold. Default: the amount of cost_rate.
+	CostBurst int64 `yaml:"cost_burst" range:"1 1000000000000"`
 }
 
 // DefaultPlan is the name of the plan that applies to tenants without an assigned plan.
@@ -313,6 +336,8 @@ type Storage struct {
 	HistoryBytes int64 `yaml:"history_bytes" as:"size" range:"1MiB 1048576GiB"`
 	// Size limit of the stream of schedules that were set through the API. Absent: no limit, unless the NATS account requires one.
 	ScheduleBytes int64 `yaml:"schedule_bytes" as:"size" range:"1MiB 1048576GiB"`
+	// Size limit of the stream of steps. Absent: no limit, unless the NATS account requires one.
+	StepBytes int64 `yaml:"step_bytes" as:"size" range:"1MiB 1048576GiB"`
 }
 
 // LevelByName returns the priority level that s identifies, by name or by decimal number. It returns false if the queue

@@ -125,7 +125,7 @@ func describeType(f field, t reflect.Type) (kind, bounds string) {
 		return kind, bounds
 	}
 	switch {
-	case f.key == "fair_share":
+	case f.key == "fair_share", f.key == "steps":
 		return "true, false or a mapping", ""
 	case f.key == "history":
 		return "duration or mapping", ""

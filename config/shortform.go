@@ -26,13 +26,14 @@ var sectionExamples = map[string]string{
 	"key_from":     "{header: X-Tenant} or {json: tenant.id}",
 	"limits":       "{max_messages: 100000}",
 	"retry":        "{max_attempts: 5}",
+	"steps":        "{give_way: 10s}",
 	"storage":      "{type: memory}",
 	"tenants":      "{acme: premium}",
 	"weights":      "{acme: 3}",
 }
 
 // optionalSections lists the sections whose presence turns a feature on.
-var optionalSections = []string{"compress", "embedded", "history"}
+var optionalSections = []string{"compress", "embedded", "history", "steps"}
 
 // readShortForm decodes a scalar that abbreviates a section or a one-item list, such as "history: 24h". It returns
 // false if v is not such an abbreviation.

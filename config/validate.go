@@ -107,12 +107,13 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 	d.checkPlans(at, q)
 	d.checkSources(at, q)
 	d.warnOfSlowCopying(at, q)
+	d.checkSteps(at, q)
 	d.checkSubscribe(at, q)
 	d.checkSchedules(at, q)
 }
 
-// checkIsolation checks that a queue's fair_share.by, limits.burst and limits.headroom have the other settings that
-// they require.
+// checkIsolation checks that a queue's fair_share.by, bursts and limits.headroom have the other settings that they
+// require.
 func (d *decoder) checkIsolation(at string, q *Queue) {
 	if q.FairShare.By == "turns" {
 		q.FairShare.By = ShareByTurns
@@ -120,6 +121,7 @@ func (d *decoder) checkIsolation(at string, q *Queue) {
 	d.warn(q.FairShare.By != ShareByTurns && !q.FairShare.Enabled, at+".fair_share.by", "this setting has no effect while fair_share is off")
 	l, limits := q.Limits, at+".limits"
 	d.check(l.Burst > 0 && l.Rate.Starts == 0 && d.isValid(limits+".rate"), limits+".burst", "this setting needs a rate: set rate to a value such as 100/m")
+	d.checkCostBurst(limits, l.CostBurst, l.CostRate)
 	if l.Headroom == 0 || !d.isValid(limits+".in_flight", at+".priority_levels") {
 		return
 	}
@@ -140,7 +142,27 @@ func (d *decoder) checkPlans(at string, q *Queue) {
 		p, here := q.Plans[name], join(at+".plans", name)
 		d.warn(p.Weight > 0 && !q.FairShare.Enabled, here+".weight", "this setting has no effect while fair_share is off")
 		d.check(p.Burst > 0 && p.Rate.Starts == 0 && d.isValid(here+".rate"), here+".burst", "this setting needs a rate: set rate to a value such as 100/m")
+		d.checkCostBurst(here, p.CostBurst, p.CostRate)
 	}
+}
+
+// checkCostBurst checks that the cost_burst in the section at has a cost_rate beside it.
+func (d *decoder) checkCostBurst(at string, burst int64, rate CostRate) {
+	d.check(burst > 0 && rate.Cost == 0 && d.isValid(at+".cost_rate"), at+".cost_burst", "this setting needs a cost_rate: set cost_rate to a value such as 60000/m")
+}
+
+// checkSteps warns about settings for steps that cannot take effect.
+func (d *decoder) checkSteps(at string, q *Queue) {
+	if q.Steps == nil {
+		d.warn(q.Storage.StepBytes > 0, at+".storage.step_bytes", "this setting has no effect while steps is off")
+		return
+	}
+	if q.Steps.GiveWay == 0 {
+		return
+	}
+	giveWay := at + ".steps.give_way"
+	d.warn(q.SingleActiveConsumer, giveWay, "this setting has no effect with single_active_consumer, because no job may overtake another")
+	d.warn(!q.SingleActiveConsumer && q.Levels < 2 && !q.FairShare.Enabled, giveWay, "this setting has no effect unless the queue has fair_share or several priority_levels")
 }
 
 // templateForm matches double braces in a source's key, which indicate that the user meant to write a template.

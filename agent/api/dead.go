@@ -63,6 +63,8 @@ type DeadRetry struct {
 	ID       string          `json:"id,omitempty"` // matches in every tenant unless Key is set
 	All      bool            `json:"all,omitempty"`
 	Priority json.RawMessage `json:"priority,omitempty"` // a number or a level's name; the default is the queue's retry_priority, or else the old level
+	// Restart makes the new jobs start without the steps that their earlier attempts have stored.
+	Restart bool `json:"restart,omitempty"`
 	// Key, Reason and Kind restrict All or ID to the dead letters of one tenant, one reason and one kind. An empty Key
 	// selects the jobs without a key.
 	Key    *string `json:"key,omitempty"`

@@ -34,6 +34,9 @@ type Delivery struct {
 	DeadRetry bool `json:"dead_retry,omitempty"`
 	// TimeoutAt is when this attempt is revoked, even if its lease is extended. It is zero if the job has no timeout.
 	TimeoutAt time.Time `json:"timeout_at,omitzero"`
+	// GiveWayAt is the time from which the job should ask, between its steps, whether to give up its slot. It is zero
+	// unless the queue sets steps.give_way.
+	GiveWayAt time.Time `json:"give_way_at,omitzero"`
 	Content
 }
 

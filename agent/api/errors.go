@@ -24,6 +24,7 @@ const (
 	CodeInvalidHeader    Code = "invalid_header"
 	CodeBadRequest       Code = "bad_request"
 	CodeNeedsFairShare   Code = "needs_fair_share" // the queue does not schedule tenants separately
+	CodeNeedsSteps       Code = "needs_steps"      // the queue lacks the steps setting
 	CodePayloadTooLarge  Code = "payload_too_large"
 	CodeQueueFull        Code = "queue_full"
 	CodeBroker           Code = "broker_unavailable"
@@ -39,10 +40,12 @@ const (
 // statuses maps error codes to HTTP status codes. Any other error code maps to 500.
 var statuses = map[Code]int{
 	CodeUnknownQueue: 404, CodeUnknownCapsule: 404, CodeUnknownToken: 404, CodeUnknownHandle: 404, CodeUnknownJob: 404, CodeNotFound: 404,
-	CodeUnknownSession: 409, CodeNeedsFairShare: 409, CodeReplaced: 409,
+	CodeUnknownSession: 409, CodeNeedsFairShare: 409, CodeNeedsSteps: 409, CodeReplaced: 409,
 	CodePriority: 400, CodeInvalidKey: 400, CodeInvalidWeight: 400, CodeInvalidHeader: 400, CodeBadRequest: 400,
 	CodePayloadTooLarge: 413, CodeQueueFull: 429, CodeBroker: 503, CodeOverloaded: 503, CodeOutcomeUnknown: 504,
 	CodeUnknownSchedule: 404, CodeFileSchedule: 409,
+	// A call about one delivery fails with the delivery's status as its code.
+	Code(StatusAlreadySettled): 409, Code(StatusExpired): 409, Code(StatusLeaseLost): 409, Code(StatusCancelled): 409, Code(StatusUnavailable): 409,
 	CodeMethodNotAllowed: 405, CodeForbidden: 403,
 }
 

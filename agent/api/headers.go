@@ -29,6 +29,7 @@ const (
 
 	HeaderMaxAttempts = "Fairlead-Max-Attempts"
 	HeaderSnoozes     = "Fairlead-Snoozes"
+	HeaderGiveWayAt   = "Fairlead-Give-Way-At" // an RFC 3339 time; see [Delivery.GiveWayAt]
 	// HeaderSlots, on a pull with a session, declares how many jobs that session can run at once: 1 to MaxSlots.
 	HeaderSlots = "Fairlead-Slots"
 	// HeaderConcurrency is set on the response to every valid pull. It gives the capsule's concurrency limit, which all

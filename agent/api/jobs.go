@@ -75,12 +75,23 @@ type Job struct {
 	// Ahead is set for a waiting job. It counts the jobs of the same tenant and priority level that are ahead of it.
 	// MaxJobsAhead means that many or more.
 	Ahead *int `json:"ahead,omitempty"`
+	// Place estimates how many of the jobs that wait now, of any tenant, start before this one. ExpectedAt estimates
+	// when it starts. Both can rise. Only the lookup of a waiting job by sequence or id sets them, and not while a pause,
+	// a lock or crash isolation holds the job back, or no worker serves the queue. ExpectedAt also stays zero until the
+	// queue's leader has seen 20 jobs end.
+	Place      *int      `json:"place,omitempty"`
+	ExpectedAt time.Time `json:"expected_at,omitzero"`
+	// AtLeast is true if Place and ExpectedAt are lower bounds, because Ahead has reached MaxJobsAhead.
+	AtLeast bool `json:"at_least,omitempty"`
 	// HeldBack is the rule that keeps a waiting job from starting. It is nil if the job only waits for its turn or for
 	// a worker.
 	HeldBack *HeldBack    `json:"held_back,omitempty"`
 	Attempts []JobAttempt `json:"attempts"` // the latest MaxJobAttempts, oldest first
 	// Progress is the latest value that the running attempt sent with an extend.
 	Progress json.RawMessage `json:"progress,omitempty"`
+	// Steps lists the stored steps of an unfinished or dead job, the oldest first. Only a lookup by sequence or id sets
+	// it.
+	Steps []Step `json:"steps,omitempty"`
 	// Output is the result that the worker sent with its ack. OutputDropped is true if that result could not be sent or
 	// stored.
 	Output        json.RawMessage `json:"output,omitempty"`

@@ -57,6 +57,8 @@ type Erased struct {
 	// Schedules counts the deleted schedules. Only schedules that were set through the API are deleted; those in the
 	// configuration file stay.
 	Schedules uint64 `json:"schedules,omitempty"`
+	// Steps counts the deleted steps of the tenant's jobs and dead letters.
+	Steps uint64 `json:"steps,omitempty"`
 	// GoneBy is the time by which all of the tenant's payloads, outputs and errors will have been removed from NATS.
 	GoneBy time.Time `json:"gone_by"`
 	// NotOverwritten is true if some jobs were deleted without overwriting them, so that their bytes can stay in the files of NATS.

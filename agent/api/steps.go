@@ -1,0 +1,28 @@
+package api
+
+import (
+	"encoding/json"
+	"time"
+)
+
+// Limits for the steps of one job. The queue's steps.max_bytes also limits the total size of their values.
+const (
+	MaxSteps     = 1000
+	MaxStepName  = 128       // bytes
+	MaxStepValue = 256 << 10 // bytes of JSON
+)
+
+// Step is a finished part of a job, whose value is stored so that the part does not run again. It is one line of the
+// response to GET /v1/messages/{token}/steps.
+type Step struct {
+	Name string    `json:"name"`
+	At   time.Time `json:"at"` // when the step was stored
+	// Value is absent in a [Job] that was looked up without its payload.
+	Value json.RawMessage `json:"value,omitempty"`
+}
+
+// GiveWay is the response to POST /v1/messages/{token}/give-way.
+type GiveWay struct {
+	// GiveWay is true if the job should free its slot for another job, by snoozing for 0s.
+	GiveWay bool `json:"give_way"`
+}
