@@ -91,6 +91,16 @@ func (p *Picker) Next() (key string, ok bool) {
 	return p.active[0].key, true
 }
 
+// Lead returns how far the pass of the tenant key is ahead of virtual time, measured in turns at weight [One]. It is 0
+// for a tenant whose turn is due. It has no meaning for a Picker that charges costs.
+func (p *Picker) Lead(key string) float64 {
+	e := p.keys[key]
+	if e == nil || e.pass <= p.virtual {
+		return 0
+	}
+	return float64(e.pass-p.virtual) / (turnStride / float64(One))
+}
+
 // Serve charges the tenant that [Picker.Next] returns for one job of weight w. An invalid weight counts as [One], and
 // [Free] charges nothing. Serve does nothing if no tenant has waiting jobs.
 func (p *Picker) Serve(w Weight) {

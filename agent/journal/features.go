@@ -17,8 +17,12 @@ type Features struct {
 	Required bool
 }
 
+// FeatureCostBurst is the name of the journal feature for budgets with a cost_burst. An agent that ignores it loses no
+// job, but lets a budget hold one period's amount.
+const FeatureCostBurst = "cost_burst"
+
 // KnownFeatures returns the names of the features that this version understands.
-func KnownFeatures() []string { return []string{FeatureIsolation, FeatureLocks} }
+func KnownFeatures() []string { return []string{FeatureIsolation, FeatureLocks, FeatureCostBurst} }
 
 // Equal reports whether f and o have the same Required flag, and the same names in the same order.
 func (f Features) Equal(o Features) bool {

@@ -96,12 +96,13 @@ type Account struct {
 	Full    Instant `json:"full,omitempty"`     // when the rate limit's token bucket is full again
 	Spent   int64   `json:"spent,omitempty"`    // the used part of the cost budget, as of SpentAt
 	SpentAt Instant `json:"spent_at,omitempty"` // see Spent
-	// Budget and BudgetPer are the cost rate under which Spent was last counted.
-	Budget    int64         `json:"budget,omitempty"`
-	BudgetPer time.Duration `json:"budget_per,omitempty"`
-	Snoozed   Instant       `json:"snoozed,omitempty"` // no job starts before this time
-	Crashed   Instant       `json:"crashed,omitempty"` // when the latest worker crash counted against the tenant
-	Blame     int           `json:"blame,omitempty"`   // the crash score: rises with crashes, and falls as apps settle jobs
+	// Budget, BudgetPer and BudgetBurst are the cost_rate and the cost_burst under which Spent was last counted.
+	Budget      int64         `json:"budget,omitempty"`
+	BudgetPer   time.Duration `json:"budget_per,omitempty"`
+	BudgetBurst int64         `json:"budget_burst,omitempty"`
+	Snoozed     Instant       `json:"snoozed,omitempty"` // no job starts before this time
+	Crashed     Instant       `json:"crashed,omitempty"` // when the latest worker crash counted against the tenant
+	Blame       int           `json:"blame,omitempty"`   // the crash score: rises with crashes, and falls as apps settle jobs
 	// Erased is when the tenant was erased, and ErasedTo is the newest sequence that the erasure covered.
 	Erased   Instant `json:"erased,omitempty"`
 	ErasedTo uint64  `json:"erased_to,omitempty"`

@@ -42,6 +42,33 @@ func (s *Set) Has(seq uint64) bool {
 	return c != nil && c[seq%chunkBits/64]>>(seq%64)&1 != 0
 }
 
+// MissingBelow counts the sequences below seq that are not in the set.
+func (s *Set) MissingBelow(seq uint64) uint64 {
+	if seq <= s.floor {
+		return 0
+	}
+	missing := seq - s.floor
+	for k, c := range s.chunks { // order does not matter: the counts are added
+		if first := k * chunkBits; first < seq {
+			missing -= c.count(max(s.floor, first)-first, min(seq-first, chunkBits))
+		}
+	}
+	return missing
+}
+
+// count returns how many of the bits from the first position up to, but excluding, the second are set.
+func (c *chunk) count(from, to uint64) (n uint64) {
+	if c == fullChunk && from < to {
+		return to - from
+	}
+	for from < to {
+		width := min(64-from%64, to-from)
+		n += uint64(bits.OnesCount64(c[from/64] >> (from % 64) << (64 - width)))
+		from += width
+	}
+	return n
+}
+
 // hasFrom reports whether the set contains seq or any higher sequence.
 func (s *Set) hasFrom(seq uint64) bool {
 	for k := range s.chunks { // order does not matter: any match decides

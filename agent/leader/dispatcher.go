@@ -18,6 +18,7 @@ type dispatcher struct {
 	waking      bool // a member was woken, and no take has arrived since
 	dispatching bool
 	timerAt     time.Time // when the timer of armTimer is due; zero if none is set
+	lastTakeAt  time.Time // when the latest take arrived
 }
 
 // pendingTake is an agent's request for jobs that the leader has not answered yet.
@@ -61,7 +62,7 @@ func (l *leader) handleTake(r *Request, reply func(*Answer), work func()) {
 		reply(l.stampAnswer(Answer{State: LeaseLost}))
 		return
 	}
-	l.waking = false
+	l.waking, l.lastTakeAt = false, now
 	l.waiters.drop(r.Boot)
 	t := &pendingTake{Take: *r.Take, incarnation: r.Boot, local: r.Near, maxPark: r.Park, deadline: now.Add(l.m.o.Patience / 4), reply: reply, wake: work}
 	t.TopUp, t.Accepts = r.TopUp, min(t.Accepts, queue.AcceptsShared)

@@ -30,6 +30,10 @@ func (l *leader) handleDo(d *Do, reply func(*Answer)) {
 		l.handleDelays(d.Delays, reply)
 	case d.Tenant != nil:
 		l.handleTenant(d.Tenant, reply)
+	case d.Delivery != nil:
+		l.handleDeliveryQuery(d.Delivery, reply)
+	case d.Ended != nil:
+		l.handleEnded(d.Ended, reply)
 	case d.Locks:
 		l.permit(locksFeature, Answer{Locks: true}, reply)
 	case d.Plan != nil && d.Unassigned:

@@ -9,6 +9,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/wal"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
 )
 
 const (
@@ -27,22 +28,24 @@ type feature struct {
 	// the feature cannot become the leader.
 	inUse func(q *queue.Queue, now time.Time) bool
 
-	// There are two kinds of feature. A negotiated feature is one that the queue can work without. enable turns it on
-	// or off, and it is off while an older agent could become the leader. without tells operators what they lose
-	// meanwhile.
-	enable  func(q *queue.Queue, on bool)
+	// There are two kinds of feature. A negotiated feature is one that the queue can work without. It is off while an
+	// older agent could become the leader, and without tells operators what they lose meanwhile.
 	without string
+	// enable turns the feature's journal operations on or off. It is nil for a negotiated feature that adds none. Such
+	// a feature only keeps older agents from leading, so nothing mentions it while it is not in use.
+	enable func(q *queue.Queue, on bool)
 	// A feature that is not negotiated cannot be turned off, so publishers must ask before they use it; see
 	// [leader.permit]. inherit tells a new leader's queue that jobs up to the sequence last may use the feature.
 	inherit func(q *queue.Queue, last uint64)
 }
 
-func (f *feature) isNegotiated() bool { return f.enable != nil }
+func (f *feature) isNegotiated() bool { return f.without != "" }
 
 // These constants are the indexes into the features table.
 const (
 	isolationFeature = iota
 	locksFeature
+	costBurstFeature
 	featureCount
 )
 
@@ -59,6 +62,34 @@ var features = [featureCount]feature{
 		inUse:   func(q *queue.Queue, _ time.Time) bool { return q.Locks().InUse() },
 		inherit: func(q *queue.Queue, last uint64) { q.Locks().Expect(last) },
 	},
+	costBurstFeature: {
+		name:    journal.FeatureCostBurst,
+		inUse:   func(q *queue.Queue, _ time.Time) bool { return usesCostBurst(q.Definition()) },
+		without: "an older agent can become the leader, and then ignores cost_burst",
+	},
+}
+
+// usesCostBurst reports whether the queue's limits or one of its plans set cost_burst.
+func usesCostBurst(def *config.Queue) bool {
+	for _, plan := range def.Plans { // order does not matter: any plan decides
+		if plan.CostBurst > 0 {
+			return true
+		}
+	}
+	return def.Limits.CostBurst > 0
+}
+
+// olderLeaderNotice returns a warning if the leader that sent the given answer to a heartbeat is too old for the
+// queue's definition. Otherwise it returns "".
+func olderLeaderNotice(a *Answer, def *config.Queue) string {
+	older := "the queue's leader, " + a.Leader + ", is an older agent: "
+	switch {
+	case !a.Modern:
+		return older + "new features are off until that agent is upgraded"
+	case !a.CostBurst && usesCostBurst(def):
+		return older + "cost_burst has no effect until that agent is upgraded"
+	}
+	return ""
 }
 
 // featureState is what the current leader knows about one extension of the journal's format: whether all agents support
@@ -101,9 +132,9 @@ func (l *leader) inheritFeatures(head wal.Head) {
 	for i, f := range features {
 		named := slices.Contains(head.Features.Names, f.name)
 		l.features.of[i].understood = head.Term == 0 || named
-		if f.isNegotiated() {
+		if f.enable != nil {
 			f.enable(l.q, l.features.of[i].understood)
-		} else if named { // the messages that the previous leader saw are not read yet
+		} else if named && !f.isNegotiated() { // the messages that the previous leader saw are not read yet
 			f.inherit(l.q, l.ends.Last)
 		}
 	}
@@ -119,12 +150,14 @@ func (l *leader) negotiate(now time.Time) {
 			continue
 		}
 		older, state := l.fleet.countLacking(f.name), &l.features.of[i]
-		if older > 0 {
+		if older > 0 && (f.enable != nil || f.inUse(l.q, now)) {
 			notices = append(notices, fmt.Sprintf(
 				"the journal feature %q is off, because some agents (%d) run an older version. Upgrade those agents. Until then, %s", f.name, older, f.without))
 		}
 		state.understood = older == 0 && (state.understood || l.hasDiscoveredFleet(now))
-		f.enable(l.q, state.understood)
+		if f.enable != nil {
+			f.enable(l.q, state.understood)
+		}
 	}
 	notice := strings.Join(notices, "; ")
 	if notice != "" && l.features.notice == "" {
@@ -144,9 +177,9 @@ func (l *leader) hasDiscoveredFleet(now time.Time) bool {
 // that lacks a required feature cannot become the leader. requireFeatures runs before each record is written, so a
 // feature is required from the first operation that depends on it.
 //
-// A record requires either all the features that it lists, or none of them. So a feature that cannot be turned off,
-// such as locks, is listed only while it is in use. If it were always listed, it would become required along with any
-// other feature, and would needlessly keep agents that lack it from leading.
+// A record requires either all the features that it lists, or none of them. So every feature but isolation is
+// listed only while it is in use. If it were always listed, it would become required along with any other feature, and
+// would needlessly keep agents that lack it from leading.
 func (l *leader) requireFeatures(now time.Time) {
 	required, changed := false, false
 	for i := range features {
@@ -157,7 +190,7 @@ func (l *leader) requireFeatures(now time.Time) {
 		needed := now.Sub(state.neededAt) < featureLingerHeartbeats*l.m.o.Beat
 		named := needed
 		if f.isNegotiated() {
-			named = state.understood
+			named = state.understood && (needed || f.enable != nil)
 		}
 		required = required || named && needed
 		changed = changed || named != state.named

@@ -121,7 +121,8 @@ func (l *leader) handleHeartbeat(r *Request, reply func(*Answer), requestHeartbe
 		f.pulse, f.pulseAt = l.q.Pulse(now), now
 	}
 	a := Answer{Revoked: revoked, Work: l.q.HasWork(now), Pulse: f.pulse, Advice: l.q.Advise(now, r.Boot)}
-	a.Modern, a.Plans, a.Problems, a.Notice = true, true, l.problems(), l.warning()
+	a.Modern, a.Plans, a.CostBurst = true, true, true
+	a.Problems, a.Notice = l.problems(), l.warning()
 	a.Dormant = l.isDormant(now)
 	if len(revoked) > 0 {
 		l.proveLeadership()

@@ -1,6 +1,8 @@
 package leader
 
 import (
+	"cmp"
+
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -69,9 +71,7 @@ func (m *Member) handleHeartbeatAnswer(a *Answer) {
 		return
 	}
 	m.reports.ignoresPlans = !a.Plans
-	if !a.Modern {
-		m.reports.notice = "the queue's leader, " + a.Leader + ", is an older agent: new features are off until that agent is upgraded"
-	}
+	m.reports.notice = cmp.Or(olderLeaderNotice(a, &m.o.Definition), a.Notice)
 	if a.Pulse != nil {
 		m.pulse = *a.Pulse
 	}

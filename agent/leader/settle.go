@@ -99,13 +99,7 @@ func (v *settleReply) send() {
 func (l *leader) handleAdopt(r *Request, reply func(*Answer)) {
 	status := queue.OK
 	if !l.q.Adopt(l.w.Now(), r.Adopt.Seq, r.Adopt.Token, journal.Delivery{Boot: r.Boot, Take: r.Adopt.No}) {
-		status = queue.Expired
-		if l.q.State().Finished.Has(r.Adopt.Seq) {
-			status = queue.AlreadySettled
-		}
-		if by, why := l.q.State().FinishedBy(r.Adopt.Seq); by == r.Adopt.Token && why == journal.Cancelled {
-			status = queue.Cancelled
-		}
+		status = l.q.StatusOf(l.w.Now(), r.Adopt.Seq, r.Adopt.Token)
 		l.proveLeadership()
 	}
 	l.commit(func() { reply(l.stampAnswer(Answer{Statuses: []queue.Status{status}})) })

@@ -71,6 +71,8 @@ type Term struct {
 	Prove func()
 	// Progress returns the last progress that was reported for the running job seq, or "".
 	Progress func(seq uint64) api.JSON
+	// HasWorkers reports whether any worker serves the queue.
+	HasWorkers func() bool
 }
 
 // startTracker creates this leader's [Tracker], which writes the job history, if Options.Track is set. It must run
@@ -83,7 +85,7 @@ func (l *leader) startTracker() {
 		l.commitAndAwaitRemovals(then)
 		l.makeProgress()
 	}
-	l.tracker = l.m.o.Track(Term{Number: l.term, Queue: l.q, Commit: commit, Prove: l.proveLeadership, Progress: l.progressOf})
+	l.tracker = l.m.o.Track(Term{Number: l.term, Queue: l.q, Commit: commit, Prove: l.proveLeadership, Progress: l.progressOf, HasWorkers: l.hasWorkers})
 }
 
 // trackerOrNoop returns the term's tracker, or a noopTracker if there is none.

@@ -55,3 +55,13 @@ func (ws *waiters) pop(weakest queue.Accepts) (first *waiter) {
 	}
 	return first
 }
+
+// workerAbsenceHeartbeats is how long a queue counts as served after the latest request for jobs.
+const workerAbsenceHeartbeats = 3
+
+// hasWorkers reports whether any worker serves the queue: one is running a job, waits for a job, or has just asked for
+// one. A worker that left while it was waiting counts until the leader wakes its agent.
+func (l *leader) hasWorkers() bool {
+	busyOrWaiting := len(l.q.State().Out) + l.waiters.len() + len(l.takes) + len(l.parked)
+	return busyOrWaiting > 0 || l.w.Now().Sub(l.lastTakeAt) < workerAbsenceHeartbeats*l.m.o.Beat
+}

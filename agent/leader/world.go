@@ -213,6 +213,9 @@ type Do struct {
 	Tenant    *Tenant        `json:"tenant,omitempty"`
 	// Locks asks whether jobs with locks may be published. Send it with [Do.Optional].
 	Locks bool `json:"locks,omitempty"`
+	// Delivery asks about a running job. Ended asks which of the listed jobs have ended. Send either with [Do.Optional].
+	Delivery *DeliveryQuery `json:"delivery,omitempty"`
+	Ended    []uint64       `json:"ended,omitempty"`
 }
 
 // State marks an [Answer] that is not an ordinary result, such as a request to retry.
@@ -252,13 +255,14 @@ type Answer struct {
 
 	// Modern is true if the leader negotiates features and parks takes. It is set in the answers to heartbeats, and to
 	// takes that leave the queue empty.
-	Modern   bool          `json:"modern,omitempty"`
-	Plans    bool          `json:"plans,omitempty"`    // to a heartbeat: the leader applies assigned plans
-	Problems []Problem     `json:"problems,omitempty"` // to a heartbeat, and with Wait
-	Notice   string        `json:"notice,omitempty"`   // to a heartbeat: see Position.Notice
-	Succeed  bool          `json:"succeed,omitempty"`  // to a heartbeat: the leader has resigned, and this member should campaign
-	Parked   time.Duration `json:"parked,omitempty"`   // to a take: how long it was parked
-	Dormant  bool          `json:"dormant,omitempty"`  // to a heartbeat: the queue has long been empty, so skip the next one
+	Modern    bool          `json:"modern,omitempty"`
+	Plans     bool          `json:"plans,omitempty"`      // to a heartbeat: the leader applies assigned plans
+	CostBurst bool          `json:"cost_burst,omitempty"` // to a heartbeat: the leader applies cost_burst
+	Problems  []Problem     `json:"problems,omitempty"`   // to a heartbeat, and with Wait
+	Notice    string        `json:"notice,omitempty"`     // to a heartbeat: see Position.Notice
+	Succeed   bool          `json:"succeed,omitempty"`    // to a heartbeat: the leader has resigned, and this member should campaign
+	Parked    time.Duration `json:"parked,omitempty"`     // to a take: how long it was parked
+	Dormant   bool          `json:"dormant,omitempty"`    // to a heartbeat: the queue has long been empty, so skip the next one
 	// Undelivered may be nil. Otherwise the [World] calls it if it is certain that nobody received the answer.
 	Undelivered func() `json:"-"`
 
@@ -266,5 +270,7 @@ type Answer struct {
 	Standings []queue.Standing `json:"standings,omitempty"`
 	Ruling    *Ruling          `json:"ruling,omitempty"` // to Do.Delays; nil from an older leader
 	Tenant    *TenantAnswer    `json:"tenant,omitempty"`
-	Locks     bool             `json:"locks,omitempty"` // to Do.Locks: every agent that could lead supports locks
+	Locks     bool             `json:"locks,omitempty"`    // to Do.Locks: every agent that could lead supports locks
+	Delivery  *DeliveryAnswer  `json:"delivery,omitempty"` // to Do.Delivery; nil from an older leader
+	Ended     []uint64         `json:"ended,omitempty"`    // to Do.Ended
 }

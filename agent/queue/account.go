@@ -128,7 +128,7 @@ func (s *accounts) appendChanges(ops []journal.Op) []journal.Op {
 // The parameter t is the tenant's entry in the scheduler. If the queue does not track tenants separately, all keys use
 // the same entry.
 func (s *accounts) save(t *tenant, key string, a journal.Account) {
-	a.Expires = max(a.Full, a.Snoozed, budget(t.plan.CostRate).refilledAt(&a, a.Spent), a.Crashed.Add(crashRetention), s.erasedUntil(&a))
+	a.Expires = max(a.Full, a.Snoozed, budgetOfPlan(&t.plan).refilledAt(&a, a.Spent), a.Crashed.Add(crashRetention), s.erasedUntil(&a))
 	if _, known := s.state.Ledger.Tenants[key]; !known {
 		s.expiries.Add(s.clock.timeOf(a.Expires), key)
 	}
@@ -145,7 +145,7 @@ func (s *accounts) updateNextStart(t *tenant) {
 		return
 	}
 	a, now := s.get(t.key), s.clock.at
-	t.nextStart = max(t.bucket.nextStartAt(&a), budget(t.plan.CostRate).nextStartAt(&a), a.Snoozed)
+	t.nextStart = max(t.bucket.nextStartAt(&a), budgetOfPlan(&t.plan).nextStartAt(&a), a.Snoozed)
 	t.quarantined = s.isQuarantined(&a)
 	next := t.nextStart
 	if next <= now && t.quarantined {
@@ -178,12 +178,21 @@ func (s *accounts) isQueueThrottled() bool { return s.nextStart > s.clock.at }
 // to start.
 func (s *accounts) updateQueueStart() {
 	a := &s.state.Ledger.Queue
-	s.nextStart = max(s.nextStartByRate(), budget(s.def.Limits.CostRate).nextStartAt(a), a.Snoozed)
+	s.nextStart = max(s.nextStartByRate(), budgetOfQueue(&s.def.Limits).nextStartAt(a), a.Snoozed)
 }
 
 // nextStartByRate returns the earliest time at which the queue's rate limit allows a job to start.
 func (s *accounts) nextStartByRate() journal.Instant {
 	return max(s.bucket.nextStartAt(&s.state.Ledger.Queue), s.ceiling.nextStartAt(s.state.Ledger.Starts))
+}
+
+// rateAllowsTwoStarts reports whether the queue's rate limit allows two jobs to start now.
+func (s *accounts) rateAllowsTwoStarts() bool {
+	a := s.state.Ledger.Queue
+	s.bucket.takeToken(&a, s.clock.at)
+	// The ceiling has room for two starts if a ceiling that is lower by one has room for one.
+	lower := ceiling{s.ceiling.limit - 1, s.ceiling.window}
+	return s.ceiling.limit != 1 && max(s.bucket.nextStartAt(&a), lower.nextStartAt(s.state.Ledger.Starts)) <= s.clock.at
 }
 
 // applyLimits rebuilds the queue's rate limiters from its definition, and adapts the queue's account to the new limits.
@@ -192,7 +201,7 @@ func (s *accounts) applyLimits() {
 	if s.bucket.adapt(&s.state.Ledger.Queue, s.clock.at) {
 		s.queueChanged = true
 	}
-	if budget(s.def.Limits.CostRate).adapt(&s.state.Ledger.Queue, s.clock.at) {
+	if budgetOfQueue(&s.def.Limits).adapt(&s.state.Ledger.Queue, s.clock.at) {
 		s.queueChanged = true
 	}
 	s.updateQueueStart()
@@ -204,7 +213,7 @@ func (s *accounts) applyPlan(t *tenant) {
 	t.bucket = newTokenBucket(t.plan.Rate, t.plan.Burst)
 	a := s.get(t.key)
 	bucketChanged := t.bucket.adapt(&a, s.clock.at)
-	budgetChanged := budget(t.plan.CostRate).adapt(&a, s.clock.at)
+	budgetChanged := budgetOfPlan(&t.plan).adapt(&a, s.clock.at)
 	if bucketChanged || budgetChanged {
 		s.save(t, t.key, a)
 	}

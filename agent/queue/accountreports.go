@@ -48,13 +48,13 @@ func (s *accounts) describeRate(p *Profile, plan *config.Plan, a journal.Account
 // describeCostRate adds the plan's cost budget and its remaining amount to p.Budgets. If the budget is spent, it
 // returns a status entry that says so; otherwise it returns nil.
 func (s *accounts) describeCostRate(p *Profile, plan *config.Plan, a journal.Account) *Held {
-	b := budget(plan.CostRate)
+	b := budgetOfPlan(plan)
 	if b.Cost == 0 {
 		return nil
 	}
 	b.adapt(&a, s.clock.at)
 	p.Budgets = append(p.Budgets, api.Budget{
-		Name: api.HeldByCostRate, Limit: b.Cost, Per: unitOf(b.Per), Most: b.Cost, Left: b.remaining(a, s.clock.at), FullAt: s.clock.timeIfFuture(b.refilledAt(&a, a.Spent)),
+		Name: api.HeldByCostRate, Limit: b.Cost, Per: unitOf(b.Per), Most: b.capacity(), Left: b.remaining(a, s.clock.at), FullAt: s.clock.timeIfFuture(b.refilledAt(&a, a.Spent)),
 	})
 	if b.nextStartAt(&a) <= s.clock.at {
 		return nil

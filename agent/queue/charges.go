@@ -31,7 +31,7 @@ func (s *accounts) chargeStart(t *tenant, seq uint64, cost int64) {
 // one period's budget, the excess is written off, so that one tenant's costly job cannot stop all other tenants for
 // long. chargeQueue returns the amount written off.
 func (s *accounts) chargeQueue(cost int64) (forgiven int64) {
-	if b := budget(s.def.Limits.CostRate); b.Cost > 0 || s.bucket.tokenInterval > 0 {
+	if b := budgetOfQueue(&s.def.Limits); b.Cost > 0 || s.bucket.tokenInterval > 0 {
 		b.spend(&s.state.Ledger.Queue, s.clock.at, cost)
 		forgiven = b.capDebt(&s.state.Ledger.Queue)
 		s.queueChanged = true
@@ -43,7 +43,7 @@ func (s *accounts) chargeQueue(cost int64) (forgiven int64) {
 // chargeTenant charges a cost to the tenant's cost budget, and takes one token from the given bucket, which is the
 // tenant's rate limit. Pass the zero tokenBucket to charge only the cost.
 func (s *accounts) chargeTenant(t *tenant, bucket tokenBucket, cost int64) {
-	if b := budget(t.plan.CostRate); b.Cost > 0 || bucket.tokenInterval > 0 {
+	if b := budgetOfPlan(&t.plan); b.Cost > 0 || bucket.tokenInterval > 0 {
 		a := s.get(t.key)
 		bucket.takeToken(&a, s.clock.at)
 		b.spend(&a, s.clock.at, cost)

@@ -13,7 +13,7 @@ import (
 // operator's weight overrides the weights in the definition and in messages. Pausing a tenant has no effect if the
 // definition does not track tenants separately.
 func (q *Queue) Control(set api.QueueControls) {
-	before := q.pauses
+	before, weightsBefore := q.pauses, q.weights
 	q.paused, q.pauses, q.weights = set.Paused != nil, map[string]bool{}, map[string]fairshare.Weight{}
 	for _, one := range set.Weights {
 		q.weights[one.Key] = fairshare.Weight(math.Round(1000 * one.Weight))
@@ -24,6 +24,11 @@ func (q *Queue) Control(set api.QueueControls) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(before)) {
 		q.refreshKey(key)
+	}
+	for _, key := range slices.Concat(slices.Sorted(maps.Keys(weightsBefore)), slices.Sorted(maps.Keys(q.weights))) {
+		if t := q.tenants[key]; t != nil && weightsBefore[key] != q.weights[key] {
+			q.totals.markDirty(t)
+		}
 	}
 }
 

@@ -176,15 +176,30 @@ func (q *Queue) reclaimFromSilent() bool {
 	return true
 }
 
+// StatusOf returns [OK] if job seq is running under the given token, and is not being revoked. Otherwise it returns the
+// status that tells the app why its delivery is over.
+func (q *Queue) StatusOf(now time.Time, seq uint64, token journal.Delivery) Status {
+	q.advance(now)
+	if r, out := q.state.Out[seq]; out && r.Token() == token && !q.jobs.IsRevoking(seq) {
+		return OK
+	}
+	switch by, why := q.state.FinishedBy(seq); {
+	case by == token && why == journal.Cancelled:
+		return Cancelled
+	case q.state.Finished.Has(seq):
+		return AlreadySettled
+	}
+	return Expired
+}
+
 // Adopt transfers a running job to another agent process, because the job's app has reconnected to that agent. The
 // token argument identifies the original delivery, and stays valid. The "by" argument identifies the new holder. Adopt
 // returns false if job seq is not running under that token, or is being revoked.
 func (q *Queue) Adopt(now time.Time, seq uint64, token, by journal.Delivery) bool {
-	q.advance(now)
-	r, out := q.state.Out[seq]
-	if !out || r.Token() != token || q.jobs.IsRevoking(seq) {
+	if q.StatusOf(now, seq, token) != OK {
 		return false
 	}
+	r := q.state.Out[seq]
 	q.lastHeard[by.Boot] = now
 	if r.Boot == by.Boot && r.Take >= by.Take {
 		return true // a repeated or outdated request

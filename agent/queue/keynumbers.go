@@ -36,16 +36,24 @@ func (q *Queue) keyNumbers(key string, runnable int) KeyNumbers {
 	} else if t := q.tenants[key]; t != nil && q.keyed {
 		k.Waiting, k.InFlight, k.Later = t.waiting(), t.inFlight(), t.sum(countLater)
 		for _, s := range t.shares {
-			k.Runnable += s.runnable
+			k.Runnable += s.demand.runnable
 		}
 	}
 	k.Runnable = min(k.Runnable, runnable)
 	k.Plan, k.Usage = q.PlanOf(key), q.usage.tenants[key].read(q.at)
-	if b := budget(q.def.Plans[k.Plan].CostRate); b.Cost > 0 {
+	if b := budgetOfPlan(new(q.def.Plans[k.Plan])); b.Cost > 0 {
 		k.CostLeft = new(b.remaining(q.accounts.get(key), q.at))
 	}
 	k.Weight = q.messageWeight(key)
 	return k
+}
+
+// currentWeight returns the weight with which the tenant's next job would start, as far as that is known.
+func (q *Queue) currentWeight(t *tenant) fairshare.Weight {
+	if w, ok := q.configuredWeight(t); ok {
+		return w
+	}
+	return cmp.Or(q.messageWeight(t.key), fairshare.One)
 }
 
 // messageWeight returns the fair-share weight that the tenant's next message carries. If that message is not in memory,

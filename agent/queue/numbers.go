@@ -68,7 +68,7 @@ func (q *Queue) Numbers(now time.Time, keys int) *Numbers {
 		}
 		counts := q.jobs.Level(level)
 		l := LevelNumbers{Waiting: q.waitingIn(level), InFlight: counts.InFlight(), Later: countLater(counts), Usage: q.usage.levels[level].read(q.at)}
-		l.Runnable = max(min(q.totals.runnable[level], capacity-runnable), 0)
+		l.Runnable = max(min(q.totals.levels[level].runnable, capacity-runnable), 0)
 		runnable += l.Runnable
 		n.Levels = append(n.Levels, l)
 	}

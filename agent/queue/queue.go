@@ -42,6 +42,7 @@ type Queue struct {
 	isolation isolation
 	totals    tenantTotals
 	usage     meters
+	handovers []handover // see GiveWay
 
 	backlog       *backlog.Backlog
 	rereads       rereads

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"math/bits"
 	"time"
 
@@ -143,9 +144,18 @@ func (c ceiling) countStart(log []journal.Starts, now journal.Instant) journal.S
 	return journal.Starts{First: now, Last: now, Count: 1}
 }
 
-// budget limits the total cost of jobs per period. It holds one period's allowance, and refills evenly. The zero value
-// allows any cost.
-type budget config.CostRate
+// budget limits the total cost of jobs per period. It refills evenly, up to its capacity. The zero value allows any
+// cost.
+type budget struct {
+	config.CostRate
+	burst int64 // the setting cost_burst, or 0
+}
+
+func budgetOfQueue(l *config.Limits) budget { return budget{l.CostRate, l.CostBurst} }
+func budgetOfPlan(p *config.Plan) budget    { return budget{p.CostRate, p.CostBurst} }
+
+// capacity returns the most that the budget can hold. That is one period's allowance, unless cost_burst is set.
+func (b budget) capacity() int64 { return cmp.Or(b.burst, b.Cost) }
 
 // spend charges a cost to the account, even if that leaves a debt. It first credits the amount that the budget has
 // refilled so far. A negative cost is a refund.
@@ -159,7 +169,8 @@ func (b budget) spend(a *journal.Account, now journal.Instant, cost int64) {
 	} else {
 		a.Spent, a.SpentAt = a.Spent-refilled, b.refilledAt(a, refilled) // SpentAt lags behind now, which preserves the fraction of a unit
 	}
-	a.Spent, a.Budget, a.BudgetPer = min(max(a.Spent+cost, 0), saturated), b.Cost, b.Per
+	a.Spent = min(max(a.Spent+cost, 0), saturated)
+	a.Budget, a.BudgetPer, a.BudgetBurst = b.Cost, b.Per, b.burst
 }
 
 // capDebt reduces the account's debt to at most one period's allowance, and returns the amount written off.
@@ -167,7 +178,7 @@ func (b budget) capDebt(a *journal.Account) int64 {
 	if b.Cost == 0 {
 		return 0
 	}
-	rest := max(a.Spent-2*b.Cost, 0)
+	rest := max(a.Spent-b.capacity()-b.Cost, 0)
 	a.Spent -= rest
 	return rest
 }
@@ -175,7 +186,7 @@ func (b budget) capDebt(a *journal.Account) int64 {
 // adapt converts an account from its previous cost budget to this one. It keeps the amount spent, but caps any debt at
 // one period's allowance. It reports whether the account has changed.
 func (b budget) adapt(a *journal.Account, now journal.Instant) bool {
-	before := budget{Cost: a.Budget, Per: a.BudgetPer}
+	before := budget{config.CostRate{Cost: a.Budget, Per: a.BudgetPer}, a.BudgetBurst}
 	if a.Spent == 0 || b.Cost == 0 || before == b { // without a budget, the account simply expires
 		return false
 	}
@@ -189,16 +200,16 @@ func (b budget) adapt(a *journal.Account, now journal.Instant) bool {
 func (b budget) remaining(a journal.Account, now journal.Instant) int64 {
 	b.adapt(&a, now)
 	b.spend(&a, now, 0)
-	return b.Cost - a.Spent
+	return b.capacity() - a.Spent
 }
 
 // nextStartAt returns the earliest time at which the account has a positive balance, so that a job can start. It
 // returns 0 if the recorded balance is already positive.
 func (b budget) nextStartAt(a *journal.Account) journal.Instant {
-	if a.Spent < b.Cost {
+	if a.Spent < b.capacity() {
 		return 0
 	}
-	return b.refilledAt(a, a.Spent-b.Cost+1)
+	return b.refilledAt(a, a.Spent-b.capacity()+1)
 }
 
 // refilledAt returns the time at which the budget will have refilled the given amount, counting from the account's

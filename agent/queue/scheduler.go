@@ -104,6 +104,15 @@ func (c *scheduler) next(now time.Duration, level int) (key string) {
 	return key
 }
 
+// lead returns how many turns at weight 1 pass before the share's next turn is due. It is known only if tenants share
+// by turns, and is 0 otherwise.
+func (c *scheduler) lead(s *share) float64 {
+	if c.times != nil || c.byCost {
+		return 0
+	}
+	return c.turns[s.level].Lead(s.key)
+}
+
 // start charges a tenant in the fair-share accounting for starting a job with the given weight and cost. It returns a
 // ticket, which scheduler.end and scheduler.correct use to adjust the charge later.
 func (c *scheduler) start(now time.Duration, s *share, w fairshare.Weight, cost int64) fairshare.Ticket {

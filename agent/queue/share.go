@@ -23,13 +23,17 @@ type share struct {
 	blockedLast  bool                    // its latest job from the backlog was blocked on a lock
 	inLane       [journal.Alone + 1]bool // by degree: it takes turns in that lane of isolation
 	recalledTo   uint64                  // the cursor of recallInherited
-	runnable     int                     // its part of tenantTotals.runnable
-	awake        bool                    // it is in the scheduler, because it has a job that may start
-	unread       bool                    // its next message is in the backlog, and not in memory
-	yields       bool                    // see scheduler.yield
-	rereadQueued bool                    // it is listed in rereads.pendingShares
-	order        uint64                  // the sequence of its next message, or a lower bound until that is read
+	demand       demand                  // its part of its level's totals
+	ranks        [numShareRankings]rank
+	awake        bool   // it is in the scheduler, because it has a job that may start
+	unread       bool   // its next message is in the backlog, and not in memory
+	yields       bool   // see scheduler.yield
+	rereadQueued bool   // it is listed in rereads.pendingShares
+	order        uint64 // the sequence of its next message, or a lower bound until that is read
 }
+
+func (s *share) name() string           { return s.key }
+func (s *share) rankIn(which int) *rank { return &s.ranks[which] }
 
 // firstReturned returns the sequence of the oldest job that is ready for another attempt and needs no crash isolation,
 // among this tenant's jobs at this priority level. It returns 0 if there is none.
@@ -133,8 +137,7 @@ func (q *Queue) dropIfIdle(s *share) {
 		q.backlog.Drop(l)
 	}
 	delete(q.shares, shareKey{s.level, s.key})
-	q.totals.runnable[s.level] -= s.runnable
-	s.runnable = 0
+	q.totals.levels[s.level].count(s, demand{}, 0)
 	t := s.tenant
 	t.shares = slices.DeleteFunc(t.shares, func(o *share) bool { return o == s })
 	if len(t.shares) == 0 {

@@ -130,6 +130,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 		wait = q.at.Sub(q.jobs.Get(m.Seq).Since)
 	}
 	q.usage.start(q.at, &got, wait, age)
+	q.completeHandover(s)
 
 	weight := fairshare.Free // without fair sharing, jobs start in order of arrival
 	if q.def.FairShare.Enabled {

@@ -2,21 +2,54 @@ package queue
 
 import (
 	"math"
+	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 )
 
-// tenantTotals keeps sums and rankings over all tenants, for status reports. A change only marks its tenant as dirty,
-// and the next query recounts the dirty tenants. The cost of a query is therefore proportional to the changes since the
-// last query, however many tenants there are.
+// tenantTotals keeps sums and rankings over all tenants, for status reports, for estimates and for giving way. A change
+// only marks its tenant as dirty, and the next query recounts the dirty tenants. The cost of a query is therefore
+// proportional to the changes since the last query, however many tenants there are.
 type tenantTotals struct {
-	dirty    []*tenant
-	runnable []int            // by level: jobs that no tenant limit holds back
-	bySize   ranking[*tenant] // tenants that have jobs, by number of jobs
-	byHeld   ranking[*tenant] // tenants that a limit holds back, by number of waiting jobs
-	byAge    ranking[*tenant] // tenants that have runnable jobs, by age of the oldest job
-	unkeyed  keyCount
+	dirty   []*tenant
+	levels  []levelTotals
+	bySize  ranking[*tenant] // tenants that have jobs, by number of jobs
+	byHeld  ranking[*tenant] // tenants that a limit holds back, by number of waiting jobs
+	byAge   ranking[*tenant] // tenants that have runnable jobs, by age of the oldest job
+	unkeyed keyCount
+}
+
+// levelTotals keeps sums and rankings over the shares of one priority level.
+type levelTotals struct {
+	demand
+	byBacklog ranking[*share] // shares with jobs in line, by the number of those jobs
+	byNeed    ranking[*share] // shares with runnable jobs, the fewest slots by weight first; empty unless jobs give way
+}
+
+// demand describes the waiting jobs of one share, or of all shares of a level.
+type demand struct {
+	runnable int // jobs that no tenant limit holds back
+	inLine   int // jobs that neither a pause nor a lock holds back
+	// weight is the sum of the weights of the tenants that have jobs in line, in the unit of [fairshare.Weight].
+	weight int64
+}
+
+// These constants index share.ranks, which holds the share's position in each ranking of its level.
+const (
+	backlogRanking = iota
+	needRanking
+	numShareRankings
+)
+
+// count replaces the share's part in the level's sums, and updates its rankings. need is its score in byNeed.
+func (l *levelTotals) count(s *share, d demand, need int64) {
+	l.runnable += d.runnable - s.demand.runnable
+	l.inLine += d.inLine - s.demand.inLine
+	l.weight += d.weight - s.demand.weight
+	s.demand = d
+	l.byBacklog.set(s, int64(d.inLine))
+	l.byNeed.set(s, need)
 }
 
 // These constants index tenant.ranks, which holds the tenant's position in each ranking.
@@ -28,12 +61,13 @@ const (
 )
 
 func newTenantTotals(levels int) tenantTotals {
+	empty := levelTotals{byBacklog: ranking[*share]{which: backlogRanking}, byNeed: ranking[*share]{which: needRanking}}
 	return tenantTotals{
-		runnable: make([]int, levels),
-		bySize:   ranking[*tenant]{which: sizeRanking},
-		byHeld:   ranking[*tenant]{which: heldRanking},
-		byAge:    ranking[*tenant]{which: ageRanking},
-		unkeyed:  keyCount{byKey: map[string]*countedKey{}},
+		levels:  slices.Repeat([]levelTotals{empty}, levels),
+		bySize:  ranking[*tenant]{which: sizeRanking},
+		byHeld:  ranking[*tenant]{which: heldRanking},
+		byAge:   ranking[*tenant]{which: ageRanking},
+		unkeyed: keyCount{byKey: map[string]*countedKey{}},
 	}
 }
 
@@ -69,16 +103,19 @@ func (q *Queue) recountTenant(t *tenant) {
 	}
 	var size, held, age int64
 	for _, s := range t.shares {
-		waiting, runnable := s.waiting(), 0
+		waiting, d := s.waiting(), demand{}
 		size += int64(waiting + s.jobs.Len() - s.jobs.Count(jobs.Ready))
 		held += int64(waiting)
+		unblocked := max(waiting-s.locks.Blocked(), 0)
+		if unblocked > 0 && !q.isKeyPaused(t.key) {
+			d.inLine, d.weight = unblocked, int64(q.currentWeight(t))
+		}
 		if first := s.firstRunnable(); first != 0 && waiting > 0 {
-			runnable = min(max(waiting-s.locks.Blocked(), 0), capacity)
-			capacity -= runnable
+			d.runnable = min(unblocked, capacity)
+			capacity -= d.runnable
 			age = max(age, math.MaxInt64-int64(first))
 		}
-		c.runnable[s.level] += runnable - s.runnable
-		s.runnable = runnable
+		c.levels[s.level].count(s, d, q.needOf(t, d))
 	}
 	switch q.tenantLimit(t) {
 	case "":

@@ -31,6 +31,8 @@ type meter struct {
 	weight  fairshare.Weight // the weight of the job that started last; 0 if it had none
 	at      journal.Instant  // worker time is counted up to this time
 	peaks   peaks
+	// recentArrivals counts the jobs that were published. It decays like Usage.RecentStarts.
+	recentArrivals float64
 }
 
 func newMeter(now journal.Instant, key string) *meter {
@@ -54,6 +56,7 @@ func (m *meter) update(now journal.Instant) {
 		m.RecentFailed *= left
 		m.RecentRunSeconds *= left
 		m.RecentSnoozed *= left
+		m.recentArrivals *= left
 		m.RecentSeconds = (m.RecentSeconds+held(period-m.at%period))*left + held(period)*(1-2*left)
 		m.at = now - now%period
 	}
@@ -162,6 +165,46 @@ func (u *meters) resume(now journal.Instant, level int, key string) {
 	}
 }
 
+// arrive counts a job that was published. A tenant gets its meter only when one of its jobs starts, so that a flood of
+// new tenants cannot evict the meters of busy ones.
+func (u *meters) arrive(now journal.Instant, level int, key string) {
+	for _, m := range [...]*meter{u.levels[level], u.tenants[key]} {
+		if m != nil {
+			m.update(now)
+			m.recentArrivals++
+		}
+	}
+}
+
+// arrivalRate returns how many jobs a second were published recently, or 0 if m is nil.
+func (m *meter) arrivalRate(now journal.Instant) float64 {
+	if m == nil {
+		return 0
+	}
+	m.update(now)
+	// At a steady rate, the counter holds the arrivals since it was last halved, and those of one halfLife before that.
+	return m.recentArrivals / (halfLife + time.Duration(now)%halfLife).Seconds()
+}
+
+// jobSeconds returns the mean time of the recent jobs, including those that are still running. It blends in two jobs of
+// the given typical time, because a few jobs say little. It returns that time if m is nil.
+func (m *meter) jobSeconds(now journal.Instant, typical float64) float64 {
+	const blended = 2
+	if m == nil {
+		return typical
+	}
+	m.update(now)
+	return (m.RecentSeconds + blended*typical) / (m.RecentStarts + blended)
+}
+
+// jobCost returns the mean cost of the ended jobs, blended with one job of the given typical cost.
+func (m *meter) jobCost(typical float64) float64 {
+	if m == nil {
+		return typical
+	}
+	return (float64(m.Cost) + typical) / (float64(m.Ended) + 1)
+}
+
 // start counts the start of a job. wait is how long the job has waited for this attempt, and age is the time since it
 // was stored.
 func (u *meters) start(now journal.Instant, got *Taken, wait, age time.Duration) {
@@ -222,7 +265,7 @@ func (u *meters) forget(key string) {
 		return
 	}
 	if m.running > 0 {
-		m.Usage, m.weight, m.peaks = Usage{Since: m.at.Time()}, 0, peaks{}
+		m.Usage, m.weight, m.peaks, m.recentArrivals = Usage{Since: m.at.Time()}, 0, peaks{}, 0
 		return
 	}
 	delete(u.tenants, key)

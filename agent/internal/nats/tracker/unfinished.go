@@ -91,6 +91,9 @@ func (s *search) readQueued(p idkeeper.Place) (*Found, error) {
 		var ahead int
 		ahead, err = s.index.CountAhead(job.Key, job.Priority, job.Seq, s.deadline)
 		job.Ahead = &ahead
+		if err == nil {
+			err = s.addForecast(job)
+		}
 	case api.JobDead:
 		err = s.awaitStored()
 	}
@@ -98,6 +101,19 @@ func (s *search) readQueued(p idkeeper.Place) (*Found, error) {
 		err = s.addEarlierAttempts(job)
 	}
 	return &Found{Job: *job, Open: job.State != api.JobExpired, ExpiresIn: expiresIn}, err
+}
+
+// addForecast adds the place and the expected start to a waiting job, if a worker serves the queue. It does nothing for
+// a list, because it runs on the leader's event loop and a list has many jobs.
+func (s *search) addForecast(job *api.Job) error {
+	if s.Seq == 0 && s.ID == "" {
+		return nil
+	}
+	return s.loop.Call(func() {
+		if s.term.HasWorkers != nil && s.term.HasWorkers() {
+			s.q.Forecast(time.Now(), job)
+		}
+	})
 }
 
 // inspectStored reads the message at p, and returns the current state of its job, or nil if the job is finished.

@@ -71,7 +71,7 @@ func limits(def config.Queue) map[string]any {
 	return map[string]any{
 		"max_messages": l.MaxMessages, "max_bytes": l.MaxBytes, "max_messages_per_key": l.MaxMessagesPerKey,
 		"max_payload": l.MaxPayload, "overflow": l.Overflow, "in_flight": l.InFlight, "rate": l.Rate.String(),
-		"max_delayed_per_key": l.MaxDelayedPerKey, "burst": l.Burst, "headroom": l.Headroom, "cost_rate": l.CostRate.String(),
+		"max_delayed_per_key": l.MaxDelayedPerKey, "burst": l.Burst, "headroom": l.Headroom, "cost_rate": l.CostRate.String(), "cost_burst": l.CostBurst,
 		"max_schedules_per_key": l.MaxSchedulesPerKey,
 	}
 }

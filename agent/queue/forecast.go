@@ -1,0 +1,197 @@
+package queue
+
+import (
+	"math"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/core/estimate"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/fairshare"
+)
+
+const (
+	// listedShares is how many of a level's largest backlogs a forecast treats one by one. The others form one group.
+	listedShares = 32
+	// minEndedJobs is how many jobs must have ended before their times are used to predict a start.
+	minEndedJobs = 20
+	// minJobSeconds is the least time that a job is assumed to take. It keeps divisions finite.
+	minJobSeconds = 1e-6
+)
+
+// Forecast sets the Place, ExpectedAt and AtLeast fields of a waiting job, whose Ahead and HeldBack fields must be
+// current. It leaves them unset if a pause, a lock or crash isolation holds the job back, because nothing says how long
+// that lasts. Its cost does not depend on the number of tenants.
+func (q *Queue) Forecast(now time.Time, job *api.Job) {
+	q.advance(now)
+	if h := job.HeldBack; h != nil && (h.Because == HeldByPause || h.Because == api.HeldByLock || h.Because == api.HeldByIsolation) {
+		return
+	}
+	t := q.tenantOf(job.Key)
+	if t == nil || q.shares[shareKey{job.Priority, t.key}] == nil { // the job has just ended, or the queue is being listed
+		return
+	}
+	q.recount()
+	line := newForecast(q, q.shares[shareKey{job.Priority, t.key}], job).line()
+	job.Place, job.AtLeast = new(line.Place()), *job.Ahead >= api.MaxJobsAhead
+	if q.usage.queue.Ended >= minEndedJobs {
+		job.ExpectedAt = q.now.Add(line.Wait()).UTC()
+	}
+}
+
+// forecast summarises the queue for package estimate, from the point of view of one waiting job.
+type forecast struct {
+	*Queue
+	own   *share
+	seq   uint64
+	key   string
+	ahead float64
+	// meanSeconds and meanCost describe the jobs of the whole queue.
+	meanSeconds, meanCost float64
+}
+
+func newForecast(q *Queue, own *share, job *api.Job) *forecast {
+	all := q.usage.queue
+	return &forecast{
+		Queue: q, own: own, seq: job.Seq, key: job.Key, ahead: float64(max(*job.Ahead-own.locks.Blocked(), 0)),
+		meanSeconds: max(all.jobSeconds(q.at, all.RunSeconds/max(float64(all.Ended), 1)), minJobSeconds), meanCost: all.jobCost(1),
+	}
+}
+
+func (f *forecast) line() *estimate.Line {
+	line := &estimate.Line{
+		Ahead: f.ahead, JobSeconds: f.secondsOf(f.key), Limits: f.limitsOf(f.own.tenant),
+		QueueLimits: f.queueLimits(), Slots: float64(max(f.jobs.InFlight(), 1)),
+	}
+	for level := range f.own.level {
+		line.Others = append(line.Others, f.groupsOf(level)...)
+	}
+	if f.def.FairShare.Enabled {
+		line.Others = append(line.Others, f.groupsOf(f.own.level)...)
+		return line
+	}
+	older := f.olderJobsOfOthers()
+	line.Others = append(line.Others, estimate.Group{Waiting: older, Turns: older, JobSeconds: f.meanSeconds})
+	return line
+}
+
+// groupsOf describes the other tenants of one level: those with the largest backlogs, and then the sum of the rest. The
+// rest includes the tenants that have no job now, but will publish one.
+func (f *forecast) groupsOf(level int) (groups []estimate.Group) {
+	totals := &f.totals.levels[level]
+	rest, tenants, arrivals := totals.demand, totals.byBacklog.Len(), f.usage.levels[level].arrivalRate(f.at)
+	take := func(s *share) (itsArrivals float64) {
+		if s.demand.inLine > 0 {
+			rest.inLine, rest.weight, tenants = rest.inLine-s.demand.inLine, rest.weight-s.demand.weight, tenants-1
+		}
+		// A tenant's meter covers all its levels.
+		itsArrivals = min(f.usage.tenants[s.key].arrivalRate(f.at)*float64(s.demand.inLine)/float64(max(s.tenant.waiting(), 1)), arrivals)
+		arrivals -= itsArrivals
+		return itsArrivals
+	}
+	if level == f.own.level {
+		take(f.own)
+	}
+	for _, s := range totals.byBacklog.top(listedShares) {
+		if s != f.own && f.keyed {
+			groups = append(groups, estimate.Group{
+				Waiting: float64(s.demand.inLine), Arrivals: take(s), JobSeconds: f.secondsOf(s.key), Turns: f.turnsOf(s), Limits: f.limitsOf(s.tenant),
+			})
+		}
+	}
+	sum := estimate.Group{Waiting: float64(rest.inLine), Arrivals: arrivals, JobSeconds: f.usage.levels[level].jobSeconds(f.at, f.meanSeconds), Turns: math.Inf(1)}
+	if level == f.own.level {
+		// The passes of these tenants are unknown. Those that were published first are assumed to win the last round.
+		sum.Turns = f.jobPass()*inOnes(rest.weight)/f.sizeOf(nil) + float64(tenants)*f.olderFraction()
+	}
+	return append(groups, sum)
+}
+
+// turnsOf returns how many jobs of another share can start before the job.
+func (f *forecast) turnsOf(s *share) float64 {
+	if s.level < f.own.level {
+		return math.Inf(1)
+	}
+	return estimate.TurnsBefore(f.jobPass(), f.sched.lead(s), f.strideOf(s), s.order < f.seq)
+}
+
+// jobPass returns the virtual time at which the job's turn comes, counted from now.
+func (f *forecast) jobPass() float64 { return f.sched.lead(f.own) + f.ahead*f.strideOf(f.own) }
+
+// strideOf returns the virtual time that a typical job of the share uses.
+func (f *forecast) strideOf(s *share) float64 {
+	return f.sizeOf(f.usage.tenants[s.key]) / inOnes(f.currentWeight(s.tenant))
+}
+
+// sizeOf returns the mean size of the jobs that a meter has counted, in the unit by which tenants share the queue. With
+// a nil meter, it returns the mean of the queue.
+func (f *forecast) sizeOf(m *meter) float64 {
+	switch f.def.FairShare.By {
+	case config.ShareByTime:
+		return m.jobSeconds(f.at, f.meanSeconds)
+	case config.ShareByCost:
+		return m.jobCost(f.meanCost)
+	}
+	return 1
+}
+
+// inOnes converts a weight, or a sum of weights, to the number that users write.
+func inOnes[W fairshare.Weight | int64](w W) float64 { return float64(w) / float64(fairshare.One) }
+
+func (f *forecast) secondsOf(key string) float64 {
+	return f.usage.tenants[key].jobSeconds(f.at, f.meanSeconds)
+}
+
+// olderFraction estimates which part of the other tenants' waiting jobs was published before the job. It takes all
+// unfinished jobs that are not waiting to be older, because they have already had a turn.
+func (f *forecast) olderFraction() float64 {
+	older := float64(f.state.Finished.MissingBelow(f.seq)) - float64(f.jobs.InFlight()+countLater(&f.jobs.Counts)) - f.ahead
+	return min(max(older/max(float64(f.waitingFrom(0)-f.ownWaiting()), 1), 0), 1)
+}
+
+// olderJobsOfOthers estimates how many jobs of other tenants in the job's level were published before it.
+func (f *forecast) olderJobsOfOthers() float64 {
+	return f.olderFraction() * float64(max(f.totals.levels[f.own.level].inLine-f.ownWaiting(), 0))
+}
+
+// ownWaiting returns how many jobs of the job's tenant wait in its level. If the queue does not track tenants
+// separately, it counts only the job and those ahead of it.
+func (f *forecast) ownWaiting() int {
+	if f.keyed {
+		return f.own.demand.inLine
+	}
+	return int(f.ahead) + 1
+}
+
+// limitsOf describes the tenant's snooze, rate, budget and limit of running jobs.
+func (f *forecast) limitsOf(t *tenant) []estimate.Limit {
+	if !f.keyed {
+		return nil
+	}
+	limits := f.accountLimits(f.accounts.get(t.key), t.bucket, budgetOfPlan(&t.plan), t.nextStart, f.usage.tenants[t.key].jobCost(f.meanCost))
+	if t.maxInFlight > 0 {
+		limits = append(limits, estimate.Limit{Burst: float64(t.maxInFlight - t.inFlight()), PerSecond: float64(t.maxInFlight) / f.secondsOf(t.key)})
+	}
+	return limits
+}
+
+// queueLimits describes the snooze, rate and budget of the whole queue.
+func (f *forecast) queueLimits() []estimate.Limit {
+	return f.accountLimits(f.state.Ledger.Queue, f.accounts.bucket, budgetOfQueue(&f.def.Limits), f.accounts.nextStart, f.meanCost)
+}
+
+// accountLimits describes an account's token bucket and budget, for jobs of the given mean cost. No job starts before
+// nextStart.
+func (f *forecast) accountLimits(a journal.Account, bucket tokenBucket, b budget, nextStart journal.Instant, cost float64) []estimate.Limit {
+	from := max(nextStart, f.at)
+	delay := from.Sub(f.at).Seconds()
+	limits := []estimate.Limit{{Delay: delay, Burst: math.Inf(1), PerSecond: 1}}
+	if bucket.tokenInterval > 0 {
+		limits = append(limits, estimate.Limit{Delay: delay, Burst: float64(bucket.tokensLeft(&a, from)), PerSecond: 1 / bucket.tokenInterval.Seconds()})
+	}
+	if b.Cost > 0 { // a job starts with any positive balance, so the last one is not paid for
+		limits = append(limits, estimate.Limit{Delay: delay, Burst: float64(b.remaining(a, from)-1)/cost + 1, PerSecond: float64(b.Cost) / b.Per.Seconds() / cost})
+	}
+	return limits
+}

@@ -1,0 +1,138 @@
+package queue
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/core/jobs"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/fairshare"
+)
+
+// handoverTime is how long the queue waits for a promised slot, before it asks another job to give way for the same
+// waiting job.
+const handoverTime = time.Second
+
+// handover records that a running job was told to give way. Each waiting job needs only one slot, so without these
+// records all long jobs would pause for it. They are not journalled, because losing them costs only a needless pause.
+type handover struct {
+	seq   uint64 // the job that gives way
+	from  string // its tenant
+	level int    // the level of the waiting job
+	to    string // the tenant of the waiting job; unset if that job has a higher level
+	// urgent is true if the waiting job has a higher level. Any job of that level can then take the slot.
+	urgent bool
+	at     journal.Instant
+}
+
+// GiveWay reports whether the running job seq should give up its slot, by snoozing for 0s. That requires that the job
+// has run for the time that steps.give_way sets, and that no limit would delay its return. One of these must also wait:
+//
+//   - A runnable job of a higher level.
+//   - A tenant of the job's level that would then hold no more slots, by weight, than the job's own tenant.
+//
+// For each waiting job, GiveWay returns true at most once a second.
+func (q *Queue) GiveWay(now time.Time, seq uint64) bool {
+	q.advance(now)
+	after, j := q.def.GiveWayAfter(), q.jobs.Get(seq)
+	if after == 0 || j == nil || j.State != jobs.Running || q.at.Sub(j.Since) < after {
+		return false
+	}
+	s := shareOfJob(j)
+	q.handovers = slices.DeleteFunc(q.handovers, func(h handover) bool { return q.at.Sub(h.at) >= handoverTime })
+	if !q.canReturnAtOnce(s.tenant) || q.countHandovers(func(h handover) bool { return h.seq == seq }) > 0 {
+		return false
+	}
+	q.recount()
+	h, found := q.findHigherLevel(s.level)
+	if !found {
+		h, found = q.findUnderserved(s)
+	}
+	if found {
+		h.seq, h.from, h.at = seq, s.key, q.at
+		q.handovers = append(q.handovers, h)
+	}
+	return found
+}
+
+// canReturnAtOnce reports whether a job of the given tenant could start again as soon as it gets a slot. The job that
+// takes its place starts first, so the queue's rate must allow two starts.
+func (q *Queue) canReturnAtOnce(t *tenant) bool {
+	if q.paused || q.isKeyPaused(t.key) || q.accounts.isThrottled(t) || q.accounts.isQueueThrottled() {
+		return false
+	}
+	return q.accounts.rateAllowsTwoStarts()
+}
+
+// findHigherLevel looks for a level above the given one that has more runnable jobs than slots were promised to it.
+func (q *Queue) findHigherLevel(below int) (_ handover, found bool) {
+	for level := range below {
+		promised := q.countHandovers(func(h handover) bool { return h.level == level })
+		if q.totals.levels[level].runnable > promised && q.mayUseFreedSlot(level) {
+			return handover{level: level, urgent: true}, true
+		}
+	}
+	return handover{}, false
+}
+
+// findUnderserved looks for another tenant in the level of the share s that deserves one of the slots of s's tenant.
+// Comparing the two tenants as they would be after the handover keeps them from passing a slot back and forth.
+func (q *Queue) findUnderserved(s *share) (_ handover, found bool) {
+	if !q.def.FairShare.Enabled || !q.mayUseFreedSlot(s.level) {
+		return handover{}, false
+	}
+	leaving := q.countHandovers(func(h handover) bool {
+		return h.from == s.key && q.jobs.Get(h.seq) != nil && q.jobs.Get(h.seq).State.HasSlot()
+	})
+	kept := slotsByWeight(s.tenant.inFlight()-leaving-1, q.currentWeight(s.tenant))
+	// The ranking ignores handovers, so each of them can disqualify one tenant, and s may be in the ranking too.
+	for _, other := range q.totals.levels[s.level].byNeed.top(len(q.handovers) + 2) {
+		promised := q.countHandovers(func(h handover) bool { return !h.urgent && h.to == other.key })
+		wanted := slotsByWeight(other.tenant.inFlight()+promised+1, q.currentWeight(other.tenant))
+		if other != s && other.demand.runnable > promised && wanted <= kept {
+			return handover{level: s.level, to: other.key}, true
+		}
+	}
+	return handover{}, false
+}
+
+// mayUseFreedSlot reports whether a job of the given level could take a slot that another job frees. It could not if
+// that slot became headroom.
+func (q *Queue) mayUseFreedSlot(level int) bool {
+	limits := &q.def.Limits
+	return level == 0 || limits.Headroom == 0 || q.jobs.InFlight() <= limits.InFlight-limits.Headroom
+}
+
+// needOf returns the score of one of the tenant's shares in the ranking by need, given the share's demand. The score is
+// higher the fewer slots, by weight, the tenant would hold with one more job.
+func (q *Queue) needOf(t *tenant, d demand) int64 {
+	if d.runnable == 0 || q.def.GiveWayAfter() == 0 || !q.def.FairShare.Enabled {
+		return 0
+	}
+	return math.MaxInt64 - slotsByWeight(t.inFlight()+1, q.currentWeight(t))
+}
+
+// slotsByWeight divides a number of slots by a weight. The result is scaled, so that different quotients stay different.
+func slotsByWeight(slots int, w fairshare.Weight) int64 {
+	const scale = 1 << 40
+	quotient, _ := mulDiv(int64(max(slots, 0)), scale, int64(w))
+	return quotient
+}
+
+func (q *Queue) countHandovers(match func(handover) bool) (n int) {
+	for _, h := range q.handovers {
+		if match(h) {
+			n++
+		}
+	}
+	return n
+}
+
+// completeHandover forgets the oldest handover that waited for a job of the share s, because such a job has started.
+// The next job that waits there can then get a slot without delay.
+func (q *Queue) completeHandover(s *share) {
+	if i := slices.IndexFunc(q.handovers, func(h handover) bool { return h.level == s.level && (h.urgent || h.to == s.key) }); i >= 0 {
+		q.handovers = slices.Delete(q.handovers, i, i+1)
+	}
+}
