@@ -53,7 +53,7 @@ func (p *period) add(o *period) {
 type deliveryStats struct {
 	deliveries uint64
 	// waits is the number of deliveries with a known waiting time, waited is the sum of those times, and longest is
-	// their maximum. A backoff is not waiting time, so the Ledger counts only first attempts here.
+	// their maximum. A backoff or a snooze is not waiting time, so the Ledger counts only a job's first run here.
 	waits   uint64
 	waited  time.Duration
 	longest time.Duration
@@ -112,7 +112,7 @@ func (l *Ledger) recordLocked(m *broker.Message, now time.Time) {
 	one := deliveryStats{deliveries: 1, weight: float64(m.Weight) / 1000} // a weight that is set for the tenant overrides this later
 	waited := max(now.Sub(m.EnqueuedAt), 0)
 	one.aged, one.oldest = waited, waited
-	if m.Attempt <= 1 {
+	if m.Attempt <= 1 && m.Snoozes == 0 {
 		one.waits, one.waited, one.longest = 1, waited, waited
 	}
 	sum, known := p.tenants[m.Key]

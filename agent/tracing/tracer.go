@@ -93,14 +93,14 @@ func errorType(err error) string {
 }
 
 // Handed records a span for the time that each delivered job waited in its queue. It does so only for a job's first
-// attempt, and only if the job belongs to a trace. It implements delivery.Observer.
+// run, and only if the job belongs to a trace. It implements delivery.Observer.
 func (t *Tracer) Handed(ds []delivery.Delivery) {
 	now := time.Now()
 	for i := range ds {
 		m := ds[i].Message
 		ctx := messageContext(m)
-		if m.Attempt > 1 || !trace.SpanContextFromContext(ctx).IsValid() {
-			continue // the wait would include a backoff, or the job has no trace yet
+		if m.Attempt > 1 || m.Snoozes > 0 || !trace.SpanContextFromContext(ctx).IsValid() {
+			continue // the wait would include a backoff or a snooze, or the job has no trace yet
 		}
 		began := now.Add(min(m.EnqueuedAt.Sub(now), 0)) // the hosts' clocks can differ, so never start in the future
 		_, span := t.tracer.Start(ctx, "wait "+m.Queue, trace.WithTimestamp(began), messageAttributes(m, "wait"))
