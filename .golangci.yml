@@ -139,7 +139,7 @@ linters:
           deny:
             - {pkg: "github.com/fairlead/fairlead/agent/internal/service/admin", desc: admin is the topmost service}
         services-below-status:
-          files: ["**/agent/internal/service/{provision,cron,events,node,apierror,problems}/**", "!$test"]
+          files: ["**/agent/internal/service/{provision,cron,events,steps,node,apierror,problems}/**", "!$test"]
           deny:
             - {pkg: "github.com/fairlead/fairlead/agent/internal/service/status", desc: status reads the other services}
         services-node:
@@ -148,6 +148,7 @@ linters:
             - {pkg: "github.com/fairlead/fairlead/agent/internal/service/provision", desc: node is the lowest service and calls the others through hooks}
             - {pkg: "github.com/fairlead/fairlead/agent/internal/service/cron", desc: node is the lowest service and calls the others through hooks}
             - {pkg: "github.com/fairlead/fairlead/agent/internal/service/events", desc: node is the lowest service and calls the others through hooks}
+            - {pkg: "github.com/fairlead/fairlead/agent/internal/service/steps", desc: node is the lowest service and calls the others through hooks}
         parts:
           files: ["**/agent/broker/*.go", "**/agent/broker/*/*.go", "**/agent/capsule/*.go", "**/agent/delivery/*.go", "**/agent/group/*.go", "**/agent/socket/*.go", "**/client/*.go", "!$test"]
           deny:

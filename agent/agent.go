@@ -20,6 +20,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/service/node"
 	"github.com/fairlead/fairlead/agent/internal/service/provision"
 	"github.com/fairlead/fairlead/agent/internal/service/status"
+	"github.com/fairlead/fairlead/agent/internal/service/steps"
 	"github.com/fairlead/fairlead/agent/metrics"
 	"github.com/fairlead/fairlead/agent/tracing"
 	"github.com/fairlead/fairlead/config"
@@ -69,6 +70,7 @@ type Agent struct {
 	scheduler  *cron.Scheduler
 	emitter    *events.Emitter
 	reporter   *status.Reporter
+	steps      *steps.Service
 	admin      *admin.Service
 	metrics    *metrics.Metrics
 	servers    servers
@@ -101,9 +103,10 @@ func New(cfg *config.Config, o Options) *Agent {
 	a.scheduler = cron.New(n, a.publisher)
 	a.emitter = events.New(n)
 	a.reporter = status.New(status.Parts{Node: n, Reconciler: a.reconciler, Scheduler: a.scheduler, Emitter: a.emitter, Version: o.Version})
-	a.admin = admin.New(n, a.publisher, a.reporter, a.emitter)
+	a.steps = steps.New(n)
+	a.admin = admin.New(n, a.publisher, a.reporter, a.emitter, a.steps)
 
-	observers := delivery.Observers{a.metrics, &a.reporter.Ledger}
+	observers := delivery.Observers{a.metrics, &a.reporter.Ledger, a.steps}
 	if o.Tracer != nil {
 		observers = append(observers, o.Tracer)
 	}
@@ -151,7 +154,7 @@ func (a *Agent) start(ctx context.Context) error {
 	}
 	a.reconciler.Start()
 	a.scheduler.WatchProgress()
-	a.startDueJobMovers(a.node.Settings().Queues)
+	a.startLeaderDuties(a.node.Settings().Queues)
 	a.node.Go(a.node.WatchProblems)
 	a.node.Go(a.node.SweepAdHoc)
 	a.node.Go(a.emitter.WatchSubscriptions)
@@ -192,9 +195,10 @@ func (a *Agent) connect(ctx context.Context) (*broker.Client, error) {
 	return client, nil
 }
 
-// startDueJobMovers starts the goroutines that put delayed and scheduled jobs into the given queues when they are due.
-// The goroutines act only while this agent leads the queue, and keep running during a drain.
-func (a *Agent) startDueJobMovers(queues []config.Queue) {
+// startLeaderDuties starts the goroutines that put delayed and scheduled jobs into the given queues when they are due,
+// and that delete the steps of ended jobs. The goroutines act only while this agent leads the queue, and keep running
+// during a drain.
+func (a *Agent) startLeaderDuties(queues []config.Queue) {
 	for _, q := range queues {
 		name, member := q.Name, a.node.Member(q.Name)
 		ledDefinition := func() (config.Queue, bool) {
@@ -206,6 +210,7 @@ func (a *Agent) startDueJobMovers(queues []config.Queue) {
 		}
 		a.scheduler.RunSchedules(name, ledDefinition)
 		a.node.Go(func() { a.node.Client.Delays.Move(a.node.Life, name, ledDefinition) })
+		a.node.Go(func() { a.steps.Sweep(a.node.Life, name, ledDefinition) })
 	}
 }
 

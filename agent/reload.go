@@ -55,7 +55,7 @@ func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error
 	if ttl := cfg.Coordination.LeaseTTL; ttl != old.Coordination.LeaseTTL {
 		a.log.Warn("coordination.lease_ttl changed with the replicas: existing single active consumers keep the old one until a restart", "lease_ttl", ttl.String())
 	}
-	a.startDueJobMovers(added)
+	a.startLeaderDuties(added)
 	a.emitter.NoteReload() // first, so that an event that sees the new settings also waits for their subscriptions
 	a.node.SetSettingsLocked(cfg)
 	a.node.Group.Reload(cfg.Queues)

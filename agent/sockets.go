@@ -35,7 +35,7 @@ func (a *Agent) listen() (err error) {
 	}
 	o := socket.Options{
 		Agent: a.services(), Topics: a.emitter, Events: a.emitter, Schedules: a.scheduler, Payloads: a.admin, Tenants: a.admin, DeadLetters: a.admin,
-		Book: a.node.Book, Draining: a.node.DrainBegan(), Face: socket.App, Logger: a.log.Named("socket"),
+		Steps: a.steps, Book: a.node.Book, Draining: a.node.DrainBegan(), Face: socket.App, Logger: a.log.Named("socket"),
 	}
 	o.Allow = socket.AllowList{UIDs: l.AllowUIDs, GIDs: l.AllowGIDs}
 	o.Publishers = socket.AllowList{UIDs: l.PublishUIDs, GIDs: l.PublishGIDs}

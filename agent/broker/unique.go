@@ -58,7 +58,7 @@ func (c *Client) RetryDead(ctx context.Context, q *config.Queue, d *deadletters.
 	case holder == nil || !d.RetriedAs(holder.Header):
 		return Receipt{}, ErrIDHeld
 	}
-	return r, c.Dead.Retried(ctx, q.Name, d) // an earlier call stored the job, but did not finish
+	return r, c.Dead.RetriedAsJob(ctx, d, r.Seq) // an earlier call stored the job, but did not finish
 }
 
 // reservedTurnTimeout is how long a publish keeps its id reserved while it waits for earlier publishes in its lane. The

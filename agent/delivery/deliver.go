@@ -13,6 +13,7 @@ type Delivery struct {
 	Message   *broker.Message // read-only; Written clears its payload
 	Deadline  time.Time       // when the lease ends, by the wall clock
 	TimeoutAt time.Time       // when the attempt times out; zero means never
+	GiveWayAt time.Time       // when the job begins to ask whether to give way; zero means never
 
 	entry *entry
 }
@@ -69,6 +70,9 @@ func (b *Book) Hand(owner Owner, msgs []*broker.Message, lease time.Duration, s 
 		if m.TimeLimit > 0 {
 			e.timeoutAt, d.TimeoutAt = now+m.TimeLimit, wall.Add(m.TimeLimit).Round(0)
 			b.scheduleExpiryLocked(e.timeoutAt)
+		}
+		if m.GiveWayAfter > 0 {
+			d.GiveWayAt = wall.Add(m.GiveWayAfter).Round(0)
 		}
 		ds = append(ds, d)
 	}

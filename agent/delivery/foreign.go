@@ -24,8 +24,7 @@ type foreignSettlement struct {
 // counts it as pending for the waiter w. It is used if this registry did not issue the report's token, or does not know
 // how that delivery ended. If the token is malformed, the list stays unchanged, and the report gets the status unknown.
 func appendForeignLocked(list []foreignSettlement, w waiter, s *Settlement) []foreignSettlement {
-	boot, reference, ok := splitToken(s.token)
-	if m, known := broker.Referred(boot, reference); ok && known {
+	if m, ok := referredBy(s.token); ok {
 		w.c.pending++
 		return append(list, foreignSettlement{w, *s, m})
 	}

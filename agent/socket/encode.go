@@ -63,6 +63,9 @@ func (e *encoder) writeDelivery(d *delivery.Delivery, data []byte) {
 	if !d.TimeoutAt.IsZero() {
 		e.writeTime(`,"timeout_at":`, d.TimeoutAt)
 	}
+	if !d.GiveWayAt.IsZero() {
+		e.writeTime(`,"give_way_at":`, d.GiveWayAt)
+	}
 	if m.ContentType != "" {
 		e.writeText(`,"content_type":`, m.ContentType)
 	}

@@ -29,7 +29,8 @@ type exchange struct {
 	overflow      bool   // the request holds one of Server.overflowSlots
 	releaseBudget func() // releases the request's budget reservation; nil without one
 
-	compress bool // the publisher asked for compression
+	compress          bool // the publisher asked for compression
+	deliveryConfirmed bool // this agent knows that the delivery in the path is running
 }
 
 // errNoPeer is the credentials error of a request that did not arrive on the socket, such as one that the dashboard

@@ -3,6 +3,7 @@ package socket
 import (
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/headers"
@@ -54,6 +55,9 @@ func (x *exchange) setDeliveryHeaders(d *delivery.Delivery) {
 	h.Set(api.HeaderCost, strconv.FormatInt(m.DeclaredCost(), 10))
 	if m.TimeLimit > 0 {
 		h.Set(api.HeaderTimeout, m.TimeLimit.String())
+	}
+	if !d.GiveWayAt.IsZero() {
+		h.Set(api.HeaderGiveWayAt, d.GiveWayAt.UTC().Format(time.RFC3339Nano))
 	}
 	h.Set(api.HeaderID, m.ID)
 	if m.Kind != "" {

@@ -32,6 +32,8 @@ type Options struct {
 	Events Events
 	// DeadLetters summarises dead letters and purges them by filter. If it is nil, those calls are refused.
 	DeadLetters DeadLetters
+	// Steps stores the steps of running jobs. If it is nil, those calls are refused.
+	Steps Steps
 	// Draining is closed when the agent begins to drain.
 	Draining <-chan struct{}
 	// Allow lists the users and groups that may connect.

@@ -79,7 +79,23 @@ func (x *exchange) addPayloads(jobs []api.Job) (fit int, current bool, err error
 			continue
 		}
 		job.SetContent(c)
-		size += len(c.Payload())
+		values, err := x.addStepValues(job)
+		if err != nil {
+			return 0, false, err
+		}
+		size += len(c.Payload()) + values
 	}
 	return fit, current, nil
+}
+
+// addStepValues adds the values to the steps that a job lists, and returns their total size.
+func (x *exchange) addStepValues(job *api.Job) (size int, err error) {
+	if len(job.Steps) == 0 || x.Steps == nil {
+		return 0, nil
+	}
+	job.Steps, err = x.Steps.StepsOf(x.r.Context(), job)
+	for _, step := range job.Steps {
+		size += len(step.Value)
+	}
+	return size, err
 }

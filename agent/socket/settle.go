@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"net/http"
 	"strings"
 
 	"github.com/tidwall/gjson"
@@ -138,13 +137,13 @@ func settleHandler(result api.Result) func(*exchange) (any, error) {
 			x.writeNoContent()
 			return nil, nil
 		}
-		code := http.StatusConflict
-		if status == api.StatusUnknown {
-			code = http.StatusNotFound
-		}
-		x.writeJSON(code, api.ErrorBody{Error: newError(api.Code(status), "%s", settleErrorMessages[status])})
-		return nil, nil
+		return nil, statusError(status)
 	}
+}
+
+// statusError returns the error for a call about a delivery that is over, or whose settlement is unconfirmed.
+func statusError(status api.Status) *api.Error {
+	return newError(api.Code(status), "%s", settleErrorMessages[status])
 }
 
 // settlementInQuery builds and validates a report of one job's result, from the token in the request path and the query

@@ -34,6 +34,9 @@ type Letters struct {
 	Agent    string // this agent's id
 	// Enter stores a message in a queue, and waits for the outcome.
 	Enter func(ctx context.Context, q config.Queue, m *nats.Msg) (wire.PubAck, error)
+	// PassSteps records that the job with the given sequence continues the steps of the dead letter d. It is called
+	// only if d.StepsOf is set, before the dead letter is deleted.
+	PassSteps func(ctx context.Context, d *Letter, seq uint64) error
 	// Warn logs a problem that is not returned to any caller.
 	Warn func(sentence string, details ...any)
 
@@ -46,6 +49,9 @@ type Letter struct {
 	Position uint64 // its sequence in the dead-letter stream
 	// Standing is the status of the job's id, as reported by the queue's leader. Set it before calling Retry.
 	queue.Standing
+	// StepsOf names the job whose steps a retry continues, or is "" for a retry without steps. It starts as the value
+	// of the job's own header. Set it before calling Retry.
+	StepsOf string
 
 	class, token string // the priority and tenant tokens of the job's subject
 	header       nats.Header
@@ -70,6 +76,7 @@ func (l *Letters) parse(queue string, s *wire.Stored) (d *Letter, ok bool) {
 		return nil, false
 	}
 	f := headers.Read(s.Header)
+	d.StepsOf = f.StepsOf
 	d.DeadLetter = api.DeadLetter{
 		Queue: queue, Seq: seq, Priority: r.Level, Unprioritised: level < 0, Key: key, Reason: r.Reason, Attempts: r.Attempts, LastError: r.Error,
 		EnqueuedAt: r.EnqueuedAt.UTC(), DiedAt: s.Time.UTC(), Agent: r.Agent, ID: f.ID, Kind: f.Kind, Weight: float64(f.Weight) / 1000,
@@ -232,6 +239,27 @@ func (l *Letters) CountOf(ctx context.Context, queue, key string) (uint64, error
 		return 0, nil
 	}
 	return n, err
+}
+
+// SeqsOf returns the sequences of the jobs of one tenant that have a dead letter.
+func (l *Letters) SeqsOf(ctx context.Context, queue, key string) (map[uint64]bool, error) {
+	token, err := names.EncodeKey(key)
+	if err != nil {
+		return nil, err
+	}
+	info, err := l.Wire.SubjectsAnywhere(ctx, l.Names.DeadStream(queue), l.tenantFilter(queue, token))
+	if errors.Is(err, wire.ErrStreamMissing) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	seqs := make(map[uint64]bool, len(info.State.Subjects))
+	for subject := range info.State.Subjects {
+		if seq, err := strconv.ParseUint(subject[strings.LastIndexByte(subject, '.')+1:], 10, 64); err == nil {
+			seqs[seq] = true
+		}
+	}
+	return seqs, nil
 }
 
 // tenantFilter returns the subject filter for one tenant's dead letters. token is the tenant's encoded key.

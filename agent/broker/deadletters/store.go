@@ -205,20 +205,38 @@ func (l *Letters) Retry(ctx context.Context, q config.Queue, d *Letter, level *i
 		class = names.Class(*level)
 	}
 	// The job is no longer delayed. Its tenant may have another plan by now, which the queue knows.
-	h := headers.Copy(d.header, headerRecord, headers.Expires, headers.Delayed, headers.Published, headers.Plan, headers.Replace)
+	h := headers.Copy(d.header, headerRecord, headers.Expires, headers.Delayed, headers.Published, headers.Plan, headers.Replace, headers.Steps)
 	h[headers.MsgID] = []string{d.retryID()}
 	if r := d.replaceHeader(); r != nil {
 		h[headers.Replace] = r
+	}
+	if d.StepsOf != "" {
+		h[headers.Steps] = []string{d.StepsOf}
 	}
 	m := &nats.Msg{Subject: l.Names.SubjectPrefix(q.Name) + class + "." + d.token, Header: h, Data: d.data}
 	if !l.Wire.Fits(m) {
 		delete(h, headers.MsgID) // a repeated retry may then store two copies, which is better than none
 	}
+	if !l.Wire.Fits(m) {
+		delete(h, headers.Steps) // likewise, it is better to start again than not at all
+	}
 	ack, err := l.Enter(ctx, q, m)
 	if err != nil {
 		return ack, err
 	}
-	return ack, l.Retried(ctx, q.Name, d)
+	return ack, l.RetriedAsJob(ctx, d, ack.Sequence)
+}
+
+// RetriedAsJob completes the retry of the dead letter d, whose copy is stored in the queue with the given sequence. It
+// passes the dead letter's steps on to that job, and then calls [Letters.Retried]. In that order, the steps always
+// belong to a job or a dead letter, so they are not swept away. Errors wrap [wire.ErrOutcomeUnknown].
+func (l *Letters) RetriedAsJob(ctx context.Context, d *Letter, seq uint64) error {
+	if d.StepsOf != "" && l.PassSteps != nil {
+		if err := l.PassSteps(ctx, d, seq); err != nil {
+			return wire.Explain(wire.ErrOutcomeUnknown, "the job is back in its queue, but its dead letter is kept, because its steps could not be passed on (%w)", err)
+		}
+	}
+	return l.Retried(ctx, d.Queue, d)
 }
 
 // Retried completes a retry by deleting the dead letter d. Call it after the job's copy is stored in the queue. Errors

@@ -17,13 +17,15 @@ import (
 
 // Names of headers.
 const (
-	Weight      = "Fairlead-Weight"
-	Plan        = "Fairlead-Plan"
-	ID          = "Fairlead-Id"
-	Replace     = "Fairlead-Replace" // a queue.Replacement as JSON
-	Expires     = "Fairlead-Expires"
-	Delayed     = "Fairlead-Delayed"
-	Published   = "Fairlead-Published" // when a delayed job was published, by its agent's clock
+	Weight    = "Fairlead-Weight"
+	Plan      = "Fairlead-Plan"
+	ID        = "Fairlead-Id"
+	Replace   = "Fairlead-Replace" // a queue.Replacement as JSON
+	Expires   = "Fairlead-Expires"
+	Delayed   = "Fairlead-Delayed"
+	Published = "Fairlead-Published" // when a delayed job was published, by its agent's clock
+	// Steps is set on a retried dead letter. It names the earlier job whose steps this job continues.
+	Steps       = "Fairlead-Steps"
 	ContentType = "Content-Type"
 	// MsgID is the header by which JetStream detects duplicates.
 	MsgID = "Nats-Msg-Id"
@@ -53,6 +55,7 @@ type Fields struct {
 	Headers     map[string]string // the application's headers, with lower-case names; never nil
 	Delayed     string            // the handle that the job had while it was delayed
 	DeadRetry   bool              // the job was created by retrying a dead letter
+	StepsOf     string            // the value of [Steps]; "" if the job was copied from a source
 	Compressed  bool
 	Size        int64 // the payload's size before compression; 0 if unknown
 
@@ -119,8 +122,8 @@ func (f *Fields) read(h nats.Header, set func(name, value string)) {
 			set(strings.ToLower(name), value)
 		}
 	}
-	if IsSourced(h) { // the Replace header refers to jobs of the source stream
-		f.Replacement = ""
+	if IsSourced(h) { // these headers refer to jobs of the source stream
+		f.Replacement, f.StepsOf = "", ""
 	}
 }
 
@@ -154,6 +157,8 @@ func (f *Fields) readOwn(name, value string) bool {
 		f.ExpiresAt = ParseExpiry(value)
 	case name == Replace:
 		f.Replacement = value
+	case name == Steps:
+		f.StepsOf = value
 	case name == StandIn:
 		f.StandIn = cmp.Or(value, "?")
 	default:

@@ -82,7 +82,7 @@ func IsOwn(name string) bool { return hasPrefixFold(name, ownPrefix) }
 func Unheeded(name, value string) (err error) {
 	is := func(known string) bool { return strings.EqualFold(name, known) }
 	switch {
-	case is(ID), is(Plan), is(sizeHeader), is(Delayed), is(Published), is(StandIn), hasPrefixFold(name, originPrefix), applicationName(name) != "":
+	case is(ID), is(Plan), is(sizeHeader), is(Delayed), is(Published), is(StandIn), is(Steps), hasPrefixFold(name, originPrefix), applicationName(name) != "":
 	case is(Weight):
 		_, err = parse.Weight(value)
 	case is(Expires):

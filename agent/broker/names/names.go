@@ -63,6 +63,12 @@ func (n Names) ScheduleStream(queue string) string { return n.upper + "_SCHEDULE
 // SchedulePrefix returns the subject prefix of the schedules that were set for a queue through the API.
 func (n Names) SchedulePrefix(queue string) string { return n.prefix + ".schedule." + queue + "." }
 
+// StepStream returns the name of the stream that stores the steps of a queue's jobs.
+func (n Names) StepStream(queue string) string { return n.upper + "_STEPS_" + queue }
+
+// StepPrefix returns the subject prefix of the steps of a queue's jobs, including the trailing dot.
+func (n Names) StepPrefix(queue string) string { return n.prefix + ".steps." + queue + "." }
+
 // Lead returns the subject on which a queue's leader receives requests.
 func (n Names) Lead(queue string) string { return n.prefix + ".lead." + queue }
 

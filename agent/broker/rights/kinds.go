@@ -19,6 +19,7 @@ const (
 	KindDeadLetters
 	KindHistory
 	KindSchedules
+	KindSteps
 
 	kindCount
 )
@@ -56,6 +57,10 @@ var kinds = [kindCount]kindRow{
 	KindSchedules: {
 		stream: names.Names.ScheduleStream, rights: OfSchedules, behindLeaf: schedulesBehindLeaf, onDemand: true,
 		neededBy: func(q config.Queue) bool { return q.Limits.MaxSchedulesPerKey > 0 },
+	},
+	KindSteps: {
+		stream: names.Names.StepStream, rights: OfSteps, behindLeaf: stepsBehindLeaf,
+		neededBy: func(q config.Queue) bool { return q.Steps != nil },
 	},
 }
 

@@ -14,8 +14,9 @@ func ForTopics(n names.Names) []Permission {
 	}
 }
 
-// ForPayloads returns the additional permissions that an agent needs to read a job's payload for a job lookup. Only
-// agents that never lead a queue need them, because the other agents already have them.
+// ForPayloads returns the additional permissions that an agent needs to read a job from its queue's stream: for the
+// payload in a job lookup, and for the steps of a job that another agent has delivered. Only agents that never lead a
+// queue need them, because the other agents already have them.
 func ForPayloads(n names.Names, queues []config.Queue) (list []Permission) {
 	for _, q := range queues {
 		list = append(list, Call("STREAM.MSG.GET", n.Stream(q.Name), "read the payloads of jobs that are looked up").permission("queue "+q.Name))

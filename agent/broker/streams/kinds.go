@@ -16,6 +16,7 @@ var planners = map[rights.Kind]func(*Streams, config.Queue) plan{
 	rights.KindDeadLetters: (*Streams).deadLetterPlan,
 	rights.KindHistory:     (*Streams).historyPlan,
 	rights.KindSchedules:   (*Streams).schedulePlan,
+	rights.KindSteps:       (*Streams).stepPlan,
 }
 
 var (

@@ -21,6 +21,7 @@ const (
 	deadLetterBytes = 256 << 20
 	historyBytes    = 256 << 20
 	scheduleBytes   = 64 << 20
+	stepBytes       = 256 << 20
 	bucketBytes     = 64 << 20
 	minDefaultBytes = 1 << 20
 
@@ -153,9 +154,9 @@ func (s *Streams) reservableBytes(ctx context.Context, c jetstream.StreamConfig,
 	return bytes
 }
 
-// keepSizeAboveUsage keeps a lowered size limit from making JetStream drop delayed jobs or schedules. The wanted limit
-// must be at least twice the stream's current bytes, or at least the current limit if that is less. If want.MaxBytes is
-// lower, keepSizeAboveUsage raises it and logs a warning.
+// keepSizeAboveUsage keeps a lowered size limit from making JetStream drop delayed jobs, schedules or steps. The wanted
+// limit must be at least twice the stream's current bytes, or at least the current limit if that is less. If
+// want.MaxBytes is lower, keepSizeAboveUsage raises it and logs a warning.
 func (s *Streams) keepSizeAboveUsage(_ context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error {
 	needed := 2 * int64(have.State.Bytes)
 	if have.Config.MaxBytes > 0 {

@@ -68,3 +68,25 @@ func (w *Wire) delete(ctx context.Context, stream string, seq uint64, overwrite 
 func (e *APIError) isMessageGone() bool {
 	return e.ErrCode == 10043 || e.ErrCode == 10057 && (e.Description == "no message found" || e.Description == "deleted message" || e.Description == "stream store EOF")
 }
+
+// OverwriteAll applies [Wire.Overwrite] to each message that matches the filter. It returns how many messages it has
+// removed, even after an error. A missing stream counts as empty. It is safe to retry.
+func (w *Wire) OverwriteAll(ctx context.Context, stream, filter string) (deleted uint64, err error) {
+	for from := uint64(1); ; {
+		next, err := w.Read(ctx, stream, Look{Seq: from, Filter: filter})
+		if errors.Is(err, ErrStreamMissing) {
+			return deleted, nil
+		}
+		if next == nil {
+			return deleted, err
+		}
+		removed, err := w.Overwrite(ctx, stream, next.Seq)
+		if err != nil {
+			return deleted, err
+		}
+		if removed {
+			deleted++
+		}
+		from = next.Seq + 1
+	}
+}

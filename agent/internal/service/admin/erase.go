@@ -12,12 +12,13 @@ import (
 	"github.com/fairlead/fairlead/agent/controls"
 	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 	"github.com/fairlead/fairlead/agent/internal/service/node/leadercall"
+	"github.com/fairlead/fairlead/agent/internal/service/steps"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/config"
 )
 
 const (
-	// maxOverwritesPerErase is the largest number of delayed jobs, and separately of dead letters, that Erase
+	// maxOverwritesPerErase is the largest number of delayed jobs, of steps and of dead letters, each, that Erase
 	// overwrites in storage while its caller waits. If a tenant has more, they are only deleted.
 	maxOverwritesPerErase = 2000
 	// erasePollInterval is how often Erase checks the progress of a step that it waits for. overwriteStallTimeout is
@@ -31,9 +32,9 @@ const (
 var errAgentTooOldToErase = &api.Error{Code: api.CodeBroker,
 	Message: "one of the queue's agents runs an older version of Fairlead, which cannot erase the tenant's history: finish the upgrade"}
 
-// Erase removes all of a tenant's data from the named queue: schedules, jobs, history, dead letters and settings. Every
-// step is idempotent, so a failed call can be repeated. The settings include any pause, and are removed last, so that
-// the jobs of a paused tenant never start.
+// Erase removes all of a tenant's data from the named queue: schedules, jobs, steps, history, dead letters and
+// settings. Every part is idempotent, so a failed call can be repeated. The settings include any pause, and are removed
+// last, so that the jobs of a paused tenant never start.
 func (svc *Service) Erase(ctx context.Context, name, key string) (*api.Erased, error) {
 	switch fleet, err := svc.node.AskAboutTenant(ctx, name, leader.Tenant{Erasing: &key}); {
 	case err != nil: // this includes an older leader, which could erase only part of the data
@@ -56,6 +57,9 @@ func (svc *Service) Erase(ctx context.Context, name, key string) (*api.Erased, e
 	if err != nil {
 		return nil, apierror.PartialErase(err)
 	}
+	if err := svc.eraseSteps(ctx, def, done); err != nil { // before a sweep deletes them without overwriting
+		return nil, apierror.PartialErase(err)
+	}
 	answer, err := svc.node.AskAboutTenant(ctx, name, leader.Tenant{Key: &key, Erase: &until})
 	if err == nil && answer.GoneIn == 0 {
 		err = &api.Error{Code: api.CodeBroker, Message: "one of the tenant's failed jobs cannot be moved to the dead letters: fairlead status says why"}
@@ -76,6 +80,9 @@ func (svc *Service) Erase(ctx context.Context, name, key string) (*api.Erased, e
 		}
 	}
 	retention := max(answer.GoneIn, svc.emitter.Retention(ctx))
+	if def.Steps != nil { // a step that was being written is left to the sweep
+		retention = max(retention, steps.Retention)
+	}
 	if def.History != nil {
 		retention = max(retention, def.History.MaxAge+time.Minute) // JetStream's timer is not exact
 	}
@@ -170,6 +177,14 @@ func (svc *Service) awaitOverwrites(ctx context.Context, name, key string, store
 		time.Sleep(erasePollInterval)
 	}
 	return nil
+}
+
+// eraseSteps deletes the steps of the tenant that the result (done) names, and records their number in that result.
+func (svc *Service) eraseSteps(ctx context.Context, def config.Queue, done *api.Erased) (err error) {
+	var overwritten bool
+	done.Steps, overwritten, err = svc.node.Client.Steps(def.Name).Erase(ctx, done.Key, def.Steps != nil, maxOverwritesPerErase)
+	done.NotOverwritten = done.NotOverwritten || !overwritten
+	return err
 }
 
 // eraseDead deletes the dead letters of the tenant that the result (done) names, and adds their count to that result.

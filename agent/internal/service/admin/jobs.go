@@ -17,19 +17,47 @@ import (
 // for the job to end.
 func (svc *Service) Job(ctx context.Context, queue string, seq uint64, wait time.Duration) (*api.Job, error) {
 	def, _ := svc.node.Definition(queue)
-	return svc.node.Client.Jobs.Job(ctx, def, seq, wait)
+	job, err := svc.node.Client.Jobs.Job(ctx, def, seq, wait)
+	if err != nil {
+		return nil, err
+	}
+	return job, svc.addSteps(ctx, job)
+}
+
+// addSteps lists the job's steps in it, without their values. A wait that is cut short still returns the job's last
+// known state, so addSteps does nothing once ctx has ended.
+func (svc *Service) addSteps(ctx context.Context, job *api.Job) (err error) {
+	if job.Steps, err = svc.steps.StepsOf(ctx, job); ctx.Err() != nil {
+		return nil
+	}
+	for i := range job.Steps {
+		job.Steps[i].Value = nil
+	}
+	return err
 }
 
 // Jobs returns a page of the queue's jobs that match q.
 func (svc *Service) Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error) {
 	def, _ := svc.node.Definition(queue)
-	return svc.node.Client.Jobs.Jobs(ctx, def, q)
+	list, err := svc.node.Client.Jobs.Jobs(ctx, def, q)
+	for i := 0; err == nil && q.ID != "" && i < len(list.Jobs); i++ {
+		err = svc.addSteps(ctx, &list.Jobs[i])
+	}
+	return list, err
 }
 
 // FollowJob waits up to the given duration for the job that w identifies to end, like [Service.Job], but does not
 // block. It passes the result to the callback, once.
 func (svc *Service) FollowJob(ctx context.Context, def *config.Queue, w *api.JobWait, wait time.Duration, done func(*api.Job, error)) {
-	svc.node.Client.Jobs.Follow(ctx, def, w, wait, done)
+	svc.node.Client.Jobs.Follow(ctx, def, w, wait, func(job *api.Job, err error) {
+		if err == nil {
+			err = svc.addSteps(ctx, job)
+		}
+		if err != nil {
+			job = nil
+		}
+		done(job, err)
+	})
 }
 
 // Cancel removes the waiting and delayed jobs that r selects, and tells apps to stop the selected jobs that are

@@ -23,7 +23,7 @@ const maxFailures = 1000
 // Retry puts the selected dead letters back into the queue, at the given priority level. If the level is nil, it uses
 // the level that the queue configures for retries. If the queue configures none, each job keeps its original level.
 func (s *Service) Retry(ctx context.Context, request api.DeadRetry, level *int) (*api.DeadRetried, error) {
-	r := &retry{Service: s, level: level, reportJobs: !request.All, result: api.DeadRetried{Failed: []api.DeadFailed{}}}
+	r := &retry{Service: s, level: level, restart: request.Restart, reportJobs: !request.All, result: api.DeadRetried{Failed: []api.DeadFailed{}}}
 	if request.ID == "" && !request.All {
 		r.bySequence(ctx, request.Seqs)
 		return &r.result, nil
@@ -40,6 +40,7 @@ func (s *Service) Retry(ctx context.Context, request api.DeadRetry, level *int) 
 type retry struct {
 	*Service
 	level      *int
+	restart    bool   // the new jobs start without steps
 	reportJobs bool   // the caller wants the sequences of the new jobs
 	next       uint64 // the position after the last dead letter that byFilter has tried
 	result     api.DeadRetried
@@ -175,6 +176,11 @@ func (r *retry) retryLetter(ctx context.Context, d *deadletters.Letter) error {
 	if d.Superseded {
 		return &api.Error{Code: api.CodeReplaced, Message: fmt.Sprintf(
 			"a newer job with id %.64q has replaced the failed job, so the failed job cannot be retried. To delete the dead letter, run fairlead dead purge %s %d", d.ID, r.Queue.Name, d.Seq)}
+	}
+	if r.restart || r.Queue.Steps == nil {
+		d.StepsOf = ""
+	} else if err := r.Broker.KeepSteps(ctx, d); err != nil {
+		return r.BrokerError(err)
 	}
 	receipt, err := r.Broker.RetryDead(ctx, &r.Queue, d, r.level)
 	if errors.Is(err, broker.ErrIDHeld) {

@@ -1,0 +1,46 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/fairlead/fairlead/agent/broker/deadletters"
+	"github.com/fairlead/fairlead/agent/broker/headers"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/nats/stepstore"
+	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
+)
+
+// Steps returns the store for the steps of the named queue's jobs.
+func (c *Client) Steps(queue string) *stepstore.Store {
+	return &stepstore.Store{Wire: c.wire, Names: c.names, Queue: queue}
+}
+
+// StepOwner returns the owner of the steps of the delivered job m. If only the job's token is known, it reads the job
+// from the queue's stream. ok is false if the job is no longer there.
+func (c *Client) StepOwner(ctx context.Context, def *config.Queue, m *Message) (_ stepstore.Owner, ok bool, err error) {
+	if !m.EnqueuedAt.IsZero() {
+		return stepstore.OwnerOf(m.Key, m.Seq, m.EnqueuedAt, m.StepsOf), true, nil
+	}
+	stored, err := c.wire.Read(ctx, c.names.Stream(m.Queue), wire.Look{Seq: m.Seq})
+	if stored == nil {
+		return stepstore.Owner{}, false, err
+	}
+	key := queue.AddressOf(def, stored.Subject[len(c.names.SubjectPrefix(m.Queue)):]).Key
+	return stepstore.OwnerOf(key, m.Seq, stored.Time, headers.ReadOwn(stored.Header).StepsOf), true, nil
+}
+
+// KeepSteps prepares the dead letter d so that its retry continues its steps, if it has any.
+func (c *Client) KeepSteps(ctx context.Context, d *deadletters.Letter) error {
+	owner := stepstore.OwnerOf(d.Key, d.Seq, d.EnqueuedAt, d.StepsOf)
+	has, err := c.Steps(d.Queue).Has(ctx, owner)
+	if d.StepsOf = ""; has {
+		d.StepsOf = owner.Job()
+	}
+	return err
+}
+
+// passSteps records that the job with the given sequence continues the steps of the dead letter d.
+func (c *Client) passSteps(ctx context.Context, d *deadletters.Letter, seq uint64) error {
+	return c.Steps(d.Queue).AddHeir(ctx, stepstore.OwnerOf(d.Key, d.Seq, d.EnqueuedAt, d.StepsOf), seq)
+}

@@ -1,0 +1,65 @@
+package delivery
+
+import (
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker"
+)
+
+// Find returns the job that was delivered with the given token, without changing the delivery. The status is one of
+// these:
+//
+//   - [api.StatusOK], if this registry tracks the delivery and the app may go on with the job.
+//   - "", if only the queue's leader knows. The message then identifies only the job and its delivery.
+//   - Otherwise, the status that an extend would get. The message is nil.
+func (b *Book) Find(token string) (*broker.Message, api.Status) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	now := b.now()
+	if e := b.byToken[token]; e != nil {
+		if status := e.status(now); status != api.StatusOK {
+			return nil, status
+		}
+		return e.m, api.StatusOK
+	}
+	if id, ok := b.tokens.parse(token); ok {
+		_, unconfirmed := b.unconfirmed[id]
+		if f := b.outcomes.lookup(id, now); f != outcomeUnknown && !unconfirmed {
+			return nil, f.status()
+		}
+	}
+	if m, ok := referredBy(token); ok {
+		return m, ""
+	}
+	return nil, api.StatusUnknown
+}
+
+// Tracks reports whether the delivery m is running at this agent. If so, the Observer will be told of its end.
+func (b *Book) Tracks(m *broker.Message) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	e := b.byMessage[jobKey{m.Queue, m.Seq}]
+	return e != nil && e.m == m && e.state == live
+}
+
+// status says whether the app may go on with the delivery, and why not.
+func (e *entry) status(now instant) api.Status {
+	switch {
+	case e.state != live:
+		return api.StatusAlreadySettled
+	case !e.holdsConsumerLease():
+		return api.StatusLeaseLost
+	case e.revoked == api.RevokedCancelled:
+		return api.StatusCancelled
+	case e.revoked == api.RevokedTimeout, e.timeoutAt != 0 && e.timeoutAt <= now, e.orphaned():
+		return api.StatusExpired
+	}
+	return api.StatusOK
+}
+
+// referredBy returns a message that identifies the job and the delivery of a token from any agent. It returns false if
+// the token is malformed.
+func referredBy(token string) (*broker.Message, bool) {
+	boot, reference, ok := splitToken(token)
+	m, known := broker.Referred(boot, reference)
+	return m, ok && known
+}

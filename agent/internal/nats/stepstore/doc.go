@@ -1,0 +1,40 @@
+// Package stepstore keeps the steps of a queue's jobs in the stream FL_STEPS_<queue>.
+//
+// # Format
+//
+// The stream has two kinds of message. Their subjects begin with the queue's prefix:
+//
+//	step.<tenant>.<job>.<hash>   one step: the body is its value, and the header Fairlead-Step its percent-encoded name
+//	heir.<tenant>.<job>.<seq>    an empty record: the job with this sequence continues these steps
+//
+// <job> is the sequence and the stored time, in nanoseconds, of the job that owns the steps: both in base 36, joined by
+// a dash. An id would not do, because publishers reuse ids, and a server that has lost writes reuses sequences. <hash>
+// is the first 128 bits of the name's SHA-256, in hex.
+//
+// Any agent writes a step, on the condition that its subject is unused. So the first value wins without the queue's
+// leader, and a worker that has lost its job cannot overwrite anything.
+//
+// # Retried dead letters
+//
+// A retried dead letter is a new job, an heir. Its header Fairlead-Steps names the job whose steps it continues. The
+// retry records the heir before it deletes the dead letter. The heir's agent repeats that record, in case the retry was
+// interrupted or was made by an older agent.
+//
+// # Deleting
+//
+// The agent that acks a job deletes its steps. [Store.Sweep] finds all others: those of jobs that ended in another way,
+// of dead letters that are gone, and those that arrived late. It follows a job's way, and checks the queue, then the
+// dead letters, and then the heirs. A job enters each of these before it leaves the previous one, so the sweep cannot
+// miss a job that moves.
+//
+// # Guarantees
+//
+//   - A step is never overwritten, and a deleted step does not return after a crash of NATS.
+//   - A read returns all steps that were stored before it, or fails.
+//   - A sweep deletes no step of an unfinished job or of a dead letter.
+//
+// # Non-guarantees
+//
+//   - Two deliveries of one job that run at the same time can together exceed the job's limits.
+//   - A retry can lose its steps if its dead letter is purged or expires at the same moment.
+package stepstore

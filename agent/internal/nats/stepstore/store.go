@@ -1,0 +1,176 @@
+package stepstore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/broker/rights"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+)
+
+const (
+	// nameHeader holds a step's name, percent-encoded.
+	nameHeader = "Fairlead-Step"
+	// maxParallelRequests limits the concurrent requests of one read or sweep.
+	maxParallelRequests = 8
+	// conflictPause is the delay before a refused write is repeated, if no other value is stored.
+	conflictPause = 20 * time.Millisecond
+	// maxConflicts limits those repetitions.
+	maxConflicts = 50
+)
+
+// ErrVanished means that a step was deleted while the job's steps were being read.
+var ErrVanished = wire.Explain(wire.ErrUnavailable, "one of the job's steps was deleted while it was being read")
+
+// Store reads and writes the steps of one queue's jobs. Its fields must not change. It is safe for concurrent use, also
+// by several agents. Its errors wrap those of package wire.
+type Store struct {
+	Wire  *wire.Wire
+	Names names.Names
+	Queue string
+}
+
+func (s *Store) stream() string { return s.Names.StepStream(s.Queue) }
+
+// subjects returns the subjects that match the filter and have a message. It asks the stream's leader.
+func (s *Store) subjects(ctx context.Context, filter string) ([]string, error) {
+	info, err := s.Wire.SubjectsAnywhere(ctx, s.stream(), filter)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Collect(maps.Keys(info.State.Subjects)), nil
+}
+
+// Has reports whether the owner has any step. A missing stream counts as empty.
+func (s *Store) Has(ctx context.Context, o Owner) (bool, error) {
+	n, err := s.Wire.CountSubjects(ctx, s.stream(), s.subject(stepToken, o.Key, o.Job(), "*"))
+	if errors.Is(err, wire.ErrStreamMissing) {
+		return false, nil
+	}
+	return n > 0, err
+}
+
+// Read returns all steps of the owner, in the order in which they were stored.
+func (s *Store) Read(ctx context.Context, o Owner) ([]api.Step, error) {
+	subjects, err := s.subjects(ctx, s.subject(stepToken, o.Key, o.Job(), "*"))
+	if err != nil {
+		return nil, err
+	}
+	messages := make([]*wire.Stored, len(subjects))
+	reads, ctx := errgroup.WithContext(ctx)
+	reads.SetLimit(maxParallelRequests)
+	for i, subject := range subjects {
+		reads.Go(func() (err error) {
+			if messages[i], err = s.Wire.Read(ctx, s.stream(), wire.Look{Last: subject}); messages[i] == nil {
+				return cmp.Or(err, ErrVanished)
+			}
+			return nil
+		})
+	}
+	if err := reads.Wait(); err != nil {
+		return nil, err
+	}
+	slices.SortFunc(messages, func(a, b *wire.Stored) int { return cmp.Compare(a.Seq, b.Seq) })
+	steps := make([]api.Step, len(messages))
+	for i, m := range messages {
+		name, _ := url.PathUnescape(m.Header.Get(nameHeader)) // cannot fail: Put has escaped it
+		steps[i] = api.Step{Name: name, At: m.Time.UTC(), Value: m.Data}
+	}
+	return steps, nil
+}
+
+// Put stores a step, unless the owner has one of that name. It returns the stored value, and whether this call has
+// stored it. It is safe to call again after any error.
+func (s *Store) Put(ctx context.Context, o Owner, name string, value []byte) (stored []byte, created bool, err error) {
+	m := &nats.Msg{Subject: s.subject(stepToken, o.Key, o.Job(), hashOf(name)), Header: wire.ExpectLast(0), Data: value}
+	m.Header.Set(nameHeader, url.PathEscape(name))
+	switch earlier, err := s.create(ctx, m); {
+	case err != nil:
+		return nil, false, err
+	case earlier != nil:
+		return earlier.Data, false, nil
+	}
+	return value, true, nil
+}
+
+// create writes m, whose header must require an unused subject. If the subject is in use, it returns the message that
+// is stored there.
+func (s *Store) create(ctx context.Context, m *nats.Msg) (earlier *wire.Stored, err error) {
+	if err := s.Wire.CheckSize(m, 0); err != nil {
+		return nil, err
+	}
+	for range maxConflicts {
+		_, refusal := wire.Await(ctx, func(done func(wire.PubAck, error)) { s.Wire.Write(m, done) })
+		if errors.Is(refusal, wire.ErrNobody) {
+			return nil, s.Wire.WhyNobody(s.stream())
+		}
+		conflict := errors.Is(refusal, wire.ErrConflict)
+		if !conflict && !errors.Is(refusal, wire.ErrQueueFull) { // a full stream may have the message too
+			return nil, refusal
+		}
+		if earlier, err = s.Wire.Read(ctx, s.stream(), wire.Look{Last: m.Subject}); earlier != nil || err != nil {
+			return earlier, err
+		}
+		if !conflict {
+			return nil, refusal
+		}
+		time.Sleep(conflictPause) // a cluster also refuses a write while an earlier one is being replicated
+	}
+	return nil, wire.Explain(wire.ErrUnavailable, "NATS keeps refusing the write because of another one that is not stored")
+}
+
+// AddHeir records that the job with the given sequence continues the owner's steps. It is safe to repeat.
+func (s *Store) AddHeir(ctx context.Context, o Owner, seq uint64) error {
+	_, err := s.create(ctx, &nats.Msg{Subject: s.subject(heirToken, o.Key, o.Job(), strconv.FormatUint(seq, 10)), Header: wire.ExpectLast(0)})
+	return err
+}
+
+// Inherited returns the owner of the steps that the given job continues. ok is false if the job is no heir.
+func (s *Store) Inherited(ctx context.Context, key string, seq uint64) (o Owner, ok bool, err error) {
+	subjects, err := s.subjects(ctx, s.subject(heirToken, key, "*", strconv.FormatUint(seq, 10)))
+	if len(subjects) == 0 {
+		return o, false, err
+	}
+	o, _, ok = s.parseSubject(subjects[0])
+	return o, ok, nil
+}
+
+// Delete removes the owner's steps and the records of its heirs.
+func (s *Store) Delete(ctx context.Context, o Owner) error {
+	_, err := s.Wire.Purge(ctx, s.stream(), 0, s.subject("*", o.Key, o.Job(), "*"))
+	return err
+}
+
+// Erase removes all steps of a tenant, and returns their number. If there are at most maxOverwrites, NATS also
+// overwrites them on its disk, and overwritten is true. required is false for a queue that has steps turned off. Such a
+// queue may have a stream from an earlier definition, but the agent need not have permission to see it.
+func (s *Store) Erase(ctx context.Context, key string, required bool, maxOverwrites uint64) (steps uint64, overwritten bool, err error) {
+	if !required {
+		defer s.Wire.Optional(rights.Publish, "$JS.API.STREAM.INFO."+s.stream())()
+	}
+	steps, err = s.Wire.CountSubjects(ctx, s.stream(), s.subject(stepToken, key, "*", "*"))
+	if errors.Is(err, wire.ErrStreamMissing) || !required && errors.Is(err, nats.ErrPermissionViolation) {
+		return 0, true, nil
+	} else if err != nil {
+		return 0, false, err
+	}
+	var removed uint64
+	if steps <= maxOverwrites {
+		if removed, err = s.Wire.OverwriteAll(ctx, s.stream(), s.subject(stepToken, key, "*", "*")); err != nil {
+			return 0, false, err
+		}
+	}
+	_, err = s.Wire.Purge(ctx, s.stream(), 0, s.subject("*", key, "*", "*"))
+	return steps, removed >= steps, err // a sweep may have deleted some first
+}

@@ -1,0 +1,129 @@
+package steps
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/delivery"
+	"github.com/fairlead/fairlead/agent/internal/nats/stepstore"
+	"github.com/fairlead/fairlead/agent/internal/service/node"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/config"
+)
+
+// Retention is how long steps can outlast their job or dead letter.
+const Retention = 10 * time.Minute
+
+const (
+	// The pause after a sweep is sweepRatio times as long as the sweep took, within these bounds. So a small stream is
+	// cleaned soon, and a large one costs little time.
+	minSweepPause = 10 * time.Second
+	maxSweepPause = Retention / 4
+	sweepRatio    = 50
+	// maxDeleters limits the concurrent deletions of acked jobs' steps, and maxPendingDeletes limits those that wait.
+	maxDeleters       = 4
+	maxPendingDeletes = 1 << 16
+)
+
+// Handed does nothing. It implements [delivery.Observer].
+func (*Service) Handed([]delivery.Delivery) {}
+
+// Ended forgets the steps of a delivery, and deletes them if the job was acked. It implements [delivery.Observer].
+func (svc *Service) Ended(m *broker.Message, how delivery.Result, _ delivery.Took) {
+	if _, used := svc.runs.Load(m); !used { // unlike a deletion, this takes no lock
+		return
+	}
+	if r, used := svc.runs.LoadAndDelete(m); used && how == delivery.Acked {
+		svc.cleaner.add(r.(*run))
+	}
+}
+
+// cleaner deletes the steps of acked jobs in the background. It leaves them to the leader's sweep if a deletion fails,
+// or if too many are waiting.
+type cleaner struct {
+	node *node.Node
+
+	mu       sync.Mutex
+	pending  []*run
+	deleters int
+}
+
+func (c *cleaner) add(r *run) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.pending) < maxPendingDeletes {
+		c.pending = append(c.pending, r)
+	}
+	if c.deleters < maxDeleters {
+		c.deleters++
+		go c.deletePending()
+	}
+}
+
+// deletePending returns when nothing is left to delete. After the agent has stopped, each deletion fails at once.
+func (c *cleaner) deletePending() {
+	for r := c.next(); r != nil; r = c.next() {
+		if err := r.store.Delete(c.node.Life, r.owner); err != nil {
+			c.node.Log.Debug("the steps of an acked job are left to the sweep", "queue", r.store.Queue, "seq", r.seq, "error", err)
+		}
+	}
+}
+
+// next takes a job from the list. If the list is empty, it returns nil and stops counting the caller as a deleter.
+func (c *cleaner) next() (r *run) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.pending) == 0 {
+		c.pending = nil
+		c.deleters--
+		return nil
+	}
+	r, c.pending[0] = c.pending[0], nil
+	c.pending = c.pending[1:]
+	return r
+}
+
+// Sweep keeps deleting the steps of the named queue that no job or dead letter needs, until ctx ends. It acts only while
+// ledDefinition returns true, which means that this agent leads the queue.
+func (svc *Service) Sweep(ctx context.Context, queue string, ledDefinition func() (config.Queue, bool)) {
+	holders := stepstore.Holders{
+		Ended: func(ctx context.Context, seqs []uint64) ([]uint64, error) {
+			answer, err := svc.node.AskLeader(ctx, queue, leader.Do{Ended: seqs}.Optional())
+			if err != nil {
+				return nil, err
+			}
+			return answer.Ended, nil
+		},
+		Dead: func(ctx context.Context, key string) (map[uint64]bool, error) {
+			return svc.deadSeqs(ctx, queue, key)
+		},
+	}
+	for pause := minSweepPause; ; {
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+		began := time.Now()
+		if def, leads := ledDefinition(); leads && def.Steps != nil {
+			if err := svc.node.Client.Steps(queue).Sweep(ctx, holders); err != nil && ctx.Err() == nil {
+				svc.node.Throttled.Warn("the steps of ended jobs cannot be deleted; trying again", "queue", queue, "error", err)
+			}
+		}
+		pause = min(max(sweepRatio*time.Since(began), minSweepPause), maxSweepPause)
+	}
+}
+
+// deadSeqs returns the sequences of the tenant's jobs that have a dead letter. A queue that keeps no dead letters may
+// have some from an earlier definition, but the agent need not have permission to see them.
+func (svc *Service) deadSeqs(ctx context.Context, queue, key string) (map[uint64]bool, error) {
+	seqs, err := svc.node.Client.Dead.SeqsOf(ctx, queue, key)
+	if def, _ := svc.node.Definition(queue); !def.DeadLetters.Enabled && errors.As(err, new(*wire.NotPermittedError)) {
+		return nil, nil
+	}
+	return seqs, err
+}

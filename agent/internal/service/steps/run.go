@@ -1,0 +1,96 @@
+package steps
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/nats/stepstore"
+)
+
+// run holds what the agent knows about the steps of one delivery. It enforces the job's limits, so that a new step needs
+// only one write.
+type run struct {
+	store    *stepstore.Store
+	owner    stepstore.Owner
+	seq      uint64 // the job's own sequence; it differs from the owner's for a retried dead letter
+	maxBytes int64
+
+	mu    sync.Mutex
+	sizes map[string]int // of the values that are stored or being written, by name; nil until the steps are loaded
+}
+
+// load reads the job's steps, and notes their sizes.
+func (r *run) load(ctx context.Context) ([]api.Step, error) {
+	if r.owner.Seq != r.seq && !r.isLoaded() {
+		// A full stream must not keep a job from reading its steps. The retry has normally stored this record.
+		if err := r.store.AddHeir(ctx, r.owner, r.seq); err != nil && !errors.Is(err, wire.ErrQueueFull) {
+			return nil, err
+		}
+	}
+	steps, err := r.store.Read(ctx, r.owner)
+	if err != nil {
+		return nil, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.sizes == nil {
+		r.sizes = map[string]int{}
+	}
+	for _, step := range steps {
+		r.sizes[step.Name] = len(step.Value)
+	}
+	return steps, nil
+}
+
+// put stores a step within the job's limits; see [stepstore.Store.Put].
+func (r *run) put(ctx context.Context, name string, value []byte) (stored []byte, created bool, err error) {
+	if !r.isLoaded() {
+		if _, err := r.load(ctx); err != nil {
+			return nil, false, err
+		}
+	}
+	reserved, err := r.reserve(name, len(value))
+	if err != nil {
+		return nil, false, err
+	}
+	stored, created, err = r.store.Put(ctx, r.owner, name, value)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err == nil {
+		r.sizes[name] = len(stored)
+	} else if reserved && !errors.Is(err, wire.ErrOutcomeUnknown) {
+		delete(r.sizes, name)
+	}
+	return stored, created, err
+}
+
+// reserve counts a new step against the job's limits before it is written, because steps can be written in parallel. It
+// returns false, and no error, if the step is already counted.
+func (r *run) reserve(name string, size int) (reserved bool, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if _, counted := r.sizes[name]; counted {
+		return false, nil
+	}
+	if len(r.sizes) >= api.MaxSteps {
+		return false, tooLarge("step %q cannot be stored, because a job is limited to %d steps: use larger steps, or split the job", name, api.MaxSteps)
+	}
+	total := int64(size)
+	for _, other := range r.sizes {
+		total += int64(other)
+	}
+	if total > r.maxBytes {
+		return false, tooLarge("step %q would bring the job's steps to %d bytes, but steps.max_bytes is %d: store large values elsewhere, or raise the limit", name, total, r.maxBytes)
+	}
+	r.sizes[name] = size
+	return true, nil
+}
+
+func (r *run) isLoaded() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.sizes != nil
+}

@@ -1,0 +1,150 @@
+package steps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/nats/stepstore"
+	"github.com/fairlead/fairlead/agent/internal/service/apierror"
+	"github.com/fairlead/fairlead/agent/internal/service/node"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/leader"
+)
+
+// giveWayTimeout is how long a job waits for the leader to say whether it should give way.
+const giveWayTimeout = 500 * time.Millisecond
+
+// Service stores the steps of the jobs that run at this agent. It implements socket.Steps, and must observe the agent's
+// deliveries. It is safe for concurrent use.
+type Service struct {
+	node *node.Node
+	// runs has a *run for each delivery of this agent that has used its steps, by its *broker.Message.
+	runs    sync.Map
+	cleaner cleaner
+}
+
+// New returns a Service that acts through n.
+func New(n *node.Node) *Service { return &Service{node: n, cleaner: cleaner{node: n}} }
+
+// StatusAtLeader asks the queue's leader whether the delivery m is running.
+func (svc *Service) StatusAtLeader(ctx context.Context, m *broker.Message) (api.Status, error) {
+	answer, err := svc.node.AskLeader(ctx, m.Queue, deliveryQuery(m, false))
+	switch {
+	case err != nil:
+		return "", apierror.Broker(err)
+	case answer.Delivery == nil:
+		return "", node.ErrLeaderTooOld
+	}
+	return answer.Delivery.Status, nil
+}
+
+// GiveWay reports whether the running job m should give up its slot. It asks the leader only once, because the job is
+// waiting and will ask again.
+func (svc *Service) GiveWay(ctx context.Context, m *broker.Message) bool {
+	ctx, cancel := context.WithTimeout(ctx, giveWayTimeout)
+	defer cancel()
+	answer, err := svc.node.Member(m.Queue).Do(ctx, deliveryQuery(m, true))
+	return err == nil && answer.Delivery != nil && answer.Delivery.GiveWay
+}
+
+func deliveryQuery(m *broker.Message, giveWay bool) leader.Do {
+	return leader.Do{Delivery: &leader.DeliveryQuery{Seq: m.Seq, Token: journal.Delivery{Boot: m.Boot, Take: m.Take}, GiveWay: giveWay}}.Optional()
+}
+
+// Steps returns the stored steps of the running job m, the oldest first.
+func (svc *Service) Steps(ctx context.Context, m *broker.Message) ([]api.Step, error) {
+	r, err := svc.runOf(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	steps, err := r.load(ctx)
+	return steps, storeError(m.Queue, err)
+}
+
+// PutStep stores a step of the running job m, unless the job has one of that name. It returns the stored value, and
+// whether this call has stored it.
+func (svc *Service) PutStep(ctx context.Context, m *broker.Message, name string, value []byte) (stored []byte, created bool, err error) {
+	r, err := svc.runOf(ctx, m)
+	if err != nil {
+		return nil, false, err
+	}
+	stored, created, err = r.put(ctx, name, value)
+	if errors.Is(err, wire.ErrTooLarge) {
+		return nil, false, tooLarge("step %q is larger than the NATS server's max_payload: store its value elsewhere, or raise max_payload", name)
+	}
+	return stored, created, storeError(m.Queue, err)
+}
+
+// runOf returns the state of the steps of the delivery m. That state is kept until the delivery ends, if this agent has
+// delivered the job. Otherwise each call gets a new one, because this agent may never learn of the end.
+func (svc *Service) runOf(ctx context.Context, m *broker.Message) (*run, error) {
+	if r, known := svc.runs.Load(m); known {
+		return r.(*run), nil
+	}
+	def, _ := svc.node.Definition(m.Queue)
+	owner, ok, err := svc.node.Client.StepOwner(ctx, &def, m)
+	switch {
+	case err != nil:
+		return nil, apierror.Broker(err)
+	case def.Steps == nil: // a reload has just turned them off
+		return nil, &api.Error{Code: api.CodeNeedsSteps, Message: "queue " + m.Queue + " no longer stores steps"}
+	case !ok:
+		return nil, &api.Error{Code: api.Code(api.StatusExpired), Message: "the job is no longer in its queue"}
+	}
+	r := &run{store: svc.node.Client.Steps(m.Queue), owner: owner, seq: m.Seq, maxBytes: def.Steps.MaxBytes}
+	if m.Job == nil {
+		return r, nil
+	}
+	kept, _ := svc.runs.LoadOrStore(m, r)
+	if !svc.node.Book.Tracks(m) { // the delivery has ended meanwhile, so nothing else would remove the entry
+		svc.runs.Delete(m)
+	}
+	return kept.(*run), nil
+}
+
+// StepsOf returns the steps of a job that was just looked up, with their values. Only unfinished and dead jobs have
+// any.
+func (svc *Service) StepsOf(ctx context.Context, job *api.Job) ([]api.Step, error) {
+	def, _ := svc.node.Definition(job.Queue)
+	if def.Steps == nil || job.Seq == 0 || job.State.Ended() && job.State != api.JobDead {
+		return nil, nil
+	}
+	store := svc.node.Client.Steps(job.Queue)
+	owner, inherited, err := store.Inherited(ctx, job.Key, job.Seq)
+	if !inherited {
+		owner = stepstore.OwnerOf(job.Key, job.Seq, job.EnqueuedAt, "")
+	}
+	var steps []api.Step
+	if err == nil {
+		steps, err = store.Read(ctx, owner)
+	}
+	// A lookup must work before the stream is set up, and for a job that has ended since it was found.
+	if errors.Is(err, wire.ErrStreamMissing) || errors.Is(err, stepstore.ErrVanished) {
+		return nil, nil
+	}
+	return steps, apierror.Broker(err)
+}
+
+// storeError converts an error of the queue's step store into an API error.
+func storeError(queue string, err error) error {
+	switch full, isFull := errors.AsType[*wire.FullError](err); {
+	case isFull:
+		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fmt.Sprintf(
+			"the stream for the steps of queue %s is full: raise storage.step_bytes, or purge dead letters, which keep their steps", queue)}
+	case errors.Is(err, wire.ErrOutcomeUnknown):
+		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time, so the step may have been stored: send it again"}
+	case errors.Is(err, wire.ErrStreamMissing):
+		return &api.Error{Code: api.CodeBroker, Message: "the stream for the steps of queue " + queue + " does not exist; " + wire.MissingAdvice}
+	}
+	return apierror.Broker(err)
+}
+
+func tooLarge(format string, args ...any) error {
+	return &api.Error{Code: api.CodePayloadTooLarge, Message: fmt.Sprintf(format, args...)}
+}
