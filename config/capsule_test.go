@@ -25,6 +25,6 @@ capsules: [{name: fixed, queues: [a], concurrency: 10, order: turns}, {name: fre
 func TestADevAgentsQueueCanBeWritten(t *testing.T) {
 	written := mustParse(t, `
 nats: {embedded: {}}
-queues: [{name: default, priority_levels: [high, medium, low], fair_share: true, history: 24h, app_cancel: true, limits: {max_schedules_per_key: 1000}}]`)
+queues: [{name: default, priority_levels: [high, medium, low], fair_share: true, history: 24h, steps: true, app_cancel: true, limits: {max_schedules_per_key: 1000}}]`)
 	diff(t, DevAgent("").Queues, written.Queues)
 }

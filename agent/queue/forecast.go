@@ -12,8 +12,10 @@ import (
 )
 
 const (
-	// listedShares is how many of a level's largest backlogs a forecast treats one by one. The others form one group.
+	// listedShares is how many of a level's largest backlogs a forecast treats one by one. The others are added up.
 	listedShares = 32
+	// lockSample is how many jobs of each of those backlogs are checked for locks.
+	lockSample = 32
 	// minEndedJobs is how many jobs must have ended before their times are used to predict a start.
 	minEndedJobs = 20
 	// minJobSeconds is the least time that a job is assumed to take. It keeps divisions finite.
@@ -76,36 +78,73 @@ func (f *forecast) line() *estimate.Line {
 	return line
 }
 
-// groupsOf describes the other tenants of one level: those with the largest backlogs, and then the sum of the rest. The
-// rest includes the tenants that have no job now, but will publish one.
+// groupsOf describes the other tenants of one level: those with the largest backlogs, and then the rest.
 func (f *forecast) groupsOf(level int) (groups []estimate.Group) {
 	totals := &f.totals.levels[level]
-	rest, tenants, arrivals := totals.demand, totals.byBacklog.Len(), f.usage.levels[level].arrivalRate(f.at)
-	take := func(s *share) (itsArrivals float64) {
-		if s.demand.inLine > 0 {
-			rest.inLine, rest.weight, tenants = rest.inLine-s.demand.inLine, rest.weight-s.demand.weight, tenants-1
-		}
-		// A tenant's meter covers all its levels.
-		itsArrivals = min(f.usage.tenants[s.key].arrivalRate(f.at)*float64(s.demand.inLine)/float64(max(s.tenant.waiting(), 1)), arrivals)
-		arrivals -= itsArrivals
-		return itsArrivals
-	}
+	rest := remainder{demand: totals.demand, tenants: totals.byBacklog.Len()}
+	rest.arrivals, rest.newcomers = totals.arrivals.rates(f.at)
 	if level == f.own.level {
-		take(f.own)
+		rest.subtract(f.own, f.at)
 	}
 	for _, s := range totals.byBacklog.top(listedShares) {
-		if s != f.own && f.keyed {
-			groups = append(groups, estimate.Group{
-				Waiting: float64(s.demand.inLine), Arrivals: take(s), JobSeconds: f.secondsOf(s.key), Turns: f.turnsOf(s), Limits: f.limitsOf(s.tenant),
-			})
+		if s == f.own || !f.keyed {
+			continue
+		}
+		arrivals, _ := s.arrivals.rates(f.at)
+		groups = append(groups, estimate.Group{
+			Waiting: float64(s.demand.inLine) * f.unlockedFraction(s), Arrivals: arrivals,
+			JobSeconds: f.secondsOf(s.key), Turns: f.turnsOf(s), Limits: f.limitsOf(s.tenant),
+		})
+		rest.subtract(s, f.at)
+	}
+	return append(groups, f.groupsOfRest(level, rest)...)
+}
+
+// remainder is what is left of a level's totals, without the tenants that a forecast treats one by one.
+type remainder struct {
+	demand
+	tenants             int
+	arrivals, newcomers float64 // see arrivals.rates
+}
+
+func (r *remainder) subtract(s *share, now journal.Instant) {
+	arrivals, newcomers := s.arrivals.rates(now)
+	r.arrivals, r.newcomers = max(r.arrivals-arrivals, 0), max(r.newcomers-newcomers, 0)
+	r.inLine, r.weight = r.inLine-s.demand.inLine, r.weight-s.demand.weight
+	if s.demand.inLine > 0 {
+		r.tenants--
+	}
+}
+
+// groupsOfRest returns two groups: the jobs that the remaining tenants have now, and those that will be published.
+func (f *forecast) groupsOfRest(level int, rest remainder) []estimate.Group {
+	seconds := f.usage.levels[level].jobSeconds(f.at, f.meanSeconds)
+	present := estimate.Group{Waiting: float64(rest.inLine), JobSeconds: seconds, Turns: math.Inf(1)}
+	future := estimate.Group{Arrivals: rest.arrivals, JobSeconds: seconds, Turns: math.Inf(1)}
+	if level == f.own.level {
+		rounds := f.jobPass() / f.sizeOf(nil)
+		// The passes of these tenants are unknown. Those that published first are taken to win the last round.
+		present.Turns = rounds*inOnes(rest.weight) + float64(rest.tenants)*f.olderFraction()
+		// On average, a tenant that arrives during the wait takes part in half of the rounds.
+		future.Arrivals = min(rest.arrivals, rest.newcomers*rounds/2)
+	}
+	return []estimate.Group{present, future}
+}
+
+// unlockedFraction estimates which part of the share's jobs in line needs no lock that is taken. The queue finds that a
+// job is blocked only when its turn comes, so this looks at a sample of the jobs in memory.
+func (f *forecast) unlockedFraction(s *share) float64 {
+	l := s.firstLine()
+	if len(f.state.Locks) == 0 || l == nil || l.Buffered() == 0 {
+		return 1
+	}
+	sample, unlocked := l.Front(lockSample), 0
+	for i := range sample {
+		if m := messageOf(&sample[i]); m.Lock == "" || f.locks.table.UseOf(m.Lock).Holders < max(m.LockLimit, 1) {
+			unlocked++
 		}
 	}
-	sum := estimate.Group{Waiting: float64(rest.inLine), Arrivals: arrivals, JobSeconds: f.usage.levels[level].jobSeconds(f.at, f.meanSeconds), Turns: math.Inf(1)}
-	if level == f.own.level {
-		// The passes of these tenants are unknown. Those that were published first are assumed to win the last round.
-		sum.Turns = f.jobPass()*inOnes(rest.weight)/f.sizeOf(nil) + float64(tenants)*f.olderFraction()
-	}
-	return append(groups, sum)
+	return float64(unlocked) / float64(len(sample))
 }
 
 // turnsOf returns how many jobs of another share can start before the job.

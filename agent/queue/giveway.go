@@ -76,25 +76,26 @@ func (q *Queue) findHigherLevel(below int) (_ handover, found bool) {
 	return handover{}, false
 }
 
-// findUnderserved looks for another tenant in the level of the share s that deserves one of the slots of s's tenant.
+// findUnderserved looks for the tenant in the level of the share s that most deserves one of the slots of s's tenant.
 // Comparing the two tenants as they would be after the handover keeps them from passing a slot back and forth.
-func (q *Queue) findUnderserved(s *share) (_ handover, found bool) {
+func (q *Queue) findUnderserved(s *share) (best handover, found bool) {
 	if !q.def.FairShare.Enabled || !q.mayUseFreedSlot(s.level) {
 		return handover{}, false
 	}
 	leaving := q.countHandovers(func(h handover) bool {
-		return h.from == s.key && q.jobs.Get(h.seq) != nil && q.jobs.Get(h.seq).State.HasSlot()
+		_, running := q.state.Out[h.seq]
+		return running && h.from == s.key
 	})
-	kept := slotsByWeight(s.tenant.inFlight()-leaving-1, q.currentWeight(s.tenant))
+	most := slotsByWeight(s.tenant.inFlight()-leaving-1, q.currentWeight(s.tenant))
 	// The ranking ignores handovers, so each of them can disqualify one tenant, and s may be in the ranking too.
 	for _, other := range q.totals.levels[s.level].byNeed.top(len(q.handovers) + 2) {
 		promised := q.countHandovers(func(h handover) bool { return !h.urgent && h.to == other.key })
-		wanted := slotsByWeight(other.tenant.inFlight()+promised+1, q.currentWeight(other.tenant))
-		if other != s && other.demand.runnable > promised && wanted <= kept {
-			return handover{level: s.level, to: other.key}, true
+		slots := slotsByWeight(other.tenant.inFlight()+promised+1, q.currentWeight(other.tenant))
+		if other != s && other.demand.runnable > promised && slots <= most {
+			best, found, most = handover{level: s.level, to: other.key}, true, slots-1
 		}
 	}
-	return handover{}, false
+	return best, found
 }
 
 // mayUseFreedSlot reports whether a job of the given level could take a slot that another job frees. It could not if

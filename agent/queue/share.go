@@ -24,6 +24,7 @@ type share struct {
 	inLane       [journal.Alone + 1]bool // by degree: it takes turns in that lane of isolation
 	recalledTo   uint64                  // the cursor of recallInherited
 	demand       demand                  // its part of its level's totals
+	arrivals     arrivals
 	ranks        [numShareRankings]rank
 	awake        bool   // it is in the scheduler, because it has a job that may start
 	unread       bool   // its next message is in the backlog, and not in memory

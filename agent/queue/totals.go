@@ -23,6 +23,7 @@ type tenantTotals struct {
 // levelTotals keeps sums and rankings over the shares of one priority level.
 type levelTotals struct {
 	demand
+	arrivals  arrivals
 	byBacklog ranking[*share] // shares with jobs in line, by the number of those jobs
 	byNeed    ranking[*share] // shares with runnable jobs, the fewest slots by weight first; empty unless jobs give way
 }

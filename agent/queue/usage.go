@@ -31,8 +31,6 @@ type meter struct {
 	weight  fairshare.Weight // the weight of the job that started last; 0 if it had none
 	at      journal.Instant  // worker time is counted up to this time
 	peaks   peaks
-	// recentArrivals counts the jobs that were published. It decays like Usage.RecentStarts.
-	recentArrivals float64
 }
 
 func newMeter(now journal.Instant, key string) *meter {
@@ -56,7 +54,6 @@ func (m *meter) update(now journal.Instant) {
 		m.RecentFailed *= left
 		m.RecentRunSeconds *= left
 		m.RecentSnoozed *= left
-		m.recentArrivals *= left
 		m.RecentSeconds = (m.RecentSeconds+held(period-m.at%period))*left + held(period)*(1-2*left)
 		m.at = now - now%period
 	}
@@ -165,27 +162,6 @@ func (u *meters) resume(now journal.Instant, level int, key string) {
 	}
 }
 
-// arrive counts a job that was published. A tenant gets its meter only when one of its jobs starts, so that a flood of
-// new tenants cannot evict the meters of busy ones.
-func (u *meters) arrive(now journal.Instant, level int, key string) {
-	for _, m := range [...]*meter{u.levels[level], u.tenants[key]} {
-		if m != nil {
-			m.update(now)
-			m.recentArrivals++
-		}
-	}
-}
-
-// arrivalRate returns how many jobs a second were published recently, or 0 if m is nil.
-func (m *meter) arrivalRate(now journal.Instant) float64 {
-	if m == nil {
-		return 0
-	}
-	m.update(now)
-	// At a steady rate, the counter holds the arrivals since it was last halved, and those of one halfLife before that.
-	return m.recentArrivals / (halfLife + time.Duration(now)%halfLife).Seconds()
-}
-
 // jobSeconds returns the mean time of the recent jobs, including those that are still running. It blends in two jobs of
 // the given typical time, because a few jobs say little. It returns that time if m is nil.
 func (m *meter) jobSeconds(now journal.Instant, typical float64) float64 {
@@ -265,7 +241,7 @@ func (u *meters) forget(key string) {
 		return
 	}
 	if m.running > 0 {
-		m.Usage, m.weight, m.peaks, m.recentArrivals = Usage{Since: m.at.Time()}, 0, peaks{}, 0
+		m.Usage, m.weight, m.peaks = Usage{Since: m.at.Time()}, 0, peaks{}
 		return
 	}
 	delete(u.tenants, key)

@@ -11,7 +11,7 @@ import (
 
 // queueWithEveryStream returns a definition that needs every kind of stream.
 func queueWithEveryStream() config.Queue {
-	q := config.Queue{Name: "orders", DeadLetters: config.DeadLetters{Enabled: true}, History: new(config.History)}
+	q := config.Queue{Name: "orders", DeadLetters: config.DeadLetters{Enabled: true}, History: new(config.History), Steps: new(config.Steps)}
 	q.Limits.MaxSchedulesPerKey = 1
 	return q
 }

@@ -76,6 +76,9 @@ func (l *Subject) Buffered() int { return len(l.items) }
 // Head returns the subject's first message in memory. It panics if there is none.
 func (l *Subject) Head() *Item { return &l.items[0] }
 
+// Front returns up to n of the subject's first messages in memory. The caller must not change or keep them.
+func (l *Subject) Front(n int) []Item { return l.items[:min(n, len(l.items))] }
+
 // Seen returns the sequence up to which every message of the subject has been read.
 func (l *Subject) Seen() uint64 {
 	if l.isBehind() {

@@ -1,0 +1,92 @@
+package queue
+
+import (
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/fairlead/fairlead/config"
+)
+
+// withBudget returns a definition with a budget for the whole queue, or for each tenant.
+func withBudget(ofQueue bool, rate config.CostRate, burst int64) config.Queue {
+	def := fair(1)
+	if ofQueue {
+		def.Limits.CostRate, def.Limits.CostBurst = rate, burst
+	} else {
+		def.Plans = map[string]config.Plan{"default": {CostRate: rate, CostBurst: burst}}
+	}
+	return def
+}
+
+func TestCostBurstBoundsEveryPeriodAndReachesTheRate(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		const amount, periods = 10_000, 5
+		burst, largest := rapid.Int64Range(1, 3*amount).Draw(t, "burst"), rapid.Int64Range(500, amount/5).Draw(t, "largest job")
+		s := newStream(t, withBudget(rapid.Bool().Draw(t, "of the queue"), config.CostRate{Cost: amount, Per: time.Minute}, burst))
+		s.now = s.now.Add(time.Hour) // an idle budget must not grow beyond its burst
+		began := s.now
+		var times []time.Time
+		var costs []int64
+		for s.now.Sub(began) < periods*time.Minute {
+			if s.q.Pulse(s.now).Waiting == 0 {
+				s.publishCosting(1, "p0.a", rapid.Int64Range(largest/2, largest).Draw(t, "cost"))
+			}
+			if got := s.next(1); len(got) == 1 {
+				times, costs = append(times, s.now), append(costs, got[0].DeclaredCost())
+				s.ack(got)
+			} else if s.now = s.q.Due(s.now); rapid.IntRange(0, 20).Draw(t, "restart") == 0 {
+				s.restart()
+			}
+		}
+		var total int64
+		for first := range times {
+			var inPeriod int64
+			for i := first; i < len(times) && times[i].Sub(times[first]) <= time.Minute; i++ {
+				inPeriod += costs[i]
+			}
+			if total += costs[first]; inPeriod > amount+burst+largest {
+				t.Fatalf("jobs declared %d in one period, with a burst of %d and jobs of up to %d", inPeriod, burst, largest)
+			}
+		}
+		if least := burst + periods*amount*95/100; total < least {
+			t.Fatalf("jobs declared %d in all, want at least %d", total, least)
+		}
+	})
+}
+
+func TestABudgetStartsWithItsBurst(t *testing.T) {
+	for _, ofQueue := range []bool{true, false} {
+		for burst, want := range map[int64]int{0: 10, 100: 1, 101: 2, 2500: 25} {
+			s := newStream(t, withBudget(ofQueue, config.CostRate{Cost: 1000, Per: time.Hour}, burst))
+			for range 40 {
+				s.publishCosting(1, "p0.a", 100)
+			}
+			if got := len(s.next(40)); got != want {
+				t.Errorf("budget of the queue %v, burst %d: %d jobs started, want %d", ofQueue, burst, got, want)
+			}
+		}
+	}
+}
+
+func TestLoweringOnlyTheBurstLeavesADebtOfOnePeriodAtMost(t *testing.T) {
+	rate := config.CostRate{Cost: 100, Per: time.Minute}
+	for _, ofQueue := range []bool{true, false} {
+		s := newStream(t, withBudget(ofQueue, rate, 5000))
+		for range 51 {
+			s.publishCosting(1, "p0.a", 100)
+		}
+		s.ack(s.next(50))
+		lowered := withBudget(ofQueue, rate, 100)
+		lowered.AckWait = s.q.def.AckWait
+		s.q.Reload(s.now, lowered)
+		s.q.Chores(s.now)
+		if s.now = s.now.Add(59 * time.Second); len(s.next(1)) != 0 {
+			t.Errorf("budget of the queue %v: the debt was forgiven", ofQueue)
+		}
+		if s.now = s.now.Add(2 * time.Second); len(s.next(1)) != 1 {
+			t.Errorf("budget of the queue %v: the debt lasts longer than a period", ofQueue)
+		}
+	}
+}

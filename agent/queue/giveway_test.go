@@ -1,0 +1,176 @@
+package queue
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/config"
+)
+
+const giveWayAfter = 10 * time.Second
+
+// givingWay returns a queue of three levels in which eight jobs of tenant "long" have run in level 1 for long enough to
+// give way.
+func givingWay(t *testing.T, change func(*config.Queue)) (*stream, []Taken) {
+	t.Helper()
+	def := fair(3)
+	def.Steps = &config.Steps{GiveWay: giveWayAfter}
+	if change != nil {
+		change(&def)
+	}
+	s := newStream(t, def)
+	s.now = s.now.Add(time.Hour)
+	s.publish(repeat(20, "p1.long")...)
+	running := s.next(8)
+	s.now = s.now.Add(giveWayAfter)
+	return s, running
+}
+
+// askAll asks for each job whether it should give way, and returns those that should.
+func (s *stream) askAll(running []Taken) (yes []Taken) {
+	s.fill()
+	for _, job := range running {
+		if s.q.GiveWay(s.now, job.Seq) {
+			yes = append(yes, job)
+		}
+	}
+	return yes
+}
+
+func TestHowManyJobsGiveWay(t *testing.T) {
+	weights := func(long, quiet config.Weight) func(*config.Queue) {
+		return func(def *config.Queue) {
+			def.FairShare.Weights = map[string]config.Weight{"long": long, "quiet": quiet}
+		}
+	}
+	plan := func(key string, p config.Plan) func(*config.Queue) {
+		return func(def *config.Queue) {
+			def.Plans, def.Tenants = map[string]config.Plan{"limited": p}, map[string]string{key: "limited"}
+		}
+	}
+	limits := func(l config.Limits) func(*config.Queue) { return func(def *config.Queue) { def.Limits = l } }
+	hourly := func(n int) config.Rate { return config.Rate{Starts: n, Per: time.Hour} }
+	urgent := []string{"p0.other"}
+	for name, c := range map[string]struct {
+		change  func(*config.Queue)
+		waiting []string
+		want    int
+	}{
+		"only the tenant's own jobs wait":      {nil, nil, 0},
+		"a lower level waits":                  {nil, repeat(5, "p2.other"), 0},
+		"one slot for each urgent job":         {nil, repeat(3, "p0.other"), 3},
+		"the tenant's own urgent job":          {nil, []string{"p0.long"}, 1},
+		"one slot for a quiet tenant's job":    {nil, []string{"p1.quiet"}, 1},
+		"half of the slots for an equal":       {nil, repeat(20, "p1.quiet"), 4},
+		"two equals, and no slot goes twice":   {nil, append(repeat(20, "p1.b"), repeat(20, "p1.c")...), 5},
+		"six slots for three times the weight": {weights(1000, 3000), repeat(20, "p1.quiet"), 6},
+		"two slots for a third of the weight":  {weights(3000, 1000), repeat(20, "p1.quiet"), 2},
+		"the last slot stays with its tenant":  {weights(1, 1_000_000), repeat(20, "p1.quiet"), 7},
+		"no more than the waiting plan allows": {plan("other", config.Plan{InFlight: 2}), repeat(5, "p0.other"), 2},
+		"without fair share, only for a level": {func(def *config.Queue) { def.FairShare.Enabled = false }, []string{"p1.quiet", "p0.x"}, 1},
+		"without the setting":                  {func(def *config.Queue) { def.Steps.GiveWay = 0 }, urgent, 0},
+		"before the time":                      {func(def *config.Queue) { def.Steps.GiveWay++ }, urgent, 0},
+		"with a single active consumer":        {func(def *config.Queue) { def.SingleActiveConsumer = true }, urgent, 0},
+		"the tenant's rate is used up":         {plan("long", config.Plan{Rate: hourly(1), Burst: 8}), urgent, 0},
+		"the tenant's rate has a start left":   {plan("long", config.Plan{Rate: hourly(1), Burst: 9}), urgent, 1},
+		"the tenant's budget is spent":         {plan("long", config.Plan{CostRate: config.CostRate{Cost: 8, Per: time.Hour}}), urgent, 0},
+		"the queue's budget is spent":          {limits(config.Limits{CostRate: config.CostRate{Cost: 8, Per: time.Hour}}), urgent, 0},
+		"the queue's rate has one start left":  {limits(config.Limits{Rate: hourly(1), Burst: 9}), urgent, 0},
+		"the queue's rate has two starts left": {limits(config.Limits{Rate: hourly(1), Burst: 10}), urgent, 1},
+		"the queue is at its in_flight":        {limits(config.Limits{InFlight: 8}), urgent, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, running := givingWay(t, c.change)
+			s.publish(c.waiting...)
+			if got := len(s.askAll(running)); got != c.want {
+				t.Errorf("%d jobs give way, want %d", got, c.want)
+			}
+		})
+	}
+}
+
+func TestNoJobGivesWayDuringAPause(t *testing.T) {
+	for name, set := range map[string]api.QueueControls{
+		"of the queue":          {Paused: &api.Said{}},
+		"of the waiting tenant": {PausedKeys: []api.PausedKey{{Key: "other"}}},
+		"of the running tenant": {PausedKeys: []api.PausedKey{{Key: "long"}}},
+	} {
+		s, running := givingWay(t, nil)
+		s.q.Control(set)
+		s.publish("p0.other", "p1.other")
+		if got := len(s.askAll(running)); got != 0 {
+			t.Errorf("pause %s: %d jobs give way", name, got)
+		}
+	}
+}
+
+func TestNoJobGivesWayIfItsSlotWouldBecomeHeadroom(t *testing.T) {
+	s, running := givingWay(t, func(def *config.Queue) { def.Limits.InFlight, def.Limits.Headroom = 10, 2 })
+	s.publish("p0.urgent")
+	urgent := s.next(1)
+	s.publish("p1.quiet")
+	if got := len(s.askAll(running)); got != 0 {
+		t.Errorf("%d jobs give way while an urgent job uses headroom", got)
+	}
+	if s.ack(urgent); len(s.askAll(running)) != 1 {
+		t.Error("no job gives way afterwards")
+	}
+}
+
+func TestAWaitingJobIsPromisedASlotOnceASecond(t *testing.T) {
+	s, running := givingWay(t, nil)
+	s.publish("p0.urgent")
+	for _, c := range []struct {
+		after time.Duration
+		want  int
+	}{{0, 1}, {time.Second - 1, 0}, {1, 1}, {0, 0}} {
+		if s.now = s.now.Add(c.after); len(s.askAll(running)) != c.want {
+			t.Errorf("after %v more: want %d jobs to give way", c.after, c.want)
+		}
+	}
+}
+
+func TestTheSlotGoesToTheWaitingJobAndTheLongJobIsNextInItsLine(t *testing.T) {
+	for _, line := range []string{"p0.other", "p1.other"} {
+		s, running := givingWay(t, nil)
+		for range 2 { // the second job gets a slot within the same second
+			s.publish(line)
+			yes := s.askAll(running)
+			if len(yes) != 1 {
+				t.Fatalf("%d jobs give way for %s", len(yes), line)
+			}
+			s.settle(yes[0], Snooze, 0)
+			waiting := s.next(1)
+			s.ack(waiting)
+			resumed := s.next(1)[0]
+			if waiting[0].Line != line || resumed.Seq != yes[0].Seq || resumed.Attempt != 1 {
+				t.Fatalf("%s started, and then job %d in attempt %d; job %d gave way", waiting[0].Line, resumed.Seq, resumed.Attempt, yes[0].Seq)
+			}
+			running = running[1:]
+		}
+	}
+}
+
+func TestTenantsDoNotPassASlotBackAndForth(t *testing.T) {
+	s, running := givingWay(t, nil)
+	s.ack(running[7:]) // seven slots cannot be shared equally
+	running = running[:7]
+	s.publish(repeat(20, "p1.quiet")...)
+	var pauses []string
+	for range 20 {
+		for i, job := range running {
+			if len(s.askAll(running[i:i+1])) == 1 {
+				s.settle(job, Snooze, 0)
+				running[i], pauses = s.next(1)[0], append(pauses, job.Key)
+			}
+		}
+		s.now = s.now.Add(giveWayAfter)
+	}
+	// The scheduler shares by turns, so it gives some of the freed slots straight back.
+	quiet := s.q.tenants["quiet"].inFlight()
+	if got := strings.Join(pauses, " "); got != "long long long long long" || quiet != 3 {
+		t.Errorf("the quiet tenant has %d slots, after these tenants gave way: %s", quiet, got)
+	}
+}
