@@ -11,8 +11,8 @@ func TestEveryJournalFeatureHasACompleteRow(t *testing.T) {
 	var names []string
 	for _, f := range features {
 		names = append(names, f.name)
-		if f.inUse == nil || f.isNegotiated() != (f.without != "") || f.isNegotiated() == (f.inherit != nil) {
-			t.Errorf("feature %q needs inUse, and either enable with without, or inherit", f.name)
+		if f.inUse == nil || f.enable != nil && !f.isNegotiated() || f.isNegotiated() == (f.inherit != nil) {
+			t.Errorf("feature %q needs inUse, and either without, which enable also needs, or inherit", f.name)
 		}
 	}
 	if !slices.Equal(names, journal.KnownFeatures()) {

@@ -135,6 +135,11 @@ func (s *historyBuilder) retry(p *publish) *retry {
 	return r
 }
 
+// step stores a step, and records the value in the response.
+func (s *historyBuilder) step(d *delivery, sent, shown string) {
+	d.stepCalls = append(d.stepCalls, &stepCall{call: s.call(), name: "a", sent: sent, shown: map[string]string{"a": shown}})
+}
+
 func (s *historyBuilder) fault(kind faultKind) { s.faults = append(s.faults, fault{s.call(), kind}) }
 
 // either returns ifLegal in the legal version of a test case, and ifBroken in the broken version.

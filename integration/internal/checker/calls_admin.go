@@ -45,10 +45,10 @@ func (s *session) purge(agent int, target selector) {
 }
 
 // retry asks the agent to requeue the dead letter with the given sequence, and records the call.
-func (s *session) retry(agent int, dead uint64) {
+func (s *session) retry(agent int, dead uint64, restart bool) {
 	s.locked(func() { s.retried = true })
-	c, body := s.send(request{agent: agent, admin: true, method: http.MethodPost, path: s.path("/dead/retry"), body: encode(api.DeadRetry{Seqs: []uint64{dead}})})
-	r := &retry{call: c, dead: dead}
+	c, body := s.send(request{agent: agent, admin: true, method: http.MethodPost, path: s.path("/dead/retry"), body: encode(api.DeadRetry{Seqs: []uint64{dead}, Restart: restart})})
+	r := &retry{call: c, dead: dead, restart: restart}
 	switch answer, ok := decode[api.DeadRetried](c, body); {
 	case !ok:
 	case len(answer.Jobs) == 1:

@@ -27,7 +27,8 @@ type definition struct {
 	levels               int
 	fair, ordered, plans bool
 	history, subscribes  bool
-	// forRelease marks a queue for an older release, which has no locks, no events and no API for schedules.
+	steps                bool // jobs store steps, and give way
+	// forRelease marks a queue for an older release, which has no locks, no events, no steps and no API for schedules.
 	forRelease             bool
 	inFlight, perKey       int
 	maxMessages, maxPerKey int
@@ -75,6 +76,7 @@ func drawDefinition(t *rapid.T, name string) definition {
 		d.maxBytes = 16 << 10
 	}
 	d.subscribes = d.maxPerKey == 0 && !oneIn(t, 4)
+	d.steps = !oneIn(t, 4)
 	return d
 }
 
@@ -109,6 +111,8 @@ func (d definition) String() string {
 	add(&fields, d.ordered, "ordered_keys: true")
 	add(&fields, d.subscribes, `subscribe: [%s, "%s.>"]`, sharedTopic, d.name)
 	add(&fields, d.history, "history: 24h")
+	add(&fields, d.steps && (d.fair || d.levels > 1), "steps: {give_way: 1ms}")
+	add(&fields, d.steps && !d.fair && d.levels == 1, "steps: true")
 	add(&fields, d.perKey > 0 && !d.ordered, "concurrency_per_key: %d", d.perKey)
 	add(&fields, d.ttl > 0, "ttl: %s", d.ttl)
 	add(&fields, d.timeout > 0, "timeout: %s", d.timeout)

@@ -101,6 +101,7 @@ type delivery struct {
 	api.Delivery
 	pull        *pull
 	settlements []*settlement
+	stepCalls   []*stepCall
 }
 
 // isFatal reports whether settling the delivery with this result makes the job a dead letter.
@@ -168,6 +169,7 @@ type removal struct {
 type retry struct {
 	*call
 	dead, seq uint64
+	restart   bool // the new job starts without steps
 }
 
 // A read is the record of a call that looks jobs up, waits for them to end, or lists them.

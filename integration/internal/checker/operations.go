@@ -32,6 +32,8 @@ var operations = []operation{
 	{name: "pull", weight: 4, always: true, draw: drawPull},
 	{name: "settle", weight: 5, always: true, draw: drawSettle},
 	{name: "pull and settle", weight: 5, always: true, draw: drawWork},
+	{name: "run a job with steps", weight: 6, needsNewAgent: true, draw: drawResumableRun},
+	{name: "store or read steps", weight: 3, needsNewAgent: true, draw: drawStepCall},
 	{name: "ack again", weight: 2, draw: drawAckAgain},
 	{name: "cancel", weight: 3, draw: drawCancel},
 	{name: "purge", weight: 1, draw: drawPurge},
@@ -169,7 +171,9 @@ func drawRetry(t *rapid.T, _ *messageStyle) action {
 	agent, age := drawAgent(t), drawAge(t)
 	return func(s *session) {
 		if d := s.pickSettled(age, (*delivery).isFatal); d != nil {
-			s.retry(agent, d.Seq)
+			// Each dead letter is always retried in the same way. After an unknown outcome, the rules could otherwise
+			// not tell which retry has created the job.
+			s.retry(agent, d.Seq, s.queue.steps && d.Seq%3 == 0)
 		}
 	}
 }

@@ -12,9 +12,10 @@ import (
 // A job collects everything that the history shows about one job that the queue accepted, or might have accepted.
 type job struct {
 	message
-	origin  *call    // the publish or retry call that created the job
-	publish *publish // the original publish, even for a retried dead letter
-	parent  *job     // the dead letter that was retried to create the job
+	origin    *call    // the publish or retry call that created the job
+	publish   *publish // the original publish, even for a retried dead letter
+	parent    *job     // the dead letter that was retried to create the job
+	restarted bool     // that retry dropped the dead letter's steps
 	// certain is true if the response to the origin call confirmed that the job was stored.
 	certain bool
 	// promised is true if a response has confirmed the event or the tick that creates the job. Such a job is not
@@ -130,7 +131,7 @@ func (o *oracle) addRetried(dead *job) {
 		}
 		m := dead.message
 		m.delay, m.maxWait, m.replace, m.plan = 0, 0, false, ""
-		o.jobs = append(o.jobs, &job{message: m, origin: r.call, publish: dead.publish, parent: dead, certain: r.outcome == confirmed, seq: r.seq})
+		o.jobs = append(o.jobs, &job{message: m, origin: r.call, publish: dead.publish, parent: dead, restarted: r.restart, certain: r.outcome == confirmed, seq: r.seq})
 	}
 }
 

@@ -54,8 +54,8 @@ type stepAction struct {
 // Draw generates the plan for the given seed.
 func Draw(seed int) Plan { return draw(seed, false) }
 
-// DrawForRelease generates a plan that an older release can run. The plan uses no locks, no events and no API calls for
-// schedules.
+// DrawForRelease generates a plan that an older release can run. The plan uses no locks, no events, no steps and no API
+// calls for schedules.
 func DrawForRelease(seed int) Plan { return draw(seed, true) }
 
 func draw(seed int, forRelease bool) Plan {
@@ -86,6 +86,7 @@ func (p Plan) Settings() string {
 func drawScript(t *rapid.T, name string, forRelease bool) script {
 	s := script{queue: drawDefinition(t, name), drill: drawDrill(t)}
 	s.queue.forRelease, s.queue.subscribes = forRelease, s.queue.subscribes && !forRelease
+	s.queue.steps = s.queue.steps && !forRelease
 	style := drawStyle(t, s.queue)
 	choices := slices.DeleteFunc(drawMix(t), func(op operation) bool { return op.needsNewAgent && forRelease })
 	faults := oneOf(t, 0, 1, 1, 2)

@@ -41,6 +41,9 @@ const (
 	promiseTickOnce    = "a tick publishes one job"
 	promiseSkipped     = "a tick is skipped while the previous job is unfinished, if its schedule says so"
 	promiseSchedule    = "a schedule exists from when it is set until it is deleted"
+	promiseStepsKept   = "a step keeps its first value for as long as its job or dead letter lasts"
+	promiseOwnSteps    = "a job gets only its own steps"
+	promiseStepsEnd    = "a settled delivery cannot use steps"
 	promiseRecovery    = "work resumes after a fault"
 )
 
@@ -70,6 +73,7 @@ var jobRules = []func(*oracle, *job){
 	(*oracle).checkDueTime,
 	(*oracle).checkShownAttempts,
 	(*oracle).checkStates,
+	(*oracle).checkSteps,
 }
 
 // queueRules lists the rules that run once for the whole queue. They check calls that concern several jobs, or no job.

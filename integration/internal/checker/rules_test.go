@@ -29,6 +29,30 @@ var ruleCases = []struct {
 		s.finish(p, api.Nack)
 		s.deliver(p, 2).Seq += either[uint64](legal, 0, 1)
 	}},
+	{"a retry loses a step", promiseStepsKept, func(s *historyBuilder, legal bool) {
+		p := s.publish(message{})
+		first := s.deliver(p, 1)
+		s.step(first, "1", "1")
+		s.settle(first, intent{result: api.Nack}, api.StatusOK)
+		s.step(s.deliver(p, 2), "2", either(legal, "1", "2"))
+	}},
+	{"a retried dead letter loses a step", promiseStepsKept, func(s *historyBuilder, legal bool) {
+		p := s.publish(message{})
+		first := s.deliver(p, 1)
+		s.step(first, "1", "1")
+		s.settle(first, intent{result: api.Reject}, api.StatusOK)
+		r := s.retry(p)
+		second := s.deliver(p, 1)
+		r.restart, second.Seq = legal, r.seq
+		s.step(second, "2", "2")
+	}},
+	{"a job gets the step of another", promiseOwnSteps, func(s *historyBuilder, legal bool) {
+		s.step(s.deliver(s.publish(message{}), 1), "1", "1")
+		s.step(s.deliver(s.publish(message{}), 1), "2", either(legal, "2", "1"))
+	}},
+	{"a step is stored after a settlement", promiseStepsEnd, func(s *historyBuilder, legal bool) {
+		s.step(s.finish(s.publish(message{}), either(legal, api.Extend, api.Nack)), "1", "1")
+	}},
 	{"a lock ends with a backoff", promiseLock, func(s *historyBuilder, legal bool) {
 		s.finish(s.publish(message{key: "a", lock: "doc"}), either(legal, api.Ack, api.Nack))
 		s.deliver(s.publish(message{key: "b", lock: "doc"}), 1)

@@ -113,7 +113,8 @@ func (s *Store) create(ctx context.Context, m *nats.Msg) (earlier *wire.Stored, 
 	for range maxConflicts {
 		_, refusal := wire.Await(ctx, func(done func(wire.PubAck, error)) { s.Wire.Write(m, done) })
 		if errors.Is(refusal, wire.ErrNobody) {
-			return nil, s.Wire.WhyNobody(s.stream())
+			_, why := s.Wire.Info(ctx, s.stream(), "", 0) // the stream is missing, or has no leader
+			return nil, cmp.Or(why, refusal)
 		}
 		conflict := errors.Is(refusal, wire.ErrConflict)
 		if !conflict && !errors.Is(refusal, wire.ErrQueueFull) { // a full stream may have the message too
