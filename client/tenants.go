@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"net/http"
+	"net/url"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
@@ -31,6 +32,19 @@ func (c *Client) UnsetPlan(ctx context.Context, queue, key string) (*api.KeyPlan
 	return call[api.KeyPlan](ctx, c, request{method: http.MethodDelete, path: planPath(queue, key)})
 }
 
+// SetPlanInAllQueues assigns a plan to a tenant in every queue of the agent that defines the plan, and removes the
+// tenant's assignment from the other queues. It fails if no queue defines the plan. After another error, only some
+// queues may have changed, so call it again.
+func (c *Client) SetPlanInAllQueues(ctx context.Context, key, plan string) (*api.KeyPlans, error) {
+	return call[api.KeyPlans](ctx, c, request{method: http.MethodPut, path: allPlansPath(key), json: map[string]string{"plan": plan}})
+}
+
+// UnsetPlanInAllQueues removes a tenant's assignment from every queue of the agent. After an error, only some queues
+// may have changed, so call it again.
+func (c *Client) UnsetPlanInAllQueues(ctx context.Context, key string) (*api.KeyPlans, error) {
+	return call[api.KeyPlans](ctx, c, request{method: http.MethodDelete, path: allPlansPath(key)})
+}
+
 // Erase cancels a tenant's jobs in one queue, and deletes its schedules, dead letters, history and settings there. It
 // cannot be undone. After an error, the tenant may be partly erased, so call Erase again.
 func (c *Client) Erase(ctx context.Context, queue, key string) (*api.Erased, error) {
@@ -38,3 +52,5 @@ func (c *Client) Erase(ctx context.Context, queue, key string) (*api.Erased, err
 }
 
 func planPath(queue, key string) string { return controlPath(queue, &key) + "/plan" }
+
+func allPlansPath(key string) string { return "/v1/keys/" + url.PathEscape(key) + "/plan" }

@@ -20,6 +20,17 @@ type KeyPlan struct {
 	Said         // set only for an override
 }
 
+// KeyPlans is the response to PUT and DELETE /v1/keys/{key}/plan, which change a tenant's plan in all queues.
+type KeyPlans struct {
+	Key  string `json:"key"`
+	Plan string `json:"plan"` // "" after DELETE
+	// Queues lists, by name, the queues in which PUT has assigned the plan, or from which DELETE has removed an
+	// assignment.
+	Queues []string `json:"queues"`
+	// RemovedFrom lists the queues that do not define the plan, and from which PUT has removed an older assignment.
+	RemovedFrom []string `json:"removed_from,omitempty"`
+}
+
 // Tenant is the response to GET /v1/queues/{queue}/keys/{key}. The call succeeds for any key, even one that has never
 // published a job.
 type Tenant struct {

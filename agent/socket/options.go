@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/fairlead/fairlead/agent/delivery"
+	"github.com/fairlead/fairlead/config"
 )
 
 // Face selects which routes a Server serves: those for apps or those for operators.
@@ -34,6 +35,11 @@ type Options struct {
 	DeadLetters DeadLetters
 	// Steps stores the steps of running jobs. If it is nil, those calls are refused.
 	Steps Steps
+	// Definitions returns the definitions of all of the agent's queues. HasAssignedPlan reports whether an operator has
+	// assigned a plan to a tenant in a queue. Neither may block. If either is nil, the calls that change a plan in all
+	// queues are refused.
+	Definitions     func() []config.Queue
+	HasAssignedPlan func(queue, key string) bool
 	// Draining is closed when the agent begins to drain.
 	Draining <-chan struct{}
 	// Allow lists the users and groups that may connect.

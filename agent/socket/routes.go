@@ -88,6 +88,8 @@ var routes = []route{
 	{method: "PUT", path: "/v1/queues/{}/keys/{}/plan", faces: onAdmin, hasBody: true, serve: (*exchange).handleSetPlan},
 	{method: "DELETE", path: "/v1/queues/{}/keys/{}/plan", faces: onAdmin, serve: (*exchange).handleUnsetPlan},
 	{method: "POST", path: "/v1/queues/{}/keys/{}/erase", faces: onAdmin, serve: (*exchange).handleErase},
+	{method: "PUT", path: "/v1/keys/{}/plan", faces: onAdmin, hasBody: true, serve: (*exchange).handleSetPlanInAllQueues},
+	{method: "DELETE", path: "/v1/keys/{}/plan", faces: onAdmin, serve: (*exchange).handleUnsetPlanInAllQueues},
 }
 
 // queueCreatingPaths lists the publish and pull routes, which may create their queue on first use. Setting a schedule
@@ -116,7 +118,7 @@ func (x *exchange) dispatch() (any, error) {
 		x.queue = &q
 	}
 	if strings.Contains(route.path, "/keys/{}") {
-		x.key = &x.names[1]
+		x.key = &x.names[len(x.names)-1]
 		if err := checkKey(*x.key); err != nil {
 			return nil, err
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/config"
 )
 
 // Tenants inspects and manages individual tenants. It is safe for concurrent use. Errors that clients can act on have
@@ -31,23 +32,33 @@ func (x *exchange) handleGetPlan() (any, error) {
 }
 
 func (x *exchange) handleSetPlan() (any, error) {
+	plan, err := x.readPlan(x.queue.Plans, "queue "+x.queue.Name, "the queue's")
+	if err != nil {
+		return nil, err
+	}
+	return x.Tenants.SetPlan(x.r.Context(), x.queue.Name, *x.key, plan)
+}
+
+// readPlan returns the plan that the request's body names, which must be one of plans. For error messages, owner says
+// who has these plans, and whose says in whose configuration they belong.
+func (x *exchange) readPlan(plans map[string]config.Plan, owner, whose string) (string, error) {
 	const hint = `send {"plan":"premium"}`
 	var body struct {
 		Plan string `json:"plan"`
 	}
 	if err := x.readCommand(&body, hint); err != nil {
-		return nil, err
+		return "", err
 	}
-	_, known := x.queue.Plans[body.Plan]
-	switch names := strings.Join(slices.Sorted(maps.Keys(x.queue.Plans)), ", "); {
+	_, known := plans[body.Plan]
+	switch names := strings.Join(slices.Sorted(maps.Keys(plans)), ", "); {
 	case names == "":
-		return nil, badRequest("queue %s has no plans: add plans to the queue's configuration", x.queue.Name)
+		return "", badRequest("%s has no plans: add plans to %s configuration", owner, whose)
 	case body.Plan == "":
-		return nil, badRequest("the body has no plan field: %s, and choose one of these plans: %s", hint, names)
+		return "", badRequest("the body has no plan field: %s, and choose one of these plans: %s", hint, names)
 	case !known:
-		return nil, badRequest("queue %s has no plan %.64q: use one of %s", x.queue.Name, body.Plan, names)
+		return "", badRequest("%s has no plan %.64q: use one of %s", owner, body.Plan, names)
 	}
-	return x.Tenants.SetPlan(x.r.Context(), x.queue.Name, *x.key, body.Plan)
+	return body.Plan, nil
 }
 
 func (x *exchange) handleUnsetPlan() (any, error) {

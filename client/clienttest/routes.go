@@ -55,6 +55,8 @@ func (a *Agent) routes(q *queue) map[string]handler {
 		"PUT queues/*/keys/*/plan":      q.plan,
 		"DELETE queues/*/keys/*/plan":   q.plan,
 		"POST queues/*/keys/*/erase":    q.erase,
+		"PUT keys/*/plan":               a.planInAllQueues,
+		"DELETE keys/*/plan":            a.planInAllQueues,
 		"GET queues/*/jobs":             q.jobs,
 		"GET queues/*/jobs/*":           q.job,
 		"POST queues/*/jobs/*":          q.changeJobs,

@@ -11,24 +11,51 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-func (q *queue) plan(_ http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
+// readPlan returns the plan that a PUT request names, or "" for another method. owner says who has the plans.
+func (a *Agent) readPlan(r *http.Request, owner string) (string, *api.Error) {
 	var body struct {
 		Plan string `json:"plan"`
 	}
 	if r.Method == http.MethodPut {
 		if err := json.NewDecoder(r.Body).Decode(&body); err != nil {
-			return nil, badRequest(err)
+			return "", badRequest(err)
 		}
-		if !slices.Contains(q.agent.Plans, body.Plan) {
-			return nil, badRequest(fmt.Errorf("queue %s has no plan %q: use one of %s", q.name(), body.Plan, strings.Join(q.agent.Plans, ", ")))
+		if !slices.Contains(a.Plans, body.Plan) {
+			return "", badRequest(fmt.Errorf("%s has no plan %q: use one of %s", owner, body.Plan, strings.Join(a.Plans, ", ")))
 		}
+	}
+	return body.Plan, nil
+}
+
+func (q *queue) plan(_ http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
+	plan, bad := q.agent.readPlan(r, "queue "+q.name())
+	if bad != nil {
+		return nil, bad
 	}
 	q.agent.mu.Lock()
 	defer q.agent.mu.Unlock()
 	if r.Method != http.MethodGet {
-		q.controls.plan[names[1]] = body.Plan
+		q.controls.plan[names[1]] = plan
 	}
 	return q.planLocked(names[1]), nil
+}
+
+func (a *Agent) planInAllQueues(_ http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
+	plan, bad := a.readPlan(r, "this agent")
+	if bad != nil {
+		return nil, bad
+	}
+	out, queues := api.KeyPlans{Key: names[0], Plan: plan, Queues: []string{}}, a.allQueues()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, q := range queues {
+		if plan != "" || q.controls.plan[out.Key] != "" {
+			q.controls.plan[out.Key] = plan
+			out.Queues = append(out.Queues, q.name())
+		}
+	}
+	slices.Sort(out.Queues)
+	return out, nil
 }
 
 func (q *queue) planLocked(key string) api.KeyPlan {

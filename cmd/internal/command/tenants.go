@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -80,17 +81,40 @@ the tenant's plan from the configuration file. As a last resort, Fairlead uses t
 you passed to "publish --plan" for this tenant.
 
 A plan that you assign takes effect even for jobs that are already waiting. The assignment survives
-restarts, and stays until you remove it with --unset.`,
+restarts, and stays until you remove it with --unset.
+
+With --all-queues, leave out QUEUE. The command then assigns the plan in every queue that defines
+it, and removes the tenant's assignment from the other queues. If it fails, run it again.`,
 		Example: `  fairlead plan orders acme             # show the plan and its source
   fairlead plan orders acme premium
-  fairlead plan orders acme --unset`,
-		Args: cobra.RangeArgs(2, 3),
+  fairlead plan orders acme --unset
+  fairlead plan --all-queues acme premium
+  fairlead plan --all-queues acme --unset`,
 	}
 	socket := a.addAdminFlag(command)
 	unset := command.Flags().Bool("unset", false, "remove the assignment")
-	command.ValidArgsFunction = completeQueue(socket)
-	setQuery(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.KeyPlan, error) {
+	allQueues := command.Flags().Bool("all-queues", false, "change the plan in all of the agent's queues; give no QUEUE")
+	command.Args = func(command *cobra.Command, args []string) error {
 		switch {
+		case !*allQueues:
+			return cobra.RangeArgs(2, 3)(command, args)
+		case *unset && len(args) == 1, !*unset && len(args) == 2:
+			return nil
+		}
+		return usagef("with --all-queues, give a KEY and either a PLAN or --unset, but no QUEUE")
+	}
+	command.ValidArgsFunction = func(command *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		if *allQueues {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		return completeQueue(socket)(command, args, prefix)
+	}
+	setQuery(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (any, error) {
+		switch {
+		case *allQueues && *unset:
+			return c.UnsetPlanInAllQueues(ctx, args[0])
+		case *allQueues:
+			return c.SetPlanInAllQueues(ctx, args[0], args[1])
 		case *unset && len(args) == 3:
 			return nil, usagef("give a PLAN or --unset, not both")
 		case *unset:
@@ -99,14 +123,38 @@ restarts, and stays until you remove it with --unset.`,
 			return c.Plan(ctx, args[0], args[1])
 		}
 		return c.SetPlan(ctx, args[0], args[1], args[2])
-	}, func(w io.Writer, p *api.KeyPlan) {
-		if p.Plan == "" {
-			fmt.Fprintf(w, "%s has no plan\n", describeTarget(p.Queue, &p.Key))
-			return
+	}, func(w io.Writer, result any) {
+		switch p := result.(type) {
+		case *api.KeyPlan:
+			printPlan(w, p)
+		case *api.KeyPlans:
+			printPlanInAllQueues(w, p)
 		}
-		fmt.Fprintf(w, "%s has plan %s, %s\n", describeTarget(p.Queue, &p.Key), printable(p.Plan), planSource(p))
 	})
 	return command
+}
+
+func printPlan(w io.Writer, p *api.KeyPlan) {
+	if p.Plan == "" {
+		fmt.Fprintf(w, "%s has no plan\n", describeTarget(p.Queue, &p.Key))
+		return
+	}
+	fmt.Fprintf(w, "%s has plan %s, %s\n", describeTarget(p.Queue, &p.Key), printable(p.Plan), planSource(p))
+}
+
+func printPlanInAllQueues(w io.Writer, p *api.KeyPlans) {
+	tenant, queues := printable(keyName(p.Key)), printable(strings.Join(p.Queues, ", "))
+	switch {
+	case p.Plan != "":
+		fmt.Fprintf(w, "tenant %s has plan %s in these queues: %s\n", tenant, printable(p.Plan), queues)
+	case len(p.Queues) > 0:
+		fmt.Fprintf(w, "tenant %s no longer has an assigned plan in these queues: %s\n", tenant, queues)
+	default:
+		fmt.Fprintf(w, "tenant %s has no assigned plan in any queue\n", tenant)
+	}
+	if len(p.RemovedFrom) > 0 {
+		fmt.Fprintf(w, "its older assignment was removed from the queues without that plan: %s\n", printable(strings.Join(p.RemovedFrom, ", ")))
+	}
 }
 
 func planSource(p *api.KeyPlan) string {

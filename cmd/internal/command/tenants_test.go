@@ -40,6 +40,34 @@ func TestPlanTenantAndEraseCommands(t *testing.T) {
 	}
 }
 
+func TestPlanInAllQueues(t *testing.T) {
+	agent := clienttest.New(t)
+	agent.Plans, agent.Queues = []string{"free", "premium"}, []string{"mail"}
+	s := newShell(t, agent)
+	s.mustRun(exitFailure, "plan", "--all-queues", "a/b", "gold")
+	for _, args := range []string{"", "a/b", "--unset", "a/b free --unset", "default a/b free"} {
+		s.mustRun(exitUsage, strings.Fields("plan --all-queues "+args)...)
+	}
+	for _, c := range [][2]string{
+		{"plan --all-queues a/b premium", "tenant a/b has plan premium in these queues: default, mail\n"},
+		{"plan mail a/b", "has plan premium"},
+		{"plan default a/b --unset", "has no plan"},
+		{"plan --all-queues a/b --unset", "tenant a/b no longer has an assigned plan in these queues: mail\n"},
+		{"plan mail a/b", "has no plan"},
+		{"plan --all-queues a/b --unset", "tenant a/b has no assigned plan in any queue\n"},
+		{"plan --all-queues a/b --unset -o json", `"queues": []`},
+	} {
+		if out := s.mustRun(0, strings.Fields(c[0])...); !strings.Contains(out, c[1]) {
+			t.Errorf("%s: %q, want %q in it", c[0], out, c[1])
+		}
+	}
+	var out strings.Builder
+	printPlanInAllQueues(&out, &api.KeyPlans{Key: "acme", Plan: "free", Queues: []string{"a"}, RemovedFrom: []string{"b", "c"}})
+	if want := "removed from the queues without that plan: b, c\n"; !strings.HasSuffix(out.String(), want) {
+		t.Errorf("got %q, want the ending %q", &out, want)
+	}
+}
+
 func TestResumeSaysWhatBecameOfASnooze(t *testing.T) {
 	for want, answer := range map[string]api.Paused{
 		"queue q is not paused, and its snooze has ended\n": {Queue: "q", Unsnoozed: true},
