@@ -173,6 +173,9 @@ new job starts again at attempt 1. Use --priority to set the priority level of t
 default is the queue's dead_letters.retry_priority setting. If that setting is absent, the jobs keep
 their original level.
 
+A new job keeps the steps that the failed job has stored, and does not run them again. Use --restart
+to run all steps again.
+
 A dead letter is deleted only after its new job is stored. If you retry the same dead letter twice,
 only one job is created.
 
@@ -182,6 +185,7 @@ prints the reason and exits with 1.`,
 		Example: `  fairlead dead retry orders 1796000000000017
   fairlead dead retry orders 1796000000000017 1796000000000018 --priority 2
   fairlead dead retry orders --id order-17 --key acme
+  fairlead dead retry orders --id order-17 --key acme --restart
   fairlead dead retry orders --all --key acme --reason max_attempts
   fairlead dead retry orders --kind billing.send_invoice
   fairlead dead retry orders --since 2h --error "connection refused"`,
@@ -190,10 +194,14 @@ prints the reason and exits with 1.`,
 	all := command.Flags().Bool("all", false, "retry all dead letters of the queue, or all that match the filters")
 	filter := addDeadFilter(command)
 	priority := command.Flags().String("priority", "", "the priority level's name or number; 0 is the highest")
+	restart := command.Flags().Bool("restart", false, "start the jobs from the beginning, without their stored steps")
 	command.RunE = a.addAdminFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		q := filter()
+		if err := checkNoEmptyFilter(command, q); err != nil {
+			return err
+		}
 		selected := *all || q != api.DeadQuery{}
-		if selected == (len(args) > 1) || command.Flags().Changed("id") && q.ID == "" {
+		if selected == (len(args) > 1) {
 			return usagef("select dead letters either by SEQ, or with --all, --id, --key, --kind, --reason, --error, --group, --since or --until")
 		}
 		seqs, err := parseSequences(args[1:])
@@ -202,7 +210,7 @@ prints the reason and exits with 1.`,
 		}
 		r := api.DeadRetry{
 			Seqs: seqs, All: selected && q.ID == "", ID: q.ID, Key: q.Key, Reason: q.Reason, Kind: q.Kind,
-			Since: q.Since, DiedUntil: q.Until, Error: q.Error, Group: q.Group,
+			Since: q.Since, DiedUntil: q.Until, Error: q.Error, Group: q.Group, Restart: *restart,
 		}
 		if command.Flags().Changed("priority") {
 			if r.Priority, err = json.Marshal(*priority); err != nil {

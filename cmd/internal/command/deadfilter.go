@@ -44,6 +44,15 @@ func addDeadFilter(command *cobra.Command) func() api.DeadQuery {
 	}
 }
 
+// checkNoEmptyFilter returns a usage error if the command line has an empty --id or --reason. Commands that change dead
+// letters call it, because such a filter would select everything.
+func checkNoEmptyFilter(command *cobra.Command, q api.DeadQuery) error {
+	if command.Flags().Changed("id") && q.ID == "" || command.Flags().Changed("reason") && q.Reason == "" {
+		return usagef("--id and --reason cannot be empty: give a value, or leave the flag out")
+	}
+	return nil
+}
+
 // setNonEmpty returns a flag setter that stores its value in target, and rejects an empty value.
 func setNonEmpty(target *string) func(string) error {
 	return func(value string) error {

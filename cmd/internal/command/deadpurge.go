@@ -32,12 +32,13 @@ deletes nothing.`,
 	filter := addDeadFilter(command)
 	command.RunE = a.addAdminFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		p := deadPurge{client: c, queue: args[0], filter: filter()}
-		var err error
+		err := checkNoEmptyFilter(command, p.filter)
+		if err != nil {
+			return err
+		}
 		switch p.seqs, err = parseSequences(args[1:]); {
 		case err != nil:
 			return err
-		case command.Flags().Changed("id") && p.filter.ID == "", command.Flags().Changed("reason") && p.filter.Reason == "":
-			return usagef("--id and --reason cannot be empty: give a value, or leave the flag out")
 		case len(p.seqs) > 0 && p.filter != api.DeadQuery{}:
 			return usagef("select dead letters either by SEQ, or with --key and other filters")
 		}

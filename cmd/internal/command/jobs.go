@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -24,8 +25,12 @@ func (a *app) jobCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "job QUEUE SEQ | --id ID",
 		Short: "Show what happened to a job, or why it is still waiting",
-		Long: `Show a job's state, attempts, errors, progress and output. Select the job by its sequence number
-(SEQ) or by its id. The exit code is 1 if the job is not found.
+		Long: `Show a job's state, attempts, errors, steps, progress and output. Select the job by its sequence
+number (SEQ) or by its id. The exit code is 1 if the job is not found.
+
+For a waiting job, the command estimates its place among the jobs of all tenants, and when it will
+start. Both estimates can rise. They are absent while the job is paused or locked out, or no worker
+serves the queue.
 
 To look up jobs that have ended, turn on the queue's "history" setting. Dead letters can be looked
 up without that setting.
@@ -42,13 +47,14 @@ so it prints a list: {"jobs": […]}.`,
 	socket, output, key := a.addSocketFlag(command), addOutputFlag(command, "table", "json"), addKeyFlag(command)
 	id := command.Flags().String("id", "", "the job's id")
 	wait := command.Flags().Bool("wait", false, "wait until the job has ended")
+	payload := command.Flags().Bool("payload", false, "also show the payload, the headers and the values of the steps, if the job is unfinished or dead")
 	command.ValidArgsFunction = completeQueue(socket)
 	command.RunE = socket.withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		ref, err := parseJobRef(args[1:], *id, key())
 		if err != nil {
 			return err
 		}
-		list, err := findJobs(ctx, c, args[0], ref, *wait)
+		list, err := findJobs(ctx, c, args[0], ref, jobLookup{wait: *wait, payload: *payload})
 		if err != nil {
 			return err
 		}
@@ -76,22 +82,45 @@ func parseJobRef(args []string, id string, key *string) (client.JobRef, error) {
 	return ref, nil
 }
 
-// findJobs returns the jobs that ref selects, or an error if there are none. An id can match several jobs. If wait is
-// true, findJobs first waits for the job to end.
-func findJobs(ctx context.Context, c *client.Client, queue string, ref client.JobRef, wait bool) (*api.JobList, error) {
-	find := c.Wait
-	if !wait {
+// jobLookup holds the options of "fairlead job".
+type jobLookup struct {
+	wait    bool // first wait for the job to end
+	payload bool // include the payload and the values of the steps
+}
+
+// find returns the job that ref selects. For an id, that is the newest job.
+func (l jobLookup) find(ctx context.Context, c *client.Client, queue string, ref client.JobRef) (*api.Job, error) {
+	switch {
+	case !l.wait && l.payload:
+		return c.JobWithPayload(ctx, queue, ref)
+	case !l.wait:
+		return c.Job(ctx, queue, ref)
+	}
+	job, err := c.Wait(ctx, queue, ref)
+	if err != nil || !l.payload {
+		return job, err
+	}
+	// A wait returns no payload. An ended job still has one only if it is a dead letter.
+	full, err := c.JobWithPayload(ctx, queue, ref)
+	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Code == api.CodeUnknownJob || err == nil && full.Seq != job.Seq {
+		return job, nil
+	}
+	return full, err
+}
+
+// findJobs returns the jobs that ref selects, or an error if there are none. An id can match several jobs.
+func findJobs(ctx context.Context, c *client.Client, queue string, ref client.JobRef, l jobLookup) (*api.JobList, error) {
+	if !l.wait {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, indexTimeout, errAgentTimeout)
 		defer cancel()
-		find = c.Job
 	}
-	job, err := find(ctx, queue, ref)
+	job, err := l.find(ctx, c, queue, ref)
 	if err != nil {
 		return nil, err
 	}
 	if ref.ID != "" {
-		list, err := c.Jobs(ctx, queue, api.JobQuery{ID: ref.ID, Key: ref.Key})
+		list, err := c.Jobs(ctx, queue, api.JobQuery{ID: ref.ID, Key: ref.Key, Payload: l.payload})
 		// If the queue keeps no history, the list lacks an ended job. Then only the result of Wait shows how the job
 		// ended.
 		if err != nil || len(list.Jobs) > 0 && !list.Jobs[0].EnqueuedAt.Before(job.EnqueuedAt) {
@@ -99,65 +128,6 @@ func findJobs(ctx context.Context, c *client.Client, queue string, ref client.Jo
 		}
 	}
 	return &api.JobList{Jobs: []api.Job{*job}}, nil
-}
-
-func printJobDetails(w io.Writer, list *api.JobList) {
-	for i := range list.Jobs {
-		if i > 0 {
-			fmt.Fprintln(w)
-		}
-		printJob(w, &list.Jobs[i])
-	}
-	if list.Next != "" {
-		fmt.Fprintln(w, "\nmore jobs have this id: select one tenant with --key, or list all of the jobs with fairlead jobs --id")
-	}
-}
-
-func printJob(w io.Writer, j *api.Job) {
-	const width = 11
-	line := func(name, value string) {
-		if value != "" {
-			printLines(w, width, name, value)
-		}
-	}
-	line("queue", j.Queue)
-	line("seq", formatSeq(j))
-	line("id", j.ID)
-	line("kind", j.Kind)
-	line("lock", formatLock(j.Lock, j.LockLimit))
-	line("tenant", keyName(j.Key))
-	line("level", strconv.Itoa(j.Priority))
-	line("state", string(j.State))
-	line("reason", j.Reason)
-	line("snoozed", j.SnoozeReason)
-	line("ahead", formatAhead(j))
-	if j.HeldBack != nil {
-		line("held back", j.HeldBack.Because+": "+j.HeldBack.Says)
-	}
-	line("handle", j.Delayed)
-	line("enqueued", formatTime(j.EnqueuedAt))
-	for _, attempt := range j.Attempts {
-		line("attempt "+strconv.Itoa(attempt.Attempt), describeAttempt(attempt))
-		line("  error", attempt.Error)
-	}
-	line("progress", string(j.Progress))
-	line("next at", formatTime(j.NextAt))
-	line("ended", formatTime(j.EndedAt))
-	line("output", string(j.Output))
-	if j.OutputDropped {
-		line("output", "dropped: the output exceeded history.max_output or the NATS limit, or the worker could not send it")
-	}
-}
-
-func describeAttempt(a api.JobAttempt) string {
-	text := cmp.Or(formatTime(a.StartedAt), "start not recorded")
-	if a.Agent != "" {
-		text += " at " + a.Agent
-	}
-	if !a.StartedAt.IsZero() && !a.EndedAt.IsZero() {
-		text += ", ran " + a.EndedAt.Sub(a.StartedAt).Round(time.Millisecond).String()
-	}
-	return text
 }
 
 // formatTime formats t in UTC with millisecond precision. It returns "" for the zero time.

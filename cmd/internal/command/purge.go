@@ -60,9 +60,8 @@ published after the purge starts are not deleted either.`,
 	return command
 }
 
-// countWaiting estimates how many jobs a purge will remove from queue, or from one tenant if key is not nil. A queue's
-// count includes delayed jobs, which a purge keeps. A tenant's count omits its retrying jobs. It returns -1 if the
-// number is unknown.
+// countWaiting estimates how many jobs a purge will remove from queue, or from one tenant if key is not nil. These are
+// the waiting and the retrying jobs. It returns -1 if the number is unknown.
 func countWaiting(ctx context.Context, c *client.Client, queue string, key *string) (int64, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errAgentTimeout)
 	defer cancel()
@@ -71,11 +70,15 @@ func countWaiting(ctx context.Context, c *client.Client, queue string, key *stri
 		return 0, err
 	}
 	if key == nil {
-		return int64(q.Waiting + q.Delayed), nil
+		count := q.Waiting
+		for _, level := range q.LevelStats {
+			count += level.Retrying
+		}
+		return int64(count), nil
 	}
 	for _, k := range q.Keys {
 		if k.Key == *key {
-			return int64(k.Waiting), nil
+			return int64(k.Waiting + k.Retrying), nil
 		}
 	}
 	if q.KeysTotal > len(q.Keys) {

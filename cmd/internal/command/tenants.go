@@ -174,8 +174,8 @@ func (a *app) eraseCommand() *cobra.Command {
 		Use:   "erase QUEUE KEY",
 		Short: "Delete all of a tenant's data from a queue",
 		Long: `Cancel all of a tenant's jobs, including delayed and running ones. The command also deletes the
-tenant's schedules, dead letters and job history. If you assigned a plan or a weight to the tenant,
-or paused the tenant, those settings are removed too.
+tenant's schedules, dead letters, stored steps and job history. If you assigned a plan or a weight
+to the tenant, or paused the tenant, those settings are removed too.
 
 Erasing cannot be undone. Some of the tenant's data can remain in NATS for a while. The command
 prints the time when all of that data will be gone.
@@ -202,6 +202,9 @@ Stop publishing for the tenant first. If the command fails or is interrupted, ru
 			fmt.Fprintf(w, "%s is erased: %d waiting, %d running, %d dead\n", describeTarget(e.Queue, &e.Key), e.Waiting, e.Running, e.Dead)
 			if e.Schedules > 0 {
 				fmt.Fprintf(w, "schedules deleted: %d\n", e.Schedules)
+			}
+			if e.Steps > 0 {
+				fmt.Fprintf(w, "steps deleted: %d\n", e.Steps)
 			}
 			fmt.Fprintf(w, "its data will be gone from NATS by %s\n", e.GoneBy.UTC().Format(time.RFC3339))
 			if e.NotOverwritten {

@@ -1,0 +1,112 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+func printJobDetails(w io.Writer, list *api.JobList) {
+	for i := range list.Jobs {
+		if i > 0 {
+			fmt.Fprintln(w)
+		}
+		printJob(w, &list.Jobs[i])
+	}
+	if list.Next != "" {
+		fmt.Fprintln(w, "\nmore jobs have this id: select one tenant with --key, or list all of the jobs with fairlead jobs --id")
+	}
+}
+
+func printJob(w io.Writer, j *api.Job) {
+	const width = 11
+	line := func(name, value string) {
+		if value != "" {
+			printLines(w, width, name, value)
+		}
+	}
+	line("queue", j.Queue)
+	line("seq", formatSeq(j))
+	line("id", j.ID)
+	line("kind", j.Kind)
+	line("lock", formatLock(j.Lock, j.LockLimit))
+	line("tenant", keyName(j.Key))
+	line("level", strconv.Itoa(j.Priority))
+	line("state", string(j.State))
+	line("reason", j.Reason)
+	line("snoozed", j.SnoozeReason)
+	line("ahead", formatAhead(j))
+	line("place", formatPlace(j))
+	line("expected", formatExpectedStart(j))
+	if j.HeldBack != nil {
+		line("held back", j.HeldBack.Because+": "+j.HeldBack.Says)
+	}
+	line("handle", j.Delayed)
+	line("enqueued", formatTime(j.EnqueuedAt))
+	for _, attempt := range j.Attempts {
+		line("attempt "+strconv.Itoa(attempt.Attempt), describeAttempt(attempt))
+		line("  error", attempt.Error)
+	}
+	for _, step := range j.Steps {
+		line("step", formatTime(step.At)+" "+printable(step.Name))
+		line("  value", string(step.Value))
+	}
+	line("progress", string(j.Progress))
+	line("next at", formatTime(j.NextAt))
+	line("ended", formatTime(j.EndedAt))
+	line("output", string(j.Output))
+	if j.OutputDropped {
+		line("output", "dropped: the output exceeded history.max_output or the NATS limit, or the worker could not send it")
+	}
+	line("type", j.ContentType)
+	for _, name := range slices.Sorted(maps.Keys(j.Headers)) {
+		line("header", name+": "+j.Headers[name])
+	}
+	if j.Data != nil {
+		line("payload", *j.Data)
+	} else if len(j.DataBase64) > 0 {
+		line("payload", "not text: use -o json to print it as base64")
+	}
+}
+
+func describeAttempt(a api.JobAttempt) string {
+	text := cmp.Or(formatTime(a.StartedAt), "start not recorded")
+	if a.Agent != "" {
+		text += " at " + a.Agent
+	}
+	if !a.StartedAt.IsZero() && !a.EndedAt.IsZero() {
+		text += ", ran " + a.EndedAt.Sub(a.StartedAt).Round(time.Millisecond).String()
+	}
+	return text
+}
+
+// formatPlace describes the estimated place of j among all waiting jobs. It returns "" if there is no estimate.
+func formatPlace(j *api.Job) string {
+	switch {
+	case j.Place == nil:
+		return ""
+	case j.AtLeast:
+		return "behind at least " + countOf(*j.Place, "job") + " of all tenants (estimate)"
+	case *j.Place == 0:
+		return "next to start (estimate)"
+	}
+	return "behind about " + countOf(*j.Place, "job") + " of all tenants (estimate)"
+}
+
+// formatExpectedStart describes when j should start. It returns "" if there is no estimate.
+func formatExpectedStart(j *api.Job) string {
+	switch at := j.ExpectedAt.UTC().Format(time.RFC3339); {
+	case j.ExpectedAt.IsZero():
+		return ""
+	case j.AtLeast:
+		return "to wait at least until " + at + " (estimate)"
+	default:
+		return "to start around " + at + " (estimate)"
+	}
+}
