@@ -22,6 +22,7 @@ servers:
 tags:
   - {name: publish, description: Store messages}
   - {name: take, description: Take messages and settle them}
+  - {name: steps, description: "Store the steps of a running job, so that it can resume"}
   - {name: topics, description: "Broadcasts, which are not stored"}
   - {name: read, description: Look at the agent and its queues}
   - {name: jobs, description: "Find, await and cancel single jobs"}
@@ -167,6 +168,7 @@ paths:
             Fairlead-Snoozes: {schema: {type: integer}, required: true}
             Fairlead-Cost: {schema: {type: integer}, required: true}
             Fairlead-Timeout: {schema: {type: string}, required: false}
+            Fairlead-Give-Way-At: {description: "the delivery's give_way_at", schema: {type: string, format: date-time}, required: false}
             Fairlead-Concurrency: {schema: {type: integer}, required: true}
             Fairlead-Limited: {schema: {enum: [concurrency]}, required: false}
             Fairlead-Fence: {schema: {type: integer}, required: true}
@@ -275,6 +277,52 @@ paths:
         - {$ref: "#/components/parameters/Progress"}
       responses:
         "204": {description: "ok", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "404": {$ref: "#/components/responses/UnknownToken"}
+        "409": {$ref: "#/components/responses/NotSettled"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/messages/{token}/steps:
+    parameters: [{$ref: "#/components/parameters/Token"}]
+    get:
+      operationId: steps
+      tags: [steps]
+      x-fairlead-sockets: [app]
+      summary: "List the job's stored steps. A failed call never means that there are none"
+      responses:
+        "200": {description: "one step on each line, the oldest first; the body is empty without steps", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/Step"}}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "404": {$ref: "#/components/responses/UnknownToken"}
+        "409": {$ref: "#/components/responses/NoSteps"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/messages/{token}/steps/{name}:
+    parameters: [{$ref: "#/components/parameters/Token"}, {$ref: "#/components/parameters/StepName"}]
+    put:
+      operationId: putStep
+      tags: [steps]
+      x-fairlead-sockets: [app]
+      summary: "Store the value of a step. The first stored value wins, so the call is safe to repeat"
+      requestBody: {$ref: "#/components/requestBodies/StepValue"}
+      responses:
+        "200": {description: "the step existed: continue with this earlier value", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/StepValue"}}}}
+        "201": {description: "the step is stored, with this value", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/StepValue"}}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "404": {$ref: "#/components/responses/UnknownToken"}
+        "409": {$ref: "#/components/responses/NoSteps"}
+        "413": {$ref: "#/components/responses/StepTooLarge"}
+        "429": {$ref: "#/components/responses/StepsFull"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/messages/{token}/give-way:
+    parameters: [{$ref: "#/components/parameters/Token"}]
+    post:
+      operationId: giveWay
+      tags: [steps]
+      x-fairlead-sockets: [app]
+      summary: "Ask whether the job should give up its slot. Ask only after give_way_at, and at most once a second"
+      responses:
+        "200": {description: "the leader's decision, or false if the leader does not answer", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/GiveWay"}}}}
         "400": {$ref: "#/components/responses/BadRequest"}
         "404": {$ref: "#/components/responses/UnknownToken"}
         "409": {$ref: "#/components/responses/NotSettled"}
@@ -951,11 +999,36 @@ paths:
       operationId: erase
       tags: [control]
       x-fairlead-sockets: [admin]
-      summary: "Cancel a tenant's jobs, and delete its dead letters, history and settings. After an error, call it again"
+      summary: "Cancel a tenant's jobs, and delete its dead letters, steps, history and settings. After an error, call it again"
       responses:
         "200": {description: "what this call removed", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Erased"}}}}
         "400": {$ref: "#/components/responses/BadKey"}
         "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/keys/{key}/plan:
+    parameters: [{$ref: "#/components/parameters/Key"}]
+    put:
+      operationId: setPlanInAllQueues
+      tags: [control]
+      x-fairlead-sockets: [admin]
+      summary: "Assign a plan in every queue that defines it, and remove the tenant's assignment from the others. After a 503 or 504, call it again"
+      requestBody: {$ref: "#/components/requestBodies/Plan"}
+      responses:
+        "200": {description: "the queues that were changed", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/KeyPlans"}}}}
+        "400": {$ref: "#/components/responses/BadKey"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
+    delete:
+      operationId: unsetPlanInAllQueues
+      tags: [control]
+      x-fairlead-sockets: [admin]
+      summary: "Remove the tenant's assignment from every queue. After a 503 or 504, call it again"
+      responses:
+        "200": {description: "the queues that had an assignment", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/KeyPlans"}}}}
+        "400": {$ref: "#/components/responses/BadKey"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
         default: {$ref: "#/components/responses/Other"}
@@ -966,6 +1039,7 @@ components:
     Queue: {name: queue, in: path, required: true, schema: {$ref: "#/components/schemas/Name"}}
     Capsule: {name: capsule, in: path, required: true, description: "a capsule of the file, or a list of queues to serve in turns, such as queues:mail,reports", schema: {anyOf: [{$ref: "#/components/schemas/Name"}, {type: string, pattern: "^queues:", maxLength: 2048}]}}
     Token: {name: token, in: path, required: true, description: of a delivery, schema: {type: string}}
+    StepName: {name: name, in: path, required: true, description: "of a step, within its job: percent-encoded UTF-8 of up to 128 bytes", schema: {type: string, minLength: 1}}
     Key: {name: key, in: path, required: true, description: "tenant key, percent-encoded; nothing at all (keys//pause) is the tenant of messages without a key", schema: {type: string}}
     Topic: {name: topic, in: path, required: true, description: "percent-encoded UTF-8 of up to 256 bytes; no character is a wildcard", schema: {type: string, minLength: 1}}
     ScheduleName: {name: name, in: path, required: true, description: "of a schedule, within its tenant: percent-encoded text with the bounds of a key", schema: {type: string, minLength: 1}}
@@ -1034,6 +1108,7 @@ components:
     Batch: {required: true, description: a message a line, content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BatchMessage"}}}}
     Settlements: {required: true, description: at most 4 MiB, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Settlement"}}}}}
     OptionalSettlements: {description: "empty, or settlements of earlier deliveries; at most 4 MiB", content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Settlement"}}}}}
+    StepValue: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/StepValue"}}}}
     DeadRetry: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/DeadRetry"}}}}
     Weight: {required: true, content: {application/json: {schema: {type: object, additionalProperties: false, required: [weight], properties: {weight: {type: number, exclusiveMinimum: 0, maximum: 1000}}}}}}
     Plan: {required: true, content: {application/json: {schema: {type: object, additionalProperties: false, required: [plan], properties: {plan: {type: string, description: "a name under the queue's plans"}}}}}}
@@ -1058,6 +1133,9 @@ components:
     NoDashboard: {description: "the agent has no dashboard", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [not_found]}}}}}}}}
     UnknownSession: {description: "it has ended: open a new one", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_session]}}}}}}}}
     NotSettled: {description: "not done: the status is the code", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [already_settled, cancelled, expired, lease_lost, unavailable]}}}}}}}}
+    NoSteps: {description: "the queue lacks the steps setting, or the delivery is over and its status is the code", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [needs_steps, already_settled, cancelled, expired, lease_lost, unavailable]}}}}}}}}
+    StepTooLarge: {description: "the name or the value is too large, or the job would exceed 1,000 steps or steps.max_bytes: reject the job", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [payload_too_large]}}}}}}}}
+    StepsFull: {description: "the stream of steps has reached storage.step_bytes: fail the attempt", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [queue_full]}}}}}}}}
     NeedsFairShare: {description: "the queue does not tell its tenants apart", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [needs_fair_share]}}}}}}}}
     TooLarge: {description: "beyond max_payload, 64 MiB, or the server's own limit; of settlements, 4 MiB", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [payload_too_large]}}}}}}}}
     QueueFull: {description: "a limit, which the reason names: publish again later", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [queue_full]}}}}}}}}
@@ -1081,7 +1159,7 @@ components:
       description: names an error for programs
       enum: [bad_request, priority_out_of_range, invalid_key, invalid_weight, invalid_header, forbidden, unknown_queue, unknown_capsule, unknown, unknown_handle, unknown_job, replaced,
         not_found, method_not_allowed, unknown_session, needs_fair_share, payload_too_large, queue_full, internal, broker_unavailable,
-        unknown_schedule, schedule_in_config,
+        unknown_schedule, schedule_in_config, needs_steps,
         overloaded, outcome_unknown, already_settled, cancelled, expired, lease_lost, unavailable]
     Status:
       description: "what became of a settlement. unavailable: not known to be done, ask again"
@@ -1187,6 +1265,20 @@ components:
         snoozes: {type: integer, description: how often it was returned without using an attempt}
         dead_retry: {type: boolean, description: "true if the job was retried from the dead letters; else absent"}
         timeout_at: {type: string, format: date-time, description: "when this attempt is revoked, however often it is extended"}
+        give_way_at: {type: string, format: date-time, description: "from this time on, ask between steps whether to give way. Absent without steps.give_way"}
+    StepValue: {description: "any JSON value of up to 256 KiB"}
+    Step:
+      type: object
+      required: [name, at]
+      properties:
+        name: {type: string}
+        at: {type: string, format: date-time, description: when the step was stored}
+        value: {$ref: "#/components/schemas/StepValue"}
+    GiveWay:
+      type: object
+      required: [give_way]
+      properties:
+        give_way: {type: boolean, description: "true: snooze the job for 0s, to free its slot"}
     Settlement:
       type: object
       additionalProperties: false
@@ -1462,7 +1554,12 @@ components:
         usage: {$ref: "#/components/schemas/Usage"}
         busiest: {type: array, items: {$ref: "#/components/schemas/KeyStat"}, description: up to 32 tenants by recent worker time}
         oldest_age_seconds: {type: number}
-        limits: {type: object, description: of the definition, additionalProperties: true}
+        limits:
+          type: object
+          description: "of the definition, under their names in the file"
+          additionalProperties: true
+          properties:
+            cost_burst: {type: integer, description: "the most that the budget of cost_rate can hold; 0 means the amount of cost_rate"}
         held_back: {type: array, items: {$ref: "#/components/schemas/HeldBack"}, description: what waits because of a limit}
         controls: {$ref: "#/components/schemas/QueueControls"}
         leader: {type: string, description: "the agent that decides for the queue, and knows these numbers"}
@@ -1620,6 +1717,10 @@ components:
         ended_at: {type: string, format: date-time}
         reason: {type: string, description: "dead: why it was given up"}
         ahead: {type: integer, maximum: 1000, description: "waiting: its tenant's jobs before it in its level; 1000 means that many or more"}
+        place: {type: integer, minimum: 0, description: "waiting: an estimate of how many waiting jobs, of any tenant, start before it. It can rise. Only in a lookup by sequence or id, and absent during a pause, behind a lock or isolation, and while no worker serves the queue"}
+        expected_at: {type: string, format: date-time, description: "waiting: an estimate of when it starts. Absent without place, and until the leader has seen 20 jobs end"}
+        at_least: {type: boolean, description: "place and expected_at are lower bounds, because ahead has reached 1000"}
+        steps: {type: array, maxItems: 1000, description: "unfinished or dead, in a lookup by sequence or id: the stored steps, oldest first. They have values only with payload=true", items: {$ref: "#/components/schemas/Step"}}
         held_back: {$ref: "#/components/schemas/HeldBack"}
         attempts: {type: array, maxItems: 10, description: "the latest, oldest first", items: {$ref: "#/components/schemas/JobAttempt"}}
         progress: {description: "running: the JSON value of the latest extend"}
@@ -1704,6 +1805,14 @@ components:
         agent: {type: string, description: of an override}
         at: {type: string, format: date-time}
     PlanFrom: {description: "by rank. override: an operator. config: the file's tenants. messages: the latest publish. default: the plan of that name", enum: [override, config, messages, default]}
+    KeyPlans:
+      type: object
+      required: [key, plan, queues]
+      properties:
+        key: {type: string}
+        plan: {type: string, description: empty after DELETE}
+        queues: {type: array, items: {type: string}, description: "where PUT has assigned the plan, or DELETE has removed an assignment; sorted"}
+        removed_from: {type: array, items: {type: string}, description: "the queues that do not define the plan, and from which PUT has removed an older assignment"}
     KeyPlan:
       type: object
       required: [queue, key, plan]
@@ -1757,6 +1866,7 @@ components:
         dead: {type: integer}
         gone_by: {type: string, format: date-time, description: "when the tenant's last payload, output and error will have left NATS"}
         schedules: {type: integer, description: "those that were set through the API"}
+        steps: {type: integer, description: "the stored steps of its jobs and dead letters"}
         not_overwritten: {type: boolean, description: "some jobs were deleted without overwriting them, so their bytes can stay in the files of NATS"}
     Purged:
       type: object
@@ -1852,6 +1962,7 @@ components:
         id: {type: string, description: "without key, in every tenant"}
         all: {type: boolean}
         priority: {$ref: "#/components/schemas/Level"}
+        restart: {type: boolean, description: "start the new jobs without their stored steps"}
         key: {type: string, description: "with id or all: of this tenant"}
         reason: {enum: [max_attempts, rejected, evicted], description: "with id or all: with this reason"}
         kind: {type: string, description: "with id or all: of this kind"}

@@ -96,6 +96,7 @@ queues:
   - {name: small, limits: {max_messages: 1, max_payload: 10}}
   - {name: ledger, single_active_consumer: true}
   - {name: planned, fair_share: true, limits: {max_delayed_per_key: 1}, plans: {free: {in_flight: 1, rate: 5/m, cost_rate: 100/h}}}
+  - {name: stepped, fair_share: true, steps: {max_bytes: 16, give_way: 1s}, limits: {cost_rate: 100/s, cost_burst: 10}}
 capsules:
   - {name: primary, queues: [orders, small, ledger], concurrency: 100}
 `
@@ -114,6 +115,7 @@ func TestOpenAPIDescribesARealAgent(t *testing.T) {
 	c.scheduling()
 	c.controlling()
 	c.tenants()
+	c.steps(a)
 	c.topics(a)
 	c.call(200, "POST", "/v1/queues/orders/jobs/purge", "")
 	c.call(202, "POST", "/v1/drain?wait=0s", "")
@@ -126,6 +128,7 @@ func TestOpenAPIDescribesARealAgent(t *testing.T) {
 	for _, code := range []string{
 		"bad_request", "priority_out_of_range", "invalid_key", "invalid_weight", "invalid_header", "unknown_queue", "unknown_capsule", "unknown",
 		"unknown_handle", "not_found", "method_not_allowed", "unknown_session", "needs_fair_share", "payload_too_large", "queue_full", "already_settled", "expired",
+		"needs_steps",
 	} {
 		if !c.seen[code] {
 			t.Errorf("error code %s was never answered", code)
@@ -194,6 +197,7 @@ func (c *caller) taking(a *harness.Agent) {
 	c.call(204, "POST", pull, "")
 	c.call(200, "POST", "/v1/settle", fmt.Sprintf(`[{"token":%q,"result":"extend","lease":"30s"},{"token":"nobody's","result":"ack"}]`, tokens[0]))
 	c.call(204, "POST", "/v1/messages/"+tokens[0]+"/extend", "")
+	c.call(409, "GET", "/v1/messages/"+tokens[0]+"/steps", "")
 	c.call(204, "POST", "/v1/messages/"+tokens[0]+"/ack", "")
 	c.call(409, "POST", "/v1/messages/"+tokens[0]+"/ack", "")
 	c.call(204, "POST", "/v1/messages/"+tokens[1]+"/reject?reason=because", "")
@@ -331,8 +335,31 @@ func (c *caller) tenants() {
 	c.call(200, "GET", q+"?keys=10", "")
 	c.call(200, "POST", q+"/resume", "")
 	c.call(200, "DELETE", acme+"/plan", "")
+	c.call(200, "PUT", "/v1/keys/acme/plan", `{"plan":"free"}`)
+	c.call(400, "PUT", "/v1/keys/acme/plan", `{"plan":"gold"}`)
+	c.call(200, "DELETE", "/v1/keys/acme/plan", "")
 	c.call(200, "POST", acme+"/erase", "")
 	c.call(400, "POST", q+"/keys/"+strings.Repeat("k", 200)+"/erase", "")
+}
+
+func (c *caller) steps(a *harness.Agent) {
+	q := "/v1/queues/stepped"
+	running := a.Publish("stepped", "x", "Fairlead-Key", "acme").Seq
+	job := "/v1/messages/" + c.tokens(c.call(200, "POST", "/v1/capsules/queues:stepped/pull?wait=20s", ""))[0]
+	c.call(201, "PUT", job+"/steps/plan", `{"pages":3}`)
+	c.call(200, "PUT", job+"/steps/plan", `null`)
+	c.call(400, "PUT", job+"/steps/read", `text`)
+	c.call(413, "PUT", job+"/steps/read", `"more than max_bytes"`)
+	c.call(200, "GET", job+"/steps", "")
+	c.call(200, "POST", job+"/give-way", "")
+	c.call(404, "POST", "/v1/messages/nobody's/give-way", "")
+	c.call(200, "GET", fmt.Sprintf("%s/jobs/%d?payload=true", q, running), "")
+	c.call(200, "GET", fmt.Sprintf("%s/jobs/%d", q, a.Publish("stepped", "x").Seq), "") // with a place
+	c.call(200, "GET", q, "")
+	c.call(204, "POST", job+"/reject", "")
+	c.call(409, "PUT", job+"/steps/late", "1")
+	c.call(200, "POST", q+"/dead/retry", `{"all":true,"restart":true}`)
+	c.call(200, "POST", q+"/keys/acme/erase", "")
 }
 
 func (c *caller) scheduling() {
