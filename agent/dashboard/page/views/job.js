@@ -7,7 +7,7 @@ import { go, jobName, jobURL, kindLink, queueLink, queueURL, tenantLink } from '
 import { block, button, card, empty, facts, heading, levelName, notice } from '../parts.js';
 import { count, keyName, visible } from '../words.js';
 import { jobTable, stateBadge, TONES } from './jobs.js';
-import { hasEnded, summary, timeline } from './story.js';
+import { estimatedPlace, estimatedStart, hasEnded, storedSteps, summary, timeline } from './story.js';
 
 let acting = false; // a second click does nothing
 
@@ -48,6 +48,7 @@ function actions(job, page) {
 
 /** @type {(job: Job, page: JobPage) => Child[]} */
 const results = (job, page) => [
+  job.steps && card('Steps', 'These steps are stored, and do not run again.', storedSteps(job)),
   job.progress !== undefined && card('Progress', '', block(JSON.stringify(job.progress, null, 2))),
   job.output !== undefined && card('Output', '', block(JSON.stringify(job.output, null, 2))),
   job.output_dropped && card('Output', '', empty("The output was larger than the queue's history.max_output, or its worker could not send it.")),
@@ -83,6 +84,8 @@ export function jobView({ at }, queue, query) {
     Tenant: tenantLink(queue.name, job.key),
     Level: levelName(queue, job.priority),
     Attempts: String(job.attempt),
+    Place: estimatedPlace(job),
+    'Expected start': estimatedStart(job, at),
   });
   return {
     title: jobName(job),

@@ -46,9 +46,29 @@ export function summary(job, queue, now) {
   }
 }
 
+/** @type {(job: Job) => string} */
+export function estimatedPlace({ place, at_least: atLeast }) {
+  if (place === undefined) return '';
+  return place ? `Behind ${atLeast ? 'at least' : 'about'} ${plural(place, 'job')} of all tenants (estimate)` : 'Next to start (estimate)';
+}
+
+/** @type {(job: Job, now: string) => string} */
+export function estimatedStart({ expected_at: at, at_least: atLeast }, now) {
+  if (!at) return '';
+  if (Date.parse(at) - Date.parse(now) < 1000) return atLeast ? '' : 'Any moment (estimate)';
+  return `In ${atLeast ? 'at least' : 'about'} ${between(now, at)} (estimate)`;
+}
+
+/** @type {(time: string) => HTMLElement} */
+const timestamp = (time) => h('time', { datetime: time, title: time }, dates.format(new Date(time)));
+
+/** Lists the steps that the job has stored, with their names as the app wrote them. @type {(job: Job) => HTMLElement} */
+export const storedSteps = ({ steps = [] }) => h('ol.timeline', {},
+  ...steps.map(({ name, at }) => h(`li.${TONES.done}`, {}, h('div', {}, h('bdi', {}, visible(name)), timestamp(at)))));
+
 /** @type {(tone: string, title: string, time?: string, ...body: Child[]) => HTMLElement} */
 const step = (tone, title, time, ...body) => h(`li.${tone}`, {},
-  h('div', {}, h('b', {}, title), time && h('time', { datetime: time, title: time }, dates.format(new Date(time)))), ...body);
+  h('div', {}, h('b', {}, title), time && timestamp(time)), ...body);
 
 /** @type {(attempt: Attempt, job: Job, now: string) => HTMLElement} */
 function attemptStep(attempt, job, now) {
