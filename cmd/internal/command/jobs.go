@@ -29,8 +29,8 @@ func (a *app) jobCommand() *cobra.Command {
 number (SEQ) or by its id. The exit code is 1 if the job is not found.
 
 For a waiting job, the command estimates its place among the jobs of all tenants, and when it will
-start. Both estimates can rise. They are absent while the job is paused or locked out, or no worker
-serves the queue.
+start. Both estimates can rise. They are absent while a pause, a lock or crash isolation holds the
+job back, and while no worker serves the queue.
 
 To look up jobs that have ended, turn on the queue's "history" setting. Dead letters can be looked
 up without that setting.

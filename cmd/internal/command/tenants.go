@@ -71,7 +71,7 @@ func budgetState(b api.Budget) string {
 
 func (a *app) planCommand() *cobra.Command {
 	command := &cobra.Command{
-		Use:   "plan QUEUE KEY [PLAN]",
+		Use:   "plan (QUEUE | --all-queues) KEY [PLAN]",
 		Short: "Show or set a tenant's plan, which is a named set of limits",
 		Long: `Show a tenant's plan, or assign one of the queue's plans to the tenant. A plan, such as "free" or
 "premium", sets a tenant's limits and its share of the workers.
