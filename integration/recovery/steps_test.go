@@ -53,7 +53,7 @@ func TestARestoreBringsStepsBack(t *testing.T) {
 	dir := backupOf(a)
 	a.Kill()
 	s.NATS = startEmptyServer(server).URL
-	restoreWith(t, s, dir, "--force")
+	restoreWith(t, s, dir)
 	a = harness.StartAgent(t, s)
 	a.AwaitDead("q", 1)
 	a.MustRun("dead", "retry", "q", fmt.Sprint(dead.Seq))
