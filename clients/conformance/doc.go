@@ -27,6 +27,7 @@
 //	{"remember":true}              keep the key in the language's context; "end" has the key, what it found there, and what is there then
 //	{"around":true}                have two middlewares print the events "outer", "inner", "/inner" and "/outer"
 //	{"quiet":true}                 print nothing about this message
+//	{"steps":[…]}                  run steps and sleeps, as steps_test.go describes
 //
 // It prints lines of JSON, each at once:
 //
