@@ -106,11 +106,37 @@ def work_as_ordered(message, order)
   sleep(order.fetch("cleanup_ms", 0) / 1000.0)
 end
 
+def wait_to_give_way(message)
+  sleep(0.01) until message.should_give_way?
+end
+
+def step_value(message, entry)
+  say(event: "step", seq: message.seq, id: entry["name"])
+  sleep(entry.fetch("ms", 0) / 1000.0)
+  wait_to_give_way(message) if entry["wait"] && message.attempt + message.snoozes == 1
+  raise "as asked" if entry["fail"] && message.attempt == 1
+
+  message.step("inner") { nil } if entry["nested"]
+  return "x" * entry["bytes"] if entry["bytes"]
+
+  entry["time"] ? Time.now : entry["value"]
+end
+
+def run_step(message, entry)
+  return message.sleep(entry["name"], entry["sleep_ms"] / 1000.0) if entry["sleep_ms"]
+
+  result = message.step(entry["name"]) { step_value(message, entry) }
+  entry["time"] ? result.is_a?(String) : result
+rescue Exception # rubocop:disable Lint/RescueException
+  raise unless entry["swallow"]
+end
+
 def handle(message)
   order = order_of(message)
   inherited = Thread.current.thread_variable_get(:tenant) || Thread.current[:tenant]
   Thread.current[:tenant] = Thread.current.thread_variable_set(:tenant, message.key) if order["remember"]
   announce(message) unless order["quiet"]
+  message.output = order["steps"].map { |entry| run_step(message, entry) } if order["steps"]
   work_as_ordered(message, order)
   Process.kill("KILL", Process.pid) if order["crash"]
   fail_as_ordered(message, order)

@@ -2,6 +2,7 @@
 
 require_relative "message"
 require_relative "outcome"
+require_relative "step_store"
 
 module Fairlead
   # The handlers of a running worker. It tells the engine of each job's end exactly once.
@@ -10,7 +11,9 @@ module Fairlead
     STALE_AFTER = 1.0
     STALE_SHARE = 0.1
 
-    def initialize(worker, engine)
+    # +path+ is the socket of the worker's agent, or nil to look for it.
+    def initialize(worker, engine, path = nil)
+      @path = path
       @worker = worker
       @engine = engine
       @pid = Process.pid
@@ -21,7 +24,7 @@ module Fairlead
     # Starts jobs that the engine received at this Unix time.
     def deliver(deliveries, received)
       deliveries.each do |delivery, data|
-        message = Message.new(data, delivery) { |progress| @engine.tell(:progress, delivery["token"], progress) }
+        message = Message.new(data, delivery, StepStore.new(@path, delivery)) { |progress| @engine.tell(:progress, delivery["token"], progress) }
         @lock.synchronize { @messages[message.token] = message }
         Thread.new { work(message, received) }.name = "fairlead job"
       end

@@ -29,6 +29,17 @@ module Fairlead
     end
   end
 
+  # Ends a run at a step, so that the job goes on after +delay+ seconds without using an attempt. Message#step and Message#sleep raise
+  # it. It is not a StandardError, so that a plain +rescue+ lets it pass.
+  class Paused < Exception # rubocop:disable Lint/InheritException
+    attr_reader :delay
+
+    def initialize(delay, reason)
+      super(reason)
+      @delay = delay
+    end
+  end
+
   # What a handler raises to decide what becomes of its job. It also counts as the cause of another exception.
   class Verdict < StandardError; end
 

@@ -3,6 +3,7 @@
 require "monitor"
 require_relative "duration"
 require_relative "report"
+require_relative "steps"
 
 module Fairlead
   # A job in the hands of a handler.
@@ -21,8 +22,12 @@ module Fairlead
     # "timeout", "cancelled", "expired" or "lease_lost"; nil until the job is revoked.
     attr_reader :revoked_reason
 
-    # The block gets each progress as JSON. Without one, as in a test, a report that cannot be sent raises ArgumentError.
-    def initialize(data, delivery, &on_progress)
+    # The Steps of this run, for the worker and the adapters, or nil if the message has no store for them.
+    attr_reader :step_run
+
+    # +store+ keeps the job's steps. The block gets each progress as JSON. Without one, as in a test, a report that cannot be sent raises
+    # ArgumentError.
+    def initialize(data, delivery, store = nil, &on_progress)
       @data = data.dup.force_encoding(Encoding::UTF_8)
       @data.force_encoding(Encoding::BINARY) unless @data.valid_encoding?
       @delivery = delivery
@@ -32,6 +37,7 @@ module Fairlead
       @warned = []
       @lock = Monitor.new
       @revocation = @lock.new_cond
+      @step_run = store && Steps.new(self, store)
     end
 
     def queue = @delivery["queue"]
@@ -52,6 +58,7 @@ module Fairlead
     def fence = @delivery["fence"]
     def enqueued_at = Time.iso8601(@delivery["enqueued_at"])
     def timeout_at = @delivery["timeout_at"] && Time.iso8601(@delivery["timeout_at"])
+    def give_way_at = @delivery["give_way_at"] && Time.iso8601(@delivery["give_way_at"])
     def cost_corrected? = @cost_corrected
 
     # Returns the payload, parsed. The options are those of JSON.parse.
@@ -75,6 +82,26 @@ module Fairlead
     rescue ArgumentError => e
       ignore(:progress, e)
     end
+
+    # Runs the block, unless an earlier run of the job has stored a step with this name. It returns the stored value, parsed from JSON.
+    # Before it runs the block, it raises Paused if the worker is stopping or the job gives way. The queue needs the setting +steps+.
+    def step(name, &block)
+      raise ArgumentError, "step #{name.inspect} needs a block" unless block
+
+      steps.run(name, &block)
+    end
+
+    # Waits for up to a year without holding a slot. It stores its waking time as a step, and raises Paused until then.
+    def sleep(name, duration)
+      steps.sleep(name, duration)
+    end
+
+    # Whether a handler with checkpoints of its own should save its place and raise Snooze: its worker is stopping, or the queue's leader
+    # wants its slot for another job. It asks the agent at most once a second, and raises nothing.
+    def should_give_way?
+      !step_run.nil? && (step_run.stopping? || step_run.give_way?)
+    end
+    alias should_give_way should_give_way?
 
     # Whether the job is no longer this worker's, so that its handler should stop.
     def revoked?
@@ -107,6 +134,10 @@ module Fairlead
     end
 
     private
+
+    def steps
+      step_run || raise(ArgumentError, "this message cannot store steps: in a test, build it with Fairlead::Testing.message")
+    end
 
     # No report may fail a job, so each kind gets one warning.
     def ignore(name, error)

@@ -18,6 +18,7 @@ module Fairlead
 
       def result(message, error)
         return ack(message) unless error
+        return paused(error) if error.is_a?(Paused)
 
         verdict = Failure.chain(error).find { |one| one.is_a?(Reject) || one.is_a?(Postponement) }
         verdict ? decided(message, verdict) : failed(message, Failure.describe(error))
@@ -32,6 +33,11 @@ module Fairlead
       rescue ArgumentError => e
         Fairlead.logger.warn("#{message} is done, but its output is dropped: #{e.message}")
         { result: "ack", output_dropped: true }
+      end
+
+      # The job's last run pays its declared cost, so a pause reports none.
+      def paused(pause)
+        { result: "snooze", reason: Failure.cut(pause.message, Failure::MAX_REASON), delay: Duration.spell(pause.delay), scope: "job", cost: 0 }
       end
 
       def failed(message, reason)

@@ -14,16 +14,26 @@ module Fairlead
   module Testing
     DELIVERY = {
       queue: "test", seq: 1, key: "", priority: 0, id: nil, kind: nil, headers: {}, content_type: nil, attempt: 1, max_attempts: 5,
-      snoozes: 0, dead_retry: false, cost: 1, token: "test", fence: 0, enqueued_at: nil, timeout_at: nil, lock: nil, lock_limit: nil
+      snoozes: 0, dead_retry: false, cost: 1, token: "test", fence: 0, enqueued_at: nil, timeout_at: nil, lock: nil, lock_limit: nil,
+      give_way_at: nil
     }.freeze
 
-    # Returns a handler's argument, with any members of Message.
-    def self.message(data = "", **members)
+    # Returns a handler's argument, with any members of Message. +steps+ has the values that earlier runs have stored, by name.
+    # With +give_way+, the job is asked to give way.
+    def self.message(data = "", steps: {}, give_way: false, **members)
+      store = FakeSteps.new
+      steps.each { |name, value| store.write(nil, Draft.text("a step's name", name), Report.encode("step #{name}", value, Steps::MAX_VALUE)) }
+      store.ask_to_give_way if give_way
+      deliver(data, store, **members)
+    end
+
+    # Returns a message whose steps are in this FakeSteps.
+    def self.deliver(data, store, **members)
       unknown = members.keys - DELIVERY.keys
       raise ArgumentError, "a message has no #{unknown.join(", ")}" unless unknown.empty?
 
       delivery = DELIVERY.merge(enqueued_at: Time.now, **members)
-      Message.new(Draft.new(data).data, delivery.to_h { |name, value| [name.to_s, value.is_a?(Time) ? value.iso8601(9) : value] })
+      Message.new(Draft.new(data).data, delivery.to_h { |name, value| [name.to_s, value.is_a?(Time) ? value.iso8601(9) : value] }, store)
     end
 
     # Yields a FakeAgent with these options, which stands in for Fairlead.client until the block ends.

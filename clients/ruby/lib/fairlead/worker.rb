@@ -46,6 +46,7 @@ module Fairlead
     def call(message)
       outer = Fairlead.current_message
       Thread.current.thread_variable_set(CURRENT, message)
+      message.step_run&.worker = self if message.is_a?(Message)
       enter(0, message)
     ensure
       Thread.current.thread_variable_set(CURRENT, outer)
@@ -67,7 +68,7 @@ module Fairlead
       return if stopping?
 
       engine = start_engine
-      serve(engine, Crew.new(self, engine))
+      serve(engine, Crew.new(self, engine, @settings.path))
     ensure
       @stopping = true
       engine&.close
@@ -100,7 +101,14 @@ module Fairlead
       raise ArgumentError, "each middleware must respond to call(message), and yield" unless @middleware.all? { |one| one.respond_to?(:call) }
     end
 
+    # Each middleware sees a pause as Paused, even if the code inside it has swallowed or wrapped that. A test may pass any object as
+    # the message.
     def enter(depth, message)
+      steps = message.step_run if message.is_a?(Message)
+      steps ? steps.enforce { invoke(depth, message) } : invoke(depth, message)
+    end
+
+    def invoke(depth, message)
       depth == @middleware.size ? @handler.call(message) : @middleware[depth].call(message) { enter(depth + 1, message) }
     end
 

@@ -4,14 +4,15 @@ require "monitor"
 require_relative "fake_events"
 require_relative "fake_locks"
 require_relative "fake_schedules"
+require_relative "fake_steps"
 require_relative "record"
 
 module Fairlead
   module Testing
     # An agent in memory, with the methods of a Client.
     #
-    # Every queue exists, has these levels and a history, and lets apps cancel. There are no shares or rates, and what is delayed, snoozed
-    # or backs off comes at once. Only a job's timeout runs in real time. Locks are recorded, but not enforced.
+    # Every queue exists, has these levels, steps and a history, and lets apps cancel. There are no shares or rates, and what is delayed,
+    # snoozed, asleep or backs off comes at once. Only a job's timeout runs in real time. Locks are recorded, but not enforced.
     class FakeAgent
       include FakeEvents
       include FakeSchedules
@@ -19,8 +20,9 @@ module Fairlead
       # Each ended delivery as a Settled, in order.
       attr_reader :settled
 
-      # +capsules+ names the queues of those capsules that are not called as their only queue.
-      def initialize(levels: %w[high medium low], capsules: {}, max_attempts: 5)
+      # +capsules+ names the queues of those capsules that are not called as their only queue. +max_step_bytes+ is steps.max_bytes.
+      def initialize(levels: %w[high medium low], capsules: {}, max_attempts: 5, max_step_bytes: FakeSteps::MAX_BYTES)
+        @max_step_bytes = max_step_bytes
         @levels = levels.map { |name| name.to_s.downcase }
         @capsules = capsules.to_h { |name, queues| [name.to_s, queues.map(&:to_s)] }
         @max_attempts = max_attempts
@@ -53,7 +55,7 @@ module Fairlead
       end
 
       def job(queue, seq = nil, id: nil, key: nil, payload: false)
-        change { newest(queue, Job.reference(seq, id, key)).to_job(payload:) }
+        change { look_up(newest(queue, Job.reference(seq, id, key)), payload:) }
       end
 
       def jobs(queue, state: nil, key: nil, id: nil, kind: nil, payload: false)
@@ -65,7 +67,7 @@ module Fairlead
         change do
           record = newest(queue, Job.reference(seq, id, key))
           @changed.wait(deadline && (deadline - Duration.now).clamp(0..)) until record.ended? || (deadline && Duration.now >= deadline)
-          record.to_job
+          look_up(record)
         end
       end
 
@@ -76,6 +78,12 @@ module Fairlead
 
       def purge(queue)
         change { find(queue, state: "waiting").each { |record| record.withdraw("purged") }.size }
+      end
+
+      # Asks a job to give way once, as a queue's leader would. It pauses before a new step, once it has stored one in that run.
+      def give_way(queue, seq = nil, id: nil, key: nil)
+        change { newest(queue, Job.reference(seq, id, key)).steps.ask_to_give_way }
+        nil
       end
 
       def levels(_queue) = @levels.size
@@ -98,12 +106,16 @@ module Fairlead
         find(queue, reference).last || raise(Error.new("unknown_job", "queue #{queue} has no job with #{reference}", status: 404))
       end
 
+      def look_up(record, payload: false)
+        record.look_up(find(record.message.queue, state: "waiting").count { |other| (other.rank <=> record.rank).negative? }, payload:)
+      end
+
       def store(queue, draft)
         members = { queue:, priority: level(draft.fields[:priority]), cost: cost(draft.fields[:cost]), max_attempts: @max_attempts }
         lock = FakeLocks.read(draft)
         change do
           holder = holder(queue, draft)
-          @records << Record.new(draft, seq: @records.size + 1, **members, **lock) unless holder
+          @records << Record.new(draft, FakeSteps.new(@max_step_bytes), seq: @records.size + 1, **members, **lock) unless holder
           message = (holder || @records.last).message
           Published.new(queue:, priority: message.priority, key: message.key, seq: message.seq, duplicate: !holder.nil?)
         end
@@ -163,7 +175,7 @@ module Fairlead
 
       def next_job(capsule)
         queues = @capsules.fetch(capsule) { capsule.delete_prefix("queues:").split(",") }
-        queues.lazy.filter_map { |queue| find(queue, state: "waiting").min_by { |one| [one.message.priority, one.message.seq] } }.first
+        queues.lazy.filter_map { |queue| find(queue, state: "waiting").min_by(&:rank) }.first
       end
     end
   end

@@ -7,11 +7,12 @@ module Fairlead
 
     # One job of a FakeAgent, from its publish to its end.
     class Record
-      attr_reader :message, :state, :draft
+      attr_reader :message, :state, :draft, :steps
 
-      # +members+ are those of the job's message that the agent decides.
-      def initialize(draft, **members)
+      # +steps+ is the job's FakeSteps. +members+ are those of the job's message that the agent decides.
+      def initialize(draft, steps, **members)
         @draft = draft
+        @steps = steps
         @members = { key: "", **draft.fields.slice(:key, :id, :kind, :content_type), headers: draft.headers, enqueued_at: Time.now, **members }
         @timeout = draft.fields[:timeout] && Duration.seconds("timeout", draft.fields[:timeout])
         @attempts = []
@@ -29,7 +30,7 @@ module Fairlead
       def start
         @state = "running"
         @attempts << Attempt.new(attempt: message.attempt, started_at: Time.now, agent: "fake")
-        @message = Testing.message(draft.data, **@members, timeout_at: @timeout && (Time.now + @timeout))
+        @message = Testing.deliver(draft.data, steps, **@members, timeout_at: @timeout && (Time.now + @timeout), give_way_at: Time.now)
       end
 
       # Runs the started job in this thread, and returns its settlement.
@@ -46,6 +47,7 @@ module Fairlead
         @settled = Settled.new(message:, **settlement.except(:token), delay: delay&.to_f, output: output && Answer.parse(output))
         @attempts.last.ended_at = Time.now
         @attempts.last.error = @settled.reason
+        steps.skip(@settled.delay || 0)
         advance(@settled.result) unless ended?
         @settled
       end
@@ -60,9 +62,21 @@ module Fairlead
           **@members.slice(:queue, :seq, :id, :key, :kind, :priority, :enqueued_at, :lock, :lock_limit),
           **@settled.to_h.slice(:output, :output_dropped),
           **(payload ? { data: message.data, **@members.slice(:content_type, :headers) } : {}),
-          state:, attempt: @attempts.last&.attempt || 0, attempts: @attempts.map(&:dup), progress: message.progress
+          state:, attempt: @attempts.last&.attempt || 0, attempts: @attempts.map(&:dup), progress: message.progress,
+          at_least: false, steps: []
         )
       end
+
+      # Returns the job as a lookup of it alone shows it. +place+ is the number of waiting jobs that start before it.
+      def look_up(place, payload: false)
+        to_job(payload:).tap do |job|
+          job.place = place if state == "waiting"
+          job.steps = steps.list(payload:) if state == "dead" || !ended?
+        end
+      end
+
+      # Waiting jobs start in this order.
+      def rank = [message.priority, message.seq]
 
       private
 
@@ -77,7 +91,7 @@ module Fairlead
       def wait_again(**counts)
         @state = "waiting"
         @members.merge!(counts)
-        @message = Testing.message(draft.data, **@members)
+        @message = Testing.deliver(draft.data, steps, **@members)
       end
     end
   end

@@ -1,0 +1,96 @@
+# frozen_string_literal: true
+
+require "time"
+require_relative "duration"
+require_relative "engine/pause"
+require_relative "pool"
+
+module Fairlead
+  # The agent's calls about the steps of one delivery. It is safe in threads and in fibers.
+  class StepStore
+    ASK_INTERVAL = 1.0 # the least seconds between two questions about giving way
+    ASK_TIMEOUT = 2.0 # seconds after which no answer counts as no
+    REVOCATIONS = %w[cancelled expired lease_lost].freeze
+
+    # +path+ is the socket of the worker's agent, or nil to look for it.
+    def initialize(path, delivery)
+      @path = path
+      @delivery = delivery
+      @lock = Mutex.new
+      @ask_at = 0.0
+    end
+
+    def now = Time.now
+
+    # Returns the stored values by name, or raises Error. An answer that may be incomplete is never taken for the whole.
+    def read(message)
+      answer = call(message, "GET", "steps")
+      answer.body.each_line.to_h { |line| Answer.parse(line).fetch_values("name", "value") }
+    rescue JSON::ParserError, KeyError, NoMethodError => e
+      raise Error.new("bad_answer", "the agent's list of steps is not valid: #{e.message[0, 200]}")
+    end
+
+    # Stores a step's JSON unless the job has that step, and returns the stored value. Raises Error.
+    def write(message, name, json)
+      call(message, "PUT", "steps/#{Address.escape(name)}", json).json
+    rescue JSON::ParserError => e
+      raise Error.new("bad_answer", "the agent's copy of the value is not valid: #{e.message[0, 200]}")
+    end
+
+    # Asks the leader whether the job should give up its slot, if it is time to ask. It raises nothing.
+    def give_way?
+      return false unless take_turn
+
+      asking = Thread.new { ask }
+      asking.join(ASK_TIMEOUT)&.value || false
+    ensure
+      asking&.kill
+    end
+
+    private
+
+    def target(rest) = "/v1/messages/#{Address.escape(@delivery["token"])}/#{rest}"
+
+    # Repeats a call while the agent is unavailable and the job is still this worker's.
+    def call(message, verb, rest, body = "")
+      backoff = Engine::Pause.new
+      begin
+        complete(Pool.for(@path).call(verb, target(rest), body))
+      rescue Error => e
+        message.revoke(e.code) if REVOCATIONS.include?(e.code) && !message.revoked?
+        raise explained(e) if message.revoked? || !temporary?(e)
+
+        backoff.take
+        retry
+      end
+    end
+
+    def complete(answer)
+      return answer if answer.status.between?(200, 201) && (answer.headers.keys & %w[content-length transfer-encoding]).any?
+
+      raise Error.new("bad_answer", "the agent's answer has the status #{answer.status}, or no length")
+    end
+
+    def temporary?(error) = [503, 504].include?(error.status) || %w[no_agent outcome_unknown].include?(error.code)
+
+    def explained(error)
+      error.code == "not_found" ? Error.new(error.code, "this agent does not know steps: upgrade the agent", status: error.status) : error
+    end
+
+    def take_turn
+      from = @delivery["give_way_at"]
+      @lock.synchronize do
+        next false if from.nil? || Duration.now < @ask_at || now < Time.iso8601(from)
+
+        @ask_at = Duration.now + ASK_INTERVAL
+        true
+      end
+    end
+
+    def ask
+      Pool.for(@path).call("POST", target("give-way")).json["give_way"] == true
+    rescue StandardError
+      false
+    end
+  end
+end
