@@ -25,7 +25,7 @@ module Fairlead
     attr_accessor :client
 
     def_delegators :client, :publish, :publish_batch, :job, :jobs, :wait, :cancel, :purge
-    def_delegators :client, :schedule, :unschedule, :schedules
+    def_delegators :client, :schedule, :unschedule, :schedules, :set_plan
 
     # Client#emit. Without a key, the tenant is the one that event_fair_share names, or else that of the running Active Job.
     def emit(topic, data = "", **options)

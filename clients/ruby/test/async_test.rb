@@ -6,7 +6,7 @@ require_relative "support/agent"
 
 # Calls under a fiber scheduler, and under the caller's own time limit.
 class AsyncTest < Minitest::Test
-  AGENT = Agent.new(jobs: { history: "1h" })
+  AGENT = Agent.new(jobs: { history: "1h" }, steps: { history: "1h", steps: true })
   Late = Class.new(Async::TimeoutError)
 
   # A client of a socket that accepts connections, and neither reads nor answers.
@@ -50,6 +50,29 @@ class AsyncTest < Minitest::Test
     seq = AGENT.client.publish("jobs").seq
 
     assert_equal(Late, interrupted(0.2, Late) { AGENT.client.wait("jobs", seq, timeout: 5) })
+  end
+
+  def test_steps_run_side_by_side_in_fibers_and_are_stored_before_a_pause_cancels_them
+    ran = []
+    seq = AGENT.client.publish("steps").seq
+    worker = Fairlead::Worker.new("steps", socket: AGENT.socket, helper: false) do |message|
+      Async do |task|
+        steps = %w[a b].map { |name| task.async { message.step(name) { (ran << name) && after_pause(message) && name } } }
+        Async::Task.current.sleep(0.01) until ran.size == 2
+        task.async { message.sleep("nap", "1h") }.wait
+        steps.each(&:wait)
+      end.wait
+    end
+    working(worker) { eventually("it sleeps") { AGENT.client.job("steps", seq).next_at } }
+    job = AGENT.client.job("steps", seq, payload: true)
+
+    assert_equal ['sleeping in step "nap"', %w[a b], %w[a b]], [job.snooze_reason, ran.sort, job.steps.drop(1).map(&:value).sort]
+    assert_kind_of Time, job.steps.first.at
+  end
+
+  def after_pause(message)
+    Async::Task.current.sleep(0.01) until message.step_run.paused?
+    true
   end
 
   def test_fibers_get_their_own_answers

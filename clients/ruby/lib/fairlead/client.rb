@@ -2,6 +2,7 @@
 
 require_relative "event"
 require_relative "job"
+require_relative "plans"
 require_relative "pool"
 require_relative "schedule"
 require_relative "waiting"
@@ -10,6 +11,7 @@ module Fairlead
   # Publishes and finds jobs at one agent. It is safe in threads, in fibers and after a fork. Calls raise Error.
   class Client
     include Emitting
+    include Plans
     include Scheduling
 
     LINES_PER_REQUEST = 1000

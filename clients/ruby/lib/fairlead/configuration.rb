@@ -18,7 +18,7 @@ module Fairlead
       end
     end
 
-    attr_reader :socket, :logger, :fair_share, :event_fair_share, :priority, :queue_names
+    attr_reader :socket, :logger, :fair_share, :event_fair_share, :plan, :priority, :queue_names
 
     def initialize
       @logger = StandardErrorLog
@@ -45,6 +45,11 @@ module Fairlead
     # Takes the Event of a Fairlead.emit without a key, and returns what fair_share does.
     def event_fair_share=(callable)
       @event_fair_share = checked("event_fair_share", callable, "->(event) { event.data[:account_id] }")
+    end
+
+    # Active Job: takes a job, and returns the name of its tenant's plan, or nil. The job's queue must define that plan.
+    def plan=(callable)
+      @plan = checked("plan", callable, "->(job) { job.arguments.first.plan }")
     end
 
     # Active Job: takes a job's priority, and returns a level's number or name.

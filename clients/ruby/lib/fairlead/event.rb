@@ -21,7 +21,7 @@ module Fairlead
       return options unless Fairlead.configuration.event_fair_share || defined?(Fairlead::ActiveJob::Execution)
 
       require_relative "active_job/tenant"
-      ActiveJob::Tenant.of_event(self).to_h.compact.merge(options)
+      ActiveJob::Tenant.of_event(self).to_h.slice(:key, :weight).compact.merge(options)
     end
   end
 

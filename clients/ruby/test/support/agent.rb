@@ -47,6 +47,8 @@ class Agent
   end
 
   def kill = @program.kill
+  def admin_socket = "#{@folder}/admin.sock"
+  def plan(name, key) = get("admin", "/v1/queues/#{name}/keys/#{Fairlead::Address.escape(key)}/plan")["plan"]
   def env = { "FAIRLEAD_SOCKET" => "unix://#{socket}" }
   def dead(name) = get("admin", "/v1/queues/#{name}/dead?max=1000")["dead"]
   def schedules(name) = get("admin", "/v1/queues/#{name}/schedules")["schedules"]

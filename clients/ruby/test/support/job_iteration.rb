@@ -14,16 +14,16 @@ module JobIteration
   end
 
   module Iteration
-    def serialize = super.merge("next_row" => @next_row)
-    def deserialize(data) = super.tap { @next_row = data["next_row"] }
+    def serialize = super.merge("cursor_position" => @next_row)
+    def deserialize(data) = super.tap { @next_row = data["cursor_position"] }
     def enumerator_builder = self
     def array(rows, cursor:) = rows.drop(cursor)
 
-    def perform
-      build_enumerator(cursor: @next_row ||= 0).each do |row|
-        each_iteration(row)
+    def perform(*arguments)
+      build_enumerator(*arguments, cursor: @next_row ||= 0).each do |row|
+        each_iteration(row, *arguments)
         @next_row += 1
-        break retry_job if InterruptionAdapters.lookup(self.class.queue_adapter_name).call
+        break retry_job(wait: nil) if InterruptionAdapters.lookup(self.class.queue_adapter_name).call
       end
     end
   end

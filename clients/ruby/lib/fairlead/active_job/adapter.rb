@@ -34,7 +34,8 @@ module ActiveJob
         true
       end
 
-      # Tells a continuation to save its place and end. Active Job passes the job after 8.1.
+      # Tells a continuation to save its place and end, because its worker is stopping or its job should give way.
+      # Active Job passes the job after 8.1.
       def stopping?(_job = nil)
         (defined?(super) && super()) || Fairlead::ActiveJob::Execution.current&.stopping? || false
       end

@@ -8,6 +8,7 @@ module Fairlead
     # A job as it was when it was enqueued, ready to be published.
     class Entry
       WEIGHT = "fairlead_weight" # a delivery does not carry its weight, so the payload does
+      PLAN = "fairlead_plan" # nor its plan
       PLACED = "fairlead_placed" # marks a payload whose queue_name is the agent's, which queue_names must not map
       MAX_KIND = 128 # bytes
       MAX_LEVELS = 100
@@ -27,13 +28,13 @@ module Fairlead
         @queue = place ? place.queue : Routing.queue(job.queue_name)
         @priority = priority_of(job) || place&.priority
         job.provider_job_id = job.job_id
-        tenant = Tenant.of(job)
-        @data = job.serialize.merge({ WEIGHT => tenant.weight, PLACED => (true if place) }.compact)
+        @tenant = tenant = Tenant.of(job)
+        @data = job.serialize.merge({ WEIGHT => tenant.weight, PLAN => tenant.plan, PLACED => (true if place) }.compact)
         identity = identity_of(job, timestamp)
         job.provider_job_id = @data["provider_job_id"] = identity[:id]
         @message = {
           data: JSON.generate(data, max_nesting: false), content_type: "application/json",
-          **identity, kind: Failure.cut(job.class.name.to_s, MAX_KIND), at: timestamp, **tenant.to_h
+          **identity, kind: Failure.cut(job.class.name.to_s, MAX_KIND), at: timestamp, **tenant.to_h.slice(:key, :weight, :plan)
         }
       end
 
@@ -43,6 +44,11 @@ module Fairlead
 
         levels = (yield if @priority >= 1) || MAX_LEVELS
         @message.merge(priority: @priority.clamp(0, levels - 1).floor)
+      end
+
+      # Leaves an inherited plan out of the publish, and returns whether there was one. The payload keeps it for the job's own children.
+      def drop_inherited_plan
+        @tenant.plan_inherited && !@message.delete(:plan).nil?
       end
 
       # Whether on_conflict: :discard has dropped the job.

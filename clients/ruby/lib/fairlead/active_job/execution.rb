@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require "active_support/core_ext/object/deep_dup"
+require_relative "checkpoints"
 require_relative "entry"
 require_relative "stored_job"
 
@@ -22,19 +23,25 @@ module Fairlead
       def initialize(message, worker)
         @message = message
         @worker = worker
-        @job_data = complete(parse(message))
-        @given_up = false
+        @job_data = StoredJob.complete(parse(message), message)
+        @checkpoints = Checkpoints.new(message, @job_data)
+        @given_up = @giving_way = false
+        @job = nil # the delivered job, once it is performed
+        @inner_jobs = 0 # the jobs that it is performing itself
       end
 
       # In a Rails app, ActiveJob::Base.execute enters the reloader and the executor.
       #
       # An error that Active Job does not handle fails the attempt, and Fairlead retries it. One that has used up its retry_on makes a
       # dead letter, or else the two counts of attempts would add up. The payload does not know of Fairlead's attempts, so they are added
-      # to its executions; retry_on has counts of its own.
+      # to its executions; retry_on has counts of its own. A dead letter's payload has the counts with which it was given up, so they start
+      # again when an operator retries it.
       def run
         outer = Execution.current
         Thread.current.thread_variable_set(CURRENT, self)
-        ::ActiveJob::Base.execute(@job_data.merge("executions" => @job_data["executions"].to_i + @message.attempt - 1))
+        data = @job_data.merge(@checkpoints.newest)
+        data = data.merge(NO_ATTEMPTS).deep_dup if @message.dead_retry?
+        ::ActiveJob::Base.execute(data.merge("executions" => data["executions"].to_i + @message.attempt - 1))
       rescue Exception => e # rubocop:disable Lint/RescueException -- retry_on takes any class
         raise unless @given_up || resumed_too_often?(e)
 
@@ -43,8 +50,20 @@ module Fairlead
         Thread.current.thread_variable_set(CURRENT, outer)
       end
 
+      # Runs a job's callbacks and its perform. If the delivered job pauses, this returns, and the worker snoozes it.
+      def perform(job, &)
+        return perform_inner(&) unless runs?(job)
+
+        begin
+          @job = job
+          yield
+        rescue Exception # rubocop:disable Lint/RescueException -- the job may have wrapped the pause in any class
+          raise unless @message.step_run&.paused?
+        end
+      end
+
       def tenant
-        Tenant.new(@message.key.presence, @job_data[Entry::WEIGHT])
+        Tenant.new(@message.key.presence, *@job_data.values_at(Entry::WEIGHT, Entry::PLAN))
       end
 
       # Whether this is a run of that job, and not of one that it performs or enqueues.
@@ -62,12 +81,25 @@ module Fairlead
       end
 
       def stopping?
-        @worker.stopping? || @message.revoked?
+        @worker.stopping? || @message.revoked? || give_way?
       end
 
-      # A revoked job is either cancelled, or Fairlead retries it. A retry by Active Job would revive or double it.
+      # Whether the job's steps have paused or failed this run.
+      def interrupted? = @message.step_run&.interrupted? || false
+
+      # Keeps a job that gives way in its queue, given the options of its retry_job. Returns false for any other retry.
+      def resume_in_place(job, options)
+        return false unless @giving_way && job.equal?(@job) && !interrupted? && options.except(:wait).compact.empty?
+
+        @checkpoints.give_way(job)
+      end
+
+      # A revoked job is either cancelled, or Fairlead retries it, as it does a job that its steps have paused or failed. A retry by
+      # Active Job would revive or double it.
       def check_retry(job)
-        raise Error.new("revoked", "#{@message} is not enqueued again: #{@message.revoked_reason}") if runs?(job) && @message.revoked?
+        return unless runs?(job)
+        raise Error.new("revoked", "#{@message} is not enqueued again: #{@message.revoked_reason}") if @message.revoked?
+        raise Error.new("interrupted", "#{@message} is not enqueued again: a step has paused or failed it") if interrupted?
       end
 
       private
@@ -81,10 +113,18 @@ module Fairlead
         data.is_a?(Hash) && data["job_class"] ? data : reject("the job was not enqueued by Active Job: give other publishers their own queue")
       end
 
-      # A dead letter's payload has the counts with which it was given up, so they start again when an operator retries it.
-      def complete(data)
-        data = StoredJob.complete(data, @message)
-        @message.dead_retry? ? data.merge(NO_ATTEMPTS.deep_dup) : data
+      def perform_inner
+        @inner_jobs += 1
+        yield
+      ensure
+        @inner_jobs -= 1
+      end
+
+      # Only the delivered job gives way. A job inside perform_now would be enqueued, and its caller would go on as if it were done.
+      def give_way?
+        return false unless @job && @inner_jobs.zero? && Checkpoints.interruptible?(@job)
+
+        @giving_way = @message.should_give_way?
       end
 
       def resumed_too_often?(error)

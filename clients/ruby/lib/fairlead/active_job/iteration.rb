@@ -4,7 +4,7 @@ require_relative "execution"
 
 module Fairlead
   module ActiveJob
-    # Tells the job-iteration gem when a worker is stopping, so that its jobs save their cursor and end.
+    # Tells the job-iteration gem when a worker is stopping or a job should give way, so that the job saves its cursor and ends.
     module Iteration
       STOPPING = -> { Execution.current&.stopping? || false }
 

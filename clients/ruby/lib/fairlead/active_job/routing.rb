@@ -42,15 +42,25 @@ module Fairlead
 
       private
 
-      # Returns a BatchResult for each job. A level is out of range if the queue is new, or has lost levels: then it asks again.
+      # Returns a BatchResult for each job. It tries again after each of the two refusals that #correct knows.
       def store(queue, entries)
         results = attempt(queue, entries)
-        stale = results.each_index.select { |index| results[index].error&.code == "priority_out_of_range" }
-        return results if stale.empty?
-
-        @levels.delete(queue)
-        stale.zip(attempt(queue, entries.values_at(*stale))) { |index, result| results[index] = result }
+        2.times do
+          again = results.each_index.select { |index| correct(entries[index], results[index].error) }
+          again.zip(attempt(queue, entries.values_at(*again))) { |index, result| results[index] = result } unless again.empty?
+        end
         results
+      end
+
+      # Removes the likely cause of a refusal, and returns whether the job is worth another try. A level is out of range if the queue is
+      # new, or has lost levels. Each queue has its own plans, so it may not know the plan that a job has inherited.
+      def correct(entry, error)
+        case error&.code
+        when "priority_out_of_range"
+          @levels.delete(entry.queue)
+          true
+        when "bad_request", "invalid_header" then entry.drop_inherited_plan
+        end
       end
 
       def attempt(queue, entries)

@@ -4,9 +4,9 @@ require "digest/sha2"
 
 module Fairlead
   module ActiveJob
-    Tenant = Struct.new(:key, :weight)
+    Tenant = Struct.new(:key, :weight, :plan, :plan_inherited)
 
-    # Whose share a job runs on. Key and weight may be nil.
+    # Whose share a job runs on. Key, weight and plan may be nil. An inherited plan comes from the running job, not from the callable.
     class Tenant
       MAX_KEY = 128 # bytes, as the agent encodes a key
       KEPT_PREFIX = 64 # of those, for the beginning of a longer name
@@ -17,7 +17,7 @@ module Fairlead
       def self.of(job)
         remembered = job.take_fairlead_tenant if job.respond_to?(:take_fairlead_tenant)
         running = Execution.current
-        return running.tenant if running&.runs?(job)
+        return completed(new, running) if running&.runs?(job)
 
         completed(remembered || named_for(job), running)
       end
@@ -31,12 +31,21 @@ module Fairlead
       # Fills in what a callable has left open from the running job, if there is one.
       def self.completed(named, running)
         inherited = running&.tenant || new
-        named.key.nil? || named.key == inherited.key ? new(inherited.key, (named.weight if named.key) || inherited.weight) : named
+        return named unless named.key.nil? || named.key == inherited.key
+
+        new(inherited.key, (named.weight if named.key) || inherited.weight, named.plan || inherited.plan, named.plan.nil?)
       end
 
-      # Returns the tenant that fair_share names at this moment.
+      # Returns the tenant that fair_share names at this moment, with the plan that the setting +plan+ names.
       def self.named_for(job)
-        named_by(Fairlead.configuration.fair_share&.call(job), "fair_share", job.class)
+        named_by(Fairlead.configuration.fair_share&.call(job), "fair_share", job.class).tap { |tenant| tenant.plan = plan_for(job) }
+      end
+
+      def self.plan_for(job)
+        plan = Fairlead.configuration.plan&.call(job)
+        return plan.to_s.presence if plan.is_a?(String) || plan.is_a?(Symbol)
+
+        raise ArgumentError, "plan must return a plan's name or nil, but for #{job.class} it returned #{plan.inspect[0, 100]}" if plan
       end
 
       def self.named_by(answer, setting, subject)
@@ -75,7 +84,7 @@ module Fairlead
         value.is_a?(Numeric) && value.positive? && value <= 1000
       end
 
-      private_class_method :completed, :named_by, :key_of, :shorten, :weight?
+      private_class_method :completed, :named_by, :plan_for, :key_of, :shorten, :weight?
     end
   end
 end

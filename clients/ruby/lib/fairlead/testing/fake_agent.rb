@@ -28,6 +28,7 @@ module Fairlead
         @max_attempts = max_attempts
         @records = []
         @settled = []
+        @plans = {}
         @lock = Monitor.new
         @changed = @lock.new_cond
       end
@@ -78,6 +79,19 @@ module Fairlead
 
       def purge(queue)
         change { find(queue, state: "waiting").each { |record| record.withdraw("purged") }.size }
+      end
+
+      # The plans that set_plan has assigned, by key and queue. The queue is nil for all queues. They limit nothing.
+      def plans = change { @plans.dup }
+
+      # Here, all queues are those that have had a job.
+      def set_plan(key, plan, queue: nil, socket: nil) # rubocop:disable Lint/UnusedMethodArgument
+        key, plan, queue = Plans.names(key, plan, queue)
+        change do
+          @plans.delete_if { |(tenant, name), _| tenant == key && [nil, name].include?(queue) }
+          @plans[[key, queue]] = plan if plan
+          queue ? [queue] : @records.map { |record| record.message.queue }.uniq.sort
+        end
       end
 
       # Asks a job to give way once, as a queue's leader would. It pauses before a new step, once it has stored one in that run.
