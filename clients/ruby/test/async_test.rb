@@ -55,19 +55,21 @@ class AsyncTest < Minitest::Test
   def test_steps_run_side_by_side_in_fibers_and_are_stored_before_a_pause_cancels_them
     ran = []
     seq = AGENT.client.publish("steps").seq
-    worker = Fairlead::Worker.new("steps", socket: AGENT.socket, helper: false) do |message|
-      Async do |task|
-        steps = %w[a b].map { |name| task.async { message.step(name) { (ran << name) && after_pause(message) && name } } }
-        Async::Task.current.sleep(0.01) until ran.size == 2
-        task.async { message.sleep("nap", "1h") }.wait
-        steps.each(&:wait)
-      end.wait
-    end
+    worker = Fairlead::Worker.new("steps", socket: AGENT.socket, helper: false) { |message| sleep_beside_steps(message, ran) }
     working(worker) { eventually("it sleeps") { AGENT.client.job("steps", seq).next_at } }
     job = AGENT.client.job("steps", seq, payload: true)
 
     assert_equal ['sleeping in step "nap"', %w[a b], %w[a b]], [job.snooze_reason, ran.sort, job.steps.drop(1).map(&:value).sort]
     assert_kind_of Time, job.steps.first.at
+  end
+
+  def sleep_beside_steps(message, ran)
+    Async do |task|
+      steps = %w[a b].map { |name| task.async { message.step(name) { (ran << name) && after_pause(message) && name } } }
+      task.sleep(0.01) until ran.size == 2
+      task.async { message.sleep("nap", "1h") }.wait
+      steps.each(&:wait)
+    end.wait
   end
 
   def after_pause(message)

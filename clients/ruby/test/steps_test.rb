@@ -178,7 +178,17 @@ class StepsTest < Minitest::Test
     assert_match(/\ARuntimeError: as asked/, settlement[:reason])
   end
 
-  def test_an_error_that_was_rescued_earlier_does_not
+  def test_the_error_of_a_step_wins_over_a_later_pause_if_the_handler_raises_it
+    settled = settle do |message|
+      message.step("flaky") { raise "as asked" }
+    ensure
+      swallow { message.sleep("nap", 60) }
+    end
+
+    assert_equal %w[nack nack], settled.map(&:result)
+  end
+
+  def test_an_error_that_the_handler_has_rescued_does_not_win_over_a_pause
     settled = settle { |message| swallow { message.step("optional") { raise "as asked" } } && message.sleep("nap", 60) }
 
     assert_equal %w[snooze ack], settled.map(&:result)
@@ -266,7 +276,9 @@ class StepFaultsTest < Minitest::Test
   end
 
   def test_a_refused_write_names_the_step
-    { [413, "payload_too_large"] => ["reject", nil], [429, "queue_full"] => ["nack", nil], [409, "cancelled"] => %w[nack cancelled] }.each do |refusal, want|
+    {
+      [413, "payload_too_large"] => ["reject", nil], [429, "queue_full"] => ["nack", nil], [409, "cancelled"] => %w[nack cancelled]
+    }.each do |refusal, want|
       message = message_of(NONE, MockAgent.refusal(*refusal))
       settlement = attempt(message)
 

@@ -30,18 +30,19 @@ module Fairlead
       @lock = Monitor.new # guards what follows
       @changed = @lock.new_cond
       @names = {}
+      @errors = [] # what the blocks of steps have raised
       @running = {}.compare_by_identity
-      @worker = @stored = @fault = @pause = nil
+      @worker = @earlier = @fault = @pause = nil
       @advanced = @give_way = false
     end
 
     # Returns the value of the step with this name. It yields unless that value is stored.
-    def run(name, &block)
+    def run(name, &)
       step = start(name)
-      stored.fetch(step.name) do
-        check_new(step.name)
-        save(step.name, inside(step, &block))
-      end
+      return stored[step.name] if stored.key?(step.name)
+
+      check_new(step.name)
+      save(step.name, inside(step, &))
     rescue Paused
       finish(step)
       prepare_to_unwind
@@ -53,7 +54,9 @@ module Fairlead
     # Returns once the waking time of the step with this name has passed. Until then, it pauses the job.
     def sleep(name, duration)
       seconds = Duration.seconds("the duration of a sleep", duration)
-      raise ArgumentError, "the sleep #{name.inspect} lasts #{duration.inspect}: use 0 seconds to 365 days" unless seconds.between?(0, Postponement::LONGEST)
+      unless seconds.between?(0, Postponement::LONGEST)
+        raise ArgumentError, "the sleep #{name.inspect} lasts #{duration.inspect}: use 0 seconds to 365 days"
+      end
 
       wake_at = waking_time(name, run(name) { (@store.now + seconds).getutc.iso8601(6) })
       return if wake_at <= @store.now
@@ -75,7 +78,7 @@ module Fairlead
     def paused? = @fault.nil? && !@pause.nil?
 
     # Returns the values that were stored before this run, by name. The first call reads them, and raises Error if it cannot.
-    def earlier = @reading.synchronize { @stored ||= @store.read(@message) }
+    def earlier = @reading.synchronize { @earlier ||= @store.read(@message) }
 
     # Stores a framework's own checkpoint as a step, and has the job snoozed when its handler ends. If it raises Error, the run goes on.
     def give_way_with(name, json)
@@ -83,13 +86,20 @@ module Fairlead
       pause(@store.now, "giving way to another job")
     end
 
+    # Takes what a handler has raised after a pause. If that is the error of a step, it wins over the pause.
+    def note_escaped(error)
+      @lock.synchronize { @fault ||= error if @errors.any? { |known| known.equal?(error) } }
+    end
+
     # Runs the handler or a middleware. If the run is interrupted, it waits for the steps under way, and raises the interruption.
     def enforce
       pid = Process.pid
       begin
         result = yield
-      rescue Exception # rubocop:disable Lint/RescueException -- an interruption replaces whatever the handler has made of it
+      rescue Exception => e # rubocop:disable Lint/RescueException -- an interruption replaces whatever the handler has made of it
         raise unless interrupted? && Process.pid == pid
+
+        note_escaped(e)
       end
       return result unless interrupted?
 
@@ -120,7 +130,9 @@ module Fairlead
       outer = @running.each_key.find { |step| step.thread == Thread.current && (step.blocking || step.equal?(fiber_locals[ENCLOSING])) }
       fault(Error.new("nested_step", "step #{name.inspect} is inside step #{outer.name.inspect}: call one after the other")) if outer
       fault(Error.new("duplicate_step", "step #{name.inspect} is used twice in one run: give each step a name of its own")) if @names.key?(name)
-      fault(Reject.new("the name of step #{name[0, 64].inspect} has #{name.bytesize} bytes, but the limit is #{MAX_NAME}")) if name.bytesize > MAX_NAME
+      return if name.bytesize <= MAX_NAME
+
+      fault(Reject.new("the name of step #{name[0, 64].inspect} has #{name.bytesize} bytes, but the limit is #{MAX_NAME}"))
     end
 
     # From Ruby 3.2 on, a new fiber inherits these from the fiber that has created it.
@@ -148,6 +160,7 @@ module Fairlead
       fiber_locals[ENCLOSING] = step
       yield
     rescue StandardError, ScriptError => e
+      @lock.synchronize { @errors << e }
       @pause ? fault(e) : raise
     ensure
       fiber_locals[ENCLOSING] = nil
@@ -155,8 +168,8 @@ module Fairlead
 
     def save(name, value)
       json = Report.encode("the value of step #{name.inspect}", value, Float::INFINITY)
-      raise Error.new("payload_too_large", "its value has #{json.bytesize} bytes, but the limit is #{MAX_VALUE}", status: 413) if json.bytesize > MAX_VALUE
-
+      size = json.bytesize
+      fault(Reject.new("the value of step #{name.inspect} has #{size} bytes as JSON, but the limit is #{MAX_VALUE}")) if size > MAX_VALUE
       @store.write(@message, name, json).tap { @advanced = true }
     rescue ArgumentError => e
       fault(e)

@@ -57,8 +57,11 @@ module Fairlead
         begin
           @job = job
           yield
-        rescue Exception # rubocop:disable Lint/RescueException -- the job may have wrapped the pause in any class
-          raise unless @message.step_run&.paused?
+        rescue Exception => e # rubocop:disable Lint/RescueException -- the job may have wrapped the pause in any class
+          raise unless interrupted?
+
+          @message.step_run.note_escaped(e)
+          raise unless @message.step_run.paused?
         end
       end
 
