@@ -23,6 +23,7 @@ queues:
     fair_share: true
     concurrency_per_key: 2
     dead_letters: {max_per_key: 5}
+    steps: true
     sources: [{stream: EVENTS, subject: "events.*.>", key: "{{wildcard(1)}}"}]
   - {name: strict, single_active_consumer: true, dedup_window: 1s, limits: {max_messages: 2}, dead_letters: {enabled: false}}
   - {name: ring, priority_levels: 3, fair_share: true, limits: {max_messages: 3, overflow: ring}, dead_letters: {evicted: true}, plans: {free: {in_flight: 1}}}
@@ -99,9 +100,11 @@ authorization: {users: [
 		"$JS.API.STREAM.INFO.EVENTS",                                                                   // when NATS copies a source's messages again
 		"$JS.API.STREAM.MSG.GET.EVENTS",                                                                // the same
 		"$JS.API.CONSUMER.CREATE.FL_SCHEDULES_QUEUE.>", "$JS.API.CONSUMER.DELETE.FL_SCHEDULES_QUEUE.*", // a leader of many schedules
-		"$JS.API.CONSUMER.MSG.NEXT.FL_SCHEDULES_QUEUE.*", // the same
-		"$JS.FC.KV_fairlead.>",                           // when the server asks for it, with much in the bucket
-		"$JS.FC.*.*.KV_fairlead.>",                       // the same, on a server with js_ack_fc_v2
+		"$JS.API.CONSUMER.MSG.NEXT.FL_SCHEDULES_QUEUE.*",                                       // the same
+		"$JS.API.CONSUMER.CREATE.FL_STEPS_QUEUE.>", "$JS.API.CONSUMER.DELETE.FL_STEPS_QUEUE.*", // the sweep, every ten seconds
+		"$JS.API.CONSUMER.MSG.NEXT.FL_STEPS_QUEUE.*", // the same
+		"$JS.FC.KV_fairlead.>",                       // when the server asks for it, with much in the bucket
+		"$JS.FC.*.*.KV_fairlead.>",                   // the same, on a server with js_ack_fc_v2
 	} {
 		delete(unused, "publish "+seldom)
 	}
@@ -236,6 +239,13 @@ func useEveryFeature(t *testing.T, server *harness.NATSServer, a *harness.Agent,
 		t.Fatalf("delayed list: %s", list)
 	}
 	a.MustRun("delayed", "cancel", "jobs", handle[1])
+
+	a.Publish("jobs", "steps", api.HeaderKey, "erased")
+	withSteps := app.Pull(1, harness.Timeout)[0]
+	a.Step(withSteps, "a", "1")
+	harness.Equal(t, "steps", a.Steps(withSteps), "a=1")
+	a.SettleOne(withSteps, api.Settlement{Result: api.Snooze, Delay: "1h"})
+	a.MustRun("erase", "jobs", "erased", "--yes")
 
 	a.Publish("jobs", "again")
 	d := app.Pull(1, harness.Timeout)

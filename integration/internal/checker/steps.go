@@ -111,7 +111,11 @@ func (o *oracle) checkSteps(j *job) {
 	family := filter(o.jobs, func(other *job) bool { return other.stepOwner() == j.stepOwner() })
 	for _, d := range j.deliveries {
 		for _, c := range filter(d.stepCalls, func(c *stepCall) bool { return c.outcome == confirmed }) {
-			if slices.ContainsFunc(d.settlements, func(s *settlement) bool { return s.result != api.Extend && s.answer == api.StatusOK && s.to < c.from }) {
+			// The agent that holds a delivery learns only with its next heartbeat that another agent has settled it.
+			ended := func(s *settlement) bool {
+				return s.agent == c.agent && s.result != api.Extend && s.answer == api.StatusOK && s.to < c.from
+			}
+			if slices.ContainsFunc(d.settlements, ended) {
 				o.report(promiseStepsEnd, c.to, j, "used its steps after it was settled: %s", c.text)
 			}
 			o.checkStepOrigins(j, c, family)

@@ -10,5 +10,7 @@
 //
 // # Non-guarantees
 //
+//   - Like an extend, a step is accepted until this agent learns that the delivery is over. If the delivery ended
+//     elsewhere, that can take a heartbeat. The sweep deletes such a step if its job has ended.
 //   - Nothing is swept after a queue's steps are turned off. Only erasing a tenant still covers the stream.
 package steps
