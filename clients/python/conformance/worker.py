@@ -121,8 +121,60 @@ def end(message, order):
         say(event="end", seq=message.seq, revoked=message.revoked.is_set(), **context)
 
 
+def begin_step(message, entry):
+    """Return whether the step should wait until it has to give way."""
+    say(event="step", seq=message.seq, id=entry["name"])
+    return entry.get("wait") and message.attempt + message.snoozes == 1
+
+
+def step_value(message, entry):
+    if entry.get("fail") and message.attempt == 1:
+        raise RuntimeError("as asked")
+    if "bytes" in entry:
+        return "x" * entry["bytes"]
+    return datetime.now() if entry.get("time") else entry.get("value")
+
+
+def run_step(message, entry):
+    def perform():
+        waits = begin_step(message, entry)
+        time.sleep(entry.get("ms", 0) / 1000)
+        while waits and not message.should_give_way():
+            time.sleep(0.01)
+        value = step_value(message, entry)
+        if entry.get("nested"):
+            message.step("inner", lambda: None)
+        return value
+
+    with suppress(BaseException if entry.get("swallow") else ()):
+        if "sleep_ms" in entry:
+            return message.sleep(entry["name"], entry["sleep_ms"] / 1000)
+        result = message.step(entry["name"], perform)
+        return isinstance(result, str) if entry.get("time") else result
+
+
+async def run_step_async(message, entry):
+    async def perform():
+        waits = begin_step(message, entry)
+        await asyncio.sleep(entry.get("ms", 0) / 1000)
+        while waits and not await message.should_give_way():
+            await asyncio.sleep(0.01)
+        value = step_value(message, entry)
+        if entry.get("nested"):
+            await message.step("inner", lambda: None)
+        return value
+
+    with suppress(BaseException if entry.get("swallow") else ()):
+        if "sleep_ms" in entry:
+            return await message.sleep(entry["name"], entry["sleep_ms"] / 1000)
+        result = await message.step(entry["name"], perform)
+        return isinstance(result, str) if entry.get("time") else result
+
+
 def handle(message):
     order = begin(message)
+    if "steps" in order:
+        message.output = [run_step(message, entry) for entry in order["steps"]]
     while order.get("hang"):
         time.sleep(60)
     if message.revoked.wait(order.get("ms", 0) / 1000):
@@ -133,6 +185,8 @@ def handle(message):
 
 async def handle_async(message):
     order = begin(message)
+    if "steps" in order:
+        message.output = [await run_step_async(message, entry) for entry in order["steps"]]
     while order.get("hang"):
         with suppress(asyncio.CancelledError):
             await asyncio.sleep(60)

@@ -18,14 +18,16 @@ from .aio import (
     publish_batch_async,
     purge_async,
     schedule_async,
+    set_plan_async,
     unschedule_async,
     wait_async,
 )
 from .batch import BatchResult, publish_batch
-from .errors import FairleadError, Reject, RetryAfter, Snooze
+from .errors import FairleadError, Paused, Reject, RetryAfter, Snooze
 from .events import Emitted, emit
-from .lookup import Attempt, Job, cancel, job, jobs, purge, wait
+from .lookup import Attempt, Job, Step, cancel, job, jobs, purge, wait
 from .messages import AsyncMessage, Message
+from .plans import set_plan
 from .publishing import Published, publish
 from .scheduling import Schedule, schedule, schedules, unschedule
 from .topics import Broadcast, Subscription, broadcast, subscribe
@@ -39,4 +41,5 @@ __all__ = [
     "Broadcast", "Subscription", "broadcast", "broadcast_async", "purge", "purge_async", "subscribe",
     "Schedule", "schedule", "schedule_async", "schedules", "unschedule", "unschedule_async",
     "Emitted", "emit", "emit_async",
+    "Paused", "Step", "set_plan", "set_plan_async",
 ]  # fmt: skip

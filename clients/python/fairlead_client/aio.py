@@ -15,6 +15,7 @@ from .connection import PATIENCE, refusal, shared, socket_path
 from .errors import Duration, FairleadError
 from .events import emit
 from .lookup import Job, Waiting, cancel, job, purge
+from .plans import set_plan
 from .publishing import publish
 from .scheduling import schedule, unschedule
 from .topics import broadcast
@@ -46,6 +47,7 @@ broadcast_async = _awaitable(broadcast)
 emit_async = _awaitable(emit)
 schedule_async = _awaitable(schedule)
 unschedule_async = _awaitable(unschedule)
+set_plan_async = _awaitable(set_plan)
 
 
 async def wait_async(

@@ -14,7 +14,7 @@ from contextvars import Context
 from functools import partial
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
-from . import offload
+from . import offload, steps
 from .held import Delivery, Listener
 from .messages import AsyncMessage, Message
 from .outcome import settlement
@@ -34,6 +34,11 @@ class Crew:
         self._handler = handler
         self._messages: Dict[str, Message] = {}
         self._listener: Listener
+        self._open_steps: Optional[Callable[[Message], steps.Steps]] = None
+
+    def enable_steps(self, socket: str, stopping: threading.Event) -> None:
+        """Let handlers store steps at the agent on this socket, and pause them once ``stopping`` is set. Call it before ``start``."""
+        self._open_steps = partial(steps.at_agent, socket, stopping)
 
     def start(self, listener: Listener) -> None:
         self._listener = listener
@@ -42,6 +47,7 @@ class Crew:
         messages = [self._message(data, delivery) for delivery, data in deliveries]
         for message in messages:
             message._on_progress = self._listener.progress
+            message._open_steps = self._open_steps
             self._messages[message.token] = message
         self._dispatch(messages, received)
 

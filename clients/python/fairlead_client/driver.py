@@ -44,6 +44,7 @@ class Driver:
         self._helper = helper
         self._engine: Engine | None = None
         self._channel: Channel | None = None
+        crew.enable_steps(settings.path, stop)
 
     def run(self) -> None:
         """Work until stop is set and everything is settled."""

@@ -9,6 +9,8 @@ from typing import Any, Literal, Union
 Duration = Union[float, timedelta, str]
 """Seconds, a timedelta, or text such as ``"1h30m"``."""
 
+MAX_DELAY = 365 * 86400  # seconds
+
 _UNITS = {
     name: size
     for names, size in [
@@ -84,7 +86,7 @@ class RetryAfter(_Portable):
     def __init__(self, delay: Duration, reason: str = "") -> None:
         super().__init__(reason or f"again after {seconds(delay):g} s")
         self.delay = seconds(delay)
-        if not 0 <= self.delay <= 365 * 86400:
+        if not 0 <= self.delay <= MAX_DELAY:
             raise ValueError(f"delay {delay!r}: use 0 seconds to 365 days")
 
 
@@ -107,3 +109,18 @@ class Snooze(_Portable):
         super().__init__(*retry.args)
         self.delay = retry.delay
         self.scope = scope
+
+
+class Paused(BaseException):
+    """Raised by ``message.step`` and ``message.sleep`` to end this run of the job, which resumes after ``delay`` seconds.
+
+    It is no failure, so ``except Exception`` does not catch it. A handler that catches it anyway is snoozed all the same.
+    """
+
+    def __init__(self, delay: float, reason: str) -> None:
+        super().__init__(delay, reason)
+        self.delay = delay
+        self.reason = reason
+
+    def __str__(self) -> str:
+        return self.reason

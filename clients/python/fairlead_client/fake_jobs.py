@@ -10,6 +10,7 @@ from typing import Any
 from urllib.parse import unquote
 
 from .errors import FairleadError, seconds
+from .fake_steps import MemoryStore
 from .lookup import ENDED
 from .messages import Message, moment
 from .values import MAX_LOCK, MAX_LOCK_LIMIT
@@ -50,6 +51,7 @@ class Record:
     """What has happened to one job."""
 
     message: Message
+    steps: MemoryStore
     timeout: float = 0
     state: str = "waiting"
     attempts: list[dict[str, Any]] = field(default_factory=list)
@@ -57,6 +59,7 @@ class Record:
     output: Any = None
     output_dropped: bool = False
     delayed: bool = False
+    skipped_seconds: float = 0  #: the total of its snoozes, which have ended at once
 
     def started(self) -> None:
         self.state = "running"
@@ -69,6 +72,7 @@ class Record:
         self.output_dropped = settlement.get("output_dropped", False)
         if settlement["result"] == "snooze":
             del self.attempts[-1:]
+            self.skipped_seconds += seconds(settlement.get("delay") or 0)
         elif self.attempts:
             self.attempts[-1].update(ended_at=_now(), error=settlement.get("reason", ""))
 
@@ -76,11 +80,17 @@ class Record:
 class History:
     """All jobs of a fake agent."""
 
-    def __init__(self) -> None:
+    def __init__(self, max_step_bytes: int) -> None:
+        self._max_step_bytes = max_step_bytes
         self._records: dict[int, Record] = {}
 
     def of(self, message: Message) -> Record:
-        return self._records.setdefault(message.seq, Record(message))
+        if message.seq not in self._records:
+            self._records[message.seq] = Record(message, MemoryStore({}, max_bytes=self._max_step_bytes))
+        return self._records[message.seq]
+
+    def queues(self) -> set[str]:
+        return {record.message.queue for record in self._records.values()}
 
     def find(self, queue: str, query: Mapping[str, Any]) -> list[Record]:
         """Return the jobs with the query's seq, id, key, kind and state: newest first if it has an id."""
@@ -102,8 +112,8 @@ class History:
         found = [record for record in found if delayed in (None, record.delayed)]
         return found[0] if found and found[0].state not in ("cancelled", "purged") else None
 
-    def view(self, record: Record, *, payload: bool = False) -> dict[str, Any]:
-        """Return a job as an agent writes it."""
+    def view(self, record: Record, *, payload: bool = False, single: bool = False) -> dict[str, Any]:
+        """Return a job as an agent writes it. ``single`` adds what lists leave out."""
         message = record.message
         job = {name: getattr(message, name) for name in ("queue", "seq", "id", "key", "kind", "priority", "lock", "lock_limit")}
         job.update(state=record.state, attempt=len(record.attempts), attempts=record.attempts, enqueued_at=message.enqueued_at.isoformat())
@@ -111,6 +121,11 @@ class History:
         if record.state == "waiting":
             others = self.find(message.queue, {"key": message.key, "state": "waiting"})
             job["ahead"] = sum(other.message.priority == message.priority and other.message.seq < message.seq for other in others)
+        if single and record.state == "waiting":
+            waiting = [other.message for other in self.find(message.queue, {"state": "waiting"})]
+            job.update(place=sum((other.priority, other.seq) < (message.priority, message.seq) for other in waiting), expected_at=_now())
+        if single and record.state in ("waiting", "running", "dead"):
+            job["steps"] = record.steps.view(values=payload)
         if payload and record.state in ("waiting", "running", "dead"):
             job.update(data_base64=b64encode(message.data).decode(), content_type=message.content_type, headers=message.headers)
         return job

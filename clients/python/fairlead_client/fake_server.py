@@ -17,6 +17,7 @@ from urllib.parse import parse_qsl, quote, unquote, urlsplit
 from .errors import FairleadError
 from .fake_events import read_event
 from .messages import FRAMES
+from .messages import written as written
 
 if TYPE_CHECKING:
     from .testing import FakeAgent
@@ -25,11 +26,6 @@ _FIELDS = (
     "key", "priority", "queue", "seq", "attempt", "id", "headers", "content_type", "fence", "token", "cost", "snoozes", "max_attempts", "kind",
     "lock", "lock_limit",
 )  # fmt: skip
-
-
-def written(time: datetime) -> str:
-    """Return the time as an agent writes it."""
-    return time.astimezone(timezone.utc).isoformat().replace("+00:00", "Z")
 
 
 def _error(refused: FairleadError) -> dict[str, Any]:
@@ -132,6 +128,10 @@ class Exchange(BaseHTTPRequestHandler):
         elif kind == "settle":
             results = [{"token": s["token"], "status": agent.settle(s)} for s in json.loads(body)]
             self.answer(200, json.dumps({"results": results}).encode())
+        elif kind == "messages":
+            self.steps(name, call, detail, body)
+        elif kind == "keys" or call == "keys":
+            self.plan(*((None, name) if kind == "keys" else (name, detail)), body)
         elif call == "pull":
             self.pull(name, int(query["max"]))
         elif call == "messages":
@@ -176,6 +176,19 @@ class Exchange(BaseHTTPRequestHandler):
                 answer = stored.put(queue, name, body, self.lower_headers()) if self.command == "PUT" else stored.page(queue, key)
                 self.answer(200, json.dumps(answer).encode())
 
+    def steps(self, token: str, call: str, name: str, body: bytes) -> None:
+        agent = self.server.agent
+        if call == "give-way":
+            self.answer(200, json.dumps({"give_way": agent.should_give_way(token)}).encode())
+        elif self.command == "PUT":
+            self.answer(200, json.dumps(agent.put_step(token, name, body.decode())).encode())
+        else:
+            self.answer(200, "".join(json.dumps(step) + "\n" for step in agent.steps(token)).encode())
+
+    def plan(self, queue: str | None, key: str, body: bytes) -> None:
+        plan = json.loads(body)["plan"] if self.command == "PUT" else None
+        self.answer(200, json.dumps({"key": key, "plan": plan or "", "queues": self.server.agent.set_plan(key, plan, queue)}).encode())
+
     def publish_line(self, queue: str, line: dict[str, Any]) -> dict[str, Any]:
         data = b64decode(line.pop("data_base64"))
         headers = {f"fairlead-header-{name.lower()}": value for name, value in line.pop("headers").items()}
@@ -201,7 +214,9 @@ class Exchange(BaseHTTPRequestHandler):
             times = {"deadline": written(deadline), "enqueued_at": written(message.enqueued_at)}
             if message.timeout_at:
                 times["timeout_at"] = written(message.timeout_at)
-            meta = json.dumps({**fields, **times}).encode()
+            if agent.give_way:
+                times["give_way_at"] = written(datetime.now(timezone.utc))
+            meta = json.dumps({**fields, **times, "skipped_seconds": agent.skipped_seconds(message)}).encode()
             frames += struct.pack(">II", 4 + len(meta) + len(message.data), len(meta)) + meta + message.data
         self.answer(200 if taken else 204, frames)
 

@@ -38,6 +38,15 @@ class Attempt:
 
 
 @dataclass(frozen=True)
+class Step:
+    """A stored step of a job."""
+
+    name: str
+    at: datetime  #: when it was stored
+    value: Any = None  #: comes with the payload
+
+
+@dataclass(frozen=True)
 class Job:
     """A job's state and history."""
 
@@ -66,6 +75,11 @@ class Job:
     headers: dict[str, str] = field(default_factory=dict)  #: come with the payload
     lock: str = ""  #: while the job waits for it, ``held_back["holder"]`` is the seq of a job that holds it
     lock_limit: int | None = None  #: how many jobs may hold the lock; None without one
+    # Only the lookup of one job has the following fields. Lists leave them out.
+    place: int | None = None  #: an estimate of how many waiting jobs, of any tenant, start before this one; it can rise
+    expected_at: datetime | None = None  #: an estimate of when it starts
+    at_least: bool = False  #: both estimates are lower bounds
+    steps: list[Step] = field(default_factory=list)  #: of an unfinished or dead job, the oldest first
 
     @property
     def ended(self) -> bool:
@@ -78,7 +92,7 @@ def job(
 ) -> Job:
     """Return the job with this ``seq``, or the newest with this ``id``: the tenant ``key``'s, or without a key any tenant's.
 
-    ``payload=True`` also fetches the ``data``, ``content_type`` and ``headers`` of a job that is unfinished or dead.
+    ``payload=True`` also fetches the ``data``, ``content_type``, ``headers`` and step values of a job that is unfinished or dead.
     Raises :class:`FairleadError` with the code ``unknown_job`` if there is none, or it has ended and is not in the queue's history.
     """
     reference = _reference(seq, id, key)
@@ -235,6 +249,7 @@ def _one(body: bytes, reference: dict[str, Any]) -> Job:
 def _job(answer: dict[str, Any]) -> Job:
     members = _known(Job, answer)
     members["attempts"] = [Attempt(**_known(Attempt, attempt)) for attempt in answer.get("attempts") or []]
+    members["steps"] = [Step(step["name"], moment(step["at"]), step.get("value")) for step in answer.get("steps") or []]
     members["data"] = content(answer)
     members["headers"] = answer.get("headers") or {}
     members["lock_limit"] = answer.get("lock_limit", 1) if answer.get("lock") else None

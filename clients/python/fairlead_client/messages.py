@@ -6,14 +6,17 @@ import json
 import logging
 import struct
 import threading
-from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Any, Callable, Dict, Iterator, Optional, Tuple
+from datetime import datetime, timedelta, timezone
+from typing import TYPE_CHECKING, Any, Callable, Coroutine, Dict, Iterator, Optional, Tuple
 
+from .errors import Duration
 from .reports import MAX_COST as MAX_COST
 from .reports import MAX_PROGRESS, encode, whole_cost
 
 if TYPE_CHECKING:
     import asyncio
+
+    from .steps import Steps
 
 log = logging.getLogger("fairlead_client")
 
@@ -27,6 +30,7 @@ class Message:
         "data", "key", "priority", "queue", "seq", "attempt", "id", "headers", "content_type", "fence", "token",
         "enqueued_at", "revoked", "revoked_reason", "max_attempts", "snoozes", "timeout_at", "output",
         "_cost", "_corrected", "_progress", "_on_progress", "_delivery", "_warned", "kind", "lock", "lock_limit",
+        "give_way_at", "_open_steps", "_steps", "_opening",
     )  # fmt: skip
 
     data: bytes  #: the payload, byte for byte
@@ -47,6 +51,7 @@ class Message:
     max_attempts: int  #: the job is given up when this attempt fails; 0 is never
     snoozes: int  #: how often it was snoozed
     timeout_at: Optional[datetime]  #: when this attempt is revoked; None without a time limit
+    give_way_at: Optional[datetime]  #: from when it may have to give up its slot; None unless the queue sets steps.give_way
     output: Any  #: set it to the job's result; it is stored when the handler returns, if the queue has a history
     revoked_reason: str  #: timeout, cancelled, expired or lease_lost; "" until it is revoked
 
@@ -74,6 +79,7 @@ class Message:
         self.max_attempts = delivery.get("max_attempts", 0)
         self.snoozes = delivery.get("snoozes", 0)
         self.timeout_at = moment(delivery["timeout_at"]) if delivery.get("timeout_at") else None
+        self.give_way_at = moment(delivery["give_way_at"]) if delivery.get("give_way_at") else None
         self.output = None
         self._cost: int = delivery.get("cost", 1)
         self._corrected = False
@@ -81,10 +87,37 @@ class Message:
         self._on_progress: Optional[Callable[[str, str], None]] = None
         self._delivery = delivery
         self._warned: Tuple[str, ...] = ()
+        self._open_steps: Optional[Callable[[Message], Steps]] = None
+        self._steps: Optional[Steps] = None  # made at the first use
+        self._opening = threading.Lock()
 
     def json(self) -> Any:
         """Return the payload, decoded as JSON."""
         return json.loads(self.data)
+
+    def step(self, name: str, function: Callable[[], Any]) -> Any:
+        """Call ``function`` and store its result, unless an earlier run of this job has. Return the stored value, decoded from JSON.
+
+        The queue needs ``steps: true``. A step that is cut off runs again. Before a new step it raises :class:`Paused` if the worker is
+        stopping or the job should give way. Use each name once in a run, and do not nest steps.
+        """
+        return self._own_steps().step(name, function)
+
+    def sleep(self, name: str, duration: Duration) -> None:
+        """Store a waking time, at most a year away, as a step. Until then it raises :class:`Paused`, and the job waits without a slot."""
+        self._own_steps().sleep(name, duration)
+
+    def should_give_way(self) -> bool:
+        """Report whether the worker is stopping, or another job should have this slot. If so, save your progress and raise ``Snooze(0)``."""
+        return self._own_steps().should_give_way()
+
+    def _own_steps(self) -> Steps:
+        with self._opening:
+            if self._steps is None:
+                if self._open_steps is None:
+                    raise RuntimeError("this message has no steps: take it from a worker, or from fairlead_client.testing.message")
+                self._steps = self._open_steps(self)
+            return self._steps
 
     @property
     def cost(self) -> int:
@@ -130,11 +163,21 @@ class Message:
 
 
 class AsyncMessage(Message):
-    """The same for handlers that are ``async def``: ``await message.revoked.wait()``."""
+    """The same for handlers that are ``async def``: ``await message.revoked.wait()``, ``await message.step(…)``."""
 
     __slots__ = ()
 
     revoked: asyncio.Event  # type: ignore[assignment] # the same idea, for a coroutine
+
+    def step(self, name: str, function: Callable[[], Any]) -> Coroutine[Any, Any, Any]:
+        """Await it. ``function`` is called in the event loop, and its result is awaited if it is awaitable."""
+        return self._own_steps().step_async(name, function)
+
+    def sleep(self, name: str, duration: Duration) -> Coroutine[Any, Any, None]:  # type: ignore[override] # it is awaited
+        return self._own_steps().sleep_async(name, duration)
+
+    async def should_give_way(self) -> bool:  # type: ignore[override] # it is awaited
+        return await self._own_steps().should_give_way_async()
 
     def _event(self) -> Any:
         import asyncio  # not at the top: the helper process does without it
@@ -146,6 +189,11 @@ def moment(text: str) -> datetime:
     """Return the time that the agent has written, in RFC 3339. Python 3.9 reads neither a Z nor nanoseconds."""
     text = text.replace("Z", "+00:00")
     return datetime.fromisoformat(text[:19] + text[-6:]) + timedelta(seconds=float(f"0{text[19:-6]}"))
+
+
+def written(time: datetime) -> str:
+    """Return the time as an agent writes it."""
+    return time.astimezone(timezone.utc).isoformat().replace("+00:00", "Z")
 
 
 def frames(body: bytes) -> Iterator[Tuple[Dict[str, Any], bytes]]:

@@ -6,7 +6,7 @@ import inspect
 import logging
 from typing import Any
 
-from .errors import SCOPES, spelled
+from .errors import SCOPES, Paused, spelled
 from .failure import MAX_REASON, cut, describe, members
 from .messages import Message
 from .reports import MAX_OUTPUT, encode
@@ -21,7 +21,8 @@ MAX_WRAPPERS = 16  # causes can form a ring
 def settlement(message: Message, problem: BaseException | None) -> Settlement:
     """Return what the agent is told of a message whose handler has ended. It never raises."""
     try:
-        verdict = _verdict(message, problem)
+        # Middleware may have swallowed or replaced what the steps raised.
+        verdict = _verdict(message, problem if message._steps is None else message._steps.outcome(problem))
     except BaseException as broken:  # an exception's methods, and an output's, are the handler's code too
         reason = f"{type(broken if problem is None else problem).__name__}, which cannot be described"
         log.error("%r failed: %s", message, reason)
@@ -33,6 +34,8 @@ def settlement(message: Message, problem: BaseException | None) -> Settlement:
 
 def requested(problem: BaseException) -> tuple[str, float]:
     """Return the name of the verdict in an exception and its delay, or "" and 0 if it is a plain failure."""
+    if isinstance(problem, Paused):
+        return "Snooze", problem.delay
     verdict = _unwrap(problem)
     return ("", 0) if verdict is None else (_kind(verdict), getattr(verdict, "delay", 0))
 
@@ -42,6 +45,9 @@ def _verdict(message: Message, problem: BaseException | None) -> Settlement:
         if message.output is None or not inspect.isawaitable(message.output):
             return _ack(message)
         problem = TypeError("output is an awaitable, which may not have finished: await it first")
+    if isinstance(problem, Paused):
+        log.info("%r is snoozed: %s", message, problem)
+        return {"result": "snooze", "delay": spelled(problem.delay), "reason": problem.reason, "cost": 0}
     verdict = _unwrap(problem)
     if verdict is None:
         if not message.revoked_reason:

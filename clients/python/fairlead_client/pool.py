@@ -19,8 +19,10 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Callable
 
+from . import steps
 from .channel import Channel
 from .crew import Threads, call
+from .held import Listener
 from .messages import Message
 from .outcome import settlement
 from .settling import Settlement
@@ -34,9 +36,25 @@ class Processes(Threads):
     def __init__(self, handler: Callable[[Any], Any], size: int, kill_after: dict[str, float]) -> None:
         super().__init__(handler, size)
         self._kill_after = kill_after
+        self._socket = ""
+        self._stopping = threading.Event()
         self._lock = threading.Lock()  # guards what follows
         self._idle: list[_Child] = []
         self._busy: dict[str, _Child] = {}
+
+    def enable_steps(self, socket: str, stopping: threading.Event) -> None:
+        self._socket, self._stopping = socket, stopping
+
+    def start(self, listener: Listener) -> None:
+        super().start(listener)
+        threading.Thread(target=self._pass_stop, daemon=True).start()
+
+    def _pass_stop(self) -> None:
+        self._stopping.wait()
+        with self._lock:
+            busy = list(self._busy.values())
+        for child in busy:
+            child.channel.send("stop")
 
     def end(self) -> None:
         with self._lock:
@@ -69,7 +87,7 @@ class Processes(Threads):
                 if child.usable():
                     return child
                 child.reap()
-        return _Child(self._handler)
+        return _Child(self._handler, self._socket)
 
     def _run(self, message: Message) -> Settlement:
         try:
@@ -79,6 +97,8 @@ class Processes(Threads):
         child.channel.send("run", message.data, message._delivery)
         with self._lock:
             self._busy[message.token] = child
+        if self._stopping.is_set():  # _pass_stop may have missed this child
+            child.channel.send("stop")
         if message.revoked_reason:
             self._interrupt(message)
         result = child.result(self._listener.progress)
@@ -93,7 +113,7 @@ class Processes(Threads):
 class _Child:
     """One process of the pool, in a session of its own."""
 
-    def __init__(self, handler: Callable[[Any], Any]) -> None:
+    def __init__(self, handler: Callable[[Any], Any], agent: str) -> None:
         self._killed = False
         with _forking, warnings.catch_warnings():
             warnings.simplefilter("ignore", DeprecationWarning)  # about forking beside threads: see _reset_streams
@@ -109,7 +129,7 @@ class _Child:
             try:
                 _reset_streams()
                 _detach(lifeline)
-                _serve(handler, Channel(theirs))
+                _serve(handler, Channel(theirs), agent)
             finally:
                 os._exit(1)
 
@@ -171,8 +191,9 @@ def _detach(lifeline: socket.socket) -> None:
         fcntl.fcntl(lifeline, fcntl.F_SETFL, os.O_ASYNC)
 
 
-def _serve(handler: Callable[[Any], Any], channel: Channel) -> None:
-    """Run jobs in the child's main thread, while another thread listens for revocations."""
+def _serve(handler: Callable[[Any], Any], channel: Channel, agent: str) -> None:
+    """Run jobs in the child's main thread, while another thread listens for revocations and for the stop. ``agent`` is the socket's path."""
+    stopping = threading.Event()
     given: queue.SimpleQueue[Message] = queue.SimpleQueue()
 
     def listen() -> None:
@@ -181,7 +202,10 @@ def _serve(handler: Callable[[Any], Any], channel: Channel) -> None:
             if name == "run":
                 message = Message(*arguments)
                 message._on_progress = partial(channel.send, "progress")
+                message._open_steps = partial(steps.at_agent, agent, stopping)
                 given.put(message)
+            elif name == "stop":
+                stopping.set()
             elif message is not None and message.token == arguments[0]:
                 message.revoked_reason = arguments[1]
                 message.revoked.set()

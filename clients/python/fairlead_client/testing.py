@@ -21,7 +21,7 @@ from contextlib import suppress
 from copy import copy
 from datetime import datetime, timedelta, timezone
 from itertools import count
-from typing import Any, Dict, List, Mapping, NamedTuple, Optional, Sequence, Set
+from typing import Any, Dict, List, Mapping, NamedTuple, Optional, Sequence, Set, Tuple, TypeVar
 from urllib.parse import unquote
 
 from .adapter.queues import lenient_sockets
@@ -31,37 +31,53 @@ from .fake_events import Event
 from .fake_jobs import History, is_delayed, read_lock
 from .fake_schedules import Schedules
 from .fake_server import Exchange, Server, written
+from .fake_steps import MAX_BYTES, MemoryStore
 from .lookup import ENDED
 from .messages import MAX_COST, AsyncMessage, Message
 from .scheduling import Schedule
+from .steps import Steps
 from .values import MAX_KIND, Payload, draft
 from .worker import Worker, run
 
 LEVELS = ("high", "medium", "low")
 NAMED_QUEUES = "queues:"
+_SOCKET_VARIABLES = ("FAIRLEAD_SOCKET", "FAIRLEAD_ADMIN_SOCKET")
+
+_M = TypeVar("_M", bound=Message)
 
 
-def message(data: Payload = b"", **fields: Any) -> Message:
-    """Return a message for a test of a handler, with any fields of :class:`Message`: ``message(b"17", key="acme")``."""
-    return Message(draft(data)[0], _metadata(fields))
+def message(data: Payload = b"", *, steps: Optional[Dict[str, Any]] = None, give_way: bool = False, **fields: Any) -> Message:
+    """Return a message for a test of a handler, with any fields of :class:`Message`: ``message(b"17", key="acme")``.
+
+    Its steps are stored in the dictionary ``steps``: pass the same one again to resume the job. Its sleeps end at once.
+    With ``give_way=True``, the job is told to give way.
+    """
+    return _with_steps(Message(draft(data)[0], _metadata(fields)), steps, give_way)
 
 
-def async_message(data: Payload = b"", **fields: Any) -> AsyncMessage:
+def async_message(data: Payload = b"", *, steps: Optional[Dict[str, Any]] = None, give_way: bool = False, **fields: Any) -> AsyncMessage:
     """The same for a handler that is ``async def``."""
-    return AsyncMessage(draft(data)[0], _metadata(fields))
+    return _with_steps(AsyncMessage(draft(data)[0], _metadata(fields)), steps, give_way)
+
+
+def _with_steps(made: _M, steps: Optional[Dict[str, Any]], give_way: bool) -> _M:
+    if give_way and made.give_way_at is None:
+        made.give_way_at = datetime.now(timezone.utc)
+    made._open_steps = lambda own: Steps(own, MemoryStore({} if steps is None else steps, give_way=give_way), threading.Event())
+    return made
 
 
 def _metadata(fields: Dict[str, Any]) -> Dict[str, Any]:
     standard = {
         "key": "", "priority": 0, "queue": "test", "seq": 1, "attempt": 1, "id": "", "headers": {}, "content_type": "", "fence": 0,
         "token": "test", "enqueued_at": datetime.now(timezone.utc), "cost": 1, "max_attempts": 5, "snoozes": 0, "timeout_at": None,
-        "kind": "", "lock": "", "lock_limit": None,
+        "kind": "", "lock": "", "lock_limit": None, "give_way_at": None,
     }  # fmt: skip
     unknown = fields.keys() - standard.keys()
     if unknown:
         raise TypeError(f"a message has no {', '.join(sorted(unknown))}")
     given: Dict[str, Any] = {**standard, **fields}
-    times = {name: written(given[name]) for name in ("enqueued_at", "timeout_at") if given[name]}
+    times = {name: written(given[name]) for name in ("enqueued_at", "timeout_at", "give_way_at") if given[name]}
     return {**given, **times, "priority": _level(str(given["priority"]), LEVELS)}
 
 
@@ -94,11 +110,14 @@ class Settled(_Settled):
 
 
 class FakeAgent:
-    """An agent in memory, on a socket of its own, to which ``FAIRLEAD_SOCKET`` points inside of the ``with`` block.
+    """An agent in memory, on a socket of its own, to which ``FAIRLEAD_SOCKET`` and ``FAIRLEAD_ADMIN_SOCKET`` point inside of the ``with`` block.
 
     Each queue is there, with these levels, and a capsule of its name; ``capsules`` names others, with their queues. Time does not
     pass: what is delayed, snoozed or backs off comes at once. Only ``timeout`` runs in real time. A message that fails ``max_attempts``
     times is dead. Duplicates are dropped, and every queue has a history and lets apps cancel. Locks are recorded, but not enforced.
+
+    Every queue stores steps, up to ``max_step_bytes`` for each job. A sleep snoozes its job, and is over when the job comes back.
+    While ``give_way`` is true, jobs that start are told to give way.
     """
 
     def __init__(
@@ -108,7 +127,11 @@ class FakeAgent:
         lease: float = 60,
         max_attempts: int = 5,
         timeout: Duration = 0,
+        give_way: bool = False,
+        max_step_bytes: int = MAX_BYTES,
     ) -> None:
+        self.give_way = give_way
+        self.plans: Dict[Tuple[str, Optional[str]], str] = {}  #: what set_plan has assigned, by key and queue; None is all queues
         self.settled: List[Settled] = []  #: in the order in which it came
         self.dead: List[Message] = []  #: rejected, or failed too often
         self.events: List[Event] = []  #: in the order in which they were emitted; none becomes a job
@@ -121,7 +144,7 @@ class FakeAgent:
         self.subscribers: Dict[Exchange, str] = {}  # and their topics
         self.stored_schedules = Schedules()
         self._turns: Dict[str, int] = {}  # how often each capsule that rotates has moved on
-        self._history = History()
+        self._history = History(max_step_bytes)
         self._numbers = count(1)
         self._folder = tempfile.TemporaryDirectory(prefix="fairlead-")
         self.address = f"unix://{self._folder.name}/agent.sock"
@@ -129,16 +152,17 @@ class FakeAgent:
             lenient_sockets.add(self.address[len("unix://") :])
 
     def __enter__(self) -> FakeAgent:
-        self._before = os.environ.get("FAIRLEAD_SOCKET")
-        os.environ["FAIRLEAD_SOCKET"] = self.address
+        self._before = {name: os.environ.get(name) for name in _SOCKET_VARIABLES}
+        os.environ.update(dict.fromkeys(_SOCKET_VARIABLES, self.address))
         self.start()
         return self
 
     def __exit__(self, *_: object) -> None:
-        if self._before is None:
-            del os.environ["FAIRLEAD_SOCKET"]
-        else:
-            os.environ["FAIRLEAD_SOCKET"] = self._before
+        for name, value in self._before.items():
+            if value is None:
+                os.environ.pop(name, None)
+            else:
+                os.environ[name] = value
         self.stop()
         self._folder.cleanup()
 
@@ -314,7 +338,39 @@ class FakeAgent:
         with self.changed:
             found = self._history.find(queue, query)
             self.changed.wait_for(lambda: all(record.state in ENDED for record in found), seconds(query.get("wait", 0)))
-            return [self._history.view(record, payload="payload" in query) for record in found]
+            return [self._history.view(record, payload="payload" in query, single="seq" in query or "id" in query) for record in found]
+
+    def steps(self, token: str) -> List[Dict[str, Any]]:
+        """Return the stored steps of a running job."""
+        with self.changed:
+            return self._steps_of(token).view(values=True)
+
+    def put_step(self, token: str, name: str, value: str) -> Any:
+        """Store JSON text as a step of a running job, and return the value that counts."""
+        with self.changed:
+            return self._steps_of(token).put(name, value)
+
+    def should_give_way(self, token: str) -> bool:
+        return self.give_way
+
+    def skipped_seconds(self, job: Message) -> float:
+        """Return how long the job's snoozes would have taken. The client's sleeps count that time as passed."""
+        with self.changed:
+            return self._history.of(job).skipped_seconds
+
+    def _steps_of(self, token: str) -> MemoryStore:
+        if token not in self.running:
+            raise FairleadError("expired", "this delivery is over", status=409)
+        return self._history.of(self.running[token]).steps
+
+    def set_plan(self, key: str, plan: Optional[str], queue: Optional[str]) -> List[str]:
+        """Record an assignment, which limits nothing here. All queues are those that have had a job."""
+        with self.changed:
+            for assigned in [(key, queue)] if queue else [assigned for assigned in self.plans if assigned[0] == key]:
+                self.plans.pop(assigned, None)
+            if plan is not None:
+                self.plans[key, queue] = plan
+            return [queue] if queue else sorted(self._history.queues())
 
     def cancel(self, queue: str, reference: Mapping[str, Any]) -> Dict[str, int]:
         counts = {"waiting": 0, "running": 0}

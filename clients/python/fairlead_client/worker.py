@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from functools import partial, update_wrapper
 from typing import Any, Awaitable, Callable, Iterator, List, Mapping, Optional, Sequence, Union, overload
 
-from . import engine, kinds, offload, orm
+from . import engine, kinds, offload, orm, steps
 from .connection import configured
 from .crew import Crew, Tasks, Threads, checked
 from .driver import Driver
@@ -96,8 +96,8 @@ class Worker:
     def _crew(self) -> Crew:
         cancel_grace = max(self.abandon_after, MIN_CANCEL_GRACE)
         if self.is_async:
-            return Tasks(orm.guarded_async(around_async(self.middleware, self.handler)), cancel_grace)
-        handler = orm.guarded(around(self.middleware, partial(checked, self.handler)))
+            return Tasks(orm.guarded_async(around_async(self.middleware, partial(steps.run_handler_async, self.handler))), cancel_grace)
+        handler = orm.guarded(around(self.middleware, partial(steps.run_handler, partial(checked, self.handler))))
         if self.processes:
             return Processes(handler, self.concurrency, {"timeout": KILL_SHARE * self.abandon_after, "cancelled": cancel_grace})
         return Threads(handler, self.concurrency)

@@ -9,6 +9,8 @@ from fairlead_client.testing import FakeAgent, message
 
 @work("orders", concurrency=10)
 def plain(message: Message) -> None:
+    message.output = message.step("size", lambda: len(message.data))
+    message.sleep("rest", "1h")
     if message.revoked.wait(1):
         raise RetryAfter(timedelta(minutes=1))
     raise Reject(message.data.decode())
@@ -17,6 +19,8 @@ def plain(message: Message) -> None:
 @work("orders")
 async def task(message: AsyncMessage) -> int:
     await message.revoked.wait()
+    if not await message.should_give_way():
+        await message.step("wait", message.revoked.wait)
     return message.seq + message.attempt
 
 

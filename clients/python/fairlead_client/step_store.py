@@ -1,0 +1,78 @@
+"""The agent's calls for the steps of one running job."""
+
+from __future__ import annotations
+
+import time
+from typing import Any, Protocol
+from urllib.parse import quote
+
+from .answers import parse
+from .connection import shared
+from .errors import FairleadError
+from .messages import Message
+
+MAX_NAME = 128  # bytes
+MAX_VALUE = 256 << 10  # bytes of JSON
+
+FIRST_RETRY, LONGEST_RETRY = 0.05, 1.0  # seconds between the attempts of a call
+
+
+class Store(Protocol):
+    """Where a job's steps are kept. Its methods block, and several threads may call them."""
+
+    def read(self) -> dict[str, Any]:
+        """Return the stored values by name, or raise FairleadError."""
+
+    def put(self, name: str, value: str) -> Any:
+        """Store JSON text unless the step exists. Return the stored value, or raise FairleadError."""
+
+    def give_way(self) -> bool:
+        """Ask whether the job should give up its slot. It raises nothing."""
+
+    def now(self) -> float:
+        """Return the Unix time on the clock that sleeps use."""
+
+    def time_until(self, moment: float) -> float:
+        """Return the seconds that a sleep until this Unix time still lasts."""
+
+
+class AgentStore:
+    """The store behind the agent's socket. It repeats a call through an outage, until the job is revoked."""
+
+    def __init__(self, socket: str, message: Message) -> None:
+        self._socket = socket
+        self._message = message
+        self._path = f"/v1/messages/{quote(message.token, safe='')}"
+
+    def read(self) -> dict[str, Any]:
+        return {step["name"]: step["value"] for step in map(parse, self._call("GET", "steps").splitlines())}
+
+    def put(self, name: str, value: str) -> Any:
+        return parse(self._call("PUT", f"steps/{quote(name, safe='')}", value.encode()))
+
+    def give_way(self) -> bool:
+        try:
+            return parse(shared(self._socket).call("POST", f"{self._path}/give-way"))["give_way"] is True
+        except (FairleadError, ValueError, KeyError, TypeError):
+            return False
+
+    def now(self) -> float:
+        # Only FakeAgent sends this field. It ends snoozes at once, and reports how much time it has skipped.
+        return time.time() + float(self._message._delivery.get("skipped_seconds", 0))
+
+    def time_until(self, moment: float) -> float:
+        return max(moment - self.now(), 0)
+
+    def _call(self, method: str, path: str, body: bytes = b"") -> bytes:
+        delay = FIRST_RETRY
+        while True:
+            try:
+                return shared(self._socket).call(method, f"{self._path}/{path}", body)
+            except FairleadError as error:
+                if error.code == "not_found":
+                    raise FairleadError(error.code, "this agent cannot store steps: upgrade the agent", status=error.status) from None
+                temporary = error.code in ("no_agent", "outcome_unknown") or error.status in (503, 504)
+                if not temporary or self._message.revoked_reason:
+                    raise
+            time.sleep(delay)
+            delay = min(2 * delay, LONGEST_RETRY)
