@@ -25,7 +25,7 @@ from ..adapter.queues import MAX_NAME, Queue
 from ..errors import FairleadError
 from ..lookup import job
 from ..values import Name
-from . import options, results
+from . import options, plans, results
 from .checks import check_settings
 from .envelope import Envelope, find_task
 
@@ -72,7 +72,9 @@ class Backend(BaseTaskBackend):
             raise InvalidTask(f"{task.module_path} is another task, which a worker would run instead: give each task a name of its own.")
         queue = self.config.queue_names.name(task.queue_name)
         result = results.new(task, f"{queue}-{get_random_string(RANDOM_PART)}"[:MAX_ID], self.alias, args, kwargs)
-        envelope = Envelope.of(result, tenants.choose(self.config.tenant, task.module_path, args, kwargs))
+        tenant = tenants.choose(self.config.tenant, task.module_path, args, kwargs)
+        plan = plans.choose(self.config.plan, tenant, task.module_path, args, kwargs)
+        envelope = Envelope.of(result, tenant, plan)
         lock = self._lock_of(task, args, kwargs)
         store = partial(self._store, result, envelope, envelope.encode(), lock)  # encoded now, so that a bad argument fails before the commit
         if self.config.on_commit:
@@ -89,6 +91,12 @@ class Backend(BaseTaskBackend):
             return locks.Lock()
         return locks.read(name, limit, f"what the lock callable returned for {task.module_path}")
 
+    def _plan_in_queue(self, envelope: Envelope) -> str:
+        """Return the plan to publish with. Each queue has its own plans, so an inherited plan applies only where it is defined."""
+        if envelope.plan and envelope.plan == plans.inherited(envelope.tenant):
+            return envelope.plan if envelope.plan in (self.config.queue_names.get(envelope.queue).definition.get("plans") or ()) else ""
+        return envelope.plan
+
     def _store(self, result: TaskResult, envelope: Envelope, payload: bytes, lock: locks.Lock) -> None:
         """Publish until the agent has answered or the time is up. The id makes a repeat safe."""
         end = time.monotonic() + self.config.enqueue_timeout
@@ -98,7 +106,7 @@ class Backend(BaseTaskBackend):
                 self.config.queue_names.publish(
                     envelope.queue, payload, content_type="application/json", id=result.id, kind=envelope.task, key=envelope.tenant.key,
                     weight=envelope.tenant.weight, at=envelope.run_after, level=partial(level_of, envelope.priority) if envelope.priority else None,
-                    lock=lock.name, lock_limit=lock.limit,
+                    lock=lock.name, lock_limit=lock.limit, plan=self._plan_in_queue(envelope),
                 )  # fmt: skip
                 break
             except FairleadError as error:

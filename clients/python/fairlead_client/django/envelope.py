@@ -26,12 +26,14 @@ class Envelope(NamedTuple):
     run_after: datetime | None
     enqueued_at: datetime
     tenant: Tenant
+    plan: str = ""  #: the tenant's plan, which the tasks that it enqueues inherit
 
     @classmethod
-    def of(cls, result: TaskResult, tenant: Tenant) -> Envelope:
+    def of(cls, result: TaskResult, tenant: Tenant, plan: str = "") -> Envelope:
         task = result.task
         run_after = task.run_after and task.run_after.astimezone(timezone.utc)
-        return cls(task.module_path, result.args, result.kwargs, task.queue_name, int(task.priority), run_after, datetime.now(timezone.utc), tenant)
+        now = datetime.now(timezone.utc)
+        return cls(task.module_path, result.args, result.kwargs, task.queue_name, int(task.priority), run_after, now, tenant, plan)
 
     @classmethod
     def read(cls, fields: Any) -> Envelope:
@@ -44,7 +46,7 @@ class Envelope(NamedTuple):
             run_after = datetime.fromisoformat(fields["run_after"]) if fields.get("run_after") else None
             return cls(
                 fields["task"], fields["args"], fields["kwargs"], fields["queue"], fields["priority"], run_after,
-                datetime.fromisoformat(fields["enqueued_at"]), tenants.read(fields.get("tenant")),
+                datetime.fromisoformat(fields["enqueued_at"]), tenants.read(fields.get("tenant")), str(fields.get("plan") or ""),
             )  # fmt: skip
         except TypeError as problem:
             raise ValueError(str(problem)) from None
@@ -52,7 +54,10 @@ class Envelope(NamedTuple):
     def fields(self) -> dict[str, Any]:
         """Return it in the types of JSON."""
         times = {"run_after": self.run_after and self.run_after.isoformat(), "enqueued_at": self.enqueued_at.isoformat()}
-        return {**self._asdict(), **times}
+        fields = {**self._asdict(), **times}
+        if not self.plan:
+            del fields["plan"]
+        return fields
 
     def encode(self) -> bytes:
         return json.dumps(self.fields(), separators=(",", ":")).encode()

@@ -28,6 +28,7 @@ class Options(NamedTuple):
     on_commit: str  #: the database whose commit an enqueue waits for; "" is none
     enqueue_timeout: float
     lock: Picker | None  #: returns a name, a name and a limit, or None
+    plan: Picker | None  #: returns the name of the tenant's plan, or None
 
 
 class BadOptions(ImproperlyConfigured):  # type: ignore[misc] # Django has no types
@@ -69,6 +70,7 @@ def read(alias: str, given: Any, queues: Iterable[str]) -> Options:
         option("on_commit", _database),
         option("enqueue_timeout", _timeout),
         option("lock", partial(_picker, example="lock_of")),
+        option("plan", partial(_picker, example="plan_of")),
     )
     if problems:
         raise BadOptions(*problems)

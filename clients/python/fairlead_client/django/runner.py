@@ -8,6 +8,7 @@ import inspect
 import logging
 import traceback
 from contextvars import ContextVar
+from functools import partial
 from typing import Any, NoReturn
 
 from asgiref.sync import async_to_sync
@@ -23,7 +24,8 @@ from ..adapter import tenants
 from ..errors import FairleadError, Reject, RetryAfter
 from ..messages import Message
 from ..outcome import requested
-from . import results
+from ..steps import run_handler
+from . import plans, results
 from .backend import Backend
 from .envelope import Envelope
 
@@ -62,7 +64,7 @@ class Runner:
         reset_queries()
         close_old_connections()  # the worker has dropped those that broke while this thread was idle
         try:
-            with tenants.running(envelope.tenant):
+            with tenants.running(envelope.tenant), plans.running(envelope.tenant, envelope.plan):
                 self._run(result, message)
         finally:
             _release_connections()
@@ -76,7 +78,7 @@ class Runner:
         task_started.send_robust(type(self._backend), task_result=result)
         args = [TaskContext(task_result=result), *result.args] if result.task.takes_context else result.args
         try:
-            value = normalize_json(_call(result.task, args, result.kwargs, message))
+            value = normalize_json(run_handler(partial(_call, result.task, args, result.kwargs), message))
             if message.revoked_reason in _STOPS:
                 raise FairleadError(message.revoked_reason, "the job was revoked before its task returned")
         except BaseException as problem:

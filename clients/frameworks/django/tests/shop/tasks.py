@@ -112,6 +112,25 @@ async def aparent(**_):
 
 
 @task
+def stepwise(swallow):
+    message = current_message()
+    first = message.step("first", lambda: note("ran", "first") or 1)
+    try:
+        message.sleep("nap", 0.3)
+    except BaseException:
+        if swallow:
+            return "swallowed"
+        raise
+    return first + message.step("second", lambda: note("ran", "second") or 2)
+
+
+@task
+def family(**_):
+    """Return the ids of children for the same tenant in both queues, and of one for another tenant."""
+    return [echo.enqueue().id, echo.using(queue_name="shop.mail").enqueue().id, echo.enqueue(account="other").id]
+
+
+@task
 def crash():
     os._exit(9)
 
