@@ -1,12 +1,7 @@
 package manual
 
 import (
-	"encoding/json"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -15,10 +10,7 @@ import (
 )
 
 // summaries is the running example application.
-type summaries struct {
-	t   *testing.T
-	url string
-}
+type summaries struct{ exampleApp }
 
 type summaryJob struct {
 	ID, State      string
@@ -33,18 +25,7 @@ type summaryJob struct {
 
 func (s summaries) call(method, path, body string, status int, into any) {
 	s.t.Helper()
-	request, err := http.NewRequestWithContext(s.t.Context(), method, s.url+"/tenants/"+path, strings.NewReader(body))
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	answer, err := http.DefaultClient.Do(request)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	defer answer.Body.Close()
-	if err := json.NewDecoder(answer.Body).Decode(into); err != nil || answer.StatusCode != status {
-		s.t.Fatalf("%s %s: status %d, want %d; %v", method, path, answer.StatusCode, status, err)
-	}
+	s.request(method, "/tenants/"+path, body, status, into)
 }
 
 // submit returns the new job's path.
@@ -64,20 +45,7 @@ func (s summaries) get(path string) (job summaryJob) {
 func TestExampleApplication(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	if _, err := exec.LookPath("python3"); err != nil {
-		harness.SkipUnlessCI(t, err.Error())
-	}
-	p := harness.Start(t, "summaries", exec.Command("../../examples/summaries/run"), "PORT=0", "PATH="+filepath.Dir(harness.Fairlead)+":"+os.Getenv("PATH"))
-	t.Cleanup(func() { // a kill would leave the script's children running
-		_ = p.Cmd.Process.Signal(harness.SIGTERM)
-		p.Wait(harness.Timeout)
-	})
-	app := summaries{t: t}
-	address := regexp.MustCompile(`http://127\S+\n`)
-	harness.Eventually(t, "the application prints its address", harness.Timeout, func() bool {
-		app.url = strings.TrimSpace(address.FindString(p.Stdout.String()))
-		return app.url != ""
-	})
+	app := summaries{startExampleApp(t, "summaries")}
 
 	large := app.submit("initech", strings.Repeat("word ", 5000))
 	harness.Eventually(t, "progress", harness.Timeout, func() bool { return app.get(large).Progress.Words > 0 })
@@ -105,6 +73,6 @@ func TestExampleApplication(t *testing.T) {
 	app.call("POST", "acme/jobs", " ", http.StatusBadRequest, new(any))
 	app.call("DELETE", overBudget, "", http.StatusOK, new(any))
 	harness.Equal(t, "after DELETE", app.get(overBudget).State, "cancelled")
-	p.Signal(harness.SIGTERM)
-	harness.Equal(t, "exit code", p.Wait(harness.Timeout), 0)
+	app.process.Signal(harness.SIGTERM)
+	harness.Equal(t, "exit code", app.process.Wait(harness.Timeout), 0)
 }

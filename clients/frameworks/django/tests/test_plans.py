@@ -37,7 +37,9 @@ class TestPlans(Case):
         self.worker("--queue", "default")
         children = self.finished(tasks.family.enqueue(account="acme", plan="premium"))
         same, elsewhere, foreign = map(tasks.echo.get_result, children.return_value)
-        outputs = {found.id: found.output for _ in map(self.finished, (same, foreign)) for found in jobs("default")}
+        for child in (same, foreign):
+            self.finished(child)
+        outputs = {found.id: found.output for found in jobs("default")}  # an output repeats the task's payload
         self.assertEqual([json.dumps(outputs[child.id]).count('"plan": "premium"') for child in (same, foreign)], [1, 0])
         self.assertEqual([found.id for found in jobs("shop-mail")], [elsewhere.id])
 

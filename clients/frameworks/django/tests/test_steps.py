@@ -1,9 +1,25 @@
 """Steps in a task."""
 
-from harness import QUEUE, Case
+import sys
+
+from harness import PATIENCE, QUEUE, Case
 from shop import tasks
 
-from fairlead_client import job
+from fairlead_client import job, publish, wait
+
+# Five steps are under way in greenlets when the handler pauses. Each value tells in which run it was stored.
+GREEN_WORKER = """
+from gevent import monkey; monkey.patch_all()
+import gevent
+from fairlead_client import work
+
+@work("default", concurrency=3)
+def handle(message):
+    branches = [gevent.spawn(message.step, str(n), lambda n=n: gevent.sleep(0.2) or [n, message.snoozes]) for n in range(5)]
+    gevent.sleep(0)
+    message.sleep("rest", 0.1)
+    message.output = [branch.get() for branch in branches]
+"""
 
 
 class TestSteps(Case):
@@ -16,3 +32,11 @@ class TestSteps(Case):
             self.assertEqual([signal for signal in self.signals(result) if signal[0] == "finished"], [("finished", "SUCCESSFUL")])
             self.assertEqual(job("default", id=result.id).attempt, 1)
         self.assertEqual(self.notes(), ["first", "second"] * 2)
+
+    def test_steps_in_the_greenlets_of_a_plain_worker(self):
+        """This needs no Django, but only the frameworks' Python has gevent."""
+        self.agent(default=f"{QUEUE}, steps: true")
+        self.spawn([sys.executable, "-c", GREEN_WORKER], "worker.log")
+        for seq in [publish("default").seq for _ in range(3)]:
+            done = wait("default", seq, timeout=PATIENCE)
+            self.assertEqual((done.state, done.attempt, done.output), ("done", 1, [[n, 0] for n in range(5)]), self.text("worker.log"))

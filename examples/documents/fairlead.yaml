@@ -1,0 +1,18 @@
+# Documents of many tenants, in costly steps. ./run starts this file with --dev, which brings its own NATS server and sockets.
+
+nats:
+  url: nats://nats:4222
+
+queues:
+  - name: documents
+    fair_share: true
+    steps: {give_way: 300ms} # about one step
+    limits:
+      # The model allows 19,000 tokens in 5 seconds. README.md derives these three numbers from that quota.
+      cost_rate: 2000/s
+      cost_burst: 1200
+      in_flight: 4
+      max_messages_per_key: 50
+    retry: {backoff: [1s]}
+    timeout: 1m
+    history: 1h # states and outputs: the application has no database
