@@ -93,16 +93,19 @@ func (d *documents) keepBusy() {
 	}
 }
 
-// replaceWorker signals the worker that was started last, while documents are half done, and waits for its successor.
-func (d *documents) replaceWorker(signal syscall.Signal) {
+// replaceWorker signals the worker that was started last, and waits for its successor. It first waits until each worker
+// runs a job that has stored between least and most steps.
+func (d *documents) replaceWorker(signal syscall.Signal, least, most int) {
 	d.t.Helper()
 	workers := func() [][]string {
 		return regexp.MustCompile(`Started worker (\d+)\n`).FindAllStringSubmatch(d.process.Stdout.String(), -1)
 	}
-	harness.Eventually(d.t, "all slots are busy, and a step is stored", harness.Timeout, func() bool {
+	harness.Eventually(d.t, "both workers are in the middle of a job", harness.Timeout, func() bool {
 		d.keepBusy()
-		running := slices.DeleteFunc(d.all(), func(doc document) bool { return doc.State != "running" })
-		return len(running) == documentSlots && slices.ContainsFunc(running, func(doc document) bool { return len(doc.Steps) == 1 })
+		midway := func(doc document) bool {
+			return doc.State == "running" && least <= len(doc.Steps) && len(doc.Steps) <= most
+		}
+		return d.count(midway) > slotsPerWorker
 	})
 	before := workers()
 	pid, err := strconv.Atoi(before[len(before)-1][1])
@@ -139,7 +142,7 @@ func TestExampleDocuments(t *testing.T) {
 
 	// A signal or an upload can miss the moment that it aims at, so each phase goes on until it has had its effect.
 	harness.Eventually(t, "a deploy pauses a job", harness.Timeout, func() bool {
-		d.replaceWorker(syscall.SIGTERM)
+		d.replaceWorker(syscall.SIGTERM, 0, 1)
 		return d.logged("its worker stopped before step")
 	})
 	harness.Eventually(t, "a job gives way to a quiet tenant", harness.Timeout, func() bool {
@@ -153,7 +156,7 @@ func TestExampleDocuments(t *testing.T) {
 
 	kills, stored := 0, map[string]int{}
 	harness.Eventually(t, "a kill interrupts a job that has a stored step", harness.Timeout, func() bool {
-		d.replaceWorker(syscall.SIGKILL)
+		d.replaceWorker(syscall.SIGKILL, 1, 2)
 		kills++
 		all := d.all()
 		for call, paid := range d.storedPayments(all) {

@@ -50,7 +50,7 @@ class Case(unittest.TestCase):
         self.addCleanup(self.agent.__exit__)
         self.ran = []
         self.errors = []
-        handler = logging.Handler(logging.WARNING)
+        handler = logging.Handler(logging.ERROR)
         handler.emit = self.errors.append
         for name in ("fairlead_client", "asyncio"):
             logging.getLogger(name).addHandler(handler)

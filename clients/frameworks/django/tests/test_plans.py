@@ -17,8 +17,11 @@ def plan_of(name, args, kwargs):
     return kwargs.get("plan")
 
 
-@override_settings(TASKS=backend(tenant="shop.tenant_of", plan="test_plans.plan_of"))
 class TestPlans(Case):
+    def setUp(self):
+        super().setUp()
+        self.enterContext(override_settings(TASKS=backend(tenant="shop.tenant_of", plan="test_plans.plan_of")))
+
     def plan(self, key, queue="default"):
         return json.loads(shared(f"{self.folder}/admin.sock").call("GET", f"/v1/queues/{queue}/keys/{key}/plan"))["plan"]
 
