@@ -1,7 +1,6 @@
 package manual
 
 import (
-	"cmp"
 	"maps"
 	"net/http"
 	"regexp"
@@ -122,16 +121,26 @@ func (d *documents) logged(text string) bool {
 	return strings.Contains(d.process.Stderr.String(), text)
 }
 
-// storedPayments returns how often each step that is stored now has been paid. That number must never rise again.
-func (d *documents) storedPayments(all []document) map[string]int {
+// finishStartedJobs waits for the jobs that have stored steps now, and checks that none of those steps is paid again.
+// It reports whether one of the jobs has needed a second attempt.
+func (d *documents) finishStartedJobs() (retried bool) {
 	d.t.Helper()
-	payments, bill := map[string]int{}, d.bill()
-	for _, doc := range all {
+	started := slices.DeleteFunc(d.all(), func(doc document) bool { return len(doc.Steps) == 0 })
+	before := d.bill()
+	wasStarted := func(doc document) bool {
+		return slices.ContainsFunc(started, func(other document) bool { return other.ID == doc.ID })
+	}
+	harness.Eventually(d.t, "the started jobs are done", harness.Timeout, func() bool {
+		return d.count(func(doc document) bool { return wasStarted(doc) && unfinished(doc) }) == 0
+	})
+	after := d.bill()
+	for _, doc := range started {
 		for _, step := range doc.Steps {
-			payments[doc.ID+"/"+step] = bill.Calls[doc.ID+"/"+step]
+			call := doc.ID + "/" + step
+			harness.Equal(d.t, "payments for the stored step "+call, after.Calls[call], before.Calls[call])
 		}
 	}
-	return payments
+	return d.count(func(doc document) bool { return wasStarted(doc) && doc.Attempt > 1 }) > 0
 }
 
 func TestExampleDocuments(t *testing.T) {
@@ -154,15 +163,11 @@ func TestExampleDocuments(t *testing.T) {
 	})
 	harness.Equal(t, "steps that a deploy or giving way has repeated", d.bill().repeats(), 0)
 
-	kills, stored := 0, map[string]int{}
+	kills := 0
 	harness.Eventually(t, "a kill interrupts a job that has a stored step", harness.Timeout, func() bool {
 		d.replaceWorker(syscall.SIGKILL, 1, 2)
 		kills++
-		all := d.all()
-		for call, paid := range d.storedPayments(all) {
-			stored[call] = cmp.Or(stored[call], paid)
-		}
-		return slices.ContainsFunc(all, func(doc document) bool { return len(doc.Steps) > 0 && (doc.State == "retrying" || doc.Attempt > 1) })
+		return d.finishStartedJobs()
 	})
 
 	// Without the budget, four slots would spend these 27,000 tokens faster than the quota allows.
@@ -188,9 +193,6 @@ func TestExampleDocuments(t *testing.T) {
 	harness.Equal(t, "documents with their output", d.count(func(doc document) bool { return doc.Output.Title == "word word word" }), d.uploads)
 	harness.Equal(t, "answers with 429", bill.Refused, 0)
 	harness.Equal(t, "paid steps", len(bill.Calls), documentSteps*d.uploads)
-	for call, paid := range stored {
-		harness.Equal(t, "payments for the stored step "+call, bill.Calls[call], paid)
-	}
 	if bill.repeats() > kills*slotsPerWorker {
 		t.Errorf("%d steps were paid again, but %d kills can cut off only %d", bill.repeats(), kills, kills*slotsPerWorker)
 	}

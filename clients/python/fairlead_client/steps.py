@@ -342,7 +342,7 @@ def _holds(problem: BaseException | None, error: Exception, depth: int = 0) -> b
     """Report whether an exception is this error, was raised from it, or holds it as a group."""
     if problem is None or depth > MAX_WRAPPERS:
         return False
-    return problem is error or any(_holds(inner, error, depth + 1) for inner in members(problem) or [problem.__cause__])
+    return problem is error or any(_holds(inner, error, depth + 1) for inner in (*members(problem), problem.__cause__))
 
 
 async def _result_or_exit(perform: Callable[[], Awaitable[Any]]) -> Any:

@@ -366,8 +366,9 @@ class FakeAgent:
     def set_plan(self, key: str, plan: Optional[str], queue: Optional[str]) -> List[str]:
         """Record an assignment, which limits nothing here. All queues are those that have had a job."""
         with self.changed:
-            for assigned in [(key, queue)] if queue else [assigned for assigned in self.plans if assigned[0] == key]:
-                self.plans.pop(assigned, None)
+            for tenant, where in list(self.plans):
+                if tenant == key and queue in (None, where):
+                    del self.plans[tenant, where]
             if plan is not None:
                 self.plans[key, queue] = plan
             return [queue] if queue else sorted(self._history.queues())
