@@ -19,6 +19,27 @@
 // A handler reports on its job with [Message.SetProgress], [Message.SetOutput] and [Message.SetCost]. Other processes
 // look the job up with [Job] and [Wait].
 //
+// # Steps
+//
+// A long or costly job stores its finished parts with [Step], in a queue that has steps: true. After a retry, a crash or
+// a deploy, the handler runs again from its start, and each stored step returns its value without running:
+//
+//	func research(ctx context.Context, m *client.Message) error {
+//		notes, err := client.Step(ctx, m, "read", func(ctx context.Context) ([]string, error) { return read(ctx, m.Data) })
+//		if err != nil {
+//			return err
+//		}
+//		if err := client.Sleep(ctx, m, "cool-off", time.Hour); err != nil {
+//			return err
+//		}
+//		_, err = client.Step(ctx, m, "send", func(ctx context.Context) (string, error) { return send(ctx, notes) })
+//		return err
+//	}
+//
+// The job pauses at a [Sleep], and between steps when its worker stops or it should give way; see [ErrPaused]. Deferred
+// calls run at every pause. For parallel steps, prefer an errgroup without a context, because a pause would cancel that
+// context and with it the other steps.
+//
 // # Publish
 //
 //	published, err := client.Publish(ctx, "orders", client.Message{Data: data, Key: "acme", Priority: "high"})

@@ -132,6 +132,8 @@ func decodeDelivery(meta []byte) api.Delivery {
 			d.DeadRetry = value.Bool()
 		case "timeout_at":
 			d.TimeoutAt = value.Time()
+		case "give_way_at":
+			d.GiveWayAt = value.Time()
 		case "content_type":
 			d.ContentType = value.Str
 		case "headers":

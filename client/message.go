@@ -59,8 +59,10 @@ type Message struct {
 	MaxAttempts int       // the number of the last allowed attempt; 0 means no limit
 	Snoozes     int       // how often the job was snoozed
 	TimeoutAt   time.Time // when this attempt times out; zero without a time limit
+	GiveWayAt   time.Time // from when the job may be asked to give up its slot; zero unless the queue sets steps.give_way
 
-	report *report // the handler's progress, output and cost; created on first use outside Work
+	report *report  // the handler's progress, output and cost; created on first use outside Work
+	steps  *stepRun // the steps of this run; created on first use outside Work
 }
 
 // newMessage converts a delivery to the Message for a handler. It copies the payload, so that a slow job does not keep
@@ -69,7 +71,7 @@ func newMessage(d *api.Delivery) *Message {
 	m := &Message{
 		Data: bytes.Clone(d.Payload()), Key: d.Key, Priority: strconv.Itoa(d.Priority), ID: d.ID, Kind: d.Kind, ContentType: d.ContentType, Headers: d.Headers,
 		Queue: d.Queue, Seq: d.Seq, Attempt: d.Attempt, EnqueuedAt: d.EnqueuedAt, Fence: d.Fence, Token: d.Token,
-		Cost: d.Cost, MaxAttempts: d.MaxAttempts, Snoozes: d.Snoozes, TimeoutAt: d.TimeoutAt, Attributes: d.Attributes,
+		Cost: d.Cost, MaxAttempts: d.MaxAttempts, Snoozes: d.Snoozes, TimeoutAt: d.TimeoutAt, GiveWayAt: d.GiveWayAt, Attributes: d.Attributes,
 	}
 	if d.Lock != "" {
 		m.Lock, m.LockLimit = d.Lock, max(d.LockLimit, 1)

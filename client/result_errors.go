@@ -43,10 +43,12 @@ func SnoozeQueue(d time.Duration, err error) error {
 	return &resultError{err: err, result: api.Snooze, delay: boundedDelay(d), scope: api.ScopeQueue}
 }
 
+// maxDelay is the longest delay that the agent accepts.
+const maxDelay = 365 * 24 * time.Hour
+
 // boundedDelay clamps d to the range that the agent accepts, and formats it for a settlement.
 func boundedDelay(d time.Duration) string {
-	const year = 365 * 24 * time.Hour // the agent's maximum
-	return min(max(d, 0), year).String()
+	return min(max(d, 0), maxDelay).String()
 }
 
 // resultError is the error type of Reject, RetryAfter and the Snooze functions. It tells the worker how to settle the

@@ -70,7 +70,8 @@ func UntilEmpty() Option { return func(w *worker) { w.untilEmpty = true } }
 
 // Work pulls jobs from a capsule and calls handler for each, at most concurrency at a time. When ctx ends, it stops
 // pulling, waits for the running handlers, sends their results and returns nil. If the agent does not confirm those
-// results, it returns ErrUntold.
+// results, it returns ErrUntold. A job with steps pauses before its next new [Step], so Work waits only for the steps
+// that are under way.
 //
 // Work uses the agent at FAIRLEAD_SOCKET, or at DefaultSocket. For another agent, use [Client.Work]. To use a different
 // handler for each kind of job, see Mux.
@@ -93,7 +94,7 @@ func (c *Client) Work(ctx context.Context, capsule string, concurrency int, hand
 	if concurrency < 1 {
 		return fmt.Errorf("client: the concurrency is %d, but must be at least 1", concurrency)
 	}
-	w := newWorker(ctx, c, capsule, concurrency, handler)
+	w := newWorker(ctx, c, capsule, concurrency, withStepResult(handler))
 	for _, o := range options {
 		o(w)
 	}

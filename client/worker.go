@@ -48,6 +48,7 @@ type job struct {
 	extendedAt   time.Time   // when the lease was granted or last extended
 	timeoutTimer *time.Timer // enforces the time limit; nil if there is none
 	report       report
+	steps        stepRun
 	result       api.Settlement // written by the handler's goroutine before it sends the job to returned
 	backoff      time.Duration  // the delay before the result is sent again
 	sendAlone    bool           // the agent refused a batch with this result, so it is sent alone
@@ -74,6 +75,7 @@ type worker struct {
 	log          *slog.Logger
 	handlerCtx   context.Context // the parent of the handlers' contexts
 	pullCtx      context.Context // ends when the worker stops pulling
+	stopCtx      context.Context // ends when the worker is told to stop or fails, but not when it reaches its Limit
 
 	inbox    chan func()   // callbacks from requests, timers and the session; read by run
 	returned chan *job     // jobs whose handlers have returned; read by run
@@ -129,8 +131,10 @@ func (w *worker) request(call func() func()) {
 // run is the worker's event loop. It pulls and runs jobs until ctx ends, the job limit is reached or a permanent error
 // occurs. It then waits for the handlers and sends their results before it returns.
 func (w *worker) run(ctx context.Context) error {
-	pullCtx, stop := context.WithCancel(ctx)
-	w.pullCtx = pullCtx
+	stopCtx, pauseJobs := context.WithCancel(ctx)
+	defer pauseJobs()
+	pullCtx, stop := context.WithCancel(stopCtx)
+	w.stopCtx, w.pullCtx = stopCtx, pullCtx
 	requests, abandon := context.WithCancel(w.handlerCtx)
 	pulls, abandonPull := context.WithCancel(requests)
 	defer w.calls.Wait()
@@ -147,7 +151,9 @@ func (w *worker) run(ctx context.Context) error {
 	defer timer.Stop()
 	for {
 		timer.Reset(w.step(pulls, requests, time.Now()))
-		if w.err != nil || w.remaining == 0 {
+		if w.err != nil {
+			pauseJobs() // this ends pullCtx too
+		} else if w.remaining == 0 {
 			stop()
 		}
 		if w.stopping && w.running == len(w.abandoned) {
@@ -338,8 +344,12 @@ func (w *worker) handle(j *job) {
 			err = panicError(p)
 			w.log.Error("client: a handler panicked", "queue", j.Queue, "seq", j.Seq, "panic", p, "stack", string(debug.Stack()))
 		}
+		paused, err := j.steps.result(err, true)
 		j.result = settlementOf(j.Token, err)
 		j.report.addTo(&j.result)
+		if paused && j.result.Cost == nil {
+			j.result.Cost = new(int64(0))
+		}
 		select {
 		case w.returned <- j:
 		case <-w.done: // the worker has abandoned this handler and returned
@@ -347,7 +357,9 @@ func (w *worker) handle(j *job) {
 	}()
 	m := newMessage(j.Delivery)
 	j.DataBase64 = nil // this slice would keep the whole pull response in memory
-	m.report = &j.report
+	j.steps.agent = stepAgent{client: w.client, token: j.Token, held: j.ctx}
+	j.steps.stopping, j.steps.askAt = w.stopCtx, j.GiveWayAt
+	m.report, m.steps = &j.report, &j.steps
 	err = w.handler(j.ctx, m)
 }
 

@@ -67,6 +67,14 @@ type Agent struct {
 	// it before the first pull.
 	Order func(a, b *Message) bool
 
+	// MaxStepBytes limits the total size of a job's step values, like steps.max_bytes. The default is 1 MiB. Change it
+	// before the first pull.
+	MaxStepBytes int
+
+	// GiveWay decides whether a running job should give up its slot. If it is set, jobs ask from their start on, as in a
+	// queue with steps.give_way. Set it before the first pull.
+	GiveWay func(running api.Delivery) bool
+
 	server *http.Server
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -113,7 +121,7 @@ func Start(path string) (*Agent, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	a := &Agent{
 		Socket: path, Queue: "default", Levels: []string{"high", "medium", "low"}, MaxAttempts: defaultMaxAttempts,
-		ctx: ctx, cancel: cancel,
+		MaxStepBytes: defaultMaxStepBytes, ctx: ctx, cancel: cancel,
 		changed:     make(chan struct{}),
 		byToken:     map[string]*Message{},
 		sessions:    map[string]chan api.Event{},
@@ -277,6 +285,9 @@ func (a *Agent) take(from capsule, limit int, lease time.Duration, session strin
 		best.MaxAttempts = a.MaxAttempts
 		best.Token = "t" + strconv.FormatInt(lastID.Add(1), 10)
 		best.Deadline = time.Now().Add(lease)
+		if a.GiveWay != nil {
+			best.GiveWayAt = time.Now()
+		}
 		a.byToken[best.Token] = best
 		a.startAttemptLocked(best)
 		q.served[best.shareKey()] += 1 / best.Weight
@@ -339,17 +350,27 @@ func (a *Agent) settle(settlements []api.Settlement) []api.SettleResult {
 }
 
 func (a *Agent) settleLocked(s api.Settlement) api.Status {
-	m := a.byToken[s.Token]
-	switch {
-	case a.unavailableSettles > 0:
+	if a.unavailableSettles > 0 {
 		a.unavailableSettles--
 		return api.StatusUnavailable
-	case m == nil:
-		return api.StatusUnknown
-	case m.outcome == api.JobCancelled:
-		return api.StatusCancelled
-	case m.finished || m.Token != s.Token || !m.taken:
-		return api.StatusAlreadySettled
+	}
+	m, status := a.deliveryLocked(s.Token)
+	if status != api.StatusOK {
+		return status
 	}
 	return m.apply(s)
+}
+
+// deliveryLocked returns the job that was delivered with token. The status is ok if that delivery can still be settled.
+func (a *Agent) deliveryLocked(token string) (*Message, api.Status) {
+	m := a.byToken[token]
+	switch {
+	case m == nil:
+		return nil, api.StatusUnknown
+	case m.outcome == api.JobCancelled:
+		return m, api.StatusCancelled
+	case m.finished || m.Token != token || !m.taken:
+		return m, api.StatusAlreadySettled
+	}
+	return m, api.StatusOK
 }

@@ -20,11 +20,14 @@
 //   - Each queue has its own jobs, ids and settings. A queue that is not in Agent.Queue or Agent.Queues is refused.
 //   - A job that fails its last attempt becomes a dead letter, like a rejected job.
 //   - Jobs can be looked up, waited for and cancelled, as in a queue with history and app_cancel. Time limits run in real time.
+//   - Every queue stores steps, with the real limits. A job keeps them through retries and snoozes.
 //
 // # Non-guarantees
 //
 //   - Leases do not expire, and nothing outlives the Agent.
-//   - A job that failed or was snoozed is available again at once, even if the worker asked for a delay.
+//   - A job that failed or was snoozed is available again at once, even if the worker asked for a delay. A sleep
+//     therefore pauses its job once, and is then over.
+//   - Lookups have no estimates of a job's place and start.
 //   - A job that was published with a delay can be listed and cancelled, but never becomes due.
 //   - Locks are recorded, but not enforced.
 package clienttest

@@ -19,13 +19,14 @@ import (
 
 const defaultPage = 100
 
-// history holds a job's time limit, attempts, progress and outcome.
+// history holds a job's time limit, attempts, progress, steps and outcome.
 type history struct {
 	timeout  time.Duration
 	outcome  api.JobState // set when the job has finished
 	revoked  string       // why the running attempt was revoked; it keeps its slot until it is settled
 	attempts []api.JobAttempt
 	progress api.JSON
+	steps    []api.Step
 	output   api.JSON
 	dropped  bool // the worker could not send the output
 
@@ -120,6 +121,7 @@ func (m *Message) apply(s api.Settlement) api.Status {
 	case api.Snooze:
 		m.Attempt--
 		m.Snoozes++
+		m.skipSleep(s.Reason)
 		m.attempts = m.attempts[:len(m.attempts)-1]
 		m.taken = false
 	default:
@@ -158,7 +160,7 @@ func (q *queue) snapshot(payloads bool) []api.Job {
 			Queue: q.name(), Seq: m.Seq, ID: m.ID, Kind: m.Kind, Key: m.Key, Priority: m.Priority, Attempt: m.Attempt, EnqueuedAt: m.EnqueuedAt,
 			Attempts: append([]api.JobAttempt{}, m.attempts[max(len(m.attempts)-api.MaxJobAttempts, 0):]...),
 			Progress: json.RawMessage(m.progress), Output: json.RawMessage(m.output), OutputDropped: m.dropped,
-			Lock: m.Lock, LockLimit: m.LockLimit, Attributes: m.Attributes,
+			Lock: m.Lock, LockLimit: m.LockLimit, Attributes: m.Attributes, Steps: m.visibleSteps(payloads),
 		}
 		switch {
 		case m.finished:
@@ -228,6 +230,10 @@ func (q *queue) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 	})
 	if query.Has("id") {
 		slices.Reverse(found)
+	} else {
+		for i := range found {
+			found[i].Steps = nil // lists omit them
+		}
 	}
 	size, _ := strconv.Atoi(query.Get("max"))
 	size = cmp.Or(max(size, 0), defaultPage)

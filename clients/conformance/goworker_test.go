@@ -104,6 +104,7 @@ type order struct {
 	Wrap      bool
 	Remember  bool
 	Around    bool
+	Steps     []stepOrder
 }
 
 func orderOf(m *client.Message) (o order) {
@@ -175,6 +176,9 @@ func handle(ctx context.Context, m *client.Message) error {
 		})
 	}
 	if err := job.prelude(m); err != nil {
+		return err
+	}
+	if err := runSteps(ctx, m, job.Steps); err != nil {
 		return err
 	}
 	revoked := false

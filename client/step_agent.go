@@ -1,0 +1,95 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// giveWayTimeout is how long a job waits to hear whether it should give way.
+const giveWayTimeout = 2 * time.Second
+
+// stepAgent makes the requests about the steps of one delivery.
+type stepAgent struct {
+	client *Client
+	token  string
+	held   context.Context // ends when the job is revoked
+}
+
+func (a *stepAgent) path(rest string) string { return "/v1/messages/" + url.PathEscape(a.token) + rest }
+
+// read returns the values of the job's stored steps by name. It returns an error unless it has the whole list.
+func (a *stepAgent) read() (map[string]json.RawMessage, error) {
+	res, body, err := a.send(request{method: http.MethodGet, path: a.path("/steps")})
+	if err != nil {
+		return nil, err
+	}
+	if res.StatusCode != http.StatusOK || res.ContentLength < 0 && len(res.TransferEncoding) == 0 {
+		return nil, fmt.Errorf("the list of steps may be incomplete: the response has the status %d and the length %d", res.StatusCode, res.ContentLength)
+	}
+	steps := map[string]json.RawMessage{}
+	for line := range bytes.Lines(body) {
+		var step api.Step
+		if err := json.Unmarshal(line, &step); err != nil || step.Value == nil {
+			return nil, fmt.Errorf("the list of steps has an invalid line: %.100q", line)
+		}
+		steps[step.Name] = step.Value
+	}
+	return steps, nil
+}
+
+// put stores a step, and returns the value that counts. That is an earlier value if the job already had the step.
+func (a *stepAgent) put(name string, value []byte) (json.RawMessage, error) {
+	_, stored, err := a.send(request{method: http.MethodPut, path: a.path("/steps/" + url.PathEscape(name)), body: value})
+	return stored, err
+}
+
+// askGiveWay asks once whether the job should give way. A failure means no.
+func (a *stepAgent) askGiveWay(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, giveWayTimeout)
+	defer cancel()
+	answer, err := call[api.GiveWay](ctx, a.client, request{method: http.MethodPost, path: a.path("/give-way")})
+	return err == nil && answer.GiveWay
+}
+
+// send repeats r while the agent or NATS is unavailable, until the job is revoked. A repeated write is safe, because the
+// first stored value wins.
+func (a *stepAgent) send(r request) (*http.Response, []byte, error) {
+	for pause := minBackoff; ; pause = nextBackoff(pause) {
+		res, body, err := a.client.do(a.held, r)
+		if !isOutage(err) {
+			return res, body, err
+		}
+		sleep(a.held, jitter(pause))
+	}
+}
+
+// isOutage reports whether err means that the agent did not respond, responded with 503 or 504, or could not check the
+// delivery.
+func isOutage(err error) bool {
+	if refusal, ok := errors.AsType[*api.Error](err); ok {
+		status := refusal.Code.HTTPStatus()
+		return status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout || refusal.Code == api.Code(api.StatusUnavailable)
+	}
+	return IsRetryable(err)
+}
+
+// stepError converts the error of a request for the step name to the handler's result.
+func stepError(name string, err error) error {
+	err = fmt.Errorf("client: step %q: %w", name, err)
+	refusal, ok := errors.AsType[*api.Error](err)
+	switch {
+	case ok && refusal.Code == api.CodeNotFound:
+		return fmt.Errorf("%w; this agent is too old for steps: upgrade the agent", err)
+	case ok && refusal.Code == api.CodePayloadTooLarge:
+		return Reject(err)
+	}
+	return err
+}

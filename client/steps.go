@@ -1,0 +1,111 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// ErrPaused matches the error that [Step] and [Sleep] return when the job must pause. The handler should return it.
+// Whatever the handler returns, the worker waits for the steps that are under way, and then snoozes the job. That uses no
+// attempt, and costs 0 unless the handler has called SetCost. Middleware should not report it as a failure.
+//
+// Two things take precedence over a pause: the error of a step that was under way, and an error that fails the attempt
+// as [Step] describes.
+var ErrPaused = errors.New("the job paused")
+
+// Step runs f, stores its value under name, and returns the stored value. If an earlier run of the job has stored that
+// name, Step returns that value and does not call f. The value is always decoded from its JSON, also in the first run.
+// The queue needs the setting steps: true.
+//
+// Step returns an error from f as it is, and stores nothing. A step that is cut off runs again, so f must be safe to
+// repeat. Several goroutines may run steps at once. Before a new step, Step returns [ErrPaused] if the worker is stopping
+// or the job should give way.
+//
+// The attempt fails, whatever the handler returns, if a name is used twice in one run, if f calls Step or Sleep, or if
+// the value cannot be encoded, stored or decoded. The job is rejected if it exceeds [api.MaxSteps], [api.MaxStepName],
+// [api.MaxStepValue] or the queue's steps.max_bytes. While the agent or NATS is unavailable, Step keeps trying until
+// the job is revoked, even if ctx ends.
+//
+// For a Message that was created outside Work, as in a test, Step calls f and stores nothing.
+func Step[T any](ctx context.Context, m *Message, name string, f func(context.Context) (T, error)) (T, error) {
+	var zero, value T
+	run := stepRunOf(m)
+	if err := run.begin(ctx, name); err != nil {
+		return zero, err
+	}
+	defer run.end()
+	stored, err := run.valueOf(name, func() (any, error) {
+		return run.execute(ctx, name, func(ctx context.Context) (any, error) {
+			result, err := f(ctx)
+			return &result, err // a pointer, so that a MarshalJSON method with a pointer receiver is used
+		})
+	})
+	if err != nil {
+		return zero, err
+	}
+	if err := json.Unmarshal(stored, &value); err != nil {
+		return zero, run.abort(fmt.Errorf("client: the stored value of step %q does not fit the type %T: %w", name, value, err))
+	}
+	return value, nil
+}
+
+// Sleep pauses the job for d, which is at most a year. It stores the waking time as the step name, and returns
+// [ErrPaused]. The job holds no slot while it sleeps. When the handler runs again after that time, Sleep returns nil.
+// The rules of [Step] apply.
+//
+// For a Message that was created outside Work, as in a test, Sleep does not pause.
+func Sleep(ctx context.Context, m *Message, name string, d time.Duration) error {
+	if d < 0 || d > maxDelay {
+		return fmt.Errorf("client: step %q cannot sleep for %v: use a duration from 0 to one year", name, d)
+	}
+	run := stepRunOf(m)
+	if err := run.begin(ctx, name); err != nil {
+		return err
+	}
+	defer run.end()
+	stored, err := run.valueOf(name, func() (any, error) { return time.Now().Add(d).UTC(), nil })
+	if err != nil {
+		return err
+	}
+	var wakeAt time.Time
+	if err := json.Unmarshal(stored, &wakeAt); err != nil || wakeAt.IsZero() {
+		return run.abort(fmt.Errorf("client: the stored value of step %q is not a waking time: give the sleep another name", name))
+	}
+	if !run.isUnderWork() || !wakeAt.After(time.Now()) {
+		return nil
+	}
+	return run.pauseUntil(wakeAt, fmt.Sprintf("to sleep in step %q", name))
+}
+
+// ShouldGiveWay reports whether the job should free its slot, because the worker is stopping or the queue's leader has
+// asked for it. It is for handlers with checkpoints of their own, which then save their state and return Snooze(0, nil).
+// It does not pause the job by itself.
+//
+// From m.GiveWayAt on, it asks the agent at most once a second, and waits up to two seconds for the response. No
+// response means false.
+func ShouldGiveWay(ctx context.Context, m *Message) bool {
+	run := stepRunOf(m)
+	return run.isStopping() || run.leaderWantsSlot(ctx)
+}
+
+// encodeStep returns the value of a step as JSON. It rejects a value that is too large, because the agent may close
+// the connection before such a request is complete.
+func encodeStep(name string, value any) ([]byte, error) {
+	var buffer bytes.Buffer
+	encoder := json.NewEncoder(&buffer)
+	encoder.SetEscapeHTML(false) // the escapes would count towards the limits
+	if err := encoder.Encode(value); err != nil {
+		return nil, fmt.Errorf("client: the value of step %q cannot be encoded as JSON: %w", name, err)
+	}
+	text := bytes.TrimSpace(buffer.Bytes())
+	if len(text) > api.MaxStepValue {
+		return nil, Reject(fmt.Errorf("client: the value of step %q has %d bytes as JSON, but the limit is %d: store it elsewhere, and return its address", name, len(text), api.MaxStepValue))
+	}
+	return text, nil
+}
