@@ -161,3 +161,22 @@ func TestManyWaitAtAnAgentWithoutSharedWaits(t *testing.T) {
 	}
 	startWorker(t, c, 1, func(context.Context, *client.Message) error { return nil })
 }
+
+func TestAnIDWithoutAKeyCancelsOnlyTheJobWithoutATenant(t *testing.T) {
+	c, ctx := connect(t, clienttest.New(t))
+	for _, m := range []client.Message{{}, {Key: "acme"}, {Key: "globex", Delay: time.Hour}} {
+		m.ID = "same"
+		if _, err := c.Publish(ctx, "default", m); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := c.CancelJob(ctx, "default", client.JobRef{ID: "same"}); err != nil || got.Waiting != 1 {
+		t.Fatalf("an app cancelled %+v, %v; want one job", got, err)
+	}
+	if job, err := c.Job(ctx, "default", client.JobRef{Seq: 1}); err != nil || job.State != api.JobCancelled {
+		t.Errorf("the job without a tenant is %+v, %v", job, err)
+	}
+	if got, err := c.Cancel(ctx, "default", api.CancelRequest{ID: "same"}); err != nil || got.Waiting != 2 {
+		t.Errorf("an operator cancelled %+v, %v; want the jobs of both tenants", got, err)
+	}
+}

@@ -250,15 +250,29 @@ func matchesFilter(query url.Values, name, value string) bool {
 	return !query.Has(name) || query.Get(name) == value
 }
 
-// changeJobs handles the jobs/purge and jobs/cancel routes.
+// changeJobs handles the jobs/purge and jobs/cancel routes. An app cancels one job, so an id without a key means the
+// job without a tenant.
 func (q *queue) changeJobs(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
 	if names[1] == "purge" {
 		return q.purge(w, r, names[:1])
 	}
-	return q.cancelJobs(w, r, names)
+	var in api.CancelRequest
+	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
+		return nil, badRequest(err)
+	}
+	if (in.ID == "") == (in.Seq == 0) || in.Seq > 0 && in.Key != nil && *in.Key != "" {
+		return nil, badRequest(errors.New("the request must name one job: send an id and its key, or a seq"))
+	}
+	one := api.CancelRequest{Seq: in.Seq, ID: in.ID}
+	if in.ID != "" {
+		one.Key = cmp.Or(in.Key, new(""))
+	}
+	var out api.Cancelled
+	q.agent.update(func() { out = q.cancelLocked(one) })
+	return out, nil
 }
 
-// cancelJobs handles a cancel request from an app or an operator.
+// cancelJobs handles a cancel request from an operator. An id without a key matches in every tenant.
 func (q *queue) cancelJobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
 	var in api.CancelRequest
 	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
