@@ -30,6 +30,8 @@ export interface Message {
   enqueuedAt: Date;
   /** When this attempt is revoked, if it has a time limit. */
   timeoutAt?: Date;
+  /** From when the job may be asked to give up its slot, if its queue sets `steps.give_way`. */
+  giveWayAt?: Date;
   /** Assign any value of at most 1 KiB as JSON, and readers of the job see it within two seconds. */
   progress?: unknown;
   /** Assign the job's result. It is stored when the handler returns, if the queue has a history. A value that cannot be sent is dropped. */
@@ -53,6 +55,42 @@ export interface Message {
 /** Another name for {@link Message}. */
 export type Delivery = Message;
 
+/** The type that a value has after it was stored as JSON and read again. For example, a `Date` becomes a string. */
+export type Stored<T> = 0 extends 1 & T ? any
+  : T extends { toJSON(): infer Json } ? Stored<Json>
+  : T extends undefined | void ? null
+  : T extends bigint ? string
+  : T extends string | number | boolean | null ? T
+  : T extends ReadonlyMap<unknown, infer Value> ? Record<string, Stored<Value>>
+  : T extends ReadonlySet<infer Item> ? Stored<Item>[]
+  : T extends readonly unknown[] ? { [Index in keyof T]: Stored<T[Index]> }
+  : T extends object ? { [Key in keyof T as T[Key] extends Function ? (0 extends 1 & T[Key] ? Key : never) : Key]: StoredMember<T[Key]> }
+  : T;
+
+/** Like {@link Stored}, for a member of an object. JSON omits a member that is undefined. */
+export type StoredMember<T> = T extends undefined ? undefined : Stored<T>;
+
+/**
+ * The message that {@link work} passes to a handler: a {@link Message} with the methods for steps. The queue needs `steps: true`.
+ *
+ * `step` and `sleep` reject with a {@link Snooze} when the job must pause. The job then pauses even if the handler catches it.
+ */
+export interface StepMessage extends Message {
+  /**
+   * Calls `compute`, stores its value, and resolves with the stored value, decoded from JSON. If an earlier run of the job has stored this name,
+   * it resolves with that value instead. Before a new step, the job pauses if the worker is stopping or the job should give way. A name that is
+   * used twice in one run fails the attempt, and so does a nested step.
+   */
+  step<T>(name: string, compute: () => T): Promise<Stored<Awaited<T>>>;
+  /** Stores a waking time as a step, and pauses the job until then, for at most a year. The job holds no slot meanwhile. */
+  sleep(name: string, duration: Duration): Promise<void>;
+  /**
+   * Resolves with whether the job should free its slot, because the worker is stopping or another job needs it. It does not pause the job: a
+   * handler with checkpoints of its own saves its state, and throws `new Snooze(0)`.
+   */
+  shouldGiveWay(): Promise<boolean>;
+}
+
 export interface Context {
   /**
    * Aborts when the message was revoked: it timed out, was cancelled, or its lease ended because the process stood still. Somebody else may work on it
@@ -69,6 +107,12 @@ export type Handler = (message: Message, context: Context) => unknown;
 
 /** One handler for each kind of job; `''` stands for jobs without a kind. A job of another kind fails its attempt. */
 export type HandlersByKind = Readonly<Record<string, Handler>> | ReadonlyMap<string, Handler>;
+
+/** A {@link Handler} that may use steps. */
+export type StepHandler = (message: StepMessage, context: Context) => unknown;
+
+/** Like {@link HandlersByKind}, for handlers that may use steps. */
+export type StepHandlersByKind = Readonly<Record<string, StepHandler>> | ReadonlyMap<string, StepHandler>;
 
 /** Runs around each job. `next` runs the rest, and rejects with what the handler threw; what the middleware throws counts as the handler's. */
 export type Middleware = (message: Message, next: () => Promise<unknown>, context: Context) => unknown;
@@ -105,7 +149,7 @@ export interface WorkOptions {
  * what runs, and resolves. It goes on by itself when the agent or NATS was away, and rejects only for what no waiting mends, such as an unknown
  * capsule.
  */
-export function work(capsule: string, handlers: Handler | HandlersByKind, options?: WorkOptions): Promise<void>;
+export function work(capsule: string, handlers: StepHandler | StepHandlersByKind, options?: WorkOptions): Promise<void>;
 /** Works with one handler. This form comes last, so that `Parameters<typeof work>[1]` is a {@link Handler}. */
 export function work(capsule: string, handler: Handler, options?: WorkOptions): Promise<void>;
 
@@ -218,6 +262,14 @@ export interface Job {
   snoozeReason?: string;
   /** Of a waiting job: its tenant's jobs before it in its level, up to 1,000. */
   ahead?: number;
+  /** An estimate of how many waiting jobs, of any tenant, start before this one. Lists omit it, and so do jobs that a pause or a lock holds back. */
+  place?: number;
+  /** An estimate of when it starts. It is absent with `place`, and until the queue's leader has seen 20 jobs end. */
+  expectedAt?: Date;
+  /** `place` and `expectedAt` are lower bounds, because `ahead` has reached 1,000. */
+  atLeast?: boolean;
+  /** The stored steps of an unfinished or dead job, the oldest first. `value` comes with the option `payload`. Lists omit them. */
+  steps?: { name: string; at: Date; value?: any }[];
   /** The rule that keeps it waiting. If that is its lock, `holder` is the seq of a job that holds it. */
   heldBack?: { because: string; says: string; limit: number; waiting: number; lock?: string; holder?: number };
   progress?: any;
@@ -255,6 +307,19 @@ export function cancel(queue: string, ref: JobRef, options?: CallOptions): Promi
 
 /** Removes a queue's waiting jobs, and resolves with how many. Delayed and running ones stay. The queue needs `app_cancel: true`. */
 export function purge(queue: string, options?: CallOptions): Promise<number>;
+
+export interface PlanOptions {
+  /** Default: every queue of the agent that defines the plan, or in which the tenant has an assignment. */
+  queue?: string;
+  /** The address of the agent's admin socket. Default: `FAIRLEAD_ADMIN_SOCKET`. */
+  adminSocket?: string;
+}
+
+/**
+ * Assigns a plan to a tenant, or removes the assignment if `plan` is null. It resolves with the names of the queues that it has acted on. It is
+ * safe to repeat, also after a failure.
+ */
+export function setPlan(key: string | number | bigint, plan: string | null, options?: PlanOptions): Promise<string[]>;
 
 /** The options of a publish that an event can have. */
 export type EmitOptions = Omit<PublishOptions, 'priority' | 'plan' | 'dedup' | 'kind' | 'replace' | 'delay' | 'at' | 'ttl' | 'timeout' | 'compress'>;

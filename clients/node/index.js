@@ -3,9 +3,10 @@ const { publishBatch } = require('./lib/batch.js');
 const { FairleadError, Reject, RetryAfter, Snooze } = require('./lib/errors.js');
 const { emit } = require('./lib/events.js');
 const { cancel, job, jobs, purge, wait } = require('./lib/lookup.js');
+const { setPlan } = require('./lib/plans.js');
 const { publish } = require('./lib/publish.js');
 const { schedule, schedules, unschedule } = require('./lib/schedules.js');
 const { broadcast, subscribe } = require('./lib/topics.js');
 const { work } = require('./lib/work.js');
 
-module.exports = { publish, publishBatch, emit, work, job, jobs, wait, cancel, purge, broadcast, subscribe, schedule, schedules, unschedule, Reject, RetryAfter, Snooze, FairleadError };
+module.exports = { publish, publishBatch, emit, work, job, jobs, wait, cancel, purge, broadcast, subscribe, schedule, schedules, unschedule, setPlan, Reject, RetryAfter, Snooze, FairleadError };

@@ -1,7 +1,7 @@
-import { Duration, Handler, HandlersByKind, Message, Schedule, WorkOptions } from './index.js';
+import { Duration, Handler, Message, Schedule, StepHandler, StepHandlersByKind, StepMessage, WorkOptions } from './index.js';
 
-/** Makes the argument of a handler: `message('17', { key: 'acme' })`. */
-export function message(data?: unknown, fields?: Partial<Omit<Message, 'data' | 'priority'>> & { priority?: number | string }): Message;
+/** Makes the argument of a handler: `message('17', { key: 'acme' })`. Its steps run without being stored, and its sleeps return at once. */
+export function message(data?: unknown, fields?: Partial<Omit<Message, 'data' | 'priority'>> & { priority?: number | string }): StepMessage;
 
 /** How one delivery ended. */
 export interface Settled {
@@ -30,11 +30,16 @@ export interface FakeAgentOptions {
   maxAttempts?: number;
   /** The time limit of each attempt, which runs in real time. Default: none. */
   timeout?: Duration;
+  /** The limit for the total size of a job's step values, like `steps.max_bytes`. Default: 1 MiB. */
+  maxStepBytes?: number;
+  /** Decides whether a running job should give up its slot. With it, jobs ask from their start on, as in a queue with `steps.give_way`. */
+  giveWay?: (running: Message) => boolean;
 }
 
 /**
  * An agent in memory, on a socket of its own, for tests of workers and publishers. Every queue is there. Time does not pass: what is delayed or
  * snoozed or backs off comes at once. Tenants have no shares. Duplicates are dropped, and every queue has a history and lets apps cancel.
+ * Every queue stores steps, and a sleep pauses its job only once.
  */
 export class FakeAgent {
   constructor(options?: FakeAgentOptions);
@@ -49,12 +54,14 @@ export class FakeAgent {
   readonly events: RecordedEvent[];
   /** The schedules that are set, by queue, tenant and name. None of them publishes a job. */
   readonly schedules: (Schedule & { data: Buffer })[];
-  /** Opens the socket. Until `stop`, `FAIRLEAD_SOCKET` points to it. */
+  /** The calls of `setPlan`, in order. They change nothing else, and a call for all queues resolves with none. */
+  readonly plans: { key: string; plan: string | null; queue?: string }[];
+  /** Opens the socket. Until `stop`, `FAIRLEAD_SOCKET` and `FAIRLEAD_ADMIN_SOCKET` point to it. */
   start(): Promise<this>;
   /** Breaks all connections, as a killed agent does. It knows its messages if it is started again. */
   stop(): Promise<void>;
   /** Works until no message of the capsule is left. */
-  work(capsule: string, handlers: Handler | HandlersByKind, options?: Omit<WorkOptions, 'signal' | 'socket'>): Promise<void>;
+  work(capsule: string, handlers: StepHandler | StepHandlersByKind, options?: Omit<WorkOptions, 'signal' | 'socket'>): Promise<void>;
   work(capsule: string, handler: Handler, options?: Omit<WorkOptions, 'signal' | 'socket'>): Promise<void>;
   /** Resolves when the condition holds. It is asked after each request. */
   until(condition: () => boolean): Promise<void>;

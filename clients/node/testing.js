@@ -44,6 +44,7 @@ class FakeAgent {
   dead = [];
   waiting = [];
   events = [];
+  plans = [];
   running = new Map(); // token -> message
   over = new Set(); // tokens that were settled
   sessions = new Set(); // answers that stay open
@@ -54,8 +55,8 @@ class FakeAgent {
   #turns = []; // queues, the one that was served last at the end
   #subscribers = new Map(); // answer that stays open -> topic
 
-  constructor({ levels = LEVELS, capsules = {}, lease = 60_000, maxAttempts = 5, timeout = 0 } = {}) {
-    Object.assign(this, { levels, capsules, lease, maxAttempts, timeout });
+  constructor({ levels = LEVELS, capsules = {}, lease = 60_000, maxAttempts = 5, timeout = 0, maxStepBytes = 1 << 20, giveWay } = {}) {
+    Object.assign(this, { levels, capsules, lease, maxAttempts, timeout, maxStepBytes, giveWay });
     this.path = join(tmpdir(), `fairlead-${randomBytes(6).toString('hex')}.sock`);
     this.address = `unix://${this.path}`;
   }
@@ -68,12 +69,16 @@ class FakeAgent {
     await new Promise((resolve, reject) => { this.server.once('error', reject).listen(this.path, resolve); });
     this.before = process.env.FAIRLEAD_SOCKET;
     process.env.FAIRLEAD_SOCKET = this.address;
+    this.adminBefore = process.env.FAIRLEAD_ADMIN_SOCKET;
+    process.env.FAIRLEAD_ADMIN_SOCKET = this.address;
     return this;
   }
 
   async stop() {
     if (this.before === undefined) delete process.env.FAIRLEAD_SOCKET;
     else process.env.FAIRLEAD_SOCKET = this.before;
+    if (this.adminBefore === undefined) delete process.env.FAIRLEAD_ADMIN_SOCKET;
+    else process.env.FAIRLEAD_ADMIN_SOCKET = this.adminBefore;
     const stopped = new Promise((resolve) => { this.server.close(resolve); });
     this.server.closeAllConnections();
     await stopped;
@@ -217,7 +222,7 @@ class FakeAgent {
       const late = new Promise((resolve) => { setTimeout(resolve, milliseconds(wait)).unref(); });
       await Promise.race([late, this.until(() => found.every(({ state }) => ENDED.has(state)))]);
     }
-    const jobs = found.map((entry) => this.#history.view(entry, withPayload === 'true'));
+    const jobs = found.map((entry) => this.#history.view(entry, withPayload === 'true', Boolean(query.seq || query.id)));
     return query.seq ? jobs[0] : { jobs };
   }
 
@@ -274,7 +279,8 @@ class FakeAgent {
 
   async #answer(request, answer) {
     const { pathname, searchParams } = new URL(request.url, 'http://agent');
-    const [, , , name, call, detail] = pathname.split('/').map(decodeURIComponent);
+    const parts = request.url.split('?')[0].split('/').map(decodeURIComponent); // URL would drop a name such as '..'
+    const [, , , name, call, detail] = parts;
     // The client then gives each wait a connection.
     if (call === 'jobs' && detail === 'wait') throw new FairleadError('not_found', 'this agent has no such call', { status: 404 });
     const body = Buffer.concat(await request.toArray());
@@ -285,6 +291,10 @@ class FakeAgent {
       answer.write(line({ session: `s${this.sessions.size}` }));
     } else if (pathname.startsWith('/v1/session/')) {
       answer.writeHead(204).end();
+    } else if (parts[2] === 'messages') {
+      this.#serveSteps(name, call, detail, body, answer);
+    } else if (parts[2] === 'keys' || (call === 'keys' && parts[6] === 'plan')) {
+      answer.end(line(this.#setPlan(call === 'keys' ? { queue: name, key: detail } : { key: name }, body)));
     } else if (pathname.startsWith('/v1/topics/') && request.method === 'GET') {
       this.#subscribe(name, answer);
     } else if (pathname.startsWith('/v1/topics/')) {
@@ -314,6 +324,26 @@ class FakeAgent {
     }
   }
 
+  #serveSteps(token, call, name, body, answer) {
+    const running = this.running.get(token);
+    const entry = running && this.#history.of(running);
+    if (!entry || entry.timedOut === token) throw new FairleadError(this.over.has(token) ? 'already_settled' : 'expired', 'this delivery is not running', { status: 409 });
+    if (call === 'give-way') {
+      answer.end(line({ give_way: Boolean(this.giveWay?.(running)) }));
+    } else if (name === undefined) {
+      answer.end(entry.steps.list(true).map(line).join(''));
+    } else {
+      const { json, created } = entry.steps.put(name, body, this.maxStepBytes);
+      answer.writeHead(created ? 201 : 200).end(json);
+    }
+  }
+
+  #setPlan(tenant, body) {
+    const { plan = null } = body.length ? JSON.parse(body) : {};
+    this.plans.push({ ...tenant, plan });
+    return { ...tenant, plan: plan ?? '', ...(!tenant.queue && { queues: [] }) };
+  }
+
   #settleAll(body) {
     return body.length ? JSON.parse(body).map((settlement) => ({ token: settlement.token, status: this.settle(settlement) })) : [];
   }
@@ -339,6 +369,7 @@ class FakeAgent {
 
   #delivery({ data, contentType, enqueuedAt, cost, maxAttempts, timeoutAt, lockLimit, ...rest }) {
     const times = { enqueued_at: enqueuedAt, timeout_at: timeoutAt, deadline: new Date(unixNow() + this.lease) };
+    if (this.giveWay) times.give_way_at = new Date(unixNow());
     return { ...rest, ...times, cost, content_type: contentType, max_attempts: maxAttempts, lock_limit: lockLimit };
   }
 }

@@ -45,6 +45,27 @@ const around = (name) => async (message, next) => {
   return next().finally(() => say({ event: `/${name}` }));
 };
 
+// runStep runs an entry of a payload's list of steps, as clients/conformance/steps_test.go describes.
+async function runStep(message, { name, sleep_ms: nap, ms = 0, wait: waits, fail, nested, bytes, time, value }) {
+  if (nap !== undefined) return message.sleep(name, nap);
+  const result = await message.step(name, async () => {
+    say({ event: 'step', seq: message.seq, id: name });
+    await sleep(ms);
+    while (waits && message.attempt + message.snoozes === 1 && !await message.shouldGiveWay()) await sleep(10);
+    if (fail && message.attempt === 1) throw new Error('as asked');
+    if (nested) await message.step('inner', () => null);
+    if (bytes) return 'x'.repeat(bytes);
+    return time ? new Date() : value;
+  });
+  return time ? typeof result === 'string' : result;
+}
+
+async function runSteps(message, steps) {
+  const results = [];
+  for (const entry of steps) results.push(await runStep(message, entry).catch((error) => (entry.swallow ? null : raise(error))));
+  message.output = results;
+}
+
 async function handle(message, { signal }) {
   const { seq, attempt, key, priority, queue, id, kind, lock, lockLimit, fence, headers, contentType, data } = message;
   const { ms, fail, after_ms: after, quiet, busy_ms: busy, cleanup_ms: cleanup, odd, hang, report, remember } = order(data);
@@ -59,6 +80,7 @@ async function handle(message, { signal }) {
   if (hang) await new Promise(() => {});
   Object.assign(message, reports[order(data).reports]?.());
   if (report) Object.assign(message, { progress: 'half', output: message.cost, cost: 1000 });
+  if (order(data).steps) await runSteps(message, order(data).steps);
   if (ms) {
     await sleep(ms, undefined, { signal }).catch(() => say({ event: 'revoked', seq }));
     if (signal.aborted) await sleep(cleanup);

@@ -55,4 +55,4 @@ class Snooze extends Error {
 const VERDICT = Symbol.for('fairlead.verdict');
 for (const [name, kind] of Object.entries({ Reject, RetryAfter, Snooze })) Object.defineProperty(kind.prototype, VERDICT, { value: name });
 
-module.exports = { FairleadError, Reject, RetryAfter, Snooze, SCOPES, VERDICT };
+module.exports = { FairleadError, Reject, RetryAfter, Snooze, SCOPES, VERDICT, YEAR };

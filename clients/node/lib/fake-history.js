@@ -1,12 +1,13 @@
 'use strict';
 // The job history of the fake agent in testing.js.
 const { FairleadError } = require('./errors.js');
+const { FakeSteps } = require('./fake-steps.js');
 const { ENDED } = require('./lookup.js');
 
 const STATES = ['delayed', 'waiting', 'running', 'retrying', ...ENDED];
 
 /** @typedef {import('../index.js').Message} Message */
-/** @typedef {{ message: Message, state: string, attempts: object[], dedup?: string, delayed?: boolean, timeout?: number, progress?: unknown, output?: unknown, dropped?: boolean }} Entry */
+/** @typedef {{ message: Message, state: string, attempts: object[], steps: FakeSteps, dedup?: string, delayed?: boolean, timeout?: number, progress?: unknown, output?: unknown, dropped?: boolean }} Entry */
 /** @typedef {{ seq?: number | string, id?: string, key?: string, kind?: string, state?: string }} Query */
 
 class History {
@@ -15,7 +16,7 @@ class History {
 
   /** @type {(message: Message) => Entry} */
   of(message) {
-    const entry = this.#entries.get(message.seq) ?? { message, state: 'waiting', attempts: [] };
+    const entry = this.#entries.get(message.seq) ?? { message, state: 'waiting', attempts: [], steps: new FakeSteps() };
     this.#entries.set(message.seq, entry);
     return entry;
   }
@@ -29,9 +30,10 @@ class History {
 
   /** @type {(message: Message, settlement: { result: string, reason?: string, output?: unknown, output_dropped?: boolean }, state: string) => void} */
   settled(message, { result, reason, output, output_dropped: dropped }, state) {
-    const { attempts } = Object.assign(this.of(message), { state, output, dropped, progress: undefined });
+    const { attempts, steps } = Object.assign(this.of(message), { state, output, dropped, progress: undefined });
     const last = attempts.pop();
     if (result !== 'snooze') attempts.push({ ...last, ended_at: new Date(), error: reason });
+    else steps.skipSleep(reason);
   }
 
   /**
@@ -64,13 +66,16 @@ class History {
    * Returns a job as an agent writes it.
    * @param {Entry} entry
    * @param {boolean} [payload]
+   * @param {boolean} [withSteps]
    */
-  view({ message: stored, state, attempts, progress, output, dropped }, payload = false) {
+  view({ message: stored, state, attempts, steps, progress, output, dropped }, payload = false, withSteps = false) {
+    const kept = state === 'dead' || !ENDED.has(state);
+    const shown = kept && withSteps ? steps.list(payload) : [];
     const { queue, seq, id, kind, key, priority, enqueuedAt, data, contentType, headers, lock, lockLimit } = stored;
     const job = {
       queue, seq, id, kind, key, priority, enqueued_at: enqueuedAt, state, attempt: attempts.length, attempts, progress, output, output_dropped: dropped,
-      lock, lock_limit: lockLimit,
-      ...(payload && (state === 'dead' || !ENDED.has(state)) && { data_base64: data.toString('base64'), content_type: contentType || undefined, headers }),
+      lock, lock_limit: lockLimit, ...(shown.length > 0 && { steps: shown }),
+      ...(payload && kept && { data_base64: data.toString('base64'), content_type: contentType || undefined, headers }),
     };
     if (state !== 'waiting') return job;
     return { ...job, ahead: this.find(queue, { key, state }).filter(({ message }) => message.priority === priority && message.seq < seq).length };

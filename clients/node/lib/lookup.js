@@ -111,6 +111,7 @@ async function lookUp(queue, query, socket, signal) {
 /** @type {(answer: any) => Job} */
 function readJob({ data, data_base64: base64, ...answer }) {
   const found = { ...(answer.lock && { lockLimit: 1 }), ...rename(answer), attempts: (answer.attempts ?? []).map(rename), ended: ENDED.has(answer.state) };
+  if (answer.steps) found.steps = answer.steps.map((/** @type {{ at: string }} */ step) => ({ ...step, at: new Date(step.at) }));
   const bytes = bytesOf({ data, data_base64: base64 });
   return bytes ? { ...found, data: bytes } : found;
 }

@@ -1,6 +1,8 @@
 'use strict';
 const { builtin } = require('./builtin.js');
 const { inspect, types } = builtin('node:util');
+const { encode } = require('./json.js');
+const { StepRun } = require('./steps.js');
 
 const MAX_COST = 1e9;
 const MAX_PROGRESS = 1024; // bytes of JSON
@@ -8,7 +10,12 @@ const MAX_OUTPUT = (4 << 20) - 1024; // bytes of JSON that fit into a settle req
 
 const decoder = new TextDecoder();
 
-/** @typedef {{ progress: (token: string, json: string) => void, warn: (text: string) => void }} Reporter the worker that runs a job */
+/**
+ * @typedef {object} Reporter the worker that runs a job
+ * @property {(token: string, json: string) => void} progress
+ * @property {(text: string) => void} warn
+ * @property {(token: string) => import('./steps.js').Host} stepHost
+ */
 
 /** The argument of a handler. Its own members are plain data, so that it can be spread, or posted to another thread. */
 class Message {
@@ -21,6 +28,8 @@ class Message {
   #progress;
   /** @type {unknown} */
   #output;
+  /** @type {StepRun | undefined} made at its first use, so that other jobs do not pay for it */
+  #steps;
 
   /**
    * @param {Record<string, any>} delivery as the agent writes it
@@ -48,12 +57,25 @@ class Message {
     this.maxAttempts = delivery.max_attempts ?? 0;
     this.snoozes = delivery.snoozes ?? 0;
     if (delivery.timeout_at) this.timeoutAt = new Date(delivery.timeout_at);
+    if (delivery.give_way_at) this.giveWayAt = new Date(delivery.give_way_at);
     this.#cost = delivery.cost ?? 1;
     this.#reporter = reporter;
   }
 
   /** @returns {any} */
   json() { return JSON.parse(decoder.decode(this.data)); }
+
+  /** @type {(name: string, compute: () => unknown) => Promise<any>} */
+  step(name, compute) { return this.#useSteps().step(name, compute); }
+
+  /** @type {(name: string, duration: import('../index.js').Duration) => Promise<void>} */
+  sleep(name, duration) { return this.#useSteps().sleep(name, duration); }
+
+  /** @returns {Promise<boolean>} */
+  shouldGiveWay() { return this.#useSteps().shouldGiveWay(); }
+
+  /** @returns {StepRun} */
+  #useSteps() { return this.#steps ??= new StepRun(this.#reporter?.stepHost(this.token), this.giveWayAt); }
 
   /** @returns {number} */
   get cost() { return this.#cost; }
@@ -107,37 +129,11 @@ class Message {
     return output === undefined ? { result: 'ack', output_dropped: true } : { result: 'ack', output };
   }
 
+  /** Returns the steps of a message's run, if its handler has used any. @type {(message: object) => StepRun | undefined} */
+  static stepRun(message) { return #steps in message ? message.#steps : undefined; }
+
   /** @type {(message: Message) => number | undefined} */
   static correctedCost(message) { return message.#corrected ? message.#cost : undefined; }
-}
-
-/**
- * Returns a value as JSON of at most so many bytes, or throws an error that names it.
- * @type {(name: string, value: unknown, limit: number) => string}
- */
-function encode(name, value, limit) {
-  let json;
-  try {
-    json = JSON.stringify(value ?? null, plain);
-  } catch (cause) {
-    throw new TypeError(`${name} cannot be written as JSON: ${inspect(cause).split('\n')[0]}`, { cause });
-  }
-  if (json === undefined) throw new TypeError(`${name} cannot be written as JSON: it is a ${typeof value}`);
-  const size = Buffer.byteLength(json);
-  if (size > limit) throw new RangeError(`${name} has ${size} bytes as JSON, but the limit is ${limit}`);
-  return json;
-}
-
-/**
- * Replaces the ordinary values that JSON.stringify refuses, or turns into {}.
- * @type {(key: string, value: unknown) => unknown}
- */
-function plain(_, value) {
-  if (typeof value === 'bigint') return `${value}`; // a number would lose digits in most readers
-  if (typeof value !== 'object') return value;
-  if (types.isMap(value)) return Object.fromEntries(value);
-  if (types.isSet(value)) return [...value];
-  return types.isNativeError(value) ? { ...value, name: value.name, message: value.message } : value;
 }
 
 module.exports = { MAX_COST, Message };

@@ -2,6 +2,8 @@
 // Middleware: functions that a worker calls around each job.
 const { builtin } = require('./builtin.js');
 const { types } = builtin('node:util');
+const { Handled } = require('./handled.js');
+const { Message } = require('./message.js');
 
 /** @typedef {import('../index.js').Handler} Handler */
 /** @typedef {import('../index.js').Middleware} Middleware */
@@ -14,8 +16,27 @@ function around(middleware, handler) {
   if (!Array.isArray(middleware) || middleware.some((one) => typeof one !== 'function')) {
     throw new TypeError('middleware has to be an array of functions (message, next) => …');
   }
-  return middleware.reduceRight(wrap, types.isGeneratorFunction(/** @type {unknown} */ (handler)) ? refuseGenerator : handler);
+  const inner = types.isGeneratorFunction(/** @type {unknown} */ (handler)) ? refuseGenerator : handler;
+  return middleware.length > 0 ? middleware.reduceRight(wrap, withStepResult(inner)) : inner;
 }
+
+/**
+ * Lets middleware see a pause or a step's failure, even if the handler has swallowed or replaced it.
+ * @type {(handler: Handler) => Handler}
+ */
+const withStepResult = (handler) => async (message, context) => {
+  let value;
+  let failure;
+  try {
+    value = await handler(message, context);
+  } catch (error) {
+    failure = { error };
+  }
+  const steps = Message.stepRun(message);
+  if (steps) failure = await steps.result(failure, false);
+  if (failure) throw failure.error;
+  return value;
+};
 
 /** @type {Handler} */
 function refuseGenerator() { throw new TypeError('the handler is a generator, so its body never runs'); }
@@ -34,20 +55,6 @@ function wrap(inner, layer) {
     // A middleware that forgets to await next() must not ack a job that still runs, or that has failed.
     if (last && !last.observed) await last;
   };
-}
-
-/**
- * The result of next(). It notes whether anybody has asked for it.
- * @extends {Promise<unknown>}
- */
-class Handled extends Promise {
-  observed = false;
-
-  /** @type {Promise<unknown>['then']} */
-  then(resolved, rejected) {
-    this.observed = true;
-    return super.then(resolved, rejected);
-  }
 }
 
 module.exports = { around };

@@ -3,10 +3,13 @@
 // worker.js. They call each other's methods by posting [name, ...arguments] to a port.
 const { builtin } = require('./builtin.js');
 const { AsyncResource } = builtin('node:async_hooks');
+const { setMaxListeners } = builtin('node:events');
 const { performance, setImmediate, unixNow } = require('./clock.js');
 const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
 const { Message } = require('./message.js');
+const { StepStore } = require('./step-store.js');
+const { Pause } = require('./steps.js');
 const { verdict } = require('./verdict.js');
 
 const SLICE = 5; // ms of starting handlers, after which the event loop gets a turn for signals and revocations
@@ -49,14 +52,17 @@ class Runner {
   #acks;
   #handler;
   #onError;
+  #socket;
 
   /**
    * @param {import('node:worker_threads').MessagePort} port
    * @param {import('./acks.js').Acks} acks
    * @param {Handler} handler
    * @param {import('../index.js').WorkOptions['onError']} onError
+   * @param {string} socket
    */
-  constructor(port, acks, handler, onError) {
+  constructor(port, acks, handler, onError, socket) {
+    this.#socket = socket;
     this.#port = port;
     this.#acks = acks;
     this.#handler = handler;
@@ -83,7 +89,9 @@ class Runner {
   /** @type {(answer: Uint8Array, received: number) => void} */
   begin(answer, received) {
     /** @type {import('./message.js').Reporter} */
-    const reporter = { progress: (token, json) => this.#port.postMessage(['progress', token, json]), warn: this.warn };
+    const reporter = {
+      progress: (token, json) => this.#port.postMessage(['progress', token, json]), warn: this.warn, stepHost: (token) => this.#stepHost(token),
+    };
     for (const [delivery, data] of frames(Buffer.from(answer.buffer, answer.byteOffset, answer.length))) {
       if (!delivery.token) continue;
       const message = /** @type {Delivery} */ (new Message(delivery, data, reporter));
@@ -153,16 +161,32 @@ class Runner {
     const handler = this.#handler;
     const skipped = this.#skipped(task);
     if (skipped) return this.#end(task, skipped);
+    /** @type {import('./steps.js').Failure | undefined} */
+    let failure;
     try {
       await handler(message, contextOf(task.controller));
+    } catch (error) {
+      failure = { error };
+    }
+    try {
+      const steps = Message.stepRun(message);
+      if (steps) failure = await steps.result(failure, true);
+      if (failure) throw failure.error;
       return this.#end(task, Message.ack(message));
     } catch (problem) {
       const outcome = verdict(problem);
-      this.#end(task, outcome);
+      this.#end(task, Pause.is(problem) ? { ...outcome, cost: Message.correctedCost(message) ?? 0 } : outcome);
       // A RetryAfter is a decision and no failure, unless it has used up the attempts.
       const failed = outcome.result === 'nack' && (!outcome.delay || message.attempt === message.maxAttempts);
       return failed && !task.revoked ? this.#tell(problem ?? new Error(`${problem}`), message) : undefined;
     }
+  }
+
+  /** @type {(token: string) => import('./steps.js').Host} */
+  #stepHost(token) {
+    const revoked = this.#tasks.get(token)?.controller.signal ?? AbortSignal.abort(new Error("a step cannot begin, because the job's handler has ended"));
+    setMaxListeners(0, revoked); // any number of parallel steps end with it
+    return { store: new StepStore(this.#socket, token, revoked), revoked, isStopping: () => this.#stopped };
   }
 
   /** @type {(task: Task) => Verdict | undefined} */

@@ -29,7 +29,7 @@ async function work(capsule, handler, { signal, onError, middleware = [], ...opt
   deepenStacks();
   const { port1, port2 } = new MessageChannel();
   const ackMemory = Acks.memoryFor(settings.concurrency);
-  const worker = new Runner(port1, new Acks(ackMemory), wrapped, onError);
+  const worker = new Runner(port1, new Acks(ackMemory), wrapped, onError, settings.socket);
   const stop = () => worker.stop();
   if (signal) {
     setMaxListeners(0, signal); // any number of workers may stop with it

@@ -99,6 +99,7 @@ class Worker {
 
   stop(problem) {
     if (!this.stopped) this.report('stop');
+    if (!this.stopped && problem) this.port.postMessage(['stop']); // so that jobs pause before their next step
     this.stopped = true;
     this.problem ??= problem;
     this.stopping.abort();

@@ -1,5 +1,5 @@
 // What programs write, for the compiler alone: npm run types.
-import { FairleadError, job, publish, publishBatch, Reject, RetryAfter, Snooze, subscribe, wait, work, type Delivery, type Handler, type Message } from 'fairlead';
+import { FairleadError, job, publish, publishBatch, Reject, RetryAfter, setPlan, Snooze, subscribe, wait, work, type Delivery, type Handler, type Message, type StepHandler } from 'fairlead';
 import { FakeAgent, message } from 'fairlead/testing';
 
 await work('orders', async ({ data }: Message, { signal }) => {
@@ -73,3 +73,19 @@ await work('orders');
 
 // Delivery is another name for Message.
 export const same: [(got: Message) => Delivery, (got: Delivery) => Message] = [(got) => got, (got) => got];
+
+// A step's value has the type that it has after JSON.
+const research: StepHandler = async (got) => {
+  const plan = await got.step('plan', async () => ({ urls: ['a'], at: new Date(), note: undefined as string | undefined, raw: got.json() }));
+  const texts: [string, string[], string | undefined, number] = [plan.at, plan.urls, plan.note, plan.raw.pages];
+  // @ts-expect-error: a stored date is a string
+  plan.at.getTime();
+  const nothing: null = await got.step('send', () => { console.log(texts); });
+  if (await got.shouldGiveWay()) await got.sleep('nap', '1h');
+  return nothing;
+};
+await research(message('17'), { signal: AbortSignal.abort() });
+await work('orders', research);
+await work('orders', (got) => got.step('a', () => 1));
+await agent.work('orders', { research, other: (got) => got.sleep('nap', 1000) });
+console.log((await job('orders', 17)).steps?.[0]?.at.getTime(), await setPlan('acme', null, { queue: 'orders' }));

@@ -1,0 +1,17 @@
+'use strict';
+
+/**
+ * The result of next() or of a step. It notes whether anybody has asked for it.
+ * @extends {Promise<unknown>}
+ */
+class Handled extends Promise {
+  observed = false;
+
+  /** @type {Promise<unknown>['then']} */
+  then(resolved, rejected) {
+    this.observed = true;
+    return super.then(resolved, rejected);
+  }
+}
+
+module.exports = { Handled };

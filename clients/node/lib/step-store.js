@@ -1,0 +1,106 @@
+'use strict';
+// The requests about the steps of one delivery.
+const { sleep } = require('./clock.js');
+const { FairleadError, Reject } = require('./errors.js');
+const { call, pools } = require('./socket.js');
+
+const FIRST_BACKOFF = 50; // ms before a request is repeated; it doubles up to MAX_BACKOFF
+const MAX_BACKOFF = 500;
+const GIVE_WAY_TIMEOUT = 2000; // ms
+
+class StepStore {
+  #socket;
+  #path;
+  #revoked;
+
+  /**
+   * @param {string} socket
+   * @param {string} token
+   * @param {AbortSignal} revoked aborts when the worker loses the job
+   */
+  constructor(socket, token, revoked) {
+    this.#socket = socket;
+    this.#path = `/v1/messages/${encodeURIComponent(token)}`;
+    this.#revoked = revoked;
+  }
+
+  /**
+   * Resolves with the values of the job's stored steps by name. Rejects unless it has the whole list.
+   * @type {(firstStep: string) => Promise<Map<string, unknown>>}
+   */
+  async read(firstStep) {
+    const lines = (await this.#send(firstStep, { path: `${this.#path}/steps` })).split('\n').filter(Boolean);
+    return new Map(lines.map((line) => {
+      const step = parse(firstStep, line);
+      if (typeof step?.name !== 'string' || step.value === undefined) throw invalid(firstStep, line);
+      return [step.name, step.value];
+    }));
+  }
+
+  /**
+   * Stores a step, and resolves with the value that counts. That is an earlier value if the job already had the step.
+   * @type {(name: string, json: string) => Promise<unknown>}
+   */
+  async put(name, json) {
+    return parse(name, await this.#send(name, { method: 'PUT', path: `${this.#path}/steps/${encodeURIComponent(name)}`, body: json }));
+  }
+
+  /**
+   * Asks once whether the job should give way. A failure means no.
+   * @returns {Promise<boolean>}
+   */
+  async askGiveWay() {
+    try {
+      const request = { pool: pools.publish, method: 'POST', path: `${this.#path}/give-way`, signal: AbortSignal.timeout(GIVE_WAY_TIMEOUT) };
+      return JSON.parse(await call(this.#socket, request)).give_way === true;
+    } catch {
+      return false;
+    }
+  }
+
+  /**
+   * Repeats a request while the agent or NATS is unavailable, until the job is revoked. A repeated write is safe, because the first
+   * stored value wins.
+   * @type {(step: string, request: { method?: string, path: string, body?: string }) => Promise<string>}
+   */
+  async #send(step, request) {
+    for (let backoff = FIRST_BACKOFF; ; backoff = Math.min(2 * backoff, MAX_BACKOFF)) {
+      try {
+        return `${await call(this.#socket, { ...request, pool: pools.publish, signal: this.#revoked })}`;
+      } catch (error) {
+        this.#revoked.throwIfAborted();
+        if (!(error instanceof FairleadError)) throw error;
+        if (!isOutage(error)) throw explain(step, error);
+      }
+      await sleep(backoff * (1 + Math.random()) / 2);
+    }
+  }
+}
+
+/** @type {(error: FairleadError) => boolean} */
+const isOutage = ({ code, status }) => status === 503 || status === 504 || ['no_agent', 'outcome_unknown', 'unavailable'].includes(code);
+
+/**
+ * Converts the agent's refusal to the error that decides the job's result.
+ * @type {(step: string, error: FairleadError) => Error}
+ */
+function explain(step, { code, message, status, reason }) {
+  const text = `step ${JSON.stringify(step)}: ${code}: ${message}`;
+  if (status === 413) return new Reject(text);
+  const advice = status === 404 && code !== 'unknown' ? '; this agent is too old for steps: upgrade the agent' : '';
+  return new FairleadError(code, text + advice, { status, reason });
+}
+
+/** @type {(step: string, json: string) => any} */
+function parse(step, json) {
+  try {
+    return JSON.parse(json);
+  } catch {
+    throw invalid(step, json);
+  }
+}
+
+/** @type {(step: string, text: string) => Error} */
+const invalid = (step, text) => new FairleadError('internal', `step ${JSON.stringify(step)}: the agent's response is not valid: ${text.slice(0, 100)}`);
+
+module.exports = { StepStore };
