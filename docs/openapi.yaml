@@ -1174,7 +1174,7 @@ components:
       properties:
         code: {$ref: "#/components/schemas/Code"}
         message: {type: string, description: what to do about it}
-        reason: {description: "of queue_full: which limit; of broker_unavailable: store_full, bucket_full, or none", enum: [max_messages, max_bytes, max_messages_per_key, max_delayed_per_key, max_schedules_per_key, schedule_bytes, lower_than_all, max_age, store_full, bucket_full]}
+        reason: {description: "of queue_full: which limit; of broker_unavailable: store_full, bucket_full, or none", enum: [max_messages, max_bytes, max_messages_per_key, max_delayed_per_key, max_schedules_per_key, schedule_bytes, step_bytes, lower_than_all, max_age, store_full, bucket_full]}
 
     # Publish
     Published:

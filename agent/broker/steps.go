@@ -30,10 +30,11 @@ func (c *Client) StepOwner(ctx context.Context, def *config.Queue, m *Message) (
 	return stepstore.OwnerOf(key, m.Seq, stored.Time, headers.ReadOwn(stored.Header).StepsOf), true, nil
 }
 
-// KeepSteps prepares the dead letter d so that its retry continues its steps, if it has any.
+// KeepSteps prepares the dead letter d so that its retry continues its steps, if it has any. Errors wrap those of
+// package wire, or are [stepstore.ErrFull].
 func (c *Client) KeepSteps(ctx context.Context, d *deadletters.Letter) error {
 	owner := stepstore.OwnerOf(d.Key, d.Seq, d.EnqueuedAt, d.StepsOf)
-	has, err := c.Steps(d.Queue).Has(ctx, owner)
+	has, err := c.Steps(d.Queue).PrepareHeir(ctx, owner)
 	if d.StepsOf = ""; has {
 		d.StepsOf = owner.Job()
 	}

@@ -186,13 +186,23 @@ func (s *accounts) nextStartByRate() journal.Instant {
 	return max(s.bucket.nextStartAt(&s.state.Ledger.Queue), s.ceiling.nextStartAt(s.state.Ledger.Starts))
 }
 
-// rateAllowsTwoStarts reports whether the queue's rate limit allows two jobs to start now.
-func (s *accounts) rateAllowsTwoStarts() bool {
-	a := s.state.Ledger.Queue
-	s.bucket.takeToken(&a, s.clock.at)
-	// The ceiling has room for two starts if a ceiling that is lower by one has room for one.
-	lower := ceiling{s.ceiling.limit - 1, s.ceiling.window}
-	return s.ceiling.limit != 1 && max(s.bucket.nextStartAt(&a), lower.nextStartAt(s.state.Ledger.Starts)) <= s.clock.at
+// queueStartAfter returns when the queue's rate and budget would allow another start, if a job of the given cost started
+// now.
+func (s *accounts) queueStartAfter(cost int64) journal.Instant {
+	ledger, now := &s.state.Ledger, s.clock.at
+	next := startAfter(ledger.Queue, s.bucket, budgetOfQueue(&s.def.Limits), now, cost)
+	if s.ceiling.limit == 0 {
+		return next
+	}
+	return max(next, s.ceiling.nextStartAt(append(slices.Clone(ledger.Starts), journal.Starts{First: now, Last: now, Count: 1})))
+}
+
+// startAfter returns when an account's token bucket and budget would allow another start, if a job of the given cost
+// started now.
+func startAfter(a journal.Account, bucket tokenBucket, b budget, now journal.Instant, cost int64) journal.Instant {
+	bucket.takeToken(&a, now)
+	b.spend(&a, now, cost)
+	return max(bucket.nextStartAt(&a), b.nextStartAt(&a))
 }
 
 // applyLimits rebuilds the queue's rate limiters from its definition, and adapts the queue's account to the new limits.

@@ -8,17 +8,21 @@ import (
 	"github.com/fairlead/fairlead/fairshare"
 )
 
-// arrivals counts the recent publishes to a share or a level, for forecasts. Its counters are halved once per halfLife,
-// like those of a meter. The zero value has counted nothing.
+// arrivalHalfLife is longer than the half-life of the meters. Jobs arrive in bursts, and a short window holds too few of
+// them to give a steady rate.
+const arrivalHalfLife = 2 * time.Minute
+
+// arrivals counts the recent publishes to a share or a level, for forecasts. Its counters are halved once per
+// arrivalHalfLife. The zero value has counted nothing.
 type arrivals struct {
 	jobs float64
 	// newcomers adds up the weights of the tenants that published while they had no job in the level.
 	newcomers float64
-	period    int64 // the number of the halfLife to which the counters were last brought
+	period    int64 // the number of the half-life to which the counters were last brought
 }
 
 func (a *arrivals) update(now journal.Instant) {
-	if period := int64(now) / int64(halfLife); period != a.period {
+	if period := int64(now) / int64(arrivalHalfLife); period != a.period {
 		left := math.Ldexp(1, -int(period-a.period))
 		*a = arrivals{a.jobs * left, a.newcomers * left, period}
 	}
@@ -31,20 +35,33 @@ func (a *arrivals) add(now journal.Instant, newcomer fairshare.Weight) {
 	a.newcomers += inOnes(newcomer)
 }
 
-// rates returns both counters as amounts per second.
-func (a *arrivals) rates(now journal.Instant) (jobs, newcomers float64) {
+// subtract removes the counts of a part, such as one share of a level. It brings both up to date first.
+func (a *arrivals) subtract(now journal.Instant, part arrivals) {
 	a.update(now)
-	// At a steady rate, a counter covers the time since it was last halved, and one halfLife before that.
-	seconds := (halfLife + time.Duration(now)%halfLife).Seconds()
-	return a.jobs / seconds, a.newcomers / seconds
+	part.update(now)
+	a.jobs, a.newcomers = max(a.jobs-part.jobs, 0), max(a.newcomers-part.newcomers, 0)
 }
 
-// countArrival counts a job that was published to the share. first is true if no job was waiting on its subject.
-func (q *Queue) countArrival(s *share, first bool) {
+// rates predicts both counters as amounts per second. It leaves out the given number of jobs that still wait. A forecast
+// counts those as a backlog, and would otherwise expect every burst to repeat itself for ever.
+func (a *arrivals) rates(now journal.Instant, waiting int) (jobs, newcomers float64) {
+	if a.update(now); a.jobs <= float64(waiting) {
+		return 0, 0
+	}
+	// At a steady rate, a counter covers the time since it was last halved, and one half-life before that.
+	jobs = (a.jobs - float64(waiting)) / (arrivalHalfLife + time.Duration(now)%arrivalHalfLife).Seconds()
+	return jobs, jobs * a.newcomers / a.jobs
+}
+
+// countArrival counts a job that was published to the share with the given sequence. first is true if no job was waiting
+// on its subject.
+func (q *Queue) countArrival(s *share, seq uint64, first bool) {
 	var newcomer fairshare.Weight
 	if first && s.jobs.Len() == 0 {
 		newcomer = q.currentWeight(s.tenant)
 	}
 	s.arrivals.add(q.at, newcomer)
-	q.totals.levels[s.level].arrivals.add(q.at, newcomer)
+	level := &q.totals.levels[s.level]
+	level.arrivals.add(q.at, newcomer)
+	level.newest = seq
 }

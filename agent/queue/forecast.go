@@ -37,7 +37,7 @@ func (q *Queue) Forecast(now time.Time, job *api.Job) {
 	q.recount()
 	line := newForecast(q, q.shares[shareKey{job.Priority, t.key}], job).line()
 	job.Place, job.AtLeast = new(line.Place()), *job.Ahead >= api.MaxJobsAhead
-	if q.usage.queue.Ended >= minEndedJobs {
+	if all := q.usage.queue; all.Acked+all.Failed >= minEndedJobs {
 		job.ExpectedAt = q.now.Add(line.Wait()).UTC()
 	}
 }
@@ -68,6 +68,9 @@ func (f *forecast) line() *estimate.Line {
 	}
 	for level := range f.own.level {
 		line.Others = append(line.Others, f.groupsOf(level)...)
+		if s := f.shares[shareKey{level, f.own.key}]; s != nil {
+			line.Urgent += float64(s.demand.inLine)
+		}
 	}
 	if f.def.FairShare.Enabled {
 		line.Others = append(line.Others, f.groupsOf(f.own.level)...)
@@ -81,8 +84,7 @@ func (f *forecast) line() *estimate.Line {
 // groupsOf describes the other tenants of one level: those with the largest backlogs, and then the rest.
 func (f *forecast) groupsOf(level int) (groups []estimate.Group) {
 	totals := &f.totals.levels[level]
-	rest := remainder{demand: totals.demand, tenants: totals.byBacklog.Len()}
-	rest.arrivals, rest.newcomers = totals.arrivals.rates(f.at)
+	rest := remainder{demand: totals.demand, tenants: totals.byBacklog.Len(), arrivals: totals.arrivals}
 	if level == f.own.level {
 		rest.subtract(f.own, f.at)
 	}
@@ -90,7 +92,7 @@ func (f *forecast) groupsOf(level int) (groups []estimate.Group) {
 		if s == f.own || !f.keyed {
 			continue
 		}
-		arrivals, _ := s.arrivals.rates(f.at)
+		arrivals, _ := s.arrivals.rates(f.at, s.demand.inLine)
 		groups = append(groups, estimate.Group{
 			Waiting: float64(s.demand.inLine) * f.unlockedFraction(s), Arrivals: arrivals,
 			JobSeconds: f.secondsOf(s.key), Turns: f.turnsOf(s), Limits: f.limitsOf(s.tenant),
@@ -103,13 +105,12 @@ func (f *forecast) groupsOf(level int) (groups []estimate.Group) {
 // remainder is what is left of a level's totals, without the tenants that a forecast treats one by one.
 type remainder struct {
 	demand
-	tenants             int
-	arrivals, newcomers float64 // see arrivals.rates
+	tenants  int
+	arrivals arrivals
 }
 
 func (r *remainder) subtract(s *share, now journal.Instant) {
-	arrivals, newcomers := s.arrivals.rates(now)
-	r.arrivals, r.newcomers = max(r.arrivals-arrivals, 0), max(r.newcomers-newcomers, 0)
+	r.arrivals.subtract(now, s.arrivals)
 	r.inLine, r.weight = r.inLine-s.demand.inLine, r.weight-s.demand.weight
 	if s.demand.inLine > 0 {
 		r.tenants--
@@ -120,27 +121,28 @@ func (r *remainder) subtract(s *share, now journal.Instant) {
 func (f *forecast) groupsOfRest(level int, rest remainder) []estimate.Group {
 	seconds := f.usage.levels[level].jobSeconds(f.at, f.meanSeconds)
 	present := estimate.Group{Waiting: float64(rest.inLine), JobSeconds: seconds, Turns: math.Inf(1)}
-	future := estimate.Group{Arrivals: rest.arrivals, JobSeconds: seconds, Turns: math.Inf(1)}
+	arrivals, newcomers := rest.arrivals.rates(f.at, rest.inLine)
+	future := estimate.Group{Arrivals: arrivals, JobSeconds: seconds, Turns: math.Inf(1)}
 	if level == f.own.level {
 		rounds := f.jobPass() / f.sizeOf(nil)
 		// The passes of these tenants are unknown. Those that published first are taken to win the last round.
 		present.Turns = rounds*inOnes(rest.weight) + float64(rest.tenants)*f.olderFraction()
 		// On average, a tenant that arrives during the wait takes part in half of the rounds.
-		future.Arrivals = min(rest.arrivals, rest.newcomers*rounds/2)
+		future.Arrivals = min(arrivals, newcomers*rounds/2)
 	}
 	return []estimate.Group{present, future}
 }
 
 // unlockedFraction estimates which part of the share's jobs in line needs no lock that is taken. The queue finds that a
 // job is blocked only when its turn comes, so this looks at a sample of the jobs in memory.
-func (f *forecast) unlockedFraction(s *share) float64 {
+func (q *Queue) unlockedFraction(s *share) float64 {
 	l := s.firstLine()
-	if len(f.state.Locks) == 0 || l == nil || l.Buffered() == 0 {
+	if len(q.state.Locks) == 0 || l == nil || l.Buffered() == 0 {
 		return 1
 	}
 	sample, unlocked := l.Front(lockSample), 0
 	for i := range sample {
-		if m := messageOf(&sample[i]); m.Lock == "" || f.locks.table.UseOf(m.Lock).Holders < max(m.LockLimit, 1) {
+		if m := messageOf(&sample[i]); m.Lock == "" || q.locks.table.UseOf(m.Lock).Holders < max(m.LockLimit, 1) {
 			unlocked++
 		}
 	}
@@ -182,11 +184,20 @@ func (f *forecast) secondsOf(key string) float64 {
 	return f.usage.tenants[key].jobSeconds(f.at, f.meanSeconds)
 }
 
-// olderFraction estimates which part of the other tenants' waiting jobs was published before the job. It takes all
-// unfinished jobs that are not waiting to be older, because they have already had a turn.
+// olderFraction estimates which part of the other tenants' waiting jobs in the job's level was published before it. It
+// counts the unfinished jobs between the level's oldest and newest waiting jobs. Jobs of other levels among them are
+// taken to be spread evenly.
 func (f *forecast) olderFraction() float64 {
-	older := float64(f.state.Finished.MissingBelow(f.seq)) - float64(f.jobs.InFlight()+countLater(&f.jobs.Counts)) - f.ahead
-	return min(max(older/max(float64(f.waitingFrom(0)-f.ownWaiting()), 1), 0), 1)
+	_, oldest := f.oldestInBacklog(f.own.level)
+	newest := f.totals.levels[f.own.level].newest
+	if newest < f.seq {
+		newest = f.Known()
+	}
+	before := func(seq uint64) float64 {
+		return float64(f.state.Finished.MissingBelow(max(seq, oldest)) - f.state.Finished.MissingBelow(oldest))
+	}
+	others := max(before(newest+1)-float64(f.ownWaiting()), 1)
+	return min(max((before(f.seq)-f.ahead)/others, 0), 1)
 }
 
 // olderJobsOfOthers estimates how many jobs of other tenants in the job's level were published before it.

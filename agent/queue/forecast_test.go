@@ -34,6 +34,13 @@ func (s *stream) forecastOf(m *Message) *api.Job {
 
 func (s *stream) newest() *Message { return s.messages[len(s.messages)-1] }
 
+func (s *stream) publishWithLock(line, lock string) *Message {
+	m := s.store(line)
+	m.Lock = lock
+	s.q.Stored(line, m.Mark(), "")
+	return m
+}
+
 // warmUp runs enough jobs of one second each for the queue to predict times.
 func (s *stream) warmUp() {
 	for range minEndedJobs {
@@ -100,13 +107,7 @@ func TestUsersWithOneJobEachHaveDifferentPlaces(t *testing.T) {
 func TestJobsThatCannotRunHaveNoPlaceAndDoNotCount(t *testing.T) {
 	s := newStream(t, fair(2))
 	s.warmUp()
-	locked := func(line string) *Message {
-		m := s.store(line)
-		m.Lock = "file"
-		s.q.Stored(line, m.Mark(), "")
-		return m
-	}
-	locked("p0.holder")
+	s.publishWithLock("p0.holder", "file")
 	s.next(1)
 	s.publish(repeat(50, "p0.paused")...)
 	paused := s.newest()
@@ -114,7 +115,7 @@ func TestJobsThatCannotRunHaveNoPlaceAndDoNotCount(t *testing.T) {
 	s.publish("p0.free") // it has the next turn, so the queue has not tried to start the locked jobs
 	var blocked *Message
 	for range 50 {
-		blocked = locked("p0.locked")
+		blocked = s.publishWithLock("p0.locked", "file")
 	}
 	s.publish("p1.mine")
 	if got := s.forecastOf(s.newest()); *got.Place != 1 {
@@ -172,6 +173,66 @@ func TestAStartIsNeverPredictedBeforeTheLimitsAllowIt(t *testing.T) {
 		if late := expected.Sub(s.now); late < 0 || late > time.Second {
 			t.Errorf("%s: the job started %v before the prediction", name, late)
 		}
+	}
+}
+
+func TestABacklogIsNotTakenForALastingFlood(t *testing.T) {
+	for name, ahead := range map[string]func(*stream){
+		"urgent jobs": func(s *stream) { s.publish(repeat(100, "p0.flood")...) },
+		"many tenants": func(s *stream) {
+			for i := range 80 {
+				s.publish(fmt.Sprint("p1.user", i))
+			}
+			s.publish(repeat(20, "p1.mine")...)
+		},
+	} {
+		s := newStream(t, fair(2))
+		s.warmUp()
+		s.now = s.now.Add(10 * time.Minute)
+		s.q.Due(s.now)
+		ahead(s)
+		s.publish("p1.mine")
+		if wait := s.forecastOf(s.newest()).ExpectedAt.Sub(s.now); wait < 95*time.Second || wait > 110*time.Second {
+			t.Errorf("%s: 100 jobs of one second take %v", name, wait)
+		}
+	}
+}
+
+func TestOtherLevelsDoNotShiftAPlaceInOrderOfArrival(t *testing.T) {
+	for _, older := range []int{0, 99} {
+		s := newStream(t, config.Queue{Levels: 2})
+		s.publish(repeat(1000, "p1.low")...)
+		s.publish(repeat(older, "p0.other")...)
+		s.publish("p0.mine")
+		mine := s.newest()
+		s.publish(repeat(100, "p0.other")...)
+		s.publish(repeat(1000, "p1.low")...)
+		if got := *s.forecastOf(mine).Place; got != older {
+			t.Errorf("the place is %d, want %d", got, older)
+		}
+	}
+}
+
+func TestATenantsUrgentJobsUseUpItsRateFirst(t *testing.T) {
+	s := newStream(t, fair(2))
+	s.warmUp()
+	def := s.q.def
+	def.Plans = map[string]config.Plan{"default": {Rate: config.Rate{Starts: 1, Per: time.Minute}}}
+	s.q.Reload(s.now, def)
+	s.publish(append(repeat(9, "p0.a"), "p1.a")...)
+	if wait := s.forecastOf(s.newest()).ExpectedAt.Sub(s.now); wait < 9*time.Minute || wait > 10*time.Minute {
+		t.Errorf("the tenth start comes after %v", wait)
+	}
+}
+
+func TestSnoozesAreNoEndedJobs(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.publish("p0.a", "p0.a")
+	for range minEndedJobs {
+		s.settle(s.next(1)[0], Snooze, 0)
+	}
+	if got := s.forecastOf(s.newest()); got.Place == nil || !got.ExpectedAt.IsZero() {
+		t.Errorf("place %v, expected at %v", got.Place, got.ExpectedAt)
 	}
 }
 
@@ -264,4 +325,3 @@ func TestMostForecastsAreWithinAFactorOfTwo(t *testing.T) {
 		}
 	}
 }
-

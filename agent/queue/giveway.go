@@ -32,7 +32,7 @@ type handover struct {
 //   - A runnable job of a higher level.
 //   - A tenant of the job's level that would then hold no more slots, by weight, than the job's own tenant.
 //
-// For each waiting job, GiveWay returns true at most once a second.
+// For each waiting job, GiveWay returns true at most once a second. A waiting tenant then has the next turn in its level.
 func (q *Queue) GiveWay(now time.Time, seq uint64) bool {
 	q.advance(now)
 	after, j := q.def.GiveWayAfter(), q.jobs.Get(seq)
@@ -41,11 +41,11 @@ func (q *Queue) GiveWay(now time.Time, seq uint64) bool {
 	}
 	s := shareOfJob(j)
 	q.handovers = slices.DeleteFunc(q.handovers, func(h handover) bool { return q.at.Sub(h.at) >= handoverTime })
-	if !q.canReturnAtOnce(s.tenant) || q.countHandovers(func(h handover) bool { return h.seq == seq }) > 0 {
+	if q.paused || q.isKeyPaused(s.key) || q.countHandovers(func(h handover) bool { return h.seq == seq }) > 0 {
 		return false
 	}
 	q.recount()
-	h, found := q.findHigherLevel(s.level)
+	h, found := q.findHigherLevel(s)
 	if !found {
 		h, found = q.findUnderserved(s)
 	}
@@ -56,20 +56,18 @@ func (q *Queue) GiveWay(now time.Time, seq uint64) bool {
 	return found
 }
 
-// canReturnAtOnce reports whether a job of the given tenant could start again as soon as it gets a slot. The job that
-// takes its place starts first, so the queue's rate must allow two starts.
-func (q *Queue) canReturnAtOnce(t *tenant) bool {
-	if q.paused || q.isKeyPaused(t.key) || q.accounts.isThrottled(t) || q.accounts.isQueueThrottled() {
-		return false
-	}
-	return q.accounts.rateAllowsTwoStarts()
-}
-
-// findHigherLevel looks for a level above the given one that has more runnable jobs than slots were promised to it.
-func (q *Queue) findHigherLevel(below int) (_ handover, found bool) {
-	for level := range below {
-		promised := q.countHandovers(func(h handover) bool { return h.level == level })
-		if q.totals.levels[level].runnable > promised && q.mayUseFreedSlot(level) {
+// findHigherLevel looks for a level above that of the share s that has more runnable jobs than slots were promised to it.
+func (q *Queue) findHigherLevel(s *share) (_ handover, found bool) {
+	for level := range s.level {
+		if !q.sched.hasWork(level) || !q.mayUseFreedSlot(level) {
+			continue
+		}
+		totals := &q.totals.levels[level]
+		runnable := totals.runnable - q.countHandovers(func(h handover) bool { return h.level == level })
+		for _, other := range totals.byBacklog.top(listedShares) {
+			runnable -= other.demand.runnable - q.unlockedRunnable(other)
+		}
+		if runnable > 0 && q.canReturnAfter(s.tenant, q.nextShare(level)) {
 			return handover{level: level, urgent: true}, true
 		}
 	}
@@ -87,15 +85,47 @@ func (q *Queue) findUnderserved(s *share) (best handover, found bool) {
 		return running && h.from == s.key
 	})
 	most := slotsByWeight(s.tenant.inFlight()-leaving-1, q.currentWeight(s.tenant))
-	// The ranking ignores handovers, so each of them can disqualify one tenant, and s may be in the ranking too.
-	for _, other := range q.totals.levels[s.level].byNeed.top(len(q.handovers) + 2) {
+	// The ranking knows nothing of handovers, locks and costs, so its first tenants may not qualify.
+	for _, other := range q.totals.levels[s.level].byNeed.top(len(q.handovers) + listedShares) {
 		promised := q.countHandovers(func(h handover) bool { return !h.urgent && h.to == other.key })
 		slots := slotsByWeight(other.tenant.inFlight()+promised+1, q.currentWeight(other.tenant))
-		if other != s && other.demand.runnable > promised && slots <= most {
+		if other != s && other.awake && slots <= most && q.unlockedRunnable(other) > promised && q.canReturnAfter(s.tenant, other) {
 			best, found, most = handover{level: s.level, to: other.key}, true, slots-1
 		}
 	}
 	return best, found
+}
+
+// unlockedRunnable estimates how many of the share's runnable jobs need no lock that is taken.
+func (q *Queue) unlockedRunnable(s *share) int {
+	unlocked := int(math.Ceil(float64(s.demand.inLine) * q.unlockedFraction(s)))
+	return min(s.demand.runnable, max(unlocked, s.jobs.Count(jobs.Ready)))
+}
+
+// canReturnAfter reports whether the rates, budgets and snoozes would let a job of the tenant t start again, once the
+// next job of the share first has started.
+func (q *Queue) canReturnAfter(t *tenant, first *share) bool {
+	cost := int64(1)
+	if m, _ := q.firstMessage(first); m != nil {
+		cost = m.DeclaredCost()
+	}
+	next := max(t.nextStart, q.accounts.queueStartAfter(cost))
+	if first.tenant == t {
+		next = max(next, startAfter(q.accounts.get(t.key), t.bucket, budgetOfPlan(&t.plan), q.at, cost))
+	}
+	return !q.accounts.isThrottled(t) && !q.accounts.isQueueThrottled() && next.Sub(q.at) < handoverTime
+}
+
+// nextShare returns the share whose turn it is in a level that has work. A tenant that was promised a slot comes first.
+// Otherwise the job that gave way could win its slot straight back, and would pause again and again. The tenant is
+// charged for that start as usual.
+func (q *Queue) nextShare(level int) *share {
+	for _, h := range q.handovers {
+		if s := q.shares[shareKey{level, h.to}]; h.level == level && !h.urgent && q.at.Sub(h.at) < handoverTime && s != nil && s.awake {
+			return s
+		}
+	}
+	return q.shares[shareKey{level, q.sched.next(q.elapsed(), level)}]
 }
 
 // mayUseFreedSlot reports whether a job of the given level could take a slot that another job frees. It could not if

@@ -78,6 +78,7 @@ func TestHowManyJobsGiveWay(t *testing.T) {
 		"the tenant's budget is spent":         {plan("long", config.Plan{CostRate: config.CostRate{Cost: 8, Per: time.Hour}}), urgent, 0},
 		"the queue's budget is spent":          {limits(config.Limits{CostRate: config.CostRate{Cost: 8, Per: time.Hour}}), urgent, 0},
 		"the queue's rate has one start left":  {limits(config.Limits{Rate: hourly(1), Burst: 9}), urgent, 0},
+		"the queue's ceiling has room":         {limits(config.Limits{Rate: config.Rate{Starts: 100, Per: time.Second}}), urgent, 1},
 		"the queue's rate has two starts left": {limits(config.Limits{Rate: hourly(1), Burst: 10}), urgent, 1},
 		"the queue is at its in_flight":        {limits(config.Limits{InFlight: 8}), urgent, 1},
 	} {
@@ -153,24 +154,63 @@ func TestTheSlotGoesToTheWaitingJobAndTheLongJobIsNextInItsLine(t *testing.T) {
 	}
 }
 
+// Every pause must move a slot, although the long jobs' tenant may have the next turn.
 func TestTenantsDoNotPassASlotBackAndForth(t *testing.T) {
-	s, running := givingWay(t, nil)
-	s.ack(running[7:]) // seven slots cannot be shared equally
-	running = running[:7]
-	s.publish(repeat(20, "p1.quiet")...)
-	var pauses []string
-	for range 20 {
-		for i, job := range running {
-			if len(s.askAll(running[i:i+1])) == 1 {
-				s.settle(job, Snooze, 0)
-				running[i], pauses = s.next(1)[0], append(pauses, job.Key)
+	for _, by := range []string{config.ShareByTurns, config.ShareByTime, config.ShareByCost} {
+		s, running := givingWay(t, func(def *config.Queue) { def.FairShare.By = by })
+		s.ack(running[7:]) // seven slots cannot be shared equally
+		running = running[:7]
+		s.publishCosting(20, "p1.quiet", 100)
+		var pauses []string
+		for range 20 {
+			for i, job := range running {
+				if len(s.askAll(running[i:i+1])) == 1 {
+					s.q.Settle(s.now, &Settlement{Seq: job.Seq, Delivery: s.q.state.Out[job.Seq].Token(), Result: Snooze, Cost: new(int64)})
+					running[i], pauses = s.next(1)[0], append(pauses, job.Key)
+				}
 			}
+			s.now = s.now.Add(giveWayAfter)
 		}
-		s.now = s.now.Add(giveWayAfter)
+		if got, quiet := strings.Join(pauses, " "), s.q.tenants["quiet"].inFlight(); got != "long long long" || quiet != 3 {
+			t.Errorf("by %q: the quiet tenant has %d slots, after these tenants gave way: %.100s", by, quiet, got)
+		}
 	}
-	// The scheduler shares by turns, so it gives some of the freed slots straight back.
-	quiet := s.q.tenants["quiet"].inFlight()
-	if got := strings.Join(pauses, " "); got != "long long long long long" || quiet != 3 {
-		t.Errorf("the quiet tenant has %d slots, after these tenants gave way: %s", quiet, got)
+}
+
+func TestNoJobGivesWayToOneWhoseLockIsTaken(t *testing.T) {
+	for _, line := range []string{"p0.other", "p1.other"} {
+		s, running := givingWay(t, nil)
+		s.publishWithLock("p0.holder", "file")
+		s.next(1)
+		s.publish("p0.free") // it has the next turn, so the queue does not try to start the locked jobs
+		for range 3 {
+			s.publishWithLock(line, "file")
+		}
+		if got := len(s.askAll(running)); got != 1 {
+			t.Errorf("%s: %d jobs give way, want one for the job without a lock", line, got)
+		}
+	}
+}
+
+func TestNoJobGivesWayIfTheWaitingJobWouldUseUpItsLimit(t *testing.T) {
+	budget := config.CostRate{Cost: 100, Per: time.Hour}
+	for name, c := range map[string]struct {
+		limits config.Limits
+		plan   config.Plan
+		line   string
+		cost   int64
+		want   int
+	}{
+		"the queue's budget":         {limits: config.Limits{CostRate: budget}, line: "p0.other", cost: 200},
+		"the queue's budget is left": {limits: config.Limits{CostRate: budget}, line: "p0.other", cost: 50, want: 1},
+		"the tenant's budget":        {plan: config.Plan{CostRate: budget}, line: "p0.long", cost: 200},
+		"another tenant's budget":    {plan: config.Plan{CostRate: budget}, line: "p0.other", cost: 200, want: 1},
+		"the tenant's rate":          {plan: config.Plan{Rate: config.Rate{Starts: 1, Per: time.Hour}, Burst: 9}, line: "p0.long", cost: 1},
+	} {
+		s, running := givingWay(t, func(def *config.Queue) { def.Limits, def.Plans = c.limits, map[string]config.Plan{"default": c.plan} })
+		s.publishCosting(1, c.line, c.cost)
+		if got := len(s.askAll(running)); got != c.want {
+			t.Errorf("%s: %d jobs give way, want %d", name, got, c.want)
+		}
 	}
 }

@@ -124,12 +124,10 @@ func (q *Queue) OldestRunnable() (at time.Time, r Read, known bool) {
 // waits. If that job is not in memory, the "known" result is false, and the caller can fetch the job with the returned
 // [Read].
 func (q *Queue) Oldest(level int) (at time.Time, r Read, known bool) {
-	var first *backlog.Subject // nil if the oldest job is a returned job, or is blocked on a lock
-	least := min(cmp.Or(q.jobs.First(level, jobs.Ready), math.MaxUint64), cmp.Or(q.backlog.NextAside(level, 0), math.MaxUint64))
-	for _, c := range q.backlog.Classes() {
-		if l, bound := c.First(); c.Level == level && l != nil && bound < least {
-			first, least = l, bound
-		}
+	first, least := q.oldestInBacklog(level)
+	// The oldest job can also be a returned job, or be blocked on a lock.
+	if other := min(cmp.Or(q.jobs.First(level, jobs.Ready), math.MaxUint64), cmp.Or(q.backlog.NextAside(level, 0), math.MaxUint64)); other <= least {
+		first, least = nil, other
 	}
 	switch {
 	case least == math.MaxUint64:
@@ -140,6 +138,18 @@ func (q *Queue) Oldest(level int) (at time.Time, r Read, known bool) {
 		return messageOf(first.Head()).Stored, r, true
 	}
 	return at, Read{Filter: first.Class.Filter, From: least, Max: 1}, false
+}
+
+// oldestInBacklog returns the subject that holds the oldest job of a level's backlog, and the lowest sequence that this
+// job can have. Without such a job, it returns nil and the highest possible sequence.
+func (q *Queue) oldestInBacklog(level int) (first *backlog.Subject, least uint64) {
+	least = math.MaxUint64
+	for _, c := range q.backlog.Classes() {
+		if l, bound := c.First(); c.Level == level && l != nil && bound < least {
+			first, least = l, bound
+		}
+	}
+	return first, least
 }
 
 // Unfinished returns stream read requests that together cover all unfinished jobs of a priority level. If key is not

@@ -210,7 +210,7 @@ func (q *Queue) peek() (*share, *Message) {
 		if !ok || q.hasOverdueTimersAt(level) {
 			return nil, nil
 		}
-		s := q.shares[shareKey{level, q.sched.next(q.elapsed(), level)}]
+		s := q.nextShare(level)
 		m, l := q.firstMessage(s)
 		switch {
 		case steps == maxPerStep:

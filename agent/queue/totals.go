@@ -24,6 +24,7 @@ type tenantTotals struct {
 type levelTotals struct {
 	demand
 	arrivals  arrivals
+	newest    uint64          // the sequence of the latest arrival; 0 if there was none since the stream was listed
 	byBacklog ranking[*share] // shares with jobs in line, by the number of those jobs
 	byNeed    ranking[*share] // shares with runnable jobs, the fewest slots by weight first; empty unless jobs give way
 }

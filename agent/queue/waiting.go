@@ -63,7 +63,7 @@ func (q *Queue) Stored(subject string, at journal.Mark, plan string) {
 	q.backlog.MarkStored(l, at.Seq)
 	q.addWaiting(subject, l.Waiting()-before)
 	s := shareOfLine(l)
-	q.countArrival(s, before == 0)
+	q.countArrival(s, at.Seq, before == 0)
 	q.totals.markDirty(s.tenant)
 	if !s.awake {
 		q.refresh(s)

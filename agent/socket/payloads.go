@@ -23,7 +23,7 @@ func (x *exchange) jobWithPayload(job *api.Job) (*api.Job, error) {
 	ctx := x.r.Context()
 	for try := 1; ; try++ {
 		jobs := []api.Job{*job}
-		_, current, err := x.addPayloads(jobs)
+		_, current, err := x.addPayloads(jobs, true)
 		if err != nil || current || try == maxPayloadLookups {
 			return &jobs[0], err
 		}
@@ -38,7 +38,7 @@ func (x *exchange) jobWithPayload(job *api.Job) (*api.Job, error) {
 func (x *exchange) pageWithPayloads(q api.JobQuery, list *api.JobList) (*api.JobList, error) {
 	q.Wait = 0
 	for try := 1; ; try++ {
-		fit, current, err := x.addPayloads(list.Jobs)
+		fit, current, err := x.addPayloads(list.Jobs, q.ID != "")
 		switch {
 		case err != nil:
 			return nil, err
@@ -53,12 +53,13 @@ func (x *exchange) pageWithPayloads(q api.JobQuery, list *api.JobList) (*api.Job
 	}
 }
 
-// addPayloads fills in the payloads of the jobs in order, and stops when their total size reaches pageCost.
+// addPayloads fills in the payloads of the jobs in order, and stops when their total size reaches pageCost. If withSteps
+// is true, it also adds their steps with the values.
 //
 // The first result is the number of jobs that it handled, which is at least one unless the list is empty. The second
 // result is false if the list is out of date: an unfinished job has changed state since it was looked up, so its
 // payload was not found.
-func (x *exchange) addPayloads(jobs []api.Job) (fit int, current bool, err error) {
+func (x *exchange) addPayloads(jobs []api.Job, withSteps bool) (fit int, current bool, err error) {
 	each := x.queue.Limits.MaxPayload
 	if each <= 0 {
 		each = pageCost
@@ -79,23 +80,15 @@ func (x *exchange) addPayloads(jobs []api.Job) (fit int, current bool, err error
 			continue
 		}
 		job.SetContent(c)
-		values, err := x.addStepValues(job)
-		if err != nil {
-			return 0, false, err
+		if withSteps && x.Steps != nil {
+			if job.Steps, err = x.Steps.StepsOf(x.r.Context(), job); err != nil {
+				return 0, false, err
+			}
 		}
-		size += len(c.Payload()) + values
+		size += len(c.Payload())
+		for _, step := range job.Steps {
+			size += len(step.Value)
+		}
 	}
 	return fit, current, nil
-}
-
-// addStepValues adds the values to the steps that a job lists, and returns their total size.
-func (x *exchange) addStepValues(job *api.Job) (size int, err error) {
-	if len(job.Steps) == 0 || x.Steps == nil {
-		return 0, nil
-	}
-	job.Steps, err = x.Steps.StepsOf(x.r.Context(), job)
-	for _, step := range job.Steps {
-		size += len(step.Value)
-	}
-	return size, err
 }

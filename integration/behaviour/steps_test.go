@@ -164,6 +164,49 @@ func TestAFullStreamRefusesNewStepsAndKeepsOldOnes(t *testing.T) {
 	})
 }
 
+func TestAFullStreamOfStepsRefusesARetryBeforeItQueuesTheJob(t *testing.T) {
+	withSteps(t, "steps: {max_bytes: 8MiB}, storage: {step_bytes: 1MiB}", func(t *testing.T, q *harness.TrackedQueue) {
+		a := q.Member
+		d := startWithStep(a, "x")
+		for n, size := 0, api.MaxStepValue; size >= 2; n++ {
+			if _, _, refusal := a.TryStep(d, fmt.Sprint(n), string(harness.OutputOf(size))); refusal != nil {
+				size /= 2
+			}
+		}
+		a.SettleOne(d, api.Settlement{Result: api.Reject})
+		refusal := a.AdminCall("POST", "/v1/queues/q/dead/retry", `{"all":true}`, new(api.DeadRetried))
+		harness.Equal(t, "the code", refusal.Code, api.CodeQueueFull)
+		harness.WantMentions(t, "the error", refusal.Message, "step_bytes", "restart")
+		harness.Equal(t, "the jobs", a.States("id=x"), "x:dead")
+		retryDead(a, d.Seq, true)
+	})
+}
+
+func TestStepsStayWhileTheStreamOfDeadLettersIsMissing(t *testing.T) {
+	withSteps(t, "steps: true", func(t *testing.T, q *harness.TrackedQueue) {
+		q.Member.SettleOne(startWithStep(q.Member, "x"), api.Settlement{Result: api.Reject})
+		if err := q.JetStream().DeleteStream(t.Context(), "FL_DEAD_q"); err != nil { // NATS answers alike if it cannot load the stream
+			t.Fatal(err)
+		}
+		time.Sleep(sweepTime)
+		harness.Equal(t, "stored steps", q.Server.StoredIn(harness.StepStream), 1)
+	})
+}
+
+func TestAJobFromASourceIgnoresTheStepsHeaderOfItsOrigin(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		server := harness.StartNATS(t)
+		server.CreateStream("ORDERS", "orders.>")
+		a := harness.StartTrackedOn(t, server, `steps: true, sources: [{stream: ORDERS, subject: "orders.>"}]`).Member
+		server.Publisher()("orders.new", "x", "Fairlead-Steps", "1-1")
+		d := a.App("q").Hold(1)[0]
+		a.Step(d, "a", "1")
+		a.SettleOne(d, api.Settlement{Result: api.Reject})
+		retryDead(a, d.Seq, false)
+		harness.Equal(t, "the steps", a.Steps(a.App("q").Hold(1)[0]), "a=1")
+	})
+}
+
 func TestADeliveryThatIsOverCannotStoreSteps(t *testing.T) {
 	withSteps(t, "steps: true", func(t *testing.T, q *harness.TrackedQueue) {
 		a := q.Member
@@ -199,6 +242,7 @@ func TestAFailedReadOfStepsIsAnError(t *testing.T) {
 		}
 		q.Member.WantJobCallError("GET", "/v1/messages/"+d.Token+"/steps", "", api.CodeBroker, "steps")
 		wantRefusal(t, q.Member, d, "b", "1", api.CodeBroker, "steps", "setup")
+		harness.Equal(t, "a lookup", q.Member.JobBySeq(d.Seq).State, api.JobRunning)
 	})
 }
 

@@ -241,16 +241,15 @@ func (l *Letters) CountOf(ctx context.Context, queue, key string) (uint64, error
 	return n, err
 }
 
-// SeqsOf returns the sequences of the jobs of one tenant that have a dead letter.
+// SeqsOf returns the sequences of the jobs of one tenant that have a dead letter. A missing stream is an error, because
+// NATS gives the same answer for a stream that it could not load.
 func (l *Letters) SeqsOf(ctx context.Context, queue, key string) (map[uint64]bool, error) {
 	token, err := names.EncodeKey(key)
 	if err != nil {
 		return nil, err
 	}
 	info, err := l.Wire.SubjectsAnywhere(ctx, l.Names.DeadStream(queue), l.tenantFilter(queue, token))
-	if errors.Is(err, wire.ErrStreamMissing) {
-		return nil, nil
-	} else if err != nil {
+	if err != nil {
 		return nil, err
 	}
 	seqs := make(map[uint64]bool, len(info.State.Subjects))

@@ -148,7 +148,11 @@ func (l *Letters) buildLetter(def config.Queue, m *queue.Message, given journal.
 		return nil, err
 	}
 	seq := strconv.FormatUint(m.Seq, 10)
-	h := headers.Copy(stored.Header, headerRecord)
+	omitted := []string{headerRecord}
+	if headers.IsSourced(stored.Header) { // the header names a job of the source, and the copy no longer shows that
+		omitted = append(omitted, headers.Steps)
+	}
+	h := headers.Copy(stored.Header, omitted...)
 	h[headers.MsgID] = []string{messageIdentity(m.Seq, m.Stored)}
 	h[headerExpectedLastSeq] = []string{"0"}
 	h["Nats-Expected-Stream"] = []string{l.Names.DeadStream(def.Name)}
@@ -159,7 +163,7 @@ func (l *Letters) buildLetter(def config.Queue, m *queue.Message, given journal.
 	}
 	h[headerRecord] = []string{r.String()}
 	if !l.Wire.Fits(letter) || wire.Size(letter)-len(letter.Data) > maxHeaderBytes {
-		letter.Header = headers.Copy(stored.Header, headerRecord)
+		letter.Header = headers.Copy(stored.Header, omitted...)
 		letter.Subject = l.Names.DeadPrefix(def.Name) + encodeRecordInClass(class, r) + "." + token + "." + seq
 	}
 	return letter, nil
@@ -233,7 +237,7 @@ func (l *Letters) Retry(ctx context.Context, q config.Queue, d *Letter, level *i
 func (l *Letters) RetriedAsJob(ctx context.Context, d *Letter, seq uint64) error {
 	if d.StepsOf != "" && l.PassSteps != nil {
 		if err := l.PassSteps(ctx, d, seq); err != nil {
-			return wire.Explain(wire.ErrOutcomeUnknown, "the job is back in its queue, but its dead letter is kept, because its steps could not be passed on (%w)", err)
+			return wire.Explain(wire.ErrOutcomeUnknown, "the job is back in its queue, but its dead letter is kept, because its steps could not be passed on (%v)", err)
 		}
 	}
 	return l.Retried(ctx, d.Queue, d)

@@ -20,6 +20,8 @@ type Line struct {
 	Ahead      float64 // the earlier jobs of the job's own tenant and level
 	JobSeconds float64 // the mean time of that tenant's jobs
 	Limits     []Limit // of that tenant
+	// Urgent counts that tenant's waiting jobs of higher levels. They use up its limits, and Others has their work.
+	Urgent float64
 
 	Others      []Group
 	QueueLimits []Limit
@@ -89,7 +91,7 @@ func (l *Line) startsWithin(seconds float64) bool {
 		futureWork += (n - waiting) * g.JobSeconds
 	}
 	capacity := l.Slots * seconds
-	return work+min(futureWork, maxArrivalLoad*capacity) <= capacity && own <= allowed(l.Limits, seconds) && jobs <= allowed(l.QueueLimits, seconds)
+	return work+min(futureWork, maxArrivalLoad*capacity) <= capacity && own+l.Urgent <= allowed(l.Limits, seconds) && jobs <= allowed(l.QueueLimits, seconds)
 }
 
 // TurnsBefore returns how many turns a tenant gets before a job's turn, under stride scheduling. The tenant's next turn

@@ -28,7 +28,15 @@ const (
 	conflictPause = 20 * time.Millisecond
 	// maxConflicts limits those repetitions.
 	maxConflicts = 50
+	// heirMargin is the free space, in bytes, that a retry asks for. It leaves room for other writers meanwhile.
+	heirMargin = 16 << 10
 )
+
+// LimitBytes is the reason that the API gives when the stream is full.
+const LimitBytes = "step_bytes"
+
+// ErrFull means that the stream is too full to record an heir. Nothing was stored.
+var ErrFull = errors.New("the stream for steps is full")
 
 // ErrVanished means that a step was deleted while the job's steps were being read.
 var ErrVanished = wire.Explain(wire.ErrUnavailable, "one of the job's steps was deleted while it was being read")
@@ -52,13 +60,20 @@ func (s *Store) subjects(ctx context.Context, filter string) ([]string, error) {
 	return slices.Collect(maps.Keys(info.State.Subjects)), nil
 }
 
-// Has reports whether the owner has any step. A missing stream counts as empty.
-func (s *Store) Has(ctx context.Context, o Owner) (bool, error) {
+// PrepareHeir reports whether the owner has steps that a retry can pass on. A missing stream counts as empty. If the
+// stream has no room for the record of an heir, it returns [ErrFull], so that the retry can fail before it queues a job.
+func (s *Store) PrepareHeir(ctx context.Context, o Owner) (hasSteps bool, err error) {
 	n, err := s.Wire.CountSubjects(ctx, s.stream(), s.subject(stepToken, o.Key, o.Job(), "*"))
 	if errors.Is(err, wire.ErrStreamMissing) {
 		return false, nil
+	} else if n == 0 || err != nil {
+		return false, err
 	}
-	return n > 0, err
+	info, err := s.Wire.Info(ctx, s.stream(), "", 0)
+	if err == nil && info.Config.MaxBytes > 0 && int64(info.State.Bytes) > info.Config.MaxBytes-heirMargin {
+		err = ErrFull
+	}
+	return true, err
 }
 
 // Read returns all steps of the owner, in the order in which they were stored.

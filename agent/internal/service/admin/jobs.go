@@ -18,22 +18,22 @@ import (
 func (svc *Service) Job(ctx context.Context, queue string, seq uint64, wait time.Duration) (*api.Job, error) {
 	def, _ := svc.node.Definition(queue)
 	job, err := svc.node.Client.Jobs.Job(ctx, def, seq, wait)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		svc.addSteps(ctx, job)
 	}
-	return job, svc.addSteps(ctx, job)
+	return job, err
 }
 
-// addSteps lists the job's steps in it, without their values. A wait that is cut short still returns the job's last
-// known state, so addSteps does nothing once ctx has ended.
-func (svc *Service) addSteps(ctx context.Context, job *api.Job) (err error) {
-	if job.Steps, err = svc.steps.StepsOf(ctx, job); ctx.Err() != nil {
-		return nil
+// addSteps lists the job's steps in it, without their values. If they cannot be read, it leaves them out, because the
+// caller still needs the job's state.
+func (svc *Service) addSteps(ctx context.Context, job *api.Job) {
+	var err error
+	if job.Steps, err = svc.steps.StepsOf(ctx, job); err != nil && ctx.Err() == nil {
+		svc.node.Throttled.Warn("a lookup omits a job's steps, because they cannot be read", "queue", job.Queue, "seq", job.Seq, "error", err)
 	}
 	for i := range job.Steps {
 		job.Steps[i].Value = nil
 	}
-	return err
 }
 
 // Jobs returns a page of the queue's jobs that match q.
@@ -41,7 +41,7 @@ func (svc *Service) Jobs(ctx context.Context, queue string, q api.JobQuery) (*ap
 	def, _ := svc.node.Definition(queue)
 	list, err := svc.node.Client.Jobs.Jobs(ctx, def, q)
 	for i := 0; err == nil && q.ID != "" && i < len(list.Jobs); i++ {
-		err = svc.addSteps(ctx, &list.Jobs[i])
+		svc.addSteps(ctx, &list.Jobs[i])
 	}
 	return list, err
 }
@@ -51,10 +51,7 @@ func (svc *Service) Jobs(ctx context.Context, queue string, q api.JobQuery) (*ap
 func (svc *Service) FollowJob(ctx context.Context, def *config.Queue, w *api.JobWait, wait time.Duration, done func(*api.Job, error)) {
 	svc.node.Client.Jobs.Follow(ctx, def, w, wait, func(job *api.Job, err error) {
 		if err == nil {
-			err = svc.addSteps(ctx, job)
-		}
-		if err != nil {
-			job = nil
+			svc.addSteps(ctx, job)
 		}
 		done(job, err)
 	})

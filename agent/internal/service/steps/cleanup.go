@@ -119,10 +119,11 @@ func (svc *Service) Sweep(ctx context.Context, queue string, ledDefinition func(
 }
 
 // deadSeqs returns the sequences of the tenant's jobs that have a dead letter. A queue that keeps no dead letters may
-// have some from an earlier definition, but the agent need not have permission to see them.
+// have some from an earlier definition, but need have neither their stream nor the permission to see it.
 func (svc *Service) deadSeqs(ctx context.Context, queue, key string) (map[uint64]bool, error) {
 	seqs, err := svc.node.Client.Dead.SeqsOf(ctx, queue, key)
-	if def, _ := svc.node.Definition(queue); !def.DeadLetters.Enabled && errors.As(err, new(*wire.NotPermittedError)) {
+	absent := errors.Is(err, wire.ErrStreamMissing) || errors.As(err, new(*wire.NotPermittedError))
+	if def, _ := svc.node.Definition(queue); absent && !def.DeadLetters.Enabled {
 		return nil, nil
 	}
 	return seqs, err

@@ -133,9 +133,9 @@ func (svc *Service) StepsOf(ctx context.Context, job *api.Job) ([]api.Step, erro
 
 // storeError converts an error of the queue's step store into an API error.
 func storeError(queue string, err error) error {
-	switch full, isFull := errors.AsType[*wire.FullError](err); {
-	case isFull:
-		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fmt.Sprintf(
+	switch {
+	case errors.Is(err, wire.ErrQueueFull):
+		return &api.Error{Code: api.CodeQueueFull, Reason: stepstore.LimitBytes, Message: fmt.Sprintf(
 			"the stream for the steps of queue %s is full: raise storage.step_bytes, or purge dead letters, which keep their steps", queue)}
 	case errors.Is(err, wire.ErrOutcomeUnknown):
 		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time, so the step may have been stored: send it again"}

@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/deadletters"
+	"github.com/fairlead/fairlead/agent/internal/nats/stepstore"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
@@ -179,7 +180,10 @@ func (r *retry) retryLetter(ctx context.Context, d *deadletters.Letter) error {
 	}
 	if r.restart || r.Queue.Steps == nil {
 		d.StepsOf = ""
-	} else if err := r.Broker.KeepSteps(ctx, d); err != nil {
+	} else if err := r.Broker.KeepSteps(ctx, d); errors.Is(err, stepstore.ErrFull) {
+		return &api.Error{Code: api.CodeQueueFull, Reason: stepstore.LimitBytes, Message: fmt.Sprintf(
+			"the stream for the steps of queue %s is full: raise storage.step_bytes, or retry with --restart to drop the job's steps", r.Queue.Name)}
+	} else if err != nil {
 		return r.BrokerError(err)
 	}
 	receipt, err := r.Broker.RetryDead(ctx, &r.Queue, d, r.level)
