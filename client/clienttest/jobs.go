@@ -19,13 +19,14 @@ import (
 
 const defaultPage = 100
 
-// history holds a job's time limit, attempts, progress and outcome.
+// history holds a job's time limit, attempts, progress, steps and outcome.
 type history struct {
 	timeout  time.Duration
 	outcome  api.JobState // set when the job has finished
 	revoked  string       // why the running attempt was revoked; it keeps its slot until it is settled
 	attempts []api.JobAttempt
 	progress api.JSON
+	steps    []api.Step
 	output   api.JSON
 	dropped  bool // the worker could not send the output
 
@@ -120,6 +121,7 @@ func (m *Message) apply(s api.Settlement) api.Status {
 	case api.Snooze:
 		m.Attempt--
 		m.Snoozes++
+		m.skipSleep(s.Reason)
 		m.attempts = m.attempts[:len(m.attempts)-1]
 		m.taken = false
 	default:
@@ -158,7 +160,7 @@ func (q *queue) snapshot(payloads bool) []api.Job {
 			Queue: q.name(), Seq: m.Seq, ID: m.ID, Kind: m.Kind, Key: m.Key, Priority: m.Priority, Attempt: m.Attempt, EnqueuedAt: m.EnqueuedAt,
 			Attempts: append([]api.JobAttempt{}, m.attempts[max(len(m.attempts)-api.MaxJobAttempts, 0):]...),
 			Progress: json.RawMessage(m.progress), Output: json.RawMessage(m.output), OutputDropped: m.dropped,
-			Lock: m.Lock, LockLimit: m.LockLimit, Attributes: m.Attributes,
+			Lock: m.Lock, LockLimit: m.LockLimit, Attributes: m.Attributes, Steps: m.visibleSteps(payloads),
 		}
 		switch {
 		case m.finished:
@@ -228,6 +230,10 @@ func (q *queue) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 	})
 	if query.Has("id") {
 		slices.Reverse(found)
+	} else {
+		for i := range found {
+			found[i].Steps = nil // lists omit them
+		}
 	}
 	size, _ := strconv.Atoi(query.Get("max"))
 	size = cmp.Or(max(size, 0), defaultPage)
@@ -244,15 +250,29 @@ func matchesFilter(query url.Values, name, value string) bool {
 	return !query.Has(name) || query.Get(name) == value
 }
 
-// changeJobs handles the jobs/purge and jobs/cancel routes.
+// changeJobs handles the jobs/purge and jobs/cancel routes. An app cancels one job, so an id without a key means the
+// job without a tenant.
 func (q *queue) changeJobs(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
 	if names[1] == "purge" {
 		return q.purge(w, r, names[:1])
 	}
-	return q.cancelJobs(w, r, names)
+	var in api.CancelRequest
+	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
+		return nil, badRequest(err)
+	}
+	if (in.ID == "") == (in.Seq == 0) || in.Seq > 0 && in.Key != nil && *in.Key != "" {
+		return nil, badRequest(errors.New("the request must name one job: send an id and its key, or a seq"))
+	}
+	one := api.CancelRequest{Seq: in.Seq, ID: in.ID}
+	if in.ID != "" {
+		one.Key = cmp.Or(in.Key, new(""))
+	}
+	var out api.Cancelled
+	q.agent.update(func() { out = q.cancelLocked(one) })
+	return out, nil
 }
 
-// cancelJobs handles a cancel request from an app or an operator.
+// cancelJobs handles a cancel request from an operator. An id without a key matches in every tenant.
 func (q *queue) cancelJobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
 	var in api.CancelRequest
 	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
