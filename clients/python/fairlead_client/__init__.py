@@ -33,7 +33,7 @@ from .scheduling import Schedule, schedule, schedules, unschedule
 from .topics import Broadcast, Subscription, broadcast, subscribe
 from .worker import Worker, run, run_async, work
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 __all__ = [
     "AsyncMessage", "Attempt", "BatchResult", "FairleadError", "Job", "Message", "Published", "Reject", "RetryAfter", "Snooze", "Worker",
     "cancel", "cancel_async", "job", "job_async", "jobs", "publish", "publish_async", "publish_batch", "publish_batch_async",
