@@ -29,6 +29,7 @@ type slots struct {
 func startSlots(a *harness.Agent, n int, handle func(api.Delivery) api.Settlement) *slots {
 	ctx, stop := context.WithCancel(a.T.Context())
 	s := &slots{stop: stop, started: map[uint64]time.Time{}}
+	a.T.Cleanup(s.workers.Wait)
 	for range n {
 		s.workers.Go(func() {
 			for app := a.App("q"); ctx.Err() == nil; {
@@ -65,7 +66,7 @@ func exponential(r *rand.Rand, mean time.Duration) time.Duration {
 // returns the 95th percentile of the waits of short urgent jobs, and of short jobs of quiet tenants.
 func waitsBesideLongJobs(t *testing.T, steps string) (urgent, quiet time.Duration) {
 	a := harness.StartAgent(t, harness.Settings{NATS: harness.StartNATS(t).URL,
-		YAML: "queues: [{name: q, priority_levels: 2, default_priority: 1, fair_share: true, steps: " + steps + "}]\ncapsules: [{name: q, queues: [q], lease: 1h}]\n"})
+		YAML: "queues: [{name: q, priority_levels: 2, default_priority: 1, fair_share: true, steps: " + steps + "}]\ncapsules: [{name: q, queues: [q], concurrency: 100, lease: 1h}]\n"})
 	r := rand.New(rand.NewPCG(59, 1))
 	for range 200 {
 		a.Publish("q", fmt.Sprint(12+r.IntN(25)), api.HeaderKey, "long")
@@ -118,7 +119,7 @@ func TestMostEstimatesAreWithinAFactorOfTwo(t *testing.T) {
 	harness.BenchmarkOnly(t)
 	const workers, meanJob, meanBurst, sigma = 32, 500 * time.Millisecond, 20, 1.5
 	a := harness.StartAgent(t, harness.Settings{NATS: harness.StartNATS(t).URL,
-		YAML: "queues: [{name: q, priority_levels: 2, fair_share: true}]\ncapsules: [{name: q, queues: [q], lease: 1h}]\n"})
+		YAML: "queues: [{name: q, priority_levels: 2, fair_share: true}]\ncapsules: [{name: q, queues: [q], concurrency: 100, lease: 1h}]\n"})
 	s := startSlots(a, workers, func(d api.Delivery) api.Settlement {
 		length, _ := time.ParseDuration(string(d.Payload()))
 		time.Sleep(length)

@@ -64,7 +64,7 @@ func TestSleepingJobsWithStepsCostLittle(t *testing.T) {
 	a.Publish("q", "x", api.HeaderKey, "cancelled")
 	last := a.App("q").Hold(1)[0]
 	a.Step(last, "a", "1")
-	a.MustRun("cancel", "q", "--key", "cancelled", "--yes")
+	a.MustRun("cancel", "q", "--key", "cancelled")
 	awaitSteps := func(want int) time.Duration {
 		began := time.Now()
 		harness.Eventually(t, fmt.Sprint(want, " steps are left"), 10*time.Minute, func() bool {
