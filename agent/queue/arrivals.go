@@ -44,12 +44,15 @@ func (a *arrivals) subtract(now journal.Instant, part arrivals) {
 
 // rates predicts both counters as amounts per second. It leaves out the given number of jobs that still wait. A forecast
 // counts those as a backlog, and would otherwise expect every burst to repeat itself for ever.
-func (a *arrivals) rates(now journal.Instant, waiting int) (jobs, newcomers float64) {
+func (a *arrivals) rates(c *clock, waiting int) (jobs, newcomers float64) {
+	now := c.at
 	if a.update(now); a.jobs <= float64(waiting) {
 		return 0, 0
 	}
 	// At a steady rate, a counter covers the time since it was last halved, and one half-life before that.
-	jobs = (a.jobs - float64(waiting)) / (arrivalHalfLife + time.Duration(now)%arrivalHalfLife).Seconds()
+	// A new leader has counted for less time. Its first seconds are spread out, so that they do not look like a flood.
+	window := min(arrivalHalfLife+time.Duration(now)%arrivalHalfLife, max(c.elapsed(), halfLife))
+	jobs = (a.jobs - float64(waiting)) / window.Seconds()
 	return jobs, jobs * a.newcomers / a.jobs
 }
 

@@ -92,7 +92,7 @@ func (f *forecast) groupsOf(level int) (groups []estimate.Group) {
 		if s == f.own || !f.keyed {
 			continue
 		}
-		arrivals, _ := s.arrivals.rates(f.at, s.demand.inLine)
+		arrivals, _ := s.arrivals.rates(&f.clock, s.demand.inLine)
 		groups = append(groups, estimate.Group{
 			Waiting: float64(s.demand.inLine) * f.unlockedFraction(s), Arrivals: arrivals,
 			JobSeconds: f.secondsOf(s.key), Turns: f.turnsOf(s), Limits: f.limitsOf(s.tenant),
@@ -121,7 +121,7 @@ func (r *remainder) subtract(s *share, now journal.Instant) {
 func (f *forecast) groupsOfRest(level int, rest remainder) []estimate.Group {
 	seconds := f.usage.levels[level].jobSeconds(f.at, f.meanSeconds)
 	present := estimate.Group{Waiting: float64(rest.inLine), JobSeconds: seconds, Turns: math.Inf(1)}
-	arrivals, newcomers := rest.arrivals.rates(f.at, rest.inLine)
+	arrivals, newcomers := rest.arrivals.rates(&f.clock, rest.inLine)
 	future := estimate.Group{Arrivals: arrivals, JobSeconds: seconds, Turns: math.Inf(1)}
 	if level == f.own.level {
 		rounds := f.jobPass() / f.sizeOf(nil)
