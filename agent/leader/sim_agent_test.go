@@ -59,6 +59,7 @@ type simHeld struct {
 	delay      time.Duration
 	stop       queue.Stop // of a lost one
 	wholeQueue bool       // of a snooze
+	givesWay   bool       // its snooze holds back no other job
 	over       bool       // answered, revoked, or its app has died
 	settles    bool
 	twice      bool // its app had settled before, at an agent that died
@@ -127,6 +128,9 @@ func (s *sim) start(name int) {
 	a.after(s.between(0, 5*ms), a.pull)
 	if s.w.mixed {
 		a.move()
+	}
+	if s.w.stepped {
+		a.sweepSteps()
 	}
 	for _, x := range s.srv.schedules {
 		a.runSchedule(x, a.Now())
@@ -269,6 +273,7 @@ func (a *simAgent) deliver(m queue.Taken, take uint64, sent time.Duration, fence
 		h.result = queue.Reject
 	}
 	a.misbehave(h)
+	a.runStep(h)
 	s.at(h.ends, func() { a.run(func() { h.settle() }) })
 }
 
@@ -291,7 +296,7 @@ func (h *simHeld) settle() {
 
 func (h *simHeld) settlement() []queue.Settlement {
 	s := queue.Settlement{Seq: h.seq, Delivery: h.token, Result: h.result, Delay: h.delay, Fence: h.fence,
-		WholeKey: h.result == queue.Snooze && !h.wholeQueue, WholeQueue: h.wholeQueue, Stop: h.stop, Crashed: h.result == queue.Lost && h.stop == 0}
+		WholeKey: h.result == queue.Snooze && !h.wholeQueue && !h.givesWay, WholeQueue: h.wholeQueue, Stop: h.stop, Crashed: h.result == queue.Lost && h.stop == 0}
 	if s.Witness = queue.SawNobody; len(h.at.held) > 1 {
 		s.Witness = queue.SawOthers
 	}

@@ -23,6 +23,8 @@ type check struct {
 	lastFirst map[string]int
 	fence     uint64
 	terms     int
+	pauses    int // deliveries that gave way
+	sweeps    int // jobs whose steps were deleted
 	fails     []string
 	starts    map[string][]time.Duration // by key; "": of all
 	snoozes   map[string]simSnooze
@@ -49,6 +51,7 @@ type jobRecord struct {
 	cancelled bool   // somebody has asked for that
 	revoked   bool   // it was cancelled, and still has its slot
 	doubted   bool   // see check.cut
+	swept     bool   // an agent has deleted its steps
 	given     int    // to apps
 	outs      int    // decided
 
@@ -159,6 +162,8 @@ func (c *check) deliver(h *simHeld, m *queue.Taken, sent time.Duration) {
 		c.fail("delivered after ok", "message %d", f.id)
 	case f.dead:
 		c.fail("delivered after dead", "message %d", f.id)
+	case f.swept:
+		c.fail("delivered without its steps", "message %d", f.id)
 	case m.Attempt > m.MaxAttempts:
 		c.fail("attempt too many", "message %d: %d of %d", f.id, m.Attempt, m.MaxAttempts)
 	case f.poison && f.given > simAttempts+m.Excused+1, f.poison && f.given > simPoisonStarts:

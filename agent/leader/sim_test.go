@@ -65,6 +65,7 @@ type faultProfile struct {
 	mixed           bool    // likewise
 	sourced         bool    // likewise
 	scheduled       bool    // likewise
+	stepped         bool    // likewise
 	locked          bool    // many jobs have one of a few locks
 	backups         bool    // a backup's hold is in force for half of the time
 	unreadable      float64 // reads of messages that fail
@@ -164,6 +165,12 @@ var weathers = []struct {
 	{"combined, restarts", func(w *faultProfile) { combined(w); w.only = "server" }},
 	{"combined, plans", func(w *faultProfile) { combined(w); w.plans, w.total = true, 6 }},
 	{"combined, backups", func(w *faultProfile) { combined(w); w.backups = true }},
+	{"stepped", stepped},
+	{"stepped, crashes", func(w *faultProfile) { stepped(w); w.only = "crash" }},
+	{"stepped, pauses", func(w *faultProfile) { stepped(w); w.only = "pause" }},
+	{"stepped, ordered", func(w *faultProfile) { stepped(w); w.ordered = true }},
+	{"stepped, plans", func(w *faultProfile) { stepped(w); w.plans, w.operators = true, true }},
+	{"stepped, combined", func(w *faultProfile) { combined(w); stepped(w) }},
 	{"backups, ring", func(w *faultProfile) { w.backups, w.ring, w.slow, w.messages = true, 8, 0.3, 3 }},
 	{"backups, full", func(w *faultProfile) {
 		w.backups, w.room, w.messages, w.loss, w.late, w.only = true, 12, 4, 0, 0, "none"

@@ -65,7 +65,7 @@ func (c *check) revocable(h *simHeld) bool {
 type simSnooze struct{ asked, known, until time.Duration }
 
 func (c *check) noteSnooze(h *simHeld, status queue.Status) {
-	if h.result == queue.Snooze && status == queue.OK && !h.a.silent(h.since) {
+	if h.result == queue.Snooze && !h.givesWay && status == queue.OK && !h.a.silent(h.since) {
 		key := h.key
 		if h.wholeQueue {
 			key = ""
