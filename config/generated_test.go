@@ -9,6 +9,7 @@ import (
 	"go/token"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -142,7 +143,8 @@ func (f field) schema(t reflect.Type) object {
 		return object{"anyOf": []object{{"enum": []any{true, false, "gzip", "none"}}, o}}
 	case "backoff":
 		return object{"anyOf": []object{f.schema(t.Elem()), o}}
-	case "fair_share", "dead_letters", "embedded":
+	}
+	if t.Kind() == reflect.Struct && (f.child("enabled").key != "" || slices.Contains(optionalSections, f.key)) {
 		return object{"anyOf": []object{{"type": "boolean"}, o}}
 	}
 	return o
