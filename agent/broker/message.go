@@ -76,6 +76,10 @@ func (m *Message) Peeked(limit int64) api.Peeked {
 	}
 }
 
+// IsFirstRun reports whether the job has neither failed nor snoozed before. Only then is the time since its publish
+// the time that it has waited for a slot.
+func (m *Message) IsFirstRun() bool { return m.Attempt <= 1 && m.Snoozes == 0 }
+
 // Expired reports whether the job's TTL has ended at the time now, so that it must not be delivered.
 func (m *Message) Expired(now time.Time) bool { return !m.Expires.IsZero() && !now.Before(m.Expires) }
 

@@ -88,7 +88,7 @@ func (d *deliveryMetrics) Handed(ds []delivery.Delivery) {
 		if !m.Asked.IsZero() {
 			s.pick.Observe(now.Sub(m.Asked).Seconds())
 		}
-		if m.Attempt > 1 || m.Snoozes > 0 {
+		if !m.IsFirstRun() {
 			continue // its wait would include a backoff or snooze
 		}
 		waited := max(now.Sub(m.EnqueuedAt), 0).Seconds()

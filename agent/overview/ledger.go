@@ -112,7 +112,7 @@ func (l *Ledger) recordLocked(m *broker.Message, now time.Time) {
 	one := deliveryStats{deliveries: 1, weight: float64(m.Weight) / 1000} // a weight that is set for the tenant overrides this later
 	waited := max(now.Sub(m.EnqueuedAt), 0)
 	one.aged, one.oldest = waited, waited
-	if m.Attempt <= 1 && m.Snoozes == 0 {
+	if m.IsFirstRun() {
 		one.waits, one.waited, one.longest = 1, waited, waited
 	}
 	sum, known := p.tenants[m.Key]

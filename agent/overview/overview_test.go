@@ -186,7 +186,11 @@ func TestRatesAndWaits(t *testing.T) {
 		l.Handed(handed("orders", "a", 0, 10*time.Millisecond, 10))
 		retried := handed("orders", "a", 0, time.Hour, 10)
 		for i := range retried {
-			retried[i].Message.Attempt = 2
+			if i%2 == 0 {
+				retried[i].Message.Attempt = 2
+			} else {
+				retried[i].Message.Snoozes = 1 // a snooze uses no attempt
+			}
 		}
 		l.Handed(retried)
 		q := freshOverview(t, w).Queues[0]

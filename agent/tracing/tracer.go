@@ -99,7 +99,7 @@ func (t *Tracer) Handed(ds []delivery.Delivery) {
 	for i := range ds {
 		m := ds[i].Message
 		ctx := messageContext(m)
-		if m.Attempt > 1 || m.Snoozes > 0 || !trace.SpanContextFromContext(ctx).IsValid() {
+		if !m.IsFirstRun() || !trace.SpanContextFromContext(ctx).IsValid() {
 			continue // the wait would include a backoff or a snooze, or the job has no trace yet
 		}
 		began := now.Add(min(m.EnqueuedAt.Sub(now), 0)) // the hosts' clocks can differ, so never start in the future

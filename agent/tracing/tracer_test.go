@@ -176,9 +176,11 @@ func TestFailures(t *testing.T) {
 	}
 	// A second try has waited for its backoff: that is no wait of the queue.
 	again := &broker.Message{Queue: "again", Attempt: 2, Fields: headers.Fields{Headers: map[string]string{"traceparent": sampled}}}
-	tracer.Handed([]delivery.Delivery{{Message: again}})
+	snoozed := *again
+	snoozed.Attempt, snoozed.Snoozes = 1, 1
+	tracer.Handed([]delivery.Delivery{{Message: again}, {Message: &snoozed}})
 	if slices.ContainsFunc(r.Ended(), func(s sdk.ReadOnlySpan) bool { return s.Name() == "wait again" }) {
-		t.Error("a retry has a wait")
+		t.Error("a retry or a snoozed job has a wait")
 	}
 }
 
