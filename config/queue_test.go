@@ -55,6 +55,7 @@ var changes = []struct {
 	{"AckWait", func(q *Queue) { q.AckWait = time.Second }},
 	{"Timeout", func(q *Queue) { q.Timeout = time.Second }},
 	{"History", func(q *Queue) { q.History = &History{MaxAge: time.Hour, MaxJobs: 1} }},
+	{"Steps", func(q *Queue) { q.Steps = &Steps{MaxBytes: 1 << 20, GiveWay: time.Second} }},
 	{"AppCancel", func(q *Queue) { q.AppCancel = true }},
 	{"AppCancelSingle", func(q *Queue) { q.AppCancelSingle = true }},
 	{"TTL", func(q *Queue) { q.TTL = time.Second }},

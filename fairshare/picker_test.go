@@ -98,6 +98,19 @@ func TestAMessageIsPaidAtItsWeight(t *testing.T) {
 }
 
 // Of equal passes the key whose message came first is next, whichever woke first; then the keys decide.
+func TestLeadIsMeasuredInTurnsAtWeightOne(t *testing.T) {
+	l := newTenantQueues()
+	l.publish("heavy", 4*One, 10)
+	l.publish("plain", One, 10)
+	l.publish("waiting", One, 10)
+	l.take(2)
+	for key, want := range map[string]float64{"heavy": 0.25, "plain": 1, "waiting": 0, "unknown": 0} {
+		if got := l.p.Lead(key); got != want {
+			t.Errorf("%s leads by %v turns, want %v", key, got, want)
+		}
+	}
+}
+
 func TestTies(t *testing.T) {
 	var p Picker
 	for _, w := range []struct {

@@ -146,8 +146,14 @@ func TestSet(t *testing.T) {
 		for r, more := s.runs(), true; more; {
 			more = r.next(func(n uint64) { lengths = append(lengths, n) })
 		}
-		again := setOf(s.floor, lengths)
+		again, missing := setOf(s.floor, lengths), uint64(0)
 		for seq := uint64(base - 2); seq < base+3*span; seq++ {
+			if (span < chunkBits || seq%61 == 0) && s.MissingBelow(seq) != missing {
+				t.Fatalf("%d are missing below %d, want %d", s.MissingBelow(seq), seq-base, missing)
+			}
+			if !has(seq) {
+				missing++
+			}
 			if s.Has(seq) != has(seq) || again.Has(seq) != has(seq) {
 				t.Fatalf("%d: %t, once written and read %t, want %t", seq-base, s.Has(seq), again.Has(seq), has(seq))
 			}
