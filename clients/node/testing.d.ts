@@ -33,7 +33,7 @@ export interface FakeAgentOptions {
   /** The limit for the total size of a job's step values, like `steps.max_bytes`. Default: 1 MiB. */
   maxStepBytes?: number;
   /** Decides whether a running job should give up its slot. With it, jobs ask from their start on, as in a queue with `steps.give_way`. */
-  giveWay?: (running: Message) => boolean;
+  giveWay?: boolean | ((running: Message) => boolean);
 }
 
 /**

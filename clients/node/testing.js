@@ -329,7 +329,7 @@ class FakeAgent {
     const entry = running && this.#history.of(running);
     if (!entry || entry.timedOut === token) throw new FairleadError(this.over.has(token) ? 'already_settled' : 'expired', 'this delivery is not running', { status: 409 });
     if (call === 'give-way') {
-      answer.end(line({ give_way: Boolean(this.giveWay?.(running)) }));
+      answer.end(line({ give_way: Boolean(typeof this.giveWay === 'function' ? this.giveWay(running) : this.giveWay) }));
     } else if (name === undefined) {
       answer.end(entry.steps.list(true).map(line).join(''));
     } else {

@@ -5,12 +5,12 @@ const { inspect, types } = builtin('node:util');
 
 /**
  * Returns a value as JSON of at most so many bytes, or throws an error that names it.
- * @type {(name: string, value: unknown, limit: number) => string}
+ * @type {(name: string, value: unknown, limit: number, replacer?: (this: any, key: string, value: unknown) => unknown) => string}
  */
-function encode(name, value, limit) {
+function encode(name, value, limit, replacer = plain) {
   let json;
   try {
-    json = JSON.stringify(value ?? null, plain);
+    json = JSON.stringify(value ?? null, replacer);
   } catch (cause) {
     throw new TypeError(`${name} cannot be written as JSON: ${inspect(cause).split('\n')[0]}`, { cause });
   }
@@ -32,4 +32,25 @@ function plain(_, value) {
   return types.isNativeError(value) ? { ...value, name: value.name, message: value.message } : value;
 }
 
-module.exports = { encode };
+/**
+ * A replacer for values that the handler reads back, such as those of steps. It refuses what would come back as something useless.
+ * @type {(this: any, key: string, value: unknown) => unknown}
+ */
+function readable(key, value) {
+  const original = this[key]; // before its toJSON
+  if (isUnread(value)) throw new TypeError('it has a promise, a stream or a response: await or read that inside the step');
+  if (types.isUint8Array(original) || types.isDataView(original) || types.isAnyArrayBuffer(original)) {
+    throw new TypeError("it has bytes: return a string, such as buffer.toString('base64')");
+  }
+  return types.isTypedArray(value) ? [...value] : plain(key, value);
+}
+
+/**
+ * Reports whether a value is a promise, a stream, a blob or a response of fetch. JSON.stringify would turn it into {} or worse.
+ * @type {(value: any) => boolean}
+ */
+function isUnread(value) {
+  return ['then', 'pipe', 'getReader', 'arrayBuffer'].some((name) => typeof value?.[name] === 'function');
+}
+
+module.exports = { encode, isUnread, readable };

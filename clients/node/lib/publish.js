@@ -1,4 +1,5 @@
 'use strict';
+const { isUnread } = require('./json.js');
 const { call, pathOf, pools, queuePath } = require('./socket.js');
 const { metadata } = require('./values.js');
 
@@ -34,9 +35,7 @@ function draft(data, given) {
 function payload(data) {
   if (data instanceof Uint8Array) return [data];
   if (typeof data === 'string') return [Buffer.from(data)];
-  // Promises, streams, blobs and answers of fetch would become a {} or worse.
-  const unread = ['then', 'pipe', 'getReader', 'arrayBuffer'].some((name) => typeof data?.[name] === 'function');
-  const json = unread || ArrayBuffer.isView(data) || data instanceof ArrayBuffer ? undefined : JSON.stringify(data);
+  const json = isUnread(data) || ArrayBuffer.isView(data) || data instanceof ArrayBuffer ? undefined : JSON.stringify(data);
   if (json === undefined) throw new TypeError('data has to be text, a Buffer, a Uint8Array or a value for JSON: await a promise or read a stream before you publish');
   return [Buffer.from(json), 'application/json'];
 }

@@ -6,7 +6,7 @@ const { inspect } = builtin('node:util');
 const { performance, unixNow } = require('./clock.js');
 const { Reject, Snooze, YEAR } = require('./errors.js');
 const { Handled } = require('./handled.js');
-const { encode } = require('./json.js');
+const { encode, readable } = require('./json.js');
 
 const MAX_STEP_NAME = 128; // bytes
 const MAX_STEP_VALUE = 256 << 10; // bytes of JSON
@@ -82,7 +82,7 @@ class StepRun {
   /** @type {(name: string, duration: import('../index.js').Duration) => Promise<any>} */
   sleep(name, duration) {
     return this.#track(name, async () => {
-      const { delay } = new Snooze(duration); // it validates the duration
+      const delay = sleepTime(name, duration);
       const stored = await this.#valueOf(name, () => new Date(unixNow() + Math.ceil(delay)).toISOString());
       const wakeAt = typeof stored === 'string' && /^\d{4}-\d\d-\d\dT/.test(stored) ? Date.parse(stored) : NaN;
       if (Number.isNaN(wakeAt)) throw this.#abort(new TypeError(`the stored value of step ${JSON.stringify(name)} is not a waking time: give the sleep another name`));
@@ -229,6 +229,19 @@ class StepRun {
 }
 
 /**
+ * Returns the duration of a sleep in milliseconds. It accepts what a snooze accepts.
+ * @type {(name: string, duration: import('../index.js').Duration) => number}
+ */
+function sleepTime(name, duration) {
+  try {
+    return new Snooze(duration).delay;
+  } catch (cause) {
+    const problem = /** @type {Error} */ (cause).message.replace(/^snooze for /, '');
+    throw new RangeError(`step ${JSON.stringify(name)} cannot sleep for ${problem}`, { cause });
+  }
+}
+
+/**
  * Never throws, although an error's getters are the handler's code.
  * @type {(error: any) => boolean}
  */
@@ -247,7 +260,7 @@ function isAbort(error) {
  */
 function encodeStep(name, value) {
   try {
-    return encode(`the value of step ${JSON.stringify(name)}`, value, MAX_STEP_VALUE);
+    return encode(`the value of step ${JSON.stringify(name)}`, value, MAX_STEP_VALUE, readable);
   } catch (error) {
     throw error instanceof RangeError ? new Reject(`${error.message}: store it elsewhere, and return its address`) : error;
   }

@@ -177,6 +177,10 @@ for (const [name, [call, result, reason]] of Object.entries({
   'half a character': [(got) => got.step('\ud800', ignore), 'nack', /is not valid/],
   'a promise for a function': [(got) => got.step('eager', turn()), 'nack', /"eager" needs a function/],
   'a value that is not JSON': [(got) => got.step('odd', () => ignore), 'nack', /"odd" cannot be written as JSON/],
+  'a promise in a value': [(got) => got.step('all', () => [turn()]), 'nack', /"all" cannot be written as JSON.*await/],
+  'an unread response': [(got) => got.step('fetch', () => new Response('text')), 'nack', /"fetch" cannot be written as JSON.*read/],
+  'a Buffer in a value': [(got) => got.step('file', () => ({ pdf: Buffer.from('%PDF') })), 'nack', /"file" cannot be written as JSON.*base64/],
+  'an ArrayBuffer': [(got) => got.step('file', () => new ArrayBuffer(4)), 'nack', /"file" cannot be written as JSON.*base64/],
   'a long name': [(got) => got.step('é'.repeat(65), ignore), 'reject', /ééé.*130 bytes/],
   'a large value': [(got) => got.step('bulky', () => 'x'.repeat(256 << 10)), 'reject', /"bulky"/],
   'too many bytes': [(got) => many(got, 5, 'x'.repeat((256 << 10) - 2)), 'reject', /"part-5"/],
@@ -189,10 +193,15 @@ for (const [name, [call, result, reason]] of Object.entries({
   });
 }
 
+test('a typed array is stored as a list of numbers', async () => {
+  const value = await message('x').step('embed', () => [new Float32Array([0.5, 2]), new BigInt64Array([7n])]);
+  assert.deepEqual(value, [[0.5, 2], ['7']]);
+});
+
 test('a sleep refuses a bad duration before it stores anything, and the value of another step', async () => {
   await run(async (got) => {
     if (got.attempt === 2) return got.sleep('a', 0).catch(ignore);
-    for (const wrong of [-1, '366d', '30', undefined]) await assert.rejects(got.sleep(`${wrong}`, wrong), RangeError);
+    for (const wrong of [-1, '366d', '30', undefined]) await assert.rejects(got.sleep(`${wrong}`, wrong), { name: 'RangeError', message: /^step ".*" cannot sleep/ });
     return raise(await got.step('a', () => '1'));
   });
   assert.match(agent.settled[1].reason, /not a waking time/);
@@ -200,7 +209,7 @@ test('a sleep refuses a bad duration before it stores anything, and the value of
 });
 
 test('a job gives way only after it has stored a step', async () => {
-  agent.giveWay = () => true;
+  agent.giveWay = true;
   await run(async (got) => {
     assert.ok(got.giveWayAt instanceof Date && await got.shouldGiveWay());
     await steps(got, 'a', 'b', 'c');

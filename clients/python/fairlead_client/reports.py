@@ -20,13 +20,16 @@ MAX_PROGRESS = 1024  # bytes of JSON
 MAX_OUTPUT = (4 << 20) - 1024  # bytes of JSON that fit into a settle request
 
 
-def encode(name: str, value: Any, limit: int) -> str:
-    """Return a value as strict JSON of at most ``limit`` bytes, or raise a ValueError that names it."""
+def encode(name: str, value: Any, limit: int, *, bytes_as_text: bool = True) -> str:
+    """Return a value as strict JSON of at most ``limit`` bytes, or raise a ValueError that names it.
+
+    Bytes are decoded as UTF-8, or refused if ``bytes_as_text`` is false.
+    """
     try:
         try:
             data = _dumps(value)
         except (TypeError, ValueError):
-            data = _dumps(_plain(value))
+            data = _dumps(_plain(value, bytes_as_text))
     except Exception as problem:  # a value's methods may raise anything
         raise ValueError(f"{name} cannot be written as JSON: {type(problem).__name__}: {problem}") from None
     if len(data) > limit:
@@ -38,10 +41,10 @@ def _dumps(value: Any) -> bytes:
     return json.dumps(value, allow_nan=False, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace")
 
 
-def _plain(value: Any) -> Any:
+def _plain(value: Any, bytes_as_text: bool) -> Any:
     """Return a value in the types of JSON."""
     if isinstance(value, Enum):
-        return _plain(value.value)
+        return _plain(value.value, bytes_as_text)
     if value is None or isinstance(value, (str, int)):
         return value
     if isinstance(value, Integral):
@@ -57,17 +60,19 @@ def _plain(value: Any) -> Any:
     if isinstance(value, PathLike):
         return fsdecode(value)
     if isinstance(value, (bytes, bytearray)):
+        if not bytes_as_text:
+            raise TypeError("it has bytes: return a str, such as base64.b64encode(data).decode()")
         return value.decode()
     if isinstance(value, Mapping):
-        return {_plain(key): _plain(member) for key, member in value.items()}
+        return {_plain(key, bytes_as_text): _plain(member, bytes_as_text) for key, member in value.items()}
     if isinstance(value, (list, tuple, Set, ValuesView, deque, range)):
-        return [_plain(member) for member in value]
+        return [_plain(member, bytes_as_text) for member in value]
     if dataclasses.is_dataclass(value):
-        return {field.name: _plain(getattr(value, field.name)) for field in dataclasses.fields(value)}
+        return {field.name: _plain(getattr(value, field.name), bytes_as_text) for field in dataclasses.fields(value)}
     if hasattr(value, "model_dump"):  # pydantic
-        return _plain(value.model_dump(mode="json"))
+        return _plain(value.model_dump(mode="json"), bytes_as_text)
     if hasattr(value, "tolist"):  # NumPy and array
-        return _plain(value.tolist())
+        return _plain(value.tolist(), bytes_as_text)
     raise TypeError(f"it has a value of type {type(value).__name__}")
 
 

@@ -232,7 +232,8 @@ class Steps:
 
     def _put(self, name: str, value: Any) -> Any:
         with self._failing(name):
-            text = encode(f"the value of step {name!r}", value, sys.maxsize)
+            # Bytes would come back as a str, and only if they happened to be UTF-8.
+            text = encode(f"the value of step {name!r}", value, sys.maxsize, bytes_as_text=False)
             if (size := len(text.encode())) > MAX_VALUE:
                 raise Reject(f"the value of step {name!r} has {size} bytes as JSON, but the limit is {MAX_VALUE}: store it elsewhere")
             stored = self._store.put(name, text)

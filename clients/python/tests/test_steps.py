@@ -127,6 +127,7 @@ class TestSteps(Case):
             ("nack", "'a' is used twice", lambda m: [m.step("a", int), m.sleep("a", 0)]),
             ("nack", "'b' is nested in step 'a'", lambda m: m.step("a", lambda: m.step("b", int))),
             ("nack", "step 'a' cannot be written as JSON", lambda m: m.step("a", object)),
+            ("nack", "step 'a' cannot be written as JSON.*base64", lambda m: m.step("a", lambda: {"pdf": [b"%PDF"]})),
             ("nack", "'a' returned an awaitable", lambda m: m.step("a", coroutine)),
             ("nack", "'a' got int, not a function", lambda m: m.step("a", 1)),
             ("nack", "name of a step is ''", lambda m: m.step("", int)),
