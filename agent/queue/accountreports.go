@@ -59,5 +59,5 @@ func (s *accounts) describeCostRate(p *Profile, plan *config.Plan, a journal.Acc
 	if b.nextStartAt(&a) <= s.clock.at {
 		return nil
 	}
-	return heldByCost(Held{Key: &p.Key, Waiting: p.Waiting}, plan.CostRate, b.nextStartAt(&a))
+	return heldByCost(Held{Key: &p.Key, Waiting: p.Waiting}, b, b.nextStartAt(&a))
 }

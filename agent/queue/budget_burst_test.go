@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -87,6 +88,21 @@ func TestLoweringOnlyTheBurstLeavesADebtOfOnePeriodAtMost(t *testing.T) {
 		}
 		if s.now = s.now.Add(2 * time.Second); len(s.next(1)) != 1 {
 			t.Errorf("budget of the queue %v: the debt lasts longer than a period", ofQueue)
+		}
+	}
+}
+
+func TestASpentBudgetNamesItsBurst(t *testing.T) {
+	for _, ofQueue := range []bool{true, false} {
+		for burst, want := range map[int64]string{0: "budget of 1,000 per hour is spent", 200: "budget of 1,000 per hour, with a cost_burst of 200, is spent"} {
+			s := newStream(t, withBudget(ofQueue, config.CostRate{Cost: 1000, Per: time.Hour}, burst))
+			for range 20 {
+				s.publishCosting(1, "p0.a", 100)
+			}
+			s.next(20)
+			if held := s.q.Numbers(s.now, 1).Held; len(held) != 1 || !strings.Contains(held[0].Says, want) {
+				t.Errorf("budget of the queue %v: got %+v, want %q", ofQueue, held, want)
+			}
 		}
 	}
 }

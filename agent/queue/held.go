@@ -120,7 +120,7 @@ func (q *Queue) queueHeld(level int) *Held {
 	case q.accounts.nextStartByRate() > q.at:
 		return heldByRate(h, limits.Rate, q.accounts.nextStartByRate())
 	case q.accounts.isQueueThrottled():
-		return heldByCost(h, limits.CostRate, q.accounts.nextStart)
+		return heldByCost(h, budgetOfQueue(limits), q.accounts.nextStart)
 	case q.onlyHeadroomLeft(level):
 		h = Held{Waiting: q.waitingFrom(1), Because: api.HeldByHeadroom, Limit: limits.Headroom}
 		return explain(h, fmt.Sprintf("%d of %d in flight, and the remaining slots are reserved for the highest priority level (headroom)", out, limits.InFlight))
@@ -166,7 +166,7 @@ func (q *Queue) tenantHeld(t *tenant, limit string) *Held {
 	case limit == api.HeldByRate:
 		return heldByRate(h, t.plan.Rate, t.nextStart)
 	case limit == api.HeldByCostRate:
-		return heldByCost(h, t.plan.CostRate, t.nextStart)
+		return heldByCost(h, budgetOfPlan(&t.plan), t.nextStart)
 	case limit == api.HeldByLock:
 		h.Waiting = t.blocked()
 		return explain(h, "other jobs hold the locks that these jobs need")
@@ -187,9 +187,13 @@ func heldByRate(h Held, r config.Rate, until journal.Instant) *Held {
 	return explain(h, fmt.Sprintf("no more than %s may start per %s", formatCount(h.Limit), h.Per))
 }
 
-func heldByCost(h Held, r config.CostRate, until journal.Instant) *Held {
-	h.Because, h.Limit, h.Per, h.Until = api.HeldByCostRate, int(r.Cost), unitOf(r.Per), until.Time()
-	return explain(h, fmt.Sprintf("the cost budget of %s per %s is spent", formatCount(h.Limit), h.Per))
+func heldByCost(h Held, b budget, until journal.Instant) *Held {
+	h.Because, h.Limit, h.Per, h.Until = api.HeldByCostRate, int(b.Cost), unitOf(b.Per), until.Time()
+	burst := ""
+	if b.burst > 0 {
+		burst = fmt.Sprintf(", with a cost_burst of %s,", formatCount(int(b.burst)))
+	}
+	return explain(h, fmt.Sprintf("the cost budget of %s per %s%s is spent", formatCount(h.Limit), h.Per, burst))
 }
 
 func unitOf(period time.Duration) string { return config.Rate{Starts: 1, Per: period}.Unit() }
