@@ -114,7 +114,7 @@ type History struct {
 type Steps struct {
 	// The total size of one job's step values.
 	MaxBytes int64 `yaml:"max_bytes" as:"size" default:"1MiB" range:"1 64MiB"`
-	// A job that has run this long gives up its slot between steps, for a higher level or a tenant with fewer slots. Absent: never.
+	// A job that has run this long gives up its slot between steps, for a higher level or a tenant with fewer slots. Absent: jobs keep their slots.
 	GiveWay time.Duration `yaml:"give_way" range:"1ms 8760h"`
 }
 

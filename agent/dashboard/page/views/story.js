@@ -40,7 +40,8 @@ export function summary(job, queue, now) {
     case 'delayed': return `Delayed: it enters the queue ${next}.`;
     case 'waiting': return whyItWaits(job, queue);
     case 'running': return `Attempt ${job.attempt} is running.`;
-    case 'retrying': return `${job.snooze_reason ? `Snoozed (${visible(job.snooze_reason)})` : 'Backing off'}: the next attempt may start ${next}.`;
+    case 'retrying':
+      return job.snooze_reason ? `Snoozed: it may run again ${next}. Reason: ${visible(job.snooze_reason)}` : `Backing off: the next attempt may start ${next}.`;
     case 'done': return `Finished after ${plural(job.attempt, 'attempt')}.`;
     default: return ENDINGS[job.reason ?? ''] ?? ENDINGS[job.state] ?? `This job is ${job.state}.`;
   }
