@@ -13,7 +13,6 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // forecastOf looks a waiting job up as the tracker does.
@@ -305,7 +304,7 @@ func TestMostForecastsAreWithinAFactorOfTwo(t *testing.T) {
 		"plans with in_flight": {func(def *config.Queue) { def.ConcurrencyPerKey = 4 }, 0.6},
 	} {
 		var factors []float64
-		for seed := range longtest.Size[uint64](1, 3) {
+		for seed := range uint64(3) { // an hour has few bursts, so a single seed's share varies by ten points
 			def := fair(2)
 			def.FairShare.Weights = map[string]config.Weight{}
 			for i := range 200 {
