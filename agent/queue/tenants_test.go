@@ -265,6 +265,29 @@ func TestErasingFreesTheIDOfADelayedJobThatHasRun(t *testing.T) {
 	}
 }
 
+// A snapshot omits the job that replaced the delayed one, so the next leader knows only the delayed job.
+func TestErasingFreesTheIDOfAReplacedDelayedJob(t *testing.T) {
+	def := fair(1)
+	def.DedupWindow = time.Hour
+	f := newFleet(t, def, 0, 0)
+	publishAndReplace := func(handle, id string) {
+		job := &DelayedJob{Job: delayed.Job{Handle: handle, Line: "p0.a", ID: id, Published: f.now}}
+		f.q.Publish(f.now, job, 1)
+		f.q.Delayed(f.now).End(&job.Job, journal.Replaced)
+	}
+	taken := func(id string) bool { return f.q.IDs(f.now).StandingOf(Holder{ID: "a:" + id}).Delayed.Taken }
+	publishAndReplace("h1", "earlier")
+	if !taken("earlier") {
+		t.Error("the id is free before the erasure")
+	}
+	f.q.Erase(f.now, "a", f.last)
+	f.now = f.now.Add(time.Second)
+	publishAndReplace("h2", "later")
+	if taken("earlier") || !taken("later") {
+		t.Errorf("an id from before the erasure is taken: %t; one from after it: %t", taken("earlier"), taken("later"))
+	}
+}
+
 func TestAnErasureDoesNotCoverReusedSequences(t *testing.T) {
 	f := newFleet(t, fair(1), 0, 0)
 	f.q.Erase(f.now, "a", 5000)

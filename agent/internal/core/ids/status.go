@@ -78,12 +78,12 @@ func publishedAfter(version *journal.Newest, seq uint64) bool {
 	return false
 }
 
-// erasedTo returns the sequence up to which a tenant's jobs were erased, or 0 if the tenant was never erased. The
-// argument is a deduplication key, which begins with the tenant.
-func (r *Registry) erasedTo(key string) uint64 {
+// accountOf returns the account of a tenant, which records the tenant's latest erasure. The argument is a deduplication
+// key, which begins with the tenant.
+func (r *Registry) accountOf(key string) journal.Account {
 	token, _, _ := strings.Cut(key, ":")
 	tenant, _ := names.DecodeKey(token)
-	return r.state.Ledger.Tenants[tenant].ErasedTo
+	return r.state.Ledger.Tenants[tenant]
 }
 
 // Claim says whether a delayed job holds a deduplication id, and which job that is.
@@ -127,13 +127,16 @@ func (r *Registry) isFreed(key, handle string, d *journal.Delayed) bool {
 	if n.Turn > 0 && n.Handle != handle && (handle == "" || d.Why == journal.Replaced || d.Seq != 0 && d.Seq < n.Seq) {
 		return r.state.IDs.Withdrawn.Has(n.Seq) || n.Seq == 0 && n.Freed > 0 || r.isErased(key, n.Seq)
 	}
-	return r.delayed.Withdrawn(d) || r.isErased(key, d.Seq)
+	// A job that was replaced before it entered the queue has no sequence, and a snapshot omits its replacement once
+	// that has finished. Only the time of its publish then shows that an erasure covers it.
+	erasedWhileDelayed := d.Why == journal.Replaced && d.Published != 0 && d.Published <= r.accountOf(key).Erased
+	return r.delayed.Withdrawn(d) || r.isErased(key, d.Seq) || erasedWhileDelayed
 }
 
 // isErased reports whether the job with the given sequence has ended, and its tenant was erased after the job was
 // stored. The tenant is taken from the deduplication key. The result is false if seq is 0.
 func (r *Registry) isErased(key string, seq uint64) bool {
-	return seq != 0 && seq <= r.erasedTo(key) && r.state.Finished.Has(seq)
+	return seq != 0 && seq <= r.accountOf(key).ErasedTo && r.state.Finished.Has(seq)
 }
 
 // Claim gives a newly stored delayed job its deduplication id, and returns the zero Claim if that succeeds. Another job
