@@ -13,18 +13,18 @@ import (
 const arrivalHalfLife = 2 * time.Minute
 
 // arrivals counts the recent publishes to a share or a level, for forecasts. Its counters are halved once per
-// arrivalHalfLife. The zero value has counted nothing.
+// arrivalHalfLife. The zero value has counted nothing. Every share has one, so the fields are no wider than necessary.
 type arrivals struct {
 	jobs float64
 	// newcomers adds up the weights of the tenants that published while they had no job in the level.
-	newcomers float64
-	period    int64 // the number of the half-life to which the counters were last brought
+	newcomers float32
+	period    int32 // the number of the half-life to which the counters were last brought
 }
 
 func (a *arrivals) update(now journal.Instant) {
-	if period := int64(now) / int64(arrivalHalfLife); period != a.period {
+	if period := int32(time.Duration(now) / arrivalHalfLife); period != a.period {
 		left := math.Ldexp(1, -int(period-a.period))
-		*a = arrivals{a.jobs * left, a.newcomers * left, period}
+		*a = arrivals{a.jobs * left, a.newcomers * float32(left), period}
 	}
 }
 
@@ -32,7 +32,7 @@ func (a *arrivals) update(now journal.Instant) {
 func (a *arrivals) add(now journal.Instant, newcomer fairshare.Weight) {
 	a.update(now)
 	a.jobs++
-	a.newcomers += inOnes(newcomer)
+	a.newcomers += float32(inOnes(newcomer))
 }
 
 // subtract removes the counts of a part, such as one share of a level. It brings both up to date first.
@@ -53,7 +53,7 @@ func (a *arrivals) rates(c *clock, waiting int) (jobs, newcomers float64) {
 	// A new leader has counted for less time. Its first seconds are spread out, so that they do not look like a flood.
 	window := min(arrivalHalfLife+time.Duration(now)%arrivalHalfLife, max(c.elapsed(), halfLife))
 	jobs = (a.jobs - float64(waiting)) / window.Seconds()
-	return jobs, jobs * a.newcomers / a.jobs
+	return jobs, jobs * float64(a.newcomers) / a.jobs
 }
 
 // countArrival counts a job that was published to the share with the given sequence. first is true if no job was waiting

@@ -11,7 +11,8 @@ type rank struct {
 	index int
 }
 
-// ranked is an element of a ranking: a *tenant, a *share or a *countedKey. Each element stores its own rank for every ranking.
+// ranked is an element of a ranking: a *tenant, a *share or a *countedKey. Each element stores its own rank for every
+// ranking.
 type ranked interface {
 	name() string
 	rankIn(which int) *rank

@@ -13,24 +13,26 @@ import (
 // share holds the jobs of one tenant in one priority level. It is the unit that takes turns in the scheduler. If the
 // queue does not track tenants separately, each level has a single share.
 type share struct {
-	level        int
-	key          string
-	tenant       *tenant
-	lines        []*backlog.Subject
-	jobs         jobs.Group              // the jobs that have left the backlog
-	locks        *locks.Group            // the jobs that wait for a lock; nil until a job needs one
-	scanning     *list.Element           // its entry in LockGate.scanning, or nil
+	level      int
+	key        string
+	tenant     *tenant
+	lines      []*backlog.Subject
+	jobs       jobs.Group    // the jobs that have left the backlog
+	locks      *locks.Group  // the jobs that wait for a lock; nil until a job needs one
+	scanning   *list.Element // its entry in LockGate.scanning, or nil
+	recalledTo uint64        // the cursor of recallInherited
+	order      uint64        // the sequence of its next message, or a lower bound until that is read
+	demand     demand        // its part of its level's totals
+	arrivals   arrivals
+	ranks      [numShareRankings]rank
+
+	// The flags stand together to avoid padding, because a leader can hold hundreds of thousands of shares.
 	blockedLast  bool                    // its latest job from the backlog was blocked on a lock
 	inLane       [journal.Alone + 1]bool // by degree: it takes turns in that lane of isolation
-	recalledTo   uint64                  // the cursor of recallInherited
-	demand       demand                  // its part of its level's totals
-	arrivals     arrivals
-	ranks        [numShareRankings]rank
-	awake        bool   // it is in the scheduler, because it has a job that may start
-	unread       bool   // its next message is in the backlog, and not in memory
-	yields       bool   // see scheduler.yield
-	rereadQueued bool   // it is listed in rereads.pendingShares
-	order        uint64 // the sequence of its next message, or a lower bound until that is read
+	awake        bool                    // it is in the scheduler, because it has a job that may start
+	unread       bool                    // its next message is in the backlog, and not in memory
+	yields       bool                    // see scheduler.yield
+	rereadQueued bool                    // it is listed in rereads.pendingShares
 }
 
 func (s *share) name() string           { return s.key }

@@ -12,22 +12,21 @@ import (
 type tenant struct {
 	key         string
 	plan        config.Plan
-	planVersion uint32 // the reload.version at which plan was looked up
-	maxInFlight int    // 0 means no limit
-	bucket      tokenBucket
+	planVersion uint32           // the reload.version at which plan was looked up
 	lastWeight  fairshare.Weight // from the latest message that had a weight; for status
-	shares      []*share         // by ascending level
+	maxInFlight int              // 0 means no limit
+	bucket      tokenBucket
+	shares      []*share // by ascending level
 
 	nextStart   journal.Instant // no job starts before this time; see accounts.updateNextStart
 	timerAt     journal.Instant // when its earliest timer fires
 	timerLevel  int             // the highest level whose heap has that timer
 	quarantined bool            // its jobs run alone, one at a time in each level
 	capped      bool            // it is at maxInFlight; see updateCapped
+	dirty       bool            // it is listed in tenantTotals.dirty
 
 	crashStats crashStats
-
-	dirty bool // it is listed in tenantTotals.dirty
-	ranks [numRankings]rank
+	ranks      [numRankings]rank
 }
 
 func (t *tenant) name() string           { return t.key }
