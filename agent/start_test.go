@@ -206,7 +206,12 @@ func TestASetupIsMissing(t *testing.T) {
 	if err := Setup(context.Background(), &outside, hclog.NewNullLogger()); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(time.Minute); a.Ready() != nil || len(a.reporter.CachedStatus().Warnings) > 0; time.Sleep(10 * time.Millisecond) {
+	// The agent is ready before the elections end, and a queue without a leader can still raise a warning.
+	led := func(queue string) bool { return a.node.Member(queue).Position().Leader != "" }
+	serving := func() bool {
+		return a.Ready() == nil && led("orders") && led("mails") && len(a.reporter.CachedStatus().Warnings) == 0
+	}
+	for end := time.Now().Add(time.Minute); !serving(); time.Sleep(10 * time.Millisecond) {
 		_ = a.node.Client.Streams.Ensure(context.Background(), cfg.Queues[0]) // which it does by itself every few seconds
 		if time.Now().After(end) {
 			t.Fatalf("after the setup: %v, warnings %q", a.Ready(), a.reporter.CachedStatus().Warnings)
