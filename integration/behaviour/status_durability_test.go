@@ -27,12 +27,9 @@ func TestStatusSaysWhatAnEmbeddedServerCanLose(t *testing.T) {
 	a := harness.StartAgent(t, harness.Settings{YAML: "queues: [{name: orders}, {name: cache, storage: {type: memory}}, {name: mail}]\n"})
 	harness.Equal(t, "the groups", fmt.Sprint(durabilityGroups(a)), "[[orders mail] file 1 recent_writes 120 [cache] memory 1 everything 0]")
 	harness.WantMentions(t, "status", a.MustRun("status"), "2 queues (orders, mail): a power cut can lose the writes of the last 2m", "1 queue (cache): jobs are stored in memory")
-	// A slow start can raise a warning about a missing leader, which ends soon after the election.
-	harness.Eventually(t, "the status has no warnings", harness.Timeout, func() bool {
-		var s api.AgentStatus
-		a.Get("/v1/status", &s)
-		return len(s.Warnings) == 0
-	})
+	var s api.AgentStatus
+	a.Get("/v1/status", &s)
+	harness.Equal(t, "the warnings", fmt.Sprint(s.Warnings), "[]")
 }
 
 func TestStatusSaysWhatAnOutsideServerShowsOfItsStreams(t *testing.T) {
