@@ -26,6 +26,27 @@ func mustQueue(t *testing.T, settings string) Queue {
 	return q
 }
 
+// wantQueueErrors checks that each of the settings is refused with an error that contains the given text.
+func wantQueueErrors(t *testing.T, errorsBySettings map[string]string) {
+	t.Helper()
+	for settings, want := range errorsBySettings {
+		if _, err := parseQueue(settings); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", settings, err, want)
+		}
+	}
+}
+
+// wantNotStored checks that the stored definition of a queue has none of the keys.
+func wantNotStored(t *testing.T, q Queue, keys ...string) {
+	t.Helper()
+	stored, _ := json.Marshal(q)
+	for _, key := range keys {
+		if strings.Contains(string(stored), `"`+key+`"`) {
+			t.Errorf("%s is in %s, so older agents would see another definition", key, stored)
+		}
+	}
+}
+
 func TestIsolationSettingsAreReadAndStored(t *testing.T) {
 	q := mustQueue(t, `priority_levels: 2, fair_share: {by: time}, timeout: 10m, history: 2h, app_cancel: true,
   limits: {in_flight: 16, headroom: 1, rate: 20/d, burst: 3, cost_rate: 9000000000/m}, plans: {default: {cost_rate: 60000/d}}`)
@@ -45,16 +66,11 @@ func TestIsolationSettingsAreReadAndStored(t *testing.T) {
 
 func TestSettingsThatAreOffAreNotStored(t *testing.T) {
 	off := mustQueue(t, "fair_share: {by: turns}, timeout: 0s, history: false, app_cancel: false, limits: {headroom: 0}, plans: {p: {}}")
-	stored, _ := json.Marshal(off)
-	for _, key := range []string{"by", "timeout", "history", "app_cancel", "headroom", "burst", "cost_rate"} {
-		if strings.Contains(string(stored), `"`+key+`"`) {
-			t.Errorf("%s is in %s, so older agents would see another definition", key, stored)
-		}
-	}
+	wantNotStored(t, off, "by", "timeout", "history", "app_cancel", "headroom", "burst", "cost_rate")
 }
 
 func TestIsolationSettingsNameWhatTheyNeed(t *testing.T) {
-	for settings, want := range map[string]string{
+	wantQueueErrors(t, map[string]string{
 		"priority_levels: 2, limits: {headroom: 1}":               "in_flight, which is not set",
 		"limits: {headroom: 1, in_flight: 2}":                     "two priority_levels",
 		"priority_levels: 2, limits: {headroom: 2, in_flight: 2}": "below in_flight",
@@ -62,9 +78,5 @@ func TestIsolationSettingsNameWhatTheyNeed(t *testing.T) {
 		"limits: {cost_rate: 0/s}":                                "must be from 1",
 		"fair_share: {by: money}":                                 "turns, time, cost",
 		"history: 24":                                             "needs a unit",
-	} {
-		if _, err := parseQueue(settings); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got %v, want %q", settings, err, want)
-		}
-	}
+	})
 }

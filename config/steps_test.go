@@ -33,16 +33,12 @@ func TestShortFormsOfSteps(t *testing.T) {
 }
 
 func TestUnusedStepSettingsAreNotStored(t *testing.T) {
-	stored, _ := json.Marshal(mustQueue(t, "steps: false, limits: {cost_rate: 5/s}, plans: {p: {cost_rate: 5/s}}"))
-	for _, key := range []string{"steps", "step_bytes", "cost_burst"} {
-		if strings.Contains(string(stored), `"`+key+`"`) {
-			t.Errorf("%s is in %s, so older agents would see another definition", key, stored)
-		}
-	}
+	off := mustQueue(t, "steps: false, limits: {cost_rate: 5/s}, plans: {p: {cost_rate: 5/s}}")
+	wantNotStored(t, off, "steps", "step_bytes", "cost_burst")
 }
 
 func TestMistakesInStepsAndCostBurstNameTheirCause(t *testing.T) {
-	for settings, want := range map[string]string{
+	wantQueueErrors(t, map[string]string{
 		"steps: 10s":                              "give_way: 10s",
 		"steps: {give_way: 10}":                   "needs a unit",
 		"steps: {give_way: 0s}":                   "1ms",
@@ -51,11 +47,7 @@ func TestMistakesInStepsAndCostBurstNameTheirCause(t *testing.T) {
 		"limits: {cost_burst: 5}":                 "limits.cost_burst: this setting needs a cost_rate",
 		"plans: {p: {cost_burst: 5}}":             "plans.p.cost_burst: this setting needs a cost_rate",
 		"limits: {cost_rate: 5/s, cost_burst: 0}": "from 1",
-	} {
-		if _, err := parseQueue(settings); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got %v, want %q", settings, err, want)
-		}
-	}
+	})
 }
 
 func TestStepSettingsWithoutEffectGetAWarning(t *testing.T) {

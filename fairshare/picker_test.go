@@ -97,7 +97,6 @@ func TestAMessageIsPaidAtItsWeight(t *testing.T) {
 	}
 }
 
-// Of equal passes the key whose message came first is next, whichever woke first; then the keys decide.
 func TestLeadIsMeasuredInTurnsAtWeightOne(t *testing.T) {
 	l := newTenantQueues()
 	l.publish("heavy", 4*One, 10)
@@ -111,6 +110,7 @@ func TestLeadIsMeasuredInTurnsAtWeightOne(t *testing.T) {
 	}
 }
 
+// Of equal passes the key whose message came first is next, whichever woke first; then the keys decide.
 func TestTies(t *testing.T) {
 	var p Picker
 	for _, w := range []struct {
