@@ -99,3 +99,35 @@ func TestEachStepHasOneValueOnACluster(t *testing.T) {
 	}
 	harness.Equal(t, "the steps", agents[0].Steps(d), want)
 }
+
+// Each sync takes 7 ms and each round trip 10 ms, so the writes of the jobs overlap.
+func TestStepsAreStoredAndDeletedOnASlowDiskAndNetwork(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	const jobs = 16
+	server := harness.StartSlowDisk(t)
+	network := server.Link(t)
+	network.Set(harness.LinkState{Delay: 5 * time.Millisecond})
+	a := harness.StartAgent(t, harness.Settings{NATS: network.URL,
+		YAML: "queues: [{name: q, steps: true, ack_wait: 5m, retry: {backoff: [0s]}}]\ncapsules: [{name: q, queues: [q], concurrency: 100, lease: 1h}]\n"})
+	for n := range jobs {
+		a.Publish("q", fmt.Sprint(n))
+	}
+	var handlers sync.WaitGroup
+	for _, d := range a.App("q").Hold(jobs) {
+		handlers.Go(func() {
+			for _, name := range []string{"a", "b"} {
+				if _, _, refusal := a.TryStep(d, name, string(d.Payload())); refusal != nil {
+					t.Errorf("step %s of job %s: %v", name, d.Payload(), refusal)
+				}
+			}
+			a.SettleOne(d, api.Settlement{Result: api.Nack})
+		})
+	}
+	handlers.Wait()
+	for _, d := range a.App("q").Hold(jobs) {
+		harness.Equal(t, "the steps of a retried job", a.Steps(d), fmt.Sprintf("a=%s b=%[1]s", d.Payload()))
+		a.SettleOne(d, api.Settlement{Result: api.Ack})
+	}
+	server.AwaitStored(harness.StepStream, 0)
+}
