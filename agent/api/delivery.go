@@ -98,8 +98,12 @@ type Settlement struct {
 	Output JSON `json:"output,omitempty"`
 	// OutputDropped is set with ack, in place of Output, if the job had a result that the app could not send.
 	OutputDropped bool `json:"output_dropped,omitempty"`
-	// Progress reports how far the job has come, in at most MaxProgress bytes. It is valid with extend.
+	// Progress reports how far the job has come, in at most MaxProgress bytes. It is valid with extend, and with a pause.
 	Progress JSON `json:"progress,omitempty"`
+	// Pause marks a snooze of only this job as a pause between its steps.
+	Pause PauseReason `json:"pause,omitempty"`
+	// NoWork is set with PauseSleep if the run has begun no new step. What the run was charged is then refunded.
+	NoWork bool `json:"no_work,omitempty"`
 }
 
 // Status is the agent's answer to a [Settlement], in which an app reports a job's result. It says whether the report

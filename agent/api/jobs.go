@@ -72,6 +72,9 @@ type Job struct {
 	// SnoozeReason is the reason that the app gave for snoozing the job. It is cleared when the job starts again, and
 	// may be lost in a change of leader.
 	SnoozeReason string `json:"snooze_reason,omitempty"`
+	// Paused says why a job in the state JobRetrying has paused between its steps. PausedUntil is when its sleep ends.
+	Paused      PauseReason `json:"paused,omitempty"`
+	PausedUntil time.Time   `json:"paused_until,omitzero"`
 	// Ahead is set for a waiting job. It counts the jobs of the same tenant and priority level that are ahead of it.
 	// MaxJobsAhead means that many or more.
 	Ahead *int `json:"ahead,omitempty"`
@@ -87,7 +90,7 @@ type Job struct {
 	// a worker.
 	HeldBack *HeldBack    `json:"held_back,omitempty"`
 	Attempts []JobAttempt `json:"attempts"` // the latest MaxJobAttempts, oldest first
-	// Progress is the latest value that the running attempt sent with an extend.
+	// Progress is the latest value that the running attempt sent with an extend. It lasts through the attempt's pauses.
 	Progress json.RawMessage `json:"progress,omitempty"`
 	// Steps lists the stored steps of an unfinished or dead job, the oldest first. Only a lookup by sequence or id sets
 	// it.

@@ -26,3 +26,14 @@ type GiveWay struct {
 	// GiveWay is true if the job should free its slot for another job, by snoozing for 0s.
 	GiveWay bool `json:"give_way"`
 }
+
+// PauseReason says why a job has paused between its steps.
+type PauseReason string
+
+// The reasons for a pause. A job that gives way or whose worker is stopping is treated as if it had kept running, except
+// that it holds no slot.
+const (
+	PauseSleep    PauseReason = "sleep"    // the job waits for a time of its own choice
+	PauseGiveWay  PauseReason = "give_way" // the job has freed its slot for another job
+	PauseStopping PauseReason = "stopping" // the job's worker is stopping
+)
