@@ -43,6 +43,7 @@ func (a *Agent) listen() (err error) {
 	o.HasAssignedPlan = func(queue, key string) bool { return a.node.AssignedPlan(queue, key).Plan != "" }
 	// The client is still nil here, but is set before the socket serves.
 	o.MaxStored = func() int64 { return a.node.Client.MaxPayload() }
+	o.PendingSettings = func(queue string) string { return a.node.Group.Pending(queue) }
 	o.SharesSyncs = func(queue string) bool { return a.node.Client.SharesSyncs(queue) }
 	if a.o.CreateQueues {
 		o.Create = a.createQueue

@@ -183,14 +183,31 @@ func (g *Group) replace(ctx context.Context, r replacement) error {
 // all agents share, if it is known and usable. Otherwise it is the one from this agent's configuration file.
 func (g *Group) inUseLocked(o ownQueue) config.Queue {
 	if d := g.followedLocked(o); d != nil {
-		return d.queue
+		q := d.queue
+		if o.needsOwnSteps(d) {
+			if q.Steps == nil {
+				q.Storage.StepBytes = o.Storage.StepBytes
+			}
+			q.Steps = &config.Steps{MaxBytes: o.Steps.MaxBytes, GiveWay: cmp.Or(q.Steps, o.Steps).GiveWay}
+		}
+		return q
 	}
 	return o.Queue
+}
+
+// needsOwnSteps reports whether this agent's file allows steps that the shared definition d would refuse, although d has
+// no higher revision. A rolling deploy brings that setting together with the handlers that need it, so their jobs would
+// fail until the last old agent has gone. Storing steps needs no agreement, because the leader takes no part in it.
+func (o ownQueue) needsOwnSteps(d *definition) bool {
+	return o.Steps != nil && o.Revision >= d.stamp.Revision && (d.queue.Steps == nil || d.queue.Steps.MaxBytes < o.Steps.MaxBytes)
 }
 
 // hashInUseLocked returns the hash of the definition that this agent uses for the configured queue o.
 func (g *Group) hashInUseLocked(o ownQueue) string {
 	if d := g.followedLocked(o); d != nil {
+		if o.needsOwnSteps(d) {
+			return d.hash + o.stamp.Hash
+		}
 		return d.hash
 	}
 	return o.stamp.Hash

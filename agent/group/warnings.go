@@ -62,6 +62,20 @@ func (g *Group) differencesLocked() (all []string) {
 	return all
 }
 
+// Pending returns a sentence that names the settings of a queue in this agent's file that are not in force yet, and says
+// how to apply them. It returns "" if there are none.
+func (g *Group) Pending(queue string) string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, o := range g.own {
+		if d := g.followedLocked(o); o.Name == queue && d != nil && o.Revision >= d.stamp.Revision {
+			return fmt.Sprintf("This agent's changes to the queue's configuration (%s) apply only once no other agent has the old one, "+
+				"or if you raise the queue's revision above %d", d.differencesFrom(o), d.stamp.Revision)
+		}
+	}
+	return ""
+}
+
 // differencesFrom returns a short list of the settings in which the configured queue o differs from d. It caches the
 // result, because the comparison is slow for a definition with many tenants.
 func (d *definition) differencesFrom(o ownQueue) string {

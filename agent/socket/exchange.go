@@ -131,6 +131,7 @@ func (x *exchange) writeError(err error) {
 		x.extendReadDeadline()
 	}
 	e := x.toAPIError(err)
+	x.notePendingSettings(e)
 	status := e.Code.HTTPStatus()
 	if status == http.StatusServiceUnavailable {
 		x.w.Header()["Retry-After"] = []string{"1"}
@@ -139,6 +140,20 @@ func (x *exchange) writeError(err error) {
 	x.writeJSON(status, api.ErrorBody{Error: e})
 	if more {
 		x.discardBody()
+	}
+}
+
+// notePendingSettings extends a refusal that a setting may have caused, if the queue has settings that are not in force
+// yet. Otherwise the error could advise a setting that the operator has just added.
+func (x *exchange) notePendingSettings(e *api.Error) {
+	if x.queue == nil || x.PendingSettings == nil {
+		return
+	}
+	switch e.Code.HTTPStatus() {
+	case http.StatusBadRequest, http.StatusForbidden, http.StatusConflict, http.StatusRequestEntityTooLarge:
+		if note := x.PendingSettings(x.queue.Name); note != "" {
+			e.Message += ". " + safetext.Escape(note)
+		}
 	}
 }
 

@@ -40,6 +40,9 @@ type Options struct {
 	// queues are refused.
 	Definitions     func() []config.Queue
 	HasAssignedPlan func(queue, key string) bool
+	// PendingSettings returns a sentence about the settings of a queue in this agent's file that are not in force yet, or
+	// "". It may be nil.
+	PendingSettings func(queue string) string
 	// Draining is closed when the agent begins to drain.
 	Draining <-chan struct{}
 	// Allow lists the users and groups that may connect.

@@ -57,6 +57,9 @@ func (st settler) boundOutput(m *broker.Message, settlement *queue.Settlement) {
 		return
 	}
 	settlement.Output, settlement.OutputDropped = "", def.History != nil
+	if note := st.node.Group.Pending(m.Queue); note != "" {
+		why += ". " + note
+	}
 	st.node.Counters.OutputsDropped.Add(m.Queue, "")
 	st.node.Throttled.Warn("a job's output was dropped: "+why, "queue", m.Queue, "seq", m.Seq, "bytes", size)
 }
