@@ -102,8 +102,9 @@ func New(cfg *config.Config, o Options) *Agent {
 	})
 	a.scheduler = cron.New(n, a.publisher)
 	a.emitter = events.New(n)
-	a.reporter = status.New(status.Parts{Node: n, Reconciler: a.reconciler, Scheduler: a.scheduler, Emitter: a.emitter, Version: o.Version})
 	a.steps = steps.New(n)
+	a.publisher.Steps = a.steps
+	a.reporter = status.New(status.Parts{Node: n, Reconciler: a.reconciler, Scheduler: a.scheduler, Emitter: a.emitter, Steps: a.steps, Version: o.Version})
 	a.admin = admin.New(n, a.publisher, a.reporter, a.emitter, a.steps)
 
 	observers := delivery.Observers{a.metrics, &a.reporter.Ledger, a.steps}

@@ -13,7 +13,7 @@ import (
 
 // Steps returns the store for the steps of the named queue's jobs.
 func (c *Client) Steps(queue string) *stepstore.Store {
-	return &stepstore.Store{Wire: c.wire, Names: c.names, Queue: queue}
+	return &stepstore.Store{Wire: c.wire, Names: c.names, Queue: queue, Reads: c.stepReads}
 }
 
 // StepOwner returns the owner of the steps of the delivered job m. If only the job's token is known, it reads the job

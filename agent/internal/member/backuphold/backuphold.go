@@ -1,7 +1,8 @@
 // Package backuphold lets a backup ask the leaders to remove nothing for a few seconds.
 //
 // A backup writes a record into the coordination bucket, and renews it. While an agent knows of such a record, the queues that it leads
-// keep their finished jobs, and the originals of delayed jobs that have moved or ended. Jobs run as usual meanwhile.
+// keep their finished jobs, and the originals of delayed jobs that have moved or ended. Jobs run as usual meanwhile. Calls
+// that retry or delete dead letters wait until the hold ends.
 //
 // The hold is only a request. The backup does not rely on it: it checks for itself that it has missed no message. So a leader need not
 // confirm a hold, and can ignore it when a publisher needs room in the queue.
@@ -12,7 +13,7 @@
 //
 // # Non-guarantees
 //
-//   - Agents before 0.6.0 ignore holds.
+//   - Agents before 0.6.0 ignore holds, and 0.6.0 ignores them for dead letters.
 //   - A kept original counts towards the limits of delayed jobs until the hold ends. A publisher at such a limit is refused for that long.
 package backuphold
 

@@ -2,10 +2,11 @@
 //
 // # Format
 //
-// The stream has two kinds of message. Their subjects begin with the queue's prefix:
+// The stream has three kinds of message. Their subjects begin with the queue's prefix:
 //
 //	step.<tenant>.<job>.<hash>   one step: the body is its value, and the header Fairlead-Step its percent-encoded name
 //	heir.<tenant>.<job>.<seq>    an empty record: the job with this sequence continues these steps
+//	ballast.<n>                  zeros: a piece of the reserve, which keeps space for steps in a full NATS
 //
 // <job> is the sequence and the stored time, in nanoseconds, of the job that owns the steps: both in base 36, joined by
 // a dash. An id would not do, because publishers reuse ids, and a server that has lost writes reuses sequences. <hash>
@@ -29,12 +30,14 @@
 //
 // # Guarantees
 //
-//   - A step is never overwritten, and a deleted step does not return after a crash of NATS.
+//   - A step is never overwritten.
 //   - A read returns all steps that were stored before it, or fails.
-//   - A sweep deletes no step of an unfinished job or of a dead letter.
+//   - A sweep deletes no step of an unfinished job or of a dead letter. A damaged message does not stop it.
 //
 // # Non-guarantees
 //
+//   - After a crash, NATS can bring back the steps of a job whose deletion emptied one of its files. No other job can
+//     read them, and the next sweep deletes them again.
 //   - Two deliveries of one job that run at the same time can together exceed the job's limits.
 //   - A retry can lose its steps if its dead letter is purged or expires at the same moment.
 package stepstore

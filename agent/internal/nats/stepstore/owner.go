@@ -12,8 +12,9 @@ import (
 
 // The first token of a subject, which says what kind of message it has.
 const (
-	stepToken = "step"
-	heirToken = "heir"
+	stepToken    = "step"
+	heirToken    = "heir"
+	reserveToken = "ballast"
 )
 
 // Owner identifies the job to which a set of steps belongs.

@@ -11,9 +11,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"golang.org/x/sync/errgroup"
 
-	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/rights"
 	"github.com/fairlead/fairlead/agent/broker/wire"
@@ -47,6 +45,8 @@ type Store struct {
 	Wire  *wire.Wire
 	Names names.Names
 	Queue string
+	// Reads is shared by all stores that use the same connection. If it is nil, each read has only its own limit.
+	Reads *Reads
 }
 
 func (s *Store) stream() string { return s.Names.StepStream(s.Queue) }
@@ -74,35 +74,6 @@ func (s *Store) PrepareHeir(ctx context.Context, o Owner) (hasSteps bool, err er
 		err = ErrFull
 	}
 	return true, err
-}
-
-// Read returns all steps of the owner, in the order in which they were stored.
-func (s *Store) Read(ctx context.Context, o Owner) ([]api.Step, error) {
-	subjects, err := s.subjects(ctx, s.subject(stepToken, o.Key, o.Job(), "*"))
-	if err != nil {
-		return nil, err
-	}
-	messages := make([]*wire.Stored, len(subjects))
-	reads, ctx := errgroup.WithContext(ctx)
-	reads.SetLimit(maxParallelRequests)
-	for i, subject := range subjects {
-		reads.Go(func() (err error) {
-			if messages[i], err = s.Wire.Read(ctx, s.stream(), wire.Look{Last: subject}); messages[i] == nil {
-				return cmp.Or(err, ErrVanished)
-			}
-			return nil
-		})
-	}
-	if err := reads.Wait(); err != nil {
-		return nil, err
-	}
-	slices.SortFunc(messages, func(a, b *wire.Stored) int { return cmp.Compare(a.Seq, b.Seq) })
-	steps := make([]api.Step, len(messages))
-	for i, m := range messages {
-		name, _ := url.PathUnescape(m.Header.Get(nameHeader)) // cannot fail: Put has escaped it
-		steps[i] = api.Step{Name: name, At: m.Time.UTC(), Value: m.Data}
-	}
-	return steps, nil
 }
 
 // Put stores a step, unless the owner has one of that name. It returns the stored value, and whether this call has

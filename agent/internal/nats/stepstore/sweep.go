@@ -2,9 +2,13 @@ package stepstore
 
 import (
 	"context"
+	"errors"
+	"hash/maphash"
 	"maps"
 	"math"
 	"slices"
+	"strings"
+	"sync"
 
 	"github.com/nats-io/nats.go/jetstream"
 	"golang.org/x/sync/errgroup"
@@ -14,6 +18,9 @@ import (
 
 // endedBatch is how many jobs one call of Holders.Ended asks about.
 const endedBatch = 1024
+
+// maxDamageProbes is how many of the messages that a failed scan has missed are read, to tell damage from other causes.
+const maxDamageProbes = 16
 
 // Holders tells a sweep which jobs still need their steps.
 type Holders struct {
@@ -27,46 +34,66 @@ type Holders struct {
 // claims lists the jobs that may need an owner's steps: the owner itself, and then its heirs.
 type claims map[Owner][]uint64
 
-// Sweep deletes the steps that belong neither to an unfinished job nor to a dead letter. The package comment explains
-// the order of its checks. It reads the headers of the whole stream.
+// Swept is the result of a sweep.
+type Swept struct {
+	Deleted int  // the jobs whose steps were no longer needed, and are gone now
+	Damaged bool // the server counts a message that it cannot read
+	Reserve bool // the stream has a reserve
+}
+
+// Sweep is like [Store.Collect], but returns only the error.
 func (s *Store) Sweep(ctx context.Context, h Holders) error {
-	all, err := s.scanClaims(ctx)
+	_, err := s.Collect(ctx, h)
+	return err
+}
+
+// Collect deletes the steps that belong neither to an unfinished job nor to a dead letter. The package comment explains
+// the order of its checks. It reads the headers of the whole stream.
+func (s *Store) Collect(ctx context.Context, h Holders) (swept Swept, err error) {
+	all, err := s.scanClaims(ctx, &swept)
 	if err != nil {
-		return err
+		return swept, err
 	}
 	if err := all.dropUnfinished(ctx, h); err != nil {
-		return err
+		return swept, err
 	}
 	byTenant := map[string][]Owner{}
 	for o := range all {
 		byTenant[o.Key] = append(byTenant[o.Key], o)
 	}
+	var mu sync.Mutex
 	deletes, ctx := errgroup.WithContext(ctx)
 	deletes.SetLimit(maxParallelRequests)
 	for key, owners := range byTenant {
-		deletes.Go(func() error {
-			dead, err := h.Dead(ctx, key)
-			for _, o := range owners {
-				if err == nil && !slices.ContainsFunc(all[o], func(seq uint64) bool { return dead[seq] }) {
-					err = s.deleteUnlessInherited(ctx, o, all[o])
+		deadOfTenant := sync.OnceValues(func() (map[uint64]bool, error) { return h.Dead(ctx, key) })
+		for _, o := range owners {
+			deletes.Go(func() error {
+				dead, err := deadOfTenant()
+				if err != nil || slices.ContainsFunc(all[o], func(seq uint64) bool { return dead[seq] }) {
+					return err
 				}
-			}
-			return err
-		})
+				gone, err := s.deleteUnlessInherited(ctx, o, all[o])
+				mu.Lock()
+				defer mu.Unlock()
+				if gone {
+					swept.Deleted++
+				}
+				return err
+			})
+		}
 	}
-	return deletes.Wait()
+	err = deletes.Wait()
+	return swept, err
 }
 
 // scanClaims lists the owners of all stored steps. It may read from a replica that lags, so an heir can be missing.
-func (s *Store) scanClaims(ctx context.Context) (claims, error) {
-	if info, err := s.Wire.Info(ctx, s.stream(), "", 0); err != nil || info.State.Messages == 0 {
-		return nil, err
-	}
+func (s *Store) scanClaims(ctx context.Context, swept *Swept) (claims, error) {
 	all := claims{}
 	keys := map[string]string{} // a key points into its subject, so keep only one subject for each tenant
-	err := s.Wire.Scan(ctx, s.stream(), jetstream.ConsumerConfig{}, math.MaxInt, func(m *wire.Stored) {
-		o, heir, ok := s.parseSubject(m.Subject)
+	damaged, err := s.eachSubject(ctx, func(subject string) {
+		o, heir, ok := s.parseSubject(subject)
 		if !ok {
+			swept.Reserve = swept.Reserve || strings.HasPrefix(subject, s.reserveSubject(""))
 			return
 		}
 		if _, seen := keys[o.Key]; !seen {
@@ -79,7 +106,38 @@ func (s *Store) scanClaims(ctx context.Context) (claims, error) {
 			all[o] = append(all[o], heir)
 		}
 	})
+	swept.Damaged = damaged
 	return all, err
+}
+
+// eachSubject calls f for the subject of each message. It reads the messages' headers, because that costs the server
+// less than a list of all subjects. A damaged message can make that scan fail, and the list then supplies the rest.
+func (s *Store) eachSubject(ctx context.Context, f func(subject string)) (damaged bool, err error) {
+	if info, err := s.Wire.Info(ctx, s.stream(), "", 0); err != nil || info.State.Messages == 0 {
+		return false, err
+	}
+	seed, scanned := maphash.MakeSeed(), []uint64(nil) // hashes take a tenth of the memory of subjects
+	err = s.Wire.Scan(ctx, s.stream(), jetstream.ConsumerConfig{}, math.MaxInt, func(m *wire.Stored) {
+		scanned = append(scanned, maphash.String(seed, m.Subject))
+		f(m.Subject)
+	})
+	if err == nil {
+		return false, nil
+	}
+	subjects, err := s.subjects(ctx, s.Names.StepPrefix(s.Queue)+">")
+	slices.Sort(scanned)
+	probes := 0
+	for _, subject := range subjects {
+		if _, found := slices.BinarySearch(scanned, maphash.String(seed, subject)); found {
+			continue
+		}
+		f(subject)
+		if !damaged && probes < maxDamageProbes {
+			_, unread := s.Wire.Read(ctx, s.stream(), wire.Look{Last: subject})
+			damaged, probes = errors.Is(unread, wire.ErrUnreadable), probes+1
+		}
+	}
+	return damaged, err
 }
 
 // dropUnfinished removes the owners whose steps an unfinished job needs.
@@ -101,16 +159,19 @@ func (c claims) dropUnfinished(ctx context.Context, h Holders) error {
 }
 
 // deleteUnlessInherited deletes the owner's steps, unless it has an heir that is not among the given jobs. Such an heir
-// comes from a dead letter that was retried during the sweep.
-func (s *Store) deleteUnlessInherited(ctx context.Context, o Owner, checked []uint64) error {
-	subjects, err := s.subjects(ctx, s.subject(heirToken, o.Key, o.Job(), "*"))
-	if err != nil {
-		return err
+// comes from a dead letter that was retried during the sweep. It reports whether this call or another one has freed
+// space. The server does not delete a damaged message.
+func (s *Store) deleteUnlessInherited(ctx context.Context, o Owner, checked []uint64) (freed bool, err error) {
+	filter := s.subject("*", o.Key, o.Job(), "*")
+	subjects, err := s.subjects(ctx, filter)
+	if err != nil || len(subjects) == 0 {
+		return err == nil, err
 	}
 	for _, subject := range subjects {
-		if _, heir, ok := s.parseSubject(subject); ok && !slices.Contains(checked, heir) {
-			return nil
+		if _, heir, _ := s.parseSubject(subject); heir > 0 && !slices.Contains(checked, heir) {
+			return false, nil
 		}
 	}
-	return s.Delete(ctx, o)
+	purged, err := s.Wire.Purge(ctx, s.stream(), 0, filter)
+	return purged > 0, err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/broker/deadletters"
 	"github.com/fairlead/fairlead/agent/internal/service/admin/repair"
 	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 )
@@ -18,6 +19,10 @@ func (svc *Service) deadLetters(queue string) *repair.Service {
 		Broker: svc.node.Client, Queue: def, BrokerError: apierror.Broker,
 		PublishError: func(err error) error { return apierror.Publish(queue, err) },
 		Stored:       func(r broker.Receipt) { svc.publisher.AnnounceStored(queue, r, nil) },
+		AwaitBackups: svc.node.AwaitBackups,
+		KeepSteps: func(ctx context.Context, d *deadletters.Letter) error {
+			return svc.steps.WithRoom(ctx, queue, func() error { return svc.node.Client.KeepSteps(ctx, d) })
+		},
 	}
 }
 
@@ -44,6 +49,7 @@ func (svc *Service) RetryDead(ctx context.Context, queue string, r api.DeadRetry
 
 // DropDead deletes the dead letter of job seq.
 func (svc *Service) DropDead(ctx context.Context, queue string, seq uint64) error {
+	svc.node.AwaitBackups(ctx)
 	if err := svc.deadLetters(queue).Drop(ctx, seq); err != nil {
 		return err
 	}
@@ -53,6 +59,7 @@ func (svc *Service) DropDead(ctx context.Context, queue string, seq uint64) erro
 
 // PurgeDead deletes all dead letters of a queue.
 func (svc *Service) PurgeDead(ctx context.Context, queue string) (*api.DeadPurged, error) {
+	svc.node.AwaitBackups(ctx)
 	n, err := svc.node.Client.Dead.Purge(ctx, queue)
 	if err != nil {
 		return nil, apierror.Broker(err)
@@ -63,6 +70,7 @@ func (svc *Service) PurgeDead(ctx context.Context, queue string) (*api.DeadPurge
 
 // PurgeDeadOf deletes all dead letters of one tenant.
 func (svc *Service) PurgeDeadOf(ctx context.Context, queue, key string) (*api.DeadPurged, error) {
+	svc.node.AwaitBackups(ctx)
 	n, err := svc.node.Client.Dead.PurgeOf(ctx, queue, key)
 	if err != nil {
 		return nil, apierror.Broker(err)

@@ -28,11 +28,8 @@ func (svc *Service) Job(ctx context.Context, queue string, seq uint64, wait time
 // caller still needs the job's state.
 func (svc *Service) addSteps(ctx context.Context, job *api.Job) {
 	var err error
-	if job.Steps, err = svc.steps.StepsOf(ctx, job); err != nil && ctx.Err() == nil {
+	if job.Steps, err = svc.steps.ListStepsOf(ctx, job); err != nil && ctx.Err() == nil {
 		svc.node.Throttled.Warn("a lookup omits a job's steps, because they cannot be read", "queue", job.Queue, "seq", job.Seq, "error", err)
-	}
-	for i := range job.Steps {
-		job.Steps[i].Value = nil
 	}
 }
 

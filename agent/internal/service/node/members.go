@@ -1,8 +1,10 @@
 package node
 
 import (
+	"context"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/broker/bucket"
 	"github.com/fairlead/fairlead/agent/broker/world"
@@ -156,4 +158,12 @@ func (n *Node) BarFromLeading(queue, reason string, err error) {
 func (n *Node) followBackupHolds() {
 	n.Client.Bucket().Subscribe(backuphold.Prefix, func(e bucket.Entry) { n.shared.backups.Note(e.Key, e.Deleted) })
 	n.Client.Delays.BackupHold = n.shared.backups.Active
+}
+
+// AwaitBackups blocks while a backup asks the agents to remove no messages, or until ctx ends.
+func (n *Node) AwaitBackups(ctx context.Context) {
+	const pollInterval = 50 * time.Millisecond
+	for n.shared.backups.Active() && ctx.Err() == nil {
+		time.Sleep(pollInterval)
+	}
 }

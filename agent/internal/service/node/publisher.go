@@ -13,9 +13,28 @@ import (
 // Publisher stores the jobs of this agent's apps and schedules, and reports each publish to the metrics and the tracer.
 // It is safe for concurrent use.
 type Publisher struct {
+	// Steps must be set before the first publish to a queue that has steps.
+	Steps StepReserve
+
 	node    *Node
 	metrics *metrics.Metrics
 	tracer  *tracing.Tracer // nil without tracing
+}
+
+// StepReserve keeps space for the steps of a queue's jobs, so that they can end when NATS is full.
+type StepReserve interface {
+	// AdmitPublish returns an error if a job with a payload of the given size would take that space. It can block for a
+	// quarter of a second.
+	AdmitPublish(def *config.Queue, size int) error
+	// PublishFailed reports the broker's error for a publish. It does not block.
+	PublishFailed(queue string, err error)
+}
+
+func (pub *Publisher) admit(def *config.Queue, size int) error {
+	if def.Steps == nil {
+		return nil
+	}
+	return pub.Steps.AdmitPublish(def, size)
 }
 
 // NewPublisher returns a publisher for a node. tracer may be nil.
@@ -26,6 +45,9 @@ func NewPublisher(n *Node, m *metrics.Metrics, tracer *tracing.Tracer) *Publishe
 // Publish stores one job, and blocks until JetStream has confirmed it. Errors are API errors.
 func (pub *Publisher) Publish(ctx context.Context, queue string, p broker.Publication) (broker.Receipt, error) {
 	def, end := pub.begin(queue, &p)
+	if err := pub.admit(def, len(p.Data)); err != nil {
+		return end(broker.Receipt{}, err)
+	}
 	return end(pub.node.Client.Publish(ctx, *def, p))
 }
 
@@ -33,6 +55,10 @@ func (pub *Publisher) Publish(ctx context.Context, queue string, p broker.Public
 // and done must not block.
 func (pub *Publisher) PublishAsync(queue string, p broker.Publication, done func(broker.Receipt, error)) {
 	def, end := pub.begin(queue, &p)
+	if err := pub.admit(def, len(p.Data)); err != nil {
+		done(end(broker.Receipt{}, err))
+		return
+	}
 	pub.node.Client.PublishUnder(def, p, func(r broker.Receipt, err error) { done(end(r, err)) })
 }
 
@@ -52,8 +78,12 @@ func (pub *Publisher) begin(queue string, p *broker.Publication) (def *config.Qu
 		span = pub.tracer.Publish(queue, &traced)
 		*p = traced
 	}
+	hasSteps := def.Steps != nil
 	return def, func(r broker.Receipt, err error) (broker.Receipt, error) {
 		pub.AnnounceStored(queue, r, err)
+		if err != nil && hasSteps {
+			pub.Steps.PublishFailed(queue, err)
+		}
 		err = apierror.Publish(queue, err)
 		span(r, err)
 		pub.metrics.Published(queue, r, err)

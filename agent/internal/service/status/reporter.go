@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/service/events"
 	"github.com/fairlead/fairlead/agent/internal/service/node"
 	"github.com/fairlead/fairlead/agent/internal/service/provision"
+	"github.com/fairlead/fairlead/agent/internal/service/steps"
 	"github.com/fairlead/fairlead/agent/overview"
 )
 
@@ -19,6 +20,7 @@ type Parts struct {
 	Reconciler *provision.Reconciler
 	Scheduler  *cron.Scheduler
 	Emitter    *events.Emitter
+	Steps      *steps.Service
 	Version    string // the agent's version
 }
 
@@ -34,13 +36,14 @@ type Reporter struct {
 	reconciler      *provision.Reconciler
 	scheduler       *cron.Scheduler
 	emitter         *events.Emitter
+	steps           *steps.Service
 	version         string
 	addressWarnings []string // warnings about default TCP addresses that are in use
 }
 
 // New returns a Reporter. The caller must call Overviews.Stop when it is done.
 func New(p Parts) *Reporter {
-	rep := &Reporter{node: p.Node, reconciler: p.Reconciler, scheduler: p.Scheduler, emitter: p.Emitter, version: p.Version}
+	rep := &Reporter{node: p.Node, reconciler: p.Reconciler, scheduler: p.Scheduler, emitter: p.Emitter, steps: p.Steps, version: p.Version}
 	rep.Overviews = overview.NewWatcher(rep, &rep.Ledger)
 	return rep
 }
@@ -103,6 +106,7 @@ func (rep *Reporter) warnings() []string {
 		}
 		all = append(all, rep.leaderWarnings(def.Name)...)
 		all = append(all, rep.scheduler.Warnings(&def)...)
+		all = append(all, rep.steps.Warning(def.Name))
 	}
 	return slices.DeleteFunc(all, func(warning string) bool { return warning == "" })
 }

@@ -27,6 +27,11 @@ const (
 	// maxDeleters limits the concurrent deletions of acked jobs' steps, and maxPendingDeletes limits those that wait.
 	maxDeleters       = 4
 	maxPendingDeletes = 1 << 16
+	// maxDeleteLag is the number of waiting deletions from which each new step first carries one out.
+	maxDeleteLag = 64
+	// reserveBacklog is the number of waiting jobs from which the leader keeps a reserve. It covers the jobs that no agent
+	// has published, such as those from sources.
+	reserveBacklog = 100
 )
 
 // Handed does nothing. It implements [delivery.Observer].
@@ -37,8 +42,9 @@ func (svc *Service) Ended(m *broker.Message, how delivery.Result, _ delivery.Too
 	if _, used := svc.runs.Load(m); !used { // unlike a deletion, this takes no lock
 		return
 	}
-	if r, used := svc.runs.LoadAndDelete(m); used && how == delivery.Acked {
-		svc.cleaner.add(r.(*run))
+	value, _ := svc.runs.LoadAndDelete(m)
+	if r, used := value.(*run); used && (how != delivery.Acked || !svc.cleaner.add(r)) {
+		r.stream.reserve.endTurn(r)
 	}
 }
 
@@ -52,29 +58,52 @@ type cleaner struct {
 	deleters int
 }
 
-func (c *cleaner) add(r *run) {
+// add queues the deletion of a job's steps, and reports whether it did.
+func (c *cleaner) add(r *run) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.pending) < maxPendingDeletes {
-		c.pending = append(c.pending, r)
+	if len(c.pending) == maxPendingDeletes {
+		return false
 	}
+	c.pending = append(c.pending, r)
 	if c.deleters < maxDeleters {
 		c.deleters++
 		go c.deletePending()
 	}
+	return true
 }
 
 // deletePending returns when nothing is left to delete. After the agent has stopped, each deletion fails at once.
 func (c *cleaner) deletePending() {
 	for r := c.next(); r != nil; r = c.next() {
-		if err := r.store.Delete(c.node.Life, r.owner); err != nil {
-			c.node.Log.Debug("the steps of an acked job are left to the sweep", "queue", r.store.Queue, "seq", r.seq, "error", err)
-		}
+		c.delete(r)
+	}
+}
+
+func (c *cleaner) delete(r *run) {
+	store := r.stream.store
+	if err := store.Delete(c.node.Life, r.owner); err != nil {
+		c.node.Log.Debug("the steps of an acked job are left to the sweep", "queue", store.Queue, "seq", r.seq, "error", err)
+	}
+	r.stream.reserve.endTurn(r) // only now, so that the next job finds this job's space
+}
+
+// catchUp carries out one waiting deletion if they lag behind. Every new step calls it, so steps cannot be stored faster
+// than they are deleted.
+func (c *cleaner) catchUp() {
+	var r *run
+	c.mu.Lock()
+	if len(c.pending) > maxDeleteLag {
+		r = c.takeLocked()
+	}
+	c.mu.Unlock()
+	if r != nil {
+		c.delete(r)
 	}
 }
 
 // next takes a job from the list. If the list is empty, it returns nil and stops counting the caller as a deleter.
-func (c *cleaner) next() (r *run) {
+func (c *cleaner) next() *run {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.pending) == 0 {
@@ -82,15 +111,50 @@ func (c *cleaner) next() (r *run) {
 		c.deleters--
 		return nil
 	}
+	return c.takeLocked()
+}
+
+func (c *cleaner) takeLocked() (r *run) {
 	r, c.pending[0] = c.pending[0], nil
 	c.pending = c.pending[1:]
 	return r
 }
 
-// Sweep keeps deleting the steps of the named queue that no job or dead letter needs, until ctx ends. It acts only while
-// ledDefinition returns true, which means that this agent leads the queue.
+// Sweep keeps deleting the steps of the named queue that no job or dead letter needs, until ctx ends. It also deletes the
+// reserve of a queue that has been idle since the last sweep. It acts only while ledDefinition returns true, which means
+// that this agent leads the queue.
 func (svc *Service) Sweep(ctx context.Context, queue string, ledDefinition func() (config.Queue, bool)) {
-	holders := stepstore.Holders{
+	var started uint64 // the queue's starts as of the last sweep
+	for pause := minSweepPause; ; {
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+		began := time.Now()
+		if def, leads := ledDefinition(); leads && def.Steps != nil {
+			s := svc.streamOf(queue)
+			swept, err := s.sweep(ctx)
+			p := svc.node.Member(queue).Position()
+			switch {
+			case err != nil:
+			case swept.Reserve && p.Waiting+p.Later+p.InFlight == 0 && p.Started == started:
+				_, err = s.store.DropReserve(ctx)
+			case !swept.Reserve && p.Waiting >= reserveBacklog:
+				_ = s.store.FillReserve(ctx, reserveSize(&def)) // publishers and workers report a full NATS
+			}
+			if err != nil && ctx.Err() == nil {
+				svc.node.Throttled.Warn("the steps of ended jobs cannot be deleted; trying again", "queue", queue, "error", err)
+			}
+			started = p.Started
+		}
+		pause = min(max(sweepRatio*time.Since(began), minSweepPause), maxSweepPause)
+	}
+}
+
+// holdersOf returns the functions that tell a sweep which of the queue's jobs still need their steps.
+func (svc *Service) holdersOf(queue string) stepstore.Holders {
+	return stepstore.Holders{
 		Ended: func(ctx context.Context, seqs []uint64) ([]uint64, error) {
 			answer, err := svc.node.AskLeader(ctx, queue, leader.Do{Ended: seqs}.Optional())
 			if err != nil {
@@ -101,20 +165,6 @@ func (svc *Service) Sweep(ctx context.Context, queue string, ledDefinition func(
 		Dead: func(ctx context.Context, key string) (map[uint64]bool, error) {
 			return svc.deadSeqs(ctx, queue, key)
 		},
-	}
-	for pause := minSweepPause; ; {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return
-		}
-		began := time.Now()
-		if def, leads := ledDefinition(); leads && def.Steps != nil {
-			if err := svc.node.Client.Steps(queue).Sweep(ctx, holders); err != nil && ctx.Err() == nil {
-				svc.node.Throttled.Warn("the steps of ended jobs cannot be deleted; trying again", "queue", queue, "error", err)
-			}
-		}
-		pause = min(max(sweepRatio*time.Since(began), minSweepPause), maxSweepPause)
 	}
 }
 

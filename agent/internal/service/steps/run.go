@@ -3,36 +3,47 @@ package steps
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/nats/stepstore"
 )
 
+const (
+	// unreadableGrace is how long a step may be unreadable before it counts as damaged. A server that has run out of
+	// file descriptors gives the same answer for a moment.
+	unreadableGrace = 10 * time.Second
+	restartAdvice   = "If the job becomes a dead letter, fairlead dead retry --restart runs it without its steps"
+)
+
 // run holds what the agent knows about the steps of one delivery. It enforces the job's limits, so that a new step needs
 // only one write.
 type run struct {
-	store    *stepstore.Store
-	owner    stepstore.Owner
-	seq      uint64 // the job's own sequence; it differs from the owner's for a retried dead letter
-	maxBytes int64
+	stream       *stream
+	owner        stepstore.Owner
+	seq          uint64 // the job's own sequence; it differs from the owner's for a retried dead letter
+	maxBytes     int64
+	reserveBytes int64 // see reserveSize
 
-	mu    sync.Mutex
-	sizes map[string]int // of the values that are stored or being written, by name; nil until the steps are loaded
+	mu              sync.Mutex
+	sizes           map[string]int // of the values that are stored or being written, by name; nil until the steps are loaded
+	unreadableSince time.Time      // when a read first found a step unreadable
 }
 
 // load reads the job's steps, and notes their sizes.
 func (r *run) load(ctx context.Context) ([]api.Step, error) {
 	if r.owner.Seq != r.seq && !r.isLoaded() {
 		// A full stream must not keep a job from reading its steps. The retry has normally stored this record.
-		if err := r.store.AddHeir(ctx, r.owner, r.seq); err != nil && !errors.Is(err, wire.ErrQueueFull) {
+		if err := r.stream.store.AddHeir(ctx, r.owner, r.seq); err != nil && !errors.Is(err, wire.ErrQueueFull) && !errors.Is(err, wire.ErrStoreFull) {
 			return nil, err
 		}
 	}
-	steps, err := r.store.Read(ctx, r.owner)
+	steps, err := r.stream.store.Read(ctx, r.owner)
 	if err != nil {
-		return nil, err
+		return nil, r.readError(err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -43,6 +54,24 @@ func (r *run) load(ctx context.Context) ([]api.Step, error) {
 		r.sizes[step.Name] = len(step.Value)
 	}
 	return steps, nil
+}
+
+// readError returns the error for a failed read of the job's steps. Clients repeat a read for as long as NATS is
+// unavailable, so a step that stays unreadable gets an error that fails the attempt.
+func (r *run) readError(err error) error {
+	if !errors.Is(err, wire.ErrUnreadable) {
+		return err
+	}
+	r.stream.noteDamage()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.unreadableSince.IsZero() {
+		r.unreadableSince = time.Now()
+	}
+	if time.Since(r.unreadableSince) < unreadableGrace {
+		return err
+	}
+	return &api.Error{Code: api.CodeInternal, Message: fmt.Sprintf("one of the job's steps is unreadable: %v. %s", err, restartAdvice)}
 }
 
 // put stores a step within the job's limits; see [stepstore.Store.Put].
@@ -56,7 +85,11 @@ func (r *run) put(ctx context.Context, name string, value []byte) (stored []byte
 	if err != nil {
 		return nil, false, err
 	}
-	stored, created, err = r.store.Put(ctx, r.owner, name, value)
+	put := func() (err error) {
+		stored, created, err = r.stream.store.Put(ctx, r.owner, name, value)
+		return err
+	}
+	err = r.stream.reserve.write(ctx, r, len(value), func() error { return r.stream.withRoom(ctx, put) })
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err == nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/service/node"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/config"
 )
 
 // giveWayTimeout is how long a job waits for the leader to say whether it should give way.
@@ -26,11 +27,47 @@ type Service struct {
 	node *node.Node
 	// runs has a *run for each delivery of this agent that has used its steps, by its *broker.Message.
 	runs    sync.Map
+	streams sync.Map // queue name -> *stream
 	cleaner cleaner
 }
 
 // New returns a Service that acts through n.
 func New(n *node.Node) *Service { return &Service{node: n, cleaner: cleaner{node: n}} }
+
+func (svc *Service) streamOf(queue string) *stream {
+	s, known := svc.streams.Load(queue)
+	if !known {
+		hasJobs := func() bool {
+			p := svc.node.Member(queue).Position()
+			return p.Waiting+p.InFlight > 0
+		}
+		s, _ = svc.streams.LoadOrStore(queue, newStream(svc.node.Life, svc.node.Client.Steps(queue), svc.holdersOf(queue), hasJobs))
+	}
+	return s.(*stream)
+}
+
+// AdmitPublish and PublishFailed keep new jobs from taking the space that is reserved for steps. They implement
+// [node.StepReserve].
+func (svc *Service) AdmitPublish(def *config.Queue, size int) error {
+	if reserveSize(def) == 0 {
+		return nil
+	}
+	return svc.streamOf(def.Name).reserve.admit(reserveSize(def), size)
+}
+
+// PublishFailed notes whether NATS is full; see [Service.AdmitPublish].
+func (svc *Service) PublishFailed(queue string, err error) {
+	svc.streamOf(queue).reserve.noteRefusal(err)
+}
+
+// WithRoom calls write, which needs space in the queue's stream of steps. If that stream is full, WithRoom deletes the
+// steps of ended jobs, and calls write again.
+func (svc *Service) WithRoom(ctx context.Context, queue string, write func() error) error {
+	return svc.streamOf(queue).withRoom(ctx, write)
+}
+
+// Warning returns the status warning about the queue's steps, or "".
+func (svc *Service) Warning(queue string) string { return svc.streamOf(queue).warning() }
 
 // StatusAtLeader asks the queue's leader whether the delivery m is running.
 func (svc *Service) StatusAtLeader(ctx context.Context, m *broker.Message) (api.Status, error) {
@@ -74,7 +111,11 @@ func (svc *Service) PutStep(ctx context.Context, m *broker.Message, name string,
 	if err != nil {
 		return nil, false, err
 	}
+	svc.cleaner.catchUp()
 	stored, created, err = r.put(ctx, name, value)
+	if _, tracked := svc.runs.Load(m); !tracked { // no call of Ended will follow
+		r.stream.reserve.endTurn(r)
+	}
 	if errors.Is(err, wire.ErrTooLarge) {
 		return nil, false, tooLarge("step %q is larger than the NATS server's max_payload: store its value elsewhere, or raise max_payload", name)
 	}
@@ -97,7 +138,7 @@ func (svc *Service) runOf(ctx context.Context, m *broker.Message) (*run, error) 
 	case !ok:
 		return nil, &api.Error{Code: api.Code(api.StatusExpired), Message: "the job is no longer in its queue"}
 	}
-	r := &run{store: svc.node.Client.Steps(m.Queue), owner: owner, seq: m.Seq, maxBytes: def.Steps.MaxBytes}
+	r := &run{stream: svc.streamOf(m.Queue), owner: owner, seq: m.Seq, maxBytes: def.Steps.MaxBytes, reserveBytes: reserveSize(&def)}
 	if m.Job == nil {
 		return r, nil
 	}
@@ -111,6 +152,15 @@ func (svc *Service) runOf(ctx context.Context, m *broker.Message) (*run, error) 
 // StepsOf returns the steps of a job that was just looked up, with their values. Only unfinished and dead jobs have
 // any.
 func (svc *Service) StepsOf(ctx context.Context, job *api.Job) ([]api.Step, error) {
+	return svc.lookUp(ctx, job, (*stepstore.Store).Read)
+}
+
+// ListStepsOf is like [Service.StepsOf], but does not read the values.
+func (svc *Service) ListStepsOf(ctx context.Context, job *api.Job) ([]api.Step, error) {
+	return svc.lookUp(ctx, job, (*stepstore.Store).List)
+}
+
+func (svc *Service) lookUp(ctx context.Context, job *api.Job, read func(*stepstore.Store, context.Context, stepstore.Owner) ([]api.Step, error)) ([]api.Step, error) {
 	def, _ := svc.node.Definition(job.Queue)
 	if def.Steps == nil || job.Seq == 0 || job.State.Ended() && job.State != api.JobDead {
 		return nil, nil
@@ -122,7 +172,7 @@ func (svc *Service) StepsOf(ctx context.Context, job *api.Job) ([]api.Step, erro
 	}
 	var steps []api.Step
 	if err == nil {
-		steps, err = store.Read(ctx, owner)
+		steps, err = read(store, ctx, owner)
 	}
 	// A lookup must work before the stream is set up, and for a job that has ended since it was found.
 	if errors.Is(err, wire.ErrStreamMissing) || errors.Is(err, stepstore.ErrVanished) {

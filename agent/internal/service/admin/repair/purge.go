@@ -51,6 +51,7 @@ func (s *Service) deleteAll(ctx context.Context, page []*deadletters.Letter) (ui
 	deletes, stopped := errgroup.WithContext(ctx)
 	deletes.SetLimit(batchSize)
 	for _, d := range page {
+		s.AwaitBackups(ctx)
 		deletes.Go(func() error {
 			if err := stopped.Err(); err != nil {
 				return err

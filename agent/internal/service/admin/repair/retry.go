@@ -51,6 +51,7 @@ type retry struct {
 // the queue is full or NATS is down, it reports the remaining ones as failed without trying them.
 func (r *retry) bySequence(ctx context.Context, seqs []uint64) {
 	for i, seq := range seqs {
+		r.AwaitBackups(ctx)
 		d, err := r.Broker.Dead.Get(ctx, r.Queue.Name, seq)
 		if err == nil {
 			err = r.loadIDStatus(ctx, []*deadletters.Letter{d})
@@ -122,6 +123,7 @@ func (r *retry) lastPosition(ctx context.Context, request api.DeadRetry) (uint64
 // for example because the queue is full.
 func (r *retry) retryPage(ctx context.Context, page []*deadletters.Letter) (stop bool, err error) {
 	for batch := range slices.Chunk(page, batchSize) {
+		r.AwaitBackups(ctx)
 		letters, err := r.load(ctx, batch)
 		if err != nil {
 			return true, err
@@ -180,7 +182,7 @@ func (r *retry) retryLetter(ctx context.Context, d *deadletters.Letter) error {
 	}
 	if r.restart || r.Queue.Steps == nil {
 		d.StepsOf = ""
-	} else if err := r.Broker.KeepSteps(ctx, d); errors.Is(err, stepstore.ErrFull) {
+	} else if err := r.KeepSteps(ctx, d); errors.Is(err, stepstore.ErrFull) {
 		return &api.Error{Code: api.CodeQueueFull, Reason: stepstore.LimitBytes, Message: fmt.Sprintf(
 			"the stream for the steps of queue %s is full: raise storage.step_bytes, or retry with --restart to drop the job's steps", r.Queue.Name)}
 	} else if err != nil {

@@ -29,6 +29,10 @@ type Service struct {
 	Queue  config.Queue // the queue's current definition
 	// Stored is called for each retried job before the operator gets the answer, so that the next pull finds the job.
 	Stored func(broker.Receipt)
+	// AwaitBackups blocks while a backup needs the dead letters to stay, or until its context ends.
+	AwaitBackups func(context.Context)
+	// KeepSteps prepares a dead letter so that its retry continues its steps; see [broker.Client.KeepSteps].
+	KeepSteps func(context.Context, *deadletters.Letter) error
 	// PublishError converts the broker's error from a failed publish into an API error. BrokerError converts all other
 	// errors, and must return nil for nil.
 	PublishError, BrokerError func(error) error

@@ -1,0 +1,149 @@
+package stepstore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/broker/rights"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/internal/bubble"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func withStore(t *testing.T, f func(*testing.T, *Store, *bubble.NATS)) {
+	t.Helper()
+	bubble.Test(t, func(t *testing.T) {
+		server := bubble.StartNATS(t)
+		nc := server.Connect()
+		s := &Store{Names: names.New("fl", "FL"), Queue: "q", Reads: NewReads()}
+		s.Wire = must(wire.New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} }))
+		defer s.Wire.Close()
+		must(must(jetstream.New(nc)).CreateStream(t.Context(), jetstream.StreamConfig{Name: s.stream(), Subjects: []string{s.Names.StepPrefix("q") + ">"}}))
+		f(t, s, server)
+	})
+}
+
+func job(key string, seq uint64) Owner { return OwnerOf(key, seq, time.Unix(1, 0), "") }
+
+func put(t *testing.T, s *Store, o Owner, name, value string) string {
+	t.Helper()
+	stored, _, err := s.Put(t.Context(), o, name, []byte(value))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(stored)
+}
+
+func text(steps []api.Step) string {
+	var words []string
+	for _, step := range steps {
+		words = append(words, step.Name+"="+string(step.Value))
+	}
+	return strings.Join(words, " ")
+}
+
+func TestAJobReadsTheFirstValuesOfItsOwnStepsInOrder(t *testing.T) {
+	withStore(t, func(t *testing.T, s *Store, _ *bubble.NATS) {
+		own := job("a.*", 1)
+		for _, other := range []Owner{job("b", 1), job("a.*", 2), OwnerOf("a.*", 1, time.Unix(2, 0), "")} {
+			put(t, s, other, "z", "0")
+		}
+		if got := put(t, s, own, "z", "1") + put(t, s, own, "é >", "2") + put(t, s, own, "z", "3"); got != "121" {
+			t.Errorf("the stored values are %s", got)
+		}
+		if got := text(must(s.Read(t.Context(), own))); got != "z=1 é >=2" {
+			t.Errorf("read %s", got)
+		}
+	})
+}
+
+func TestAListReadsNoValues(t *testing.T) {
+	withStore(t, func(t *testing.T, s *Store, _ *bubble.NATS) {
+		const size = 100_000
+		for i, want := range []string{"0=", "0= 1=", "0= 1= 2="} {
+			put(t, s, job("a", 1), fmt.Sprint(i), strings.Repeat("1", size))
+			if got := text(must(s.List(t.Context(), job("a", 1)))); got != want {
+				t.Errorf("listed %.50s, want %s", got, want)
+			}
+		}
+		if got := s.Wire.NC.Stats().InBytes; got >= size {
+			t.Errorf("the agent has received %d bytes", got)
+		}
+	})
+}
+
+func TestAllReadsShareOneLimit(t *testing.T) {
+	withStore(t, func(t *testing.T, s *Store, server *bubble.NATS) {
+		put(t, s, job("a", 1), "a", "1")
+		subjects := must(s.subjects(t.Context(), ">"))
+		before := s.Wire.NC.Stats().OutMsgs
+		server.Freeze()
+		var reads sync.WaitGroup
+		for range 3 * maxValuesInFlight {
+			reads.Go(func() { must(s.fetch(t.Context(), subjects)) })
+		}
+		synctest.Wait()
+		if got := s.Wire.NC.Stats().OutMsgs - before; got != maxValuesInFlight {
+			t.Errorf("%d values were requested at once, want %d", got, maxValuesInFlight)
+		}
+		server.Thaw()
+		reads.Wait()
+	})
+}
+
+func TestASweepKeepsWhatAJobOrADeadLetterNeeds(t *testing.T) {
+	withStore(t, func(t *testing.T, s *Store, _ *bubble.NATS) {
+		const ended, running, dead, inherited, retriedMeanwhile, heir, lateHeir = 1, 2, 3, 4, 5, 6, 7
+		for seq := uint64(ended); seq < heir; seq++ {
+			put(t, s, job("a", seq), "a", "1")
+		}
+		must(0, s.AddHeir(t.Context(), job("a", inherited), heir))
+		must(0, s.FillReserve(t.Context(), reservePieceSize))
+		swept := must(s.Collect(t.Context(), Holders{
+			Ended: func(_ context.Context, seqs []uint64) ([]uint64, error) {
+				return slices.DeleteFunc(slices.Clone(seqs), func(seq uint64) bool { return seq == running || seq == heir }), nil
+			},
+			Dead: func(ctx context.Context, _ string) (map[uint64]bool, error) {
+				return map[uint64]bool{dead: true}, s.AddHeir(ctx, job("a", retriedMeanwhile), lateHeir)
+			},
+		}))
+		if swept != (Swept{Deleted: 1, Reserve: true}) {
+			t.Errorf("the result is %+v", swept)
+		}
+		for seq := uint64(ended); seq < heir; seq++ {
+			if gone := len(must(s.Read(t.Context(), job("a", seq)))) == 0; gone != (seq == ended) {
+				t.Errorf("the steps of job %d are gone: %v", seq, gone)
+			}
+		}
+	})
+}
+
+func TestTheReserveIsRefilledAndDrawnPieceByPiece(t *testing.T) {
+	withStore(t, func(t *testing.T, s *Store, _ *bubble.NATS) {
+		for range 2 {
+			must(0, s.FillReserve(t.Context(), 3*reservePieceSize))
+			must(s.DrawReserve(t.Context()))
+		}
+		for i, want := range []bool{true, true, false} {
+			if got := must(s.DrawReserve(t.Context())); got != want {
+				t.Errorf("draw %d: %v", i, got)
+			}
+		}
+	})
+}

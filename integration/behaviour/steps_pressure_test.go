@@ -1,0 +1,78 @@
+package behaviour
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/integration/internal/harness"
+)
+
+// runSteps stores steps for a job and acks it. Like the clients, it repeats a step after a 503.
+func runSteps(a *harness.Agent, d api.Delivery, steps, size int) (ok bool) {
+	for step, tries := 0, 0; step < steps; tries++ {
+		switch status, _, refusal := a.TryStep(d, fmt.Sprint(step), string(harness.OutputOf(size))); {
+		case refusal == nil:
+			step++
+		case status != http.StatusServiceUnavailable || tries > 50:
+			a.T.Errorf("job %d: %v", d.Seq, refusal)
+			return false
+		default:
+			time.Sleep(100 * time.Millisecond)
+		}
+	}
+	return a.SettleOne(d, api.Settlement{Result: api.Ack}) == api.StatusOK
+}
+
+func TestAQueueWithStepsDrainsWhenNATSIsFull(t *testing.T) {
+	for name, limit := range map[string]string{
+		"server":  "jetstream {max_file_store: 2MB}\n",
+		"account": "accounts {A {jetstream {max_file: 2MB}, users: [{user: a, password: a}]}}\nno_auth_user: a\n",
+	} {
+		harness.RunVirtually(t, name, func(t *testing.T) {
+			q := harness.StartTrackedOn(t, harness.StartNATSWith(t, limit), "steps: true")
+			var accepted, done atomic.Int32
+			fill := func() {
+				for range 1000 {
+					if _, refusal := q.Leader.TryPublish("q", strings.Repeat("x", 20_000)); refusal != nil {
+						return
+					}
+					accepted.Add(1)
+				}
+			}
+			fill()
+			for round := 0; done.Load() < accepted.Load() && !t.Failed(); round++ {
+				var running sync.WaitGroup
+				for _, d := range q.Member.App("q").Hold(min(20, int(accepted.Load()-done.Load()))) {
+					running.Go(func() { // together, these steps are larger than the reserve
+						if runSteps(q.Member, d, 3, 30_000) {
+							done.Add(1)
+						}
+						if round == 0 {
+							fill() // a publisher competes for the freed space
+						}
+					})
+				}
+				running.Wait()
+			}
+			time.Sleep(2 * sweepTime)
+			harness.Equal(t, "messages left of the steps and the reserve", q.Server.StoredIn(harness.StepStream), 0)
+			q.Leader.Publish("q", "again")
+		})
+	}
+}
+
+func TestStepsOfEndedJobsNeverFillTheirStream(t *testing.T) {
+	withSteps(t, "steps: true, storage: {step_bytes: 1MiB}", func(_ *testing.T, q *harness.TrackedQueue) {
+		for i := range 12 {
+			d := startWithStep(q.Member, fmt.Sprint(i))
+			q.Member.Step(d, "b", string(harness.OutputOf(200_000)))
+			q.Leader.SettleOne(d, api.Settlement{Result: api.Ack}) // this agent knows of no steps, so it deletes none
+		}
+	})
+}
