@@ -241,6 +241,9 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/SnoozeDelay"}
         - {$ref: "#/components/parameters/Scope"}
+        - {name: pause, in: query, schema: {$ref: "#/components/schemas/PauseReason"}}
+        - {name: no_work, in: query, description: "with the pause sleep: the run has begun no new step, and is refunded", schema: {type: boolean}}
+        - {name: progress, in: query, description: "with a pause: any JSON value of up to 1 KiB", schema: {type: string}}
         - {$ref: "#/components/parameters/Reason"}
         - {$ref: "#/components/parameters/UsedCost"}
       responses:
@@ -1293,7 +1296,10 @@ components:
         cost: {type: integer, minimum: 0, maximum: 1000000000, description: "what the attempt really used; not with extend"}
         output: {description: "of ack: any JSON value, kept if the queue has a history"}
         output_dropped: {type: boolean, description: "of an ack without output: the job had one that could not be sent"}
-        progress: {description: "of extend: any JSON value of up to 1 KiB"}
+        progress: {description: "of extend and of a pause: any JSON value of up to 1 KiB"}
+        pause: {$ref: "#/components/schemas/PauseReason", description: "marks a snooze of one job as a pause. give_way and stopping need the delay 0s"}
+        no_work: {type: boolean, description: "of the pause sleep: the run has begun no new step, and is refunded"}
+    PauseReason: {description: why a job pauses between its steps, enum: [sleep, give_way, stopping]}
     SettleResult:
       type: object
       required: [token, status]
@@ -1724,6 +1730,8 @@ components:
         held_back: {$ref: "#/components/schemas/HeldBack"}
         attempts: {type: array, maxItems: 10, description: "the latest, oldest first", items: {$ref: "#/components/schemas/JobAttempt"}}
         progress: {description: "running: the JSON value of the latest extend"}
+        paused: {$ref: "#/components/schemas/PauseReason"}
+        paused_until: {type: string, format: date-time, description: when its sleep ends}
         snooze_reason: {type: string, description: "why the app snoozed it, until it starts again; it need not survive a change of leader"}
         output: {description: "done: the JSON value of the ack"}
         output_dropped: {type: boolean, description: "the output was too large to keep, or its worker could not send it"}

@@ -72,7 +72,8 @@ type Job struct {
 	// SnoozeReason is the reason that the app gave for snoozing the job. It is cleared when the job starts again, and
 	// may be lost in a change of leader.
 	SnoozeReason string `json:"snooze_reason,omitempty"`
-	// Paused says why a job in the state JobRetrying has paused between its steps. PausedUntil is when its sleep ends.
+	// Paused says why a job has paused between its steps. PausedUntil is when its sleep ends. The state is JobRetrying
+	// until then, and JobWaiting once the job needs only a slot.
 	Paused      PauseReason `json:"paused,omitempty"`
 	PausedUntil time.Time   `json:"paused_until,omitzero"`
 	// Ahead is set for a waiting job. It counts the jobs of the same tenant and priority level that are ahead of it.

@@ -206,6 +206,9 @@ func (c *Client) buildMessage(q *config.Queue, p *Publication, key string, now t
 	}
 	if ttl := cmp.Or(p.TTL, q.TTL); ttl > 0 {
 		headers.SetExpiry(h, now.Add(ttl), now, q.DedupWindow)
+		if q.Steps != nil {
+			headers.KeepAfterExpiry(h)
+		}
 	}
 	if p.Kind != "" {
 		h[headers.Kind] = []string{p.Kind}

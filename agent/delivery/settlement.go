@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/internal/parse"
 )
@@ -32,12 +33,14 @@ type Settlement struct {
 	lease  time.Duration // extend; 0 means the delivery's original lease
 	reason string
 
-	wholeKey   bool     // snooze all of the tenant's jobs
-	wholeQueue bool     // snooze all tenants; wholeKey is set too, as a fallback for older leaders
-	cost       *int64   // nil means the cost declared at publish
-	output     api.JSON // ack
-	dropped    bool     // ack: the app could not send its output
-	progress   api.JSON // extend
+	wholeKey   bool          // snooze all of the tenant's jobs
+	wholeQueue bool          // snooze all tenants; wholeKey is set too, as a fallback for older leaders
+	cost       *int64        // nil means the cost declared at publish
+	output     api.JSON      // ack
+	dropped    bool          // ack: the app could not send its output
+	progress   api.JSON      // extend, or a pause
+	pause      journal.Pause // snooze
+	noWork     bool          // a sleep
 }
 
 // toQueueSettlement converts the app's report s to the type that the queue's leader uses. It leaves the fields that
@@ -45,7 +48,7 @@ type Settlement struct {
 func (s *Settlement) toQueueSettlement() queue.Settlement {
 	return queue.Settlement{
 		Result: queue.Result(s.result), Delay: s.delay, Reason: s.reason, WholeKey: s.wholeKey, WholeQueue: s.wholeQueue,
-		Cost: s.cost, Output: s.output, OutputDropped: s.dropped,
+		Cost: s.cost, Output: s.output, OutputDropped: s.dropped, Pause: s.pause, NoWork: s.noWork, Progress: s.progress,
 	}
 }
 
@@ -99,6 +102,9 @@ func parseSettlement(a *api.Settlement) (Settlement, error) {
 	if err := s.readSnooze(a); err != nil {
 		return s, err
 	}
+	if err := s.readPause(a); err != nil {
+		return s, err
+	}
 	err := s.readReport(a)
 	return s, err
 }
@@ -120,6 +126,22 @@ func (s *Settlement) readSnooze(a *api.Settlement) error {
 	return nil
 }
 
+// readPause validates the fields that mark a snooze as a pause, and copies them into s.
+func (s *Settlement) readPause(a *api.Settlement) error {
+	s.pause, s.noWork = journal.PauseOf(a.Pause), a.NoWork
+	switch {
+	case a.Pause != "" && s.pause == 0:
+		return fmt.Errorf("the pause %.32q is not valid: use sleep, give_way or stopping", a.Pause)
+	case s.pause != 0 && (a.Result != api.Snooze || s.wholeKey):
+		return errors.New("the pause field is allowed only in a snooze of one job: remove the field")
+	case s.pause.Interrupts() && s.delay != 0:
+		return fmt.Errorf("the pause %q needs the delay 0s: use the pause \"sleep\" to wait", a.Pause)
+	case s.noWork && s.pause != journal.Sleeping:
+		return errors.New("the no_work field is allowed only with the pause \"sleep\": remove the field")
+	}
+	return nil
+}
+
 // readReport validates the cost, output and progress that the app has reported for a job, and copies them into s.
 func (s *Settlement) readReport(a *api.Settlement) (err error) {
 	switch {
@@ -137,7 +159,11 @@ func (s *Settlement) readReport(a *api.Settlement) (err error) {
 	if len(a.Progress) > api.MaxProgress {
 		return fmt.Errorf("the progress field has %d bytes of JSON, but the limit is %d", len(a.Progress), api.MaxProgress)
 	}
-	if s.progress, err = readJSON("progress", a.Progress, a.Result, api.Extend); err != nil {
+	takesProgress := api.Extend
+	if s.pause != 0 {
+		takesProgress = api.Snooze
+	}
+	if s.progress, err = readJSON("progress", a.Progress, a.Result, takesProgress); err != nil {
 		return err
 	}
 	s.output, err = readJSON("output", a.Output, a.Result, api.Ack)

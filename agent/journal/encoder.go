@@ -33,6 +33,7 @@ type Encoder struct {
 	accounts *frozenMap[string, Account]
 	delayed  *frozenMap[string, Delayed]
 	locks    *frozenMap[uint64, string]
+	progress *frozenMap[uint64, string]
 
 	steps  []step
 	text   []byte // output that Next has not returned yet
@@ -110,6 +111,7 @@ func (e *Encoder) preserve(op *Op) {
 	default:
 		e.out.preserve(op.Seq)
 		e.back.preserve(op.Seq)
+		e.progress.preserve(op.Seq)
 		e.locks.preserve(op.Seq)
 	}
 }
@@ -119,13 +121,14 @@ func newEncoder(s *State) *Encoder {
 	e := &Encoder{
 		state: s, out: freeze(s.Out), back: freeze(s.Back), revoked: freeze(s.Ledger.Revoked),
 		plans: freeze(s.Plans), newest: freeze(s.Newest), accounts: freeze(s.Ledger.Tenants), delayed: freeze(s.Delayed),
-		locks: freeze(s.Locks),
+		locks: freeze(s.Locks), progress: freeze(s.Progress),
 	}
 	e.writeOpenObject(s.smallFields())
 	finished, ids := s.Finished.clone(), s.IDs.Clone()
 	obsolete := func(n Newest) bool { // this version has nothing left to replace
 		return n.Seq > 0 && finished.Has(n.Seq) && !ids.Withdrawn.Has(n.Seq) && n.Sweep == nil
 	}
+	writeText := func(seq uint64, text string) { e.writeMember(strconv.FormatUint(seq, 10), text) }
 	e.steps = []step{
 		e.finishedStep(finished.runs()),
 		tableStep(e, `,"out":[`, ']', e.out, nil, func(seq uint64, r Running) { e.writeValue(outBodyOf(seq, r)) }),
@@ -134,7 +137,8 @@ func newEncoder(s *State) *Encoder {
 		objectStep(e, `,"plans":{`, e.plans, nil),
 		objectStep(e, `,"newest":{`, e.newest, obsolete),
 		objectStep(e, `,"delayed":{`, e.delayed, nil),
-		tableStep(e, `,"locks":{`, '}', e.locks, nil, func(seq uint64, lock string) { e.writeMember(strconv.FormatUint(seq, 10), lock) }),
+		tableStep(e, `,"locks":{`, '}', e.locks, nil, writeText),
+		tableStep(e, `,"progress":{`, '}', e.progress, nil, writeText),
 	}
 	if !s.Ledger.IsZero() {
 		e.addAccountSteps(s.Ledger)

@@ -78,6 +78,9 @@ type Past struct {
 	Excused   uint8     `json:"excused,omitempty"` // attempts that do not count towards max_attempts
 	Isolation Isolation `json:"isolation,omitempty"`
 	Scope     Scope     `json:"scope,omitempty"` // the scope of the snooze that the job waits for
+	// Pause and Payment describe the latest pause of the current attempt. They stay set during the run that follows it.
+	Pause   Pause   `json:"pause,omitempty"`
+	Payment Payment `json:"payment,omitempty"`
 }
 
 // Scope says whether a job's snooze also applies to its tenant or to the whole queue. With the zero value, it applies
@@ -100,6 +103,7 @@ type Account struct {
 	Budget      int64         `json:"budget,omitempty"`
 	BudgetPer   time.Duration `json:"budget_per,omitempty"`
 	BudgetBurst int64         `json:"budget_burst,omitempty"`
+	Window      *CostWindow   `json:"window,omitempty"`  // nil unless the budget has a cost_burst
 	Snoozed     Instant       `json:"snoozed,omitempty"` // no job starts before this time
 	Crashed     Instant       `json:"crashed,omitempty"` // when the latest worker crash counted against the tenant
 	Blame       int           `json:"blame,omitempty"`   // the crash score: rises with crashes, and falls as apps settle jobs
@@ -112,6 +116,23 @@ type Account struct {
 	// Overwrite is true if the erased messages must be overwritten on the server's disk.
 	Overwrite bool    `json:"overwrite,omitempty"`
 	Expires   Instant `json:"expires,omitempty"` // from this time on, a tenant's account is equivalent to an empty one, and may be dropped
+}
+
+// CostWindow records the costs of the jobs that started in about the last period of a budget. Accounts are copied, so a
+// CostWindow is replaced and never modified.
+type CostWindow struct {
+	Interval time.Duration `json:"interval"`           // the time that one element of Costs covers
+	Newest   Instant       `json:"newest"`             // when the first element's interval began
+	Costs    []int64       `json:"costs"`              // the newest first
+	Refunded Instant       `json:"refunded,omitempty"` // when a cost was last refunded
+}
+
+// size returns an upper bound on the encoded size of w, which may be nil.
+func (w *CostWindow) size() int {
+	if w == nil {
+		return 0
+	}
+	return fixedBytes + seqBytes*len(w.Costs)
 }
 
 // Starts counts the jobs that started in a short interval, for the queue's sliding-window rate limit.
@@ -206,7 +227,7 @@ func WithoutIsolation(ops []Op) []Op {
 
 // Upper bounds, in bytes, on the encoded size of Terms or Past, of an Account, and of a Starts.
 const (
-	termsBytes   = 120
+	termsBytes   = 150
 	accountBytes = 430
 	startsBytes  = 90
 )
@@ -216,7 +237,7 @@ const (
 func (op *Op) isolationSize() int {
 	switch {
 	case op.Usage != nil:
-		return accountBytes + 6*len(op.Line) + startsBytes*len(op.Usage.Starts)
+		return accountBytes + 6*len(op.Line) + startsBytes*len(op.Usage.Starts) + op.Usage.Window.size()
 	case op.Terms != Terms{} || op.Past != Past{}:
 		return termsBytes
 	}
@@ -244,6 +265,11 @@ func appendIsolation(b []byte, op *Op) []byte {
 		field(`,"excused":`, int64(op.Past.Excused))
 		field(`,"scope":`, int64(op.Past.Scope))
 		field(`,"isolation":`, int64(op.Past.Isolation))
+		field(`,"pause":`, int64(op.Past.Pause))
+		field(`,"payment":`, int64(op.Past.Payment))
+		if op.Progress != "" {
+			b = appendString(append(b, `,"progress":`...), op.Progress)
+		}
 	case Use:
 		usage, _ := json.Marshal(op.Usage) // cannot fail: numbers
 		b = append(append(b, `{"use":`...), usage...)

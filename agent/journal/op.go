@@ -85,6 +85,8 @@ type Op struct {
 	Past    Past      // Back
 	Usage   *Usage    // Use; Line is the tenant's key
 	Delayed *Delayed  // Delay; nil deletes the job's entry
+	// Progress is the JSON that a job has last reported, in the Back of a pause.
+	Progress string
 	// Overwrite is true for a Clean whose Seqs must be overwritten on the server's disk.
 	Overwrite bool
 	// Position is used by Source. nil deletes the source's entry.
@@ -112,7 +114,7 @@ const (
 
 // Size returns an upper bound of the bytes that the operation takes in a record.
 func (op *Op) Size() int {
-	size := fixedBytes + textSize(op.Line, op.Why, op.Final, op.Boot, op.Origin.Boot, op.Lock) + seqBytes*len(op.Seqs) + op.isolationSize()
+	size := fixedBytes + textSize(op.Line, op.Why, op.Final, op.Boot, op.Origin.Boot, op.Lock, op.Progress) + seqBytes*len(op.Seqs) + op.isolationSize()
 	if n := op.Newest; n != nil {
 		size += 2*fixedBytes + 2*seqBytes + textSize(n.Line, n.Handle, n.Kept, n.KeptBefore, n.Kind, n.Lock) + attributes.Size(n.Attributes)
 	}

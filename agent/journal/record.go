@@ -331,6 +331,7 @@ type group struct {
 	Delayed  string     `json:"delayed"`
 	Is       *Delayed   `json:"is"`
 	Reserve  string     `json:"reserve"`
+	Progress string     `json:"progress"`
 
 	Source   string          `json:"source"`
 	Position *SourcePosition `json:"position"`
@@ -421,7 +422,7 @@ func (g *group) appendTo(list []Op) []Op {
 	case g.Back > 0:
 		list = append(list, Op{
 			Kind: Back, Seq: g.Back, Line: g.Line, Attempt: g.Attempt, Until: g.Until, Why: g.Why, Final: g.Final, Past: g.Past, At: g.At,
-			Lock: g.lockAt(0),
+			Lock: g.lockAt(0), Progress: g.Progress,
 		})
 	case g.Clean != nil:
 		list = append(list, g.Clean.op())

@@ -34,6 +34,7 @@ type snapshot struct {
 	IDs      IDs                 `json:"ids,omitzero"`
 	Delayed  map[string]Delayed  `json:"delayed,omitempty"`
 	Locks    map[uint64]string   `json:"locks,omitempty"`
+	Progress map[uint64]string   `json:"progress,omitempty"`
 	Sources  Sources             `json:"sources,omitzero"`
 }
 
@@ -214,6 +215,7 @@ func decodeState(parts [][]byte) (*State, error) {
 	s.IDs = j.IDs
 	s.Sources = j.Sources
 	maps.Copy(s.Delayed, j.Delayed)
+	maps.Copy(s.Progress, j.Progress)
 	maps.Copy(s.Begins, j.Begins)
 	for seq, lock := range j.Locks { // order does not matter: the entries are independent
 		s.Locks[seq] = intern(lock)

@@ -118,6 +118,7 @@ type State struct {
 	Stale    map[uint64]bool    // unfinished jobs that are not retried, because a newer version exists
 	Delayed  map[string]Delayed // by handle
 	Locks    map[uint64]string  // the lock that each job holds, by its sequence
+	Progress map[uint64]string  // what each job had reported at the latest pause of its current attempt
 	// Cleaning is the last Clean operation. Its leader may have stopped before carrying it out.
 	Cleaning Op
 	Ledger   Ledger
@@ -136,6 +137,7 @@ func NewState() *State {
 	return &State{
 		Out: map[uint64]Running{}, Back: map[uint64]Returned{}, Begins: map[string]uint64{}, Plans: map[string]Named{},
 		Newest: map[string]Newest{}, Stale: map[uint64]bool{}, Delayed: map[string]Delayed{}, Locks: map[uint64]string{},
+		Progress: map[uint64]string{},
 	}
 }
 
@@ -172,6 +174,7 @@ func (s *State) Apply(op *Op) {
 		}
 		s.Back[op.Seq] = Returned{intern(subject), r.Token(), op.Attempt, op.Until, intern(op.Why), op.Final, r.Plain || op.Plain, op.Past, cmp.Or(op.At, r.Expires)}
 		s.takeLock(op)
+		s.keepProgress(op)
 	case Use, Revoke, Release:
 		s.applyIsolation(op)
 	case Delay:
@@ -243,6 +246,7 @@ func (s *State) finish(op *Op) {
 		s.noteID(op)
 	}
 	delete(s.Stale, op.Seq)
+	delete(s.Progress, op.Seq)
 	s.Finished.Add(op.Seq)
 	s.Remains.add(op.Seq, subject, plain)
 	s.freeLock(op.Seq)
@@ -318,5 +322,6 @@ func (s *State) cut(seq uint64) {
 	maps.DeleteFunc(s.Newest, func(_ string, n Newest) bool { return max(n.Seq, n.Freed) >= seq })
 	maps.DeleteFunc(s.Ledger.Revoked, func(q uint64, _ Revoked) bool { return q >= seq })
 	maps.DeleteFunc(s.Locks, func(q uint64, _ string) bool { return q >= seq })
+	maps.DeleteFunc(s.Progress, func(q uint64, _ string) bool { return q >= seq })
 	maps.DeleteFunc(s.Stale, func(q uint64, _ bool) bool { return q >= seq })
 }

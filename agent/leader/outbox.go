@@ -16,7 +16,7 @@ const (
 	maxRequestsPerLane = 4
 	// settlementBytes is an upper bound on the encoded size of a settlement, without its strings. requestBytes is an
 	// upper bound on the rest of a request.
-	settlementBytes = 160
+	settlementBytes = 220
 	requestBytes    = 1024
 )
 
@@ -106,7 +106,7 @@ func (n *lane) add(list []queue.Settlement, maxBytes int, done func([]queue.Stat
 // fitSettlement returns an upper bound on the encoded size of a job's result. If the job's output would make that size
 // exceed maxBytes, fitSettlement first removes the output from s.
 func fitSettlement(s *queue.Settlement, maxBytes int) int {
-	size := settlementBytes + len(s.Boot) + len(s.By) + len(s.Reason)
+	size := settlementBytes + len(s.Boot) + len(s.By) + len(s.Reason) + base64.StdEncoding.EncodedLen(len(s.Progress))
 	output := base64.StdEncoding.EncodedLen(len(s.Output))
 	if output > 0 && size+output > maxBytes {
 		s.Output, s.OutputDropped = "", true
@@ -120,6 +120,7 @@ func fitSettlement(s *queue.Settlement, maxBytes int) int {
 func (m *Member) Settle(list []queue.Settlement, done func([]queue.Status)) {
 	for i := range list {
 		m.held.Settling(list[i].Seq, list[i].Delivery)
+		m.attachProgress(&list[i])
 	}
 	m.idle.reset(m.w.Now())
 	m.outbox.laneOf(list).add(list, m.w.MaxPayload()-requestBytes, done)

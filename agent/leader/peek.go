@@ -62,8 +62,7 @@ func (l *leader) peekPaged(p *Peek, r queue.Read, pages int, found []queue.Taken
 		now := l.w.Now()
 		for _, m := range messages {
 			a := queue.AddressOf(l.q.Definition(), m.Line)
-			expired := !m.Expires.IsZero() && !m.Expires.After(now)
-			if l.q.Ready(now, m.Seq) && !expired && (p.Key == nil || *p.Key == a.Key) && len(found) < p.Max {
+			if l.q.Ready(now, m.Seq) && !l.q.HasExpired(now, m) && (p.Key == nil || *p.Key == a.Key) && len(found) < p.Max {
 				found = append(found, queue.Taken{Message: m, Level: a.Level, Key: a.Key, Attempt: l.q.State().Back[m.Seq].Attempt + 1})
 			}
 			r.From = m.Seq + 1

@@ -1,14 +1,17 @@
 package leader
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Progress is an app's latest progress report for a running job. The leader keeps it only in memory.
+// Progress is an app's latest progress report for a running job. The leader keeps it only in memory, until
+// the job pauses.
 type Progress struct {
 	Seq      uint64           `json:"seq"`
 	Delivery journal.Delivery `json:"delivery"` // the delivery in the job's token
@@ -26,6 +29,13 @@ func (m *Member) Report(p Progress) {
 		m.w.After(m.o.Beat/4, m.sendProgress)
 	}
 	m.progress[p.Seq] = p
+}
+
+// attachProgress adds the job's unsent progress to a snooze, because the snooze may be a pause and would overtake it.
+func (m *Member) attachProgress(s *queue.Settlement) {
+	if p := m.progress[s.Seq]; s.Result == queue.Snooze && s.Progress == "" && p.Delivery == s.Delivery {
+		s.Progress = api.JSON(p.Value)
+	}
 }
 
 func (m *Member) sendProgress() {
@@ -54,6 +64,11 @@ func (l *leader) recordProgress(list []Progress) {
 
 // progressOf returns the progress of a job's current attempt, or "".
 func (l *leader) progressOf(seq uint64) api.JSON {
+	return cmp.Or(l.reportedProgress(seq), api.JSON(l.q.State().Progress[seq]))
+}
+
+// reportedProgress returns the progress that a job's current run has reported, or "".
+func (l *leader) reportedProgress(seq uint64) api.JSON {
 	if p, ok := l.progress[seq]; ok && l.isStillRunning(p) {
 		return api.JSON(p.Value)
 	}

@@ -34,6 +34,9 @@ func (l *leader) handleSettle(r *Request, reply func(*Answer)) {
 	for i := range r.Settle {
 		s := &r.Settle[i]
 		s.Timed = timed && s.Boot == r.Boot
+		if s.Result == queue.Snooze && s.Progress == "" { // it may be a pause
+			s.Progress = l.reportedProgress(s.Seq)
+		}
 		status := settle(now, s)
 		switch {
 		case status == queue.AlreadySettled && l.m.isDisabled(ruleAckOwner):

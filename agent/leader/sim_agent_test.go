@@ -300,6 +300,9 @@ func (h *simHeld) settlement() []queue.Settlement {
 	if s.Witness = queue.SawNobody; len(h.at.held) > 1 {
 		s.Witness = queue.SawOthers
 	}
+	if h.givesWay {
+		s.Pause = journal.GaveWay
+	}
 	return []queue.Settlement{s}
 }
 

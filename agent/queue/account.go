@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/core/container/timers"
+	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 )
@@ -24,19 +25,21 @@ type accounts struct {
 	clock *clock
 	keyed bool // the queue tracks tenants separately
 
-	bucket    tokenBucket // the rate limit of the whole queue
-	ceiling   ceiling
-	nextStart journal.Instant        // no job of the queue starts before this time
-	refills   []timers.Heap[*tenant] // timers of throttled tenants, by each tenant's highest level
+	bucket   tokenBucket // the rate limit of the whole queue
+	ceiling  ceiling
+	throttle throttle               // of the whole queue
+	refills  []timers.Heap[*tenant] // timers of throttled tenants, by each tenant's highest level
 
 	changed              map[string]bool // tenants whose accounts have yet to be written to the journal
 	queueChanged         bool
 	firstChangedInterval journal.Instant // start of the oldest unwritten interval of Ledger.Starts; 0 if none
 
 	expiries timers.Heap[string] // one expiry timer for each tenant that has an account
-	// charged is the amount charged to the queue's budget for each running job that costs more than one period's
+	// charged is the amount charged to the queue's budget for each attempt that costs more than one period's
 	// budget.
-	charged      map[uint64]int64
+	charged map[uint64]int64
+	// chargedAt is when the declared cost was charged, for each attempt that has paused under a cost_burst.
+	chargedAt    map[uint64]journal.Instant
 	snoozedUntil journal.Instant // when the last of the tenants' snoozes ends
 	// lastSnoozed lists recently snoozed tenants, the latest first. Status needs it if tenants are not tracked
 	// separately.
@@ -48,7 +51,7 @@ const maxListedSnoozes = 32
 
 // newAccounts loads the accounts that the previous leader left in state, and sets their expiry timers.
 func newAccounts(state *journal.State, def *config.Queue, clock *clock) *accounts {
-	s := &accounts{state: state, def: def, clock: clock, changed: map[string]bool{}, charged: map[uint64]int64{}}
+	s := &accounts{state: state, def: def, clock: clock, changed: map[string]bool{}, charged: map[uint64]int64{}, chargedAt: map[uint64]journal.Instant{}}
 	for _, key := range slices.Sorted(maps.Keys(state.Ledger.Tenants)) {
 		a := s.get(key)
 		s.snoozedUntil = max(s.snoozedUntil, a.Snoozed)
@@ -128,7 +131,8 @@ func (s *accounts) appendChanges(ops []journal.Op) []journal.Op {
 // The parameter t is the tenant's entry in the scheduler. If the queue does not track tenants separately, all keys use
 // the same entry.
 func (s *accounts) save(t *tenant, key string, a journal.Account) {
-	a.Expires = max(a.Full, a.Snoozed, budgetOfPlan(&t.plan).refilledAt(&a, a.Spent), a.Crashed.Add(crashRetention), s.erasedUntil(&a))
+	b := budgetOfPlan(&t.plan)
+	a.Expires = max(a.Full, a.Snoozed, b.refilledAt(&a, a.Spent), b.windowExpiresAt(&a), a.Crashed.Add(crashRetention), s.erasedUntil(&a))
 	if _, known := s.state.Ledger.Tenants[key]; !known {
 		s.expiries.Add(s.clock.timeOf(a.Expires), key)
 	}
@@ -138,16 +142,17 @@ func (s *accounts) save(t *tenant, key string, a journal.Account) {
 }
 
 // updateNextStart recomputes two fields of the tenant from its account: the earliest time at which it can start a job,
-// and whether it is quarantined for crashing workers. It sets a timer for the next moment at which the wait or the
+// and whether it is quarantined for crashing workers. It sets a timer for the next moment at which one of the waits or the
 // quarantine ends.
 func (s *accounts) updateNextStart(t *tenant) {
 	if !s.keyed {
 		return
 	}
 	a, now := s.get(t.key), s.clock.at
-	t.nextStart = max(t.bucket.nextStartAt(&a), budgetOfPlan(&t.plan).nextStartAt(&a), a.Snoozed)
+	limits := throttleOfTenant(t, &a)
+	t.nextStart = limits.end()
 	t.quarantined = s.isQuarantined(&a)
-	next := t.nextStart
+	_, next := limits.required(now)
 	if next <= now && t.quarantined {
 		next = a.Crashed.Add(crashRetention)
 	}
@@ -172,13 +177,13 @@ func (s *accounts) isThrottled(t *tenant) bool { return t.nextStart > s.clock.at
 
 // isQueueThrottled reports whether the whole queue has to wait for its rate limit, its cost budget or the end of a
 // snooze.
-func (s *accounts) isQueueThrottled() bool { return s.nextStart > s.clock.at }
+func (s *accounts) isQueueThrottled() bool { return s.throttle.end() > s.clock.at }
 
 // updateQueueStart recomputes the earliest time at which the queue's own rate limit, cost budget and snooze allow a job
 // to start.
 func (s *accounts) updateQueueStart() {
 	a := &s.state.Ledger.Queue
-	s.nextStart = max(s.nextStartByRate(), budgetOfQueue(&s.def.Limits).nextStartAt(a), a.Snoozed)
+	s.throttle = throttle{a.Snoozed, s.nextStartByRate(), budgetOfQueue(&s.def.Limits).nextStartAt(a)}
 }
 
 // nextStartByRate returns the earliest time at which the queue's rate limit allows a job to start.
@@ -186,23 +191,42 @@ func (s *accounts) nextStartByRate() journal.Instant {
 	return max(s.bucket.nextStartAt(&s.state.Ledger.Queue), s.ceiling.nextStartAt(s.state.Ledger.Starts))
 }
 
-// queueStartAfter returns when the queue's rate and budget would allow another start, if a job of the given cost started
-// now.
-func (s *accounts) queueStartAfter(cost int64) journal.Instant {
-	ledger, now := &s.state.Ledger, s.clock.at
-	next := startAfter(ledger.Queue, s.bucket, budgetOfQueue(&s.def.Limits), now, cost)
-	if s.ceiling.limit == 0 {
-		return next
+// throttle holds the times until which an account's snooze, its rate limit and its cost budget keep jobs from starting.
+type throttle struct{ snooze, rate, budget journal.Instant }
+
+func (t throttle) end() journal.Instant { return max(t.snooze, t.rate, t.budget) }
+
+// required returns the exemption that a job needs to start at now, and when a lesser one will do.
+func (t throttle) required(now journal.Instant) (_ jobs.Exemption, until journal.Instant) {
+	switch {
+	case t.snooze > now:
+		return jobs.FromAll, t.snooze
+	case t.rate > now:
+		return jobs.FromRates, t.rate
+	case t.budget > now:
+		return jobs.FromBudgets, t.budget
 	}
-	return max(next, s.ceiling.nextStartAt(append(slices.Clone(ledger.Starts), journal.Starts{First: now, Last: now, Count: 1})))
+	return jobs.NotExempt, 0
 }
 
-// startAfter returns when an account's token bucket and budget would allow another start, if a job of the given cost
-// started now.
-func startAfter(a journal.Account, bucket tokenBucket, b budget, now journal.Instant, cost int64) journal.Instant {
-	bucket.takeToken(&a, now)
-	b.spend(&a, now, cost)
-	return max(bucket.nextStartAt(&a), b.nextStartAt(&a))
+func throttleOfTenant(t *tenant, a *journal.Account) throttle {
+	return throttle{a.Snoozed, t.bucket.nextStartAt(a), budgetOfPlan(&t.plan).nextStartAt(a)}
+}
+
+// requiredByTenant returns the exemption that a job needs to start now, as far as its tenant's account is concerned.
+func (s *accounts) requiredByTenant(t *tenant) jobs.Exemption {
+	if !s.isThrottled(t) {
+		return jobs.NotExempt
+	}
+	a := s.get(t.key)
+	required, _ := throttleOfTenant(t, &a).required(s.clock.at)
+	return required
+}
+
+// requiredByQueue returns the exemption that a job needs to start now, as far as the queue's account is concerned.
+func (s *accounts) requiredByQueue() jobs.Exemption {
+	required, _ := s.throttle.required(s.clock.at)
+	return required
 }
 
 // applyLimits rebuilds the queue's rate limiters from its definition, and adapts the queue's account to the new limits.

@@ -50,7 +50,7 @@ func (q *Queue) admit(m *Message) bool {
 	if m.StandIn != "" && q.Waits(m.Seq) {
 		q.ids.Expect(delayed.Key(m.Line, m.StandIn))
 	}
-	if q.hasExpired(m.Expires) {
+	if q.HasExpired(q.now, m) {
 		q.Remove(m, journal.Expired)
 	}
 	return !q.state.Finished.Has(m.Seq)
@@ -67,7 +67,7 @@ func (q *Queue) WouldEnd(now time.Time, m *Message) string {
 		return journal.Superfluous
 	case fresh && m.Delayed != "" && q.delayed.Refuses(m.Delayed, m.Line, m.Seq):
 		return journal.Superfluous
-	case (fresh || returned && back.Final == "") && !m.Expires.IsZero() && !m.Expires.After(now):
+	case (fresh || returned && back.Final == "") && q.HasExpired(now, m):
 		return journal.Expired
 	}
 	return ""

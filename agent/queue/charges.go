@@ -10,6 +10,7 @@ import (
 // This file charges jobs to the accounts, and corrects the charge when a delivery ends.
 
 // chargeStart charges the start of job seq to the rate limits and cost budgets of the queue and of the tenant t.
+// An interrupted job is not charged, so do not call it for one.
 func (s *accounts) chargeStart(t *tenant, seq uint64, cost int64) {
 	ledger := &s.state.Ledger
 	if s.ceiling.limit > 0 {
@@ -20,11 +21,12 @@ func (s *accounts) chargeStart(t *tenant, seq uint64, cost int64) {
 		}
 	}
 	s.bucket.takeToken(&ledger.Queue, s.clock.at)
+	budgetOfQueue(&s.def.Limits).recordCost(&ledger.Queue, s.clock.at, s.clock.at, cost)
 	forgiven := s.chargeQueue(cost)
 	if most := s.def.Limits.CostRate.Cost; most > 0 && cost > most {
 		s.charged[seq] = cost - forgiven
 	}
-	s.chargeTenant(t, t.bucket, cost)
+	s.chargeTenant(t, t.bucket, cost, s.clock.at)
 }
 
 // chargeQueue charges a cost to the queue's cost budget. A negative cost is a refund. If the queue's debt then exceeds
@@ -41,12 +43,14 @@ func (s *accounts) chargeQueue(cost int64) (forgiven int64) {
 }
 
 // chargeTenant charges a cost to the tenant's cost budget, and takes one token from the given bucket, which is the
-// tenant's rate limit. Pass the zero tokenBucket to charge only the cost.
-func (s *accounts) chargeTenant(t *tenant, bucket tokenBucket, cost int64) {
+// tenant's rate limit. Pass the zero tokenBucket to charge only the cost. The "started" argument is for
+// budget.recordCost.
+func (s *accounts) chargeTenant(t *tenant, bucket tokenBucket, cost int64, started journal.Instant) {
 	if b := budgetOfPlan(&t.plan); b.Cost > 0 || bucket.tokenInterval > 0 {
 		a := s.get(t.key)
 		bucket.takeToken(&a, s.clock.at)
 		b.spend(&a, s.clock.at, cost)
+		b.recordCost(&a, s.clock.at, started, cost)
 		s.save(t, t.key, a)
 	}
 }
@@ -81,14 +85,11 @@ func (s *accounts) refundQueueStart(started journal.Instant) {
 	s.updateQueueStart()
 }
 
-// correctQueueCharge replaces the declared cost of job seq with its actual cost in the queue's budget. Call it once for
-// each delivery that ends.
-func (s *accounts) correctQueueCharge(seq uint64, declared, actual int64) {
+// correctQueueCharge replaces the declared cost of job seq with its actual cost in the queue's budget. The
+// "started" argument is for budget.recordCost.
+func (s *accounts) correctQueueCharge(seq uint64, declared, actual int64, started journal.Instant) {
+	budgetOfQueue(&s.def.Limits).recordCost(&s.state.Ledger.Queue, s.clock.at, started, actual-declared)
 	charged, known := s.charged[seq]
-	delete(s.charged, seq)
-	if actual == declared {
-		return
-	}
 	// A job that costs at most one period's budget was charged in full. For a costlier job that an earlier leader
 	// started, one period's budget is the least that can have been charged.
 	if !known {
@@ -97,29 +98,41 @@ func (s *accounts) correctQueueCharge(seq uint64, declared, actual int64) {
 	s.chargeQueue(max(actual-declared, 0) + min(actual-charged, 0)) // a debt that was written off is not refunded
 }
 
-// correctCharge replaces a job's declared cost with its actual cost in the accounts, when a delivery of the job ends.
-// It returns the actual cost. A delivery that reached no app is refunded. Call correctCharge before the job's slot is
-// freed.
+// forgetCharge drops what the accounts know about the declared cost of job seq, unless a later run can still correct it.
+// Call it when the job has changed to a state without a slot.
+func (s *accounts) forgetCharge(seq uint64) {
+	if len(s.charged)+len(s.chargedAt) > 0 && s.state.Back[seq].Past.Payment != journal.PaidDeclared {
+		delete(s.charged, seq)
+		delete(s.chargedAt, seq)
+	}
+}
+
+// correctCharge replaces a job's declared cost with its actual cost in the accounts, when the run r ends. It returns the
+// bill. A delivery that reached no app is refunded. Call correctCharge before the job's slot is freed.
 //
 // Set erased if the data of the job's tenant was erased. Only the queue-wide accounts change then, because the tenant's
 // key might belong to a new tenant by now.
-func (q *Queue) correctCharge(j *jobs.Job, declared int64, how *Settlement, erased bool) (actual int64) {
-	t := shareOfJob(j).tenant
-	actual = declared
-	if how.Result == Unused {
-		actual = 0
+func (q *Queue) correctCharge(j *jobs.Job, r *journal.Running, how *Settlement, erased bool) bill {
+	t, b, started := shareOfJob(j).tenant, billFor(r, how), j.Since
+	if r.Past.Payment == journal.PaidDeclared {
+		started = q.accounts.chargedAt[j.Seq]
+	} else if b.payment == journal.PaidDeclared && q.def.Limits.CostBurst+t.plan.CostBurst > 0 {
+		q.accounts.chargedAt[j.Seq] = started
+	}
+	if how.Result == Unused && !r.Past.Pause.Interrupts() {
 		if !erased && q.accounts.refundStart(t, j.Since) {
 			q.refreshTenant(t)
 		}
 		q.accounts.refundQueueStart(j.Since)
-	} else if how.Cost != nil {
-		actual = max(*how.Cost, 0)
 	}
-	q.accounts.correctQueueCharge(j.Seq, declared, actual)
-	if actual != declared && !erased {
-		q.sched.correct(j, declared, actual)
-		q.accounts.chargeTenant(t, tokenBucket{}, actual-declared)
+	if b.actual == b.charged {
+		return b
+	}
+	q.accounts.correctQueueCharge(j.Seq, b.charged, b.actual, started)
+	if !erased {
+		q.sched.correct(j, b.charged, b.actual)
+		q.accounts.chargeTenant(t, tokenBucket{}, b.actual-b.charged, started)
 		q.refreshTenant(t)
 	}
-	return actual
+	return b
 }

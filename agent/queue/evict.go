@@ -33,7 +33,7 @@ const (
 
 // Evictable chooses the jobs to evict so that the new message n fits. It chooses the oldest waiting jobs of the lowest
 // level, and never a job with a higher priority than n. A job that waits for a retry is a candidate too, even during
-// its backoff. Evictable only chooses the jobs; the caller evicts them.
+// its backoff, but one that gave way or whose worker stopped is not. Evictable only chooses the jobs; the caller evicts them.
 func (q *Queue) Evictable(now time.Time, n Newcomer) ([]*Message, Verdict) {
 	finished := q.state.Remains.Len()
 	if q.Due(now); q.state.Remains.Len() > finished {
@@ -90,6 +90,9 @@ func (q *Queue) evictAt(level int, e *eviction) Verdict {
 		switch item, seq, isFresh := fresh.Peek(); {
 		case !isFresh && !isBack && aside == 0:
 			return AllInHand
+		case isBack && q.isInterrupted(back):
+			back, isBack = nextReturned()
+			continue
 		case level < e.level:
 			return Ranked
 		case aside != 0 && (!isFresh || aside <= seq) && (!isBack || aside < back):
@@ -121,7 +124,7 @@ func (q *Queue) oldestReturned(l *backlog.Subject, n int) (seqs []uint64) {
 			if len(seqs) == end {
 				break
 			}
-			if q.jobs.SubjectOf(seq) == l.Name {
+			if q.jobs.SubjectOf(seq) == l.Name && !q.isInterrupted(seq) {
 				seqs = append(seqs, seq)
 			}
 		}

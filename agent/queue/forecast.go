@@ -57,7 +57,7 @@ func newForecast(q *Queue, own *share, job *api.Job) *forecast {
 	all := q.usage.queue
 	return &forecast{
 		Queue: q, own: own, seq: job.Seq, key: job.Key, ahead: float64(max(*job.Ahead-own.locks.Blocked(), 0)),
-		meanSeconds: max(all.jobSeconds(q.at, all.RunSeconds/max(float64(all.Ended), 1)), minJobSeconds), meanCost: all.jobCost(1),
+		meanSeconds: max(all.jobSeconds(q.at, all.RunSeconds/max(float64(all.Ended-all.pauses), 1)), minJobSeconds), meanCost: all.jobCost(1),
 	}
 }
 
@@ -65,6 +65,9 @@ func (f *forecast) line() *estimate.Line {
 	line := &estimate.Line{
 		Ahead: f.ahead, JobSeconds: f.secondsOf(f.key), Limits: f.limitsOf(f.own.tenant),
 		QueueLimits: f.queueLimits(), Slots: float64(max(f.jobs.InFlight(), 1)),
+	}
+	if f.isInterrupted(f.seq) { // it is first in its line, and needs no rate or budget
+		line.Ahead, line.Limits, line.QueueLimits = 0, nil, nil
 	}
 	for level := range f.own.level {
 		line.Others = append(line.Others, f.groupsOf(level)...)
@@ -228,7 +231,7 @@ func (f *forecast) limitsOf(t *tenant) []estimate.Limit {
 
 // queueLimits describes the snooze, rate and budget of the whole queue.
 func (f *forecast) queueLimits() []estimate.Limit {
-	return f.accountLimits(f.state.Ledger.Queue, f.accounts.bucket, budgetOfQueue(&f.def.Limits), f.accounts.nextStart, f.meanCost)
+	return f.accountLimits(f.state.Ledger.Queue, f.accounts.bucket, budgetOfQueue(&f.def.Limits), f.accounts.throttle.end(), f.meanCost)
 }
 
 // accountLimits describes an account's token bucket and budget, for jobs of the given mean cost. No job starts before

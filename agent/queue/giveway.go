@@ -26,8 +26,8 @@ type handover struct {
 	at     journal.Instant
 }
 
-// GiveWay reports whether the running job seq should give up its slot, by snoozing for 0s. That requires that the job
-// has run for the time that steps.give_way sets, and that no limit would delay its return. One of these must also wait:
+// GiveWay reports whether the running job seq should give up its slot, by pausing. That requires that the job
+// has run for the time that steps.give_way sets, and that no pause or snooze would delay its return. One of these must also wait:
 //
 //   - A runnable job of a higher level.
 //   - A tenant of the job's level that would then hold no more slots, by weight, than the job's own tenant.
@@ -41,7 +41,8 @@ func (q *Queue) GiveWay(now time.Time, seq uint64) bool {
 	}
 	s := shareOfJob(j)
 	q.handovers = slices.DeleteFunc(q.handovers, func(h handover) bool { return q.at.Sub(h.at) >= handoverTime })
-	if q.paused || q.isKeyPaused(s.key) || q.countHandovers(func(h handover) bool { return h.seq == seq }) > 0 {
+	cannotReturn := q.paused || q.isKeyPaused(s.key) || q.accounts.requiredByTenant(s.tenant) == jobs.FromAll
+	if cannotReturn || q.accounts.isQueueThrottled() || q.countHandovers(func(h handover) bool { return h.seq == seq }) > 0 {
 		return false
 	}
 	q.recount()
@@ -50,7 +51,7 @@ func (q *Queue) GiveWay(now time.Time, seq uint64) bool {
 		h, found = q.findUnderserved(s)
 	}
 	if found {
-		h.seq, h.from, h.at = seq, s.key, q.at
+		h.seq, h.from, h.at, j.AskedToGiveWay = seq, s.key, q.at, true
 		q.handovers = append(q.handovers, h)
 	}
 	return found
@@ -67,7 +68,7 @@ func (q *Queue) findHigherLevel(s *share) (_ handover, found bool) {
 		for _, other := range totals.byBacklog.top(listedShares) {
 			runnable -= other.demand.runnable - q.unlockedRunnable(other)
 		}
-		if runnable > 0 && q.canReturnAfter(s.tenant, q.nextShare(level)) {
+		if runnable > 0 {
 			return handover{level: level, urgent: true}, true
 		}
 	}
@@ -85,11 +86,11 @@ func (q *Queue) findUnderserved(s *share) (best handover, found bool) {
 		return running && h.from == s.key
 	})
 	most := slotsByWeight(s.tenant.inFlight()-leaving-1, q.currentWeight(s.tenant))
-	// The ranking knows nothing of handovers, locks and costs, so its first tenants may not qualify.
+	// The ranking knows nothing of handovers and locks, so its first tenants may not qualify.
 	for _, other := range q.totals.levels[s.level].byNeed.top(len(q.handovers) + listedShares) {
 		promised := q.countHandovers(func(h handover) bool { return !h.urgent && h.to == other.key })
 		slots := slotsByWeight(other.tenant.inFlight()+promised+1, q.currentWeight(other.tenant))
-		if other != s && other.awake && slots <= most && q.unlockedRunnable(other) > promised && q.canReturnAfter(s.tenant, other) {
+		if other != s && other.awake && slots <= most && q.unlockedRunnable(other) > promised {
 			best, found, most = handover{level: s.level, to: other.key}, true, slots-1
 		}
 	}
@@ -100,20 +101,6 @@ func (q *Queue) findUnderserved(s *share) (best handover, found bool) {
 func (q *Queue) unlockedRunnable(s *share) int {
 	unlocked := int(math.Ceil(float64(s.demand.inLine) * q.unlockedFraction(s)))
 	return min(s.demand.runnable, max(unlocked, s.jobs.Count(jobs.Ready)))
-}
-
-// canReturnAfter reports whether the rates, budgets and snoozes would let a job of the tenant t start again, once the
-// next job of the share first has started.
-func (q *Queue) canReturnAfter(t *tenant, first *share) bool {
-	cost := int64(1)
-	if m, _ := q.firstMessage(first); m != nil {
-		cost = m.DeclaredCost()
-	}
-	next := max(t.nextStart, q.accounts.queueStartAfter(cost))
-	if first.tenant == t {
-		next = max(next, startAfter(q.accounts.get(t.key), t.bucket, budgetOfPlan(&t.plan), q.at, cost))
-	}
-	return !q.accounts.isThrottled(t) && !q.accounts.isQueueThrottled() && next.Sub(q.at) < handoverTime
 }
 
 // nextShare returns the share whose turn it is in a level that has work. A tenant that was promised a slot comes first.

@@ -73,11 +73,11 @@ func TestHowManyJobsGiveWay(t *testing.T) {
 		"without the setting":                  {func(def *config.Queue) { def.Steps.GiveWay = 0 }, urgent, 0},
 		"before the time":                      {func(def *config.Queue) { def.Steps.GiveWay++ }, urgent, 0},
 		"with a single active consumer":        {func(def *config.Queue) { def.SingleActiveConsumer = true }, urgent, 0},
-		"the tenant's rate is used up":         {plan("long", config.Plan{Rate: hourly(1), Burst: 8}), urgent, 0},
+		"the tenant's rate is used up":         {plan("long", config.Plan{Rate: hourly(1), Burst: 8}), urgent, 1},
 		"the tenant's rate has a start left":   {plan("long", config.Plan{Rate: hourly(1), Burst: 9}), urgent, 1},
-		"the tenant's budget is spent":         {plan("long", config.Plan{CostRate: config.CostRate{Cost: 8, Per: time.Hour}}), urgent, 0},
+		"the tenant's budget is spent":         {plan("long", config.Plan{CostRate: config.CostRate{Cost: 8, Per: time.Hour}}), urgent, 1},
 		"the queue's budget is spent":          {limits(config.Limits{CostRate: config.CostRate{Cost: 8, Per: time.Hour}}), urgent, 0},
-		"the queue's rate has one start left":  {limits(config.Limits{Rate: hourly(1), Burst: 9}), urgent, 0},
+		"the queue's rate has one start left":  {limits(config.Limits{Rate: hourly(1), Burst: 9}), urgent, 1},
 		"the queue's ceiling has room":         {limits(config.Limits{Rate: config.Rate{Starts: 100, Per: time.Second}}), urgent, 1},
 		"the queue's rate has two starts left": {limits(config.Limits{Rate: hourly(1), Burst: 10}), urgent, 1},
 		"the queue is at its in_flight":        {limits(config.Limits{InFlight: 8}), urgent, 1},
@@ -192,25 +192,28 @@ func TestNoJobGivesWayToOneWhoseLockIsTaken(t *testing.T) {
 	}
 }
 
-func TestNoJobGivesWayIfTheWaitingJobWouldUseUpItsLimit(t *testing.T) {
+func TestAJobGivesWayAndResumesAlthoughTheWaitingJobUsesUpItsLimit(t *testing.T) {
 	budget := config.CostRate{Cost: 100, Per: time.Hour}
 	for name, c := range map[string]struct {
 		limits config.Limits
 		plan   config.Plan
 		line   string
 		cost   int64
-		want   int
 	}{
 		"the queue's budget":         {limits: config.Limits{CostRate: budget}, line: "p0.other", cost: 200},
-		"the queue's budget is left": {limits: config.Limits{CostRate: budget}, line: "p0.other", cost: 50, want: 1},
+		"the queue's budget is left": {limits: config.Limits{CostRate: budget}, line: "p0.other", cost: 50},
 		"the tenant's budget":        {plan: config.Plan{CostRate: budget}, line: "p0.long", cost: 200},
-		"another tenant's budget":    {plan: config.Plan{CostRate: budget}, line: "p0.other", cost: 200, want: 1},
+		"another tenant's budget":    {plan: config.Plan{CostRate: budget}, line: "p0.other", cost: 200},
 		"the tenant's rate":          {plan: config.Plan{Rate: config.Rate{Starts: 1, Per: time.Hour}, Burst: 9}, line: "p0.long", cost: 1},
 	} {
 		s, running := givingWay(t, func(def *config.Queue) { def.Limits, def.Plans = c.limits, map[string]config.Plan{"default": c.plan} })
 		s.publishCosting(1, c.line, c.cost)
-		if got := len(s.askAll(running)); got != c.want {
-			t.Errorf("%s: %d jobs give way, want %d", name, got, c.want)
+		yes := s.askAll(running)
+		if len(yes) != 1 {
+			t.Fatalf("%s: %d jobs give way, want 1", name, len(yes))
 		}
+		s.end(yes[0], Settlement{Cost: new(int64)}) // as a client of 0.6.0 does
+		s.ack(s.next(1))
+		s.resume(yes[0])
 	}
 }

@@ -97,14 +97,22 @@ func (q *Queue) HeldBackFor(now time.Time, seq uint64, subject string) *Held {
 	if h := q.accounts.snoozeHeld(a.Key, max(t.waiting(), 1)); h != nil {
 		return h
 	}
-	limit := q.tenantLimit(t)
-	if limit != "" && limit != api.HeldByLock && (limit != api.HeldByIsolation || t.quarantined || j != nil && j.Isolation != journal.Shared) {
+	limit, exemption := q.tenantLimit(t), jobs.ExemptionOf(q.state.Back[seq].Past)
+	if limit != "" && !isExempt(exemption, limit) && limit != api.HeldByLock && (limit != api.HeldByIsolation || t.quarantined || j != nil && j.Isolation != journal.Shared) {
 		return q.tenantHeld(t, limit)
 	}
 	if s := q.shares[shareKey{a.Level, t.key}]; q.serial && j == nil && s != nil && s.jobs.Len() > s.jobs.Count(jobs.GivenUp) {
 		return explain(Held{Key: &a.Key, Waiting: s.waiting(), Because: HeldByOrder}, "an earlier job has to finish first")
 	}
-	return q.queueHeld(a.Level)
+	if h := q.queueHeld(a.Level); h != nil && !isExempt(exemption, h.Because) {
+		return h
+	}
+	return nil
+}
+
+// isExempt reports whether an exemption covers the limit with the given name.
+func isExempt(e jobs.Exemption, limit string) bool {
+	return limit == api.HeldByCostRate && e >= jobs.FromBudgets || limit == api.HeldByRate && e >= jobs.FromRates
 }
 
 // queueHeld returns the queue-wide limit that keeps jobs of the given level from starting, or nil if there is none.
@@ -120,7 +128,7 @@ func (q *Queue) queueHeld(level int) *Held {
 	case q.accounts.nextStartByRate() > q.at:
 		return heldByRate(h, limits.Rate, q.accounts.nextStartByRate())
 	case q.accounts.isQueueThrottled():
-		return heldByCost(h, budgetOfQueue(limits), q.accounts.nextStart)
+		return heldByCost(h, budgetOfQueue(limits), q.accounts.throttle.budget)
 	case q.onlyHeadroomLeft(level):
 		h = Held{Waiting: q.waitingFrom(1), Because: api.HeldByHeadroom, Limit: limits.Headroom}
 		return explain(h, fmt.Sprintf("%d of %d in flight, and the remaining slots are reserved for the highest priority level (headroom)", out, limits.InFlight))

@@ -46,10 +46,11 @@ func (h idHost) Now() journal.Instant       { return h.wall() }
 func (h idHost) Decide(op journal.Op)       { h.decide(op) }
 func (h idHost) DedupWindow() time.Duration { return h.def.DedupWindow }
 
-// Pending reports whether job seq is waiting to start, either in the backlog or for another attempt.
+// Pending reports whether job seq is waiting to start, either in the backlog or for another attempt. An
+// interrupted job counts as running.
 func (h idHost) Pending(seq uint64) bool {
 	b, back := h.state.Back[seq]
-	return h.Waits(seq) || back && b.Final == ""
+	return h.Waits(seq) || back && b.Final == "" && !b.Past.Pause.Interrupts()
 }
 
 func (h idHost) Replace(seq uint64, subject, id string) {

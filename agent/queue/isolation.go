@@ -90,11 +90,11 @@ func countRunningAlone(c *jobs.Counts) int {
 
 // refreshLanes updates a share's membership of the lanes. A share is one tenant's jobs at one priority level, and a
 // lane is the queue for one degree of crash isolation. The share joins each lane in which it has a job that can start,
-// and leaves the other lanes. The "open" argument is true if no limit holds the share back.
-func (i *isolation) refreshLanes(s *share, open bool) {
+// and leaves the other lanes.
+func (i *isolation) refreshLanes(s *share) {
 	for _, degree := range isolationDegrees {
-		seq := s.jobs.NextReady(degree, 0)
-		in := open && seq != 0
+		seq := s.jobs.FirstReady(degree, s.required)
+		in := seq != 0
 		if in {
 			i.lanes[degree].Wake(s.level, s.key, seq)
 		} else if s.inLane[degree] {
@@ -151,7 +151,7 @@ func (q *Queue) peekIsolated(accepts Accepts) (*share, *Message, journal.Isolati
 		if s == nil || !accepts.Allows(degree) || q.hasOverdueTimersAt(s.level) {
 			continue
 		}
-		seq := s.jobs.NextReady(degree, 0)
+		seq := s.jobs.FirstReady(degree, s.required)
 		m := q.rereads.get(seq)
 		switch {
 		case m == nil:

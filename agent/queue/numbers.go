@@ -86,6 +86,9 @@ func (q *Queue) Numbers(now time.Time, keys int) *Numbers {
 // startable returns an upper bound on the number of jobs that the queue-wide limits allow to start now.
 func (q *Queue) startable() int {
 	n := q.accounts.bucket.capToBurst(math.MaxInt)
+	if required := q.accounts.requiredByQueue(); required != jobs.NotExempt {
+		n = q.jobs.CountExempt(required)
+	}
 	switch {
 	case q.paused || !q.hasCapacity():
 		return 0

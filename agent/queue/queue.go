@@ -40,6 +40,7 @@ type Queue struct {
 	serial    bool // a job that is running or backing off holds up the rest of its share
 	sched     *scheduler
 	isolation isolation
+	resumes   resumeLanes
 	totals    tenantTotals
 	usage     meters
 	handovers []handover // see GiveWay

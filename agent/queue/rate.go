@@ -203,13 +203,13 @@ func (b budget) remaining(a journal.Account, now journal.Instant) int64 {
 	return b.capacity() - a.Spent
 }
 
-// nextStartAt returns the earliest time at which the account has a positive balance, so that a job can start. It
-// returns 0 if the recorded balance is already positive.
+// nextStartAt returns the earliest time at which a job can start. That needs a positive balance, and room within the bound
+// of cost_burst. It returns 0 if the account as recorded already allows a start.
 func (b budget) nextStartAt(a *journal.Account) journal.Instant {
 	if a.Spent < b.capacity() {
-		return 0
+		return b.windowOpensAt(a)
 	}
-	return b.refilledAt(a, a.Spent-b.capacity()+1)
+	return max(b.refilledAt(a, a.Spent-b.capacity()+1), b.windowOpensAt(a))
 }
 
 // refilledAt returns the time at which the budget will have refilled the given amount, counting from the account's

@@ -104,10 +104,12 @@ func (c *scheduler) next(now time.Duration, level int) (key string) {
 	return key
 }
 
+func (c *scheduler) isByTurns() bool { return c.times == nil && !c.byCost }
+
 // lead returns how many turns at weight 1 pass before the share's next turn is due. It is known only if tenants share
 // by turns, and is 0 otherwise.
 func (c *scheduler) lead(s *share) float64 {
-	if c.times != nil || c.byCost {
+	if !c.isByTurns() {
 		return 0
 	}
 	return c.turns[s.level].Lead(s.key)

@@ -40,6 +40,11 @@ type Settlement struct {
 	Crashed    bool    // for Lost and TimedOut: the worker died or froze, so any of its jobs may be the cause
 	Witness    Witness // set with Crashed
 	Stop       Stop    // for Lost
+	// Pause is set if a Snooze is a pause between the job's steps. Progress is then the job's latest progress, or "".
+	// NoWork is true if the job sleeps although the run has begun no new step.
+	Pause    journal.Pause
+	NoWork   bool
+	Progress api.JSON
 	// Output is the result of an Ack, for the queue's history. OutputDropped says that there was an output, but it was
 	// too large to keep.
 	Output        api.JSON
@@ -111,7 +116,8 @@ func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 	key := q.keyOf(s, r.Line)
 	// The key of an erased tenant may belong to a new tenant by now, so the job affects only the queue as a whole.
 	erased := q.jobs.Cancelled(j.Seq) && j.Seq <= q.accounts.get(key).ErasedTo
-	cost := q.correctCharge(j, r.Terms.Cost(), &how, erased)
+	recognizeGivingWay(j, &how)
+	paid := q.correctCharge(j, r, &how, erased)
 	switch scope := scopeOf(&how); {
 	case scope == journal.OfQueue:
 		q.accounts.snoozeQueue(how.Delay)
@@ -121,7 +127,7 @@ func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 	}
 	if q.jobs.Cancelled(j.Seq) {
 		if !erased {
-			q.usage.settle(q.at, j, key, &Settlement{}, cost)
+			q.usage.settle(q.at, j, key, &Settlement{}, paid.actual)
 		}
 		q.decide(journal.Op{Kind: journal.Release, Seq: j.Seq, Line: r.Line})
 		q.refreshAfterRelease(s)
@@ -132,13 +138,15 @@ func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 	// limit itself. A repeated request is exempt too, because it may be late only from waiting for a leader.
 	if j.State == jobs.Revoking && !how.Timed && !how.Again && how.Result != Unused && how.Result != TimedOut {
 		how.Result, how.Reason, status = TimedOut, "", Expired
+		how.Pause, paid.payment = 0, journal.Unpaid
 	}
-	q.usage.settle(q.at, j, key, &how, cost)
+	q.usage.settle(q.at, j, key, &how, paid.settled())
 	if how.Result == Ack {
 		q.decide(journal.Op{Kind: journal.Done, Seq: j.Seq, Line: r.Line, Why: journal.Acked})
 		q.refreshAfterRelease(s)
 	} else {
 		op := q.buildBackOp(r, how, excused)
+		op.Past.Payment = paid.payment
 		if how.Crashed && q.pickForEarlyIsolation(s, op.Past) {
 			op.Past.Isolation = journal.Alone
 		}
@@ -152,7 +160,7 @@ func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 // is true if the attempt does not count towards max_attempts.
 func (q *Queue) buildBackOp(r *journal.Running, how Settlement, excused bool) journal.Op {
 	op := journal.Op{Kind: journal.Back, Seq: how.Seq, Line: r.Line, Attempt: r.Attempt, Why: how.Reason, Past: r.Past}
-	op.Past.Scope = scopeOf(&how)
+	op.Past.Scope, op.Past.Pause, op.Progress = scopeOf(&how), how.Pause, q.progressToKeep(&how)
 	var delay time.Duration
 	switch how.Result {
 	case Nack:
@@ -165,6 +173,7 @@ func (q *Queue) buildBackOp(r *journal.Running, how Settlement, excused bool) jo
 		op.Past.Snoozes++
 	case Unused:
 		op.Attempt--
+		op.Past.Pause = r.Past.Pause // the job has not resumed after all
 	default: // Lost, TimedOut, or a result of a newer version
 		op.Final, how.Delay = q.retry.finalReason(r.Attempt, r.Past), Backoff
 		if how.Result == TimedOut {
@@ -231,7 +240,7 @@ func shorten(reason string) string {
 // the job would be retried, but a newer job with the same id has replaced it, applyBackOp finishes the job instead.
 func (q *Queue) applyBackOp(s *share, op journal.Op) {
 	if op.Final == "" {
-		if q.state.Stale[op.Seq] {
+		if q.state.Stale[op.Seq] && !op.Past.Pause.Interrupts() {
 			q.finish(op.Seq, journal.Replaced)
 			return
 		}

@@ -29,6 +29,8 @@ type share struct {
 	// The flags stand together to avoid padding, because a leader can hold hundreds of thousands of shares.
 	blockedLast  bool                    // its latest job from the backlog was blocked on a lock
 	inLane       [journal.Alone + 1]bool // by degree: it takes turns in that lane of isolation
+	required     jobs.Exemption          // what its tenant's limits require of a job, as of the last refresh
+	resumes      bool                    // it is in one of the resumeLanes
 	awake        bool                    // it is in the scheduler, because it has a job that may start
 	unread       bool                    // its next message is in the backlog, and not in memory
 	yields       bool                    // see scheduler.yield
@@ -38,9 +40,9 @@ type share struct {
 func (s *share) name() string           { return s.key }
 func (s *share) rankIn(which int) *rank { return &s.ranks[which] }
 
-// firstReturned returns the sequence of the oldest job that is ready for another attempt and needs no crash isolation,
-// among this tenant's jobs at this priority level. It returns 0 if there is none.
-func (s *share) firstReturned() uint64 { return s.jobs.NextReady(journal.Shared, 0) }
+// firstReturned returns the sequence of the next job that is ready for another run and needs no crash isolation,
+// among this tenant's jobs at this priority level that its limits allow. It returns 0 if there is none.
+func (s *share) firstReturned() uint64 { return s.jobs.FirstReady(journal.Shared, s.required) }
 
 // toReread returns the sequence of a job that should start before the backlog of this share (one tenant's jobs at one
 // priority level), or 0 if there is none. A job that is ready for another attempt comes first. Next comes a job that
@@ -154,10 +156,11 @@ func (q *Queue) dropIfIdle(s *share) {
 func (q *Queue) refresh(s *share) {
 	q.dropRemoved(s)
 	q.totals.markDirty(s.tenant)
-	open := q.limitsAllowStart(s)
-	q.isolation.refreshLanes(s, open)
+	s.required = q.requiredExemption(s)
+	open := s.required == jobs.NotExempt
+	q.isolation.refreshLanes(s)
 	q.locks.table.SetState(s.locks, q.lockState(s, open))
-	ready := open && q.hasReadyJob(s)
+	ready := (open || s.firstReturned() != 0) && q.hasReadyJob(s)
 	if q.locks.updateYielding(s, ready) {
 		ready = false
 	}
@@ -167,6 +170,7 @@ func (q *Queue) refresh(s *share) {
 	case s.awake:
 		q.sleep(s)
 	}
+	q.resumes.refresh(s)
 	if !ready {
 		q.dropIfIdle(s)
 	}
@@ -180,16 +184,18 @@ func (q *Queue) refreshTenant(t *tenant) {
 	}
 }
 
-// limitsAllowStart reports whether a tenant is allowed to start a job from the given share (its jobs at one priority
-// level). It returns false if the tenant is paused or held back by one of its limits, or if an ordered queue has to
-// wait for an earlier job. A quarantine holds the share back only while one of the share's jobs is running alone. The
-// queue-wide limits are not checked.
-func (q *Queue) limitsAllowStart(s *share) bool {
-	t := s.tenant
-	if q.keyed && (q.isKeyPaused(s.key) || t.capped || q.accounts.isThrottled(t) || t.quarantined && countRunningAlone(&s.jobs.Counts) > 0) {
-		return false
+// requiredExemption returns the exemption that a job of the given share needs to start now. It returns [jobs.FromAll]
+// if the tenant is paused, snoozed or at its limit of running jobs, or if an ordered queue has to wait for an earlier job.
+// A quarantine holds the share back only while one of the share's jobs is running alone. The queue-wide limits are not
+// checked.
+func (q *Queue) requiredExemption(s *share) jobs.Exemption {
+	switch t := s.tenant; {
+	case q.keyed && (q.isKeyPaused(s.key) || t.capped || t.quarantined && countRunningAlone(&s.jobs.Counts) > 0):
+		return jobs.FromAll
+	case q.serial && s.jobs.InFlight()+s.jobs.Count(jobs.BackingOff) > 0:
+		return jobs.FromAll
 	}
-	return !q.serial || s.jobs.InFlight()+s.jobs.Count(jobs.BackingOff) == 0
+	return q.accounts.requiredByTenant(s.tenant)
 }
 
 // hasReadyJob reports whether a share (one tenant's jobs at one priority level) has a job that is ready to start and

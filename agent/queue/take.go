@@ -73,6 +73,9 @@ func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 		return Taken{}, false
 	}
 	t.Accepts = AcceptsShared
+	if required := q.accounts.requiredByQueue(); required != jobs.NotExempt {
+		q.resumes.lane(required, degree).Serve(q.weightOf(m, s.tenant))
+	}
 	q.isolation.noteStart(m.Seq, degree, t.Boot)
 	return q.start(s, m, t), true
 }
@@ -84,6 +87,9 @@ func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 // The share is nil if no job can start. The message is nil if it has not been read yet, or if the search has reached
 // its limit of work for one call.
 func (q *Queue) choose(accepts Accepts) (*share, *Message, journal.Isolation) {
+	if required := q.accounts.requiredByQueue(); required != jobs.NotExempt {
+		return q.chooseResumed(required, accepts)
+	}
 	for steps := 0; ; steps++ {
 		q.refreshLockOffers()
 		s, m, degree := q.peekIsolated(accepts)
@@ -124,23 +130,31 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 		MaxAttempts: AttemptLimit(q.def.Retry.MaxAttempts, int(b.Past.Excused)), Excused: int(b.Past.Excused),
 		Snoozes: int(b.Past.Snoozes), TimeLimit: cmp.Or(m.Timeout, q.def.Timeout), Isolation: b.Past.Isolation,
 	}
+	exemption := jobs.ExemptionOf(b.Past)
+	if exemption != jobs.NotExempt {
+		cost = 0
+	}
+	if exemption == jobs.FromRates { // an agent would not deliver a job after its TTL
+		got.Message = new(*m)
+		got.Expires = time.Time{}
+	}
 	age := max(q.at.Sub(journal.InstantOf(m.Stored)), 0)
 	wait := age
 	if b.From.Boot != "" || b.Line != "" && m.Delay > 0 {
 		wait = q.at.Sub(q.jobs.Get(m.Seq).Since)
 	}
-	q.usage.start(q.at, &got, wait, age)
+	q.usage.start(q.at, &got, wait, age, b.Past.Pause != 0)
 	q.completeHandover(s)
 
-	weight := fairshare.Free // without fair sharing, jobs start in order of arrival
-	if q.def.FairShare.Enabled {
+	weight := fairshare.Free                                                              // without fair sharing, jobs start in order of arrival
+	if q.def.FairShare.Enabled && (exemption != jobs.FromRates || !q.sched.isByTurns()) { // an interrupted job has had its turn
 		weight = q.weightOf(m, s.tenant)
 	}
 	ticket := q.sched.start(q.elapsed(), s, weight, cost)
 	q.popMessage(s, m)
 	q.decideOn(m, journal.Op{
 		Kind: journal.Out, Seq: m.Seq, Line: m.Line, Delivery: to.Delivery, Attempt: got.Attempt, Fence: to.Fence, Plain: m.ID == "",
-		Terms: journal.Terms{Started: q.at, Timeout: got.TimeLimit, Surcharge: cost - 1}, At: m.expiry(), Lock: q.locks.nameToHold(m),
+		Terms: journal.Terms{Started: q.at, Timeout: got.TimeLimit, Surcharge: m.DeclaredCost() - 1}, At: m.expiry(), Lock: q.locks.nameToHold(m),
 	})
 	q.locks.noteStart(s, q.sched.waitingIn(s.level))
 	if ticket != (fairshare.Ticket{}) {
@@ -149,7 +163,9 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	if b.From.Boot != "" {
 		q.previousAttempts[m.Seq] = b
 	}
-	q.accounts.chargeStart(s.tenant, m.Seq, cost)
+	if exemption != jobs.FromRates {
+		q.accounts.chargeStart(s.tenant, m.Seq, cost)
+	}
 	if q.updateCapped(s.tenant) || q.accounts.isThrottled(s.tenant) {
 		q.refreshTenant(s.tenant)
 	} else {
@@ -162,7 +178,10 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 
 // hasCapacity reports whether the queue-wide in-flight limit, rate limit, cost budget and snooze allow one more job to
 // start.
-func (q *Queue) hasCapacity() bool { return !q.isAtInFlightLimit() && !q.accounts.isQueueThrottled() }
+func (q *Queue) hasCapacity() bool {
+	required := q.accounts.requiredByQueue()
+	return !q.isAtInFlightLimit() && (required == jobs.NotExempt || q.jobs.CountExempt(required) > 0)
+}
 
 // isAtInFlightLimit reports whether the queue has as many jobs in flight as its definition allows.
 func (q *Queue) isAtInFlightLimit() bool {

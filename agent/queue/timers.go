@@ -18,10 +18,8 @@ func (q *Queue) Due(now time.Time) time.Time {
 	if next != 0 && next <= q.at {
 		return q.now.Add(overduePause)
 	}
-	if q.accounts.isQueueThrottled() {
-		next = sooner(next, q.accounts.nextStart)
-	}
-	return q.timeOf(next)
+	_, eased := q.accounts.throttle.required(q.at)
+	return q.timeOf(sooner(next, eased))
 }
 
 // overduePause is the pause between two batches of timers, when more are due than one step can handle.

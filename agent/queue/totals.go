@@ -114,6 +114,9 @@ func (q *Queue) recountTenant(t *tenant) {
 		}
 		if first := s.firstRunnable(); first != 0 && waiting > 0 {
 			d.runnable = min(unblocked, capacity)
+			if s.required != jobs.NotExempt {
+				d.runnable = min(d.runnable, s.jobs.CountExempt(s.required))
+			}
 			capacity -= d.runnable
 			age = max(age, math.MaxInt64-int64(first))
 		}
@@ -139,7 +142,7 @@ func (s *share) firstRunnable() (seq uint64) {
 		seq = s.order
 	}
 	for _, degree := range isolationDegrees {
-		if first := s.jobs.NextReady(degree, 0); s.inLane[degree] && (seq == 0 || first < seq) {
+		if first := s.jobs.FirstReady(degree, s.required); s.inLane[degree] && (seq == 0 || first < seq) {
 			seq = first
 		}
 	}

@@ -95,6 +95,9 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 			q.isolation.noteAloneEnded(op.Seq)
 		}
 	}
+	if !is.HasSlot() {
+		q.accounts.forgetCharge(op.Seq)
+	}
 	if is == jobs.GivenUp {
 		q.effects.GivenUp = append(q.effects.GivenUp, op.Seq)
 	}
@@ -109,6 +112,7 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 func (q *Queue) resetJobs() {
 	q.sched = newScheduler(&q.def)
 	q.isolation.reset(q.def.Levels, q.sched)
+	q.resumes.reset(q.def.Levels)
 	q.totals = newTenantTotals(q.def.Levels)
 	q.usage.reset(q.at, q.def.Levels)
 	q.accounts.reset(q.keyed)

@@ -31,6 +31,9 @@ type meter struct {
 	weight  fairshare.Weight // the weight of the job that started last; 0 if it had none
 	at      journal.Instant  // worker time is counted up to this time
 	peaks   peaks
+	// Usage counts runs. These two are its parts that pauses have added to Ended and to RecentStarts.
+	pauses        uint64
+	recentResumes float64
 }
 
 func newMeter(now journal.Instant, key string) *meter {
@@ -50,6 +53,7 @@ func (m *meter) update(now journal.Instant) {
 	if halvings := now/period - m.at/period; halvings > 0 {
 		left := math.Ldexp(1, -int(halvings))
 		m.RecentStarts *= left
+		m.recentResumes *= left
 		m.RecentEnded *= left
 		m.RecentFailed *= left
 		m.RecentRunSeconds *= left
@@ -170,7 +174,7 @@ func (m *meter) jobSeconds(now journal.Instant, typical float64) float64 {
 		return typical
 	}
 	m.update(now)
-	return (m.RecentSeconds + blended*typical) / (m.RecentStarts + blended)
+	return (m.RecentSeconds + blended*typical) / (m.RecentStarts - m.recentResumes + blended)
 }
 
 // jobCost returns the mean cost of the ended jobs, blended with one job of the given typical cost.
@@ -178,17 +182,20 @@ func (m *meter) jobCost(typical float64) float64 {
 	if m == nil {
 		return typical
 	}
-	return (float64(m.Cost) + typical) / (float64(m.Ended) + 1)
+	return (float64(m.Cost) + typical) / (float64(m.Ended-m.pauses) + 1)
 }
 
 // start counts the start of a job. wait is how long the job has waited for this attempt, and age is the time since it
-// was stored.
-func (u *meters) start(now journal.Instant, got *Taken, wait, age time.Duration) {
+// was stored. resumes is true if the job continues after a pause.
+func (u *meters) start(now journal.Instant, got *Taken, wait, age time.Duration, resumes bool) {
 	for _, m := range u.forJob(now, got.Level, got.Key) {
 		m.weight = got.Weight
 		m.running++
 		m.Started++
 		m.RecentStarts++
+		if resumes {
+			m.recentResumes++
+		}
 		m.WaitSeconds += wait.Seconds()
 		m.AgeSeconds += age.Seconds()
 		m.peaks.note(now, wait, age)
@@ -228,6 +235,9 @@ func (u *meters) settle(now journal.Instant, j *jobs.Job, key string, s *Settlem
 			m.Failed++
 			m.RecentFailed++
 		}
+		if s.Pause != 0 {
+			m.pauses++
+		}
 		if s.Crashed {
 			m.Crashed++
 		}
@@ -241,7 +251,7 @@ func (u *meters) forget(key string) {
 		return
 	}
 	if m.running > 0 {
-		m.Usage, m.weight, m.peaks = Usage{Since: m.at.Time()}, 0, peaks{}
+		*m = meter{Usage: Usage{Since: m.at.Time()}, key: key, running: m.running, at: m.at}
 		return
 	}
 	delete(u.tenants, key)

@@ -37,7 +37,7 @@ var routes = []route{
 	{method: "POST", path: "/v1/messages/{}/ack", faces: onApp, params: []string{"cost", "output"}, serve: settleHandler(api.Ack)},
 	{method: "POST", path: "/v1/messages/{}/nack", faces: onApp, params: []string{"delay", "reason", "cost"}, serve: settleHandler(api.Nack)},
 	{method: "POST", path: "/v1/messages/{}/reject", faces: onApp, params: []string{"reason", "cost"}, serve: settleHandler(api.Reject)},
-	{method: "POST", path: "/v1/messages/{}/snooze", faces: onApp, params: []string{"delay", "scope", "reason", "cost"}, serve: settleHandler(api.Snooze)},
+	{method: "POST", path: "/v1/messages/{}/snooze", faces: onApp, params: []string{"delay", "scope", "reason", "cost", "pause", "no_work", "progress"}, serve: settleHandler(api.Snooze)},
 	{method: "POST", path: "/v1/messages/{}/extend", faces: onApp, params: []string{"lease", "progress"}, serve: settleHandler(api.Extend)},
 	{method: "GET", path: "/v1/messages/{}/steps", faces: onApp, serve: stepHandler((*exchange).handleListSteps)},
 	{method: "PUT", path: "/v1/messages/{}/steps/{}", faces: onApp, hasBody: true, serve: stepHandler((*exchange).handlePutStep)},

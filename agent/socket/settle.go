@@ -152,7 +152,10 @@ func (x *exchange) settlementInQuery(result api.Result) ([]delivery.Settlement, 
 	get := x.query.Get
 	s := api.Settlement{
 		Token: x.names[0], Result: result, Delay: get("delay"), Reason: get("reason"), Lease: get("lease"), Scope: get("scope"),
-		Output: api.JSON(get("output")), Progress: api.JSON(get("progress")),
+		Output: api.JSON(get("output")), Progress: api.JSON(get("progress")), Pause: api.PauseReason(get("pause")), NoWork: x.query.flag("no_work"),
+	}
+	if x.query.err != nil {
+		return nil, x.query.err
 	}
 	if text := get("cost"); text != "" {
 		var err error

@@ -54,7 +54,7 @@ func (m *mover) move(ctx context.Context, def config.Queue, list []pick) ([]tran
 			t.err = errNoRoom
 			continue
 		}
-		all.Go(func() { m.load(ctx, t) })
+		all.Go(func() { m.load(ctx, &def, t) })
 	}
 	all.Wait()
 	if err := m.askLeader(ctx, batch); err != nil {
@@ -113,13 +113,16 @@ func (m *mover) deleteKept(ctx context.Context) error {
 
 // load reads t's job from the delay stream and builds its copy for the queue. It sets t.err if the read fails, the job
 // is not yet due, or the copy is known not to fit.
-func (m *mover) load(ctx context.Context, t *transfer) {
+func (m *mover) load(ctx context.Context, def *config.Queue, t *transfer) {
 	t.original, t.err = m.Wire.Read(ctx, m.Names.DelayStream(m.queue), wire.Look{Seq: 1, Filter: m.Names.DelayPrefix(m.queue) + t.Subject()})
 	if t.original == nil {
 		return
 	}
 	now := time.Now()
 	t.copy = m.copyOf(m.queue, t.Delayed, t.original.Header, t.original.Data, now)
+	if def.Steps != nil {
+		headers.KeepAfterExpiry(t.copy.Header)
+	}
 	switch t.size = queuedSize(t.copy); {
 	case t.At.After(now):
 		t.err = errEarly

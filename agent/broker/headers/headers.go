@@ -235,3 +235,7 @@ func ParseExpiry(value string) time.Time {
 	}
 	return at
 }
+
+// KeepAfterExpiry removes the header with which JetStream would delete an expired job by itself. Use it for a queue with
+// steps. Such a job can run long after its TTL, and its message is read again after each pause.
+func KeepAfterExpiry(h nats.Header) { delete(h, TTL) }

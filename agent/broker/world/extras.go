@@ -33,6 +33,13 @@ type settleExtra struct {
 	// Output travels as base64, so that its size is predictable and no content can make the request unreadable.
 	Output        []byte `json:"output,omitempty"`
 	OutputDropped bool   `json:"dropped,omitempty"`
+
+	Pause    journal.Pause `json:"pause,omitempty"`
+	NoWork   bool          `json:"no_work,omitempty"`
+	Progress []byte        `json:"progress,omitempty"`
+	// NoCost is true for a pause without a reported cost. Cost is then 0 for the sake of older leaders, which charge
+	// every run.
+	NoCost bool `json:"no_cost,omitempty"`
 }
 
 // takenExtra holds the fields of one delivered job that do not fit into its binary encoding. Row is the job's index in
@@ -66,6 +73,10 @@ func requestJSON(r *leader.Request) []byte {
 		s := &r.Settle[i]
 		e := settleExtra{Row: uint(i), WholeKey: s.WholeKey, WholeQueue: s.WholeQueue, Cost: s.Cost, Output: []byte(s.Output), OutputDropped: s.OutputDropped}
 		e.Crashed, e.Witness, e.Stop = s.Crashed, s.Witness, s.Stop
+		e.Pause, e.NoWork, e.Progress = s.Pause, s.NoWork, []byte(s.Progress)
+		if s.Pause != 0 && s.Cost == nil {
+			e.Cost, e.NoCost = new(int64), true
+		}
 		if compatibleResult(s.Result) != s.Result {
 			e.Result = s.Result
 		}
@@ -126,6 +137,10 @@ func (x *extras) completeRequest(r *leader.Request) error {
 		s := &r.Settle[e.Row]
 		s.WholeKey, s.Cost, s.Crashed, s.Witness, s.Stop = e.WholeKey, e.Cost, e.Crashed, e.Witness, e.Stop
 		s.WholeQueue = e.WholeQueue
+		s.Pause, s.NoWork, s.Progress = e.Pause, e.NoWork, api.JSON(e.Progress)
+		if e.NoCost {
+			s.Cost = nil
+		}
 		s.Output, s.OutputDropped = api.JSON(e.Output), e.OutputDropped
 		if e.Result != "" {
 			s.Result = e.Result

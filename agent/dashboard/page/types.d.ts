@@ -51,6 +51,7 @@ export interface Job {
   attempt: number; attempts: Attempt[]; enqueued_at?: string; next_at?: string; ended_at?: string;
   lock?: string; lock_limit?: number;
   ahead?: number; held_back?: HeldBack; progress?: unknown; output?: unknown; output_dropped?: boolean; snooze_reason?: string;
+  paused?: string; paused_until?: string;
   place?: number; expected_at?: string; at_least?: boolean; steps?: { name: string; at: string }[];
 }
 export interface JobPage { jobs: Job[]; next?: string; note?: string; withheld?: boolean; letter_gone?: boolean }

@@ -24,6 +24,29 @@ func printJobDetails(w io.Writer, list *api.JobList) {
 	}
 }
 
+// formatState returns the job's state for people. A job that has paused between its steps is not retrying anything.
+func formatState(j *api.Job) string {
+	switch {
+	case j.Paused == api.PauseSleep && j.State == api.JobRetrying:
+		return "sleeping"
+	case j.Paused != "":
+		return "paused"
+	}
+	return string(j.State)
+}
+
+func formatPause(j *api.Job) string {
+	switch j.Paused {
+	case api.PauseSleep:
+		return "to sleep until " + cmp.Or(formatTime(j.PausedUntil), "now")
+	case api.PauseGiveWay:
+		return "to give way to another job"
+	case api.PauseStopping:
+		return "because its worker stopped"
+	}
+	return string(j.Paused)
+}
+
 func printJob(w io.Writer, j *api.Job) {
 	const width = 11
 	line := func(name, value string) {
@@ -38,9 +61,14 @@ func printJob(w io.Writer, j *api.Job) {
 	line("lock", formatLock(j.Lock, j.LockLimit))
 	line("tenant", keyName(j.Key))
 	line("level", strconv.Itoa(j.Priority))
-	line("state", string(j.State))
+	line("state", formatState(j))
+	line("paused", formatPause(j))
 	line("reason", j.Reason)
-	line("snoozed", j.SnoozeReason)
+	if j.Paused == "" {
+		line("snoozed", j.SnoozeReason)
+	} else {
+		line("  detail", j.SnoozeReason)
+	}
 	line("ahead", formatAhead(j))
 	line("place", formatPlace(j))
 	line("expected", formatExpectedStart(j))

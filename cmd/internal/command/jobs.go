@@ -195,7 +195,7 @@ func printJobs(w io.Writer, list *api.JobList) {
 		if !j.EnqueuedAt.IsZero() {
 			age = formatSeconds(time.Since(j.EnqueuedAt).Seconds())
 		}
-		t.row(formatSeq(j), j.State, j.Priority, keyName(j.Key), cmp.Or(j.ID, "-"), cmp.Or(j.Kind, "-"), cmp.Or(j.Lock, "-"),
+		t.row(formatSeq(j), formatState(j), j.Priority, keyName(j.Key), cmp.Or(j.ID, "-"), cmp.Or(j.Kind, "-"), cmp.Or(j.Lock, "-"),
 			j.Attempt, age, truncate(jobDetail(j), detailWidth))
 	}
 	t.flush()

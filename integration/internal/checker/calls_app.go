@@ -133,7 +133,7 @@ func (s *session) settle(agent int, d *delivery, in intent) {
 	began := s.now()
 	s.retryUntil("a settlement gets an answer", func() bool {
 		st := &settlement{intent: in, began: began}
-		entry := api.Settlement{Token: d.Token, Result: in.result, Scope: in.scope}
+		entry := api.Settlement{Token: d.Token, Result: in.result, Scope: in.scope, Pause: in.pause}
 		if in.delayed {
 			entry.Delay = in.delay.String()
 		}

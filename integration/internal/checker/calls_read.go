@@ -111,10 +111,17 @@ func (s *session) readPlan(agent int, key string, profile bool) {
 		path = s.path("/keys/" + key)
 	}
 	c, body := s.send(request{agent: agent, admin: true, method: http.MethodGet, path: path})
-	answer, ok := decode[struct{ Plan string }](c, body)
+	answer, ok := decode[struct {
+		Plan    string
+		Budgets []api.Budget
+	}](c, body)
+	var paid *int64
+	for _, b := range answer.Budgets {
+		paid = new(b.Most - b.Left)
+	}
 	s.record(c, func(h *history) {
 		if ok {
-			h.planReads = append(h.planReads, &planRead{call: c, key: key, plan: strings.TrimPrefix(answer.Plan, "default")})
+			h.planReads = append(h.planReads, &planRead{call: c, key: key, plan: strings.TrimPrefix(answer.Plan, "default"), paid: paid})
 		}
 	})
 }

@@ -26,8 +26,8 @@ func (o *oracle) mayEnd(j *job, state api.JobState, t moment) bool {
 	case api.JobCancelled:
 		return o.mayRemove(j, state, t)
 	}
-	// The remaining final states never apply to a running job.
-	if o.heldDuring(j, span{t, t}) {
+	// The remaining final states never apply to a running job. Only a purge applies to an interrupted one.
+	if o.heldDuring(j, span{t, t}) || state != api.JobPurged && o.isInterrupted(j, t) {
 		return false
 	}
 	switch state {

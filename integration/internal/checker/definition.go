@@ -116,7 +116,13 @@ func (d definition) String() string {
 	add(&fields, d.perKey > 0 && !d.ordered, "concurrency_per_key: %d", d.perKey)
 	add(&fields, d.ttl > 0, "ttl: %s", d.ttl)
 	add(&fields, d.timeout > 0, "timeout: %s", d.timeout)
-	add(&fields, d.plans, "plans: {default: {in_flight: %d}, free: {in_flight: %d}, premium: {in_flight: %d}}", d.slots(""), d.slots("free"), d.slots("premium"))
+	plan := func(name string) string {
+		if d.steps {
+			return fmt.Sprintf("{in_flight: %d%s}", d.slots(name), meteredBudget)
+		}
+		return fmt.Sprintf("{in_flight: %d}", d.slots(name))
+	}
+	add(&fields, d.plans, "plans: {default: %s, free: %s, premium: %s}", plan(""), plan("free"), plan("premium"))
 	var limits []string
 	add(&limits, d.inFlight > 0, "in_flight: %d", d.inFlight)
 	add(&limits, d.maxMessages > 0, "max_messages: %d", d.maxMessages)

@@ -47,6 +47,9 @@ func (s *session) emptyQueue() {
 	s.drain()
 	for _, key := range s.keys() {
 		s.readPlan(0, key, false)
+		if s.queue.steps {
+			s.readPlan(0, key, true)
+		}
 		s.retryUntil("a cancel is confirmed", func() bool { return s.cancel(1, selector{key: &key}, false).outcome == confirmed })
 	}
 	var returned atomic.Bool

@@ -116,6 +116,7 @@ type intent struct {
 	delayed bool // whether the request includes the delay
 	delay   time.Duration
 	scope   string // the scope of a snooze; "" snoozes only the job
+	pause   api.PauseReason
 	// outlastTTL replaces the delay with longDuration if the job's TTL ends during the run, so that the job expires
 	// while it waits.
 	outlastTTL bool
@@ -201,6 +202,7 @@ type assignment struct {
 type planRead struct {
 	*call
 	key, plan string
+	paid      *int64 // what the tenant has spent of its budget; nil if the response does not say
 }
 
 // A history records all calls to one queue, and all faults of the run.

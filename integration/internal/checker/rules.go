@@ -44,6 +44,7 @@ const (
 	promiseStepsKept   = "a step keeps its first value for as long as its job or dead letter lasts"
 	promiseOwnSteps    = "a job gets only its own steps"
 	promiseStepsEnd    = "a settled delivery cannot use steps"
+	promisePaysOnce    = "an attempt pays once, however often it pauses"
 	promiseRecovery    = "work resumes after a fault"
 )
 
@@ -87,6 +88,7 @@ var queueRules = []func(*oracle){
 	(*oracle).checkRetries,
 	(*oracle).checkPauses,
 	(*oracle).checkPlans,
+	(*oracle).checkPayments,
 	(*oracle).checkReads,
 }
 

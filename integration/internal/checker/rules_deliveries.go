@@ -14,7 +14,7 @@ func (o *oracle) checkTimes(j *job) {
 		if due := o.earliestDue(j); d.pull.to < due {
 			o.report(promiseNotEarly, d.pull.to, j, "was delivered at %s, and is not due before %s", formatMoment(d.pull.to), formatMoment(due))
 		}
-		if expired := o.expiry(j).to; d.pull.taken.from > expired {
+		if expired := o.expiry(j).to; d.pull.taken.from > expired && !j.mayBeInterrupted(d.pull.to) {
 			o.report(promiseTTL, d.pull.to, j, "expired by %s, and was delivered at %s", formatMoment(expired), formatMoment(d.pull.to))
 		}
 		for _, s := range d.settlements {

@@ -20,13 +20,13 @@ func (o *oracle) checkReplaced(j *job) {
 		return
 	}
 	for _, d := range j.deliveries {
-		if d.pull.taken.from > next.origin.to {
+		if d.pull.taken.from > next.origin.to && !j.mayBeInterrupted(d.pull.to) {
 			o.report(promiseReplaced, d.pull.to, j, "was delivered at %s, after %v had replaced it", formatMoment(d.pull.to), next)
 			return
 		}
 	}
 	for _, s := range j.observations {
-		if state := s.shown.State; s.from > next.origin.to && !state.Ended() && state != api.JobRunning {
+		if state := s.shown.State; s.from > next.origin.to && !state.Ended() && state != api.JobRunning && !j.mayBeInterrupted(s.from) {
 			o.report(promiseState, s.to, j, "was %s at %s, after %v had replaced it", state, formatMoment(s.to), next)
 			return
 		}

@@ -303,6 +303,18 @@ var ruleCases = []struct {
 		s.settle(s.deliver(s.publish(message{}), 1), intent{result: api.Snooze, delayed: true, delay: time.Second, scope: either(legal, "", api.ScopeKey)}, api.StatusOK)
 		s.deliver(s.publish(message{}), 1)
 	}},
+	{"a job pays again after a pause", promisePaysOnce, func(s *historyBuilder, legal bool) {
+		p := s.publish(message{})
+		s.settle(s.deliver(p, 1), intent{result: api.Snooze, delayed: true, pause: api.PauseStopping}, api.StatusOK)
+		s.settle(s.deliver(p, 1), intent{result: api.Ack}, api.StatusOK)
+		s.planReads = append(s.planReads, &planRead{call: s.call(), paid: new(either[int64](legal, 1, 2))})
+	}},
+	{"a job that has slept runs after its TTL", promiseTTL, func(s *historyBuilder, legal bool) {
+		p := s.publish(message{ttl: time.Second})
+		s.settle(s.deliver(p, 1), intent{result: api.Snooze, delayed: true, pause: either(legal, api.PauseGiveWay, api.PauseSleep)}, api.StatusOK)
+		s.sleep(time.Second)
+		s.deliver(p, 1)
+	}},
 	{"an expired job runs", promiseTTL, func(s *historyBuilder, legal bool) {
 		p := s.publish(message{ttl: time.Second})
 		s.sleep(either(legal, time.Second/2, time.Second))

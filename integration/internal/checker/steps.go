@@ -39,9 +39,12 @@ func drawStepCall(t *rapid.T, _ *messageStyle) action {
 }
 
 // drawResumableRun returns an action that works like a handler with steps. It pulls, reads the newest job's steps, and
-// stores one. It then gives way if the leader says so, and otherwise settles the job in any way.
+// stores one. It then gives way if the leader says so, and otherwise pauses or settles the job in any way.
 func drawResumableRun(t *rapid.T, st *messageStyle) action {
 	pull, name, in := drawPull(t, st), oneOf(t, "a", "b"), drawIntent(t)
+	if pause := oneOf(t, "", "", api.PauseStopping, api.PauseStopping, api.PauseSleep); pause != "" {
+		in = intent{result: api.Snooze, delayed: true, pause: pause}
+	}
 	return func(s *session) {
 		pull(s)
 		d := s.claimDelivery(0, in)
@@ -53,7 +56,7 @@ func drawResumableRun(t *rapid.T, st *messageStyle) action {
 			s.callSteps(d.pull.agent, d, "")
 			s.callSteps(d.pull.agent, d, name)
 			if in.result != api.Extend && s.askToGiveWay(d) {
-				in = intent{result: api.Snooze, delayed: true}
+				in = intent{result: api.Snooze, delayed: true, pause: api.PauseGiveWay}
 			}
 		}
 		s.settle(d.pull.agent, d, in)

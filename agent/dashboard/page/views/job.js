@@ -92,7 +92,7 @@ export function jobView({ at }, queue, query) {
     body: [
       heading([queueLink(queue.name), tenantLink(queue.name, job.key)], jobName(job), [stateBadge(job)], actions(job, page)),
       error && notice(error, 'bad'),
-      h(`p.verdict.${TONES[job.state] ?? ''}`, {}, summary(job, queue, at), holderLink(job)),
+      h(`p.verdict.${job.paused ? '' : TONES[job.state] ?? ''}`, {}, summary(job, queue, at), holderLink(job)),
       h('div.pair.uneven', {}, h('div', {}, card('Timeline', '', timeline(job, at)), ...results(job, page)), card('Details', '', details)),
       namesakes(job, at),
     ],

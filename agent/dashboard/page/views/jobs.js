@@ -17,7 +17,10 @@ export const TONES = {
 };
 
 /** @type {(job: Job) => HTMLElement} */
-export const stateBadge = (job) => badge(job.state, TONES[job.state]);
+export function stateBadge(job) {
+  if (!job.paused) return badge(job.state, TONES[job.state]);
+  return badge(job.paused === 'sleep' && job.state === 'retrying' ? 'sleeping' : 'paused', '');
+}
 /** @type {(error: string) => string} */
 export const errorLine = (error) => short(visible(error.trim().split(/\r?\n/)[0]), 120);
 

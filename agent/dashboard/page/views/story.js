@@ -22,6 +22,9 @@ const ENDINGS = {
 /** @type {(job: Job) => boolean} */
 export const hasEnded = (job) => !['delayed', 'waiting', 'running', 'retrying'].includes(job.state);
 
+/** Why a job that has begun is waiting again. @type {Record<string, string>} */
+const PAUSES = { sleep: 'Its sleep has ended. ', give_way: 'Paused to give way to another job. ', stopping: 'Paused because its worker stopped. ' };
+
 /** @type {(job: Job, queue: Queue) => string} */
 function whyItWaits(job, queue) {
   const ahead = job.ahead ?? 0;
@@ -38,9 +41,10 @@ export function summary(job, queue, now) {
   const next = job.next_at ? `in ${between(now, job.next_at)}` : 'soon';
   switch (job.state) {
     case 'delayed': return `Delayed: it enters the queue ${next}.`;
-    case 'waiting': return whyItWaits(job, queue);
+    case 'waiting': return `${PAUSES[job.paused ?? ''] ?? ''}${whyItWaits(job, queue)}`;
     case 'running': return `Attempt ${job.attempt} is running.`;
     case 'retrying':
+      if (job.paused) return `${job.paused === 'sleep' ? 'Sleeping' : 'Paused'}: it resumes ${next}.`;
       return job.snooze_reason ? `Snoozed: it may run again ${next}. Reason: ${visible(job.snooze_reason)}` : `Backing off: the next attempt may start ${next}.`;
     case 'done': return `Finished after ${plural(job.attempt, 'attempt')}.`;
     default: return ENDINGS[job.reason ?? ''] ?? ENDINGS[job.state] ?? `This job is ${job.state}.`;

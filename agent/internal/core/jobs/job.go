@@ -31,25 +31,68 @@ const (
 // HasSlot reports whether a job in this state occupies a slot, and so counts as in flight.
 func (s State) HasSlot() bool { return s == Running || s == Revoking }
 
-// Job is an entry of the table. The table's owner may modify only Told and Ticket.
+// Exemption says which limits do not apply to a job's next start, because the job resumes after a pause. Each value
+// includes the ones before it.
+type Exemption uint8
+
+// The exemptions, the weakest first.
+const (
+	NotExempt   Exemption = iota
+	FromBudgets           // the job has slept, and its attempt is paid for
+	FromRates             // the job was interrupted; see [journal.Pause.Interrupts]
+	FromAll               // no job has this exemption, so requiring it holds every job back
+)
+
+// ExemptionOf returns the exemption of a job with the given attempt history.
+func ExemptionOf(past journal.Past) Exemption {
+	switch {
+	case past.Pause.Interrupts():
+		return FromRates
+	case past.Payment != journal.Unpaid:
+		return FromBudgets
+	}
+	return NotExempt
+}
+
+// Job is an entry of the table. The table's owner may modify only Told, AskedToGiveWay and Ticket.
 type Job struct {
-	Seq       uint64
-	State     State
-	Isolation journal.Isolation
-	Told      bool // the reply to a heartbeat has told the agent that this attempt is revoked
-	parked    bool // see Table.Park
-	counted   bool // see Table.StoredOn
-	Subject   string
-	Group     *Group
-	Since     journal.Instant  // when it started; for a waiting job, when it may start
-	Ticket    fairshare.Ticket // the fair-share ticket of the running attempt
+	Seq            uint64
+	State          State
+	Isolation      journal.Isolation
+	Told           bool      // the reply to a heartbeat has told the agent that this attempt is revoked
+	AskedToGiveWay bool      // the leader has told this run to give up its slot
+	exemption      Exemption // NotExempt unless the job is ready
+	parked         bool      // see Table.Park
+	counted        bool      // see Table.StoredOn
+	Subject        string
+	Group          *Group
+	Since          journal.Instant  // when it started; for a waiting job, when it may start
+	Ticket         fairshare.Ticket // the fair-share ticket of the running attempt
 
 	holder *holder         // the agent that runs it; nil unless it occupies a slot
 	due    journal.Instant // when its next backoff, timeout or TTL ends; 0 means never
 }
 
 // Counts holds the number of jobs in each state and crash isolation mode.
-type Counts struct{ n [states][isolations]int32 }
+type Counts struct {
+	n      [states][isolations]int32
+	exempt [FromRates]int32 // the ready jobs with each exemption, beginning with FromBudgets
+}
+
+// CountExempt returns the number of ready jobs that have at least the given exemption, which must not be NotExempt.
+func (c *Counts) CountExempt(least Exemption) (n int) {
+	for _, count := range c.exempt[least-1:] {
+		n += int(count)
+	}
+	return n
+}
+
+func (c *Counts) add(j *Job, n int32) {
+	c.n[j.State][j.Isolation] += n
+	if j.exemption != NotExempt {
+		c.exempt[j.exemption-1] += n
+	}
+}
 
 // Count returns the number of jobs in the state s, which must not be Fresh or Finished.
 func (c *Counts) Count(s State) int {
@@ -78,9 +121,17 @@ func groupTag(s State, i journal.Isolation) int64 { return int64(int(s)*isolatio
 // parkedTag is the tag of parked jobs in a group's index. It is greater than the tag of any state.
 const parkedTag = int64(states * isolations)
 
+// exemptTag returns the tag of the ready jobs that have an exemption. It is greater than parkedTag.
+func exemptTag(e Exemption, i journal.Isolation) int64 {
+	return parkedTag + int64(int(e)*isolations+int(i))
+}
+
 func (j *Job) groupTag() int64 {
-	if j.parked {
+	switch {
+	case j.parked:
 		return parkedTag
+	case j.exemption != NotExempt:
+		return exemptTag(j.exemption, j.Isolation)
 	}
 	return groupTag(j.State, j.Isolation)
 }
@@ -94,7 +145,26 @@ func (g *Group) NextReady(i journal.Isolation, after uint64) uint64 {
 	if g.n[Ready][i] == 0 {
 		return 0
 	}
-	return g.jobs.Next(after, groupTag(Ready, i))
+	if g.CountExempt(FromBudgets) == 0 {
+		return g.jobs.Next(after, groupTag(Ready, i))
+	}
+	return g.jobs.Next(after, groupTag(Ready, i), exemptTag(FromBudgets, i), exemptTag(FromRates, i))
+}
+
+// FirstReady returns the sequence of the job that should start first, among the group's ready jobs that have the given
+// crash isolation mode and at least the given exemption. An interrupted job goes before the others, and otherwise the
+// oldest job does. FirstReady returns 0 if there is no such job.
+func (g *Group) FirstReady(i journal.Isolation, least Exemption) uint64 {
+	if g.n[Ready][i] == 0 || least == FromAll {
+		return 0
+	}
+	if seq := g.jobs.Next(0, exemptTag(FromRates, i)); seq != 0 || least == FromRates {
+		return seq
+	}
+	if least == FromBudgets {
+		return g.jobs.Next(0, exemptTag(FromBudgets, i))
+	}
+	return g.NextReady(i, 0)
 }
 
 // Ascend yields the sequences of the group's jobs that are in the given state, in ascending order. It starts above the
@@ -103,6 +173,9 @@ func (g *Group) Ascend(s State, after uint64) iter.Seq[uint64] {
 	tags := []int64{groupTag(s, journal.Shared), groupTag(s, journal.Suspect), groupTag(s, journal.Alone)}
 	if s == Ready {
 		tags = append(tags, parkedTag)
+		for i := range journal.Alone + 1 {
+			tags = append(tags, exemptTag(FromBudgets, i), exemptTag(FromRates, i))
+		}
 	}
 	return g.jobs.Ascend(after, tags...)
 }

@@ -109,6 +109,7 @@ func (t *Table) Advance(now journal.Instant, level int) (j *Job, expired bool) {
 type facts struct {
 	state                State
 	isolation            journal.Isolation
+	exemption            Exemption
 	cancelled            bool
 	subject, incarnation string
 	since, due           journal.Instant
@@ -133,10 +134,14 @@ func (t *Table) factsOf(now journal.Instant, seq uint64) facts {
 			f.state = GivenUp
 			return f
 		}
-		f.expires = t.owner.Expiry(b.Expires)
+		if !b.Past.Pause.Interrupts() {
+			f.expires = t.owner.Expiry(b.Expires)
+		}
 		f.due = f.expires
 		if f.since > now {
 			f.state, f.due = BackingOff, min(f.since, cmp.Or(f.expires, f.since))
+		} else {
+			f.exemption = ExemptionOf(b.Past)
 		}
 		return f
 	}
@@ -169,12 +174,12 @@ func (t *Table) move(now journal.Instant, seq uint64) (was Job, is State) {
 		t.jobs[seq] = j
 	}
 	if !was.State.HasSlot() || !f.state.HasSlot() { // otherwise the same attempt continues
-		j.Isolation, j.Told = min(f.isolation, journal.Alone), false
+		j.Isolation, j.Told, j.AskedToGiveWay = min(f.isolation, journal.Alone), false, false
 		if j.Since = f.since; j.Since == 0 {
 			j.Since = now
 		}
 	}
-	j.State, j.due, j.parked = f.state, f.due, false
+	j.State, j.due, j.exemption, j.parked = f.state, f.due, f.exemption, false
 	// Use the state's copy of the string. The old copy may be a slice of a message's headers, and would keep them in
 	// memory.
 	if j.Subject == f.subject {
@@ -244,9 +249,9 @@ func (t *Table) unlink(j *Job) {
 }
 
 func (t *Table) addCount(j *Job, n int32) {
-	t.n[j.State][j.Isolation] += n
-	t.levels[j.Group.Level].n[j.State][j.Isolation] += n
-	j.Group.n[j.State][j.Isolation] += n
+	t.add(j, n)
+	t.levels[j.Group.Level].add(j, n)
+	j.Group.add(j, n)
 }
 
 // Park makes [Group.NextReady] skip a job that is ready to start, until the job's entry next changes. The job still

@@ -92,7 +92,7 @@ func (t *Tracker) onEnded(c *queue.Transition) {
 		endAttempt(now, &job, "", c.Settlement)
 	}
 	job.State, job.EndedAt = api.JobState(op.Why), now.UTC()
-	job.NextAt = time.Time{}
+	job.NextAt, job.Paused, job.PausedUntil = time.Time{}, "", time.Time{}
 	if op.Why == journal.Acked {
 		job.State = api.JobDone
 		t.attachOutput(&job, c.Settlement)

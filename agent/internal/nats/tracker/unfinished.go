@@ -156,6 +156,7 @@ func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
 		jobInfoOf(m).fill(&job)
 		if end == journal.Expired {
 			job.State, job.EndedAt, job.NextAt = api.JobExpired, m.Expires.UTC(), time.Time{}
+			job.Paused, job.PausedUntil = "", time.Time{}
 		}
 		if job.State == api.JobWaiting && m != nil && m.Delay > 0 && m.Stored.Add(m.Delay).After(now) {
 			job.State, job.NextAt = api.JobDelayed, m.Stored.Add(m.Delay).UTC()

@@ -1,0 +1,58 @@
+package journal
+
+import "github.com/fairlead/fairlead/agent/api"
+
+// Pause says why a job has paused between its steps. The zero value means that it has not. An older agent ignores the
+// value, and sees an ordinary snooze.
+type Pause uint8
+
+// The reasons for a pause; see [api.PauseReason].
+const (
+	Sleeping Pause = iota + 1
+	GaveWay
+	Stopped
+)
+
+var pauseReasons = [...]api.PauseReason{Sleeping: api.PauseSleep, GaveWay: api.PauseGiveWay, Stopped: api.PauseStopping}
+
+// PauseOf converts the API's name of a pause. It returns 0 for an unknown name.
+func PauseOf(reason api.PauseReason) Pause {
+	for p, name := range pauseReasons {
+		if name == reason {
+			return Pause(p)
+		}
+	}
+	return 0
+}
+
+// Reason returns the API's name of the pause, or "" if this version does not know it.
+func (p Pause) Reason() api.PauseReason {
+	if int(p) >= len(pauseReasons) {
+		return ""
+	}
+	return pauseReasons[p]
+}
+
+// Interrupts reports whether the job paused for the sake of others. Such a job is treated as if it had kept running,
+// except that it holds no slot.
+func (p Pause) Interrupts() bool { return p == GaveWay || p == Stopped }
+
+// Payment says what the earlier runs of a paused job's current attempt have paid.
+type Payment uint8
+
+// The states of an attempt's payment.
+const (
+	Unpaid       Payment = iota // the next run is charged the declared cost
+	PaidDeclared                // the declared cost is charged, and a reported cost would replace it
+	PaidReported                // a reported cost has replaced the declared one, so further reports add to it
+)
+
+// keepProgress applies a [Back] operation to the job's entry in State.Progress. A pause without a new value keeps the
+// old one.
+func (s *State) keepProgress(op *Op) {
+	if op.Past.Pause == 0 {
+		delete(s.Progress, op.Seq)
+	} else if op.Progress != "" {
+		s.Progress[op.Seq] = intern(op.Progress)
+	}
+}

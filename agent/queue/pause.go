@@ -1,0 +1,85 @@
+package queue
+
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/core/jobs"
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+// This file has the rules that tell a pause between a job's steps from an ordinary snooze. DESIGN.md has the reasons.
+
+// The journal keeps the progress of every paused job up to smallProgress bytes. It keeps a larger value only while it has
+// fewer than maxLargeProgress values, because each snapshot copies them all.
+const (
+	smallProgress    = 128
+	maxLargeProgress = 1024
+)
+
+// recognizeGivingWay marks a snooze of 0s as a pause if the leader has told the job to give way. Older clients do not
+// say that they pause, and they send the cost 0 if their handler has reported none.
+func recognizeGivingWay(j *jobs.Job, how *Settlement) {
+	if !j.AskedToGiveWay || how.Result != Snooze || how.Pause != 0 || how.Delay != 0 || scopeOf(how) != 0 {
+		return
+	}
+	how.Pause = journal.GaveWay
+	if how.Cost != nil && *how.Cost == 0 {
+		how.Cost = nil
+	}
+}
+
+// isInterrupted reports whether job seq waits because it gave way or its worker stopped. Nothing may end such a job that
+// would not end a running one, except a purge.
+func (q *Queue) isInterrupted(seq uint64) bool { return q.state.Back[seq].Past.Pause.Interrupts() }
+
+// HasExpired reports whether the TTL of the waiting job m ends that job at now.
+func (q *Queue) HasExpired(now time.Time, m *Message) bool {
+	return !m.Expires.IsZero() && !m.Expires.After(now) && !q.isInterrupted(m.Seq)
+}
+
+// progressToKeep returns the progress that the journal should record with the end of a delivery, or "".
+func (q *Queue) progressToKeep(how *Settlement) string {
+	hadLarge := len(q.state.Progress[how.Seq]) > smallProgress
+	if how.Pause == 0 || len(how.Progress) > smallProgress && len(q.state.Progress) >= maxLargeProgress && !hadLarge {
+		return ""
+	}
+	return string(how.Progress)
+}
+
+// bill says how the end of a run changes what its attempt has paid.
+type bill struct {
+	charged int64 // the declared cost, if it stands charged; otherwise 0
+	actual  int64 // the cost that replaces it
+	payment journal.Payment
+}
+
+// billFor works out the bill for the run r. An attempt pays its declared cost once, however often it pauses. The first
+// reported cost replaces that, and later ones add to it.
+func billFor(r *journal.Running, how *Settlement) bill {
+	b := bill{payment: r.Past.Payment}
+	if b.payment != journal.PaidReported {
+		b.charged = r.Terms.Cost()
+	}
+	switch {
+	case how.Cost != nil && how.Result != Unused:
+		b.actual, b.payment = max(*how.Cost, 0), journal.PaidReported
+	case b.payment != journal.Unpaid:
+		b.actual = b.charged
+	case how.Result != Unused && !how.NoWork:
+		b.actual, b.payment = b.charged, journal.PaidDeclared
+	}
+	// A handler that reports its costs has paid only for the past, so the run after its sleep needs a new estimate.
+	needsEstimate := how.Pause == journal.Sleeping && b.payment == journal.PaidReported
+	if needsEstimate || how.Pause == 0 && how.Result != Unused {
+		b.payment = journal.Unpaid
+	}
+	return b
+}
+
+// settled returns the part of the cost that no later run can correct.
+func (b bill) settled() int64 {
+	if b.payment == journal.PaidDeclared {
+		return 0
+	}
+	return b.actual
+}
