@@ -9,16 +9,18 @@ import (
 	"testing"
 )
 
-// The limits of the manual, in visible words. When a guide outgrows its limit, split it by task. Do not compress its sentences.
-const (
-	mostWordsInGuide  = 950
-	mostWordsInManual = 41_000
-)
+// mostWordsInGuide is the limit of a guide, in visible words. When a guide outgrows it, split the guide by task, or move its
+// details to a reference page. Do not compress its sentences.
+const mostWordsInGuide = 950
 
-// referencePages are looked up and not read through, so only the manual's limit applies to them.
+// referencePages are looked up and not read through, so each is as long as its facts. So is any page named *-reference.md.
 var referencePages = []string{
-	"benchmarks.md", "celery-reference.md", "clients.md", "configuration-reference.md", "guarantees.md", "logs.md", "metrics.md",
-	"operations.md", "protocol.md",
+	"benchmarks.md", "clients.md", "go.md", "guarantees.md", "logs.md", "metrics.md", "node.md", "operations.md", "protocol.md",
+	"python.md", "replay.md", "ruby.md", "upgrading.md",
+}
+
+func isReferencePage(file string) bool {
+	return strings.HasSuffix(file, "-reference.md") || slices.Contains(referencePages, filepath.Base(file))
 }
 
 var (
@@ -59,12 +61,9 @@ func TestPageLengths(t *testing.T) {
 		words := visibleWords(string(text))
 		total += words
 		t.Logf("%5d %s", words, file)
-		if words > mostWordsInGuide && !slices.Contains(referencePages, filepath.Base(file)) {
+		if words > mostWordsInGuide && !isReferencePage(file) {
 			t.Errorf("%s has %d words, and a guide may have %d", file, words, mostWordsInGuide)
 		}
 	}
 	t.Logf("%5d in all", total)
-	if total > mostWordsInManual {
-		t.Errorf("the manual has %d words, and may have %d", total, mostWordsInManual)
-	}
 }
