@@ -25,7 +25,7 @@ test: ## the quick tests, the real binary included
 long: ## the quick tests and the long ones, as in CI
 	LONG_TESTS=1 go test -timeout 30m ./...
 
-short: ## the tests of the packages, without the real binary
+short: ## the quick tests outside integration/
 	go test -short $$(go list ./... | grep -v /integration)
 
 race: ## the race detector
