@@ -35,25 +35,26 @@ type check struct {
 
 // jobRecord is what becomes of a message.
 type jobRecord struct {
-	id        int
-	seq       uint64
-	at        time.Duration
-	line      string
-	acked     bool   // an app said so
-	finished  bool   // the journal says so
-	doneIn    uint64 // the latest record that does
-	firstIn   uint64 // and the first: a doubted message is done again
-	ok        bool   // an ack of it was answered
-	dead      bool   // its dead letter is stored
-	deadOld   bool   // it was, before the power failed
-	off       bool   // cut off with the end of the stream
-	poison    bool   // it kills its agent
-	cancelled bool   // somebody has asked for that
-	revoked   bool   // it was cancelled, and still has its slot
-	doubted   bool   // see check.cut
-	swept     bool   // an agent has deleted its steps
-	given     int    // to apps
-	outs      int    // decided
+	id          int
+	seq         uint64
+	at          time.Duration
+	line        string
+	acked       bool   // an app said so
+	finished    bool   // the journal says so
+	doneIn      uint64 // the latest record that does
+	firstIn     uint64 // and the first: a doubted message is done again
+	ok          bool   // an ack of it was answered
+	dead        bool   // its dead letter is stored
+	deadOld     bool   // it was, before the power failed
+	off         bool   // cut off with the end of the stream
+	poison      bool   // it kills its agent
+	cancelled   bool   // somebody has asked for that
+	revoked     bool   // it was cancelled, and still has its slot
+	doubted     bool   // see check.cut
+	swept       bool   // an agent has deleted its steps
+	given       int    // to apps
+	outs        int    // decided
+	interrupted bool   // the journal says that it has given way, and has not resumed
 
 	startedAt   time.Duration // its latest hand-out
 	givenBefore int           // given, at that time
@@ -109,6 +110,8 @@ func (c *check) done(o *journal.Op, in uint64) {
 	}
 	c.checkEnd(f, o.Why)
 	switch {
+	case f.interrupted && (o.Why == journal.Evicted || o.Why == journal.Expired || o.Why == journal.Replaced):
+		c.fail("lost", "message %d is %s, although it only gave way", f.id, o.Why)
 	case o.Why == journal.Acked && !f.acked:
 		c.fail("lost", "message %d finished, but no app has acked it", f.id)
 	case o.Why == journal.Acked && f.dead:
@@ -308,7 +311,8 @@ func (c *check) started(key string, rate, burst int) {
 // back is called for each message that the journal takes back. A hand-out that no app has seen was no start.
 func (c *check) back(op *journal.Op) {
 	f := c.bySeq[op.Seq]
-	if !c.s.w.rates || op.Why != "it did not arrive" || f.given > f.givenBefore {
+	f.interrupted = op.Past.Pause.Interrupts()
+	if !c.s.w.rates || f.interrupted || op.Why != "it did not arrive" || f.given > f.givenBefore {
 		return
 	}
 	for _, key := range []string{"", f.line[3:]} {

@@ -168,6 +168,7 @@ var weathers = []struct {
 	{"stepped", stepped},
 	{"stepped, crashes", func(w *faultProfile) { stepped(w); w.only = "crash" }},
 	{"stepped, pauses", func(w *faultProfile) { stepped(w); w.only = "pause" }},
+	{"stepped, rates", func(w *faultProfile) { stepped(w); w.rates, w.only, w.messages = true, "crash", 4 }},
 	{"stepped, ordered", func(w *faultProfile) { stepped(w); w.ordered = true }},
 	{"stepped, plans", func(w *faultProfile) { stepped(w); w.plans, w.operators = true, true }},
 	{"stepped, combined", func(w *faultProfile) { combined(w); stepped(w) }},

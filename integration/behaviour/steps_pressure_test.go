@@ -76,3 +76,20 @@ func TestStepsOfEndedJobsNeverFillTheirStream(t *testing.T) {
 		}
 	})
 }
+
+func TestDeadLettersStayWhileABackupHoldsThem(t *testing.T) {
+	for _, command := range []string{"dead retry q --all", "dead retry q --id x", "dead purge q --yes", "dead purge q --key a --yes", "dead purge q --id x --yes"} {
+		withSteps(t, "steps: true", func(t *testing.T, q *harness.TrackedQueue) {
+			q.Member.SettleOne(startWithStep(q.Member, "x", api.HeaderKey, "a"), api.Settlement{Result: api.Reject})
+			bucket := <-q.JetStream().KeyValueStoreNames(t.Context()).Name()
+			q.Server.Publisher()("$KV."+bucket+".backup.hold.test", "") // it lasts for ten seconds
+			time.Sleep(8 * time.Second)
+			var call sync.WaitGroup
+			call.Go(func() { q.Member.MustRun(strings.Fields(command)...) })
+			time.Sleep(time.Second)
+			harness.Equal(t, command+": dead letters during the hold", q.Server.StoredIn("FL_DEAD_q"), 1)
+			call.Wait()
+			harness.Equal(t, command+": dead letters afterwards", q.Server.StoredIn("FL_DEAD_q"), 0)
+		})
+	}
+}

@@ -93,6 +93,7 @@ func TestAllReadsShareOneLimit(t *testing.T) {
 		put(t, s, job("a", 1), "a", "1")
 		subjects := must(s.subjects(t.Context(), ">"))
 		before := s.Wire.NC.Stats().OutMsgs
+		time.Sleep(time.Millisecond) // a freeze spares a connection at the instant of its opening
 		server.Freeze()
 		var reads sync.WaitGroup
 		for range 3 * maxValuesInFlight {
