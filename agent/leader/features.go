@@ -84,9 +84,9 @@ func usesCostBurst(def *config.Queue) bool {
 func olderLeaderNotice(a *Answer, def *config.Queue) string {
 	older := "the queue's leader, " + a.Leader + ", is an older agent: "
 	switch {
-	case !a.Modern:
+	case !a.Can(negotiationAbility):
 		return older + "new features are off until that agent is upgraded"
-	case !a.CostBurst && usesCostBurst(def):
+	case !a.Can(journal.FeatureCostBurst) && usesCostBurst(def):
 		return older + "cost_burst has no effect until that agent is upgraded"
 	}
 	return ""

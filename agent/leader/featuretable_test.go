@@ -19,3 +19,12 @@ func TestEveryJournalFeatureHasACompleteRow(t *testing.T) {
 		t.Errorf("the table has %q, and the journal knows %q", names, journal.KnownFeatures())
 	}
 }
+
+func TestAbilitiesComeFromTheListOrFromAnOlderLeadersFlags(t *testing.T) {
+	older, listed := Answer{Modern: true, Plans: true}, Answer{Abilities: ownAbilities}
+	for _, ability := range ownAbilities {
+		if !listed.Can(ability) || older.Can(ability) != (ability == negotiationAbility || ability == plansAbility) {
+			t.Errorf("%s: this version %v, 0.5.0 %v", ability, listed.Can(ability), older.Can(ability))
+		}
+	}
+}

@@ -11,7 +11,7 @@ import (
 // Peer is the description of itself that an agent sends to the leader in each heartbeat. Older agents send none, so the
 // zero value describes such an agent: it can become the leader, and supports no journal feature.
 type Peer struct {
-	Features []string `json:"features,omitempty"` // the journal features that it supports, and "erasures"
+	Features []string `json:"features,omitempty"` // its abilities, which include the journal features
 	Watch    bool     `json:"watch,omitempty"`    // it never leads
 	Willing  bool     `json:"willing,omitempty"`  // it would accept a hand-over of the queue now
 	Leads    int      `json:"leads,omitempty"`    // how many queues it leads
@@ -121,7 +121,7 @@ func (l *leader) handleHeartbeat(r *Request, reply func(*Answer), requestHeartbe
 		f.pulse, f.pulseAt = l.q.Pulse(now), now
 	}
 	a := Answer{Revoked: revoked, Work: l.q.HasWork(now), Pulse: f.pulse, Advice: l.q.Advise(now, r.Boot)}
-	a.Modern, a.Plans, a.CostBurst = true, true, true
+	a.announceAbilities()
 	a.Problems, a.Notice = l.problems(), l.warning()
 	a.Dormant = l.isDormant(now)
 	if len(revoked) > 0 {

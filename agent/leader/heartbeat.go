@@ -3,7 +3,6 @@ package leader
 import (
 	"cmp"
 
-	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
@@ -49,7 +48,7 @@ func (m *Member) sendHeartbeat() {
 	if !all {
 		b.Open = 0 // the list is incomplete, so no missing job may count as lost
 	}
-	self := Peer{Features: append(journal.KnownFeatures(), erasuresFeature), Watch: m.o.Watch, Leads: m.o.Balance.Add(0)}
+	self := Peer{Features: ownAbilities, Watch: m.o.Watch, Leads: m.o.Balance.Add(0)}
 	self.Willing = m.mayLead() && m.setUp && m.w.Now().Sub(m.election.gaveUpAt) > handOverCooldownHeartbeats*m.o.Beat
 	m.ask(Request{Beat: b, Agent: m.o.Agent, Peer: self}, m.handleHeartbeatAnswer, m.sendHeartbeat)
 }
@@ -70,7 +69,7 @@ func (m *Member) handleHeartbeatAnswer(a *Answer) {
 	if a.State == Wait {
 		return
 	}
-	m.reports.ignoresPlans = !a.Plans
+	m.reports.ignoresPlans = !a.Can(plansAbility)
 	m.reports.notice = cmp.Or(olderLeaderNotice(a, &m.o.Definition), a.Notice)
 	if a.Pulse != nil {
 		m.pulse = *a.Pulse

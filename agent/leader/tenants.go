@@ -15,9 +15,6 @@ const (
 	eraseMargin = time.Minute
 	// overwriteTime is a generous estimate of how long it takes to overwrite one message.
 	overwriteTime = 100 * time.Millisecond
-	// erasuresFeature appears in Peer.Features if the member would keep an erased tenant hidden as the leader. Journal
-	// records do not list it, because an older agent must still be able to lead after a rollback.
-	erasuresFeature = "erasures"
 )
 
 // Tenant is a request to the leader about one tenant. Send it with [Do.Optional]. If only Key is set, it asks for the
@@ -84,7 +81,7 @@ func (l *leader) handleTenant(t *Tenant, reply func(*Answer)) {
 		l.q.NamePlan(l.w.Now(), t.Plan.Key, t.Plan.Plan, t.Plan.SetAt, l.notices.last.Seq)
 		answer(TenantAnswer{})
 	case t.Key == nil:
-		older := l.fleet.countLacking(erasuresFeature)
+		older := l.fleet.countLacking(erasuresAbility)
 		if t.Erasing == nil || older > 0 {
 			answer(TenantAnswer{Older: older})
 			return

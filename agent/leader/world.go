@@ -253,6 +253,8 @@ type Answer struct {
 	Newest   *journal.Newest `json:"newest,omitempty"`
 	Replaced string          `json:"replaced,omitempty"` // from an older leader: a replaced delayed job that the publisher must remove
 
+	// Abilities is set in the answer to a heartbeat. Read it, and the three flags below, with [Answer.Can].
+	Abilities []string `json:"abilities,omitempty"`
 	// Modern is true if the leader negotiates features and parks takes. It is set in the answers to heartbeats, and to
 	// takes that leave the queue empty.
 	Modern    bool          `json:"modern,omitempty"`

@@ -1,0 +1,37 @@
+package leader
+
+import (
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+// An ability is the name of something that older agents cannot do. Members list theirs in each heartbeat, and the leader
+// lists its own in the answer. To add one, name it in ownAbilities. A leader then asks fleet.countLacking, and a member
+// asks [Answer.Can]. Do not add a flag to Answer.
+//
+// Every journal feature is an ability too. The ones here are not in the journal's records, because an older agent must
+// still be able to lead after a rollback.
+const (
+	// negotiationAbility means that the agent negotiates journal features, and parks takes.
+	negotiationAbility = "negotiation"
+	// plansAbility means that the agent applies assigned plans.
+	plansAbility = "plans"
+	// erasuresAbility means that the agent keeps an erased tenant hidden.
+	erasuresAbility = "erasures"
+)
+
+// ownAbilities lists the abilities of this version. It must not be modified.
+var ownAbilities = append(journal.KnownFeatures(), negotiationAbility, plansAbility, erasuresAbility)
+
+// announceAbilities adds the leader's abilities to its answer to a heartbeat. Members up to 0.6.0 read only the flags.
+func (a *Answer) announceAbilities() {
+	a.Abilities, a.Modern, a.Plans, a.CostBurst = ownAbilities, true, true, true
+}
+
+// Can reports whether the leader that sent this answer to a heartbeat has the named ability. Leaders up to 0.6.0 send no
+// list, but have flags for three abilities.
+func (a *Answer) Can(ability string) bool {
+	flagged := ability == negotiationAbility && a.Modern || ability == plansAbility && a.Plans || ability == journal.FeatureCostBurst && a.CostBurst
+	return flagged || slices.Contains(a.Abilities, ability)
+}
