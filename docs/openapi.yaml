@@ -1569,6 +1569,7 @@ components:
         held_back: {type: array, items: {$ref: "#/components/schemas/HeldBack"}, description: what waits because of a limit}
         controls: {$ref: "#/components/schemas/QueueControls"}
         leader: {type: string, description: "the agent that decides for the queue, and knows these numbers"}
+        journal_requires: {type: array, items: {type: string}, description: the features that an agent needs to lead the queue}
         schedules: {type: array, items: {$ref: "#/components/schemas/Upcoming"}}
         api_schedules: {type: integer, description: "how many schedules were set through the API; a few seconds old"}
         subscription: {$ref: "#/components/schemas/Subscription"}

@@ -151,8 +151,10 @@ type QueueStatus struct {
 	Controls         QueueControls `json:"controls"` // set by operators
 	Schedules        []Upcoming    `json:"schedules,omitempty"`
 	Leader           string        `json:"leader"` // the agent that schedules the queue, and that reported these numbers
-	Warnings         []string      `json:"warnings,omitempty"`
-	Stored           uint64        `json:"-"` // the number of messages that count towards the queue's limit
+	// JournalRequires lists the features that an agent needs to become the leader. Leaders up to 0.6.0 do not report it.
+	JournalRequires []string `json:"journal_requires,omitempty"`
+	Warnings        []string `json:"warnings,omitempty"`
+	Stored          uint64   `json:"-"` // the number of messages that count towards the queue's limit
 
 	// APISchedules counts the schedules that were set through the API. FailingSchedules counts all schedules that have
 	// a last_error, including configured ones. Both numbers can be a few seconds old.

@@ -243,6 +243,7 @@ type Answer struct {
 	Delayed  []uint64        `json:"delayed,omitempty"` // delayed jobs by level; nil if they were not counted
 	Advice   queue.Advice    `json:"advice,omitempty"`  // to a take or a heartbeat
 	Numbers  *queue.Numbers  `json:"numbers,omitempty"`
+	Requires []string        `json:"requires,omitempty"` // with Numbers: the journal features that the next leader needs
 	Plan     string          `json:"plan,omitempty"`
 	PlanFrom string          `json:"plan_from,omitempty"` // with Do.Unassigned
 	Refused  Refusal         `json:"refused,omitempty"`

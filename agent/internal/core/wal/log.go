@@ -2,6 +2,7 @@ package wal
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/journal"
@@ -49,7 +50,9 @@ type Log struct {
 	config   Config
 	state    *journal.State // nil until Open
 	features journal.Features
-	now      time.Time
+	// retired lists the features that earlier records require, until a snapshot lets a recovery skip those records.
+	retired []string
+	now     time.Time
 
 	phase   phase
 	awaited uint64 // the ID of the effect that the phase waits for
@@ -142,13 +145,23 @@ func (l *Log) Failure() error { return l.failure }
 // Features returns the journal features that the log declares in each record.
 func (l *Log) Features() journal.Features { return l.features }
 
+// Required returns the sorted names of the features that an agent needs to recover from the journal as it is now.
+func (l *Log) Required() []string {
+	names := slices.Clone(l.retired)
+	if l.features.Required {
+		names = append(names, l.features.Names...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // SetFeatures sets the optional journal features that each record declares. If the features have changed, it requests a
 // snapshot. The snapshot stores the state that a newly enabled feature needs. It also lets a recovery skip the older
 // records, which might require a feature that is now disabled.
 func (l *Log) SetFeatures(f journal.Features) {
 	l.features.Required = l.features.Required || f.Required // this change alone needs no snapshot
 	if !f.Equal(l.features) {
-		l.features = f
+		l.retired, l.features = l.Required(), f
 		l.RequestSnapshot()
 	}
 }

@@ -143,6 +143,9 @@ func (l *Log) trackSnapshotProgress() {
 	}
 	b.from, b.lost, b.encoder = b.first, false, nil
 	l.space.retryAt = time.Time{}
+	if !b.wanted { // otherwise the features may have changed during this snapshot
+		l.retired = nil
+	}
 	if p.Of > 1 {
 		l.Force() // older agents find the snapshot only through the From of a later record
 	}
