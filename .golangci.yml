@@ -33,7 +33,7 @@ linters:
         schedulers:
           files: ["**/fairshare/*.go", "!$test"]
           list-mode: strict
-          allow: [cmp, container/heap, strconv, strings]
+          allow: [cmp, strconv, strings, github.com/fairlead/fairlead/internal/heap]
         levels:
           files: ["**/priority/*.go", "!$test"]
           list-mode: strict
@@ -68,7 +68,7 @@ linters:
             - github.com/fairlead/fairlead/agent/queue$
             - github.com/fairlead/fairlead/agent/journal$
             - github.com/fairlead/fairlead/agent/internal/core/
-            - github.com/fairlead/fairlead/internal/attributes$
+            - github.com/fairlead/fairlead/internal/heap$
             - github.com/netresearch/go-cron
         layer-3-leader:
           files: ["**/agent/leader/*.go", "**/agent/internal/member/**", "!$test"]
@@ -83,7 +83,7 @@ linters:
             - github.com/fairlead/fairlead/agent/queue$
             - github.com/fairlead/fairlead/agent/journal$
             - github.com/fairlead/fairlead/agent/internal/core/
-            - github.com/fairlead/fairlead/internal/attributes$
+            - github.com/fairlead/fairlead/internal/heap$
             - github.com/netresearch/go-cron
             - github.com/fairlead/fairlead/agent/leader$
             - github.com/fairlead/fairlead/agent/internal/member/

@@ -20,7 +20,7 @@ func (s *heapItem) before(o *heapItem) bool {
 }
 
 // accountHeap is a binary min-heap of tenants' accounts, ordered by value, tie and key. It avoids the indirect calls of
-// container/heap, because each job moves its tenant several times.
+// package heap, because each job moves its tenant several times.
 type accountHeap []heapItem
 
 func (h *accountHeap) push(s heapItem) {

@@ -1,7 +1,5 @@
 package fairshare
 
-import "container/heap"
-
 // MaxCost is the highest cost that a job is charged. The lowest is 1, because a tenant with free jobs would never give
 // up its turn.
 const MaxCost = 1_000_000_000
@@ -89,7 +87,7 @@ func (p *Picker) addToPass(key string, amount uint64) {
 	if e == nil {
 		e = &entry{key: key, pass: p.virtual}
 		p.keys[key] = e
-		heap.Push(&p.debtors, e)
+		byPass.Push(&p.debtors, e)
 	}
 	p.setPass(e, min(e.pass+amount, p.virtual+rebaseAbove))
 }
@@ -98,9 +96,9 @@ func (p *Picker) addToPass(key string, amount uint64) {
 func (p *Picker) setPass(e *entry, pass uint64) {
 	e.pass = pass
 	if e.active {
-		heap.Fix(&p.active, e.index)
+		byPass.Fix(p.active, e.index)
 	} else {
-		heap.Fix(&p.debtors, e.index)
+		byPass.Fix(p.debtors, e.index)
 	}
 	p.dropDebts()
 }

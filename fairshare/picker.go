@@ -1,7 +1,7 @@
 package fairshare
 
 import (
-	"container/heap"
+	"github.com/fairlead/fairlead/internal/heap"
 )
 
 // turnStride is how far one turn advances a tenant's pass at the smallest weight. At weight w, a turn advances it by
@@ -56,14 +56,14 @@ func (p *Picker) Wake(key string, order uint64) {
 	case e.active:
 		if e.order != order {
 			e.order = order
-			heap.Fix(&p.active, e.index)
+			byPass.Fix(p.active, e.index)
 		}
 		return
 	default:
-		heap.Remove(&p.debtors, e.index)
+		byPass.Remove(&p.debtors, e.index)
 	}
 	e.pass, e.order, e.active = max(e.pass, p.virtual), order, true
-	heap.Push(&p.active, e)
+	byPass.Push(&p.active, e)
 }
 
 // Sleep marks the tenant key as having no waiting jobs. The picker remembers the tenant's pass until virtual time
@@ -73,9 +73,9 @@ func (p *Picker) Sleep(key string) {
 	if e == nil || !e.active {
 		return
 	}
-	heap.Remove(&p.active, e.index)
+	byPass.Remove(&p.active, e.index)
 	e.active = false
-	heap.Push(&p.debtors, e)
+	byPass.Push(&p.debtors, e)
 	p.dropDebts()
 }
 
@@ -115,7 +115,7 @@ func (p *Picker) dropDebts() {
 	over := len(p.active) == 0
 	for len(p.debtors) > 0 && (over || p.debtors[0].pass <= p.virtual || len(p.debtors) > maxDebts) {
 		delete(p.keys, p.debtors[0].key)
-		heap.Pop(&p.debtors)
+		byPass.Pop(&p.debtors)
 	}
 }
 
@@ -125,42 +125,23 @@ func (p *Picker) rebase() {
 	for _, e := range p.keys {
 		e.pass -= min(e.pass, p.virtual)
 	}
-	heap.Init(&p.active)
+	byPass.Init(p.active)
 	p.virtual = 0
 }
 
 // entryHeap is a min-heap of tenants, ordered by pass, arrival order and key. The order is total, so the next tenant
 // does not depend on the order of insertions.
-type entryHeap []*entry
+type entryHeap = []*entry
 
-func (h entryHeap) Len() int { return len(h) }
-
-func (h entryHeap) Less(i, j int) bool {
-	a, b := h[i], h[j]
-	switch {
-	case a.pass != b.pass:
-		return a.pass < b.pass
-	case a.order != b.order:
-		return a.order < b.order
-	}
-	return a.key < b.key
-}
-
-func (h entryHeap) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].index, h[j].index = i, j
-}
-
-func (h *entryHeap) Push(x any) {
-	e := x.(*entry)
-	e.index = len(*h)
-	*h = append(*h, e)
-}
-
-func (h *entryHeap) Pop() any {
-	last := len(*h) - 1
-	e := (*h)[last]
-	(*h)[last] = nil
-	*h = (*h)[:last]
-	return e
+var byPass = heap.Order[*entry]{
+	Less: func(a, b *entry) bool {
+		switch {
+		case a.pass != b.pass:
+			return a.pass < b.pass
+		case a.order != b.order:
+			return a.order < b.order
+		}
+		return a.key < b.key
+	},
+	Moved: func(x *entry, i int) { x.index = i },
 }

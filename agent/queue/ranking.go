@@ -1,8 +1,7 @@
 package queue
 
 import (
-	"container/heap"
-	"slices"
+	"github.com/fairlead/fairlead/internal/heap"
 )
 
 // rank is a tenant's score and heap index in one ranking.
@@ -32,50 +31,35 @@ func (r *ranking[T]) set(t T, score int64) {
 	switch {
 	case was == score:
 	case was == 0:
-		heap.Push(r, t)
+		r.order().Push(&r.tenants, t)
 	case score == 0:
-		heap.Remove(r, s.index)
+		r.order().Remove(&r.tenants, s.index)
 	default:
-		heap.Fix(r, s.index)
+		r.order().Fix(r.tenants, s.index)
 	}
 }
 
 // top returns the n tenants with the highest scores, in order. They stay in the ranking.
 func (r *ranking[T]) top(n int) (list []T) {
 	for len(list) < n && r.Len() > 0 {
-		list = append(list, heap.Pop(r).(T))
+		list = append(list, r.order().Pop(&r.tenants))
 	}
 	for _, t := range list {
-		heap.Push(r, t)
+		r.order().Push(&r.tenants, t)
 	}
 	return list
 }
 
 func (r *ranking[T]) Len() int { return len(r.tenants) }
 
-func (r *ranking[T]) Less(i, j int) bool {
-	a, b := r.tenants[i], r.tenants[j]
-	if x, y := a.rankIn(r.which).score, b.rankIn(r.which).score; x != y {
-		return x > y
+func (r *ranking[T]) order() heap.Order[T] {
+	return heap.Order[T]{
+		Less: func(a, b T) bool {
+			if x, y := a.rankIn(r.which).score, b.rankIn(r.which).score; x != y {
+				return x > y
+			}
+			return a.name() < b.name()
+		},
+		Moved: func(t T, i int) { t.rankIn(r.which).index = i },
 	}
-	return a.name() < b.name()
-}
-
-func (r *ranking[T]) Swap(i, j int) {
-	r.tenants[i], r.tenants[j] = r.tenants[j], r.tenants[i]
-	r.tenants[i].rankIn(r.which).index = i
-	r.tenants[j].rankIn(r.which).index = j
-}
-
-func (r *ranking[T]) Push(x any) {
-	t := x.(T)
-	t.rankIn(r.which).index = len(r.tenants)
-	r.tenants = append(r.tenants, t)
-}
-
-func (r *ranking[T]) Pop() any {
-	last := len(r.tenants) - 1
-	t := r.tenants[last]
-	r.tenants = slices.Delete(r.tenants, last, last+1)
-	return t
 }

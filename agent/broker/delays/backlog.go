@@ -1,7 +1,6 @@
 package delays
 
 import (
-	"container/heap"
 	"slices"
 	"strings"
 	"time"
@@ -187,10 +186,10 @@ func (b *backlog) trim() {
 func (b *backlog) fixHeap(l *lane) {
 	switch ready := l.head() != "" && l.parkedAt.IsZero(); {
 	case ready && l.index < 0:
-		heap.Push(&b.ready, l)
+		laneOrder.Push(&b.ready, l)
 	case ready:
-		heap.Fix(&b.ready, l.index)
+		laneOrder.Fix(b.ready, l.index)
 	case l.index >= 0:
-		heap.Remove(&b.ready, l.index)
+		laneOrder.Remove(&b.ready, l.index)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/internal/heap"
 )
 
 // pick is a due job that was taken from the backlog, with the state that is needed to put it back.
@@ -92,30 +93,11 @@ func (b *backlog) unpark(by time.Time, limit int) {
 
 // laneHeap orders lanes by priority level, then by how long their tenant has waited for a turn, and then by the due
 // time of their first job.
-type laneHeap []*lane
+type laneHeap = []*lane
 
-func (h laneHeap) Len() int { return len(h) }
-
-func (h laneHeap) Less(i, j int) bool {
-	a, b := h[i], h[j]
-	return cmp.Or(cmp.Compare(a.level, b.level), cmp.Compare(a.lastTurn, b.lastTurn), cmp.Compare(a.head(), b.head())) < 0
-}
-
-func (h laneHeap) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].index, h[j].index = i, j
-}
-
-func (h *laneHeap) Push(x any) {
-	l := x.(*lane)
-	l.index = len(*h)
-	*h = append(*h, l)
-}
-
-func (h *laneHeap) Pop() any {
-	last := len(*h) - 1
-	l := (*h)[last]
-	(*h)[last], l.index = nil, -1
-	*h = (*h)[:last]
-	return l
+var laneOrder = heap.Order[*lane]{
+	Less: func(a, b *lane) bool {
+		return cmp.Or(cmp.Compare(a.level, b.level), cmp.Compare(a.lastTurn, b.lastTurn), cmp.Compare(a.head(), b.head())) < 0
+	},
+	Moved: func(x *lane, i int) { x.index = i },
 }

@@ -2,8 +2,9 @@ package backlog
 
 import (
 	"cmp"
-	"container/heap"
 	"math"
+
+	"github.com/fairlead/fairlead/internal/heap"
 )
 
 // Bound returns the sequence of the subject's first waiting message. If that message has not been read yet, Bound
@@ -92,7 +93,7 @@ func (b *Backlog) Walk(level int, only *Subject) *Walk {
 			continue
 		}
 		if l := c.firstFollower(); l != nil {
-			heap.Push(&w.next, walkStep{seq: l.Seen() + 1, line: l})
+			stepOrder.Push(&w.next, walkStep{seq: l.Seen() + 1, line: l})
 		}
 		if len(c.anchored) > 0 {
 			w.add(walkStep{line: c.anchored[0], parent: true})
@@ -110,7 +111,7 @@ func (w *Walk) add(s walkStep) {
 	default:
 		return
 	}
-	heap.Push(&w.next, s)
+	stepOrder.Push(&w.next, s)
 }
 
 // Peek returns the next message without advancing. If that message has not been read yet, m is nil and seq is the
@@ -131,7 +132,7 @@ func (w *Walk) Peek() (m *Item, seq uint64, ok bool) {
 
 // Next advances past the message that Peek returned.
 func (w *Walk) Next() {
-	s := heap.Pop(&w.next).(walkStep)
+	s := stepOrder.Pop(&w.next)
 	w.b.pinned = pin{w.level, max(w.b.pinned.upTo, s.seq)}
 	w.add(walkStep{line: s.line, offset: s.offset + 1})
 	lines := s.line.Class.anchored
@@ -156,16 +157,8 @@ func (w *Walk) Fetch() {
 func (b *Backlog) Unpin() { b.pinned = pin{} }
 
 // frontier is a min-heap of the positions that a [Walk] can visit next, ordered by sequence.
-type frontier []walkStep
+type frontier = []walkStep
 
-func (f frontier) Len() int           { return len(f) }
-func (f frontier) Less(i, j int) bool { return f[i].seq < f[j].seq }
-func (f frontier) Swap(i, j int)      { f[i], f[j] = f[j], f[i] }
-func (f *frontier) Push(x any)        { *f = append(*f, x.(walkStep)) }
-
-func (f *frontier) Pop() any {
-	last := len(*f) - 1
-	s := (*f)[last]
-	*f = (*f)[:last]
-	return s
+var stepOrder = heap.Order[walkStep]{
+	Less: func(a, b walkStep) bool { return a.seq < b.seq },
 }

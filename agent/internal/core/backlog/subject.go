@@ -1,10 +1,10 @@
 package backlog
 
 import (
-	"container/heap"
 	"container/list"
 
 	"github.com/fairlead/fairlead/agent/internal/core/container/ordered"
+	"github.com/fairlead/fairlead/internal/heap"
 )
 
 // Class is a set of subjects that belong to one priority level, and that spell this level in the same way in their
@@ -116,40 +116,23 @@ func (l *Subject) reindex() {
 	if in == l.heap {
 		if in != nil && key != l.key {
 			l.key = key
-			heap.Fix(in, l.heapIndex)
+			subjectOrder.Fix(*in, l.heapIndex)
 		}
 		return
 	}
 	if l.heap != nil {
-		heap.Remove(l.heap, l.heapIndex)
+		subjectOrder.Remove(l.heap, l.heapIndex)
 	}
 	l.heap, l.key = in, key
 	if in != nil {
-		heap.Push(in, l)
+		subjectOrder.Push(in, l)
 	}
 }
 
 // subjectHeap is a min-heap of subjects, ordered by their key field.
-type subjectHeap []*Subject
+type subjectHeap = []*Subject
 
-func (h subjectHeap) Len() int           { return len(h) }
-func (h subjectHeap) Less(i, j int) bool { return h[i].key < h[j].key }
-
-func (h subjectHeap) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].heapIndex, h[j].heapIndex = i, j
-}
-
-func (h *subjectHeap) Push(x any) {
-	l := x.(*Subject)
-	l.heapIndex = len(*h)
-	*h = append(*h, l)
-}
-
-func (h *subjectHeap) Pop() any {
-	last := len(*h) - 1
-	l := (*h)[last]
-	(*h)[last] = nil
-	*h = (*h)[:last]
-	return l
+var subjectOrder = heap.Order[*Subject]{
+	Less:  func(a, b *Subject) bool { return a.key < b.key },
+	Moved: func(x *Subject, i int) { x.heapIndex = i },
 }

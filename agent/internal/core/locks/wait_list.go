@@ -1,11 +1,11 @@
 package locks
 
 import (
-	"container/heap"
 	"container/list"
 	"strings"
 
 	"github.com/fairlead/fairlead/agent/internal/core/container/ordered"
+	"github.com/fairlead/fairlead/internal/heap"
 	"github.com/fairlead/fairlead/priority"
 )
 
@@ -102,7 +102,7 @@ func (t *Table) dropWaitList(l *waitList) {
 // attach puts a wait list in line for its lock. The list must be new, or have been taken out of line by [Table.detach].
 func (t *Table) attach(l *waitList) {
 	level := &l.lock.waiters.levels[l.group.Level]
-	heap.Push(&level.candidates, l)
+	byTurn.Push(&level.candidates, l)
 	level.maxLimit = max(level.maxLimit, t.limitOf(l))
 }
 
@@ -114,7 +114,7 @@ func (t *Table) attach(l *waitList) {
 func (t *Table) detach(l *waitList) {
 	switch {
 	case l.heapIndex >= 0:
-		heap.Remove(&l.lock.waiters.levels[l.group.Level].candidates, l.heapIndex)
+		byTurn.Remove(&l.lock.waiters.levels[l.group.Level].candidates, l.heapIndex)
 	case l.offer != 0:
 		t.withdrawOffer(l)
 	case l.element != nil:
@@ -124,26 +124,9 @@ func (t *Table) detach(l *waitList) {
 }
 
 // candidates is a min-heap of the wait lists that compete for a lock, ordered by their turn field.
-type candidates []*waitList
+type candidates = []*waitList
 
-func (c candidates) Len() int { return len(c) }
-
-func (c candidates) Less(i, j int) bool { return c[i].turn < c[j].turn }
-
-func (c candidates) Swap(i, j int) {
-	c[i], c[j] = c[j], c[i]
-	c[i].heapIndex, c[j].heapIndex = i, j
-}
-
-func (c *candidates) Push(x any) {
-	l := x.(*waitList)
-	l.heapIndex = len(*c)
-	*c = append(*c, l)
-}
-
-func (c *candidates) Pop() any {
-	last := len(*c) - 1
-	l := (*c)[last]
-	(*c)[last], *c, l.heapIndex = nil, (*c)[:last], -1
-	return l
+var byTurn = heap.Order[*waitList]{
+	Less:  func(a, b *waitList) bool { return a.turn < b.turn },
+	Moved: func(x *waitList, i int) { x.heapIndex = i },
 }

@@ -1,9 +1,10 @@
 package timetable
 
 import (
-	"container/heap"
 	"strings"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/heap"
 )
 
 // An instant is a time in nanoseconds since 1970. It takes a third of the memory of a time.Time.
@@ -70,14 +71,19 @@ type alarms struct {
 	arrivals uint32
 }
 
+var byDueTime = heap.Order[*entry]{
+	Less:  func(a, b *entry) bool { return a.due < b.due || a.due == b.due && a.arrival < b.arrival },
+	Moved: func(e *entry, i int) { e.position = int32(i + 1) },
+}
+
 // set inserts e into the heap, or moves it to match its new due time.
 func (a *alarms) set(e *entry) {
 	a.arrivals++
 	e.arrival = a.arrivals
 	if e.position == 0 {
-		heap.Push(a, e)
+		byDueTime.Push(&a.list, e)
 	} else {
-		heap.Fix(a, int(e.position-1))
+		byDueTime.Fix(a.list, int(e.position-1))
 	}
 }
 
@@ -89,26 +95,3 @@ func (a *alarms) next() instant {
 }
 
 func (a *alarms) Len() int { return len(a.list) }
-
-func (a *alarms) Less(i, j int) bool {
-	x, y := a.list[i], a.list[j]
-	return x.due < y.due || x.due == y.due && x.arrival < y.arrival
-}
-
-func (a *alarms) Swap(i, j int) {
-	a.list[i], a.list[j] = a.list[j], a.list[i]
-	a.list[i].position, a.list[j].position = int32(i+1), int32(j+1)
-}
-
-func (a *alarms) Push(x any) {
-	e := x.(*entry)
-	a.list = append(a.list, e)
-	e.position = int32(len(a.list))
-}
-
-func (a *alarms) Pop() any {
-	last := len(a.list) - 1
-	e := a.list[last]
-	a.list[last], a.list, e.position = nil, a.list[:last], 0
-	return e
-}

@@ -1,7 +1,6 @@
 package timetable
 
 import (
-	"container/heap"
 	"time"
 )
 
@@ -102,7 +101,7 @@ func (t *Table) Wake(ref Ref, at time.Time, failing bool) {
 // [Table.Done].
 func (t *Table) Take(now time.Time) (Run, bool) {
 	for t.alarms.Len() > 0 && t.alarms.next() <= instantOf(now) && len(t.turns) < maxWaitingTenants {
-		t.makeReady(heap.Pop(&t.alarms).(*entry))
+		t.makeReady(byDueTime.Pop(&t.alarms.list))
 	}
 	if len(t.turns) == 0 || t.running >= MaxRunning || now.Before(t.pausedUntil) {
 		return Run{}, false
