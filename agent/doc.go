@@ -26,6 +26,8 @@
 //     apps are served.
 //   - Start returns when the sockets answer. If NATS is unreachable at that time, publishes fail with an error and
 //     pulls wait until it is back.
+//   - Until it drains, the agent creates a removed socket file again, unless something else has taken the path. It is
+//     not ready while either socket file is lost.
 //   - A queue's current definition is applied before its first job is delivered, and whenever it changes. It is applied
 //     to the streams first, and then to the capsules.
 //   - This agent leads a queue when no other agent does, even if its own apps do not use the queue. When it stops,

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -122,13 +123,18 @@ func (a *Agent) serve() {
 }
 
 // Ready returns nil if the agent is ready to serve apps, and otherwise an error with the reason. /readyz reports this
-// result. Ready does not block.
+// result. Ready looks at the socket files, but never waits for NATS.
 func (a *Agent) Ready() error {
 	switch {
 	case !node.IsClosed(a.servers.serving):
 		return errors.New("the agent is starting")
 	case a.node.Draining():
 		return errors.New("the agent is draining before it shuts down, and delivers no more jobs")
+	}
+	if err := cmp.Or(a.servers.app.CheckFile(), a.servers.admin.CheckFile()); err != nil {
+		return err
+	}
+	switch {
 	case !a.node.Settings().Readiness.Broker: // does not change while the agent runs
 		return nil
 	case !a.node.Client.Connected():

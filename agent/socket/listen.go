@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -24,11 +25,22 @@ const (
 
 // Listener listens on a Unix socket file that this process owns. It is safe for concurrent use.
 type Listener struct {
+	net.Listener // the first socket; Accept and Close use the current one
+	path         string
+	mode         fs.FileMode
+	folder       os.FileInfo // the socket's folder, as Listen found it
+	bound        atomic.Pointer[binding]
+	close        func() error
+
+	filesMu sync.Mutex // held while the files are created again or removed, so that none appears after Close
+	lock    *os.File
+	closed  bool
+}
+
+// binding is a listening socket with its file.
+type binding struct {
 	net.Listener
-	path       string
-	lock       *os.File
-	socketInfo os.FileInfo // identifies the socket file, so that Close does not remove another one
-	close      func() error
+	file os.FileInfo // identifies the socket file, so that Close does not remove another one; nil if there is no file
 }
 
 // Listen creates a Unix socket file and listens on it. It creates a missing directory with mode 0750. The file has the
@@ -44,47 +56,64 @@ func Listen(path string, mode fs.FileMode) (*Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), dirMode); err != nil {
 		return nil, fmt.Errorf("the socket's folder cannot be created (%w): create the folder and give this user access, or use another path", err)
 	}
+	folder, err := os.Stat(filepath.Dir(path))
+	if err != nil {
+		return nil, err
+	}
 	lock, err := lockFile(path + ".lock")
 	if err != nil {
 		return nil, fmt.Errorf("%w (%s)", err, path)
 	}
-	l := &Listener{path: path, lock: lock}
+	l := &Listener{path: path, mode: mode, folder: folder, lock: lock}
 	l.close = sync.OnceValue(l.remove)
-	if err := l.listen(mode); err != nil {
+	if err := l.listen(); err != nil {
 		l.unlock()
 		return nil, fmt.Errorf("%w (%s)", err, path)
 	}
+	l.Listener = l.bound.Load().Listener
 	return l, nil
 }
 
 // Adopt wraps a listener that has no socket file, such as an in-memory listener. path is used only in log messages.
 func Adopt(inner net.Listener, path string) *Listener {
-	return &Listener{Listener: inner, path: path, close: sync.OnceValue(inner.Close)}
+	l := &Listener{Listener: inner, path: path, close: sync.OnceValue(inner.Close)}
+	l.bound.Store(&binding{Listener: inner})
+	return l
 }
 
-// listen replaces a stale socket file, if there is one, and starts listening with the given file mode. The caller must
-// hold the lock file.
-func (l *Listener) listen(mode fs.FileMode) error {
+// Accept waits for the next connection. If the socket is created again meanwhile, Accept continues on the new one.
+func (l *Listener) Accept() (net.Conn, error) {
+	for {
+		current := l.bound.Load()
+		if c, err := current.Accept(); err == nil || current == l.bound.Load() {
+			return c, err
+		}
+	}
+}
+
+// listen replaces a stale socket file, if there is one, and starts listening. The caller must hold the lock file.
+func (l *Listener) listen() error {
 	if err := clearStale(l.path); err != nil {
 		return err
 	}
 	// The file inherits the socket's mode, minus the umask. Setting that mode before bind leaves no moment in which an
 	// unauthorized client could connect.
-	set := func(fd uintptr) { _ = unix.Fchmod(int(fd), uint32(mode.Perm())) }
+	set := func(fd uintptr) { _ = unix.Fchmod(int(fd), uint32(l.mode.Perm())) }
 	c := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) error { return raw.Control(set) }}
 	inner, err := c.Listen(context.Background(), "unix", l.path)
 	if err != nil {
 		return err
 	}
-	l.Listener = inner
-	if err = os.Chmod(l.path, mode.Perm()); err == nil {
-		l.socketInfo, err = os.Lstat(l.path)
+	next := &binding{Listener: inner}
+	if err = os.Chmod(l.path, l.mode.Perm()); err == nil {
+		next.file, err = os.Lstat(l.path)
 	}
 	if err != nil {
 		_ = inner.Close() // this also removes the file
 		return err
 	}
 	inner.(*net.UnixListener).SetUnlinkOnClose(false)
+	l.bound.Store(next)
 	return nil
 }
 
@@ -125,8 +154,7 @@ func lockFile(path string) (*os.File, error) {
 		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 		// The previous owner may have removed the file between our open and our flock. Other processes would then lock
 		// a different file, so try again.
-		mine, _ := f.Stat()
-		if now, _ := os.Lstat(path); err == nil && os.SameFile(mine, now) {
+		if err == nil && isLinked(f) {
 			return f, nil
 		}
 		_ = f.Close()
@@ -139,10 +167,19 @@ func lockFile(path string) (*os.File, error) {
 	}
 }
 
+// isLinked reports whether the name under which f was opened still refers to f.
+func isLinked(f *os.File) bool {
+	mine, _ := f.Stat()
+	now, _ := os.Lstat(f.Name())
+	return os.SameFile(mine, now)
+}
+
 // unlock removes the lock file, and then releases the lock. The order matters: another process that has already opened
 // the file gets the lock only after the removal, so it can see that its file is obsolete. See lockFile.
 func (l *Listener) unlock() {
-	_ = os.Remove(l.lock.Name())
+	if isLinked(l.lock) { // otherwise the name may belong to another agent
+		_ = os.Remove(l.lock.Name())
+	}
 	_ = l.lock.Close()
 }
 
@@ -154,12 +191,16 @@ func (l *Listener) Path() string { return l.path }
 func (l *Listener) Close() error { return l.close() }
 
 func (l *Listener) remove() (err error) {
+	l.filesMu.Lock()
+	defer l.filesMu.Unlock()
+	l.closed = true
+	current := l.bound.Load()
 	// Remove the file before closing. A missing file tells a client that no agent is running, whereas a refused
 	// connection looks like a crash.
-	if now, _ := os.Lstat(l.path); os.SameFile(l.socketInfo, now) {
+	if now, _ := os.Lstat(l.path); os.SameFile(current.file, now) {
 		err = os.Remove(l.path)
 	}
-	err = errors.Join(err, l.Listener.Close())
+	err = errors.Join(err, current.Close())
 	l.unlock()
 	return err
 }

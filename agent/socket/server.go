@@ -72,6 +72,9 @@ func New(l *Listener, o Options) *Server {
 // Start starts serving in the background and returns at once, because the socket is already listening. Call it only
 // once.
 func (s *Server) Start() {
+	if s.listener.bound.Load().file != nil {
+		s.work.Go(s.watchFile)
+	}
 	s.work.Go(func() {
 		err := s.http.Serve(acceptor{s.listener, s})
 		if !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) && s.stopping.Err() == nil {
