@@ -15,6 +15,7 @@
 //   - While the command runs, every child of this process is reaped, including the orphans that process 1 inherits. No
 //     other code in the process may wait for a child during that time.
 //   - On Linux, the command gets SIGTERM if this process is killed.
+//   - If LISTEN_PID names this process, the command finds its own id there, and can use the inherited sockets.
 //
 // # Non-guarantees
 //

@@ -26,15 +26,25 @@ func Find(name string) (string, error) {
 	return path, err
 }
 
-// spawn starts the program at path, and returns its process id. Like env(1), it falls back to /bin/sh for a text file
-// that the kernel cannot execute, such as a script without a #! line.
+// spawn starts the program at path, and returns its process id.
 func spawn(path string, args, env []string) (pid int, err error) {
 	settings := &syscall.ProcAttr{Env: env, Files: []uintptr{0, 1, 2}, Sys: attributes()}
-	pid, err = syscall.ForkExec(path, args, settings)
-	if errors.Is(err, syscall.ENOEXEC) && isText(path) {
-		return syscall.ForkExec("/bin/sh", append([]string{"sh", "--", path}, args[1:]...), settings)
-	}
+	path, args = throughLauncher(path, args, env)
+	err = withShellFallback(path, args, func(path string, args []string) (err error) {
+		pid, err = syscall.ForkExec(path, args, settings)
+		return err
+	})
 	return pid, err
+}
+
+// withShellFallback calls execute for the program at path. Like env(1), it falls back to /bin/sh for a text file that
+// the kernel cannot execute, such as a script without a #! line.
+func withShellFallback(path string, args []string, execute func(path string, args []string) error) error {
+	err := execute(path, args)
+	if errors.Is(err, syscall.ENOEXEC) && isText(path) {
+		return execute("/bin/sh", append([]string{"sh", "--", path}, args[1:]...))
+	}
+	return err
 }
 
 // isText reports whether the first 128 bytes of the file contain no NUL byte. This tells a script from a binary for

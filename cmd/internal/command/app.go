@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/agent"
+	"github.com/fairlead/fairlead/cmd/internal/logbuffer"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -29,6 +30,9 @@ type app struct {
 	now func() time.Time
 
 	agents agentFuncs
+
+	// logBuffer stands in front of stderr if the command runs an agent, and is nil otherwise.
+	logBuffer *logbuffer.Writer
 
 	// started is set once cobra has accepted the arguments and called a command. Until then, errors are usage errors.
 	started bool
@@ -65,6 +69,7 @@ func Main() { os.Exit(newApp().run(context.Background(), os.Args[1:])) }
 
 // run runs the command in args, prints its error if it fails, and returns the exit code.
 func (a *app) run(ctx context.Context, args []string) int {
+	defer a.flushLog()
 	root := a.rootCommand()
 	root.SetArgs(append([]string{}, args...)) // must not be nil, or cobra would read os.Args
 	root.SetIn(a.stdin)

@@ -43,6 +43,13 @@ type appCommand struct {
 	readyTimeout time.Duration
 }
 
+// Under socket activation, package child starts the user's program through a copy of this binary.
+func init() {
+	if err := child.ExecIfLauncher(); err != nil {
+		os.Exit(newApp().reportError(nil, cannotRunError(err)))
+	}
+}
+
 // commandAfterDash validates the positional arguments of "fairlead run". There must be either none, or a command that
 // follows "--".
 func commandAfterDash(command *cobra.Command, args []string) error {
@@ -87,7 +94,7 @@ func (a *app) runWithCommand(ctx context.Context, f runFlags, args []string) err
 	}
 	onTerminal := isTerminal(a.stderr)
 	r := runner{
-		app: a, cfg: cfg, path: f.path, load: load, log: a.logger(cfg.Log), noSetup: f.noSetup,
+		app: a, cfg: cfg, path: f.path, load: load, log: a.agentLogger(cfg.Log), noSetup: f.noSetup,
 		terminalClosed: func() bool { return onTerminal && !isTerminal(a.stderr) },
 		command:        &appCommand{path: path, args: args, readyTimeout: f.readyTimeout},
 	}
@@ -128,6 +135,7 @@ func (r *runner) serveCommand(ctx context.Context, running instance, signals <-c
 	if err != nil {
 		return err
 	}
+	r.app.flushLog() // the agent's first lines come before the program's
 	process, err := child.Start(r.command.path, r.command.args, commandEnvironment(r.cfg.Listen))
 	if err != nil {
 		return cannotRunError(fmt.Errorf("%s: %w", quote(r.command.path), err))

@@ -74,9 +74,10 @@ func (a *app) runDev(ctx context.Context, dev devOptions) error {
 	}
 	onTerminal := isTerminal(a.stderr)
 	r := runner{
-		app: a, cfg: cfg, path: dev.file, load: dev.loader(dir), log: a.logger(cfg.Log),
+		app: a, cfg: cfg, path: dev.file, load: dev.loader(dir), log: a.agentLogger(cfg.Log),
 		terminalClosed: func() bool { return onTerminal && !isTerminal(a.stderr) },
 		ready: func(running instance) error {
+			a.flushLog()
 			return a.printWelcome(cfg, dev.file, running.DashboardURL(), discoveryErr)
 		},
 	}

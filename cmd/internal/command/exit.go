@@ -73,7 +73,7 @@ func (a *app) reportError(command *cobra.Command, err error) int {
 	case errors.As(err, &invalid):
 		a.warnf("bad configuration, %s", countOf(len(invalid.Problems), "problem"))
 		for _, p := range invalid.Problems {
-			fmt.Fprintln(a.stderr, p) // starts with file:line:column, which editors and terminals turn into a link
+			fmt.Fprintln(a.diagnostics(), p) // starts with file:line:column, which editors and terminals turn into a link
 		}
 	default:
 		a.warnf("%s", strings.TrimRight(err.Error(), "\n"))
@@ -87,7 +87,7 @@ func (a *app) reportError(command *cobra.Command, err error) int {
 // warnf prints a message to stderr with the prefix "fairlead:". Messages can contain user input, so it escapes control
 // characters and hides the passwords in URLs.
 func (a *app) warnf(format string, args ...any) {
-	fmt.Fprintln(a.stderr, "fairlead:", safetext.EscapeLines(safetext.HideUserinfo(fmt.Sprintf(format, args...))))
+	fmt.Fprintln(a.diagnostics(), "fairlead:", safetext.EscapeLines(safetext.HideUserinfo(fmt.Sprintf(format, args...))))
 }
 
 // countOf formats n with noun in the singular or plural: "1 problem", "2 problems".

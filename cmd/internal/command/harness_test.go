@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -85,7 +86,7 @@ func (s *shell) run(args ...string) int {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
 	defer cancel()
-	s.app.started = false
+	s.app.started, s.app.logBuffer = false, nil
 	return s.app.run(ctx, args)
 }
 
@@ -175,9 +176,12 @@ type fakeAgent struct {
 	mem  *clienttest.Agent
 	done chan struct{}
 	err  error
+
+	processorsAtStart int
 }
 
 func (a *fakeAgent) Start(ctx context.Context) error {
+	a.processorsAtStart = runtime.GOMAXPROCS(0)
 	a.f.record("start")
 	if a.f.slowStart {
 		<-ctx.Done()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"runtime"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -60,5 +61,19 @@ func TestTheOperatorsProcessorsStay(t *testing.T) {
 	defer paceProcessors()()
 	if n := runtime.GOMAXPROCS(0); n != 3 {
 		t.Errorf("the process has %d processors", n)
+	}
+}
+
+// The embedded NATS server starts one API worker for each processor, and never adds more.
+func TestTheAgentStartsOnAllProcessors(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(3))
+	t.Setenv("GOMAXPROCS", "")
+	s := newShell(t, nil)
+	code := s.runInBackground("run", "--config", writeConfig(t, goodConfig))
+	waitFor(t, "the idle agent to use one processor", func() bool { return runtime.GOMAXPROCS(0) == 1 })
+	s.signals <- syscall.SIGTERM
+	<-code
+	if n := s.agents.last.processorsAtStart; n != 3 {
+		t.Errorf("the agent started on %d of 3 processors", n)
 	}
 }
