@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"reflect"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,14 +28,6 @@ var attributeRows = []attributeRow{
 	{field: "Kind", value: "billing.send"},
 	{field: "Lock", value: "doc 17/ü"},
 	{field: "LockLimit", value: 3, needs: "Lock"},
-}
-
-func TestEveryAttributeHasARow(t *testing.T) {
-	for _, f := range reflect.VisibleFields(reflect.TypeFor[api.Attributes]()) {
-		if !slices.ContainsFunc(attributeRows, func(r attributeRow) bool { return r.field == f.Name }) {
-			t.Errorf("api.Attributes.%s has no row in attributeRows", f.Name)
-		}
-	}
 }
 
 // Each attribute is published with as few others as possible, because a lock, for example, turns off some fast paths.

@@ -72,7 +72,7 @@ func (m *Message) Payload(limit int64) ([]byte, error) {
 func (m *Message) Peeked(limit int64) api.Peeked {
 	return api.Peeked{
 		Queue: m.Queue, Priority: m.Level, Key: m.Key, Seq: m.Seq, ID: m.ID, Kind: m.Kind, EnqueuedAt: m.EnqueuedAt.UTC(), Content: headers.Show(m.Data, m.Fields, limit),
-		Lock: m.Lock, LockLimit: m.LockLimit, Attributes: m.Attributes,
+		Lock: m.Lock, LockLimit: m.LockLimit,
 	}
 }
 

@@ -18,7 +18,6 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/fairshare"
-	"github.com/fairlead/fairlead/internal/attributes"
 )
 
 // generatedIDPrefix starts the JetStream message ids that an agent generates. They cannot collide with a publisher's
@@ -214,7 +213,6 @@ func (c *Client) buildMessage(q *config.Queue, p *Publication, key string, now t
 		h[headers.Kind] = []string{p.Kind}
 	}
 	headers.SetLock(h, p.Lock, p.LockLimit)
-	attributes.Write(h, p.Attributes)
 	c.setIDHeaders(h, p, key)
 	data := p.Data
 	if p.Compress || q.Compress != nil && int64(len(data)) >= q.Compress.MinBytes {

@@ -27,7 +27,7 @@ func (j *publishOp) replace() (Receipt, error) {
 	r := &queue.Replacement{ID: j.qualifiedID(), Within: j.Within}
 	r.Kind = j.Kind
 	if j.isDelayed() { // the leader reads these from an undelayed job's message
-		r.Lock, r.Attributes = j.Lock, j.Attributes
+		r.Lock = j.Lock
 		if j.LockLimit > 1 {
 			r.LockLimit = j.LockLimit
 		}

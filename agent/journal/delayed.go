@@ -16,7 +16,7 @@ const Superfluous = "superfluous"
 // Most delayed jobs have no entry until they are due. Older versions of Fairlead skip these entries, and decide from
 // the stream of delayed jobs alone.
 type Delayed struct {
-	api.Attributes // set once the job has ended
+	api.Attributes
 
 	Line      string  `json:"line"`
 	ID        string  `json:"id,omitempty"`   // the id that its publisher set

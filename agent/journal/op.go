@@ -2,8 +2,6 @@ package journal
 
 import (
 	"time"
-
-	"github.com/fairlead/fairlead/internal/attributes"
 )
 
 // Kind says what a journal operation ([Op]) records, such as a job's start or its end.
@@ -116,10 +114,10 @@ const (
 func (op *Op) Size() int {
 	size := fixedBytes + textSize(op.Line, op.Why, op.Final, op.Boot, op.Origin.Boot, op.Lock, op.Progress) + seqBytes*len(op.Seqs) + op.isolationSize()
 	if n := op.Newest; n != nil {
-		size += 2*fixedBytes + 2*seqBytes + textSize(n.Line, n.Handle, n.Kept, n.KeptBefore, n.Kind, n.Lock) + attributes.Size(n.Attributes)
+		size += 2*fixedBytes + 2*seqBytes + textSize(n.Line, n.Handle, n.Kept, n.KeptBefore, n.Kind, n.Lock)
 	}
 	if d := op.Delayed; d != nil {
-		size += fixedBytes + 2*seqBytes + textSize(d.Line, d.ID, d.Why, d.Kind, d.Lock) + attributes.Size(d.Attributes)
+		size += fixedBytes + 2*seqBytes + textSize(d.Line, d.ID, d.Why, d.Kind, d.Lock)
 	}
 	if p := op.Position; p != nil {
 		size += fixedBytes + 4*seqBytes + textSize(p.Identity)

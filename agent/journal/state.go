@@ -70,7 +70,7 @@ type Named struct {
 // Newest describes the latest job that was published under one id with the replace option. Such jobs are called
 // versions of the id, and each new version replaces the one that is still waiting.
 type Newest struct {
-	api.Attributes // set for a delayed version, for the history
+	api.Attributes
 
 	// Kind, Lock and LockLimit are set for a delayed version, for the history.
 	Kind      string `json:"kind,omitempty"`

@@ -34,7 +34,7 @@ func (m *Message) job() *ids.Job {
 	}
 	job := delayed.Job{
 		Handle: m.Delayed, Line: m.Line, ID: m.ID, Published: published, Due: true,
-		Kind: m.Kind, Lock: m.Lock, LockLimit: m.LockLimit, Attributes: m.Attributes,
+		Kind: m.Kind, Lock: m.Lock, LockLimit: m.LockLimit,
 	}
 	return &ids.Job{Job: job, Seq: m.Seq, Retried: m.Retried, Version: m.Replaces}
 }

@@ -47,8 +47,8 @@ type Message struct {
 // Mark returns the message's sequence and stored time, which together identify it.
 func (m *Message) Mark() journal.Mark { return journal.Mark{Seq: m.Seq, At: m.Stored} }
 
-// HasAttributes reports whether the publisher has set any of the message's [api.Attributes].
-func (m *Message) HasAttributes() bool { return m.Attributes != api.Attributes{} }
+// HasAttributes returns false, because [api.Attributes] has no fields.
+func (*Message) HasAttributes() bool { return false }
 
 // expiry returns when the message expires, in the form that the journal stores (see [journal.Op.At]). That is normally
 // the time of expiry. If the expiry comes from the queue's TTL, it is instead the time at which the message was stored,

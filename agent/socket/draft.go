@@ -18,7 +18,6 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/jsonfield"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/attributes"
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
@@ -101,21 +100,9 @@ func (d *draft) set(name, value string) (err error) {
 		d.setHeader(name, value)
 		err = checkText(name, value, maxValue)
 	default:
-		err = d.setAttribute(name, value)
+		err = invalidHeader("header %.64q is unknown: application headers begin with %s", name, api.HeaderPrefix)
 	}
 	return err
-}
-
-// setAttribute parses and stores one of the job's [api.Attributes]. name is its header's name. It returns an error if
-// no attribute has that header.
-func (d *draft) setAttribute(name, value string) error {
-	switch known, err := attributes.Set(&d.Attributes, name, value); {
-	case !known:
-		return invalidHeader("header %.64q is unknown: application headers begin with %s", name, api.HeaderPrefix)
-	case err != nil:
-		return invalidHeader("%v", err)
-	}
-	return checkText(name, value, maxValue)
 }
 
 // reservedHeaders lists names that an application header may not have, because the system sets them in another way.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/delivery"
-	"github.com/fairlead/fairlead/internal/attributes"
 )
 
 // encoder builds the body of a pull response. It writes each JSON object as a line or, if frames is true, as a
@@ -50,7 +49,6 @@ func (e *encoder) writeDelivery(d *delivery.Delivery, data []byte) {
 	if m.LockLimit > 0 {
 		e.writeNumber(`,"lock_limit":`, uint64(m.LockLimit))
 	}
-	e.Write(attributes.AppendJSON(e.AvailableBuffer(), m.Attributes))
 	e.writeTime(`,"enqueued_at":`, m.EnqueuedAt)
 	e.writeTime(`,"deadline":`, d.Deadline)
 	e.writeNumber(`,"fence":`, m.Fence())

@@ -9,7 +9,6 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/attributes"
 )
 
 // Events stores events, which are messages that are copied to every subscribed queue. It is safe for concurrent use.
@@ -23,10 +22,7 @@ type Events interface {
 
 // eventHeaders lists the Fairlead-* headers that an event may have, in addition to application headers. Each subscribed
 // queue decides the other options.
-var eventHeaders = append(
-	[]string{api.HeaderKey, api.HeaderID, api.HeaderWeight, api.HeaderCost, api.HeaderLock, api.HeaderLockLimit},
-	attributes.Headers()...,
-)
+var eventHeaders = []string{api.HeaderKey, api.HeaderID, api.HeaderWeight, api.HeaderCost, api.HeaderLock, api.HeaderLockLimit}
 
 // handleEmit stores the request body as an event for the topic in the path.
 func (x *exchange) handleEmit() (any, error) {

@@ -13,15 +13,12 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/attributes"
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
 // lineFields holds the fields of one batch line. It is a lenient form of api.BatchMessage: a field may be a number
 // instead of a string, and null means that the field is absent.
 type lineFields struct {
-	api.Attributes // these must have their exact JSON types
-
 	Data        json.RawMessage `json:"data"`
 	Priority    json.RawMessage `json:"priority"`
 	Key         json.RawMessage `json:"key"`
@@ -68,11 +65,6 @@ func (d *draft) readFields(m *lineFields) error {
 			err = d.set(member.header, value)
 		}
 		if err != nil {
-			return err
-		}
-	}
-	for header, value := range attributes.All(m.Attributes) {
-		if err := d.setAttribute(header, value); err != nil {
 			return err
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/delivery"
-	"github.com/fairlead/fairlead/internal/attributes"
 )
 
 // handleNext delivers a single job. The payload is the response body, and the job's metadata goes into headers. It
@@ -64,7 +63,6 @@ func (x *exchange) setDeliveryHeaders(d *delivery.Delivery) {
 		h.Set(api.HeaderKind, m.Kind)
 	}
 	headers.SetLock(h, m.Lock, m.LockLimit)
-	attributes.Write(h, m.Attributes)
 	h.Set(api.HeaderFence, strconv.FormatUint(m.Fence(), 10))
 	h["Content-Type"] = nil // keeps net/http from guessing a type
 	if m.ContentType != "" {

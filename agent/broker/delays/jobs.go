@@ -25,7 +25,7 @@ func Describe(subj names.Delayed, h nats.Header) queue.DelayedJob {
 	return queue.DelayedJob{
 		Job: delayed.Job{
 			Handle: subj.Handle, Line: subj.Class + "." + subj.Token, ID: f.ID, Published: f.PublishedAt, Due: subj.Due,
-			Kind: f.Kind, Lock: f.Lock, LockLimit: f.LockLimit, Attributes: f.Attributes, Loose: !headers.HasWindow(h),
+			Kind: f.Kind, Lock: f.Lock, LockLimit: f.LockLimit, Loose: !headers.HasWindow(h),
 		},
 		Plan: f.Plan, Expires: f.ExpiresAt, Replaces: ParseReplacement(f.Replacement),
 	}
@@ -114,6 +114,6 @@ func Show(q *config.Queue, job *delayed.Job) api.Job {
 	}
 	return api.Job{
 		Queue: q.Name, Delayed: job.Handle, ID: job.ID, Kind: job.Kind, Key: where.Key, Priority: where.Level, State: api.JobDelayed,
-		EnqueuedAt: enqueued.UTC(), NextAt: at, Lock: job.Lock, LockLimit: job.LockLimit, Attributes: job.Attributes,
+		EnqueuedAt: enqueued.UTC(), NextAt: at, Lock: job.Lock, LockLimit: job.LockLimit,
 	}
 }

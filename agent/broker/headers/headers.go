@@ -11,7 +11,6 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/payload"
 	"github.com/fairlead/fairlead/fairshare"
-	"github.com/fairlead/fairlead/internal/attributes"
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
@@ -162,8 +161,7 @@ func (f *Fields) readOwn(name, value string) bool {
 	case name == StandIn:
 		f.StandIn = cmp.Or(value, "?")
 	default:
-		known, _ := attributes.Set(&f.Attributes, name, value)
-		return known
+		return false
 	}
 	return true
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/attributes"
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
@@ -112,10 +111,7 @@ func Unheeded(name, value string) (err error) {
 	case is(api.HeaderCompress):
 		err = errCompress
 	default:
-		var known bool
-		if known, err = attributes.Set(new(api.Attributes), name, value); !known {
-			err = ErrUnknown
-		}
+		err = ErrUnknown
 	}
 	return err
 }

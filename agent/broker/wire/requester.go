@@ -69,7 +69,7 @@ func (r *Requester) Do(m *nats.Msg, done func(*nats.Msg, error)) {
 }
 
 // sendLocked publishes c, adds it to the requests in flight, and reports whether it was sent. Publishing under the lock
-// is acceptable, because it only writes to the buffer of nats.go and does not wait for the network.
+// is acceptable, because it normally only writes to the buffer of nats.go. If that is full, package dialer limits the wait.
 func (r *Requester) sendLocked(c *request) (sent bool) {
 	r.serial++
 	c.deadline = time.Now().Add(r.timeout + Wait(int64(len(c.msg.Data))) - AnswerWait)

@@ -181,7 +181,7 @@ func (t *Table) End(job *Job, why string) bool {
 	d.At, d.Rank = t.owner.Now(), t.owner.Known()
 	d.Doubt = d.Doubt || d.Entering || !job.Due && journal.InstantOf(due) < d.At.Add(dueMargin)
 	d.Why, d.Removed, d.ID, d.Kind, d.Published = why, false, job.ID, job.Kind, journal.InstantOf(job.Published)
-	d.Lock, d.LockLimit, d.Attributes, d.Overwrite = job.Lock, job.LockLimit, job.Attributes, job.Overwrite
+	d.Lock, d.LockLimit, d.Overwrite = job.Lock, job.LockLimit, job.Overwrite
 	switch {
 	case why == journal.Superfluous:
 		d.Holds = 0

@@ -10,7 +10,6 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/core/jobindex"
-	"github.com/fairlead/fairlead/internal/attributes"
 )
 
 // Header is the name of the message header that holds the summaries of a batch's entries.
@@ -43,7 +42,7 @@ type Entry struct {
 // Size estimates the entry's bytes in memory.
 func (e *Entry) Size() int {
 	const job, attempt = 300, 100
-	size := job + len(e.ID) + len(e.Lock) + attributes.Size(e.Attributes) + len(e.Output)
+	size := job + len(e.ID) + len(e.Lock) + len(e.Output)
 	for i := range e.Attempts {
 		size += attempt + len(e.Attempts[i].Error)
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/attributes"
 )
 
 // appendJob appends a job to b as one line of JSON. It writes only the fields that the history stores, and omits the
@@ -20,7 +19,6 @@ func appendJob(b []byte, j *api.Job) []byte {
 	b = appendText(b, `,"kind":`, j.Kind)
 	b = appendText(b, `,"lock":`, j.Lock)
 	b = appendNumber(b, `,"lock_limit":`, j.LockLimit)
-	b = attributes.AppendJSON(b, j.Attributes)
 	b = appendText(b, `,"key":`, j.Key)
 	b = appendText(b, `,"delayed":`, j.Delayed)
 	b = appendText(b, `,"reason":`, j.Reason)

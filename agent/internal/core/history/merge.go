@@ -24,7 +24,7 @@ func Merge(job, older *api.Job) {
 	if job.EnqueuedAt.IsZero() && older.State.Ended() && !older.EnqueuedAt.IsZero() {
 		job.ID, job.Kind, job.Key, job.Delayed = older.ID, older.Kind, older.Key, older.Delayed
 		job.Priority, job.EnqueuedAt = older.Priority, older.EnqueuedAt
-		job.Lock, job.LockLimit, job.Attributes = older.Lock, older.LockLimit, older.Attributes
+		job.Lock, job.LockLimit = older.Lock, older.LockLimit
 	}
 	if job.State == api.JobDone && job.Attempt == 0 { // the entry for a repeated ack has only the output
 		job.Attempt = older.Attempt

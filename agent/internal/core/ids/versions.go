@@ -97,7 +97,7 @@ func (r *Registry) applyVersion(job *Job, below uint64) {
 	v, key := job.Version, job.key()
 	m := journal.Newest{Turn: v.Turn, Seq: job.Seq, Line: job.Line, Handle: job.Handle, Since: v.Since, Published: journal.InstantOf(v.Since)}
 	if m.Seq == 0 {
-		m.Kind, m.Lock, m.LockLimit, m.Attributes = job.Kind, job.Lock, job.LockLimit, job.Attributes
+		m.Kind, m.Lock, m.LockLimit = job.Kind, job.Lock, job.LockLimit
 	}
 	had := r.state.Newest[key]
 	switch {
@@ -168,7 +168,7 @@ func jobOf(n *journal.Newest, id string) *Job {
 	}
 	job := delayed.Job{
 		Handle: n.Handle, Line: n.Line, ID: id, Published: published,
-		Kind: n.Kind, Lock: n.Lock, LockLimit: n.LockLimit, Attributes: n.Attributes,
+		Kind: n.Kind, Lock: n.Lock, LockLimit: n.LockLimit,
 	}
 	return &Job{Job: job, Seq: n.Seq}
 }

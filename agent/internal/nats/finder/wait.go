@@ -71,7 +71,7 @@ func (ws *waiters) addEnded(w *waiter, r *tracker.Result, first []tracker.Found,
 	for _, job := range w.ended {
 		if i := slices.IndexFunc(first, func(f tracker.Found) bool { return isSameJob(&f.Job, &job) }); i >= 0 && job.EnqueuedAt.IsZero() {
 			job.ID, job.Kind, job.Delayed, job.EnqueuedAt = first[i].Job.ID, first[i].Job.Kind, first[i].Job.Delayed, first[i].Job.EnqueuedAt
-			job.Lock, job.LockLimit, job.Attributes = first[i].Job.Lock, first[i].Job.LockLimit, first[i].Job.Attributes
+			job.Lock, job.LockLimit = first[i].Job.Lock, first[i].Job.LockLimit
 		}
 		if len(r.Found) < most && !slices.ContainsFunc(r.Found, func(f tracker.Found) bool { return isSameJob(&f.Job, &job) }) {
 			r.Found = append(r.Found, tracker.Found{Job: job})

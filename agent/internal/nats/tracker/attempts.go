@@ -36,26 +36,25 @@ type jobInfo struct {
 	stored time.Time
 }
 
-// extras holds a job's lock and attributes, which most jobs do not have.
+// extras holds a job's lock, which most jobs do not have.
 type extras struct {
-	attributes api.Attributes
-	lock       string
-	lockLimit  int
+	lock      string
+	lockLimit int
 }
 
-// newExtras bundles a job's lock and attributes. It returns nil if the job has neither.
-func newExtras(lock string, lockLimit int, a api.Attributes) *extras {
-	if lock == "" && a == (api.Attributes{}) {
+// newExtras bundles a job's lock and its limit. It returns nil if the job has no lock.
+func newExtras(lock string, lockLimit int) *extras {
+	if lock == "" {
 		return nil
 	}
-	return &extras{a, lock, lockLimit}
+	return &extras{lock, lockLimit}
 }
 
 func jobInfoOf(m *queue.Message) jobInfo {
 	if m == nil {
 		return jobInfo{}
 	}
-	return jobInfo{id: m.ID, kind: m.Kind, handle: m.Delayed, extras: newExtras(m.Lock, m.LockLimit, m.Attributes), stored: m.Stored}
+	return jobInfo{id: m.ID, kind: m.Kind, handle: m.Delayed, extras: newExtras(m.Lock, m.LockLimit), stored: m.Stored}
 }
 
 // fill copies the details from a job's message into the job, unless the job already has them or they are unknown. It
@@ -65,7 +64,7 @@ func (o jobInfo) fill(job *api.Job) {
 	if job.EnqueuedAt.IsZero() && !o.stored.IsZero() {
 		job.ID, job.Kind, job.Delayed, job.EnqueuedAt = o.id, o.kind, o.handle, o.stored.UTC()
 		if e := o.extras; e != nil {
-			job.Lock, job.LockLimit, job.Attributes = e.lock, e.lockLimit, e.attributes
+			job.Lock, job.LockLimit = e.lock, e.lockLimit
 		}
 	}
 	job.ID = cmp.Or(job.ID, o.id)
@@ -113,7 +112,7 @@ func (s *attemptHistory) remember(job *api.Job) {
 		return
 	}
 	s.size += size
-	e := newExtras(strings.Clone(job.Lock), job.LockLimit, job.Attributes)
+	e := newExtras(strings.Clone(job.Lock), job.LockLimit)
 	o := jobInfo{strings.Clone(job.ID), strings.Clone(job.Kind), strings.Clone(job.Delayed), e, job.EnqueuedAt}
 	s.pasts[job.Seq] = pastAttempts{o, job.Attempts, size, job.SnoozeReason}
 }

@@ -69,7 +69,7 @@ func (s *search) readDead(pos uint64) (*api.Job, error) {
 func deadJob(d *api.DeadLetter) *api.Job {
 	job := &api.Job{
 		Seq: d.Seq, ID: d.ID, Kind: d.Kind, Key: d.Key, Priority: d.Priority, State: api.JobDead, Reason: d.Reason,
-		Attempt: d.Attempts, EnqueuedAt: d.EnqueuedAt, EndedAt: d.DiedAt, Lock: d.Lock, LockLimit: d.LockLimit, Attributes: d.Attributes,
+		Attempt: d.Attempts, EnqueuedAt: d.EnqueuedAt, EndedAt: d.DiedAt, Lock: d.Lock, LockLimit: d.LockLimit,
 	}
 	history.MergeAttempt(job, api.JobAttempt{Attempt: d.Attempts, EndedAt: d.DiedAt, Error: d.LastError})
 	return job

@@ -121,7 +121,7 @@ func (t *Tracker) DelayedEnded(r delayed.Removal, then func()) {
 func endedDelayedJob(def *config.Queue, handle string, d *journal.Delayed) api.Job {
 	job := delays.Show(def, &delayed.Job{
 		Handle: handle, Line: d.Line, ID: d.ID, Published: d.Published.Time(),
-		Kind: d.Kind, Lock: d.Lock, LockLimit: d.LockLimit, Attributes: d.Attributes,
+		Kind: d.Kind, Lock: d.Lock, LockLimit: d.LockLimit,
 	})
 	job.State, job.NextAt, job.EndedAt = api.JobState(d.Why), time.Time{}, d.At.Time()
 	return job
