@@ -47,12 +47,35 @@ const (
 	PaidReported                // a reported cost has replaced the declared one, so further reports add to it
 )
 
+// SmallProgress is the size in bytes up to which a progress value does not count in [State.LargeProgress].
+const SmallProgress = 128
+
+// NoProgress is the value of Op.Progress that deletes the job's progress.
+const NoProgress = "null"
+
+// LargeProgress returns how many values of State.Progress are larger than [SmallProgress].
+func (s *State) LargeProgress() int { return s.largeProgress }
+
 // keepProgress applies a [Back] operation to the job's entry in State.Progress. A pause without a new value keeps the
 // old one.
 func (s *State) keepProgress(op *Op) {
 	if op.Past.Pause == 0 {
-		delete(s.Progress, op.Seq)
+		s.setProgress(op.Seq, NoProgress)
 	} else if op.Progress != "" {
-		s.Progress[op.Seq] = intern(op.Progress)
+		s.setProgress(op.Seq, op.Progress)
+	}
+}
+
+func (s *State) setProgress(seq uint64, value string) {
+	if len(s.Progress[seq]) > SmallProgress {
+		s.largeProgress--
+	}
+	if len(value) > SmallProgress {
+		s.largeProgress++
+	}
+	if value == NoProgress {
+		delete(s.Progress, seq)
+	} else {
+		s.Progress[seq] = intern(value)
 	}
 }

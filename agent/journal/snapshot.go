@@ -215,7 +215,9 @@ func decodeState(parts [][]byte) (*State, error) {
 	s.IDs = j.IDs
 	s.Sources = j.Sources
 	maps.Copy(s.Delayed, j.Delayed)
-	maps.Copy(s.Progress, j.Progress)
+	for seq, value := range j.Progress { // order does not matter: the entries are independent
+		s.setProgress(seq, value)
+	}
 	maps.Copy(s.Begins, j.Begins)
 	for seq, lock := range j.Locks { // order does not matter: the entries are independent
 		s.Locks[seq] = intern(lock)

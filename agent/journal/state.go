@@ -128,8 +128,9 @@ type State struct {
 	// snapshots do not.
 	Stream *Stream
 
-	finishers finishers
-	encoder   *Encoder // the encoder of the snapshot being written, or nil
+	largeProgress int
+	finishers     finishers
+	encoder       *Encoder // the encoder of the snapshot being written, or nil
 }
 
 // NewState returns the state of an empty journal.
@@ -246,7 +247,7 @@ func (s *State) finish(op *Op) {
 		s.noteID(op)
 	}
 	delete(s.Stale, op.Seq)
-	delete(s.Progress, op.Seq)
+	s.setProgress(op.Seq, NoProgress)
 	s.Finished.Add(op.Seq)
 	s.Remains.add(op.Seq, subject, plain)
 	s.freeLock(op.Seq)
@@ -322,6 +323,10 @@ func (s *State) cut(seq uint64) {
 	maps.DeleteFunc(s.Newest, func(_ string, n Newest) bool { return max(n.Seq, n.Freed) >= seq })
 	maps.DeleteFunc(s.Ledger.Revoked, func(q uint64, _ Revoked) bool { return q >= seq })
 	maps.DeleteFunc(s.Locks, func(q uint64, _ string) bool { return q >= seq })
-	maps.DeleteFunc(s.Progress, func(q uint64, _ string) bool { return q >= seq })
+	for q := range s.Progress {
+		if q >= seq {
+			s.setProgress(q, NoProgress)
+		}
+	}
 	maps.DeleteFunc(s.Stale, func(q uint64, _ bool) bool { return q >= seq })
 }

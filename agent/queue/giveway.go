@@ -42,7 +42,7 @@ func (q *Queue) GiveWay(now time.Time, seq uint64) bool {
 	s := shareOfJob(j)
 	q.handovers = slices.DeleteFunc(q.handovers, func(h handover) bool { return q.at.Sub(h.at) >= handoverTime })
 	cannotReturn := q.paused || q.isKeyPaused(s.key) || q.accounts.requiredByTenant(s.tenant) == jobs.FromAll
-	if cannotReturn || q.accounts.isQueueThrottled() || q.countHandovers(func(h handover) bool { return h.seq == seq }) > 0 {
+	if cannotReturn || q.countHandovers(func(h handover) bool { return h.seq == seq }) > 0 {
 		return false
 	}
 	q.recount()
@@ -64,9 +64,13 @@ func (q *Queue) findHigherLevel(s *share) (_ handover, found bool) {
 			continue
 		}
 		totals := &q.totals.levels[level]
-		runnable := totals.runnable - q.countHandovers(func(h handover) bool { return h.level == level })
+		promised := q.countHandovers(func(h handover) bool { return h.level == level })
+		runnable := totals.runnable - promised
 		for _, other := range totals.byBacklog.top(listedShares) {
 			runnable -= other.demand.runnable - q.unlockedRunnable(other)
+		}
+		if required := q.accounts.requiredByQueue(); required != jobs.NotExempt {
+			runnable = min(runnable, q.jobs.Level(level).CountExempt(required)-promised)
 		}
 		if runnable > 0 {
 			return handover{level: level, urgent: true}, true
@@ -97,8 +101,12 @@ func (q *Queue) findUnderserved(s *share) (best handover, found bool) {
 	return best, found
 }
 
-// unlockedRunnable estimates how many of the share's runnable jobs need no lock that is taken.
+// unlockedRunnable estimates how many of the share's runnable jobs need no lock that is taken. While the queue's
+// rate or budget holds jobs back, it counts only the paused jobs that are exempt.
 func (q *Queue) unlockedRunnable(s *share) int {
+	if required := q.accounts.requiredByQueue(); required != jobs.NotExempt {
+		return min(s.demand.runnable, s.jobs.CountExempt(required))
+	}
 	unlocked := int(math.Ceil(float64(s.demand.inLine) * q.unlockedFraction(s)))
 	return min(s.demand.runnable, max(unlocked, s.jobs.Count(jobs.Ready)))
 }
@@ -107,12 +115,20 @@ func (q *Queue) unlockedRunnable(s *share) int {
 // Otherwise the job that gave way could win its slot straight back, and would pause again and again. The tenant is
 // charged for that start as usual.
 func (q *Queue) nextShare(level int) *share {
+	if s := q.promisedShare(level); s != nil {
+		return s
+	}
+	return q.shares[shareKey{level, q.sched.next(q.elapsed(), level)}]
+}
+
+// promisedShare returns the first share of a level that was promised a slot and can use it, or nil.
+func (q *Queue) promisedShare(level int) *share {
 	for _, h := range q.handovers {
 		if s := q.shares[shareKey{level, h.to}]; h.level == level && !h.urgent && q.at.Sub(h.at) < handoverTime && s != nil && s.awake {
 			return s
 		}
 	}
-	return q.shares[shareKey{level, q.sched.next(q.elapsed(), level)}]
+	return nil
 }
 
 // mayUseFreedSlot reports whether a job of the given level could take a slot that another job frees. It could not if

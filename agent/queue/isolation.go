@@ -114,7 +114,11 @@ func (q *Queue) laneTurn(degree journal.Isolation) *share {
 		return nil
 	}
 	i := &q.isolation
-	level, key, ok := i.lanes[degree].Next()
+	lane := i.lanes[degree]
+	if required := q.accounts.requiredByQueue(); required == jobs.FromRates || required == jobs.FromBudgets {
+		lane = q.resumes.lane(required, degree) // no worker may be drained for a job that cannot start
+	}
+	level, key, ok := lane.Next()
 	if !ok || q.onlyHeadroomLeft(level) {
 		return nil
 	}

@@ -9,12 +9,8 @@ import (
 
 // This file has the rules that tell a pause between a job's steps from an ordinary snooze. DESIGN.md has the reasons.
 
-// The journal keeps the progress of every paused job up to smallProgress bytes. It keeps a larger value only while it has
-// fewer than maxLargeProgress values, because each snapshot copies them all.
-const (
-	smallProgress    = 128
-	maxLargeProgress = 1024
-)
+// maxLargeProgress limits the large progress values in the journal, because each snapshot copies them all.
+const maxLargeProgress = 4096
 
 // recognizeGivingWay marks a snooze of 0s as a pause if the leader has told the job to give way. Older clients do not
 // say that they pause, and they send the cost 0 if their handler has reported none.
@@ -37,11 +33,15 @@ func (q *Queue) HasExpired(now time.Time, m *Message) bool {
 	return !m.Expires.IsZero() && !m.Expires.After(now) && !q.isInterrupted(m.Seq)
 }
 
-// progressToKeep returns the progress that the journal should record with the end of a delivery, or "".
+// progressToKeep returns the progress that the journal should record with the end of a delivery, or "". A large value is
+// kept only while its tenant has begun fewer jobs than there is room for such values, so that other tenants find room too.
 func (q *Queue) progressToKeep(how *Settlement) string {
-	hadLarge := len(q.state.Progress[how.Seq]) > smallProgress
-	if how.Pause == 0 || len(how.Progress) > smallProgress && len(q.state.Progress) >= maxLargeProgress && !hadLarge {
+	grows := len(how.Progress) > journal.SmallProgress && len(q.state.Progress[how.Seq]) <= journal.SmallProgress
+	switch {
+	case how.Pause == 0:
 		return ""
+	case grows && q.jobs.Get(how.Seq).Group.Len() > maxLargeProgress-q.state.LargeProgress():
+		return journal.NoProgress
 	}
 	return string(how.Progress)
 }

@@ -250,17 +250,33 @@ func TestProgressLastsUntilTheAttemptEnds(t *testing.T) {
 	}
 }
 
-func TestTheJournalKeepsOnlySomeLargeProgressValues(t *testing.T) {
+func TestOneTenantGetsHalfOfTheRoomForLargeProgress(t *testing.T) {
 	s := newStream(t, fair(1))
-	s.publish(repeat(maxLargeProgress+2, "p0.a")...)
-	for i, job := range s.next(maxLargeProgress + 2) {
-		progress := fmt.Sprintf("%q", strings.Repeat("x", smallProgress))
-		if i > maxLargeProgress {
-			progress = "1"
-		}
-		s.end(job, Settlement{Pause: journal.Sleeping, Delay: time.Hour, Progress: api.JSON(progress)})
+	sleep := func(line, progress string) string {
+		s.publish(line)
+		s.end(s.next(1)[0], Settlement{Pause: journal.Sleeping, Delay: time.Hour, Progress: api.JSON(progress)})
+		return s.q.state.Progress[s.last]
 	}
-	if kept := s.q.state.Progress; len(kept) != maxLargeProgress+1 || kept[s.last] != "1" {
-		t.Errorf("%d values are kept, and the small one is %q", len(kept), kept[s.last])
+	large := fmt.Sprintf("%q", strings.Repeat("x", journal.SmallProgress))
+	for range maxLargeProgress/2 + 10 {
+		sleep("p0.busy", large)
+	}
+	if s.restart(); s.q.state.LargeProgress() != maxLargeProgress/2 || sleep("p0.busy", "1") != "1" || sleep("p0.quiet", large) != large {
+		t.Errorf("%d of %d kept values are large", s.q.state.LargeProgress(), len(s.q.state.Progress))
+	}
+}
+
+func TestAJobGivesWayToAPausedOneWhileTheBudgetIsSpent(t *testing.T) {
+	for _, line := range []string{"p0.other", "p1.other"} {
+		s, running := givingWay(t, func(def *config.Queue) { def.Limits.CostRate = config.CostRate{Cost: 100, Per: time.Hour} })
+		s.publishCosting(3, line, 200)
+		sleeper := s.next(1)[0]
+		s.end(sleeper, Settlement{Pause: journal.Sleeping})
+		yes := s.askAll(running)
+		if len(yes) != 1 {
+			t.Fatalf("%s: %d jobs give way, want 1", line, len(yes))
+		}
+		s.end(yes[0], Settlement{Pause: journal.GaveWay})
+		s.resume(sleeper)
 	}
 }

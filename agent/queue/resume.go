@@ -50,6 +50,9 @@ func (q *Queue) chooseResumed(required jobs.Exemption, accepts Accepts) (*share,
 		if s == nil {
 			return nil, nil, journal.Shared
 		}
+		if p := q.promisedShare(s.level); p != nil && p.jobs.FirstReady(degree, max(required, p.required)) != 0 {
+			s = p
+		}
 		seq := s.jobs.FirstReady(degree, max(required, s.required))
 		switch m := q.rereads.get(seq); {
 		case steps == maxPerStep:

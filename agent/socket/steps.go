@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"unicode/utf8"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/agent/jsonfield"
 )
 
@@ -103,6 +105,10 @@ func (x *exchange) handlePutStep(m *broker.Message) (any, error) {
 	}
 	// The write goes on if the client disconnects, because the step's work is done.
 	stored, created, err := x.Steps.PutStep(x.workCtx, m, name, value)
+	if pause, ok := errors.AsType[*delivery.PauseError](err); ok {
+		x.applySettlements([]delivery.Settlement{pause.Settlement(x.names[0])}) // it continues in the background if the leader is slow
+		return nil, newError(api.Code(api.StatusAlreadySettled), "%s. The agent has paused the job for %v without using an attempt: stop working on it", pause.Reason, pause.Delay)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -93,3 +93,26 @@ func TestDeadLettersStayWhileABackupHoldsThem(t *testing.T) {
 		})
 	}
 }
+
+func TestJobsThatSleepBetweenStepsDrainAFullNATS(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		a := harness.StartTrackedOn(t, harness.StartNATSWith(t, "jetstream {max_file_store: 2MB}\n"), "steps: true").Leader
+		left := 0
+		for ; left < 100; left++ {
+			if _, refusal := a.TryPublish("q", strings.Repeat("x", 40_000)); refusal != nil {
+				break
+			}
+		}
+		for left > 0 {
+			d, name, then := a.App("q").Hold(1)[0], "first", api.Settlement{Result: api.Snooze, Delay: "8s", Pause: api.PauseSleep}
+			if a.Steps(d) != "" {
+				name, then, left = "last", api.Settlement{Result: api.Ack}, left-1
+			}
+			status, _, refusal := a.TryStep(d, name, string(harness.OutputOf(100_000)))
+			if paused := status == http.StatusConflict && name == "first"; refusal != nil && !paused || d.Attempt != 1 {
+				t.Fatalf("with %d jobs left, the %s step in attempt %d: %v", left, name, d.Attempt, refusal)
+			}
+			a.SettleOne(d, then)
+		}
+	})
+}

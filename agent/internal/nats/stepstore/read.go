@@ -20,13 +20,18 @@ const (
 	// maxValuesInFlight limits the values that NATS is sending to one agent. That is at most 11 MB, whereas a server
 	// drops a client that is 64 MB behind.
 	maxValuesInFlight = 32
+	// maxValuesPerQueue is lower, so that a stream that does not answer leaves slots for the others.
+	maxValuesPerQueue = 24
+	// maxScans limits the consumers that list steps.
+	maxScans = 16
 	// maxListed limits the steps whose names and times an agent remembers.
 	maxListed = 8192
 )
 
 // Reads limits the reads of one agent, and caches the names and times of steps. It is safe for concurrent use.
 type Reads struct {
-	slots *semaphore.Weighted
+	slots, scans *semaphore.Weighted
+	slotsOfQueue sync.Map // queue name -> *semaphore.Weighted
 
 	mu     sync.Mutex
 	listed map[string]storedStep // by subject, without values; a stored step never changes
@@ -34,7 +39,7 @@ type Reads struct {
 
 // NewReads returns the state that the stores on one connection share.
 func NewReads() *Reads {
-	return &Reads{slots: semaphore.NewWeighted(maxValuesInFlight), listed: map[string]storedStep{}}
+	return &Reads{slots: semaphore.NewWeighted(maxValuesInFlight), scans: semaphore.NewWeighted(maxScans), listed: map[string]storedStep{}}
 }
 
 // storedStep is a step with its position in the stream.
@@ -105,11 +110,14 @@ func (s *Store) fetch(ctx context.Context, subjects []string) ([]storedStep, err
 	if len(subjects) == 0 {
 		return nil, nil
 	}
-	slots, parallel := s.reads().slots, min(len(subjects), maxParallelRequests)
-	if err := slots.Acquire(ctx, int64(parallel)); err != nil {
-		return nil, err
+	shared, parallel := s.reads(), min(len(subjects), maxParallelRequests)
+	own, _ := shared.slotsOfQueue.LoadOrStore(s.Queue, semaphore.NewWeighted(maxValuesPerQueue))
+	for _, slots := range []*semaphore.Weighted{own.(*semaphore.Weighted), shared.slots} {
+		if err := slots.Acquire(ctx, int64(parallel)); err != nil {
+			return nil, err
+		}
+		defer slots.Release(int64(parallel))
 	}
-	defer slots.Release(int64(parallel))
 	stored := make([]storedStep, len(subjects))
 	reads, ctx := errgroup.WithContext(ctx)
 	reads.SetLimit(parallel)
@@ -154,10 +162,10 @@ func (s *Store) List(ctx context.Context, o Owner) ([]api.Step, error) {
 // scanHeaders caches the steps that match the filter. Only a consumer can read headers without values. It may lag or
 // fail, so the caller must read the steps that are still missing.
 func (s *Store) scanHeaders(ctx context.Context, filter string, cache *Reads) {
-	if cache.slots.Acquire(ctx, 1) != nil {
+	if cache.scans.Acquire(ctx, 1) != nil {
 		return
 	}
-	defer cache.slots.Release(1)
+	defer cache.scans.Release(1)
 	ctx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
 	defer cancel()
 	_ = s.Wire.Scan(ctx, s.stream(), jetstream.ConsumerConfig{FilterSubject: filter}, api.MaxSteps, cache.remember)

@@ -20,6 +20,17 @@ func (s *Store) reserveSubject(last string) string {
 	return s.Names.StepPrefix(s.Queue) + reserveToken + "." + last
 }
 
+func (s *Store) pieceSize() int64 { return min(reservePieceSize, s.Wire.MaxPayload()/2) }
+
+// ReserveLeft returns the bytes that are left of the reserve, and whether the stream holds anything else.
+func (s *Store) ReserveLeft(ctx context.Context) (bytes int64, hasSteps bool, err error) {
+	info, err := s.Wire.Info(ctx, s.stream(), s.reserveSubject("*"), 0)
+	if err != nil {
+		return 0, false, err
+	}
+	return int64(info.Total) * s.pieceSize(), info.State.Messages > uint64(info.Total), nil
+}
+
 // FillReserve stores the missing messages of a reserve of about the given size in bytes. After an error, a part of them
 // may be stored.
 func (s *Store) FillReserve(ctx context.Context, size int64) error {
@@ -27,7 +38,7 @@ func (s *Store) FillReserve(ctx context.Context, size int64) error {
 	if err != nil {
 		return err
 	}
-	zeros := make([]byte, min(reservePieceSize, s.Wire.MaxPayload()/2))
+	zeros := make([]byte, s.pieceSize())
 	errs := make([]error, size/int64(len(zeros)))
 	var writes sync.WaitGroup
 	for i := range errs {

@@ -100,8 +100,8 @@ func TestAllReadsShareOneLimit(t *testing.T) {
 			reads.Go(func() { must(s.fetch(t.Context(), subjects)) })
 		}
 		synctest.Wait()
-		if got := s.Wire.NC.Stats().OutMsgs - before; got != maxValuesInFlight {
-			t.Errorf("%d values were requested at once, want %d", got, maxValuesInFlight)
+		if got := s.Wire.NC.Stats().OutMsgs - before; got != maxValuesPerQueue {
+			t.Errorf("%d values were requested at once, want %d", got, maxValuesPerQueue)
 		}
 		server.Thaw()
 		reads.Wait()

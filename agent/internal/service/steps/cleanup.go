@@ -43,12 +43,12 @@ func (svc *Service) Ended(m *broker.Message, how delivery.Result, _ delivery.Too
 		return
 	}
 	value, _ := svc.runs.LoadAndDelete(m)
-	if r, used := value.(*run); used && (how != delivery.Acked || !svc.cleaner.add(r)) {
+	if r, used := value.(*run); used && (how != delivery.Acked || !r.stream.cleaner.add(r)) {
 		r.stream.reserve.endTurn(r)
 	}
 }
 
-// cleaner deletes the steps of acked jobs in the background. It leaves them to the leader's sweep if a deletion fails,
+// cleaner deletes the steps of one queue's acked jobs in the background. It leaves them to the leader's sweep if a deletion fails,
 // or if too many are waiting.
 type cleaner struct {
 	node *node.Node
@@ -124,7 +124,8 @@ func (c *cleaner) takeLocked() (r *run) {
 // reserve of a queue that has been idle since the last sweep. It acts only while ledDefinition returns true, which means
 // that this agent leads the queue.
 func (svc *Service) Sweep(ctx context.Context, queue string, ledDefinition func() (config.Queue, bool)) {
-	var started uint64 // the queue's starts as of the last sweep
+	var started uint64  // the queue's starts as of the last sweep
+	var hadReserve bool // a newer reserve may belong to a flood that the queue's counts do not show yet
 	for pause := minSweepPause; ; {
 		select {
 		case <-time.After(pause):
@@ -138,7 +139,7 @@ func (svc *Service) Sweep(ctx context.Context, queue string, ledDefinition func(
 			p := svc.node.Member(queue).Position()
 			switch {
 			case err != nil:
-			case swept.Reserve && p.Waiting+p.Later+p.InFlight == 0 && p.Started == started:
+			case swept.Reserve && hadReserve && p.Waiting+p.Later+p.InFlight == 0 && p.Started == started:
 				_, err = s.store.DropReserve(ctx)
 			case !swept.Reserve && p.Waiting >= reserveBacklog:
 				_ = s.store.FillReserve(ctx, reserveSize(&def)) // publishers and workers report a full NATS
@@ -146,7 +147,7 @@ func (svc *Service) Sweep(ctx context.Context, queue string, ledDefinition func(
 			if err != nil && ctx.Err() == nil {
 				svc.node.Throttled.Warn("the steps of ended jobs cannot be deleted; trying again", "queue", queue, "error", err)
 			}
-			started = p.Started
+			started, hadReserve = p.Started, swept.Reserve
 		}
 		pause = min(max(sweepRatio*time.Since(began), minSweepPause), maxSweepPause)
 	}

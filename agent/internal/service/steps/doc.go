@@ -15,7 +15,7 @@
 //
 //   - Like an extend, a step is accepted until this agent learns that the delivery is over. If the delivery ended
 //     elsewhere, that can take a heartbeat. The sweep deletes such a step if its job has ended.
-//   - The reserve can run out if several agents use it at once for large steps, if jobs sleep or die after using it, or
+//   - The reserve can run out if several agents use it at once for large steps, if jobs die after using it, or
 //     if other writers take the space that it frees. Steps then wait until something else frees space.
 //   - Nothing is swept after a queue's steps are turned off. Only erasing a tenant still covers the stream.
 package steps

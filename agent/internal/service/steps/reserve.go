@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/agent/internal/nats/stepstore"
 	"github.com/fairlead/fairlead/config"
 )
@@ -32,7 +33,7 @@ const (
 type reserve struct {
 	store   *stepstore.Store
 	life    context.Context
-	hasJobs func() bool   // whether jobs of the queue wait or run; it may block
+	hasJobs func() bool   // whether the queue has unfinished jobs; it may block
 	turn    chan struct{} // holds one element while drawer is set
 
 	mu        sync.Mutex
@@ -51,7 +52,7 @@ func reserveSize(def *config.Queue) int64 {
 	case limit == 0:
 		return size
 	case def.Limits.MaxBytes == 0:
-		return min(size, limit/2)
+		return min(size, limit/8)
 	}
 	return 0
 }
@@ -113,15 +114,12 @@ func (r *reserve) write(ctx context.Context, job *run, size int, put func() erro
 			}
 		}
 		if ctx.Err() != nil || time.Now().After(deadline) {
+			if !r.mayDraw(ctx, job) {
+				return errNoRoomToBegin
+			}
 			return err
 		}
-		select {
-		case r.turn <- struct{}{}:
-			r.mu.Lock()
-			r.drawer = job
-			r.mu.Unlock()
-		case <-time.After(shortCheckInterval):
-		}
+		r.awaitTurn(ctx, job)
 	}
 	for {
 		err := put()
@@ -133,6 +131,37 @@ func (r *reserve) write(ctx context.Context, job *run, size int, put func() erro
 			return err
 		}
 	}
+}
+
+// errNoRoomToBegin makes a job pause, because the jobs that can end may need its slot.
+var errNoRoomToBegin = &delivery.PauseError{Delay: 10 * time.Second, Reason: "NATS is full, so the job's first step cannot be stored yet"}
+
+// awaitTurn makes the job the one that may use the reserve, or returns after shortCheckInterval.
+func (r *reserve) awaitTurn(ctx context.Context, job *run) {
+	timeout := time.After(shortCheckInterval)
+	select {
+	case r.turn <- struct{}{}:
+	case <-timeout:
+		return
+	}
+	if !r.mayDraw(ctx, job) {
+		<-r.turn
+		<-timeout
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.drawer = job
+}
+
+// mayDraw reports whether the job may use the reserve. Half of it is for the jobs that already have steps, because a
+// job that sleeps or fails keeps its space, and needs more to end.
+func (r *reserve) mayDraw(ctx context.Context, job *run) bool {
+	if job.hasSteps.Load() {
+		return true
+	}
+	left, othersHaveSteps, _ := r.store.ReserveLeft(ctx) // after an error, the write finds out more
+	return left == 0 || left > job.reserveBytes/2 || !othersHaveSteps
 }
 
 func (r *reserve) isDrawer(job *run) bool {

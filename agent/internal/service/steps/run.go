@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -28,9 +29,11 @@ type run struct {
 	maxBytes     int64
 	reserveBytes int64 // see reserveSize
 
-	mu              sync.Mutex
-	sizes           map[string]int // of the values that are stored or being written, by name; nil until the steps are loaded
-	unreadableSince time.Time      // when a read first found a step unreadable
+	hasSteps     atomic.Bool   // a step of the job is known to be stored
+	awaitedSweep atomic.Uint64 // see stream.withRoom
+
+	mu    sync.Mutex
+	sizes map[string]int // of the values that are stored or being written, by name; nil until the steps are loaded
 }
 
 // load reads the job's steps, and notes their sizes.
@@ -52,6 +55,7 @@ func (r *run) load(ctx context.Context) ([]api.Step, error) {
 	}
 	for _, step := range steps {
 		r.sizes[step.Name] = len(step.Value)
+		r.hasSteps.Store(true)
 	}
 	return steps, nil
 }
@@ -62,13 +66,7 @@ func (r *run) readError(err error) error {
 	if !errors.Is(err, wire.ErrUnreadable) {
 		return err
 	}
-	r.stream.noteDamage()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.unreadableSince.IsZero() {
-		r.unreadableSince = time.Now()
-	}
-	if time.Since(r.unreadableSince) < unreadableGrace {
+	if r.stream.noteDamage(r.owner) < unreadableGrace {
 		return err
 	}
 	return &api.Error{Code: api.CodeInternal, Message: fmt.Sprintf("one of the job's steps is unreadable: %v. %s", err, restartAdvice)}
@@ -89,11 +87,12 @@ func (r *run) put(ctx context.Context, name string, value []byte) (stored []byte
 		stored, created, err = r.stream.store.Put(ctx, r.owner, name, value)
 		return err
 	}
-	err = r.stream.reserve.write(ctx, r, len(value), func() error { return r.stream.withRoom(ctx, put) })
+	err = r.stream.reserve.write(ctx, r, len(value), func() error { return r.stream.withRoom(ctx, &r.awaitedSweep, put) })
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err == nil {
 		r.sizes[name] = len(stored)
+		r.hasSteps.Store(true)
 	} else if reserved && !errors.Is(err, wire.ErrOutcomeUnknown) {
 		delete(r.sizes, name)
 	}

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/agent/internal/nats/stepstore"
 	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 	"github.com/fairlead/fairlead/agent/internal/service/node"
@@ -28,20 +30,21 @@ type Service struct {
 	// runs has a *run for each delivery of this agent that has used its steps, by its *broker.Message.
 	runs    sync.Map
 	streams sync.Map // queue name -> *stream
-	cleaner cleaner
 }
 
 // New returns a Service that acts through n.
-func New(n *node.Node) *Service { return &Service{node: n, cleaner: cleaner{node: n}} }
+func New(n *node.Node) *Service { return &Service{node: n} }
 
 func (svc *Service) streamOf(queue string) *stream {
 	s, known := svc.streams.Load(queue)
 	if !known {
 		hasJobs := func() bool {
 			p := svc.node.Member(queue).Position()
-			return p.Waiting+p.InFlight > 0
+			return p.Waiting+p.Later+p.InFlight > 0
 		}
-		s, _ = svc.streams.LoadOrStore(queue, newStream(svc.node.Life, svc.node.Client.Steps(queue), svc.holdersOf(queue), hasJobs))
+		created := newStream(svc.node.Life, svc.node.Client.Steps(queue), svc.holdersOf(queue), hasJobs)
+		created.cleaner.node = svc.node
+		s, _ = svc.streams.LoadOrStore(queue, created)
 	}
 	return s.(*stream)
 }
@@ -63,7 +66,7 @@ func (svc *Service) PublishFailed(queue string, err error) {
 // WithRoom calls write, which needs space in the queue's stream of steps. If that stream is full, WithRoom deletes the
 // steps of ended jobs, and calls write again.
 func (svc *Service) WithRoom(ctx context.Context, queue string, write func() error) error {
-	return svc.streamOf(queue).withRoom(ctx, write)
+	return svc.streamOf(queue).withRoom(ctx, new(atomic.Uint64), write)
 }
 
 // Warning returns the status warning about the queue's steps, or "".
@@ -111,7 +114,7 @@ func (svc *Service) PutStep(ctx context.Context, m *broker.Message, name string,
 	if err != nil {
 		return nil, false, err
 	}
-	svc.cleaner.catchUp()
+	r.stream.cleaner.catchUp()
 	stored, created, err = r.put(ctx, name, value)
 	if _, tracked := svc.runs.Load(m); !tracked { // no call of Ended will follow
 		r.stream.reserve.endTurn(r)
@@ -184,6 +187,8 @@ func (svc *Service) lookUp(ctx context.Context, job *api.Job, read func(*stepsto
 // storeError converts an error of the queue's step store into an API error.
 func storeError(queue string, err error) error {
 	switch {
+	case errors.As(err, new(*delivery.PauseError)):
+		return err
 	case errors.Is(err, wire.ErrQueueFull):
 		return &api.Error{Code: api.CodeQueueFull, Reason: stepstore.LimitBytes, Message: fmt.Sprintf(
 			"the stream for the steps of queue %s is full: raise storage.step_bytes, or purge dead letters, which keep their steps", queue)}

@@ -1,10 +1,12 @@
 package steps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/singleflight"
@@ -16,8 +18,6 @@ import (
 const (
 	// maxWaitForSpace is how long a step waits for space. The app then gets 503, and sends the step again.
 	maxWaitForSpace = 5 * time.Second
-	// slowSweep is the duration from which a refused step may rely on the last sweep, instead of starting another.
-	slowSweep = time.Second
 )
 
 // errSweeping means that a step has not been stored, but may fit once a sweep has ended.
@@ -29,12 +29,15 @@ type stream struct {
 	life    context.Context
 	holders stepstore.Holders
 	reserve reserve
+	cleaner cleaner
 	sweeps  singleflight.Group
 
-	mu        sync.Mutex
-	begun     uint64    // how many sweeps have begun
-	fullUntil time.Time // a slow sweep has found nothing to delete, so none is started for a step until then
-	damagedAt time.Time // when a step last turned out to be unreadable
+	mu         sync.Mutex
+	begun      uint64                        // how many sweeps have begun
+	fruitless  uint64                        // the number of the last sweep that found nothing to delete
+	restUntil  time.Time                     // a fruitless sweep is followed by a rest, so that a full stream is not read all the time
+	unreadable map[stepstore.Owner]time.Time // since when each job has had an unreadable step
+	damagedAt  time.Time                     // when a step last turned out to be unreadable
 }
 
 func newStream(life context.Context, store *stepstore.Store, holders stepstore.Holders, hasJobs func() bool) *stream {
@@ -44,63 +47,61 @@ func newStream(life context.Context, store *stepstore.Store, holders stepstore.H
 	}
 }
 
-// sweepResult is the result of the sweep with the given number.
-type sweepResult struct {
-	stepstore.Swept
-	number uint64
-}
-
 // sweep joins the running sweep or starts one, and waits for it until ctx ends.
-func (s *stream) sweep(ctx context.Context) (sweepResult, error) {
+func (s *stream) sweep(ctx context.Context) (stepstore.Swept, error) {
 	select {
 	case r := <-s.sweeps.DoChan("", func() (any, error) { return s.runSweep() }):
-		return r.Val.(sweepResult), r.Err
+		return r.Val.(stepstore.Swept), r.Err
 	case <-ctx.Done():
-		return sweepResult{}, errSweeping
+		return stepstore.Swept{}, errSweeping
 	}
 }
 
-func (s *stream) runSweep() (sweepResult, error) {
+func (s *stream) runSweep() (stepstore.Swept, error) {
+	select {
+	case <-time.After(time.Until(s.restUntil)): // only a sweep writes the field, and one runs at a time
+	case <-s.life.Done():
+	}
 	s.mu.Lock()
 	s.begun++
 	s.mu.Unlock()
 	began := time.Now()
 	swept, err := s.store.Collect(s.life, s.holders)
 	if swept.Damaged {
-		s.noteDamage()
+		s.noteDamage(stepstore.Owner{})
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if took := time.Since(began); took >= slowSweep && err == nil && swept.Deleted == 0 {
-		s.fullUntil = time.Now().Add(2 * took)
+	if err == nil && swept.Deleted == 0 {
+		s.fruitless, s.restUntil = s.begun, time.Now().Add(time.Since(began))
 	}
-	return sweepResult{swept, s.begun}, err
+	return swept, err
 }
 
 // withRoom calls write, and repeats it after a sweep if the stream is full. It reports a full stream only if a sweep
 // that began after the first refusal has found nothing to delete. So the steps of ended jobs never fail an attempt.
-func (s *stream) withRoom(ctx context.Context, write func() error) error {
-	err := write()
-	if !isStreamFull(err) {
-		return err
-	}
+//
+// A sweep can outlast a call. The caller therefore keeps the number of the awaited sweep, which is 0 at first.
+func (s *stream) withRoom(ctx context.Context, awaited *atomic.Uint64, write func() error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, maxWaitForSpace)
 	defer cancel()
-	s.mu.Lock()
-	earlier, final := s.begun, time.Now().Before(s.fullUntil)
-	s.mu.Unlock()
-	for ; isStreamFull(err); err = write() {
+	for err = write(); isStreamFull(err); err = write() {
 		if dropped, _ := s.store.DropReserve(ctx); dropped { // after an error, the sweep fails too
 			continue
-		} else if final {
+		}
+		s.mu.Lock()
+		first := cmp.Or(awaited.Load(), s.begun+1)
+		final := s.fruitless >= first
+		s.mu.Unlock()
+		if final {
 			break
 		}
-		swept, err := s.sweep(ctx)
-		if err != nil {
+		awaited.Store(first)
+		if _, err := s.sweep(ctx); err != nil {
 			return err
 		}
-		final = swept.number > earlier && swept.Deleted == 0
 	}
+	awaited.Store(0)
 	return err
 }
 
@@ -108,10 +109,18 @@ func isStreamFull(err error) bool {
 	return errors.Is(err, wire.ErrQueueFull) || errors.Is(err, stepstore.ErrFull)
 }
 
-func (s *stream) noteDamage() {
+// noteDamage records that one of the owner's steps is unreadable, and returns how long that has been known.
+func (s *stream) noteDamage(o stepstore.Owner) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if time.Since(s.damagedAt) > time.Minute { // an earlier failure may have been a passing one
+		s.unreadable = map[stepstore.Owner]time.Time{}
+	}
 	s.damagedAt = time.Now()
+	if _, known := s.unreadable[o]; !known {
+		s.unreadable[o] = s.damagedAt
+	}
+	return time.Since(s.unreadable[o])
 }
 
 // warning returns the status warning about a damaged step, or "". The warning outlasts the pause between two sweeps.

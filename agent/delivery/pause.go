@@ -1,0 +1,23 @@
+package delivery
+
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+// PauseError means that a running job cannot go on for now, through no fault of its own. The agent then pauses the job,
+// so that it uses no attempt.
+type PauseError struct {
+	Delay  time.Duration
+	Reason string
+}
+
+// Error returns the reason.
+func (e *PauseError) Error() string { return e.Reason }
+
+// Settlement returns the settlement that pauses the delivery with the given token.
+func (e *PauseError) Settlement(token string) Settlement {
+	return Settlement{token: token, result: api.Snooze, pause: journal.Sleeping, delay: e.Delay, reason: e.Reason}
+}
