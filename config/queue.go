@@ -86,6 +86,8 @@ type FairShare struct {
 	By string `yaml:"by" oneof:"turns time cost"` // one of the ShareBy constants
 	// Weights by tenant. A tenant with weight 3 gets three times the share of a tenant with weight 1. Absent: the job's weight, or 1.
 	Weights map[string]Weight `yaml:"weights" keys:"tenant" items:"0 100000 tenants" range:"0.001 1000"`
+	// Share the queue's storage too: a tenant may hold as much of each store as is still free. Only stores with a size are shared.
+	Storage bool `yaml:"storage"`
 	// How to find the tenant of a job that has no key.
 	KeyFrom *KeyFrom `yaml:"key_from"`
 }
@@ -148,6 +150,8 @@ type Limits struct {
 	MaxMessagesPerKey int64 `yaml:"max_messages_per_key" default:"0" range:"0 9007199254740992"`
 	// The maximum number of delayed jobs for each tenant. Absent: no limit.
 	MaxDelayedPerKey int64 `yaml:"max_delayed_per_key" range:"0 9007199254740992"`
+	// Room for jobs that sleep or wait for a retry, which tenants share under fair_share.storage. Absent: 250,000. A small storage.journal_bytes lowers it.
+	MaxRetrying int64 `yaml:"max_retrying" range:"1 9007199254740992"`
 	// Lets apps manage schedules, up to this number for each tenant. Absent: only operators manage schedules, without a limit.
 	MaxSchedulesPerKey int64 `yaml:"max_schedules_per_key" range:"1 9007199254740992"`
 	// The maximum payload size, before compression. With 0, the NATS server's limit applies.

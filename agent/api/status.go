@@ -151,6 +151,8 @@ type QueueStatus struct {
 	Controls         QueueControls `json:"controls"` // set by operators
 	Schedules        []Upcoming    `json:"schedules,omitempty"`
 	Leader           string        `json:"leader"` // the agent that schedules the queue, and that reported these numbers
+	// AtShare lists up to eight tenants for each store that hold their share of it. Warnings has the same sentences.
+	AtShare []AtShare `json:"at_share,omitempty"`
 	// JournalRequires lists the features that an agent needs to become the leader. Leaders up to 0.6.0 do not report it.
 	JournalRequires []string `json:"journal_requires,omitempty"`
 	Warnings        []string `json:"warnings,omitempty"`

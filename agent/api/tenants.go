@@ -42,6 +42,8 @@ type Tenant struct {
 	// InFlightLimit is how many of the tenant's jobs may run at once. 0 means no limit.
 	InFlightLimit int      `json:"in_flight_limit,omitempty"`
 	Budgets       []Budget `json:"budgets"`
+	// Storage lists what the tenant holds of each store. It is absent without fair_share.storage.
+	Storage []Holding `json:"storage,omitempty"`
 	// HeldBack lists every rule that keeps the tenant's jobs from starting now, even if it has no waiting jobs. The
 	// tenant's own rules come first, followed by the queue's.
 	HeldBack []HeldBack `json:"held_back"`
