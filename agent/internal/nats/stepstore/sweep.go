@@ -1,6 +1,7 @@
 package stepstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"hash/maphash"
@@ -8,7 +9,7 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 
 	"github.com/nats-io/nats.go/jetstream"
 	"golang.org/x/sync/errgroup"
@@ -61,28 +62,32 @@ func (s *Store) Collect(ctx context.Context, h Holders) (swept Swept, err error)
 	for o := range all {
 		byTenant[o.Key] = append(byTenant[o.Key], o)
 	}
-	var mu sync.Mutex
+	var deleted atomic.Int64
+	reads, readCtx := errgroup.WithContext(ctx)
 	deletes, ctx := errgroup.WithContext(ctx)
+	reads.SetLimit(maxParallelRequests)
 	deletes.SetLimit(maxParallelRequests)
 	for key, owners := range byTenant {
-		deadOfTenant := sync.OnceValues(func() (map[uint64]bool, error) { return h.Dead(ctx, key) })
-		for _, o := range owners {
-			deletes.Go(func() error {
-				dead, err := deadOfTenant()
+		reads.Go(func() error {
+			dead, err := h.Dead(readCtx, key)
+			for _, o := range owners {
 				if err != nil || slices.ContainsFunc(all[o], func(seq uint64) bool { return dead[seq] }) {
+					continue
+				}
+				deletes.Go(func() error {
+					freed, err := s.deleteUnlessInherited(ctx, o, all[o])
+					if freed {
+						deleted.Add(1)
+					}
 					return err
-				}
-				gone, err := s.deleteUnlessInherited(ctx, o, all[o])
-				mu.Lock()
-				defer mu.Unlock()
-				if gone {
-					swept.Deleted++
-				}
-				return err
-			})
-		}
+				})
+			}
+			return err
+		})
 	}
-	err = deletes.Wait()
+	err = reads.Wait()
+	err = cmp.Or(deletes.Wait(), err)
+	swept.Deleted = int(deleted.Load())
 	return swept, err
 }
 
