@@ -212,6 +212,7 @@ func (a *Agent) startLeaderDuties(queues []config.Queue) {
 		a.scheduler.RunSchedules(name, ledDefinition)
 		a.node.Go(func() { a.node.Client.Delays.Move(a.node.Life, name, ledDefinition) })
 		a.node.Go(func() { a.steps.Sweep(a.node.Life, name, ledDefinition) })
+		a.node.Go(func() { a.node.ReportStorage(name) }) // every agent does this
 	}
 }
 

@@ -38,12 +38,20 @@ func (c *Client) Emit(ctx context.Context, p Publication, subscribers []config.Q
 	if err := c.checkSubscribers(m, &p, subscribers, len(name)); err != nil {
 		return Receipt{}, err
 	}
+	claimOfID := &nats.Msg{Subject: c.names.EventClaim(), Header: nats.Header{headers.MsgID: {name}}}
+	permits, err := c.admitEvent(m, token, subscribers)
+	for _, permit := range permits {
+		defer permit.Done()
+	}
+	if err != nil && (p.ID == "" || c.wire.WouldBeNew(claimOfID)) { // a refusal must not deny a stored event
+		return Receipt{}, err
+	}
 	if p.ID != "" {
 		// JetStream copies Nats-Msg-Id into the queues, and a queue drops a copy whose id it remembers. An id that is
 		// reused after the dedup window therefore needs a different Nats-Msg-Id. So an empty message first claims the
 		// id for the window, and its sequence becomes part of the event's Nats-Msg-Id. All emitters within the window
 		// derive the same value. If the agent dies after the claim, the claim alone suppresses no event.
-		claim, err := c.storeEvent(ctx, &nats.Msg{Subject: c.names.EventClaim(), Header: nats.Header{headers.MsgID: {name}}})
+		claim, err := c.storeEvent(ctx, claimOfID)
 		if err != nil {
 			return Receipt{}, err
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/internal/groupcommit"
 	"github.com/fairlead/fairlead/agent/broker/internal/lanes"
 	"github.com/fairlead/fairlead/agent/broker/wire"
@@ -39,6 +40,7 @@ func (c *Client) publisherOf(queue string) *publisher {
 		// group.
 		writer := groupcommit.New(queueStream{c.wire, c, queue})
 		path := lanes.New(writer, leaderAdapter{c, queue}, c.names.SubjectPrefix(queue))
+		path.Meter, path.WouldBeNew = c.Shares(queue).meters[api.StoreJobs], c.wire.WouldBeNew
 		have, _ = c.publishers.LoadOrStore(queue, &publisher{Path: path, writer: writer, idStatuses: idStatusBatcher{c: c, queue: queue}, locks: lockPermit{c: c, queue: queue}})
 	}
 	return have.(*publisher)
@@ -48,7 +50,7 @@ func (c *Client) publisherOf(queue string) *publisher {
 // policy.
 func rulesOf(q *config.Queue) lanes.Rules {
 	terms := groupcommit.WriteOptions{Window: q.DedupWindow, PerKey: q.Limits.MaxMessagesPerKey > 0}
-	return lanes.Rules{Terms: terms, MaxBytes: q.Limits.MaxBytes, Evict: q.Limits.Overflow == config.OverflowRing}
+	return lanes.Rules{Terms: terms, Share: q.FairShare.Storage, MaxBytes: q.Limits.MaxBytes, Evict: q.Limits.Overflow == config.OverflowRing}
 }
 
 // laneOf returns the name of the lane for a tenant's publishes. A lane is a sequence of publishes that are sent in
@@ -95,7 +97,7 @@ func (r leaderAdapter) MakeRoom(s lanes.CapacityRequest, done func(lanes.Capacit
 		done(lanes.Full)
 		return
 	}
-	need := queue.Newcomer{Line: s.Subject, Messages: s.Messages, Bytes: s.Bytes, SameLine: s.SameSubject}
+	need := queue.Newcomer{Line: s.Subject, Messages: s.Messages, Bytes: s.Bytes, SameLine: s.SameSubject, SameKey: s.SameTenant}
 	r.c.Room(r.queue, leader.Room{Newcomer: need, Evict: s.Evict}, func(a *leader.Answer) {
 		switch {
 		case a == nil:

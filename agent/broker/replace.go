@@ -38,9 +38,9 @@ func (j *publishOp) replace() (Receipt, error) {
 	}
 	r.Turn, r.Since = before.Newest.Turn+1, time.Now()
 	receipt, err := j.replaceWith(r, before.Newest.Since)
-	if full := new(delays.FullError); errors.As(err, &full) && full.Limit == delays.LimitPerKey && j.replacesDelayed() {
+	if full := new(delays.FullError); errors.As(err, &full) && (full.Limit == delays.LimitPerKey || full.Limit == api.ReasonShare) && j.replacesDelayed() {
 		unlimited := *j.queue
-		unlimited.Limits.MaxDelayedPerKey = 0 // replacing a delayed job does not raise the tenant's count
+		unlimited.Limits.MaxDelayedPerKey, unlimited.FairShare.Storage = 0, false // replacing a delayed job does not raise the tenant's count
 		j.queue = &unlimited
 		return j.replaceWith(r, before.Newest.Since)
 	}

@@ -228,6 +228,19 @@ func (g *Group) Definitions() []config.Queue {
 	return list
 }
 
+// Agents returns the number of live agents, including this one.
+func (g *Group) Agents() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	n := 1
+	for _, p := range g.peers {
+		if p.live {
+			n++
+		}
+	}
+	return n
+}
+
 // Peers returns one entry for each capsule (a named list of queues) of each other live agent, sorted by agent id.
 func (g *Group) Peers() (list []Peer) {
 	g.mu.Lock()

@@ -19,10 +19,12 @@ const (
 	plansAbility = "plans"
 	// erasuresAbility means that the agent keeps an erased tenant hidden.
 	erasuresAbility = "erasures"
+	// storageAbility means that the agent applies fair_share.storage.
+	storageAbility = "storage"
 )
 
 // ownAbilities lists the abilities of this version. It must not be modified.
-var ownAbilities = append(journal.KnownFeatures(), negotiationAbility, plansAbility, erasuresAbility)
+var ownAbilities = append(journal.KnownFeatures(), negotiationAbility, plansAbility, erasuresAbility, storageAbility)
 
 // announceAbilities adds the leader's abilities to its answer to a heartbeat. Members up to 0.6.0 read only the flags.
 func (a *Answer) announceAbilities() {

@@ -165,12 +165,17 @@ func (l *leader) finishCleanup() {
 }
 
 // isNearLimit reports whether the NATS store is full, or the stream is above 90% of its message or byte limit. If so, a
-// cleanup removes all finished messages.
+// cleanup removes all finished messages. If tenants share the storage, that applies from 40%, because finished jobs would
+// count against their tenant from 50%.
 func (l *leader) isNearLimit() bool {
 	if l.log.StoreFull() {
 		return true
 	}
 	limits := &l.q.Definition().Limits
-	near := func(have uint64, most int64) bool { return most > 0 && have > uint64(most)/10*9 }
+	tenths := uint64(9)
+	if l.q.Definition().FairShare.Storage {
+		tenths = 4
+	}
+	near := func(have uint64, most int64) bool { return most > 0 && have > uint64(most)/10*tenths }
 	return near(uint64(l.q.Size()), limits.MaxMessages) || near(l.ends.Bytes, limits.MaxBytes)
 }

@@ -34,6 +34,10 @@ func (l *leader) handleDo(d *Do, reply func(*Answer)) {
 		l.handleDeliveryQuery(d.Delivery, reply)
 	case d.Ended != nil:
 		l.handleEnded(d.Ended, reply)
+	case d.Storage != nil:
+		l.q.ReportStorage(l.w.Now(), d.Storage)
+		reply(l.stampAnswer(Answer{}))
+		l.makeProgress()
 	case d.Locks:
 		l.permit(locksFeature, Answer{Locks: true}, reply)
 	case d.Plan != nil && d.Unassigned:

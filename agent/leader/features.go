@@ -88,6 +88,8 @@ func olderLeaderNotice(a *Answer, def *config.Queue) string {
 		return older + "new features are off until that agent is upgraded"
 	case !a.Can(journal.FeatureCostBurst) && usesCostBurst(def):
 		return older + "cost_burst has no effect until that agent is upgraded"
+	case !a.Can(storageAbility) && def.FairShare.Storage:
+		return older + "fair_share.storage has only part of its effect until that agent is upgraded"
 	}
 	return ""
 }
@@ -158,6 +160,9 @@ func (l *leader) negotiate(now time.Time) {
 		if f.enable != nil {
 			f.enable(l.q, state.understood)
 		}
+	}
+	if l.q.Definition().FairShare.Storage && l.fleet.anyLacks(storageAbility) {
+		notices = append(notices, "some agents run an older version, and ignore fair_share.storage. Upgrade those agents")
 	}
 	notice := strings.Join(notices, "; ")
 	if notice != "" && l.features.notice == "" {

@@ -73,6 +73,16 @@ func (f *fleet) countLacking(feature string) (n int) {
 	return n
 }
 
+// anyLacks reports whether any agent lacks the given ability, even one that never leads.
+func (f *fleet) anyLacks(ability string) bool {
+	for incarnation := range f.peers {
+		if f.lacks(incarnation, ability) {
+			return true
+		}
+	}
+	return false
+}
+
 // lacks reports whether an agent's heartbeat has shown that the agent does not support the given journal feature. The
 // first argument is the id of the agent's process. The result is false for an unknown agent.
 func (f *fleet) lacks(incarnation, feature string) bool {

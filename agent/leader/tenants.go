@@ -3,6 +3,7 @@ package leader
 import (
 	"time"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
@@ -100,7 +101,13 @@ func (l *leader) handleTenant(t *Tenant, reply func(*Answer)) {
 		l.whenFinished(&finishWaiter{seqs: l.q.GivenUpOf(*t.Key), then: l.unlessStopped(erase), failed: func(error) { answer(TenantAnswer{}) }})
 	default:
 		l.whenCounted(reply, func(Ends) {
-			reply(l.stampAnswer(Answer{Tenant: &TenantAnswer{Profile: l.q.Profile(l.w.Now(), *t.Key)}}))
+			p := l.q.Profile(l.w.Now(), *t.Key)
+			if history, ok := l.tracker.(interface {
+				Holdings(key string) []api.Holding
+			}); ok {
+				p.Storage = append(p.Storage, history.Holdings(*t.Key)...)
+			}
+			reply(l.stampAnswer(Answer{Tenant: &TenantAnswer{Profile: p}}))
 		})
 	}
 }

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/core/delayed"
 	"github.com/fairlead/fairlead/agent/internal/core/sources"
+	"github.com/fairlead/fairlead/agent/internal/core/storage"
 	"github.com/fairlead/fairlead/agent/internal/core/wal"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -211,6 +213,8 @@ type Do struct {
 	Standings []queue.Holder `json:"standings,omitempty"`
 	Delays    *Delays        `json:"delays,omitempty"`
 	Tenant    *Tenant        `json:"tenant,omitempty"`
+	// Storage reports the tenants at their share of a stream. Send it with [Do.Optional].
+	Storage []storage.Report `json:"storage,omitempty"`
 	// Locks asks whether jobs with locks may be published. Send it with [Do.Optional].
 	Locks bool `json:"locks,omitempty"`
 	// Delivery asks about a running job. Ended asks which of the listed jobs have ended. Send either with [Do.Optional].
@@ -243,6 +247,7 @@ type Answer struct {
 	Delayed  []uint64        `json:"delayed,omitempty"` // delayed jobs by level; nil if they were not counted
 	Advice   queue.Advice    `json:"advice,omitempty"`  // to a take or a heartbeat
 	Numbers  *queue.Numbers  `json:"numbers,omitempty"`
+	AtShare  []api.AtShare   `json:"at_share,omitempty"` // with Numbers
 	Requires []string        `json:"requires,omitempty"` // with Numbers: the journal features that the next leader needs
 	Plan     string          `json:"plan,omitempty"`
 	PlanFrom string          `json:"plan_from,omitempty"` // with Do.Unassigned

@@ -17,6 +17,8 @@ type Newcomer struct {
 	Messages int    `json:"messages"` // how many messages must be evicted
 	Bytes    int    `json:"bytes"`    // how many bytes must be freed
 	SameLine bool   `json:"same_line,omitempty"`
+	// SameKey widens SameLine to all levels of the tenant, and accepts fewer jobs than Messages.
+	SameKey bool `json:"same_key,omitempty"`
 }
 
 // Verdict is the result of searching for jobs to evict from a full queue.
@@ -44,7 +46,14 @@ func (q *Queue) Evictable(now time.Time, n Newcomer) ([]*Message, Verdict) {
 	e := eviction{Newcomer: n, level: AddressOf(&q.def, n.Line).Level}
 	verdict := AllInHand
 	for level := q.def.Levels - 1; level >= 0 && verdict == AllInHand; level-- {
-		verdict = q.evictAt(level, &e)
+		for _, only := range q.evictableLines(level, &e) {
+			if verdict == AllInHand {
+				verdict = q.evictAt(level, only, &e)
+			}
+		}
+	}
+	if n.SameKey && verdict != Unread && len(e.victims) > 0 {
+		verdict = Victims
 	}
 	if len(q.rereads.victims) > 0 { // the sizes of unread messages are only estimates
 		verdict = Unread
@@ -66,18 +75,26 @@ type eviction struct {
 	freedBytes int // the total size of victims
 }
 
+// evictableLines returns the subjects of a level from which jobs may be evicted. A nil element stands for all of them.
+func (q *Queue) evictableLines(level int, e *eviction) []*backlog.Subject {
+	switch own, s := q.backlog.Subject(e.Line), q.shares[shareKey{level, AddressOf(&q.def, e.Line).Key}]; {
+	case !e.SameLine:
+		return []*backlog.Subject{nil}
+	case e.SameKey && q.keyed && s != nil:
+		return s.lines
+	case own != nil && level == e.level:
+		return []*backlog.Subject{own}
+	}
+	return nil
+}
+
 // evictAt chooses waiting jobs of one priority level to evict, and adds them to e.victims until the new message fits.
 // It chooses the oldest jobs first, whether they are in the backlog, blocked on a lock, or waiting for another attempt.
 // It returns the verdict AllInHand if the level has no more waiting jobs and the message still does not fit.
-func (q *Queue) evictAt(level int, e *eviction) Verdict {
-	var only *backlog.Subject
+func (q *Queue) evictAt(level int, only *backlog.Subject, e *eviction) Verdict {
 	returned := q.jobs.Returned(level)
 	nextAside := func(after uint64) uint64 { return q.backlog.NextAside(level, after) }
-	if e.SameLine {
-		only = q.backlog.Subject(e.Line)
-		if only == nil || level != e.level {
-			return AllInHand
-		}
+	if only != nil {
 		returned, nextAside = slices.Values(q.oldestReturned(only, e.Messages)), only.NextAside
 	}
 	fresh := q.backlog.Walk(level, only)

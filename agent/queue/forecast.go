@@ -23,11 +23,11 @@ const (
 )
 
 // Forecast sets the Place, ExpectedAt and AtLeast fields of a waiting job, whose Ahead and HeldBack fields must be
-// current. It leaves them unset if a pause, a lock or crash isolation holds the job back, because nothing says how long
+// current. It leaves them unset if a pause, a lock, storage or crash isolation holds the job back, because nothing says how long
 // that lasts. Its cost does not depend on the number of tenants.
 func (q *Queue) Forecast(now time.Time, job *api.Job) {
 	q.advance(now)
-	if h := job.HeldBack; h != nil && (h.Because == HeldByPause || h.Because == api.HeldByLock || h.Because == api.HeldByIsolation) {
+	if h := job.HeldBack; h != nil && (h.Because == HeldByPause || h.Because == api.HeldByLock || h.Because == api.HeldByIsolation || h.Because == api.HeldByStorage) {
 		return
 	}
 	t := q.tenantOf(job.Key)

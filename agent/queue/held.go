@@ -24,13 +24,14 @@ const (
 // Pulse is a summary of a queue's activity. It is cheap to compute, because it uses only counters that the leader
 // already keeps.
 type Pulse struct {
-	Waiting  int    `json:"waiting"`         // jobs that wait for their first attempt, or for a retry that is due
-	Later    int    `json:"later,omitempty"` // jobs that back off, or are about to become dead letters
-	InFlight int    `json:"in_flight"`
-	Started  uint64 `json:"started"` // jobs handed out since this leader began
-	Acked    uint64 `json:"acked,omitempty"`
-	Failed   uint64 `json:"failed,omitempty"`
-	Held     []Held `json:"held,omitempty"`
+	Waiting  int           `json:"waiting"`         // jobs that wait for their first attempt, or for a retry that is due
+	Later    int           `json:"later,omitempty"` // jobs that back off, or are about to become dead letters
+	InFlight int           `json:"in_flight"`
+	Started  uint64        `json:"started"` // jobs handed out since this leader began
+	Acked    uint64        `json:"acked,omitempty"`
+	Failed   uint64        `json:"failed,omitempty"`
+	Held     []Held        `json:"held,omitempty"`
+	AtShare  []api.AtShare `json:"at_share,omitempty"`
 	// Suggestion is a sentence that recommends a setting that would share the workers more fairly, or "".
 	Suggestion string `json:"suggestion,omitempty"`
 }
@@ -41,7 +42,7 @@ func (q *Queue) Pulse(now time.Time) *Pulse {
 	held, u := q.HeldBack(now, 1), q.usage.queue
 	return &Pulse{
 		Waiting: q.waitingFrom(0), Later: countLater(&q.jobs.Counts), InFlight: q.jobs.InFlight(),
-		Started: u.Started, Acked: u.Acked, Failed: u.Failed, Held: held, Suggestion: q.suggestion(),
+		Started: u.Started, Acked: u.Acked, Failed: u.Failed, Held: held, AtShare: q.AtShare(), Suggestion: q.suggestion(),
 	}
 }
 
@@ -98,7 +99,8 @@ func (q *Queue) HeldBackFor(now time.Time, seq uint64, subject string) *Held {
 		return h
 	}
 	limit, exemption := q.tenantLimit(t), jobs.ExemptionOf(q.state.Back[seq].Past)
-	if limit != "" && !isExempt(exemption, limit) && limit != api.HeldByLock && (limit != api.HeldByIsolation || t.quarantined || j != nil && j.Isolation != journal.Shared) {
+	passes := isExempt(exemption, limit) || limit == api.HeldByStorage && j != nil
+	if limit != "" && !passes && limit != api.HeldByLock && (limit != api.HeldByIsolation || t.quarantined || j != nil && j.Isolation != journal.Shared) {
 		return q.tenantHeld(t, limit)
 	}
 	if s := q.shares[shareKey{a.Level, t.key}]; q.serial && j == nil && s != nil && s.jobs.Len() > s.jobs.Count(jobs.GivenUp) {
@@ -143,6 +145,7 @@ func (q *Queue) tenantLimit(t *tenant) string {
 	if q.accounts.isThrottled(t) {
 		a = q.accounts.get(t.key)
 	}
+	_, pressure := q.storage.tenants[t.key].worst()
 	switch {
 	case a.Snoozed > q.at:
 		return api.HeldBySnooze
@@ -152,6 +155,8 @@ func (q *Queue) tenantLimit(t *tenant) string {
 		return api.HeldByRate
 	case q.accounts.isThrottled(t):
 		return api.HeldByCostRate
+	case pressure > 0:
+		return api.HeldByStorage
 	case t.quarantined || t.sum(countIsolatedReady) > 0:
 		return api.HeldByIsolation
 	case t.blocked() > 0:
@@ -175,6 +180,8 @@ func (q *Queue) tenantHeld(t *tenant, limit string) *Held {
 		return heldByRate(h, t.plan.Rate, t.nextStart)
 	case limit == api.HeldByCostRate:
 		return heldByCost(h, budgetOfPlan(&t.plan), t.nextStart)
+	case limit == api.HeldByStorage:
+		return q.storageHeld(t.key, h.Waiting)
 	case limit == api.HeldByLock:
 		h.Waiting = t.blocked()
 		return explain(h, "other jobs hold the locks that these jobs need")

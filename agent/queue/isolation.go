@@ -171,13 +171,15 @@ func (q *Queue) peekIsolated(accepts Accepts) (*share, *Message, journal.Isolati
 }
 
 // postpone sets aside the job whose turn has come if that job must not start yet, and reports whether it did. The job
-// moves to the job table, and uses no attempt. A job is postponed in three cases:
+// moves to the job table, and uses no attempt. A job is postponed in four cases:
 //
 //   - Its tenant is quarantined for crashing workers, and the job is not yet marked to run alone.
 //   - It is not due yet.
+//   - It is on its last attempt, and its tenant is far above its share of the dead letters.
 //   - Its tenant is snoozed, and the queue cannot skip that tenant because it does not track tenants separately.
 func (q *Queue) postpone(s *share, m *Message) bool {
-	if m.Delay == 0 && (len(q.state.Ledger.Tenants) == 0 || q.keyed && !s.tenant.quarantined) {
+	forStorage := q.lastAttemptAt(s, m.Seq)
+	if m.Delay == 0 && forStorage == 0 && (len(q.state.Ledger.Tenants) == 0 || q.keyed && !s.tenant.quarantined) {
 		return false
 	}
 	a, b := q.accounts.get(q.keyOf(s, m.Line)), q.state.Back[m.Seq]
@@ -185,7 +187,7 @@ func (q *Queue) postpone(s *share, m *Message) bool {
 	op.At = m.expiry()
 	// If tenants are not tracked separately, only this bound keeps the whole backlog from moving to the job table.
 	isolate := q.accounts.isQuarantined(&a) && (q.keyed || s.jobs.CountOf(jobs.Ready, journal.Alone) < maxRereadsPerShare)
-	until, needsLock := max(a.Snoozed, m.dueAt(&q.clock)), q.locks.neededLock(m) != ""
+	until, needsLock := max(a.Snoozed, m.dueAt(&q.clock), forStorage), q.locks.neededLock(m) != ""
 	// A job joins the lane and its lock's wait list together, and it does not compete for a lock before it is due.
 	if isolate && (!needsLock || until <= q.at) {
 		op.Past.Isolation = journal.Alone

@@ -11,10 +11,11 @@ import (
 // it back.
 type Profile struct {
 	KeyNumbers
-	PlanFrom string       `json:"plan_from,omitempty"`
-	Most     int          `json:"most,omitempty"` // the limit of jobs in flight; 0 means no limit
-	Budgets  []api.Budget `json:"budgets,omitempty"`
-	Held     []Held       `json:"held,omitempty"`
+	PlanFrom string        `json:"plan_from,omitempty"`
+	Most     int           `json:"most,omitempty"` // the limit of jobs in flight; 0 means no limit
+	Budgets  []api.Budget  `json:"budgets,omitempty"`
+	Held     []Held        `json:"held,omitempty"`
+	Storage  []api.Holding `json:"storage,omitempty"` // of the stores that only the leader can measure
 }
 
 // Profile returns the status report for the given tenant. It also works for a tenant that has no jobs.
@@ -48,6 +49,11 @@ func (q *Queue) Profile(now time.Time, key string) *Profile {
 	}
 	if t := q.tenants[key]; t != nil && q.keyed && t.blocked() > 0 {
 		hold(q.tenantHeld(t, api.HeldByLock))
+	}
+	if q.def.FairShare.Storage {
+		hold(q.storageHeld(key, p.Waiting))
+		room, held := q.retrying(q.tenants[key])
+		p.Storage = []api.Holding{room.Holding(api.StoreRetrying, held)}
 	}
 	if q.paused {
 		hold(explain(Held{Waiting: q.waitingFrom(0), Because: HeldByPause}, "the queue is paused"))

@@ -41,6 +41,7 @@ type Queue struct {
 	sched     *scheduler
 	isolation isolation
 	resumes   resumeLanes
+	storage   storageHolds
 	totals    tenantTotals
 	usage     meters
 	handovers []handover // see GiveWay
@@ -88,6 +89,7 @@ func New(def config.Queue, state *journal.State, now time.Time) *Queue {
 func NewAssigned(def config.Queue, state *journal.State, now time.Time, assigned func(key string) string) *Queue {
 	q := &Queue{def: def, state: state, assigned: assigned, clock: newClock(now), lastHeard: map[string]time.Time{}}
 	q.retry, q.previousAttempts = (*retryPolicy)(&q.def.Retry), map[uint64]journal.Returned{}
+	q.storage.tenants = map[string]*storageHold{}
 	q.jobs = jobs.New(state, host{q})
 	q.delayed = delayed.New(state, idHost{q})
 	q.ids = ids.New(state, q.delayed, idHost{q})

@@ -48,6 +48,7 @@ func sameLayout(before, after *config.Queue) bool {
 	rest.Revision, rest.Limits, rest.ConcurrencyPerKey = before.Revision, before.Limits, before.ConcurrencyPerKey
 	rest.Plans, rest.Tenants, rest.FairShare.Weights = before.Plans, before.Tenants, before.FairShare.Weights
 	rest.Retry, rest.Timeout, rest.Schedules = before.Retry, before.Timeout, before.Schedules
+	rest.FairShare.Storage = before.FairShare.Storage
 	return before.KeysApart() == after.KeysApart() && reflect.DeepEqual(&rest, before)
 }
 

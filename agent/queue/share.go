@@ -157,7 +157,7 @@ func (q *Queue) refresh(s *share) {
 	q.dropRemoved(s)
 	q.totals.markDirty(s.tenant)
 	s.required = q.requiredExemption(s)
-	open := s.required == jobs.NotExempt
+	open := s.required == jobs.NotExempt && !q.storage.tenants[s.key].blocksNewJobs()
 	q.isolation.refreshLanes(s)
 	q.locks.table.SetState(s.locks, q.lockState(s, open))
 	ready := (open || s.firstReturned() != 0) && q.hasReadyJob(s)

@@ -166,7 +166,8 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	if exemption != jobs.FromRates {
 		q.accounts.chargeStart(s.tenant, m.Seq, cost)
 	}
-	if q.updateCapped(s.tenant) || q.accounts.isThrottled(s.tenant) {
+	atShare := b.Line == "" && q.noteNewStart(s.tenant)
+	if q.updateCapped(s.tenant) || atShare || q.accounts.isThrottled(s.tenant) {
 		q.refreshTenant(s.tenant)
 	} else {
 		q.refresh(s)

@@ -15,6 +15,7 @@ func (q *Queue) Due(now time.Time) time.Time {
 		q.recount()
 	}
 	next := sooner(q.nextTimer(q.def.Levels-1), q.fromWall(q.deadlines.Next()))
+	next = sooner(next, q.instant(q.storage.reviews.Next()))
 	if next != 0 && next <= q.at {
 		return q.now.Add(overduePause)
 	}
@@ -70,6 +71,9 @@ func (q *Queue) fireTimers() {
 		for left > 0 && (q.fireJob(level) || q.fireRefill(level)) {
 			left--
 		}
+	}
+	for left > 0 && q.fireStorageReview() {
+		left--
 	}
 	for ; left > 0; left-- { // expiry timers can go last, because every start checks its own message for expiry
 		m, ok := q.deadlines.Take(q.wall())

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
@@ -142,7 +143,7 @@ func commonError(v *api.DeadRetried) *api.Error {
 		return nil
 	}
 	first := v.Failed[0].Error
-	if v.Next > 0 && first.Reason == "max_messages_per_key" {
+	if v.Next > 0 && wire.IsTenantLimit(first.Reason) {
 		return nil // this tenant is full, but those on later pages may not be
 	}
 	for _, f := range v.Failed {

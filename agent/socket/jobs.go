@@ -54,6 +54,11 @@ func (x *exchange) handleGetJob() (any, error) {
 // request was admitted beyond the connection limit for job lookups. Such a request gets errTooManyReaders instead of
 // waiting.
 func (x *exchange) awaitJob(ctx context.Context, seq uint64, wait time.Duration, overflow bool) (*api.Job, error) {
+	if !overflow && wait > 0 {
+		var release func()
+		release, overflow = x.admitLongPoll(ctx, &api.JobWait{Seq: seq})
+		defer release()
+	}
 	if !overflow || wait == 0 {
 		return x.Agent.Job(ctx, x.queue.Name, seq, wait)
 	}
@@ -95,6 +100,11 @@ func (x *exchange) writeJobList(ctx context.Context, q api.JobQuery, overflow bo
 		if err := x.reservePage(cmp.Or(q.Max, defaultPage)); err != nil {
 			return err
 		}
+	}
+	if !overflow && q.Wait > 0 {
+		var release func()
+		release, overflow = x.admitLongPoll(ctx, &api.JobWait{ID: q.ID, Key: q.Key})
+		defer release()
 	}
 	cutShort := overflow && q.Wait > 0
 	if cutShort {

@@ -26,6 +26,7 @@ type Server struct {
 	expanded                     *budget             // memory for decompressed payloads
 	pages                        *budget             // memory for job listings
 	overflowSlots, waits, unread *semaphore.Weighted // see limits
+	waitLines, longPolls         *waitShares
 	subscribers                  *semaphore.Weighted // see limits
 
 	throttled *logthrottle.Log // for warnings that every job could trigger
@@ -51,6 +52,7 @@ func New(l *Listener, o Options) *Server {
 	s := &Server{Options: o, listener: l, bodies: semaphore.NewWeighted(o.limits.allBodyBytes), conns: make(map[*conn]struct{})}
 	s.readers = make(map[*conn]struct{})
 	s.expanded, s.pages = newBudget(o.limits.bodyBytes), newBudget(o.limits.pageBytes)
+	s.waitLines, s.longPolls = newWaitShares(o.limits.waits), newWaitShares(o.limits.readers)
 	s.overflowSlots, s.waits = semaphore.NewWeighted(int64(o.limits.overflowRequests)), semaphore.NewWeighted(int64(o.limits.waits))
 	s.unread = semaphore.NewWeighted(o.limits.unreadBytes)
 	s.subscribers = semaphore.NewWeighted(int64(o.limits.subscribers))

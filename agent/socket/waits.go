@@ -96,8 +96,8 @@ func (s *waitStream) readLines(in io.Reader) {
 // that an earlier line with the same w.Ref started.
 func (s *waitStream) handleLine(w *api.JobWait) error {
 	s.cancelsMu.Lock()
-	defer s.cancelsMu.Unlock()
 	cancel := s.cancels[w.Ref]
+	s.cancelsMu.Unlock()
 	if w.Cancel {
 		if cancel != nil {
 			cancel()
@@ -116,15 +116,23 @@ func (s *waitStream) handleLine(w *api.JobWait) error {
 	if err := checkFilter(&w.ID, w.Key); err != nil {
 		return err
 	}
+	release, ok := s.admitWait(s.ctx, s.waitLines, w)
+	if !ok {
+		return overloaded("this tenant has its share of the %d waits at this agent (fair_share.storage): try again", s.limits.waits)
+	}
 	if !s.waits.TryAcquire(1) {
+		release()
 		return overloaded("%d callers are already waiting for jobs at this agent: try again", s.limits.waits)
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
+	s.cancelsMu.Lock()
 	s.cancels[w.Ref] = cancel
+	s.cancelsMu.Unlock()
 	s.pending.Add(1)
 	s.Agent.FollowJob(ctx, s.queue, w, wait, func(job *api.Job, err error) {
 		defer s.pending.Done()
 		defer s.waits.Release(1)
+		defer release()
 		defer cancel()
 		s.cancelsMu.Lock()
 		delete(s.cancels, w.Ref)

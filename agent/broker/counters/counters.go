@@ -46,7 +46,7 @@ func (c *Counters) ExpectQueue(name string, levels int) {
 	for _, v := range []*Vec{&c.Takes, &c.EmptyTakes, &c.Wakeups, &c.OutputsDropped, &c.DeadTrimmed} {
 		v.counter(name, "")
 	}
-	for _, reason := range []string{wire.FullMessages, wire.FullBytes, wire.FullKey, wire.FullLower, StoreFull} {
+	for _, reason := range []string{wire.FullMessages, wire.FullBytes, wire.FullKey, wire.FullShare, wire.FullLower, StoreFull} {
 		c.Refused.counter(name, reason)
 	}
 	for _, reason := range []string{queue.MaxAttempts, queue.Rejected, journal.Evicted} {

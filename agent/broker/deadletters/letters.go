@@ -37,6 +37,9 @@ type Letters struct {
 	// PassSteps records that the job with the given sequence continues the steps of the dead letter d. It is called
 	// only if d.StepsOf is set, before the dead letter is deleted.
 	PassSteps func(ctx context.Context, d *Letter, seq uint64) error
+	// Stored is told the encoded key and the size of each new dead letter of a queue with fair_share.storage. It must not
+	// block, and may be nil.
+	Stored func(queue, token string, size int64)
 	// Warn logs a problem that is not returned to any caller.
 	Warn func(sentence string, details ...any)
 

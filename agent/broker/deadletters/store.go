@@ -70,8 +70,11 @@ func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Return
 		default:
 			l.Counters.DeadFailed.Add(1)
 		}
+		token, _ := names.EncodeKey(queue.AddressOf(&def, m.Line).Key) // cannot fail: buildLetter has encoded this key
+		if err == nil && def.FairShare.Storage && l.Stored != nil {
+			l.Stored(def.Name, token, int64(letter.Size()))
+		}
 		if keep := def.DeadLetters.MaxPerKey; err == nil && keep > 0 {
-			token, _ := names.EncodeKey(queue.AddressOf(&def, m.Line).Key) // cannot fail: buildLetter has encoded this key
 			l.scheduleTrim(queueTenant{def.Name, token}, keep)
 		}
 		done(err)

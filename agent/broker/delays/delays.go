@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/counters"
 	"github.com/fairlead/fairlead/agent/broker/headers"
+	"github.com/fairlead/fairlead/agent/broker/internal/shares"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/leader"
@@ -48,6 +49,8 @@ type Delays struct {
 	// BackupHold reports whether a running backup needs the originals of moved jobs to be kept. If it is nil, they are
 	// never kept. Set it before the first call of Move.
 	BackupHold func() bool
+	// Meter returns the meter of a queue's delay stream. It is needed only for queues with fair_share.storage.
+	Meter func(queue string) *shares.Meter
 	// Warn logs a warning that may occur often.
 	Warn func(text string, args ...any)
 
@@ -84,7 +87,7 @@ func (d *Delays) Store(q config.Queue, m *nats.Msg, at, now time.Time, done func
 func (d *Delays) Write(q config.Queue, m *nats.Msg, until time.Time, done func(wire.PubAck, error)) {
 	w := pendingWrite{msg: m, at: until, dedupWindow: q.DedupWindow}
 	if job, is := names.ParseDelayed(strings.TrimPrefix(m.Subject, d.Names.DelayPrefix(q.Name))); is {
-		w.token, w.tenantLimit = job.Token, q.Limits.MaxDelayedPerKey
+		w.token, w.tenantLimit, w.shared = job.Token, q.Limits.MaxDelayedPerKey, q.FairShare.Storage
 	}
 	w.done = func(ack wire.PubAck, err error) {
 		if errors.Is(err, wire.ErrNobody) {

@@ -32,6 +32,7 @@ type pendingWrite struct {
 
 	token       string // the tenant's encoded key
 	tenantLimit int64  // the most delayed jobs that the tenant may have; 0 is unlimited
+	shared      bool   // the tenant may hold only its share of the stream
 }
 
 // gate enforces the limits of one delay stream, and admits writes in order. JetStream cannot enforce these limits
@@ -83,7 +84,11 @@ func (g *gate) run() {
 			return
 		}
 		for len(writes) > 0 {
-			writes = g.admitRound(writes)
+			var admitted []pendingWrite
+			admitted, writes = g.enforceShares(writes)
+			for len(admitted) > 0 {
+				admitted = g.admitRound(admitted)
+			}
 		}
 	}
 }

@@ -236,8 +236,8 @@ func (m *mover) handleResults(def config.Queue, batch []transfer) (full bool, er
 		case t.err == nil:
 			entered++
 		case m.byteLimit.waiting[t.Handle]:
-		// The queue itself is full. The two excluded reasons say nothing about other tenants.
-		case errors.As(t.err, &limit) && limit.Reason != wire.FullKey && limit.Reason != wire.FullLower:
+		// The queue itself is full. The excluded reasons say nothing about other tenants.
+		case errors.As(t.err, &limit) && !wire.IsTenantLimit(limit.Reason) && limit.Reason != wire.FullLower:
 			m.backlog.putBack(t.pick)
 			full = true
 		case errors.As(t.err, &limit), errors.Is(t.err, errEarly):

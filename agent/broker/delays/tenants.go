@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/core/storage"
 )
 
 // LimitPerKey is the value of [FullError.Limit] when a tenant has reached its limit of delayed jobs.
@@ -51,4 +52,43 @@ func (g *gate) enforceTenantLimits(writes []pendingWrite) []pendingWrite {
 		}
 		return true
 	})
+}
+
+// enforceShares refuses the writes of tenants that are at their share, and returns the others. It stops at a write that
+// needs a new count, because the admitted ones must be stored before that count. It handles at least one write.
+func (g *gate) enforceShares(writes []pendingWrite) (admitted, rest []pendingWrite) {
+	for i, w := range writes {
+		if !w.shared {
+			admitted = append(admitted, w)
+			continue
+		}
+		meter, size, done := g.Meter(g.queue), delayedSize(w.msg), w.done
+		permit, ok := meter.Try(w.token, size, storage.AtShare)
+		if !ok && len(admitted) > 0 {
+			return admitted, writes[i:]
+		} else if !ok {
+			permit, ok = meter.Admit(w.token, size, storage.AtShare)
+		}
+		if !ok {
+			go g.refuseUnlessStored(w)
+			continue
+		}
+		w.done = func(ack wire.PubAck, err error) {
+			permit.Done()
+			done(ack, err)
+		}
+		admitted = append(admitted, w)
+	}
+	return admitted, nil
+}
+
+// refuseUnlessStored refuses a write for its tenant's share. A possible duplicate is written after all, because a
+// refusal must not deny a stored job.
+func (g *gate) refuseUnlessStored(w pendingWrite) {
+	if g.Wire.WouldBeNew(w.msg) {
+		w.done(wire.PubAck{}, &FullError{Limit: wire.FullShare})
+		return
+	}
+	w.shared = false
+	g.admit(w)
 }

@@ -98,7 +98,7 @@ func (e *RefusedError) isStoreFull() bool {
 
 // FullError says which limit refused a message. It wraps [ErrQueueFull].
 type FullError struct {
-	Reason string // max_messages | max_bytes | max_messages_per_key | lower_than_all
+	Reason string // max_messages | max_bytes | max_messages_per_key | lower_than_all | share
 }
 
 // The values of [FullError.Reason].
@@ -106,6 +106,7 @@ const (
 	FullMessages = "max_messages"
 	FullBytes    = "max_bytes"
 	FullKey      = "max_messages_per_key"
+	FullShare    = "share"
 	FullLower    = "lower_than_all"
 )
 
@@ -114,3 +115,6 @@ func (e *FullError) Error() string { return ErrQueueFull.Error() + ": " + e.Reas
 
 // Unwrap makes errors.Is(err, ErrQueueFull) true.
 func (e *FullError) Unwrap() error { return ErrQueueFull }
+
+// IsTenantLimit reports whether the reason of a [FullError] concerns only one tenant, so that others may have room.
+func IsTenantLimit(reason string) bool { return reason == FullKey || reason == FullShare }

@@ -38,7 +38,7 @@ func (o *oracle) mayEnd(j *job, state api.JobState, t moment) bool {
 	case api.JobReplaced:
 		return len(o.replacers(j, t)) > 0
 	case api.JobEvicted:
-		return o.queue.ring && o.earliestDue(j) <= t && len(filter(o.jobs, func(other *job) bool { return other.origin.from <= t })) > o.queue.maxMessages
+		return o.queue.ring && o.earliestDue(j) <= t && len(filter(o.jobs, func(other *job) bool { return other.origin.from <= t })) > o.queue.fitsWithoutEviction()
 	}
 	return false
 }

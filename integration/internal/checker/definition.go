@@ -28,6 +28,7 @@ type definition struct {
 	fair, ordered, plans bool
 	history, subscribes  bool
 	steps                bool // jobs store steps, and give way
+	sharesStorage        bool
 	// forRelease marks a queue for an older release, which has no locks, no events, no steps and no API for schedules.
 	forRelease             bool
 	inFlight, perKey       int
@@ -77,7 +78,16 @@ func drawDefinition(t *rapid.T, name string) definition {
 	}
 	d.subscribes = d.maxPerKey == 0 && !oneIn(t, 4)
 	d.steps = !oneIn(t, 4)
+	d.sharesStorage = d.fair && !oneIn(t, 3)
 	return d
+}
+
+// fitsWithoutEviction returns how many jobs a ring certainly holds. A tenant's share is at least half of it.
+func (d definition) fitsWithoutEviction() int {
+	if d.sharesStorage {
+		return d.maxMessages / 2
+	}
+	return d.maxMessages
 }
 
 // isBounded reports whether the queue has a size limit, and can therefore be full.
@@ -107,7 +117,8 @@ func (d definition) String() string {
 			*to = append(*to, fmt.Sprintf(format, args...))
 		}
 	}
-	add(&fields, d.fair, "fair_share: true")
+	add(&fields, d.fair && !d.sharesStorage, "fair_share: true")
+	add(&fields, d.sharesStorage, "fair_share: {storage: true}")
 	add(&fields, d.ordered, "ordered_keys: true")
 	add(&fields, d.subscribes, `subscribe: [%s, "%s.>"]`, sharedTopic, d.name)
 	add(&fields, d.history, "history: 24h")

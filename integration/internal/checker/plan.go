@@ -86,7 +86,7 @@ func (p Plan) Settings() string {
 func drawScript(t *rapid.T, name string, forRelease bool) script {
 	s := script{queue: drawDefinition(t, name), drill: drawDrill(t)}
 	s.queue.forRelease, s.queue.subscribes = forRelease, s.queue.subscribes && !forRelease
-	s.queue.steps = s.queue.steps && !forRelease
+	s.queue.steps, s.queue.sharesStorage = s.queue.steps && !forRelease, s.queue.sharesStorage && !forRelease
 	style := drawStyle(t, s.queue)
 	choices := slices.DeleteFunc(drawMix(t), func(op operation) bool { return op.needsNewAgent && forRelease })
 	faults := oneOf(t, 0, 1, 1, 2)

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/headers"
+	"github.com/fairlead/fairlead/agent/broker/internal/shares"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
@@ -34,6 +35,7 @@ type CapacityRequest struct {
 	Subject         string // the subject of the first write, without the queue's prefix
 	Messages, Bytes int    // how much has to be removed
 	SameSubject     bool   // only removing messages on that subject helps
+	SameTenant      bool   // removing any messages of that subject's tenant helps; SameSubject is set too
 	Evict           bool   // waiting jobs may be evicted
 }
 
@@ -62,8 +64,9 @@ type write struct {
 	msg    *nats.Msg
 	done   func(wire.PubAck, error)
 
-	full  *wire.FullError // the limit that last refused the write
-	alone bool            // the write is retried alone, not in a batch
+	full   *wire.FullError // the limit that last refused the write
+	permit shares.Permit   // of the attempt that is about to be sent, or in flight
+	alone  bool            // the write is retried alone, not in a batch
 }
 
 func (w *write) size() int64 { return int64(w.msg.Size()) + storedOverhead }
@@ -96,7 +99,7 @@ func (p *Path) enqueueIfBlocked(w *write) bool {
 // wait list in two cases:
 //
 //   - The tenant's list is already in use.
-//   - The tenant's own limit refused the write, and the list that all tenants share is not in use.
+//   - The tenant's own limit refused the write or it needs a credit, and the list that all tenants share is not in use.
 //
 // Otherwise the write joins the shared list, because that list might hold earlier writes of the same tenant.
 // moveToTenantLists can later move all of those writes together, which keeps their order.
@@ -104,7 +107,7 @@ func (p *Path) enqueueRefused(w *write) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.lanes[w.ticket.lane]
-	if l != nil && l.refused.active || !p.shared.active && w.full.Reason == wire.FullKey {
+	if l != nil && l.refused.active || !p.shared.active && (w.full == nil || wire.IsTenantLimit(w.full.Reason)) {
 		p.enqueueLocked(&p.laneLocked(w.ticket.lane).refused, w)
 		return
 	}
@@ -127,8 +130,15 @@ func (p *Path) enqueueLocked(list *waitList, w *write) {
 
 // drain retries the writes of a wait list in order, batch by batch, until the list is empty.
 func (p *Path) drain(list *waitList, lane string) {
+	refused := false // after a refusal, each batch waits for its answers, which keeps the order
 	for batch := p.nextBatch(list, lane); len(batch) > 0; batch = p.nextBatch(list, lane) {
-		p.admit(list, batch)
+		if !refused {
+			batch = p.sendUnrefused(batch)
+		}
+		if len(batch) > 0 {
+			refused = true
+			p.admit(list, batch)
+		}
 	}
 }
 
@@ -212,7 +222,7 @@ func refuse(batch []*write, why CapacityResult) {
 func (p *Path) moveToTenantLists(batch []*write) []*write {
 	full := map[string]bool{}
 	for _, w := range batch {
-		if w.full.Reason == wire.FullKey {
+		if wire.IsTenantLimit(w.full.Reason) {
 			full[w.ticket.lane] = true
 		}
 	}
@@ -252,7 +262,14 @@ func (p *Path) requestCapacity(first *write, n int) CapacityResult {
 		s.Evict = s.Evict && first.rules.MaxBytes > 0 // if the size limit is unknown, the message may never fit
 	case wire.FullKey:
 		s.SameSubject = true
+	case wire.FullShare:
+		s.SameSubject, s.SameTenant, s.Messages = true, true, int(min(p.Meter.Excess(first.ticket.lane), maxExcess))
 	}
+	return p.AskLeader(s)
+}
+
+// AskLeader asks the leader to free capacity, and returns its answer, or NoAnswer after leaderTimeout.
+func (p *Path) AskLeader(s CapacityRequest) CapacityResult {
 	answer := make(chan CapacityResult, 1)
 	p.leader.MakeRoom(s, func(room CapacityResult) { answer <- room })
 	select {
@@ -267,7 +284,13 @@ func (p *Path) requestCapacity(first *write, n int) CapacityResult {
 func (p *Path) sendAll(batch []*write) (left []*write) {
 	again := make([]bool, len(batch))
 	var all sync.WaitGroup
+	atShare := map[string]*wire.FullError{} // by lane, so that no later write overtakes a refused one
 	for i, w := range batch {
+		if lane := w.ticket.lane; atShare[lane] != nil || !p.isWithinShare(w) {
+			w.full = cmp.Or(atShare[lane], w.full)
+			atShare[lane], again[i] = w.full, true
+			continue
+		}
 		all.Add(1)
 		p.send(w, func(refused bool) {
 			again[i] = refused
@@ -283,11 +306,21 @@ func (p *Path) sendAll(batch []*write) (left []*write) {
 	return left
 }
 
+// sendOrEnqueue sends one write, and makes it wait for capacity if a limit refuses it.
+func (p *Path) sendOrEnqueue(w *write) {
+	p.send(w, func(refused bool) {
+		if refused {
+			p.enqueueRefused(w)
+		}
+	})
+}
+
 // send sends one write, and tells the callback whether the write should wait for capacity. The callback receives true
 // if a limit refused the write and freeing capacity could help. If it receives false, the write's own done callback has
 // already been given the result.
 func (p *Path) send(w *write, then func(refused bool)) {
 	p.writer.Store(w.msg, w.rules.Terms, func(ack wire.PubAck, err error) {
+		w.permit.Done()
 		limit := w.rules.MaxBytes // the stream can have a size limit even if the definition has none
 		refused := err != nil && errors.As(err, &w.full) && (w.full.Reason != wire.FullBytes || limit <= 0 || w.size() <= limit)
 		if !refused {

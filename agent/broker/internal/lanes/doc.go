@@ -22,7 +22,7 @@
 //   - The other publishes of an id do not wait for each other's outcome.
 //   - While a write waits for free capacity, no later write of its tenant is sent. If the whole queue is full, that
 //     holds for all tenants.
-//   - A tenant that has reached max_messages_per_key delays no other lane.
+//   - A tenant that has reached max_messages_per_key or its share delays no other lane.
 //   - Each write is answered exactly once.
 //
 // # Non-guarantees

@@ -6,6 +6,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/internal/groupcommit"
+	"github.com/fairlead/fairlead/agent/broker/internal/shares"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
@@ -19,11 +20,16 @@ type Rules struct {
 	Terms    groupcommit.WriteOptions
 	MaxBytes int64 // the queue's size limit; 0 if the definition has none
 	Evict    bool  // waiting jobs may be evicted when the queue is full
+	Share    bool  // a tenant may hold only its share of the stream; each lane must then be one tenant
 }
 
 // Path orders one agent's publishes to one queue, and retries those that a full queue has refused. It is safe for
 // concurrent use. Create one with [New].
 type Path struct {
+	// Meter and WouldBeNew are needed for writes with Rules.Share. For the latter, see [wire.Wire.WouldBeNew].
+	Meter      *shares.Meter
+	WouldBeNew func(*nats.Msg) bool
+
 	writer Writer
 	leader Leader
 	prefix string // the prefix of the queue's subjects

@@ -176,11 +176,11 @@ func (t *Ticket) End() {
 func (t *Ticket) Store(m *nats.Msg, rules Rules, done func(wire.PubAck, error)) {
 	p := t.path
 	w := &write{ticket: t, rules: rules, msg: m, done: done}
-	if !p.enqueueIfBlocked(w) {
-		p.send(w, func(refused bool) {
-			if refused {
-				p.enqueueRefused(w)
-			}
-		})
+	switch {
+	case p.enqueueIfBlocked(w):
+	case p.hasCredit(w):
+		p.sendOrEnqueue(w)
+	default:
+		p.enqueueRefused(w)
 	}
 }

@@ -3,6 +3,7 @@ package history
 import (
 	"iter"
 	"math"
+	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/core/jobindex"
@@ -129,6 +130,14 @@ func (c *Catalog) IsListed(e End) bool {
 	}
 	ends := c.EndsWith(e.Seq, e.Pos)
 	return len(ends) > 0 && ends[len(ends)-1] == e.Pos
+}
+
+// LatestAt returns the ended job whose entry is at pos. It returns false if there is none, or if that job has a later entry.
+func (c *Catalog) LatestAt(pos uint64) (End, bool) {
+	for e := range c.Below(pos + 1) {
+		return e, e.Pos == pos && (e.Delayed || slices.Index(c.EndsWith(e.Seq, pos), pos) == 0)
+	}
+	return End{}, false
 }
 
 // Steps returns the positions of the latest history entries that record the attempts of the job with the given

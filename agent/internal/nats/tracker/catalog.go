@@ -13,8 +13,9 @@ import (
 // historyIndex holds the in-memory index of the history stream (the catalog), and the state for trimming that stream to
 // max_jobs.
 type historyIndex struct {
-	history follow.Follower[history.Contents]
+	history follow.Follower[history.Sized]
 	catalog history.Catalog
+	shares  historyShares
 
 	trimming bool
 	// trimmedAt is the value of recorder.written at the last successful trim.
@@ -23,21 +24,35 @@ type historyIndex struct {
 	purgeBelow uint64
 }
 
+// Add indexes a batch. With DropBelow, it makes historyIndex the index of its follower.
+func (x *historyIndex) Add(batch uint64, b history.Sized) {
+	x.catalog.Add(batch, b.Contents)
+	if x.shares.on {
+		x.shares.usage.Add(batch, b)
+	}
+}
+
+// DropBelow forgets the batches before the given one.
+func (x *historyIndex) DropBelow(batch uint64) {
+	x.catalog.DropBelow(batch)
+	x.shares.usage.DropBelow(batch)
+}
+
 // followHistory sets up the reader that keeps the in-memory index of the history up to date with the history stream.
 func (t *Tracker) followHistory() {
-	t.history = follow.Follower[history.Contents]{
-		Term: t.loop, Wire: t.Wire, Stream: t.Names.History(t.name), CanScan: true, LeaderOnly: true, Parse: t.parseBatch, Index: &t.catalog,
-		RowsOf: func(c history.Contents) int { return len(c.Summaries) },
+	t.history = follow.Follower[history.Sized]{
+		Term: t.loop, Wire: t.Wire, Stream: t.Names.History(t.name), CanScan: true, LeaderOnly: true, Parse: t.parseBatch, Index: &t.historyIndex,
+		RowsOf: func(c history.Sized) int { return len(c.Summaries) },
 	}
 }
 
 // parseBatch returns the summary of a stored history batch from its header. It logs a warning if the header is invalid.
-func (t *Tracker) parseBatch(s *wire.Stored) history.Contents {
+func (t *Tracker) parseBatch(s *wire.Stored) history.Sized {
 	contents, err := history.ParseContents(s.Header.Get(history.Header))
 	if err != nil {
 		t.Warn("an unreadable entry in the history is skipped", "queue", t.name, "seq", s.Seq, "error", err)
 	}
-	return contents
+	return sized(contents, s.Subject, s.Header, len(s.Data))
 }
 
 // syncHistory brings the in-memory index of the history up to date with the history stream. If the index then has more
@@ -48,7 +63,7 @@ func (t *Tracker) syncHistory(deadline time.Time) error {
 	}
 	return t.loop.Call(func() {
 		if h := t.q.Definition().History; h != nil {
-			t.purgeBelow = max(t.purgeBelow, t.catalog.KeepNewest(int(h.MaxJobs)))
+			t.purgeBelow = max(t.purgeBelow, t.catalog.KeepNewest(t.shares.indexLimit(h)))
 		}
 	})
 }

@@ -154,7 +154,8 @@ func (s *search) mergeEntries(job *api.Job, positions []uint64) error {
 	return nil
 }
 
-// readEntry reads the history entry at the position pos. It returns nil if the entry's batch has been deleted.
+// readEntry reads the history entry at the position pos. It returns nil if the entry's batch has been deleted, or
+// if the entry has expired.
 func (s *search) readEntry(pos uint64) (*api.Job, error) {
 	batch, err := s.batches.read(history.BatchOf(pos), func() (*wire.Stored, error) {
 		return s.Wire.Read(s.loop.Ctx, s.history.Stream, wire.Look{Seq: history.BatchOf(pos)})
@@ -162,5 +163,9 @@ func (s *search) readEntry(pos uint64) (*api.Job, error) {
 	if batch == nil {
 		return nil, err
 	}
-	return history.Unpack(batch.Data, pos)
+	job, err := history.Unpack(batch.Data, pos)
+	if err == nil && hasExpired(&s.def, job) {
+		return nil, nil
+	}
+	return job, err
 }

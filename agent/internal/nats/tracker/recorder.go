@@ -211,8 +211,12 @@ func (t *Tracker) flush() {
 	r.pending = make([]history.Entry, 0, min(len(entries), maxPreallocated))
 	flight := make(chan []history.Entry, 1)
 	r.writing, r.inFlight = true, flight
+	write := t.write
+	if t.needsTrim(&def, size) {
+		write = t.writeWithTrims
+	}
 	go func() {
-		n, err := t.write(t.loop.Ctx, &def, entries)
+		n, err := write(t.loop.Ctx, &def, entries)
 		flight <- entries[n:]
 		t.loop.Post(func() {
 			r.inFlight = nil
@@ -317,14 +321,18 @@ func (t *Tracker) write(ctx context.Context, def *config.Queue, entries []histor
 	t.identifyJobs(ctx, def, entries)
 	for n < len(entries) {
 		batch := history.Pack(t.term.Number, entries[n:], t.maxJobBytes())
-		seq, err := t.storeBatch(ctx, batch)
+		m := &nats.Msg{Subject: t.Names.HistorySubject(t.name), Header: nats.Header{history.Header: {batch.String()}}, Data: batch.Body}
+		if def.FairShare.Storage {
+			m.Header.Set(history.SizesHeader, history.SizesOf(batch.Body))
+		}
+		seq, err := t.storeBatch(ctx, m)
 		if errors.Is(err, wire.ErrStoreFull) && t.halveHistory() == nil {
-			seq, err = t.storeBatch(ctx, batch)
+			seq, err = t.storeBatch(ctx, m)
 		}
 		if err != nil {
 			return n, err
 		}
-		t.loop.Post(func() { t.history.RecordWritten(seq, batch.Contents) })
+		t.loop.Post(func() { t.history.RecordWritten(seq, sized(batch.Contents, m.Subject, m.Header, len(m.Data))) })
 		n += len(batch.Summaries)
 	}
 	return n, nil
@@ -369,10 +377,9 @@ func (t *Tracker) identifyJobs(ctx context.Context, def *config.Queue, entries [
 
 // storeBatch writes one batch to the history stream, and returns its sequence. The write does not queue behind this
 // agent's pending publishes, because the journal is waiting for it.
-func (t *Tracker) storeBatch(ctx context.Context, b history.Batch) (seq uint64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, wire.Wait(int64(len(b.Body))))
+func (t *Tracker) storeBatch(ctx context.Context, m *nats.Msg) (seq uint64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, wire.Wait(int64(len(m.Data))))
 	defer cancel()
-	m := &nats.Msg{Subject: t.Names.HistorySubject(t.name), Header: nats.Header{history.Header: {b.String()}}, Data: b.Body}
 	answer, err := wire.Permitted(ctx, t.Wire, m.Subject, func(ctx context.Context) (*nats.Msg, error) {
 		return t.Wire.NC.RequestMsgWithContext(ctx, m)
 	})

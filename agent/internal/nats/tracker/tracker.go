@@ -81,6 +81,7 @@ func New(p Dependencies, term leader.Term) *Tracker {
 	t.ids = idkeeper.New(idkeeper.Dependencies{Wire: p.Wire, Names: p.Names, Dead: p.Dead, Delays: p.Delays, Parse: p.Parse, Warn: p.Warn}, t.loop, q, term.Commit)
 	t.index = t.ids.Index
 	t.followHistory()
+	t.reviewShares(time.Now())
 	q.Observe(t.onTransition)
 	t.loop.After(upkeepInterval, t.upkeep)
 	return t
@@ -113,7 +114,10 @@ func (t *Tracker) upkeep() {
 	now := time.Now()
 	t.watches.expire(now)
 	t.attempts.sweep(now, &t.q.State().Finished)
-	t.history.DropIfIdle(now)
+	t.reviewShares(now)
+	if !t.shares.on {
+		t.history.DropIfIdle(now)
+	}
 	t.trimHistory()
 	t.batches.clear()
 	t.ids.Upkeep(now)

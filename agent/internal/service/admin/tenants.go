@@ -71,10 +71,17 @@ func (svc *Service) Tenant(ctx context.Context, name, key string) (*api.Tenant, 
 		}
 		return err
 	})
+	if def.FairShare.Storage {
+		reads.Go(func() (err error) {
+			t.Storage, err = svc.node.Client.Shares(name).Holdings(ctx, &def, key)
+			return apierror.Broker(err)
+		})
+	}
 	if err := reads.Wait(); err != nil {
 		return nil, err
 	}
 	t.KeyStat, t.PlanFrom, t.InFlightLimit = svc.reporter.KeyStat(def, p.KeyNumbers), p.PlanFrom, p.Most
 	t.Budgets, t.HeldBack = append([]api.Budget{}, p.Budgets...), append([]api.HeldBack{}, p.Held...)
+	t.Storage = append(t.Storage, p.Storage...)
 	return t, nil
 }

@@ -19,6 +19,13 @@ func Publish(queue string, err error) error {
 	case isFull && full.Reason == delays.LimitPerKey:
 		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fmt.Sprintf(
 			"this tenant has reached its limit of delayed jobs in queue %s (%s). Publish again when some of those jobs are due, or raise the limit", queue, full.Reason)}
+	case isFull && full.Reason == wire.FullShare:
+		what, advice := "jobs", "have ended, or raise the queue's limits"
+		if errors.As(err, new(*delays.FullError)) {
+			what, advice = "delayed jobs", "are due, or raise storage.delayed_bytes"
+		}
+		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fmt.Sprintf(
+			"this tenant holds its share of the storage for %s in queue %s (fair_share.storage). Publish again when some of its jobs %s", what, queue, advice)}
 	case isFull && errors.As(err, new(*delays.FullError)):
 		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fmt.Sprintf(
 			"the stream of delayed jobs of queue %s has no room for this job (%s). Publish the job again later, or raise that stream's limit", queue, full.Reason)}

@@ -61,6 +61,7 @@ func (n *Node) connectClientToMembers(reconnected func()) {
 		}
 	}
 	n.Client.Lead = n.AskLeader
+	n.Client.Agents = func() int { return n.Group.Agents() }
 	n.Client.Notify(func(up bool) {
 		if up {
 			reconnected()

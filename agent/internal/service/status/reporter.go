@@ -112,7 +112,7 @@ func (rep *Reporter) warnings() []string {
 }
 
 // leaderWarnings returns the warnings that come from a queue's leader: a feature is waiting for older agents to be
-// upgraded, the history cannot be written, or due jobs cannot enter the queue.
+// upgraded, the history cannot be written, a tenant is at its share, or due jobs cannot enter the queue.
 func (rep *Reporter) leaderWarnings(queue string) (notices []string) {
 	s := rep.node.Member(queue)
 	if s == nil {
@@ -121,6 +121,9 @@ func (rep *Reporter) leaderWarnings(queue string) (notices []string) {
 	p := s.Position()
 	if p.Planless && rep.node.Controls.HasPlans(queue) {
 		notices = append(notices, "queue "+queue+": its leader is an older agent, and ignores assigned plans until you upgrade that agent")
+	}
+	for _, at := range p.AtShare {
+		notices = append(notices, "queue "+queue+": "+at.Says)
 	}
 	if p.Notice != "" {
 		notices = append(notices, "queue "+queue+": "+p.Notice)

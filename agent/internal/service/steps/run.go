@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/delivery"
+	"github.com/fairlead/fairlead/agent/internal/core/storage"
 	"github.com/fairlead/fairlead/agent/internal/nats/stepstore"
 )
 
@@ -27,7 +30,8 @@ type run struct {
 	owner        stepstore.Owner
 	seq          uint64 // the job's own sequence; it differs from the owner's for a retried dead letter
 	maxBytes     int64
-	reserveBytes int64 // see reserveSize
+	reserveBytes int64          // see reserveSize
+	shares       *broker.Shares // nil without fair_share.storage
 
 	hasSteps     atomic.Bool   // a step of the job is known to be stored
 	awaitedSweep atomic.Uint64 // see stream.withRoom
@@ -72,6 +76,18 @@ func (r *run) readError(err error) error {
 	return &api.Error{Code: api.CodeInternal, Message: fmt.Sprintf("one of the job's steps is unreadable: %v. %s", err, restartAdvice)}
 }
 
+// errAboveShare pauses a job whose tenant holds far more than its share of the steps.
+var errAboveShare = &delivery.PauseError{Delay: 30 * time.Second, Reason: "the tenant holds its share of the storage for steps (storage.step_bytes)"}
+
+// pressureLimit returns the tenant's pressure from which the job gets no room. A job that has steps gets more, because
+// it frees them by ending. Otherwise a tenant whose jobs all need one more step could never get below its share.
+func (r *run) pressureLimit() storage.Pressure {
+	if r.hasSteps.Load() {
+		return storage.Exhausted
+	}
+	return storage.FarAbove
+}
+
 // put stores a step within the job's limits; see [stepstore.Store.Put].
 func (r *run) put(ctx context.Context, name string, value []byte) (stored []byte, created bool, err error) {
 	if !r.isLoaded() {
@@ -84,6 +100,13 @@ func (r *run) put(ctx context.Context, name string, value []byte) (stored []byte
 		return nil, false, err
 	}
 	put := func() (err error) {
+		if reserved && r.shares != nil {
+			done, ok := r.shares.AdmitStep(r.owner.Key, len(name)+len(value), r.pressureLimit())
+			if !ok {
+				return errAboveShare
+			}
+			defer done()
+		}
 		stored, created, err = r.stream.store.Put(ctx, r.owner, name, value)
 		return err
 	}

@@ -142,6 +142,9 @@ func (svc *Service) runOf(ctx context.Context, m *broker.Message) (*run, error) 
 		return nil, &api.Error{Code: api.Code(api.StatusExpired), Message: "the job is no longer in its queue"}
 	}
 	r := &run{stream: svc.streamOf(m.Queue), owner: owner, seq: m.Seq, maxBytes: def.Steps.MaxBytes, reserveBytes: reserveSize(&def)}
+	if def.FairShare.Storage {
+		r.shares = svc.node.Client.Shares(m.Queue)
+	}
 	if m.Job == nil {
 		return r, nil
 	}

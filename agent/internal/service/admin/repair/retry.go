@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/deadletters"
+	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/nats/stepstore"
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -213,7 +214,7 @@ func (r *retry) recordFailure(seq uint64, err error) (stop bool) {
 	r.result.Failed = append(r.result.Failed, api.DeadFailed{Seq: seq, Error: refusal})
 	switch refusal.Code {
 	case api.CodeQueueFull:
-		return refusal.Reason != "max_messages_per_key" // other tenants may have room
+		return !wire.IsTenantLimit(refusal.Reason) // other tenants may have room
 	case api.CodeBroker, api.CodeOutcomeUnknown:
 		return true
 	}

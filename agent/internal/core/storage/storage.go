@@ -1,0 +1,76 @@
+// Package storage has the rule by which tenants share a store: a tenant may hold as much as is still free.
+//
+// Alone, a tenant gets half of a store. Several that grow together get equal parts, and one more part stays free.
+//
+// # Guarantees
+//
+//   - No tenant is at its share while the store is under half full, or while it holds nothing.
+//
+// # Non-guarantees
+//
+//   - Tenants that flood one after another each take half of what the earlier ones have left.
+package storage
+
+import (
+	"math"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// Pressure is how many times a tenant holds what is free, rounded down.
+type Pressure uint8
+
+// The pressures at which something changes for a tenant. Alone, it reaches them at 1/2, 3/4 and 7/8 of the store.
+const (
+	AtShare   Pressure = 1 // its publishes are refused, or its new jobs start slowly
+	FarAbove  Pressure = 3 // none of its new jobs starts
+	Exhausted Pressure = 7 // even its jobs that have stored steps get no more room
+)
+
+// Store is the state of something that tenants share. A limit of 0 or less means that there is none.
+type Store struct{ Used, Limit api.Amount }
+
+// Free returns what is left of the store. Without a limit, that is a very large number.
+func (s Store) Free() api.Amount {
+	free := func(limit, used int64) int64 {
+		if limit <= 0 {
+			return math.MaxInt64 / 4
+		}
+		return max(limit-used, 0)
+	}
+	return api.Amount{Count: free(s.Limit.Count, s.Used.Count), Bytes: free(s.Limit.Bytes, s.Used.Bytes)}
+}
+
+// PressureOf returns the pressure of a tenant that holds the given amount. The tighter of the two limits decides.
+func (s Store) PressureOf(held api.Amount) Pressure {
+	ratio := func(held, used, free int64) int64 {
+		if held = min(held, used); held > 0 && free == 0 {
+			return int64(Exhausted)
+		}
+		return min(held/max(free, 1), int64(Exhausted))
+	}
+	free := s.Free()
+	return Pressure(max(ratio(held.Count, s.Used.Count, free.Count), ratio(held.Bytes, s.Used.Bytes, free.Bytes), 0))
+}
+
+// IsCrowded reports whether the store is at least half full, so that a tenant can be at its share.
+func (s Store) IsCrowded() bool { return s.PressureOf(s.Used) >= AtShare }
+
+// Excess returns how many of its messages a tenant at its share must lose to be below it. Each one counts twice,
+// because it also adds to what is free.
+func (s Store) Excess(held api.Amount) int64 {
+	free, meanSize := s.Free(), max(held.Bytes/max(held.Count, 1), 1)
+	return max(held.Count-free.Count, (held.Bytes-free.Bytes)/meanSize, 0)/2 + 1
+}
+
+// Holding describes a tenant's part of the store for the API.
+func (s Store) Holding(name api.Store, held api.Amount) api.Holding {
+	return api.Holding{Store: name, Held: held, Used: s.Used, Limit: s.Limit, AtShare: s.PressureOf(held) >= AtShare}
+}
+
+// Report tells a queue's leader the pressure of a tenant in a stream. A pressure of 0 withdraws earlier reports.
+type Report struct {
+	Key      string    `json:"key"`
+	Store    api.Store `json:"store"`
+	Pressure Pressure  `json:"pressure"`
+}

@@ -1,0 +1,46 @@
+package storage
+
+import (
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+func TestPressure(t *testing.T) {
+	for _, c := range []struct {
+		held, used int64
+		want       Pressure
+	}{{499, 499, 0}, {900, 499, 0}, {500, 500, AtShare}, {749, 749, 2}, {750, 750, FarAbove}, {875, 875, Exhausted}, {99, 900, 0}, {1, 1000, Exhausted}, {0, 1200, 0}} {
+		byCount := Store{Used: api.Amount{Count: c.used}, Limit: api.Amount{Count: 1000}}.PressureOf(api.Amount{Count: c.held})
+		byBytes := Store{Used: api.Amount{Bytes: c.used}, Limit: api.Amount{Bytes: 1000}}.PressureOf(api.Amount{Bytes: c.held})
+		unlimited := Store{Used: api.Amount{Bytes: c.used}}.PressureOf(api.Amount{Bytes: c.held})
+		if byCount != c.want || byBytes != c.want || unlimited != 0 {
+			t.Errorf("%+v of 1,000: %d by count, %d by bytes, %d without a limit", c, byCount, byBytes, unlimited)
+		}
+	}
+}
+
+func TestTenantsThatGrowTogetherLeaveOnePartFree(t *testing.T) {
+	for tenants := 1; tenants <= 5; tenants++ {
+		s, held := Store{Limit: api.Amount{Count: 600}}, make([]api.Amount, tenants)
+		for i := range 1000 {
+			if h := &held[i%tenants]; s.PressureOf(*h) < AtShare {
+				h.Count++
+				s.Used.Count++
+			}
+		}
+		if part := int64(600 / (tenants + 1)); held[0].Count != part || s.Free().Count != part || s.Excess(held[0]) != 1 {
+			t.Errorf("%d tenants hold %v", tenants, held)
+		}
+	}
+}
+
+func TestEarlierSmallJobsDoNotHideLargeOnes(t *testing.T) {
+	var sizes Sizes
+	for i := range 100_200 {
+		sizes.Add(100 + int64(i/100_000)*99_900)
+	}
+	if got := sizes.Estimate(200, Store{Used: api.Amount{Count: 5000, Bytes: 1 << 30}}); got < 19_500_000 || got > 20_000_000 {
+		t.Errorf("200 jobs of 100 kB are estimated at %d bytes", got)
+	}
+}

@@ -1,0 +1,183 @@
+package tracker
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/core/history"
+	"github.com/fairlead/fairlead/agent/internal/core/storage"
+	"github.com/fairlead/fairlead/agent/internal/nats/follow"
+	"github.com/fairlead/fairlead/config"
+)
+
+// With fair_share.storage, the leader trims the history itself, before JetStream would drop the oldest entries of all
+// tenants. It trims as part of a write, so that no flood can outrun it.
+const (
+	// urgentFullness is the fullness from which a write waits for as many trims as it takes. Below it, a write does one.
+	urgentFullness = 7.0 / 6
+	// maxTrimsPerWrite bounds that wait.
+	maxTrimsPerWrite = 64
+	// limitsInterval is how often the real limits of the history and the journal are read.
+	limitsInterval = 30 * time.Second
+)
+
+// historyShares is the state for sharing the history among tenants.
+type historyShares struct {
+	on       bool
+	usage    history.Usage
+	maxBytes int64          // the stream's real limit; 0 if it has none, or if that is not known yet
+	sizes    config.Storage // the definition's sizes when the limits were last read
+	readAt   time.Time
+}
+
+// indexLimit returns the most ended jobs that the index may have. With shares, the trims keep to max_jobs, and this
+// limit applies only if they fail.
+func (s *historyShares) indexLimit(h *config.History) int {
+	if s.on {
+		return 2*int(h.MaxJobs) + 4096
+	}
+	return int(h.MaxJobs)
+}
+
+// limit returns the size from which the history is trimmed. A quarter of the stream stays free for writes and copies.
+func (s *historyShares) limit(def *config.Queue) api.Amount {
+	return api.Amount{Count: def.History.MaxJobs, Bytes: cmp.Or(s.maxBytes, def.Storage.HistoryBytes) / 4 * 3}
+}
+
+// sized adds the sizes to the contents of a batch. A message that was read without its body has that size in a header.
+func sized(contents history.Contents, subject string, h nats.Header, body int) history.Sized {
+	const overhead = 80 // JetStream's record, and the names of the headers
+	scanned, _ := strconv.Atoi(h.Get(nats.MsgSize))
+	sizes := h.Get(history.SizesHeader)
+	return history.Sized{Contents: contents, Sizes: sizes, Bytes: int64(max(body, scanned) + len(subject) + len(h.Get(history.Header)) + len(sizes) + overhead)}
+}
+
+// reviewShares follows the setting. While it is on, reviewShares keeps the history indexed and the limits current.
+func (t *Tracker) reviewShares(now time.Time) {
+	s, def := &t.shares, *t.q.Definition()
+	if on := def.FairShare.Storage && def.History != nil; on != s.on {
+		t.history.Reset()
+		s.on, s.readAt = on, time.Time{}
+	}
+	if !def.FairShare.Storage || now.Sub(s.readAt) < limitsInterval && s.sizes == def.Storage {
+		return
+	}
+	s.readAt, s.sizes = now, def.Storage
+	readLimit := func(stream string, set func(int64)) {
+		if info, err := t.Wire.Info(t.loop.Ctx, stream, "", 0); err == nil { // otherwise the last limit stays
+			t.loop.Post(func() { set(max(info.Config.MaxBytes, 0)) })
+		}
+	}
+	go func() {
+		if def.History != nil {
+			readLimit(t.history.Stream, func(limit int64) { s.maxBytes = limit })
+			_ = t.syncHistory(time.Now().Add(limitsInterval)) // trimHistory repeats this, and reports errors
+		}
+		readLimit(t.Names.Journal(t.name), t.q.SetJournalBytes)
+	}()
+}
+
+// Holdings returns what a tenant holds of the history, if tenants share it. It runs on the leader's event loop.
+func (t *Tracker) Holdings(key string) []api.Holding {
+	if !t.shares.on || t.q.Definition().History == nil {
+		return nil
+	}
+	held, total := t.shares.usage.Of(key)
+	h := storage.Store{Used: total, Limit: t.shares.limit(t.q.Definition())}.Holding(api.StoreHistory, held)
+	h.AtShare = h.AtShare && !t.shares.usage.IsSmall(key, h.Limit) // a history is normally full
+	return []api.Holding{h}
+}
+
+// needsTrim reports whether the history must be trimmed before the given bytes are written. It runs on the event loop.
+func (t *Tracker) needsTrim(def *config.Queue, incoming int) bool {
+	return t.shares.on && def.History != nil && t.shares.usage.Fullness(t.shares.limit(def), int64(incoming)) > 1
+}
+
+// writeWithTrims is like Tracker.write, but makes room before each part of the entries.
+func (t *Tracker) writeWithTrims(ctx context.Context, def *config.Queue, entries []history.Entry) (n int, err error) {
+	const partBytes = 96 << 10
+	for n < len(entries) && err == nil {
+		end, size := n, 0
+		for ; end < len(entries) && size < partBytes; end++ {
+			size += entries[end].Size()
+		}
+		if err := t.makeRoom(ctx, def, size); err != nil && ctx.Err() == nil {
+			t.Warn("the history cannot be trimmed by shares, so small tenants may lose entries", "queue", t.name, "error", err)
+		}
+		var written int
+		written, err = t.write(ctx, def, entries[n:end])
+		n += written
+	}
+	return n, err
+}
+
+// makeRoom trims the history for a write of the given size. It runs outside the event loop.
+func (t *Tracker) makeRoom(ctx context.Context, def *config.Queue, incoming int) error {
+	for trims, above := 0, 1.0; trims < maxTrimsPerWrite; trims, above = trims+1, urgentFullness {
+		var trim history.Trim
+		if err := t.loop.Call(func() {
+			if u, limit := &t.shares.usage, t.shares.limit(def); u.Fullness(limit, int64(incoming)) > above {
+				trim = u.NextTrim(limit)
+			}
+		}); err != nil || trim.Below == 0 {
+			return err
+		}
+		saved, err := t.readToSave(ctx, def, trim.Save)
+		if err == nil {
+			_, err = t.write(ctx, def, saved)
+		}
+		if err != nil {
+			return err
+		}
+		err = t.purgeHistory(trim.Below) // after an error, the next purge covers these batches too
+		t.loop.Post(func() { t.DropBelow(trim.Below) })
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readToSave returns the entries at the given positions that are worth writing again. It leaves out those that have
+// expired or were erased, and those of a job that has a later entry.
+func (t *Tracker) readToSave(ctx context.Context, def *config.Queue, positions []uint64) (saved []history.Entry, err error) {
+	entries := make([]history.Entry, len(positions))
+	var batches batchCache
+	var reads errgroup.Group
+	reads.SetLimit(min(follow.MaxConcurrentReads, maxCachedBatches))
+	for i, pos := range positions {
+		reads.Go(func() error {
+			seq := history.BatchOf(pos)
+			batch, err := batches.read(seq, func() (*wire.Stored, error) { return t.Wire.Read(ctx, t.history.Stream, wire.Look{Seq: seq}) })
+			if batch != nil {
+				if job, damaged := history.Unpack(batch.Data, pos); damaged == nil {
+					entries[i].Job = *job
+				}
+			}
+			return err
+		})
+	}
+	if err := reads.Wait(); err != nil {
+		return nil, err
+	}
+	err = t.loop.Call(func() {
+		for i, e := range entries {
+			if end, ok := t.catalog.LatestAt(positions[i]); ok && e.State.Ended() && !hasExpired(def, &e.Job) && !t.q.Erased(e.Key, e.EndedAt) {
+				saved = append(saved, history.Entry{Job: e.Job, Rank: end.Seq})
+			}
+		}
+	})
+	return saved, err
+}
+
+// hasExpired reports whether a job ended longer ago than the history's max_age. JetStream keeps a copy for longer.
+func hasExpired(def *config.Queue, job *api.Job) bool {
+	return def.FairShare.Storage && !job.EndedAt.IsZero() && time.Since(job.EndedAt) > def.History.MaxAge
+}
