@@ -31,6 +31,9 @@ type history struct {
 	dropped  bool // the worker could not send the output
 
 	deadReason string
+
+	paused      api.PauseReason // why the job has paused, until it starts again
+	pausedUntil time.Time
 }
 
 // setCostAndTimeout parses and validates the cost and timeout options of a publish, and sets them on m. An empty string
@@ -67,7 +70,10 @@ func (m *Message) setKindAndDedup(kind, dedup string) *api.Error {
 // the attempt.
 func (a *Agent) startAttemptLocked(m *Message) {
 	m.revoked = ""
-	m.progress = ""
+	if m.paused == "" {
+		m.progress = ""
+	}
+	m.paused, m.pausedUntil = "", time.Time{}
 	m.attempts = append(m.attempts, api.JobAttempt{Attempt: m.Attempt, StartedAt: time.Now(), Agent: "test-1"})
 	limit := cmp.Or(m.timeout, a.Timeout)
 	if limit == 0 {
@@ -107,7 +113,7 @@ func (m *Message) apply(s api.Settlement) api.Status {
 	if status == api.StatusExpired {
 		s = api.Settlement{Result: api.Nack, Reason: api.RevokedTimeout}
 	}
-	m.progress = ""
+	m.recordPause(s)
 	last := &m.attempts[len(m.attempts)-1]
 	last.EndedAt = time.Now()
 	last.Error = s.Reason
@@ -168,6 +174,8 @@ func (q *queue) snapshot(payloads bool) []api.Job {
 			j.Reason = m.deadReason
 		case m.taken:
 			j.State = api.JobRunning
+		case m.paused != "":
+			j.State, j.Paused, j.PausedUntil = api.JobRetrying, m.paused, m.pausedUntil
 		default:
 			j.State = api.JobWaiting
 			j.Ahead = new(ahead[m.shareKey()])

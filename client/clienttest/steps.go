@@ -2,6 +2,7 @@ package clienttest
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -111,6 +112,18 @@ func (a *Agent) giveWay(_ http.ResponseWriter, _ *http.Request, names []string) 
 		}
 	})
 	return api.GiveWay{GiveWay: running.Token != "" && a.GiveWay != nil && a.GiveWay(running)}, nil
+}
+
+// recordPause notes whether the settlement s pauses the job. Only a pause keeps the job's progress.
+func (m *Message) recordPause(s api.Settlement) {
+	if s.Pause == "" {
+		m.progress = ""
+		return
+	}
+	m.paused, m.progress = s.Pause, cmp.Or(s.Progress, m.progress)
+	if delay, err := time.ParseDuration(s.Delay); err == nil && s.Pause == api.PauseSleep {
+		m.pausedUntil = time.Now().Add(delay)
+	}
 }
 
 // skipSleep moves a sleep's waking time to now, if reason is that of the snooze for that sleep. The fake delivers a

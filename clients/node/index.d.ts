@@ -234,6 +234,9 @@ export function publishBatch(queue: string, messages: Iterable<BatchMessage>, op
 
 export type JobState = 'delayed' | 'waiting' | 'running' | 'retrying' | 'done' | 'dead' | 'cancelled' | 'expired' | 'evicted' | 'purged' | 'replaced';
 
+/** Why a job has paused between its steps. */
+export type PauseReason = 'sleep' | 'give_way' | 'stopping';
+
 /** A job's state and history. */
 export interface Job {
   queue: string;
@@ -260,6 +263,10 @@ export interface Job {
   reason?: string;
   /** Why it was snoozed, until it starts again. */
   snoozeReason?: string;
+  /** Why a retrying job has paused. */
+  paused?: PauseReason;
+  /** When its sleep ends. */
+  pausedUntil?: Date;
   /** Of a waiting job: its tenant's jobs before it in its level, up to 1,000. */
   ahead?: number;
   /** An estimate of how many waiting jobs, of any tenant, start before this one. Lists omit it, and so do jobs that a pause or a lock holds back. */

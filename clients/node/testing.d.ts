@@ -1,4 +1,4 @@
-import { Duration, Handler, Message, Schedule, StepHandler, StepHandlersByKind, StepMessage, WorkOptions } from './index.js';
+import { Duration, Handler, Message, PauseReason, Schedule, StepHandler, StepHandlersByKind, StepMessage, WorkOptions } from './index.js';
 
 /** Makes the argument of a handler: `message('17', { key: 'acme' })`. Its steps run without being stored, and its sleeps return at once. */
 export function message(data?: unknown, fields?: Partial<Omit<Message, 'data' | 'priority'>> & { priority?: number | string }): StepMessage;
@@ -14,6 +14,10 @@ export interface Settled {
   stack?: string;
   /** Of a snooze. */
   scope?: 'job' | 'key' | 'queue';
+  /** Set if the snooze is a pause. */
+  pause?: PauseReason;
+  /** The run slept before any new step. */
+  no_work?: boolean;
   /** If the handler has corrected it. */
   cost?: number;
   output?: unknown;

@@ -132,7 +132,9 @@ class FakeAgent {
     });
     const delayed = milliseconds(headers['fairlead-delay'] ?? 0) > 0 || Date.parse(headers['fairlead-at']) > Date.now();
     if (headers['fairlead-replace']) {
-      for (const earlier of id ? this.#history.find(queue, { id, key: stored.key, state: 'waiting' }) : []) this.#withdraw(earlier, 'replaced');
+      for (const earlier of id ? this.#history.find(queue, { id, key: stored.key }) : []) {
+        if (earlier.state === 'waiting' && (!earlier.pause || earlier.pause === 'sleep')) this.#withdraw(earlier, 'replaced');
+      }
     } else {
       const holder = this.#history.holder(stored, headers['fairlead-dedup'], delayed);
       if (holder) return { queue, priority: stored.priority, key: stored.key, seq: holder.message.seq, duplicate: true };
@@ -237,7 +239,7 @@ class FakeAgent {
   }
 
   #purge(queue) {
-    const waiting = this.#history.find(queue, { state: 'waiting' });
+    const waiting = this.#history.find(queue, {}).filter(({ state }) => state === 'waiting');
     for (const entry of waiting) this.#withdraw(entry, 'purged');
     return { queue, removed: waiting.length, more: false };
   }

@@ -1,14 +1,22 @@
 'use strict';
 // The job history of the fake agent in testing.js.
+const { unixNow } = require('./clock.js');
 const { FairleadError } = require('./errors.js');
 const { FakeSteps } = require('./fake-steps.js');
 const { ENDED } = require('./lookup.js');
+const { milliseconds } = require('./values.js');
 
 const STATES = ['delayed', 'waiting', 'running', 'retrying', ...ENDED];
 
 /** @typedef {import('../index.js').Message} Message */
-/** @typedef {{ message: Message, state: string, attempts: object[], steps: FakeSteps, dedup?: string, delayed?: boolean, timeout?: number, progress?: unknown, output?: unknown, dropped?: boolean }} Entry */
+/** @typedef {{ message: Message, state: string, attempts: object[], steps: FakeSteps, dedup?: string, delayed?: boolean, timeout?: number, progress?: unknown, output?: unknown, dropped?: boolean, pause?: string, wakesAt?: Date }} Entry */
 /** @typedef {{ seq?: number | string, id?: string, key?: string, kind?: string, state?: string }} Query */
+
+/**
+ * Returns a job's state in lookups. A paused job is retrying there, although the fake lets it start at once.
+ * @type {(entry: { state: string, pause?: string }) => string}
+ */
+const shownState = ({ state, pause }) => (pause && state === 'waiting' ? 'retrying' : state);
 
 class History {
   /** @type {Map<number, Entry>} */
@@ -28,9 +36,10 @@ class History {
     entry.attempts.push({ attempt: message.attempt, started_at: new Date(), agent: 'fake' });
   }
 
-  /** @type {(message: Message, settlement: { result: string, reason?: string, output?: unknown, output_dropped?: boolean }, state: string) => void} */
-  settled(message, { result, reason, output, output_dropped: dropped }, state) {
-    const { attempts, steps } = Object.assign(this.of(message), { state, output, dropped, progress: undefined });
+  /** @type {(message: Message, settlement: { result: string, reason?: string, output?: unknown, output_dropped?: boolean, pause?: string, delay?: string }, state: string) => void} */
+  settled(message, { result, reason, output, output_dropped: dropped, pause, delay }, state) {
+    const wakesAt = pause === 'sleep' ? new Date(unixNow() + milliseconds(delay)) : undefined;
+    const { attempts, steps } = Object.assign(this.of(message), { state, output, dropped, pause, wakesAt, ...(!pause && { progress: undefined }) });
     const last = attempts.pop();
     if (result !== 'snooze') attempts.push({ ...last, ended_at: new Date(), error: reason });
     else steps.skipSleep(reason);
@@ -44,9 +53,9 @@ class History {
     if (state && !STATES.includes(state)) throw new FairleadError('bad_request', `state=${state} is not a job state: use one of ${STATES.join(', ')}`, { status: 400 });
     /** @type {(wanted: unknown, value: unknown) => boolean} */
     const allows = (wanted, value) => wanted === undefined || `${wanted}` === `${value}`;
-    const found = [...this.#entries.values()].filter(({ message, state: now }) => (
-      message.queue === queue && allows(seq, message.seq) && allows(id, message.id) && allows(key, message.key) && allows(state, now)
-      && allows(kind, message.kind)
+    const found = [...this.#entries.values()].filter(({ message, state: now, pause }) => (
+      message.queue === queue && allows(seq, message.seq) && allows(id, message.id) && allows(key, message.key)
+      && allows(state, shownState({ state: now, pause })) && allows(kind, message.kind)
     ));
     return id ? found.reverse() : found;
   }
@@ -68,7 +77,7 @@ class History {
    * @param {boolean} [payload]
    * @param {boolean} [withSteps]
    */
-  view({ message: stored, state, attempts, steps, progress, output, dropped }, payload = false, withSteps = false) {
+  view({ message: stored, state, attempts, steps, progress, output, dropped, pause, wakesAt }, payload = false, withSteps = false) {
     const kept = state === 'dead' || !ENDED.has(state);
     const shown = kept && withSteps ? steps.list(payload) : [];
     const { queue, seq, id, kind, key, priority, enqueuedAt, data, contentType, headers, lock, lockLimit } = stored;
@@ -78,6 +87,7 @@ class History {
       ...(payload && kept && { data_base64: data.toString('base64'), content_type: contentType || undefined, headers }),
     };
     if (state !== 'waiting') return job;
+    if (pause) return { ...job, state: shownState({ state, pause }), paused: pause, paused_until: wakesAt };
     return { ...job, ahead: this.find(queue, { key, state }).filter(({ message }) => message.priority === priority && message.seq < seq).length };
   }
 }

@@ -122,7 +122,7 @@ function readJob({ data, data_base64: base64, ...answer }) {
  */
 const rename = (answer) => Object.fromEntries(Object.entries(answer).map(([name, value]) => [
   name.replace(/_(.)/g, (_, letter) => letter.toUpperCase()),
-  name.endsWith('_at') ? new Date(value) : value,
+  /_(at|until)$/.test(name) ? new Date(value) : value,
 ]));
 
 module.exports = { ENDED, cancel, job, jobs, purge, wait };

@@ -5,7 +5,7 @@ from __future__ import annotations
 from base64 import b64encode
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 from typing import Any
 from urllib.parse import unquote
 
@@ -60,6 +60,13 @@ class Record:
     output_dropped: bool = False
     delayed: bool = False
     skipped_seconds: float = 0  #: the total of its snoozes, which have ended at once
+    pause: str = ""  #: of its latest settlement
+    wakes_at: datetime | None = None  #: if that was a sleep
+
+    @property
+    def shown_state(self) -> str:
+        """The state in lookups. A paused job is retrying there, although the fake lets it start at once."""
+        return "retrying" if self.pause and self.state == "waiting" else self.state
 
     def started(self) -> None:
         self.state = "running"
@@ -67,7 +74,9 @@ class Record:
 
     def settled(self, settlement: Mapping[str, Any], state: str) -> None:
         self.state = state
-        self.progress = None
+        self.pause = settlement.get("pause", "")
+        self.wakes_at = datetime.now(timezone.utc) + timedelta(seconds=seconds(settlement["delay"])) if self.pause == "sleep" else None
+        self.progress = settlement.get("progress", self.progress) if self.pause else None
         self.output = settlement.get("output")
         self.output_dropped = settlement.get("output_dropped", False)
         if settlement["result"] == "snooze":
@@ -102,7 +111,7 @@ class History:
         found = [
             record
             for record in self._records.values()
-            if query.get("state", record.state) == record.state and all(str(getattr(record.message, n)) == v for n, v in wanted.items())
+            if query.get("state") in (None, record.shown_state) and all(str(getattr(record.message, n)) == v for n, v in wanted.items())
         ]
         return found[::-1] if "id" in query else found
 
@@ -116,12 +125,16 @@ class History:
         """Return a job as an agent writes it. ``single`` adds what lists leave out."""
         message = record.message
         job = {name: getattr(message, name) for name in ("queue", "seq", "id", "key", "kind", "priority", "lock", "lock_limit")}
-        job.update(state=record.state, attempt=len(record.attempts), attempts=record.attempts, enqueued_at=message.enqueued_at.isoformat())
+        job.update(state=record.shown_state, attempt=len(record.attempts), attempts=record.attempts, enqueued_at=message.enqueued_at.isoformat())
         job.update(progress=record.progress, output=record.output, output_dropped=record.output_dropped)
-        if record.state == "waiting":
+        if record.shown_state == "retrying":
+            job["paused"] = record.pause
+            if record.wakes_at:
+                job["paused_until"] = record.wakes_at.isoformat()
+        if record.shown_state == "waiting":
             others = self.find(message.queue, {"key": message.key, "state": "waiting"})
             job["ahead"] = sum(other.message.priority == message.priority and other.message.seq < message.seq for other in others)
-        if single and record.state == "waiting":
+        if single and record.shown_state == "waiting":
             waiting = [other.message for other in self.find(message.queue, {"state": "waiting"})]
             job.update(place=sum((other.priority, other.seq) < (message.priority, message.seq) for other in waiting), expected_at=_now())
         if single and record.state in ("waiting", "running", "dead"):

@@ -80,6 +80,9 @@ class Job:
     expected_at: datetime | None = None  #: an estimate of when it starts
     at_least: bool = False  #: both estimates are lower bounds
     steps: list[Step] = field(default_factory=list)  #: of an unfinished or dead job, the oldest first
+    # Lists have the following fields too.
+    paused: str = ""  #: why a retrying job has paused between its steps: sleep, give_way or stopping
+    paused_until: datetime | None = None  #: when its sleep ends
 
     @property
     def ended(self) -> bool:
@@ -259,4 +262,4 @@ def _job(answer: dict[str, Any]) -> Job:
 def _known(kind: type[Job | Attempt], answer: dict[str, Any]) -> dict[str, Any]:
     """Keep the members that this version knows, and parse the times."""
     names = answer.keys() & {member.name for member in fields(kind)}
-    return {name: moment(answer[name]) if name.endswith("_at") else answer[name] for name in names}
+    return {name: moment(answer[name]) if name.endswith(("_at", "_until")) else answer[name] for name in names}

@@ -105,6 +105,8 @@ class Settled(_Settled):
 
     traceback: str = ""  #: of a failure; an agent keeps it as part of the reason
     scope: str = ""  #: of a snooze
+    pause: str = ""  #: sleep, give_way or stopping, if the snooze is a pause
+    no_work: bool = False  #: the run slept before any new step
     cost: Optional[int] = None  #: if the handler has corrected it
     output: Any = None
 
@@ -255,7 +257,7 @@ class FakeAgent:
             blocks = earlier and (dedup == "window" or dedup == "unfinished" and earlier.state not in ENDED)
             if earlier and blocks and "fairlead-replace" not in headers:
                 return {"queue": queue, "priority": level, "key": key, "seq": earlier.message.seq, "duplicate": True}
-            if earlier and earlier.state == "waiting" and "fairlead-replace" in headers:
+            if earlier and earlier.state == "waiting" and earlier.pause in ("", "sleep") and "fairlead-replace" in headers:
                 self._withdraw(earlier.message, "replaced")
             seq = next(self._numbers)
             made = message(
@@ -327,6 +329,8 @@ class FakeAgent:
             entry = Settled(done, settlement["result"], reason, settlement.get("delay", ""))
             entry.traceback = (title + frames).strip()
             entry.scope = settlement.get("scope", "")
+            entry.pause = settlement.get("pause", "")
+            entry.no_work = settlement.get("no_work", False)
             entry.cost = settlement.get("cost")
             entry.output = settlement.get("output")
             self.settled.append(entry)
@@ -384,7 +388,7 @@ class FakeAgent:
 
     def purge(self, queue: str) -> Dict[str, int]:
         with self.changed:
-            found = self._history.find(queue, {"state": "waiting"})
+            found = [record for record in self._history.find(queue, {}) if record.state == "waiting"]
             for record in found:
                 self._withdraw(record.message, "purged")
         return {"removed": len(found)}

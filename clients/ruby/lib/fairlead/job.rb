@@ -19,7 +19,7 @@ module Fairlead
   Job = Struct.new(
     :queue, :state, :seq, :delayed, :id, :key, :kind, :priority, :attempt, :enqueued_at, :next_at, :ended_at, :reason, :ahead, :held_back,
     :attempts, :progress, :output, :output_dropped, :snooze_reason, :data, :content_type, :headers, :lock, :lock_limit,
-    :place, :expected_at, :at_least, :steps, keyword_init: true
+    :place, :expected_at, :at_least, :steps, :paused, :paused_until, keyword_init: true
   )
 
   # A job's state and history. What does not apply is nil.
@@ -37,7 +37,7 @@ module Fairlead
     # Keeps the members that a struct has, and parses the times.
     def self.known(struct, answer)
       members = answer.transform_keys(&:to_sym).slice(*struct.members)
-      members.to_h { |name, value| [name, name == :at || name.end_with?("_at") ? Time.iso8601(value) : value] }
+      members.to_h { |name, value| [name, name == :at || name.end_with?("_at", "_until") ? Time.iso8601(value) : value] }
     end
 
     # Returns the parameters that name one job.

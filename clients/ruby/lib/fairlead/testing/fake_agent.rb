@@ -60,7 +60,7 @@ module Fairlead
       end
 
       def jobs(queue, state: nil, key: nil, id: nil, kind: nil, payload: false)
-        change { find(queue, Job.filter(state:, key:, id:, kind:)).map { |record| record.to_job(payload:) } }.each
+        change { find(queue, Job.filter(shown_state: state, key:, id:, kind:)).map { |record| record.to_job(payload:) } }.each
       end
 
       def wait(queue, seq = nil, id: nil, key: nil, timeout: nil)
@@ -157,7 +157,7 @@ module Fairlead
       end
 
       def replace(records)
-        records.each { |record| record.withdraw("replaced") if record.state == "waiting" }
+        records.each { |record| record.withdraw("replaced") if record.state == "waiting" && [nil, "sleep"].include?(record.paused) }
         nil
       end
 

@@ -3,7 +3,8 @@
 module Fairlead
   module Testing
     # The end of one delivery. +result+ is "ack", "nack", "reject" or "snooze"; +delay+ is in seconds.
-    Settled = Struct.new(:message, :result, :reason, :delay, :scope, :cost, :output, :output_dropped, keyword_init: true)
+    # +pause+ is "sleep", "give_way" or "stopping" if the snooze is a pause. +no_work+ is true if the run slept before any new step.
+    Settled = Struct.new(:message, :result, :reason, :delay, :scope, :cost, :output, :output_dropped, :pause, :no_work, keyword_init: true)
 
     # One job of a FakeAgent, from its publish to its end.
     class Record
@@ -23,8 +24,14 @@ module Fairlead
         Job::ENDED.include?(state)
       end
 
+      # Why the job has paused, until it starts again.
+      def paused = (@settled&.pause if state == "waiting")
+
+      # The state in lookups. A paused job is retrying there, although the fake lets it start at once.
+      def shown_state = paused ? "retrying" : state
+
       def matches?(filter)
-        filter.all? { |name, value| (name == :state ? state : message.public_send(name)) == value }
+        filter.all? { |name, value| (%i[state shown_state].include?(name) ? self : message).public_send(name) == value }
       end
 
       def start
@@ -44,9 +51,10 @@ module Fairlead
 
       def settle(settlement)
         delay, output = settlement.values_at(:delay, :output)
-        @settled = Settled.new(message:, **settlement.except(:token), delay: delay&.to_f, output: output && Answer.parse(output))
+        @settled = Settled.new(message:, **settlement.slice(*Settled.members), delay: delay&.to_f, output: output && Answer.parse(output))
         @attempts.last.ended_at = Time.now
         @attempts.last.error = @settled.reason
+        record_pause(settlement)
         steps.skip(@settled.delay || 0)
         advance(@settled.result) unless ended?
         @settled
@@ -62,15 +70,15 @@ module Fairlead
           **@members.slice(:queue, :seq, :id, :key, :kind, :priority, :enqueued_at, :lock, :lock_limit),
           **@settled.to_h.slice(:output, :output_dropped),
           **(payload ? { data: message.data, **@members.slice(:content_type, :headers) } : {}),
-          state:, attempt: @attempts.last&.attempt || 0, attempts: @attempts.map(&:dup), progress: message.progress,
-          at_least: false, steps: []
+          state: shown_state, attempt: @attempts.last&.attempt || 0, attempts: @attempts.map(&:dup), progress:,
+          paused:, paused_until: paused && @wakes_at, at_least: false, steps: []
         )
       end
 
       # Returns the job as a lookup of it alone shows it. +place+ is the number of waiting jobs that start before it.
       def look_up(place, payload: false)
         to_job(payload:).tap do |job|
-          job.place = place if state == "waiting"
+          job.place = place if shown_state == "waiting"
           job.steps = steps.list(payload:) if state == "dead" || !ended?
         end
       end
@@ -79,6 +87,14 @@ module Fairlead
       def rank = [message.priority, message.seq]
 
       private
+
+      def progress = message.progress.nil? ? @kept_progress : message.progress
+
+      # Only a pause keeps the job's progress for its next run.
+      def record_pause(settlement)
+        @wakes_at = (Time.now + @settled.delay if settlement[:pause] == "sleep")
+        @kept_progress = (progress if settlement[:pause])
+      end
 
       def advance(result)
         case result
