@@ -149,11 +149,14 @@ func (r *report) takeProgress() api.JSON {
 	return r.values.Progress
 }
 
-// addTo copies the reported cost into the settlement s. If s is an ack, it copies the output too.
+// addTo copies the reported cost into the settlement s. An ack also gets the output, and a pause the progress.
 func (r *report) addTo(s *api.Settlement) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s.Cost = r.values.Cost
+	if s.Pause != "" {
+		s.Progress = r.values.Progress
+	}
 	if s.Result == api.Ack {
 		s.Output, s.OutputDropped = r.values.Output, r.values.OutputDropped
 	}

@@ -141,17 +141,17 @@ func (w *worker) handleSettleResults(jobs []*job, answers []api.SettleResult) {
 // resend queues the results of a failed request again. It returns true if err may be caused by result fields that an
 // older agent does not support.
 //
-// An older agent refuses the whole request if one result has a snooze, cost or output. Such results are then sent one
-// at a time, and a result is downgraded only if the agent refuses it alone.
+// An older agent refuses the whole request if one result has a pause, snooze, cost or output. Such results are then
+// sent one at a time, and a result is downgraded only if the agent refuses it alone.
 func (w *worker) resend(jobs []*job, err error) bool {
-	reducible := func(j *job) bool { return downgrade(j.result) != j.result }
+	reducible := func(j *job) bool { return j.downgraded() != j.result }
 	if !isRefusal(err) || !slices.ContainsFunc(jobs, reducible) {
 		w.retryResults(jobs)
 		return false
 	}
 	if len(jobs) == 1 {
 		w.warnOfRefusal(err)
-		jobs[0].result = downgrade(jobs[0].result)
+		jobs[0].result = jobs[0].downgraded()
 	}
 	for _, j := range jobs {
 		j.sendAlone = reducible(j)
@@ -160,9 +160,18 @@ func (w *worker) resend(jobs []*job, err error) bool {
 	return true
 }
 
-// downgrade returns s without the features that an older agent may not support. It drops the cost and output, and turns
-// a snooze into a nack. A queue-wide snooze first becomes only a tenant-wide snooze, which still uses no attempt.
-func downgrade(s api.Settlement) api.Settlement {
+// downgraded returns the job's result without the features that an older agent may not support. It drops the cost and
+// output, and turns a snooze into a nack. A pause first becomes only a plain snooze, and a queue-wide snooze a tenant-wide
+// one, which still use no attempt.
+func (j *job) downgraded() api.Settlement {
+	s := j.result
+	if s.Pause != "" {
+		s.Pause, s.NoWork, s.Progress = "", false, ""
+		if j.paused && s.Cost == nil { // such an agent charges every run, so only the last one should pay
+			s.Cost = new(int64(0))
+		}
+		return s
+	}
 	if s.Scope == api.ScopeQueue {
 		s.Scope = api.ScopeKey
 		return s
@@ -183,6 +192,6 @@ func isRefusal(err error) bool {
 func (w *worker) warnOfRefusal(err error) {
 	if !w.warnedOfRefusal {
 		w.warnedOfRefusal = true
-		w.log.Warn("client: the agent refused a settlement and may need an upgrade; resending without cost, output and progress. A snooze gets a narrower scope or becomes a retry", "error", err)
+		w.log.Warn("client: the agent refused a settlement and may need an upgrade; resending without cost, output and progress. A pause becomes a plain snooze. Any other snooze gets a narrower scope or becomes a retry", "error", err)
 	}
 }

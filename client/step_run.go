@@ -21,8 +21,9 @@ const giveWayInterval = time.Second
 // stepRun tracks the steps in one run of a job's handler, and decides how they change the handler's result. It is safe
 // for concurrent use.
 type stepRun struct {
-	agent    stepAgent       // zero in a Message that was created outside Work
-	stopping context.Context // ends when the worker is stopping; nil outside Work
+	agent     stepAgent       // zero in a Message that was created outside Work
+	stopping  context.Context // ends when the worker is stopping; nil outside Work
+	timeoutAt time.Time       // zero without a time limit
 
 	readOnce sync.Once
 	stored   map[string]json.RawMessage // the steps of earlier runs; set by readOnce
@@ -31,13 +32,20 @@ type stepRun struct {
 	mu         sync.Mutex
 	names      map[string]bool // the names that this run has used
 	active     int             // the calls of Step and Sleep that are under way
-	idle       chan struct{}   // closed when active falls to 0
+	sleeping   int             // those of them that are in waitForBranches
+	branched   bool            // the latest call overlapped another, or came from another goroutine than the handler's
+	changed    chan struct{}   // closed and replaced by noteChangeLocked
+	changedAt  time.Time
+	worked     bool            // this run has called the function of a step
 	progressed bool            // this run has stored a step
+	ending     bool            // the handler has returned, and result is waiting for its steps
 	closed     bool            // the job's result is decided, so no step may begin
 	askAt      time.Time       // the earliest time to ask whether to give way; zero means never
 	giveWay    bool            // the leader has said yes
+	advice     api.PauseReason // why ShouldGiveWay has returned true
 	pause      error           // the pause that ends first
-	wakeAt     time.Time       // when that pause ends
+	pauseKind  api.PauseReason // the reason for that pause
+	wakeAt     time.Time       // when that pause ends; zero unless it is a sleep
 	stepErrors []error         // what the steps' functions returned before any pause
 	failure    error           // a step's error that takes precedence over the pause
 	fatal      error           // ends the attempt, whatever the handler returns
@@ -61,7 +69,7 @@ func (r *stepRun) begin(ctx context.Context, name string) error {
 	defer r.mu.Unlock()
 	switch {
 	case r.fatal != nil:
-	case ctx.Value(r) != nil || r.active > 0 && isInsideStep():
+	case ctx.Value(r) != nil || r.active > 0 && isCalledFrom("callStep"):
 		r.fatal = fmt.Errorf("client: step %q is nested in another step: call it after that step has returned", name)
 	case r.pause != nil:
 		return r.pause
@@ -81,9 +89,7 @@ func (r *stepRun) begin(ctx context.Context, name string) error {
 		r.names = map[string]bool{}
 	}
 	r.names[name] = true
-	if r.active == 0 {
-		r.idle = make(chan struct{})
-	}
+	r.branched = r.active > 0 || !isCalledFrom("callHandler")
 	r.active++
 	return nil
 }
@@ -92,9 +98,15 @@ func (r *stepRun) end() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.active--
-	if r.active == 0 {
-		close(r.idle)
+	r.noteChangeLocked()
+}
+
+// noteChangeLocked wakes the sleeps and result, which wait for the calls that are under way.
+func (r *stepRun) noteChangeLocked() {
+	if r.changed != nil {
+		close(r.changed)
 	}
+	r.changed, r.changedAt = make(chan struct{}), time.Now()
 }
 
 // valueOf returns the stored JSON of a step. If the job has no such step, it first stores what compute returns.
@@ -136,12 +148,15 @@ func (r *stepRun) execute(ctx context.Context, name string, f func(context.Conte
 	r.mu.Unlock()
 	switch {
 	case r.isStopping():
-		return nil, r.pauseUntil(time.Now(), fmt.Sprintf("before step %q, because its worker is stopping", name))
+		return nil, r.freeSlot(api.PauseStopping, fmt.Sprintf("before step %q, because its worker is stopping", name))
 	case mayGiveWay && r.leaderWantsSlot(ctx):
-		return nil, r.pauseUntil(time.Now(), fmt.Sprintf("before step %q, to give way to another job", name))
+		return nil, r.freeSlot(api.PauseGiveWay, fmt.Sprintf("before step %q, to give way to another job", name))
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	}
+	r.mu.Lock()
+	r.worked = true
+	r.mu.Unlock()
 	value, err := callStep(context.WithValue(ctx, r, name), f)
 	if err == nil {
 		return value, nil
@@ -157,18 +172,21 @@ func (r *stepRun) execute(ctx context.Context, name string, f func(context.Conte
 	return nil, err
 }
 
-// callStep calls f. Its stack frame tells isInsideStep that the goroutine is running a step's function.
+// callStep calls f. Its stack frame shows that the goroutine is running a step's function. That reveals a nested step
+// that was given the handler's context instead of the outer step's.
 func callStep(ctx context.Context, f func(context.Context) (any, error)) (any, error) { return f(ctx) }
 
-// isInsideStep reports whether this goroutine is running a step's function. It detects a nested step that was given the
-// handler's context instead of the outer step's.
-func isInsideStep() bool {
+// callHandler calls handler. Its stack frame tells the handler's own goroutine from those that the handler starts.
+func callHandler(ctx context.Context, m *Message, handler Handler) error { return handler(ctx, m) }
+
+// isCalledFrom reports whether the named function of this package is on this goroutine's stack.
+func isCalledFrom(function string) bool {
 	callers := make([]uintptr, 256)
 	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers)])
 	for more := true; more; {
 		var frame runtime.Frame
 		frame, more = frames.Next()
-		if frame.Function == packagePrefix+"callStep" {
+		if frame.Function == packagePrefix+function {
 			return true
 		}
 	}
@@ -196,14 +214,49 @@ func (r *stepRun) leaderWantsSlot(ctx context.Context) bool {
 	return r.giveWay
 }
 
-// pauseUntil records that the job must pause, and returns the error that says so. Of several pauses, the shortest counts.
-func (r *stepRun) pauseUntil(wakeAt time.Time, why string) error {
+// adviseGivingWay reports whether the handler should free its slot, and remembers the reason for markPause.
+func (r *stepRun) adviseGivingWay(ctx context.Context) bool {
+	var advice api.PauseReason
+	switch {
+	case r.isStopping():
+		advice = api.PauseStopping
+	case r.leaderWantsSlot(ctx):
+		advice = api.PauseGiveWay
+	default:
+		return false
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.advice = advice
+	return true
+}
+
+// freeSlot pauses the job without a delay, and returns the error that says so.
+func (r *stepRun) freeSlot(kind api.PauseReason, why string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.pauseLocked(kind, time.Time{}, why)
+}
+
+// pauseLocked records that the job must pause, and returns the error that says so. Of several pauses, the shortest counts.
+func (r *stepRun) pauseLocked(kind api.PauseReason, wakeAt time.Time, why string) error {
 	if r.pause == nil || wakeAt.Before(r.wakeAt) {
-		r.pause, r.wakeAt = fmt.Errorf("%w %s", ErrPaused, why), wakeAt
+		r.pause, r.pauseKind, r.wakeAt = fmt.Errorf("%w %s", ErrPaused, why), kind, wakeAt
 	}
 	return r.pause
+}
+
+// markPause marks the run's settlement s as a pause, if the steps have paused the job or the handler has followed the
+// advice of ShouldGiveWay. paused is what result has returned.
+func (r *stepRun) markPause(s *api.Settlement, paused bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case paused:
+		s.Pause, s.NoWork = r.pauseKind, r.pauseKind == api.PauseSleep && !r.worked
+	case s.Result == api.Snooze && s.Scope == "" && s.Delay == boundedDelay(0):
+		s.Pause = r.advice
+	}
 }
 
 // abort records that err ends the attempt, and returns it. The first such error counts, unless a later one rejects the
@@ -221,7 +274,7 @@ func (r *stepRun) abort(err error) error {
 // the handler has swallowed or replaced it.
 func withStepResult(handler Handler) Handler {
 	return func(ctx context.Context, m *Message) error {
-		err := handler(ctx, m)
+		err := callHandler(ctx, m, handler)
 		if m.steps == nil { // a middleware has made its own Message
 			return err
 		}
@@ -247,12 +300,17 @@ func (r *stepRun) result(err error, final bool) (paused bool, _ error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.closed = r.closed || final
+	if r.active > 0 {
+		r.ending = true
+		r.noteChangeLocked()
+	}
 	for r.active > 0 {
-		idle := r.idle
+		changed := r.changed
 		r.mu.Unlock()
-		<-idle
+		<-changed
 		r.mu.Lock()
 	}
+	r.ending = false
 	switch {
 	case r.fatal != nil || r.pause == nil:
 		return false, cmp.Or(r.fatal, err)

@@ -13,7 +13,7 @@ import (
 
 // ErrPaused matches the error that [Step] and [Sleep] return when the job must pause. The handler should return it.
 // Whatever the handler returns, the worker waits for the steps that are under way, and then snoozes the job. That uses no
-// attempt, and costs 0 unless the handler has called SetCost. Middleware should not report it as a failure.
+// attempt. Middleware should not report it as a failure.
 //
 // Two things take precedence over a pause: the error of a step that was under way, and an error that fails the attempt
 // as [Step] describes.
@@ -57,41 +57,30 @@ func Step[T any](ctx context.Context, m *Message, name string, f func(context.Co
 
 // Sleep pauses the job for d, which is at most a year. It stores the waking time as the step name, and returns
 // [ErrPaused]. The job holds no slot while it sleeps. When the handler runs again after that time, Sleep returns nil.
-// The rules of [Step] apply.
+// A stored sleep ignores d, and a negative d means no wait. The rules of [Step] apply.
+//
+// While other goroutines run steps, Sleep blocks, and returns nil if its time comes. It pauses the job once no step has
+// been under way for up to a second. If ctx ends or the handler returns before then, Sleep returns another error, and the
+// job does not pause.
 //
 // For a Message that was created outside Work, as in a test, Sleep does not pause.
 func Sleep(ctx context.Context, m *Message, name string, d time.Duration) error {
-	if d < 0 || d > maxDelay {
-		return fmt.Errorf("client: step %q cannot sleep for %v: use a duration from 0 to one year", name, d)
-	}
-	run := stepRunOf(m)
-	if err := run.begin(ctx, name); err != nil {
-		return err
-	}
-	defer run.end()
-	stored, err := run.valueOf(name, func() (any, error) { return time.Now().Add(d).UTC(), nil })
-	if err != nil {
-		return err
-	}
-	var wakeAt time.Time
-	if err := json.Unmarshal(stored, &wakeAt); err != nil || wakeAt.IsZero() {
-		return run.abort(fmt.Errorf("client: the stored value of step %q is not a waking time: give the sleep another name", name))
-	}
-	if !run.isUnderWork() || !wakeAt.After(time.Now()) {
-		return nil
-	}
-	return run.pauseUntil(wakeAt, fmt.Sprintf("to sleep in step %q", name))
+	return SleepUntil(ctx, m, name, time.Now().Add(d))
+}
+
+// SleepUntil is like [Sleep], but takes the waking time. A time in the past means no wait.
+func SleepUntil(ctx context.Context, m *Message, name string, wakeAt time.Time) error {
+	return stepRunOf(m).sleep(ctx, name, wakeAt)
 }
 
 // ShouldGiveWay reports whether the job should free its slot, because the worker is stopping or the queue's leader has
 // asked for it. It is for handlers with checkpoints of their own, which then save their state and return Snooze(0, nil).
-// It does not pause the job by itself.
+// That snooze counts as a pause. ShouldGiveWay does not pause the job by itself.
 //
 // From m.GiveWayAt on, it asks the agent at most once a second, and waits up to two seconds for the response. No
 // response means false.
 func ShouldGiveWay(ctx context.Context, m *Message) bool {
-	run := stepRunOf(m)
-	return run.isStopping() || run.leaderWantsSlot(ctx)
+	return stepRunOf(m).adviseGivingWay(ctx)
 }
 
 // encodeStep returns the value of a step as JSON. It rejects a value that is too large, because the agent may close

@@ -74,6 +74,14 @@ func agentWithJob(t *testing.T) *clienttest.Agent {
 	return a
 }
 
+// agentThatWantsTheSlot has one job, which gives way before the second step that it stores in a run.
+func agentThatWantsTheSlot(t *testing.T) *clienttest.Agent {
+	t.Helper()
+	a := agentWithJob(t)
+	a.GiveWay = func(api.Delivery) bool { return true }
+	return a
+}
+
 func expectResults(t *testing.T, got []api.Settlement, want ...api.Result) {
 	t.Helper()
 	if !slices.EqualFunc(got, want, func(s api.Settlement, r api.Result) bool { return s.Result == r }) {
@@ -146,8 +154,8 @@ func TestAPauseCannotBeSwallowed(t *testing.T) {
 			}, client.Use(swallow))
 			expectResults(t, got, api.Snooze)
 			log.expect(t)
-			if s := got[0]; s.Cost == nil || *s.Cost != 0 || !strings.Contains(s.Reason, `"nap"`) {
-				t.Errorf("want the cost 0 and the step's name: %+v", s)
+			if s := got[0]; s.Cost != nil || s.Pause != api.PauseSleep || !s.NoWork || !strings.Contains(s.Reason, `"nap"`) {
+				t.Errorf("want a sleep without work or cost, and the step's name: %+v", s)
 			}
 		})
 	}
@@ -174,7 +182,7 @@ func TestAPauseWaitsForAStepUnderWay(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var runs atomic.Int32
-			got := runDeliveries(t, agentWithJob(t), 2, func(ctx context.Context, m *client.Message) error {
+			got := runDeliveries(t, agentThatWantsTheSlot(t), 2, func(ctx context.Context, m *client.Message) error {
 				if m.Attempt+m.Snoozes > 1 {
 					_, err := client.Step(ctx, m, "slow", func(context.Context) (int32, error) { return runs.Add(1), nil })
 					return err
@@ -189,7 +197,7 @@ func TestAPauseWaitsForAStepUnderWay(t *testing.T) {
 					})
 				}()
 				<-started
-				return client.Sleep(ctx, m, "nap", time.Hour)
+				return new(stepLog).steps(ctx, m, "a", "b")
 			})
 			expectResults(t, got, row.first, api.Ack)
 			if runs.Load() != row.runs {
@@ -200,7 +208,7 @@ func TestAPauseWaitsForAStepUnderWay(t *testing.T) {
 }
 
 func TestAStepThatAPauseCancelsIsNoFailure(t *testing.T) {
-	got := runDeliveries(t, agentWithJob(t), 1, func(ctx context.Context, m *client.Message) error {
+	got := runDeliveries(t, agentThatWantsTheSlot(t), 1, func(ctx context.Context, m *client.Message) error {
 		group, ctx := errgroup.WithContext(ctx)
 		started := make(chan struct{})
 		group.Go(func() error {
@@ -212,7 +220,7 @@ func TestAStepThatAPauseCancelsIsNoFailure(t *testing.T) {
 			return err
 		})
 		<-started
-		group.Go(func() error { return client.Sleep(ctx, m, "nap", time.Hour) })
+		group.Go(func() error { return new(stepLog).steps(ctx, m, "a", "b") })
 		return group.Wait()
 	})
 	expectResults(t, got, api.Snooze)
@@ -300,8 +308,7 @@ func TestAStoredValueOfAnotherTypeFailsTheAttempt(t *testing.T) {
 }
 
 func TestAJobGivesWayOnlyAfterItHasStoredAStep(t *testing.T) {
-	a := agentWithJob(t)
-	a.GiveWay = func(api.Delivery) bool { return true }
+	a := agentThatWantsTheSlot(t)
 	var log stepLog
 	got := runDeliveries(t, a, 3, func(ctx context.Context, m *client.Message) error {
 		if m.GiveWayAt.IsZero() || !client.ShouldGiveWay(ctx, m) {
@@ -311,8 +318,8 @@ func TestAJobGivesWayOnlyAfterItHasStoredAStep(t *testing.T) {
 	})
 	expectResults(t, got, api.Snooze, api.Snooze, api.Ack)
 	log.expect(t, "a", "b", "c")
-	if got[0].Delay != "0s" {
-		t.Errorf("it gave way for %s", got[0].Delay)
+	if got[0].Delay != "0s" || got[0].Pause != api.PauseGiveWay {
+		t.Errorf("it gave way with %+v", got[0])
 	}
 }
 
@@ -368,13 +375,48 @@ func TestStepsOutsideWork(t *testing.T) {
 	if got != "1970-01-01T00:00:00Z" || err != nil || client.ShouldGiveWay(ctx, m) {
 		t.Errorf("got %#v, %v", got, err)
 	}
-	for _, d := range []time.Duration{-1, 366 * 24 * time.Hour} {
-		if err := client.Sleep(ctx, m, "nap", d); err == nil {
-			t.Errorf("a sleep of %v was accepted", d)
-		}
+	if err := client.Sleep(ctx, &client.Message{}, "nap", 366*24*time.Hour); err == nil {
+		t.Error("a sleep of more than a year was accepted")
 	}
 	if err := client.Sleep(ctx, m, "nap", time.Hour); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestACancelledSleepDoesNotPause(t *testing.T) {
+	got := runDeliveries(t, agentWithJob(t), 1, func(ctx context.Context, m *client.Message) error {
+		lost, cancel := context.WithCancel(ctx)
+		cancel()
+		if err := client.Sleep(lost, m, "nap", time.Hour); !errors.Is(err, context.Canceled) {
+			t.Errorf("the sleep returned %v", err)
+		}
+		return new(stepLog).step(ctx, m, "next")
+	})
+	expectResults(t, got, api.Ack)
+}
+
+func TestOnlyAnAdvisedSnoozeOfZeroIsAPause(t *testing.T) {
+	snoozes := []error{client.Snooze(0, nil), client.Snooze(time.Second, nil), client.SnoozeKey(0, nil), client.Snooze(0, nil)}
+	got := runDeliveries(t, agentThatWantsTheSlot(t), len(snoozes), func(ctx context.Context, m *client.Message) error {
+		if m.Snoozes > 0 {
+			client.ShouldGiveWay(ctx, m)
+		}
+		return snoozes[m.Snoozes]
+	})
+	if !slices.EqualFunc(got, []api.PauseReason{"", "", "", api.PauseGiveWay}, func(s api.Settlement, want api.PauseReason) bool { return s.Pause == want }) {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestTheFakeShowsAPause(t *testing.T) {
+	a := agentWithJob(t)
+	runDeliveries(t, a, 1, func(ctx context.Context, m *client.Message) error {
+		return errors.Join(m.SetProgress(1), client.Sleep(ctx, m, "nap", time.Hour))
+	})
+	c, ctx := connect(t, a)
+	job, err := c.Job(ctx, "default", client.JobRef{Seq: 1})
+	if err != nil || job.State != api.JobRetrying || job.Paused != api.PauseSleep || !job.PausedUntil.After(time.Now()) || string(job.Progress) != "1" {
+		t.Errorf("got %+v, %v", job, err)
 	}
 }
 

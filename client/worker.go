@@ -50,6 +50,7 @@ type job struct {
 	report       report
 	steps        stepRun
 	result       api.Settlement // written by the handler's goroutine before it sends the job to returned
+	paused       bool           // a step or a sleep has paused the job; written with result
 	backoff      time.Duration  // the delay before the result is sent again
 	sendAlone    bool           // the agent refused a batch with this result, so it is sent alone
 
@@ -344,12 +345,10 @@ func (w *worker) handle(j *job) {
 			err = panicError(p)
 			w.log.Error("client: a handler panicked", "queue", j.Queue, "seq", j.Seq, "panic", p, "stack", string(debug.Stack()))
 		}
-		paused, err := j.steps.result(err, true)
+		j.paused, err = j.steps.result(err, true)
 		j.result = settlementOf(j.Token, err)
+		j.steps.markPause(&j.result, j.paused)
 		j.report.addTo(&j.result)
-		if paused && j.result.Cost == nil {
-			j.result.Cost = new(int64(0))
-		}
 		select {
 		case w.returned <- j:
 		case <-w.done: // the worker has abandoned this handler and returned
@@ -358,7 +357,7 @@ func (w *worker) handle(j *job) {
 	m := newMessage(j.Delivery)
 	j.DataBase64 = nil // this slice would keep the whole pull response in memory
 	j.steps.agent = stepAgent{client: w.client, token: j.Token, held: j.ctx}
-	j.steps.stopping, j.steps.askAt = w.stopCtx, j.GiveWayAt
+	j.steps.stopping, j.steps.askAt, j.steps.timeoutAt = w.stopCtx, j.GiveWayAt, j.TimeoutAt
 	m.report, m.steps = &j.report, &j.steps
 	err = w.handler(j.ctx, m)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,6 +23,13 @@ type stepOrder struct {
 	Time    bool
 	Value   json.RawMessage
 	Swallow bool
+
+	ThenMS     *int `json:"then_ms"`
+	Until      time.Time
+	All, Race  [][]stepOrder
+	PlainMS    int `json:"plain_ms"`
+	Progress   string
+	Checkpoint bool
 }
 
 // runSteps is the part of the Go client's conformance program that runs steps.
@@ -29,22 +37,72 @@ func runSteps(ctx context.Context, m *client.Message, steps []stepOrder) error {
 	if steps == nil {
 		return nil
 	}
+	results, err := runEntries(ctx, m, steps)
+	if err != nil {
+		return err
+	}
+	return m.SetOutput(results)
+}
+
+func runEntries(ctx context.Context, m *client.Message, steps []stepOrder) ([]any, error) {
 	results := make([]any, len(steps))
 	for i, o := range steps {
 		var err error
-		if o.SleepMS != nil {
-			err = client.Sleep(ctx, m, o.Name, time.Duration(*o.SleepMS)*time.Millisecond)
-		} else {
-			results[i], err = client.Step(ctx, m, o.Name, func(ctx context.Context) (any, error) { return o.run(ctx, m) })
-		}
+		results[i], err = o.obey(ctx, m)
 		if err != nil && !o.Swallow {
-			return err
+			return nil, err
 		}
 		if err == nil && o.Time {
 			_, results[i] = results[i].(string)
 		}
 	}
-	return m.SetOutput(results)
+	return results, nil
+}
+
+func (o stepOrder) obey(ctx context.Context, m *client.Message) (any, error) {
+	switch {
+	case o.ThenMS != nil && m.Snoozes > 0:
+		return nil, client.Sleep(ctx, m, o.Name, time.Duration(*o.ThenMS)*time.Millisecond)
+	case o.SleepMS != nil:
+		return nil, client.Sleep(ctx, m, o.Name, time.Duration(*o.SleepMS)*time.Millisecond)
+	case !o.Until.IsZero():
+		return nil, client.SleepUntil(ctx, m, o.Name, o.Until)
+	case o.All != nil || o.Race != nil:
+		return nil, o.runBranches(ctx, m)
+	case o.PlainMS > 0:
+		time.Sleep(time.Duration(o.PlainMS) * time.Millisecond)
+		return nil, nil
+	case o.Progress != "":
+		return nil, m.SetProgress(o.Progress)
+	case o.Checkpoint:
+		for !client.ShouldGiveWay(ctx, m) {
+			time.Sleep(10 * time.Millisecond)
+		}
+		return nil, client.Snooze(0, nil)
+	}
+	return client.Step(ctx, m, o.Name, func(ctx context.Context) (any, error) { return o.run(ctx, m) })
+}
+
+func (o stepOrder) runBranches(ctx context.Context, m *client.Message) error {
+	branches := slices.Concat(o.All, o.Race)
+	first, each := make(chan error, len(branches)), make([]chan error, len(branches))
+	for i, branch := range branches {
+		each[i] = make(chan error, 1)
+		go func() {
+			_, err := runEntries(ctx, m, branch)
+			first <- err
+			each[i] <- err
+		}()
+	}
+	if o.Race != nil {
+		return <-first
+	}
+	for _, ended := range each {
+		if err := <-ended; err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (o stepOrder) run(ctx context.Context, m *client.Message) (any, error) {

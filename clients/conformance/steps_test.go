@@ -4,7 +4,15 @@ package conformance
 // It prints "start" as usual, goes through the list in order, sets the list of the results as the job's output, and then
 // goes on as for any other payload, so that it prints "end".
 //
-// An entry with "sleep_ms" calls the client's sleep with "name" and that duration. Its result is null.
+// An entry with "sleep_ms" calls the client's sleep with "name" and that duration, or after a pause with "then_ms" if the
+// entry has that. An entry with "until" calls sleep_until with that time, in the language's own type. Their results are
+// null, and so are those of these entries:
+//
+//	{"all":[[…],[…]]}   run each list in a branch of its own, and wait for them in order, up to the first error
+//	{"race":[[…],[…]]}  the same, but wait only for the branch that ends first, and leave the others alone
+//	{"plain_ms":50}     work for so long outside any step
+//	{"progress":"half"} set the progress
+//	{"checkpoint":true} poll should_give_way until it is true, and then snooze for 0s
 //
 // Any other entry calls the client's step with "name". Its result is what step returns. The step's function first prints
 // {"event":"step","seq":17,"id":NAME}. It then obeys these fields, in this order:
@@ -17,7 +25,7 @@ package conformance
 //	"time":true    return a time in the language's own type; the entry's result is then whether step returned a string
 //	"value":…      otherwise, return this value, or null without it
 //
-// With "swallow":true, an entry of either kind catches everything that the call raises, with the broadest catch of the
+// With "swallow":true, any entry catches everything that the call raises, with the broadest catch of the
 // language, and its result is then null.
 
 import (
@@ -39,7 +47,7 @@ const (
 	twoAttempts  = ", retry: {max_attempts: 2, backoff: [1ms]}"
 	withGiveWay  = ", steps: {give_way: 1ms}, history: 1h, priority_levels: [high, low]" + oneAttempt
 	smallBudget  = ", fair_share: true, plans: {default: {cost_rate: 100/h}}"
-	beyondBudget = 1000 // a job of this cost cannot start again for hours, unless its pause reports the cost 0
+	beyondBudget = 1000 // a job of this cost overdraws that budget for hours
 )
 
 func TestSteps(t *testing.T) {

@@ -61,14 +61,24 @@ export type Stored<T> = 0 extends 1 & T ? any
   : T extends undefined | void ? null
   : T extends bigint ? string
   : T extends string | number | boolean | null ? T
-  : T extends ReadonlyMap<unknown, infer Value> ? Record<string, Stored<Value>>
+  : T extends ReadonlyMap<unknown, infer Value> ? { [key: string]: Stored<Value> }
   : T extends ReadonlySet<infer Item> ? Stored<Item>[]
-  : T extends readonly unknown[] ? { [Index in keyof T]: Stored<T[Index]> }
+  : T extends readonly unknown[] ? StoredList<T>
   : T extends object ? { [Key in keyof T as T[Key] extends Function ? (0 extends 1 & T[Key] ? Key : never) : Key]: StoredMember<T[Key]> }
   : T;
 
+/** Like {@link Stored}, for an array or a tuple. TypeScript expands a mapped array at once, which would never end for a recursive type. */
+export type StoredList<T extends readonly unknown[]> = T[number][] extends T
+  ? (T extends unknown[] ? Stored<T[number]>[] : readonly Stored<T[number]>[])
+  : { [Index in keyof T]: Stored<T[Index]> };
+
 /** Like {@link Stored}, for a member of an object. JSON omits a member that is undefined. */
 export type StoredMember<T> = T extends undefined ? undefined : Stored<T>;
+
+export interface SleepOptions {
+  /** Cancels a sleep that has not paused the job yet, such as one that has lost a race. The sleep then rejects with the signal's reason. */
+  signal?: AbortSignal;
+}
 
 /**
  * The message that {@link work} passes to a handler: a {@link Message} with the methods for steps. The queue needs `steps: true`.
@@ -82,8 +92,13 @@ export interface StepMessage extends Message {
    * used twice in one run fails the attempt, and so does a nested step.
    */
   step<T>(name: string, compute: () => T): Promise<Stored<Awaited<T>>>;
-  /** Stores a waking time as a step, and pauses the job until then, for at most a year. The job holds no slot meanwhile. */
-  sleep(name: string, duration: Duration): Promise<void>;
+  /**
+   * Stores a waking time as a step, and pauses the job until then, for at most a year. The job holds no slot meanwhile. A stored sleep ignores
+   * `duration`, and a negative one means no wait. While other branches run steps, the sleep stays pending, and resolves if its time comes.
+   */
+  sleep(name: string, duration: Duration, options?: SleepOptions): Promise<void>;
+  /** Like `sleep`, until a `Date` or RFC 3339 text. A time in the past means no wait. */
+  sleepUntil(name: string, time: Date | string, options?: SleepOptions): Promise<void>;
   /**
    * Resolves with whether the job should free its slot, because the worker is stopping or another job needs it. It does not pause the job: a
    * handler with checkpoints of its own saves its state, and throws `new Snooze(0)`.

@@ -45,9 +45,20 @@ const around = (name) => async (message, next) => {
   return next().finally(() => say({ event: `/${name}` }));
 };
 
+async function runUnnamed(message, { all = [], race, plain_ms: ms, progress, checkpoint }) {
+  if (ms) await sleep(ms);
+  if (progress) message.progress = progress;
+  while (checkpoint && !await message.shouldGiveWay()) await sleep(10);
+  if (checkpoint) throw new Snooze(0);
+  if (race) await Promise.race(race.map((entries) => runSteps(message, entries)));
+  for (const branch of all.map((entries) => runSteps(message, entries))) await branch;
+}
+
 // runStep runs an entry of a payload's list of steps, as clients/conformance/steps_test.go describes.
-async function runStep(message, { name, sleep_ms: nap, ms = 0, wait: waits, fail, nested, bytes, time, value }) {
-  if (nap !== undefined) return message.sleep(name, nap);
+async function runStep(message, { name, sleep_ms: nap, then_ms: then = nap, until, ms = 0, wait: waits, fail, nested, bytes, time, value, ...rest }) {
+  if (name === undefined) return runUnnamed(message, rest);
+  if (until) return message.sleepUntil(name, new Date(until));
+  if (nap !== undefined) return message.sleep(name, message.snoozes ? then : nap);
   const result = await message.step(name, async () => {
     say({ event: 'step', seq: message.seq, id: name });
     await sleep(ms);
@@ -63,7 +74,7 @@ async function runStep(message, { name, sleep_ms: nap, ms = 0, wait: waits, fail
 async function runSteps(message, steps) {
   const results = [];
   for (const entry of steps) results.push(await runStep(message, entry).catch((error) => (entry.swallow ? null : raise(error))));
-  message.output = results;
+  return results;
 }
 
 async function handle(message, { signal }) {
@@ -80,7 +91,7 @@ async function handle(message, { signal }) {
   if (hang) await new Promise(() => {});
   Object.assign(message, reports[order(data).reports]?.());
   if (report) Object.assign(message, { progress: 'half', output: message.cost, cost: 1000 });
-  if (order(data).steps) await runSteps(message, order(data).steps);
+  if (order(data).steps) message.output = await runSteps(message, order(data).steps);
   if (ms) {
     await sleep(ms, undefined, { signal }).catch(() => say({ event: 'revoked', seq }));
     if (signal.aborted) await sleep(cleanup);

@@ -26,6 +26,8 @@ class Message {
   #warned;
   /** @type {unknown} */
   #progress;
+  /** @type {string | undefined} */
+  #progressJSON;
   /** @type {unknown} */
   #output;
   /** @type {StepRun | undefined} made at its first use, so that other jobs do not pay for it */
@@ -68,14 +70,17 @@ class Message {
   /** @type {(name: string, compute: () => unknown) => Promise<any>} */
   step(name, compute) { return this.#useSteps().step(name, compute); }
 
-  /** @type {(name: string, duration: import('../index.js').Duration) => Promise<void>} */
-  sleep(name, duration) { return this.#useSteps().sleep(name, duration); }
+  /** @type {import('../index.js').StepMessage['sleep']} */
+  sleep(name, duration, options) { return this.#useSteps().sleep(name, duration, options); }
+
+  /** @type {import('../index.js').StepMessage['sleepUntil']} */
+  sleepUntil(name, time, options) { return this.#useSteps().sleepUntil(name, time, options); }
 
   /** @returns {Promise<boolean>} */
   shouldGiveWay() { return this.#useSteps().shouldGiveWay(); }
 
   /** @returns {StepRun} */
-  #useSteps() { return this.#steps ??= new StepRun(this.#reporter?.stepHost(this.token), this.giveWayAt); }
+  #useSteps() { return this.#steps ??= new StepRun(this.#reporter?.stepHost(this.token), this.giveWayAt, this.timeoutAt); }
 
   /** @returns {number} */
   get cost() { return this.#cost; }
@@ -95,6 +100,7 @@ class Message {
     this.#attempt('progress', () => {
       const json = encode('progress', value, MAX_PROGRESS);
       this.#progress = value;
+      this.#progressJSON = json;
       this.#reporter?.progress(this.token, json);
     });
   }
@@ -127,6 +133,15 @@ class Message {
     if (message.#output === undefined) return { result: 'ack' };
     const output = message.#attempt('output', () => encode('output', message.#output, MAX_OUTPUT));
     return output === undefined ? { result: 'ack', output_dropped: true } : { result: 'ack', output };
+  }
+
+  /**
+   * Returns the verdict for what a run has thrown, as a pause with the run's latest progress if it is one.
+   * @type {(message: Message, problem: unknown, verdict: import('./verdict.js').Verdict) => import('./verdict.js').Verdict}
+   */
+  static markPause(message, problem, verdict) {
+    const fields = message.#steps?.pauseFields(problem, verdict);
+    return fields ? { ...verdict, ...fields, scope: undefined, progress: message.#progressJSON } : verdict;
   }
 
   /** Returns the steps of a message's run, if its handler has used any. @type {(message: object) => StepRun | undefined} */

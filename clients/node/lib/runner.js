@@ -9,7 +9,6 @@ const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
 const { Message } = require('./message.js');
 const { StepStore } = require('./step-store.js');
-const { Pause } = require('./steps.js');
 const { verdict } = require('./verdict.js');
 
 const SLICE = 5; // ms of starting handlers, after which the event loop gets a turn for signals and revocations
@@ -175,7 +174,7 @@ class Runner {
       return this.#end(task, Message.ack(message));
     } catch (problem) {
       const outcome = verdict(problem);
-      this.#end(task, Pause.is(problem) ? { ...outcome, cost: Message.correctedCost(message) ?? 0 } : outcome);
+      this.#end(task, Message.markPause(message, problem, outcome));
       // A RetryAfter is a decision and no failure, unless it has used up the attempts.
       const failed = outcome.result === 'nack' && (!outcome.delay || message.attempt === message.maxAttempts);
       return failed && !task.revoked ? this.#tell(problem ?? new Error(`${problem}`), message) : undefined;

@@ -2,7 +2,10 @@
 // Lists of settlements, for agents of any version.
 
 /** @typedef {import('./job.js').Job} Job */
-/** @typedef {Record<string, any>} Settlement its output and progress are JSON text already */
+/**
+ * Its output and progress are JSON text already. `ownSnooze` marks a pause that the handler has thrown as a Snooze, and is not sent.
+ * @typedef {Record<string, any>} Settlement
+ */
 /** @typedef {[Job, Settlement][]} List */
 
 // Even if every byte of its reasons is escaped, a list stays below the 4 MiB that the agent takes.
@@ -29,7 +32,8 @@ function first(jobs, settlementOf) {
 
 /** @type {(list: List) => string} */
 function encode(list) {
-  const entries = list.map(([, settlement]) => {
+  const entries = list.map(([, given]) => {
+    const settlement = given.ownSnooze ? { ...given, ownSnooze: undefined } : given;
     if (!settlement.output && !settlement.progress) return JSON.stringify(settlement);
     const { output, progress, ...rest } = settlement;
     return `${JSON.stringify(rest).slice(0, -1)},${output ? `"output":${output}` : `"progress":${progress}`}}`;
@@ -40,17 +44,21 @@ function encode(list) {
 /**
  * Prepares a refused list for another try, and reports whether its content may explain the refusal.
  *
- * An agent refuses a whole list for one entry: an older one knows no snooze, cost, output or progress. Such entries are then sent one
+ * An agent refuses a whole list for one entry: an older one knows no pause, snooze, cost, output or progress. Such entries are then sent one
  * by one, and only an entry that is refused by itself is reduced to what every agent takes.
  * @type {(list: List, problem: { status?: number }) => boolean}
  */
 function reduce(list, { status }) {
   if (status !== 400 && status !== 413) return false;
-  const suspects = list.filter(([, one]) => one.result === 'snooze' || (one.cost ?? one.output ?? one.output_dropped ?? one.progress) !== undefined);
+  const pauses = list.filter(([, one]) => one.pause); // they are the newest feature, so the other entries may well be fine
+  const suspects = pauses.length > 0 ? pauses
+    : list.filter(([, one]) => one.result === 'snooze' || (one.cost ?? one.output ?? one.output_dropped ?? one.progress) !== undefined);
   for (const [job, settlement] of suspects) {
-    const { token, result, delay, reason, scope } = settlement;
+    const { token, result, delay, reason, scope, pause, cost, ownSnooze } = settlement;
     if (result === 'extend') job.noProgress = true;
     else if (list.length > 1) job.alone = true;
+    // An agent without pauses charges every run, so only the last run of a job with steps should pay.
+    else if (pause) job.settlement = { token, result, delay, reason, scope: 'job', cost: ownSnooze ? cost : cost ?? 0 };
     else if (scope === 'queue') job.settlement = { ...settlement, scope: 'key' }; // which still uses no attempt
     else job.settlement = { token, result: result === 'snooze' ? 'nack' : result, delay, reason };
   }

@@ -3,14 +3,21 @@
 const { builtin } = require('./builtin.js');
 const { AsyncLocalStorage } = builtin('node:async_hooks');
 const { inspect } = builtin('node:util');
-const { performance, unixNow } = require('./clock.js');
-const { Reject, Snooze, YEAR } = require('./errors.js');
+const { clearTimeout, performance, setTimeout, unixNow } = require('./clock.js');
+const { Reject, YEAR } = require('./errors.js');
 const { Handled } = require('./handled.js');
 const { encode, readable } = require('./json.js');
+const { Pause, ignoreUnhandledPauses } = require('./pause.js');
+const { lengthOf, unixTime } = require('./waking.js');
 
 const MAX_STEP_NAME = 128; // bytes
 const MAX_STEP_VALUE = 256 << 10; // bytes of JSON
 const GIVE_WAY_INTERVAL = 1000; // least ms between two questions whether a job should give way
+// The client cannot see what a handler does between its steps. It assumes that no branch can go on once no step has been under way for
+// a grace period.
+const BRANCH_GRACE = 1000; // ms, if the handler is known to have several branches
+const LONE_GRACE = 20; // otherwise; it lets a branch that has just been started reach its first step
+const LONGEST_TIMER = 2 ** 31 - 1; // ms
 
 /**
  * @typedef {object} Host what a worker provides for the steps of one delivery
@@ -19,6 +26,8 @@ const GIVE_WAY_INTERVAL = 1000; // least ms between two questions whether a job 
  * @property {() => boolean} isStopping
  */
 /** @typedef {{ error: unknown }} Failure a handler can throw any value, even undefined */
+/** @typedef {import('../index.js').PauseReason} PauseReason */
+/** @typedef {import('../index.js').SleepOptions} SleepOptions */
 
 /**
  * The step whose function is running. It tells a nested step from a parallel one.
@@ -26,34 +35,33 @@ const GIVE_WAY_INTERVAL = 1000; // least ms between two questions whether a job 
  */
 const enclosing = new AsyncLocalStorage();
 
-/** The signal that a job must pause. It is a Snooze, so that middleware can tell it from a failure. */
-class Pause extends Snooze {
-  #brand = true;
-
-  /**
-   * Unlike instanceof, this runs none of the code of whatever a handler has thrown.
-   * @type {(thrown: unknown) => boolean}
-   */
-  static is(thrown) { return typeof thrown === 'object' && thrown !== null && #brand in thrown; }
-}
-
 /** @type {(name: string) => string} */
 const sleepReason = (name) => `the job paused to sleep in step ${JSON.stringify(name)}`;
 
 class StepRun {
   #host;
   #giveWayAt;
+  #timeoutAt;
   /** @type {Promise<Map<string, unknown>> | undefined} the steps of earlier runs */
   #stored;
   /** @type {Set<string>} */
   #names = new Set();
   /** @type {Set<Promise<void>>} the calls of step and sleep that are under way */
   #active = new Set();
+  #sleeping = 0; // those of them that wait for other branches
+  /** @type {Set<() => void>} each makes such a sleep look at the run again */
+  #wakers = new Set();
+  #branched = false; // the latest call overlapped another
+  #changedAt = 0; // when a call last ended or began to wait
+  #worked = false; // this run has called the function of a step
   #progressed = false; // this run has stored a step
+  #ending = false; // the handler has ended, and result is waiting for its steps
   #closed = false; // the handler has ended, so no step may begin
   #askedAt = -Infinity;
   #giveWay = Promise.resolve(false); // the leader's latest answer
-  /** @type {{ wakeAt: number, reason: string } | undefined} the pause that ends first */
+  /** @type {PauseReason | undefined} why shouldGiveWay has said yes */
+  #advice;
+  /** @type {{ wakeAt: number, kind: PauseReason, reason: string } | undefined} the pause that ends first */
   #pause;
   /** @type {(Failure & { call: Handled })[]} the calls that have failed before any pause */
   #failedCalls = [];
@@ -65,10 +73,12 @@ class StepRun {
   /**
    * @param {Host} [host] is absent for a message that a test has made
    * @param {Date} [giveWayAt]
+   * @param {Date} [timeoutAt]
    */
-  constructor(host, giveWayAt) {
+  constructor(host, giveWayAt, timeoutAt) {
     this.#host = host;
     this.#giveWayAt = giveWayAt?.getTime() ?? Infinity;
+    this.#timeoutAt = timeoutAt?.getTime() ?? Infinity;
   }
 
   /** @type {(name: string, compute: () => unknown) => Promise<any>} */
@@ -79,19 +89,32 @@ class StepRun {
     });
   }
 
-  /** @type {(name: string, duration: import('../index.js').Duration) => Promise<any>} */
-  sleep(name, duration) {
-    return this.#track(name, async () => {
-      const delay = sleepTime(name, duration);
-      const stored = await this.#valueOf(name, () => new Date(unixNow() + Math.ceil(delay)).toISOString());
-      const wakeAt = typeof stored === 'string' && /^\d{4}-\d\d-\d\dT/.test(stored) ? Date.parse(stored) : NaN;
-      if (Number.isNaN(wakeAt)) throw this.#abort(new TypeError(`the stored value of step ${JSON.stringify(name)} is not a waking time: give the sleep another name`));
-      if (this.#host && wakeAt > unixNow()) throw this.#pauseUntil(wakeAt, sleepReason(name));
-    });
+  /** @type {(name: string, duration: import('../index.js').Duration, options?: SleepOptions) => Promise<any>} */
+  sleep(name, duration, options) {
+    return this.#sleep(name, (now) => now + lengthOf(duration), `for ${inspect(duration)}: write milliseconds or text such as '30s'`, options?.signal);
+  }
+
+  /** @type {(name: string, time: Date | string, options?: SleepOptions) => Promise<any>} */
+  sleepUntil(name, time, options) {
+    return this.#sleep(name, () => unixTime(time), `until ${inspect(time)}: write a Date or text such as '2030-01-02T03:04:05Z'`, options?.signal);
   }
 
   /** @returns {Promise<boolean>} */
-  async shouldGiveWay() { return this.#host?.isStopping() || this.#leaderWantsSlot(); }
+  async shouldGiveWay() {
+    if (this.#host?.isStopping()) this.#advice = 'stopping';
+    else if (await this.#leaderWantsSlot()) this.#advice = 'give_way';
+    return this.#advice !== undefined;
+  }
+
+  /**
+   * Returns what marks the run's snooze as a pause, if it is one. The handler's own snooze is one if shouldGiveWay has advised it.
+   * @type {(problem: unknown, snooze: import('./verdict.js').Verdict) => { pause: PauseReason, no_work?: boolean, ownSnooze?: boolean } | undefined}
+   */
+  pauseFields(problem, { scope, delay }) {
+    const kind = Pause.is(problem) && this.#pause?.kind;
+    if (kind) return { pause: kind, ...(kind === 'sleep' && !this.#worked && { no_work: true }) };
+    return this.#advice && scope === 'job' && delay === '0ms' ? { pause: this.#advice, ownSnooze: true } : undefined;
+  }
 
   /**
    * Waits for the steps under way, and resolves with the failure that counts in place of the handler's, if any. For a pause, its error
@@ -102,22 +125,108 @@ class StepRun {
     // The error of a step that failed just before a parallel one paused must not be hidden by that pause.
     if (thrown && (!this.#pause || this.#failedCalls.some(({ error }) => error === thrown.error))) this.#failure ??= thrown;
     this.#closed ||= last;
+    this.#ending = true;
+    this.#noteChange();
     while (this.#active.size > 0) await Promise.all(this.#active);
+    this.#ending = false;
     const unawaited = this.#failedCalls.find(({ call }) => !call.observed);
     if (this.#fatal || !this.#pause) return this.#fatal ?? thrown ?? unawaited;
     return this.#failure ?? unawaited ?? { error: this.#signal() };
   }
 
   /**
+   * Runs one call of sleep or sleepUntil. `when` gives the waking time of a new sleep. `problem` describes an argument that is not valid.
+   * @type {(name: string, when: (now: number) => number, problem: string, signal?: AbortSignal) => Promise<unknown>}
+   */
+  #sleep(name, when, problem, signal) {
+    const call = this.#track(name, async () => {
+      const wakeAt = unixTime(await this.#valueOf(name, () => {
+        const now = unixNow();
+        const wanted = when(now);
+        if (Number.isFinite(wanted) && wanted <= now + YEAR) return new Date(Math.max(wanted, now)).toISOString();
+        throw this.#abort(new RangeError(`step ${JSON.stringify(name)} cannot sleep ${problem}, at most a year from now`));
+      }));
+      if (Number.isNaN(wakeAt)) throw this.#abort(new TypeError(`the stored value of step ${JSON.stringify(name)} is not a waking time: give the sleep another name`));
+      if (this.#host && wakeAt > unixNow()) await this.#waitForBranches(call, wakeAt, sleepReason(name), signal);
+    });
+    return call;
+  }
+
+  /**
+   * Keeps a sleep pending while other branches can go on, and then pauses the job. It resolves if its time comes while a step is under
+   * way. A sleep that is aborted, or that has lost a race, does not pause the job. One that nobody has awaited does.
+   * @type {(call: Handled, wakeAt: number, reason: string, signal?: AbortSignal) => Promise<void>}
+   */
+  async #waitForBranches(call, wakeAt, reason, signal) {
+    this.#sleeping++;
+    this.#changedAt = performance.now();
+    try {
+      while (!this.#fatal && !this.#pause) {
+        signal?.throwIfAborted();
+        if (this.#ending && call.observed) throw this.#signal({ wakeAt, reason });
+        const idle = this.#sleeping === this.#active.size;
+        const wait = Math.min(wakeAt - unixNow(), idle ? this.#graceLeft() : LONGEST_TIMER);
+        if (this.#ending || (wait <= 0 && idle)) break;
+        if (wait <= 0) return;
+        await this.#nextChange(wait, signal);
+      }
+    } finally {
+      this.#sleeping--;
+    }
+    throw this.#fatal ? this.#fatal.error : this.#pauseUntil(wakeAt, 'sleep', reason);
+  }
+
+  /**
+   * Returns how much longer an idle run waits for another step. The wait ends well before the job's timeout.
+   * @returns {number}
+   */
+  #graceLeft() {
+    const left = this.#changedAt + (this.#branched ? BRANCH_GRACE : LONE_GRACE) - performance.now();
+    return Math.min(left, this.#timeoutAt - unixNow() - BRANCH_GRACE);
+  }
+
+  /**
+   * Resolves when a call or the handler ends, when the signal is aborted, or after so many milliseconds.
+   * @type {(ms: number, signal?: AbortSignal) => Promise<void>}
+   */
+  #nextChange(ms, signal) {
+    return new Promise((resolve) => {
+      const wake = () => {
+        clearTimeout(timer);
+        signal?.removeEventListener('abort', wake);
+        this.#wakers.delete(wake);
+        resolve();
+      };
+      const timer = setTimeout(wake, ms);
+      signal?.addEventListener('abort', wake);
+      this.#wakers.add(wake);
+    });
+  }
+
+  /** @returns {void} */
+  #noteChange() {
+    this.#changedAt = performance.now();
+    for (const wake of this.#wakers) wake();
+  }
+
+  /**
    * Runs one call of step or sleep. Its promise never causes an unhandled rejection, because `result` reports what nobody has awaited.
-   * @type {(name: string, run: () => Promise<unknown>) => Promise<unknown>}
+   * @type {(name: string, run: () => Promise<unknown>) => Handled}
    */
   #track(name, run) {
     const call = new Handled((resolve) => {
       this.#admit(name);
       resolve(run());
     });
-    const ended = Promise.prototype.then.call(call, undefined, (error) => this.#noteFailure(call, error)).then(() => { this.#active.delete(ended); });
+    const leave = () => { // it runs before the handler goes on, so that consecutive calls do not overlap
+      this.#active.delete(ended);
+      this.#noteChange();
+    };
+    const ended = /** @type {Promise<void>} */ (Promise.prototype.then.call(call, leave, (error) => {
+      this.#noteFailure(call, error);
+      leave();
+    }));
+    this.#branched = this.#active.size > 0;
     this.#active.add(ended);
     return call;
   }
@@ -175,10 +284,11 @@ class StepRun {
    */
   async #execute(name, compute) {
     const before = `the job paused before step ${JSON.stringify(name)}`;
-    if (this.#host?.isStopping()) throw this.#pauseUntil(0, `${before}, because its worker is stopping`);
+    if (this.#host?.isStopping()) throw this.#pauseUntil(0, 'stopping', `${before}, because its worker is stopping`);
     // A job that gave way before its first new step could lose its slot again and again without any progress.
-    if (this.#progressed && await this.#leaderWantsSlot()) throw this.#pauseUntil(0, `${before}, to give way to another job`);
+    if (this.#progressed && await this.#leaderWantsSlot()) throw this.#pauseUntil(0, 'give_way', `${before}, to give way to another job`);
     this.#host?.revoked.throwIfAborted();
+    this.#worked = true;
     const step = { run: this, name, ended: false };
     try {
       return await enclosing.run(step, async () => compute()); // a lazy query runs only when it is awaited
@@ -205,16 +315,17 @@ class StepRun {
 
   /**
    * Records that the job must pause, and returns the signal. Of several pauses, the shortest counts.
-   * @type {(wakeAt: number, reason: string) => Pause}
+   * @type {(wakeAt: number, kind: PauseReason, reason: string) => Pause}
    */
-  #pauseUntil(wakeAt, reason) {
-    if (!this.#pause || wakeAt < this.#pause.wakeAt) this.#pause = { wakeAt, reason };
+  #pauseUntil(wakeAt, kind, reason) {
+    if (!this.#pause || wakeAt < this.#pause.wakeAt) this.#pause = { wakeAt, kind, reason };
     return this.#signal();
   }
 
-  /** @returns {Pause} */
-  #signal() {
-    const { wakeAt = 0, reason } = this.#pause ?? {};
+  /** @type {(pause?: { wakeAt: number, reason: string }) => Pause} */
+  #signal(pause = this.#pause) {
+    ignoreUnhandledPauses();
+    const { wakeAt = 0, reason } = pause ?? {};
     return new Pause(Math.min(Math.max(wakeAt - unixNow(), 0), YEAR), reason);
   }
 
@@ -225,19 +336,6 @@ class StepRun {
   #abort(error) {
     if (!this.#fatal || error instanceof Reject) this.#fatal = { error };
     return error;
-  }
-}
-
-/**
- * Returns the duration of a sleep in milliseconds. It accepts what a snooze accepts.
- * @type {(name: string, duration: import('../index.js').Duration) => number}
- */
-function sleepTime(name, duration) {
-  try {
-    return new Snooze(duration).delay;
-  } catch (cause) {
-    const problem = /** @type {Error} */ (cause).message.replace(/^snooze for /, '');
-    throw new RangeError(`step ${JSON.stringify(name)} cannot sleep for ${problem}`, { cause });
   }
 }
 
@@ -266,4 +364,4 @@ function encodeStep(name, value) {
   }
 }
 
-module.exports = { MAX_STEP_NAME, MAX_STEP_VALUE, Pause, StepRun, sleepReason };
+module.exports = { MAX_STEP_NAME, MAX_STEP_VALUE, StepRun, sleepReason };

@@ -7,7 +7,7 @@ const { duration } = require('./socket.js');
 const VERDICTS = ['Snooze', 'RetryAfter', 'Reject']; // the weakest first
 const MAX_WRAPPERS = 16; // causes can form a ring
 
-/** @typedef {{ result: string, reason?: string, delay?: string, scope?: string, cost?: number, output?: string, output_dropped?: boolean }} Verdict */
+/** @typedef {{ result: string, reason?: string, delay?: string, scope?: string, cost?: number, output?: string, output_dropped?: boolean, progress?: string }} Verdict */
 
 /**
  * Never throws, although an error's getters and methods are the handler's code too.

@@ -321,7 +321,7 @@ class Worker {
 
   refused(list, problem) {
     if (!reduce(list, problem)) return false;
-    this.warn('refused', `${problem.message}. The agent may need an upgrade; resending without cost, output and progress. A snooze gets a narrower scope or becomes a retry`);
+    this.warn('refused', `${problem.message}. The agent may need an upgrade; resending without cost, output and progress. A pause becomes a plain snooze. Any other snooze gets a narrower scope or becomes a retry`);
     return true;
   }
 

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { afterEach, beforeEach, test } from 'node:test';
 import { job, jobs, publish, Reject, Snooze, work } from 'fairlead';
@@ -96,7 +97,7 @@ for (const [name, end] of Object.entries({ returns: ignore, throws: () => raise(
       end();
     }, { middleware: [swallow] });
     assert.equal(results(), 'snooze ack');
-    assert.deepEqual([ran, errors, agent.settled[0].cost, seen.map((error) => error instanceof Snooze)], [[], [], 0, [true]]);
+    assert.deepEqual([ran, errors, agent.settled[0].cost, seen.map((error) => error instanceof Snooze)], [[], [], undefined, [true]]);
     assert.match(agent.settled[0].reason, /"nap"/);
   });
 }
@@ -108,11 +109,12 @@ test('a pause keeps the cost that the handler has set', async () => {
 
 test('a pause in one branch of Promise.all waits for the steps of the others', async () => {
   const paused = gate();
+  agent.giveWay = isFirstRun;
   await run((got) => Promise.all([
-    got.sleep('nap', '1h').finally(paused.open),
+    steps(got, 'a', 'b').finally(paused.open),
     got.step('slow', async () => { await paused.opened; await turn(); ran.push('slow'); }).then(() => steps(got, 'next')),
   ]));
-  assert.deepEqual([results(), ran, errors], ['snooze ack', ['slow', 'next'], []]);
+  assert.deepEqual([results(), ran, errors], ['snooze ack', ['a', 'slow', 'next', 'b'], []]);
 });
 
 test('the shortest of parallel sleeps counts, and one that is not awaited yet is no unhandled rejection', async () => {
@@ -125,7 +127,8 @@ test('the shortest of parallel sleeps counts, and one that is not awaited yet is
 for (const [name, error, want] of [['wins', new Error('no model'), 'nack'], ['loses if it is an abort', AbortSignal.abort().reason, 'snooze']]) {
   test(`the error of a step that is under way at a pause ${name}`, async () => {
     const paused = gate();
-    await run((got) => isFirstRun(got) && Promise.all([got.sleep('nap', '1h').finally(paused.open), got.step('slow', () => paused.opened.then(() => raise(error)))]));
+    agent.giveWay = true;
+    await run((got) => isFirstRun(got) && Promise.all([steps(got, 'a', 'b').finally(paused.open), got.step('slow', () => paused.opened.then(() => raise(error)))]));
     assert.equal(results(), `${want} ack`);
   });
 }
@@ -173,6 +176,8 @@ const many = async (got, count, value) => { for (let i = 1; i <= count; i++) awa
 for (const [name, [call, result, reason]] of Object.entries({
   'a name twice': [(got) => steps(got, 'a', 'a'), 'nack', /"a" was already used/],
   'a nested step': [(got) => got.step('outer', () => turn().then(() => got.sleep('inner', 0))), 'nack', /"inner" is nested in step "outer"/],
+  ...Object.fromEntries(['366d', '30', NaN, undefined].map((wrong) => [`a sleep for ${wrong}`, [(got) => got.sleep('a', wrong), 'nack', /"a" cannot sleep for/]])),
+  'a time without an offset': [(got) => got.sleepUntil('a', '2020-01-02T03:04:05'), 'nack', /"a" cannot sleep until/],
   'no name': [(got) => got.step(undefined, ignore), 'nack', /name undefined is not valid/],
   'half a character': [(got) => got.step('\ud800', ignore), 'nack', /is not valid/],
   'a promise for a function': [(got) => got.step('eager', turn()), 'nack', /"eager" needs a function/],
@@ -198,14 +203,54 @@ test('a typed array is stored as a list of numbers', async () => {
   assert.deepEqual(value, [[0.5, 2], ['7']]);
 });
 
-test('a sleep refuses a bad duration before it stores anything, and the value of another step', async () => {
+test('a sleep refuses the value of another step', async () => {
   await run(async (got) => {
     if (got.attempt === 2) return got.sleep('a', 0).catch(ignore);
-    for (const wrong of [-1, '366d', '30', undefined]) await assert.rejects(got.sleep(`${wrong}`, wrong), { name: 'RangeError', message: /^step ".*" cannot sleep/ });
     return raise(await got.step('a', () => '1'));
   });
   assert.match(agent.settled[1].reason, /not a waking time/);
   assert.deepEqual((await job('jobs', { id: 'first' })).steps.map(({ name }) => name), ['a']);
+});
+
+test('an aborted sleep does not pause the job, but one that nobody awaits does', async () => {
+  await run(async (got) => {
+    const race = new AbortController();
+    const limit = got.sleep('limit', '1h', { signal: race.signal });
+    await Promise.race([steps(got, 'call'), limit]);
+    race.abort();
+    await assert.rejects(limit, { name: 'AbortError' });
+    await got.sleepUntil('past', '2020-01-02T03:04:05Z');
+    got.sleep('forgotten', '1d');
+  });
+  assert.equal(results(), 'snooze ack');
+  assert.match(agent.settled[0].reason, /"forgotten"/);
+});
+
+test('only a pause is kept from becoming an unhandled rejection', () => {
+  const program = `const { Pause, ignoreUnhandledPauses } = require('../lib/pause.js');
+    ignoreUnhandledPauses();
+    const late = Promise.reject(new Error('wrapped', { cause: new Pause(0) }));
+    setImmediate(() => late.catch(() => setImmediate(() => Promise.reject(new Error('a real mistake')))));`;
+  const { status, stderr } = spawnSync(process.execPath, ['-e', program], { cwd: new URL('.', import.meta.url), encoding: 'utf8' });
+  assert.deepEqual([status, stderr.match(/^Error: .*|Warning/gm)], [1, ['Error: a real mistake']]);
+});
+
+test('only an advised snooze of zero is a pause', async () => {
+  agent.giveWay = true;
+  const snoozes = [new Snooze(0), new Snooze(1), new Snooze(0, { scope: 'key' }), new Snooze(0)];
+  await run(async (got) => snoozes.length > 0 && (isFirstRun(got) || await got.shouldGiveWay()) && raise(snoozes.shift()));
+  assert.deepEqual(agent.settled.map(({ pause }) => pause ?? ''), ['', '', '', 'give_way', '']);
+});
+
+test('a lookup shows a pause', async () => {
+  const stop = new AbortController();
+  await work('jobs', (got) => {
+    stop.abort();
+    got.progress = 1;
+    return got.sleep('nap', '1h');
+  }, { signal: stop.signal, concurrency: 1, helper: false });
+  const { paused, pausedUntil, progress } = (await jobs('jobs', { state: 'retrying' }).next()).value;
+  assert.deepEqual([paused, pausedUntil.getTime() > Date.now(), progress, agent.settled[0].no_work], ['sleep', true, 1, true]);
 });
 
 test('a job gives way only after it has stored a step', async () => {

@@ -82,6 +82,18 @@ const research: StepHandler = async (got) => {
   plan.at.getTime();
   const nothing: null = await got.step('send', () => { console.log(texts); });
   if (await got.shouldGiveWay()) await got.sleep('nap', '1h');
+  await got.sleepUntil('due', plan.at, { signal: AbortSignal.timeout(5) });
+  type Json = string | number | boolean | null | Json[] | { [key: string]: Json };
+  type Frozen = string | null | readonly Frozen[] | { readonly [key: string]: Frozen | undefined };
+  type Dated = Date | Dated[] | { [key: string]: Dated };
+  const recursive: [Json, Frozen, Json, [string, number], { doc: Json; at: string }] = [
+    await got.step('json', (): Json => got.json()),
+    await got.step('frozen', (): Frozen => got.json()),
+    await got.step('dated', (): Dated => got.json()),
+    await got.step('tuple', (): [Date, number] => [new Date(), 1]),
+    await got.step('inside', async () => ({ doc: got.json() as Json, at: new Date() })),
+  ];
+  got.output = recursive;
   return nothing;
 };
 await research(message('17'), { signal: AbortSignal.abort() });

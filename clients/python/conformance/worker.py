@@ -8,7 +8,7 @@ import signal
 import sys
 import time
 from base64 import b64decode, b64encode
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from datetime import datetime
@@ -135,6 +135,48 @@ def step_value(message, entry):
     return datetime.now() if entry.get("time") else entry.get("value")
 
 
+def sleep_as_ordered(message, entry):
+    if "until" in entry:
+        return message.sleep_until(entry["name"], datetime.fromisoformat(entry["until"]))
+    return message.sleep(entry["name"], entry["then_ms" if message.snoozes and "then_ms" in entry else "sleep_ms"] / 1000)
+
+
+def run_unnamed(message, entry):
+    def branch(entries):
+        for one in entries:
+            run_step(message, one)
+
+    time.sleep(entry.get("plain_ms", 0) / 1000)
+    if "progress" in entry:
+        message.progress = entry["progress"]
+    if "checkpoint" in entry:
+        while not message.should_give_way():
+            time.sleep(0.01)
+        raise Snooze(0)
+    pool = ThreadPoolExecutor()
+    branches = [pool.submit(branch, entries) for entries in entry.get("all", entry.get("race", []))]
+    pool.shutdown(wait=False)
+    for awaited in [next(as_completed(branches))] if "race" in entry else branches:
+        awaited.result()
+
+
+async def run_unnamed_async(message, entry):
+    async def branch(entries):
+        for one in entries:
+            await run_step_async(message, one)
+
+    await asyncio.sleep(entry.get("plain_ms", 0) / 1000)
+    if "progress" in entry:
+        message.progress = entry["progress"]
+    if "checkpoint" in entry:
+        while not await message.should_give_way():
+            await asyncio.sleep(0.01)
+        raise Snooze(0)
+    branches = [asyncio.create_task(branch(entries)) for entries in entry.get("all", entry.get("race", []))]
+    for awaited in [next(asyncio.as_completed(branches))] if "race" in entry else branches:
+        await awaited
+
+
 def run_step(message, entry):
     def perform():
         waits = begin_step(message, entry)
@@ -147,8 +189,10 @@ def run_step(message, entry):
         return value
 
     with suppress(BaseException if entry.get("swallow") else ()):
-        if "sleep_ms" in entry:
-            return message.sleep(entry["name"], entry["sleep_ms"] / 1000)
+        if "name" not in entry:
+            return run_unnamed(message, entry)
+        if "sleep_ms" in entry or "until" in entry:
+            return sleep_as_ordered(message, entry)
         result = message.step(entry["name"], perform)
         return isinstance(result, str) if entry.get("time") else result
 
@@ -165,8 +209,10 @@ async def run_step_async(message, entry):
         return value
 
     with suppress(BaseException if entry.get("swallow") else ()):
-        if "sleep_ms" in entry:
-            return await message.sleep(entry["name"], entry["sleep_ms"] / 1000)
+        if "name" not in entry:
+            return await run_unnamed_async(message, entry)
+        if "sleep_ms" in entry or "until" in entry:
+            return await sleep_as_ordered(message, entry)
         result = await message.step(entry["name"], perform)
         return isinstance(result, str) if entry.get("time") else result
 

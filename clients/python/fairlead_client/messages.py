@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import json
 import logging
+import re
 import struct
 import threading
 from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, Dict, Iterator, Optional, Tuple
 
-from .errors import Duration
+from .errors import Duration, seconds
 from .reports import MAX_COST as MAX_COST
 from .reports import MAX_PROGRESS, encode, whole_cost
 
@@ -30,7 +31,7 @@ class Message:
         "data", "key", "priority", "queue", "seq", "attempt", "id", "headers", "content_type", "fence", "token",
         "enqueued_at", "revoked", "revoked_reason", "max_attempts", "snoozes", "timeout_at", "output",
         "_cost", "_corrected", "_progress", "_on_progress", "_delivery", "_warned", "kind", "lock", "lock_limit",
-        "give_way_at", "_open_steps", "_steps", "_opening",
+        "give_way_at", "_open_steps", "_steps", "_opening", "_handler_branch", "_progress_json",
     )  # fmt: skip
 
     data: bytes  #: the payload, byte for byte
@@ -84,12 +85,14 @@ class Message:
         self._cost: int = delivery.get("cost", 1)
         self._corrected = False
         self._progress: Any = None
+        self._progress_json = ""
         self._on_progress: Optional[Callable[[str, str], None]] = None
         self._delivery = delivery
         self._warned: Tuple[str, ...] = ()
         self._open_steps: Optional[Callable[[Message], Steps]] = None
         self._steps: Optional[Steps] = None  # made at the first use
         self._opening = threading.Lock()
+        self._handler_branch: object = None  # the task that runs the handler, or the id of its thread
 
     def json(self) -> Any:
         """Return the payload, decoded as JSON."""
@@ -104,8 +107,15 @@ class Message:
         return self._own_steps().step(name, function)
 
     def sleep(self, name: str, duration: Duration) -> None:
-        """Store a waking time, at most a year away, as a step. Until then it raises :class:`Paused`, and the job waits without a slot."""
-        self._own_steps().sleep(name, duration)
+        """Store a waking time, at most a year away, as a step. Until then it raises :class:`Paused`, and the job waits without a slot.
+
+        A stored sleep ignores ``duration``, and a negative one means no wait. While other threads or tasks run steps, it waits for them first.
+        """
+        self._own_steps().sleep(name, lambda now: now + seconds(duration))
+
+    def sleep_until(self, name: str, time: datetime | str) -> None:
+        """Like :meth:`sleep`, until a ``datetime`` or RFC 3339 text. A time in the past means no wait."""
+        self._own_steps().sleep(name, lambda _now: unix_time(time))
 
     def should_give_way(self) -> bool:
         """Report whether the worker is stopping, or another job should have this slot. If so, save your progress and raise ``Snooze(0)``."""
@@ -143,7 +153,7 @@ class Message:
             text = encode("progress", value, MAX_PROGRESS)
         except ValueError as problem:
             return self._ignore("progress", problem)
-        self._progress = value
+        self._progress, self._progress_json = value, text
         if self._on_progress is not None:
             self._on_progress(self.token, text)
 
@@ -174,7 +184,10 @@ class AsyncMessage(Message):
         return self._own_steps().step_async(name, function)
 
     def sleep(self, name: str, duration: Duration) -> Coroutine[Any, Any, None]:  # type: ignore[override] # it is awaited
-        return self._own_steps().sleep_async(name, duration)
+        return self._own_steps().sleep_async(name, lambda now: now + seconds(duration))
+
+    def sleep_until(self, name: str, time: datetime | str) -> Coroutine[Any, Any, None]:  # type: ignore[override] # it is awaited
+        return self._own_steps().sleep_async(name, lambda _now: unix_time(time))
 
     async def should_give_way(self) -> bool:  # type: ignore[override] # it is awaited
         return await self._own_steps().should_give_way_async()
@@ -189,6 +202,15 @@ def moment(text: str) -> datetime:
     """Return the time that the agent has written, in RFC 3339. Python 3.9 reads neither a Z nor nanoseconds."""
     text = text.replace("Z", "+00:00")
     return datetime.fromisoformat(text[:19] + text[-6:]) + timedelta(seconds=float(f"0{text[19:-6]}"))
+
+
+def unix_time(time: datetime | str) -> float:
+    """Return the Unix time of a datetime or of RFC 3339 text. A naive datetime is local time."""
+    if isinstance(time, datetime):
+        return time.timestamp()
+    if isinstance(time, str) and re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)", time):
+        return moment(time).timestamp()
+    raise ValueError(f"{time!r} is not a time: use a datetime, or text such as '2030-01-02T03:04:05Z'")
 
 
 def written(time: datetime) -> str:

@@ -47,7 +47,7 @@ def _verdict(message: Message, problem: BaseException | None) -> Settlement:
         problem = TypeError("output is an awaitable, which may not have finished: await it first")
     if isinstance(problem, Paused):
         log.info("%r is snoozed: %s", message, problem)
-        return {"result": "snooze", "delay": spelled(problem.delay), "reason": problem.reason, "cost": 0}
+        return {"result": "snooze", "delay": spelled(problem.delay), "reason": problem.reason, **_pause_fields(message, own_snooze=False)}
     verdict = _unwrap(problem)
     if verdict is None:
         if not message.revoked_reason:
@@ -58,10 +58,17 @@ def _verdict(message: Message, problem: BaseException | None) -> Settlement:
         return {"result": "reject", "reason": reason}
     if _kind(verdict) == "Snooze":
         log.info("%r is snoozed: %s", message, reason)
-        return {"result": "snooze", "delay": spelled(verdict.delay), "reason": reason, "scope": verdict.scope}
+        pause = _pause_fields(message, own_snooze=True) if verdict.scope == "job" and verdict.delay == 0 else {}
+        return {"result": "snooze", "delay": spelled(verdict.delay), "reason": reason, **(pause or {"scope": verdict.scope})}
     if message.attempt == message.max_attempts:
         log.warning("%r has used its last attempt on RetryAfter; use Snooze to wait without using an attempt", message)
     return {"result": "nack", "delay": spelled(verdict.delay), "reason": reason}
+
+
+def _pause_fields(message: Message, *, own_snooze: bool) -> Settlement:
+    """Return what marks a snooze as a pause, with the run's latest progress. It is empty if the snooze is no pause."""
+    fields = message._steps.pause_fields(own_snooze=own_snooze) if message._steps else {}
+    return {**fields, "progress": message._progress_json} if fields and message._progress_json else fields
 
 
 def _ack(message: Message) -> Settlement:

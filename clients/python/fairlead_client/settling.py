@@ -14,6 +14,9 @@ log = logging.getLogger("fairlead_client")
 Settlement = dict[str, Any]
 """An entry of a settle request. Its ``output`` and ``progress`` are JSON text already."""
 
+OWN_SNOOZE = "own_snooze"
+"""Marks a pause that the handler has raised as a Snooze. This member is not sent."""
+
 MAX_REQUEST = 2 << 20  # bytes: half of what the agent takes
 
 
@@ -30,7 +33,7 @@ class Settler:
     def ask(self, settlements: list[Settlement]) -> list[str]:
         """Return the status of each settlement: unavailable, when the agent is.
 
-        An agent refuses a whole list for one entry: an older one knows no snooze, cost, output or progress. The list is then split,
+        An agent refuses a whole list for one entry: an older one knows no pause, snooze, cost, output or progress. The list is then split,
         and only an entry that is refused by itself is reduced to what every agent takes.
         """
         body = _encode(settlements)
@@ -46,7 +49,7 @@ class Settler:
             if not self._warned:
                 self._warned = True
                 log.warning("%s. The agent may need an upgrade; resending without cost, output and progress. "
-                            "A snooze gets a narrower scope or becomes a retry", refused)
+                            "A pause becomes a plain snooze. Any other snooze gets a narrower scope or becomes a retry", refused)
             return self.ask([_basic(settlements[0])])
 
     def _ask_halves(self, settlements: list[Settlement]) -> list[str]:
@@ -55,6 +58,9 @@ class Settler:
 
 
 def _basic(settlement: Settlement) -> Settlement:
+    if "pause" in settlement:  # an agent without pauses charges every run, so only the last run of a job with steps should pay
+        plain = {name: value for name, value in settlement.items() if name not in ("pause", "no_work", "progress", OWN_SNOOZE)}
+        return plain if OWN_SNOOZE in settlement else {"cost": 0, **plain}
     if settlement.get("scope") == "queue":  # the snooze of a tenant comes first: it still uses no attempt
         return {**settlement, "scope": "key"}
     basic = {name: settlement[name] for name in ("token", "result", "delay", "reason", "lease") if name in settlement}
@@ -64,10 +70,10 @@ def _basic(settlement: Settlement) -> Settlement:
 
 
 def _encode(settlements: list[Settlement]) -> bytes:
-    if not any("output" in one or "progress" in one for one in settlements):
+    if not any("output" in one or "progress" in one or OWN_SNOOZE in one for one in settlements):
         return json.dumps(settlements, separators=(",", ":")).encode()
     entries = (
-        ",".join(f'"{name}":{value if name in ("output", "progress") else json.dumps(value)}' for name, value in one.items())
+        ",".join(f'"{name}":{value if name in ("output", "progress") else json.dumps(value)}' for name, value in one.items() if name != OWN_SNOOZE)
         for one in settlements
     )
     return ("[{" + "},{".join(entries) + "}]").encode()

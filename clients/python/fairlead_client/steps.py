@@ -16,21 +16,36 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from datetime import datetime, timezone
 from functools import partial
-from typing import Any, Callable
+from typing import Any, Callable, NamedTuple
 
-from .errors import MAX_DELAY, Duration, FairleadError, Paused, Reject, seconds
+from .errors import MAX_DELAY, FairleadError, Paused, Reject
 from .failure import members
-from .messages import Message, moment, written
+from .messages import Message, unix_time, written
 from .outcome import MAX_WRAPPERS
 from .reports import encode
+from .settling import OWN_SNOOZE, Settlement
 from .step_store import MAX_NAME, MAX_VALUE, AgentStore, Store
 
 ASK_INTERVAL = 1.0  # seconds between two questions whether to give way
+
+# The client cannot see what a thread or task does between its steps. It assumes that no branch of the handler can go on once no step
+# has been under way for a grace period.
+BRANCH_GRACE = 1.0  # seconds, if the handler is known to have several branches
+LONE_GRACE = 0.02  # otherwise; it lets a branch that has just been started reach its first step
+
+Waking = Callable[[float], float]
+"""Returns the waking time of a new sleep, given the present. Both are Unix times."""
 
 _NEW = object()  # the value of a step that is not stored
 
 _current: ContextVar[tuple[Steps, str] | None] = ContextVar("fairlead_step", default=None)
 """The run and the name of the step whose function is running."""
+
+
+class _Pause(NamedTuple):
+    waking: float  # 0 unless it is a sleep
+    kind: str  # sleep, give_way or stopping
+    reason: str
 
 
 class Steps:
@@ -42,6 +57,7 @@ class Steps:
         self._stopping = stopping
         self._tasks: set[asyncio.Future[Any]] = set()  # the async steps under way
         self._unawaited: set[str] = set()
+        self._task_change: asyncio.Future[None] | None = None  # what the async sleeps wait for
 
         self._reading = threading.Lock()  # lets one branch read the stored steps for all
         self._stored: dict[str, Any] | None = None
@@ -49,17 +65,22 @@ class Steps:
         self._changed = threading.Condition()  # guards what follows
         self._used: set[str] = set()
         self._under_way: set[str] = set()
+        self._sleeping: set[str] = set()  # the sleeps under way that wait for other branches
+        self._branched = False  # the latest call overlapped another, or came from another thread or task than the handler's
+        self._changed_at = -math.inf  # when a call last ended or began to wait
+        self._worked = False  # this run has called the function of a step
         self._made_progress = False  # this run has stored a step
         self._asked_at = -math.inf
         self._told_to_give_way = False
-        self._pause: tuple[float, str] | None = None  # the earliest waking time, and its reason
+        self._advice = ""  # why should_give_way has returned true
+        self._pause: _Pause | None = None  # the one that ends first
         self._failure: Exception | None = None  # a misuse, or a step that could not be read or stored
         self._errors: list[Exception] = []  # what the steps' functions have raised
         self._error_after_pause: Exception | None = None
         self._ended = False
 
     def step(self, name: str, function: Callable[[], Any]) -> Any:
-        self._enter(name)
+        self._enter(name, threading.get_ident())
         try:
             value = self._prepare(name, function)
             if value is not _NEW:
@@ -74,10 +95,13 @@ class Steps:
         finally:
             self._leave(name)
 
-    def sleep(self, name: str, duration: Duration) -> None:
-        self._enter(name)
+    def sleep(self, name: str, when: Waking) -> None:
+        self._enter(name, threading.get_ident())
         try:
-            self._sleep(name, duration)
+            waking = self._waking_time(name, when)
+            with self._changed:
+                while wait := self._time_to_wait(name, waking):
+                    self._changed.wait(wait)
         finally:
             self._leave(name)
 
@@ -95,28 +119,35 @@ class Steps:
         self._unawaited.add(repr(name))
         return self._in_task(name, perform)
 
-    def sleep_async(self, name: str, duration: Duration) -> Coroutine[Any, Any, Any]:
+    def sleep_async(self, name: str, when: Waking) -> Coroutine[Any, Any, Any]:
+        async def perform() -> None:
+            waking = await asyncio.to_thread(self._waking_time, name, when)
+            while wait := self._time_to_wait(name, waking, dropped=asyncio.CancelledError()):
+                self._task_change = self._task_change or asyncio.get_running_loop().create_future()
+                await asyncio.wait([self._task_change], timeout=wait)
+
         self._unawaited.add(repr(name))
-        return self._in_task(name, partial(asyncio.to_thread, self._sleep, name, duration))
+        return self._in_task(name, perform)
 
     def should_give_way(self) -> bool:
-        if self._take_turn_to_ask():
-            self._ask()
-        return self._stopping.is_set() or self._told_to_give_way
+        self._leader_wants_slot()
+        return self._advise()
 
     async def should_give_way_async(self) -> bool:
         if self._take_turn_to_ask():
             await asyncio.to_thread(self._ask)
-        return self._stopping.is_set() or self._told_to_give_way
+        return self._advise()
 
     def end(self) -> None:
         """Start no more steps, and wait for those under way."""
         with self._changed:
             self._ended = True
+            self._changed.notify_all()
             self._changed.wait_for(lambda: not self._under_way)
 
     async def end_async(self, *, cancel: bool = False) -> None:
         self._ended = True
+        self._wake_tasks()
         if cancel:
             for task in self._tasks:
                 task.cancel()
@@ -133,10 +164,18 @@ class Steps:
         escaped = [error for error in self._errors if _holds(problem, error)]
         return escaped[0] if escaped else self._error_after_pause or self._paused(self._pause)
 
+    def pause_fields(self, *, own_snooze: bool) -> Settlement:
+        """Return what marks a snooze as a pause, or nothing. The handler's own snooze is one if should_give_way has advised it."""
+        if own_snooze:
+            return {"pause": self._advice, OWN_SNOOZE: True} if self._advice else {}
+        if self._pause is None:
+            return {}
+        return {"pause": self._pause.kind, **({"no_work": True} if self._pause.kind == "sleep" and not self._worked else {})}
+
     async def _in_task(self, name: str, perform: Callable[[], Coroutine[Any, Any, Any]]) -> Any:
         """Run a step in a task of its own. A TaskGroup cancels the other branches when one pauses, and their steps must survive that."""
         self._unawaited.discard(repr(name))
-        self._enter(name)
+        self._enter(name, asyncio.current_task())
         task = asyncio.ensure_future(_result_or_exit(perform))
         self._tasks.add(task)
         task.add_done_callback(partial(self._task_done, name))
@@ -155,11 +194,17 @@ class Steps:
     def _task_done(self, name: str, task: asyncio.Future[Any]) -> None:
         self._tasks.discard(task)
         self._leave(name)
+        self._wake_tasks()
         if not task.cancelled():
             task.exception()  # outcome() reports it, so asyncio need not log it
 
-    def _enter(self, name: str) -> None:
-        """Count a step as under way, or raise why it may not begin."""
+    def _wake_tasks(self) -> None:
+        if self._task_change is not None:
+            self._task_change.set_result(None)
+            self._task_change = None
+
+    def _enter(self, name: str, branch: object) -> None:
+        """Count a step as under way, or raise why it may not begin. ``branch`` is the caller's task, or the id of its thread."""
         with self._changed:
             if self._failure is not None:
                 raise self._failure
@@ -170,6 +215,7 @@ class Steps:
             with self._failing(name):
                 self._check_name(name)
             self._used.add(name)
+            self._branched = bool(self._under_way) or branch != self._message._handler_branch
             self._under_way.add(name)
 
     def _check_name(self, name: str) -> None:
@@ -190,6 +236,8 @@ class Steps:
     def _leave(self, name: str) -> None:
         with self._changed:
             self._under_way.remove(name)
+            self._sleeping.discard(name)
+            self._changed_at = time.monotonic()
             self._changed.notify_all()
 
     def _prepare(self, name: str, function: object) -> Any:
@@ -204,25 +252,56 @@ class Steps:
         if reason := self._message.revoked_reason:
             raise self._fail(FairleadError(reason, f"step {name!r} did not start, because the job was revoked"))
         if self._stopping.is_set():
-            raise self._pause_until(0, f"its worker stopped before step {name!r}")
-        if self._made_progress and self.should_give_way():  # without progress, a job could lose its slot in every run
-            raise self._pause_until(0, f"gave way before step {name!r}")
+            raise self._pause_until(0, "stopping", f"its worker stopped before step {name!r}")
+        if self._made_progress and self._leader_wants_slot():  # without progress, a job could lose its slot in every run
+            raise self._pause_until(0, "give_way", f"gave way before step {name!r}")
         return _NEW
 
-    def _sleep(self, name: str, duration: Duration) -> None:
-        with self._failing(name):
-            length = seconds(duration)
-            if not 0 <= length <= MAX_DELAY:
-                raise ValueError(f"sleep {name!r} has the duration {duration!r}: use 0 seconds to 365 days")
+    def _waking_time(self, name: str, when: Waking) -> float:
+        """Return the stored waking time of a sleep, and store it first if the sleep is new."""
         value = self._read(name)
         if value is _NEW:
-            value = self._put(name, written(datetime.fromtimestamp(self._store.now() + length, timezone.utc)))
+            now = self._store.now()
+            try:
+                waking = when(now)
+            except (OverflowError, TypeError, ValueError) as problem:
+                raise self._fail(ValueError(f"sleep {name!r} is not valid: {problem}")) from None
+            if not -math.inf < waking <= now + MAX_DELAY:
+                raise self._fail(ValueError(f"sleep {name!r} would last {waking - now:.0f} seconds, but the limit is 365 days"))
+            value = self._put(name, written(datetime.fromtimestamp(max(waking, now), timezone.utc)))
         try:
-            waking = moment(value).timestamp()
-        except (AttributeError, TypeError, ValueError):
+            return unix_time(value)
+        except ValueError:
             raise self._fail(ValueError(f"sleep {name!r} has the name of a stored step that is no sleep: rename it")) from None
-        if self._store.time_until(waking) > 0:
-            raise self._pause_until(waking, f"sleeping in step {name!r}")
+
+    def _time_to_wait(self, name: str, waking: float, dropped: BaseException | None = None) -> float:
+        """Return the seconds after which a sleep should ask again, or 0 if it is over. Pause the job once no branch can go on.
+
+        A sleep that the handler has left behind ends its branch, with ``dropped`` if that is given. It does not pause the job.
+        """
+        with self._changed:
+            left, reason = self._store.time_until(waking), f"sleeping in step {name!r}"
+            if name not in self._sleeping:
+                if left <= 0:
+                    return 0
+                self._sleeping.add(name)
+                self._changed_at = time.monotonic()
+            if self._failure is not None:
+                raise self._failure
+            if self._pause is None:
+                if self._ended:
+                    raise dropped or Paused(left, reason)
+                if len(self._sleeping) < len(self._under_way):
+                    return left
+                if (wait := min(left, self._grace_left())) > 0:
+                    return wait
+            raise self._pause_until(waking, "sleep", reason)
+
+    def _grace_left(self) -> float:
+        """Return how much longer an idle run waits for another step. The wait ends well before the job's timeout."""
+        left = self._changed_at + (BRANCH_GRACE if self._branched else LONE_GRACE) - time.monotonic()
+        limit = self._message.timeout_at
+        return min(left, limit.timestamp() - time.time() - BRANCH_GRACE) if limit else left
 
     def _read(self, name: str) -> Any:
         with self._reading, self._failing(name):
@@ -243,6 +322,7 @@ class Steps:
     @contextmanager
     def _running(self, name: str) -> Iterator[None]:
         """Surround a step's function, to notice nested steps and its error."""
+        self._worked = True
         token = _current.set((self, name))
         try:
             yield
@@ -274,13 +354,27 @@ class Steps:
                 self._failure = error
         return error
 
-    def _pause_until(self, waking: float, reason: str) -> Paused:
+    def _pause_until(self, waking: float, kind: str, reason: str) -> Paused:
+        pause = _Pause(waking, kind, reason)
         with self._changed:
-            self._pause = min(self._pause or (waking, reason), (waking, reason))
+            self._pause = min(self._pause or pause, pause)
             return self._paused(self._pause)
 
-    def _paused(self, pause: tuple[float, str]) -> Paused:
-        return Paused(min(self._store.time_until(pause[0]), MAX_DELAY), pause[1])
+    def _paused(self, pause: _Pause) -> Paused:
+        return Paused(min(self._store.time_until(pause.waking), MAX_DELAY), pause.reason)
+
+    def _advise(self) -> bool:
+        """Report whether the handler should free its slot, and remember the reason."""
+        if self._stopping.is_set():
+            self._advice = "stopping"
+        elif self._told_to_give_way:
+            self._advice = "give_way"
+        return bool(self._advice)
+
+    def _leader_wants_slot(self) -> bool:
+        if self._take_turn_to_ask():
+            self._ask()
+        return self._told_to_give_way
 
     def _take_turn_to_ask(self) -> bool:
         """Report whether the caller should ask the leader now."""
@@ -305,6 +399,7 @@ def at_agent(socket: str, stopping: threading.Event, message: Message) -> Steps:
 
 def run_handler(handler: Callable[[Any], Any], message: Message) -> Any:
     """Call a plain handler, and wait for its steps under way. Raise the run's pause or failure, whatever the handler did about it."""
+    message._handler_branch = threading.get_ident()
     try:
         result = handler(message)
     except BaseException as raised:
@@ -320,6 +415,7 @@ def run_handler(handler: Callable[[Any], Any], message: Message) -> Any:
 
 async def run_handler_async(handler: Callable[[Any], Awaitable[Any]], message: Message) -> None:
     """The same for a handler that is ``async def``."""
+    message._handler_branch = asyncio.current_task()
     try:
         await handler(message)
     except BaseException as raised:

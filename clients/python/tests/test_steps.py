@@ -132,8 +132,9 @@ class TestSteps(Case):
             ("nack", "'a' got int, not a function", lambda m: m.step("a", 1)),
             ("nack", "name of a step is ''", lambda m: m.step("", int)),
             ("nack", "name of a step is 1", lambda m: m.step(1, int)),
-            ("nack", "'a' has the duration -1", lambda m: m.sleep("a", -1)),
-            ("nack", "'a' has the duration '366d'", lambda m: m.sleep("a", "366d")),
+            ("nack", "'a' is not valid.*not a duration", lambda m: m.sleep("a", "soon")),
+            ("nack", "'a' is not valid.*not a time", lambda m: m.sleep_until("a", "2020-01-02T03:04:05")),
+            ("nack", "'a' would last.*365 days", lambda m: m.sleep("a", "366d")),
             ("nack", "stored step that is no sleep", lambda m: [self.agent.put_step(m.token, "a", "1"), m.sleep("a", 1)]),
             ("reject", "has 130 bytes", lambda m: m.step("é" * 65, int)),
             ("reject", "step 'a' has 262145 bytes", lambda m: m.step("a", lambda: "x" * ((256 << 10) - 1))),
@@ -182,6 +183,7 @@ class TestPauses(Case):
             self.step(message, "before")
             try:
                 message.sleep("none", 0)
+                message.sleep_until("past", "2020-01-02T03:04:05Z")
                 message.sleep("rest", "365d")
             except BaseException:
                 with suppress(fl.Paused):
@@ -197,7 +199,7 @@ class TestPauses(Case):
             self.ran = []
             self.assertEqual(self.work(handle, {"data": data, "cost": 9}, middleware=[middleware]), ["snooze", "ack"])
             self.assertEqual((self.ran, self.errors), (["before", "finally", "finally", "after"], []))
-            self.assertEqual((self.first.cost, self.first.reason, self.agent.settled[1].message.attempt), (0, "sleeping in step 'rest'", 1))
+            self.assertEqual((self.first.cost, self.first.reason, self.agent.settled[1].message.attempt), (None, "sleeping in step 'rest'", 1))
             self.assertTrue(0 <= 365 * 86400 - float(self.first.delay[:-1]) < PATIENCE)
 
     def test_middleware_cannot_swallow_a_pause_and_the_handlers_cost_stands(self):
@@ -225,13 +227,16 @@ class TestPauses(Case):
             if not message.snoozes:
                 started.wait(PATIENCE)
             try:
-                message.sleep("rest", 60)
+                if not message.snoozes and message.attempt == 1:
+                    message.step("a", int)
+                    message.step("b", int)
             finally:
                 paused.set()
             branch.result()
 
+        self.agent.give_way = True
         self.assertEqual((self.work(handle, {"data": "0"}), self.ran), (["snooze", "ack"], ["slow"]))
-        self.assertEqual(self.work(handle, {"data": "1"}), ["nack", "snooze", "ack"])
+        self.assertEqual(self.work(handle, {"data": "1"}), ["nack", "ack"])
         self.assertIn("ZeroDivisionError", self.first.reason)
 
     def test_an_error_that_was_handled_does_not_stop_a_sleep(self):
@@ -246,7 +251,7 @@ class TestPauses(Case):
     def test_a_job_gives_way_only_after_progress_and_before_a_new_step(self):
         self.agent.give_way = True
         self.assertEqual(self.work(lambda message: [self.step(message, name) for name in "abc"]), ["snooze", "snooze", "ack"])
-        self.assertEqual((self.ran, self.first.delay, self.first.cost, self.agent.calls["ask"]), (list("abc"), "0.000000s", 0, 2))
+        self.assertEqual((self.ran, self.first.delay, self.first.cost, self.agent.calls["ask"]), (list("abc"), "0.000000s", None, 2))
 
     def test_the_leader_is_asked_once_a_second_and_only_its_yes_counts(self):
         def handle(message):
@@ -268,7 +273,32 @@ class TestPauses(Case):
 
         fl.publish("q")
         fl.run(fl.Worker("q", handle, concurrency=1, helper=False), stop=stop)
-        self.assertEqual((self.ran, self.first.result, self.first.delay, self.first.cost), ([True, 1], "snooze", "0.000000s", 0))
+        self.assertEqual((self.ran, self.first.result, self.first.delay, self.first.cost), ([True, 1], "snooze", "0.000000s", None))
+
+    def test_only_an_advised_snooze_of_zero_is_a_pause(self):
+        snoozes = [fl.Snooze(0), fl.Snooze(1), fl.Snooze(0, scope="key"), fl.Snooze(0)]
+
+        def handle(message):
+            if snoozes and (not message.snoozes or message.should_give_way()):
+                raise snoozes.pop(0)
+
+        self.agent.give_way = True
+        self.work(handle)
+        self.assertEqual([done.pause for done in self.agent.settled], ["", "", "", "give_way", ""])
+
+    def test_a_lookup_shows_a_pause(self):
+        stop = threading.Event()
+
+        def handle(message):
+            stop.set()
+            message.progress = 1
+            message.sleep("rest", "1h")
+
+        fl.publish("q")
+        fl.run(fl.Worker("q", handle, concurrency=1, helper=False), stop=stop)
+        (job,) = fl.jobs("q", state="retrying")
+        self.assertEqual((job.paused, job.progress, self.first.no_work), ("sleep", 1, True))
+        self.assertGreater(job.paused_until, datetime.now(timezone.utc))
 
 
 class TestAsync(Case):
@@ -285,20 +315,35 @@ class TestAsync(Case):
     @unittest.skipIf(sys.version_info < (3, 11), "needs TaskGroup")
     def test_a_step_survives_the_task_group_that_a_pause_cancels(self):
         async def handle(message):
-            cancelled = asyncio.Event()
+            started, cancelled = asyncio.Event(), asyncio.Event()
 
             async def slow():
+                started.set()
                 await cancelled.wait()
                 self.ran.append("slow")
 
             try:
                 async with asyncio.TaskGroup() as group:
                     group.create_task(message.step("slow", slow))
-                    group.create_task(message.sleep("rest", 60))
+                    if not message.snoozes:
+                        await started.wait()
+                    await message.step("a", int)
+                    group.create_task(message.step("b", int))
             finally:
                 cancelled.set()
 
+        self.agent.give_way = True
         self.assertEqual((self.work(handle), self.ran, self.errors), (["snooze", "ack"], ["slow"], []))
+
+    def test_a_cancelled_sleep_does_not_pause(self):
+        async def handle(message):
+            limit = asyncio.create_task(message.sleep("limit", "1d"))
+            await self.step(message, "call")
+            limit.cancel()
+            await asyncio.wait([limit])
+            await self.step(message, "next")
+
+        self.assertEqual((self.work(handle), self.ran, self.errors), (["ack"], ["call", "next"], []))
 
     def test_a_cancellation_reaches_the_step(self):
         async def handle(message):

@@ -122,8 +122,37 @@ def step_value(message, entry)
   entry["time"] ? Time.now : entry["value"]
 end
 
+def run_branches(message, entry)
+  ended = Queue.new
+  threads = (entry["all"] || entry["race"]).map do |entries|
+    Thread.new do
+      entries.each { |one| run_step(message, one) }
+    ensure
+      ended << Thread.current
+    end
+  end
+  (entry["race"] ? [ended.pop] : threads).each(&:join)
+end
+
+def run_unnamed(message, entry)
+  sleep(entry.fetch("plain_ms", 0) / 1000.0)
+  message.progress = entry["progress"] if entry["progress"]
+  run_branches(message, entry) if entry["all"] || entry["race"]
+  return unless entry["checkpoint"]
+
+  wait_to_give_way(message)
+  raise Fairlead::Snooze, 0
+end
+
+def sleep_as_ordered(message, entry)
+  return message.sleep_until(entry["name"], Time.iso8601(entry["until"])) if entry["until"]
+
+  message.sleep(entry["name"], ((message.snoozes.positive? && entry["then_ms"]) || entry["sleep_ms"]) / 1000.0)
+end
+
 def run_step(message, entry)
-  return message.sleep(entry["name"], entry["sleep_ms"] / 1000.0) if entry["sleep_ms"]
+  return run_unnamed(message, entry) unless entry["name"]
+  return sleep_as_ordered(message, entry) if entry["sleep_ms"] || entry["until"]
 
   result = message.step(entry["name"]) { step_value(message, entry) }
   entry["time"] ? result.is_a?(String) : result

@@ -3,6 +3,7 @@
 require "async"
 require "timeout"
 require_relative "support/agent"
+require_relative "../lib/fairlead/testing"
 
 # Calls under a fiber scheduler, and under the caller's own time limit.
 class AsyncTest < Minitest::Test
@@ -65,16 +66,28 @@ class AsyncTest < Minitest::Test
 
   def sleep_beside_steps(message, ran)
     Async do |task|
-      steps = %w[a b].map { |name| task.async { message.step(name) { (ran << name) && after_pause(message) && name } } }
+      steps = %w[a b].map { |name| task.async { message.step(name) { (ran << name) && once_asleep(message) && name } } }
       task.sleep(0.01) until ran.size == 2
       task.async { message.sleep("nap", "1h") }.wait
       steps.each(&:wait)
     end.wait
   end
 
-  def after_pause(message)
-    Async::Task.current.sleep(0.01) until message.step_run.paused?
+  def once_asleep(message)
+    Async::Task.current.sleep(0.01) until AGENT.client.job("steps", message.seq).steps.any?
     true
+  end
+
+  def test_a_stopped_sleep_does_not_pause
+    worker = Fairlead::Worker.new("q") do |message|
+      Async do |task|
+        limit = task.async { message.sleep("limit", "1d") }
+        message.step("call") { task.sleep(0.05) }
+        limit.stop
+      end.wait
+    end
+
+    assert_equal "ack", worker.attempt(Fairlead::Testing.message)[:result]
   end
 
   def test_fibers_get_their_own_answers

@@ -53,6 +53,12 @@ class RowsJob < EventJob
   end
 end
 
+class DeployedJob < RowsJob
+  cattr_accessor :worker
+
+  def make_room = worker.stop
+end
+
 class OuterJob < EventJob
   def perform
     RowsJob.perform_now
@@ -100,7 +106,7 @@ end
 # Active Job's jobs pause at their steps and checkpoints.
 class GiveWayTest < Minitest::Test
   QUEUE = { priority_levels: %w[high medium low], fair_share: true, retry: { backoff: ["1ms"] }, history: "1h" }.freeze
-  AGENT = Agent.new(default: { **QUEUE, steps: { give_way: "1ms" } }, plain: QUEUE)
+  AGENT = Agent.new(default: { **QUEUE, steps: { give_way: "1ms" } }, stepwise: { **QUEUE, steps: true }, plain: QUEUE)
 
   def setup
     Fairlead.configure do |c|
@@ -133,11 +139,23 @@ class GiveWayTest < Minitest::Test
     assert_equal([["done", 1, "RowsJob/rows"]], Fairlead.jobs("default", id: job.job_id).map { |one| [one.state, one.attempt, one.lock] })
   end
 
+  def test_a_stop_pauses_an_iteration_if_its_queue_has_steps
+    { "stepwise" => %w[retrying], "plain" => %w[waiting done] }.each do |queue, states|
+      EVENTS.clear
+      job = DeployedJob.set(queue:).perform_later
+      (DeployedJob.worker = Fairlead::ActiveJob.worker([queue], concurrency: 1, helper: false)).run
+      eventually("the jobs are #{states}") { Fairlead.jobs(queue, id: job.job_id).map(&:state) == states }
+
+      assert_equal [0, 1, 2, 3], work(4, queue)
+    end
+    assert_empty Fairlead.logger
+  end
+
   def test_a_failed_attempt_resumes_at_the_newest_checkpoint
     agent = fake { RowsJob.perform_later("fail") }
 
     assert_equal [0, "urgent", 1, "urgent", 2, "reported RuntimeError", 2, 3], EVENTS
-    assert_equal([["snooze", 0.0, 0]] * 2, agent.settled.values_at(0, 2).map { |one| [one.result, one.delay, one.cost] })
+    assert_equal([["snooze", 0.0, nil, "give_way"]] * 2, agent.settled.values_at(0, 2).map { |one| [one.result, one.delay, one.cost, one.pause] })
   end
 
   def test_a_job_whose_checkpoint_is_refused_is_enqueued_again

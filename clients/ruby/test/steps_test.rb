@@ -89,12 +89,37 @@ class StepsTest < Minitest::Test
   end
 
   def test_bad_arguments_store_nothing
-    message = Fairlead::Testing.message
-    [-1, "366d", "soon", nil].each { |duration| assert_raises(ArgumentError) { message.sleep("nap", duration) } }
-    ["", nil, "\xff"].each { |name| assert_raises(ArgumentError) { message.step(name) { flunk } } }
-    assert_raises(ArgumentError) { message.step("nap") }
+    store = Fairlead::Testing::FakeSteps.new
+    message = -> { Fairlead::Testing.deliver("", store) }
+    ["366d", "soon", nil].each { |duration| assert_raises(ArgumentError) { message.call.sleep("nap", duration) } }
+    ["2020-01-02T03:04:05", 5, nil].each { |time| assert_raises(ArgumentError) { message.call.sleep_until("nap", time) } }
+    ["", nil, "\xff"].each { |name| assert_raises(ArgumentError) { message.call.step(name) { flunk } } }
+    assert_raises(ArgumentError) { message.call.step("nap") }
 
-    assert_nil message.sleep("nap", 0)
+    assert_empty store.read(nil)
+    assert_nil message.call.sleep_until("nap", "2020-01-02T03:04:05Z")
+  end
+
+  def test_only_an_advised_snooze_of_zero_is_a_pause
+    pauses = [[false, 0, :job], [true, 1, :job], [true, 0, :key], [true, 0, :job]].map do |asks, delay, scope|
+      worker = Fairlead::Worker.new("q") { |message| (!asks || message.should_give_way?) && raise(Fairlead::Snooze.new(delay, scope:)) }
+      worker.attempt(Fairlead::Testing.message(give_way: true))[:pause]
+    end
+
+    assert_equal [nil, nil, nil, "give_way"], pauses
+  end
+
+  def test_a_lookup_shows_a_pause
+    settled = settle(id: "sleeper", priority: :low) do |message|
+      next @ran.concat(@agent.jobs("q", state: "retrying").to_a) unless message.id
+
+      @agent.publish("q", priority: :high)
+      message.progress = 1
+      message.sleep("nap", "1 hour 30 mins")
+    end
+
+    assert_equal ["sleep", 1, true], [@ran.first.paused, @ran.first.progress, settled.first.no_work]
+    assert_in_delta Time.now + 5400, @ran.first.paused_until, PATIENCE
   end
 
   def test_a_sleep_uses_no_attempt_and_no_cost_and_is_no_failure
@@ -104,7 +129,7 @@ class StepsTest < Minitest::Test
       note(message, "after")
     end
 
-    assert_equal(([["snooze", 0, 1]] * 3) + [["ack", nil, 1]], settled.map { |one| [one.result, one.cost, one.message.attempt] })
+    assert_equal(([["snooze", nil, 1]] * 3) + [["ack", nil, 1]], settled.map { |one| [one.result, one.cost, one.message.attempt] })
     assert_in_delta 365 * 86_400, settled.first.delay, PATIENCE
     assert_equal ['sleeping in step "nap 0"', %w[before after], []], [settled.first.reason, @ran, @log]
   end
@@ -130,7 +155,7 @@ class StepsTest < Minitest::Test
     worker = Fairlead::Worker.new("q") { @ran << message.should_give_way? << note(message, "a") << note(message, "b") }
     worker.stop
 
-    assert_equal ["snooze", "0.000000s", 0], worker.attempt(message).values_at(:result, :delay, :cost)
+    assert_equal ["snooze", "0.000000s", nil], worker.attempt(message).values_at(:result, :delay, :cost)
     assert_equal [true, 1], @ran
   end
 
@@ -163,7 +188,8 @@ class StepsTest < Minitest::Test
     assert_output("", "") do
       settled = settle do |message|
         step_under_way(message) { @ran << "slow" }
-        Thread.new { message.sleep("nap", 60) }.join
+        @agent.give_way("q", message.seq)
+        Thread.new { %w[a b].each { |name| message.step(name) { nil } } }.join
       end
 
       assert_equal [%w[snooze ack], ["slow"]], [settled.map(&:result), @ran]
@@ -171,8 +197,9 @@ class StepsTest < Minitest::Test
   end
 
   def test_the_error_of_a_step_under_way_wins_over_a_pause
-    message = Fairlead::Testing.message
-    settlement = Fairlead::Worker.new("q") { step_under_way(message) { raise "as asked" } && message.sleep("nap", 60) }.attempt(message)
+    message = Fairlead::Testing.message(give_way: true)
+    worker = Fairlead::Worker.new("q") { step_under_way(message) { raise "as asked" } && %w[a b].each { |name| note(message, name) } }
+    settlement = worker.attempt(message)
 
     assert_equal "nack", settlement[:result]
     assert_match(/\ARuntimeError: as asked/, settlement[:reason])

@@ -3,8 +3,11 @@
 module Fairlead
   # Durations are seconds, an ActiveSupport::Duration, or text such as "1h30m".
   module Duration
-    UNITS = { "ms" => 0.001, "s" => 1, "m" => 60, "h" => 3600, "d" => 86_400, "w" => 604_800 }.freeze
-    TERM = /(\d+(?:\.\d+)?)(ms|[smhdw])/
+    UNITS = {
+      %w[ms millisecond milliseconds] => 0.001, %w[s sec secs second seconds] => 1, %w[m min mins minute minutes] => 60,
+      %w[h hr hrs hour hours] => 3600, %w[d day days] => 86_400, %w[w week weeks] => 604_800
+    }.flat_map { |names, size| names.product([size]) }.to_h.freeze
+    TERM = /(\d+(?:\.\d+)?) *(#{UNITS.keys.join("|")})(?![a-z]) */
 
     def self.seconds(name, value)
       return value.to_f if value.is_a?(Numeric) && value.to_f.finite?

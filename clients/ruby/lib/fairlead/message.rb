@@ -19,6 +19,9 @@ module Fairlead
 
     attr_reader :progress
 
+    # The latest progress as JSON, for the worker.
+    attr_reader :progress_json
+
     # "timeout", "cancelled", "expired" or "lease_lost"; nil until the job is revoked.
     attr_reader :revoked_reason
 
@@ -78,6 +81,7 @@ module Fairlead
     def progress=(value)
       text = Report.encode("progress", value, Report::MAX_PROGRESS)
       @progress = value
+      @progress_json = text
       @on_progress&.call(text)
     rescue ArgumentError => e
       ignore(:progress, e)
@@ -85,21 +89,25 @@ module Fairlead
 
     # Runs the block, unless an earlier run of the job has stored a step with this name. It returns the stored value, parsed from JSON.
     # Before it runs the block, it raises Paused if the worker is stopping or the job gives way. The queue needs the setting +steps+.
-    def step(name, &block)
-      raise ArgumentError, "step #{name.inspect} needs a block" unless block
-
-      steps.run(name, &block)
+    def step(name, &)
+      steps.run(name, &)
     end
 
     # Waits for up to a year without holding a slot. It stores its waking time as a step, and raises Paused until then.
+    # A stored sleep ignores +duration+, and a negative one means no wait. While other threads or fibers run steps, it waits for them first.
     def sleep(name, duration)
-      steps.sleep(name, duration)
+      steps.sleep(name) { |now| now + Duration.seconds("its duration", duration) }
+    end
+
+    # Like #sleep, until a Time or RFC 3339 text. A time in the past means no wait.
+    def sleep_until(name, time)
+      steps.sleep(name) { Waking.time(time) }
     end
 
     # Whether a handler with checkpoints of its own should save its place and raise Snooze: its worker is stopping, or the queue's leader
     # wants its slot for another job. It asks the agent at most once a second, and raises nothing.
     def should_give_way?
-      !step_run.nil? && (step_run.stopping? || step_run.give_way?)
+      !step_run.nil? && step_run.should_give_way?
     end
     alias should_give_way should_give_way?
 

@@ -5,7 +5,7 @@ require_relative "failure"
 require_relative "report"
 
 module Fairlead
-  # Turns the end of a handler into a settlement: a hash for the agent, whose :output is JSON text already.
+  # Turns the end of a handler into a settlement: a hash for the agent, whose :output and :progress are JSON text already.
   module Outcome
     class << self
       # +error+ is what the handler raised, or nil. It never raises.
@@ -18,7 +18,7 @@ module Fairlead
 
       def result(message, error)
         return ack(message) unless error
-        return paused(error) if error.is_a?(Paused)
+        return snoozed(error, pause_fields(message, own_snooze: false)) if error.is_a?(Paused)
 
         verdict = Failure.chain(error).find { |one| one.is_a?(Reject) || one.is_a?(Postponement) }
         verdict ? decided(message, verdict) : failed(message, Failure.describe(error))
@@ -35,9 +35,19 @@ module Fairlead
         { result: "ack", output_dropped: true }
       end
 
-      # The job's last run pays its declared cost, so a pause reports none.
-      def paused(pause)
-        { result: "snooze", reason: Failure.cut(pause.message, Failure::MAX_REASON), delay: Duration.spell(pause.delay), scope: "job", cost: 0 }
+      def snoozed(signal, fields)
+        { result: "snooze", reason: Failure.cut(signal.message, Failure::MAX_REASON), delay: Duration.spell(signal.delay), **fields.to_h }
+      end
+
+      # Returns what marks a snooze as a pause, with the run's latest progress, or nil if it is no pause.
+      def pause_fields(message, own_snooze:)
+        fields = message.step_run&.pause_fields(own_snooze:)
+        fields && { **fields, progress: message.progress_json }.compact
+      end
+
+      def own_snooze(message, snooze)
+        fields = pause_fields(message, own_snooze: true) if snooze.scope == :job && snooze.delay.zero?
+        snoozed(snooze, fields || { scope: snooze.scope.to_s })
       end
 
       def failed(message, reason)
@@ -48,14 +58,12 @@ module Fairlead
       def decided(message, verdict)
         reason = Failure.cut(verdict.message, Failure::MAX_REASON)
         return { result: "reject", reason: } if verdict.is_a?(Reject)
-
-        delay = Duration.spell(verdict.delay)
-        return { result: "snooze", reason:, delay:, scope: verdict.scope.to_s } if verdict.is_a?(Snooze)
+        return own_snooze(message, verdict) if verdict.is_a?(Snooze)
 
         if message.attempt == message.max_attempts
           Fairlead.logger.warn("#{message} has used its last attempt on RetryAfter; use Snooze to wait without using an attempt")
         end
-        { result: "nack", reason:, delay: }
+        { result: "nack", reason:, delay: Duration.spell(verdict.delay) }
       end
     end
   end

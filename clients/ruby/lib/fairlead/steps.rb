@@ -4,6 +4,7 @@ require "monitor"
 require_relative "draft"
 require_relative "errors"
 require_relative "report"
+require_relative "waking"
 
 module Fairlead
   # The steps of one run of a job. It is safe in threads and in fibers.
@@ -14,10 +15,19 @@ module Fairlead
     MAX_NAME = 128 # bytes
     MAX_VALUE = 256 << 10 # bytes of JSON
     POLL = 0.1 # seconds between checks for a revocation, while other steps are awaited
+    # The client cannot see what a thread or fiber does between its steps. It assumes that no branch of the handler can go on once no
+    # step has been under way for a grace period.
+    BRANCH_GRACE = 1.0 # seconds, if the handler is known to have several branches
+    LONE_GRACE = 0.02 # otherwise; it lets a branch that has just been started reach its first step
     ENCLOSING = :fairlead_step
 
     # A step that has begun and not ended. A blocking step runs outside a fiber scheduler, so it has its thread to itself.
-    Running = Struct.new(:name, :thread, :blocking)
+    # +pause+ is set for a sleep that waits for other branches.
+    Running = Struct.new(:name, :thread, :blocking, :pause)
+
+    # +kind+ is "sleep", "give_way" or "stopping". Only a sleep has another +wake_at+ than AT_ONCE.
+    Pause = Struct.new(:wake_at, :kind, :reason)
+    AT_ONCE = Time.at(0).freeze
 
     # The Worker that runs the job.
     attr_writer :worker
@@ -34,36 +44,33 @@ module Fairlead
       @running = {}.compare_by_identity
       @worker = @earlier = @fault = @pause = nil
       @advanced = @give_way = false
+      @worked = false # this run has called the block of a step
+      @advice = nil # why #should_give_way? has returned true
+      @handler_fiber = nil
+      @ended = false # the handler has ended
+      @branched = false # the latest step overlapped another, or ran outside the handler's fiber
+      @changed_at = 0.0 # when a step last ended or began to wait
     end
 
     # Returns the value of the step with this name. It yields unless that value is stored.
-    def run(name, &)
-      step = start(name)
-      return stored[step.name] if stored.key?(step.name)
-
-      check_new(step.name)
-      save(step.name, inside(step, &))
-    rescue Paused
-      finish(step)
-      prepare_to_unwind
-      raise
-    ensure
-      finish(step)
+    def run(name, &block)
+      track(name) do |step|
+        fault(ArgumentError.new("step #{step.name.inspect} needs a block")) unless block
+        stored.fetch(step.name) do
+          check_new(step.name)
+          save(step.name, inside(step, &block))
+        end
+      end
     end
 
-    # Returns once the waking time of the step with this name has passed. Until then, it pauses the job.
-    def sleep(name, duration)
-      seconds = Duration.seconds("the duration of a sleep", duration)
-      unless seconds.between?(0, Postponement::LONGEST)
-        raise ArgumentError, "the sleep #{name.inspect} lasts #{duration.inspect}: use 0 seconds to 365 days"
+    # Returns once the waking time of the step with this name has passed. Until then, it pauses the job. For a new sleep, the block gets
+    # the present time, and returns the waking time.
+    def sleep(name, &choose)
+      track(name) do |step|
+        wake_at = waking_time(step.name, stored.fetch(step.name) { save(step.name, new_waking_time(step.name, choose)) })
+        wait_for_branches(step, wake_at) if wake_at > @store.now
       end
-
-      wake_at = waking_time(name, run(name) { (@store.now + seconds).getutc.iso8601(6) })
-      return if wake_at <= @store.now
-
-      pause(wake_at, "sleeping in step #{name.to_s.inspect}")
-      prepare_to_unwind
-      raise interruption
+      nil
     end
 
     def stopping? = @worker&.stopping? || false
@@ -72,6 +79,19 @@ module Fairlead
     def give_way?
       @give_way = true if !@give_way && @store.give_way?
       @give_way
+    end
+
+    # Whether the handler should free its slot. The reason is remembered for the pause that follows.
+    def should_give_way?
+      @advice = stopping? ? "stopping" : ("give_way" if give_way?)
+      !@advice.nil?
+    end
+
+    # Returns what marks a snooze as a pause, or nil. The handler's own snooze is one if #should_give_way? has advised it.
+    def pause_fields(own_snooze:)
+      return @advice && { pause: @advice, own_snooze: } if own_snooze
+
+      @pause && { pause: @pause.kind, no_work: (true if @pause.kind == "sleep" && !@worked) }.compact
     end
 
     def interrupted? = !(@fault || @pause).nil?
@@ -83,7 +103,7 @@ module Fairlead
     # Stores a framework's own checkpoint as a step, and has the job snoozed when its handler ends. If it raises Error, the run goes on.
     def give_way_with(name, json)
       @store.write(@message, name, json)
-      pause(@store.now, "giving way to another job")
+      pause(stopping? ? Pause.new(AT_ONCE, "stopping", "its worker is stopping") : Pause.new(AT_ONCE, "give_way", "giving way to another job"))
     end
 
     # Takes what a handler has raised after a pause. If that is the error of a step, it wins over the pause.
@@ -91,39 +111,75 @@ module Fairlead
       @lock.synchronize { @fault ||= error if @errors.any? { |known| known.equal?(error) } }
     end
 
-    # Runs the handler or a middleware. If the run is interrupted, it waits for the steps under way, and raises the interruption.
+    # Runs the handler or a middleware, and waits for the steps under way. If the run is interrupted, it raises the interruption.
     def enforce
       pid = Process.pid
+      @handler_fiber = Fiber.current
+      @ended = false
       begin
         result = yield
       rescue Exception => e # rubocop:disable Lint/RescueException -- an interruption replaces whatever the handler has made of it
-        raise unless interrupted? && Process.pid == pid
+        raise unless Process.pid == pid
+
+        end_branches
+        raise unless interrupted?
 
         note_escaped(e)
       end
-      return result unless interrupted?
-
-      await_others
-      raise interruption
+      end_branches
+      interrupted? ? raise(interruption) : result
     end
 
     private
 
-    def start(given)
-      step = Running.new(Draft.text("a step's name", given), Thread.current, Fiber.current_scheduler.nil?)
-      raise ArgumentError, "a step's name is empty: give each step a name of its own" if step.name.empty?
+    def end_branches
+      @lock.synchronize do
+        @ended = true
+        @changed.broadcast
+      end
+      await_others
+    end
 
+    # Whether the caller is a branch that has outlived the handler. A middleware may still run steps.
+    def left_behind? = @ended && Fiber.current != @handler_fiber
+
+    # Counts a step or a sleep as under way while the block runs.
+    def track(name)
+      step = start(name)
+      yield step
+    rescue Paused
+      finish(step)
+      prepare_to_unwind
+      raise
+    ensure
+      finish(step)
+    end
+
+    def start(given)
+      step = Running.new(valid_name(given), Thread.current, Fiber.current_scheduler.nil?)
       @lock.synchronize do
         raise interruption if interrupted?
+        raise Error.new("handler_ended", "step #{step.name.inspect} cannot begin, because the job's handler has ended") if left_behind?
 
         check_use(step.name)
+        @branched = @running.any? || (!@handler_fiber.nil? && Fiber.current != @handler_fiber)
         @names[step.name] = @running[step] = true
       end
       step
     end
 
     def finish(step)
-      @lock.synchronize { @changed.broadcast if @running.delete(step) }
+      @lock.synchronize do
+        @changed_at = Duration.now
+        @changed.broadcast if @running.delete(step)
+      end
+    end
+
+    def valid_name(given)
+      name = Draft.text("a step's name", given)
+      name.empty? ? raise(ArgumentError, "a step's name is empty: give each step a name of its own") : name
+    rescue ArgumentError => e
+      fault(e)
     end
 
     def check_use(name)
@@ -148,15 +204,17 @@ module Fairlead
     def check_new(name)
       raise Error.new("revoked", "step #{name.inspect} does not start, because the job is revoked: #{@message.revoked_reason}") if @message.revoked?
 
-      cause = stopping? ? "its worker is stopping" : ("it gives way to another job" if @advanced && give_way?)
-      return unless cause
+      kind = stopping? ? "stopping" : ("give_way" if @advanced && give_way?)
+      return unless kind
 
-      pause(@store.now, "paused before step #{name.inspect}, because #{cause}")
+      cause = kind == "stopping" ? "its worker is stopping" : "it gives way to another job"
+      pause(Pause.new(AT_ONCE, kind, "paused before step #{name.inspect}, because #{cause}"))
       raise interruption
     end
 
     # Runs a step's block. The handler may rescue its error, unless another branch has paused the job meanwhile, which would hide it.
     def inside(step)
+      @worked = true
       fiber_locals[ENCLOSING] = step
       yield
     rescue StandardError, ScriptError => e
@@ -178,10 +236,44 @@ module Fairlead
       fault(e.status == 413 ? Reject.new(detail) : Error.new(e.code, detail, status: e.status, reason: e.reason))
     end
 
+    def new_waking_time(name, choose)
+      now = @store.now
+      Waking.text(choose.call(now), now)
+    rescue ArgumentError => e
+      fault(ArgumentError.new("the sleep #{name.inspect} is not valid: #{e.message}"))
+    end
+
     def waking_time(name, value)
-      Time.iso8601(value.to_s)
+      Waking.time(value)
     rescue ArgumentError
-      fault(Error.new("bad_step", "step #{name.to_s.inspect} has a stored value that is not a waking time: give the sleep another name"))
+      fault(Error.new("bad_step", "step #{name.inspect} has a stored value that is not a waking time: give the sleep another name"))
+    end
+
+    # Blocks a sleep while other branches can go on, and then pauses the job. It returns if its time comes while a step is under way.
+    # A sleep that the handler has left behind ends its branch, but does not pause the job.
+    def wait_for_branches(step, wake_at)
+      @lock.synchronize do
+        step.pause = Pause.new(wake_at, "sleep", "sleeping in step #{step.name.inspect}")
+        @changed_at = Duration.now
+        until interrupted?
+          raise signal(step.pause) if left_behind?
+
+          busy = @running.each_key.any? { |other| !other.pause && awaitable?(other) }
+          wait = [wake_at - @store.now, busy ? BRANCH_GRACE : grace_left].min
+          return if wait <= 0 && busy
+          break if wait <= 0
+
+          @changed.wait(wait)
+        end
+        pause(*@running.each_key.filter_map(&:pause))
+        raise interruption
+      end
+    end
+
+    # How much longer an idle run waits for another step. The wait ends well before the job's timeout.
+    def grace_left
+      left = @changed_at + (@branched ? BRANCH_GRACE : LONE_GRACE) - Duration.now
+      @message.timeout_at ? [left, @message.timeout_at - Time.now - BRANCH_GRACE].min : left
     end
 
     # Records an error and raises it. The first fault counts, but a rejection replaces a mere failure.
@@ -190,13 +282,14 @@ module Fairlead
       raise error
     end
 
-    def pause(wake_at, reason)
-      @lock.synchronize { @pause = [wake_at, reason] if @pause.nil? || wake_at < @pause.first }
+    # Of several pauses, the shortest counts.
+    def pause(*pauses)
+      @lock.synchronize { @pause = [@pause, *pauses].compact.min_by(&:wake_at) }
     end
 
-    def interruption
-      @lock.synchronize { @fault || Paused.new((@pause.first - @store.now).clamp(0, Postponement::LONGEST), @pause.last) }
-    end
+    def interruption = @lock.synchronize { @fault || signal(@pause) }
+
+    def signal(pause) = Paused.new((pause.wake_at - @store.now).clamp(0, Postponement::LONGEST), pause.reason)
 
     # Ruby prints the exception that ends a thread, but a pause is no failure. Async cancels all tasks when one raises an exception
     # that is not a StandardError, so under a fiber scheduler the other steps must be stored first.

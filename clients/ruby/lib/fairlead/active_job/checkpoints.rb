@@ -2,7 +2,7 @@
 
 module Fairlead
   module ActiveJob
-    # Lets a continuation or a job of job-iteration give way without leaving its queue.
+    # Lets a continuation or a job of job-iteration give way, or stop with its worker, without leaving its queue.
     #
     # After an interruption, both enqueue the job again with its progress in the payload. That copy would release the job's lock, go to
     # the end of its tenant's line, and be refused by a full queue. So what has changed in the payload is stored as a step instead, and
@@ -13,6 +13,8 @@ module Fairlead
       PROGRESS = %w[continuation cursor_position].freeze
       # What giving way must not change: it is neither an attempt nor an enqueue.
       UNCHANGED = %w[executions exception_executions enqueued_at scheduled_at provider_job_id].freeze
+      # The codes of a queue or an agent that stores no steps.
+      NO_STEPS = %w[needs_steps not_found].freeze
 
       def self.continuable?(job) = defined?(::ActiveJob::Continuable) && job.is_a?(::ActiveJob::Continuable)
       def self.iterating?(job) = defined?(::JobIteration::Iteration) && job.is_a?(::JobIteration::Iteration)
@@ -30,28 +32,32 @@ module Fairlead
 
       # Returns what the newest checkpoint changes in the payload. It asks the agent only if the job can have a checkpoint.
       def newest
-        return {} unless @message.step_run && ran_before? && (@message.give_way_at || PROGRESS.any? { |key| @payload.key?(key) })
+        return {} unless ran_before? && possible?
 
         @message.step_run.earlier.fetch("#{PREFIX}#{last_number}", {})
       rescue Error => e
-        raise if @message.give_way_at || !%w[needs_steps not_found].include?(e.code)
+        raise unless steps_off?(e)
 
         {}
       end
 
       # Stores the job's progress, and has the job snoozed. Returns false if it has to be enqueued again instead.
       def give_way(job)
-        return false unless Checkpoints.continuable?(job) || Checkpoints.iterating?(job)
+        return false unless possible? && (Checkpoints.continuable?(job) || Checkpoints.iterating?(job))
 
         @message.step_run.give_way_with("#{PREFIX}#{last_number + 1}", JSON.generate(changes(job), max_nesting: false))
         true
       rescue Error => e
-        Fairlead.logger.warn("#{@message} is enqueued again, because its checkpoint was not stored: #{e.message}") unless @message.revoked?
+        return false if @message.revoked? || steps_off?(e)
+
+        Fairlead.logger.warn("#{@message} is enqueued again, because its checkpoint was not stored: #{e.message}")
         false
       end
 
       private
 
+      def possible? = @message.step_run && (@message.give_way_at || PROGRESS.any? { |key| @payload.key?(key) })
+      def steps_off?(error) = !@message.give_way_at && NO_STEPS.include?(error.code)
       def ran_before? = @message.attempt > 1 || @message.snoozes.positive? || @message.dead_retry?
 
       def last_number

@@ -84,13 +84,13 @@ module Fairlead
       end
 
       def stopping?
-        @worker.stopping? || @message.revoked? || give_way?
+        @message.revoked? || give_way? || @worker.stopping?
       end
 
       # Whether the job's steps have paused or failed this run.
       def interrupted? = @message.step_run&.interrupted? || false
 
-      # Keeps a job that gives way in its queue, given the options of its retry_job. Returns false for any other retry.
+      # Keeps a job in its queue if it gives way or its worker stops, given the options of its retry_job. Returns false for any other retry.
       def resume_in_place(job, options)
         return false unless @giving_way && job.equal?(@job) && !interrupted? && options.except(:wait).compact.empty?
 

@@ -18,7 +18,7 @@ module Fairlead
 
       # Returns the status of each settlement: "unavailable" when the agent is.
       #
-      # An agent refuses a whole list for one entry: an older one knows no snooze, cost, output or progress. The list is then split, and
+      # An agent refuses a whole list for one entry: an older one knows no pause, snooze, cost, output or progress. The list is then split, and
       # only an entry that is refused by itself is reduced to what every agent takes.
       def ask(settlements)
         body = encode(settlements)
@@ -42,7 +42,8 @@ module Fairlead
         end
         return ask_halves(settlements) if settlements.size > 1
 
-        advice = "The agent may need an upgrade; resending without cost, output and progress. A snooze becomes a retry"
+        advice = "The agent may need an upgrade; resending without cost, output and progress. " \
+                 "A pause becomes a plain snooze. Any other snooze becomes a retry"
         @state.log(:warn, "#{error.message}. #{advice}") unless @warned
         @warned = true
         ask(reduced)
@@ -52,7 +53,15 @@ module Fairlead
         settlements.each_slice((settlements.size + 1) / 2).flat_map { |half| ask(half) }
       end
 
+      # An agent without pauses charges every run, so only the last run of a job with steps should pay. :own_snooze, which is not sent,
+      # marks a pause that the handler has raised as a Snooze.
+      def plain_snooze(pause)
+        snooze = { scope: "job", **pause.slice(*BASIC, :cost) }
+        pause[:own_snooze] ? snooze : { cost: 0, **snooze }
+      end
+
       def basic(settlement)
+        return plain_snooze(settlement) if settlement[:pause]
         return settlement.merge(scope: "key") if settlement[:scope] == "queue" # which still uses no attempt
 
         settlement.slice(*BASIC).merge(result: settlement[:result].sub("snooze", "nack"))
@@ -61,7 +70,7 @@ module Fairlead
       def encode(settlements)
         entries = settlements.map do |settlement|
           encoded = settlement.slice(*ENCODED).map { |name, text| %(,"#{name}":#{text}) }
-          "#{JSON.generate(settlement.except(*ENCODED)).chop}#{encoded.join}}"
+          "#{JSON.generate(settlement.except(:own_snooze, *ENCODED)).chop}#{encoded.join}}"
         end
         "[#{entries.join(",")}]"
       end

@@ -1,0 +1,97 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// The client cannot see what a goroutine does between its steps. It assumes that no branch of the handler can go on once
+// no step has been under way for a grace period.
+const (
+	branchGrace = time.Second           // if the handler is known to have several branches
+	loneGrace   = 20 * time.Millisecond // otherwise; it lets a goroutine that has just been started reach its first step
+)
+
+// sleep stores wakeAt as the step name, unless the job has that step. It returns nil once the stored time has passed.
+func (r *stepRun) sleep(ctx context.Context, name string, wakeAt time.Time) error {
+	if err := r.begin(ctx, name); err != nil {
+		return err
+	}
+	defer r.end()
+	stored, err := r.valueOf(name, func() (any, error) {
+		switch left := time.Until(wakeAt); {
+		case left > maxDelay:
+			return nil, r.abort(fmt.Errorf("client: step %q cannot sleep until %s: the limit is 365 days", name, wakeAt.Format(time.RFC3339)))
+		case left < 0:
+			return time.Now().UTC(), nil
+		}
+		return wakeAt.UTC(), nil
+	})
+	if err != nil {
+		return err
+	}
+	var storedAt time.Time
+	if err := json.Unmarshal(stored, &storedAt); err != nil || storedAt.IsZero() {
+		return r.abort(fmt.Errorf("client: the stored value of step %q is not a waking time: give the sleep another name", name))
+	}
+	if !r.isUnderWork() || !storedAt.After(time.Now()) {
+		return nil
+	}
+	return r.waitForBranches(ctx, name, storedAt)
+}
+
+// waitForBranches blocks a sleep while other branches can go on, and then pauses the job. It returns nil if wakeAt comes
+// while a step is under way. A sleep that is cancelled, or that the handler has left behind, does not pause the job.
+func (r *stepRun) waitForBranches(ctx context.Context, name string, wakeAt time.Time) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.sleeping++
+	defer func() { r.sleeping-- }()
+	r.noteChangeLocked()
+	why := fmt.Sprintf("to sleep in step %q", name)
+	for {
+		wait, idle := time.Until(wakeAt), r.sleeping == r.active
+		if idle {
+			wait = min(wait, r.graceLeftLocked())
+		}
+		switch {
+		case r.fatal != nil:
+			return r.fatal
+		case r.pause != nil:
+			return r.pauseLocked(api.PauseSleep, wakeAt, why)
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case r.ending:
+			return fmt.Errorf("client: the sleep %q is dropped, because the job's handler has returned", name)
+		case wait <= 0 && idle:
+			return r.pauseLocked(api.PauseSleep, wakeAt, why)
+		case wait <= 0:
+			return nil
+		}
+		changed := r.changed
+		r.mu.Unlock()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		case <-time.After(wait):
+		}
+		r.mu.Lock()
+	}
+}
+
+// graceLeftLocked returns how much longer an idle run waits for another step. The wait ends well before the job's timeout.
+func (r *stepRun) graceLeftLocked() time.Duration {
+	grace := loneGrace
+	if r.branched {
+		grace = branchGrace
+	}
+	left := grace - time.Since(r.changedAt)
+	if r.timeoutAt.IsZero() {
+		return left
+	}
+	return min(left, time.Until(r.timeoutAt)-branchGrace)
+}

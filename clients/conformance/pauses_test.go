@@ -1,0 +1,158 @@
+package conformance
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/longtest"
+)
+
+const (
+	dayLongSleep = `{"name":"day","sleep_ms":86400000}`
+	twoYearsMS   = "63072000000"
+)
+
+func TestPauses(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
+	runCases(t, []testCase{
+		{name: "pauses: waking times", queue: withSteps + oneAttempt, run: wakingTimes},
+		{name: "pauses: a sleep beside other branches", queue: withSteps + oneAttempt, run: sleepBesideBranches},
+		{name: "pauses: a race against a sleep", queue: withSteps + oneAttempt, run: raceAgainstSleep},
+		{name: "pauses: a sibling fails", queue: withSteps + twoAttempts, run: siblingFails},
+		{name: "pauses: a stop in several branches", queue: withSteps + oneAttempt, run: stopInBranches, pool: true},
+		{name: "pauses: costs and progress", queue: withSteps + oneAttempt + smallBudget, run: costOfSleeps, pool: true},
+	})
+}
+
+// The jobs have one attempt, so a nack would end them. The budget lets them resume only after a reported cost of 0.
+func TestAnAgentWithoutPausesGetsPlainSnoozes(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
+	runCases(t, []testCase{{name: "pauses: an older agent", queue: withSteps + oneAttempt + smallBudget, run: func(s *scene) {
+		outputs := map[uint64]string{}
+		for i := range 4 {
+			m := client.Message{Key: fmt.Sprint(i), Cost: beyondBudget}
+			outputs[s.putSteps(m, `{"progress":"half"}`, `{"name":"a","value":1}`, `{"name":"nap","sleep_ms":1000}`)] = `[null,1,null]`
+			outputs[s.putSteps(client.Message{}, `{"name":"a","value":1}`, `{"name":"b","ms":20,"value":2}`)] = `[1,2]`
+		}
+		s.worker(len(outputs))
+		for seq, output := range outputs {
+			s.expectOutput(seq, output)
+		}
+	}}}, released(t, "85292a10"))
+}
+
+// jobWhen returns a job once it has ended or meets the condition.
+func (s *scene) jobWhen(seq uint64, what string, condition func(*api.Job) bool) (job *api.Job) {
+	s.Helper()
+	await(s.T, what, func() bool {
+		var err error
+		job, err = s.app.Job(s.Context(), s.queue, client.JobRef{Seq: seq})
+		return err == nil && (job.State.Ended() || condition(job))
+	})
+	return job
+}
+
+// asleep returns a job once it has begun a sleep of more than an hour.
+func (s *scene) asleep(seq uint64) *api.Job {
+	s.Helper()
+	job := s.jobWhen(seq, "the job sleeps", func(job *api.Job) bool { return time.Until(job.NextAt) > time.Hour })
+	if job.State != api.JobRetrying {
+		s.Fatalf("want a sleeping job: %+v", job)
+	}
+	return job
+}
+
+func until(at time.Time) string {
+	return `{"name":"due","swallow":true,"until":"` + at.Format("2006-01-02T15:04:05-07:00") + `"}`
+}
+
+func wakingTimes(s *scene) {
+	s.worker(4)
+	var done []uint64
+	for _, entry := range []string{
+		`{"name":"due","sleep_ms":500,"then_ms":-5}`, `{"name":"due","sleep_ms":500,"then_ms":` + twoYearsMS + `}`,
+		`{"name":"due","sleep_ms":-` + twoYearsMS + `}`, until(time.Now().AddDate(-2, 0, 0)),
+	} {
+		done = append(done, s.putSteps(client.Message{}, entry))
+	}
+	for _, seq := range done {
+		s.expectOutput(seq, `[null]`)
+	}
+	for _, entry := range []string{`{"name":"due","swallow":true,"sleep_ms":` + twoYearsMS + `}`, until(time.Now().AddDate(2, 0, 0))} {
+		s.expectDeath(s.putSteps(client.Message{}, entry), false, "due")
+	}
+	at := time.Now().Add(48 * time.Hour).In(time.FixedZone("", 5*3600))
+	if job := s.asleep(s.putSteps(client.Message{}, until(at))); job.NextAt.Sub(at).Abs() > patience {
+		s.Errorf("a sleep until %v ends at %v", at, job.NextAt)
+	}
+}
+
+func sleepBesideBranches(s *scene) {
+	w := s.worker(1)
+	s.asleep(s.putSteps(client.Message{},
+		`{"all":[[`+dayLongSleep+`,{"name":"too early"}],[{"name":"nap","sleep_ms":300},{"name":"a","ms":50},{"plain_ms":50},{"name":"b"}]]}`))
+	w.stop()
+	w.ranSteps("a", "b")
+}
+
+func raceAgainstSleep(s *scene) {
+	s.worker(1)
+	seq := s.putSteps(client.Message{}, `{"race":[[`+dayLongSleep+`],[{"name":"call","ms":100}]]}`, `{"plain_ms":50}`, `{"name":"next","value":1}`)
+	s.jobWhen(seq, "the job ends or sleeps", func(job *api.Job) bool {
+		if job.State == api.JobRetrying {
+			s.Fatalf("the sleep has lost its race, but the job sleeps until %v", job.NextAt)
+		}
+		return false
+	})
+	s.expectOutput(seq, `[null,null,1]`)
+
+	// The step lasts until the worker stops, so the sleep has to end while the job is running.
+	seq = s.putSteps(client.Message{}, `{"race":[[{"name":"call","wait":true}],[{"name":"limit","sleep_ms":1000}]]}`, `{"name":"next"}`)
+	if job := s.jobWhen(seq, "the sleep wins", func(job *api.Job) bool { return len(job.Steps) == 2 }); job.State != api.JobRunning {
+		s.Errorf("want the job still running: %+v", job)
+	}
+}
+
+func siblingFails(s *scene) {
+	w := s.worker(1)
+	s.expectOutput(s.putSteps(client.Message{}, `{"all":[[{"name":"flaky","ms":100,"fail":true}],[{"name":"slow","ms":700}]]}`), `[null]`)
+	w.stop()
+	if steps := w.all("step"); len(steps) != 3 {
+		s.Errorf("want the flaky step twice and the slow one once: %+v", steps)
+	}
+}
+
+// The last branch pauses while the handler still waits for the first. The stop wins over the sleep.
+func stopInBranches(s *scene) {
+	w := s.worker(2)
+	branches := s.putSteps(client.Message{}, `{"progress":"half"}`,
+		`{"all":[[{"name":"slow","wait":true},{"plain_ms":200}],[`+dayLongSleep+`],[{"name":"a","wait":true},{"name":"b"}]]}`)
+	ownCheckpoint := s.putSteps(client.Message{}, `{"progress":"half"}`, `{"checkpoint":true}`)
+	w.await(2, "start")
+	w.await(2, "step")
+	w.stop()
+	for _, seq := range []uint64{branches, ownCheckpoint} {
+		job := s.jobWhen(seq, "the job pauses", func(job *api.Job) bool { return job.State != api.JobRunning })
+		if job.Paused != api.PauseStopping || string(job.Progress) != `"half"` || time.Until(job.NextAt) > time.Hour {
+			s.Errorf("want a job that has paused for a stop, with its progress: %+v", job)
+		}
+	}
+}
+
+func costOfSleeps(s *scene) {
+	s.worker(1)
+	s.asleep(s.putSteps(client.Message{Key: "refunded", Cost: beyondBudget}, dayLongSleep))
+	s.expectOutput(s.putSteps(client.Message{Key: "refunded"}, `{"name":"a"}`), `[null]`)
+
+	job := s.asleep(s.putSteps(client.Message{Key: "charged", Cost: beyondBudget}, `{"name":"a"}`, `{"progress":"half"}`, dayLongSleep))
+	if job.Paused != api.PauseSleep || time.Until(job.PausedUntil) < 23*time.Hour || string(job.Progress) != `"half"` {
+		s.Errorf("want a job that sleeps for a day, with its progress: %+v", job)
+	}
+	s.putFor("charged", quick)
+	s.heldBack("charged", api.HeldByCostRate)
+}
