@@ -39,10 +39,16 @@ func TestAnAgentWithoutPausesGetsPlainSnoozes(t *testing.T) {
 			outputs[s.putSteps(m, `{"progress":"half"}`, `{"name":"a","value":1}`, `{"name":"nap","sleep_ms":1000}`)] = `[null,1,null]`
 			outputs[s.putSteps(client.Message{}, `{"name":"a","value":1}`, `{"name":"b","ms":20,"value":2}`)] = `[1,2]`
 		}
-		s.worker(len(outputs))
+		w := s.worker(len(outputs))
 		for seq, output := range outputs {
 			s.expectOutput(seq, output)
 		}
+
+		// A handler's own snooze reports no cost, so its tenant stays in debt.
+		own := s.putSteps(client.Message{Key: "own", Cost: beyondBudget}, `{"name":"a"}`, `{"checkpoint":true}`)
+		s.jobWhen(own, "the job has begun", func(job *api.Job) bool { return len(job.Steps) > 0 })
+		w.stop()
+		s.heldBack("own", api.HeldByCostRate)
 	}}}, released(t, "85292a10"))
 }
 

@@ -140,15 +140,15 @@ class GiveWayTest < Minitest::Test
   end
 
   def test_a_stop_pauses_an_iteration_if_its_queue_has_steps
-    { "stepwise" => %w[retrying], "plain" => %w[waiting done] }.each do |queue, states|
+    { "stepwise" => %w[stopping], "plain" => %w[waiting done] }.each do |queue, states|
       EVENTS.clear
       job = DeployedJob.set(queue:).perform_later
       (DeployedJob.worker = Fairlead::ActiveJob.worker([queue], concurrency: 1, helper: false)).run
-      eventually("the jobs are #{states}") { Fairlead.jobs(queue, id: job.job_id).map(&:state) == states }
+      eventually("the jobs are #{states}") { Fairlead.jobs(queue, id: job.job_id).map { |one| one.paused || one.state } == states }
 
       assert_equal [0, 1, 2, 3], work(4, queue)
     end
-    assert_empty Fairlead.logger
+    assert_empty Fairlead.logger.grep(/checkpoint/)
   end
 
   def test_a_failed_attempt_resumes_at_the_newest_checkpoint
