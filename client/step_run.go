@@ -47,6 +47,7 @@ type stepRun struct {
 	pauseKind  api.PauseReason // the reason for that pause
 	wakeAt     time.Time       // when that pause ends; zero unless it is a sleep
 	stepErrors []error         // what the steps' functions returned before any pause
+	unanswered error           // a step's error beside a waiting sleep, until a further call shows that the handler has gone on
 	failure    error           // a step's error that takes precedence over the pause
 	fatal      error           // ends the attempt, whatever the handler returns
 }
@@ -90,6 +91,7 @@ func (r *stepRun) begin(ctx context.Context, name string) error {
 	}
 	r.names[name] = true
 	r.branched = r.active > 0 || !isCalledFrom("callHandler")
+	r.unanswered = nil
 	r.active++
 	return nil
 }
@@ -166,6 +168,9 @@ func (r *stepRun) execute(ctx context.Context, name string, f func(context.Conte
 	switch {
 	case r.pause == nil:
 		r.stepErrors = append(r.stepErrors, err)
+		if r.sleeping > 0 && !errors.Is(ctx.Err(), context.Canceled) {
+			r.unanswered = err
+		}
 	case r.failure == nil && !errors.Is(ctx.Err(), context.Canceled): // an errgroup cancels its other steps at a pause
 		r.failure = err
 	}
@@ -314,8 +319,8 @@ func (r *stepRun) result(err error, final bool) (paused bool, _ error) {
 	switch {
 	case r.fatal != nil || r.pause == nil:
 		return false, cmp.Or(r.fatal, err)
-	case r.failure != nil:
-		return false, r.failure
+	case r.failure != nil || r.unanswered != nil:
+		return false, cmp.Or(r.failure, r.unanswered)
 	}
 	return true, Snooze(time.Until(r.wakeAt), r.pause)
 }

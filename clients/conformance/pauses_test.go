@@ -23,6 +23,7 @@ func TestPauses(t *testing.T) {
 		{name: "pauses: a sleep beside other branches", queue: withSteps + oneAttempt, run: sleepBesideBranches},
 		{name: "pauses: a race against a sleep", queue: withSteps + oneAttempt, run: raceAgainstSleep},
 		{name: "pauses: a sibling fails", queue: withSteps + twoAttempts, run: siblingFails},
+		{name: "pauses: an error beside a sleep", queue: withSteps + oneAttempt, run: errorBesideSleep},
 		{name: "pauses: a stop in several branches", queue: withSteps + oneAttempt, run: stopInBranches, pool: true},
 		{name: "pauses: costs and progress", queue: withSteps + oneAttempt + smallBudget, run: costOfSleeps, pool: true},
 	})
@@ -131,6 +132,21 @@ func siblingFails(s *scene) {
 	if steps := w.all("step"); len(steps) != 3 {
 		s.Errorf("want the flaky step twice and the slow one once: %+v", steps)
 	}
+}
+
+// The handler waits for the sleeping branch first, so it never sees the error. A further step shows that it was handled.
+func errorBesideSleep(s *scene) {
+	w := s.worker(2)
+	const branches = `{"all":[[` + dayLongSleep + `],[{"name":"card","ms":500,"wait":true,"fail":true,"swallow":true}`
+	hidden := s.putSteps(client.Message{}, branches+`]]}`)
+	handled := s.putSteps(client.Message{}, branches+`,{"name":"then","sleep_ms":0}]]}`)
+	for _, seq := range []uint64{hidden, handled} {
+		s.jobWhen(seq, "the sleep is stored", func(job *api.Job) bool { return len(job.Steps) > 0 })
+	}
+	w.await(2, "step")
+	w.stop()
+	s.expectDeath(hidden, false, "as asked")
+	s.asleep(handled)
 }
 
 // The last branch pauses while the handler still waits for the first. The stop wins over the sleep.

@@ -67,6 +67,8 @@ class StepRun {
   #failedCalls = [];
   /** @type {Failure | undefined} takes precedence over the pause */
   #failure;
+  /** @type {Failure | undefined} a step's error beside a waiting sleep, until a further call shows that the handler has gone on */
+  #unanswered;
   /** @type {Failure | undefined} ends the attempt, whatever the handler does */
   #fatal;
 
@@ -131,7 +133,7 @@ class StepRun {
     this.#ending = false;
     const unawaited = this.#failedCalls.find(({ call }) => !call.observed);
     if (this.#fatal || !this.#pause) return this.#fatal ?? thrown ?? unawaited;
-    return this.#failure ?? unawaited ?? { error: this.#signal() };
+    return this.#failure ?? unawaited ?? this.#unanswered ?? { error: this.#signal() };
   }
 
   /**
@@ -256,6 +258,7 @@ class StepRun {
     if (size > MAX_STEP_NAME) throw this.#abort(new Reject(`the name of step ${JSON.stringify(name.slice(0, 64))} has ${size} bytes, but the limit is ${MAX_STEP_NAME}`));
     if (this.#names.has(name)) throw this.#abort(new Error(`step ${quoted} was already used in this run: give each step its own name`));
     this.#names.add(name);
+    this.#unanswered = undefined;
   }
 
   /**
@@ -292,6 +295,9 @@ class StepRun {
     const step = { run: this, name, ended: false };
     try {
       return await enclosing.run(step, async () => compute()); // a lazy query runs only when it is awaited
+    } catch (error) {
+      if (this.#sleeping > 0 && !isAbort(error)) this.#unanswered = { error };
+      throw error;
     } finally {
       step.ended = true;
     }

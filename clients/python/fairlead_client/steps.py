@@ -76,7 +76,8 @@ class Steps:
         self._pause: _Pause | None = None  # the one that ends first
         self._failure: Exception | None = None  # a misuse, or a step that could not be read or stored
         self._errors: list[Exception] = []  # what the steps' functions have raised
-        self._error_after_pause: Exception | None = None
+        # A step's error after a pause, or beside a waiting sleep. A further call shows that the handler has dealt with it.
+        self._error_beside_pause: Exception | None = None
         self._ended = False
 
     def step(self, name: str, function: Callable[[], Any]) -> Any:
@@ -162,7 +163,7 @@ class Steps:
                 return TypeError(f"step {min(self._unawaited)} was never awaited: put await before message.step and message.sleep")
             return problem
         escaped = [error for error in self._errors if _holds(problem, error)]
-        return escaped[0] if escaped else self._error_after_pause or self._paused(self._pause)
+        return escaped[0] if escaped else self._error_beside_pause or self._paused(self._pause)
 
     def pause_fields(self, *, own_snooze: bool) -> Settlement:
         """Return what marks a snooze as a pause, or nothing. The handler's own snooze is one if should_give_way has advised it."""
@@ -214,6 +215,7 @@ class Steps:
                 raise RuntimeError(f"step {name!r} cannot start, because the job's handler has ended")
             with self._failing(name):
                 self._check_name(name)
+            self._error_beside_pause = None
             self._used.add(name)
             self._branched = bool(self._under_way) or branch != self._message._handler_branch
             self._under_way.add(name)
@@ -329,8 +331,8 @@ class Steps:
         except Exception as error:
             with self._changed:
                 self._errors.append(error)
-                if self._pause is not None and self._error_after_pause is None:
-                    self._error_after_pause = error
+                if (self._pause is not None or self._sleeping) and self._error_beside_pause is None:
+                    self._error_beside_pause = error
             raise
         finally:
             _current.reset(token)

@@ -46,6 +46,7 @@ module Fairlead
       @advanced = @give_way = false
       @worked = false # this run has called the block of a step
       @advice = nil # why #should_give_way? has returned true
+      @unanswered = nil # a step's error beside a waiting sleep, until a further step shows that the handler has gone on
       @handler_fiber = nil
       @ended = false # the handler has ended
       @branched = false # the latest step overlapped another, or ran outside the handler's fiber
@@ -163,6 +164,7 @@ module Fairlead
 
         check_use(step.name)
         @branched = @running.any? || (!@handler_fiber.nil? && Fiber.current != @handler_fiber)
+        @unanswered = nil
         @names[step.name] = @running[step] = true
       end
       step
@@ -218,7 +220,10 @@ module Fairlead
       fiber_locals[ENCLOSING] = step
       yield
     rescue StandardError, ScriptError => e
-      @lock.synchronize { @errors << e }
+      @lock.synchronize do
+        @errors << e
+        @unanswered = e if @running.each_key.any?(&:pause)
+      end
       @pause ? fault(e) : raise
     ensure
       fiber_locals[ENCLOSING] = nil
@@ -282,9 +287,12 @@ module Fairlead
       raise error
     end
 
-    # Of several pauses, the shortest counts.
+    # Of several pauses, the shortest counts. A pause must not hide an error that the handler may never have seen.
     def pause(*pauses)
-      @lock.synchronize { @pause = [@pause, *pauses].compact.min_by(&:wake_at) }
+      @lock.synchronize do
+        @fault ||= @unanswered
+        @pause = [@pause, *pauses].compact.min_by(&:wake_at)
+      end
     end
 
     def interruption = @lock.synchronize { @fault || signal(@pause) }
