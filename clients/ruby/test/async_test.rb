@@ -84,6 +84,7 @@ class AsyncTest < Minitest::Test
         limit = task.async { message.sleep("limit", "1d") }
         message.step("call") { task.sleep(0.05) }
         limit.stop
+        limit.wait
       end.wait
     end
 

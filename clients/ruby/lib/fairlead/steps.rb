@@ -14,7 +14,7 @@ module Fairlead
   class Steps
     MAX_NAME = 128 # bytes
     MAX_VALUE = 256 << 10 # bytes of JSON
-    POLL = 0.1 # seconds between checks for a revocation, while other steps are awaited
+    POLL = 0.1 # seconds between checks, while other steps are awaited
     # The client cannot see what a thread or fiber does between its steps. It assumes that no branch of the handler can go on once no
     # step has been under way for a grace period.
     BRANCH_GRACE = 1.0 # seconds, if the handler is known to have several branches
@@ -134,10 +134,7 @@ module Fairlead
     private
 
     def end_branches
-      @lock.synchronize do
-        @ended = true
-        @changed.broadcast
-      end
+      @lock.synchronize { @ended = true }
       await_others
     end
 
@@ -256,23 +253,31 @@ module Fairlead
 
     # Blocks a sleep while other branches can go on, and then pauses the job. It returns if its time comes while a step is under way.
     # A sleep that the handler has left behind ends its branch, but does not pause the job.
+    #
+    # It polls, because Ruby 3.1 raises ThreadError if Async stops a task that waits for a condition variable.
     def wait_for_branches(step, wake_at)
       @lock.synchronize do
         step.pause = Pause.new(wake_at, "sleep", "sleeping in step #{step.name.inspect}")
         @changed_at = Duration.now
-        until interrupted?
-          raise signal(step.pause) if left_behind?
-
-          busy = @running.each_key.any? { |other| !other.pause && awaitable?(other) }
-          wait = [wake_at - @store.now, busy ? BRANCH_GRACE : grace_left].min
-          return if wait <= 0 && busy
-          break if wait <= 0
-
-          @changed.wait(wait)
-        end
-        pause(*@running.each_key.filter_map(&:pause))
-        raise interruption
       end
+      while (wait = @lock.synchronize { time_to_wait(step.pause) }).positive?
+        Kernel.sleep([wait, POLL].min)
+      end
+    end
+
+    # Returns how long a sleep may still wait in place, or raises its pause. The caller holds the lock.
+    def time_to_wait(own)
+      unless interrupted?
+        raise signal(own) if left_behind?
+
+        left = own.wake_at - @store.now
+        return left if @running.each_key.any? { |other| !other.pause && awaitable?(other) }
+
+        wait = [left, grace_left].min
+        return wait if wait.positive?
+      end
+      pause(*@running.each_key.filter_map(&:pause))
+      raise interruption
     end
 
     # How much longer an idle run waits for another step. The wait ends well before the job's timeout.
