@@ -70,7 +70,7 @@ sizing: ## memory and CPU by agents, queues, tenants and payload, as a table
 	@go run ./integration/faults --sizing --size '$(SIZE)'
 
 deploy: ## check what is in deploy/ with the parsers of those who read it
-	cd deploy/check && go test ./...
+	cd deploy/check && go test -count=1 ./...
 
 cluster: ## the chart against a real API server, and the alerts in a real Prometheus
 	./deploy/check/cluster/run

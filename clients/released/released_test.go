@@ -55,6 +55,9 @@ func TestReleasedSuites(t *testing.T) {
 		t.Skip("runs real programs")
 	}
 	longtest.Only(t)
+	if err := testbinary.DependOnModule(); err != nil {
+		t.Fatal(err)
+	}
 	today, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testbinary"
 )
 
 func TestTheTableHasEveryCaseOnBothSides(t *testing.T) {
@@ -27,7 +28,7 @@ func TestTheTableHasEveryCaseOnBothSides(t *testing.T) {
 	var log strings.Builder
 	cmd := exec.CommandContext(t.Context(), "./run", "--jobs", "200", "--rounds", "1", "--folder", folder)
 	cmd.Stderr = &log
-	out, err := cmd.Output()
+	out, err := testbinary.Adopt(cmd).Output()
 	if err := os.Remove(folder); err != nil {
 		t.Errorf("something is left behind: %v", err)
 	}

@@ -29,6 +29,9 @@ func Build(pkg, file string) error {
 // removed when the test ends.
 func Agent(t testing.TB) string {
 	t.Helper()
+	if err := DependOnModule(); err != nil {
+		t.Fatal(err)
+	}
 	file := filepath.Join(t.TempDir(), "fairlead")
 	if err := Build(Fairlead, file); err != nil {
 		t.Fatal(err)

@@ -21,9 +21,13 @@ type Guard struct {
 // first use.
 var children = sync.OnceValues(func() (Guard, error) { return StartGuard(0, os.DevNull) })
 
-// Adopt makes cmd and its descendants die with the test binary. If that cannot be arranged, cmd fails to start.
+// Adopt makes cmd and its descendants die with the test binary, and calls [DependOnModule]. If either cannot be
+// arranged, cmd fails to start.
 func Adopt(cmd *exec.Cmd) *exec.Cmd {
 	g, err := children()
+	if err == nil {
+		err = DependOnModule()
+	}
 	if err != nil {
 		cmd.Err = err
 		return cmd

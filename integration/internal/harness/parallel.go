@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/fairlead/fairlead/internal/testbinary"
 )
 
 // These limits hold for all suites of one go test command together. Main sets them.
@@ -46,6 +48,9 @@ var heldSlots sync.Map
 // t.Parallel, whose limit holds only within one suite.
 func Parallel(t *testing.T) {
 	t.Helper()
+	if err := testbinary.DependOnModule(); err != nil { // Main builds the programs before the go command records inputs.
+		t.Fatal(err)
+	}
 	// A parent waits for its parallel subtests. If it kept its slot, parents could hold all slots and no subtest would ever start.
 	for name := t.Name(); strings.Contains(name, "/"); {
 		name = name[:strings.LastIndex(name, "/")]
