@@ -7,13 +7,20 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testbinary"
 )
+
+// longFiles lists the tests that the quick run omits, because they start processes and wait between signals.
+var longFiles = []string{"test/process.test.mjs"}
 
 func TestNode(t *testing.T) {
 	if _, err := exec.LookPath("node"); err != nil {
 		t.Skip(err)
 	}
-	if out, err := exec.CommandContext(t.Context(), "node", "--test", "--test-timeout=60000", longtest.Size("test/kinds.test.mjs", "test/")).CombinedOutput(); err != nil {
+	cmd := testbinary.Adopt(exec.CommandContext(t.Context(), "node", "--test", "--test-timeout=60000"))
+	cmd.Args = append(cmd.Args, longtest.Files(t, "test/*.test.*js", longFiles...)...)
+	cmd.Env = append(os.Environ(), "NODE_EXTRA_CA_CERTS=") // No test uses TLS, and each process would parse the certificates.
+	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
@@ -24,7 +31,7 @@ func TestJest(t *testing.T) {
 	if _, err := os.Stat(jest); err != nil && os.Getenv("CI") == "" {
 		t.Skip("run npm install in clients/node")
 	}
-	if out, err := exec.CommandContext(t.Context(), jest, "--roots=jest", "--transform={}", "--testTimeout=60000").CombinedOutput(); err != nil {
+	if out, err := testbinary.Adopt(exec.CommandContext(t.Context(), jest, "--roots=jest", "--transform={}", "--testTimeout=60000")).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -4,17 +4,26 @@ package python
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testbinary"
 )
+
+// longFiles lists the tests that the quick run omits, because they start many processes and wait for time limits.
+var longFiles = []string{"tests/test_stuck.py"}
 
 func TestPython(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip(err)
 	}
-	cmd := exec.CommandContext(t.Context(), "python3", "-X", "dev", "-m", "unittest", "discover", "-s", "tests", "-p", longtest.Size("test_kinds.py", "test*.py"))
-	cmd.Env = append(os.Environ(), "PYTHONPATH=.", "PYTHONDONTWRITEBYTECODE=1")
+	cmd := testbinary.Adopt(exec.CommandContext(t.Context(), "python3", "-X", "dev", "-m", "unittest"))
+	for _, file := range longtest.Files(t, "tests/test*.py", longFiles...) {
+		cmd.Args = append(cmd.Args, strings.TrimSuffix(filepath.Base(file), ".py"))
+	}
+	cmd.Env = append(os.Environ(), "PYTHONPATH=.:tests", "PYTHONDONTWRITEBYTECODE=1")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,41 +13,59 @@ import (
 	"github.com/fairlead/fairlead/internal/testbinary"
 )
 
+// A suite is one run of a file in test/.
+type suite struct {
+	name, gems string
+	long       bool
+	rails      string // another version than the installed one
+}
+
+// specialSuites lists the files that take long, or need more gems than minitest.
+var specialSuites = []suite{
+	{"recurrence", "minitest fugit activesupport", false, ""},
+	{"plans", "minitest activejob", true, ""},
+	{"give_way", "minitest activejob", true, ""},
+	{"give_way", "minitest activejob", true, "7.2"},
+	{"process", "minitest", true, ""},
+	{"async", "minitest async", true, ""},
+	{"active_job", "minitest activejob", true, ""},
+	{"active_job", "minitest activejob", true, "7.2"},
+	{"commit", "minitest activejob activerecord sqlite3", true, ""},
+	{"commit", "minitest activejob activerecord sqlite3", true, "7.2"},
+	{"events", "minitest activejob", true, ""},
+	{"concurrency", "minitest activejob activerecord sqlite3", true, "7.2"},
+	{"concurrency+before", "minitest activejob activerecord sqlite3", true, ""},
+	{"concurrency+after", "minitest activejob activerecord sqlite3", true, ""},
+	{"command", "minitest activejob bundler", true, ""},
+	{"solid_queue", "minitest railties activejob", true, ""},
+	{"move", "minitest activejob activerecord sqlite3 delayed_job_active_record", true, ""},
+	{"solid_queue_move", "minitest railties activejob activerecord sqlite3", true, "7.2"},
+	{"upgrade", "minitest activejob activerecord", true, ""},
+	{"rails", "minitest railties activerecord actionmailer sqlite3 bundler", true, ""},
+}
+
+// allSuites returns specialSuites, and a quick suite for every other file in test/.
+func allSuites(t *testing.T) []suite {
+	all := slices.Clone(specialSuites)
+	for _, file := range longtest.Files(t, "test/*_test.rb") {
+		name := strings.TrimSuffix(filepath.Base(file), "_test.rb")
+		if !slices.ContainsFunc(all, func(s suite) bool { return s.name == name }) {
+			all = append(all, suite{name: name, gems: "minitest"})
+		}
+	}
+	return all
+}
+
 func TestRuby(t *testing.T) {
 	agent := testbinary.Agent(t)
-	for _, suite := range []struct {
-		name, gems string
-		long       bool
-		rails      string // another version than the installed one
-	}{
-		{"client", "minitest", false, ""},
-		{"recurrence", "minitest fugit activesupport", false, ""},
-		{"kinds", "minitest", false, ""},
-		{"locks", "minitest", false, ""},
-		{"steps", "minitest", true, ""},
-		{"plans", "minitest activejob", true, ""},
-		{"give_way", "minitest activejob", true, ""},
-		{"give_way", "minitest activejob", true, "7.2"},
-		{"process", "minitest", true, ""},
-		{"async", "minitest async", true, ""},
-		{"active_job", "minitest activejob", true, ""},
-		{"active_job", "minitest activejob", true, "7.2"},
-		{"commit", "minitest activejob activerecord sqlite3", true, ""},
-		{"commit", "minitest activejob activerecord sqlite3", true, "7.2"},
-		{"events", "minitest activejob", true, ""},
-		{"concurrency", "minitest activejob activerecord sqlite3", true, "7.2"},
-		{"concurrency+before", "minitest activejob activerecord sqlite3", true, ""},
-		{"concurrency+after", "minitest activejob activerecord sqlite3", true, ""},
-		{"command", "minitest activejob bundler", true, ""},
-		{"solid_queue", "minitest railties activejob", true, ""},
-		{"move", "minitest activejob activerecord sqlite3 delayed_job_active_record", true, ""},
-		{"upgrade", "minitest activejob activerecord", true, ""},
-		{"rails", "minitest railties activerecord actionmailer sqlite3 bundler", true, ""},
-	} {
+	for _, suite := range allSuites(t) {
 		t.Run(suite.name+suite.rails, func(t *testing.T) {
 			t.Parallel()
 			if suite.long {
 				longtest.Only(t)
+			}
+			if suite.name == "solid_queue_move" && os.Getenv("SOLID_QUEUE_SOURCE") == "" {
+				t.Skip("set SOLID_QUEUE_SOURCE to a checkout of Solid Queue")
 			}
 			need(t, suite.gems)
 			file, solidQueue, _ := strings.Cut(suite.name, "+")

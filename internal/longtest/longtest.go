@@ -11,6 +11,8 @@ package longtest
 
 import (
 	"os"
+	"path/filepath"
+	"slices"
 	"testing"
 )
 
@@ -33,4 +35,21 @@ func Size[T any](quick, full T) T {
 		return full
 	}
 	return quick
+}
+
+// Files returns the test files that match a pattern of [filepath.Glob]. Unless long tests are enabled, it omits the
+// files listed in long, so a new file joins the quick run by default. It fails the test if no file matches, or if a
+// listed file does not.
+func Files(t testing.TB, pattern string, long ...string) []string {
+	t.Helper()
+	files, err := filepath.Glob(pattern)
+	if len(files) == 0 {
+		t.Fatalf("no file matches %s: %v", pattern, err)
+	}
+	for _, file := range long {
+		if !slices.Contains(files, file) {
+			t.Fatalf("%s is listed as a long test, but is not among %s", file, pattern)
+		}
+	}
+	return slices.DeleteFunc(files, func(file string) bool { return !Enabled() && slices.Contains(long, file) })
 }
