@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -49,7 +50,7 @@ func (s *fixture) copied(name, settings string, settled, last uint64, messages .
 	c, err := s.in.newCopier(s.t.Context(), s.folder, st)
 	s.check(err)
 	for _, m := range messages {
-		m.Time = began
+		m.Time = cmp.Or(m.Time, began)
 		s.check(c.add(&m, last))
 	}
 	c.firstEnd, c.passFrom, c.position = settled, settled, last
@@ -117,6 +118,17 @@ func TestAJournalAndItsStreamAgree(t *testing.T) {
 	if want := "unfinished [1 5 7], finished and stored [3], running 0, origin 1"; got != want {
 		t.Errorf("the journal says: %s\nwant: %s", got, want)
 	}
+}
+
+// A server that has lost writes gives the sequence of a finished job to a new one.
+func TestANewJobWithAFinishedJobsSequenceIsKept(t *testing.T) {
+	s := newFixture(t)
+	s.copied("FL_J_q", `{}`, 0, 1, finishing(1))
+	stored := jobs(1, 2)
+	stored[1].Time = began.Add(time.Nanosecond)
+	s.copied("FL_Q_q", `{"first_seq":1}`, 2, 2, stored...)
+	s.reconcile()
+	s.wantSequences("FL_Q_q", 1, 2)
 }
 
 func TestAJournalThatMayDescribeOtherJobsDropsNone(t *testing.T) {
