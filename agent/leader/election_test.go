@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 // electionWorld is a world whose clock the test advances, in which every pause is the longest, and which counts the campaigns.
@@ -28,7 +29,7 @@ func (w *electionWorld) Last(func([]byte, uint64, error))     { w.campaigns++ }
 
 func (w *electionWorld) advance(d time.Duration) {
 	end := w.now.Add(d)
-	for {
+	for turn := 0; ; turn = testloop.Next(turn) {
 		slices.SortStableFunc(w.due, func(a, b timer) int { return a.at.Compare(b.at) })
 		if len(w.due) == 0 || w.due[0].at.After(end) {
 			w.now = end

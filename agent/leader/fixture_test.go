@@ -9,6 +9,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/member/agentwide"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 // fixture is a simulation without faults or apps, which a test directs. Its first agent leads.
@@ -76,7 +77,7 @@ func (s fixture) take(a *simAgent, t Take) (r TakeResult, took time.Duration) {
 
 // hold takes n messages, and returns settlements for them.
 func (s fixture) hold(a *simAgent, n int, result queue.Result) (list []queue.Settlement) {
-	for len(list) < n {
+	for turn := 0; len(list) < n; turn = testloop.Next(turn) {
 		r, _ := s.take(a, Take{Max: n - len(list)})
 		for _, m := range r.Taken {
 			m.Content.(*jobRecord).acked = result == queue.Ack

@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 // listingWorld lets a test answer listings and fire timers.
@@ -78,7 +79,7 @@ func TestALongListingTakesStepsAndSurvivesAReload(t *testing.T) {
 		t.Errorf("one step has taken in %d subjects", n)
 	}
 	l.q.Define(config.Queue{Levels: 2})
-	for l.listing {
+	for turn := 0; l.listing; turn = testloop.Next(turn) {
 		w.fire()
 	}
 	if n := l.q.Size(); n != tenants {

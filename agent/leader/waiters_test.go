@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 func TestTheLongestWaiterThatCanRunTheJobIsWoken(t *testing.T) {
@@ -18,7 +19,7 @@ func TestTheLongestWaiterThatCanRunTheJobIsWoken(t *testing.T) {
 	if w := ws.pop(queue.AcceptsAlone); w != nil {
 		t.Errorf("%s cannot run a job alone", w.incarnation)
 	}
-	for ws.len() > 0 {
+	for turn := 0; ws.len() > 0; turn = testloop.Next(turn) {
 		got += " " + ws.pop(queue.AcceptsShared).incarnation
 	}
 	if got != "empty busy again" {

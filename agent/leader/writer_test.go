@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 // Append implements World.
@@ -37,7 +38,7 @@ func (w *stubWorld) MaxPayload() int { return 1 << 20 }
 
 // settle makes the calls that are due at once.
 func (w *stubWorld) settle() {
-	for len(w.soon) > 0 {
+	for turn := 0; len(w.soon) > 0; turn = testloop.Next(turn) {
 		f := w.soon[0]
 		w.soon = w.soon[1:]
 		f()

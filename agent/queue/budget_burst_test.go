@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 // withBudget returns a definition with a budget for the whole queue, or for each tenant.
@@ -30,7 +31,7 @@ func TestCostBurstBoundsEveryPeriodAndReachesTheRate(t *testing.T) {
 		began := s.now
 		var times []time.Time
 		var costs []int64
-		for s.now.Sub(began) < periods*time.Minute {
+		for turn := 0; s.now.Sub(began) < periods*time.Minute; turn = testloop.Next(turn) {
 			if s.q.Pulse(s.now).Waiting == 0 {
 				s.publishCosting(1, "p0.a", rapid.Int64Range(largest/2, largest).Draw(t, "cost"))
 			}

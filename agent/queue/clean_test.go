@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 var some = Litter{Some: 10, Most: 1000}
@@ -14,7 +15,7 @@ var some = Litter{Some: 10, Most: 1000}
 // clean carries out what Clean decides, as the leader does, and returns the operations.
 func (s *stream) clean(all bool, garbage Litter) (ops []journal.Op) {
 	s.t.Helper()
-	for more := true; more; {
+	for more, turn := true, 0; more; turn = testloop.Next(turn) {
 		var op journal.Op
 		if op, more = s.q.Clean(s.now, all, garbage, 4); op.Kind != journal.Clean {
 			break

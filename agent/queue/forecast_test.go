@@ -13,6 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 // forecastOf looks a waiting job up as the tracker does.
@@ -165,7 +166,7 @@ func TestAStartIsNeverPredictedBeforeTheLimitsAllowIt(t *testing.T) {
 		s.ack(s.next(1))
 		last := s.newest()
 		expected := s.forecastOf(last).ExpectedAt
-		for s.q.Waits(last.Seq) {
+		for turn := 0; s.q.Waits(last.Seq); turn = testloop.Next(turn) {
 			s.now = s.q.Due(s.now)
 			s.ack(s.next(10))
 		}

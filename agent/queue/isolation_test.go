@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 // settleWith settles a job that has a slot.
@@ -329,7 +330,7 @@ func TestManyTenantsThatShareTimeAreReadInBulk(t *testing.T) {
 		s.store(fmt.Sprint("p0.t", i%tenants))
 	}
 	s.list()
-	for taken := 0; taken < all; {
+	for taken, turn := 0, 0; taken < all; turn = testloop.Next(turn) {
 		got := s.next(32)
 		s.now = s.now.Add(time.Duration((0.5 + jitterFraction(s.take, 0)) * float64(time.Millisecond)))
 		s.ack(got)

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 // lockModel knows every job, and says by the rules of locks which ones may start.
@@ -165,7 +166,7 @@ func (o *lockModel) clean(t *rapid.T) {
 
 // evict wants the oldest waiting job of the lowest level to go, blocked or not.
 func (o *lockModel) evict(t *rapid.T) {
-	for {
+	for turn := 0; ; turn = testloop.Next(turn) {
 		o.fill()
 		victims, verdict := o.q.Evictable(o.now, Newcomer{Line: "p0.a", Size: 1, Messages: 1})
 		if verdict == Unread {

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 // locked stores n jobs with a lock, and returns the last one.
@@ -178,7 +179,7 @@ func TestAFloodOfBlockedJobsIsSmallAndHoldsNobodyUp(t *testing.T) {
 		before, read := liveHeap(), s.read
 		s.publish("p0.other")
 		var got []Taken
-		for len(got) == 0 { // one round of reads at a time
+		for turn := 0; len(got) == 0; turn = testloop.Next(turn) { // one round of reads at a time
 			for _, r := range s.q.Reads() {
 				s.answer(r)
 			}

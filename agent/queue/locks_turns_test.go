@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 // lockStarts finishes the oldest running job and fills the free slots, n times. It returns the tenants of the jobs with a lock, in the
@@ -122,7 +123,7 @@ func TestALockWaitsLongerEachTimeForATenantWithLongJobs(t *testing.T) {
 		}
 		s.ack(running[:1])
 		got := s.next(1)
-		for len(got) > 0 && got[0].Key == "b" { // a's next turn comes while b holds the lock
+		for turn := 0; len(got) > 0 && got[0].Key == "b"; turn = testloop.Next(turn) { // a's next turn comes while b holds the lock
 			own := s.next(1)
 			s.ack(got)
 			got = own
@@ -159,8 +160,8 @@ func TestTheGuardDoesNotKeepALockForALevelThatCannotStart(t *testing.T) {
 	long := s.next(9)
 	s.locked(300, "p0.h", "x", 0)
 	s.ack(holder)
-	holder = s.next(9)  // this finds the other jobs of level 0 blocked
-	for len(long) < 2 { // only the guard lets the second one start beside a job of level 0
+	holder = s.next(9)                                         // this finds the other jobs of level 0 blocked
+	for turn := 0; len(long) < 2; turn = testloop.Next(turn) { // only the guard lets the second one start beside a job of level 0
 		s.publish("p0.other", "p0.other")
 		if next := s.next(1); next[0].Key == "long" {
 			long = append(long, next...)

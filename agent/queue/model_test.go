@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 // oracle knows everything that waits, and says what may not happen.
@@ -139,7 +140,7 @@ func (o *oracle) evict(t *rapid.T, line string, n int) {
 			}
 		}
 	}
-	for {
+	for turn := 0; ; turn = testloop.Next(turn) {
 		o.fill()
 		victims, verdict := o.q.Evictable(o.now, Newcomer{Line: line, Size: 1, Messages: n})
 		switch {
@@ -294,7 +295,7 @@ func TestAgainstAnOracle(t *testing.T) {
 		o.stopped = map[string]bool{}
 		o.control()
 		o.now = o.now.Add(time.Hour)
-		for len(o.done) < len(o.messages) {
+		for turn := 0; len(o.done) < len(o.messages); turn = testloop.Next(turn) {
 			got := o.next(3)
 			for _, m := range got {
 				o.check(t, m)

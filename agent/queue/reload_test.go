@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 func manyTenants(t *testing.T, def config.Queue, tenants int) *stream {
@@ -56,7 +57,7 @@ func TestNoJobStartsUnderAnOutdatedPlan(t *testing.T) {
 	def.Plans = map[string]config.Plan{"default": {InFlight: 2}}
 	s.q.Reload(s.now, def)
 	steps := 1
-	for s.q.Chores(s.now) {
+	for turn := 0; s.q.Chores(s.now); turn = testloop.Next(turn) {
 		steps++
 	}
 	if got := len(s.next(3 * tenants)); got != tenants || steps != 3 {

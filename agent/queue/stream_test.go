@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 var start = time.Unix(1_797_500_000, 0).UTC()
@@ -266,7 +267,7 @@ func TestABacklogIsReadOnce(t *testing.T) {
 		s.store(fmt.Sprintf("p%d.t%d", i%3, i/3%10))
 	}
 	s.list()
-	for taken := 0; taken < all; {
+	for taken, turn := 0, 0; taken < all; turn = testloop.Next(turn) {
 		got := s.next(64)
 		s.ack(got)
 		taken += len(got)
@@ -347,7 +348,7 @@ func TestManyBehindAWhale(t *testing.T) {
 func TestManyBehindAWhaleWhileAppsTake(t *testing.T) {
 	s := behindALargeTenant(t, 20_000, 30_000)
 	var asked []Read
-	for taken := 0; taken < 30_000; {
+	for taken, turn := 0, 0; taken < 30_000; turn = testloop.Next(turn) {
 		s.take++
 		got := s.q.Take(s.now, journal.Delivery{Boot: "b", Take: s.take}, 0, 64)
 		s.ack(got)

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/delayed"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 func TestOneJobStopsTheOthersForAPeriodAtMost(t *testing.T) {
@@ -144,7 +145,7 @@ func TestAnErasedTenantsMessagesGoFirst(t *testing.T) {
 			ended := f.now
 			f.now = f.now.Add(def.DedupWindow) // a new leader does not know which messages have ids
 			f.failover()
-			for more := true; more; {
+			for more, turn := true, 0; more; turn = testloop.Next(turn) {
 				_, more = f.q.Clean(f.now, false, Litter{Some: 10_000, Most: 1_000_000}, 64)
 			}
 			remains := &f.q.state.Remains
@@ -234,7 +235,7 @@ func TestAnErasedMessageWithAnIDStaysForTheWindow(t *testing.T) {
 				f.failover()
 			}
 			f.q.GiveUp(f.now)
-			for more := true; more; {
+			for more, turn := true, 0; more; turn = testloop.Next(turn) {
 				_, more = f.q.Clean(f.now, false, Litter{Some: 10_000, Most: 1_000_000}, 64)
 			}
 			return f.q.state.Remains.On("p0.gone")
@@ -365,7 +366,7 @@ func TestOnlyTheErasureRemovesItsTenantsMessages(t *testing.T) {
 	f.publish("p0.stays")
 	f.ack(f.next(42))
 	clean := func() (overwritten int) {
-		for more := true; more; {
+		for more, turn := true, 0; more; turn = testloop.Next(turn) {
 			var op journal.Op
 			if op, more = f.q.Clean(f.now, false, Litter{Some: 1, Most: 1}, 64); op.Overwrite {
 				overwritten += len(op.Seqs)

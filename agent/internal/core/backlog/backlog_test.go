@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/internal/scaletest"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 // fixture is a stream and a host. The message with sequence n is stored[n-1]; subjects are "LEVEL.TENANT".
@@ -92,7 +93,7 @@ func (r *fixture) answer(i int) {
 }
 
 func (r *fixture) fill() {
-	for {
+	for turn := 0; ; turn = testloop.Next(turn) {
 		r.open = append(r.open, r.Reads(2)...)
 		if len(r.open) > 0 {
 			r.answer(0)

@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 const window = 2 * time.Minute
@@ -43,7 +44,7 @@ func (r *fixture) failover(t *testing.T) {
 
 func (r *fixture) pass(d time.Duration) {
 	r.now = r.now.Add(d)
-	for !r.Upkeep(1024) {
+	for turn := 0; !r.Upkeep(1024); turn = testloop.Next(turn) {
 	}
 }
 

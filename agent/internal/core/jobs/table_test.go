@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 // After any operations, every index says what a plain map of the jobs says, and so does a table loaded from the same state.
@@ -70,7 +71,7 @@ func TestIndexesAgainstAMap(t *testing.T) {
 		}
 		table.Load(2 * seqs)
 		for level := range groups {
-			for table.NextDue(level) != 0 && table.NextDue(level) <= now {
+			for turn := 0; table.NextDue(level) != 0 && table.NextDue(level) <= now; turn = testloop.Next(turn) {
 				table.Advance(now, level)
 			}
 		}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 var noon = time.Date(2029, 1, 1, 12, 0, 0, 0, time.UTC)
@@ -67,7 +69,7 @@ func TestRetriesBackOffUntilTheNextTick(t *testing.T) {
 	ref, now, tick := Ref{Name: "a"}, noon, noon.Add(150*time.Second)
 	table.Wake(ref, now, false)
 	var pauses []float64
-	for now.Before(tick) {
+	for turn := 0; now.Before(tick); turn = testloop.Next(turn) {
 		takeAll(&table, now)
 		table.Done(Outcome{Ref: ref, Retry: true, Failing: true, Next: tick}, now)
 		pauses, now = append(pauses, table.Next().Sub(now).Seconds()), table.Next()
