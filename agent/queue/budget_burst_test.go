@@ -8,7 +8,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/testloop"
 )
 
 // withBudget returns a definition with a budget for the whole queue, or for each tenant.
@@ -31,7 +30,10 @@ func TestCostBurstBoundsEveryPeriodAndReachesTheRate(t *testing.T) {
 		began := s.now
 		var times []time.Time
 		var costs []int64
-		for turn := 0; s.now.Sub(began) < periods*time.Minute; turn = testloop.Next(turn) {
+		for turn := 0; s.now.Sub(began) < periods*time.Minute; turn++ {
+			if turn > 2000 { // The budget allows about 330 of the cheapest jobs, and each takes a turn or two.
+				t.Fatalf("%d jobs have started, and only %v has passed", len(times), s.now.Sub(began))
+			}
 			if s.q.Pulse(s.now).Waiting == 0 {
 				s.publishCosting(1, "p0.a", rapid.Int64Range(largest/2, largest).Draw(t, "cost"))
 			}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/testloop"
 )
@@ -110,6 +111,22 @@ func TestALockWaitsOnlyBrieflyForATenantWhoseJobsHang(t *testing.T) {
 	s.pass(2 * time.Second)
 	if got := s.lockStarts(9, 50, 0); got != strings.Repeat("b", 50) {
 		t.Errorf("the lock went to %q", got)
+	}
+}
+
+func TestAPauseEndsATenantsReservation(t *testing.T) {
+	s, holder, running := withFullSlots(t)
+	s.ack(holder)
+	holder = s.next(9) // b's, because a is passed over
+	s.ack(running[:1])
+	s.next(9) // a starts another job, which earns it the reservation
+	s.ack(holder)
+	if got := s.next(9); len(got) > 0 {
+		t.Fatalf("the lock was not kept for a: %v", lines(got))
+	}
+	s.q.Control(api.QueueControls{PausedKeys: []api.PausedKey{{Key: "a"}}})
+	if got := s.lockStarts(9, 3, 0); got != "bbb" {
+		t.Errorf("while a is paused, the lock went to %q", got)
 	}
 }
 

@@ -2,11 +2,13 @@
 package python
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/internal/longtest"
 	"github.com/fairlead/fairlead/internal/testbinary"
@@ -19,7 +21,11 @@ func TestPython(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip(err)
 	}
-	cmd := testbinary.Adopt(exec.CommandContext(t.Context(), "python3", "-X", "dev", "-m", "unittest"))
+	// unittest has no time limit of its own. With -v, the end of the output names the test that hangs.
+	ctx, cancel := context.WithTimeout(t.Context(), longtest.Size(5*time.Minute, 15*time.Minute))
+	defer cancel()
+	cmd := testbinary.Adopt(exec.CommandContext(ctx, "python3", "-X", "dev", "-m", "unittest", "-v"))
+	cmd.WaitDelay = time.Minute // A descendant may keep the pipe open.
 	for _, file := range longtest.Files(t, "tests/test*.py", longFiles...) {
 		cmd.Args = append(cmd.Args, strings.TrimSuffix(filepath.Base(file), ".py"))
 	}

@@ -121,3 +121,10 @@ test('what a handler reports is checked', () => {
   }
   assert.throws(() => new Snooze('30'), /add a unit/);
 });
+
+test('cancel reports that it has found a running job', async () => {
+  const { seq } = await publish('q', '');
+  let found;
+  await agent.work('q', async () => { found = await cancel('q', seq); });
+  assert.deepEqual([found, (await job('q', seq)).state], [true, 'cancelled']);
+});

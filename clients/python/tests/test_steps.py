@@ -25,6 +25,12 @@ class Agent(FakeAgent):
         self.calls = Counter()
         self.refusals = {"read": [], "put": [], "ask": []}
 
+    def settle(self, settlement):
+        # A job that forgets its steps would pause for ever, and its test would never end.
+        if len(self.settled) >= 100 and settlement["result"] == "snooze":
+            settlement = {"token": settlement["token"], "result": "reject", "reason": "the job pauses for ever"}
+        return super().settle(settlement)
+
     def note(self, call):
         self.calls[call] += 1
         if self.refusals[call]:
@@ -319,6 +325,7 @@ class TestAsync(Case):
 
             async def slow():
                 started.set()
+                self.assertEqual(self.ran, [], "the stored step runs again")
                 await cancelled.wait()
                 self.ran.append("slow")
 

@@ -19,6 +19,13 @@ class LocksTest < Minitest::Test
     end
   end
 
+  def test_the_name_is_percent_encoded_in_a_header_but_not_in_a_batch
+    draft = Fairlead::Draft.new("", lock: NAME)
+
+    assert_equal "doc%2017%2F%C3%BC%2541", draft.request_headers["Fairlead-Lock"]
+    assert_equal NAME, JSON.parse(draft.batch_line)["lock"]
+  end
+
   def test_bad_locks_are_refused
     Fairlead::Testing.fake do
       [{ lock: "é" * 129 }, { lock_limit: 1 }, *[0, 1.5, 1_000_001].map { |lock_limit| { lock: "a", lock_limit: } }].each do |options|
