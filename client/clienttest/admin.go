@@ -221,12 +221,10 @@ func (q *queue) peek(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 	return out, nil
 }
 
-// delay records m as a delayed job, and returns its handle. The fake never delivers delayed jobs.
-func (q *queue) delay(m *Message, after time.Duration) string {
-	q.agent.mu.Lock()
-	defer q.agent.mu.Unlock()
+// delayLocked records m as a delayed job, and returns its handle. The fake never delivers delayed jobs.
+func (q *queue) delayLocked(m *Message) string {
 	d := api.Delayed{
-		Handle: fmt.Sprintf("00000000000-%012x", len(q.delayedContent)+1), At: time.Now().Add(after).UTC(),
+		Handle: fmt.Sprintf("00000000000-%012x", len(q.delayedContent)+1), At: time.Now().Add(m.delay).UTC(),
 		Priority: m.Priority, Key: m.Key, ID: m.ID, Kind: m.Kind, Lock: m.Lock, LockLimit: m.LockLimit, Attributes: m.Attributes,
 		Bytes: len(m.DataBase64), PublishedAt: time.Now().UTC(),
 	}
@@ -247,11 +245,10 @@ func (q *queue) listDelayed(_ http.ResponseWriter, r *http.Request, _ []string) 
 func (q *queue) cancelDelayed(w http.ResponseWriter, _ *http.Request, names []string) (any, *api.Error) {
 	q.agent.mu.Lock()
 	defer q.agent.mu.Unlock()
-	i := slices.IndexFunc(q.delayed, func(d api.Delayed) bool { return d.Handle == names[1] })
-	if i < 0 {
+	if q.endDelayedLocked(api.JobCancelled, func(d api.Delayed) bool { return d.Handle == names[1] }) == 0 {
 		return nil, &api.Error{Code: api.CodeUnknownHandle, Message: "no delayed job has this handle"}
 	}
-	q.delayed = slices.Delete(q.delayed, i, i+1)
+	q.agent.notifyLocked()
 	w.WriteHeader(http.StatusNoContent)
 	return nil, nil
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/textproto"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -21,6 +21,8 @@ type Message struct {
 	api.Delivery
 	Weight   float64
 	dedup    api.Dedup
+	delay    time.Duration
+	replaces bool
 	taken    bool
 	finished bool
 	erased   bool
@@ -237,11 +239,19 @@ func (a *Agent) Put(level int, key, data string) {
 	a.allQueues()[0].store(&Message{Delivery: api.Delivery{Priority: level, Key: key, Cost: api.DefaultCost, Content: api.Content{DataBase64: []byte(data), Headers: map[string]string{}}}})
 }
 
-// store appends m to the queue and returns its sequence. If m is a duplicate, store adds nothing and returns 0 and
-// true.
-func (q *queue) store(m *Message) (seq uint64, duplicate bool) {
+// store adds m to the queue and returns its sequence, or its handle if it is delayed. If m is a duplicate, store adds
+// nothing.
+func (q *queue) store(m *Message) (seq uint64, handle string, duplicate bool) {
+	m.ID = textproto.TrimString(m.ID)
 	q.agent.update(func() {
 		if duplicate = q.duplicateLocked(m); duplicate {
+			return
+		}
+		if m.replaces && m.ID != "" {
+			q.replaceLocked(m)
+		}
+		if m.delay > 0 {
+			handle = q.delayLocked(m)
 			return
 		}
 		if m.dedup != api.DedupNone {
@@ -254,20 +264,7 @@ func (q *queue) store(m *Message) (seq uint64, duplicate bool) {
 		q.messages = append(q.messages, m)
 		seq = m.Seq
 	})
-	return seq, duplicate
-}
-
-// duplicateLocked reports whether m repeats the tenant and ID of an earlier job, under m's dedup mode.
-func (q *queue) duplicateLocked(m *Message) bool {
-	switch {
-	case m.ID == "" || m.dedup == api.DedupNone:
-		return false
-	case m.dedup == api.DedupUnfinished:
-		return slices.ContainsFunc(q.messages, func(o *Message) bool { return o.Key == m.Key && o.ID == m.ID && !o.finished }) ||
-			slices.ContainsFunc(q.delayed, func(d api.Delayed) bool { return d.Key == m.Key && d.ID == m.ID })
-	default:
-		return q.ids[m.Key+"\x00"+m.ID]
-	}
+	return seq, handle, duplicate
 }
 
 // take marks up to limit jobs from a capsule as running, and returns their deliveries. It also reports whether the

@@ -29,5 +29,6 @@
 //     therefore pauses its job once, and is then over.
 //   - Lookups have no estimates of a job's place and start.
 //   - A job that was published with a delay can be listed and cancelled, but never becomes due.
+//   - The replace option has no maximum wait, and is ignored for a job without an id.
 //   - Locks are recorded, but not enforced.
 package clienttest

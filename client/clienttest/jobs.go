@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/textproto"
 	"net/url"
 	"slices"
 	"strconv"
@@ -151,12 +152,12 @@ func (q *queue) withdrawLocked(m *Message, outcome api.JobState) {
 	delete(q.ids, m.Key+"\x00"+m.ID)
 }
 
-// snapshot returns all jobs of the queue in sequence order, followed by the delayed jobs. If payloads is true,
-// unfinished jobs and dead letters include their content.
+// snapshot returns the jobs that ended while they were delayed, the queue's jobs in sequence order, and then the delayed
+// jobs. If payloads is true, unfinished jobs and dead letters include their content.
 func (q *queue) snapshot(payloads bool) []api.Job {
 	q.agent.mu.Lock()
 	defer q.agent.mu.Unlock()
-	all := []api.Job{}
+	all := append([]api.Job{}, q.endedDelayed...)
 	ahead := map[string]int{}
 	for _, m := range q.messages {
 		if m.erased {
@@ -226,6 +227,9 @@ func (q *queue) job(_ http.ResponseWriter, r *http.Request, names []string) (any
 
 func (q *queue) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
 	query := r.URL.Query()
+	if query.Has("id") {
+		query.Set("id", textproto.TrimString(query.Get("id")))
+	}
 	if state := api.JobState(query.Get("state")); state != "" && !state.Valid() {
 		return nil, badRequest(fmt.Errorf("state=%q is not a job state: use one of %v", state, api.JobStates()))
 	}
@@ -298,11 +302,9 @@ func (q *queue) cancelJobs(_ http.ResponseWriter, r *http.Request, _ []string) (
 // their numbers.
 func (q *queue) cancelLocked(in api.CancelRequest) (out api.Cancelled) {
 	matches := func(seq uint64, id, key string) bool {
-		return (in.Seq == 0 || in.Seq == seq) && (in.ID == "" || in.ID == id) && (in.Key == nil || *in.Key == key)
+		return (in.Seq == 0 || in.Seq == seq) && (in.ID == "" || textproto.TrimString(in.ID) == id) && (in.Key == nil || *in.Key == key)
 	}
-	delayed := len(q.delayed)
-	q.delayed = slices.DeleteFunc(q.delayed, func(d api.Delayed) bool { return matches(0, d.ID, d.Key) })
-	out.Waiting = delayed - len(q.delayed)
+	out.Waiting = q.endDelayedLocked(api.JobCancelled, func(d api.Delayed) bool { return matches(0, d.ID, d.Key) })
 	for _, m := range q.messages {
 		if m.finished || !matches(m.Seq, m.ID, m.Key) {
 			continue

@@ -22,6 +22,7 @@ type queue struct {
 	ids            map[string]bool
 	delayed        []api.Delayed
 	delayedContent map[string]api.Content // the payloads of delayed jobs, by handle
+	endedDelayed   []api.Job              // the delayed jobs that were cancelled or replaced
 	controls       controls
 	lastTurn       int // the value of Agent.turns at this queue's last delivery
 }

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -164,6 +165,9 @@ func (q *queue) publish(w http.ResponseWriter, r *http.Request, _ []string) (any
 	if bad := m.setKindAndDedup(r.Header.Get(api.HeaderKind), r.Header.Get(api.HeaderDedup)); bad != nil {
 		return nil, bad
 	}
+	if bad := m.setTiming(r.Header.Get(api.HeaderDelay), r.Header.Get(api.HeaderAt), r.Header.Get(api.HeaderReplace)); bad != nil {
+		return nil, bad
+	}
 	if bad := m.readLock(r.Header); bad != nil {
 		return nil, bad
 	}
@@ -175,11 +179,7 @@ func (q *queue) publish(w http.ResponseWriter, r *http.Request, _ []string) (any
 		}
 	}
 	out := api.Published{Queue: q.name(), Priority: level, Key: key}
-	if after, err := time.ParseDuration(r.Header.Get(api.HeaderDelay)); err == nil && after > 0 {
-		out.Delayed = q.delay(m, after)
-	} else {
-		out.Seq, out.Duplicate = q.store(m)
-	}
+	out.Seq, out.Delayed, out.Duplicate = q.store(m)
 	w.WriteHeader(http.StatusCreated)
 	return out, nil
 }
@@ -225,10 +225,27 @@ func (q *queue) batchLine(line []byte) api.BatchResult {
 	if json.Unmarshal(in.Data, &text) != nil {
 		text = string(in.Data)
 	}
+	if in.DataBase64 != nil {
+		data, err := base64.StdEncoding.DecodeString(*in.DataBase64)
+		if err != nil {
+			return api.BatchResult{Error: badRequest(err)}
+		}
+		text = string(data)
+	}
 	weight, _ := strconv.ParseFloat(string(in.Weight), 64)
 	m := &Message{Weight: weight, Delivery: api.Delivery{
-		Priority: level, Key: in.Key, ID: in.ID, Content: api.Content{DataBase64: []byte(text), Headers: map[string]string{}},
+		Priority: level, Key: in.Key, ID: in.ID, Content: api.Content{ContentType: in.ContentType, DataBase64: []byte(text), Headers: map[string]string{}},
 	}}
+	for name, value := range in.Headers {
+		m.Headers[strings.ToLower(name)] = value
+	}
+	replace := strings.Trim(string(in.Replace), `"`)
+	if replace == "null" {
+		replace = ""
+	}
+	if bad := m.setTiming(in.Delay, in.At, replace); bad != nil {
+		return api.BatchResult{Error: bad}
+	}
 	if bad := cmp.Or(m.setCostAndTimeout(strings.Trim(string(in.Cost), `"`), in.Timeout), m.setKindAndDedup(in.Kind, string(in.Dedup)), m.setLock(in.Lock, in.LockLimit)); bad != nil {
 		return api.BatchResult{Error: bad}
 	}
@@ -237,8 +254,8 @@ func (q *queue) batchLine(line []byte) api.BatchResult {
 			return api.BatchResult{Error: bad}
 		}
 	}
-	seq, duplicate := q.store(m)
-	return api.BatchResult{Seq: seq, Duplicate: duplicate}
+	seq, handle, duplicate := q.store(m)
+	return api.BatchResult{Seq: seq, Delayed: handle, Duplicate: duplicate}
 }
 
 func (a *Agent) pull(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {

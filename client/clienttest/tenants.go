@@ -117,6 +117,7 @@ func (q *queue) erase(_ http.ResponseWriter, _ *http.Request, names []string) (a
 			m.erased = true
 			delete(q.ids, key+"\x00"+m.ID)
 		}
+		q.endedDelayed = slices.DeleteFunc(q.endedDelayed, func(j api.Job) bool { return j.Key == key })
 		out.Schedules = q.eraseSchedulesLocked(key)
 		delete(q.controls.plan, key)
 		delete(q.controls.weight, key)

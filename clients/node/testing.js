@@ -6,7 +6,7 @@ const { tmpdir } = builtin('node:os');
 const { join } = builtin('node:path');
 const { setTimeout, unixNow } = require('./lib/clock.js');
 const { FairleadError } = require('./lib/errors.js');
-const { History } = require('./lib/fake-history.js');
+const { History, trimId } = require('./lib/fake-history.js');
 const { readEvent } = require('./lib/fake-events.js');
 const { readLock } = require('./lib/fake-locks.js');
 const { FakeSchedules } = require('./lib/fake-schedules.js');
@@ -127,7 +127,7 @@ class FakeAgent {
     if (dedup === 'unfinished' && !id) throw refusal('a job with dedup set to "unfinished" needs an id: add an id');
     const stored = message(data, {
       ...readLock(headers),
-      ...(kind && { kind }), queue, id, key: decodeURIComponent(key), priority: levelOf(level, this.levels), cost: Number(cost), maxAttempts: this.maxAttempts,
+      ...(kind && { kind }), queue, id: trimId(id), key: decodeURIComponent(key), priority: levelOf(level, this.levels), cost: Number(cost), maxAttempts: this.maxAttempts,
       contentType: headers['content-type'] ?? '', headers: Object.fromEntries(own.map(([name, value]) => [name.replace('fairlead-header-', ''), value])),
     });
     const delayed = milliseconds(headers['fairlead-delay'] ?? 0) > 0 || Date.parse(headers['fairlead-at']) > Date.now();

@@ -9,7 +9,7 @@ const { milliseconds } = require('./values.js');
 const STATES = ['delayed', 'waiting', 'running', 'retrying', ...ENDED];
 
 /** @typedef {import('../index.js').Message} Message */
-/** @typedef {{ message: Message, state: string, attempts: object[], steps: FakeSteps, dedup?: string, delayed?: boolean, timeout?: number, progress?: unknown, output?: unknown, dropped?: boolean, pause?: string, wakesAt?: Date }} Entry */
+/** @typedef {{ message: Message, state: string, attempts: object[], steps: FakeSteps, dedup?: string, delayed?: boolean, timeout?: number, progress?: unknown, output?: unknown, dropped?: boolean, pause?: string, wakesAt?: Date, reason?: string }} Entry */
 /** @typedef {{ seq?: number | string, id?: string, key?: string, kind?: string, state?: string }} Query */
 
 /**
@@ -17,6 +17,12 @@ const STATES = ['delayed', 'waiting', 'running', 'retrying', ...ENDED];
  * @type {(entry: { state: string, pause?: string }) => string}
  */
 const shownState = ({ state, pause }) => (pause && state === 'waiting' ? 'retrying' : state);
+
+/**
+ * Removes the spaces and tabs around an id, as an agent does.
+ * @type {(id: string) => string}
+ */
+const trimId = (id) => id.replace(/^[ \t]+|[ \t]+$/g, '');
 
 class History {
   /** @type {Map<number, Entry>} */
@@ -40,6 +46,7 @@ class History {
   settled(message, { result, reason, output, output_dropped: dropped, pause, delay }, state) {
     const wakesAt = pause === 'sleep' ? new Date(unixNow() + milliseconds(delay)) : undefined;
     const { attempts, steps } = Object.assign(this.of(message), { state, output, dropped, pause, wakesAt, ...(!pause && { progress: undefined }) });
+    if (state === 'dead') this.of(message).reason = result === 'reject' ? 'rejected' : 'max_attempts';
     const last = attempts.pop();
     if (result !== 'snooze') attempts.push({ ...last, ended_at: new Date(), error: reason });
     else steps.skipSleep(reason);
@@ -54,7 +61,7 @@ class History {
     /** @type {(wanted: unknown, value: unknown) => boolean} */
     const allows = (wanted, value) => wanted === undefined || `${wanted}` === `${value}`;
     const found = [...this.#entries.values()].filter(({ message, state: now, pause }) => (
-      message.queue === queue && allows(seq, message.seq) && allows(id, message.id) && allows(key, message.key)
+      message.queue === queue && allows(seq, message.seq) && allows(id && trimId(id), message.id) && allows(key, message.key)
       && allows(state, shownState({ state: now, pause })) && allows(kind, message.kind)
     ));
     return id ? found.reverse() : found;
@@ -77,13 +84,13 @@ class History {
    * @param {boolean} [payload]
    * @param {boolean} [withSteps]
    */
-  view({ message: stored, state, attempts, steps, progress, output, dropped, pause, wakesAt }, payload = false, withSteps = false) {
+  view({ message: stored, state, attempts, steps, progress, output, dropped, pause, wakesAt, reason }, payload = false, withSteps = false) {
     const kept = state === 'dead' || !ENDED.has(state);
     const shown = kept && withSteps ? steps.list(payload) : [];
     const { queue, seq, id, kind, key, priority, enqueuedAt, data, contentType, headers, lock, lockLimit } = stored;
     const job = {
       queue, seq, id, kind, key, priority, enqueued_at: enqueuedAt, state, attempt: attempts.length, attempts, progress, output, output_dropped: dropped,
-      lock, lock_limit: lockLimit, ...(shown.length > 0 && { steps: shown }),
+      lock, lock_limit: lockLimit, ...(reason && { reason }), ...(shown.length > 0 && { steps: shown }),
       ...(payload && kept && { data_base64: data.toString('base64'), content_type: contentType || undefined, headers }),
     };
     if (state !== 'waiting') return job;
@@ -92,4 +99,4 @@ class History {
   }
 }
 
-module.exports = { History };
+module.exports = { History, trimId };

@@ -59,6 +59,7 @@ class Record:
     output: Any = None
     output_dropped: bool = False
     delayed: bool = False
+    reason: str = ""  #: why it is dead
     skipped_seconds: float = 0  #: the total of its snoozes, which have ended at once
     pause: str = ""  #: of its latest settlement
     wakes_at: datetime | None = None  #: if that was a sleep
@@ -74,6 +75,8 @@ class Record:
 
     def settled(self, settlement: Mapping[str, Any], state: str) -> None:
         self.state = state
+        if state == "dead":
+            self.reason = "rejected" if settlement["result"] == "reject" else "max_attempts"
         self.pause = settlement.get("pause", "")
         self.wakes_at = datetime.now(timezone.utc) + timedelta(seconds=seconds(settlement["delay"])) if self.pause == "sleep" else None
         self.progress = settlement.get("progress", self.progress) if self.pause else None
@@ -108,6 +111,8 @@ class History:
                 "bad_request", f"state={query['state']!r} is not a job state: use one of {', '.join(sorted(STATES))}", status=400
             )
         wanted = {"queue": queue, **{name: str(query[name]) for name in ("seq", "id", "key", "kind") if name in query}}
+        if "id" in wanted:
+            wanted["id"] = wanted["id"].strip(" \t")
         found = [
             record
             for record in self._records.values()
@@ -126,7 +131,7 @@ class History:
         message = record.message
         job = {name: getattr(message, name) for name in ("queue", "seq", "id", "key", "kind", "priority", "lock", "lock_limit")}
         job.update(state=record.shown_state, attempt=len(record.attempts), attempts=record.attempts, enqueued_at=message.enqueued_at.isoformat())
-        job.update(progress=record.progress, output=record.output, output_dropped=record.output_dropped)
+        job.update(progress=record.progress, output=record.output, output_dropped=record.output_dropped, reason=record.reason)
         if record.shown_state == "retrying":
             job["paused"] = record.pause
             if record.wakes_at:

@@ -236,7 +236,7 @@ class FakeAgent:
 
     def publish(self, queue: str, data: bytes, headers: Mapping[str, str]) -> Dict[str, Any]:
         level = _level(headers.get("fairlead-priority") or str((len(self.levels) - 1) // 2), self.levels)
-        key, id = unquote(headers.get("fairlead-key", "")), headers.get("fairlead-id", "")
+        key, id = unquote(headers.get("fairlead-key", "")), headers.get("fairlead-id", "").strip(" \t")
         cost = headers.get("fairlead-cost", "1")
         if not cost.isdecimal() or int(cost) > MAX_COST:
             raise FairleadError("bad_request", f"the cost {cost!r} is not valid: use a whole number from 0 to {MAX_COST}", status=400)
@@ -246,9 +246,11 @@ class FakeAgent:
             raise FairleadError("bad_request", f"the timeout is not valid: {problem}", status=400) from None
         kind, dedup = headers.get("fairlead-kind", ""), headers.get("fairlead-dedup", "window")
         if len(kind.encode()) > MAX_KIND:
-            raise FairleadError("bad_request", f"the job's kind {kind!r} is not valid: use at most {MAX_KIND} bytes", status=400)
+            raise FairleadError("invalid_header", f"the job's kind {kind!r} is not valid: use at most {MAX_KIND} bytes", status=400)
         if dedup not in ("window", "unfinished", "none"):
             raise FairleadError("bad_request", f'the dedup option {dedup!r} is not valid: use "window", "unfinished" or "none"', status=400)
+        if dedup == "unfinished" and not id:
+            raise FairleadError("bad_request", 'a job with dedup set to "unfinished" needs an id: add an id', status=400)
         lock, lock_limit = read_lock(headers)
         prefix, delayed = "fairlead-header-", is_delayed(headers)
         covers_both = "fairlead-dedup" in headers or "fairlead-replace" in headers

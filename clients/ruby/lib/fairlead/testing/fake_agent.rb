@@ -17,6 +17,8 @@ module Fairlead
       include FakeEvents
       include FakeSchedules
 
+      MAX_KIND = 128 # bytes
+
       # Each ended delivery as a Settled, in order.
       attr_reader :settled
 
@@ -38,7 +40,7 @@ module Fairlead
       def waiting = change { @records.select { |record| record.state == "waiting" }.map(&:message) }
       def dead = change { @records.select { |record| record.state == "dead" }.map(&:message) }
 
-      # Runs the workers' jobs in this thread, one at a time and the highest level first, until none is left.
+      # Runs the workers' jobs in this thread, one at a time and the highest level first, until none is left. A stopped worker takes none.
       def work(*workers)
         nil while workers.count { |worker| work_once(worker) }.positive?
       end
@@ -127,12 +129,21 @@ module Fairlead
       def store(queue, draft)
         members = { queue:, priority: level(draft.fields[:priority]), cost: cost(draft.fields[:cost]), max_attempts: @max_attempts }
         lock = FakeLocks.read(draft)
+        check_kind_and_id(draft)
         change do
           holder = holder(queue, draft)
           @records << Record.new(draft, FakeSteps.new(@max_step_bytes), seq: @records.size + 1, **members, **lock) unless holder
           message = (holder || @records.last).message
           Published.new(queue:, priority: message.priority, key: message.key, seq: message.seq, duplicate: !holder.nil?)
         end
+      end
+
+      def check_kind_and_id(draft)
+        size = draft.fields.fetch(:kind, "").bytesize
+        raise Error.new("invalid_header", "the job's kind has #{size} bytes, but the limit is #{MAX_KIND}", status: 400) if size > MAX_KIND
+        return if draft.fields[:id] || draft.fields[:dedup]&.downcase != "unfinished"
+
+        raise Error.new("bad_request", 'a job with dedup set to "unfinished" needs an id: add an id', status: 400)
       end
 
       # Returns the job of which a new one is a duplicate, or nil. It withdraws the jobs that the new one replaces.
@@ -179,6 +190,8 @@ module Fairlead
       end
 
       def work_once(worker)
+        return false if worker.stopping?
+
         record = change { next_job(worker.capsule)&.tap(&:start) }
         return false unless record
 

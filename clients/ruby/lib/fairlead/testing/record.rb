@@ -37,7 +37,8 @@ module Fairlead
       def start
         @state = "running"
         @attempts << Attempt.new(attempt: message.attempt, started_at: Time.now, agent: "fake")
-        @message = Testing.deliver(draft.data, steps, **@members, timeout_at: @timeout && (Time.now + @timeout), give_way_at: Time.now)
+        # With a block, the message ignores a report that cannot be sent, as in a real worker.
+        @message = Testing.deliver(draft.data, steps, **@members, timeout_at: @timeout && (Time.now + @timeout), give_way_at: Time.now) { nil }
       end
 
       # Runs the started job in this thread, and returns its settlement.
@@ -54,6 +55,7 @@ module Fairlead
         @settled = Settled.new(message:, **settlement.slice(*Settled.members), delay: delay&.to_f, output: output && Answer.parse(output))
         @attempts.last.ended_at = Time.now
         @attempts.last.error = @settled.reason
+        @attempts.pop if @settled.result == "snooze"
         record_pause(settlement)
         steps.skip(@settled.delay || 0)
         advance(@settled.result) unless ended?
@@ -71,7 +73,7 @@ module Fairlead
           **@settled.to_h.slice(:output, :output_dropped),
           **(payload ? { data: message.data, **@members.slice(:content_type, :headers) } : {}),
           state: shown_state, attempt: @attempts.last&.attempt || 0, attempts: @attempts.map(&:dup), progress:,
-          paused:, paused_until: paused && @wakes_at, at_least: false, steps: []
+          paused:, paused_until: paused && @wakes_at, reason:, at_least: false, steps: []
         )
       end
 
@@ -89,6 +91,12 @@ module Fairlead
       private
 
       def progress = message.progress.nil? ? @kept_progress : message.progress
+
+      def reason
+        return unless state == "dead"
+
+        @settled.result == "reject" ? "rejected" : "max_attempts"
+      end
 
       # Only a pause keeps the job's progress for its next run.
       def record_pause(settlement)
