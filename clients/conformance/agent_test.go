@@ -32,6 +32,7 @@ type agent struct {
 	socket              string
 	app                 *client.Client
 	admin               *client.Client
+	fake                bool // a fake agent has only socket and app
 }
 
 // newAgent runs an agent until the test ends. nats is where its server is; "" is one of its own. queues has more lines for the

@@ -38,6 +38,10 @@ func (s *scene) put(payloads ...string) {
 // finished waits until the queue is empty.
 func (s *scene) finished() {
 	s.Helper()
+	if s.fake {
+		await(s.T, "all jobs end", s.allEnded)
+		return
+	}
 	s.holds(s.T, s.queue, 0)
 }
 

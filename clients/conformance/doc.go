@@ -1,5 +1,5 @@
 // Package conformance holds the clients of all languages against what users are promised: the same cases, with the real agent,
-// for each of them.
+// for each of them. The clients' fake agents run the cases that apply to them, which fakes_test.go lists.
 //
 // Each client has a conformance program, which uses nothing but its public API: goworker_test.go here, and conformance/ in the folders
 // of the other clients. FAIRLEAD_SOCKET leads it to the agent.

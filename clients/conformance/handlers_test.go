@@ -58,10 +58,8 @@ func (s *scene) putLimited(payload string) {
 func (s *scene) dead(n int) (found []api.DeadLetter) {
 	s.Helper()
 	await(s.T, fmt.Sprint(n, " dead letters"), func() bool {
-		list, err := s.admin.Dead(s.Context(), s.queue, 0)
-		if err == nil {
-			found = list.Dead
-		}
+		var err error
+		found, err = s.deadLetters()
 		return err == nil && len(found) >= n
 	})
 	if len(found) > n {

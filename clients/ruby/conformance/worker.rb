@@ -213,22 +213,34 @@ def withdraw(queue, id)
   puts Fairlead.job(queue, id:).state
 end
 
-command, name, *rest = ARGV.map { |argument| argument.dup.force_encoding(Encoding::UTF_8) }
-$stdin.set_encoding(Encoding::UTF_8)
-case command
-when "publish" then publish(name)
-when "list" then Fairlead.jobs(name).each { |job| puts job.state }
-when "kind" then Fairlead.jobs(name, kind: rest.first).each { |job| puts job.kind }
-when "lock" then add_locked(name, rest.first)
-when "locks" then Fairlead.jobs(name).each { |job| puts "#{job.lock} #{job.lock_limit} #{job.held_back.to_h.fetch("holder", 0)}" }
-when "withdraw" then rest.each { |id| withdraw(name, id) }
-when "crowd" then crowd(name, rest.first.to_i)
-when "follow" then follow(name)
-else
-  options = { concurrency: rest.first.to_i, abandon_after: 1, middleware: [around("outer"), around("inner")] }
+def list_locks(queue)
+  Fairlead.jobs(queue).each { |job| puts "#{job.lock} #{job.lock_limit} #{job.held_back.to_h.fetch("holder", 0)}" }
+end
+
+def run_workers(workers, _concurrency) = Fairlead.run(*workers)
+
+def work(name, concurrency)
+  options = { concurrency:, abandon_after: 1, middleware: [around("outer"), around("inner")] }
   kinds = ENV.fetch("FAIRLEAD_TEST_KINDS", nil)&.dup&.force_encoding(Encoding::UTF_8)&.split(",")
   handlers = kinds&.to_h { |kind| [kind, ->(message) { message.output = kind }] }
   block = method(:handle) unless handlers
-  Fairlead.run(*name.split("+").map { |capsule| Fairlead::Worker.new(capsule, handlers, **options, &block) })
+  run_workers(name.split("+").map { |capsule| Fairlead::Worker.new(capsule, handlers, **options, &block) }, concurrency)
   say(event: "stopped", handled: HANDLED.size)
 end
+
+def main(command, name, *rest)
+  case command
+  when "publish" then publish(name)
+  when "list" then Fairlead.jobs(name).each { |job| puts job.state }
+  when "kind" then Fairlead.jobs(name, kind: rest.first).each { |job| puts job.kind }
+  when "lock" then add_locked(name, rest.first)
+  when "locks" then list_locks(name)
+  when "withdraw" then rest.each { |id| withdraw(name, id) }
+  when "crowd" then crowd(name, rest.first.to_i)
+  when "follow" then follow(name)
+  else work(name, rest.first.to_i)
+  end
+end
+
+$stdin.set_encoding(Encoding::UTF_8)
+main(*ARGV.map { |argument| argument.dup.force_encoding(Encoding::UTF_8) }) if $PROGRAM_NAME == __FILE__
