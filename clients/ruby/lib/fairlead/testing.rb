@@ -28,13 +28,13 @@ module Fairlead
     end
 
     # Returns a message whose steps are in this FakeSteps. The block is that of Message.new.
-    def self.deliver(data, store, **members, &on_progress)
+    def self.deliver(data, store, **members, &)
       unknown = members.keys - DELIVERY.keys
       raise ArgumentError, "a message has no #{unknown.join(", ")}" unless unknown.empty?
 
       delivery = DELIVERY.merge(enqueued_at: Time.now, **members)
       fields = delivery.to_h { |name, value| [name.to_s, value.is_a?(Time) ? value.iso8601(9) : value] }
-      Message.new(Draft.new(data).data, fields, store, &on_progress)
+      Message.new(Draft.new(data).data, fields, store, &)
     end
 
     # Yields a FakeAgent with these options, which stands in for Fairlead.client until the block ends.
