@@ -25,7 +25,7 @@ type fakeCase struct {
 	delays   bool // whether a delayed job must run, which never happens in Go's fake
 }
 
-// fakeCases omits the cases that need what the fakes leave out: leases, backoffs, limits, enforced locks, ordered keys,
+// fakeCases omits the cases that need what the fakes leave out: leases, real waits, limits, locks, ordered keys,
 // ticks of schedules, a queue's status and a leader that asks jobs to give way. It also omits those that kill or block a
 // worker, because a fake normally shares its worker's process.
 var fakeCases = []fakeCase{
@@ -36,6 +36,9 @@ var fakeCases = []fakeCase{
 	{name: "steps: too large", run: oversizedSteps, attempts: 2},
 	{name: "steps: duplicate and nested names", run: misusedSteps, attempts: 1},
 	{name: "steps: a stopping worker pauses", run: pauseAtStop, attempts: 1},
+	{name: "pauses: a race against a sleep", run: raceAgainstSleep, attempts: 1},
+	{name: "pauses: a sibling fails", run: siblingFails, attempts: 2},
+	{name: "pauses: a stop in several branches", run: stopInBranches, attempts: 1},
 	{name: "slow and quick jobs", run: mixed, attempts: 2},
 	{name: "an idle worker beside a busy one", run: idle, attempts: 2},
 	{name: "payloads and metadata", run: payloads, attempts: 2, delays: true},
