@@ -28,6 +28,9 @@ const (
 	shortError = "an error is cut at 1 KiB, although the agent keeps 4"
 	tenOfFifty = "a worker does not declare its slots, so a concurrency of 50 runs 10 jobs"
 	barePanic  = "a panic is stored without its stack"
+	freePause  = "a pause reports the cost 0, which refunds the steps that have run"
+	earlySleep = "a sleep pauses its job while another branch can go on"
+	pastSleep  = "a sleep whose time has passed is an error"
 )
 
 var corrections = []correction{
@@ -48,6 +51,16 @@ var corrections = []correction{
 	{"7565c45", "conformance", "TestHandlers/all/whatever_a_handler_throws/node", "a BigInt in its output makes a finished job a dead letter"},
 	{"7565c45", "conformance", "TestHandlers/all/a_capsule_that_nobody_wrote", tenOfFifty},
 	{"faf87287", "python", "test_only_a_worker_that_declares_its_slots_sends_them", tenOfFifty},
+	{"85292a10", "go", "TestAPauseCannotBeSwallowed", freePause},
+	{"85292a10", "go", "TestAPauseWaitsForAStepUnderWay", earlySleep},
+	{"85292a10", "go", "TestAStepThatAPauseCancelsIsNoFailure", earlySleep},
+	{"85292a10", "go", "TestStepsOutsideWork", pastSleep},
+	{"85292a10", "python", "test_misuse_fails_or_rejects_the_job_even_if_it_is_swallowed", pastSleep},
+	{"85292a10", "python", "test_a_sleep_snoozes_and_is_no_failure", freePause},
+	{"85292a10", "python", "test_a_job_gives_way_only_after_progress_and_before_a_new_step", freePause},
+	{"85292a10", "python", "test_a_stopping_worker_pauses_before_its_next_new_step", freePause},
+	{"85292a10", "node", "a pause in one branch of Promise.all waits for the steps of the others", earlySleep},
+	{"85292a10", "node", "a sleep refuses a bad duration before it stores anything, and the value of another step", pastSleep},
 }
 
 func TestReleasedSuites(t *testing.T) {

@@ -19,6 +19,7 @@ var (
 	before040 = []string{"e89be54", "7565c45"}
 	only030   = []string{"7565c45"}
 	only040   = []string{"faf87287"}
+	only060   = []string{"85292a10"}
 )
 
 var repairs = []repair{
@@ -52,6 +53,18 @@ var repairs = []repair{
 	// TypeScript cannot have both, so the literal gets those members and the rest of the file is checked as it was released.
 	{only040, "node/test/types.mts", "token: 't', enqueuedAt: new Date(),\n};",
 		"token: 't', enqueuedAt: new Date(), maxAttempts: 5, snoozes: 0, cost: 1, json: () => JSON.parse('17'),\n};"},
+	// A pause reports no cost.
+	{only060, "node/test/steps.test.mjs", "[[], [], 0, [true]]", "[[], [], undefined, [true]]"},
+	// A sleep waits for the steps under way, so a step that waits for the pause would hang. These jobs give way instead.
+	{only060, "node/test/steps.test.mjs", "await run((got) => isFirstRun(got) && Promise.all([got.sleep('nap', '1h')",
+		"agent.giveWay = true; await run((got) => isFirstRun(got) && Promise.all([steps(got, 'a', 'b')"},
+	{only060, "python/tests/test_steps.py", "their_error_wins(self):", "their_error_wins(self):\n        self.agent.give_way = True"},
+	{only060, "python/tests/test_steps.py", "message.sleep(\"rest\", 60)\n            finally:",
+		"message.snoozes or [message.step(f'{name}{message.attempt}', int) for name in 'ab']\n            finally:"},
+	{only060, "python/tests/test_steps.py", "a_pause_cancels(self):", "a_pause_cancels(self):\n        self.agent.give_way, started = True, asyncio.Event()"},
+	{only060, "python/tests/test_steps.py", "await cancelled.wait()", "started.set(); await cancelled.wait()"},
+	{only060, "python/tests/test_steps.py", `group.create_task(message.sleep("rest", 60))`,
+		`await started.wait(); await message.step("a", int); group.create_task(message.step("b", int))`},
 }
 
 // mend applies a release's repairs to its tree.
