@@ -10,7 +10,6 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/attributes"
 )
 
 // A frame consists of the length of the rest of the frame, the length of the metadata, the metadata and the payload.
@@ -141,10 +140,7 @@ func decodeDelivery(meta []byte) api.Delivery {
 				d.Headers[name.Str] = value.Str
 				return true
 			})
-		default: // an attribute, or a field from a newer agent, which is ignored
-			if header := attributes.HeaderOf(name.Str); header != "" {
-				_, _ = attributes.Set(&d.Attributes, header, value.String()) // the agent has validated it
-			}
+		default: // a field from a newer agent is ignored
 		}
 		return true
 	})

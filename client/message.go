@@ -71,7 +71,7 @@ func newMessage(d *api.Delivery) *Message {
 	m := &Message{
 		Data: bytes.Clone(d.Payload()), Key: d.Key, Priority: strconv.Itoa(d.Priority), ID: d.ID, Kind: d.Kind, ContentType: d.ContentType, Headers: d.Headers,
 		Queue: d.Queue, Seq: d.Seq, Attempt: d.Attempt, EnqueuedAt: d.EnqueuedAt, Fence: d.Fence, Token: d.Token,
-		Cost: d.Cost, MaxAttempts: d.MaxAttempts, Snoozes: d.Snoozes, TimeoutAt: d.TimeoutAt, GiveWayAt: d.GiveWayAt, Attributes: d.Attributes,
+		Cost: d.Cost, MaxAttempts: d.MaxAttempts, Snoozes: d.Snoozes, TimeoutAt: d.TimeoutAt, GiveWayAt: d.GiveWayAt,
 	}
 	if d.Lock != "" {
 		m.Lock, m.LockLimit = d.Lock, max(d.LockLimit, 1)

@@ -12,7 +12,6 @@ import (
 	"unicode"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/attributes"
 )
 
 // headerName matches a valid HTTP header name, which RFC 9110 calls a token.
@@ -41,9 +40,6 @@ func (m *Message) header() (http.Header, error) {
 	set(api.HeaderLock, url.PathEscape(m.Lock))
 	if m.LockLimit != 0 {
 		set(api.HeaderLockLimit, strconv.Itoa(m.LockLimit))
-	}
-	for header, value := range attributes.All(m.Attributes) {
-		set(header, value)
 	}
 	set(api.HeaderReplace, m.Replace)
 	set(api.HeaderCompress, m.Compress)

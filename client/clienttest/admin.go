@@ -214,7 +214,7 @@ func (q *queue) peek(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 			continue
 		}
 		p := api.Peeked{Queue: q.name(), Priority: m.Priority, Key: m.Key, Seq: m.Seq, ID: m.ID, Kind: m.Kind, EnqueuedAt: m.EnqueuedAt, Content: api.Content{Headers: m.Headers}}
-		p.Lock, p.LockLimit, p.Attributes = m.Lock, m.LockLimit, m.Attributes
+		p.Lock, p.LockLimit = m.Lock, m.LockLimit
 		p.Data, p.DataBase64 = api.Text(m.DataBase64)
 		out.Messages = append(out.Messages, p)
 	}
@@ -225,7 +225,7 @@ func (q *queue) peek(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 func (q *queue) delayLocked(m *Message) string {
 	d := api.Delayed{
 		Handle: fmt.Sprintf("00000000000-%012x", len(q.delayedContent)+1), At: time.Now().Add(m.delay).UTC(),
-		Priority: m.Priority, Key: m.Key, ID: m.ID, Kind: m.Kind, Lock: m.Lock, LockLimit: m.LockLimit, Attributes: m.Attributes,
+		Priority: m.Priority, Key: m.Key, ID: m.ID, Kind: m.Kind, Lock: m.Lock, LockLimit: m.LockLimit,
 		Bytes: len(m.DataBase64), PublishedAt: time.Now().UTC(),
 	}
 	q.delayed, q.delayedContent[d.Handle] = append(q.delayed, d), m.Content

@@ -167,7 +167,7 @@ func (q *queue) snapshot(payloads bool) []api.Job {
 			Queue: q.name(), Seq: m.Seq, ID: m.ID, Kind: m.Kind, Key: m.Key, Priority: m.Priority, Attempt: m.Attempt, EnqueuedAt: m.EnqueuedAt,
 			Attempts: append([]api.JobAttempt{}, m.attempts[max(len(m.attempts)-api.MaxJobAttempts, 0):]...),
 			Progress: json.RawMessage(m.progress), Output: json.RawMessage(m.output), OutputDropped: m.dropped,
-			Lock: m.Lock, LockLimit: m.LockLimit, Attributes: m.Attributes, Steps: m.visibleSteps(payloads),
+			Lock: m.Lock, LockLimit: m.LockLimit, Steps: m.visibleSteps(payloads),
 		}
 		switch {
 		case m.finished:
@@ -189,7 +189,7 @@ func (q *queue) snapshot(payloads bool) []api.Job {
 	}
 	for _, d := range q.delayed {
 		j := api.Job{Queue: q.name(), Delayed: d.Handle, ID: d.ID, Kind: d.Kind, Key: d.Key, Priority: d.Priority, State: api.JobDelayed, NextAt: d.At}
-		j.Lock, j.LockLimit, j.Attributes = d.Lock, d.LockLimit, d.Attributes
+		j.Lock, j.LockLimit = d.Lock, d.LockLimit
 		if payloads {
 			j.SetContent(encodeContent(q.delayedContent[d.Handle]))
 		}

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/attributes"
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
@@ -174,22 +173,12 @@ func (q *queue) publish(w http.ResponseWriter, r *http.Request, _ []string) (any
 	for name, values := range r.Header {
 		if rest, ok := strings.CutPrefix(name, api.HeaderPrefix); ok {
 			m.Headers[strings.ToLower(rest)] = values[0]
-		} else if bad := m.setAttribute(name, values[0]); bad != nil {
-			return nil, bad
 		}
 	}
 	out := api.Published{Queue: q.name(), Priority: level, Key: key}
 	out.Seq, out.Delayed, out.Duplicate = q.store(m)
 	w.WriteHeader(http.StatusCreated)
 	return out, nil
-}
-
-// setAttribute parses a header into the job's [api.Attributes]. It ignores headers that are not attributes.
-func (m *Message) setAttribute(header, value string) *api.Error {
-	if _, err := attributes.Set(&m.Attributes, header, value); err != nil {
-		return &api.Error{Code: api.CodeInvalidHeader, Message: err.Error()}
-	}
-	return nil
 }
 
 func (q *queue) batch(w http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
@@ -248,11 +237,6 @@ func (q *queue) batchLine(line []byte) api.BatchResult {
 	}
 	if bad := cmp.Or(m.setCostAndTimeout(strings.Trim(string(in.Cost), `"`), in.Timeout), m.setKindAndDedup(in.Kind, string(in.Dedup)), m.setLock(in.Lock, in.LockLimit)); bad != nil {
 		return api.BatchResult{Error: bad}
-	}
-	for header, value := range attributes.All(in.Attributes) {
-		if bad := m.setAttribute(header, value); bad != nil {
-			return api.BatchResult{Error: bad}
-		}
 	}
 	seq, handle, duplicate := q.store(m)
 	return api.BatchResult{Seq: seq, Delayed: handle, Duplicate: duplicate}
