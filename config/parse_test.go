@@ -140,9 +140,9 @@ func TestEveryValueOfAFullFile(t *testing.T) {
 		Readiness:    Readiness{Broker: false},
 		Queues: []Queue{critical, {
 			Name: "orders", Revision: 4, Levels: 3, DefaultPriority: 2, StarvationGuard: 10,
-			FairShare:            FairShare{Enabled: true, Weights: map[string]Weight{"acme": 3000, "b.c": 125, "": 1}, KeyFrom: &KeyFrom{Header: "X-Tenant"}},
+			FairShare:            FairShare{Enabled: true, Storage: true, Weights: map[string]Weight{"acme": 3000, "b.c": 125, "": 1}, KeyFrom: &KeyFrom{Header: "X-Tenant"}},
 			SingleActiveConsumer: true,
-			Limits:               Limits{MaxMessages: 100000, MaxBytes: 1 << 30, MaxMessagesPerKey: 500, MaxPayload: 1 << 20, Overflow: OverflowReject, InFlight: 20, Rate: Rate{100, time.Second}},
+			Limits:               Limits{MaxMessages: 100000, MaxBytes: 1 << 30, MaxMessagesPerKey: 500, MaxRetrying: 900, MaxPayload: 1 << 20, Overflow: OverflowReject, InFlight: 20, Rate: Rate{100, time.Second}},
 			Plans:                map[string]Plan{"default": {InFlight: 2, Rate: Rate{1000, time.Hour}, Burst: 10}, "premium": {Weight: 2500, InFlight: 10}},
 			Tenants:              map[string]string{"acme": "premium"},
 			Retry:                Retry{MaxAttempts: 7, Backoff: []time.Duration{time.Second, 90 * time.Second}, Jitter: 0.5},
@@ -158,7 +158,7 @@ func TestEveryValueOfAFullFile(t *testing.T) {
 				{Name: "nightly", Cron: "30 2 * * 1-5", Timezone: "Europe/Berlin", Key: "acme", Data: `{"report": true}`},
 				{Name: "often", Every: 10 * time.Minute, Data: "two\nlines\n"},
 			},
-			Storage: Storage{Type: "memory", Replicas: 3, Compression: "none"},
+			Storage: Storage{Type: "memory", Replicas: 3, Compression: "none", DelayedBytes: 2 << 20, DeadLetterBytes: 3 << 20},
 		}},
 		Capsules: []Capsule{{
 			Name: "primary", Queues: []string{"critical", "orders"}, Order: OrderTurns, Concurrency: 12, Lease: 61 * time.Second, ConsumerPriority: -10,

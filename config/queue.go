@@ -150,7 +150,7 @@ type Limits struct {
 	MaxMessagesPerKey int64 `yaml:"max_messages_per_key" default:"0" range:"0 9007199254740992"`
 	// The maximum number of delayed jobs for each tenant. Absent: no limit.
 	MaxDelayedPerKey int64 `yaml:"max_delayed_per_key" range:"0 9007199254740992"`
-	// Room for jobs that sleep or wait for a retry, which tenants share under fair_share.storage. Absent: 250,000. A small storage.journal_bytes lowers it.
+	// Room for jobs that sleep or wait for a retry, which tenants share under fair_share.storage. A small storage.journal_bytes lowers it. Default: 250,000.
 	MaxRetrying int64 `yaml:"max_retrying" range:"1 9007199254740992"`
 	// Lets apps manage schedules, up to this number for each tenant. Absent: only operators manage schedules, without a limit.
 	MaxSchedulesPerKey int64 `yaml:"max_schedules_per_key" range:"1 9007199254740992"`

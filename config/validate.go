@@ -104,6 +104,7 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 	d.warn(l.Overflow == OverflowRing && l.MaxMessagesPerKey > 0 && !q.FairShare.Enabled, limits+".max_messages_per_key",
 		"without fair_share, this limit refuses new jobs even though overflow is \"ring\". To drop the tenant's oldest job instead, turn on fair_share")
 	d.checkIsolation(at, q)
+	d.checkStorageShares(at, q)
 	d.checkPlans(at, q)
 	d.checkSources(at, q)
 	d.warnOfSlowCopying(at, q)
@@ -122,6 +123,8 @@ func (d *decoder) checkIsolation(at string, q *Queue) {
 	l, limits := q.Limits, at+".limits"
 	d.check(l.Burst > 0 && l.Rate.Starts == 0 && d.isValid(limits+".rate"), limits+".burst", "this setting needs a rate: set rate to a value such as 100/m")
 	d.checkCostBurst(limits, l.CostBurst, l.CostRate)
+	d.warn(l.CostRate.Cost > 0 && q.FairShare.Enabled && !d.isSet(at+".fair_share.by"), limits+".cost_rate",
+		"tenants share this budget by turns, so a tenant with cheap jobs gets little of it: write fair_share: {by: cost}, or {by: turns} if you intend that")
 	if l.Headroom == 0 || !d.isValid(limits+".in_flight", at+".priority_levels") {
 		return
 	}
@@ -154,7 +157,8 @@ func (d *decoder) checkCostBurst(at string, burst int64, rate CostRate) {
 // checkSteps warns about settings for steps that cannot take effect.
 func (d *decoder) checkSteps(at string, q *Queue) {
 	if q.Steps == nil {
-		d.warn(q.Storage.StepBytes > 0, at+".storage.step_bytes", "this setting has no effect while steps is off")
+		// With shared storage, a size given in advance keeps the queue safe when steps are turned on.
+		d.warn(q.Storage.StepBytes > 0 && !q.FairShare.Storage, at+".storage.step_bytes", "this setting has no effect while steps is off")
 		return
 	}
 	if q.Steps.GiveWay == 0 {

@@ -31,9 +31,9 @@ queues:
     priority_levels: 3
     default_priority: 2
     starvation_guard: 10
-    fair_share: {enabled: true, weights: {acme: 3, "b.c": 0.125, "": 0.001}, key_from: {header: X-Tenant}}
+    fair_share: {enabled: true, storage: true, weights: {acme: 3, "b.c": 0.125, "": 0.001}, key_from: {header: X-Tenant}}
     single_active_consumer: true
-    limits: {max_messages: 100000, max_bytes: 1GiB, max_messages_per_key: 500, max_payload: 1MiB, overflow: reject, in_flight: 20, rate: 100/s}
+    limits: {max_messages: 100000, max_bytes: 1GiB, max_messages_per_key: 500, max_retrying: 900, max_payload: 1MiB, overflow: reject, in_flight: 20, rate: 100/s}
     plans: {default: {in_flight: 2, rate: 1000/h, burst: 10}, premium: {weight: 2.5, in_flight: 10}}
     tenants: {acme: premium}
     retry: {max_attempts: 7, backoff: [1s, 1m30s], jitter: 0.5}
@@ -53,7 +53,7 @@ queues:
         data: |
           two
           lines
-    storage: {type: memory, replicas: 3, compression: none}
+    storage: {type: memory, replicas: 3, compression: none, delayed_bytes: 2MiB, dead_letter_bytes: 3MiB}
 capsules:
   - name: primary
     queues: [critical, orders]
