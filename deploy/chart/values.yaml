@@ -12,6 +12,13 @@ config:
     socket: /run/fairlead/agent.sock
     mode: "0660"
     probes_http: ":9464"
+  # For example, a queue whose workers and storage are shared fairly. On a NATS cluster, add replicas: 3 to its storage.
+  #   - name: orders
+  #     priority_levels: [high, medium, low]
+  #     fair_share: {storage: true}
+  #     timeout: 30m
+  #     limits: {max_bytes: 256MiB}
+  #     storage: {journal_bytes: 64MiB, delayed_bytes: 64MiB, dead_letter_bytes: 64MiB}
   queues: []
 
 # How long workers may take to finish their jobs when their pod stops. It sets drain_timeout, the hook and the grace period.

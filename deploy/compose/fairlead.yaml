@@ -11,5 +11,13 @@ listen:
 queues:
   - name: orders              # the app's CAPSULE in compose.yaml
     priority_levels: [high, medium, low]
-    fair_share: true
-    storage: {replicas: "${REPLICAS:-1}"}   # compose.cluster.yaml sets 3
+    fair_share: {storage: true}
+    timeout: 30m
+    limits: {max_bytes: 256MiB}   # NATS reserves each size. One tenant can use about half of it
+    storage:
+      journal_bytes: 64MiB
+      delayed_bytes: 64MiB
+      dead_letter_bytes: 64MiB
+      history_bytes: 128MiB
+      step_bytes: 64MiB
+      replicas: "${REPLICAS:-1}"   # compose.cluster.yaml sets 3

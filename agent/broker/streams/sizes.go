@@ -3,8 +3,10 @@ package streams
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -42,11 +44,13 @@ const (
 	codeNameMismatch     = 10056
 	codeMaxBytesRequired = 10113
 	codeStreamOffline    = 10118
+	codeStreamTooLarge   = 10122
 )
 
 // size holds the configured and the default max_bytes of a stream.
 type size struct {
-	configured   int64 // 0 if the configuration gives no size
+	setting      string // its name in the configuration file
+	configured   int64  // 0 if the configuration gives no size
 	defaultBytes int64
 }
 
@@ -61,6 +65,22 @@ func (z size) apply(c *jetstream.StreamConfig) {
 		c.Metadata = maps.Clone(c.Metadata)
 		delete(c.Metadata, defaultSizeKey)
 	}
+}
+
+// explain adds the settings to change if err says that NATS has no room for the stream. It returns other errors, and
+// nil, unchanged. asked is the max_bytes of the refused request.
+func (z size) explain(err error, asked int64) error {
+	const others = "limits.max_bytes and the sizes in each queue's storage section, or raise the storage limit in NATS"
+	noRoom := refusedWith(err, codeNoStorage, codeNoMemory) || refusedWith(err, codeNoPeers) && strings.Contains(err.Error(), "insufficient")
+	switch {
+	case refusedWith(err, codeStreamTooLarge):
+		return fmt.Errorf("%w: lower %s, or raise the account's limit for one stream", err, z.setting)
+	case !noRoom:
+		return err
+	case asked <= 0:
+		return fmt.Errorf("%w. Other streams have taken the space: lower %s", err, others)
+	}
+	return fmt.Errorf("%w. NATS reserves the whole size of each stream, and has no room for this one: lower %s. You can also lower the other streams' sizes, which are %s", err, z.setting, others)
 }
 
 // Expect tells s which queues are configured. The list is used in two ways. Default stream sizes are chosen so that the

@@ -166,7 +166,7 @@ func (s *Streams) findOrCreate(ctx context.Context, p plan) (jetstream.Stream, e
 		}
 	}
 	if stream, err = s.writeWithSize(ctx, p, c, nil, withConsumerLimitFallback(s.wire.FindOrMake)); err != nil {
-		return nil, wire.Making(err)
+		return nil, p.size.explain(wire.Making(err), c.MaxBytes)
 	}
 	if info := stream.CachedInfo(); info.State.Msgs > 0 && info.Config.FirstSeq == c.FirstSeq {
 		s.log.Warn("NATS had not loaded a stream; it was created again, and has kept the messages on the server's disk", "stream", p.name, "messages", info.State.Msgs)
@@ -194,7 +194,7 @@ func (s *Streams) ensure(ctx context.Context, p plan) error {
 		return nil
 	}
 	if _, err := s.writeWithSize(ctx, p, want, have, withConsumerLimitFallback(s.wire.UpdateStream)); err != nil {
-		return fmt.Errorf("stream %s %w: %w", p.name, ErrNotChanged, wire.Making(err))
+		return fmt.Errorf("stream %s %w: %w", p.name, ErrNotChanged, p.size.explain(wire.Making(err), want.MaxBytes))
 	}
 	s.log.Info("updated a stream to match its definition", "stream", p.name)
 	return nil

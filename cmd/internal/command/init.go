@@ -19,10 +19,12 @@ func (a *app) initCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "init [--config FILE]",
 		Short: "Write a configuration file with the recommended settings",
-		Long: `Write a short configuration file with comments. The file defines one queue that is shared fairly
-between tenants. The queue has three priority levels, and keeps a history of ended jobs. The file
-also defines a default plan, which is a set of limits for each tenant. An existing file is never
-overwritten.`,
+		Long: `Write a short configuration file with comments. The file defines one queue whose workers and storage
+are shared fairly between tenants. The queue has three priority levels, a timeout, a history of
+ended jobs, and a default plan, which is a set of limits for each tenant.
+
+The sizes fit a NATS server with 1 GB of storage. Raise them for larger backlogs. On a cluster, also
+set storage.replicas. An existing file is never overwritten.`,
 		Example: `  fairlead init
   fairlead init --config config/fairlead.yaml`,
 		Args: cobra.NoArgs,

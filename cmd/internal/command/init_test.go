@@ -1,6 +1,7 @@
 package command
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -15,7 +16,7 @@ func TestInitWritesTheRecommendedSettingsOnce(t *testing.T) {
 	if s.mustRun(0, "validate", "--config", "fairlead.yaml"); s.errs.String() != "" {
 		t.Errorf("validate warns: %s", s.errs.String())
 	}
-	uncommented := strings.NewReplacer("# creds:", "creds:", "# storage:", "storage:").Replace(starterConfig)
+	uncommented := strings.NewReplacer("# creds:", "creds:", "# replicas:", "replicas:", "# steps:", "steps:").Replace(starterConfig)
 	cfg, warnings, err := config.Parse("fairlead.yaml", []byte(uncommented), nil)
 	if err != nil || len(warnings) > 0 {
 		t.Fatal(err, warnings)
@@ -30,5 +31,26 @@ func TestInitWritesTheRecommendedSettingsOnce(t *testing.T) {
 	s.mustRun(exitFailure, "init", "--config", "mine.yaml")
 	if text, _ := os.ReadFile("mine.yaml"); string(text) != "mine" || !strings.Contains(s.errs.String(), "already exists") {
 		t.Errorf("the file now has %q; stderr: %s", text, s.errs.String())
+	}
+}
+
+func TestInitSharesStorageThatFitsASmallServer(t *testing.T) {
+	cfg, _, err := config.Parse("fairlead.yaml", []byte(starterConfig), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	q := cfg.Queues[0]
+	if !q.FairShare.Storage || q.Timeout == 0 {
+		t.Errorf("the queue is %+v", q)
+	}
+	var total int64
+	for i, size := range []int64{q.Limits.MaxBytes, q.Storage.JournalBytes, q.Storage.DelayedBytes, q.Storage.DeadLetterBytes, q.Storage.HistoryBytes, q.Storage.StepBytes} {
+		if size == 0 {
+			t.Errorf("stream %d has no size", i)
+		}
+		total += size
+	}
+	if total > 900e6 || !strings.Contains(starterConfig, fmt.Sprintf("%d MiB together", total>>20)) {
+		t.Errorf("the sizes add up to %d MiB, which the file must say, and which must fit into 90 %% of 1 GB", total>>20)
 	}
 }

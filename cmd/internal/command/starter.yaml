@@ -8,9 +8,19 @@ nats:
 
 queues:
   - name: default
-    fair_share: true                 # tenants take turns, so that one backlog does not delay the others
+    fair_share: {storage: true}      # tenants take turns, and one tenant cannot fill the queue's storage
     priority_levels: [high, medium, low]   # a job without a priority is medium
     history: 24h                     # keep ended jobs and their results, for lookups
+    timeout: 30m                     # an attempt that takes longer fails
+    # steps: true                    # let jobs store steps, and resume where they stopped
     plans:
       default: {in_flight: 10}       # the most jobs that one tenant runs at a time, on all workers together
-    # storage: {replicas: 3}         # on a cluster of three NATS servers
+    # NATS reserves these sizes, at most 640 MiB together. One tenant can use about half of each.
+    limits: {max_bytes: 256MiB}      # the jobs
+    storage:
+      # replicas: 3                  # on a cluster of three NATS servers
+      journal_bytes: 64MiB
+      delayed_bytes: 64MiB
+      dead_letter_bytes: 64MiB
+      history_bytes: 128MiB
+      step_bytes: 64MiB
