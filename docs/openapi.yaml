@@ -1177,7 +1177,7 @@ components:
       properties:
         code: {$ref: "#/components/schemas/Code"}
         message: {type: string, description: what to do about it}
-        reason: {description: "of queue_full: which limit; of broker_unavailable: store_full, bucket_full, or none", enum: [max_messages, max_bytes, max_messages_per_key, max_delayed_per_key, max_schedules_per_key, schedule_bytes, step_bytes, lower_than_all, max_age, store_full, bucket_full]}
+        reason: {description: "of queue_full: which limit; of broker_unavailable: store_full, bucket_full, or none", enum: [max_messages, max_bytes, max_messages_per_key, max_delayed_per_key, max_schedules_per_key, schedule_bytes, step_bytes, lower_than_all, share, max_age, store_full, bucket_full]}
 
     # Publish
     Published:
@@ -1570,6 +1570,7 @@ components:
         controls: {$ref: "#/components/schemas/QueueControls"}
         leader: {type: string, description: "the agent that decides for the queue, and knows these numbers"}
         journal_requires: {type: array, items: {type: string}, description: the features that an agent needs to lead the queue}
+        at_share: {type: array, items: {$ref: "#/components/schemas/AtShare"}, description: up to eight tenants for each store that hold their share of it}
         schedules: {type: array, items: {$ref: "#/components/schemas/Upcoming"}}
         api_schedules: {type: integer, description: "how many schedules were set through the API; a few seconds old"}
         subscription: {$ref: "#/components/schemas/Subscription"}
@@ -1649,13 +1650,36 @@ components:
         peak_wait_seconds: {type: number, description: the longest wait among the starts of the last 2 to 4 seconds}
         peak_age_seconds: {type: number, description: the greatest age among them}
         recent_started: {type: number, description: "started, halved every 30 s"}
+    Store: {description: "what tenants share under fair_share.storage. retrying is the room for jobs that sleep or back off", enum: [jobs, delayed, dead_letters, steps, retrying, history]}
+    Amount:
+      type: object
+      required: [count, bytes]
+      properties:
+        count: {type: integer, description: "jobs, dead letters, steps or entries"}
+        bytes: {type: integer}
+    Holding:
+      type: object
+      required: [store, held, used, limit]
+      properties:
+        store: {$ref: "#/components/schemas/Store"}
+        held: {$ref: "#/components/schemas/Amount", description: by this tenant. The bytes are an estimate}
+        used: {$ref: "#/components/schemas/Amount", description: by all tenants}
+        limit: {$ref: "#/components/schemas/Amount", description: 0 means no limit}
+        at_share: {type: boolean, description: the tenant holds as much as is still free}
+    AtShare:
+      type: object
+      required: [key, store, says]
+      properties:
+        key: {type: string}
+        store: {$ref: "#/components/schemas/Store"}
+        says: {type: string, description: "the effect, and what to do"}
     HeldBack:
       type: object
       required: [waiting, because, limit, says]
       properties:
         key: {type: string, description: "the tenant whose limit it is; absent: that of the queue"}
         waiting: {type: integer}
-        because: {enum: [in_flight, rate, cost_rate, headroom, snoozed, isolation, paused, ordered, lock]}
+        because: {enum: [in_flight, rate, cost_rate, headroom, snoozed, isolation, paused, ordered, lock, storage]}
         limit: {type: integer, description: "how many may be in flight, or start"}
         per: {description: of a rate, enum: [second, minute, hour, day]}
         says: {type: string, description: all of it in a sentence}
@@ -1854,6 +1878,7 @@ components:
         in_flight_limit: {type: integer, description: "how many of its jobs may run at once. Absent: any number"}
         budgets: {type: array, items: {$ref: "#/components/schemas/Budget"}}
         held_back: {type: array, items: {$ref: "#/components/schemas/HeldBack"}, description: "every rule that keeps its jobs from starting, or would if it had any: its own first, then the queue's"}
+        storage: {type: array, items: {$ref: "#/components/schemas/Holding"}, description: what it holds of each store. Absent without fair_share.storage}
     Budget:
       type: object
       required: [name, limit, per, most, left]

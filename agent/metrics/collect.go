@@ -181,6 +181,10 @@ func (m *Metrics) collectSamples(out sink) {
 	}
 	m.noisy.Store(&noisy) // used to label the waiting times of later deliveries
 	out.count(sampleFailure, m.failures.Load())
+	sharesStorage := map[string]bool{}
+	for _, def := range m.o.Source.Definitions() {
+		sharesStorage[def.Name] = def.FairShare.Storage
+	}
 	for _, s := range list {
 		age := time.Since(s.At)
 		if age > maxSampleAge {
@@ -197,6 +201,9 @@ func (m *Metrics) collectSamples(out sink) {
 		}
 		out.add(oldestReady, s.OldestRunnableSeconds, s.Name)
 		m.collectUsage(out, s.QueueStatus)
+		if sharesStorage[s.Name] {
+			collectAtShare(out, s.QueueStatus)
+		}
 		out.count(deadLetters, s.Dead, s.Name)
 		out.count(lostJobs, s.Lost, s.Name)
 		out.count(storedNow, s.Stored, s.Name)
@@ -205,7 +212,7 @@ func (m *Metrics) collectSamples(out sink) {
 		out.add(noisyTenants, float64(s.NoisyTenants), s.Name)
 		out.count(tenantBacklog, s.NoisyWaiting, s.Name, "noisy")
 		out.count(tenantBacklog, s.Waiting-min(s.NoisyWaiting, s.Waiting), s.Name, "quiet")
-		held := map[string]int{api.HeldByInFlight: 0, api.HeldByRate: 0, api.HeldByCostRate: 0, api.HeldByHeadroom: 0, api.HeldBySnooze: 0, api.HeldByLock: 0, api.HeldByIsolation: 0}
+		held := map[string]int{api.HeldByInFlight: 0, api.HeldByRate: 0, api.HeldByCostRate: 0, api.HeldByHeadroom: 0, api.HeldBySnooze: 0, api.HeldByLock: 0, api.HeldByIsolation: 0, api.HeldByStorage: 0}
 		for _, h := range s.HeldBack { // cap the sum: a tenant's limit and the queue's can hold back the same job
 			held[h.Because] = min(held[h.Because]+h.Waiting, int(s.Waiting))
 		}
@@ -216,6 +223,17 @@ func (m *Metrics) collectSamples(out sink) {
 			out.count(keyWaiting, k.Waiting, s.Name, k.Key)
 			out.count(keyInFlight, k.InFlight, s.Name, k.Key)
 		}
+	}
+}
+
+// collectAtShare exports how many tenants hold their share of each of a queue's stores.
+func collectAtShare(out sink, q *api.QueueStatus) {
+	counts := map[api.Store]uint64{api.StoreJobs: 0, api.StoreDelayed: 0, api.StoreDead: 0, api.StoreSteps: 0, api.StoreRetrying: 0}
+	for _, tenant := range q.AtShare {
+		counts[tenant.Store]++
+	}
+	for store, n := range counts {
+		out.count(atShare, n, q.Name, string(store))
 	}
 }
 

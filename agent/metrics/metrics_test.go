@@ -48,7 +48,7 @@ func (f *fake) Status() *api.AgentStatus {
 func (f *fake) Ready() error         { return errors.New("not now") }
 func (f *fake) Book() delivery.Stats { return delivery.Stats{Extended: 5} }
 func (f *fake) Definitions() []config.Queue {
-	return []config.Queue{{Name: "jobs", Levels: 2, Limits: config.Limits{MaxMessages: 1000, MaxBytes: 1 << 20}}}
+	return []config.Queue{{Name: "jobs", FairShare: config.FairShare{Enabled: true, Storage: true}, Levels: 2, Limits: config.Limits{MaxMessages: 1000, MaxBytes: 1 << 20}}}
 }
 
 // testSamples is a queue with one large tenant, two small ones, and one whose key nobody would want in a label.
@@ -305,5 +305,30 @@ func TestSamplesThatFail(t *testing.T) {
 		if _, ok := value(all, "fairlead_waiting_messages", "queue=jobs", "priority=0"); ok {
 			t.Error("what was a minute ago is shown as if it were of now")
 		}
+	})
+}
+
+// unsharedFake is a fake whose queue lacks fair_share.storage.
+type unsharedFake struct{ *fake }
+
+func (unsharedFake) Definitions() []config.Queue {
+	return []config.Queue{{Name: "jobs"}}
+}
+
+func TestTenantsAtTheirShareAreCountedByStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, _ := newMetrics(0)
+		source := &fake{testSamples()}
+		m.o.Source = unsharedFake{source}
+		if all, _ := scrape(t, m); all["fairlead_tenants_at_share"] != nil {
+			t.Error("a queue that does not share its storage has the gauge")
+		}
+		source.samples[0].AtShare = []api.AtShare{{Key: "a", Store: api.StoreJobs}, {Key: "b", Store: api.StoreJobs}, {Key: "a", Store: api.StoreDead}}
+		m.o.Source = source
+		all, _ := scrape(t, m)
+		for store, n := range map[string]float64{"jobs": 2, "delayed": 0, "dead_letters": 1, "steps": 0, "retrying": 0} {
+			want(t, all, n, "fairlead_tenants_at_share", "queue=jobs", "store="+store)
+		}
+		want(t, all, 0, "fairlead_held_back_messages", "queue=jobs", "reason=storage")
 	})
 }

@@ -454,6 +454,19 @@ tests:
         alertname: FairleadReplicaUnhealthy
         exp_alerts:
           - {exp_labels: {severity: "warning", job: "fairlead", state: "behind"}, exp_annotations: {summary: 'A NATS replica is behind', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadreplicaunhealthy'}}
+  - name: FairleadTenantAtShare
+    interval: 1m
+    input_series:
+      # One tenant hovers at its share of the steps. Another touches its share of the delayed jobs once.
+      - {series: 'fairlead_tenants_at_share{job="fairlead",instance="a:9464",queue="mail",store="steps"}', values: '0 1 0 1 0 1 0 1 1 0x20'}
+      - {series: 'fairlead_tenants_at_share{job="fairlead",instance="a:9464",queue="mail",store="delayed"}', values: '0 1 0x30'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: FairleadTenantAtShare, exp_alerts: []}
+      - eval_time: 8m
+        alertname: FairleadTenantAtShare
+        exp_alerts:
+          - {exp_labels: {severity: "warning", job: "fairlead", queue: "mail", store: "steps"}, exp_annotations: {summary: 'A tenant holds its share of the store steps. Run fairlead queues mail to see who, and what to do', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadtenantatshare'}}
+      - {eval_time: 15m, alertname: FairleadTenantAtShare, exp_alerts: []}
   - name: FairleadJobsLost
     interval: 1m
     input_series:

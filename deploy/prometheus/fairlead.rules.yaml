@@ -136,6 +136,14 @@ groups:
         annotations:
           summary: Queue {{ $labels.queue }} is {{ $value | humanizePercentage }} full
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadqueuenearlyfull
+      - alert: FairleadTenantAtShare
+        # A tenant dips below its share whenever some of its jobs end. The range bridges those gaps.
+        expr: max by (job, namespace, queue, store) (max_over_time(fairlead_tenants_at_share[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A tenant holds its share of the store {{ $labels.store }}. Run fairlead queues {{ $labels.queue }} to see who, and what to do
+          runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadtenantatshare
       - alert: FairleadPublishesRefused
         expr: sum by (job, namespace, queue, reason) (increase(fairlead_refused_total[5m])) > 0
         for: 2m

@@ -13,10 +13,12 @@ export interface Tenant extends Shares {
   key: string; noisy: boolean; paused?: boolean; plan?: string; weight: number; in_flight: number; retrying?: number; cost_left?: number;
 }
 export interface Budget { name: string; limit: number; per: string; most: number; left: number; full_at?: string }
+export interface Amount { count: number; bytes: number }
+export interface Holding { store: string; held: Amount; used: Amount; limit: Amount; at_share?: boolean }
 export interface Profile {
   key: string; plan?: string; plan_from?: string; plans?: string[]; weight: number; weight_from: string; paused?: boolean;
   waiting: number; in_flight: number; in_flight_limit?: number; delayed: number; dead: number; budgets: Budget[]; held_back: HeldBack[];
-  schedules?: Schedule[]; more_schedules?: boolean; schedules_error?: string;
+  schedules?: Schedule[]; more_schedules?: boolean; schedules_error?: string; storage?: Holding[];
 }
 export interface Schedule { name: string; from: string; cron?: string; timezone?: string; every?: string; next_at?: string; last_at?: string; last_error?: string }
 export interface Tenants extends Shares { tenants: number; deliveries: number }

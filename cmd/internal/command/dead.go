@@ -271,7 +271,7 @@ func (a *app) retryDead(ctx context.Context, c *client.Client, queue string, r a
 		for _, f := range done.Failed {
 			_ = bar.Clear()
 			a.warnf("%d: %s", f.Seq, printable(f.Error.Error()))
-			full = full || f.Error.Code == api.CodeQueueFull && f.Error.Reason != "max_messages_per_key"
+			full = full || f.Error.Code == api.CodeQueueFull && f.Error.Reason != "max_messages_per_key" && f.Error.Reason != api.ReasonShare
 		}
 		_ = bar.Add(done.Retried + len(done.Failed))
 		if r.From, r.Until = done.Next, done.Until; r.From == 0 {

@@ -19,7 +19,9 @@ func (a *app) tenantCommand() *cobra.Command {
 		Short: "Show a tenant's plan, jobs and limits, and why its jobs are waiting",
 		Long: `Show a tenant's plan and weight, and where each was set. The output also shows how many jobs the
 tenant has, and how much is left of the tenant's rate limit and cost limit. If the tenant's jobs
-cannot start, the output lists every reason, such as a pause or a limit.`,
+cannot start, the output lists every reason, such as a pause or a limit.
+
+With fair_share.storage, the output shows how much of each store the tenant holds.`,
 		Example: `  fairlead tenant orders acme
   fairlead tenant orders ''             # the jobs without a tenant`,
 		Args: cobra.ExactArgs(2),
@@ -49,9 +51,34 @@ func printTenant(w io.Writer, t *api.Tenant) {
 	for _, b := range t.Budgets {
 		line(b.Name, "%d per %s: %s", b.Limit, b.Per, budgetState(b))
 	}
+	for _, h := range t.Storage {
+		line("storage", "%s: %s", h.Store, holdingState(h))
+	}
 	for _, h := range t.HeldBack {
 		line("held back", "%s: %s", h.Because, h.Says)
 	}
+}
+
+// holdingState describes how much of a store a tenant holds, and how full the store is.
+func holdingState(h api.Holding) string {
+	state := fmt.Sprintf("holds %d", h.Held.Count)
+	if h.Held.Bytes > 0 {
+		state += " (about " + formatSize(uint64(h.Held.Bytes)) + ")"
+	}
+	if h.AtShare {
+		state += ", at its share"
+	}
+	var used []string
+	if h.Limit.Count > 0 {
+		used = append(used, fmt.Sprintf("%d of %d", h.Used.Count, h.Limit.Count))
+	}
+	if h.Limit.Bytes > 0 {
+		used = append(used, formatSize(uint64(h.Used.Bytes))+" of "+formatSize(uint64(h.Limit.Bytes)))
+	}
+	if len(used) == 0 {
+		return state + "; the store has no limit"
+	}
+	return state + "; all tenants hold " + strings.Join(used, " and ")
 }
 
 // budgetState describes how much of a tenant's rate or cost budget is left, and when the budget will be full again.

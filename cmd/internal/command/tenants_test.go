@@ -92,3 +92,19 @@ func TestATenantsRateNamesItsBurst(t *testing.T) {
 		}
 	}
 }
+
+func TestATenantShowsWhatItStores(t *testing.T) {
+	var out strings.Builder
+	printTenant(&out, &api.Tenant{Storage: []api.Holding{
+		{Store: api.StoreJobs, Held: api.Amount{Count: 5, Bytes: 2048}, Used: api.Amount{Count: 7, Bytes: 3072}, Limit: api.Amount{Count: 90, Bytes: 4096}, AtShare: true},
+		{Store: api.StoreRetrying, Held: api.Amount{Count: 1}, Used: api.Amount{Count: 2}, Limit: api.Amount{Count: 9}},
+		{Store: api.StoreDead},
+	}})
+	const want = `storage     jobs: holds 5 (about 2.0 KiB), at its share; all tenants hold 7 of 90 and 3.0 KiB of 4.0 KiB
+storage     retrying: holds 1; all tenants hold 2 of 9
+storage     dead_letters: holds 0; the store has no limit
+`
+	if !strings.HasSuffix(out.String(), want) {
+		t.Errorf("got\n%swant it to end with\n%s", &out, want)
+	}
+}

@@ -18,6 +18,7 @@ spec:
         # Each agent tells of the whole queue: the largest answer of each level counts, not their sum.
         # Older agents export no runnable count, so what waits in queues that are not paused stands in for it.
         # Between two starts under a rate nothing is runnable, so a backlog behind a rate counts as one job and keeps a worker.
+        # The same goes for a tenant that is slowed at its share of storage.
         # The last line counts each queue without figures as one job: unknown is not empty.
         query: >-
           sum(max by (queue, priority) (fairlead_in_flight_messages{{ $which }}))
@@ -27,7 +28,7 @@ spec:
           unless on (queue) (fairlead_paused{{ $which }} == 1 unless ignoring (queue) fairlead_broker_connected == 0)
           ) or vector(0))
           + (count(
-          max by (queue) (fairlead_held_back_messages{{ trimSuffix "}" $which }}, reason=~"rate|cost_rate"}) > 0
+          max by (queue) (fairlead_held_back_messages{{ trimSuffix "}" $which }}, reason=~"rate|cost_rate|storage"}) > 0
           unless on (queue) fairlead_paused{{ $which }} == 1
           ) or vector(0))
           + {{ len $queues }} - count(count by (queue) (fairlead_in_flight_messages{{ $which }}))

@@ -12,6 +12,7 @@ import { count, keyName, percent, plural, rate, span } from '../words.js';
 import { jobList } from './jobs.js';
 import { budgetLeft, planCard } from './plan.js';
 import { schedulesCard } from './schedules.js';
+import { storageCard } from './storage.js';
 
 /** @type {(tenant: Tenant) => Child[]} */
 const badges = (tenant) => [tenant.noisy && badge('noisy', 'noisy'), tenant.paused && badge('paused', 'bad')];
@@ -111,6 +112,7 @@ export function tenantView(overview, queue, query) {
       tenant === null && h('p.verdict', {}, 'This tenant has no statistics: it is idle, or not among the largest or busiest of its queue.'),
       tenant ? figures(queue, tenant) : false,
       profile && planCard(profile, overview.at),
+      profile?.storage && storageCard(profile.storage),
       profile && schedulesCard(profile, overview.at),
       h('div.pair', {}, ...tenantCharts(queue, key)),
       jobList(queue, query, overview.at),
