@@ -23,7 +23,7 @@ const eventIDPrefix = "=event:"
 // Emit publishes an event, and blocks until JetStream has confirmed that it is stored. The event's topic is p.Kind. The
 // subscribers are the queues that are known to get a copy of the event. Emit returns the same errors as
 // [Client.Publish], except that it never returns a [wire.FullError].
-func (c *Client) Emit(ctx context.Context, p Publication, subscribers []config.Queue) (Receipt, error) {
+func (c *Client) Emit(ctx context.Context, p Publication, subscribers []config.Queue) (r Receipt, err error) {
 	token, err := names.EncodeKey(p.Key)
 	if err != nil {
 		return Receipt{}, err
@@ -41,7 +41,12 @@ func (c *Client) Emit(ctx context.Context, p Publication, subscribers []config.Q
 	claimOfID := &nats.Msg{Subject: c.names.EventClaim(), Header: nats.Header{headers.MsgID: {name}}}
 	permits, err := c.admitEvent(m, token, subscribers)
 	for _, permit := range permits {
-		defer permit.Done()
+		cancel := permit.AwaitCopy()
+		defer func() {
+			if permit.Done(); err != nil || r.Duplicate {
+				cancel()
+			}
+		}()
 	}
 	if err != nil && (p.ID == "" || c.wire.WouldBeNew(claimOfID)) { // a refusal must not deny a stored event
 		return Receipt{}, err

@@ -41,7 +41,8 @@ type capacityRequest struct {
 // Otherwise it evicts waiting jobs if the request allows that, or refuses the request.
 func (l *leader) freeCapacity() {
 	for len(l.capacityRequests) > 0 && !l.cleaning && !l.evicting && !l.listing {
-		if l.q.State().Remains.Len() > 0 {
+		// A tenant at its share has just had a cleanup, and other tenants' finished jobs would keep its request from ending.
+		if l.q.State().Remains.Len() > 0 && !l.capacityRequests[0].SameKey {
 			requests := l.capacityRequests
 			l.capacityRequests = nil
 			for _, r := range requests {

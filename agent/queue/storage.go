@@ -173,13 +173,13 @@ func (q *Queue) fireStorageReview() bool {
 }
 
 // lastAttemptAt returns the time until which the next attempt of the share's job seq must wait, or 0. Many jobs can
-// fail once before the first of them dies, so holding back new jobs alone would not protect the dead letters. A job with
-// a lock goes on, because it could stall other tenants. The delay grows with the jobs, which keeps their records few.
+// fail once before the first of them dies, so holding back new jobs alone would not protect the dead letters. A job goes
+// on if others wait for its lock. The delay grows with the jobs, which keeps their records few.
 func (q *Queue) lastAttemptAt(s *share, seq uint64) journal.Instant {
-	if h := q.storage.tenants[s.key]; h == nil || h.pressures[deadStore] < storage.FarAbove || q.state.Locks[seq] != "" {
+	if h := q.storage.tenants[s.key]; h == nil || h.pressures[deadStore] < storage.FarAbove || q.locks.table.UseOf(q.state.Locks[seq]).Blocked > 0 {
 		return 0
 	}
-	if b := q.state.Back[seq]; b.Past.Pause != 0 || q.retry.finalReason(b.Attempt+1, b.Past) == "" {
+	if b := q.state.Back[seq]; b.Past.Pause.Interrupts() || q.retry.finalReason(b.Attempt+1, b.Past) == "" {
 		return 0
 	}
 	return q.at.Add(lastAttemptDelay + time.Duration(s.jobs.Len())*time.Millisecond)

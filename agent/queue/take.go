@@ -166,7 +166,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	if exemption != jobs.FromRates {
 		q.accounts.chargeStart(s.tenant, m.Seq, cost)
 	}
-	atShare := b.Line == "" && q.noteNewStart(s.tenant)
+	atShare := b.From.Boot == "" && q.noteNewStart(s.tenant)
 	if q.updateCapped(s.tenant) || atShare || q.accounts.isThrottled(s.tenant) {
 		q.refreshTenant(s.tenant)
 	} else {

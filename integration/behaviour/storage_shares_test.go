@@ -89,6 +89,7 @@ var storageTrials = []struct {
 func floodJobs(q *sharedQueue, path string, sendQuiet func()) {
 	accepted := q.offer(1, path, api.HeaderID, "first")
 	q.flood(func() { accepted += q.offer(60, path) })
+	harness.Eventually(q.T, "the jobs have arrived", harness.Timeout, func() bool { return q.holding("busy", api.StoreJobs).Held.Count == int64(accepted) })
 	q.wantAtShare(api.StoreJobs, 40, "limits")
 	harness.Equal(q.T, "accepted repeats of a stored id", q.offer(3, path, api.HeaderID, "first"), 3)
 	harness.Equal(q.T, "accepted tries of a new id", q.offer(3, path, api.HeaderID, "later"), 0)
@@ -186,8 +187,11 @@ func TestOneTenantCannotTakeAnAgentsWaits(t *testing.T) {
 		q := startSharedAlone(t)
 		a := q.agent()
 		var lines strings.Builder
-		busy := a.Publish("q", "", api.HeaderKey, "busy").Seq
-		for ref, seq := range append(slices.Repeat([]uint64{busy}, 13_000), q.publishQuiet()...) {
+		busy := a.Publish("q", "", api.HeaderKey, "busy", api.HeaderID, "x").Seq
+		for ref := range 12_900 {
+			fmt.Fprintf(&lines, "{\"ref\":%d,\"key\":\"busy\",\"id\":\"x\",\"wait\":\"2s\"}\n", ref+1000)
+		}
+		for ref, seq := range append(slices.Repeat([]uint64{busy}, 100), q.publishQuiet()...) {
 			fmt.Fprintf(&lines, "{\"ref\":%d,\"seq\":%d,\"wait\":\"2s\"}\n", ref+1, seq)
 		}
 		_, text, err := a.Call(a.HTTP, "POST", "/v1/queues/q/jobs/wait", []byte(lines.String()))
@@ -195,6 +199,17 @@ func TestOneTenantCannotTakeAnAgentsWaits(t *testing.T) {
 			t.Fatal(err)
 		}
 		harness.Equal(t, "the quiet tenant's answers", strings.Count(string(text), `"key":"quiet"`), quietTries)
-		harness.Equal(t, "the busy tenant's answers", strings.Count(string(text), `"key":"busy"`), 6750)
+		harness.Equal(t, "the busy tenant's answers", strings.Count(string(text), `"key":"busy"`), 6000)
+	})
+}
+
+func TestOneLargeJobAtANewAgentDoesNotPutATenantAtItsShare(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		q := startSharedAlone(t)
+		q.publishQuiet()
+		q.flood(func() { q.offer(30, publishPath) })
+		for range 2 {
+			q.agent().Publish("q", strings.Repeat("x", 100_000), api.HeaderKey, "quiet")
+		}
 	})
 }

@@ -175,7 +175,7 @@ func (p *Path) subjectOf(w *write) string { return strings.TrimPrefix(w.msg.Subj
 // asks the leader to free capacity and sends them again. It returns when each write has its result, or is back in a
 // wait list.
 func (p *Path) admit(list *waitList, batch []*write) {
-	began := time.Now()
+	began, cleaned := time.Now(), false
 	for range maxAttempts {
 		batch = p.sendAll(batch)
 		if list == &p.shared {
@@ -183,6 +183,17 @@ func (p *Path) admit(list *waitList, batch []*write) {
 		}
 		if len(batch) == 0 {
 			return
+		}
+		// A working queue always has finished jobs, so a tenant at its share gets only one cleanup.
+		atShare := !slices.ContainsFunc(batch, func(w *write) bool { return w.full.Reason != wire.FullShare })
+		if atShare && !cleaned {
+			cleaned = true
+			if p.AskLeader(CapacityRequest{}) != Full {
+				continue
+			}
+		}
+		if atShare && !batch[0].rules.Evict {
+			break
 		}
 		if len(batch) > 1 && slices.ContainsFunc(batch, func(w *write) bool { return w.full.Reason != wire.FullMessages }) {
 			p.requeueSingly(list, batch)

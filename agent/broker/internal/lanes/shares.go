@@ -34,7 +34,7 @@ func (p *Path) isWithinShare(w *write) (ok bool) {
 // sendUnrefused sends the writes at the front of a batch that have waited only for a credit, and returns the others. It
 // does not wait for answers, so that the list empties although the publisher keeps going.
 func (p *Path) sendUnrefused(batch []*write) []*write {
-	for len(batch) > 0 && batch[0].full == nil && p.isWithinShare(batch[0]) {
+	for len(batch) > 0 && batch[0].rules.Share && batch[0].full == nil && p.isWithinShare(batch[0]) {
 		p.sendOrEnqueue(batch[0])
 		batch = batch[1:]
 	}

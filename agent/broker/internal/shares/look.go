@@ -6,46 +6,87 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/core/storage"
 )
 
-// look returns the state of the stream, and the number of messages that match the filter, which may be empty. After an
-// error, it returns a store without limits.
-func (m *Meter) look(ctx context.Context, filter string) (_ storage.Store, count int64, _ error) {
+// sampleLife is how long the size of a tenant's stored message is used before another one is read.
+const sampleLife = 10 * time.Second
+
+// recordOverhead is what JetStream counts for a message besides its subject, headers and payload.
+const recordOverhead = 34
+
+// view is the result of a look. After an error it is a store without limits.
+type view struct {
+	storage.Store
+	count       int64  // the messages that match the look's filter
+	first, last uint64 // the stream's sequences
+}
+
+// look asks NATS for the state of the stream. The filter may be empty.
+func (m *Meter) look(ctx context.Context, filter string) (v view, _ error) {
 	offset := 0
 	if m.stream.OwnSubjects {
 		offset = math.MaxInt32 // a page beyond the end holds only the number of subjects
 	}
 	info, err := m.stream.Wire.Info(ctx, m.stream.Name, filter, offset)
 	if err != nil {
-		return storage.Store{}, 0, err
+		return v, err
 	}
 	if m.stream.OwnSubjects {
-		count = int64(info.Total)
+		v.count = int64(info.Total)
 	}
 	for _, n := range info.State.Subjects {
-		count += int64(n)
+		v.count += int64(n)
 	}
-	return storage.Store{
-		Used:  api.Amount{Count: int64(info.State.Messages), Bytes: int64(info.State.Bytes)},
-		Limit: api.Amount{Count: max(info.Config.MaxMessages, 0), Bytes: max(info.Config.MaxBytes, 0)},
-	}, count, nil
+	v.Used = api.Amount{Count: int64(info.State.Messages), Bytes: int64(info.State.Bytes)}
+	v.Limit = api.Amount{Count: max(info.Config.MaxMessages, 0), Bytes: max(info.Config.MaxBytes, 0)}
+	v.first, v.last = info.State.FirstSeq, info.State.LastSeq
+	return v, nil
 }
 
-func (m *Meter) creditIn(s storage.Store) api.Amount {
-	return divide(s.Free(), creditDivisor*int64(max(m.stream.Agents(), 1)))
+// lookAtTenant counts a tenant's messages. If this agent knows too little about their sizes, it also reads two of them.
+func (m *Meter) lookAtTenant(ctx context.Context, token string, t *tenant) (view, error) {
+	filter := m.stream.Filter(token)
+	v, err := m.look(ctx, filter)
+	m.mu.Lock()
+	needed := t.sizes.NeedsSample(v.count) && time.Since(t.sampledAt) >= sampleLife
+	m.mu.Unlock()
+	if !needed {
+		return v, err
+	}
+	size := 0
+	for _, from := range []uint64{v.first, (v.first + v.last) / 2} {
+		// The newest message may be the very write whose size is in doubt. Without a sample, the estimate uses the means.
+		if stored, _ := m.stream.Wire.Read(ctx, m.stream.Name, wire.Look{Seq: from, Filter: filter}); stored != nil && (size == 0 || stored.Seq < (from+v.last)/2) {
+			size = max(size, (&nats.Msg{Subject: stored.Subject, Header: stored.Header, Data: stored.Data}).Size()+recordOverhead)
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t.sizes.SetSample(int64(size))
+	t.sampledAt = time.Now()
+	return v, nil
+}
+
+// applyLocked takes the size of credits from a view, to whose use it first adds the copies that have yet to arrive.
+func (m *Meter) applyLocked(v *view, agents int) {
+	awaited := m.copies.update(v.last)
+	add(&v.Used, awaited.Count, awaited.Bytes)
+	m.grant, m.crowded = divide(v.Free(), creditDivisor*int64(max(agents, 1))), v.IsCrowded()
 }
 
 // renew replaces the credit that all tenants share.
 func (m *Meter) renew() {
-	store, _, err := m.look(context.Background(), "")
-	grant := m.creditIn(store)
+	v, err := m.look(context.Background(), "")
+	agents := m.stream.Agents()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err == nil || m.grant == (api.Amount{}) { // otherwise the old size is granted again
-		m.grant, m.crowded = grant, store.IsCrowded()
+	if err == nil { // otherwise the old size is granted again
+		m.applyLocked(&v, agents)
 	}
 	m.common, m.lookedAt = minus(m.grant, m.inFlight), time.Now()
 	close(m.renewal)
@@ -60,36 +101,42 @@ func (m *Meter) startCountLocked(token string, t *tenant) {
 	}
 }
 
-// count updates the tenant's pressure, and grants it a credit.
+// count updates the tenant's pressure, and grants it a credit. After an error, the pressure stays as it was.
 func (m *Meter) count(token string, t *tenant) {
 	ctx, cancel := context.WithTimeout(context.Background(), wire.AnswerWait) // this includes the wait for a slot
 	defer cancel()
 	m.looks <- struct{}{}
-	store, count, err := m.look(ctx, m.stream.Filter(token))
+	v, err := m.lookAtTenant(ctx, token, t)
 	<-m.looks
-	grant := m.creditIn(store)
+	agents := m.stream.Agents()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err == nil {
-		m.grant, m.crowded = grant, store.IsCrowded()
+	close(t.counting)
+	t.counting, t.countedAt, t.countFailed = nil, time.Now(), err != nil
+	if err != nil {
+		return
 	}
-	held, before := api.Amount{Count: count, Bytes: t.sizes.Estimate(count, store)}, t.pressure
-	t.pressure, t.excess = store.PressureOf(held), store.Excess(held)
-	t.credit, t.uncounted, t.countedAt = minus(m.grant, t.inFlight), api.Amount{}, time.Now()
+	m.applyLocked(&v, agents)
+	t.awaitedCopies = min(t.awaitedCopies, m.copies.awaited.Count)
+	count, before := v.count+t.awaitedCopies, t.pressure
+	held := api.Amount{Count: count, Bytes: t.sizes.Estimate(count, v.Store)}
+	t.pressure, t.excess = v.PressureOf(held), v.Excess(held)
+	t.credit, t.uncounted = minus(m.grant, t.inFlight), api.Amount{}
 	if t.pressure > 0 && len(m.watched) < maxWatched {
 		m.watched[strings.Clone(token)] = t
 	}
 	if t.pressure != before {
 		m.stream.Changed()
 	}
-	close(t.counting)
-	t.counting = nil
 }
 
-// Holding asks NATS what the tenant holds. It changes nothing. Errors wrap those of package wire.
+// Holding asks NATS what the tenant holds. It grants and refuses nothing. Errors wrap those of package wire.
 func (m *Meter) Holding(ctx context.Context, name api.Store, token string) (api.Holding, error) {
-	store, count, err := m.look(ctx, m.stream.Filter(token))
+	m.mu.Lock()
+	t := m.tenantLocked(token)
+	m.mu.Unlock()
+	v, err := m.lookAtTenant(ctx, token, t)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return store.Holding(name, api.Amount{Count: count, Bytes: m.tenantLocked(token).sizes.Estimate(count, store)}), err
+	return v.Holding(name, api.Amount{Count: v.count, Bytes: t.sizes.Estimate(v.count, v.Store)}), err
 }

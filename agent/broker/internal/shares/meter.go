@@ -49,20 +49,24 @@ type Meter struct {
 	common          api.Amount // what is left of the credit that all tenants share
 	inFlight        api.Amount // admitted writes that a look may not include yet
 	lookedAt        time.Time
+	copies          copies
 	renewal         chan struct{}      // closed when the look for the common credit ends; nil if there is none
 	recent, earlier map[string]*tenant // by encoded key; earlier is dropped when recent is full
 	watched         map[string]*tenant // tenants that are at their share, or were at the last call of Pressures
 }
 
 type tenant struct {
-	sizes     storage.Sizes
-	uncounted api.Amount // written to the crowded stream since the tenant was last counted
-	inFlight  api.Amount
-	credit    api.Amount
-	countedAt time.Time
-	counting  chan struct{} // closed when the running count ends; nil if there is none
-	excess    int64
-	pressure  storage.Pressure
+	sizes         storage.Sizes
+	uncounted     api.Amount // written to the crowded stream since the tenant was last counted
+	inFlight      api.Amount
+	credit        api.Amount
+	countedAt     time.Time
+	sampledAt     time.Time
+	awaitedCopies int64
+	countFailed   bool
+	counting      chan struct{} // closed when the running count ends; nil if there is none
+	excess        int64
+	pressure      storage.Pressure
 }
 
 // New returns a meter that has not looked at its stream yet.
@@ -138,7 +142,8 @@ func (m *Meter) tryLocked(t *tenant, size int64, limit storage.Pressure) (Permit
 		go m.renew()
 	}
 	small := !m.crowded || t.pressure == 0 && covers(minus(divide(m.grant, creditDivisor), t.uncounted), size)
-	if small && covers(m.common, size) || t.pressure < limit && covers(t.credit, size) && time.Since(t.countedAt) < lookLife {
+	own := t.countFailed || t.pressure < limit && covers(t.credit, size)
+	if small && covers(m.common, size) || own && time.Since(t.countedAt) < lookLife {
 		return m.permitLocked(t, size), true
 	}
 	return Permit{}, false
@@ -168,7 +173,7 @@ func (m *Meter) Admit(token string, size int64, limit storage.Pressure) (Permit,
 			time.Sleep(time.Millisecond) // a count would miss the writes in flight
 			m.mu.Lock()
 		default:
-			if m.countLocked(token, t); t.pressure >= limit {
+			if m.countLocked(token, t); t.pressure >= limit && !t.countFailed {
 				return Permit{}, false
 			}
 			return m.permitLocked(t, size), true

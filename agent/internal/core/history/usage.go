@@ -128,20 +128,22 @@ func (u *Usage) Fullness(limit api.Amount, more int64) float64 {
 	return part(sum(u.total, api.Amount{Bytes: more}, 1), limit)
 }
 
-// updateSmall chooses the small tenants: the smallest ones that together hold at most 0.6 of the limit. Each must hold
-// less than the largest tenant by a clear margin, so that equal tenants simply lose their oldest entries.
+// updateSmall chooses the small tenants. They are the smallest ones that together hold a third of the limit. Further ones
+// join them up to 0.6, if they hold clearly less than the largest tenant.
 func (u *Usage) updateSmall(limit api.Amount) {
-	const together, margin = 0.6, 0.75
+	const always, together, margin = 1.0 / 3, 0.6, 0.75
 	parts := make([]float64, 0, len(u.tenants))
-	for _, held := range u.tenants { // sorted below
-		parts = append(parts, part(held, limit))
+	for tenant, held := range u.tenants { // sorted below
+		if tenant != nobody {
+			parts = append(parts, part(held, limit))
+		}
 	}
 	slices.Sort(parts)
-	u.smallBelow, u.staleAfter = margin*parts[len(parts)-1], len(parts)/4+1
+	u.smallBelow, u.staleAfter = together, len(parts)/4+1
 	total := 0.0
 	for _, p := range parts {
-		if total += p; total > together {
-			u.smallBelow = min(u.smallBelow, p)
+		if total += p; total > together || total > always && p >= margin*parts[len(parts)-1] {
+			u.smallBelow = p
 			return
 		}
 	}
@@ -151,7 +153,7 @@ func (u *Usage) updateSmall(limit api.Amount) {
 func (u *Usage) IsSmall(key string, limit api.Amount) bool { return u.isSmall(tenantOf(key), limit) }
 
 func (u *Usage) isSmall(tenant jobindex.Group, limit api.Amount) bool {
-	if u.staleAfter <= 0 && len(u.tenants) > 0 {
+	if u.staleAfter <= 0 {
 		u.updateSmall(limit)
 	}
 	return part(u.tenants[tenant], limit) < u.smallBelow

@@ -5,6 +5,7 @@ package storage
 // means over about 4, 16, 64 and more writes. The zero value has seen none.
 type Sizes struct {
 	writes int64
+	sample int64 // the size of a stored message; 0 if none was read
 	means  [9]float32
 }
 
@@ -18,9 +19,22 @@ func (s *Sizes) Add(size int64) {
 	}
 }
 
+// fewWrites is the number of writes below which their mean says little about the tenant's other messages.
+const fewWrites = 16
+
+// NeedsSample reports whether an estimate for count messages needs a call of [Sizes.SetSample] first. Otherwise one large
+// write at a new agent would make all of the tenant's messages count as large.
+func (s *Sizes) NeedsSample(count int64) bool { return s.writes < min(count, fewWrites) }
+
+// SetSample records the size of one of the tenant's stored messages, or 0 if none could be read.
+func (s *Sizes) SetSample(size int64) { s.sample = size }
+
 // Estimate returns the bytes of the tenant's count messages in a store. It uses the store's own mean if it has seen no
-// write, or if all messages are the tenant's.
+// write and no sample, or if all messages are the tenant's.
 func (s *Sizes) Estimate(count int64, in Store) int64 {
+	if s.sample > 0 && s.NeedsSample(count) && count < in.Used.Count {
+		return min(s.writes*int64(s.means[1])+(count-s.writes)*s.sample, in.Used.Bytes)
+	}
 	if s.writes == 0 || count >= in.Used.Count {
 		return int64(float64(in.Used.Bytes) * min(float64(count)/float64(max(in.Used.Count, 1)), 1))
 	}

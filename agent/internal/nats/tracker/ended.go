@@ -95,6 +95,11 @@ func (s *search) readHistory(seq, pos uint64) (*api.Job, error) {
 		return nil, err
 	}
 	job, err := s.readEntry(ends[0])
+	if job == nil && err == nil && s.def.FairShare.Storage { // a trim may just have moved the entry
+		if ends, err = s.queryCatalog(func() []uint64 { return s.catalog.EndsWith(seq, pos) }); len(ends) > 0 {
+			job, err = s.readEntry(ends[0])
+		}
+	}
 	if job == nil {
 		return nil, err
 	}

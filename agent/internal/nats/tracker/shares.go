@@ -136,9 +136,8 @@ func (t *Tracker) makeRoom(ctx context.Context, def *config.Queue, incoming int)
 		if err != nil {
 			return err
 		}
-		err = t.purgeHistory(trim.Below) // after an error, the next purge covers these batches too
 		t.loop.Post(func() { t.DropBelow(trim.Below) })
-		if err != nil {
+		if err := t.purgeHistory(trim.Below); err != nil { // the next purge covers these batches too
 			return err
 		}
 	}
@@ -147,7 +146,7 @@ func (t *Tracker) makeRoom(ctx context.Context, def *config.Queue, incoming int)
 
 // readToSave returns the entries at the given positions that are worth writing again. It leaves out those that have
 // expired or were erased, and those of a job that has a later entry.
-func (t *Tracker) readToSave(ctx context.Context, def *config.Queue, positions []uint64) (saved []history.Entry, err error) {
+func (t *Tracker) readToSave(ctx context.Context, def *config.Queue, positions []uint64) ([]history.Entry, error) {
 	entries := make([]history.Entry, len(positions))
 	var batches batchCache
 	var reads errgroup.Group
@@ -167,14 +166,18 @@ func (t *Tracker) readToSave(ctx context.Context, def *config.Queue, positions [
 	if err := reads.Wait(); err != nil {
 		return nil, err
 	}
-	err = t.loop.Call(func() {
+	var saved []history.Entry
+	err := t.loop.Call(func() {
 		for i, e := range entries {
 			if end, ok := t.catalog.LatestAt(positions[i]); ok && e.State.Ended() && !hasExpired(def, &e.Job) && !t.q.Erased(e.Key, e.EndedAt) {
 				saved = append(saved, history.Entry{Job: e.Job, Rank: end.Seq})
 			}
 		}
 	})
-	return saved, err
+	if err != nil {
+		return nil, err
+	}
+	return saved, nil
 }
 
 // hasExpired reports whether a job ended longer ago than the history's max_age. JetStream keeps a copy for longer.

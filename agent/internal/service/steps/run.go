@@ -32,6 +32,7 @@ type run struct {
 	maxBytes     int64
 	reserveBytes int64          // see reserveSize
 	shares       *broker.Shares // nil without fair_share.storage
+	hasLock      bool
 
 	hasSteps     atomic.Bool   // a step of the job is known to be stored
 	awaitedSweep atomic.Uint64 // see stream.withRoom
@@ -80,9 +81,10 @@ func (r *run) readError(err error) error {
 var errAboveShare = &delivery.PauseError{Delay: 30 * time.Second, Reason: "the tenant holds its share of the storage for steps (storage.step_bytes)"}
 
 // pressureLimit returns the tenant's pressure from which the job gets no room. A job that has steps gets more, because
-// it frees them by ending. Otherwise a tenant whose jobs all need one more step could never get below its share.
+// it frees them by ending. Otherwise a tenant whose jobs all need one more step could never get below its share. A job
+// with a lock also gets more, because other tenants may wait for that lock.
 func (r *run) pressureLimit() storage.Pressure {
-	if r.hasSteps.Load() {
+	if r.hasSteps.Load() || r.hasLock {
 		return storage.Exhausted
 	}
 	return storage.FarAbove

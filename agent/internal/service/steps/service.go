@@ -143,7 +143,7 @@ func (svc *Service) runOf(ctx context.Context, m *broker.Message) (*run, error) 
 	}
 	r := &run{stream: svc.streamOf(m.Queue), owner: owner, seq: m.Seq, maxBytes: def.Steps.MaxBytes, reserveBytes: reserveSize(&def)}
 	if def.FairShare.Storage {
-		r.shares = svc.node.Client.Shares(m.Queue)
+		r.shares, r.hasLock = svc.node.Client.Shares(m.Queue), m.Lock != ""
 	}
 	if m.Job == nil {
 		return r, nil
