@@ -241,11 +241,11 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/SnoozeDelay"}
         - {$ref: "#/components/parameters/Scope"}
+        - {$ref: "#/components/parameters/Reason"}
+        - {$ref: "#/components/parameters/UsedCost"}
         - {name: pause, in: query, schema: {$ref: "#/components/schemas/PauseReason"}}
         - {name: no_work, in: query, description: "with the pause sleep: the run has begun no new step, and is refunded", schema: {type: boolean}}
         - {name: progress, in: query, description: "with a pause: any JSON value of up to 1 KiB", schema: {type: string}}
-        - {$ref: "#/components/parameters/Reason"}
-        - {$ref: "#/components/parameters/UsedCost"}
       responses:
         "204": {description: "ok", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}}
         "400": {$ref: "#/components/responses/BadRequest"}
