@@ -41,7 +41,7 @@ var sharedStores = [...]struct {
 	holdsStarts  bool
 }{
 	{api.StoreJobs, "jobs", "Add workers, or raise the queue's limits. fairlead tenant %s %s shows its backlog", false},
-	{api.StoreDelayed, "delayed jobs", "Raise storage.delayed_bytes, or run fairlead cancel %s --key %s to cancel its jobs", false},
+	{api.StoreDelayed, "delayed jobs", "Raise storage.delayed_bytes, or run fairlead cancel %s --key %s to cancel all its jobs, including running ones", false},
 	{api.StoreDead, "dead letters", "Retry them, run fairlead dead purge %s --key %s, raise storage.dead_letter_bytes, or set dead_letters.max_per_key", true},
 	{api.StoreSteps, "steps", "If its jobs do not end, raise storage.step_bytes. Dead letters keep their steps until you run fairlead dead purge %s --key %s", true},
 	{api.StoreRetrying, "jobs that sleep or retry", "If they do not end, raise limits.max_retrying and storage.journal_bytes, or run fairlead purge %s --key %s", true},

@@ -5,7 +5,7 @@ nats:
 
 queues:
   - name: documents
-    fair_share: true
+    fair_share: {by: turns}
     steps: {give_way: 300ms} # about one step
     limits:
       # The model allows 19,000 tokens in 5 seconds. README.md derives these three numbers from that quota.

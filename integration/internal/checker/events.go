@@ -43,11 +43,11 @@ func (s *session) emit(agent int, m message) {
 	delete(headers, api.HeaderPriority)
 	c, body := s.send(request{agent: agent, method: http.MethodPost, path: "/v1/events/" + m.kind, headers: headers, body: m.payload()})
 	answer, _ := decode[api.Emitted](c, body)
-	for _, subscriber := range s.sessions {
-		if subscriber.queue.subscribes && (subscriber == s || m.kind == sharedTopic) {
-			m.level, m.dedup = subscriber.queue.levels/2, api.DedupNone
-			subscriber.recordPublishes(c, &publish{call: c, request: c, message: m, duplicate: answer.Duplicate})
-		}
+	subscribers := filter(s.sessions, func(other *session) bool { return other.queue.subscribes && (other == s || m.kind == sharedTopic) })
+	mayMeetShare := slices.ContainsFunc(subscribers, func(other *session) bool { return other.queue.sharesStorage && other.queue.isBounded() })
+	for _, subscriber := range subscribers {
+		m.level, m.dedup = subscriber.queue.levels/2, api.DedupNone
+		subscriber.recordPublishes(c, &publish{call: c, request: c, message: m, duplicate: answer.Duplicate, mayMeetShare: mayMeetShare})
 	}
 }
 

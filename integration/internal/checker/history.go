@@ -69,6 +69,8 @@ type publish struct {
 	duplicate  bool
 	seq        uint64
 	handle     string
+	// mayMeetShare is set for an event that any of its subscribers can refuse, because the tenant is at its share there.
+	mayMeetShare bool
 }
 
 // A pull is the record of a request for jobs, with the deliveries that it returned.

@@ -140,7 +140,7 @@ func (o *oracle) checkAnswers() {
 		switch {
 		case p.outcome == confirmed && !p.duplicate && !p.event && p.seq == 0 && p.handle == "":
 		case p.outcome != refused, p.code == api.CodeBroker, p.code == api.CodeOverloaded,
-			p.code == api.CodeQueueFull && o.queue.isBounded(),
+			p.code == api.CodeQueueFull && (o.queue.isBounded() || p.mayMeetShare),
 			p.code == api.CodePayloadTooLarge && p.padding > o.queue.maxBytes,
 			p.code == api.CodeBadRequest && ttl > 0 && ttl <= p.delay+p.to-p.from:
 			continue
