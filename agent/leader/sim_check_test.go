@@ -55,6 +55,7 @@ type jobRecord struct {
 	given       int    // to apps
 	outs        int    // decided
 	interrupted bool   // the journal says that it has given way, and has not resumed
+	resumed     bool   // its latest hand-out continues a run that gave way
 
 	startedAt   time.Duration // its latest hand-out
 	givenBefore int           // given, at that time

@@ -263,6 +263,7 @@ func (c *check) checkStart(f *jobRecord, sent time.Duration) {
 	switch {
 	case c.s.now < f.due:
 		c.fail("early", "message %d", f.id)
+	case f.resumed: // A job that gave way counts as still running, so neither its TTL nor a newer version stops it.
 	case f.expires > 0 && sent > f.expires:
 		c.fail("delivered after its TTL", "message %d", f.id)
 	case f.barred > 0 && sent > f.barred:

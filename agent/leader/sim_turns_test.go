@@ -60,9 +60,8 @@ func (c *check) ends(a *simAgent) {
 func (c *check) out(op *journal.Op) {
 	f := c.bySeq[op.Seq]
 	f.outs++
-	resumes := f.interrupted
-	f.interrupted = false
-	if c.s.w.rates && op.Origin.Boot == "" && !resumes {
+	f.resumed, f.interrupted = f.interrupted, false
+	if c.s.w.rates && op.Origin.Boot == "" && !f.resumed {
 		f.startedAt, f.givenBefore = c.s.now, f.given
 		c.started("", simRate, simRate)
 		c.started(f.line[3:], simTenantRate, simTenantBurst)

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go/jetstream"
+
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
 	"github.com/fairlead/fairlead/internal/scaletest"
@@ -58,7 +60,23 @@ func TestSleepingJobsWithStepsCostLittle(t *testing.T) {
 		return api.Settlement{Result: api.Snooze, Delay: "24h"}
 	})
 	stored := time.Since(began)
-	harness.Equal(t, "stored steps", q.Server.StoredIn(harness.StepStream), uint64(3*n))
+	// The stream also holds the messages of the reserve, which are not steps.
+	storedSteps := func() uint64 {
+		stream, err := q.Server.JetStream().Stream(t.Context(), harness.StepStream)
+		if err != nil {
+			t.Fatal(err)
+		}
+		info, err := stream.Info(t.Context(), jetstream.WithSubjectFilter("fl.steps.q.ballast.>"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		steps := info.State.Msgs
+		for _, reserve := range info.State.Subjects {
+			steps -= reserve
+		}
+		return steps
+	}
+	harness.Equal(t, "stored steps", storedSteps(), uint64(3*n))
 
 	// A cancelled job shows when a sweep has read the whole stream.
 	a.Publish("q", "x", api.HeaderKey, "cancelled")
@@ -69,7 +87,7 @@ func TestSleepingJobsWithStepsCostLittle(t *testing.T) {
 		began := time.Now()
 		harness.Eventually(t, fmt.Sprint(want, " steps are left"), 10*time.Minute, func() bool {
 			time.Sleep(time.Second)
-			return q.Server.StoredIn(harness.StepStream) == uint64(want)
+			return storedSteps() == uint64(want)
 		})
 		return time.Since(began)
 	}
