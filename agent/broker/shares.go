@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -19,6 +20,9 @@ import (
 
 // stepOverhead is about how many bytes a stored step takes besides its name and value.
 const stepOverhead = 200
+
+// copiesWait is how long a closing client waits for JetStream to copy its events into the queues.
+const copiesWait = 3 * time.Second
 
 // meteredStores lists the stores that are streams in which NATS can count a tenant's messages.
 var meteredStores = []api.Store{api.StoreJobs, api.StoreDelayed, api.StoreDead, api.StoreSteps}
@@ -95,6 +99,18 @@ func (s *Shares) AdmitStep(key string, size int, limit storage.Pressure) (done f
 	token, _ := names.EncodeKey(key) // cannot fail: the key comes from a job's subject
 	permit, ok := s.meters[api.StoreSteps].Admit(token, int64(size+stepOverhead), limit)
 	return permit.Done, ok
+}
+
+// waitForCopies gives JetStream time to copy the events that this agent has admitted. No other agent can count them
+// until then, so this agent's successor would grant their tenant a second share.
+func (c *Client) waitForCopies() {
+	ctx, cancel := context.WithTimeout(context.Background(), copiesWait)
+	defer cancel()
+	for _, s := range c.shares.Range {
+		if c.wire.NC.IsConnected() {
+			s.(*Shares).meters[api.StoreJobs].WaitForCopies(ctx)
+		}
+	}
 }
 
 // admitEvent returns an error if the tenant of the event m is at its share of a subscriber's jobs, even after that queue

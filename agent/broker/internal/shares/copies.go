@@ -1,6 +1,7 @@
 package shares
 
 import (
+	"context"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -8,6 +9,9 @@ import (
 
 // copyTimeout is how long after the last event a meter waits for copies.
 const copyTimeout = time.Minute
+
+// copyPollInterval is how often [Meter.WaitForCopies] asks NATS.
+const copyPollInterval = 50 * time.Millisecond
 
 // copies counts the events that this agent has emitted, and that JetStream has yet to copy into the stream. Copying
 // pauses after a restart of NATS, and a flood would meanwhile find the stream empty. Any new message of the stream counts
@@ -43,4 +47,23 @@ func (p Permit) AwaitCopy() (cancel func()) {
 	}
 	count(1)
 	return func() { count(-1) }
+}
+
+// WaitForCopies blocks until the awaited copies have arrived, a request to NATS fails, or ctx ends.
+func (m *Meter) WaitForCopies(ctx context.Context) {
+	m.mu.Lock()
+	awaited := m.copies.awaited.Count
+	m.mu.Unlock()
+	for awaited > 0 && ctx.Err() == nil {
+		v, err := m.look(ctx, "")
+		if err != nil {
+			return
+		}
+		m.mu.Lock()
+		awaited = m.copies.update(v.last).Count
+		m.mu.Unlock()
+		if awaited > 0 {
+			time.Sleep(copyPollInterval)
+		}
+	}
 }
