@@ -26,6 +26,10 @@
 //	source  the newest message that JetStream has copied from a source stream
 //	scanned the positions of the sources reflect all messages up to this one
 //
+// The back of a job that pauses between its steps also has the reason ([Pause]), what the attempt has paid ([Payment])
+// and the job's progress. The use of a budget with a cost_burst also has the window that bounds its refunds. Agents up to
+// 0.6.0 ignore these fields.
+//
 // Records are JSON, so that people can read them:
 //
 //	{"v":1,"term":…,"by":"k3xw","n":7,"ops":[{"acked":[17,18]},{"out":[19],"lines":["p0.acme"],"to":"k3xw","take":12}]}

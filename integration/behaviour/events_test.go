@@ -111,6 +111,7 @@ func TestTheIDOfAnEventHoldsForTwoMinutes(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		harness.Equal(t, "after the window", a.Emit("orders.created", "again", id...).Duplicate, false)
 		a.WantJobs("audit", "first", "paid", "again")
+		harness.Eventually(t, "mail has its copies too", 5*time.Second, func() bool { return a.Queue("mail").Waiting >= 3 })
 		harness.Equal(t, "jobs in mail", a.Queue("mail").Waiting, 3)
 		harness.Equal(t, "another tenant", a.Emit("orders.created", "theirs", append(id, api.HeaderKey, "other")...).Duplicate, false)
 	})
