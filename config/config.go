@@ -198,6 +198,8 @@ type Capsule struct {
 	Lease time.Duration `yaml:"lease" default:"60s" range:"100ms 24h"`
 	// While a capsule with a higher number serves a queue, this capsule polls that queue only every third `poll_interval`.
 	ConsumerPriority int `yaml:"consumer_priority" default:"0" range:"-1000000 1000000"`
+	// After this many failed attempts in a row, the capsule takes only an occasional job while another capsule succeeds. 0 turns this off.
+	FailingAfter int `yaml:"failing_after" default:"20" range:"0 1000000"`
 	// Sets single_active_consumer on all queues of the capsule.
 	SingleActiveConsumer bool `yaml:"single_active_consumer" default:"false"`
 	// Users who may pull from the capsule and peek at its queues. If this list and `allow_gids` are empty, everyone who can connect is allowed.

@@ -44,6 +44,8 @@ type Queue struct {
 	Tenants map[string]string `yaml:"tenants" keys:"tenant" as:"plan" items:"0 100000 tenants"`
 	// Retries of failed jobs.
 	Retry Retry `yaml:"retry"`
+	// If a worker does not know a job's kind, the job is put off without using an attempt, until it has been due for this long. Absent: the attempt fails.
+	UnknownKindGrace time.Duration `yaml:"unknown_kind_grace" range:"0s 8760h"`
 	// Jobs that have failed permanently.
 	DeadLetters DeadLetters `yaml:"dead_letters"`
 	// If an agent is silent for this long, its jobs go to other agents. This is not a time limit for handlers.

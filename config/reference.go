@@ -40,7 +40,7 @@ func collectDescriptions(schema any, f field, descriptions map[string]string) {
 // tests compare the generated reference with the real behaviour.
 func isReloadable(path string) bool {
 	switch path {
-	case "agent.drain_timeout", "capsules[].queues", "capsules[].order", "capsules[].concurrency", "capsules[].lease", "capsules[].allow_uids", "capsules[].allow_gids":
+	case "agent.drain_timeout", "capsules[].queues", "capsules[].order", "capsules[].concurrency", "capsules[].lease", "capsules[].failing_after", "capsules[].allow_uids", "capsules[].allow_gids":
 		return true
 	case "queues[].name", "queues[].storage.type": // JetStream cannot change a stream's storage type
 		return false

@@ -41,7 +41,8 @@ type KeyWeight struct {
 // Purged is the response to a request to purge waiting jobs.
 type Purged struct {
 	Queue   string  `json:"queue"`
-	Key     *string `json:"key,omitempty"` // nil if the purge covered all tenants
+	Key     *string `json:"key,omitempty"`  // nil if the purge covered all tenants
+	Kind    string  `json:"kind,omitempty"` // "" if the purge covered all kinds
 	Removed int     `json:"removed"`
 	Until   uint64  `json:"until"` // the newest sequence that the purge covers
 	More    bool    `json:"more"`  // the purge stopped at max, so more jobs may remain
@@ -52,6 +53,8 @@ type CancelRequest struct {
 	ID  string  `json:"id,omitempty"`
 	Seq uint64  `json:"seq,omitempty"`
 	Key *string `json:"key,omitempty"` // with ID, cancel only this tenant's jobs
+	// Kind selects the jobs of one kind, alone or with Key. Agents up to 0.6.0 refuse it.
+	Kind *string `json:"kind,omitempty"`
 	// Max and Until let a client show progress while it cancels all of a tenant's jobs. Max limits the jobs that one
 	// call cancels, and 0 means no limit. While the response has More set, repeat the call with the response's Until.
 	Max   int    `json:"max,omitempty"`

@@ -65,6 +65,8 @@ type CapsuleStatus struct {
 	EmptyTakes  uint64         `json:"empty_takes"` // such requests that returned no job
 	// Limited is true while workers have idle handlers that get no jobs because of the Concurrency limit.
 	Limited bool `json:"limited,omitempty"`
+	// Failing is true if the capsule's last attempts have all failed; capsules[].failing_after sets their number.
+	Failing bool `json:"failing,omitempty"`
 }
 
 // CapsuleQueue describes whether and how a capsule serves one of its queues. A capsule reports its queues in their
@@ -104,7 +106,8 @@ type Peer struct {
 	Queues           []string `json:"queues"`
 	ConsumerPriority int      `json:"consumer_priority"`
 	Demand           bool     `json:"demand"`
-	AgeSeconds       float64  `json:"age_seconds"` // the time since its record last changed
+	AgeSeconds       float64  `json:"age_seconds"`       // the time since its record last changed
+	Failing          bool     `json:"failing,omitempty"` // as in [CapsuleStatus]
 }
 
 // QueueSummary holds the main figures of one queue. It is an item of the response to GET /v1/queues.
@@ -172,6 +175,8 @@ type QueueStatus struct {
 	OldestRunnableSeconds float64   `json:"oldest_runnable_seconds"`
 	Usage                 *Usage    `json:"usage,omitempty"`   // nil while an older agent leads
 	Busiest               []KeyStat `json:"busiest,omitempty"` // ordered by recent worker time, highest first
+	// Kinds lists the kinds of job that have run under this leader, ordered like Busiest.
+	Kinds []KindStat `json:"kinds,omitempty"`
 }
 
 // Upcoming says when a schedule publishes its next job.
@@ -217,6 +222,8 @@ type HeldBack struct {
 	// Holder is the sequence of the oldest job that holds it.
 	Lock   string `json:"lock,omitempty"`
 	Holder uint64 `json:"holder,omitempty"`
+	// Kind is set if the jobs wait because this kind is paused. The entry then concerns no other jobs.
+	Kind string `json:"kind,omitempty"`
 }
 
 // KeyStat holds the job counts, weight and plan of one tenant in a queue.

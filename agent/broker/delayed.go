@@ -202,10 +202,13 @@ func (c *Client) CancelDelayed(ctx context.Context, q config.Queue, handle strin
 	return n > 0, err
 }
 
-// CancelAllDelayed cancels up to r.Max delayed jobs that match r.Key and r.ID, and returns their number. The number is
+// CancelAllDelayed cancels up to r.Max delayed jobs that match r, and returns their number. The number is
 // valid even if there is an error. A job that enters the queue meanwhile is not cancelled, so the caller must cancel it
 // in the queue.
 func (c *Client) CancelAllDelayed(ctx context.Context, q config.Queue, r api.CancelRequest) (int, error) {
+	if r.Kind != nil {
+		return c.cancelAtLeader(ctx, q.Name, tracker.Selection{Key: r.Key, Most: r.Max}.OfKind(*r.Kind))
+	}
 	n, err := c.cancelAtLeader(ctx, q.Name, tracker.Selection{Key: r.Key, ID: r.ID, Most: r.Max})
 	if !errors.Is(err, finder.ErrOldLeader) {
 		return n, err

@@ -27,11 +27,12 @@ type Message struct {
 	Expires    time.Time // it is not delivered from this time on; zero means never
 	Attempt    int       // 1 for the first attempt
 
-	MaxAttempts  int // 0 means no limit
-	Snoozes      int
-	TimeLimit    time.Duration // the timeout of this attempt; 0 means none
-	GiveWayAfter time.Duration // how long this attempt runs before it may have to give way; 0 means never
-	Job          *inflight.Job // the slot that it occupies; nil if only its token is known
+	MaxAttempts      int // 0 means no limit
+	Snoozes          int
+	TimeLimit        time.Duration // the timeout of this attempt; 0 means none
+	GiveWayAfter     time.Duration // how long this attempt runs before it may have to give way; 0 means never
+	UnknownKindGrace time.Duration // the queue's unknown_kind_grace
+	Job              *inflight.Job // the slot that it occupies; nil if only its token is known
 	// Boot and Take identify the delivery. Boot is the agent's incarnation id, and Take is the number of that agent's
 	// request for jobs.
 	Boot string

@@ -81,6 +81,11 @@ type Options struct {
 	Want    func(queue string, want bool)
 	Idle    func(queue string)
 	Taken   func(queue string, n int) // reports how many jobs a request to the leader returned
+	// FailsJobs reports whether the last attempts have all failed; see [Capsule.SetFailingAfter]. It may be nil.
+	FailsJobs func(bool)
+	// Outcomes asks the leader how jobs like the given one have fared. The result is nil if the leader is too old to say.
+	// Unlike the other callbacks, it may block. It may be nil.
+	Outcomes func(*broker.Message) (*queue.Outcomes, error)
 }
 
 // Capsule fetches jobs for workers from a named list of queues. It is safe for concurrent use. Its Pull method blocks
@@ -115,8 +120,11 @@ type Capsule struct {
 	lastActive    time.Time // when an app last had an open pull or a running job
 	lastOpenPull  time.Time // when a pull was last open
 	failing       failureTracker
-	// The values last passed to Options.Demand and Options.Failing.
-	reportedDemand, reportedFailing bool
+	failingAfter  int       // see SetFailingAfter
+	failedInARow  int       // failed attempts since the last ack
+	lastFailure   time.Time // when the last of them was counted
+	// The values last passed to Options.Demand, Options.Failing and Options.FailsJobs.
+	reportedDemand, reportedFailing, reportedFailsJobs bool
 }
 
 // source is the capsule's state for one of its queues.
@@ -135,6 +143,7 @@ type source struct {
 	canPark         bool // the leader would hold a take until a job arrives
 	handOver        bool
 	deprioritized   bool // the app is failing, so the lease is left to healthy consumers
+	slow            slowdown
 	load            inflight.Load
 	advice          queue.Advice  // the leader's advice about jobs that need isolation
 	accepted        queue.Accepts // which isolated jobs the last take accepted
@@ -385,6 +394,7 @@ func (c *Capsule) resetTimer(now time.Time) {
 		}
 		for _, s := range c.sources {
 			wakeAt(s.skipUntil)
+			wakeAt(s.slow.nextProbe)
 			if s.standby {
 				wakeAt(s.nextStandbyPoll)
 			}

@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// notifyOwner reports changes of the capsule's state through four callbacks in Options: Failing, Demand, Want and Idle.
+// notifyOwner reports changes of the capsule's state through the callbacks Failing, FailsJobs, Demand, Want and Idle.
 // It schedules a callback only if its state has changed since the last report. The callbacks run later, without the
 // lock.
 func (c *Capsule) notifyOwner(now time.Time) {
@@ -18,6 +18,10 @@ func (c *Capsule) notifyOwner(now time.Time) {
 	if failing != c.reportedFailing { // before Demand, so that other agents learn of both at once
 		c.reportedFailing = failing
 		c.callbacks.Post(func() { c.o.Failing(failing) })
+	}
+	if fails := c.failsJobs(); fails != c.reportedFailsJobs && c.o.FailsJobs != nil {
+		c.reportedFailsJobs = fails
+		c.callbacks.Post(func() { c.o.FailsJobs(fails) })
 	}
 	if demand != c.reportedDemand {
 		c.reportedDemand = demand
@@ -102,7 +106,12 @@ func (c *Capsule) SetBehind(queue string, on bool) {
 // Released is called when deliveries have ended and freed their slots. It records how they ended, to detect a crashing
 // app, and fetches jobs for the free slots. It implements delivery.Owner.
 func (c *Capsule) Released(_ string, _ int, how queue.Result) {
-	c.update(func(now time.Time) { c.failing.record(how, now) })
+	c.update(func(now time.Time) {
+		c.failing.record(how, now)
+		if how == queue.Ack {
+			c.endFailures()
+		}
+	})
 }
 
 // Drain makes the capsule stop fetching jobs. Open pulls return within a second, without new jobs.
@@ -160,12 +169,15 @@ func (c *Capsule) Status() Status {
 	now := time.Now()
 	s := Status{CapsuleStatus: api.CapsuleStatus{
 		Name: c.o.Name, Concurrency: c.concurrency, Pulls: len(c.pulls), Credit: c.currentOffer(c.emptying, now).credit, InFlight: c.inFlight(), Delivered: c.delivered,
-		Takes: c.takes, EmptyTakes: c.emptyTakes, Demand: c.hasDemand(now), Limited: c.limitedLocked(now),
+		Takes: c.takes, EmptyTakes: c.emptyTakes, Demand: c.hasDemand(now), Limited: c.limitedLocked(now), Failing: c.failsJobs() && c.hasDemand(now),
 	}, Isolating: c.isolating(now)}
 	if c.failing.suspended(now) {
 		s.SuspendedUntil = c.failing.until
 	}
 	for _, source := range c.sources {
+		if c.isSlowed(source) {
+			s.Slowed = append(s.Slowed, source.name)
+		}
 		if source.empty {
 			s.Dry = append(s.Dry, source.name)
 		}

@@ -23,6 +23,8 @@
 //   - A worker process gets only its share of jobs that are suspected of causing crashes, and no other job while it
 //     runs one that must run alone. To free a worker for such a job, at most one session of the capsule is kept
 //     waiting.
+//   - A capsule whose attempts all fail takes about one job a second from a queue, as long as another capsule succeeds
+//     there and the failures are not explained by one tenant or kind. Its first ack ends that.
 //   - Jobs that no pull wants any more return to their queues, and no attempt is counted.
 //
 // # Non-guarantees

@@ -38,6 +38,7 @@ func (c *Capsule) toMessage(def *config.Queue, r *leader.TakeResult, i int, tenu
 	m.Boot, m.Take, m.Asked, m.Tenure = c.o.Boot, r.No, r.Asked, tenure
 	m.MaxAttempts, m.TimeLimit = queue.AttemptLimit(def.Retry.MaxAttempts, job.Excused), cmp.Or(m.Timeout, def.Timeout)
 	m.GiveWayAfter = def.GiveWayAfter()
+	m.UnknownKindGrace = def.UnknownKindGrace
 	if m.MaxAttempts > 0 { // the setting may have fallen, and an older leader forgets excused attempts
 		m.MaxAttempts = max(m.MaxAttempts, m.Attempt)
 	}

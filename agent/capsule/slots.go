@@ -98,7 +98,10 @@ func (c *Capsule) Advise(name string, a queue.Advice) {
 // that must run alone. A job that no pull can accept any more is returned to its queue.
 func (c *Capsule) assign(s *source, messages []*broker.Message, now time.Time) {
 	for _, m := range messages {
-		p := c.claimSlot(s, m.Job)
+		var p *pull
+		if c.mayDeliver(s, m, now) {
+			p = c.claimSlot(s, m.Job)
+		}
 		if p == nil {
 			go c.o.Unused(m)
 			continue

@@ -41,6 +41,8 @@ type Status struct {
 	SuspendedUntil time.Time
 	// Dry lists the queues that were empty, or had fewer jobs than requested, when they were last polled.
 	Dry []string
+	// Slowed lists the queues from which the capsule takes only an occasional job, because it is failing.
+	Slowed []string
 	// Isolating is true while a worker gets no new jobs, so that a job that may crash it can run alone.
 	Isolating bool
 }

@@ -46,6 +46,7 @@ func (c *Capsule) takeInOrder(now time.Time) {
 //
 //   - The capsule has not received the queue's settings yet.
 //   - The capsule defers to a consumer with a higher priority, and its next poll is not due.
+//   - The capsule is failing, and its next probe is not due.
 //   - The time s.skipUntil has not come, and the request is not allowed to wait at the leader.
 //   - The queue has a single active consumer, and the capsule lacks a valid lease, is handing the lease over, or is
 //     running one of the queue's jobs.
@@ -53,7 +54,7 @@ func (c *Capsule) shouldPoll(s *source, now time.Time) bool {
 	switch {
 	case !s.defined || now.Before(s.skipUntil) && !c.mayPark(s):
 		return false
-	case s.standby && now.Before(s.nextStandbyPoll):
+	case s.standby && now.Before(s.nextStandbyPoll), c.isSlowed(s) && now.Before(s.slow.nextProbe):
 		return false
 	case s.def.SingleActiveConsumer:
 		return s.tenure != nil && !s.handOver && s.load.Jobs() == 0 && s.tenure.Trusted(now)
@@ -85,12 +86,12 @@ func (c *Capsule) sendTake(s *source, o offer, now time.Time) {
 	switch {
 	case c.activeSource == nil:
 		c.activeSource, c.takeSentAt = s, now
-	case c.mayOverlap(s, o.credit):
+	case c.mayOverlap(s, o.credit) && !c.isSlowed(s):
 		o.accepts = queue.AcceptsShared // the pending take may give any worker a job
 	default:
 		return
 	}
-	if s.def.SingleActiveConsumer {
+	if s.def.SingleActiveConsumer || c.isSlowed(s) {
 		o.credit = 1
 	}
 	if c.isRoundRobin() {

@@ -37,6 +37,11 @@ type Owner interface {
 	Released(queue string, n int, how queue.Result)
 }
 
+// failureCounter is an [Owner] that also learns which jobs have failed, just before their slots are released.
+type failureCounter interface {
+	Failed(m *broker.Message, how queue.Result)
+}
+
 // Book is the agent's delivery registry. It tracks each job from its delivery to an app until it is settled or
 // returned. It is safe for concurrent use.
 type Book struct {

@@ -79,6 +79,10 @@ func (b *Book) finishReturn(ret pendingReturn, st api.Status) {
 	if how != undelivered { // a job that never reached an app is not a delivery
 		b.observeEnd(ret.m, how, e.deliveredAt, e.settledAt)
 	}
+	failed := slices.Contains([]queue.Result{queue.Nack, queue.TimedOut, queue.Lost}, ret.settlement.Result)
+	if owner, counts := e.owner.(failureCounter); counts && failed && st != api.StatusCancelled && ret.settlement.Stop == 0 {
+		owner.Failed(ret.m, ret.settlement.Result)
+	}
 	e.owner.Released(ret.m.Queue, 1, ret.settlement.Result)
 	b.mu.Lock()
 	b.decrementInFlightLocked(1)

@@ -189,6 +189,8 @@ func (b *Book) nackLocked(w waiter, e *entry, s *Settlement, now instant) {
 	switch {
 	case e.revoked == api.RevokedTimeout:
 		ret = e.timeoutReturn(s.cost)
+	case s.result != api.Snooze && isInKindGrace(e.m, s.reason):
+		ret.result, ret.settlement = Snoozed, putOff(e.m, s.reason)
 	case s.result == api.Reject:
 		ret.result = Rejected
 	case s.result == api.Snooze:

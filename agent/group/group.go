@@ -48,6 +48,9 @@ type Capsule struct {
 	ConsumerPriority int      `json:"consumer_priority"`
 	Demand           bool     `json:"demand"`            // an app uses the capsule
 	Failing          bool     `json:"failing,omitempty"` // that app keeps crashing on the jobs that it receives
+	// FailsJobs is true if the app's last attempts have all failed. Unlike Failing, it moves no consumer lease, because a
+	// capsule without the lease could never show that it has recovered.
+	FailsJobs bool `json:"fails_jobs,omitempty"`
 }
 
 // Peer identifies a live agent together with one of its capsules, which are named lists of queues that its workers
@@ -190,6 +193,11 @@ func (g *Group) SetDemand(capsule string, demand bool) {
 // other agents are told at once, as with [Group.SetDemand].
 func (g *Group) SetFailing(capsule string, failing bool) {
 	g.setCapsule(capsule, func(c *Capsule) { c.Failing = failing })
+}
+
+// SetFailsJobs records whether the last attempts of the named capsule have all failed. The other agents are told at once.
+func (g *Group) SetFailsJobs(capsule string, fails bool) {
+	g.setCapsule(capsule, func(c *Capsule) { c.FailsJobs = fails })
 }
 
 func (g *Group) setCapsule(name string, change func(*Capsule)) {

@@ -21,8 +21,14 @@ type Features struct {
 // job, but lets a budget hold one period's amount.
 const FeatureCostBurst = "cost_burst"
 
+// FeaturePausedKinds is the name of the journal feature for paused kinds. It adds no operation, and only keeps agents
+// that would start those jobs from leading.
+const FeaturePausedKinds = "paused_kinds"
+
 // KnownFeatures returns the names of the features that this version understands.
-func KnownFeatures() []string { return []string{FeatureIsolation, FeatureLocks, FeatureCostBurst} }
+func KnownFeatures() []string {
+	return []string{FeatureIsolation, FeatureLocks, FeatureCostBurst, FeaturePausedKinds}
+}
 
 // Equal reports whether f and o have the same Required flag, and the same names in the same order.
 func (f Features) Equal(o Features) bool {

@@ -20,26 +20,7 @@ func (l *leader) handleDo(d *Do, reply func(*Answer)) {
 	case d.Progress != nil:
 		l.recordProgress(d.Progress)
 		reply(l.stampAnswer(Answer{}))
-	case d.Jobs != nil && l.q.Indexing():
-		l.w.After(noticePause, l.unlessStopped(func() { l.handleDo(d, reply) }))
-	case d.Jobs != nil:
-		l.trackerOrNoop().Ask(d.Jobs, func(result []byte) { reply(l.stampAnswer(Answer{Jobs: result})) })
-	case d.Standings != nil:
-		l.handleIDStatuses(d.Standings, reply)
-	case d.Delays != nil:
-		l.handleDelays(d.Delays, reply)
-	case d.Tenant != nil:
-		l.handleTenant(d.Tenant, reply)
-	case d.Delivery != nil:
-		l.handleDeliveryQuery(d.Delivery, reply)
-	case d.Ended != nil:
-		l.handleEnded(d.Ended, reply)
-	case d.Storage != nil:
-		l.q.ReportStorage(l.w.Now(), d.Storage)
-		reply(l.stampAnswer(Answer{}))
-		l.makeProgress()
-	case d.Locks:
-		l.permit(locksFeature, Answer{Locks: true}, reply)
+	case l.handleOptional(d, reply):
 	case d.Plan != nil && d.Unassigned:
 		plan, from := l.q.UnassignedPlan(*d.Plan)
 		reply(l.stampAnswer(Answer{Plan: plan, PlanFrom: from}))
@@ -68,6 +49,46 @@ func (l *leader) handleDo(d *Do, reply func(*Answer)) {
 	case d.Purge != nil:
 		l.handlePurge(d.Purge, reply)
 	}
+}
+
+// handleOptional routes the requests that [Do.Optional] can wrap, and reports whether d is one of them.
+func (l *leader) handleOptional(d *Do, reply func(*Answer)) bool {
+	switch {
+	case (d.Jobs != nil || d.Wake != nil) && l.q.Indexing():
+		l.w.After(noticePause, l.unlessStopped(func() { l.handleDo(d, reply) }))
+	case d.Jobs != nil:
+		l.trackerOrNoop().Ask(d.Jobs, func(result []byte) { reply(l.stampAnswer(Answer{Jobs: result})) })
+	case d.Standings != nil:
+		l.handleIDStatuses(d.Standings, reply)
+	case d.Delays != nil:
+		l.handleDelays(d.Delays, reply)
+	case d.Tenant != nil:
+		l.handleTenant(d.Tenant, reply)
+	case d.Delivery != nil:
+		l.handleDeliveryQuery(d.Delivery, reply)
+	case d.Ended != nil:
+		l.handleEnded(d.Ended, reply)
+	case d.Storage != nil:
+		l.q.ReportStorage(l.w.Now(), d.Storage)
+		reply(l.stampAnswer(Answer{}))
+		l.makeProgress()
+	case d.Locks:
+		l.permit(locksFeature, Answer{Locks: true}, reply)
+	case d.PauseKinds:
+		l.permit(pausedKindsFeature, Answer{Granted: true}, reply)
+	case d.PurgeKind != nil:
+		l.handlePurge(d.PurgeKind, reply)
+	case d.Wake != nil:
+		woken := l.q.Wake(l.w.Now(), *d.Wake)
+		l.proveLeadership() // a deposed leader must not answer before its successor
+		l.commit(func() { reply(l.stampAnswer(Answer{Woken: &woken})) })
+		l.makeProgress()
+	case d.Outcomes != nil:
+		reply(l.stampAnswer(Answer{Outcomes: new(l.q.OutcomesOf(l.w.Now(), d.Outcomes.Key, d.Outcomes.Kind))}))
+	default:
+		return false
+	}
+	return true
 }
 
 // readOne reads the message seq from the stream, and passes it to the callback. It passes nil if the stream does not

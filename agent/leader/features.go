@@ -35,7 +35,8 @@ type feature struct {
 	// a feature only keeps older agents from leading, so nothing mentions it while it is not in use.
 	enable func(q *queue.Queue, on bool)
 	// A feature that is not negotiated cannot be turned off, so publishers must ask before they use it; see
-	// [leader.permit]. inherit tells a new leader's queue that jobs up to the sequence last may use the feature.
+	// [leader.permit]. inherit tells a new leader's queue that jobs up to the sequence last may use the feature. It
+	// is nil if the use does not depend on jobs.
 	inherit func(q *queue.Queue, last uint64)
 }
 
@@ -46,6 +47,7 @@ const (
 	isolationFeature = iota
 	locksFeature
 	costBurstFeature
+	pausedKindsFeature
 	featureCount
 )
 
@@ -66,6 +68,10 @@ var features = [featureCount]feature{
 		name:    journal.FeatureCostBurst,
 		inUse:   func(q *queue.Queue, _ time.Time) bool { return usesCostBurst(q.Definition()) },
 		without: "an older agent can become the leader, and then ignores cost_burst",
+	},
+	pausedKindsFeature: {
+		name:  journal.FeaturePausedKinds,
+		inUse: func(q *queue.Queue, _ time.Time) bool { return q.HasPausedKinds() },
 	},
 }
 
@@ -136,7 +142,7 @@ func (l *leader) inheritFeatures(head wal.Head) {
 		l.features.of[i].understood = head.Term == 0 || named
 		if f.enable != nil {
 			f.enable(l.q, l.features.of[i].understood)
-		} else if named && !f.isNegotiated() { // the messages that the previous leader saw are not read yet
+		} else if named && f.inherit != nil { // the messages that the previous leader saw are not read yet
 			f.inherit(l.q, l.ends.Last)
 		}
 	}

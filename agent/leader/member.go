@@ -408,7 +408,10 @@ func (m *Member) sendDo(d Do, done func(*Answer, error)) {
 func (m *Member) Control(set api.QueueControls) {
 	m.controls = set
 	if m.lead != nil && m.lead.q != nil {
-		m.lead.q.Control(set)
+		listed := m.lead.q.HasListing()
+		if m.lead.q.Control(set); listed && !m.lead.q.HasListing() {
+			m.lead.afterReload()
+		}
 		m.lead.makeProgress()
 	}
 }

@@ -11,6 +11,7 @@ import (
 type Purge struct {
 	Key    *string `json:"key,omitempty"`    // only this tenant's jobs; nil means all
 	ID     string  `json:"id,omitempty"`     // only jobs that were published with this id; "" means all
+	Kind   string  `json:"kind,omitempty"`   // only jobs of this kind; see Do.PurgeKind
 	Cancel bool    `json:"cancel,omitempty"` // include running jobs, not just waiting ones
 	From   uint64  `json:"from"`             // the first sequence to look at
 	Until  uint64  `json:"until"`            // the last sequence to remove; 0 means the newest
@@ -50,7 +51,7 @@ func (l *leader) handlePurge(p *Purge, reply func(*Answer)) {
 		if l.isStopped() || err != nil {
 			return // the requester times out and retries
 		}
-		a := Answer{Until: p.Until}
+		a := Answer{Until: p.Until, Granted: p.Kind != ""}
 		for _, m := range messages {
 			if m.Seq > p.Until || p.Most > 0 && a.Removed+a.Running == p.Most {
 				complete = true
@@ -59,7 +60,7 @@ func (l *leader) handlePurge(p *Purge, reply func(*Answer)) {
 			a.Next = m.Seq + 1
 			l.admit(m)
 			switch {
-			case p.Key != nil && queue.AddressOf(l.q.Definition(), m.Line).Key != *p.Key, p.ID != "" && m.ID != p.ID:
+			case p.Key != nil && queue.AddressOf(l.q.Definition(), m.Line).Key != *p.Key, p.ID != "" && m.ID != p.ID, p.Kind != "" && m.Kind != p.Kind:
 			case !p.Cancel:
 				if l.q.Remove(m, journal.Purged) {
 					a.Removed++

@@ -220,6 +220,23 @@ type Do struct {
 	// Delivery asks about a running job. Ended asks which of the listed jobs have ended. Send either with [Do.Optional].
 	Delivery *DeliveryQuery `json:"delivery,omitempty"`
 	Ended    []uint64       `json:"ended,omitempty"`
+
+	// Send the remaining requests with [Do.Optional] too.
+
+	// PauseKinds asks whether kinds may be paused.
+	PauseKinds bool `json:"pause_kinds,omitempty"`
+	// PurgeKind is a purge with a kind. In the field Purge, an older leader would ignore the kind and remove everything.
+	PurgeKind *Purge `json:"purge_kind,omitempty"`
+	// Wake ends backoffs and snoozes.
+	Wake *queue.Wake `json:"wake,omitempty"`
+	// Outcomes asks how jobs like a failed one have fared.
+	Outcomes *OutcomesQuery `json:"outcomes,omitempty"`
+}
+
+// OutcomesQuery names the tenant and the kind of a job; see [queue.Queue.OutcomesOf].
+type OutcomesQuery struct {
+	Key  string `json:"key"`
+	Kind string `json:"kind"`
 }
 
 // State marks an [Answer] that is not an ordinary result, such as a request to retry.
@@ -281,4 +298,7 @@ type Answer struct {
 	Locks     bool             `json:"locks,omitempty"`    // to Do.Locks: every agent that could lead supports locks
 	Delivery  *DeliveryAnswer  `json:"delivery,omitempty"` // to Do.Delivery; nil from an older leader
 	Ended     []uint64         `json:"ended,omitempty"`    // to Do.Ended
+	Granted   bool             `json:"granted,omitempty"`  // to Do.PauseKinds and Do.PurgeKind; false from an older leader
+	Woken     *queue.Woken     `json:"woken,omitempty"`    // to Do.Wake; nil from an older leader
+	Outcomes  *queue.Outcomes  `json:"outcomes,omitempty"` // to Do.Outcomes; nil from an older leader
 }

@@ -140,12 +140,13 @@ func (f *forecast) groupsOfRest(level int, rest remainder) []estimate.Group {
 // job is blocked only when its turn comes, so this looks at a sample of the jobs in memory.
 func (q *Queue) unlockedFraction(s *share) float64 {
 	l := s.firstLine()
-	if len(q.state.Locks) == 0 || l == nil || l.Buffered() == 0 {
+	if len(q.state.Locks)+len(q.locks.pausedKinds) == 0 || l == nil || l.Buffered() == 0 {
 		return 1
 	}
 	sample, unlocked := l.Front(lockSample), 0
 	for i := range sample {
-		if m := messageOf(&sample[i]); m.Lock == "" || q.locks.table.UseOf(m.Lock).Holders < max(m.LockLimit, 1) {
+		m := messageOf(&sample[i])
+		if !q.locks.isPaused(m.Kind) && (m.Lock == "" || q.locks.table.UseOf(m.Lock).Holders < max(m.LockLimit, 1)) {
 			unlocked++
 		}
 	}

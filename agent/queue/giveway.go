@@ -41,7 +41,7 @@ func (q *Queue) GiveWay(now time.Time, seq uint64) bool {
 	}
 	s := shareOfJob(j)
 	q.handovers = slices.DeleteFunc(q.handovers, func(h handover) bool { return q.at.Sub(h.at) >= handoverTime })
-	cannotReturn := q.paused || q.isKeyPaused(s.key) || q.accounts.requiredByTenant(s.tenant) == jobs.FromAll
+	cannotReturn := q.paused || q.isKeyPaused(s.key) || q.mayBeOfPausedKind(j) || q.accounts.requiredByTenant(s.tenant) == jobs.FromAll
 	if cannotReturn || q.countHandovers(func(h handover) bool { return h.seq == seq }) > 0 {
 		return false
 	}

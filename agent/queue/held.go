@@ -15,7 +15,7 @@ import (
 // Held is a status entry that says which limit keeps how many jobs from starting.
 type Held = api.HeldBack
 
-// Values of Held.Because that [Queue.HeldBackFor] can return, but [Queue.HeldBack] does not.
+// Values of Held.Because that [Queue.HeldBackFor] can return. [Queue.HeldBack] reports only the pauses of kinds.
 const (
 	HeldByPause = "paused"
 	HeldByOrder = "ordered"
@@ -59,7 +59,7 @@ func (q *Queue) waitingFrom(level int) (n int) {
 
 // HeldBack returns the limits that currently keep jobs from starting. The queue-wide limit comes first. The limits of
 // individual tenants follow, ordered by each tenant's number of waiting jobs. The tenants argument caps the number of
-// per-tenant entries.
+// per-tenant entries, and that of the paused kinds, which come last.
 func (q *Queue) HeldBack(now time.Time, tenants int) (list []Held) {
 	q.advance(now)
 	q.recount()
@@ -69,15 +69,14 @@ func (q *Queue) HeldBack(now time.Time, tenants int) (list []Held) {
 	for _, t := range q.totals.byHeld.top(tenants) {
 		list = append(list, *q.tenantHeld(t, q.tenantLimit(t)))
 	}
-	if q.keyed {
-		return list
-	}
-	for _, key := range q.accounts.lastSnoozed {
-		if h := q.accounts.snoozeHeld(key, q.jobs.Count(jobs.BackingOff)); h != nil && len(list) <= tenants {
-			list = append(list, *h)
+	if !q.keyed {
+		for _, key := range q.accounts.lastSnoozed {
+			if h := q.accounts.snoozeHeld(key, q.jobs.Count(jobs.BackingOff)); h != nil && len(list) <= tenants {
+				list = append(list, *h)
+			}
 		}
 	}
-	return list
+	return append(list, q.locks.heldKinds(tenants)...)
 }
 
 // HeldBackFor returns the rule that keeps the waiting job seq from starting, or nil if the job only waits for its turn

@@ -41,6 +41,8 @@ type LockGate struct {
 	backlog *backlog.Backlog // reset replaces this field and table
 	table   *locks.Table
 
+	pausedKinds map[string]string // the name of the lock that stands for each paused kind; see kinds.go
+
 	newest    uint64       // the newest message that may need a lock; 0 if there is none
 	unstarted ordered.Seqs // jobs that were postponed before their first start
 	scanned   int          // blocked jobs found since the last time no scan was active, weighted by size
@@ -116,7 +118,7 @@ func (g *LockGate) noteMessage(m *Message) {
 
 // InUse reports whether any unfinished job might hold or need a lock.
 func (g *LockGate) InUse() bool {
-	if len(g.state.Locks)+g.table.Blocked() > 0 || g.mayBePostponed() {
+	if len(g.state.Locks)+g.table.Contending() > 0 || g.mayBePostponed() {
 		return true
 	}
 	mayWait := func(c *backlog.Class) bool { return g.backlog.Begin(c) <= g.newest }
@@ -198,6 +200,13 @@ func (g *LockGate) block(s *share, m *Message) bool {
 	if g.neededLock(m) == "" || g.mayTake(s, m) {
 		return false
 	}
+	g.setAside(s, m)
+	g.table.Block(g.jobOf(s, m))
+	return true
+}
+
+// setAside lets the share's later jobs go ahead of the job whose turn has come. The caller must add that job to a wait list.
+func (g *LockGate) setAside(s *share, m *Message) {
 	switch {
 	case g.jobs.IsReady(m.Seq):
 		g.jobs.Park(m.Seq)
@@ -208,8 +217,6 @@ func (g *LockGate) block(s *share, m *Message) bool {
 		s.blockedLast = true
 	}
 	g.rereads.drop(m.Seq)
-	g.table.Block(g.jobOf(s, m))
-	return true
 }
 
 // syncJob updates the lock table after a journal operation on job seq, because the operation might have taken or freed
@@ -281,7 +288,7 @@ func (g *LockGate) dropPayloads() {
 // shares, to allow for a share that has only just had its turn.
 func (g *LockGate) noteStart(s *share, waiting int) {
 	g.table.RecordStart(s.locks, s.level, 2*waiting)
-	s.blockedLast = false
+	s.blockedLast, s.parkedLast = false, false
 	if g.scanning.Len() == 0 {
 		g.scanned = 0
 	}
@@ -292,7 +299,8 @@ func (g *LockGate) noteStart(s *share, waiting int) {
 // blocked on locks. updateYielding adds the share to g.scanning or removes it accordingly. The "ready" argument is true
 // if the share has a job for its turn.
 func (g *LockGate) updateYielding(s *share, ready bool) bool {
-	yields := ready && s.blockedLast && g.scanned >= scanWindow && s.toReread() == 0 && (s.scanning != nil || s.firstLine().Buffered() == 0)
+	searches := ready && g.scanned >= scanWindow && (s.parkedLast || s.blockedLast && s.toReread() == 0)
+	yields := searches && (s.scanning != nil || g.awaitsRead(s))
 	switch {
 	case yields && s.scanning == nil:
 		s.scanning = g.scanning.PushBack(s)
@@ -301,6 +309,15 @@ func (g *LockGate) updateYielding(s *share, ready bool) bool {
 		s.scanning = nil
 	}
 	return yields
+}
+
+// awaitsRead reports whether the share has a next job whose message is not in memory.
+func (g *LockGate) awaitsRead(s *share) bool {
+	if seq := s.toReread(); seq != 0 {
+		return g.rereads.get(seq) == nil
+	}
+	l := s.firstLine()
+	return l != nil && l.Buffered() == 0
 }
 
 // scans iterates over the shares (each is one tenant's jobs at one priority level) that have given up their turn while
@@ -318,8 +335,8 @@ func (g *LockGate) scans(yield func(*share, *backlog.Subject) bool) {
 // lock blocks, or nil if there is none. Such a share gave up its turn to wait for a read. takeScan removes it from
 // g.scanning, and the caller must then call Queue.refresh for it.
 func (g *LockGate) takeScan() *share {
-	for s, l := range g.scans {
-		if l == nil || l.Buffered() > 0 {
+	for s := range g.scans {
+		if !g.awaitsRead(s) {
 			g.scanning.Remove(s.scanning)
 			s.scanning = nil
 			return s
@@ -347,9 +364,12 @@ func (g *LockGate) readScans() {
 	}
 }
 
-// HeldBack returns a status entry that explains why the waiting job m cannot take its lock. It returns nil if the job
-// needs no lock, holds it, or could take it. HeldBack changes nothing.
+// HeldBack returns a status entry that explains why the waiting job m cannot take its lock, or that its kind is
+// paused. Otherwise it returns nil: the job needs no lock, holds it, or could take it. HeldBack changes nothing.
 func (g *LockGate) HeldBack(m *Message) *Held {
+	if g.isPaused(m.Kind) {
+		return heldByKind(m.Kind, max(g.countStopped(m.Kind), 1))
+	}
 	if g.neededLock(m) == "" || g.table.HasOffer(m.Seq) {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/core/backlog"
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/fairshare"
@@ -20,10 +21,11 @@ type Numbers struct {
 	Bytes  uint64         `json:"bytes"` // the size of the stream
 
 	// An older leader omits the remaining fields, so Usage is nil.
-	Usage      *Usage       `json:"usage,omitempty"`
-	Busiest    []KeyNumbers `json:"busiest,omitempty"` // the tenants with the most recent worker time, busiest first
-	Suggestion string       `json:"suggestion,omitempty"`
-	Lost       uint64       `json:"lost,omitempty"` // jobs that left the stream without ending; see [journal.Losses.Recent]
+	Usage      *Usage         `json:"usage,omitempty"`
+	Busiest    []KeyNumbers   `json:"busiest,omitempty"` // the tenants with the most recent worker time, busiest first
+	Kinds      []api.KindStat `json:"kinds,omitempty"`
+	Suggestion string         `json:"suggestion,omitempty"`
+	Lost       uint64         `json:"lost,omitempty"` // jobs that left the stream without ending; see [journal.Losses.Recent]
 	// OldestRunnable is when the oldest job that could start now was stored, if that is known.
 	OldestRunnable time.Time `json:"oldest_runnable,omitzero"`
 }
@@ -61,6 +63,7 @@ const busiestKeys = 32
 func (q *Queue) Numbers(now time.Time, keys int) *Numbers {
 	n := &Numbers{Held: q.HeldBack(now, max(keys, 1)), Odd: max(q.waiting.odd, 0)}
 	n.Usage, n.Suggestion = q.usage.queue.read(q.at), q.suggestion()
+	n.Kinds = q.kindStats()
 	capacity, runnable := q.startable(), 0
 	for level := range q.def.Levels {
 		if limits := &q.def.Limits; level == 1 && limits.Headroom > 0 {

@@ -62,7 +62,7 @@ func (q *Queue) chooseResumed(required jobs.Exemption, accepts Accepts) (*share,
 		case m == nil:
 			q.rereads.needed[degree] = seq
 			return s, nil, degree
-		case q.admit(m) && !q.postpone(s, m):
+		case q.admit(m) && !q.stopIfPaused(s, m) && !q.postpone(s, m):
 			return s, m, degree
 		}
 	}

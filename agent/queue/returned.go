@@ -58,6 +58,14 @@ func (r *rereads) drop(seq uint64) {
 	}
 }
 
+// readAhead has the share's next messages read again when memory allows, if it has any that need it.
+func (r *rereads) readAhead(s *share) {
+	if s.toReread() != 0 && !s.rereadQueued {
+		s.rereadQueued = true
+		r.pendingShares = append(r.pendingShares, s)
+	}
+}
+
 // victim returns the cached message of job seq, which was chosen for eviction from the queue. If the message is not
 // cached, victim requests a read, and returns the placeholder readPending.
 func (r *rereads) victim(seq uint64) *Message {
@@ -83,6 +91,12 @@ func (q *Queue) nextRereads() (reads []Read) {
 		if seq != 0 {
 			read(seq)
 			q.rereads.needed[i] = 0
+		}
+	}
+	for s := range q.locks.scans {
+		if seq := s.toReread(); seq != 0 {
+			read(seq)
+			q.rereads.readAhead(s)
 		}
 	}
 	for _, seq := range q.rereads.victims {

@@ -28,6 +28,7 @@ type share struct {
 
 	// The flags stand together to avoid padding, because a leader can hold hundreds of thousands of shares.
 	blockedLast  bool                    // its latest job from the backlog was blocked on a lock
+	parkedLast   bool                    // its latest job was read again, only to find that its kind is paused
 	inLane       [journal.Alone + 1]bool // by degree: it takes turns in that lane of isolation
 	required     jobs.Exemption          // what its tenant's limits require of a job, as of the last refresh
 	resumes      bool                    // it is in one of the resumeLanes
@@ -232,10 +233,7 @@ func (q *Queue) wake(s *share) {
 	} else {
 		order = s.toReread()
 	}
-	if s.toReread() != 0 && !s.rereadQueued {
-		s.rereadQueued = true
-		q.rereads.pendingShares = append(q.rereads.pendingShares, s)
-	}
+	q.rereads.readAhead(s)
 	s.order, s.awake = order, true
 	q.sched.wake(q.elapsed(), s)
 }

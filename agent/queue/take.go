@@ -108,6 +108,8 @@ func (q *Queue) choose(accepts Accepts) (*share, *Message, journal.Isolation) {
 			q.effects.Resume = true
 			return s, nil, degree
 		case q.applyReload(s.tenant): // the tenant's new limits may hold it back, so choose again
+		case m != nil && q.stopIfPaused(s, m):
+			steps-- // as for a lock, below
 		case m != nil && degree == journal.Alone && q.recallIfBlocked(s, m):
 		case m == nil || degree != journal.Shared:
 			return s, m, degree
@@ -196,7 +198,7 @@ func (q *Queue) isAtInFlightLimit() bool {
 // Tight reports whether a waiting job might be held back by an in-flight limit, by crash isolation or by a lock. If so,
 // the end of a running job might allow another job to start.
 func (q *Queue) Tight() bool {
-	return q.cappedTenants > 0 || q.isAtInFlightLimit() || q.onlyHeadroomLeft(q.def.Levels-1) || countIsolatedReady(&q.jobs.Counts) > 0 || q.locks.table.Blocked() > 0
+	return q.cappedTenants > 0 || q.isAtInFlightLimit() || q.onlyHeadroomLeft(q.def.Levels-1) || countIsolatedReady(&q.jobs.Counts) > 0 || q.locks.table.Contending() > 0
 }
 
 // HasWork reports whether a request from an idle worker would get a job now, or as soon as the next message has been

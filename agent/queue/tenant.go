@@ -54,7 +54,7 @@ func (t *tenant) waiting() (n int) {
 // blocked returns the number of the tenant's waiting jobs that are known to be blocked on a lock.
 func (t *tenant) blocked() (n int) {
 	for _, s := range t.shares {
-		n += min(s.locks.Blocked(), s.waiting())
+		n += min(s.locks.Contending(), s.waiting())
 	}
 	return n
 }

@@ -90,7 +90,7 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 		delete(q.previousAttempts, op.Seq)
 		held := max(q.at.Sub(was.Since), 0)
 		q.sched.end(q.elapsed(), &was, held)
-		q.usage.end(q.at, was.Group.Level, q.keyOf(shareOfJob(&was), op.Line), held)
+		q.usage.end(q.at, &was, q.keyOf(shareOfJob(&was), op.Line), held)
 		if was.Isolation == journal.Alone {
 			q.isolation.noteAloneEnded(op.Seq)
 		}
@@ -159,7 +159,7 @@ func (h host) Loaded(j *jobs.Job) {
 	s := shareOfJob(j)
 	weight, _ := h.configuredWeight(s.tenant)
 	h.sched.resume(h.elapsed(), s, weight)
-	h.usage.resume(h.at, s.level, h.keyOf(s, j.Subject))
+	h.usage.resume(h.at, j.Seq, s.level, h.keyOf(s, j.Subject))
 	h.updateCapped(s.tenant)
 }
 

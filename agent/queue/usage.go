@@ -23,7 +23,7 @@ const (
 	maxIdleMeters = 1 << 14
 )
 
-// meter accumulates the Usage of a queue, a level or a tenant. No scheduling decision depends on it.
+// meter accumulates the Usage of a queue, a level, a tenant or a kind. No scheduling decision depends on it.
 type meter struct {
 	Usage
 	key     string
@@ -34,6 +34,7 @@ type meter struct {
 	// Usage counts runs. These two are its parts that pauses have added to Ended and to RecentStarts.
 	pauses        uint64
 	recentResumes float64
+	failedInARow  int // failed attempts since the last ack
 }
 
 func newMeter(now journal.Instant, key string) *meter {
@@ -84,6 +85,11 @@ type meters struct {
 	tenants map[string]*meter
 	last    *meter // caches the latest lookup in tenants
 	busy    int    // how many tenants had jobs in flight at the last eviction
+
+	kinds  map[string]*meter // the meter "" also has the jobs that an earlier leader has started
+	kindOf map[uint64]string // the kinds of the running jobs that have one
+	// succeedsUntil is the time until which the latest acks show that some worker is succeeding.
+	succeedsUntil journal.Instant
 }
 
 // reset sets every meter's number of running jobs to zero, but keeps the counters. It creates the queue's and the
@@ -91,19 +97,22 @@ type meters struct {
 func (u *meters) reset(now journal.Instant, levels int) {
 	if u.queue == nil {
 		u.queue, u.tenants = newMeter(now, ""), map[string]*meter{}
+		u.kinds, u.kindOf = map[string]*meter{"": newMeter(now, "")}, map[uint64]string{}
+		u.succeedsUntil = now.Add(successLife)
 	}
 	for len(u.levels) < levels {
 		u.levels = append(u.levels, newMeter(now, ""))
 	}
-	for _, m := range slices.AppendSeq(append([]*meter{u.queue}, u.levels...), maps.Values(u.tenants)) {
+	all := slices.AppendSeq(append([]*meter{u.queue}, u.levels...), maps.Values(u.kinds))
+	for _, m := range slices.AppendSeq(all, maps.Values(u.tenants)) {
 		m.update(now)
 		m.running = 0
 	}
 }
 
-// forJob returns the three usage meters in which a job is counted: those of the queue, of its priority level and of its
-// tenant. It brings each meter up to date, and creates the tenant's meter if necessary.
-func (u *meters) forJob(now journal.Instant, level int, key string) [3]*meter {
+// forJob returns the usage meters in which a job is counted: those of the queue, of its priority level, of its tenant
+// and of its kind. It brings each meter up to date, and creates it if necessary.
+func (u *meters) forJob(now journal.Instant, seq uint64, level int, key string) [4]*meter {
 	if u.last == nil || u.last.key != key {
 		u.last = u.tenants[key]
 	}
@@ -112,7 +121,7 @@ func (u *meters) forJob(now journal.Instant, level int, key string) [3]*meter {
 		u.last = newMeter(now, key)
 		u.tenants[key] = u.last
 	}
-	all := [...]*meter{u.queue, u.levels[level], u.last}
+	all := [...]*meter{u.queue, u.levels[level], u.last, u.forKind(now, u.kindOf[seq])}
 	for _, m := range all {
 		m.update(now)
 	}
@@ -160,8 +169,8 @@ func (u *meters) busiest(now journal.Instant, n int) (top []*meter) {
 	return top
 }
 
-func (u *meters) resume(now journal.Instant, level int, key string) {
-	for _, m := range u.forJob(now, level, key) {
+func (u *meters) resume(now journal.Instant, seq uint64, level int, key string) {
+	for _, m := range u.forJob(now, seq, level, key) {
 		m.running++
 	}
 }
@@ -188,7 +197,10 @@ func (m *meter) jobCost(typical float64) float64 {
 // start counts the start of a job. wait is how long the job has waited for this attempt, and age is the time since it
 // was stored. resumes is true if the job continues after a pause.
 func (u *meters) start(now journal.Instant, got *Taken, wait, age time.Duration, resumes bool) {
-	for _, m := range u.forJob(now, got.Level, got.Key) {
+	if got.Kind != "" {
+		u.kindOf[got.Seq] = got.Kind
+	}
+	for _, m := range u.forJob(now, got.Seq, got.Level, got.Key) {
 		m.weight = got.Weight
 		m.running++
 		m.Started++
@@ -202,19 +214,23 @@ func (u *meters) start(now journal.Instant, got *Taken, wait, age time.Duration,
 	}
 }
 
-func (u *meters) end(now journal.Instant, level int, key string, held time.Duration) {
-	for _, m := range u.forJob(now, level, key) {
+func (u *meters) end(now journal.Instant, j *jobs.Job, key string, held time.Duration) {
+	for _, m := range u.forJob(now, j.Seq, j.Group.Level, key) {
 		m.running--
 		m.Ended++
 		m.RunSeconds += held.Seconds()
 	}
+	delete(u.kindOf, j.Seq)
 }
 
-// settle counts the result and the cost of a delivery in the usage meters of the queue, of the job's priority level and
-// of its tenant.
+// settle counts the result and the cost of a delivery in the usage meters of the queue, of the job's priority level, of
+// its tenant and of its kind.
 func (u *meters) settle(now journal.Instant, j *jobs.Job, key string, s *Settlement, cost int64) {
 	held := max(now.Sub(j.Since), 0).Seconds()
-	for _, m := range u.forJob(now, j.Group.Level, key) {
+	if s.Result == Ack {
+		u.succeedsUntil = max(u.succeedsUntil, now.Add(successLife+2*now.Sub(j.Since)))
+	}
+	for _, m := range u.forJob(now, j.Seq, j.Group.Level, key) {
 		if s.Result != Snooze && s.Result != Unused {
 			m.RecentEnded++
 			m.RecentRunSeconds += held
@@ -223,17 +239,18 @@ func (u *meters) settle(now journal.Instant, j *jobs.Job, key string, s *Settlem
 		switch s.Result {
 		case Ack:
 			m.Acked++
+			m.failedInARow = 0
 		case Snooze:
 			m.Snoozed++
 			m.RecentSnoozed++
 			m.SnoozedSeconds += held
 		case TimedOut:
 			m.TimedOut++
-			m.Failed++
-			m.RecentFailed++
+			fallthrough
 		case Nack, Reject, Lost:
 			m.Failed++
 			m.RecentFailed++
+			m.failedInARow++
 		}
 		if s.Pause != 0 {
 			m.pauses++

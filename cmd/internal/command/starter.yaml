@@ -12,6 +12,8 @@ queues:
     priority_levels: [high, medium, low]   # a job without a priority is medium
     history: 24h                     # keep ended jobs and their results, for lookups
     timeout: 30m                     # an attempt that takes longer fails
+    retry: {max_attempts: 12, backoff: [5s, 15s, 1m, 5m, 15m, 30m, 1h, 2h, 4h, 8h]}   # retries last about a day
+    unknown_kind_grace: 15m          # a new kind of job waits for the deploy that brings its handler
     # steps: true                    # let jobs store steps, and resume where they stopped
     plans:
       default: {in_flight: 10}       # the most jobs that one tenant runs at a time, on all workers together

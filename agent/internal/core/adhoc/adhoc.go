@@ -45,19 +45,21 @@ func Replaces(configured *config.Capsule, queues []string) bool {
 // Capsule returns the settings for a worker that names its queues directly, instead of naming a configured list of
 // queues (a capsule). The queues must be a result of [Queues].
 //
-// The lease is the longest lease of any configured capsule that has one of these queues. [SplitByPriority] assigns the
-// consumer priorities afterwards.
+// The lease is the longest lease of any configured capsule that has one of these queues, and failing_after is their
+// lowest. [SplitByPriority] assigns the consumer priorities afterwards.
 func Capsule(configured []config.Capsule, queues []string) config.Capsule {
 	c := config.NewCapsule(api.QueuesPrefix+strings.Join(queues, ","), queues...)
 	c.Order = config.OrderTurns
 	var longest time.Duration
+	var thresholds []int
 	for i := range configured {
 		if slices.ContainsFunc(configured[i].Queues, func(queue string) bool { return slices.Contains(queues, queue) }) {
 			longest = max(longest, configured[i].Lease)
+			thresholds = append(thresholds, configured[i].FailingAfter)
 		}
 	}
 	if longest > 0 {
-		c.Lease = longest
+		c.Lease, c.FailingAfter = longest, slices.Min(thresholds)
 	}
 	return c
 }

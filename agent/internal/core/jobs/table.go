@@ -255,11 +255,12 @@ func (t *Table) addCount(j *Job, n int32) {
 }
 
 // Park makes [Group.NextReady] skip a job that is ready to start, until the job's entry next changes. The job still
-// counts as ready. Parking is not recorded in the journal.
+// counts as ready, but not as isolated or exempt, so that no worker or slot is kept for it. Parking is not recorded in
+// the journal.
 func (t *Table) Park(seq uint64) {
 	j := t.jobs[seq]
 	t.unlink(j)
-	j.parked = true
+	j.parked, j.Isolation, j.exemption = true, journal.Shared, NotExempt
 	t.link(j, "")
 }
 

@@ -28,6 +28,7 @@ type Group struct {
 	Owner any
 
 	blocked   int
+	stopped   int // the blocked jobs whose limit is 0
 	offers    ordered.Seqs
 	contested list.List // its wait lists with an offer that other lists may want
 	skipped   list.List // its wait lists that were skipped while it was closed, oldest first
@@ -49,6 +50,14 @@ func (g *Group) Blocked() int {
 		return 0
 	}
 	return g.blocked - g.offers.Len()
+}
+
+// Contending is like [Group.Blocked], but leaves out the stopped jobs, whose limit is 0.
+func (g *Group) Contending() int {
+	if g == nil {
+		return 0
+	}
+	return g.Blocked() - g.stopped
 }
 
 // NextOffer returns the sequence of the group's next job that has an offer, which means that its lock is being kept

@@ -10,7 +10,7 @@ import (
 type Job struct {
 	Seq   uint64
 	Lock  string
-	Limit int
+	Limit int    // with 0, the job is stopped: it never gets an offer
 	Key   string // its tenant
 	Group *Group
 }
@@ -21,6 +21,7 @@ type Table struct {
 	holders   ordered.Set      // the holders' sequences, tagged with the id of their lock
 	waitLists map[waitListKey]*waitList
 	blocked   blockedJobs
+	stopped   int      // the blocked jobs whose limit is 0
 	changed   []*Group // see TakeChanged
 	serial    int64    // the last number assigned as a lock's id or a wait list's turn
 
@@ -130,6 +131,7 @@ func (t *Table) Block(j Job) {
 		l.jobs.Add(j.Seq)
 		l.group.blocked++
 		k.waiters.blocked++
+		t.countStopped(j.Seq, 1)
 	}
 	t.attach(l)
 	t.updateOffers(k)
@@ -147,6 +149,7 @@ func (t *Table) unblock(seq uint64, hadTurn bool) {
 		return
 	}
 	t.detach(l)
+	t.countStopped(seq, -1)
 	t.blocked.remove(seq)
 	l.jobs.Remove(seq)
 	l.group.blocked--
@@ -163,8 +166,19 @@ func (t *Table) unblock(seq uint64, hadTurn bool) {
 	t.updateOffers(l.lock)
 }
 
+// countStopped adds n to the counts of stopped jobs, if the blocked job seq is one.
+func (t *Table) countStopped(seq uint64, n int) {
+	if j := t.blocked.get(seq); j.limit == 0 {
+		t.stopped += n
+		j.waitList.group.stopped += n
+	}
+}
+
 // Blocked returns the number of jobs that wait for a lock, including jobs that have been offered their lock.
 func (t *Table) Blocked() int { return t.blocked.size }
+
+// Contending is like [Table.Blocked], but leaves out the stopped jobs, whose limit is 0.
+func (t *Table) Contending() int { return t.blocked.size - t.stopped }
 
 // IsBlocked reports whether the job seq waits for its lock, even if the lock has already been offered to it.
 func (t *Table) IsBlocked(seq uint64) bool { return t.blocked.get(seq).waitList != nil }

@@ -224,7 +224,7 @@ func (f *Finder) CancelDelayed(ctx context.Context, queue string, which tracker.
 		r, err := f.sendQuery(ctx, queue, q)
 		done.Waiting += r.Cancelled.Waiting
 		// A result with an unchanged cursor only asks the caller to wait. It is no sign of an old leader.
-		if err == nil && !r.Selected && (r.Next == nil || *r.Next != q.After) {
+		if understood := r.Selected && r.ByKind == (which.Kind != ""); err == nil && !understood && (r.Next == nil || *r.Next != q.After) {
 			return done, ErrOldLeader
 		}
 		if err != nil || r.Next == nil || most > 0 && done.Waiting >= most {
@@ -255,6 +255,12 @@ func retentionNote(def *config.Queue) string {
 		return "jobs that have ended are not kept: to keep them, add the history setting to the queue, such as history: 24h"
 	}
 	return fmt.Sprintf("the history keeps only the latest %d ended jobs, and for at most %s", def.History.MaxJobs, def.History.MaxAge)
+}
+
+// AllUnfinished returns the first page of the unfinished jobs that have the given id. A nil key matches all tenants.
+func (f *Finder) AllUnfinished(ctx context.Context, queue string, key *string, id string) ([]api.Job, error) {
+	r, err := f.collect(ctx, queue, tracker.Query{ID: id, Key: key, Unfinished: true, Max: defaultPage})
+	return jobsOf(r), err
 }
 
 // Unfinished returns an unfinished job that has the given tenant and id, or nil if there is none.

@@ -75,10 +75,14 @@ func (s *search) cancelSelected() (r Result, err error) {
 			return r, err
 		}
 	}
+	handle := cmp.Or(want.Handle, "*")
+	if want.Kind != "" {
+		handle = "*" // see Selection.OfKind
+	}
 	var jobs []queue.DelayedJob
 	r.Next = &Cursor{Source: fromDelayed, Pos: s.After.Pos}
 	for len(jobs) < min(cmp.Or(want.Most, maxPageJobs), maxPageJobs) && (r.Next.Pos == s.After.Pos || time.Until(s.deadline) > queryTimeout/2) {
-		stored, err := s.Delays.Next(s.loop.Ctx, s.name, token, cmp.Or(want.Handle, "*"), r.Next.Pos+1)
+		stored, err := s.Delays.Next(s.loop.Ctx, s.name, token, handle, r.Next.Pos+1)
 		if err != nil && !errors.Is(err, wire.ErrStreamMissing) {
 			return Result{}, err
 		}
@@ -87,7 +91,7 @@ func (s *search) cancelSelected() (r Result, err error) {
 			break
 		}
 		r.Next.Pos = stored.Seq
-		if job, ok := s.Delays.Job(s.name, stored); ok && (want.ID == "" || want.ID == job.ID) {
+		if job, ok := s.Delays.Job(s.name, stored); ok && (want.ID == "" || want.ID == job.ID) && (want.Kind == "" || want.Kind == job.Kind) {
 			job.Overwrite = want.Overwrite
 			jobs = append(jobs, job)
 		}

@@ -51,6 +51,15 @@ type Selection struct {
 	Most   int     `json:"most,omitempty"`
 	// Overwrite requests that the jobs' messages be overwritten on the server's disk. It is not a filter.
 	Overwrite bool `json:"overwrite,omitempty"`
+	// Kind is one more filter. Set it only with [Selection.OfKind].
+	Kind string `json:"kind,omitempty"`
+}
+
+// OfKind narrows a selection without a handle to one kind of job. An older leader ignores the kind, so the result also
+// names a handle that no job has. That leader then cancels nothing, instead of everything.
+func (s Selection) OfKind(kind string) Selection {
+	s.Kind, s.Handle = kind, "no-such-handle"
+	return s
 }
 
 // Result is the response to a [Query]. The tracker limits its work for each request, so a result can be partial. The
@@ -65,6 +74,8 @@ type Result struct {
 	// Selected confirms that the leader has handled Query.Delayed. An older leader treats that query as a list, and
 	// leaves Selected false.
 	Selected bool `json:"selected,omitempty"`
+	// ByKind confirms that the leader has applied Selection.Kind.
+	ByKind bool `json:"by_kind,omitempty"`
 	// Reserved confirms that the leader has handled Query.Reserve. An older leader treats that query as a lookup, and
 	// leaves Reserved false.
 	Reserved bool `json:"reserved,omitempty"`

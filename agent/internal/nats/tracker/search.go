@@ -77,7 +77,7 @@ func (s *search) run() Result {
 func (s *search) answer() (Result, error) {
 	if s.Delayed != nil {
 		r, err := s.cancelSelected()
-		r.Selected = true
+		r.Selected, r.ByKind = true, s.Delayed.Kind != ""
 		return r, err
 	}
 	if s.Reserve != "" {

@@ -67,9 +67,17 @@ func (svc *Service) SetWeight(ctx context.Context, queue, key string, w fairshar
 // Purge removes the waiting jobs of the given tenant, or of all tenants if key is nil. The argument "most" limits the
 // number of jobs, and "until" is the highest sequence to remove. For both, 0 means no limit.
 func (svc *Service) Purge(ctx context.Context, queue string, key *string, most int, until uint64) (*api.Purged, error) {
+	return svc.PurgeKind(ctx, queue, "", key, most, until)
+}
+
+// PurgeKind is like [Service.Purge], but removes only jobs of the given kind, unless that is "".
+func (svc *Service) PurgeKind(ctx context.Context, queue, kind string, key *string, most int, until uint64) (*api.Purged, error) {
 	ctx, lost := leadercall.TrackLostAnswers(ctx)
-	done, err := svc.purge(ctx, queue, leader.Purge{Key: key, Most: most, Until: until})
+	done, err := svc.purge(ctx, queue, leader.Purge{Key: key, Kind: kind, Most: most, Until: until})
 	log := svc.node.Log.With("queue", queue, "removed", done.Removed)
+	if kind != "" {
+		log = log.With("kind", kind)
+	}
 	if key != nil {
 		log = log.With("key", *key)
 	}
@@ -81,7 +89,7 @@ func (svc *Service) Purge(ctx context.Context, queue string, key *string, most i
 	if lost.Load() && done.Removed == 0 {
 		return nil, leadercall.ErrCountUnknown
 	}
-	return &api.Purged{Queue: queue, Key: key, Removed: done.Removed, Until: done.Until, More: most > 0 && done.Removed >= most}, nil
+	return &api.Purged{Queue: queue, Key: key, Kind: kind, Removed: done.Removed, Until: done.Until, More: most > 0 && done.Removed >= most}, nil
 }
 
 // purge runs [leadercall.Purge] against the leader of the named queue. If p.Until is 0, it stops at the stream's

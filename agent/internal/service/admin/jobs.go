@@ -70,6 +70,9 @@ func (svc *Service) Cancel(ctx context.Context, queue string, r api.CancelReques
 	if r.Key != nil {
 		log = log.With("key", *r.Key)
 	}
+	if r.Kind != nil {
+		log = log.With("kind", *r.Kind)
+	}
 	log.Info("cancelled", "waiting", done.Waiting, "running", done.Running)
 	if err != nil {
 		return nil, apierror.Purge(err, done.Waiting+done.Running)
@@ -84,10 +87,16 @@ func (svc *Service) Cancel(ctx context.Context, queue string, r api.CancelReques
 // so a job that becomes due during the call is still found in the queue.
 func (svc *Service) cancelByScan(ctx context.Context, queue string, r api.CancelRequest) (done api.Cancelled, err error) {
 	p := leader.Purge{Key: r.Key, ID: r.ID, From: r.Seq, Until: max(r.Seq, r.Until), Cancel: true}
+	if r.Kind != nil {
+		p.Kind = *r.Kind
+	}
 	full := func() bool { return r.Max > 0 && done.Waiting+done.Running >= r.Max }
 	if p.Until == 0 {
 		def, _ := svc.node.Definition(queue)
 		done.Waiting, err = svc.node.Client.CancelAllDelayed(ctx, def, r)
+		if errors.Is(err, finder.ErrOldLeader) {
+			err = leadercall.ErrLeaderTooOld
+		}
 		if done.More = full(); err != nil || done.More {
 			return done, err
 		}

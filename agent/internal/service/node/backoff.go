@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/fairlead/fairlead/agent/group"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -14,13 +15,15 @@ type capsuleQueue struct{ capsule, queue string }
 // backOffs records which capsules have stopped taking jobs from a queue because a capsule with a higher consumer
 // priority serves it.
 type backOffs struct {
-	mu      sync.Mutex
-	reasons map[capsuleQueue]string // the result of BackOffReason, if any
+	mu       sync.Mutex
+	reasons  map[capsuleQueue]string // the result of BackOffReason, if any
+	hasRival map[capsuleQueue]bool   // what each capsule was last told through SetHasRival
 }
 
 // UpdateBackOff recomputes which capsules must leave a queue's jobs to another consumer, and tells the capsules about
 // changes. A capsule (a named list of queues) must back off while another capsule with a higher consumer priority
-// serves the queue and has a connected app. The other capsule can belong to any agent.
+// serves the queue and has a connected app. The other capsule can belong to any agent. A failing capsule backs off
+// for any capsule that is not failing, so each capsule also learns whether there is one.
 func (n *Node) UpdateBackOff() {
 	n.backOff.mu.Lock()
 	defer n.backOff.mu.Unlock()
@@ -29,7 +32,12 @@ func (n *Node) UpdateBackOff() {
 	for _, cc := range slices.Concat(configured, r.AdHoc()) {
 		for _, queue := range cc.Queues {
 			key := capsuleQueue{cc.Name, queue}
-			now, before := n.BackOffReason(cc, queue), n.backOff.reasons[key]
+			rivals := n.healthyRivals(cc.Name, queue)
+			if has := len(rivals) > 0; has != n.backOff.hasRival[key] {
+				n.backOff.hasRival[key] = has
+				r.Capsule(cc.Name).SetHasRival(queue, has)
+			}
+			now, before := n.backOffReason(cc, rivals), n.backOff.reasons[key]
 			if now == before {
 				continue
 			}
@@ -49,17 +57,27 @@ func (n *Node) forgetBackOff(capsule string) {
 	n.backOff.mu.Lock()
 	defer n.backOff.mu.Unlock()
 	maps.DeleteFunc(n.backOff.reasons, func(key capsuleQueue, _ string) bool { return key.capsule == capsule })
+	maps.DeleteFunc(n.backOff.hasRival, func(key capsuleQueue, _ bool) bool { return key.capsule == capsule })
 }
 
 // BackOffReason explains why the capsule cc must leave a queue's jobs to another capsule with a higher consumer
 // priority. The text names the competing capsule with the highest priority. It is "" if cc is free to take jobs from
 // the queue.
 func (n *Node) BackOffReason(cc config.Capsule, queue string) (reason string) {
+	return n.backOffReason(cc, n.healthyRivals(cc.Name, queue))
+}
+
+// healthyRivals returns the other capsules that ask for a queue's jobs, and are not failing.
+func (n *Node) healthyRivals(capsule, queue string) []group.Peer {
 	if def, _ := n.Group.Definition(queue); def.SingleActiveConsumer {
-		return "" // the lease decides which capsule serves such a queue
+		return nil // the lease decides which capsule serves such a queue
 	}
+	rivals, _ := n.Group.Rivals(queue, capsule)
+	return slices.DeleteFunc(rivals, func(p group.Peer) bool { return p.FailsJobs })
+}
+
+func (n *Node) backOffReason(cc config.Capsule, rivals []group.Peer) (reason string) {
 	highest := cc.ConsumerPriority
-	rivals, _ := n.Group.Rivals(queue, cc.Name)
 	for _, p := range rivals { // the first rival wins a tie
 		if p.ConsumerPriority <= highest {
 			continue

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/agent/internal/core/adhoc"
 	"github.com/fairlead/fairlead/agent/internal/service/apierror"
+	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
 )
@@ -52,10 +53,12 @@ func (n *Node) newCapsule(cc config.Capsule, memberOf func(queue string) *Member
 		Unused: func(m *broker.Message) {
 			settler{n}.Return(m, queue.Settlement{Result: queue.Unused, Reason: "no worker needed it any more"}, func(api.Status) {})
 		},
-		Logger:  n.Log.Named("capsule").With("capsule", name),
-		Demand:  func(on bool) { n.Group.SetDemand(name, on) },
-		Failing: func(on bool) { n.Group.SetFailing(name, on) },
-		Want:    func(queue string, want bool) { n.Leases.Want(name, queue, want) },
+		Logger:    n.Log.Named("capsule").With("capsule", name),
+		Demand:    func(on bool) { n.Group.SetDemand(name, on) },
+		Failing:   func(on bool) { n.Group.SetFailing(name, on) },
+		FailsJobs: func(on bool) { n.Group.SetFailsJobs(name, on) },
+		Outcomes:  n.askOutcomes,
+		Want:      func(queue string, want bool) { n.Leases.Want(name, queue, want) },
 		Idle: func(queue string) {
 			if candidate := n.Leases.Find(name, queue); candidate != nil {
 				candidate.Idle()
@@ -71,9 +74,19 @@ func (n *Node) newCapsule(cc config.Capsule, memberOf func(queue string) *Member
 	return c
 }
 
-// configureCapsule applies the capsule settings that a reload can change: concurrency and queue order.
+// askOutcomes implements [capsule.Options.Outcomes].
+func (n *Node) askOutcomes(m *broker.Message) (*queue.Outcomes, error) {
+	answer, err := n.AskLeader(n.Life, m.Queue, leader.Do{Outcomes: &leader.OutcomesQuery{Key: m.Key, Kind: m.Kind}}.Optional())
+	if err != nil {
+		return nil, err
+	}
+	return answer.Outcomes, nil
+}
+
+// configureCapsule applies the capsule settings that a reload can change.
 func configureCapsule(c *capsule.Capsule, cc *config.Capsule) {
 	c.SetCapacity(cc.Concurrency, cc.FollowsSlots)
+	c.SetFailingAfter(cc.FailingAfter)
 	c.SetTurns(cc.Order == config.OrderTurns)
 }
 

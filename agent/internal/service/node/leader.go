@@ -12,9 +12,6 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// ErrLeaderTooOld is the error for a request that the queue's leader does not know.
-var ErrLeaderTooOld = &api.Error{Code: api.CodeBroker, Message: "the queue's leader runs an older version of Fairlead: finish the upgrade"}
-
 // AskLeader sends request d to the leader of the named queue, and returns the answer. If no leader answers, it retries
 // for as long as a failover may take.
 func (n *Node) AskLeader(ctx context.Context, name string, d leader.Do) (*leader.Answer, error) {
@@ -33,7 +30,7 @@ func (n *Node) AskAboutTenant(ctx context.Context, name string, t leader.Tenant)
 	case err != nil:
 		return nil, apierror.Broker(err)
 	case answer.Tenant == nil:
-		return nil, ErrLeaderTooOld
+		return nil, leadercall.ErrLeaderTooOld
 	}
 	return answer.Tenant, nil
 }

@@ -63,7 +63,7 @@ func New(cfg *config.Config, log hclog.Logger) *Node {
 	n.settings.Store(cfg)
 	n.setupProblem.Store(new(string))
 	n.roster.Store(new(roster.Roster[*MemberHandle]))
-	n.backOff.reasons = map[capsuleQueue]string{}
+	n.backOff.reasons, n.backOff.hasRival = map[capsuleQueue]string{}, map[capsuleQueue]bool{}
 	return n
 }
 

@@ -82,6 +82,8 @@ func (rep *Reporter) idleReason(q *api.CapsuleQueue, st capsule.Status, defined,
 		return fmt.Sprintf("stands by: %s is the single active consumer, with fence %d, for %v", q.LeaseHolder, q.Fence, time.Duration(q.LeaseAgeSeconds*float64(time.Second)).Round(time.Second))
 	case q.Lease == api.LeaseHandingOver:
 		return "this agent is handing the queue's lease over to a consumer with a higher consumer priority"
+	case slices.Contains(st.Slowed, q.Name):
+		return "the capsule is failing: it takes only an occasional job until one succeeds"
 	case q.BacksOff:
 		return "backs off: " + q.BackOffFor
 	case st.Limited:

@@ -87,7 +87,7 @@ func (rep *Reporter) CachedStatus() *api.AgentStatus {
 		if slices.ContainsFunc(p.Queues, func(queue string) bool { return rep.node.Member(queue) != nil }) {
 			s.Peers = append(s.Peers, api.Peer{
 				Agent: p.Agent, Capsule: p.Name, Queues: p.Queues, ConsumerPriority: p.ConsumerPriority, Demand: p.Demand,
-				AgeSeconds: p.Age.Seconds(),
+				AgeSeconds: p.Age.Seconds(), Failing: p.FailsJobs && p.Demand,
 			})
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/nats/stepstore"
 	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 	"github.com/fairlead/fairlead/agent/internal/service/node"
+	"github.com/fairlead/fairlead/agent/internal/service/node/leadercall"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/config"
@@ -79,7 +80,7 @@ func (svc *Service) StatusAtLeader(ctx context.Context, m *broker.Message) (api.
 	case err != nil:
 		return "", apierror.Broker(err)
 	case answer.Delivery == nil:
-		return "", node.ErrLeaderTooOld
+		return "", leadercall.ErrLeaderTooOld
 	}
 	return answer.Delivery.Status, nil
 }

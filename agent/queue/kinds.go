@@ -1,0 +1,81 @@
+package queue
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/internal/core/jobs"
+)
+
+// A paused kind is a lock without capacity. So the lock gate finds its jobs, sets them aside, and bounds the scan.
+const (
+	// kindLockPrefix keeps those locks apart from the locks of jobs, because no header holds a line break.
+	kindLockPrefix = "\n"
+	// rereadScanUnits is how many jobs of a scan one retry counts as. Retries are read one by one.
+	rereadScanUnits = 16
+)
+
+// pauseKinds replaces the set of paused kinds. If jobs of a resumed kind were set aside, it resets the backlog as
+// [Queue.Define] does. That puts them back in their order, and they are read in bulk instead of one by one.
+func (q *Queue) pauseKinds(kinds []string) {
+	before := q.locks.pausedKinds
+	q.locks.pausedKinds = map[string]string{}
+	for _, kind := range kinds {
+		q.locks.pausedKinds[kind] = kindLockPrefix + kind
+	}
+	for kind, lock := range before { // order does not matter: any kind decides
+		if !q.locks.isPaused(kind) && q.locks.table.UseOf(lock).Blocked > 0 {
+			q.Define(q.def)
+			return
+		}
+	}
+}
+
+// HasPausedKinds reports whether an operator has paused any kind of job.
+func (q *Queue) HasPausedKinds() bool { return len(q.locks.pausedKinds) > 0 }
+
+// stopIfPaused sets aside the job whose turn has come if its kind is paused, and reports whether it did. The job keeps a
+// lock that it holds. It leaves the wait list of a lock that it does not hold, so that other kinds can take that lock.
+func (q *Queue) stopIfPaused(s *share, m *Message) bool {
+	g := &q.locks
+	if !g.isPaused(m.Kind) {
+		return false
+	}
+	if s.parkedLast = g.jobs.IsReady(m.Seq) || g.table.IsBlocked(m.Seq); s.parkedLast {
+		g.scanned += rereadScanUnits + m.Size/scanUnit
+	}
+	g.setAside(s, m)
+	g.table.Forget(m.Seq)
+	job := g.jobOf(s, m)
+	job.Lock, job.Limit, job.Key = g.pausedKinds[m.Kind], 0, ""
+	g.table.Block(job)
+	q.refresh(s)
+	return true
+}
+
+// mayBeOfPausedKind reports whether the kind of a running job is paused, or could be. The queue does not know the kinds
+// of the jobs that an earlier leader has started.
+func (q *Queue) mayBeOfPausedKind(j *jobs.Job) bool {
+	return q.HasPausedKinds() && (q.locks.isPaused(q.usage.kindOf[j.Seq]) || j.Since.Time().Before(q.usage.queue.Since))
+}
+
+func (g *LockGate) isPaused(kind string) bool { return g.pausedKinds[kind] != "" }
+
+// countStopped returns how many jobs of a paused kind the queue has found so far.
+func (g *LockGate) countStopped(kind string) int { return g.table.UseOf(g.pausedKinds[kind]).Blocked }
+
+// heldKinds returns status entries for the n paused kinds with the most waiting jobs.
+func (g *LockGate) heldKinds(n int) (list []Held) {
+	for _, kind := range slices.Sorted(maps.Keys(g.pausedKinds)) {
+		if waiting := g.countStopped(kind); waiting > 0 {
+			list = append(list, *heldByKind(kind, waiting))
+		}
+	}
+	slices.SortStableFunc(list, func(a, b Held) int { return b.Waiting - a.Waiting })
+	return list[:min(len(list), n)]
+}
+
+func heldByKind(kind string, waiting int) *Held {
+	return explain(Held{Kind: kind, Waiting: waiting, Because: HeldByPause}, fmt.Sprintf("the kind %q is paused", kind))
+}
