@@ -46,9 +46,22 @@ func (a *stepAgent) read() (map[string]json.RawMessage, error) {
 }
 
 // put stores a step, and returns the value that counts. That is an earlier value if the job already had the step.
-func (a *stepAgent) put(name string, value []byte) (json.RawMessage, error) {
-	_, stored, err := a.send(request{method: http.MethodPut, path: a.path("/steps/" + url.PathEscape(name)), body: value})
+func (a *stepAgent) put(name string, value []byte, cost *int64) (json.RawMessage, error) {
+	path := a.path("/steps/" + url.PathEscape(name))
+	if cost != nil {
+		path += fmt.Sprintf("?cost=%d", *cost)
+	}
+	_, stored, err := a.send(request{method: http.MethodPut, path: path, body: value})
 	return stored, err
+}
+
+// ask posts a request without a body to a path below the delivery, and decodes the response.
+func (a *stepAgent) ask(path string, answer any) error {
+	_, body, err := a.send(request{method: http.MethodPost, path: a.path(path)})
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(body, answer)
 }
 
 // askGiveWay asks once whether the job should give way. A failure means no.
@@ -87,7 +100,7 @@ func stepError(name string, err error) error {
 	refusal, ok := errors.AsType[*api.Error](err)
 	switch {
 	case ok && refusal.Code == api.CodeNotFound:
-		return fmt.Errorf("%w; this agent is too old for steps: upgrade the agent", err)
+		return fmt.Errorf("%w; this agent is too old for steps, or for their costs and signals: upgrade the agent", err)
 	case ok && refusal.Code == api.CodePayloadTooLarge:
 		return Reject(err)
 	}

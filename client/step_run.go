@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"runtime"
 	"slices"
 	"sync"
@@ -30,11 +31,11 @@ type stepRun struct {
 	readErr  error
 
 	mu         sync.Mutex
-	names      map[string]bool // the names that this run has used
-	active     int             // the calls of Step and Sleep that are under way
-	sleeping   int             // those of them that are in waitForBranches
-	branched   bool            // the latest call overlapped another, or came from another goroutine than the handler's
-	changed    chan struct{}   // closed and replaced by noteChangeLocked
+	names      map[stepName]bool // the names that this run has used
+	active     int               // the calls of Step and Sleep that are under way
+	sleeping   int               // those of them that are in waitForBranches
+	branched   bool              // the latest call overlapped another, or came from another goroutine than the handler's
+	changed    chan struct{}     // closed and replaced by noteChangeLocked
 	changedAt  time.Time
 	worked     bool            // this run has called the function of a step
 	progressed bool            // this run has stored a step
@@ -45,7 +46,7 @@ type stepRun struct {
 	advice     api.PauseReason // why ShouldGiveWay has returned true
 	pause      error           // the pause that ends first
 	pauseKind  api.PauseReason // the reason for that pause
-	wakeAt     time.Time       // when that pause ends; zero unless it is a sleep
+	wakeAt     time.Time       // when that pause ends; zero unless it is a sleep or a wait
 	stepErrors []error         // what the steps' functions returned before any pause
 	unanswered error           // a step's error beside a waiting sleep, until a further call shows that the handler has gone on
 	failure    error           // a step's error that takes precedence over the pause
@@ -64,11 +65,17 @@ func stepRunOf(m *Message) *stepRun {
 	return m.steps
 }
 
-// begin registers a call of Step or Sleep. Unless it returns an error, the caller must call end.
-func (r *stepRun) begin(ctx context.Context, name string) error {
+// stepName identifies a step or a wait within a run. A signal may have the same name as a step.
+type stepName struct {
+	name   string
+	signal bool
+}
+
+// begin registers a call of Step, Sleep or WaitFor. Unless it returns an error, the caller must call end.
+func (r *stepRun) begin(ctx context.Context, id stepName) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch {
+	switch name := id.name; {
 	case r.fatal != nil:
 	case ctx.Value(r) != nil || r.active > 0 && isCalledFrom("callStep"):
 		r.fatal = fmt.Errorf("client: step %q is nested in another step: call it after that step has returned", name)
@@ -80,16 +87,16 @@ func (r *stepRun) begin(ctx context.Context, name string) error {
 		r.fatal = Reject(fmt.Errorf("client: the name of step %.64q has %d bytes, but the limit is %d", name, len(name), api.MaxStepName))
 	case name == "" || !utf8.ValidString(name):
 		r.fatal = fmt.Errorf("client: the step name %q is not valid: use non-empty UTF-8 text", name)
-	case r.names[name]:
+	case r.names[id]:
 		r.fatal = fmt.Errorf("client: step %q was already used in this run: give each step its own name", name)
 	}
 	if r.fatal != nil {
 		return r.fatal
 	}
 	if r.names == nil {
-		r.names = map[string]bool{}
+		r.names = map[stepName]bool{}
 	}
-	r.names[name] = true
+	r.names[id] = true
 	r.branched = r.active > 0 || !isCalledFrom("callHandler")
 	r.unanswered = nil
 	r.active++
@@ -112,7 +119,8 @@ func (r *stepRun) noteChangeLocked() {
 }
 
 // valueOf returns the stored JSON of a step. If the job has no such step, it first stores what compute returns.
-func (r *stepRun) valueOf(name string, compute func() (any, error)) (json.RawMessage, error) {
+// The cost is read after that call, and is nil for a step without one.
+func (r *stepRun) valueOf(name string, cost *int64, compute func() (any, error)) (json.RawMessage, error) {
 	if r.isUnderWork() {
 		r.readOnce.Do(func() { r.stored, r.readErr = r.agent.read() })
 	}
@@ -133,7 +141,7 @@ func (r *stepRun) valueOf(name string, compute func() (any, error)) (json.RawMes
 	if !r.isUnderWork() {
 		return text, nil
 	}
-	stored, err := r.agent.put(name, text)
+	stored, err := r.agent.put(name, text, cost)
 	if err != nil {
 		return nil, r.abort(stepError(name, err))
 	}
@@ -144,7 +152,7 @@ func (r *stepRun) valueOf(name string, compute func() (any, error)) (json.RawMes
 }
 
 // execute calls the function of a new step, unless the job must pause first or has been revoked.
-func (r *stepRun) execute(ctx context.Context, name string, f func(context.Context) (any, error)) (any, error) {
+func (r *stepRun) execute(ctx context.Context, name string, cost *int64, f func(context.Context) (any, error)) (any, error) {
 	r.mu.Lock()
 	mayGiveWay := r.progressed // otherwise a job could lose its slot again and again without any progress
 	r.mu.Unlock()
@@ -155,6 +163,10 @@ func (r *stepRun) execute(ctx context.Context, name string, f func(context.Conte
 		return nil, r.freeSlot(api.PauseGiveWay, fmt.Sprintf("before step %q, to give way to another job", name))
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
+	case cost != nil:
+		if err := r.charge(name, *cost); err != nil {
+			return nil, err
+		}
 	}
 	r.mu.Lock()
 	r.worked = true
@@ -175,6 +187,24 @@ func (r *stepRun) execute(ctx context.Context, name string, f func(context.Conte
 		r.failure = err
 	}
 	return nil, err
+}
+
+// charge pays the declared cost of a new step, or pauses the job.
+func (r *stepRun) charge(name string, cost int64) error {
+	if err := checkStepCost(name, cost); err != nil {
+		return r.abort(err)
+	}
+	if !r.isUnderWork() {
+		return nil
+	}
+	var answer api.Charged
+	if err := r.agent.ask(fmt.Sprintf("/steps/%s/charge?cost=%d", url.PathEscape(name), cost), &answer); err != nil {
+		return r.abort(stepError(name, err))
+	}
+	if !answer.Charged {
+		return r.freeSlot(api.PauseBudget, fmt.Sprintf("before step %q, until the budget allows its cost", name))
+	}
+	return nil
 }
 
 // callStep calls f. Its stack frame shows that the goroutine is running a step's function. That reveals a nested step
@@ -244,9 +274,14 @@ func (r *stepRun) freeSlot(kind api.PauseReason, why string) error {
 }
 
 // pauseLocked records that the job must pause, and returns the error that says so. Of several pauses, the shortest counts.
+// A sleep beside a wait for a signal counts as such a wait, so that the signal still wakes the job.
 func (r *stepRun) pauseLocked(kind api.PauseReason, wakeAt time.Time, why string) error {
+	wakeable := kind == api.PauseSignal || r.pauseKind == api.PauseSignal
 	if r.pause == nil || wakeAt.Before(r.wakeAt) {
 		r.pause, r.pauseKind, r.wakeAt = fmt.Errorf("%w %s", ErrPaused, why), kind, wakeAt
+	}
+	if wakeable && r.pauseKind == api.PauseSleep {
+		r.pauseKind = api.PauseSignal
 	}
 	return r.pause
 }
@@ -258,7 +293,7 @@ func (r *stepRun) markPause(s *api.Settlement, paused bool) {
 	defer r.mu.Unlock()
 	switch {
 	case paused:
-		s.Pause, s.NoWork = r.pauseKind, r.pauseKind == api.PauseSleep && !r.worked
+		s.Pause, s.NoWork = r.pauseKind, !r.wakeAt.IsZero() && !r.worked
 	case s.Result == api.Snooze && s.Scope == "" && s.Delay == boundedDelay(0):
 		s.Pause = r.advice
 	}

@@ -18,11 +18,11 @@ const (
 
 // sleep stores wakeAt as the step name, unless the job has that step. It returns nil once the stored time has passed.
 func (r *stepRun) sleep(ctx context.Context, name string, wakeAt time.Time) error {
-	if err := r.begin(ctx, name); err != nil {
+	if err := r.begin(ctx, stepName{name: name}); err != nil {
 		return err
 	}
 	defer r.end()
-	stored, err := r.valueOf(name, func() (any, error) {
+	stored, err := r.valueOf(name, nil, func() (any, error) {
 		switch left := time.Until(wakeAt); {
 		case left > maxDelay:
 			return nil, r.abort(fmt.Errorf("client: step %q cannot sleep until %s: the limit is 365 days", name, wakeAt.Format(time.RFC3339)))
@@ -41,18 +41,21 @@ func (r *stepRun) sleep(ctx context.Context, name string, wakeAt time.Time) erro
 	if !r.isUnderWork() || !storedAt.After(time.Now()) {
 		return nil
 	}
-	return r.waitForBranches(ctx, name, storedAt)
+	return r.waitForBranches(ctx, api.PauseSleep, name, storedAt)
 }
 
-// waitForBranches blocks a sleep while other branches can go on, and then pauses the job. It returns nil if wakeAt comes
+// waitForBranches blocks a sleep or a wait while other branches can go on, and then pauses the job. It returns nil if wakeAt comes
 // while a step is under way. A sleep that is cancelled, or that the handler has left behind, does not pause the job.
-func (r *stepRun) waitForBranches(ctx context.Context, name string, wakeAt time.Time) error {
+func (r *stepRun) waitForBranches(ctx context.Context, kind api.PauseReason, name string, wakeAt time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.sleeping++
 	defer func() { r.sleeping-- }()
 	r.noteChangeLocked()
 	why := fmt.Sprintf("to sleep in step %q", name)
+	if kind == api.PauseSignal {
+		why = fmt.Sprintf("to wait for the signal %q", name)
+	}
 	for {
 		wait, idle := time.Until(wakeAt), r.sleeping == r.active
 		if idle {
@@ -62,13 +65,13 @@ func (r *stepRun) waitForBranches(ctx context.Context, name string, wakeAt time.
 		case r.fatal != nil:
 			return r.fatal
 		case r.pause != nil:
-			return r.pauseLocked(api.PauseSleep, wakeAt, why)
+			return r.pauseLocked(kind, wakeAt, why)
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case r.ending:
 			return fmt.Errorf("client: the sleep %q is dropped, because the job's handler has returned", name)
 		case wait <= 0 && idle:
-			return r.pauseLocked(api.PauseSleep, wakeAt, why)
+			return r.pauseLocked(kind, wakeAt, why)
 		case wait <= 0:
 			return nil
 		}

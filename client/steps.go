@@ -34,25 +34,67 @@ var ErrPaused = errors.New("the job paused")
 //
 // For a Message that was created outside Work, as in a test, Step calls f and stores nothing.
 func Step[T any](ctx context.Context, m *Message, name string, f func(context.Context) (T, error)) (T, error) {
+	return step(ctx, m, name, nil, f)
+}
+
+// StepCost is the cost of a step whose value has the type T, in the units of the queue's budgets.
+type StepCost[T any] struct {
+	// Declared is charged just before the step runs. It stays charged if the step fails or is cut off.
+	Declared int64
+	// Used returns the actual cost, which replaces Declared when the step is stored. It may be nil.
+	Used func(T) int64
+}
+
+// StepWithCost is like [Step], but a new step first pays its cost, on top of the job's own. If a budget does not allow
+// that, StepWithCost returns [ErrPaused], and the job resumes in its tenant's turn. A stored step is never charged again.
+//
+// A cost must be between 0 and [api.MaxCost], or the attempt fails. If only the result of Used is invalid, the step is
+// first stored with its declared cost, so that it does not run again.
+func StepWithCost[T any](ctx context.Context, m *Message, name string, cost StepCost[T], f func(context.Context) (T, error)) (T, error) {
+	return step(ctx, m, name, &cost, f)
+}
+
+func step[T any](ctx context.Context, m *Message, name string, cost *StepCost[T], f func(context.Context) (T, error)) (T, error) {
 	var zero, value T
+	var amount *int64 // the declared cost, and then the actual one
+	if cost != nil {
+		amount = new(cost.Declared)
+	}
 	run := stepRunOf(m)
-	if err := run.begin(ctx, name); err != nil {
+	if err := run.begin(ctx, stepName{name: name}); err != nil {
 		return zero, err
 	}
 	defer run.end()
-	stored, err := run.valueOf(name, func() (any, error) {
-		return run.execute(ctx, name, func(ctx context.Context) (any, error) {
+	var invalidCost error
+	stored, err := run.valueOf(name, amount, func() (any, error) {
+		return run.execute(ctx, name, amount, func(ctx context.Context) (any, error) {
 			result, err := f(ctx)
+			if err == nil && cost != nil && cost.Used != nil {
+				used := cost.Used(result)
+				if invalidCost = checkStepCost(name, used); invalidCost == nil {
+					*amount = used
+				}
+			}
 			return &result, err // a pointer, so that a MarshalJSON method with a pointer receiver is used
 		})
 	})
 	if err != nil {
 		return zero, err
 	}
+	if invalidCost != nil {
+		return zero, run.abort(invalidCost)
+	}
 	if err := json.Unmarshal(stored, &value); err != nil {
 		return zero, run.abort(fmt.Errorf("client: the stored value of step %q does not fit the type %T: %w", name, value, err))
 	}
 	return value, nil
+}
+
+func checkStepCost(name string, cost int64) error {
+	if cost < 0 || cost > api.MaxCost {
+		return fmt.Errorf("client: the cost %d of step %q is not valid: use a number from 0 to %d", cost, name, api.MaxCost)
+	}
+	return nil
 }
 
 // Sleep pauses the job for d, which is at most a year. It stores the waking time as the step name, and returns

@@ -102,7 +102,7 @@ type Settlement struct {
 	Progress JSON `json:"progress,omitempty"`
 	// Pause marks a snooze of only this job as a pause between its steps.
 	Pause PauseReason `json:"pause,omitempty"`
-	// NoWork is set with PauseSleep if the run has begun no new step. What the run was charged is then refunded.
+	// NoWork is set with PauseSleep or PauseSignal if the run has begun no new step. What the run was charged is then refunded.
 	NoWork bool `json:"no_work,omitempty"`
 }
 

@@ -96,6 +96,9 @@ type Job struct {
 	// Steps lists the stored steps of an unfinished or dead job, the oldest first. Only a lookup by sequence or id sets
 	// it.
 	Steps []Step `json:"steps,omitempty"`
+	// StepsCost is the sum of the costs of those steps. WaitingFor lists the job's waits for signals that have no outcome.
+	StepsCost  int64           `json:"steps_cost,omitempty"`
+	WaitingFor []AwaitedSignal `json:"waiting_for,omitempty"`
 	// Output is the result that the worker sent with its ack. OutputDropped is true if that result could not be sent or
 	// stored.
 	Output        json.RawMessage `json:"output,omitempty"`

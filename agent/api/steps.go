@@ -19,6 +19,18 @@ type Step struct {
 	At   time.Time `json:"at"` // when the step was stored
 	// Value is absent in a [Job] that was looked up without its payload.
 	Value json.RawMessage `json:"value,omitempty"`
+	// Cost is what the step has cost, or nil if it had no cost.
+	Cost *int64 `json:"cost,omitempty"`
+	// Signal is true in a [Job] for the outcome of a wait. Its value is the signal's, or null after a timeout.
+	Signal bool `json:"signal,omitempty"`
+	// Until is set only inside the agent, in the record that says until when a job waits for a signal.
+	Until time.Time `json:"-"`
+}
+
+// Charged is the response to POST /v1/messages/{token}/steps/{name}/charge.
+type Charged struct {
+	// Charged is true if the step may run. Otherwise the job must pause with [PauseBudget].
+	Charged bool `json:"charged"`
 }
 
 // GiveWay is the response to POST /v1/messages/{token}/give-way.
@@ -36,4 +48,6 @@ const (
 	PauseSleep    PauseReason = "sleep"    // the job waits for a time of its own choice
 	PauseGiveWay  PauseReason = "give_way" // the job has freed its slot for another job
 	PauseStopping PauseReason = "stopping" // the job's worker is stopping
+	PauseBudget   PauseReason = "budget"   // the job's next step waits for a cost budget
+	PauseSignal   PauseReason = "signal"   // like a sleep, but a signal ends it early
 )

@@ -131,13 +131,13 @@ func (s *Settlement) readPause(a *api.Settlement) error {
 	s.pause, s.noWork = journal.PauseOf(a.Pause), a.NoWork
 	switch {
 	case a.Pause != "" && s.pause == 0:
-		return fmt.Errorf("the pause %.32q is not valid: use sleep, give_way or stopping", a.Pause)
+		return fmt.Errorf("the pause %.32q is not valid: use sleep, signal, budget, give_way or stopping", a.Pause)
 	case s.pause != 0 && (a.Result != api.Snooze || s.wholeKey):
 		return errors.New("the pause field is allowed only in a snooze of one job: remove the field")
-	case s.pause.Interrupts() && s.delay != 0:
+	case s.pause.Protects() && s.delay != 0:
 		return fmt.Errorf("the pause %q needs the delay 0s: use the pause \"sleep\" to wait", a.Pause)
-	case s.noWork && s.pause != journal.Sleeping:
-		return errors.New("the no_work field is allowed only with the pause \"sleep\": remove the field")
+	case s.noWork && !s.pause.Waits():
+		return errors.New("the no_work field is allowed only with the pause \"sleep\" or \"signal\": remove the field")
 	}
 	return nil
 }

@@ -23,6 +23,7 @@
 //	revoke  a delivery that is about to be cancelled keeps its slot
 //	release the slot of a revoked delivery is free
 //	reserve a publisher is about to store a job under an id, so other publishers of that id wait
+//	charge  a step's declared cost is charged, awaited or corrected
 //	source  the newest message that JetStream has copied from a source stream
 //	scanned the positions of the sources reflect all messages up to this one
 //

@@ -34,6 +34,7 @@ type Encoder struct {
 	delayed  *frozenMap[string, Delayed]
 	locks    *frozenMap[uint64, string]
 	progress *frozenMap[uint64, string]
+	charges  *frozenMap[uint64, []StepCharge]
 
 	steps  []step
 	text   []byte // output that Next has not returned yet
@@ -112,6 +113,7 @@ func (e *Encoder) preserve(op *Op) {
 		e.out.preserve(op.Seq)
 		e.back.preserve(op.Seq)
 		e.progress.preserve(op.Seq)
+		e.charges.preserve(op.Seq)
 		e.locks.preserve(op.Seq)
 	}
 }
@@ -121,7 +123,7 @@ func newEncoder(s *State) *Encoder {
 	e := &Encoder{
 		state: s, out: freeze(s.Out), back: freeze(s.Back), revoked: freeze(s.Ledger.Revoked),
 		plans: freeze(s.Plans), newest: freeze(s.Newest), accounts: freeze(s.Ledger.Tenants), delayed: freeze(s.Delayed),
-		locks: freeze(s.Locks), progress: freeze(s.Progress),
+		locks: freeze(s.Locks), progress: freeze(s.Progress), charges: freeze(s.Charges),
 	}
 	e.writeOpenObject(s.smallFields())
 	finished, ids := s.Finished.clone(), s.IDs.Clone()
@@ -139,6 +141,7 @@ func newEncoder(s *State) *Encoder {
 		objectStep(e, `,"delayed":{`, e.delayed, nil),
 		tableStep(e, `,"locks":{`, '}', e.locks, nil, writeText),
 		tableStep(e, `,"progress":{`, '}', e.progress, nil, writeText),
+		tableStep(e, `,"charges":{`, '}', e.charges, nil, func(seq uint64, open []StepCharge) { e.writeMember(strconv.FormatUint(seq, 10), open) }),
 	}
 	if !s.Ledger.IsZero() {
 		e.addAccountSteps(s.Ledger)

@@ -26,6 +26,7 @@ const (
 	ReserveID
 	Source
 	Scanned
+	Charge
 )
 
 // The reasons for which a job is finished.
@@ -85,6 +86,8 @@ type Op struct {
 	Delayed *Delayed  // Delay; nil deletes the job's entry
 	// Progress is the JSON that a job has last reported, in the Back of a pause.
 	Progress string
+	// Charge is the content of a Charge operation.
+	Charge *StepCharge
 	// Overwrite is true for a Clean whose Seqs must be overwritten on the server's disk.
 	Overwrite bool
 	// Position is used by Source. nil deletes the source's entry.
@@ -118,6 +121,9 @@ func (op *Op) Size() int {
 	}
 	if d := op.Delayed; d != nil {
 		size += fixedBytes + 2*seqBytes + textSize(d.Line, d.ID, d.Why, d.Kind, d.Lock)
+	}
+	if c := op.Charge; c != nil {
+		size += 4*seqBytes + textSize(c.Step, c.Run.Boot)
 	}
 	if p := op.Position; p != nil {
 		size += fixedBytes + 4*seqBytes + textSize(p.Identity)

@@ -11,9 +11,13 @@ const (
 	Sleeping Pause = iota + 1
 	GaveWay
 	Stopped
+	ForBudget
+	ForSignal
 )
 
-var pauseReasons = [...]api.PauseReason{Sleeping: api.PauseSleep, GaveWay: api.PauseGiveWay, Stopped: api.PauseStopping}
+var pauseReasons = [...]api.PauseReason{
+	Sleeping: api.PauseSleep, GaveWay: api.PauseGiveWay, Stopped: api.PauseStopping, ForBudget: api.PauseBudget, ForSignal: api.PauseSignal,
+}
 
 // PauseOf converts the API's name of a pause. It returns 0 for an unknown name.
 func PauseOf(reason api.PauseReason) Pause {
@@ -36,6 +40,13 @@ func (p Pause) Reason() api.PauseReason {
 // Interrupts reports whether the job paused for the sake of others. Such a job is treated as if it had kept running,
 // except that it holds no slot.
 func (p Pause) Interrupts() bool { return p == GaveWay || p == Stopped }
+
+// Protects reports whether the job did not choose to pause. Nothing may end such a job that would not end a running one,
+// except a purge.
+func (p Pause) Protects() bool { return p.Interrupts() || p == ForBudget }
+
+// Waits reports whether the job has chosen to pause until a time.
+func (p Pause) Waits() bool { return p == Sleeping || p == ForSignal }
 
 // Payment says what the earlier runs of a paused job's current attempt have paid.
 type Payment uint8

@@ -138,6 +138,8 @@ func (op *Op) canGroupWith(o *Op) bool {
 func appendGroup(b []byte, ops []Op) []byte {
 	op := &ops[0]
 	switch op.Kind {
+	case Charge:
+		b = appendCharge(b, op)
 	case Out:
 		b = appendSeqs(append(b, `{"out":[`...), ops)
 		b = appendLocks(appendExpiries(appendSubjects(b, ops), ops), ops)
@@ -333,6 +335,7 @@ type group struct {
 	Reserve  string     `json:"reserve"`
 	Progress string     `json:"progress"`
 
+	Charge   *StepCharge     `json:"charge"`
 	Source   string          `json:"source"`
 	Position *SourcePosition `json:"position"`
 	Scanned  *uint64         `json:"scanned"`
@@ -424,6 +427,17 @@ func (g *group) appendTo(list []Op) []Op {
 			Kind: Back, Seq: g.Back, Line: g.Line, Attempt: g.Attempt, Until: g.Until, Why: g.Why, Final: g.Final, Past: g.Past, At: g.At,
 			Lock: g.lockAt(0), Progress: g.Progress,
 		})
+	default:
+		return g.appendSingle(list)
+	}
+	return list
+}
+
+// appendSingle is the part of appendTo for all operations but Out, Done and Back.
+func (g *group) appendSingle(list []Op) []Op {
+	switch {
+	case g.Charge != nil:
+		list = append(list, Op{Kind: Charge, Seq: g.Seq, Charge: g.Charge})
 	case g.Clean != nil:
 		list = append(list, g.Clean.op())
 	case g.Cut > 0:

@@ -35,7 +35,9 @@ type snapshot struct {
 	Delayed  map[string]Delayed  `json:"delayed,omitempty"`
 	Locks    map[uint64]string   `json:"locks,omitempty"`
 	Progress map[uint64]string   `json:"progress,omitempty"`
-	Sources  Sources             `json:"sources,omitzero"`
+
+	Charges map[uint64][]StepCharge `json:"charges,omitempty"`
+	Sources Sources                 `json:"sources,omitzero"`
 }
 
 type outBody struct {
@@ -218,6 +220,7 @@ func decodeState(parts [][]byte) (*State, error) {
 	for seq, value := range j.Progress { // order does not matter: the entries are independent
 		s.setProgress(seq, value)
 	}
+	maps.Copy(s.Charges, j.Charges)
 	maps.Copy(s.Begins, j.Begins)
 	for seq, lock := range j.Locks { // order does not matter: the entries are independent
 		s.Locks[seq] = intern(lock)

@@ -119,6 +119,8 @@ type State struct {
 	Delayed  map[string]Delayed // by handle
 	Locks    map[uint64]string  // the lock that each job holds, by its sequence
 	Progress map[uint64]string  // what each job had reported at the latest pause of its current attempt
+	// Charges holds the open charges of each job's steps. The lists are never modified.
+	Charges map[uint64][]StepCharge
 	// Cleaning is the last Clean operation. Its leader may have stopped before carrying it out.
 	Cleaning Op
 	Ledger   Ledger
@@ -138,7 +140,7 @@ func NewState() *State {
 	return &State{
 		Out: map[uint64]Running{}, Back: map[uint64]Returned{}, Begins: map[string]uint64{}, Plans: map[string]Named{},
 		Newest: map[string]Newest{}, Stale: map[uint64]bool{}, Delayed: map[string]Delayed{}, Locks: map[uint64]string{},
-		Progress: map[uint64]string{},
+		Progress: map[uint64]string{}, Charges: map[uint64][]StepCharge{},
 	}
 }
 
@@ -178,6 +180,8 @@ func (s *State) Apply(op *Op) {
 		s.keepProgress(op)
 	case Use, Revoke, Release:
 		s.applyIsolation(op)
+	case Charge:
+		s.applyCharge(op)
 	case Delay:
 		s.applyDelay(op)
 	case ReserveID:
@@ -247,6 +251,7 @@ func (s *State) finish(op *Op) {
 		s.noteID(op)
 	}
 	delete(s.Stale, op.Seq)
+	delete(s.Charges, op.Seq)
 	s.setProgress(op.Seq, NoProgress)
 	s.Finished.Add(op.Seq)
 	s.Remains.add(op.Seq, subject, plain)
@@ -323,6 +328,7 @@ func (s *State) cut(seq uint64) {
 	maps.DeleteFunc(s.Newest, func(_ string, n Newest) bool { return max(n.Seq, n.Freed) >= seq })
 	maps.DeleteFunc(s.Ledger.Revoked, func(q uint64, _ Revoked) bool { return q >= seq })
 	maps.DeleteFunc(s.Locks, func(q uint64, _ string) bool { return q >= seq })
+	maps.DeleteFunc(s.Charges, func(q uint64, _ []StepCharge) bool { return q >= seq })
 	for q := range s.Progress {
 		if q >= seq {
 			s.setProgress(q, NoProgress)

@@ -21,10 +21,12 @@ const (
 	erasuresAbility = "erasures"
 	// storageAbility means that the agent applies fair_share.storage.
 	storageAbility = "storage"
+	// signalsAbility means that the agent, as the leader, wakes a job for a signal.
+	signalsAbility = "signals"
 )
 
 // ownAbilities lists the abilities of this version. It must not be modified.
-var ownAbilities = append(journal.KnownFeatures(), negotiationAbility, plansAbility, erasuresAbility, storageAbility)
+var ownAbilities = append(journal.KnownFeatures(), negotiationAbility, plansAbility, erasuresAbility, storageAbility, signalsAbility)
 
 // announceAbilities adds the leader's abilities to its answer to a heartbeat. Members up to 0.6.0 read only the flags.
 func (a *Answer) announceAbilities() {

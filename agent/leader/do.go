@@ -83,6 +83,8 @@ func (l *leader) handleOptional(d *Do, reply func(*Answer)) bool {
 		l.proveLeadership() // a deposed leader must not answer before its successor
 		l.commit(func() { reply(l.stampAnswer(Answer{Woken: &woken})) })
 		l.makeProgress()
+	case d.Steps != nil:
+		l.handleSteps(d.Steps, reply)
 	case d.Outcomes != nil:
 		reply(l.stampAnswer(Answer{Outcomes: new(l.q.OutcomesOf(l.w.Now(), d.Outcomes.Key, d.Outcomes.Kind))}))
 	default:

@@ -229,6 +229,8 @@ type Do struct {
 	PurgeKind *Purge `json:"purge_kind,omitempty"`
 	// Wake ends backoffs and snoozes.
 	Wake *queue.Wake `json:"wake,omitempty"`
+	// Steps is a request about the costs or the signals of one job.
+	Steps *StepRequest `json:"steps,omitempty"`
 	// Outcomes asks how jobs like a failed one have fared.
 	Outcomes *OutcomesQuery `json:"outcomes,omitempty"`
 }
@@ -301,4 +303,5 @@ type Answer struct {
 	Granted   bool             `json:"granted,omitempty"`  // to Do.PauseKinds and Do.PurgeKind; false from an older leader
 	Woken     *queue.Woken     `json:"woken,omitempty"`    // to Do.Wake; nil from an older leader
 	Outcomes  *queue.Outcomes  `json:"outcomes,omitempty"` // to Do.Outcomes; nil from an older leader
+	Steps     *StepAnswer      `json:"steps,omitempty"`    // to Do.Steps; nil from an older leader
 }

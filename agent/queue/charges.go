@@ -88,14 +88,20 @@ func (s *accounts) refundQueueStart(started journal.Instant) {
 // correctQueueCharge replaces the declared cost of job seq with its actual cost in the queue's budget. The
 // "started" argument is for budget.recordCost.
 func (s *accounts) correctQueueCharge(seq uint64, declared, actual int64, started journal.Instant) {
-	budgetOfQueue(&s.def.Limits).recordCost(&s.state.Ledger.Queue, s.clock.at, started, actual-declared)
 	charged, known := s.charged[seq]
 	// A job that costs at most one period's budget was charged in full. For a costlier job that an earlier leader
 	// started, one period's budget is the least that can have been charged.
 	if !known {
 		charged = min(declared, s.def.Limits.CostRate.Cost)
 	}
-	s.chargeQueue(max(actual-declared, 0) + min(actual-charged, 0)) // a debt that was written off is not refunded
+	s.replaceQueueCharge(declared, charged, actual, started)
+}
+
+// replaceQueueCharge replaces a declared cost with the actual one in the queue's budget. The "charged" argument is the part
+// of the declared cost that was not written off. The result is what this call writes off.
+func (s *accounts) replaceQueueCharge(declared, charged, actual int64, started journal.Instant) (forgiven int64) {
+	budgetOfQueue(&s.def.Limits).recordCost(&s.state.Ledger.Queue, s.clock.at, started, actual-declared)
+	return s.chargeQueue(max(actual-declared, 0) + min(actual-charged, 0)) // a debt that was written off is not refunded
 }
 
 // forgetCharge drops what the accounts know about the declared cost of job seq, unless a later run can still correct it.

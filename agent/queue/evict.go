@@ -35,7 +35,7 @@ const (
 
 // Evictable chooses the jobs to evict so that the new message n fits. It chooses the oldest waiting jobs of the lowest
 // level, and never a job with a higher priority than n. A job that waits for a retry is a candidate too, even during
-// its backoff, but one that gave way or whose worker stopped is not. Evictable only chooses the jobs; the caller evicts them.
+// its backoff, but one whose pause protects it is not. Evictable only chooses the jobs; the caller evicts them.
 func (q *Queue) Evictable(now time.Time, n Newcomer) ([]*Message, Verdict) {
 	finished := q.state.Remains.Len()
 	if q.Due(now); q.state.Remains.Len() > finished {
@@ -107,7 +107,7 @@ func (q *Queue) evictAt(level int, only *backlog.Subject, e *eviction) Verdict {
 		switch item, seq, isFresh := fresh.Peek(); {
 		case !isFresh && !isBack && aside == 0:
 			return AllInHand
-		case isBack && q.isInterrupted(back):
+		case isBack && q.isProtected(back):
 			back, isBack = nextReturned()
 			continue
 		case level < e.level:
@@ -141,7 +141,7 @@ func (q *Queue) oldestReturned(l *backlog.Subject, n int) (seqs []uint64) {
 			if len(seqs) == end {
 				break
 			}
-			if q.jobs.SubjectOf(seq) == l.Name && !q.isInterrupted(seq) {
+			if q.jobs.SubjectOf(seq) == l.Name && !q.isProtected(seq) {
 				seqs = append(seqs, seq)
 			}
 		}

@@ -66,7 +66,7 @@ func (f *forecast) line() *estimate.Line {
 		Ahead: f.ahead, JobSeconds: f.secondsOf(f.key), Limits: f.limitsOf(f.own.tenant),
 		QueueLimits: f.queueLimits(), Slots: float64(max(f.jobs.InFlight(), 1)),
 	}
-	if f.isInterrupted(f.seq) { // it is first in its line, and needs no rate or budget
+	if f.state.Back[f.seq].Past.Pause.Interrupts() { // it is first in its line, and needs no rate or budget
 		line.Ahead, line.Limits, line.QueueLimits = 0, nil, nil
 	}
 	for level := range f.own.level {

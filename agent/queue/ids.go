@@ -50,7 +50,7 @@ func (h idHost) DedupWindow() time.Duration { return h.def.DedupWindow }
 // interrupted job counts as running.
 func (h idHost) Pending(seq uint64) bool {
 	b, back := h.state.Back[seq]
-	return h.Waits(seq) || back && b.Final == "" && !b.Past.Pause.Interrupts()
+	return h.Waits(seq) || back && b.Final == "" && !b.Past.Pause.Protects()
 }
 
 func (h idHost) Replace(seq uint64, subject, id string) {

@@ -24,13 +24,25 @@ func recognizeGivingWay(j *jobs.Job, how *Settlement) {
 	}
 }
 
-// isInterrupted reports whether job seq waits because it gave way or its worker stopped. Nothing may end such a job that
-// would not end a running one, except a purge.
-func (q *Queue) isInterrupted(seq uint64) bool { return q.state.Back[seq].Past.Pause.Interrupts() }
+// Signal tells the queue that a signal for job seq is stored. A job that waits for signals becomes ready. A
+// running job may already have looked for the signal, so its next such wait ends at once.
+func (q *Queue) Signal(now time.Time, seq uint64) {
+	q.advance(now)
+	switch j, past := q.jobs.Get(seq), q.state.Back[seq].Past; {
+	case j == nil:
+	case j.State.HasSlot():
+		j.Signalled = true
+	case j.State == jobs.BackingOff && past.Pause == journal.ForSignal:
+		q.makeReady(seq, past)
+	}
+}
+
+// isProtected reports whether job seq is in a pause that protects it; see [journal.Pause.Protects].
+func (q *Queue) isProtected(seq uint64) bool { return q.state.Back[seq].Past.Pause.Protects() }
 
 // HasExpired reports whether the TTL of the waiting job m ends that job at now.
 func (q *Queue) HasExpired(now time.Time, m *Message) bool {
-	return !m.Expires.IsZero() && !m.Expires.After(now) && !q.isInterrupted(m.Seq)
+	return !m.Expires.IsZero() && !m.Expires.After(now) && !q.isProtected(m.Seq)
 }
 
 // progressToKeep returns the progress that the journal should record with the end of a delivery, or "". A large value is
@@ -69,7 +81,7 @@ func billFor(r *journal.Running, how *Settlement) bill {
 		b.actual, b.payment = b.charged, journal.PaidDeclared
 	}
 	// A handler that reports its costs has paid only for the past, so the run after its sleep needs a new estimate.
-	needsEstimate := how.Pause == journal.Sleeping && b.payment == journal.PaidReported
+	needsEstimate := how.Pause.Waits() && b.payment == journal.PaidReported
 	if needsEstimate || how.Pause == 0 && how.Result != Unused {
 		b.payment = journal.Unpaid
 	}

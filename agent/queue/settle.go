@@ -140,7 +140,10 @@ func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 		how.Result, how.Reason, status = TimedOut, "", Expired
 		how.Pause, paid.payment = 0, journal.Unpaid
 	}
-	q.usage.settle(q.at, j, key, &how, paid.settled())
+	if how.Pause == journal.ForSignal && j.Signalled {
+		how.Delay = 0
+	}
+	q.usage.settle(q.at, j, key, &how, paid.settled()+q.endStepCharges(j, r.Token(), &how))
 	if how.Result == Ack {
 		q.decide(journal.Op{Kind: journal.Done, Seq: j.Seq, Line: r.Line, Why: journal.Acked})
 		q.refreshAfterRelease(s)
@@ -240,7 +243,7 @@ func shorten(reason string) string {
 // the job would be retried, but a newer job with the same id has replaced it, applyBackOp finishes the job instead.
 func (q *Queue) applyBackOp(s *share, op journal.Op) {
 	if op.Final == "" {
-		if q.state.Stale[op.Seq] && !op.Past.Pause.Interrupts() {
+		if q.state.Stale[op.Seq] && !op.Past.Pause.Protects() {
 			q.finish(op.Seq, journal.Replaced)
 			return
 		}

@@ -179,7 +179,7 @@ func (q *Queue) lastAttemptAt(s *share, seq uint64) journal.Instant {
 	if h := q.storage.tenants[s.key]; h == nil || h.pressures[deadStore] < storage.FarAbove || q.locks.table.UseOf(q.state.Locks[seq]).Blocked > 0 {
 		return 0
 	}
-	if b := q.state.Back[seq]; b.Past.Pause.Interrupts() || q.retry.finalReason(b.Attempt+1, b.Past) == "" {
+	if b := q.state.Back[seq]; b.Past.Pause.Protects() || q.retry.finalReason(b.Attempt+1, b.Past) == "" {
 		return 0
 	}
 	return q.at.Add(lastAttemptDelay + time.Duration(s.jobs.Len())*time.Millisecond)

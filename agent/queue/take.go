@@ -133,10 +133,10 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 		Snoozes: int(b.Past.Snoozes), TimeLimit: cmp.Or(m.Timeout, q.def.Timeout), Isolation: b.Past.Isolation,
 	}
 	exemption := jobs.ExemptionOf(b.Past)
-	if exemption != jobs.NotExempt {
+	if exemption != jobs.NotExempt || b.Past.Payment != journal.Unpaid {
 		cost = 0
 	}
-	if exemption == jobs.FromRates { // an agent would not deliver a job after its TTL
+	if b.Past.Pause.Protects() { // an agent would not deliver a job after its TTL
 		got.Message = new(*m)
 		got.Expires = time.Time{}
 	}
@@ -167,6 +167,9 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	}
 	if exemption != jobs.FromRates {
 		q.accounts.chargeStart(s.tenant, m.Seq, cost)
+	}
+	if b.Past.Pause == journal.ForBudget {
+		q.prepayStep(m.Seq, to.Delivery)
 	}
 	atShare := b.From.Boot == "" && q.noteNewStart(s.tenant)
 	if q.updateCapped(s.tenant) || atShare || q.accounts.isThrottled(s.tenant) {

@@ -156,6 +156,7 @@ func (h host) Loaded(j *jobs.Job) {
 	if !j.State.HasSlot() {
 		return
 	}
+	j.Signalled = true // the journal does not record that, so assume it
 	s := shareOfJob(j)
 	weight, _ := h.configuredWeight(s.tenant)
 	h.sched.resume(h.elapsed(), s, weight)

@@ -38,7 +38,7 @@ func (q *Queue) Wake(now time.Time, w Wake) (done Woken) {
 			done.Rest = &w
 			return done
 		case w.Key != nil && q.keyOf(shareOfJob(j), j.Subject) != *w.Key:
-		case past.Pause == journal.Sleeping:
+		case past.Pause.Waits():
 			done.Sleeping++
 		case q.locks.awaitsFirstStart(j.Seq) && past.Scope == 0:
 			done.Delayed++

@@ -35,6 +35,8 @@ type Options struct {
 	DeadLetters DeadLetters
 	// Steps stores the steps of running jobs. If it is nil, those calls are refused.
 	Steps Steps
+	// Pipelines charges steps, and passes signals to jobs. If it is nil, those calls are refused.
+	Pipelines Pipelines
 	// Definitions returns the definitions of all of the agent's queues. HasAssignedPlan reports whether an operator has
 	// assigned a plan to a tenant in a queue. Neither may block. If either is nil, the calls that change a plan in all
 	// queues are refused.

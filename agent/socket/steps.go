@@ -53,14 +53,19 @@ func stepHandler(serve func(*exchange, *broker.Message) (any, error)) func(*exch
 			return nil, err
 		}
 		x.deliveryConfirmed = status == api.StatusOK
-		return serve(x, m)
+		result, err := serve(x, m)
+		if pause, ok := errors.AsType[*delivery.PauseError](err); ok {
+			x.applySettlements([]delivery.Settlement{pause.Settlement(x.names[0])}) // it continues in the background if the leader is slow
+			return nil, newError(api.Code(api.StatusAlreadySettled), "%s. The agent has paused the job for %v without using an attempt: stop working on it", pause.Reason, pause.Delay)
+		}
+		return result, err
 	}
 }
 
 // checkSteps returns an error unless the queue has steps, and the delivery m is running.
 func (x *exchange) checkSteps(m *broker.Message) error {
 	if x.queue.Steps == nil {
-		return newError(api.CodeNeedsSteps, "queue %s stores no steps: add steps: true to the queue's configuration", m.Queue)
+		return needsSteps(m.Queue)
 	}
 	if x.deliveryConfirmed {
 		return nil
@@ -96,7 +101,7 @@ func (x *exchange) handleListSteps(m *broker.Message) (any, error) {
 // earlier one if the status is 200 instead of 201.
 func (x *exchange) handlePutStep(m *broker.Message) (any, error) {
 	name := x.names[1]
-	value, err := x.readStepValue(name)
+	value, err := x.readStepValue("step", name, "")
 	if err == nil {
 		err = x.checkSteps(m)
 	}
@@ -104,11 +109,7 @@ func (x *exchange) handlePutStep(m *broker.Message) (any, error) {
 		return nil, err
 	}
 	// The write goes on if the client disconnects, because the step's work is done.
-	stored, created, err := x.Steps.PutStep(x.workCtx, m, name, value)
-	if pause, ok := errors.AsType[*delivery.PauseError](err); ok {
-		x.applySettlements([]delivery.Settlement{pause.Settlement(x.names[0])}) // it continues in the background if the leader is slow
-		return nil, newError(api.Code(api.StatusAlreadySettled), "%s. The agent has paused the job for %v without using an attempt: stop working on it", pause.Reason, pause.Delay)
-	}
+	stored, created, err := x.putStep(x.workCtx, m, name, value)
 	if err != nil {
 		return nil, err
 	}
@@ -120,26 +121,42 @@ func (x *exchange) handlePutStep(m *broker.Message) (any, error) {
 	return nil, nil
 }
 
-// readStepValue validates a step's name, and returns the request's body as compact JSON.
-func (x *exchange) readStepValue(name string) ([]byte, error) {
+func needsSteps(queue string) error {
+	return newError(api.CodeNeedsSteps, "queue %s stores no steps: add steps: true to the queue's configuration", queue)
+}
+
+// checkStepName validates the name of a step or a signal. The noun says which it is.
+func checkStepName(noun, name string) error {
 	switch {
 	case len(name) > api.MaxStepName:
-		return nil, newError(api.CodePayloadTooLarge, "the name of step %.64q has %d bytes, but the limit is %d", name, len(name), api.MaxStepName)
+		return newError(api.CodePayloadTooLarge, "the name of %s %.64q has %d bytes, but the limit is %d", noun, name, len(name), api.MaxStepName)
 	case !utf8.ValidString(name):
-		return nil, badRequest("the name of step %q is not valid UTF-8", name)
+		return badRequest("the name of %s %q is not valid UTF-8", noun, name)
+	}
+	return nil
+}
+
+// readStepValue validates the name of a step or a signal, and returns the request's body as compact JSON. An empty body
+// counts as ifEmpty.
+func (x *exchange) readStepValue(noun, name, ifEmpty string) ([]byte, error) {
+	if err := checkStepName(noun, name); err != nil {
+		return nil, err
 	}
 	text, err := x.readBody(api.MaxStepValue, func() *api.Error {
-		return newError(api.CodePayloadTooLarge, "the value of step %q is larger than the limit of %d bytes: store it elsewhere, and return its address", name, api.MaxStepValue)
+		return newError(api.CodePayloadTooLarge, "the value of %s %q is larger than the limit of %d bytes: store it elsewhere, and return its address", noun, name, api.MaxStepValue)
 	})
 	if err != nil {
 		return nil, err
 	}
+	if len(text) == 0 {
+		text = []byte(ifEmpty)
+	}
 	if jsonfield.Deeper(text, maxStepDepth) {
-		return nil, newError(api.CodePayloadTooLarge, "the value of step %q is nested more than %d levels deep", name, maxStepDepth)
+		return nil, newError(api.CodePayloadTooLarge, "the value of %s %q is nested more than %d levels deep", noun, name, maxStepDepth)
 	}
 	var value bytes.Buffer
 	if !utf8.Valid(text) || json.Compact(&value, text) != nil {
-		return nil, badRequest(`the value of step %q is not JSON in UTF-8: send a value such as {"pages":3} or null, and put text in quotes`, name)
+		return nil, badRequest(`the value of %s %q is not JSON in UTF-8: send a value such as {"pages":3} or true, and put text in quotes`, noun, name)
 	}
 	return value.Bytes(), nil
 }

@@ -48,19 +48,20 @@ func ExemptionOf(past journal.Past) Exemption {
 	switch {
 	case past.Pause.Interrupts():
 		return FromRates
-	case past.Payment != journal.Unpaid:
+	case past.Payment != journal.Unpaid && past.Pause != journal.ForBudget:
 		return FromBudgets
 	}
 	return NotExempt
 }
 
-// Job is an entry of the table. The table's owner may modify only Told, AskedToGiveWay and Ticket.
+// Job is an entry of the table. The table's owner may modify only Told, AskedToGiveWay, Signalled and Ticket.
 type Job struct {
 	Seq            uint64
 	State          State
 	Isolation      journal.Isolation
 	Told           bool      // the reply to a heartbeat has told the agent that this attempt is revoked
 	AskedToGiveWay bool      // the leader has told this run to give up its slot
+	Signalled      bool      // a signal may have been stored during this run
 	exemption      Exemption // NotExempt unless the job is ready
 	parked         bool      // see Table.Park
 	counted        bool      // see Table.StoredOn

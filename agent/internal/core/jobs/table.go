@@ -134,7 +134,7 @@ func (t *Table) factsOf(now journal.Instant, seq uint64) facts {
 			f.state = GivenUp
 			return f
 		}
-		if !b.Past.Pause.Interrupts() {
+		if !b.Past.Pause.Protects() {
 			f.expires = t.owner.Expiry(b.Expires)
 		}
 		f.due = f.expires
@@ -174,7 +174,7 @@ func (t *Table) move(now journal.Instant, seq uint64) (was Job, is State) {
 		t.jobs[seq] = j
 	}
 	if !was.State.HasSlot() || !f.state.HasSlot() { // otherwise the same attempt continues
-		j.Isolation, j.Told, j.AskedToGiveWay = min(f.isolation, journal.Alone), false, false
+		j.Isolation, j.Told, j.AskedToGiveWay, j.Signalled = min(f.isolation, journal.Alone), false, false, false
 		if j.Since = f.since; j.Since == 0 {
 			j.Since = now
 		}

@@ -12,6 +12,9 @@
 // a dash. An id would not do, because publishers reuse ids, and a server that has lost writes reuses sequences. <hash>
 // is the first 128 bits of the name's SHA-256, in hex.
 //
+// A step with a cost has the header Fairlead-Cost. A wait for a signal is two steps with marked names: its deadline, in
+// the header Fairlead-Until, and its outcome, which is the signal's value or null for a timeout.
+//
 // Any agent writes a step, on the condition that its subject is unused. So the first value wins without the queue's
 // leader, and a worker that has lost its job cannot overwrite anything.
 //

@@ -3,7 +3,6 @@ package stepstore
 import (
 	"cmp"
 	"context"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -46,11 +45,6 @@ func NewReads() *Reads {
 type storedStep struct {
 	api.Step
 	seq uint64
-}
-
-func stepOf(m *wire.Stored) storedStep {
-	name, _ := url.PathUnescape(m.Header.Get(nameHeader)) // cannot fail: Put has escaped it
-	return storedStep{api.Step{Name: name, At: m.Time.UTC(), Value: m.Data}, m.Seq}
 }
 
 func inStoredOrder(stored []storedStep) []api.Step {

@@ -5,21 +5,19 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"net/url"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/rights"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
 const (
-	// nameHeader holds a step's name, percent-encoded.
-	nameHeader = "Fairlead-Step"
 	// maxParallelRequests limits the concurrent requests of one read or sweep.
 	maxParallelRequests = 8
 	// conflictPause is the delay before a refused write is repeated, if no other value is stored.
@@ -79,15 +77,32 @@ func (s *Store) PrepareHeir(ctx context.Context, o Owner) (hasSteps bool, err er
 // Put stores a step, unless the owner has one of that name. It returns the stored value, and whether this call has
 // stored it. It is safe to call again after any error.
 func (s *Store) Put(ctx context.Context, o Owner, name string, value []byte) (stored []byte, created bool, err error) {
-	m := &nats.Msg{Subject: s.subject(stepToken, o.Key, o.Job(), hashOf(name)), Header: wire.ExpectLast(0), Data: value}
-	m.Header.Set(nameHeader, url.PathEscape(name))
+	step, created, err := s.PutStep(ctx, o, api.Step{Name: name, Value: value})
+	return step.Value, created, err
+}
+
+// PutStep is like [Store.Put], but also stores a step's cost, and the records of signals.
+func (s *Store) PutStep(ctx context.Context, o Owner, step api.Step) (stored api.Step, created bool, err error) {
+	m := &nats.Msg{Subject: s.subject(stepToken, o.Key, o.Job(), IDOf(step)), Header: headerOf(step), Data: step.Value}
 	switch earlier, err := s.create(ctx, m); {
 	case err != nil:
-		return nil, false, err
+		return api.Step{}, false, err
 	case earlier != nil:
-		return earlier.Data, false, nil
+		return stepOf(earlier).Step, false, nil
 	}
-	return value, true, nil
+	return step, true, nil
+}
+
+// Get returns the owner's stored record that has the same id as the given one, or nil.
+func (s *Store) Get(ctx context.Context, o Owner, like api.Step) (*api.Step, error) {
+	stored, err := s.fetch(ctx, []string{s.subject(stepToken, o.Key, o.Job(), IDOf(like))})
+	switch {
+	case errors.Is(err, ErrVanished):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	return &stored[0].Step, nil
 }
 
 // create writes m, whose header must require an unused subject. If the subject is in use, it returns the message that

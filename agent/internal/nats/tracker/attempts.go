@@ -171,7 +171,7 @@ func (t *Tracker) unfinishedJob(seq uint64, state jobs.State, line string, out *
 		job.State, job.Attempt, job.Reason = shownState(state, back), back.Attempt, back.Final
 		history.MergeAttempt(&job, api.JobAttempt{Attempt: back.Attempt, Error: back.Why})
 		job.SnoozeReason, job.Paused = p.snoozeReason, back.Past.Pause.Reason()
-		if job.Paused == api.PauseSleep {
+		if back.Past.Pause.Waits() {
 			job.PausedUntil = back.Until.UTC()
 		}
 		if job.State == api.JobRetrying {

@@ -34,7 +34,7 @@ func (svc *Service) Wake(ctx context.Context, name string, r api.WakeRequest) (*
 		notes = append(notes, "A delayed job is not woken: publish it again with the same id, using fairlead publish --replace.")
 	}
 	if total.Sleeping > 0 {
-		notes = append(notes, "A job in a sleep is not woken: to continue early, a job must wait for a signal, which fairlead signal sends.")
+		notes = append(notes, "A job that sleeps or waits for a signal is not woken. Use fairlead signal, and let the handler call wait_for instead of sleep.")
 	}
 	return &api.Woken{Woken: total.Woken, Note: strings.Join(notes, " ")}, nil
 }

@@ -3,7 +3,9 @@
 //
 // # Guarantees
 //
-//   - Storing and reading the steps of a job that this agent has delivered needs no leader, unless their stream is full.
+//   - Storing and reading the steps of a job that this agent has delivered needs no leader, unless their stream is full
+//     or a step has a cost.
+//   - Either a signal or its timeout wins, because both write the same record. No wake-up is lost; see signals.go.
 //   - A job that uses no steps causes no request to NATS, apart from the occasional check of the reserve.
 //   - A step is refused for a full stream only after a sweep has found no steps of ended jobs.
 //   - A queue whose jobs fill NATS still drains, because a reserve keeps space for one job's steps.

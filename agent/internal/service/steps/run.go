@@ -38,7 +38,7 @@ type run struct {
 	awaitedSweep atomic.Uint64 // see stream.withRoom
 
 	mu    sync.Mutex
-	sizes map[string]int // of the values that are stored or being written, by name; nil until the steps are loaded
+	sizes map[string]int // of the values that are stored or being written, by stepstore.IDOf; nil until the steps are loaded
 }
 
 // load reads the job's steps, and notes their sizes.
@@ -59,7 +59,7 @@ func (r *run) load(ctx context.Context) ([]api.Step, error) {
 		r.sizes = map[string]int{}
 	}
 	for _, step := range steps {
-		r.sizes[step.Name] = len(step.Value)
+		r.sizes[stepstore.IDOf(step)] = len(step.Value)
 		r.hasSteps.Store(true)
 	}
 	return steps, nil
@@ -90,16 +90,17 @@ func (r *run) pressureLimit() storage.Pressure {
 	return storage.FarAbove
 }
 
-// put stores a step within the job's limits; see [stepstore.Store.Put].
-func (r *run) put(ctx context.Context, name string, value []byte) (stored []byte, created bool, err error) {
+// put stores a step within the job's limits; see [stepstore.Store.PutStep].
+func (r *run) put(ctx context.Context, step api.Step) (stored api.Step, created bool, err error) {
 	if !r.isLoaded() {
 		if _, err := r.load(ctx); err != nil {
-			return nil, false, err
+			return stored, false, err
 		}
 	}
-	reserved, err := r.reserve(name, len(value))
+	id, name, value := stepstore.IDOf(step), step.Name, step.Value
+	reserved, err := r.reserve(id, name, len(value))
 	if err != nil {
-		return nil, false, err
+		return stored, false, err
 	}
 	put := func() (err error) {
 		if reserved && r.shares != nil {
@@ -109,27 +110,27 @@ func (r *run) put(ctx context.Context, name string, value []byte) (stored []byte
 			}
 			defer done()
 		}
-		stored, created, err = r.stream.store.Put(ctx, r.owner, name, value)
+		stored, created, err = r.stream.store.PutStep(ctx, r.owner, step)
 		return err
 	}
 	err = r.stream.reserve.write(ctx, r, len(value), func() error { return r.stream.withRoom(ctx, &r.awaitedSweep, put) })
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err == nil {
-		r.sizes[name] = len(stored)
+		r.sizes[id] = len(stored.Value)
 		r.hasSteps.Store(true)
 	} else if reserved && !errors.Is(err, wire.ErrOutcomeUnknown) {
-		delete(r.sizes, name)
+		delete(r.sizes, id)
 	}
 	return stored, created, err
 }
 
 // reserve counts a new step against the job's limits before it is written, because steps can be written in parallel. It
 // returns false, and no error, if the step is already counted.
-func (r *run) reserve(name string, size int) (reserved bool, err error) {
+func (r *run) reserve(id, name string, size int) (reserved bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, counted := r.sizes[name]; counted {
+	if _, counted := r.sizes[id]; counted {
 		return false, nil
 	}
 	if len(r.sizes) >= api.MaxSteps {
@@ -142,7 +143,7 @@ func (r *run) reserve(name string, size int) (reserved bool, err error) {
 	if total > r.maxBytes {
 		return false, tooLarge("step %q would bring the job's steps to %d bytes, but steps.max_bytes is %d: store large values elsewhere, or raise the limit", name, total, r.maxBytes)
 	}
-	r.sizes[name] = size
+	r.sizes[id] = size
 	return true, nil
 }
 

@@ -46,7 +46,7 @@ func withStream(t *testing.T, ended func([]uint64) ([]uint64, error), f func(*te
 // putInNewRun stores a step as a new delivery of the job does, and returns the API's error code or "".
 func putInNewRun(s *stream, seq uint64, name string) api.Code {
 	r := &run{stream: s, owner: stepstore.OwnerOf("a", seq, time.Unix(1, 0), ""), seq: seq, maxBytes: 2 * valueSize}
-	_, _, err := r.put(s.life, name, make([]byte, valueSize))
+	_, _, err := r.put(s.life, api.Step{Name: name, Value: make([]byte, valueSize)})
 	return codeOf(err)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -105,25 +106,31 @@ func (svc *Service) Steps(ctx context.Context, m *broker.Message) ([]api.Step, e
 		return nil, err
 	}
 	steps, err := r.load(ctx)
-	return steps, storeError(m.Queue, err)
+	if err != nil {
+		return nil, storeError(m.Queue, err)
+	}
+	// An earlier run may have ended between storing a step and correcting its cost.
+	err = svc.correctCosts(ctx, m, steps...)
+	return slices.DeleteFunc(steps, func(step api.Step) bool { return step.Signal }), err
 }
 
 // PutStep stores a step of the running job m, unless the job has one of that name. It returns the stored value, and
 // whether this call has stored it.
 func (svc *Service) PutStep(ctx context.Context, m *broker.Message, name string, value []byte) (stored []byte, created bool, err error) {
-	r, err := svc.runOf(ctx, m)
-	if err != nil {
-		return nil, false, err
-	}
+	return svc.PutStepWithCost(ctx, m, api.Step{Name: name, Value: value})
+}
+
+// put stores one record of a job. m is the job's delivery, or nil for the sender of a signal.
+func (svc *Service) put(ctx context.Context, m *broker.Message, r *run, step api.Step) (stored api.Step, created bool, err error) {
 	r.stream.cleaner.catchUp()
-	stored, created, err = r.put(ctx, name, value)
+	stored, created, err = r.put(ctx, step)
 	if _, tracked := svc.runs.Load(m); !tracked { // no call of Ended will follow
 		r.stream.reserve.endTurn(r)
 	}
 	if errors.Is(err, wire.ErrTooLarge) {
-		return nil, false, tooLarge("step %q is larger than the NATS server's max_payload: store its value elsewhere, or raise max_payload", name)
+		return stored, false, tooLarge("step %q is larger than the NATS server's max_payload: store its value elsewhere, or raise max_payload", step.Name)
 	}
-	return stored, created, storeError(m.Queue, err)
+	return stored, created, storeError(r.stream.store.Queue, err)
 }
 
 // runOf returns the state of the steps of the delivery m. That state is kept until the delivery ends, if this agent has
@@ -142,10 +149,7 @@ func (svc *Service) runOf(ctx context.Context, m *broker.Message) (*run, error) 
 	case !ok:
 		return nil, &api.Error{Code: api.Code(api.StatusExpired), Message: "the job is no longer in its queue"}
 	}
-	r := &run{stream: svc.streamOf(m.Queue), owner: owner, seq: m.Seq, maxBytes: def.Steps.MaxBytes, reserveBytes: reserveSize(&def)}
-	if def.FairShare.Storage {
-		r.shares, r.hasLock = svc.node.Client.Shares(m.Queue), m.Lock != ""
-	}
+	r := svc.newRun(&def, owner, m.Seq, m.Lock)
 	if m.Job == nil {
 		return r, nil
 	}
@@ -156,8 +160,25 @@ func (svc *Service) runOf(ctx context.Context, m *broker.Message) (*run, error) 
 	return kept.(*run), nil
 }
 
+func (svc *Service) newRun(def *config.Queue, owner stepstore.Owner, seq uint64, lock string) *run {
+	r := &run{stream: svc.streamOf(def.Name), owner: owner, seq: seq, maxBytes: def.Steps.MaxBytes, reserveBytes: reserveSize(def)}
+	if def.FairShare.Storage {
+		r.shares, r.hasLock = svc.node.Client.Shares(def.Name), lock != ""
+	}
+	return r
+}
+
+// ownerOf returns the owner of the steps of a job that was just looked up.
+func ownerOf(ctx context.Context, store *stepstore.Store, job *api.Job) (stepstore.Owner, error) {
+	owner, inherited, err := store.Inherited(ctx, job.Key, job.Seq)
+	if !inherited {
+		owner = stepstore.OwnerOf(job.Key, job.Seq, job.EnqueuedAt, "")
+	}
+	return owner, err
+}
+
 // StepsOf returns the steps of a job that was just looked up, with their values. Only unfinished and dead jobs have
-// any.
+// any. It also sets the job's StepsCost and WaitingFor.
 func (svc *Service) StepsOf(ctx context.Context, job *api.Job) ([]api.Step, error) {
 	return svc.lookUp(ctx, job, (*stepstore.Store).Read)
 }
@@ -173,10 +194,7 @@ func (svc *Service) lookUp(ctx context.Context, job *api.Job, read func(*stepsto
 		return nil, nil
 	}
 	store := svc.node.Client.Steps(job.Queue)
-	owner, inherited, err := store.Inherited(ctx, job.Key, job.Seq)
-	if !inherited {
-		owner = stepstore.OwnerOf(job.Key, job.Seq, job.EnqueuedAt, "")
-	}
+	owner, err := ownerOf(ctx, store, job)
 	var steps []api.Step
 	if err == nil {
 		steps, err = read(store, ctx, owner)
@@ -185,7 +203,8 @@ func (svc *Service) lookUp(ctx context.Context, job *api.Job, read func(*stepsto
 	if errors.Is(err, wire.ErrStreamMissing) || errors.Is(err, stepstore.ErrVanished) {
 		return nil, nil
 	}
-	return steps, apierror.Broker(err)
+	job.StepsCost, job.WaitingFor = sumCosts(steps), openWaits(steps)
+	return slices.DeleteFunc(steps, isDeadline), apierror.Broker(err)
 }
 
 // storeError converts an error of the queue's step store into an API error.

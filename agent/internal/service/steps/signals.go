@@ -1,0 +1,166 @@
+package steps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/internal/service/node/leadercall"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/config"
+)
+
+// A wait has two records. The job stores the deadline and then reads the outcome. The sender stores the outcome and then
+// reads the deadline. So either the job sees the signal, or the sender sees the wait and has the leader wake the job.
+
+// timedOut is the outcome of a wait that no signal has ended.
+const timedOut = "null"
+
+func outcomeOf(name, value string) api.Step {
+	return api.Step{Name: name, Signal: true, Value: []byte(value)}
+}
+
+func deadlineOf(name string, timeout time.Duration) api.Step {
+	return api.Step{Name: name, Signal: true, Until: time.Now().Add(timeout).UTC(), Value: []byte("null")}
+}
+
+func isDeadline(record api.Step) bool { return !record.Until.IsZero() }
+
+// openWaits returns the waits among a job's records that have no outcome.
+func openWaits(records []api.Step) (open []api.AwaitedSignal) {
+	for _, wait := range records {
+		if isDeadline(wait) && !slices.ContainsFunc(records, func(r api.Step) bool { return r.Signal && !isDeadline(r) && r.Name == wait.Name }) {
+			open = append(open, api.AwaitedSignal{Name: wait.Name, Until: wait.Until})
+		}
+	}
+	return open
+}
+
+// get reads the job's record that has the same id as the given one, or returns nil.
+func (r *run) get(ctx context.Context, like api.Step) (*api.Step, error) {
+	record, err := r.stream.store.Get(ctx, r.owner, like)
+	return record, storeError(r.stream.store.Queue, r.readError(err))
+}
+
+// WaitFor returns the outcome of the running job's wait for a signal, or says until when the job should pause. Only the
+// timeout of the first call counts.
+func (svc *Service) WaitFor(ctx context.Context, m *broker.Message, name string, timeout time.Duration) (*api.SignalWait, error) {
+	r, err := svc.runOf(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	expiry := outcomeOf(name, timedOut)
+	if outcome, err := r.get(ctx, expiry); outcome != nil || err != nil {
+		return decided(outcome, err)
+	}
+	deadline, _, err := svc.put(ctx, m, r, deadlineOf(name, timeout))
+	if err != nil {
+		return nil, err
+	}
+	if !deadline.Until.After(time.Now()) {
+		outcome, _, err := svc.put(ctx, m, r, expiry)
+		return decided(&outcome, err)
+	}
+	if outcome, err := r.get(ctx, expiry); outcome != nil || err != nil {
+		return decided(outcome, err)
+	}
+	answer, err := svc.askLeader(ctx, m.Queue, leader.StepRequest{})
+	switch {
+	case err != nil && !errors.Is(err, leadercall.ErrLeaderTooOld):
+		return nil, err
+	case (err != nil || !answer.Wakes) && time.Until(deadline.Until) > upgradePoll:
+		return &api.SignalWait{Until: time.Now().Add(upgradePoll).UTC()}, nil
+	}
+	return &api.SignalWait{Until: deadline.Until}, nil
+}
+
+func decided(outcome *api.Step, err error) (*api.SignalWait, error) {
+	switch {
+	case err != nil:
+		return nil, err
+	case string(outcome.Value) == timedOut:
+		return &api.SignalWait{TimedOut: true}, nil
+	}
+	return &api.SignalWait{Value: outcome.Value}, nil
+}
+
+// Signal stores a signal for the unfinished job that "to" names, and wakes the job if it waits for that signal. The queue
+// must have steps.
+func (svc *Service) Signal(ctx context.Context, def *config.Queue, to *api.JobWait, name string, value []byte) (*api.Signalled, error) {
+	job, err := svc.findRecipient(ctx, def, to)
+	if err != nil {
+		return nil, err
+	}
+	owner, err := ownerOf(ctx, svc.streamOf(def.Name).store, job)
+	if err != nil {
+		return nil, storeError(def.Name, err)
+	}
+	r, outcome := svc.newRun(def, owner, job.Seq, job.Lock), outcomeOf(name, string(value))
+	deadline, err := r.get(ctx, deadlineOf(name, 0))
+	if err != nil {
+		return nil, err
+	}
+	if deadline != nil && !deadline.Until.After(time.Now()) {
+		outcome = outcomeOf(name, timedOut)
+	}
+	outcome, created, err := svc.put(ctx, nil, r, outcome)
+	switch {
+	case errors.Is(err, errAboveShare):
+		return nil, &api.Error{Code: api.CodeQueueFull, Reason: api.ReasonShare, Message: "the signal was not stored, because " + err.Error()}
+	case err != nil:
+		return nil, err
+	case string(outcome.Value) == timedOut:
+		return nil, &api.Error{Code: api.CodeWaitTimedOut, Message: fmt.Sprintf("the wait of job %d for the signal %q has timed out", job.Seq, name)}
+	}
+	if err := svc.wakeRecipient(ctx, r, name, deadline); err != nil {
+		return nil, &api.Error{Code: api.CodeOutcomeUnknown, Message: "the signal is stored, but may not have reached the job, so send it again: " + err.Error()}
+	}
+	return &api.Signalled{Seq: job.Seq, Duplicate: !created}, nil
+}
+
+// wakeRecipient wakes a job for a signal that has just been stored. The deadline is the one that was read before, or nil.
+func (svc *Service) wakeRecipient(ctx context.Context, r *run, name string, deadline *api.Step) (err error) {
+	if deadline == nil || !deadline.Until.After(time.Now()) {
+		if deadline, err = r.get(ctx, deadlineOf(name, 0)); err != nil {
+			return err
+		}
+	}
+	if deadline != nil {
+		_, err = svc.askLeader(ctx, r.stream.store.Queue, leader.StepRequest{Seq: r.seq, Signal: true})
+		return err
+	}
+	// Usually the job has not reached its wait. But it may have timed out and ended, which deletes both records.
+	ended, err := r.stream.holders.Ended(ctx, []uint64{r.seq})
+	if len(ended) > 0 {
+		return errors.New("the job has ended at the same moment")
+	}
+	return err
+}
+
+// findRecipient returns the one job in the queue that has the given sequence, or the given tenant and id.
+func (svc *Service) findRecipient(ctx context.Context, def *config.Queue, to *api.JobWait) (*api.Job, error) {
+	var found []api.Job
+	var err error
+	if to.Seq == 0 {
+		found, err = svc.node.Client.Jobs.AllUnfinished(ctx, def.Name, to.Key, to.ID)
+	} else if job, failed := svc.node.Client.Jobs.Job(ctx, *def, to.Seq, 0); failed != nil {
+		err = failed
+	} else if !job.State.Ended() && (to.Key == nil || *to.Key == job.Key) {
+		found = []api.Job{*job}
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case len(found) == 0:
+		return nil, &api.Error{Code: api.CodeUnknownJob, Message: "this tenant has no such unfinished job in queue " + def.Name + ": check the key and the id"}
+	case len(found) > 1:
+		return nil, &api.Error{Code: api.CodeAmbiguousID, Message: "several unfinished jobs have this id: name the job by its seq"}
+	case found[0].State == api.JobDelayed:
+		return nil, &api.Error{Code: api.CodeJobDelayed, Message: "the job is still delayed: send the signal once it is due"}
+	}
+	return &found[0], nil
+}

@@ -1,0 +1,76 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// WaitFor returns the value of the job's signal with the given name. ok is false if the timeout, which is at most a year,
+// has passed without that signal. Until one of the two happens, the job pauses as in [Sleep], and WaitFor returns
+// [ErrPaused]. The outcome is stored, so later runs get the same result. A signal that came before the call counts.
+//
+// For a Message that was created outside Work, as in a test, the wait times out at once.
+func WaitFor[T any](ctx context.Context, m *Message, name string, timeout time.Duration) (value T, ok bool, err error) {
+	run := stepRunOf(m)
+	if err := run.begin(ctx, stepName{name: name, signal: true}); err != nil {
+		return value, false, err
+	}
+	defer run.end()
+	for run.isUnderWork() {
+		var wait api.SignalWait
+		query := url.Values{"timeout": {max(timeout, 0).String()}}
+		if err := run.agent.ask("/signals/"+url.PathEscape(name)+"/wait?"+query.Encode(), &wait); err != nil {
+			return value, false, run.abort(stepError(name, err))
+		}
+		if wait.TimedOut {
+			break
+		}
+		if wait.Value != nil {
+			if err := json.Unmarshal(wait.Value, &value); err != nil {
+				return value, false, run.abort(fmt.Errorf("client: the value of the signal %q does not fit the type %T: %w", name, value, err))
+			}
+			return value, true, nil
+		}
+		if err := run.waitForBranches(ctx, api.PauseSignal, name, wait.Until); err != nil {
+			return value, false, err
+		}
+	}
+	return value, false, nil
+}
+
+// Signal sends a value, as JSON, to one unfinished job; see [WaitFor]. The value must not encode as null. An ID without a
+// Key matches only a job without a tenant. The first value for a name wins, so repeat the call if its outcome is unknown.
+func (c *Client) Signal(ctx context.Context, queue string, to JobRef, name string, value any) (*api.Signalled, error) {
+	body, err := json.Marshal(value)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("client: the value of the signal %q cannot be encoded as JSON: %w", name, err)
+	case name == "":
+		return nil, errors.New("client: the signal's name is empty")
+	}
+	query := url.Values{"id": {to.ID}}
+	if to.Seq != 0 {
+		query.Set("seq", strconv.FormatUint(to.Seq, 10))
+	}
+	if to.Key != nil {
+		query.Set("key", *to.Key)
+	}
+	return call[api.Signalled](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/signals/" + url.PathEscape(name) + "?" + query.Encode(), body: body})
+}
+
+// Signal calls [Client.Signal] on the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
+func Signal(ctx context.Context, queue string, to JobRef, name string, value any) (*api.Signalled, error) {
+	c, err := sharedClient()
+	if err != nil {
+		return nil, err
+	}
+	return c.Signal(ctx, queue, to, name, value)
+}
