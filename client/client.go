@@ -35,6 +35,7 @@ const (
 // New.
 type Client struct {
 	socket      string
+	user        string // see SetUser
 	seenDefault atomic.Bool
 	dial        func(context.Context) (net.Conn, error)
 	streams     *http.Client // for full-duplex and long-lived requests
@@ -81,6 +82,10 @@ func NewWithDialer(name string, dial func(context.Context) (net.Conn, error)) *C
 	return c
 }
 
+// SetUser sets the name that the client sends in the From header. The agent logs it with each change through the admin
+// socket, and stores it with a pause. The agent does not verify it. Call SetUser before you use the client.
+func (c *Client) SetUser(name string) { c.user = name }
+
 // Close closes the idle connections. Calls in progress continue, and the client can still be used.
 func (c *Client) Close() {
 	c.streams.CloseIdleConnections()
@@ -110,6 +115,11 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, []byte, err
 		if r.body, err = json.Marshal(r.json); err != nil {
 			return nil, nil, fmt.Errorf("client: %s %s: %w", r.method, r.path, err)
 		}
+	}
+	if c.user != "" {
+		header := http.Header{"From": {c.user}}
+		maps.Copy(header, r.header)
+		r.header = header
 	}
 	res, body, err := c.roundTrip(ctx, &r)
 	if err != nil {

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -17,7 +18,36 @@ import (
 // Pause stops the delivery of a queue's jobs. If key is not nil, it pauses only that tenant, and "" selects the jobs
 // without a tenant. Running jobs can still be settled, and publishing continues.
 func (c *Client) Pause(ctx context.Context, queue string, key *string) (*api.Paused, error) {
-	return call[api.Paused](ctx, c, request{method: http.MethodPost, path: controlPath(queue, key) + "/pause"})
+	return c.PauseWith(ctx, PauseRequest{Queue: queue, Key: key})
+}
+
+// PauseRequest selects the jobs that [Client.PauseWith] pauses. Without Key and Kind, it selects the whole queue.
+type PauseRequest struct {
+	Queue  string
+	Key    *string // only this tenant's jobs; "" selects the jobs without a tenant
+	Kind   string  // only the jobs of exactly this kind; it cannot be combined with Key
+	Reason string  // shown with the pause; up to [api.MaxPauseReason] bytes
+}
+
+// PauseWith is like [Client.Pause], but can also pause one kind of job, and store a reason. Agents up to 0.6.0 refuse
+// both, and pause nothing.
+func (c *Client) PauseWith(ctx context.Context, r PauseRequest) (*api.Paused, error) {
+	path := controlPath(r.Queue, r.Key) + "/pause"
+	if r.Kind != "" {
+		if r.Key != nil {
+			return nil, errors.New("client: a kind is paused for all tenants: set Key or Kind, not both")
+		}
+		path = kindPath(r.Queue, r.Kind) + "/pause"
+	}
+	if r.Reason != "" {
+		path += "?reason=" + url.QueryEscape(r.Reason)
+	}
+	return call[api.Paused](ctx, c, request{method: http.MethodPost, path: path})
+}
+
+// ResumeKind ends the pause of one kind of job.
+func (c *Client) ResumeKind(ctx context.Context, queue, kind string) (*api.Paused, error) {
+	return call[api.Paused](ctx, c, request{method: http.MethodPost, path: kindPath(queue, kind) + "/resume"})
 }
 
 // Resume undoes [Client.Pause] for a queue, or for one tenant if key is not nil.
@@ -81,3 +111,5 @@ func controlPath(queue string, key *string) string {
 }
 
 func weightPath(queue, key string) string { return controlPath(queue, &key) + "/weight" }
+
+func kindPath(queue, kind string) string { return queuePath(queue) + "/kinds/" + url.PathEscape(kind) }

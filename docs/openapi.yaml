@@ -806,6 +806,7 @@ paths:
       tags: [control]
       x-fairlead-sockets: [admin]
       summary: "Take nothing more of a queue, in all agents"
+      parameters: [{$ref: "#/components/parameters/PauseReason"}, {$ref: "#/components/parameters/From"}]
       responses:
         "200": {description: "stored; this agent follows by now, the others within a second", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Paused"}}}}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -859,6 +860,35 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
         default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/kinds/{kind}/pause:
+    parameters: [{$ref: "#/components/parameters/Queue"}, {$ref: "#/components/parameters/KindName"}]
+    post:
+      operationId: pauseKind
+      tags: [control]
+      x-fairlead-sockets: [admin]
+      summary: "Pause one kind of job on all agents; a queue can have 100 paused kinds"
+      parameters: [{$ref: "#/components/parameters/PauseReason"}, {$ref: "#/components/parameters/From"}]
+      responses:
+        "200": {description: "stored; this agent follows by now, the others within a second", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Paused"}}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/kinds/{kind}/resume:
+    parameters: [{$ref: "#/components/parameters/Queue"}, {$ref: "#/components/parameters/KindName"}]
+    post:
+      operationId: resumeKind
+      tags: [control]
+      x-fairlead-sockets: [admin]
+      summary: "End the pause of a kind"
+      responses:
+        "200": {description: "stored", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Paused"}}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
   /v1/queues/{queue}/keys/{key}/pause:
     parameters: [{$ref: "#/components/parameters/Queue"}, {$ref: "#/components/parameters/Key"}]
     post:
@@ -866,6 +896,7 @@ paths:
       tags: [control]
       x-fairlead-sockets: [admin]
       summary: "Take nothing more of a tenant, in all agents"
+      parameters: [{$ref: "#/components/parameters/PauseReason"}, {$ref: "#/components/parameters/From"}]
       responses:
         "200": {description: "stored; this agent follows by now, the others within a second", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Paused"}}}}
         "400": {$ref: "#/components/responses/BadKey"}
@@ -1044,6 +1075,9 @@ components:
     Token: {name: token, in: path, required: true, description: of a delivery, schema: {type: string}}
     StepName: {name: name, in: path, required: true, description: "of a step, within its job: percent-encoded UTF-8 of up to 128 bytes", schema: {type: string, minLength: 1}}
     Key: {name: key, in: path, required: true, description: "tenant key, percent-encoded; nothing at all (keys//pause) is the tenant of messages without a key", schema: {type: string}}
+    KindName: {name: kind, in: path, required: true, description: "a kind of job, matched exactly: percent-encoded UTF-8 of up to 128 bytes", schema: {type: string, minLength: 1}}
+    PauseReason: {name: reason, in: query, description: "stored and shown with the pause; up to 256 bytes", schema: {type: string, maxLength: 256}}
+    From: {name: From, in: header, description: "the user's name, which is not verified. Every change through the admin socket accepts and logs it", schema: {type: string}}
     Topic: {name: topic, in: path, required: true, description: "percent-encoded UTF-8 of up to 256 bytes; no character is a wildcard", schema: {type: string, minLength: 1}}
     ScheduleName: {name: name, in: path, required: true, description: "of a schedule, within its tenant: percent-encoded text with the bounds of a key", schema: {type: string, minLength: 1}}
     ScheduleKey: {name: key, in: query, description: "the schedule's tenant. Default: none", schema: {type: string}}
@@ -1401,6 +1435,7 @@ components:
         lease_age_seconds: {type: number}
         paused: {type: boolean}
         paused_keys: {type: integer}
+        paused_kinds: {type: integer}
         leader: {type: string, description: "the agent that decides for the queue; none for a moment when it changes"}
         why: {type: string, description: why the capsule does not work on the queue now}
     Peer:
@@ -1815,17 +1850,22 @@ components:
       properties:
         agent: {type: string}
         at: {type: string, format: date-time}
+        by: {type: string, description: the user who set it}
+        reason: {type: string, description: only a pause has one}
     Paused:
       type: object
       required: [queue, paused]
       properties:
         queue: {type: string}
         key: {type: string, description: absent for the whole queue}
+        kind: {type: string, description: present if the call named a kind}
         paused: {type: boolean}
         unsnoozed: {type: boolean, description: the resume has ended a snooze}
         note: {type: string, description: why the resume could not look for a snooze}
         agent: {type: string}
         at: {type: string, format: date-time}
+        by: {type: string, description: the user who set it}
+        reason: {type: string, description: only a pause has one}
     KeyWeight:
       type: object
       required: [queue, key, weight, weight_from]
@@ -1837,6 +1877,8 @@ components:
         plan: {type: string, description: the tenant's}
         agent: {type: string, description: of an override}
         at: {type: string, format: date-time}
+        by: {type: string, description: the user who set it}
+        reason: {type: string, description: only a pause has one}
     PlanFrom: {description: "by rank. override: an operator. config: the file's tenants. messages: the latest publish. default: the plan of that name", enum: [override, config, messages, default]}
     KeyPlans:
       type: object
@@ -1856,6 +1898,8 @@ components:
         plan_from: {$ref: "#/components/schemas/PlanFrom"}
         agent: {type: string, description: of an override}
         at: {type: string, format: date-time}
+        by: {type: string, description: the user who set it}
+        reason: {type: string, description: only a pause has one}
     Tenant:
       type: object
       required: [queue, key, waiting, in_flight, weight, weight_from, delayed, dead, budgets, held_back]
@@ -1938,6 +1982,16 @@ components:
         paused: {$ref: "#/components/schemas/Said"}
         paused_keys: {type: array, items: {$ref: "#/components/schemas/PausedKey"}}
         weights: {type: array, items: {$ref: "#/components/schemas/SetWeight"}}
+        paused_kinds: {type: array, items: {$ref: "#/components/schemas/PausedKind"}}
+    PausedKind:
+      type: object
+      required: [kind]
+      properties:
+        kind: {type: string}
+        agent: {type: string}
+        at: {type: string, format: date-time}
+        by: {type: string, description: the user who set it}
+        reason: {type: string, description: only a pause has one}
     PausedKey:
       type: object
       required: [key]
@@ -1945,6 +1999,8 @@ components:
         key: {type: string}
         agent: {type: string}
         at: {type: string, format: date-time}
+        by: {type: string, description: the user who set it}
+        reason: {type: string, description: only a pause has one}
     SetWeight:
       type: object
       required: [key, weight]
@@ -1953,6 +2009,8 @@ components:
         weight: {type: number}
         agent: {type: string}
         at: {type: string, format: date-time}
+        by: {type: string, description: the user who set it}
+        reason: {type: string, description: only a pause has one}
 
     # Dead letters and delayed messages
     DeadLetter:

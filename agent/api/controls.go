@@ -2,17 +2,28 @@ package api
 
 import "time"
 
+const (
+	// MaxPausedKinds is the maximum number of kinds that can be paused in one queue.
+	MaxPausedKinds = 100
+	// MaxPauseReason is the maximum length of the reason for a pause, in bytes.
+	MaxPauseReason = 256
+)
+
 // Said identifies the last change of a setting, such as a pause or a weight: which agent made the change, and when. The
 // time is from that agent's clock.
 type Said struct {
 	Agent string    `json:"agent,omitempty"`
 	At    time.Time `json:"at,omitzero"`
+	// By is the user who made the change, from the request's From header or from the dashboard's proxy.
+	By     string `json:"by,omitempty"`
+	Reason string `json:"reason,omitempty"` // only a pause has one
 }
 
-// Paused is the response to a request to pause or resume a queue or a tenant.
+// Paused is the response to a request to pause or resume a queue, a tenant or a kind of job.
 type Paused struct {
 	Queue  string  `json:"queue"`
 	Key    *string `json:"key,omitempty"` // nil for the whole queue; "" for the jobs without a key
+	Kind   string  `json:"kind,omitempty"`
 	Paused bool    `json:"paused"`
 	// Unsnoozed is true if a resume has also ended a snooze. If the agent could not check for a snooze, Note says why.
 	Unsnoozed bool   `json:"unsnoozed,omitempty"`
@@ -77,6 +88,14 @@ type QueueControls struct {
 	Paused     *Said       `json:"paused,omitempty"` // nil if the queue is not paused
 	PausedKeys []PausedKey `json:"paused_keys,omitempty"`
 	Weights    []SetWeight `json:"weights,omitempty"`
+	// PausedKinds is sorted by kind.
+	PausedKinds []PausedKind `json:"paused_kinds,omitempty"`
+}
+
+// PausedKind describes a paused kind of job. Jobs of that kind are not delivered.
+type PausedKind struct {
+	Kind string `json:"kind"`
+	Said
 }
 
 // PausedKey describes a paused tenant, whose jobs are not delivered.

@@ -83,6 +83,7 @@ type CapsuleQueue struct {
 	LeaseAgeSeconds float64 `json:"lease_age_seconds,omitempty"`
 	Paused          bool    `json:"paused,omitempty"`
 	PausedKeys      int     `json:"paused_keys,omitempty"`
+	PausedKinds     int     `json:"paused_kinds,omitempty"`
 	Leader          string  `json:"leader,omitempty"` // the agent that schedules the queue; "" briefly while there is none
 	// Why explains in one sentence why the capsule is not serving the queue now. It is "" while the capsule serves the
 	// queue.

@@ -12,7 +12,7 @@ import (
 // space than plans and weights, because an operator needs them in an emergency.
 const (
 	settingsShare = 0.75  // for a new plan or weight
-	pausesShare   = 0.875 // for a new pause of a tenant
+	pausesShare   = 0.875 // for a new pause of a tenant or a kind
 )
 
 // syncRecord is the key of a dummy record. Writing it forces this agent's mirror of the bucket to catch up.
@@ -29,14 +29,14 @@ type sizedBucket interface {
 }
 
 // checkCapacity returns an error that wraps [ErrNoRoom] if the bucket is nearly full and the named record would add a
-// new setting for a tenant. It never refuses a change to an existing record, or the pause of a whole queue.
+// new setting for a tenant or a kind. It never refuses a change to an existing record, or the pause of a whole queue.
 func (s *Store) checkCapacity(ctx context.Context, record string) error {
 	b, sized := s.bucket.(sizedBucket)
 	if _, exists := s.bucket.Get(record); exists || !sized || strings.Count(record, ".") < 2 {
 		return nil
 	}
 	share := settingsShare
-	if strings.HasPrefix(record, pausePrefix) {
+	if strings.HasPrefix(record, pausePrefix) || strings.HasPrefix(record, kindPrefix) {
 		share = pausesShare
 	}
 	used, size, err := b.Usage(ctx)

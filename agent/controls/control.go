@@ -15,6 +15,8 @@ const (
 	pausePrefix  = "pause."
 	weightPrefix = "weight."
 	planPrefix   = "plan."
+	// kindPrefix must not begin with pausePrefix, under which agents up to 0.6.0 expect only queues and tenants.
+	kindPrefix = "kindpause."
 )
 
 // Pause returns the name of the bucket record that pauses a queue, or one tenant in that queue. Pass a nil key for the
@@ -40,7 +42,8 @@ func Plan(queue, key string) string {
 // Control is one setting made by an operator: a pause, a weight or a plan.
 type Control struct {
 	Queue  string
-	Key    *string          // the tenant; nil for the whole queue
+	Key    *string          // the tenant; nil for the whole queue, and for a kind
+	Kind   string           // "" unless the control is the pause of a kind
 	Weight fairshare.Weight // 0 unless the control is a weight
 	Plan   string           // "" unless the control is a plan
 	// Said names the agent through which the control was last set, and the time by that agent's clock. It is zero if
@@ -68,7 +71,12 @@ func decodeControl(e bucket.Entry) (c Control, err error) {
 	queue, token, ofKey := strings.Cut(rest, ".") // names of queues have no dots
 	isWeight, isPlan := strings.HasPrefix(e.Key, weightPrefix), strings.HasPrefix(e.Key, planPrefix)
 	c.Queue = queue
-	if ofKey {
+	if strings.HasPrefix(e.Key, kindPrefix) {
+		c.Kind = decodeKind(token)
+		if c.Kind == "" {
+			return c, errName
+		}
+	} else if ofKey {
 		key, ok := names.DecodeKey(token)
 		if c.Key = &key; !ok {
 			return c, errName

@@ -1,5 +1,5 @@
-// Package controls stores the settings that operators apply to all agents at once: the pauses of queues and tenants,
-// and the weights and plans that override those from configuration files and jobs.
+// Package controls stores the settings that operators apply to all agents at once: the pauses of queues, tenants
+// and kinds, and the weights and plans that override those from configuration files and jobs.
 //
 // # Records
 //
@@ -7,11 +7,12 @@
 //
 //	pause.<queue>            the queue is paused
 //	pause.<queue>.<key>      the tenant is paused in that queue
+//	kindpause.<queue>.<kind> the kind of job is paused in that queue
 //	weight.<queue>.<key>     the tenant's weight in that queue
 //	plan.<queue>.<key>       the tenant's plan in that queue
 //
 // The key is encoded as in subjects ([names.EncodeKey]), and "_" is the tenant of jobs without a key. A record says
-// which agent wrote it and when, but only for information. A pause applies whenever its record exists, whatever the
+// who wrote it, when and why, but only for information. A pause applies whenever its record exists, whatever the
 // content. The order of writes in the bucket is thus the order of the operators' commands, and nothing has to be
 // merged.
 //
@@ -35,6 +36,8 @@
 //
 //   - Agents apply a change when their mirror receives it. That usually takes milliseconds, but can take seconds after
 //     the connection or a watch has failed.
+//   - Concurrent calls of [Store.PauseKind] can exceed the limit of paused kinds. Each call removes its own excess
+//     record, unless it fails first or an older pause is rewritten at the same moment.
 //   - When the bucket is deleted and recreated, all controls are lost.
 //   - An agent that starts while the bucket is unreadable knows no controls until it can read the bucket.
 //   - After an error from Set or Unset, the write may have been applied. It is safe to repeat the call.

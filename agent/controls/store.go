@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/bucket"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/author"
 	"github.com/fairlead/fairlead/fairshare"
 )
 
@@ -68,9 +69,10 @@ type Store struct {
 func New(b Bucket, agent string, log hclog.Logger, follow func(queue string)) *Store {
 	s := &Store{bucket: b, agent: agent, log: log, follow: follow}
 	if durable, ok := b.(durableBucket); ok {
-		durable.KeepDeleted(pausePrefix, weightPrefix, planPrefix)
+		durable.KeepDeleted(pausePrefix, kindPrefix, weightPrefix, planPrefix)
 	}
 	b.Subscribe(pausePrefix, s.recordChanged)
+	b.Subscribe(kindPrefix, s.recordChanged)
 	b.Subscribe(weightPrefix, s.recordChanged)
 	return s
 }
@@ -101,8 +103,8 @@ func (s *Store) Known() {
 			queues++
 		}
 	}
-	if len(pauses)+len(weights) > 0 {
-		s.log.Info("operators set these controls before this agent started", "paused_queues", queues, "paused_keys", len(pauses)-queues, "weights", len(weights))
+	if kinds := len(s.bucket.List(kindPrefix)); len(pauses)+len(weights)+kinds > 0 {
+		s.log.Info("operators set these controls before this agent started", "paused_queues", queues, "paused_keys", len(pauses)-queues, "weights", len(weights), "paused_kinds", kinds)
 	}
 }
 
@@ -111,6 +113,9 @@ func (s *Store) logChange(c Control, isWeight, set bool) {
 	log, begins, ends := s.log.With("queue", c.Queue), "the queue is paused: no jobs are delivered", "the queue is resumed"
 	if c.Key != nil {
 		log, begins, ends = log.With("key", *c.Key), "a tenant is paused: its jobs are not delivered", "a tenant is resumed"
+	}
+	if c.Kind != "" {
+		log, begins, ends = log.With("kind", c.Kind), "a kind is paused: its jobs are not delivered", "a kind is resumed"
 	}
 	if isWeight {
 		begins, ends = "the weight of a tenant is overridden", "the weight of a tenant is no longer overridden"
@@ -142,10 +147,12 @@ func (s *Store) Queue(name string) api.QueueControls {
 // loadQueue reads a queue's pauses and weight overrides from this agent's in-memory copy of the bucket. Its cost is
 // proportional to the number of records in the whole bucket.
 func (s *Store) loadQueue(name string) (q api.QueueControls) {
-	for _, e := range append(s.bucket.List(pausePrefix+name), s.bucket.List(weightPrefix+name)...) { // sorted below
+	for _, e := range slices.Concat(s.bucket.List(pausePrefix+name), s.bucket.List(kindPrefix+name), s.bucket.List(weightPrefix+name)) { // sorted below
 		c, err := decodeControl(e)
 		switch {
 		case err != nil || c.Queue != name:
+		case c.Kind != "":
+			q.PausedKinds = append(q.PausedKinds, api.PausedKind{Kind: c.Kind, Said: c.Said})
 		case c.Key == nil:
 			q.Paused = &c.Said
 		case c.Weight > 0:
@@ -155,6 +162,7 @@ func (s *Store) loadQueue(name string) (q api.QueueControls) {
 		}
 	}
 	slices.SortFunc(q.PausedKeys, func(a, b api.PausedKey) int { return cmp.Compare(a.Key, b.Key) })
+	slices.SortFunc(q.PausedKinds, func(a, b api.PausedKind) int { return cmp.Compare(a.Kind, b.Kind) })
 	slices.SortFunc(q.Weights, func(a, b api.SetWeight) int { return cmp.Compare(a.Key, b.Key) })
 	return q
 }
@@ -182,7 +190,8 @@ func (s *Store) put(ctx context.Context, record string, v value) (api.Said, erro
 	if err := s.checkCapacity(ctx, record); err != nil {
 		return api.Said{}, err
 	}
-	v.Said = api.Said{Agent: s.agent, At: time.Now().UTC().Truncate(time.Millisecond)}
+	by, _ := author.FromContext(ctx)
+	v.Said = api.Said{Agent: s.agent, At: time.Now().UTC().Truncate(time.Millisecond), By: by.Name, Reason: by.Reason}
 	text, _ := json.Marshal(v) // cannot fail: strings, a number and a time
 	return v.Said, writeWithRetry(ctx, func(ctx context.Context) error {
 		_, err := s.bucket.Put(ctx, record, text)

@@ -59,7 +59,11 @@ func (x *exchange) handlePause() (any, error) {
 	if err := x.requireFairShare(x.queue.KeysApart(), "a single tenant cannot be paused"); err != nil {
 		return nil, err
 	}
-	return x.Agent.Pause(x.r.Context(), x.queue.Name, x.key)
+	ctx, err := x.contextWithReason()
+	if err != nil {
+		return nil, err
+	}
+	return x.Agent.Pause(ctx, x.queue.Name, x.key)
 }
 
 // handleResume lifts the pause of a queue or tenant. It does not require fair share, because a tenant may have been

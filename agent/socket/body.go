@@ -165,5 +165,8 @@ func (x *exchange) readCommand(into any, hint string) error {
 	if err := decodeStrict(text, into); err != nil {
 		return badRequest("the body cannot be read (%s): %s", err.Error(), hint)
 	}
+	if x.change != nil {
+		x.change.command = text
+	}
 	return nil
 }

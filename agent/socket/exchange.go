@@ -21,6 +21,7 @@ type exchange struct {
 	names         []string      // the decoded values of the path's {} placeholders
 	queue         *config.Queue // the queue named in the path
 	key           *string       // the tenant key in the path; nil if the route has none
+	change        *change       // nil unless the request is an operator's change
 	query         parameters
 	bodyBytes     int64 // reserved from Server.bodies
 	headerWritten bool  // the response header has been written
@@ -102,6 +103,9 @@ func (x *exchange) writeHeader(status int, contentType string, length int) {
 	}
 	if length >= 0 {
 		h["Content-Length"] = []string{strconv.Itoa(length)}
+	}
+	if x.change != nil {
+		x.logChange(status)
 	}
 	x.headerWritten = true
 	x.w.WriteHeader(status)

@@ -33,6 +33,8 @@ type Options struct {
 	Events Events
 	// DeadLetters summarises dead letters and purges them by filter. If it is nil, those calls are refused.
 	DeadLetters DeadLetters
+	// KindPauses pauses and resumes kinds of jobs. If it is nil, those calls are refused.
+	KindPauses KindPauses
 	// Steps stores the steps of running jobs. If it is nil, those calls are refused.
 	Steps Steps
 	// Definitions returns the definitions of all of the agent's queues. HasAssignedPlan reports whether an operator has

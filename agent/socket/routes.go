@@ -73,11 +73,13 @@ var routes = []route{
 	{method: "POST", path: "/v1/queues/{}/dead/purge", faces: onAdmin, params: withDeadFilters("max", "after"), serve: (*exchange).handlePurgeDead},
 	{method: "POST", path: "/v1/drain", faces: onAdmin, params: []string{"wait"}, serve: (*exchange).handleDrain},
 	{method: "POST", path: "/v1/dashboard", faces: onAdmin, serve: (*exchange).handleDashboardLink},
-	{method: "POST", path: "/v1/queues/{}/pause", faces: onAdmin, serve: (*exchange).handlePause},
+	{method: "POST", path: "/v1/queues/{}/pause", faces: onAdmin, params: []string{"reason"}, serve: (*exchange).handlePause},
 	{method: "POST", path: "/v1/queues/{}/resume", faces: onAdmin, serve: (*exchange).handleResume},
 	{method: "POST", path: "/v1/queues/{}/purge", faces: onAdmin, params: []string{"max", "until"}, serve: (*exchange).handlePurge},
 	{method: "POST", path: "/v1/queues/{}/cancel", faces: onAdmin, hasBody: true, serve: (*exchange).handleCancel},
-	{method: "POST", path: "/v1/queues/{}/keys/{}/pause", faces: onAdmin, serve: (*exchange).handlePause},
+	{method: "POST", path: "/v1/queues/{}/kinds/{}/pause", faces: onAdmin, params: []string{"reason"}, serve: (*exchange).handlePauseKind},
+	{method: "POST", path: "/v1/queues/{}/kinds/{}/resume", faces: onAdmin, serve: (*exchange).handleResumeKind},
+	{method: "POST", path: "/v1/queues/{}/keys/{}/pause", faces: onAdmin, params: []string{"reason"}, serve: (*exchange).handlePause},
 	{method: "POST", path: "/v1/queues/{}/keys/{}/resume", faces: onAdmin, serve: (*exchange).handleResume},
 	{method: "POST", path: "/v1/queues/{}/keys/{}/purge", faces: onAdmin, params: []string{"max", "until"}, serve: (*exchange).handlePurge},
 	{method: "GET", path: "/v1/queues/{}/keys/{}/weight", faces: onAdmin, serve: (*exchange).handleGetWeight},
@@ -101,6 +103,9 @@ func (x *exchange) dispatch() (any, error) {
 	route, err := x.findRoute()
 	if err != nil {
 		return nil, err
+	}
+	if x.Face == Admin && route.method != "GET" && !route.readsJobs {
+		x.beginChange()
 	}
 	if !route.readsJobs {
 		x.leaveReaders()

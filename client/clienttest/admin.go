@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -20,10 +21,11 @@ var fixedTime = time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
 
 // controls holds the pauses, weights and plans that operators have set for a queue.
 type controls struct {
-	paused     bool
-	pausedKeys map[string]bool
-	weight     map[string]float64
-	plan       map[string]string
+	paused      bool
+	pausedKeys  map[string]bool
+	pausedKinds map[string]*api.Said
+	weight      map[string]float64
+	plan        map[string]string
 }
 
 // keyIn returns the tenant key among a request's path parameters, or nil if the path names only a queue.
@@ -37,7 +39,7 @@ func keyIn(names []string) *string {
 func (q *queue) pause(_ http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
 	out := api.Paused{Queue: q.name(), Key: keyIn(names), Paused: strings.HasSuffix(r.URL.Path, "/pause")}
 	if out.Paused {
-		out.Said = api.Said{Agent: "test-1", At: fixedTime}
+		out.Said = pausedBy(r)
 	}
 	q.agent.update(func() {
 		if out.Key == nil {
@@ -47,6 +49,27 @@ func (q *queue) pause(_ http.ResponseWriter, r *http.Request, names []string) (a
 		}
 	})
 	return out, nil
+}
+
+// pausedBy returns the details that are stored with the pause that r requests.
+func pausedBy(r *http.Request) api.Said {
+	return api.Said{Agent: "test-1", At: fixedTime, By: r.Header.Get("From"), Reason: r.URL.Query().Get("reason")}
+}
+
+func (q *queue) pauseKind(_ http.ResponseWriter, r *http.Request, names []string) (_ any, fault *api.Error) {
+	out := api.Paused{Queue: q.name(), Kind: names[1], Paused: strings.HasSuffix(r.URL.Path, "/pause")}
+	q.agent.update(func() {
+		switch kinds := q.controls.pausedKinds; {
+		case !out.Paused:
+			delete(kinds, out.Kind)
+		case kinds[out.Kind] == nil && len(kinds) >= api.MaxPausedKinds:
+			fault = badRequest(fmt.Errorf("a queue can have at most %d paused kinds", api.MaxPausedKinds))
+		default:
+			out.Said = pausedBy(r)
+			kinds[out.Kind] = &out.Said
+		}
+	})
+	return out, fault
 }
 
 func (q *queue) weight(_ http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
@@ -189,6 +212,9 @@ func (q *queue) describe(_ http.ResponseWriter, r *http.Request, _ []string) (an
 	slices.SortFunc(out.Keys, func(k, l api.KeyStat) int {
 		return cmp.Or(cmp.Compare(l.Waiting, k.Waiting), cmp.Compare(k.Key, l.Key))
 	})
+	for _, kind := range slices.Sorted(maps.Keys(q.controls.pausedKinds)) {
+		out.Controls.PausedKinds = append(out.Controls.PausedKinds, api.PausedKind{Kind: kind, Said: *q.controls.pausedKinds[kind]})
+	}
 	out.KeysTotal = len(out.Keys)
 	if limit, err := strconv.Atoi(r.URL.Query().Get("keys")); err == nil && len(out.Keys) > limit {
 		out.Keys = out.Keys[:limit]

@@ -305,7 +305,7 @@ func (m *Message) shareKey() string { return strconv.Itoa(m.Priority) + "/" + m.
 func (q *queue) nextLocked() *Message {
 	var best *Message
 	for _, m := range q.messages {
-		if m.taken || m.finished || q.controls.paused || q.controls.pausedKeys[m.Key] {
+		if m.taken || m.finished || q.controls.paused || q.controls.pausedKeys[m.Key] || q.controls.pausedKinds[m.Kind] != nil {
 			continue
 		}
 		if best == nil || q.beforeLocked(m, best) {

@@ -33,7 +33,7 @@ func newQueue(a *Agent, declared string) *queue {
 		served:         map[string]float64{},
 		ids:            map[string]bool{},
 		delayedContent: map[string]api.Content{},
-		controls:       controls{pausedKeys: map[string]bool{}, weight: map[string]float64{}, plan: map[string]string{}},
+		controls:       controls{pausedKeys: map[string]bool{}, pausedKinds: map[string]*api.Said{}, weight: map[string]float64{}, plan: map[string]string{}},
 	}
 }
 

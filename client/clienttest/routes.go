@@ -47,6 +47,8 @@ func (a *Agent) routes(q *queue) map[string]handler {
 		"POST queues/*/pause":           q.pause,
 		"POST queues/*/resume":          q.pause,
 		"POST queues/*/purge":           q.purge,
+		"POST queues/*/kinds/*/pause":   q.pauseKind,
+		"POST queues/*/kinds/*/resume":  q.pauseKind,
 		"POST queues/*/keys/*/pause":    q.pause,
 		"POST queues/*/keys/*/resume":   q.pause,
 		"POST queues/*/keys/*/purge":    q.purge,

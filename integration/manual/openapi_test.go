@@ -271,12 +271,14 @@ func (c *caller) controlling() {
 	q := "/v1/queues/orders"
 	c.call(200, "POST", q+"/pause", "")
 	c.call(200, "POST", q+"/keys/globex/pause", "")
+	c.call(200, "POST", q+"/kinds/Billing::Invoice/pause?reason=deploy", "")
 	c.call(409, "POST", "/v1/queues/small/keys/acme/pause", "")
 	c.call(400, "POST", q+"/keys/"+strings.Repeat("k", 200)+"/pause", "")
 	c.call(200, "PUT", q+"/keys/acme/weight", `{"weight":3}`)
 	c.call(400, "PUT", q+"/keys/acme/weight", `{"weight":-3}`)
 	c.call(200, "GET", q+"/keys/acme/weight", "")
 	c.call(200, "GET", q+"?keys=10", "") // with all that is set
+	c.call(200, "POST", q+"/kinds/Billing::Invoice/resume", "")
 	c.call(200, "GET", "/v1/queues", "")
 	c.call(200, "GET", "/v1/status", "")
 	c.call(200, "DELETE", q+"/keys/acme/weight", "")

@@ -13,40 +13,64 @@ import (
 )
 
 func (a *app) pauseCommand() *cobra.Command {
-	return a.pauseOrResumeCommand((*client.Client).Pause, &cobra.Command{
+	var reason string
+	pause := func(ctx context.Context, c *client.Client, r client.PauseRequest) (*api.Paused, error) {
+		r.Reason = reason
+		return c.PauseWith(ctx, r)
+	}
+	command := a.pauseOrResumeCommand(pause, &cobra.Command{
 		Use:   "pause QUEUE",
-		Short: "Pause a queue or a tenant on all agents",
-		Long: `Stop delivering the jobs of a queue, or of one tenant, until you run "fairlead resume". The pause
+		Short: "Pause a queue, a tenant or a kind of job on all agents",
+		Long: `Stop delivering the jobs of a queue, a tenant or a kind until you run "fairlead resume". The pause
 reaches all agents within a second, and survives restarts. Jobs that are already running can finish,
-and you can still publish new jobs. Workers keep taking jobs from other queues.`,
+and you can still publish new jobs. Workers keep taking jobs from other queues.
+
+The pause stores your login name and --reason. "fairlead queues QUEUE" and the dashboard show them.`,
 		Example: `  fairlead pause orders
   fairlead pause orders --key acme
-  fairlead pause orders --key ''        # the jobs without a tenant`,
+  fairlead pause orders --key ''        # the jobs without a tenant
+  fairlead pause orders --kind send-invoice --reason 'the mail provider is down'`,
 	})
+	command.Flags().StringVar(&reason, "reason", "", "why the jobs are paused, for other operators to read")
+	return command
 }
 
 func (a *app) resumeCommand() *cobra.Command {
-	return a.pauseOrResumeCommand((*client.Client).Resume, &cobra.Command{
+	resume := func(ctx context.Context, c *client.Client, r client.PauseRequest) (*api.Paused, error) {
+		if r.Kind != "" {
+			return c.ResumeKind(ctx, r.Queue, r.Kind)
+		}
+		return c.Resume(ctx, r.Queue, r.Key)
+	}
+	return a.pauseOrResumeCommand(resume, &cobra.Command{
 		Use:   "resume QUEUE",
-		Short: "Resume a paused queue or tenant",
-		Long: `Resume a paused queue. To resume a paused tenant, pass --key. If you paused a tenant with --key,
-that tenant stays paused when you resume the whole queue.
+		Short: "Resume a paused queue, tenant or kind of job",
+		Long: `Resume a paused queue. To resume a paused tenant or kind, pass --key or --kind. A paused tenant
+or kind stays paused when you resume the whole queue.
 
 Workers can also postpone all jobs of a queue or tenant for a while (see "fairlead snooze"). This
 command ends such a delay early.`,
 		Example: `  fairlead resume orders
-  fairlead resume orders --key acme`,
+  fairlead resume orders --key acme
+  fairlead resume orders --kind send-invoice`,
 	})
 }
 
-// pauseOrResumeCommand adds the flags and the body that "pause" and "resume" share to command, and returns it. call is
-// the client method to invoke.
-func (a *app) pauseOrResumeCommand(call func(c *client.Client, ctx context.Context, queue string, key *string) (*api.Paused, error), command *cobra.Command) *cobra.Command {
+// pauseOrResumeCommand adds the flags and the body that "pause" and "resume" share to command, and returns it. call
+// sends the request.
+func (a *app) pauseOrResumeCommand(call func(context.Context, *client.Client, client.PauseRequest) (*api.Paused, error), command *cobra.Command) *cobra.Command {
 	command.Args = cobra.ExactArgs(1)
 	socket, key := a.addAdminFlag(command), addKeyFlag(command)
+	kind := command.Flags().String("kind", "", "only the jobs of exactly this kind, for all tenants")
 	command.ValidArgsFunction = completeQueue(socket)
 	setQuery(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.Paused, error) {
-		return call(c, ctx, args[0], key())
+		switch {
+		case *kind == "" && command.Flags().Changed("kind"):
+			return nil, usagef("--kind is empty: name a kind, or leave the flag out to select the whole queue")
+		case *kind != "" && key() != nil:
+			return nil, usagef("a kind is paused for all tenants: give --key or --kind, not both")
+		}
+		return call(ctx, c, client.PauseRequest{Queue: args[0], Key: key(), Kind: *kind})
 	}, printPaused)
 	return command
 }
@@ -57,6 +81,9 @@ func printPaused(w io.Writer, p *api.Paused) {
 		state = "is paused"
 	} else if p.Unsnoozed {
 		state += ", and its snooze has ended"
+	}
+	if p.Kind != "" {
+		fmt.Fprintf(w, "kind %s of ", printable(p.Kind))
 	}
 	fmt.Fprintf(w, "%s %s\n", describeTarget(p.Queue, p.Key), state)
 	if p.Note != "" {

@@ -80,6 +80,9 @@ func printQueue(w io.Writer, q *api.QueueStatus) {
 	if p := q.Controls.Paused; p != nil {
 		fmt.Fprintf(w, "paused: no jobs are delivered%s\n", formatSetBy(*p))
 	}
+	for _, p := range q.Controls.PausedKinds {
+		fmt.Fprintf(w, "paused: kind %s%s\n", printable(p.Kind), formatSetBy(p.Said))
+	}
 	for _, h := range q.HeldBack {
 		fmt.Fprintln(w, printable(h.Says))
 	}
@@ -166,13 +169,20 @@ func printKeyControls(w io.Writer, q *api.QueueStatus) {
 	}
 }
 
-// formatSetBy returns ", through agent A at TIME" for a setting that an operator made. It returns "" if the agent is
-// unknown.
+// formatSetBy returns ", through agent A at TIME, by USER: REASON" for a setting that an operator made. It leaves out
+// what is unknown.
 func formatSetBy(s api.Said) string {
 	if s.Agent == "" {
 		return ""
 	}
-	return ", through agent " + printable(s.Agent) + " at " + s.At.UTC().Format("2006-01-02 15:04:05Z")
+	text := ", through agent " + printable(s.Agent) + " at " + s.At.UTC().Format("2006-01-02 15:04:05Z")
+	if s.By != "" {
+		text += ", by " + printable(s.By)
+	}
+	if s.Reason != "" {
+		text += ": " + printable(s.Reason)
+	}
+	return text
 }
 
 // keyName returns the display name of a tenant: its key, or "(unkeyed)" for the empty key.

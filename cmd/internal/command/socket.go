@@ -1,12 +1,14 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"os/user"
 	"path/filepath"
 	"time"
 
@@ -78,8 +80,22 @@ func (s socketResolver) withClient(body func(ctx context.Context, c *client.Clie
 		}
 		c := client.New(path)
 		defer c.Close()
+		if command.Flags().Lookup("admin-socket") != nil {
+			c.SetUser(printable(loginName()))
+		}
 		return body(command.Context(), c, args)
 	}
+}
+
+// loginName returns the name of the person who runs the command. Under sudo, that is the user who called sudo.
+func loginName() string {
+	if name := cmp.Or(os.Getenv("SUDO_USER"), os.Getenv("USER"), os.Getenv("LOGNAME")); name != "" {
+		return name
+	}
+	if u, err := user.Current(); err == nil {
+		return u.Username
+	}
+	return fmt.Sprint("uid ", os.Getuid())
 }
 
 // requestTimeout is the timeout for requests that an agent normally answers at once. It keeps scripts from hanging on a

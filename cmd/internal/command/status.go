@@ -140,6 +140,9 @@ func capsuleQueues(queues []api.CapsuleQueue) string {
 		if q.PausedKeys > 0 {
 			notes = append(notes, countOf(q.PausedKeys, "tenant")+" paused")
 		}
+		if q.PausedKinds > 0 {
+			notes = append(notes, countOf(q.PausedKinds, "kind")+" paused")
+		}
 		if q.BacksOff {
 			notes = append(notes, "backs off")
 		}

@@ -34,6 +34,18 @@ func (svc *Service) Resume(ctx context.Context, queue string, key *string) (*api
 	return done, nil
 }
 
+// PauseKind stops deliveries of one kind of job. The pause applies to all agents.
+func (svc *Service) PauseKind(ctx context.Context, queue, kind string) (*api.Paused, error) {
+	said, err := svc.node.Controls.PauseKind(ctx, queue, kind)
+	return &api.Paused{Queue: queue, Kind: kind, Paused: true, Said: said}, apierror.Control(err)
+}
+
+// ResumeKind restarts deliveries of one kind of job.
+func (svc *Service) ResumeKind(ctx context.Context, queue, kind string) (*api.Paused, error) {
+	err := svc.node.Controls.Unset(ctx, controls.KindPause(queue, kind))
+	return &api.Paused{Queue: queue, Kind: kind}, apierror.Control(err)
+}
+
 // Weight returns the fair-share weight that applies to a tenant, and where that weight comes from.
 func (svc *Service) Weight(ctx context.Context, queue, key string) (*api.KeyWeight, error) {
 	def, _ := svc.node.Group.Definition(queue)

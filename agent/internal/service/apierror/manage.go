@@ -18,6 +18,8 @@ func Control(err error) error {
 	switch {
 	case errors.Is(err, wire.ErrOutcomeUnknown):
 		return outcomeUnknown(err, "the change may have been stored; repeating the call is safe")
+	case errors.Is(err, controls.ErrTooManyKinds):
+		return &api.Error{Code: api.CodeBadRequest, Message: err.Error() + ": resume one of them, or pause the whole queue"}
 	case errors.Is(err, controls.ErrNoRoom):
 		return bucketFull(err.Error())
 	case errors.Is(err, wire.ErrQueueFull):

@@ -18,7 +18,8 @@ func (rep *Reporter) capsuleQueues(cc config.Capsule, st capsule.Status) []api.C
 	for _, queue := range cc.Queues {
 		set, at, backOffFor := rep.node.Controls.Queue(queue), rep.node.Member(queue).Position(), rep.node.BackOffReason(cc, queue)
 		q := api.CapsuleQueue{
-			Name: queue, Paused: set.Paused != nil, PausedKeys: len(set.PausedKeys), Leader: at.Leader, BacksOff: backOffFor != "", BackOffFor: backOffFor,
+			Name: queue, Paused: set.Paused != nil, PausedKeys: len(set.PausedKeys), PausedKinds: len(set.PausedKinds),
+			Leader: at.Leader, BacksOff: backOffFor != "", BackOffFor: backOffFor,
 		}
 		var lease leases.Status
 		if candidate := rep.node.Leases.Find(cc.Name, queue); candidate != nil {
@@ -64,7 +65,7 @@ func (rep *Reporter) idleReason(q *api.CapsuleQueue, st capsule.Status, defined,
 	case !defined:
 		return "the queue is not set up yet; see the warnings"
 	case q.Paused:
-		return "paused by an operator; run fairlead resume to continue"
+		return "paused by an operator" + describePause(rep.node.Controls.Queue(q.Name).Paused) + "; run fairlead resume to continue"
 	case noBucket:
 		return "nobody can hold the queue's lease: the coordination bucket is missing; run fairlead setup"
 	case len(known) > 0:
@@ -92,4 +93,15 @@ func (rep *Reporter) idleReason(q *api.CapsuleQueue, st capsule.Status, defined,
 		return fmt.Sprintf("all %d slots of the capsule are in use (capsules[].concurrency)", st.Concurrency)
 	}
 	return ""
+}
+
+// describePause returns the user and the reason of a pause in parentheses, or "" if neither is known.
+func describePause(p *api.Said) string {
+	switch {
+	case p == nil || p.By+p.Reason == "":
+		return ""
+	case p.By == "" || p.Reason == "":
+		return " (" + p.By + p.Reason + ")"
+	}
+	return " (" + p.By + ": " + p.Reason + ")"
 }
