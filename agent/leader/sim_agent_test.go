@@ -431,6 +431,9 @@ func (s *sim) control(c api.QueueControls) {
 	for _, a := range s.agents {
 		since = max(since, a.proc.paused)
 	}
+	for _, paused := range c.PausedKinds {
+		s.paused[paused.Kind] = since
+	}
 	for k := range 4 {
 		key := fmt.Sprintf("k%d", k)
 		if c.Paused != nil || slices.ContainsFunc(c.PausedKeys, func(one api.PausedKey) bool { return one.Key == key }) {

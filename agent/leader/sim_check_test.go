@@ -35,6 +35,8 @@ type check struct {
 
 // jobRecord is what becomes of a message.
 type jobRecord struct {
+	charged []string // its steps whose charges are in the journal
+
 	id          int
 	seq         uint64
 	at          time.Duration
@@ -172,6 +174,8 @@ func (c *check) deliver(h *simHeld, m *queue.Taken, sent time.Duration) {
 		c.fail("attempt too many", "message %d: %d of %d", f.id, m.Attempt, m.MaxAttempts)
 	case f.poison && f.given > simAttempts+m.Excused+1, f.poison && f.given > simPoisonStarts:
 		c.fail("poison for ever", "message %d: %d times", f.id, f.given)
+	case s.paused[simKind(f)] > 0 && sent > s.paused[simKind(f)]:
+		c.fail("paused", "message %d of a paused kind", f.id)
 	case paused && sent > since:
 		c.fail("paused", "message %d of %s", f.id, m.Key)
 	}

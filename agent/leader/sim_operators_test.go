@@ -1,6 +1,10 @@
 package leader
 
-import "time"
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
 
 // leading returns the agent that serves the queue, or nil.
 func (s *sim) leading() *simAgent {
@@ -80,4 +84,17 @@ func (s *sim) holdLeaders() {
 // tampered returns a fault profile in which an operator's fault is the only one that ends a term.
 func tampered(fault func(*sim)) func(*faultProfile) {
 	return func(w *faultProfile) { w.only, w.loss, w.late, w.unsure, w.script = "none", 0, 0, 0.01, fault }
+}
+
+func simKind(f *jobRecord) string { return []string{"mail", "sms", ""}[f.id%3] }
+
+// pauseKinds has an operator pause one kind after another, and resume them before the faults end.
+func (s *sim) pauseKinds() {
+	s.every(sec, func() {
+		var set api.QueueControls
+		if s.now < faultsEnd-2*sec {
+			set.PausedKinds = []api.PausedKind{{Kind: []string{"mail", "sms", "other"}[s.r.Intn(3)]}}
+		}
+		s.control(set)
+	})
 }

@@ -160,6 +160,8 @@ func (v *simServer) append(last uint64, data []byte) (uint64, error) {
 			v.s.check.out(op)
 		case journal.Back:
 			v.s.check.back(op)
+		case journal.Charge:
+			v.s.check.charged(op)
 		case journal.Cut:
 			v.s.check.cut(op.Seq)
 			last = 0
@@ -239,7 +241,7 @@ func (v *simServer) read(r queue.Read) (list []*queue.Message, complete bool) {
 func (v *simServer) message(m *simMessage) *queue.Message {
 	f := m.of
 	read := &queue.Message{
-		Seq: m.seq, Stored: m.when, Line: m.line, Plan: v.s.w.named(m.line), Size: 1, Content: f,
+		Seq: m.seq, Stored: m.when, Line: m.line, Plan: v.s.w.named(m.line), Size: 1, Content: f, Kind: simKind(f),
 		ID: f.name, Delayed: f.handle, Expires: timeOf(f.expires), Replaces: f.replaces, Source: m.origin, Lock: f.lock, LockLimit: f.limit,
 	}
 	if f.original != nil {

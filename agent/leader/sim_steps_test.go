@@ -1,8 +1,11 @@
 package leader
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 
+	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
 )
@@ -40,10 +43,31 @@ func (a *simAgent) runStep(h *simHeld) {
 			case answer.Delivery.GiveWay:
 				a.giveWay(h)
 			default:
+				a.chargeStep(h, fmt.Sprint(h.token, s.now), 2)
 				a.runStep(h)
 			}
 		})
 	})
+}
+
+// chargeStep asks several times for the same step to be charged. The journal must have each charge that is granted.
+func (a *simAgent) chargeStep(h *simHeld, step string, times int) {
+	a.member.Do(Do{Steps: &StepRequest{Seq: h.seq, Token: h.token, Charge: &queue.StepCost{Step: step, Cost: 1}}}.Optional(), func(answer *Answer) {
+		if answer != nil && answer.Steps != nil && answer.Steps.Charged && !slices.Contains(h.of.charged, step) {
+			a.s.check.fail("free step", "step %s of message %d", step, h.of.id)
+		}
+		if times > 1 {
+			a.chargeStep(h, step, times-1)
+		}
+	})
+}
+
+func (c *check) charged(op *journal.Op) {
+	f := c.bySeq[op.Seq]
+	if op.Charge.Step != "" && slices.Contains(f.charged, op.Charge.Step) {
+		c.fail("charged twice", "step %s of message %d", op.Charge.Step, f.id)
+	}
+	f.charged = append(f.charged, op.Charge.Step)
 }
 
 // giveWay ends a delivery early, with a snooze of 0s.

@@ -165,6 +165,8 @@ var weathers = []struct {
 	{"combined, restarts", func(w *faultProfile) { combined(w); w.only = "server" }},
 	{"combined, plans", func(w *faultProfile) { combined(w); w.plans, w.total = true, 6 }},
 	{"combined, backups", func(w *faultProfile) { combined(w); w.backups = true }},
+	{"paused kinds", func(w *faultProfile) { w.script = (*sim).pauseKinds }},
+	{"paused kinds, ordered", func(w *faultProfile) { w.script, w.ordered = (*sim).pauseKinds, true }},
 	{"stepped", stepped},
 	{"stepped, crashes", func(w *faultProfile) { stepped(w); w.only = "crash" }},
 	{"stepped, pauses", func(w *faultProfile) { stepped(w); w.only = "pause" }},
@@ -232,7 +234,7 @@ type sim struct {
 	lease    simLease
 	def      config.Queue
 	controls api.QueueControls
-	paused   map[string]time.Duration // tenants, and since when every agent knows
+	paused   map[string]time.Duration // tenants and kinds, and since when every agent knows
 	trace    func(string)
 }
 

@@ -12,7 +12,10 @@ import (
 // Control replaces the pauses and weights that operators have set. They affect only jobs that have not started. An
 // operator's weight overrides the weights in the definition and in messages. Pausing a tenant has no effect if the
 // definition does not track tenants separately.
+//
+// Check [Queue.HasListing] afterwards, because resuming a kind can reset the backlog.
 func (q *Queue) Control(set api.QueueControls) {
+	q.pauseKinds(set.PausedKinds)
 	before, weightsBefore := q.pauses, q.weights
 	q.paused, q.pauses, q.weights = set.Paused != nil, map[string]bool{}, map[string]fairshare.Weight{}
 	for _, one := range set.Weights {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 )
 
@@ -18,11 +19,11 @@ const (
 
 // pauseKinds replaces the set of paused kinds. If jobs of a resumed kind were set aside, it resets the backlog as
 // [Queue.Define] does. That puts them back in their order, and they are read in bulk instead of one by one.
-func (q *Queue) pauseKinds(kinds []string) {
+func (q *Queue) pauseKinds(kinds []api.PausedKind) {
 	before := q.locks.pausedKinds
 	q.locks.pausedKinds = map[string]string{}
-	for _, kind := range kinds {
-		q.locks.pausedKinds[kind] = kindLockPrefix + kind
+	for _, paused := range kinds {
+		q.locks.pausedKinds[paused.Kind] = kindLockPrefix + paused.Kind
 	}
 	for kind, lock := range before { // order does not matter: any kind decides
 		if !q.locks.isPaused(kind) && q.locks.table.UseOf(lock).Blocked > 0 {

@@ -24,6 +24,8 @@ type lockModel struct {
 	done    map[uint64]bool
 	until   map[uint64]time.Time
 	paused  bool // tenant a
+	kinds   bool // whether kinds are paused in this run
+	stopped []api.PausedKind
 }
 
 func (o *lockModel) address(m *Message) Address { return AddressOf(&o.def, m.Line) }
@@ -45,10 +47,17 @@ func (o *lockModel) waits(m *Message) bool {
 	return !o.done[m.Seq] && !o.hasSlot(m) && !o.until[m.Seq].After(o.now) && !o.expired(m)
 }
 
+func (o *lockModel) isStopped(m *Message) bool {
+	return slices.Contains(o.stopped, api.PausedKind{Kind: m.Kind})
+}
+
 func (o *lockModel) ready(m *Message) bool {
 	key := o.address(m).Key
 	running := o.count(func(other *Message) bool { return o.hasSlot(other) && o.address(other).Key == key })
 	if most := o.def.ConcurrencyPerKey; !o.waits(m) || most > 0 && running >= most || o.paused && key == "a" && o.def.KeysApart() {
+		return false
+	}
+	if o.isStopped(m) {
 		return false
 	}
 	if m.Lock == "" || o.started[m.Seq] {
@@ -58,7 +67,7 @@ func (o *lockModel) ready(m *Message) bool {
 		return other.Lock == m.Lock && o.started[other.Seq] && (o.hasSlot(other) || !o.done[other.Seq] && !o.expired(other))
 	})
 	earlier := o.count(func(other *Message) bool {
-		return other.Lock == m.Lock && other.Seq < m.Seq && o.address(other) == o.address(m) && !o.started[other.Seq] && o.waits(other)
+		return other.Lock == m.Lock && other.Seq < m.Seq && o.address(other) == o.address(m) && !o.started[other.Seq] && o.waits(other) && !o.isStopped(other)
 	})
 	return holders < max(m.LockLimit, 1) && earlier == 0
 }
@@ -67,6 +76,9 @@ func (o *lockModel) publish(t *rapid.T) {
 	m := o.store(rapid.SampledFrom([]string{"p0.a", "p0.a", "p0.b", "p0.c", "p1.a", "p1.b", "d.a"}).Draw(t, "line"))
 	m.Lock = rapid.SampledFrom([]string{"x", "x", "x", "y", ""}).Draw(t, "lock")
 	m.LockLimit = rapid.SampledFrom([]int{0, 0, 2, 3}).Draw(t, "limit")
+	if o.kinds {
+		m.Kind, m.LockLimit = rapid.SampledFrom([]string{"", "mail", "sms"}).Draw(t, "kind"), map[string]int{"y": 2}[m.Lock]
+	}
 	switch rapid.IntRange(0, 9).Draw(t, "rare header") {
 	case 8:
 		m.Expires = o.now.Add(2 * time.Second)
@@ -142,11 +154,13 @@ func (o *lockModel) end(seq uint64, result Result, delay time.Duration) {
 }
 
 func (o *lockModel) control() {
-	var set api.QueueControls
+	set := api.QueueControls{PausedKinds: o.stopped}
 	if o.paused {
 		set.PausedKeys = []api.PausedKey{{Key: "a"}}
 	}
-	o.q.Control(set)
+	if o.q.Control(set); !o.q.HasListing() {
+		o.list()
+	}
 }
 
 // clean removes from the stream what the queue chooses, and wants all of that to be finished.
@@ -215,17 +229,25 @@ func (o *lockModel) operate(t *rapid.T) {
 	}
 }
 
-func TestLocksAgainstAModel(t *testing.T) { checkLocks(t, false) }
+func TestLocksAgainstAModel(t *testing.T) { checkLocks(t, false, false) }
 
-func TestLocksAndCrashIsolationAgainstAModel(t *testing.T) { checkLocks(t, true) }
+func TestLocksAndCrashIsolationAgainstAModel(t *testing.T) { checkLocks(t, true, false) }
 
-func checkLocks(t *testing.T, crashes bool) {
+func TestPausedKindsAgainstAModel(t *testing.T) { checkLocks(t, false, true) }
+
+func TestPausedKindsAndCrashIsolationAgainstAModel(t *testing.T) { checkLocks(t, true, true) }
+
+func checkLocks(t *testing.T, crashes, kinds bool) {
 	rapid.Check(t, func(t *rapid.T) {
 		def := fair(2)
 		def.AckWait, def.FairShare.Enabled, def.ConcurrencyPerKey = time.Minute, rapid.Bool().Draw(t, "fair"), rapid.IntRange(0, 2).Draw(t, "cap")
 		o := &lockModel{stream: newStream(t, def), def: def, out: map[uint64]Taken{}, started: map[uint64]bool{}, done: map[uint64]bool{},
-			until: map[uint64]time.Time{}}
+			until: map[uint64]time.Time{}, kinds: kinds}
 		for range rapid.IntRange(20, 120).Draw(t, "steps") {
+			if kinds && rapid.IntRange(0, 7).Draw(t, "pause") == 7 {
+				o.stopped = rapid.SampledFrom([][]api.PausedKind{{{Kind: "mail"}}, {{Kind: "sms"}}, {{Kind: "mail"}, {Kind: "sms"}}, nil}).Draw(t, "kinds")
+				o.control()
+			}
 			if crashes {
 				o.isolate(t)
 			}
@@ -245,7 +267,7 @@ func checkLocks(t *testing.T, crashes bool) {
 				o.operate(t)
 			}
 		}
-		o.paused, o.now = false, o.now.Add(5*time.Second)
+		o.paused, o.stopped, o.now = false, nil, o.now.Add(5*time.Second)
 		o.control()
 		for more := true; more || len(o.out) > 0; more = o.pull(t) {
 			for _, seq := range slices.Sorted(maps.Keys(o.out)) {

@@ -66,10 +66,10 @@ func TestMetersAreBoundedAndKeepTheBusiest(t *testing.T) {
 	u.reset(1, 1)
 	u.start(1, &Taken{Message: new(Message), Key: "busy"}, 0, 0, false)
 	now := journal.Instant(time.Second)
-	u.end(now, 0, "busy", time.Second)
+	u.end(now, 0, 0, "busy", time.Second)
 	for i := range 2 * maxIdleMeters {
 		u.start(now, &Taken{Message: new(Message), Key: fmt.Sprint(i)}, 0, 0, false)
-		u.end(now, 0, fmt.Sprint(i), 0)
+		u.end(now, 0, 0, fmt.Sprint(i), 0)
 	}
 	if top := u.busiest(now, 1); len(u.tenants) > maxIdleMeters || top[0].key != "busy" {
 		t.Errorf("of %d meters the busiest is %q", len(u.tenants), top[0].key)

@@ -54,7 +54,7 @@ func TestOnlyASleepingJobCanExpireOrBeEvictedOrReplaced(t *testing.T) {
 			s.q.IDs(s.now).Published(&Replacement{ID: "a:x", Newest: journal.Newest{Turn: 2, Seq: 2, Line: "p0.a", Since: s.now}})
 		},
 	} {
-		for _, pause := range []journal.Pause{journal.Sleeping, journal.GaveWay, journal.Stopped} {
+		for _, pause := range []journal.Pause{journal.Sleeping, journal.GaveWay, journal.Stopped, journal.ForBudget, journal.ForSignal} {
 			t.Run(name+"/"+string(pause.Reason()), func(t *testing.T) {
 				s := newStream(t, fair(1))
 				s.publish("p0.a")
@@ -64,7 +64,7 @@ func TestOnlyASleepingJobCanExpireOrBeEvictedOrReplaced(t *testing.T) {
 				s.restart()
 				s.fill()
 				harm(s)
-				if !pause.Interrupts() {
+				if pause == journal.Sleeping || pause == journal.ForSignal {
 					if s.next(1); !s.q.state.Finished.Has(job.Seq) {
 						t.Error("the sleeping job has not ended")
 					}

@@ -90,7 +90,7 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 		delete(q.previousAttempts, op.Seq)
 		held := max(q.at.Sub(was.Since), 0)
 		q.sched.end(q.elapsed(), &was, held)
-		q.usage.end(q.at, &was, q.keyOf(shareOfJob(&was), op.Line), held)
+		q.usage.end(q.at, op.Seq, was.Group.Level, q.keyOf(shareOfJob(&was), op.Line), held)
 		if was.Isolation == journal.Alone {
 			q.isolation.noteAloneEnded(op.Seq)
 		}

@@ -214,13 +214,13 @@ func (u *meters) start(now journal.Instant, got *Taken, wait, age time.Duration,
 	}
 }
 
-func (u *meters) end(now journal.Instant, j *jobs.Job, key string, held time.Duration) {
-	for _, m := range u.forJob(now, j.Seq, j.Group.Level, key) {
+func (u *meters) end(now journal.Instant, seq uint64, level int, key string, held time.Duration) {
+	for _, m := range u.forJob(now, seq, level, key) {
 		m.running--
 		m.Ended++
 		m.RunSeconds += held.Seconds()
 	}
-	delete(u.kindOf, j.Seq)
+	delete(u.kindOf, seq)
 }
 
 // settle counts the result and the cost of a delivery in the usage meters of the queue, of the job's priority level, of

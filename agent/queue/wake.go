@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
-	"github.com/fairlead/fairlead/agent/journal"
 )
 
 // Wake selects jobs whose backoff or snooze should end.

@@ -11,6 +11,8 @@
 // drills after the script give the leader some state, such as a pause, and restart both agents. They then attempt the
 // operations that this state forbids.
 //
+// Pipelines (pipelines.go) run beside the scripts. They cover signals, the costs of steps, paused kinds and wake.
+//
 // Most plans add network latency between the agents and NATS, because agents behave differently when their leader is
 // far away.
 //

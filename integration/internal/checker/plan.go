@@ -19,7 +19,8 @@ const (
 // A Plan describes one run of the checker: the queues, the operations on each queue, and the faults. A seed determines
 // all of it.
 type Plan struct {
-	scripts []script
+	scripts   []script
+	pipelines []pipelinePlan
 	// restarts says whether each agent is stopped or killed in the restarts at the end of the run.
 	restarts [Agents]faultKind
 	// Distance is the one-way network latency between an agent and NATS. A request to another agent and its response
@@ -69,6 +70,9 @@ func draw(seed int, forRelease bool) Plan {
 		}
 		p.scripts = append(p.scripts, script{queue: drillQueue, drill: drawDrill(t)})
 		p.Distance = oneOf(t, 0, 250*time.Microsecond, time.Millisecond)
+		if !forRelease {
+			p.pipelines = drawPipelines(t)
+		}
 		return p
 	}).Example(seed)
 }
@@ -79,6 +83,10 @@ func (p Plan) Settings() string {
 	for _, s := range p.scripts {
 		fmt.Fprintf(&queues, "  - %s\n", s.queue)
 		fmt.Fprintf(&capsules, "  - {name: %s, queues: [%[1]s], concurrency: 1000, lease: %s}\n", s.queue.name, longDuration)
+	}
+	if len(p.pipelines) > 0 {
+		queues.WriteString("  - " + pipelineQueue + "\n")
+		capsules.WriteString("  - {name: pipelines, queues: [pipelines], concurrency: 1000}\n")
 	}
 	return "queues:\n" + queues.String() + "capsules:\n" + capsules.String()
 }

@@ -87,6 +87,8 @@ func (p Plan) Run(ctx context.Context, fleet Fleet) []Report {
 	inAll((*session).feedIdleWorkers)
 	inAll((*session).shareIDs)
 	inAll((*session).debounceID)
+	ofPipelines := make(chan []Violation, 1)
+	go func() { ofPipelines <- r.runPipelines(p.pipelines) }()
 	inAll((*session).play)
 	inAll((*session).endSchedules)
 	inAll((*session).emptyQueue)
@@ -104,8 +106,8 @@ func (p Plan) Run(ctx context.Context, fleet Fleet) []Report {
 	inAll((*session).probeLeaderState)
 	inAll((*session).emptyQueue)
 	inAll((*session).audit)
+	reports := []Report{{Queue: "pipelines", Violations: <-ofPipelines}}
 	cancel()
-	var reports []Report
 	for _, s := range r.sessions {
 		s.waiters.Wait()
 		reports = append(reports, s.report())

@@ -1,0 +1,101 @@
+package behaviour
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/integration/internal/harness"
+)
+
+func wantPost(a *harness.Agent, path, body string, status int, words ...string) {
+	a.T.Helper()
+	answer, text, err := a.Call(a.HTTP, "POST", path, []byte(body))
+	if err != nil || answer.StatusCode != status {
+		a.T.Fatalf("%s: %s %v, want %d", path, text, err, status)
+	}
+	harness.WantMentions(a.T, path, string(text), words...)
+}
+
+func TestTheAnswersToASignal(t *testing.T) {
+	withSteps(t, "steps: {max_bytes: 1KiB}, history: 1h", func(t *testing.T, q *harness.TrackedQueue) {
+		a := q.Member
+		d := startWithStep(a, "x", api.HeaderKey, "acme")
+		const signals = "/v1/queues/q/signals/"
+		waits := "/v1/messages/" + d.Token + "/signals/"
+		wantPost(a, waits+"a/wait?timeout=1h", "", http.StatusOK, "until")
+		wantPost(a, signals+"a?key=acme&id=x", "", http.StatusCreated)
+		wantPost(a, fmt.Sprint(signals, "a?seq=", d.Seq), "2", http.StatusOK)
+		wantPost(a, waits+"a/wait?timeout=0s", "", http.StatusOK, `{"value":true}`)
+		wantPost(a, signals+"early?key=acme&id=x", "false", http.StatusCreated)
+		wantPost(a, waits+"early/wait?timeout=0s", "", http.StatusOK, `{"value":false}`)
+		harness.Equal(t, "the ordinary steps", a.Steps(d), "a=1")
+		wantPost(a, waits+"late/wait?timeout=1s", "", http.StatusOK, "until")
+		time.Sleep(time.Second)
+		wantPost(a, signals+"late?key=acme&id=x", "1", http.StatusConflict, "wait_timed_out")
+		wantPost(a, waits+"late/wait?timeout=1h", "", http.StatusOK, "timed_out")
+
+		for _, query := range []string{"id=x", "key=other&id=x", fmt.Sprint("key=other&seq=", d.Seq), "seq=5"} {
+			wantPost(a, signals+"b?"+query, "1", http.StatusNotFound)
+		}
+		for _, query := range []string{"", "key=acme", "id=x&seq=5", "seq=0", "id=%20"} {
+			wantPost(a, signals+"b?"+query, "1", http.StatusBadRequest)
+		}
+		for _, query := range []string{"", "timeout=366d", "timeout=3"} {
+			wantPost(a, waits+"b/wait?"+query, "", http.StatusBadRequest, "timeout")
+		}
+		wantPost(a, signals+"b?key=acme&id=x", " null", http.StatusBadRequest, "null")
+		wantPost(a, signals+"b?key=acme&id=x", strings.Repeat("1", 1024), http.StatusRequestEntityTooLarge, "max_bytes")
+		a.SettleOne(d, api.Settlement{Result: api.Ack})
+		wantPost(a, fmt.Sprint(signals, "a?seq=", d.Seq), "1", http.StatusNotFound)
+		a.Submit("later", api.HeaderDelay, "1h")
+		wantPost(a, signals+"a?id=later", "1", http.StatusConflict, "delayed")
+		a.Submit("twin", api.HeaderDedup, "none")
+		a.Submit("twin", api.HeaderDedup, "none")
+		wantPost(a, signals+"a?id=twin", "1", http.StatusConflict, "several")
+	})
+}
+
+func TestAPipelinePaysForItsStepsAndWaitsForASignal(t *testing.T) {
+	withSteps(t, "steps: true, history: 1h, limits: {cost_rate: 600/m, cost_burst: 10}", func(t *testing.T, q *harness.TrackedQueue) {
+		var runs, calls atomic.Int64
+		got := make(chan string, 1)
+		startWorker(t, q.Member, 1, func(ctx context.Context, m *client.Message) error {
+			runs.Add(1)
+			cost := client.StepCost[int64]{Declared: 100, Used: func(tokens int64) int64 { return tokens }}
+			for _, name := range []string{"read", "write"} {
+				if _, err := client.StepWithCost(ctx, m, name, cost, func(context.Context) (int64, error) { return 30 * calls.Add(1), nil }); err != nil {
+					return err
+				}
+			}
+			answer, ok, err := client.WaitFor[string](ctx, m, "approval", 72*time.Hour)
+			if err == nil {
+				got <- fmt.Sprint(answer, " ", ok, " ", m.Attempt)
+			}
+			return err
+		})
+		seq := q.Member.Submit("x", api.HeaderCost, "0").Seq
+		for _, pause := range []api.PauseReason{api.PauseBudget, api.PauseSignal} {
+			harness.Eventually(t, "a pause for the "+string(pause), harness.Timeout, func() bool { return q.Member.JobBySeq(seq).Paused == pause })
+		}
+		harness.Equal(t, "the queue's cost", q.Member.Queue("q").Usage.Cost, 90)
+		q.Leader.Kill()
+		q.StartLeader()
+		job := q.Member.JobBySeq(seq)
+		if job.StepsCost != 90 || len(job.Steps) != 2 || *job.Steps[0].Cost != 30 || len(job.WaitingFor) != 1 || time.Until(job.WaitingFor[0].Until).Round(time.Hour) != 72*time.Hour {
+			t.Errorf("the waiting job is %+v", job)
+		}
+		wantPost(q.Leader, "/v1/queues/q/signals/another?id=x", "", http.StatusCreated)
+		time.Sleep(10 * time.Second)
+		_, err := harness.ClientOf(q.Leader.Socket).Signal(t.Context(), "q", client.JobRef{ID: "x"}, "approval", "yes")
+		harness.Equal(t, "the signal's error", err, nil)
+		harness.Eventually(t, "the job wakes", time.Second, func() bool { return len(got) > 0 })
+		harness.Equal(t, "answer, attempt, runs and calls", fmt.Sprint(<-got, " ", runs.Load(), calls.Load()), "yes true 1 3 2")
+	})
+}
