@@ -78,22 +78,34 @@ type PurgeRequest struct {
 	Key   *string // only this tenant's jobs; nil means all, and "" the jobs without a tenant
 	Max   int     // the most jobs to remove in this call; 0 means no limit
 	Until uint64  // the Until of the previous response, to continue; 0 starts a new purge
+	// Kind selects only the jobs of exactly this kind; nil means all. An empty kind is refused, and agents up to 0.6.0 refuse
+	// every kind. Each call searches the queue from its start, so use a large Max.
+	Kind *string
 }
 
 // Purge removes waiting jobs from a queue. Running jobs are not affected. To purge in steps and show progress, set
 // r.Max, and call Purge again with the response's Until for as long as the response's More is true.
 func (c *Client) Purge(ctx context.Context, r PurgeRequest) (*api.Purged, error) {
 	query := url.Values{"max": {formatOptional(r.Max)}}
+	if r.Kind != nil {
+		query.Set("kind", *r.Kind)
+	}
 	if r.Until > 0 {
 		query.Set("until", strconv.FormatUint(r.Until, 10))
 	}
 	return call[api.Purged](ctx, c, request{method: http.MethodPost, path: controlPath(r.Queue, r.Key) + "/purge?" + query.Encode()})
 }
 
-// Cancel cancels a job by its id or sequence, or all jobs of a tenant. Waiting and delayed jobs are removed. Running
-// jobs are revoked: their handlers' contexts end, and their results are ignored.
+// Cancel cancels a job by its id or sequence, or all jobs of a tenant or kind. Waiting and delayed jobs are removed.
+// Running jobs are revoked: their handlers' contexts end, and their results are ignored.
 func (c *Client) Cancel(ctx context.Context, queue string, r api.CancelRequest) (*api.Cancelled, error) {
 	return call[api.Cancelled](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/cancel", json: r})
+}
+
+// Wake ends the backoff or snooze of the jobs that r selects. They keep their attempts and steps, and obey all limits.
+// Delayed and sleeping jobs are not woken. Agents up to 0.6.0 answer [api.CodeNotFound].
+func (c *Client) Wake(ctx context.Context, queue string, r api.WakeRequest) (*api.Woken, error) {
+	return call[api.Woken](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/wake", json: r})
 }
 
 // DashboardLink returns a new link to the agent's dashboard. The browser that opens the link gets an operator's

@@ -838,12 +838,27 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/PurgeMax"}
         - {$ref: "#/components/parameters/PurgeUntil"}
+        - {$ref: "#/components/parameters/OfKind"}
       responses:
         "200": {description: "how many were removed", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Purged"}}}}
         "400": {$ref: "#/components/responses/BadRequest"}
         "404": {$ref: "#/components/responses/UnknownQueue"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/wake:
+    parameters: [{$ref: "#/components/parameters/Queue"}]
+    post:
+      operationId: wake
+      tags: [control]
+      x-fairlead-sockets: [admin]
+      summary: "End the backoff or snooze of jobs"
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/WakeRequest"}}}}
+      responses:
+        "200": {description: "how many were woken", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Woken"}}}}
+        "400": {$ref: "#/components/responses/BadKey"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Other"}
   /v1/queues/{queue}/cancel:
     parameters: [{$ref: "#/components/parameters/Queue"}]
@@ -929,6 +944,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/PurgeMax"}
         - {$ref: "#/components/parameters/PurgeUntil"}
+        - {$ref: "#/components/parameters/OfKind"}
       responses:
         "200": {description: "how many were removed", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Purged"}}}}
         "400": {$ref: "#/components/responses/BadKey"}
@@ -1422,6 +1438,7 @@ components:
         takes: {type: integer, description: requests for messages to the leaders of queues}
         empty_takes: {type: integer, description: those that brought nothing}
         limited: {type: boolean, description: workers have free handlers that concurrency keeps idle}
+        failing: {type: boolean, description: its last failing_after attempts have all failed}
     CapsuleQueue:
       type: object
       required: [name, backs_off]
@@ -1448,6 +1465,7 @@ components:
         consumer_priority: {type: integer}
         demand: {type: boolean}
         age_seconds: {type: number, description: since its last heartbeat}
+        failing: {type: boolean, description: its last failing_after attempts have all failed}
     Overview:
       type: object
       required: [at, took_seconds, status, queues]
@@ -1594,6 +1612,7 @@ components:
         oldest_runnable_seconds: {type: number}
         usage: {$ref: "#/components/schemas/Usage"}
         busiest: {type: array, items: {$ref: "#/components/schemas/KeyStat"}, description: up to 32 tenants by recent worker time}
+        kinds: {type: array, items: {$ref: "#/components/schemas/KindStat"}, description: "the kinds that have run under this leader, by recent worker time"}
         oldest_age_seconds: {type: number}
         limits:
           type: object
@@ -1712,13 +1731,14 @@ components:
       type: object
       required: [waiting, because, limit, says]
       properties:
-        key: {type: string, description: "the tenant whose limit it is; absent: that of the queue"}
+        key: {type: string, description: "the tenant whose limit it is; absent: that of the queue, unless kind is set"}
         waiting: {type: integer}
         because: {enum: [in_flight, rate, cost_rate, headroom, snoozed, isolation, paused, ordered, lock, storage]}
         limit: {type: integer, description: "how many may be in flight, or start"}
         per: {description: of a rate, enum: [second, minute, hour, day]}
         says: {type: string, description: all of it in a sentence}
         until: {type: string, format: date-time, description: "when a snooze ends, or a rate allows the next start"}
+        kind: {type: string, description: the paused kind; the entry concerns no other jobs}
         lock: {type: string, description: the lock for which one job waits}
         holder: {type: integer, description: the sequence of the oldest job that holds that lock}
     Problem:
@@ -1952,6 +1972,7 @@ components:
       properties:
         queue: {type: string}
         key: {type: string, description: absent for all}
+        kind: {type: string, description: absent for all}
         removed: {type: integer}
         until: {type: integer, description: the newest sequence that was to be removed}
         more: {type: boolean, description: "max ended it: call again, with until"}
@@ -1961,7 +1982,8 @@ components:
         id: {type: string, description: "the id that its publisher gave it"}
         seq: {type: integer}
         key: {type: string, description: "all of this tenant; with id: only this tenant's"}
-        max: {type: integer, minimum: 0, description: "with key alone: cancel at most so many in this call"}
+        kind: {type: string, minLength: 1, description: "all of this kind; with key: only that tenant's. Not with id or seq"}
+        max: {type: integer, minimum: 0, description: "without id and seq: cancel at most so many in this call"}
         until: {type: integer, description: an earlier answer's until}
     Cancelled:
       type: object
@@ -1971,6 +1993,35 @@ components:
         running: {type: integer, description: "taken from apps, which are told"}
         more: {type: boolean, description: "max has ended the call: repeat it"}
         until: {type: integer, description: goes into the next call}
+    WakeRequest:
+      type: object
+      description: "one of seq, id, key and all; id and key can be combined"
+      properties:
+        seq: {type: integer, format: int64, minimum: 1}
+        id: {type: string, minLength: 1}
+        key: {type: string, description: "all jobs of this tenant; with id: only this tenant's"}
+        all: {type: boolean}
+    Woken:
+      type: object
+      required: [woken]
+      properties:
+        woken: {type: integer, format: int64}
+        note: {type: string, description: "why selected jobs were not woken, and what to use instead"}
+    KindStat:
+      type: object
+      description: "The counters begin when the leader takes over. failure_rate, mean_seconds and share have a half-life of 30 seconds"
+      required: [kind, running, started, ended, failed, worker_seconds, failure_rate, mean_seconds, share]
+      properties:
+        kind: {type: string, description: "after 200 kinds, the rest share the name (other)"}
+        paused: {type: boolean}
+        running: {type: integer, format: int64, description: without the jobs that an earlier leader has started}
+        started: {type: integer, format: int64}
+        ended: {type: integer, format: int64}
+        failed: {type: integer, format: int64}
+        worker_seconds: {type: number}
+        failure_rate: {type: number, description: from 0 to 1}
+        mean_seconds: {type: number, description: the mean duration of an attempt}
+        share: {type: number, description: "its part of the queue's worker time, from 0 to 1"}
     DashboardLink:
       type: object
       required: [url]

@@ -104,9 +104,10 @@ func (x *exchange) handleUnsetWeight() (any, error) {
 	return x.Agent.SetWeight(x.r.Context(), x.queue.Name, *x.key, 0)
 }
 
-// handlePurge removes the waiting jobs of a queue, or of one of its tenants.
+// handlePurge removes the waiting jobs of a queue, or of one of its tenants. A kind narrows either.
 func (x *exchange) handlePurge() (any, error) {
 	most := x.query.integer("max", 1, math.MaxInt32, 0)
+	kind := x.query.kind()
 	if x.query.err != nil {
 		return nil, x.query.err
 	}
@@ -119,19 +120,38 @@ func (x *exchange) handlePurge() (any, error) {
 	if err := x.requireFairShare(x.queue.KeysApart(), "a single tenant cannot be purged"); err != nil {
 		return nil, err
 	}
-	return x.Agent.Purge(x.r.Context(), x.queue.Name, x.key, most, until)
+	switch {
+	case kind == "":
+		return x.Agent.Purge(x.r.Context(), x.queue.Name, x.key, most, until)
+	case x.KindPurger == nil:
+		return nil, errNoKindPurger
+	}
+	return x.KindPurger.PurgeKind(x.r.Context(), x.queue.Name, kind, x.key, most, until)
 }
 
 // handleCancel cancels the jobs that the request body selects, including jobs that are running.
 func (x *exchange) handleCancel() (any, error) {
-	const hint = `send {"id":"order-17","key":"acme"}, {"seq":17} or {"key":"acme"}`
-	var r api.CancelRequest
-	if err := x.readCommand(&r, hint); err != nil {
+	const hint = `send {"id":"order-17","key":"acme"}, {"seq":17}, {"key":"acme"} or {"kind":"mail"}`
+	var body struct {
+		ID    string          `json:"id"`
+		Seq   uint64          `json:"seq"`
+		Key   *string         `json:"key"`
+		Kind  json.RawMessage `json:"kind"`
+		Max   int             `json:"max"`
+		Until uint64          `json:"until"`
+	}
+	if err := x.readCommand(&body, hint); err != nil {
 		return nil, err
 	}
+	kind, err := x.kindToCancel(body.Kind)
+	r := api.CancelRequest{ID: body.ID, Seq: body.Seq, Key: body.Key, Kind: kind, Max: body.Max, Until: body.Until}
 	switch {
-	case r.ID == "" && r.Seq == 0 && r.Key == nil, r.Seq > 0 && (r.ID != "" || r.Key != nil):
-		return nil, badRequest("the request must say which jobs to cancel, in one of three forms: %s", hint)
+	case err != nil:
+		return nil, err
+	case kind != nil && (r.ID != "" || r.Seq > 0):
+		return nil, badRequest(`"kind" cannot be combined with "id" or "seq"`)
+	case r.ID == "" && r.Seq == 0 && r.Key == nil && kind == nil, r.Seq > 0 && (r.ID != "" || r.Key != nil):
+		return nil, badRequest("the request must say which jobs to cancel, in one of four forms: %s", hint)
 	case r.Max < 0:
 		return nil, badRequest(`"max" must be 1 or more`)
 	case (r.Max > 0 || r.Until > 0) && (r.ID != "" || r.Seq > 0):

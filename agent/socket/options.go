@@ -35,6 +35,10 @@ type Options struct {
 	DeadLetters DeadLetters
 	// KindPauses pauses and resumes kinds of jobs. If it is nil, those calls are refused.
 	KindPauses KindPauses
+	// KindPurger purges jobs by kind. If it is nil, requests to purge or cancel by kind are refused.
+	KindPurger KindPurger
+	// Waker ends backoffs and snoozes. If it is nil, that call is refused.
+	Waker Waker
 	// Steps stores the steps of running jobs. If it is nil, those calls are refused.
 	Steps Steps
 	// Definitions returns the definitions of all of the agent's queues. HasAssignedPlan reports whether an operator has

@@ -99,11 +99,14 @@ func (q *queue) weight(_ http.ResponseWriter, r *http.Request, names []string) (
 func (q *queue) purge(_ http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
 	limit, _ := strconv.Atoi(r.URL.Query().Get("max"))
 	until, _ := strconv.ParseUint(r.URL.Query().Get("until"), 10, 64)
-	out := api.Purged{Queue: q.name(), Key: keyIn(names)}
+	out := api.Purged{Queue: q.name(), Key: keyIn(names), Kind: strings.TrimSpace(r.URL.Query().Get("kind"))}
+	if out.Kind == "" && r.URL.Query().Has("kind") {
+		return nil, badRequest(errEmptyKind)
+	}
 	q.agent.update(func() {
 		out.Until = cmp.Or(until, uint64(len(q.messages)))
 		for _, m := range q.messages {
-			if m.taken || m.finished || m.Seq > out.Until || out.Key != nil && m.Key != *out.Key {
+			if m.taken || m.finished || m.Seq > out.Until || out.Key != nil && m.Key != *out.Key || out.Kind != "" && m.Kind != out.Kind {
 				continue
 			}
 			if out.More = limit > 0 && out.Removed == limit; out.More {

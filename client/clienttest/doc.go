@@ -26,7 +26,7 @@
 //
 //   - Leases do not expire, and nothing outlives the Agent.
 //   - A job that failed or was snoozed is available again at once, even if the worker asked for a delay. A sleep
-//     therefore pauses its job once, and is then over.
+//     therefore pauses its job once, and is then over. Wake finds no job to wake.
 //   - Lookups have no estimates of a job's place and start.
 //   - A job that was published with a delay can be listed and cancelled, but never becomes due.
 //   - The replace option has no maximum wait, and is ignored for a job without an id.

@@ -20,6 +20,8 @@ import (
 
 const defaultPage = 100
 
+var errEmptyKind = errors.New("the kind is empty: give the kind that the jobs were published with, or leave it out")
+
 // history holds a job's time limit, attempts, progress, steps and outcome.
 type history struct {
 	timeout  time.Duration
@@ -290,23 +292,41 @@ func (q *queue) cancelJobs(_ http.ResponseWriter, r *http.Request, _ []string) (
 	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
 		return nil, badRequest(err)
 	}
-	if in.Seq == 0 && in.ID == "" && in.Key == nil {
-		return nil, badRequest(errors.New("name a seq, an id or a key"))
+	switch {
+	case in.Seq == 0 && in.ID == "" && in.Key == nil && in.Kind == nil:
+		return nil, badRequest(errors.New("name a seq, an id, a key or a kind"))
+	case in.Kind != nil && strings.TrimSpace(*in.Kind) == "":
+		return nil, badRequest(errEmptyKind)
+	case in.Kind != nil && (in.Seq > 0 || in.ID != ""):
+		return nil, badRequest(errors.New(`"kind" cannot be combined with "id" or "seq"`))
 	}
 	var out api.Cancelled
 	q.agent.update(func() { out = q.cancelLocked(in) })
 	return out, nil
 }
 
+// wake only validates the request, because the fake never keeps a job in a backoff or a snooze.
+func (q *queue) wake(_ http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
+	var in api.WakeRequest
+	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
+		return nil, badRequest(err)
+	}
+	if bySeq, byName := in.Seq > 0, in.ID != "" || in.Key != nil; bySeq && byName || in.All == (bySeq || byName) {
+		return nil, badRequest(errors.New("the request must say which jobs to wake: send a seq, an id, a key, or all"))
+	}
+	return api.Woken{Note: "No selected job is in a backoff or a snooze."}, nil
+}
+
 // cancelLocked removes the waiting and delayed jobs that match the request, and revokes the running ones. It returns
 // their numbers.
 func (q *queue) cancelLocked(in api.CancelRequest) (out api.Cancelled) {
-	matches := func(seq uint64, id, key string) bool {
-		return (in.Seq == 0 || in.Seq == seq) && (in.ID == "" || textproto.TrimString(in.ID) == id) && (in.Key == nil || *in.Key == key)
+	matches := func(seq uint64, id, key, kind string) bool {
+		return (in.Seq == 0 || in.Seq == seq) && (in.ID == "" || textproto.TrimString(in.ID) == id) && (in.Key == nil || *in.Key == key) &&
+			(in.Kind == nil || strings.TrimSpace(*in.Kind) == kind)
 	}
-	out.Waiting = q.endDelayedLocked(api.JobCancelled, func(d api.Delayed) bool { return matches(0, d.ID, d.Key) })
+	out.Waiting = q.endDelayedLocked(api.JobCancelled, func(d api.Delayed) bool { return matches(0, d.ID, d.Key, d.Kind) })
 	for _, m := range q.messages {
-		if m.finished || !matches(m.Seq, m.ID, m.Key) {
+		if m.finished || !matches(m.Seq, m.ID, m.Key, m.Kind) {
 			continue
 		}
 		q.withdrawLocked(m, api.JobCancelled)

@@ -107,7 +107,7 @@ Workers take jobs from a capsule, which is a named list of queues.`,
 		a.runCommand(), a.validateCommand(), a.permissionsCommand(), a.setupCommand(), a.demoCommand(), a.replayCommand(),
 		a.publishCommand(), a.emitCommand(), a.pullCommand(), a.snoozeCommand(), a.workCommand(),
 		a.statusCommand(), a.topCommand(), a.dashboardCommand(), a.queuesCommand(), a.jobCommand(), a.jobsCommand(), a.peekCommand(), a.delayedCommand(), a.deadCommand(),
-		a.pauseCommand(), a.resumeCommand(), a.weightCommand(), a.purgeCommand(), a.cancelCommand(), a.tenantCommand(), a.planCommand(), a.eraseCommand(),
+		a.pauseCommand(), a.resumeCommand(), a.weightCommand(), a.purgeCommand(), a.cancelCommand(), a.wakeCommand(), a.tenantCommand(), a.planCommand(), a.eraseCommand(),
 		a.drainCommand(), a.healthCommand(), a.waitCommand(),
 		a.backupCommand(), a.storeCommand(), a.benchCommand(), a.schemaCommand(), a.versionCommand(), a.completionCommand(),
 	)

@@ -15,35 +15,42 @@ import (
 func (a *app) cancelCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "cancel QUEUE",
-		Short: "Cancel jobs by id, sequence number or tenant, even if they are running",
-		Long: `Cancel a job by its id or its sequence number, or cancel all jobs of a tenant. Different tenants can
-use the same id. If you pass --id without --key, the command cancels every job with that id,
-whichever tenant the job belongs to.
+		Short: "Cancel jobs by id, sequence number, tenant or kind, even if they are running",
+		Long: `Cancel a job by its id or its sequence number, or cancel all jobs of a tenant or a kind. Different
+tenants can use the same id. If you pass --id without --key, the command cancels every job with that
+id, whichever tenant the job belongs to.
 
 Waiting and delayed jobs are removed. If a job is running, its handler is told to stop, and the
 handler's result is ignored. Cancelling cannot be undone, but you can publish a new job with the
 same id.`,
 		Example: `  fairlead cancel orders --id order-17 --key acme
   fairlead cancel orders --id order-17 --key ''    # a job without a tenant
-  fairlead cancel orders --key acme                # all jobs of this tenant`,
+  fairlead cancel orders --key acme                # all jobs of this tenant
+  fairlead cancel orders --kind send-invoice       # add --key for one tenant's jobs`,
 		Args: cobra.ExactArgs(1),
 	}
 	socket, output, key := a.addAdminFlag(command), addOutputFlag(command, "table", "json"), addKeyFlag(command)
 	var r api.CancelRequest
 	command.Flags().StringVar(&r.ID, "id", "", "the job's id; without --key, the jobs of all tenants are searched")
 	command.Flags().Var(uint64Flag{&r.Seq, parse.Sequence}, "seq", "the job's sequence number, as printed by publish, pull and peek")
-	command.MarkFlagsOneRequired("id", "seq", "key")
+	kind := addKindFilter(command)
+	command.MarkFlagsOneRequired("id", "seq", "key", "kind")
+	command.MarkFlagsMutuallyExclusive("kind", "id")
+	command.MarkFlagsMutuallyExclusive("kind", "seq")
 	command.MarkFlagsMutuallyExclusive("id", "seq")
 	command.MarkFlagsMutuallyExclusive("key", "seq")
 	command.ValidArgsFunction = completeQueue(socket)
-	command.RunE = socket.withClient(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = socket.withClient(func(ctx context.Context, c *client.Client, args []string) (err error) {
 		if command.Flags().Changed("id") && r.ID == "" {
 			return usagef("--id is empty: give the job's id, or leave the flag out to cancel all jobs of the tenant")
 		}
 		r.Key = key()
+		if r.Kind, err = kind(); err != nil {
+			return err
+		}
 		sum, err := a.cancelAll(ctx, c, args[0], r)
 		if err != nil {
-			return err
+			return explainOlderAgent(err)
 		}
 		return printResult(a, output, sum, func(w io.Writer, got api.Cancelled) {
 			fmt.Fprintf(w, "cancelled %s and %d running\n", countOf(got.Waiting, "waiting job"), got.Running)
@@ -55,11 +62,11 @@ same id.`,
 	return command
 }
 
-// cancelAll cancels the jobs that r selects, and returns the totals. It cancels a whole tenant's jobs in batches, and a
-// job id or sequence in a single request.
+// cancelAll cancels the jobs that r selects, and returns the totals. It cancels the jobs of a tenant or kind in batches,
+// and a job id or sequence in a single request.
 func (a *app) cancelAll(ctx context.Context, c *client.Client, queue string, r api.CancelRequest) (sum api.Cancelled, err error) {
 	if r.ID == "" && r.Seq == 0 {
-		r.Max = purgeBatchSize
+		r.Max = batchSizeFor(r.Kind)
 	}
 	bar := a.newProgressBar(-1, "cancelling")
 	defer func() { _ = bar.Finish() }()

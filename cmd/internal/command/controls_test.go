@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/client/clienttest"
 )
 
@@ -100,14 +101,17 @@ func TestConfirm(t *testing.T) {
 	for answer, want := range map[string]bool{"y\n": true, "YES\n": true, " y ": true, "n\n": false, "\n": false, "": false, "yep\n": false, "no\ny\n": false} {
 		var out bytes.Buffer
 		key := "a\x1bb"
-		if got := confirm(strings.NewReader(answer), &out, purgeQuestion("orders", &key, 1)); got != want {
+		if got := confirm(strings.NewReader(answer), &out, purgeQuestion(client.PurgeRequest{Queue: "orders", Key: &key}, 1)); got != want {
 			t.Errorf("%q: %v", answer, got)
 		}
 		if out.String() != `Remove the 1 waiting job of tenant a\x1bb of queue orders permanently? [y/N] ` {
 			t.Error(out.String())
 		}
 	}
-	if q := purgeQuestion("orders", nil, -1); q != "Remove all waiting jobs of queue orders permanently?" {
+	if q := purgeQuestion(client.PurgeRequest{Queue: "orders", Kind: new("mail")}, -1); q != "Remove all waiting jobs of kind mail of queue orders permanently?" {
+		t.Error(q)
+	}
+	if q := purgeQuestion(client.PurgeRequest{Queue: "orders"}, -1); q != "Remove all waiting jobs of queue orders permanently?" {
 		t.Error(q)
 	}
 }

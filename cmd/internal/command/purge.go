@@ -29,32 +29,45 @@ var errNotConfirmed = errors.New("nothing was removed")
 func (a *app) purgeCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "purge QUEUE",
-		Short: "Delete the waiting jobs of a queue, or of one tenant",
+		Short: "Delete the waiting jobs of a queue, a tenant or a kind",
 		Long: `Delete the waiting and retrying jobs of a queue or of one tenant, on all priority levels. A purge
 cannot be undone. Running jobs, delayed jobs and dead letters are not deleted. Jobs that are
-published after the purge starts are not deleted either.`,
+published after the purge starts are not deleted either.
+
+With --kind, only jobs of that kind are deleted. If the agent or the queue's leader is too old to
+support --kind, the command fails and deletes nothing.`,
 		Example: `  fairlead purge orders
   fairlead purge orders --key acme --yes
+  fairlead purge orders --kind send-invoice
   fairlead purge orders --key '' --yes        # the jobs without a tenant`,
 		Args: cobra.ExactArgs(1),
 	}
 	socket, output, key := a.addAdminFlag(command), addOutputFlag(command, "table", "json"), addKeyFlag(command)
+	kindFilter := addKindFilter(command)
 	yes := command.Flags().Bool("yes", false, "do not ask for confirmation; the command never asks if stdin is not a terminal")
 	command.ValidArgsFunction = completeQueue(socket)
 	command.RunE = socket.withClient(func(ctx context.Context, c *client.Client, args []string) error {
+		kind, err := kindFilter()
+		if err != nil {
+			return err
+		}
+		r := client.PurgeRequest{Queue: args[0], Key: key(), Kind: kind, Max: batchSizeFor(kind)}
 		waiting, err := countWaiting(ctx, c, args[0], key())
 		if err != nil {
 			return err
 		}
-		if !*yes && isTerminal(a.stdin) && !confirm(a.stdin, a.stderr, purgeQuestion(args[0], key(), waiting)) {
+		if kind != nil {
+			waiting = -1 // the leader does not count waiting jobs by kind
+		}
+		if !*yes && isTerminal(a.stdin) && !confirm(a.stdin, a.stderr, purgeQuestion(r, waiting)) {
 			return errNotConfirmed
 		}
-		sum, err := a.purgeAll(ctx, c, client.PurgeRequest{Queue: args[0], Key: key(), Max: purgeBatchSize}, waiting)
+		sum, err := a.purgeAll(ctx, c, r, waiting)
 		if err != nil {
-			return err
+			return explainOlderAgent(err)
 		}
 		return printResult(a, output, sum, func(w io.Writer, p *api.Purged) {
-			fmt.Fprintf(w, "%s: %s removed\n", describeTarget(p.Queue, p.Key), countOf(p.Removed, "job"))
+			fmt.Fprintf(w, "%s: %s removed\n", describePurge(r), countOf(p.Removed, "job"))
 		})
 	})
 	return command
@@ -87,12 +100,20 @@ func countWaiting(ctx context.Context, c *client.Client, queue string, key *stri
 	return 0, nil
 }
 
-func purgeQuestion(queue string, key *string, waiting int64) string {
+// describePurge names the queue, tenant and kind that r selects.
+func describePurge(r client.PurgeRequest) string {
+	if r.Kind != nil {
+		return "kind " + printable(*r.Kind) + " of " + describeTarget(r.Queue, r.Key)
+	}
+	return describeTarget(r.Queue, r.Key)
+}
+
+func purgeQuestion(r client.PurgeRequest, waiting int64) string {
 	what := "all waiting jobs"
 	if waiting >= 0 {
 		what = "the " + countOf(int(waiting), "waiting job")
 	}
-	return fmt.Sprintf("Remove %s of %s permanently?", what, describeTarget(queue, key))
+	return fmt.Sprintf("Remove %s of %s permanently?", what, describePurge(r))
 }
 
 // confirm prints question to out, and reads a line from in. It returns true only if the answer is "y" or "yes", in any
@@ -123,7 +144,7 @@ func (a *app) purgeAll(ctx context.Context, c *client.Client, r client.PurgeRequ
 			}
 			return nil, err
 		}
-		sum.Removed, sum.Until = sum.Removed+got.Removed, got.Until
+		sum.Removed, sum.Until, sum.Kind = sum.Removed+got.Removed, got.Until, got.Kind
 		_ = bar.Set64(min(int64(sum.Removed), max(waiting, 0)))
 		if !got.More {
 			return sum, nil
