@@ -104,8 +104,8 @@ func TestStepsKeepTheBoundAndShareTheBudget(t *testing.T) {
 func TestARunningJobLeavesTheLastOfTheBudgetToAWaitingTenant(t *testing.T) {
 	s := newStream(t, withBudget(true, config.CostRate{Cost: 100, Per: time.Hour}, 0))
 	s.publishCosting(1, "p0.a", 0)
-	job := s.next(1)[0]
 	s.publishCosting(1, "p0.b", 0)
+	job := s.next(1)[0]
 	if !s.q.ChargeStep(s.now, job.Seq, StepCost{"1", 60}) || s.q.ChargeStep(s.now, job.Seq, StepCost{"2", 60}) {
 		t.Fatal("want only the first step to be charged")
 	}
