@@ -41,7 +41,6 @@ func (a *Agent) listen() (err error) {
 	o.Allow = socket.AllowList{UIDs: l.AllowUIDs, GIDs: l.AllowGIDs}
 	o.Publishers = socket.AllowList{UIDs: l.PublishUIDs, GIDs: l.PublishGIDs}
 	o.Pipelines = a.steps
-	o.KindPauses = a.admin
 	o.KindPauses, o.KindPurger, o.Waker = a.admin, a.admin, a.admin
 	o.Definitions = a.reporter.Definitions
 	o.HasAssignedPlan = func(queue, key string) bool { return a.node.AssignedPlan(queue, key).Plan != "" }

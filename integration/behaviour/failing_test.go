@@ -91,7 +91,7 @@ func checkASickPod(t *testing.T, tenants int, capsule string) {
 		t.Errorf("the sick pod took %d attempts beside 500 others, want under a tenth", n)
 	}
 	harness.Equal(t, "failing peers", pods[0].countPeers(func(peer api.Peer) bool { return peer.Failing && peer.Agent == "pod2" }), 1)
-	sick.AwaitIdleReason("failing")
+	harness.WantText(t, sick.Capsule("q").Queues[0].Why, "failing")
 	sick.sick.Store(false)
 	awaitAcks(t, pods, 800)
 	if n := sick.acks.Load(); n < 60 && harness.IsVirtual() || sick.Capsule("q").Failing {

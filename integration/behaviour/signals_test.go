@@ -26,7 +26,7 @@ func wantPost(a *harness.Agent, path, body string, status int, words ...string) 
 func TestTheAnswersToASignal(t *testing.T) {
 	withSteps(t, "steps: {max_bytes: 1KiB}, history: 1h", func(t *testing.T, q *harness.TrackedQueue) {
 		a := q.Member
-		d := startWithStep(a, "x", api.HeaderKey, "acme")
+		d := startWithStep(a, "x")
 		const signals = "/v1/queues/q/signals/"
 		waits := "/v1/messages/" + d.Token + "/signals/"
 		wantPost(a, waits+"a/wait?timeout=1h", "", http.StatusOK, "until")
@@ -55,10 +55,10 @@ func TestTheAnswersToASignal(t *testing.T) {
 		a.SettleOne(d, api.Settlement{Result: api.Ack})
 		wantPost(a, fmt.Sprint(signals, "a?seq=", d.Seq), "1", http.StatusNotFound)
 		a.Submit("later", api.HeaderDelay, "1h")
-		wantPost(a, signals+"a?id=later", "1", http.StatusConflict, "delayed")
+		wantPost(a, signals+"a?key=acme&id=later", "1", http.StatusConflict, "delayed")
 		a.Submit("twin", api.HeaderDedup, "none")
 		a.Submit("twin", api.HeaderDedup, "none")
-		wantPost(a, signals+"a?id=twin", "1", http.StatusConflict, "several")
+		wantPost(a, signals+"a?key=acme&id=twin", "1", http.StatusConflict, "several")
 	})
 }
 
@@ -91,9 +91,9 @@ func TestAPipelinePaysForItsStepsAndWaitsForASignal(t *testing.T) {
 		if job.StepsCost != 90 || len(job.Steps) != 2 || *job.Steps[0].Cost != 30 || len(job.WaitingFor) != 1 || time.Until(job.WaitingFor[0].Until).Round(time.Hour) != 72*time.Hour {
 			t.Errorf("the waiting job is %+v", job)
 		}
-		wantPost(q.Leader, "/v1/queues/q/signals/another?id=x", "", http.StatusCreated)
+		wantPost(q.Leader, "/v1/queues/q/signals/another?key=acme&id=x", "", http.StatusCreated)
 		time.Sleep(10 * time.Second)
-		_, err := harness.ClientOf(q.Leader.Socket).Signal(t.Context(), "q", client.JobRef{ID: "x"}, "approval", "yes")
+		_, err := harness.ClientOf(q.Leader.Socket).Signal(t.Context(), "q", client.JobRef{ID: "x", Key: new("acme")}, "approval", "yes")
 		harness.Equal(t, "the signal's error", err, nil)
 		harness.Eventually(t, "the job wakes", time.Second, func() bool { return len(got) > 0 })
 		harness.Equal(t, "answer, attempt, runs and calls", fmt.Sprint(<-got, " ", runs.Load(), calls.Load()), "yes true 1 3 2")
