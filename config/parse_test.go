@@ -83,7 +83,7 @@ func defaultConfig() *Config {
 		Log:          Log{Level: "info", Format: "json"},
 		Readiness:    Readiness{Broker: true},
 		Queues:       []Queue{defaultQueue("q")},
-		Capsules:     []Capsule{{Name: "c", Queues: []string{"q"}, Order: OrderStrict, Concurrency: 10, Lease: time.Minute, FollowsSlots: true}},
+		Capsules:     []Capsule{{Name: "c", Queues: []string{"q"}, Order: OrderStrict, Concurrency: 10, Lease: time.Minute, FailingAfter: 20, FollowsSlots: true}},
 	}
 }
 
@@ -148,6 +148,7 @@ func TestEveryValueOfAFullFile(t *testing.T) {
 			Retry:                Retry{MaxAttempts: 7, Backoff: []time.Duration{time.Second, 90 * time.Second}, Jitter: 0.5},
 			DeadLetters:          DeadLetters{Enabled: true, MaxAge: 48 * time.Hour, RetryPriority: &two},
 			AckWait:              20 * time.Second,
+			UnknownKindGrace:     14 * time.Minute,
 			TTL:                  time.Hour,
 			DedupWindow:          5 * time.Minute,
 			Compress:             &Compress{Algorithm: "gzip", MinBytes: 2048},
@@ -161,7 +162,7 @@ func TestEveryValueOfAFullFile(t *testing.T) {
 			Storage: Storage{Type: "memory", Replicas: 3, Compression: "none", DelayedBytes: 2 << 20, DeadLetterBytes: 3 << 20},
 		}},
 		Capsules: []Capsule{{
-			Name: "primary", Queues: []string{"critical", "orders"}, Order: OrderTurns, Concurrency: 12, Lease: 61 * time.Second, ConsumerPriority: -10,
+			Name: "primary", Queues: []string{"critical", "orders"}, Order: OrderTurns, Concurrency: 12, Lease: 61 * time.Second, ConsumerPriority: -10, FailingAfter: 7,
 		}},
 	})
 }
@@ -212,9 +213,9 @@ capsules:
 // A queue that no capsule names has one of its own name, with the defaults, after those of the file.
 func TestQueuesHaveACapsule(t *testing.T) {
 	own := func(name string) Capsule {
-		return Capsule{Name: name, Queues: []string{name}, Order: OrderStrict, Concurrency: 10, Lease: time.Minute, FollowsSlots: true}
+		return Capsule{Name: name, Queues: []string{name}, Order: OrderStrict, Concurrency: 10, Lease: time.Minute, FailingAfter: 20, FollowsSlots: true}
 	}
-	both := Capsule{Name: "both", Queues: []string{"b", "d"}, Order: OrderStrict, Concurrency: 3, Lease: time.Minute}
+	both := Capsule{Name: "both", Queues: []string{"b", "d"}, Order: OrderStrict, Concurrency: 3, Lease: time.Minute, FailingAfter: 20}
 	for name, c := range map[string]struct {
 		capsules string
 		want     []Capsule
@@ -222,7 +223,7 @@ func TestQueuesHaveACapsule(t *testing.T) {
 		"no capsules":         {"", []Capsule{own("a"), own("b"), own("c"), own("d")}},
 		"an empty list":       {"capsules:", []Capsule{own("a"), own("b"), own("c"), own("d")}},
 		"some queues named":   {"capsules: [{name: both, queues: [b, d], concurrency: 3}]", []Capsule{both, own("a"), own("c")}},
-		"as if it were there": {"capsules: [{name: a, queues: [a]}, {name: b, queues: [b, c, d]}]", []Capsule{own("a"), {Name: "b", Queues: []string{"b", "c", "d"}, Order: OrderStrict, Concurrency: 10, Lease: time.Minute, FollowsSlots: true}}},
+		"as if it were there": {"capsules: [{name: a, queues: [a]}, {name: b, queues: [b, c, d]}]", []Capsule{own("a"), {Name: "b", Queues: []string{"b", "c", "d"}, Order: OrderStrict, Concurrency: 10, Lease: time.Minute, FailingAfter: 20, FollowsSlots: true}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, warnings, err := Parse("f.yaml", []byte("nats: {url: nats://n}\nqueues: [{name: a}, {name: b}, {name: c}, {name: d}]\n"+c.capsules+"\n"), nil)

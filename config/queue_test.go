@@ -52,6 +52,7 @@ var changes = []struct {
 	}},
 	{"Retry", func(q *Queue) { q.Retry.Backoff = []time.Duration{time.Second} }},
 	{"DeadLetters", func(q *Queue) { q.DeadLetters.Enabled = false }},
+	{"UnknownKindGrace", func(q *Queue) { q.UnknownKindGrace = time.Minute }},
 	{"AckWait", func(q *Queue) { q.AckWait = time.Second }},
 	{"Timeout", func(q *Queue) { q.Timeout = time.Second }},
 	{"History", func(q *Queue) { q.History = &History{MaxAge: time.Hour, MaxJobs: 1} }},
@@ -236,7 +237,7 @@ func TestDev(t *testing.T) {
 	q := defaultQueue("default")
 	q.Levels, q.LevelNames, q.DefaultPriority, q.FairShare.Enabled = 3, []string{"high", "medium", "low"}, 1, true
 	want.Queues = []Queue{q}
-	want.Capsules = []Capsule{{Name: "default", Queues: []string{"default"}, Order: OrderStrict, Concurrency: 1024, Lease: time.Minute}}
+	want.Capsules = []Capsule{{Name: "default", Queues: []string{"default"}, Order: OrderStrict, Concurrency: 1024, Lease: time.Minute, FailingAfter: 20}}
 	diff(t, c, want)
 
 	// Defaults are not shared between configurations.

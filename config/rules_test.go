@@ -220,6 +220,9 @@ func TestRules(t *testing.T) {
 		{"queue", "ttl: 99999999999999h", "4:8: queues[0].ttl: the value is 99999999999999h, and must be from 0s to 87600h"},
 		{"queue", "ack_wait: 0s", "4:13: queues[0].ack_wait: the value is 0s, and must be from 100ms to 1h"},
 		{"queue", "ack_wait: 5s", ""},
+		{"queue", "unknown_kind_grace: 0s", ""},
+		{"queue", "unknown_kind_grace: 8761h", "4:23: queues[0].unknown_kind_grace: the value is 8761h, and must be from 0s to 8760h"},
+		{"queue", "unknown_kind_grace: 15", "4:23: queues[0].unknown_kind_grace: a duration needs a unit: write 15s for seconds"},
 		{"queue", "dedup_window: 0s", "4:17: queues[0].dedup_window: the value is 0s, and must be from 100ms to 168h"},
 
 		// queues: the rest
@@ -274,6 +277,9 @@ func TestRules(t *testing.T) {
 		{"capsule", "concurrency: 0", "6:16: capsules[0].concurrency: the value is 0, and must be from 1 to 100000"},
 		{"capsule", `concurrency: "5"`, ""},
 		{"capsule", "lease: 60", "6:10: capsules[0].lease: a duration needs a unit: write 60s for seconds"},
+		{"capsule", "failing_after: 0", ""},
+		{"capsule", "failing_after: -1", "6:18: capsules[0].failing_after: the value is -1, and must be from 0 to 1000000"},
+		{"capsule", "failing_after: 1000001", "6:18: capsules[0].failing_after: the value is 1000001, and must be from 0 to 1000000"},
 		{"capsule", "consumer_priority: -1000000", ""},
 		{"capsule", "consumer_priority: 1000001", "6:22: capsules[0].consumer_priority: the value is 1000001, and must be from -1000000 to 1000000"},
 		{"capsule", "concurrency: ~", "6:16: capsules[0].concurrency: this setting has no value: write a value, or remove the line"},

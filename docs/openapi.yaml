@@ -1479,6 +1479,9 @@ components:
       type: object
       required: [name, priority_levels, waiting, in_flight, delayed, dead, bytes, fair_share, levels, oldest_age_seconds, window_seconds, deliveries, delivered_per_second, tenants, tenants_active, rest, quiet, noisy, latest, as_of, held_back]
       properties:
+        kinds: {type: array, items: {$ref: "#/components/schemas/KindStat"}, description: "the busiest and the most failing kinds, and all paused ones"}
+        kinds_total: {type: integer, format: int64}
+        culprit: {$ref: "#/components/schemas/Culprit"}
         name: {type: string}
         priority_levels: {type: integer}
         waiting: {type: integer, description: can be delivered now}
@@ -1612,7 +1615,7 @@ components:
         oldest_runnable_seconds: {type: number}
         usage: {$ref: "#/components/schemas/Usage"}
         busiest: {type: array, items: {$ref: "#/components/schemas/KeyStat"}, description: up to 32 tenants by recent worker time}
-        kinds: {type: array, items: {$ref: "#/components/schemas/KindStat"}, description: "the kinds that have run under this leader, by recent worker time"}
+        kinds: {type: array, items: {$ref: "#/components/schemas/KindStat"}, description: "the kinds that have run under this leader, by recent worker time, and the paused ones"}
         oldest_age_seconds: {type: number}
         limits:
           type: object
@@ -2007,6 +2010,14 @@ components:
       properties:
         woken: {type: integer, format: int64}
         note: {type: string, description: "why selected jobs were not woken, and what to use instead"}
+    Culprit:
+      type: object
+      description: the one kind that explains most of the recent failures or worker time
+      required: [kind, says]
+      properties:
+        kind: {type: string}
+        says: {type: string, description: the finding in one sentence}
+        one_tenant: {type: boolean, description: "the queue's only noisy tenant explains that worker time as well"}
     KindStat:
       type: object
       description: "The counters begin when the leader takes over. failure_rate, mean_seconds and share have a half-life of 30 seconds"

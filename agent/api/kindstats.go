@@ -21,3 +21,11 @@ type KindStat struct {
 	MeanSeconds float64 `json:"mean_seconds"`
 	Share       float64 `json:"share"` // its part of the queue's worker time, from 0 to 1
 }
+
+// Culprit names the one kind of job that explains most of a queue's recent failures or worker time.
+type Culprit struct {
+	Kind string `json:"kind"`
+	Says string `json:"says"` // the finding in one sentence
+	// OneTenant is true if the queue's only noisy tenant explains that worker time as well.
+	OneTenant bool `json:"one_tenant,omitempty"`
+}

@@ -38,6 +38,10 @@ type QueueOverview struct {
 	// agent, and Work is empty.
 	Local bool `json:"local,omitempty"`
 	Work  Work `json:"work,omitzero"`
+	// Kinds lists the busiest and the most failing of KindsTotal kinds, and all paused ones, by recent worker time.
+	Kinds      []KindStat `json:"kinds,omitempty"`
+	KindsTotal int        `json:"kinds_total,omitempty"`
+	Culprit    *Culprit   `json:"culprit,omitempty"` // nil if no single kind stands out
 }
 
 // Work summarizes the worker time, cost and failures of recent jobs, for a queue or for some of its tenants. An

@@ -176,7 +176,7 @@ type QueueStatus struct {
 	OldestRunnableSeconds float64   `json:"oldest_runnable_seconds"`
 	Usage                 *Usage    `json:"usage,omitempty"`   // nil while an older agent leads
 	Busiest               []KeyStat `json:"busiest,omitempty"` // ordered by recent worker time, highest first
-	// Kinds lists the kinds of job that have run under this leader, ordered like Busiest.
+	// Kinds lists the kinds of job that have run under this leader, ordered like Busiest. Other paused kinds follow.
 	Kinds []KindStat `json:"kinds,omitempty"`
 }
 

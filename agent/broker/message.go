@@ -23,9 +23,10 @@ type Message struct {
 	headers.Fields
 	Data       []byte // the payload as stored, possibly compressed; see Payload
 	EnqueuedAt time.Time
-	Asked      time.Time // when the agent requested it from the leader
-	Expires    time.Time // it is not delivered from this time on; zero means never
-	Attempt    int       // 1 for the first attempt
+	Delay      time.Duration // how long after EnqueuedAt it became due; only plain NATS publishers set it
+	Asked      time.Time     // when the agent requested it from the leader
+	Expires    time.Time     // it is not delivered from this time on; zero means never
+	Attempt    int           // 1 for the first attempt
 
 	MaxAttempts      int // 0 means no limit
 	Snoozes          int
@@ -47,7 +48,7 @@ func NewMessage(name string, t *queue.Taken) *Message {
 	stored := t.Content.(*nats.Msg)
 	return &Message{
 		Queue: name, Seq: t.Seq, Level: t.Level, Key: t.Key, Fields: headers.Read(stored.Header), Data: stored.Data, EnqueuedAt: t.Stored,
-		Expires: t.Expires, Attempt: t.Attempt, Snoozes: t.Snoozes,
+		Expires: t.Expires, Attempt: t.Attempt, Snoozes: t.Snoozes, Delay: t.Delay,
 	}
 }
 

@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker"
@@ -14,17 +15,39 @@ const (
 	maxPutOff = 30 * time.Second
 )
 
-// unknownKindReason matches the first line of the reason with which a worker reports that it does not know a job's kind.
+// These patterns match the first line of the reason with which a worker reports that it does not know a job's kind.
 // The reason is the signal, because the workers that a deploy replaces can have any released client.
-var unknownKindReason = regexp.MustCompile(`^(.*no handler for the kind "|NotRegistered: the worker )`)
+var (
+	// noHandler matches the four clients, and Celery.
+	noHandler = regexp.MustCompile(`^(.*no handler for the kind "|NotRegistered: the worker )`)
+	// missingTask captures the path of a Django task.
+	missingTask = regexp.MustCompile(`^[\w.]*InvalidTask: The task (\S+) cannot be imported`)
+	// missingClass captures the name of a Ruby class or module. Newer versions of Active Job have their own error.
+	missingClass = regexp.MustCompile(`^(?:NameError: uninitialized constant |ActiveJob::UnknownJobClassError: .*?class \W)([\pL\w:]+)`)
+)
+
+// reportsUnknownKind reports whether a failure's reason says that the worker does not know the kind. A missing task or
+// class must be the job's own, because any other one is a bug in a handler that has run.
+func reportsUnknownKind(reason, kind string) bool {
+	if task := missingTask.FindStringSubmatch(reason); task != nil {
+		return kind != "" && strings.HasSuffix(task[1], kind) // the kind of a long path is its end
+	}
+	if class := missingClass.FindStringSubmatch(reason); class != nil {
+		return strings.HasPrefix(kind+"::", class[1]+"::")
+	}
+	return noHandler.MatchString(reason)
+}
+
+// dueFor returns the time since the job first became due.
+func dueFor(m *broker.Message) time.Duration { return time.Since(m.EnqueuedAt) - m.Delay }
 
 // isInKindGrace reports whether a failure with the given reason is covered by the queue's unknown_kind_grace.
 func isInKindGrace(m *broker.Message, reason string) bool {
-	return m.UnknownKindGrace > 0 && time.Since(m.EnqueuedAt) < m.UnknownKindGrace && unknownKindReason.MatchString(reason)
+	return m.UnknownKindGrace > 0 && dueFor(m) < m.UnknownKindGrace && reportsUnknownKind(reason, m.Kind)
 }
 
 // putOff returns the snooze that replaces such a failure. No handler has run, so it costs nothing.
 func putOff(m *broker.Message, reason string) queue.Settlement {
-	delay := min(max(time.Since(m.EnqueuedAt)/10, minPutOff), maxPutOff)
+	delay := min(max(dueFor(m)/10, minPutOff), maxPutOff)
 	return queue.Settlement{Result: queue.Snooze, Delay: delay, Reason: reason, Cost: new(int64(0))}
 }

@@ -30,6 +30,7 @@ func foldAdHoc(all []api.CapsuleStatus) (folded []api.CapsuleStatus) {
 		sum.InFlight += c.InFlight
 		sum.Pulls += c.Pulls
 		sum.Limited, sum.Demand = sum.Limited || c.Limited, sum.Demand || c.Demand
+		sum.Failing = sum.Failing || c.Failing
 		for _, q := range c.Queues {
 			switch i := slices.IndexFunc(sum.Queues, func(have api.CapsuleQueue) bool { return have.Name == q.Name }); {
 			case i < 0:

@@ -33,6 +33,9 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	m.collectCounts(out)
 	m.collectAgent(out)
 	m.collectSamples(out)
+	for queue, kinds := range m.kinds.Range {
+		kinds.(*kindCounters).collect(out, queue.(string))
+	}
 }
 
 // sink sends individual metric values to Prometheus during a scrape.
@@ -103,6 +106,7 @@ func (m *Metrics) collectAgent(out sink) {
 		out.add(capsuleInFlight, float64(c.InFlight), c.Name)
 		out.add(pulls, float64(c.Pulls), c.Name)
 		out.flag(limited, c.Limited, c.Name)
+		out.flag(failing, c.Failing, c.Name)
 		out.flag(demand, c.Demand, c.Name)
 		for _, q := range c.Queues {
 			isPaused[q.Name] = isPaused[q.Name] || q.Paused
@@ -212,7 +216,7 @@ func (m *Metrics) collectSamples(out sink) {
 		out.add(noisyTenants, float64(s.NoisyTenants), s.Name)
 		out.count(tenantBacklog, s.NoisyWaiting, s.Name, "noisy")
 		out.count(tenantBacklog, s.Waiting-min(s.NoisyWaiting, s.Waiting), s.Name, "quiet")
-		held := map[string]int{api.HeldByInFlight: 0, api.HeldByRate: 0, api.HeldByCostRate: 0, api.HeldByHeadroom: 0, api.HeldBySnooze: 0, api.HeldByLock: 0, api.HeldByIsolation: 0, api.HeldByStorage: 0}
+		held := map[string]int{api.HeldByInFlight: 0, api.HeldByRate: 0, api.HeldByCostRate: 0, api.HeldByHeadroom: 0, api.HeldBySnooze: 0, api.HeldByLock: 0, api.HeldByIsolation: 0, api.HeldByStorage: 0, "paused": 0}
 		for _, h := range s.HeldBack { // cap the sum: a tenant's limit and the queue's can hold back the same job
 			held[h.Because] = min(held[h.Because]+h.Waiting, int(s.Waiting))
 		}

@@ -24,6 +24,7 @@ type deliveryMetrics struct {
 	noisy           atomic.Pointer[noisyKeys] // according to the last sample
 
 	cache sync.Map // maps queueLevel to *series
+	kinds sync.Map // maps a queue's name to *kindCounters
 }
 
 // queueLevel identifies one priority level of a queue.
@@ -40,6 +41,7 @@ type series struct {
 	endings              [delivery.Revoked + 1]prometheus.Counter
 	quiet, noisy         prometheus.Observer
 	pick, work           prometheus.Observer
+	kinds                *kindCounters
 }
 
 // seriesFor returns the counters and histograms for a queue's priority level. It creates them on first use.
@@ -47,7 +49,9 @@ func (d *deliveryMetrics) seriesFor(p queueLevel) *series {
 	if s, ok := d.cache.Load(p); ok {
 		return s.(*series)
 	}
+	kinds, _ := d.kinds.LoadOrStore(p.queue, &kindCounters{totals: map[string]*kindTotals{}})
 	s := &series{
+		kinds:     kinds.(*kindCounters),
 		delivered: d.counts.WithLabelValues(p.queue, strconv.Itoa(p.level)),
 		cost:      d.costs.WithLabelValues(p.queue),
 		suspect:   d.isolated.WithLabelValues(p.queue, "suspect"),
@@ -105,6 +109,9 @@ func (d *deliveryMetrics) Ended(m *broker.Message, how delivery.Result, took del
 	s := d.seriesFor(queueLevel{m.Queue, m.Level})
 	s.endings[how].Inc()
 	s.work.Observe(took.Held.Seconds())
+	if m.Kind != "" {
+		s.kinds.add(m.Kind, how, took.Held)
+	}
 }
 
 // noisyKeys maps each queue name to the set of its noisy tenants' keys. It is immutable once stored.

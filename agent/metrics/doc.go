@@ -15,6 +15,8 @@
 // reasons). Tenant names appear only if that is enabled, and then only for the largest and the busiest tenants. All
 // tenants are grouped as quiet or noisy, by the rule of package overview and the last sample.
 //
+// Each queue has series for its first 200 kinds of job. Further kinds share one label value.
+//
 // # Guarantees
 //
 //   - For each queue, fairlead_delivered_total equals the sum of fairlead_settled_total over all results plus the jobs

@@ -85,10 +85,14 @@ var (
 	finished           = counter("fairlead_finished_total", "Jobs that ended: done, failed permanently, expired, evicted, cancelled, replaced or purged.")
 	outputsLost        = counter("fairlead_outputs_dropped_total", "Outputs that were not kept, because they were too large or the queue has no history.", "queue")
 
-	serves  = gauge("fairlead_queue_serving", "1 while the queue can serve, and 0 while this agent reports a problem with it.", "queue")
-	problem = gauge("fairlead_queue_problem", "1 for each current problem, such as no_leader or nats_unreachable. Absent otherwise.", "queue", "reason")
-	overdue = gauge("fairlead_overdue_messages", "Jobs at this agent that timed out or were cancelled, and whose handlers have not stopped.", "queue")
-	silence = gauge("fairlead_app_silence_seconds", "The longest time that a running job has gone without a lease extension.", "queue")
+	serves      = gauge("fairlead_queue_serving", "1 while the queue can serve, and 0 while this agent reports a problem with it.", "queue")
+	problem     = gauge("fairlead_queue_problem", "1 for each current problem, such as no_leader or nats_unreachable. Absent otherwise.", "queue", "reason")
+	overdue     = gauge("fairlead_overdue_messages", "Jobs at this agent that timed out or were cancelled, and whose handlers have not stopped.", "queue")
+	silence     = gauge("fairlead_app_silence_seconds", "The longest time that a running job has gone without a lease extension.", "queue")
+	kindSettled = counter("fairlead_kind_settled_total", "Ended deliveries of jobs that have a kind, with the results of fairlead_settled_total. After 200 kinds in a queue, the rest share the kind (other).", "queue", "kind", "result")
+	kindSeconds = counter("fairlead_kind_seconds_total", "Worker time of those deliveries. A delivery counts when it ends.", "queue", "kind")
+
+	failing = gauge("fairlead_capsule_failing", "1 while the capsule's last attempts have all failed. The setting failing_after sets their number.", "capsule")
 	limited = gauge("fairlead_capsule_limited", "1 while workers have free handlers that the capsule's concurrency keeps idle.", "capsule")
 
 	concurrency     = gauge("fairlead_capsule_concurrency", "The capsule's limit on running jobs.", "capsule")
@@ -129,7 +133,7 @@ var (
 	tenants       = gauge("fairlead_tenants", "Tenants with jobs.", "queue")
 	noisyTenants  = gauge("fairlead_noisy_tenants", "Tenants with far more backlog or worker time than the others.", "queue")
 	tenantBacklog = gauge("fairlead_tenants_waiting_messages", "Deliverable jobs, counted separately for noisy and quiet tenants.", "queue", "tenants")
-	heldBack      = gauge("fairlead_held_back_messages", "Jobs that cannot start yet. The reason label is in_flight, rate, cost_rate, headroom, snoozed, isolation, lock or storage.", "queue", "reason")
+	heldBack      = gauge("fairlead_held_back_messages", "Jobs that cannot start yet. The reason label is in_flight, rate, cost_rate, headroom, snoozed, isolation, lock, storage or paused. The last one counts only the jobs of paused kinds.", "queue", "reason")
 	atShare       = gauge("fairlead_tenants_at_share", "Tenants that hold their share of a store, counted up to eight. The store label is jobs, delayed, dead_letters, steps or retrying. Only with fair_share.storage.", "queue", "store")
 	keyWaiting    = gauge("fairlead_key_waiting_messages", "One tenant's deliverable jobs. Covers only the largest tenants (see metrics.top_keys).", "queue", "key")
 	keyInFlight   = gauge("fairlead_key_in_flight_messages", "Running jobs of one tenant. Covers only the largest tenants (see metrics.top_keys).", "queue", "key")

@@ -259,6 +259,7 @@ func TestTheDocumentationListsThemAll(t *testing.T) {
 		m, b := newMetrics(2)
 		m.o.Source = &fake{testSamples()}
 		m.o.Replicas = func(string) (int, int, bool) { return 0, 0, true }
+		endJobOfKind(m, 0, "mail", delivery.Acked)
 		b.Refused.Add("jobs", "max_messages")
 		b.Evicted.Add("jobs", "1")
 		b.Dead.Add("jobs", "rejected")

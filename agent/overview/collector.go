@@ -127,7 +127,9 @@ func (r *queueState) refresh(ctx context.Context, source Source, def config.Queu
 	if q.FairShare {
 		q.ShareBy = def.FairShare.Mode()
 	}
-	noisy := r.trend.add(q, status, p, min(max(MaxRows/queues, LeastRows), MostRows))
+	rows := min(max(MaxRows/queues, LeastRows), MostRows)
+	noisy := r.trend.add(q, status, p, rows)
+	addKinds(q, status, rows)
 	r.sample = Sample{QueueStatus: status, At: p.at, NoisyTenants: r.trend.flagged.tenants, NoisyWaiting: r.trend.flagged.waiting, Noisy: noisy}
 	if viewers {
 		if err := addAges(ctx, source, q, max(maxAgeReads/queues, 1)); err != nil {

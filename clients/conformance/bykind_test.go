@@ -16,7 +16,10 @@ const kindsVariable = "FAIRLEAD_TEST_KINDS"
 func TestHandlersByKind(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()
-	runCases(t, []testCase{{name: "a new kind survives a deploy", queue: ", history: 1h, retry: {max_attempts: 0, backoff: [200ms]}", run: deploy, pool: true}})
+	runCases(t, []testCase{
+		{name: "a new kind survives a deploy", queue: ", history: 1h, retry: {max_attempts: 0, backoff: [200ms]}", run: deploy, pool: true},
+		{name: "the grace saves its only attempt", queue: ", history: 1h, retry: {max_attempts: 1}, unknown_kind_grace: 15m", run: deployWithGrace, pool: true},
+	})
 }
 
 func (s *scene) workerOfKinds(kinds string) *worker {
@@ -65,4 +68,25 @@ func deploy(s *scene) {
 			s.Errorf("the job of the kind %q has the output %s", kind, output)
 		}
 	}
+}
+
+// The agent recognises each client's reason for an unknown kind, and the worker still logs it.
+func deployWithGrace(s *scene) {
+	published, err := s.app.Publish(s.Context(), s.queue, client.Message{Data: []byte(quick), Kind: "sms"})
+	if err != nil {
+		s.Fatal(err)
+	}
+	lookUp := func() *api.Job {
+		job, err := s.app.Job(s.Context(), s.queue, client.JobRef{Seq: published.Seq})
+		if err != nil || job.State == api.JobDead {
+			s.Fatalf("%+v, %v", job, err)
+		}
+		return job
+	}
+	old := s.workerOfKinds("mail")
+	await(s.T, "the job is put off", func() bool { return strings.Contains(lookUp().SnoozeReason, "no handler for the kind") })
+	await(s.T, "the worker logs it", func() bool { return strings.Contains(old.errs.String(), "no handler for the kind") })
+	old.stop()
+	s.workerOfKinds("sms")
+	await(s.T, "the job is done", func() bool { return lookUp().State == api.JobDone })
 }

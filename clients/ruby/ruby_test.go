@@ -23,6 +23,8 @@ type suite struct {
 // specialSuites lists the files that take long, or need more gems than minitest.
 var specialSuites = []suite{
 	{"recurrence", "minitest fugit activesupport", false, ""},
+	{"grace", "minitest activejob", true, ""},
+	{"grace", "minitest activejob", true, "7.2"},
 	{"plans", "minitest activejob", false, ""},
 	{"give_way", "minitest activejob", true, ""},
 	{"give_way", "minitest activejob", true, "7.2"},

@@ -39,6 +39,7 @@ queues:
     retry: {max_attempts: 7, backoff: [1s, 1m30s], jitter: 0.5}
     dead_letters: {enabled: true, max_age: 48h, retry_priority: 2, evicted: false}
     ack_wait: 20s
+    unknown_kind_grace: 14m
     ttl: 1h
     dedup_window: 5m
     compress: {algorithm: gzip, min_bytes: 2KiB}
@@ -61,4 +62,5 @@ capsules:
     concurrency: 12
     lease: 61s
     consumer_priority: -10
+    failing_after: 7
     single_active_consumer: false

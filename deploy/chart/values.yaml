@@ -17,6 +17,8 @@ config:
   #     priority_levels: [high, medium, low]
   #     fair_share: {storage: true}
   #     timeout: 30m
+  #     retry: {max_attempts: 12, backoff: [5s, 15s, 1m, 5m, 15m, 30m, 1h, 2h, 4h, 8h]}
+  #     unknown_kind_grace: 15m
   #     limits: {max_bytes: 256MiB}
   #     storage: {journal_bytes: 64MiB, delayed_bytes: 64MiB, dead_letter_bytes: 64MiB}
   queues: []

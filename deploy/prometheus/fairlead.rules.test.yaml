@@ -371,6 +371,16 @@ tests:
         alertname: FairleadDeliveriesFail
         exp_alerts:
           - {exp_labels: {severity: "warning", job: "fairlead", queue: "jobs"}, exp_annotations: {summary: '40% of the deliveries of queue jobs fail', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleaddeliveriesfail'}}
+  - name: FairleadCapsuleFailing
+    interval: 1m
+    input_series:
+      - {series: 'fairlead_capsule_failing{job="fairlead",instance="a:9464",capsule="main"}', values: '1x10'}
+      - {series: 'fairlead_capsule_failing{job="fairlead",instance="b:9464",capsule="main"}', values: '1 1 1 0 1 1 1 0 1 1 1'}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: FairleadCapsuleFailing
+        exp_alerts:
+          - {exp_labels: {severity: "warning", job: "fairlead", instance: "a:9464", capsule: "main"}, exp_annotations: {summary: 'Capsule main at a:9464 fails every job', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadcapsulefailing'}}
   - name: FairleadLeasesExpire
     interval: 1m
     input_series:

@@ -191,6 +191,14 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the deliveries of queue {{ $labels.queue }} fail"
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleaddeliveriesfail
+      - alert: FairleadCapsuleFailing
+        # A run of bad jobs also sets the flag at a healthy worker, until its next ack.
+        expr: fairlead_capsule_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Capsule {{ $labels.capsule }} at {{ $labels.instance }} fails every job
+          runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadcapsulefailing
       - alert: FairleadLeasesExpire
         expr: sum by (job, namespace, queue) (increase(fairlead_settled_total{result="expired"}[15m])) > 3
         for: 5m

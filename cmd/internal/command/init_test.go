@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/config"
 )
@@ -52,5 +53,20 @@ func TestInitSharesStorageThatFitsASmallServer(t *testing.T) {
 	}
 	if total > 900e6 || !strings.Contains(starterConfig, fmt.Sprintf("%d MiB together", total>>20)) {
 		t.Errorf("the sizes add up to %d MiB, which the file must say, and which must fit into 90 %% of 1 GB", total>>20)
+	}
+}
+
+func TestInitLetsJobsOutlastADeployAndADayOfFailures(t *testing.T) {
+	cfg, _, err := config.Parse("fairlead.yaml", []byte(starterConfig), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	q := cfg.Queues[0]
+	var total time.Duration
+	for i := range q.Retry.MaxAttempts - 1 {
+		total += q.Retry.Backoff[min(i, len(q.Retry.Backoff)-1)]
+	}
+	if total.Round(time.Hour) != 24*time.Hour || q.UnknownKindGrace != 15*time.Minute {
+		t.Errorf("retries last %v, and the grace %v", total, q.UnknownKindGrace)
 	}
 }

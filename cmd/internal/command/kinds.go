@@ -1,9 +1,14 @@
 package command
 
 import (
+	"fmt"
+	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/agent/api"
 )
 
 // kindBatchSize is the maximum number of jobs that one request removes by kind. It is large, because each such request
@@ -30,4 +35,24 @@ func batchSizeFor(kind *string) int {
 		return kindBatchSize
 	}
 	return purgeBatchSize
+}
+
+func printKinds(w io.Writer, kinds []api.KindStat) {
+	if len(kinds) == 0 {
+		return
+	}
+	fmt.Fprintln(w)
+	t := newTable(w, "KIND", "IN FLIGHT", "STARTED", "FAILED", "MEAN TIME", "WORKER TIME")
+	for _, k := range kinds {
+		name, failed, mean := k.Kind, "-", "-"
+		if k.Paused {
+			name += " (paused)"
+		}
+		if k.Ended > 0 {
+			failed = fmt.Sprintf("%.1f%%", 100*k.FailureRate)
+			mean = time.Duration(k.MeanSeconds * float64(time.Second)).Round(time.Millisecond).String()
+		}
+		t.row(name, k.Running, k.Started, failed, mean, fmt.Sprintf("%.1f%%", 100*k.Share))
+	}
+	t.flush()
 }

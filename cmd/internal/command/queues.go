@@ -106,6 +106,7 @@ func printQueue(w io.Writer, q *api.QueueStatus) {
 	}
 	t.flush()
 	printKeys(w, q)
+	printKinds(w, q.Kinds)
 	printSchedules(w, q)
 	printKeyControls(w, q)
 }

@@ -65,7 +65,7 @@ func printStatus(w io.Writer, s statusWithAdvice) {
 	for i := range s.Subscriptions {
 		t.row("events", s.Subscriptions[i].Queue+": "+subscriptionLine(&s.Subscriptions[i]))
 	}
-	for _, warning := range s.Warnings {
+	for _, warning := range append(s.DescribeFailing(), s.Warnings...) {
 		t.row("warning", warning)
 	}
 	for _, advice := range s.advice {

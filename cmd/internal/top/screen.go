@@ -63,7 +63,7 @@ func (m Model) Press(key string) (next Model, quit bool) {
 	case "esc":
 		quit, m.Filter = m.Filter == "", ""
 		return m, quit
-	case "1", "2", "3", "4", "5", "6":
+	case "1", "2", "3", "4", "5", "6", "7":
 		m.View, m.firstRow, m.sortColumn = int(key[0]-'1'), 0, 0
 	case "tab", "right":
 		m.View, m.firstRow, m.sortColumn = (m.View+1)%len(tables), 0, 0
@@ -130,7 +130,7 @@ func (m Model) Screen() string {
 	}
 	lines = append(lines, make([]string, m.height)...)[:m.height]
 	if m.height > 1 {
-		lines[m.height-1] = "1-6 view · s sort · / filter · ↑↓ scroll · q quit"
+		lines[m.height-1] = "1-7 view · s sort · / filter · ↑↓ scroll · q quit"
 	}
 	for i := range lines {
 		lines[i] = ansi.Truncate(lines[i], m.width, "…")
@@ -191,21 +191,27 @@ func totals(o *api.Overview) string {
 		waiting, inFlight, rate, durationCell(oldest, waiting+inFlight > 0).text, dead)
 }
 
-// findings returns messages about what needs attention in o. They cover the overview's own problem, limits that hold
-// back jobs, noisy tenants and their effect on quiet tenants, and the agent's warnings.
+// findings returns messages about what needs attention in o. They cover the overview's own problem, failing capsules,
+// limits that hold back jobs, the kind or the tenants that disturb others, and the agent's warnings.
 func findings(o *api.Overview) (list []string) {
 	if o.Problem != "" {
 		list = append(list, plain.Text(o.Problem))
+	}
+	for _, failing := range o.Status.DescribeFailing() {
+		list = append(list, plain.Text(failing))
 	}
 	for i := range o.Queues {
 		q := &o.Queues[i]
 		if q.Local {
 			list = append(list, plain.Text(q.Name+": its leader is an older version, so only this agent's deliveries are counted"))
 		}
+		if q.Culprit != nil {
+			list = append(list, plain.Text(q.Name+": "+q.Culprit.Says))
+		}
 		if len(q.HeldBack) > 0 {
 			list = append(list, plain.Text(q.Name+": "+q.HeldBack[0].Says))
 		}
-		if q.Noisy.Tenants == 0 {
+		if q.Noisy.Tenants == 0 || q.Culprit != nil && !q.Culprit.OneTenant {
 			continue
 		}
 		who := fmt.Sprintf("%d tenants are noisy", q.Noisy.Tenants)

@@ -45,7 +45,8 @@ func example() *api.Overview {
 				},
 				Rest:  api.TenantsOverview{Tenants: 12, PerSecond: 9.5, Deliveries: 40, Share: 0.08, Fair: 0.75, WaitedSeconds: 0.02},
 				Quiet: api.TenantsOverview{Tenants: 14, Deliveries: 100, WaitedSeconds: 0.012}, Noisy: api.TenantsOverview{Tenants: 1, Waiting: 1000, Deliveries: 300, Share: 0.66, Fair: 0.05, WaitedSeconds: 12, Work: flood},
-				Work: api.Work{TimeShare: 1, Measured: true, FailureRate: 0.02, RunSeconds: 0.066},
+				Work:  api.Work{TimeShare: 1, Measured: true, FailureRate: 0.02, RunSeconds: 0.066},
+				Kinds: []api.KindStat{{Kind: "mail", Running: 8, Started: 1841, Ended: 1833, FailureRate: 0.02, MeanSeconds: 0.066, Share: 0.97}, {Kind: "pdf", Paused: true}}, KindsTotal: 5,
 			},
 			{QueueSummary: api.QueueSummary{Name: "ledger", Levels: 1, Paused: true}, LevelStats: []api.LevelOverview{level(0, "", 0, 0, 0)}},
 		},
@@ -75,6 +76,23 @@ func TestScreens(t *testing.T) {
 		t.Fatal(err)
 	}
 	golden.Check(t, "print.txt", b.String())
+}
+
+func TestTheHeadlineNamesFailingCapsulesAndAKindInsteadOfTenants(t *testing.T) {
+	o := example()
+	o.Status.Capsules[0].Failing, o.Status.Peers[0].Failing = true, true
+	q := &o.Queues[0]
+	q.Culprit = &api.Culprit{Kind: "mail", Says: "the kind mail is slow"}
+	q.HeldBack = []api.HeldBack{{Kind: "pdf", Because: "paused", Waiting: 1}}
+	headline := strings.Join(findings(o), "\n")
+	for _, want := range []string{"primary of agent orders-7f9c is failing", "primary of agent orders-b2d1 is failing", "orders: the kind mail is slow"} {
+		if !strings.Contains(headline, want) || strings.Contains(headline, "noisy") {
+			t.Errorf("want %q and no tenant in:\n%s", want, headline)
+		}
+	}
+	if atLimit(q, nil) {
+		t.Error("a paused kind counts as a limit of the whole queue")
+	}
 }
 
 // shownTenants returns the names in the rows of the tenants' table.

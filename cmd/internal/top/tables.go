@@ -28,6 +28,7 @@ var tables = []table{
 	{"capsules", []string{"CAPSULE", "QUEUE", "IN FLIGHT", "OF", "CREDIT", "DELIVERED", "NOW"}, perCapsule(capsuleRow)},
 	{"leases", []string{"QUEUE", "HOLDER", "FENCE", "FOR", "CAPSULE", "PART"}, perCapsule(leaseRow)},
 	{"peers", []string{"PEER", "CAPSULE", "PRIORITY", "ROLE", "HEARD", "QUEUES"}, peerRows},
+	{"kinds", []string{"QUEUE", "KIND", "IN FLIGHT", "STARTED", "TIME", "FAILED", "RAN"}, perQueue(kindRows)},
 }
 
 // Names returns the names of the tables, in the order of their tabs.
@@ -129,7 +130,9 @@ func levelRows(q *api.QueueOverview) (rows []row) {
 // atLimit reports whether a limit is holding back the jobs of the tenant key in queue q. If key is nil, it checks the
 // limits of the whole queue.
 func atLimit(q *api.QueueOverview, key *string) bool {
-	return slices.ContainsFunc(q.HeldBack, func(h api.HeldBack) bool { return h.Key == key || h.Key != nil && key != nil && *h.Key == *key })
+	return slices.ContainsFunc(q.HeldBack, func(h api.HeldBack) bool {
+		return h.Kind == "" && (h.Key == key || h.Key != nil && key != nil && *h.Key == *key)
+	})
 }
 
 func tenantRows(q *api.QueueOverview) (rows []row) {
@@ -153,6 +156,19 @@ func tenantRows(q *api.QueueOverview) (rows []row) {
 	return rows
 }
 
+func kindRows(q *api.QueueOverview) (rows []row) {
+	for _, k := range q.Kinds {
+		w := api.Work{TimeShare: k.Share, Measured: k.Ended > 0, FailureRate: k.FailureRate, RunSeconds: k.MeanSeconds}
+		name := textCell(k.Kind + suffixIf(k.Paused, "paused")) // not shortened: task names often differ only at their end
+		rows = append(rows, row{nameCell(q.Name), name, numberCell(k.Running), numberCell(k.Started), timeShareCell(q, w), failureRateCell(w), runTimeCell(w)})
+	}
+	if more := q.KindsTotal - len(q.Kinds); more > 0 {
+		none := durationCell(0, false)
+		rows = append(rows, row{nameCell(q.Name), nameCell(fmt.Sprintf("(%d more)", more)), none, none, none, none, none})
+	}
+	return rows
+}
+
 // perCapsule returns a function that builds a row for each queue of each capsule by calling one. It skips nil rows.
 func perCapsule(one func(*api.CapsuleStatus, *api.CapsuleQueue) row) func(*api.Overview) []row {
 	return func(o *api.Overview) (all []row) {
@@ -170,7 +186,9 @@ func perCapsule(one func(*api.CapsuleStatus, *api.CapsuleQueue) row) func(*api.O
 
 func capsuleRow(c *api.CapsuleStatus, q *api.CapsuleQueue) row {
 	now := "works"
-	if c.InFlight+c.Credit == 0 {
+	if c.Failing {
+		now = "failing"
+	} else if c.InFlight+c.Credit == 0 {
 		now = "nothing asked for"
 	}
 	return row{nameCell(c.Name), nameCell(q.Name), numberCell(c.InFlight), numberCell(c.Concurrency), numberCell(c.Credit), numberCell(c.Delivered), textCell(cmp.Or(q.Why, now))}
@@ -189,7 +207,9 @@ func leaseRow(c *api.CapsuleStatus, q *api.CapsuleQueue) row {
 func peerRows(o *api.Overview) (rows []row) {
 	for _, p := range o.Status.Peers {
 		role := "no app asks"
-		if p.Demand {
+		if p.Failing {
+			role = "failing"
+		} else if p.Demand {
 			role = "an app asks"
 		}
 		rows = append(rows, row{nameCell(p.Agent), nameCell(p.Capsule), numberCell(p.ConsumerPriority), nameCell(role), durationCell(p.AgeSeconds, true), textCell(strings.Join(p.Queues, ", "))})

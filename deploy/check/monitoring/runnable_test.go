@@ -14,6 +14,7 @@ func TestScalingCountsOnlyWhatCouldRun(t *testing.T) {
 		"capped":            {"waiting_messages a old 90; runnable_messages a new 1; in_flight_messages a new 2" + idleB, "[3]"},
 		"behind a rate":     {"held_back_messages a new 90 rate; runnable_messages a new 0; in_flight_messages a new 0" + idleB, "[1]"},
 		"rate, paused":      {"held_back_messages a new 90 rate; paused a new 1; in_flight_messages a new 0" + idleB, "[0]"},
+		"a paused kind":     {"held_back_messages a new 90 paused; runnable_messages a new 0; in_flight_messages a new 0" + idleB, "[0]"},
 		"snoozed":           {"held_back_messages a new 90 snoozed; held_back_messages a new 0 rate; in_flight_messages a new 0" + idleB, "[0]"},
 		"only old agents":   {"waiting_messages a old 90; in_flight_messages a old 2" + idleB, "[92]"},
 		"paused, old agent": {"waiting_messages a old 90; in_flight_messages a old 2; paused a old 1" + idleB, "[2]"},

@@ -29,6 +29,9 @@ func (rep *Reporter) capsuleQueues(cc config.Capsule, st capsule.Status) []api.C
 		_, defined := rep.node.Applied(queue)
 		if q.Why = rep.idleReason(&q, st, defined, lease.Gone); q.Why == "" && len(at.Held) > 0 && slices.Contains(st.Dry, queue) {
 			q.Why = "all waiting jobs are held back by a limit: " + at.Held[0].Says
+			if at.Held[0].Kind != "" {
+				q.Why = "no waiting job can start: " + at.Held[0].Says
+			}
 		}
 		list = append(list, q)
 	}

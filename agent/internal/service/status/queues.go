@@ -57,6 +57,11 @@ func (rep *Reporter) Queue(ctx context.Context, name string, keys int) (*api.Que
 	}
 	set := rep.node.Controls.Queue(name)
 	q.Definition, q.Limits, q.Paused, q.Controls = def, limits(def), set.Paused != nil, set
+	for _, p := range set.PausedKinds {
+		if !slices.ContainsFunc(q.Kinds, func(k api.KindStat) bool { return k.Kind == p.Kind }) {
+			q.Kinds = append(q.Kinds, api.KindStat{Kind: p.Kind, Paused: true})
+		}
+	}
 	q.Problems = rep.node.Problems.Of(name)
 	q.Warnings = slices.Concat(node.ProblemWarnings(q.Problems), ineffectiveControlWarnings(def, set), rep.reconciler.SourceProblems(name), q.Warnings, rep.leaderWarnings(name))
 	rep.scheduler.DescribeSchedules(&def, q)

@@ -79,6 +79,7 @@ func (rep *Reporter) CachedStatus() *api.AgentStatus {
 		// An ad hoc capsule has one entry for each consumer priority, so merge its entries.
 		if last := len(s.Capsules) - 1; last >= 0 && s.Capsules[last].Name == cc.Name {
 			s.Capsules[last].Queues = append(s.Capsules[last].Queues, st.Queues...)
+			s.Capsules[last].Failing = s.Capsules[last].Failing || st.Failing
 			continue
 		}
 		s.Capsules = append(s.Capsules, st.CapsuleStatus)

@@ -29,6 +29,8 @@ def make(settings):
     app.conf.update({"fairlead_tenant": "shop.tenant_of", **settings})
     if settings.get("everyone"):
         app.conf.task_queues = [Queue("celery"), Broadcast("everyone")]
+    if name := settings.get("new_task"):
+        app.task(name=name, shared=False)(lambda: "deployed")
     if extension := settings.get("extension"):
         getattr(extensions, extension)(app)
     return app

@@ -11,6 +11,22 @@ from world import CELERY, PATIENCE, World
 TRANSPORT = "fairlead_client.celery:Transport"
 
 
+class Deploys(World):
+    queues = {"celery": {"unknown_kind_grace": "1h30m"}, "brief": {"unknown_kind_grace": "500ms"}}
+
+    def test_an_unknown_task_stays_pending_during_the_grace(self):
+        old = self.worker("-P solo -Q celery,brief")
+        result = self.app.send_task("added")
+        old.says("waits for a worker that knows its task")
+        late = self.app.send_task("added", queue="brief")
+        self.assertRegex(self.last_error(self.ended(late, "brief")), "NotRegistered.*'added'")
+        old.stop()
+        self.assertEqual((result.state, late.state), ("PENDING", "FAILURE"))
+        self.worker("-P solo", new_task="added")
+        self.assertEqual(result.get(PATIENCE), "deployed")
+        self.assertEqual((self.ended(result).attempt, self.status()["kinds"][0]["kind"]), (1, "added"))
+
+
 class Errors(World):
     queues = {"celery": {}, "tiny": {"limits": {"max_messages": 1}}, "unfair": {"fair_share": False}, "single": {"single_active_consumer": True}}
     capsules = [{"name": "both", "queues": ["unfair", "celery"]}]

@@ -156,6 +156,14 @@ class TestAroundATask(Case):
                 self.assertEqual([error in attempt.error for attempt in job("default", seq).attempts], [True] * attempts)
         self.assertEqual(self.notes(), [None])
 
+    def test_an_unknown_task_is_put_off_during_the_grace(self):
+        self.agent(default=QUEUE + ", retry: {max_attempts: 1}, unknown_kind_grace: 15m")
+        call = job("default", id=tasks.echo.enqueue().id, payload=True).data
+        seq = publish("default", {**json.loads(call), "task": "shop.tasks.newer"}, kind="shop.tasks.newer").seq
+        self.worker()
+        self.until(lambda: job("default", seq).state == "retrying", "it is put off")
+        self.assertIn("shop.tasks.newer cannot be imported", self.text("worker.log"))
+
     def test_a_stop_finishes_what_has_started(self):
         def pulls():
             return sum(capsule["pulls"] for capsule in json.loads(shared(None).call("GET", "/v1/status"))["capsules"])

@@ -15,11 +15,13 @@ from celery.exceptions import ImproperlyConfigured, WorkerShutdown
 from celery.platforms import EX_FAILURE
 
 from ..errors import FairleadError
+from ..failure import MAX_REASON, cut
 from . import startup
 from .attempt import Attempt
 from .envelope import MAX_DELAY, due
 from .errors import Unavailable, translated
 from .feed import Demand, Job
+from .grace import delay_in_grace
 from .options import Options, check_backend
 from .tenants import picker
 from .transport import Transport
@@ -142,12 +144,21 @@ class Step(bootsteps.StartStopStep):
             job.give_back("its ETA has not come", min(early, MAX_DELAY))
         elif job.message.attempt > 1 and any(attempt.is_of(job) for attempt in list(self._attempts)):
             job.give_back("an earlier attempt still runs in this worker", STILL_RUNS)
+        elif (unknown := self._unknown_task(message)) and (delay := delay_in_grace(job.message, self._channel.options.socket)):
+            log.warning("%r waits for a worker that knows its task: %s", job.message, unknown)
+            job.give_back(cut(unknown, MAX_REASON), delay)
         return not job.settled
 
-    def objection(self, message: Any) -> str:
+    def _unknown_task(self, message: Any) -> str:
+        """Return the reason to report if this worker lacks the message's task, or "". The agent recognises its first words."""
         name = message.headers.get("task")
         if isinstance(name, str) and name not in self._consumer.strategies:
             return f"NotRegistered: the worker {self._consumer.hostname} has no task {name!r}"
+        return ""
+
+    def objection(self, message: Any) -> str:
+        if unknown := self._unknown_task(message):
+            return unknown
         try:
             message.decode()
         except Exception as problem:  # a serializer may raise anything

@@ -1,0 +1,85 @@
+package overview
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// kindLoad is what one kind has done recently. The name "" stands for jobs without a kind.
+type kindLoad struct {
+	name                     string
+	ended, failed, ran, held float64
+	running                  int
+}
+
+func statusOfLoads(waiting uint64, loads ...kindLoad) *api.QueueStatus {
+	s := &api.QueueStatus{QueueSummary: api.QueueSummary{Waiting: waiting}, Usage: &api.Usage{}}
+	for _, l := range loads {
+		s.Usage.RecentEnded += l.ended
+		s.Usage.RecentFailed += l.failed
+		s.Usage.RecentSeconds += l.held
+		s.InFlight += uint64(l.running)
+	}
+	for _, l := range loads {
+		if l.name != "" {
+			s.Kinds = append(s.Kinds, api.KindStat{
+				Kind: l.name, Running: l.running, Ended: uint64(1000 * l.ended), Failed: uint64(1000 * l.failed),
+				FailureRate: ratio(l.failed, l.ended), MeanSeconds: ratio(l.ran, l.ended), Share: l.held / s.Usage.RecentSeconds,
+			})
+		}
+	}
+	return s
+}
+
+func TestWhichKindIsBlamed(t *testing.T) {
+	healthy, slow := kindLoad{"mail", 300, 0, 30, 30, 3}, kindLoad{"pdf", 20, 0, 200, 270, 21}
+	for name, c := range map[string]struct {
+		status *api.QueueStatus
+		says   string
+	}{
+		"a broken kind":                 {statusOfLoads(0, healthy, kindLoad{"pdf", 100, 100, 1, 1, 0}), "pdf causes 100% of the failures"},
+		"beside jobs without a kind":    {statusOfLoads(0, kindLoad{"", 300, 0, 30, 30, 3}, kindLoad{"pdf", 100, 100, 1, 1, 0}), "pdf causes"},
+		"a slow kind":                   {statusOfLoads(50, slow, healthy), "pdf takes 90% of the worker time, with 21 of 24"},
+		"a kind that hangs":             {statusOfLoads(50, kindLoad{"pdf", 50, 0, 5, 270, 21}, healthy), "pdf takes"},
+		"a slow kind without a backlog": {statusOfLoads(0, slow, healthy), ""},
+		"a common kind":                 {statusOfLoads(50, kindLoad{"pdf", 3000, 0, 300, 300, 21}, healthy), ""},
+		"the only kind":                 {statusOfLoads(50, kindLoad{"pdf", 20, 20, 200, 270, 21}), ""},
+		"a worker that fails all kinds": {statusOfLoads(0, kindLoad{"pdf", 900, 450, 90, 99, 9}, kindLoad{"mail", 100, 50, 10, 10, 1}), ""},
+		"two broken kinds":              {statusOfLoads(0, healthy, kindLoad{"pdf", 30, 30, 1, 1, 0}, kindLoad{"sms", 30, 30, 1, 1, 0}), ""},
+		"a kind that failed long ago":   {statusOfLoads(0, kindLoad{"", 300, 30, 30, 30, 3}, kindLoad{"pdf", 0.1, 0.1, 0.01, 0.01, 0}), ""},
+		"a few failures":                {statusOfLoads(0, healthy, kindLoad{"pdf", 6, 6, 1, 1, 0}), ""},
+		"the shared row":                {statusOfLoads(0, healthy, kindLoad{api.OtherKinds, 100, 100, 1, 1, 0}), ""},
+	} {
+		var q api.QueueOverview
+		addKinds(&q, c.status, MostRows)
+		if got := q.Culprit; (got == nil) != (c.says == "") || got != nil && (got.OneTenant || !strings.Contains(got.Says, c.says)) {
+			t.Errorf("%s: %+v, want %q", name, got, c.says)
+		}
+	}
+	q := api.QueueOverview{Noisy: api.TenantsOverview{Tenants: 1, Work: api.Work{TimeShare: 0.9}}}
+	if addKinds(&q, statusOfLoads(50, slow, healthy), MostRows); !q.Culprit.OneTenant {
+		t.Error("the kind hides the one tenant that runs it")
+	}
+}
+
+func TestFailingAndPausedKindsAreListedAmongMany(t *testing.T) {
+	var loads []kindLoad
+	for i := range 50 {
+		loads = append(loads, kindLoad{fmt.Sprint(i), 10, 0, 1, 1, 0})
+	}
+	loads[30].failed = 10
+	status := statusOfLoads(0, loads...)
+	status.Kinds[40].Paused = true
+	var q api.QueueOverview
+	addKinds(&q, status, 2)
+	var listed []string
+	for _, k := range q.Kinds {
+		listed = append(listed, k.Kind)
+	}
+	if got := fmt.Sprint(listed, q.KindsTotal); got != "[0 1 30 40] 50" {
+		t.Error(got)
+	}
+}

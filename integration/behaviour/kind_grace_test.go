@@ -1,0 +1,48 @@
+package behaviour
+
+import (
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/integration/internal/harness"
+)
+
+var unknownKind = api.Settlement{Result: api.Nack, Reason: `no handler for the kind "sms"`}
+
+func TestAnUnknownKindUsesNoAttemptUntilItHasBeenDueForTheGrace(t *testing.T) {
+	const grace, delay = time.Minute, 2 * time.Minute
+	for name, publish := range map[string]func(*harness.TrackedQueue){
+		"delayed by an agent": func(q *harness.TrackedQueue) {
+			q.Member.Submit("x", api.HeaderKind, "sms", api.HeaderDelay, delay.String())
+		},
+		"delayed by a NATS publisher": func(q *harness.TrackedQueue) {
+			q.Server.Publisher()("fl.q.q.d.acme", "x", api.HeaderKind, "sms", api.HeaderDelay, delay.String())
+		},
+	} {
+		harness.RunVirtually(t, name, func(t *testing.T) {
+			q := harness.StartTracked(t, "fair_share: true, unknown_kind_grace: 1m, retry: {max_attempts: 1}")
+			a := q.Member
+			publish(q)
+			time.Sleep(delay)
+			for due, runs := time.Now(), 0; time.Since(due) < grace; runs++ {
+				if d := a.RunNext(unknownKind); d.Attempt != 1 || d.Snoozes != runs || runs > 30 {
+					t.Fatalf("run %d is attempt %d after %d snoozes", runs, d.Attempt, d.Snoozes)
+				}
+			}
+			harness.Equal(t, "the error", a.AwaitDead("q", 1)[0].LastError, unknownKind.Reason)
+			harness.Equal(t, "a failing capsule", a.Capsule("q").Failing, false)
+		})
+	}
+}
+
+func TestTheGraceCoversNoOtherFailure(t *testing.T) {
+	for grace, s := range map[string]api.Settlement{"0s": unknownKind, "1h": {Result: api.Nack, Reason: "the database is down"}} {
+		harness.RunVirtually(t, grace, func(t *testing.T) {
+			a := harness.StartTracked(t, "retry: {max_attempts: 1}, unknown_kind_grace: "+grace).Member
+			a.Submit("x", api.HeaderKind, "sms")
+			a.RunNext(s)
+			harness.Equal(t, "the error", a.AwaitDead("q", 1)[0].LastError, s.Reason)
+		})
+	}
+}
