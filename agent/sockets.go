@@ -105,7 +105,7 @@ func (a *Agent) serve() {
 	// Start the dashboard before the admin socket, which returns links to it.
 	if a.servers.dashboardListener != nil {
 		a.servers.dashboard = dashboard.Start(a.servers.dashboardListener, dashboard.Options{
-			Address: a.node.Settings().Listen.DashboardHTTP, Overviews: a.reporter.Overviews, Admin: a.servers.admin, Logger: a.log.Named("dashboard"),
+			Address: a.node.Settings().Listen.DashboardHTTP, Settings: a.node, Overviews: a.reporter.Overviews, Admin: a.servers.admin, Logger: a.log.Named("dashboard"),
 			Tenants: a.reporter.Overviews, Profiles: a.services(), Jobs: a.services(), Schedules: a.scheduler,
 		})
 		a.node.Go(func() { a.reporter.Overviews.Remember(a.node.Life) })
@@ -146,7 +146,7 @@ func (a *Agent) Ready() error {
 	return a.node.Client.Bucket().Blind()
 }
 
-// DashboardURL returns the dashboard's URL for a browser on this host, or "" if there is no dashboard. Call it only
+// DashboardURL returns the dashboard's URL for a browser, or "" if there is no dashboard. Call it only
 // after Start has returned.
 func (a *Agent) DashboardURL() string {
 	if a.servers.dashboard == nil {

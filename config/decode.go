@@ -105,6 +105,9 @@ func (d *decoder) read(n *yaml.Node, at string, f field, into reflect.Value) {
 	section := f.kind == nil || into.Kind() == reflect.Slice && f.key != "url" || into.Kind() == reflect.Map
 	switch {
 	case v.secret && !d.isValid(at):
+	case f.hasKind("config.Secret") && (err != nil && !wholeVariable.MatchString(n.Value) || !slices.Contains(coreTags, n.Tag)):
+		// The usual messages would quote a part of the secret.
+		d.problem(at, "the secret cannot be read as plain text: put it into a variable, and write env:NAME")
 	case n.Style&yaml.TaggedStyle != 0 && !slices.Contains(coreTags, n.Tag):
 		d.problem(at, "the tag %s has no meaning here: remove it", n.Tag)
 	case err != nil:

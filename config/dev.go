@@ -24,7 +24,7 @@ func LoadDev(path, dir string) (*Config, []Problem, error) {
 
 // deploymentSettings lists the settings outside the nats section that LoadDev ignores, because they apply only to a
 // real deployment.
-var deploymentSettings = []string{"agent.id", "listen", "coordination.lead", "queues[].storage.replicas", "capsules[].allow_uids", "capsules[].allow_gids"}
+var deploymentSettings = []string{"agent.id", "listen", "dashboard", "coordination.lead", "queues[].storage.replicas", "capsules[].allow_uids", "capsules[].allow_gids"}
 
 // isIgnoredInDev reports whether the decoder runs for LoadDev and must leave the setting f at its default.
 func (d *decoder) isIgnoredInDev(f field) bool {

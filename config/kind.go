@@ -38,6 +38,7 @@ var (
 	sizeForm   = regexp.MustCompile(`^[0-9_.eE+]+ ?([KMGTkmgt][Ii])?([Bb]|bytes)?$`)
 	rateForm   = regexp.MustCompile(`^(0?|[0-9.].*((/| per ).+|[Pp][SMsm]))$`)
 	modeForm   = regexp.MustCompile(`^0o?[0-7]{3}$`)
+	headerForm = regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]{1,128}$")
 	nameForm   = regexp.MustCompile(`^[A-Za-z0-9_-]{1,48}$`)
 )
 
@@ -78,7 +79,7 @@ var kinds = map[string]*kind{
 	"address":    {expected: "host:port", check: checkAddress},
 	"server":     {expected: "a NATS address", check: checkServer},
 	"user":       {expected: "a user's name"},
-	"header":     {expected: "a header's name", form: regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]{1,128}$"), rule: "write a name such as X-Tenant", check: checkHeader},
+	"header":     {expected: "a header's name", form: headerForm, rule: "write a name such as X-Tenant", check: checkHeader},
 	"field":      {expected: "a path of names", form: regexp.MustCompile(`^\.?[^.\s]+(\.[^.\s]+)*$`), rule: "write names with dots between, such as tenant.id"},
 	"tenant":     {expected: "a tenant key", check: checkKey, raw: true},
 	"template":   {expected: "a tenant key or a template"},
@@ -91,7 +92,10 @@ var kinds = map[string]*kind{
 	"lock":       {expected: "a lock's name", check: checkLockName},
 	"data":       {expected: "text", raw: true},
 
-	"header value": {expected: "text"},
+	"header value":  {expected: "text"},
+	"user header":   {expected: "a header's name", form: headerForm, rule: "write a name such as X-Forwarded-User", check: checkUserHeader},
+	"public url":    {expected: "a URL", check: checkPublicURL},
+	"config.Secret": {expected: "text"},
 }
 
 // oneOf formats the allowed values for an error message, as "one of a, b, c". It lists at most ten.

@@ -45,7 +45,7 @@ func isReloadable(path string) bool {
 	case "queues[].name", "queues[].storage.type": // JetStream cannot change a stream's storage type
 		return false
 	}
-	return strings.HasPrefix(path, "queues[].") || strings.HasPrefix(path, "events.")
+	return strings.HasPrefix(path, "queues[].") || strings.HasPrefix(path, "events.") || strings.HasPrefix(path, "dashboard.")
 }
 
 // referencePage renders the configuration reference as Markdown. descriptions maps each setting's path to its
@@ -66,7 +66,7 @@ For examples, see the [configuration guide](configuration.md). <!-- make docs wr
 			}
 		}
 		kind, bounds := describeType(f, f.Type)
-		if f.key == "url" {
+		if f.path == "nats.url" {
 			kind = "NATS address, or list of them"
 		}
 		if !strings.Contains(path, ".") {

@@ -1461,6 +1461,8 @@ components:
       type: object
       required: [name, priority_levels, waiting, in_flight, delayed, dead, bytes, fair_share, levels, oldest_age_seconds, window_seconds, deliveries, delivered_per_second, tenants, tenants_active, rest, quiet, noisy, latest, as_of, held_back]
       properties:
+        pause: {$ref: "#/components/schemas/Said"}
+        paused_kinds: {type: array, items: {$ref: "#/components/schemas/PausedKind"}}
         name: {type: string}
         priority_levels: {type: integer}
         waiting: {type: integer, description: can be delivered now}
@@ -1904,6 +1906,7 @@ components:
       type: object
       required: [queue, key, waiting, in_flight, weight, weight_from, delayed, dead, budgets, held_back]
       properties:
+        pause: {$ref: "#/components/schemas/Said"}
         queue: {type: string}
         key: {type: string}
         waiting: {type: integer}

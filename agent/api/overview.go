@@ -16,6 +16,8 @@ type Overview struct {
 // QueueOverview holds the figures of one queue in an [Overview]. They cover all agents, unless Local is set.
 type QueueOverview struct {
 	QueueSummary
+	Pause            *Said           `json:"pause,omitempty"` // who paused the queue, and why
+	PausedKinds      []PausedKind    `json:"paused_kinds,omitempty"`
 	FairShare        bool            `json:"fair_share"`
 	LevelStats       []LevelOverview `json:"levels"`
 	OldestAgeSeconds float64         `json:"oldest_age_seconds"` // the age of the oldest unfinished job

@@ -39,6 +39,7 @@ type Tenant struct {
 	PlanFrom string `json:"plan_from,omitempty"`
 	Delayed  uint64 `json:"delayed"`
 	Dead     uint64 `json:"dead"`
+	Pause    *Said  `json:"pause,omitempty"` // who paused the tenant, and why
 	// InFlightLimit is how many of the tenant's jobs may run at once. 0 means no limit.
 	InFlightLimit int      `json:"in_flight_limit,omitempty"`
 	Budgets       []Budget `json:"budgets"`

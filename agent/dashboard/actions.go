@@ -7,8 +7,13 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"regexp"
+	"strings"
 	"sync"
 	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/author"
+	"github.com/fairlead/fairlead/internal/safetext"
 )
 
 const (
@@ -81,20 +86,41 @@ func (h *handler) signIn(w http.ResponseWriter, r *http.Request, link string) {
 		http.Error(w, "this link has been used or has expired: run fairlead dashboard to get a new link", http.StatusForbidden)
 		return
 	}
-	http.SetCookie(w, &http.Cookie{Name: cookieName(r), Value: h.sessions.issue(sessionTTL), Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode})
+	public := h.publicURL()
+	http.SetCookie(w, &http.Cookie{
+		Name: cookieName(r), Value: h.sessions.issue(sessionTTL), Path: public.Path + "/",
+		Secure: public.Scheme == "https", HttpOnly: true, SameSite: http.SameSiteStrictMode,
+	})
 	h.Logger.Info("a browser signed in to the dashboard", "address", r.RemoteAddr)
-	http.Redirect(w, r, "/", http.StatusSeeOther)
+	http.Redirect(w, r, public.Path+"/", http.StatusSeeOther)
 }
 
-// forwardAction logs an operator action, and forwards it to the admin socket's handler. It responds with 403 if the
-// browser is not signed in. It also responds with 403 to a cross-origin request that could change something.
-func (h *handler) forwardAction(w http.ResponseWriter, r *http.Request) {
-	if !h.hasSession(r) {
-		http.Error(w, "this browser has read-only access: open the link that fairlead dashboard prints", http.StatusForbidden)
-		return
+// viewerPaths matches the admin routes that a viewer may read: the list and the summary of dead letters.
+var viewerPaths = regexp.MustCompile(`^/v1/queues/[^/]+/dead(/summary)?$`)
+
+// refusal returns why a visitor may not send a request to the admin socket's handler, or "" if it is allowed.
+func (h *handler) refusal(r *http.Request, who visitor) string {
+	switch {
+	case !who.signedIn():
+		return "this browser has read-only access: open the link that fairlead dashboard prints"
+	case !who.operator && (r.Method != http.MethodGet || !viewerPaths.MatchString(r.URL.EscapedPath())):
+		return "you have read-only access: only the users in dashboard.operators can read payloads and take actions"
+	case !h.allowsOrigin(r):
+		return "only the dashboard's own page may make this request"
 	}
-	if err := h.origin.Check(r); err != nil {
-		http.Error(w, "only the dashboard's own page may make this request", http.StatusForbidden)
+	return ""
+}
+
+// forwardAction forwards a request to the admin socket's handler, which logs each change with the visitor's name. It
+// responds with 403 if the visitor may not make the request.
+func (h *handler) forwardAction(w http.ResponseWriter, r *http.Request) {
+	who := h.identify(r)
+	name, route := safetext.Escape(who.name), r.Method+" "+r.URL.EscapedPath()
+	if why := h.refusal(r, who); why != "" {
+		if who.signedIn() { // anonymous visitors must not be able to fill the log
+			h.Logger.Info("the dashboard refused a request", "by", name, "route", route, "status", http.StatusForbidden, "address", r.RemoteAddr)
+		}
+		http.Error(w, why, http.StatusForbidden)
 		return
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxActionBody))
@@ -102,10 +128,17 @@ func (h *handler) forwardAction(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the body is too long or incomplete", http.StatusBadRequest)
 		return
 	}
-	h.Logger.Info("an action was requested on the dashboard", "address", r.RemoteAddr, "method", r.Method, "path", r.URL.EscapedPath(), "body", string(body))
+	if r.Method == http.MethodGet {
+		h.Logger.Info("data was requested on the dashboard", "user", name, "route", route, "address", r.RemoteAddr)
+	}
+	r = r.WithContext(author.NewContext(r.Context(), author.Author{Name: who.name, Address: r.RemoteAddr}))
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Time{}) // the body has been read, so the read timeout must not cancel the action
 	_ = control.SetWriteDeadline(time.Now().Add(actionTimeout))
+	if !who.operator && strings.HasSuffix(r.URL.Path, "/dead") {
+		h.serveDeadWithoutContent(w, r)
+		return
+	}
 	h.Admin.ServeHTTP(w, r)
 }

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/fairlead/fairlead/agent/internal/author"
 )
 
 // actionRig is a dashboard with an admin handler that notes what it is asked, and browsers.
@@ -21,6 +23,7 @@ type actionRig struct {
 	*Server
 	t     *testing.T
 	asked []string
+	by    author.Author // of the last request
 	log   bytes.Buffer
 }
 
@@ -37,6 +40,7 @@ func newActionRig(t *testing.T) *actionRig {
 		Admin: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
 			a.asked = append(a.asked, fmt.Sprintf("%s %s %s", r.Method, r.URL.EscapedPath(), body))
+			a.by, _ = author.FromContext(r.Context())
 			w.WriteHeader(http.StatusNoContent)
 		}),
 	})
@@ -102,10 +106,8 @@ func TestWhoOpenedALinkMayAct(t *testing.T) {
 	if got := strings.Join(a.asked, "\n"); got != "POST /v1/queues/orders/keys/a%2Fb/pause \nPOST /v1/queues/orders/cancel {\"key\":\"acme\"}" {
 		t.Errorf("asked:\n%s", got)
 	}
-	for _, want := range []string{"an action was requested on the dashboard: address=127.0.0.1:", "path=/v1/queues/orders/cancel", "acme"} {
-		if !strings.Contains(a.log.String(), want) {
-			t.Errorf("the log does not say %q:\n%s", want, a.log.String())
-		}
+	if a.by.Name != linkUser || !strings.HasPrefix(a.by.Address, "127.0.0.1:") {
+		t.Errorf("the admin handler would log the author %+v", a.by)
 	}
 	// What the page does not need is not passed on: nobody makes new links out of a session.
 	for _, path := range []string{"/v1/dashboard", "/v1/drain"} {

@@ -18,14 +18,21 @@
 // Any user of the admin socket can request a sign-in link (see [Server.Link]). The link contains a secret that is valid
 // once, for a few minutes. The browser that opens it gets a session. That is another secret, in a cookie that scripts
 // cannot read and that pages of other sites cannot send. A request that changes anything must come from the dashboard's
-// own page, according to the origin that the browser reports. It is logged with the client's address, and then handled
+// own page, according to the origin that the browser reports. It is then handled and logged
 // as if it had arrived on the admin socket.
 //
 // Retrying a dead letter creates a new job with the same id. The page then shows the new job.
 //
+// # Behind a proxy
+//
+// With dashboard.url, all routes are also served below that URL's path. A request that has the proxy's secret can name
+// its user in a header. A named user is a viewer, who may read errors. One in dashboard.operators has the same
+// permissions as a session. Each request reads the current settings, so a reload applies at once.
+//
 // # Guarantees
 //
-//   - Without a session, no request changes anything or reveals a job's payload, output, progress or errors.
+//   - Only an operator can change anything, or read a job's payload, headers, output or progress.
+//   - Only operators and viewers can read a job's errors.
 //   - The page loads nothing from other origins, and runs only its own code. Its Content-Security-Policy enforces this.
 //   - Tenant keys, reasons and all other content from jobs and configuration files reach the page as text, never as
 //     HTML.

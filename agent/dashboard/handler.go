@@ -3,8 +3,10 @@ package dashboard
 import (
 	"embed"
 	"encoding/json"
+	"io"
 	"io/fs"
 	"net/http"
+	"net/url"
 	"path"
 	"regexp"
 	"strings"
@@ -14,6 +16,11 @@ import (
 
 //go:embed page
 var files embed.FS
+
+// indexPage is the HTML of every view. The paths in its attributes get the prefix of dashboard.url.
+//
+//go:embed page/index.html
+var indexPage string
 
 // contentTypes maps the extensions of the embedded files to their content types. It is hard-coded, because the MIME
 // tables of hosts differ.
@@ -43,9 +50,9 @@ type handler struct {
 	origin          http.CrossOriginProtection
 }
 
-// ServeHTTP sets the security headers and checks the Host header. It then routes the request to an operator action, a
+// route sets the security headers and checks the Host header. It then routes the request to an operator action, a
 // JSON endpoint, the sign-in or a static file.
-func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (h *handler) route(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
 	header.Set("Content-Security-Policy", contentSecurityPolicy)
 	header.Set("X-Content-Type-Options", "nosniff")
@@ -54,8 +61,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header.Set("Cross-Origin-Opener-Policy", "same-origin")
 	header.Set("Cache-Control", "no-store")
 	switch {
-	case !h.hosts.allows(r.Host):
-		http.Error(w, "open the dashboard at the address in listen.dashboard_http, or at localhost through a port-forward", http.StatusMisdirectedRequest)
+	case !h.allowsHost(r.Host):
+		http.Error(w, "open the dashboard at the address in listen.dashboard_http or dashboard.url, or at localhost through a port-forward", http.StatusMisdirectedRequest)
 		return
 	case strings.HasPrefix(r.URL.Path, "/v1/queues/"): // the page needs no other admin routes
 		h.forwardAction(w, r)
@@ -70,10 +77,14 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, "the agent's status is unavailable: "+err.Error(), http.StatusServiceUnavailable)
 			return
 		}
-		if h.hasSession(r) {
+		who := h.identify(r)
+		if who.signedIn() {
+			header.Set(userHeader, url.PathEscape(strings.ToValidUTF8(who.name, "?")))
+		}
+		if who.operator {
 			header.Set(mayActHeader, "yes")
 		} else {
-			o = withoutAppData(o)
+			o = withoutAppData(o, who)
 		}
 		writeJSON(w, o)
 		return
@@ -94,14 +105,16 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.signIn(w, r, link)
 		return
 	}
-	serveFile(w, r)
+	h.serveFile(w, r)
 }
 
 // serveFile serves an embedded file of the page, if it has a known content type. It never lists a directory.
-func serveFile(w http.ResponseWriter, r *http.Request) {
+func (h *handler) serveFile(w http.ResponseWriter, r *http.Request) {
 	file := "page" + r.URL.Path
 	if pagePaths.MatchString(r.URL.Path) {
-		file = "page/index.html"
+		w.Header().Set("Content-Type", contentTypes[".html"])
+		_, _ = io.WriteString(w, strings.ReplaceAll(indexPage, `="/`, `="`+h.publicURL().Path+"/"))
+		return
 	}
 	kind := contentTypes[path.Ext(file)]
 	if _, err := fs.Stat(files, file); err != nil || kind == "" || r.URL.Path == "/index.html" {

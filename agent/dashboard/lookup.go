@@ -61,8 +61,8 @@ func (h *handler) serveTenant(w http.ResponseWriter, r *http.Request) {
 // serveJobs handles /jobs?queue=. It responds with one job if the "seq" parameter is given. Otherwise it responds with
 // a page of jobs, filtered by the parameters "id", "key", "kind", "state" and "after".
 //
-// A job's errors, output and progress are as sensitive as its payload, so only a signed-in browser gets them. Output
-// and progress are included only in a lookup by "seq".
+// Only a signed-in visitor gets a job's errors. Output and progress are as sensitive as its payload, so only an
+// operator gets them, and only in a lookup by "seq".
 func (h *handler) serveJobs(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
 	defer cancel()
@@ -76,13 +76,13 @@ func (h *handler) serveJobs(w http.ResponseWriter, r *http.Request) {
 	if query.Has("seq") && len(list.Jobs) == 1 {
 		page.LetterGone = h.letterGone(ctx, query.Get("queue"), &list.Jobs[0])
 	}
-	operator := h.hasSession(r)
+	who := h.identify(r)
 	for i := range list.Jobs {
 		job := &list.Jobs[i]
-		if !operator {
+		if !who.signedIn() {
 			hideErrors(job)
 		}
-		if !operator || !query.Has("seq") {
+		if !who.operator || !query.Has("seq") {
 			page.Withheld = page.Withheld || len(job.Output)+len(job.Progress) > 0
 			job.Output, job.Progress = nil, nil
 		}

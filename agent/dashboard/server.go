@@ -38,6 +38,7 @@ type Overviews interface {
 type Options struct {
 	// Address is the configured listen address, as host:port. Requests may name its host or a loopback host.
 	Address   string
+	Settings  Settings // if nil, there is no proxy
 	Overviews Overviews
 	Tenants   Tenants      // if nil, /tenant is not served
 	Profiles  Profiles     // if nil, /profile is not served
@@ -59,14 +60,17 @@ func Start(l net.Listener, o Options) *Server {
 	return &Server{tcp.Serve(l, h, bounds, o.Logger, "the dashboard has stopped"), h}
 }
 
-// Link returns a new sign-in URL for a browser on this host. The browser that opens it may then perform operator
+// Link returns a new sign-in URL below [Server.URL]. The browser that opens it may then perform operator
 // actions. The URL works once, within 5 minutes.
 func (s *Server) Link() string {
 	return strings.TrimSuffix(s.URL(), "/") + enterPath + s.handler.links.issue(linkTTL)
 }
 
-// URL returns the dashboard's address for a browser on this host.
+// URL returns dashboard.url if it is set, and otherwise the dashboard's address for a browser on this host.
 func (s *Server) URL() string {
+	if public := s.handler.publicURL(); public.Host != "" {
+		return public.String() + "/"
+	}
 	host, port, _ := net.SplitHostPort(s.Address())
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"

@@ -124,6 +124,7 @@ func (r *queueState) refresh(ctx context.Context, source Source, def config.Queu
 		LevelStats: []api.LevelOverview{}, Tenants: []api.TenantOverview{}, AsOf: p.at.UTC(), Warnings: status.Warnings,
 		Leader: status.Leader, Local: status.Usage == nil,
 	}
+	q.Pause, q.PausedKinds = status.Controls.Paused, status.Controls.PausedKinds
 	if q.FairShare {
 		q.ShareBy = def.FairShare.Mode()
 	}

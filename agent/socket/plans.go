@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/author"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -89,7 +90,7 @@ func (x *exchange) changePlans(changes []planChange) error {
 	for i := range changes {
 		c := &changes[i]
 		group.Go(func() error {
-			_, c.err = x.Tenants.SetPlan(x.workCtx, c.queue, *x.key, c.plan)
+			_, c.err = x.Tenants.SetPlan(author.NewContext(x.workCtx, x.change.Author), c.queue, *x.key, c.plan)
 			return c.err
 		})
 	}

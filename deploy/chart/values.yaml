@@ -28,6 +28,8 @@ drainSeconds: 30
 credentials:
   agent: ""
   setup: ""
+  # A Secret with the key proxy-secret, for a dashboard behind a sign-in proxy. It sets config.dashboard.proxy_secret.
+  dashboard: ""
 
 image:
   repository: fairlead

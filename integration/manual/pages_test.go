@@ -274,7 +274,7 @@ func (r *reader) validate(at, text string) {
 		r.t.Fatal(err)
 	}
 	cmd := exec.CommandContext(r.t.Context(), harness.Fairlead, "validate", "--config", file)
-	cmd.Env = r.env
+	cmd.Env = append(slices.Clip(r.env), "DASHBOARD_PROXY_SECRET=0123456789abcdef")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		r.t.Errorf("%s: %v\n%s\nof\n%s", at, err, out, text)
 	}

@@ -1,4 +1,6 @@
 // What a browser may do that opened the link of fairlead dashboard. The calls are those of the admin socket.
+import { h } from './dom.js';
+import { ROOT } from './root.js';
 import { count, el, keyName, plural, short, text, visible } from './words.js';
 
 const dialog = document.getElementById('act');
@@ -7,7 +9,7 @@ const MOST_SHOWN = 20000; // characters of a payload
 
 // call returns what the agent answers, and throws what it says when it refuses.
 export const call = async (method, path, body) => {
-  const answer = await fetch(`/v1/queues/${path}`, { method, body: body && JSON.stringify(body) });
+  const answer = await fetch(`${ROOT}/v1/queues/${path}`, { method, body: body && JSON.stringify(body) });
   const reply = await answer.text();
   if (answer.ok) return reply && JSON.parse(reply);
   let why = reply;
@@ -25,6 +27,9 @@ const keyPath = (queue, key) => {
 export const open = (name, pairs, data, list) => {
   text(title, name);
   facts.replaceChildren(...Object.entries(pairs).flatMap(([term, value]) => [el('dt', {}, term), el('dd', {}, visible(String(value)))]));
+  if (list.some(([label]) => label === 'Pause')) {
+    facts.append(el('dt', {}, 'reason'), el('dd', {}, h('input', { id: 'reason', type: 'text', maxlength: '256', placeholder: 'Why pause? (optional)', 'aria-label': 'Reason for the pause' })));
+  }
   text(payload, data);
   payload.hidden = data === '';
   text(said, '');
@@ -55,7 +60,8 @@ export const retryOne = async (queue, seq) => {
 };
 
 const pause = (path, name, paused) => [paused ? 'Resume' : 'Pause', async () => {
-  await call('POST', `${path()}/${paused ? 'resume' : 'pause'}`);
+  const reason = document.getElementById('reason')?.value.trim() ?? '';
+  await call('POST', `${path()}/${paused ? 'resume' : `pause${reason && `?${new URLSearchParams({ reason })}`}`}`);
   return `${name} is ${paused ? 'not paused any more' : 'paused, for all agents'}.`;
 }];
 

@@ -4,9 +4,10 @@ import { forget } from './data.js';
 import { byId, h, patch } from './dom.js';
 import { go } from './links.js';
 import { notice, tab } from './parts.js';
+import { ROOT } from './root.js';
 import { viewOf } from './routes.js';
 import { remember } from './trends.js';
-import { text } from './words.js';
+import { text, visible } from './words.js';
 
 const INTERVAL_MS = 1000;
 const LEAST_PAUSE_MS = 200;
@@ -41,13 +42,13 @@ function floatNotices(floating) {
 function draw() {
   if (!overview) return;
   const { status, problem } = overview;
-  const path = location.pathname;
+  const path = location.pathname.slice(ROOT.length);
   const view = viewOf(overview, new URL(location.href));
   document.title = `${view.title} · Fairlead`;
   pill('state', 'wait', status.state === 'active' ? '' : status.state);
   pill('broker', 'bad', status.broker.connected ? '' : 'NATS is unreachable');
   text(byId('agent'), `${status.agent} · ${status.version}`);
-  patch(byId('menu'), h('nav', {}, tab('/', 'Overview', path === '/'), tab('/agent', 'Agent', path === '/agent')));
+  patch(byId('menu'), h('nav', {}, tab(`${ROOT}/`, 'Overview', path === '/'), tab(`${ROOT}/agent`, 'Agent', path === '/agent')));
   patch(byId('notices'), h('div', {},
     problem && notice(problem, 'bad'),
     ...(status.warnings ?? []).map((warning) => notice(warning)),
@@ -57,16 +58,24 @@ function draw() {
   patch(byId('view'), h('main', {}, h('div', { 'data-row': path }, ...view.body)));
 }
 
+/** @type {(headers: Headers) => void} */
+function showVisitor(headers) {
+  const name = decodeURIComponent(headers.get('Fairlead-User') ?? '');
+  const operator = document.body.classList.toggle('may-act', headers.has('Fairlead-May-Act'));
+  document.body.classList.toggle('viewer', name !== '' && !operator);
+  text(byId('user'), name && `${operator ? 'Operator' : 'Viewer'}: ${visible(name)}`);
+}
+
 async function look() {
   const due = performance.now() + INTERVAL_MS;
   try {
-    const answer = await fetch('/overview', { signal: AbortSignal.timeout(TIMEOUT_MS) });
+    const answer = await fetch(`${ROOT}/overview`, { signal: AbortSignal.timeout(TIMEOUT_MS) });
     if (!answer.ok) throw new Error(await answer.text());
     /** @type {Overview} */
     const next = await answer.json();
     if (overview && overview.status.started_at !== next.status.started_at) restartedAt = Date.now();
     overview = next;
-    document.body.classList.toggle('may-act', answer.headers.has('Fairlead-May-Act'));
+    showVisitor(answer.headers);
   } catch {
     document.body.classList.add('cold');
     pill('link', 'wait', 'reconnecting…');
@@ -97,13 +106,15 @@ addEventListener('click', (event) => {
   go(href);
 });
 addEventListener('keydown', (event) => {
-  if (event.key !== '/' || (event.target instanceof HTMLInputElement && event.target.type === 'search')) return;
+  if (event.key !== '/' || (event.target instanceof HTMLInputElement && event.target.type !== 'checkbox')) return;
   event.preventDefault();
   search.focus();
 });
 search.form?.addEventListener('submit', (event) => {
   event.preventDefault();
-  go(`/search?${new URLSearchParams({ q: search.value })}`);
+  go(`${ROOT}/search?${new URLSearchParams({ q: search.value })}`);
 });
+// Through a port-forward, the page can be opened without its prefix.
+if (!location.pathname.startsWith(`${ROOT}/`)) history.replaceState(null, '', ROOT + location.pathname + location.search);
 arrive();
 look();

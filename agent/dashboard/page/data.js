@@ -1,6 +1,7 @@
 // What a view needs beside the overview. A view asks while it is built, gets the last answer, and is built again when a new one comes.
 /** @import { DeadPage, DeadSummary, JobPage, Moment, Profile, Tenant } from './types.js' */
 import { redraw } from './dom.js';
+import { ROOT } from './root.js';
 
 /** @template T @typedef {{ value?: T, error?: string }} Answer */
 
@@ -33,7 +34,7 @@ function refusal(body) {
 /** @type {(url: string) => Promise<Answer<unknown>>} */
 async function load(url) {
   try {
-    const reply = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+    const reply = await fetch(ROOT + url, { signal: AbortSignal.timeout(TIMEOUT_MS) });
     const body = await reply.text();
     return reply.ok ? { value: JSON.parse(body, exact), error: undefined } : { error: refusal(body) };
   } catch {

@@ -1,12 +1,13 @@
 // The addresses of the views. Keys and ids go into the query: a browser would resolve a tenant named ".." in a path.
 /** @import { Job } from './types.js' */
 import { h } from './dom.js';
+import { ROOT } from './root.js';
 import { keyName, short, visible } from './words.js';
 
 const LONGEST_NAME = 48;
 
 /** @type {(queue: string) => string} */
-export const queueURL = (queue) => `/queues/${encodeURIComponent(queue)}`;
+export const queueURL = (queue) => `${ROOT}/queues/${encodeURIComponent(queue)}`;
 /** @type {(queue: string, seq: number) => string} */
 export const jobURL = (queue, seq) => `${queueURL(queue)}/jobs/${seq}`;
 

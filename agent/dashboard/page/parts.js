@@ -1,6 +1,7 @@
 // The building blocks that views share.
-/** @import { Child, Level, Queue, Work } from './types.js' */
+/** @import { Child, Level, Pause, Queue, Work } from './types.js' */
 import { h } from './dom.js';
+import { ROOT } from './root.js';
 import { percent, rate, span, visible } from './words.js';
 
 /** @type {(title: string, hint: string, ...body: Child[]) => HTMLElement} */
@@ -23,7 +24,7 @@ export function button(label, click, classes = 'act') {
 
 /** @type {(trail: Child[], title: string, badges?: Child[], buttons?: Child[]) => HTMLElement} */
 export const heading = (trail, title, badges = [], buttons = []) => h('div.heading', {},
-  h('nav.trail', { 'aria-label': 'Breadcrumb' }, h('a', { href: '/' }, 'Overview'), ...trail),
+  h('nav.trail', { 'aria-label': 'Breadcrumb' }, h('a', { href: `${ROOT}/` }, 'Overview'), ...trail),
   h('h1', {}, h('bdi', {}, title), ...badges),
   h('div.choices', {}, ...buttons));
 
@@ -85,3 +86,10 @@ export function queueBadges(queue, now) {
     Date.parse(now) - read > STALE_MS && badge(read > 0 ? `as of ${between(queue.as_of, now)} ago` : 'no figures yet', 'warn'),
   ];
 }
+
+/** A viewer is signed in through the proxy, and may read errors but not act. @type {() => boolean} */
+export const isViewer = () => document.body.classList.contains('viewer');
+
+/** Says who paused something, and why. @type {(what: string, pause: Pause | undefined, now: string) => Child} */
+export const pauseNotice = (what, pause, now) => pause?.at
+  && notice(`${what} was paused ${between(pause.at, now)} ago${pause.by ? ` by ${pause.by}` : ''}${pause.reason ? `: ${pause.reason}` : '.'}`);

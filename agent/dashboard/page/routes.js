@@ -1,6 +1,7 @@
 // Picks the view for an address. The server answers the same addresses with index.html: see handler.go.
 /** @import { Overview, View } from './types.js' */
 import { empty, heading } from './parts.js';
+import { ROOT } from './root.js';
 import { agentView } from './views/agent.js';
 import { jobView } from './views/job.js';
 import { overviewView } from './views/overview.js';
@@ -10,7 +11,7 @@ import { tenantView } from './views/tenant.js';
 
 /** @type {(overview: Overview, url: URL) => View} */
 export function viewOf(overview, url) {
-  const [, section, name, part, seq] = url.pathname.split('/');
+  const [, section, name, part, seq] = url.pathname.slice(ROOT.length).split('/');
   const query = Object.fromEntries(url.searchParams);
   if (section === '') return overviewView(overview);
   if (section === 'agent') return agentView(overview.status);

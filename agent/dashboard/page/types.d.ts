@@ -15,7 +15,9 @@ export interface Tenant extends Shares {
 export interface Budget { name: string; limit: number; per: string; most: number; left: number; full_at?: string }
 export interface Amount { count: number; bytes: number }
 export interface Holding { store: string; held: Amount; used: Amount; limit: Amount; at_share?: boolean }
+export interface Pause { at?: string; by?: string; reason?: string }
 export interface Profile {
+  pause?: Pause;
   key: string; plan?: string; plan_from?: string; plans?: string[]; weight: number; weight_from: string; paused?: boolean;
   waiting: number; in_flight: number; in_flight_limit?: number; delayed: number; dead: number; budgets: Budget[]; held_back: HeldBack[];
   schedules?: Schedule[]; more_schedules?: boolean; schedules_error?: string; storage?: Holding[];
@@ -29,6 +31,7 @@ export interface DeadGroup { id: string; kind: string; error: string; pattern?: 
 export interface DeadSummary { groups: DeadGroup[]; groups_total: number; matched: number }
 
 export interface Queue extends Figures {
+  pause?: Pause; paused_kinds?: (Pause & { kind: string })[];
   name: string; leader?: string; paused?: boolean; local?: boolean; share_by?: string; as_of: string; window_seconds: number;
   in_flight: number; delayed: number; dead: number; levels: Level[]; latest: DeadLetter[] | null;
   tenants: Tenant[]; tenants_active: number; rest: Tenants; quiet: Tenants; noisy: Tenants;

@@ -41,6 +41,27 @@ func TestPauseAndResumeCommands(t *testing.T) {
 	s.mustRun(exitUnavailable, "resume", "default")
 }
 
+func TestPauseKindCommand(t *testing.T) {
+	t.Setenv("SUDO_USER", "olga")
+	s := newShell(t, clienttest.New(t))
+	s.mustRun(0, "publish", "default", "--kind", "a/b", "x")
+	if out := s.mustRun(0, "pause", "default", "--kind", "a/b", "--reason", "bad & slow"); out != "kind a/b of queue default is paused\n" {
+		t.Errorf("pause prints %q", out)
+	}
+	if out := s.mustRun(0, "queues", "default"); !strings.Contains(out, "paused: kind a/b, through agent test-1 at 2026-11-29 12:00:00Z, by olga: bad & slow\n") {
+		t.Errorf("queues prints %s", out)
+	}
+	if out := s.mustRun(0, "pull", "default"); out != "" {
+		t.Errorf("pulled %s of a paused kind", out)
+	}
+	s.mustRun(0, "resume", "default", "--kind", "a/b")
+	s.mustRun(exitUsage, "pause", "default", "--kind=")
+	s.mustRun(exitUsage, "pause", "default", "--kind=a", "--key=b")
+	if out := s.mustRun(0, "pull", "default"); out == "" {
+		t.Error("pulled nothing after the kind was resumed")
+	}
+}
+
 func TestWeightCommand(t *testing.T) {
 	s := newShell(t, clienttest.New(t))
 	for _, c := range []struct {

@@ -40,6 +40,9 @@ func printTenant(w io.Writer, t *api.Tenant) {
 	}
 	line("queue", "%s", t.Queue)
 	line("tenant", "%s", keyName(t.Key))
+	if t.Pause != nil {
+		line("paused", "yes%s", formatSetBy(*t.Pause))
+	}
 	if t.Plan != "" {
 		line("plan", "%s, %s", t.Plan, planSource(&api.KeyPlan{From: t.PlanFrom}))
 	}

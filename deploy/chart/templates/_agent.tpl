@@ -3,6 +3,12 @@
 {{- $config := deepCopy .Values.config -}}
 {{- $_ := set $config "agent" (mustMergeOverwrite (dict "drain_timeout" (printf "%ds" (int .Values.drainSeconds))) ($config.agent | default dict)) -}}
 {{- if .Values.credentials.agent }}{{ $_ := set $config.nats "creds" "/run/secrets/nats/nats.creds" }}{{ end -}}
+{{- if .Values.credentials.dashboard -}}
+  {{- $_ := required "credentials.dashboard needs config.dashboard.user_header" ($config.dashboard).user_header -}}
+  {{- $_ := set $config.dashboard "proxy_secret" "env:DASHBOARD_PROXY_SECRET" -}}
+{{- else if ($config.dashboard).user_header -}}
+  {{- fail "config.dashboard.user_header needs credentials.dashboard, which keeps the proxy's secret out of the ConfigMap" -}}
+{{- end -}}
 {{- toYaml $config -}}
 {{- end -}}
 
@@ -29,6 +35,10 @@ args: [run, --config, /etc/fairlead/fairlead.yaml{{ if .Values.credentials.setup
 env:
   - name: POD_NAME
     valueFrom: {fieldRef: {fieldPath: metadata.name}}
+  {{- with .Values.credentials.dashboard }}
+  - name: DASHBOARD_PROXY_SECRET
+    valueFrom: {secretKeyRef: {name: {{ quote . }}, key: proxy-secret}}
+  {{- end }}
   {{- include "fairlead.memoryEnv" . | nindent 2 }}
 ports:
   - {name: fairlead, containerPort: 9464}

@@ -104,3 +104,22 @@ func TestGoCollectsBelowTheMemoryLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAgentsGetTheProxySecret(t *testing.T) {
+	objects := rendered(t, allPods, "credentials: {dashboard: proxy}\nconfig: {dashboard: {user_header: X-User}}")
+	if file := find[*corev1.ConfigMap](t, objects).Data["fairlead.yaml"]; !strings.Contains(file, "proxy_secret: env:DASHBOARD_PROXY_SECRET") {
+		t.Errorf("the configuration does not name the variable:\n%s", file)
+	}
+	isSecret := func(v corev1.EnvVar) bool {
+		return v.Name == "DASHBOARD_PROXY_SECRET" && v.ValueFrom.SecretKeyRef.Name == "proxy"
+	}
+	for _, o := range objects {
+		if pod := podOf(o); pod != nil {
+			for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+				if slices.ContainsFunc(c.Env, isSecret) == (c.Name == "worker") {
+					t.Errorf("container %s has the variables %v", c.Name, c.Env)
+				}
+			}
+		}
+	}
+}

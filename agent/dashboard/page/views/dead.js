@@ -5,7 +5,7 @@ import { openDead } from '../acts.js';
 import { findDeadGroups, findDeadLetters } from '../data.js';
 import { byId, h, redraw } from '../dom.js';
 import { go, hereWith, jobLink, queueURL, tenantLink } from '../links.js';
-import { between, button, card, empty, notice, tab } from '../parts.js';
+import { between, button, card, empty, isViewer, notice, tab } from '../parts.js';
 import { groupError, refresh, repairGroup, repairSelection } from '../repairs.js';
 import { figure, table } from '../table.js';
 import { count, plural, short, visible } from '../words.js';
@@ -63,7 +63,7 @@ function groupCard(queue, filters, now) {
   const { value: summary, error } = findDeadGroups(queue, { ...filters, max: GROUPS_SHOWN });
   const periods = Object.entries(PERIODS).map(([name, since]) => tab(hereWith({ since, after: '' }), name, since === (filters.since ?? '')));
   return card('Errors', summary?.matched ? totals(summary) : '',
-    h('div.toolbar', {}, h('nav.chips', { 'aria-label': 'Period' }, ...periods), errorFilter(filters.error ?? ''), button('Refresh', refresh)),
+    h('div.toolbar', {}, h('nav.chips', { 'aria-label': 'Period' }, ...periods), errorFilter(filters.error ?? ''), button('Refresh', refresh, '')),
     filters.group && h('p.hint', {}, 'Only this group is shown. ', h('a', { href: hereWith({ group: '', after: '' }) }, 'Show all groups')),
     error ? notice(error, 'bad') : !summary && empty('Counting…'),
     summary && (summary.matched ? groupTable(queue, summary.groups, filters, now) : empty(filters.error ? 'No dead letters match.' : 'No dead letters.')));
@@ -72,7 +72,7 @@ function groupCard(queue, filters, now) {
 /** @type {(label: string, seqs: number[]) => HTMLElement} */
 function checkbox(label, seqs) {
   const all = seqs.every((seq) => selected.has(seq));
-  const box = h('input', { type: 'checkbox', 'aria-label': label, ...(all && { checked: '' }) });
+  const box = h('input.act', { type: 'checkbox', 'aria-label': label, ...(all && { checked: '' }) });
   box.onclick = () => {
     for (const seq of seqs) selected[all ? 'delete' : 'add'](seq);
     redraw();
@@ -91,7 +91,7 @@ function selectableLetters(queue, letters, now) {
   const seqs = letters.map((d) => d.seq);
   const chosen = seqs.filter((seq) => selected.has(seq));
   return [
-    h('div.toolbar', {},
+    h('div.toolbar.act', {},
       h('label', {}, checkbox('Select all on this page', seqs), chosen.length ? `${count(chosen.length)} selected` : 'Select all on this page'),
       chosen.length > 0 && h('div.choices', {}, ...repairButtons((verb) => repairSelection(verb, queue, chosen), ' selected'))),
     table('letters', letters, [
@@ -117,9 +117,9 @@ function letterCard(queue, filters, after, now) {
       page?.next && h('a', { href: hereWith({ after: page.next }), rel: 'next' }, 'Next page')));
 }
 
-/** Errors are the app's data, so only an operator's browser gets the groups. @type {(queue: string, query: Record<string, string>, now: string) => Child[]} */
+/** Errors are the app's data, so only operators and viewers get the groups. @type {(queue: string, query: Record<string, string>, now: string) => Child[]} */
 export function deadLetterCards(queue, { since, group, error, after = '' }, now) {
-  if (!document.body.classList.contains('may-act')) {
+  if (!document.body.classList.contains('may-act') && !isViewer()) {
     return [card('Errors', '', h('p.empty', {}, 'To see errors and to retry or delete jobs, open the link that fairlead dashboard prints. ',
       h('a', { href: `${queueURL(queue)}/jobs?state=dead` }, 'List the dead jobs')))];
   }

@@ -4,7 +4,7 @@ import { call, openDead, retryOne, tell } from '../acts.js';
 import { findJobs, FRESH } from '../data.js';
 import { h, redraw } from '../dom.js';
 import { go, jobName, jobURL, kindLink, queueLink, queueURL, tenantLink } from '../links.js';
-import { block, button, card, empty, facts, heading, levelName, notice } from '../parts.js';
+import { block, button, card, empty, facts, heading, isViewer, levelName, notice } from '../parts.js';
 import { count, keyName, visible } from '../words.js';
 import { jobTable, stateBadge, TONES } from './jobs.js';
 import { estimatedPlace, estimatedStart, hasEnded, storedSteps, summary, timeline } from './story.js';
@@ -37,10 +37,13 @@ async function cancel(job) {
   if (done.waiting + done.running === 0) throw new Error('The job had already ended.');
 }
 
+/** @type {() => Child[]} */
+const howToAct = () => (isViewer() ? ['ask an operator.'] : ['open the link that ', h('code', {}, 'fairlead dashboard'), ' prints.']);
+
 /** @type {(job: Job, page: JobPage) => Child[]} */
 function actions(job, page) {
   if (page.letter_gone) return [h('span.hint', {}, 'Its dead letter was retried, removed or not kept.')];
-  const hint = h('span.hint.look-only', {}, `To ${hasEnded(job) ? 'retry' : 'cancel'} it, open the link that `, h('code', {}, 'fairlead dashboard'), ' prints.');
+  const hint = h('span.hint.look-only', {}, `To ${hasEnded(job) ? 'retry' : 'cancel'} it, `, ...howToAct());
   if (!hasEnded(job)) return [hint, action('Cancel…', () => cancel(job), 'act.danger')];
   if (job.state !== 'dead' && !job.reason) return [];
   return [hint, button('Payload…', () => openDead({ queue: job.queue, seq: job.seq })), action('Retry', () => retry(job), 'act.primary')];
@@ -53,7 +56,7 @@ const results = (job, page) => [
   job.output !== undefined && card('Output', '', block(JSON.stringify(job.output, null, 2))),
   job.output_dropped && card('Output', '', empty("The output was larger than the queue's history.max_output, or its worker could not send it.")),
   Boolean(job.seq) && page.withheld && card(hasEnded(job) ? 'Output' : 'Progress', '',
-    h('p.empty', {}, 'Hidden, like payloads. To see it, open the link that ', h('code', {}, 'fairlead dashboard'), ' prints.')),
+    h('p.empty', {}, 'Hidden, like payloads. To see it, ', ...howToAct())),
 ];
 
 /** @type {(job: Job, now: string) => Child} */

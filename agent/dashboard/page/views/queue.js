@@ -4,7 +4,7 @@ import { changeQueue } from '../acts.js';
 import { h } from '../dom.js';
 import { queueURL, tenantLink } from '../links.js';
 import {
-  badge, button, card, delayed, facts, failureRate, heading, levelName, notice, oldest, outcomes, queueBadges, retrying, runningTime, tab, tiles,
+  badge, button, card, delayed, facts, failureRate, heading, levelName, notice, oldest, outcomes, pauseNotice, queueBadges, retrying, runningTime, tab, tiles,
 } from '../parts.js';
 import { figure, table } from '../table.js';
 import { hourCharts, shareChart, waitChart } from '../trends.js';
@@ -33,8 +33,10 @@ export function verdict(queue, ...lead) {
   return h('p.verdict.warn', {}, ...lead, ...who, ` noisy: ${count(noisy.waiting)} waiting and ${used} (fair share: ${percent(noisy.fair_share)}).`, others);
 }
 
-/** @type {(overview: Overview, queue: Queue) => HTMLElement[]} */
-const queueNotices = ({ status }, queue) => [
+/** @type {(overview: Overview, queue: Queue) => Child[]} */
+const queueNotices = ({ status, at }, queue) => [
+  pauseNotice('The queue', queue.pause, at),
+  ...(queue.paused_kinds ?? []).map((pause) => pauseNotice(`The kind ${pause.kind}`, pause, at)),
   ...(queue.warnings ?? []).filter((warning) => !status.warnings?.map(gist).includes(gist(warning))).map((warning) => notice(warning)),
   ...queue.held_back.slice(0, LIMITS_SHOWN).map((limit) => notice(limit.says)),
 ];

@@ -5,7 +5,7 @@ import { changeTenant } from '../acts.js';
 import { findProfile, findTenant } from '../data.js';
 import { h } from '../dom.js';
 import { queueLink, tenantLink } from '../links.js';
-import { badge, button, card, donePerSecond, empty, failureRate, heading, notice, outcomes, runningTime, showsCost, tiles } from '../parts.js';
+import { badge, button, card, donePerSecond, empty, failureRate, heading, notice, outcomes, pauseNotice, runningTime, showsCost, tiles } from '../parts.js';
 import { figure, table } from '../table.js';
 import { tenantCharts, tenantColour } from '../trends.js';
 import { count, keyName, percent, plural, rate, span } from '../words.js';
@@ -107,6 +107,7 @@ export function tenantView(overview, queue, query) {
     body: [
       heading([queueLink(queue.name)], keyName(key), marks, [button('Change…', () => changeTenant(queue, { key, ...profile, ...tenant }))]),
       queue.paused && !profile && notice('The queue is paused.'),
+      pauseNotice('The tenant', profile?.pause, overview.at),
       ...holds.map((limit) => notice(limit.says)),
       error && notice(error),
       tenant === null && h('p.verdict', {}, 'This tenant has no statistics: it is idle, or not among the largest or busiest of its queue.'),

@@ -83,5 +83,8 @@ func (svc *Service) Tenant(ctx context.Context, name, key string) (*api.Tenant, 
 	t.KeyStat, t.PlanFrom, t.InFlightLimit = svc.reporter.KeyStat(def, p.KeyNumbers), p.PlanFrom, p.Most
 	t.Budgets, t.HeldBack = append([]api.Budget{}, p.Budgets...), append([]api.HeldBack{}, p.Held...)
 	t.Storage = append(t.Storage, p.Storage...)
+	if c, paused := svc.node.Controls.Get(controls.Pause(name, &key)); paused {
+		t.Pause = &c.Said
+	}
 	return t, nil
 }

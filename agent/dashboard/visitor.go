@@ -1,0 +1,48 @@
+package dashboard
+
+import (
+	"cmp"
+	"crypto/subtle"
+	"net/http"
+	"slices"
+
+	"github.com/fairlead/fairlead/config"
+)
+
+const (
+	// proxySecretHeader proves that a request comes from the proxy. A loopback address does not, because apps share it.
+	proxySecretHeader = "Fairlead-Proxy-Secret"
+	// userHeader is the response header that tells the page the visitor's name, percent-encoded.
+	userHeader = "Fairlead-User"
+	// linkUser stands for an operator who has opened a sign-in link, and whom no proxy names.
+	linkUser = "sign-in link"
+)
+
+// visitor is the sender of a request. The zero value is anonymous, and sees nothing of a job's content.
+type visitor struct {
+	name     string
+	operator bool // may read payloads, output and progress, and take actions
+}
+
+// signedIn reports whether the visitor is a viewer or an operator. Both may read errors.
+func (v visitor) signedIn() bool { return v.name != "" }
+
+// identify returns the sender of a request, according to the proxy's headers and the session cookie.
+func (h *handler) identify(r *http.Request) visitor {
+	settings := h.proxySettings()
+	name := proxyUser(r, settings)
+	if h.hasSession(r) {
+		return visitor{name: cmp.Or(name, linkUser), operator: true}
+	}
+	return visitor{name: name, operator: name != "" && slices.Contains(settings.Operators, name)}
+}
+
+// proxyUser returns the user whom the proxy names, or "" if the request lacks the proxy's secret. A repeated header
+// names nobody, because the proxy may have appended its value to one that the browser sent.
+func proxyUser(r *http.Request, s config.Dashboard) string {
+	names := r.Header.Values(s.UserHeader)
+	if s.ProxySecret == "" || len(names) != 1 || subtle.ConstantTimeCompare([]byte(r.Header.Get(proxySecretHeader)), []byte(s.ProxySecret)) != 1 {
+		return ""
+	}
+	return names[0]
+}
