@@ -1482,6 +1482,8 @@ components:
         kinds: {type: array, items: {$ref: "#/components/schemas/KindStat"}, description: "the busiest and the most failing kinds, and all paused ones"}
         kinds_total: {type: integer, format: int64}
         culprit: {$ref: "#/components/schemas/Culprit"}
+        pause: {$ref: "#/components/schemas/Said"}
+        paused_kinds: {type: array, items: {$ref: "#/components/schemas/PausedKind"}}
         name: {type: string}
         priority_levels: {type: integer}
         waiting: {type: integer, description: can be delivered now}
@@ -1927,6 +1929,7 @@ components:
       type: object
       required: [queue, key, waiting, in_flight, weight, weight_from, delayed, dead, budgets, held_back]
       properties:
+        pause: {$ref: "#/components/schemas/Said"}
         queue: {type: string}
         key: {type: string}
         waiting: {type: integer}
