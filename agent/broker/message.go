@@ -48,7 +48,7 @@ func NewMessage(name string, t *queue.Taken) *Message {
 	stored := t.Content.(*nats.Msg)
 	return &Message{
 		Queue: name, Seq: t.Seq, Level: t.Level, Key: t.Key, Fields: headers.Read(stored.Header), Data: stored.Data, EnqueuedAt: t.Stored,
-		Expires: t.Expires, Attempt: t.Attempt, Snoozes: t.Snoozes, Delay: t.Delay,
+		Expires: t.Expires, Attempt: t.Attempt, Snoozes: t.Snoozes, Delay: headers.DelayOf(stored.Header, t.Stored),
 	}
 }
 

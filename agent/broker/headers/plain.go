@@ -40,6 +40,17 @@ func IsDelay(name string) bool {
 	return strings.EqualFold(name, api.HeaderDelay) || strings.EqualFold(name, api.HeaderAt)
 }
 
+// DelayOf returns the longest valid delay in the headers of a message that was stored at the given time, or 0.
+func DelayOf(h map[string][]string, stored time.Time) (longest time.Duration) {
+	for name, values := range h { // order does not matter
+		if len(values) > 0 && IsDelay(name) {
+			delay, _ := ParseDelay(name, values[0], stored) // the leader logs an invalid delay
+			longest = max(longest, delay)
+		}
+	}
+	return longest
+}
+
 // ParseDelay parses a Fairlead-Delay or Fairlead-At header, and returns the job's delay. The delay counts from the
 // given time, at which the message was stored. On an error it returns 0.
 func ParseDelay(name, value string, stored time.Time) (delay time.Duration, err error) {

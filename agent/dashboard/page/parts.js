@@ -1,8 +1,8 @@
 // The building blocks that views share.
-/** @import { Child, Level, Pause, Queue, Work } from './types.js' */
+/** @import { Child, Level, Pause, Queue, Status, Work } from './types.js' */
 import { h } from './dom.js';
 import { ROOT } from './root.js';
-import { percent, rate, span, visible } from './words.js';
+import { percent, plural, rate, span, visible } from './words.js';
 
 /** @type {(title: string, hint: string, ...body: Child[]) => HTMLElement} */
 export const card = (title, hint, ...body) => h('section.card', { 'data-row': title }, h('h2', {}, title), hint && h('p.hint', {}, hint), ...body);
@@ -73,6 +73,17 @@ export const between = (from, to) => span(Math.max(0, Date.parse(to) - Date.pars
 /** @type {(queue: Queue, level: number) => string} */
 export const levelName = (queue, level) => queue.levels[level]?.name ?? String(level);
 
+const CAPSULES_NAMED = 5;
+
+/** Names the failing capsules of all agents, or only those that serve one queue. @type {(status: Status, queue?: string) => Child} */
+export function failingNotice({ agent, capsules, peers }, queue) {
+  const own = capsules.map((c) => ({ agent, capsule: c.name, failing: c.failing, queues: c.queues.map((q) => q.name) }));
+  const failing = [...own, ...peers].filter((c) => c.failing && (!queue || c.queues.includes(queue)));
+  const names = [...new Set(failing.map((c) => `${c.capsule} of agent ${c.agent}`))];
+  const list = names.slice(0, CAPSULES_NAMED).join(', ') + (names.length > CAPSULES_NAMED ? ` and ${names.length - CAPSULES_NAMED} more` : '');
+  return names.length > 0 && notice(`${names.length > 1 ? `Capsules ${list} are failing: their` : `Capsule ${list} is failing: its`} last attempts have all failed.`, 'bad');
+}
+
 const STALE_MS = 3000;
 
 /** @type {(queue: Queue, now: string) => Child[]} */
@@ -81,7 +92,8 @@ export function queueBadges(queue, now) {
   return [
     Boolean(queue.problems?.length) && badge('cannot serve', 'bad'),
     queue.paused && badge('paused', 'bad'),
-    queue.held_back.length > 0 && badge('at a limit'),
+    queue.paused_kinds && badge(`${plural(queue.paused_kinds.length, 'kind')} paused`, 'warn'),
+    queue.held_back.some((limit) => !limit.kind) && badge('at a limit'),
     queue.local && badge("this agent's rates only", 'warn'),
     Date.parse(now) - read > STALE_MS && badge(read > 0 ? `as of ${between(queue.as_of, now)} ago` : 'no figures yet', 'warn'),
   ];

@@ -4,7 +4,7 @@ export interface Work {
   time_share: number; cost_share: number; measured: boolean; failure_rate: number; run_seconds: number;
   done_per_second?: number; snoozed_per_second?: number; cost_per_second?: number;
 }
-export interface HeldBack { key?: string; because: string; says: string; lock?: string; holder?: number }
+export interface HeldBack { key?: string; kind?: string; because: string; says: string; lock?: string; holder?: number }
 
 interface Figures { waiting: number; delivered_per_second: number; oldest_age_seconds: number; work?: Work }
 interface Shares extends Figures { share: number; fair_share: number; waited_seconds: number; longest_wait_seconds: number }
@@ -30,7 +30,9 @@ export interface DeadPage { dead: DeadLetter[]; next?: string }
 export interface DeadGroup { id: string; kind: string; error: string; pattern?: string; count: number; tenants: number; keys: string[]; first_at: string; last_at: string }
 export interface DeadSummary { groups: DeadGroup[]; groups_total: number; matched: number }
 
+export interface Kind { kind: string; paused?: boolean; running: number; started: number; ended: number; failure_rate: number; mean_seconds: number; share: number }
 export interface Queue extends Figures {
+  kinds?: Kind[]; kinds_total?: number; culprit?: { says: string; one_tenant?: boolean };
   pause?: Pause; paused_kinds?: (Pause & { kind: string })[];
   name: string; leader?: string; paused?: boolean; local?: boolean; share_by?: string; as_of: string; window_seconds: number;
   in_flight: number; delayed: number; dead: number; levels: Level[]; latest: DeadLetter[] | null;
@@ -39,8 +41,8 @@ export interface Queue extends Figures {
 }
 
 export interface CapsuleQueue { name: string; why?: string; lease?: string; lease_holder?: string; fence?: number; lease_age_seconds?: number }
-export interface Capsule { name: string; queues: CapsuleQueue[]; concurrency: number; credit: number; in_flight: number; delivered: number }
-export interface Peer { agent: string; capsule: string; queues: string[]; consumer_priority: number; demand: boolean; age_seconds: number }
+export interface Capsule { name: string; queues: CapsuleQueue[]; concurrency: number; credit: number; in_flight: number; delivered: number; failing?: boolean }
+export interface Peer { agent: string; capsule: string; queues: string[]; consumer_priority: number; demand: boolean; age_seconds: number; failing?: boolean }
 export interface Subscription { queue: string; topics: string[]; lag: number; lag_seconds: number; aged_out: number }
 export interface Status {
   agent: string; version: string; state: string; started_at: string; uptime_seconds: number;

@@ -40,11 +40,20 @@ async function cancel(job) {
 /** @type {() => Child[]} */
 const howToAct = () => (isViewer() ? ['ask an operator.'] : ['open the link that ', h('code', {}, 'fairlead dashboard'), ' prints.']);
 
+/** A job that has paused between its steps is not in a backoff or a snooze. @type {(job: Job) => boolean} */
+const canWake = (job) => job.state === 'retrying' && !job.paused;
+
+/** @type {(job: Job) => Promise<void>} */
+async function wake({ queue, seq }) {
+  const done = await call('POST', `${queue}/wake`, { seq });
+  if (done.woken === 0) throw new Error(done.note);
+}
+
 /** @type {(job: Job, page: JobPage) => Child[]} */
 function actions(job, page) {
   if (page.letter_gone) return [h('span.hint', {}, 'Its dead letter was retried, removed or not kept.')];
   const hint = h('span.hint.look-only', {}, `To ${hasEnded(job) ? 'retry' : 'cancel'} it, `, ...howToAct());
-  if (!hasEnded(job)) return [hint, action('Cancel…', () => cancel(job), 'act.danger')];
+  if (!hasEnded(job)) return [hint, canWake(job) && action('Run now', () => wake(job), 'act.primary'), action('Cancel…', () => cancel(job), 'act.danger')];
   if (job.state !== 'dead' && !job.reason) return [];
   return [hint, button('Payload…', () => openDead({ queue: job.queue, seq: job.seq })), action('Retry', () => retry(job), 'act.primary')];
 }

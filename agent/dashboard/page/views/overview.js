@@ -3,11 +3,11 @@
 import { openDead } from '../acts.js';
 import { h } from '../dom.js';
 import { jobLink, queueLink, queueURL, tenantLink } from '../links.js';
-import { between, button, card, delayed, donePerSecond, failureRate, oldest, queueBadges, retrying, runningTime, tiles } from '../parts.js';
+import { between, button, card, delayed, donePerSecond, failingNotice, failureRate, oldest, queueBadges, retrying, runningTime, tiles } from '../parts.js';
 import { figure, table } from '../table.js';
 import { count, rate, span } from '../words.js';
 import { errorLine, kindColumn } from './jobs.js';
-import { verdict } from './queue.js';
+import { verdicts } from './queue.js';
 
 const DEAD_SHOWN = 8;
 const VERDICTS_SHOWN = 3;
@@ -59,7 +59,8 @@ export function overviewView(overview) {
         'Noisy tenants': count(sum((q) => q.noisy.tenants)),
         'Dead letters': count(sum((q) => q.dead)),
       }),
-      ...queues.filter((q) => q.noisy.tenants).slice(0, VERDICTS_SHOWN).map((q) => verdict(q, 'In ', queueLink(q.name), ', ')),
+      failingNotice(overview.status),
+      ...queues.flatMap((q) => verdicts(q, () => ['In ', queueLink(q.name), ', '])).slice(0, VERDICTS_SHOWN),
       card('Queues', '', queueTable(overview)),
       deadLetters(overview),
     ],

@@ -4,13 +4,15 @@ import { changeQueue } from '../acts.js';
 import { h } from '../dom.js';
 import { queueURL, tenantLink } from '../links.js';
 import {
-  badge, button, card, delayed, facts, failureRate, heading, levelName, notice, oldest, outcomes, pauseNotice, queueBadges, retrying, runningTime, tab, tiles,
+  badge, button, card, delayed, facts, failingNotice, failureRate, heading, levelName, notice, oldest, outcomes, pauseNotice, queueBadges, retrying,
+  runningTime, tab, tiles,
 } from '../parts.js';
 import { figure, table } from '../table.js';
 import { hourCharts, shareChart, waitChart } from '../trends.js';
-import { count, percent, plural, rate, span } from '../words.js';
+import { count, percent, plural, rate, span, visible } from '../words.js';
 import { deadLetterCards } from './dead.js';
 import { jobList } from './jobs.js';
+import { kindTable } from './kinds.js';
 import { tenantTable } from './tenant.js';
 
 const LIMITS_SHOWN = 5;
@@ -20,7 +22,7 @@ const FEW_LEVELS = 8; // of more, only those in use are listed
 const gist = (warning) => warning.replace(/\d+ %/g, '');
 
 /** Says who is noisy, and what that means for the others. @type {(queue: Queue, ...lead: Child[]) => HTMLElement} */
-export function verdict(queue, ...lead) {
+function tenantVerdict(queue, ...lead) {
   const { noisy, quiet } = queue;
   const only = noisy.tenants === 1 && queue.tenants.find((tenant) => tenant.noisy);
   const who = only ? [tenantLink(queue.name, only.key), ' is'] : [`${plural(noisy.tenants, 'tenant')} are`];
@@ -31,6 +33,15 @@ export function verdict(queue, ...lead) {
     ? ` Quiet tenants wait ${span(quiet.waited_seconds)} on average.`
     : quiet.waiting > 0 && queue.window_seconds > 0 && ` Quiet tenants have ${count(quiet.waiting)} waiting, and none started in the last seconds.`;
   return h('p.verdict.warn', {}, ...lead, ...who, ` noisy: ${count(noisy.waiting)} waiting and ${used} (fair share: ${percent(noisy.fair_share)}).`, others);
+}
+
+/** Names the kind that explains the queue's trouble, or else the noisy tenants. @type {(queue: Queue, lead?: () => Child[]) => HTMLElement[]} */
+export function verdicts(queue, lead) {
+  const { culprit, noisy } = queue;
+  const tenants = noisy.tenants > 0 && (!culprit || culprit.one_tenant) ? [tenantVerdict(queue, ...lead?.() ?? [])] : [];
+  if (!culprit) return tenants;
+  const says = visible(lead ? culprit.says : culprit.says[0].toUpperCase() + culprit.says.slice(1));
+  return [h('p.verdict.warn', {}, ...lead?.() ?? [], `${says}.`), ...tenants];
 }
 
 /** @type {(overview: Overview, queue: Queue) => Child[]} */
@@ -96,8 +107,10 @@ export const queueView = (overview, queue) => ({
       'Oldest waiting': oldest(queue),
       'Dead letters': count(queue.dead),
     }),
-    queue.noisy.tenants > 0 && verdict(queue),
+    failingNotice(overview.status, queue.name),
+    ...verdicts(queue),
     h('div.pair', {}, shareChart(queue), waitChart(queue)),
+    kindTable(queue),
     tenantTable(queue),
     h('div.pair', {}, ...hourCharts(queue)),
     queue.levels.length > 1 && card('Priority levels', '', levelTable(queue)),

@@ -100,7 +100,7 @@ export function tenantView(overview, queue, query) {
   const { key } = query;
   const tenant = queue.tenants.find((one) => one.key === key) ?? findTenant(queue.name, key).value;
   const { value: profile, error } = queue.local ? { value: undefined, error: undefined } : findProfile(queue.name, key);
-  const holds = profile?.held_back ?? queue.held_back.filter((limit) => (limit.key ?? key) === key);
+  const holds = profile?.held_back ?? queue.held_back.filter((limit) => !limit.kind && (limit.key ?? key) === key);
   const marks = tenant ? [badge(`weight ${tenant.weight}`), tenant.plan && badge(`plan ${tenant.plan}`), ...badges(tenant)] : [];
   return {
     title: keyName(key),
