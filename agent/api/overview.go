@@ -16,6 +16,8 @@ type Overview struct {
 // QueueOverview holds the figures of one queue in an [Overview]. They cover all agents, unless Local is set.
 type QueueOverview struct {
 	QueueSummary
+	Pause            *Said           `json:"pause,omitempty"` // who paused the queue, and why
+	PausedKinds      []PausedKind    `json:"paused_kinds,omitempty"`
 	FairShare        bool            `json:"fair_share"`
 	LevelStats       []LevelOverview `json:"levels"`
 	OldestAgeSeconds float64         `json:"oldest_age_seconds"` // the age of the oldest unfinished job
@@ -38,6 +40,10 @@ type QueueOverview struct {
 	// agent, and Work is empty.
 	Local bool `json:"local,omitempty"`
 	Work  Work `json:"work,omitzero"`
+	// Kinds lists the busiest and the most failing of KindsTotal kinds, and all paused ones, by recent worker time.
+	Kinds      []KindStat `json:"kinds,omitempty"`
+	KindsTotal int        `json:"kinds_total,omitempty"`
+	Culprit    *Culprit   `json:"culprit,omitempty"` // nil if no single kind stands out
 }
 
 // Work summarizes the worker time, cost and failures of recent jobs, for a queue or for some of its tenants. An
