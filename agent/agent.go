@@ -100,7 +100,7 @@ func New(cfg *config.Config, o Options) *Agent {
 	a.reconciler = provision.New(n, provision.Options{
 		NoSetup: o.NoSetup, Fail: func(err error) { a.fail(fmt.Errorf("%w: %w", ErrBroker, err)) }, Failed: a.fatal.Done(),
 	})
-	a.scheduler = cron.New(n, a.publisher)
+	a.scheduler = cron.New(n, a.publisher, a.metrics)
 	a.emitter = events.New(n)
 	a.steps = steps.New(n)
 	a.publisher.Steps = a.steps

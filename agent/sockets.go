@@ -41,6 +41,7 @@ func (a *Agent) listen() (err error) {
 	o.Allow = socket.AllowList{UIDs: l.AllowUIDs, GIDs: l.AllowGIDs}
 	o.Publishers = socket.AllowList{UIDs: l.PublishUIDs, GIDs: l.PublishGIDs}
 	o.Definitions = a.reporter.Definitions
+	o.RunSchedule = a.scheduler.PublishNow
 	o.HasAssignedPlan = func(queue, key string) bool { return a.node.AssignedPlan(queue, key).Plan != "" }
 	// The client is still nil here, but is set before the socket serves.
 	o.MaxStored = func() int64 { return a.node.Client.MaxPayload() }
@@ -105,7 +106,7 @@ func (a *Agent) serve() {
 	if a.servers.dashboardListener != nil {
 		a.servers.dashboard = dashboard.Start(a.servers.dashboardListener, dashboard.Options{
 			Address: a.node.Settings().Listen.DashboardHTTP, Overviews: a.reporter.Overviews, Admin: a.servers.admin, Logger: a.log.Named("dashboard"),
-			Tenants: a.reporter.Overviews, Profiles: a.services(), Jobs: a.services(), Schedules: a.scheduler,
+			Tenants: a.reporter.Overviews, Profiles: a.services(), Jobs: a.services(), Schedules: a.scheduler, Workers: a.node.Book,
 		})
 		a.node.Go(func() { a.reporter.Overviews.Remember(a.node.Life) })
 		a.log.Info("the dashboard is listening", "url", a.servers.dashboard.URL())

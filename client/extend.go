@@ -13,7 +13,7 @@ import (
 // failures.
 func (w *worker) keepSession(ctx context.Context) {
 	for pause := time.Duration(0); ctx.Err() == nil; {
-		s, err := w.client.openSession(ctx, processHeader)
+		s, err := w.client.openSession(ctx, processName)
 		if err != nil {
 			w.post(func() { w.recordAgentResult(err) })
 			pause = nextBackoff(pause)

@@ -17,6 +17,12 @@ func (c *Client) Status(ctx context.Context) (*api.AgentStatus, error) {
 	return get[api.AgentStatus](ctx, c, "/v1/status")
 }
 
+// Workers lists the worker processes that are connected to this agent, with their running jobs. It needs the admin
+// socket.
+func (c *Client) Workers(ctx context.Context) (*api.WorkerList, error) {
+	return get[api.WorkerList](ctx, c, "/v1/workers")
+}
+
 // Overview returns a recent snapshot of the agent's status and queues. The snapshot is at most half a second old,
 // unless there is a lot of data to collect. Rates appear from the second call on, because the agent starts counting at
 // the first call, and stops 10 s after the last.

@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// The calls in this file always work on the admin socket. They work on the app socket if the queue sets
-// limits.max_schedules_per_key. All of them are safe to repeat.
+// The calls in this file always work on the admin socket. Except for RunSchedule, they are safe to repeat, and work on
+// the app socket if the queue sets limits.max_schedules_per_key.
 
 // When specifies the times at which a schedule publishes its job. Set either Cron or Every.
 type When struct {
@@ -56,6 +56,12 @@ func (c *Client) Unschedule(ctx context.Context, queue, name, key string) (bool,
 // FindSchedule returns a tenant's schedule with its payload. An *Error with unknown_schedule means that there is none.
 func (c *Client) FindSchedule(ctx context.Context, queue, name, key string) (*api.Schedule, error) {
 	return get[api.Schedule](ctx, c, schedulePath(queue, name)+"?key="+url.QueryEscape(key))
+}
+
+// RunSchedule publishes one job of a tenant's schedule now, even if an earlier job is unfinished. The schedule's times
+// do not change. It needs the admin socket, and each call publishes another job.
+func (c *Client) RunSchedule(ctx context.Context, queue, name, key string) (*api.Published, error) {
+	return call[api.Published](ctx, c, request{method: http.MethodPost, path: schedulePath(queue, name) + "/run?key=" + url.QueryEscape(key)})
 }
 
 // Schedules returns a page of a queue's schedules, including those of the configuration file, ordered by tenant and name.

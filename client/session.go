@@ -9,6 +9,8 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"os"
+	"strconv"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -36,14 +38,20 @@ type Session struct {
 
 // Session opens a session with the agent. The session lasts until it is closed, ctx ends or the connection is lost.
 // [Session.Next] then returns an error.
-func (c *Client) Session(ctx context.Context) (*Session, error) { return c.openSession(ctx, nil) }
+func (c *Client) Session(ctx context.Context) (*Session, error) { return c.openSession(ctx, "") }
 
-// processHeader carries a random id of this process. Workers send it with their sessions, so that the agent knows which
-// jobs one crash would interrupt together.
-var processHeader = http.Header{api.HeaderProcess: {rand.Text()}}
+// processName is a random id of this process. Workers send it with their sessions, so that the agent knows which jobs
+// one crash would interrupt together.
+var processName = rand.Text()
 
-// openSession opens a session with the given request headers, and waits for the agent to send the session's ID.
-func (c *Client) openSession(ctx context.Context, header http.Header) (*Session, error) {
+// openSession opens a session of the named process, and waits for the agent to send the session's ID. With an empty
+// name, the session counts as a process of its own.
+func (c *Client) openSession(ctx context.Context, process string) (*Session, error) {
+	host, _ := os.Hostname() // the agent accepts an empty name
+	header := http.Header{api.HeaderHost: {url.PathEscape(host)}, api.HeaderPID: {strconv.Itoa(os.Getpid())}}
+	if process != "" {
+		header.Set(api.HeaderProcess, process)
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	res, err := c.stream(ctx, http.MethodGet, "/v1/session", header, nil)
 	if err != nil {

@@ -338,9 +338,11 @@ paths:
       summary: "Open a session. It lasts as long as this answer, and what pulls of it hold is returned when it ends"
       parameters:
         - {name: Fairlead-Process, in: header, description: "a random name of the process. The jobs of all sessions with one name crash together", schema: {type: string, maxLength: 128}}
+        - {name: Fairlead-Host, in: header, description: "the worker's host name of up to 255 bytes, percent-encoded", schema: {type: string}}
+        - {name: Fairlead-Pid, in: header, description: "the worker's process id", schema: {type: integer, minimum: 0, maximum: 2147483647}}
       responses:
         "200": {description: "the session, then events; it stays open", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/Event"}}}}
-        "400": {$ref: "#/components/responses/BadRequest"}
+        "400": {$ref: "#/components/responses/BadSession"}
         default: {$ref: "#/components/responses/Other"}
   /v1/session/{session}/stop:
     post:
@@ -403,6 +405,16 @@ paths:
       summary: "The agent"
       responses:
         "200": {description: "the agent", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/AgentStatus"}}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/workers:
+    get:
+      operationId: workers
+      tags: [read]
+      x-fairlead-sockets: [admin]
+      summary: "The worker processes of this agent, with their running jobs"
+      responses:
+        "200": {description: "ordered by host and pid", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/WorkerList"}}}}
         "400": {$ref: "#/components/responses/BadRequest"}
         default: {$ref: "#/components/responses/Other"}
   /v1/overview:
@@ -629,6 +641,24 @@ paths:
         "403": {$ref: "#/components/responses/NoAppSchedules"}
         "404": {$ref: "#/components/responses/UnknownSchedule"}
         "409": {$ref: "#/components/responses/FileSchedule"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/schedules/{name}/run:
+    parameters: [{$ref: "#/components/parameters/Queue"}, {$ref: "#/components/parameters/ScheduleName"}]
+    post:
+      operationId: runSchedule
+      tags: [schedules]
+      x-fairlead-sockets: [admin]
+      summary: "Publish one job of a schedule now. No tick moves"
+      parameters:
+        - {$ref: "#/components/parameters/ScheduleKey"}
+      responses:
+        "201": {description: "the job is stored", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Published"}}}}
+        "400": {$ref: "#/components/responses/BadPublish"}
+        "404": {$ref: "#/components/responses/UnknownSchedule"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/QueueFull"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
         default: {$ref: "#/components/responses/Other"}
@@ -1127,6 +1157,7 @@ components:
     UnknownToken: {description: "this was never a token, or the agent does not have its queue", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown]}}}}}}}}
     UnknownHandle: {description: "there is no such queue, no delayed message has this handle, or it has entered the queue", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, unknown_handle]}}}}}}}}
     UnknownJob: {description: "there is no such queue or job, or the job has ended and is not in the history", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, unknown_job]}}}}}}}}
+    BadSession: {description: "a parameter or a header is not valid", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request, invalid_header]}}}}}}}}
     UnknownSchedule: {description: "there is no such queue, or the tenant has no such schedule", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, unknown_schedule]}}}}}}}}
     FileSchedule: {description: "the configuration file has a schedule of this name", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [schedule_in_config]}}}}}}}}
     NoAppSchedules: {description: "on the app socket: the queue has no limits.max_schedules_per_key, or the peer may not publish", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [forbidden]}}}}}}}}
@@ -1579,6 +1610,36 @@ components:
         problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why the queue cannot serve}
         unknown: {type: boolean, description: "in a list: the leader did not answer, so the numbers mean nothing"}
         advice: {type: string, description: a setting that would serve the tenants better}
+    WorkerList:
+      type: object
+      required: [workers]
+      properties:
+        workers: {type: array, items: {$ref: "#/components/schemas/Worker"}}
+    Worker:
+      type: object
+      required: [connected_seconds, slots, running, acks, failures, jobs]
+      properties:
+        host: {type: string, description: absent if the client did not send it}
+        pid: {type: integer, description: absent if the client did not send it}
+        no_session: {type: boolean, description: marks the entry for jobs that were pulled without a session or from another agent}
+        connected_seconds: {type: number}
+        slots: {type: integer, description: "the sum of its sessions' Fairlead-Slots"}
+        running: {type: integer}
+        acks: {type: integer}
+        failures: {type: integer, description: "nacks, rejections, timeouts and expired leases"}
+        jobs: {type: array, maxItems: 100, items: {$ref: "#/components/schemas/WorkerJob"}, description: "revoked jobs first, and then the oldest"}
+    WorkerJob:
+      type: object
+      required: [queue, seq, key, attempt, running_seconds]
+      properties:
+        queue: {type: string}
+        seq: {type: integer}
+        key: {type: string}
+        id: {type: string}
+        kind: {type: string}
+        attempt: {type: integer}
+        running_seconds: {type: number}
+        revoked: {enum: [cancelled, timeout], description: why the worker has been told to stop the job}
     Schedule:
       type: object
       required: [queue, name, key, from, next_at, last_at, last_error, options]
@@ -1595,6 +1656,8 @@ components:
         next_at: {type: [string, "null"], format: date-time, description: null only if the stored schedule is damaged}
         last_at: {type: [string, "null"], format: date-time, description: the latest tick that has published a job}
         last_error: {type: string, description: "why the latest tick could not be published; empty again when one has been"}
+        skipped_at: {type: string, format: date-time, description: "the latest tick, if dedup: unfinished skipped it"}
+        blocked_by: {type: string, description: the id of the job that had not ended at skipped_at}
         options: {type: object, additionalProperties: {type: string}, description: "the headers of the stored publish, by their names in lower case. A user who may not pull from the queue gets no application or trace headers"}
         data: {type: string, description: "the payload, if it is UTF-8; only in the GET of one schedule"}
         data_base64: {type: string, contentEncoding: base64, description: the payload otherwise}

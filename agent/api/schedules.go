@@ -39,6 +39,10 @@ type Schedule struct {
 	LastAt *time.Time `json:"last_at"`
 	// LastError says why the latest scheduled job could not be published. It is cleared by the next successful publish.
 	LastError string `json:"last_error"`
+	// SkippedAt is the latest scheduled time, if it published nothing because of DedupUnfinished. BlockedBy is then the
+	// id of the job that had not ended.
+	SkippedAt *time.Time `json:"skipped_at,omitempty"`
+	BlockedBy string     `json:"blocked_by,omitempty"`
 	// Options holds the publish headers that the schedule's jobs get, keyed by their names in lower case.
 	Options map[string]string `json:"options"`
 	// Data is the payload if it is valid UTF-8; otherwise DataBase64 holds it. Only the response to a GET of a single

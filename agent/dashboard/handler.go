@@ -80,6 +80,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/history":
 		writeJSON(w, h.Overviews.History())
 		return
+	case r.URL.Path == "/workers" && h.Workers != nil:
+		writeJSON(w, h.Workers.Workers())
+		return
 	case r.URL.Path == "/tenant" && h.Tenants != nil:
 		h.serveTenant(w, r)
 		return

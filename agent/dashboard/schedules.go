@@ -27,6 +27,8 @@ type schedule struct {
 	NextAt    *time.Time `json:"next_at,omitempty"`
 	LastAt    *time.Time `json:"last_at,omitempty"`
 	LastError string     `json:"last_error,omitempty"`
+	SkippedAt *time.Time `json:"skipped_at,omitempty"`
+	BlockedBy string     `json:"blocked_by,omitempty"`
 }
 
 // tenantSchedules holds the tenant's schedules in the response of /profile.
@@ -45,7 +47,7 @@ func (h *handler) findSchedules(ctx context.Context, def *config.Queue, key stri
 		return tenantSchedules{Error: err.Error()}
 	}
 	for _, s := range list.Schedules {
-		found.List = append(found.List, schedule{s.Name, s.From, s.Cron, s.Timezone, s.Every, s.NextAt, s.LastAt, s.LastError})
+		found.List = append(found.List, schedule{s.Name, s.From, s.Cron, s.Timezone, s.Every, s.NextAt, s.LastAt, s.LastError, s.SkippedAt, s.BlockedBy})
 	}
 	found.More = list.Next != ""
 	return found

@@ -34,6 +34,11 @@ type Overviews interface {
 	History() map[string][]api.Moment
 }
 
+// Workers lists the agent's worker processes, as the admin socket does. It is safe for concurrent use.
+type Workers interface {
+	Workers() *api.WorkerList
+}
+
 // Options configure a Server, and provide its data sources.
 type Options struct {
 	// Address is the configured listen address, as host:port. Requests may name its host or a loopback host.
@@ -42,6 +47,7 @@ type Options struct {
 	Tenants   Tenants      // if nil, /tenant is not served
 	Profiles  Profiles     // if nil, /profile is not served
 	Schedules Schedules    // if nil, profiles list no schedules
+	Workers   Workers      // if nil, /workers is not served
 	Jobs      Jobs         // if nil, /jobs is not served
 	Admin     http.Handler // the admin socket's handler, for browsers that have signed in
 	Logger    hclog.Logger

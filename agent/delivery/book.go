@@ -60,6 +60,8 @@ type Book struct {
 	byMessage   map[jobKey]*entry // deliveries that are live or finishing
 	sessions    map[string]*Session
 	processes   map[string]*process // the worker processes that have a name
+	workers     map[*process]bool   // all worker processes
+	overdue     map[uint64]*Session // the owner of each entry of Session.overdue
 	outcomes    outcomeTable
 	idle        chan struct{}
 	leaving     bool // ReturnAll was called, so new deliveries do not count as attempts
@@ -81,6 +83,8 @@ func New(l Leaders) *Book {
 		byMessage:       make(map[jobKey]*entry),
 		sessions:        make(map[string]*Session),
 		processes:       make(map[string]*process),
+		workers:         make(map[*process]bool),
+		overdue:         make(map[uint64]*Session),
 		outcomes:        newOutcomeTable(),
 		nextExpiryCheck: never,
 	}

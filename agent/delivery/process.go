@@ -20,6 +20,12 @@ type process struct {
 	// running.
 	hadExpiredLease bool
 	blockedUntil    instant // its handlers are known to be unable to run until this time
+
+	// These fields serve only [Book.Workers].
+	host           string
+	pid            int
+	connectedAt    instant
+	acks, failures uint64
 }
 
 // joinProcessLocked adds s to the worker process with the given name, and creates the process if necessary. An empty
@@ -27,12 +33,13 @@ type process struct {
 func (b *Book) joinProcessLocked(s *Session, name string) {
 	p := b.processes[name]
 	if p == nil {
-		p = &process{name: name, sessions: map[*Session]bool{}}
+		p = &process{name: name, sessions: map[*Session]bool{}, connectedAt: b.now()}
 		if name != "" {
 			b.processes[name] = p
 		}
 	}
 	p.sessions[s] = true
+	b.workers[p] = true
 	s.process, s.Worker = p, &p.worker
 }
 
@@ -42,8 +49,12 @@ func (b *Book) joinProcessLocked(s *Session, name string) {
 func (b *Book) leaveProcessLocked(s *Session) {
 	p := s.process
 	b.markConcurrentJobsLocked(p)
+	for id := range s.overdue { // order does not matter
+		delete(b.overdue, id)
+	}
 	if delete(p.sessions, s); len(p.sessions) == 0 {
 		delete(b.processes, p.name)
+		delete(b.workers, p)
 	}
 }
 

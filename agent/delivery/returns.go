@@ -39,6 +39,10 @@ func (b *Book) markLostLocked(e *entry, f outcome, result Result, reason string)
 	}
 	if result == Expired && e.written && e.session != nil {
 		e.session.process.hadExpiredLease = true
+		b.keepOverdueLocked(e)
+		if e.revoked != api.RevokedCancelled {
+			e.session.countLocked(Expired)
+		}
 	}
 	if f == outcomeExpired && e.m.Boot != "" && !b.closed {
 		b.unconfirmed[e.id] = nil
@@ -83,6 +87,7 @@ func (b *Book) finishReturn(ret pendingReturn, st api.Status) {
 	b.mu.Lock()
 	b.decrementInFlightLocked(1)
 	if fromApp { // answer after releasing the slot, which a pull with this settlement may need
+		e.session.countLocked(how)
 		b.completeSettlementLocked(e, st, b.now())
 	} else if notOurs {
 		// The app extended or acked the job at another agent, or the job was cancelled. Only the leader knows its

@@ -3,6 +3,7 @@ package delivery
 import (
 	"context"
 	"crypto/rand"
+	"sync/atomic"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -28,11 +29,13 @@ type Session struct {
 	Worker  *inflight.Worker // the jobs of the session's process, for crash isolation
 	process *process
 	cancel  context.CancelFunc
+	slots   atomic.Int64 // see DeclareSlots
 
 	// Guarded by Book.mu.
 	ended    bool
 	stopping bool // the worker has announced that it is stopping
 	held     map[uint64]*entry
+	overdue  map[uint64]runningJob // by delivery id; see keepOverdueLocked
 	events   []api.Event
 }
 

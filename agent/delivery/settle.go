@@ -109,6 +109,7 @@ func (b *Book) beginLocked(w waiter, s *Settlement, now instant) {
 	e := b.byToken[s.token]
 	if e == nil {
 		if id, ok := b.tokens.parse(s.token); ok {
+			b.settleOverdueLocked(id, s.result)
 			if waiting, unconfirmed := b.unconfirmed[id]; unconfirmed {
 				b.unconfirmed[id] = appendForeignLocked(waiting, w, s)
 				return
@@ -228,6 +229,7 @@ func (b *Book) sendAcks(acks []ack) {
 		for i, e := range acks {
 			if answers[i] == api.StatusOK {
 				b.counts.Acked++
+				e.session.countLocked(Acked)
 			}
 			b.completeSettlementLocked(e.entry, answers[i], now)
 		}

@@ -26,7 +26,7 @@ func (m *Metrics) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect sends the current values of all of the agent's metrics to ch. It implements prometheus.Collector.
 func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
-	for _, c := range []prometheus.Collector{m.counts, m.endings, m.costs, m.isolated, m.waits, m.picks, m.works, m.published, m.reloads} {
+	for _, c := range []prometheus.Collector{m.counts, m.endings, m.costs, m.isolated, m.waits, m.picks, m.works, m.published, m.reloads, m.ticks} {
 		c.Collect(ch)
 	}
 	out := sink{ch}

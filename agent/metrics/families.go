@@ -57,6 +57,7 @@ var (
 	picking   = histogram("fairlead_pick_to_delivery_seconds", "Time that the agent takes to fetch and deliver a job.", shortBuckets, "queue")
 	working   = histogram("fairlead_delivery_to_settle_seconds", "How long each attempt takes.", workBuckets, "queue")
 	reloads   = counter("fairlead_reloads_total", "Reloads of the configuration: applied or refused.", "result")
+	ticks     = counter("fairlead_schedule_ticks_total", "Ticks of schedules: published, skipped or failed. A failed tick counts again each time it is retried.", "queue", "result")
 )
 
 // These metrics are read from the agent at each scrape.

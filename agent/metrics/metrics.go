@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/counters"
 	"github.com/fairlead/fairlead/agent/delivery"
+	"github.com/fairlead/fairlead/agent/internal/nats/recurring"
 	"github.com/fairlead/fairlead/agent/overview"
 	"github.com/fairlead/fairlead/config"
 )
@@ -60,12 +61,13 @@ type Metrics struct {
 	deliveryMetrics
 	published *prometheus.CounterVec
 	reloads   *prometheus.CounterVec
+	ticks     *prometheus.CounterVec
 	failures  atomic.Uint64 // failed samples
 }
 
 // New returns the metrics for an agent that has not started yet. Events are counted from this call on.
 func New(o Options) *Metrics {
-	m := &Metrics{o: o, published: published.counters(), reloads: reloads.counters()}
+	m := &Metrics{o: o, published: published.counters(), reloads: reloads.counters(), ticks: ticks.counters()}
 	m.counts, m.endings = delivered.counters(), settled.counters()
 	m.costs, m.isolated = costs.counters(), isolated.counters()
 	m.waits, m.picks, m.works = wait.histograms(), picking.histograms(), working.histograms()
@@ -80,6 +82,9 @@ func New(o Options) *Metrics {
 // AddQueue starts a queue's counters at zero, so that their first increase shows in a rate.
 func (m *Metrics) AddQueue(q config.Queue) {
 	m.published.WithLabelValues(q.Name, "stored")
+	for _, result := range []string{recurring.TickPublished, recurring.TickSkipped, recurring.TickFailed} {
+		m.ticks.WithLabelValues(q.Name, result)
+	}
 	m.o.Counters.ExpectQueue(q.Name, q.Levels)
 	for level := range q.Levels {
 		m.seriesFor(queueLevel{q.Name, level})
@@ -102,6 +107,9 @@ func (m *Metrics) Published(queue string, r broker.Receipt, err error) {
 	}
 	m.published.WithLabelValues(queue, result).Inc()
 }
+
+// Ticked counts an attempt to publish a schedule's tick. The result is published, skipped or failed.
+func (m *Metrics) Ticked(queue, result string) { m.ticks.WithLabelValues(queue, result).Inc() }
 
 // Reloaded counts a reload of the configuration: as applied if err is nil, and otherwise as refused.
 func (m *Metrics) Reloaded(err error) {

@@ -100,5 +100,6 @@ func (x *exchange) readSlots(t *pullParams) error {
 		return badRequest("the header %s needs a session: add the session parameter when you pull, or leave the header out", api.HeaderSlots)
 	}
 	t.request.Slots, t.request.Session = int(slots), t.session.Context
+	t.session.DeclareSlots(int(slots))
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/config"
 )
@@ -29,6 +30,8 @@ type Options struct {
 	Book     *delivery.Book
 	// Schedules performs the API calls that manage schedules.
 	Schedules Schedules
+	// RunSchedule publishes one job of a tenant's schedule now. If it is nil, that call is refused.
+	RunSchedule func(ctx context.Context, def *config.Queue, key, name string) (*api.Published, error)
 	// Events stores emitted events for the subscribed queues.
 	Events Events
 	// DeadLetters summarises dead letters and purges them by filter. If it is nil, those calls are refused.

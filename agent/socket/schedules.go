@@ -258,6 +258,22 @@ func (x *exchange) handleDeleteSchedule() (any, error) {
 	return nil, nil
 }
 
+func (x *exchange) handleRunSchedule() (any, error) {
+	if x.RunSchedule == nil {
+		return nil, newError(api.CodeNotFound, "this agent cannot run a schedule on demand")
+	}
+	ref, err := x.scheduleRef()
+	if err != nil {
+		return nil, err
+	}
+	published, err := x.RunSchedule(x.workCtx, x.queue, ref.Key, ref.Name)
+	if err != nil {
+		return nil, err
+	}
+	x.writeJSON(http.StatusCreated, published)
+	return nil, nil
+}
+
 func (x *exchange) handleListSchedules() (any, error) {
 	if err := x.authorizeSchedules(); err != nil {
 		return nil, err

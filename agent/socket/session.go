@@ -52,8 +52,13 @@ func (x *exchange) handleSession() (any, error) {
 	if len(process) > maxProcess {
 		return nil, newError(api.CodeInvalidHeader, "%s has %d bytes, but the limit is %d", api.HeaderProcess, len(process), maxProcess)
 	}
+	host, pid, err := readHostAndPID(x.r.Header)
+	if err != nil {
+		return nil, err
+	}
 	s := x.Book.OpenSessionOf(process)
 	defer x.Book.End(s)
+	x.Book.Identify(s, host, pid)
 	if process != "" {
 		x.w.Header().Set(api.HeaderProcess, process)
 	}

@@ -87,6 +87,7 @@ type Agent struct {
 	turns              int           // the number of deliveries so far
 	byToken            map[string]*Message
 	sessions           map[string]chan api.Event
+	workers            map[string]*worker // by session
 	subscribers        map[*subscriber]struct{}
 	settled            []api.Settlement
 	schedules          []api.Schedule // see Schedules
@@ -127,6 +128,7 @@ func Start(path string) (*Agent, error) {
 		changed:     make(chan struct{}),
 		byToken:     map[string]*Message{},
 		sessions:    map[string]chan api.Event{},
+		workers:     map[string]*worker{},
 		subscribers: map[*subscriber]struct{}{},
 	}
 	a.queues = []*queue{newQueue(a, "")}
@@ -355,7 +357,9 @@ func (a *Agent) settleLocked(s api.Settlement) api.Status {
 	if status != api.StatusOK {
 		return status
 	}
-	return m.apply(s)
+	status = m.apply(s)
+	a.workers[m.session].count(s.Result, status)
+	return status
 }
 
 // deliveryLocked returns the job that was delivered with token. The status is ok if that delivery can still be settled.

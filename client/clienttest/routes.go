@@ -39,6 +39,7 @@ func (a *Agent) routes(q *queue) map[string]handler {
 		"POST session/*/stop":           func(http.ResponseWriter, *http.Request, []string) (any, *api.Error) { return nil, nil },
 		"GET status":                    a.status,
 		"GET overview":                  a.overview,
+		"GET workers":                   a.listWorkers,
 		"GET queues":                    a.listQueues,
 		"GET queues/*":                  q.describe,
 		"GET queues/*/peek":             q.peek,
@@ -67,6 +68,7 @@ func (a *Agent) routes(q *queue) map[string]handler {
 		"PUT queues/*/schedules/*":      q.setSchedule,
 		"GET queues/*/schedules/*":      q.schedule,
 		"DELETE queues/*/schedules/*":   q.schedule,
+		"POST queues/*/schedules/*/run": q.runSchedule,
 		"POST topics/*":                 a.broadcast,
 		"GET topics/*":                  a.subscribe,
 		"POST queues/*/cancel":          q.cancelJobs,
@@ -251,6 +253,9 @@ func (a *Agent) pull(w http.ResponseWriter, r *http.Request, names []string) (an
 	session := query.Get("session")
 	a.mu.Lock()
 	_, known := a.sessions[session]
+	if slots, err := strconv.Atoi(r.Header.Get(api.HeaderSlots)); known && err == nil {
+		a.workers[session].slots[session] = slots
+	}
 	a.mu.Unlock()
 	if session != "" && !known {
 		return nil, &api.Error{Code: api.CodeUnknownSession, Message: "there is no such session: open a new session with GET /v1/session"}
@@ -343,9 +348,10 @@ func (a *Agent) settleAll(_ http.ResponseWriter, r *http.Request, _ []string) (a
 func (a *Agent) session(w http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
 	events := make(chan api.Event, 64)
 	id := "s" + strconv.FormatInt(lastID.Add(1), 10)
-	a.update(func() { a.sessions[id] = events })
+	a.update(func() { a.sessions[id], a.workers[id] = events, a.joinWorkerLocked(r.Header) })
 	defer a.update(func() {
 		delete(a.sessions, id)
+		delete(a.workers, id)
 		for _, q := range a.queues {
 			for _, m := range q.messages {
 				if m.session == id && !m.finished {

@@ -1,6 +1,7 @@
 package clienttest
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"io"
@@ -9,12 +10,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Schedules returns all schedules with their payloads, ordered by queue, tenant and name. The fake agent only records
-// schedules. It does not publish their jobs or set NextAt.
+// Schedules returns all schedules with their payloads, ordered by queue, tenant and name. The fake agent does not set
+// NextAt, and publishes a schedule's job only when a client calls RunSchedule.
 func (a *Agent) Schedules() []api.Schedule {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -79,6 +81,23 @@ func (q *queue) schedule(w http.ResponseWriter, r *http.Request, names []string)
 		}
 	})
 	return out, fault
+}
+
+// runSchedule replays the publish that a schedule has stored.
+func (q *queue) runSchedule(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
+	found, fault := q.schedule(w, r, names)
+	s, ok := found.(api.Schedule)
+	if !ok {
+		return nil, fault
+	}
+	content := api.Content{Data: s.Data, DataBase64: s.DataBase64}
+	publish := &http.Request{Header: http.Header{}, Body: io.NopCloser(bytes.NewReader(content.Payload()))}
+	for name, value := range s.Options {
+		publish.Header.Set(name, value)
+	}
+	publish.Header.Set(api.HeaderKey, url.PathEscape(s.Key))
+	publish.Header.Set(api.HeaderID, s.Name+"@"+time.Now().UTC().Format(time.RFC3339Nano))
+	return q.publish(w, publish, names)
 }
 
 // listSchedules returns one page of the queue's schedules. The cursor is the offset of the page's first schedule.

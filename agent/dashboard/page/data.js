@@ -1,5 +1,5 @@
 // What a view needs beside the overview. A view asks while it is built, gets the last answer, and is built again when a new one comes.
-/** @import { DeadPage, DeadSummary, JobPage, Moment, Profile, Tenant } from './types.js' */
+/** @import { DeadPage, DeadSummary, JobPage, Moment, Profile, Tenant, Worker } from './types.js' */
 import { redraw } from './dom.js';
 
 /** @template T @typedef {{ value?: T, error?: string }} Answer */
@@ -69,6 +69,9 @@ export const findTenant = (queue, key) => ask(`/tenant?${new URLSearchParams({ q
 
 /** @type {(queue: string, key: string) => Answer<Profile>} */
 export const findProfile = (queue, key) => ask(`/profile?${new URLSearchParams({ queue, key })}`, FRESH.list);
+
+/** @type {() => Answer<{ workers: Worker[] }>} */
+export const findWorkers = () => ask('/workers', FRESH.list);
 
 // Dead letters are read once for each view: a summary reads all of them, and rows must not move while an operator selects some.
 

@@ -16,6 +16,15 @@ const PATIENCE = 10_000; // ms that a worker without work waits for its last set
 const LINGER = 20; // ms that a settlement waits for a pull to travel with
 const TICK = 250; // ms between looks at time limits and progress
 
+/** Returns the percent-encoded host name, or '' if a sandbox hides it. @type {() => string} */
+function encodedHost() {
+  try {
+    return encodeURIComponent(builtin('node:os').hostname());
+  } catch {
+    return '';
+  }
+}
+
 // A Worker talks to the agent for the Runner at the other end of its port, which calls the handler.
 // It is a few sets. What happens changes them and asks for a turn, and the turn does what follows from them.
 class Worker {
@@ -198,7 +207,8 @@ class Worker {
     const { signal } = this.over;
     while (!signal.aborted) {
       try {
-        const events = await open(this.socket, { path: '/v1/session', headers: { 'Fairlead-Process': this.processName }, signal });
+        const headers = { 'Fairlead-Process': this.processName, 'Fairlead-Host': encodedHost(), 'Fairlead-Pid': `${process.pid}` };
+        const events = await open(this.socket, { path: '/v1/session', headers, signal });
         for await (const event of lines(events)) this.hear(event);
       } catch (problem) {
         if (problem instanceof FairleadError) this.suffer(problem); // else it broke off, and the next attempt tells why

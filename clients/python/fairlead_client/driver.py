@@ -38,7 +38,7 @@ class Driver:
     """One worker at work."""
 
     def __init__(self, settings: Settings, crew: Crew, stop: threading.Event, *, helper: bool) -> None:
-        self._settings = settings._replace(process=f"{_RUN}-{os.getpid()}")
+        self._settings = settings._replace(process=f"{_RUN}-{os.getpid()}", pid=os.getpid())
         self._crew = crew
         self._stop = stop
         self._helper = helper

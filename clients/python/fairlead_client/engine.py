@@ -386,7 +386,7 @@ class Engine:
         while not self._over:
             problem = "the agent is gone"
             try:
-                for event in self._events.lines("/v1/session", headers={"Fairlead-Process": self._settings.process}):
+                for event in self._events.lines("/v1/session", headers=self._settings.session_headers()):
                     if "session" in event:
                         if away:
                             log.warning("%s: the agent is back", self._capsule)

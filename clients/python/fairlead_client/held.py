@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import math
+import os
+import socket
 import time
 from typing import Any, NamedTuple, Protocol
+from urllib.parse import quote
 
 from .messages import FRAMES, moment
 from .settling import Settlement
@@ -27,6 +30,11 @@ class Settings(NamedTuple):
     flush: float
     process: str = ""  #: names the handlers' process, whose sessions crash together
     preferred: tuple[str, ...] = ()  #: capsules that are asked in this order, without waiting, before each pull from ``capsule``
+    pid: int = 0  #: of the worker, because the engine may run in a helper process
+
+    def session_headers(self) -> dict[str, str]:
+        """Tell the agent which process the session belongs to."""
+        return {"Fairlead-Process": self.process, "Fairlead-Host": quote(os.fsencode(socket.gethostname())), "Fairlead-Pid": str(self.pid)}
 
     def pull_headers(self) -> dict[str, str]:
         """Declare the concurrency, which a capsule follows unless the configuration sets its own."""

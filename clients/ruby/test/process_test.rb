@@ -5,7 +5,7 @@ require_relative "support/agent"
 # A worker as a process: its signals, its helper and its forks.
 class ProcessTest < Minitest::Test
   parallelize_me!
-  AGENT = Agent.new(**%i[interrupt helper forks term exits status].to_h { |name| [name, { history: "1h", retry: { backoff: ["1h"] } }] })
+  AGENT = Agent.new(**%i[interrupt helper forks term exits status named].to_h { |name| [name, { history: "1h", retry: { backoff: ["1h"] } }] })
 
   def start(queue, handler)
     seq = AGENT.client.publish(queue).seq
@@ -53,6 +53,17 @@ class ProcessTest < Minitest::Test
     worker.kill
 
     assert_lost("forks", seq)
+  ensure
+    Process.kill("KILL", child) if child
+  end
+
+  def test_a_forked_worker_reports_its_own_pid
+    seq = AGENT.client.publish("named").seq
+    script = 'worker = Fairlead::Worker.new("named") { |message| message.output = Process.pid }; Process.wait(fork { worker.run })'
+    Program.new(RbConfig.ruby, "-I#{GEM}/lib", "-rfairlead", "-e", script, env: AGENT.env)
+    child = AGENT.client.wait("named", seq, timeout: PATIENCE).output
+
+    assert_includes AGENT.workers.map { |worker| worker["pid"] }, child
   ensure
     Process.kill("KILL", child) if child
   end

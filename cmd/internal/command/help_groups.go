@@ -13,7 +13,7 @@ var helpGroups = []struct {
 }{
 	{"Run an agent:", []string{"init", "run", "demo"}},
 	{"Publish and work:", []string{"publish", "emit", "work", "pull", "snooze"}},
-	{"Inspect queues and jobs:", []string{"status", "top", "dashboard", "queues", "peek", "job", "jobs"}},
+	{"Inspect queues and jobs:", []string{"status", "top", "dashboard", "queues", "peek", "job", "jobs", "workers"}},
 	{"Manage queues and jobs:", []string{"pause", "resume", "weight", "cancel", "purge", "dead", "delayed", "schedules"}},
 	{"Manage tenants:", []string{"tenant", "plan", "erase"}},
 	{"Configure and deploy:", []string{"validate", "schema", "permissions", "setup", "backup", "store", "replay"}},

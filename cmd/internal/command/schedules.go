@@ -21,9 +21,9 @@ import (
 
 func (a *app) schedulesCommand() *cobra.Command {
 	command := &cobra.Command{
-		Use:     "schedules list|show|set|delete QUEUE",
+		Use:     "schedules list|show|set|run|delete QUEUE",
 		Aliases: []string{"schedule"},
-		Short:   "Show, set or delete the schedules of a queue",
+		Short:   "Show, set, run or delete the schedules of a queue",
 		Long: `A schedule publishes a recurring job. Each schedule has a name, and different tenants can use the
 same name. The list also includes schedules that are defined in the configuration file. To change
 one of those schedules, edit the file.`,
@@ -31,7 +31,7 @@ one of those schedules, edit the file.`,
   fairlead schedules list reports --key acme
   fairlead schedules delete reports weekly --key acme`,
 	}
-	command.AddCommand(a.schedulesListCommand(), a.schedulesShowCommand(), a.schedulesSetCommand(), a.schedulesDeleteCommand())
+	command.AddCommand(a.schedulesListCommand(), a.schedulesShowCommand(), a.schedulesSetCommand(), a.schedulesRunCommand(), a.schedulesDeleteCommand())
 	return command
 }
 
@@ -81,12 +81,20 @@ func printScheduleList(w io.Writer, list *api.ScheduleList) {
 	t := newTable(w, "TENANT", "NAME", "WHEN", "FROM", "NEXT", "LAST", "ERROR")
 	for i := range list.Schedules {
 		s := &list.Schedules[i]
-		t.row(keyName(s.Key), s.Name, scheduleTimes(s), s.From, formatTick(s.NextAt), formatTick(s.LastAt), firstLine(s.LastError))
+		t.row(keyName(s.Key), s.Name, scheduleTimes(s), s.From, formatTick(s.NextAt), formatTick(s.LastAt), cmp.Or(describeSkip(s), firstLine(s.LastError)))
 	}
 	t.flush()
 	if list.Next != "" {
 		fmt.Fprintf(w, "there are more: add --after %s\n", printable(list.Next))
 	}
+}
+
+// describeSkip says which job kept the latest tick from publishing. It returns "" if that tick was not skipped.
+func describeSkip(s *api.Schedule) string {
+	if s.SkippedAt == nil {
+		return ""
+	}
+	return fmt.Sprintf("skipped %s, because job %s had not ended", formatTick(s.SkippedAt), s.BlockedBy)
 }
 
 func scheduleTimes(s *api.Schedule) string {
@@ -130,6 +138,7 @@ func printSchedule(w io.Writer, s *api.Schedule) {
 	line("next", formatTick(s.NextAt))
 	line("last", formatTick(s.LastAt))
 	line("error", s.LastError)
+	line("latest tick", describeSkip(s))
 	line("dedup", string(s.Dedup))
 	for _, name := range slices.Sorted(maps.Keys(s.Options)) {
 		value := s.Options[name]
@@ -188,6 +197,24 @@ changed, the next jobs are still published at their original times.`,
 		return printResult(a, output, s, func(w io.Writer, s *api.Schedule) {
 			fmt.Fprintf(w, "schedule %s is set; its next tick is at %s\n", printable(s.Name), formatTick(s.NextAt))
 		})
+	})
+	return command
+}
+
+func (a *app) schedulesRunCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "run QUEUE NAME",
+		Short: "Publish one job of a schedule now",
+		Long: `Publish one extra job with the schedule's payload and options. The scheduled times do not change.
+The job is published even if the schedule has --dedup unfinished and an earlier job has not ended.`,
+		Example: `  fairlead schedules run reports weekly --key acme`,
+		Args:    cobra.ExactArgs(2),
+	}
+	key := command.Flags().String("key", "", "the schedule's tenant")
+	setQuery(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.Published, error) {
+		return c.RunSchedule(ctx, args[0], args[1], *key)
+	}, func(w io.Writer, p *api.Published) {
+		fmt.Fprintf(w, "published job %d to queue %s\n", p.Seq, printable(p.Queue))
 	})
 	return command
 }

@@ -1,9 +1,10 @@
-// The agent that serves this page: its connection, capsules, leases and peers.
+// The agent that serves this page: its connection, workers, capsules, leases and peers.
 /** @import { Status, View } from '../types.js' */
 import { queueLink } from '../links.js';
 import { badge, card, empty, facts, heading } from '../parts.js';
 import { table } from '../table.js';
 import { count, span, visible } from '../words.js';
+import { workerJobsCard, workersCard } from './workers.js';
 
 /** @type {(status: Status) => HTMLElement} */
 const connection = ({ version, uptime_seconds: uptime, broker }) => facts({
@@ -33,6 +34,7 @@ export function agentView(status) {
     body: [
       heading([], status.agent, [badge(status.state, status.state === 'active' ? 'good' : 'warn')]),
       card('This agent', '', connection(status)),
+      workersCard(),
       card('Capsules', "A capsule is a list of queues that workers take jobs from.", table('capsules', rows, [
         { name: 'Capsule', kind: 'name', cell: ({ c, first }) => first && c.name },
         { name: 'Queue', cell: ({ q }) => queueLink(q.name) },
@@ -48,6 +50,7 @@ export function agentView(status) {
         { name: 'This agent', kind: 'wide', cell: ({ c, q }) => `${q.lease?.replace('_', ' ')} (${c.name})` },
       ])),
       card('Peers', '', status.peers.length ? peerTable(status) : empty('No other agent serves these queues.')),
+      workerJobsCard(),
     ],
   };
 }

@@ -7,6 +7,10 @@ import { visible } from '../words.js';
 /** @type {(schedule: Schedule) => string} */
 const when = ({ every, cron, timezone }) => (every ? `every ${every}` : `${cron ?? ''} ${timezone ?? 'UTC'}`);
 
+/** @type {(schedule: Schedule, now: string) => string} */
+const problem = ({ skipped_at: skipped, blocked_by: job, last_error: error }, now) =>
+  visible(skipped ? `A tick was skipped ${between(skipped, now)} ago, because job ${job} had not ended.` : error ?? '');
+
 /** @type {(profile: Profile, now: string) => Child} */
 export function schedulesCard({ schedules, more_schedules: more, schedules_error: error }, now) {
   if (error) return card('Schedules', '', notice(error));
@@ -17,6 +21,6 @@ export function schedulesCard({ schedules, more_schedules: more, schedules_error
     { name: 'When', cell: (one) => visible(when(one)) },
     { name: 'Next', cell: (one) => (one.next_at ? `in ${between(now, one.next_at)}` : '–') },
     { name: 'Last', cell: (one) => (one.last_at ? `${between(one.last_at, now)} ago` : '–') },
-    { name: 'Error', kind: 'wide', cell: (one) => visible(one.last_error ?? '') },
+    { name: 'Problem', kind: 'wide', cell: (one) => problem(one, now) },
   ], (one) => ({ 'data-row': `${one.from} ${one.name}` })));
 }

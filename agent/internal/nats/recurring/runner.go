@@ -28,6 +28,13 @@ const (
 // publish that NATS did not answer.
 var ErrRefused = errors.New("refused")
 
+// The results of an attempt to publish a tick.
+const (
+	TickPublished = "published"
+	TickSkipped   = "skipped" // an earlier job is unfinished
+	TickFailed    = "failed"  // the tick will be tried again
+)
+
 // Runner publishes the jobs of a queue's schedules when they are due. It handles the schedules of one [Source]: either
 // those in the configuration file, or those that were set through the API. Its fields must not change after Run is
 // called.
@@ -44,6 +51,8 @@ type Runner struct {
 	// Report, if not nil, receives the state of the source after each poll, and the zero State when the leader's term
 	// ends.
 	Report func(ctx context.Context, s State)
+	// Count, if not nil, receives the result of each attempt to publish a tick. It is called concurrently.
+	Count func(queue, result string)
 	// InFlight, if not nil, counts the schedule runs in flight for each tenant.
 	InFlight *InFlight
 	// Warn logs a warning that may repeat often.
@@ -227,15 +236,23 @@ func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) ti
 // the tick has to be retried.
 func (t *term) publishTick(ctx context.Context, def *config.Queue, s *Schedule, tick time.Time) bool {
 	last, err := t.unfinishedTick(ctx, def, s, tick)
+	result := TickSkipped
 	if err == nil && last.IsZero() {
+		result = TickPublished
 		last, err = tick, t.Publish(ctx, def, s, s.JobID(tick))
 	}
 	switch {
 	case err == nil:
 		s.Progress = timetable.Progress{Through: tick, Last: last}
-	case ctx.Err() == nil: // otherwise the term has ended, which is no fault of the schedule
+	case ctx.Err() != nil: // the term has ended, which is no fault of the schedule
+		return false
+	default:
+		result = TickFailed
 		t.Warn("a schedule cannot publish its job; trying again", "queue", def.Name, "key", s.Key, "schedule", s.Name, "error", err)
 		s.Progress.Error, s.Progress.Refused = fmt.Sprintf("%.400s", err.Error()), errors.Is(err, ErrRefused)
+	}
+	if t.Count != nil {
+		t.Count(def.Name, result)
 	}
 	return err == nil
 }

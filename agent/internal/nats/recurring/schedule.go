@@ -47,6 +47,22 @@ func (s *Schedule) NextAt(now time.Time) time.Time {
 	return s.Times.Next(s.Progress.Retimed(now).Through)
 }
 
+// IsTick reports whether t is one of the schedule's times.
+func (s *Schedule) IsTick(t time.Time) bool { return s.Times.Next(t.Add(-time.Nanosecond)).Equal(t) }
+
+// Skipped returns the latest tick and the id of the unfinished job in its way, if that tick was skipped. Otherwise it
+// returns zero values.
+//
+// A skip needs no record of its own, so this also works under an older leader. A publish moves both Through and Last to
+// the tick, and a skip moves only Through. A change of times moves Through too, but to the time of that change.
+func (s *Schedule) Skipped() (tick time.Time, blockedBy string) {
+	p := s.Progress
+	if !s.SkipWhileUnfinished || p.Error != "" || p.Last.IsZero() || !p.Through.After(p.Last) || !s.IsTick(p.Through) {
+		return time.Time{}, ""
+	}
+	return p.Through, s.JobID(p.Last)
+}
+
 // replacing returns the schedule to store when a client sets s. The first argument is the currently stored schedule, or
 // nil. The result continues the stored schedule's progress, or starts at the given time if the schedule is new or its
 // times have changed. If s does not differ from the stored schedule, replacing returns the stored schedule and false.

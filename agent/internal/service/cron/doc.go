@@ -2,7 +2,7 @@
 //
 // A schedule comes from the configuration file or from the API. A tick is one run of a schedule, and publishes one job.
 // Package timetable decides when a tick is due, and package recurring stores the schedules and their progress. This
-// package connects both to the node. Any agent can change a schedule, but only the queue's leader publishes its jobs.
+// package connects both to the node. Any agent can change a schedule, but only the queue's leader publishes its ticks.
 //
 // # Guarantees
 //

@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 	"github.com/fairlead/fairlead/agent/internal/service/node"
 	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/agent/metrics"
 	"github.com/fairlead/fairlead/agent/socket"
 	"github.com/fairlead/fairlead/config"
 )
@@ -25,11 +26,14 @@ import (
 type Scheduler struct {
 	node       *node.Node
 	publisher  *node.Publisher
+	metrics    *metrics.Metrics
 	readErrors sync.Map // queue name -> the error text from reading its schedules as leader
 }
 
 // New returns a scheduler that runs no schedules until RunSchedules is called.
-func New(n *node.Node, p *node.Publisher) *Scheduler { return &Scheduler{node: n, publisher: p} }
+func New(n *node.Node, p *node.Publisher, m *metrics.Metrics) *Scheduler {
+	return &Scheduler{node: n, publisher: p, metrics: m}
+}
 
 // defaultSchedulesPage is the page size of ListSchedules if the query sets none.
 const defaultSchedulesPage = 100
@@ -51,19 +55,24 @@ func (sc *Scheduler) SetSchedule(ctx context.Context, def *config.Queue, s recur
 	return new(describeSchedule(def, stored, api.ScheduleFromAPI)), nil
 }
 
-// Schedule returns the schedule that ref identifies, including its payload. It checks the configuration file first, and
+// find returns the schedule that ref identifies, and where it was defined. It checks the configuration file first, and
 // then the schedules that were set through the API.
-func (sc *Scheduler) Schedule(ctx context.Context, def *config.Queue, ref timetable.Ref) (*api.Schedule, error) {
-	var s *recurring.Schedule
-	file, from := recurring.ConfiguredSchedules(sc.node.Client.Bucket(), def), api.ScheduleFromConfig
+func (sc *Scheduler) find(ctx context.Context, def *config.Queue, ref timetable.Ref) (s *recurring.Schedule, from string, err error) {
+	file := recurring.ConfiguredSchedules(sc.node.Client.Bucket(), def)
 	if i := slices.IndexFunc(file, func(s *recurring.Schedule) bool { return s.Ref == ref }); i >= 0 {
-		s = file[i]
-	} else {
-		var err error
-		if s, err = sc.node.Client.Schedules(def.Name).Get(ctx, ref); s == nil {
-			return nil, cmp.Or(apierror.Schedule(def, err), unknownSchedule(def, ref))
-		}
-		from = api.ScheduleFromAPI
+		return file[i], api.ScheduleFromConfig, nil
+	}
+	if s, err = sc.node.Client.Schedules(def.Name).Get(ctx, ref); s == nil {
+		return nil, "", cmp.Or(apierror.Schedule(def, err), unknownSchedule(def, ref))
+	}
+	return s, api.ScheduleFromAPI, nil
+}
+
+// Schedule returns the schedule that ref identifies, including its payload.
+func (sc *Scheduler) Schedule(ctx context.Context, def *config.Queue, ref timetable.Ref) (*api.Schedule, error) {
+	s, from, err := sc.find(ctx, def, ref)
+	if err != nil {
+		return nil, err
 	}
 	shown := describeSchedule(def, s, from)
 	shown.Data, shown.DataBase64 = api.Text(s.Data)
@@ -161,6 +170,8 @@ func describeSchedule(def *config.Queue, s *recurring.Schedule, from string) api
 		Queue: def.Name, Name: s.Name, Key: s.Key, From: from, Cron: s.Times.Cron, Timezone: s.Times.Timezone, Kind: s.Header.Get(api.HeaderKind),
 		NextAt: timeOrNil(s.NextAt(time.Now())), LastAt: timeOrNil(s.Progress.Last), LastError: s.Progress.Error, Options: map[string]string{},
 	}
+	skipped, blockedBy := s.Skipped()
+	shown.SkippedAt, shown.BlockedBy = timeOrNil(skipped), blockedBy
 	if s.Times.Every > 0 {
 		shown.Every = s.Times.Every.String()
 	}

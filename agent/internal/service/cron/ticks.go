@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/bucket"
+	"github.com/fairlead/fairlead/agent/internal/core/timetable"
 	"github.com/fairlead/fairlead/agent/internal/nats/recurring"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/socket"
@@ -30,6 +32,7 @@ func (sc *Scheduler) WatchProgress() {
 func (sc *Scheduler) RunSchedules(queue string, ledDefinition func() (config.Queue, bool)) {
 	b, store, warn := sc.node.Client.Bucket(), sc.node.Client.Schedules(queue), sc.node.Throttled.Warn
 	file := recurring.Runner{Definition: ledDefinition, Publish: sc.publishTick, Unfinished: sc.hasUnfinished, Warn: warn, Started: sc.node.Started}
+	file.Count = sc.metrics.Ticked
 	stored := file
 	file.Open = func() recurring.Source { return recurring.NewFile(b, queue, warn) }
 	stored.Open = func() recurring.Source { return recurring.NewIndex(store, warn) }
@@ -72,18 +75,45 @@ type refusedTick struct{ error }
 // Is makes a refusedTick match [recurring.ErrRefused] in errors.Is.
 func (refusedTick) Is(target error) bool { return target == recurring.ErrRefused }
 
-// publishTick publishes the job for one run of schedule s, with the given id. It works like an app's publish, except
-// for the tenant's plan (a named set of limits). If the schedule names a plan, publishTick sends it to the queue's
+// publishJob publishes the job for one run of schedule s, with the given id. It works like an app's publish, except
+// for the tenant's plan (a named set of limits). If the schedule names a plan, publishJob sends it to the queue's
 // leader separately. The choice of plan then dates from when the schedule was set, and not from this run.
-func (sc *Scheduler) publishTick(ctx context.Context, def *config.Queue, s *recurring.Schedule, id string) error {
+func (sc *Scheduler) publishJob(ctx context.Context, def *config.Queue, s *recurring.Schedule, id string) (broker.Receipt, error) {
 	p, err := socket.ParseStored(def, s.Header, s.Data)
 	if err == nil && p.Plan != "" {
 		_, err = sc.node.AskAboutTenant(ctx, def.Name, leader.Tenant{Plan: &leader.SchedulePlan{Key: s.Key, Plan: p.Plan, SetAt: s.SetAt, Tick: true}})
 	}
-	if err == nil {
-		p.Key, p.ID, p.Plan = s.Key, id, ""
-		_, err = sc.publisher.Publish(ctx, def.Name, p)
+	if err != nil {
+		return broker.Receipt{}, err
 	}
+	p.Key, p.ID, p.Plan = s.Key, id, ""
+	return sc.publisher.Publish(ctx, def.Name, p)
+}
+
+// PublishNow publishes one job of a tenant's schedule, at any agent. It leaves the schedule's progress alone. The job's
+// id has the form of a tick's id, because handlers read their time from it.
+func (sc *Scheduler) PublishNow(ctx context.Context, def *config.Queue, key, name string) (*api.Published, error) {
+	s, _, err := sc.find(ctx, def, timetable.Ref{Key: key, Name: name})
+	if err != nil {
+		return nil, err
+	}
+	if s.Times.Cron == "" && s.Times.Every == 0 { // the record is damaged, so the payload is lost too
+		return nil, &api.Error{Code: api.CodeBadRequest, Message: "the stored schedule cannot be read: set the schedule again"}
+	}
+	now := time.Now()
+	if s.IsTick(now) { // the queue would drop one of the two jobs as a duplicate
+		now = now.Add(time.Microsecond)
+	}
+	r, err := sc.publishJob(ctx, def, s, s.JobID(now))
+	if err != nil {
+		return nil, err
+	}
+	return &api.Published{Queue: def.Name, Priority: r.Level, Key: key, Seq: r.Seq, Duplicate: r.Duplicate}, nil
+}
+
+// publishTick publishes the job of a tick, and tells the runner whether a failure was a refusal.
+func (sc *Scheduler) publishTick(ctx context.Context, def *config.Queue, s *recurring.Schedule, id string) error {
+	_, err := sc.publishJob(ctx, def, s, id)
 	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Code.HTTPStatus() < 500 {
 		return refusedTick{err}
 	}

@@ -40,6 +40,8 @@ class EveryPool:
         self.starts(self.slots)
         status = self.status()
         self.assertEqual((status["in_flight"], status["waiting"]), (self.slots, 8 - self.slots))
+        workers = {worker["pid"]: (worker["slots"], worker["running"]) for worker in self.admin("GET", "/v1/workers")["workers"]}
+        self.assertEqual(workers[self.running.process.pid], (self.slots, self.slots))
         self.open("held")
         self.drained()
         self.assertEqual(sorted(self.starts()), list(range(8)))

@@ -18,7 +18,7 @@ module Fairlead
   # its settlement.
   class Engine
     # Durations are seconds. With a nil path, each connection looks for the agent when it opens.
-    Settings = Struct.new(:capsule, :concurrency, :slots, :lease, :path, :abandon_after, :process_id, keyword_init: true)
+    Settings = Struct.new(:capsule, :concurrency, :slots, :lease, :path, :abandon_after, :process_id, :pid, keyword_init: true)
 
     HANG_UP = 2.0 # seconds that a stopping worker waits for the answer to its last pull
     FLUSH = 10.0 # seconds that it waits, after its last handler, until the agent has heard of all jobs

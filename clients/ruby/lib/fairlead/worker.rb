@@ -115,6 +115,7 @@ module Fairlead
     def start_engine
       @settings.path = Address.configured(@settings.path || Fairlead.configuration.socket)
       @settings.process_id = Worker.process_id
+      @settings.pid = Process.pid
       (HelperProcess.start(@settings, @events) if @helper) || Engine.new(@settings, @events).tap(&:start)
     end
 

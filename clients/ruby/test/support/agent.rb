@@ -52,6 +52,7 @@ class Agent
   def env = { "FAIRLEAD_SOCKET" => "unix://#{socket}" }
   def dead(name) = get("admin", "/v1/queues/#{name}/dead?max=1000")["dead"]
   def schedules(name) = get("admin", "/v1/queues/#{name}/schedules")["schedules"]
+  def workers = get("admin", "/v1/workers")["workers"]
   def dead_letter(name, seq) = JSON.parse(get("admin", "/v1/queues/#{name}/dead/#{seq}")["data"])
   def retry_dead(name, id) = request("admin", "POST", "/v1/queues/#{name}/dead/retry", JSON.generate(id:))
 

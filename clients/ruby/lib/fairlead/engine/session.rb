@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require "socket"
 require_relative "pause"
 
 module Fairlead
@@ -27,9 +28,14 @@ module Fairlead
 
       private
 
+      # The pid comes from the settings, because this code may run in the helper process.
+      def headers
+        { "Fairlead-Process" => @settings.process_id, "Fairlead-Host" => Address.escape(Socket.gethostname), "Fairlead-Pid" => @settings.pid.to_s }
+      end
+
       # Returns why the session has ended.
       def listen
-        @connection.call("GET", "/v1/session", "", { "Fairlead-Process" => @settings.process_id }) do |event|
+        @connection.call("GET", "/v1/session", "", headers) do |event|
           break if @state.over?
 
           opened(event["session"]) if event["session"]

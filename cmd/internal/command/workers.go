@@ -1,0 +1,74 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+)
+
+func (a *app) workersCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "workers",
+		Short: "List this agent's worker processes and their running jobs",
+		Long: `List the worker processes that are connected to this agent, with up to 100 running jobs each.
+That includes cancelled jobs whose handlers have not stopped. A worker's counts start when it
+connects. Workers of other agents are not listed.`,
+		Example: `  fairlead workers
+  fairlead workers -o json`,
+		Args: cobra.NoArgs,
+	}
+	setQuery(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, _ []string) (*api.WorkerList, error) {
+		return c.Workers(ctx)
+	}, printWorkers)
+	return command
+}
+
+func printWorkers(w io.Writer, list *api.WorkerList) {
+	if len(list.Workers) == 0 {
+		fmt.Fprintln(w, "no worker is connected to this agent")
+		return
+	}
+	t := newTable(w, "HOST", "PID", "SLOTS", "RUNNING", "ACKS", "FAILURES", "CONNECTED")
+	for _, p := range list.Workers {
+		if p.NoSession {
+			t.row("(no session)", "-", "-", p.Running, "-", "-", "-")
+			continue
+		}
+		t.row(cmp.Or(p.Host, "-"), numberOrDash(p.PID), numberOrDash(p.Slots), p.Running, p.Acks, p.Failures, formatSeconds(p.ConnectedSeconds))
+	}
+	t.flush()
+	if slices.ContainsFunc(list.Workers, func(p api.Worker) bool { return p.Running > 0 }) {
+		fmt.Fprintln(w)
+		printWorkerJobs(w, list.Workers)
+	}
+}
+
+func printWorkerJobs(w io.Writer, workers []api.Worker) {
+	t, omitted := newTable(w, "HOST", "PID", "QUEUE", "SEQ", "TENANT", "ID", "KIND", "TIME", "STATE"), 0
+	for _, p := range workers {
+		omitted += p.Running - len(p.Jobs)
+		for _, j := range p.Jobs {
+			t.row(cmp.Or(p.Host, "-"), numberOrDash(p.PID), j.Queue, j.Seq, keyName(j.Key), cmp.Or(j.ID, "-"), cmp.Or(j.Kind, "-"),
+				formatSeconds(j.RunningSeconds), cmp.Or(j.Revoked, "running"))
+		}
+	}
+	t.flush()
+	if omitted > 0 {
+		fmt.Fprintf(w, "newer jobs that are not shown: %d\n", omitted)
+	}
+}
+
+func numberOrDash(n int) string {
+	if n == 0 {
+		return "-"
+	}
+	return strconv.Itoa(n)
+}
