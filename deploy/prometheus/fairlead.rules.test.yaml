@@ -71,6 +71,8 @@ tests:
       - {eval_time: 6h, alertname: FairleadMessagesOld, exp_alerts: []}
       - {eval_time: 6h, alertname: FairleadQueueNearlyFull, exp_alerts: []}
       - {eval_time: 6h, alertname: FairleadPublishesRefused, exp_alerts: []}
+      - {eval_time: 6h, alertname: FairleadScheduleTicksFail, exp_alerts: []}
+      - {eval_time: 6h, alertname: FairleadScheduleTicksSkipped, exp_alerts: []}
       - {eval_time: 6h, alertname: FairleadMessagesEvicted, exp_alerts: []}
       - {eval_time: 6h, alertname: FairleadMessagesExpired, exp_alerts: []}
       - {eval_time: 6h, alertname: FairleadPaused, exp_alerts: []}
@@ -307,6 +309,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'fairlead_refused_total{job="fairlead",instance="a:9464",queue="jobs",reason="max_messages"}', values: '0x5 2+0x60'}
+      - {series: 'fairlead_refused_total{job="fairlead",instance="a:9464",queue="jobs",reason="share"}', values: '0+9x60'}
       - {series: 'fairlead_refused_total{job="fairlead",instance="a:9464",queue="jobs",reason="max_bytes"}', values: '0x60'}
     alert_rule_test:
       - {eval_time: 5m, alertname: FairleadPublishesRefused, exp_alerts: []}
@@ -314,6 +317,29 @@ tests:
         alertname: FairleadPublishesRefused
         exp_alerts:
           - {exp_labels: {severity: "critical", job: "fairlead", queue: "jobs", reason: "max_messages"}, exp_annotations: {summary: 'Queue jobs refuses jobs, max_messages', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadpublishesrefused'}}
+  - name: FairleadScheduleTicksFail
+    interval: 1m
+    input_series:
+      - {series: 'fairlead_schedule_ticks_total{job="fairlead",instance="a:9464",queue="jobs",result="failed"}', values: '0+1x60'}
+      - {series: 'fairlead_schedule_ticks_total{job="fairlead",instance="a:9464",queue="mail",result="failed"}', values: '0 3x60'}
+      - {series: 'fairlead_schedule_ticks_total{job="fairlead",instance="a:9464",queue="mail",result="skipped"}', values: '0+1x60'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: FairleadScheduleTicksFail, exp_alerts: []}
+      - eval_time: 15m
+        alertname: FairleadScheduleTicksFail
+        exp_alerts:
+          - {exp_labels: {severity: "warning", job: "fairlead", queue: "jobs"}, exp_annotations: {summary: 'A schedule of queue jobs cannot publish its job', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadscheduleticksfail'}}
+  - name: FairleadScheduleTicksSkipped
+    interval: 1m
+    input_series:
+      - {series: 'fairlead_schedule_ticks_total{job="fairlead",instance="a:9464",queue="jobs",result="skipped"}', values: '0x5 1x60'}
+      - {series: 'fairlead_schedule_ticks_total{job="fairlead",instance="a:9464",queue="mail",result="published"}', values: '0+1x60'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: FairleadScheduleTicksSkipped, exp_alerts: []}
+      - eval_time: 15m
+        alertname: FairleadScheduleTicksSkipped
+        exp_alerts:
+          - {exp_labels: {severity: "info", job: "fairlead", queue: "jobs"}, exp_annotations: {summary: 'A schedule of queue jobs skipped a tick behind an unfinished job', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadscheduleticksskipped'}}
   - name: FairleadMessagesEvicted
     interval: 1m
     input_series:

@@ -145,12 +145,28 @@ groups:
           summary: A tenant holds its share of the store {{ $labels.store }}. Run fairlead queues {{ $labels.queue }} to see who, and what to do
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadtenantatshare
       - alert: FairleadPublishesRefused
-        expr: sum by (job, namespace, queue, reason) (increase(fairlead_refused_total[5m])) > 0
+        # A refusal at a share affects only one tenant, and FairleadTenantAtShare reports it.
+        expr: sum by (job, namespace, queue, reason) (increase(fairlead_refused_total{reason!="share"}[5m])) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: Queue {{ $labels.queue }} refuses jobs, {{ $labels.reason }}
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadpublishesrefused
+      - alert: FairleadScheduleTicksFail
+        expr: sum by (job, namespace, queue) (increase(fairlead_schedule_ticks_total{result="failed"}[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A schedule of queue {{ $labels.queue }} cannot publish its job
+          runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadscheduleticksfail
+      - alert: FairleadScheduleTicksSkipped
+        # One skip is enough, because it can be the only tick of the day.
+        expr: sum by (job, namespace, queue) (increase(fairlead_schedule_ticks_total{result="skipped"}[1h])) > 0
+        for: 5m
+        labels: {severity: info}
+        annotations:
+          summary: A schedule of queue {{ $labels.queue }} skipped a tick behind an unfinished job
+          runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadscheduleticksskipped
       - alert: FairleadMessagesEvicted
         expr: sum by (job, namespace, queue, priority) (increase(fairlead_evicted_total[15m])) > 0
         for: 5m
