@@ -16,6 +16,8 @@ info:
 
     Parameters, Fairlead- headers and JSON fields of requests that are not known are refused. Clients ignore fields of answers
     that they do not know: later versions add some.
+
+    An NDJSON body is described as bytes, so that a generated client passes it on unchanged. Its x-itemSchema describes each line.
 servers:
   - url: http://agent
     description: "through the Unix socket: curl --unix-socket /run/fairlead/agent.sock http://agent/v1/status"
@@ -77,7 +79,7 @@ paths:
       summary: "Store many messages. NDJSON in, a message a line; NDJSON out, a line for each in the same order"
       requestBody: {$ref: "#/components/requestBodies/Batch"}
       responses:
-        "200": {description: "a line for each message; one bad line fails alone", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BatchResult"}}}}
+        "200": {description: "a line for each message; one bad line fails alone", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {type: string, format: binary}, x-itemSchema: {$ref: "#/components/schemas/BatchResult"}}}}
         "400": {$ref: "#/components/responses/BadRequest"}
         "404": {$ref: "#/components/responses/UnknownQueue"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -116,6 +118,7 @@ paths:
       tags: [take]
       x-fairlead-sockets: [app]
       summary: "Take messages, and settle earlier ones"
+      description: "The response has one JSON value on each line, which a generated client does not decode. Such a client should call next instead."
       parameters:
         - {$ref: "#/components/parameters/PullMax"}
         - {$ref: "#/components/parameters/Wait"}
@@ -129,10 +132,10 @@ paths:
           description: "messages, and before them the settlements of the body that failed, if there are any"
           headers:
             Fairlead-State: {$ref: "#/components/headers/State"}
-            Fairlead-Concurrency: {schema: {type: integer}, required: true, description: "the capsule's, which all its workers share"}
+            Fairlead-Concurrency: {schema: {type: integer, format: int64}, required: true, description: "the capsule's, which all its workers share"}
             Fairlead-Limited: {schema: {enum: [concurrency]}, required: false, description: "workers have free handlers, and the capsule has no free slot"}
           content:
-            application/x-ndjson: {schema: {anyOf: [{$ref: "#/components/schemas/Delivery"}, {$ref: "#/components/schemas/SettleFailed"}]}}
+            application/x-ndjson: {schema: {type: string, format: binary}, x-itemSchema: {anyOf: [{$ref: "#/components/schemas/Delivery"}, {$ref: "#/components/schemas/SettleFailed"}]}}
             application/vnd.fairlead.frames: {schema: {type: string, format: binary, description: "frames of u32 length of the rest, u32 length of the metadata, metadata as a line of the other form without data, payload; big-endian"}}
         "204": {description: "nothing came within wait, and all settlements are ok", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -147,7 +150,7 @@ paths:
       operationId: next
       tags: [take]
       x-fairlead-sockets: [app]
-      summary: "Take one message, for shells. The payload is the body, the rest is in headers"
+      summary: "Take one message, for shells and generated clients. The payload is the body, the rest is in headers"
       parameters:
         - {$ref: "#/components/parameters/Wait"}
         - {$ref: "#/components/parameters/Lease"}
@@ -160,22 +163,22 @@ paths:
             Fairlead-State: {schema: {type: string}, required: true, description: "active or draining"}
             Fairlead-Token: {schema: {type: string}, required: true}
             Fairlead-Queue: {schema: {type: string}, required: true}
-            Fairlead-Priority: {schema: {type: integer}, required: true}
+            Fairlead-Priority: {schema: {type: integer, format: int64}, required: true}
             Fairlead-Key: {schema: {type: string}, required: true, description: "percent-encoded"}
-            Fairlead-Seq: {schema: {type: integer}, required: true}
-            Fairlead-Attempt: {schema: {type: integer}, required: true}
-            Fairlead-Max-Attempts: {schema: {type: integer}, required: true}
-            Fairlead-Snoozes: {schema: {type: integer}, required: true}
-            Fairlead-Cost: {schema: {type: integer}, required: true}
+            Fairlead-Seq: {schema: {type: integer, format: int64}, required: true}
+            Fairlead-Attempt: {schema: {type: integer, format: int64}, required: true}
+            Fairlead-Max-Attempts: {schema: {type: integer, format: int64}, required: true}
+            Fairlead-Snoozes: {schema: {type: integer, format: int64}, required: true}
+            Fairlead-Cost: {schema: {type: integer, format: int64}, required: true}
             Fairlead-Timeout: {schema: {type: string}, required: false}
             Fairlead-Give-Way-At: {description: "the delivery's give_way_at", schema: {type: string, format: date-time}, required: false}
-            Fairlead-Concurrency: {schema: {type: integer}, required: true}
+            Fairlead-Concurrency: {schema: {type: integer, format: int64}, required: true}
             Fairlead-Limited: {schema: {enum: [concurrency]}, required: false}
-            Fairlead-Fence: {schema: {type: integer}, required: true}
+            Fairlead-Fence: {schema: {type: integer, format: int64}, required: true}
             Fairlead-Id: {schema: {type: string}, required: false}
             Fairlead-Kind: {schema: {type: string}, required: false}
             Fairlead-Lock: {description: percent-encoded, schema: {type: string}, required: false}
-            Fairlead-Lock-Limit: {description: absent if it is 1, schema: {type: integer}, required: false}
+            Fairlead-Lock-Limit: {description: absent if it is 1, schema: {type: integer, format: int64}, required: false}
             traceparent: {schema: {type: string}, required: false}
             tracestate: {schema: {type: string}, required: false}
           content: {"*/*": {schema: {type: string, format: binary}}}
@@ -292,7 +295,7 @@ paths:
       x-fairlead-sockets: [app]
       summary: "List the job's stored steps. A failed call never means that there are none"
       responses:
-        "200": {description: "one step on each line, the oldest first; the body is empty without steps", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/Step"}}}}
+        "200": {description: "one step on each line, the oldest first; the body is empty without steps", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {type: string, format: binary}, x-itemSchema: {$ref: "#/components/schemas/Step"}}}}
         "400": {$ref: "#/components/responses/BadRequest"}
         "404": {$ref: "#/components/responses/UnknownToken"}
         "409": {$ref: "#/components/responses/NoSteps"}
@@ -339,7 +342,7 @@ paths:
       parameters:
         - {name: Fairlead-Process, in: header, description: "a random name of the process. The jobs of all sessions with one name crash together", schema: {type: string, maxLength: 128}}
       responses:
-        "200": {description: "the session, then events; it stays open", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/Event"}}}}
+        "200": {description: "the session, then events; it stays open", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {type: string, format: binary}, x-itemSchema: {$ref: "#/components/schemas/Event"}}}}
         "400": {$ref: "#/components/responses/BadRequest"}
         default: {$ref: "#/components/responses/Other"}
   /v1/session/{session}/stop:
@@ -391,7 +394,7 @@ paths:
       x-fairlead-sockets: [app]
       summary: "Subscribe to a topic, for as long as this answer lasts"
       responses:
-        "200": {description: "the confirmation, then broadcasts and events; it stays open", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/TopicLine"}}}}
+        "200": {description: "the confirmation, then broadcasts and events; it stays open", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {type: string, format: binary}, x-itemSchema: {$ref: "#/components/schemas/TopicLine"}}}}
         "400": {$ref: "#/components/responses/BadRequest"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Other"}
@@ -505,9 +508,9 @@ paths:
       tags: [jobs]
       x-fairlead-sockets: [app, admin]
       summary: "Wait for many jobs on one connection. NDJSON in, a wait a line; NDJSON out, in the order in which the waits end"
-      requestBody: {required: true, description: "it may stay open", content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/JobWait"}}}}
+      requestBody: {required: true, description: "it may stay open", content: {application/x-ndjson: {schema: {type: string, format: binary}, x-itemSchema: {$ref: "#/components/schemas/JobWait"}}}}
       responses:
-        "200": {description: "a line for each wait that was not cancelled; one bad line fails alone", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/JobWaited"}}}}
+        "200": {description: "a line for each wait that was not cancelled; one bad line fails alone", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {type: string, format: binary}, x-itemSchema: {$ref: "#/components/schemas/JobWaited"}}}}
         "400": {$ref: "#/components/responses/BadRequest"}
         "404": {$ref: "#/components/responses/UnknownQueue"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -519,7 +522,7 @@ paths:
       tags: [jobs]
       x-fairlead-sockets: [app, admin]
       summary: "Cancel one job; on the app socket only with app_cancel"
-      requestBody: {required: true, content: {application/json: {schema: {type: object, additionalProperties: false, description: either id or seq, properties: {id: {type: string}, key: {type: string, description: "with id. Default: the tenant of jobs without a key"}, seq: {type: integer, minimum: 1}}}}}}
+      requestBody: {required: true, content: {application/json: {schema: {type: object, additionalProperties: false, description: either id or seq, properties: {id: {type: string}, key: {type: string, description: "with id. Default: the tenant of jobs without a key"}, seq: {type: integer, format: int64, minimum: 1}}}}}}
       responses:
         "200": {description: "zeros if there is no such unfinished job", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Cancelled"}}}}
         "400": {$ref: "#/components/responses/BadKey"}
@@ -555,7 +558,7 @@ paths:
       summary: "A page of schedules by tenant and name, including those of the configuration file"
       parameters:
         - {name: key, in: query, description: "only this tenant's; empty: those without a tenant", schema: {type: string}}
-        - {name: max, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
+        - {name: max, in: query, schema: {type: integer, format: int64, minimum: 1, maximum: 1000, default: 100}}
         - {name: after, in: query, description: the next of the previous page, schema: {type: string}}
       responses:
         "200": {description: "without payloads", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ScheduleList"}}}}
@@ -1040,7 +1043,7 @@ components:
     State: {description: "active or draining", required: true, schema: {enum: [active, draining]}}
   parameters:
     Queue: {name: queue, in: path, required: true, schema: {$ref: "#/components/schemas/Name"}}
-    Capsule: {name: capsule, in: path, required: true, description: "a capsule of the file, or a list of queues to serve in turns, such as queues:mail,reports", schema: {anyOf: [{$ref: "#/components/schemas/Name"}, {type: string, pattern: "^queues:", maxLength: 2048}]}}
+    Capsule: {name: capsule, in: path, required: true, description: "a capsule of the file, or a list of queues to serve in turns, such as queues:mail,reports", schema: {type: string, pattern: "^([A-Za-z0-9_-]{1,48}|queues:.*)$", maxLength: 2048}}
     Token: {name: token, in: path, required: true, description: of a delivery, schema: {type: string}}
     StepName: {name: name, in: path, required: true, description: "of a step, within its job: percent-encoded UTF-8 of up to 128 bytes", schema: {type: string, minLength: 1}}
     Key: {name: key, in: path, required: true, description: "tenant key, percent-encoded; nothing at all (keys//pause) is the tenant of messages without a key", schema: {type: string}}
@@ -1052,11 +1055,11 @@ components:
     Timezone: {name: Fairlead-Timezone, in: header, description: "of Fairlead-Cron, such as Europe/Berlin. Default: UTC", schema: {type: string}}
     Every: {name: Fairlead-Every, in: header, description: "instead of Fairlead-Cron: a duration from 1s to 8760h. The offset follows from tenant and name", schema: {type: string}}
     Handle: {name: handle, in: path, required: true, description: of a delayed message, schema: {type: string}}
-    Seq: {name: seq, in: path, required: true, description: that the message had in its queue, schema: {type: integer, minimum: 1}}
-    Priority: {name: Fairlead-Priority, in: header, description: "level: a number, 0 the highest, or its name. Default: the queue's default_priority", schema: {$ref: "#/components/schemas/Level"}}
+    Seq: {name: seq, in: path, required: true, description: that the message had in its queue, schema: {type: integer, format: int64, minimum: 1}}
+    Priority: {name: Fairlead-Priority, in: header, description: "level: a number, 0 the highest, or its name. Default: the queue's default_priority", schema: {type: string}}
     MessageKey: {name: Fairlead-Key, in: header, description: "tenant key, percent-encoded UTF-8. Default: what the queue's key_from finds, else none. Application headers are Fairlead-Header-NAME: up to 64, 8 KiB together", schema: {type: string}}
     Plan: {name: Fairlead-Plan, in: header, description: "the tenant's plan from now on, a name under the queue's plans", schema: {type: string}}
-    Weight: {name: Fairlead-Weight, in: header, schema: {$ref: "#/components/schemas/WeightValue"}}
+    Weight: {name: Fairlead-Weight, in: header, description: three decimals count, schema: {type: number, exclusiveMinimum: 0, maximum: 1000}}
     Id: {name: Fairlead-Id, in: header, description: "finds the job, and is stored once per key for as long as Fairlead-Dedup says", schema: {type: string, maxLength: 256}}
     Dedup: {name: Fairlead-Dedup, in: header, schema: {$ref: "#/components/schemas/Dedup"}}
     Kind: {name: Fairlead-Kind, in: header, schema: {$ref: "#/components/schemas/Kind"}}
@@ -1064,30 +1067,30 @@ components:
     Delay: {name: Fairlead-Delay, in: header, description: "deliver not before this long from now, up to 8760h", schema: {$ref: "#/components/schemas/Duration"}}
     At: {name: Fairlead-At, in: header, description: "deliver not before this time, within a year; not with Fairlead-Delay", schema: {type: string, format: date-time}}
     TTL: {name: Fairlead-TTL, in: header, description: "after this long from now the job no longer starts, not even for a retry; above 0s, up to 87600h. Default: the queue's ttl", schema: {$ref: "#/components/schemas/Duration"}}
-    Cost: {name: Fairlead-Cost, in: header, description: "what the job will use, such as tokens", schema: {type: integer, minimum: 0, maximum: 1000000000, default: 1}}
+    Cost: {name: Fairlead-Cost, in: header, description: "what the job will use, such as tokens", schema: {type: integer, format: int64, minimum: 0, maximum: 1000000000, default: 1}}
     Timeout: {name: Fairlead-Timeout, in: header, description: "time limit of one attempt, above 0s, up to 8760h. Default: the queue's timeout", schema: {$ref: "#/components/schemas/Duration"}}
     Compress: {name: Fairlead-Compress, in: header, description: store this one compressed, schema: {enum: [gzip]}}
     ContentType: {name: Content-Type, in: header, description: kept and handed to the consumer, schema: {type: string, maxLength: 1024}}
     Traceparent: {name: traceparent, in: header, description: kept and handed to the consumer, schema: {type: string, maxLength: 1024}}
     Tracestate: {name: tracestate, in: header, description: kept and handed to the consumer, schema: {type: string, maxLength: 1024}}
-    PullMax: {name: max, in: query, description: how many at most; this is the credit, schema: {type: integer, minimum: 1, maximum: 10000, default: 1}}
+    PullMax: {name: max, in: query, description: how many at most; this is the credit, schema: {type: integer, format: int64, minimum: 1, maximum: 10000, default: 1}}
     Wait: {name: wait, in: query, description: "how long to wait for the first message, at most 5m; 0s is one full round", schema: {$ref: "#/components/schemas/Duration", default: 0s}}
     Lease: {name: lease, in: query, description: "how long a delivery may take until it is settled or extended, 10ms to 24h. Default: the capsule's, for extend the delivery's own", schema: {$ref: "#/components/schemas/Duration"}}
     Session: {name: session, in: query, description: "the session that holds what is pulled, or connection: this connection is the session", schema: {type: string}}
-    Slots: {name: Fairlead-Slots, in: header, description: "with a session: how many jobs it can run at once. A capsule without a written concurrency allows the sum over its live sessions", schema: {type: integer, minimum: 1, maximum: 100000}}
+    Slots: {name: Fairlead-Slots, in: header, description: "with a session: how many jobs it can run at once. A capsule without a written concurrency allows the sum over its live sessions", schema: {type: integer, format: int64, minimum: 1, maximum: 100000}}
     Accept: {name: Accept, in: header, description: "application/vnd.fairlead.frames asks for frames", schema: {type: string}}
     SnoozeDelay: {name: delay, in: query, required: true, description: at most 8760h, schema: {$ref: "#/components/schemas/Duration"}}
     Scope: {name: scope, in: query, description: "key holds back all jobs of the tenant, queue those of all tenants", schema: {enum: [job, key, queue], default: job}}
-    UsedCost: {name: cost, in: query, description: what the attempt really used, schema: {type: integer, minimum: 0, maximum: 1000000000}}
+    UsedCost: {name: cost, in: query, description: what the attempt really used, schema: {type: integer, format: int64, minimum: 0, maximum: 1000000000}}
     Output: {name: output, in: query, description: "JSON text, kept if the queue has a history", schema: {type: string}}
     Progress: {name: progress, in: query, description: JSON text, schema: {type: string, maxLength: 1024}}
     NackDelay: {name: delay, in: query, description: "at most 8760h; 0s is at once. Default: the queue's backoff", schema: {$ref: "#/components/schemas/Duration"}}
     Reason: {name: reason, in: query, description: kept with a dead letter; cut at 4 KiB, schema: {type: string}}
-    Keys: {name: keys, in: query, description: "how many tenants to show, the largest first", schema: {type: integer, minimum: 0, maximum: 10000, default: 100}}
-    PeekMax: {name: max, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 10}}
-    PeekPriority: {name: priority, in: query, description: of this level only, schema: {$ref: "#/components/schemas/Level"}}
+    Keys: {name: keys, in: query, description: "how many tenants to show, the largest first", schema: {type: integer, format: int64, minimum: 0, maximum: 10000, default: 100}}
+    PeekMax: {name: max, in: query, schema: {type: integer, format: int64, minimum: 1, maximum: 1000, default: 10}}
+    PeekPriority: {name: priority, in: query, description: "of this level only: its number or its name", schema: {type: string}}
     PeekKey: {name: key, in: query, description: "of this tenant only; key= are the messages without one, but priority=&key= are all", schema: {type: string}}
-    ListMax: {name: max, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
+    ListMax: {name: max, in: query, schema: {type: integer, format: int64, minimum: 1, maximum: 1000, default: 100}}
     OfId: {name: id, in: query, description: "with this id only; without key, in every tenant", schema: {type: string, minLength: 1}}
     OfKey: {name: key, in: query, description: "of this tenant only; key= is the jobs without a key", schema: {type: string}}
     OfState: {name: state, in: query, schema: {$ref: "#/components/schemas/JobState"}}
@@ -1099,16 +1102,16 @@ components:
     DiedUntil: {name: until, in: query, description: "died at this time or earlier; a duration such as 2h counts back from now", schema: {type: string, minLength: 1}}
     OfError: {name: error, in: query, description: "the last error contains this text; case matters", schema: {type: string, minLength: 1}}
     OfGroup: {name: group, in: query, description: "in this group of the summary", schema: {type: string, pattern: "^[0-9a-f]{16}$"}}
-    DeadPurgeMax: {name: max, in: query, description: "how many one call deletes at most. Default: all", schema: {type: integer, minimum: 1, maximum: 1000}}
+    DeadPurgeMax: {name: max, in: query, description: "how many one call deletes at most. Default: all", schema: {type: integer, format: int64, minimum: 1, maximum: 1000}}
     After: {name: after, in: query, description: "the next of the previous page, with the same filters", schema: {type: string}}
     JobWait: {name: wait, in: query, description: "with a sequence or an id: answer when the job has ended, or after this long; at most 5m", schema: {$ref: "#/components/schemas/Duration", default: 0s}}
     WithPayload: {name: payload, in: query, description: "add the content of each job that has not ended, or is a dead letter; for peers that may pull from the queue", schema: {type: boolean, default: false}}
-    PurgeMax: {name: max, in: query, description: "how many one call removes at most. Default: all", schema: {type: integer, minimum: 1, maximum: 2147483647}}
-    PurgeUntil: {name: until, in: query, description: "remove up to this sequence, as an earlier answer has it. Default: the newest one", schema: {type: integer, minimum: 1}}
+    PurgeMax: {name: max, in: query, description: "how many one call removes at most. Default: all", schema: {type: integer, format: int64, minimum: 1, maximum: 2147483647}}
+    PurgeUntil: {name: until, in: query, description: "remove up to this sequence, as an earlier answer has it. Default: the newest one", schema: {type: integer, format: int64, minimum: 1}}
     DrainWait: {name: wait, in: query, description: "answer after this long even if it is not over, at most 24h. Default: answer when it is over", schema: {$ref: "#/components/schemas/Duration"}}
   requestBodies:
-    Payload: {description: "the payload, byte for byte; it may be empty", content: {"*/*": {schema: {type: string, format: binary}}}}
-    Batch: {required: true, description: a message a line, content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BatchMessage"}}}}
+    Payload: {description: "the payload, byte for byte; it may be empty. Any other content type is accepted too", content: {application/octet-stream: {schema: {type: string, format: binary}}}}
+    Batch: {required: true, description: a message a line, content: {application/x-ndjson: {schema: {type: string, format: binary}, x-itemSchema: {$ref: "#/components/schemas/BatchMessage"}}}}
     Settlements: {required: true, description: at most 4 MiB, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Settlement"}}}}}
     OptionalSettlements: {description: "empty, or settlements of earlier deliveries; at most 4 MiB", content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Settlement"}}}}}
     StepValue: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/StepValue"}}}}
@@ -1116,44 +1119,44 @@ components:
     Weight: {required: true, content: {application/json: {schema: {type: object, additionalProperties: false, required: [weight], properties: {weight: {type: number, exclusiveMinimum: 0, maximum: 1000}}}}}}
     Plan: {required: true, content: {application/json: {schema: {type: object, additionalProperties: false, required: [plan], properties: {plan: {type: string, description: "a name under the queue's plans"}}}}}}
   responses:
-    BadRequest: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request]}}}}}}}}
-    BadPublish: {description: "nothing was stored: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request, priority_out_of_range, invalid_key, invalid_weight, invalid_header]}}}}}}}}
-    BadPeek: {description: "correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request, priority_out_of_range, invalid_key]}}}}}}}}
-    BadRetry: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request, priority_out_of_range, invalid_key]}}}}}}}}
-    BadKey: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request, invalid_key]}}}}}}}}
-    BadWeight: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request, invalid_key, invalid_weight]}}}}}}}}
-    UnknownQueue: {description: "the agent's file has no such queue", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue]}}}}}}}}
-    UnknownCapsule: {description: "the agent's file has no such capsule, or lacks a queue of the list", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_capsule, unknown_queue]}}}}}}}}
-    UnknownToken: {description: "this was never a token, or the agent does not have its queue", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown]}}}}}}}}
-    UnknownHandle: {description: "there is no such queue, no delayed message has this handle, or it has entered the queue", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, unknown_handle]}}}}}}}}
-    UnknownJob: {description: "there is no such queue or job, or the job has ended and is not in the history", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, unknown_job]}}}}}}}}
-    UnknownSchedule: {description: "there is no such queue, or the tenant has no such schedule", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, unknown_schedule]}}}}}}}}
-    FileSchedule: {description: "the configuration file has a schedule of this name", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [schedule_in_config]}}}}}}}}
-    NoAppSchedules: {description: "on the app socket: the queue has no limits.max_schedules_per_key, or the peer may not publish", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [forbidden]}}}}}}}}
-    NoAppCancel: {description: "the queue's app_cancel does not allow this, or the peer may not publish", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [forbidden]}}}}}}}}
-    Replaced: {description: "a newer version of the id has replaced the dead letter, which stays", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [replaced]}}}}}}}}
-    UnknownDead: {description: "there is no such queue or dead letter", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, not_found]}}}}}}}}
-    NoDashboard: {description: "the agent has no dashboard", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [not_found]}}}}}}}}
-    UnknownSession: {description: "it has ended: open a new one", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_session]}}}}}}}}
-    NotSettled: {description: "not done: the status is the code", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [already_settled, cancelled, expired, lease_lost, unavailable]}}}}}}}}
-    NoSteps: {description: "the queue lacks the steps setting, or the delivery is over and its status is the code", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [needs_steps, already_settled, cancelled, expired, lease_lost, unavailable]}}}}}}}}
-    StepTooLarge: {description: "the name or the value is too large, or the job would exceed 1,000 steps or steps.max_bytes: reject the job", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [payload_too_large]}}}}}}}}
-    StepsFull: {description: "the stream of steps has reached storage.step_bytes: fail the attempt", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [queue_full]}}}}}}}}
-    NeedsFairShare: {description: "the queue does not tell its tenants apart", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [needs_fair_share]}}}}}}}}
-    TooLarge: {description: "beyond max_payload, 64 MiB, or the server's own limit; of settlements, 4 MiB", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [payload_too_large]}}}}}}}}
-    QueueFull: {description: "a limit, which the reason names: publish again later", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [queue_full]}}}}}}}}
-    NoneRetried: {description: "there is no such queue, or none of these dead letters", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, not_found]}}}}}}}}
-    Unavailable: {description: "NATS is away, or too much is going on: try again", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [broker_unavailable, overloaded]}}}}}}}}
-    OutcomeUnknown: {description: "JetStream did not answer: it may have been done", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [outcome_unknown]}}}}}}}}
-    Other: {description: "what any call can be answered", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [forbidden, internal, overloaded, not_found, method_not_allowed]}}}}}}}}
+    BadRequest: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [bad_request]}}}}}}}}
+    BadPublish: {description: "nothing was stored: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [bad_request, priority_out_of_range, invalid_key, invalid_weight, invalid_header]}}}}}}}}
+    BadPeek: {description: "correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [bad_request, priority_out_of_range, invalid_key]}}}}}}}}
+    BadRetry: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [bad_request, priority_out_of_range, invalid_key]}}}}}}}}
+    BadKey: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [bad_request, invalid_key]}}}}}}}}
+    BadWeight: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [bad_request, invalid_key, invalid_weight]}}}}}}}}
+    UnknownQueue: {description: "the agent's file has no such queue", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [unknown_queue]}}}}}}}}
+    UnknownCapsule: {description: "the agent's file has no such capsule, or lacks a queue of the list", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [unknown_capsule, unknown_queue]}}}}}}}}
+    UnknownToken: {description: "this was never a token, or the agent does not have its queue", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [unknown]}}}}}}}}
+    UnknownHandle: {description: "there is no such queue, no delayed message has this handle, or it has entered the queue", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [unknown_queue, unknown_handle]}}}}}}}}
+    UnknownJob: {description: "there is no such queue or job, or the job has ended and is not in the history", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [unknown_queue, unknown_job]}}}}}}}}
+    UnknownSchedule: {description: "there is no such queue, or the tenant has no such schedule", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [unknown_queue, unknown_schedule]}}}}}}}}
+    FileSchedule: {description: "the configuration file has a schedule of this name", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [schedule_in_config]}}}}}}}}
+    NoAppSchedules: {description: "on the app socket: the queue has no limits.max_schedules_per_key, or the peer may not publish", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [forbidden]}}}}}}}}
+    NoAppCancel: {description: "the queue's app_cancel does not allow this, or the peer may not publish", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [forbidden]}}}}}}}}
+    Replaced: {description: "a newer version of the id has replaced the dead letter, which stays", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [replaced]}}}}}}}}
+    UnknownDead: {description: "there is no such queue or dead letter", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [unknown_queue, not_found]}}}}}}}}
+    NoDashboard: {description: "the agent has no dashboard", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [not_found]}}}}}}}}
+    UnknownSession: {description: "it has ended: open a new one", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [unknown_session]}}}}}}}}
+    NotSettled: {description: "not done: the status is the code", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [already_settled, cancelled, expired, lease_lost, unavailable]}}}}}}}}
+    NoSteps: {description: "the queue lacks the steps setting, or the delivery is over and its status is the code", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [needs_steps, already_settled, cancelled, expired, lease_lost, unavailable]}}}}}}}}
+    StepTooLarge: {description: "the name or the value is too large, or the job would exceed 1,000 steps or steps.max_bytes: reject the job", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [payload_too_large]}}}}}}}}
+    StepsFull: {description: "the stream of steps has reached storage.step_bytes: fail the attempt", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [queue_full]}}}}}}}}
+    NeedsFairShare: {description: "the queue does not tell its tenants apart", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [needs_fair_share]}}}}}}}}
+    TooLarge: {description: "beyond max_payload, 64 MiB, or the server's own limit; of settlements, 4 MiB", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [payload_too_large]}}}}}}}}
+    QueueFull: {description: "a limit, which the reason names: publish again later", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [queue_full]}}}}}}}}
+    NoneRetried: {description: "there is no such queue, or none of these dead letters", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [unknown_queue, not_found]}}}}}}}}
+    Unavailable: {description: "NATS is away, or too much is going on: try again", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [broker_unavailable, overloaded]}}}}}}}}
+    OutcomeUnknown: {description: "JetStream did not answer: it may have been done", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [outcome_unknown]}}}}}}}}
+    Other: {description: "what any call can be answered", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [forbidden, internal, overloaded, not_found, method_not_allowed]}}}}}}}}
   schemas:
     # Words and values
     Name: {type: string, pattern: "^[A-Za-z0-9_-]{1,48}$"}
     Duration: {type: string, description: "with units: 250ms, 30s, 1h30m, 7d; values.md has more spellings", pattern: "^([0-9]+(\\.[0-9]*)?(ns|us|µs|ms|s|m|h|d|w))+$"}
-    Level: {description: "a level: its number, 0 the highest, or its name", anyOf: [{type: integer, minimum: 0, maximum: 99}, {type: string}]}
-    WeightValue: {description: "above 0, at most 1000; three decimals count", anyOf: [{type: number, exclusiveMinimum: 0, maximum: 1000}, {type: string}]}
+    Level: {description: "a level: its number, 0 the highest, or its name", minimum: 0, maximum: 99}
+    WeightValue: {description: "a number or its text: above 0, at most 1000; three decimals count", exclusiveMinimum: 0, maximum: 1000}
     Lock: {type: string, maxLength: 256, description: "a name that the job holds from its first start until it ends, such as doc-17"}
-    LockLimit: {type: integer, minimum: 1, maximum: 1000000, description: "the job first starts only while its lock has fewer holders; the default is 1, which answers leave out"}
+    LockLimit: {type: integer, format: int64, minimum: 1, maximum: 1000000, description: "the job first starts only while its lock has fewer holders; the default is 1, which answers leave out"}
     Kind: {type: string, maxLength: 128, description: "what a job does, such as billing.send_invoice"}
     Dedup: {description: "when a second publish of the id is a duplicate. window: within the queue's dedup_window. unfinished: while a job of that id has not ended. none: never. Without it, window applies, but a delayed job and one without a delay are never duplicates", enum: [window, unfinished, none]}
     Headers: {type: object, description: names in lower case, additionalProperties: {type: string}}
@@ -1185,16 +1188,16 @@ components:
       required: [queue, priority, key, duplicate]
       properties:
         queue: {type: string}
-        priority: {type: integer, description: "the level that it was stored at; of a duplicate the first one's, as long as that is there"}
+        priority: {type: integer, format: int64, description: "the level that it was stored at; of a duplicate the first one's, as long as that is there"}
         key: {type: string, description: "\"\" without one"}
-        seq: {type: integer, description: its number in the queue's stream; not of a delayed one}
+        seq: {type: integer, format: int64, description: its number in the queue's stream; not of a delayed one}
         delayed: {type: string, description: "of a delayed message: its handle"}
         duplicate: {type: boolean, description: it was stored before}
     Emitted:
       type: object
       required: [seq, duplicate]
       properties:
-        seq: {type: integer, description: "its number in the event stream; its jobs have other numbers"}
+        seq: {type: integer, format: int64, description: "its number in the event stream; its jobs have other numbers"}
         duplicate: {type: boolean, description: "it was stored before, and seq is the earlier event's"}
     Subscription:
       type: object
@@ -1203,9 +1206,9 @@ components:
       properties:
         queue: {type: string}
         topics: {type: array, items: {type: string}, description: "the patterns of subscribe"}
-        lag: {type: integer, description: "events that wait to be copied into the queue"}
+        lag: {type: integer, format: int64, description: "events that wait to be copied into the queue"}
         lag_seconds: {type: number, description: "the age of the oldest of them"}
-        aged_out: {type: integer, description: "events that were dropped before they were copied; 0 again a day after the latest"}
+        aged_out: {type: integer, format: int64, description: "events that were dropped before they were copied; 0 again a day after the latest"}
         aged_out_at: {type: string, format: date-time, description: "when that last happened, or may have happened"}
     BatchMessage:
       type: object
@@ -1214,29 +1217,31 @@ components:
         data: {description: "a string is the payload; other JSON is stored as its text, as application/json"}
         data_base64: {$ref: "#/components/schemas/Base64"}
         priority: {$ref: "#/components/schemas/Level"}
-        key: {type: [string, number], description: not percent-encoded; a number counts digit for digit}
+        key: {description: "a string, which is not percent-encoded, or a number, which counts digit for digit"}
         compress: {type: string, enum: [gzip], description: store this one compressed}
         plan: {type: string, description: "the tenant's from now on, a name under the queue's plans"}
         weight: {$ref: "#/components/schemas/WeightValue"}
-        id: {type: [string, number], maxLength: 256}
+        id: {description: a string or a number, maxLength: 256}
         dedup: {$ref: "#/components/schemas/Dedup"}
         kind: {$ref: "#/components/schemas/Kind"}
         lock: {$ref: "#/components/schemas/Lock"}
         lock_limit: {$ref: "#/components/schemas/LockLimit"}
-        replace: {oneOf: [{type: boolean}, {$ref: "#/components/schemas/Duration"}], description: "with an id: take the place of the message of that id that waits"}
+        replace: {description: "a boolean or a duration. With an id: take the place of the message of that id that waits"}
         delay: {$ref: "#/components/schemas/Duration"}
         at: {type: string, format: date-time}
         ttl: {$ref: "#/components/schemas/Duration"}
         content_type: {type: string}
         headers: {$ref: "#/components/schemas/Headers"}
-        cost: {type: [integer, string], minimum: 0, maximum: 1000000000, description: "what the job will use. Default: 1"}
+        cost: {minimum: 0, maximum: 1000000000, description: "what the job will use: a whole number or its text. Default: 1"}
         timeout: {$ref: "#/components/schemas/Duration"}
     BatchResult:
       type: object
       description: either what was stored, or the error of this line
-      oneOf: [{required: [duplicate]}, {required: [error]}]
+      if: {required: [error]}
+      then: {not: {required: [duplicate]}}
+      else: {required: [duplicate]}
       properties:
-        seq: {type: integer}
+        seq: {type: integer, format: int64}
         delayed: {type: string}
         duplicate: {type: boolean}
         error: {$ref: "#/components/schemas/Error"}
@@ -1248,24 +1253,24 @@ components:
       properties:
         token: {type: string, description: names this delivery; settle with it}
         queue: {type: string}
-        priority: {type: integer}
+        priority: {type: integer, format: int64}
         key: {type: string}
-        seq: {type: integer}
-        attempt: {type: integer, minimum: 1}
+        seq: {type: integer, format: int64}
+        attempt: {type: integer, format: int64, minimum: 1}
         id: {type: string}
         kind: {$ref: "#/components/schemas/Kind"}
         lock: {$ref: "#/components/schemas/Lock"}
         lock_limit: {$ref: "#/components/schemas/LockLimit"}
         enqueued_at: {type: string, format: date-time}
         deadline: {type: string, format: date-time, description: when the lease ends}
-        fence: {type: integer, description: "0, unless the queue has a single active consumer: then the number of its tenure"}
+        fence: {type: integer, format: int64, description: "0, unless the queue has a single active consumer: then the number of its tenure"}
         content_type: {type: string}
         headers: {$ref: "#/components/schemas/Headers"}
         data: {type: string, description: the payload when it is valid UTF-8}
         data_base64: {$ref: "#/components/schemas/Base64"}
-        cost: {type: integer, description: as the publisher declared it}
-        max_attempts: {type: integer, description: "0: no limit"}
-        snoozes: {type: integer, description: how often it was returned without using an attempt}
+        cost: {type: integer, format: int64, description: as the publisher declared it}
+        max_attempts: {type: integer, format: int64, description: "0: no limit"}
+        snoozes: {type: integer, format: int64, description: how often it was returned without using an attempt}
         dead_retry: {type: boolean, description: "true if the job was retried from the dead letters; else absent"}
         timeout_at: {type: string, format: date-time, description: "when this attempt is revoked, however often it is extended"}
         give_way_at: {type: string, format: date-time, description: "from this time on, ask between steps whether to give way. Absent without steps.give_way"}
@@ -1293,7 +1298,7 @@ components:
         reason: {type: string, description: "of nack, reject and snooze"}
         lease: {$ref: "#/components/schemas/Duration", description: "of extend. Default: the delivery's own"}
         scope: {description: "of snooze. key holds back all jobs of the tenant, queue those of all tenants", enum: [job, key, queue]}
-        cost: {type: integer, minimum: 0, maximum: 1000000000, description: "what the attempt really used; not with extend"}
+        cost: {type: integer, format: int64, minimum: 0, maximum: 1000000000, description: "what the attempt really used; not with extend"}
         output: {description: "of ack: any JSON value, kept if the queue has a history"}
         output_dropped: {type: boolean, description: "of an ack without output: the job had one that could not be sent"}
         progress: {description: "of extend and of a pause: any JSON value of up to 1 KiB"}
@@ -1321,7 +1326,7 @@ components:
       properties:
         subscribed: {type: string, description: "the first line only: the topic"}
         event: {enum: [ping, dropped]}
-        count: {type: integer, description: "of dropped: how many broadcasts the subscriber has missed here, because it read too slowly"}
+        count: {type: integer, format: int64, description: "of dropped: how many broadcasts the subscriber has missed here, because it read too slowly"}
         content_type: {type: string}
         data: {type: string, description: the payload when it is valid UTF-8}
         data_base64: {$ref: "#/components/schemas/Base64"}
@@ -1342,7 +1347,7 @@ components:
         agent: {type: string, description: its id}
         version: {type: string}
         state: {enum: [active, draining]}
-        pid: {type: integer}
+        pid: {type: integer, format: int64}
         started_at: {type: string, format: date-time}
         uptime_seconds: {type: number}
         broker: {$ref: "#/components/schemas/BrokerStatus"}
@@ -1359,7 +1364,7 @@ components:
       properties:
         queues: {type: array, items: {type: string}}
         storage: {enum: [file, memory]}
-        replicas: {type: integer}
+        replicas: {type: integer, format: int64}
         at_risk: {enum: [nothing, recent_writes, everything, unknown], description: "in a power cut at all their servers; unknown: it depends on the sync_interval of an outside server"}
         sync_interval_seconds: {type: number, description: "the age of the oldest write at risk, if an embedded server syncs at intervals"}
         says: {type: string, description: all of it in a sentence}
@@ -1371,7 +1376,7 @@ components:
         url: {type: string}
         server: {type: string, description: name and version}
         embedded: {type: boolean}
-        reconnects: {type: integer}
+        reconnects: {type: integer, format: int64}
         last_error: {type: string}
     CapsuleStatus:
       type: object
@@ -1379,14 +1384,14 @@ components:
       properties:
         name: {type: string}
         queues: {type: array, items: {$ref: "#/components/schemas/CapsuleQueue"}}
-        concurrency: {type: integer}
-        credit: {type: integer, description: asked for and not got}
-        in_flight: {type: integer, description: delivered and not settled}
-        pulls: {type: integer, description: that wait}
+        concurrency: {type: integer, format: int64}
+        credit: {type: integer, format: int64, description: asked for and not got}
+        in_flight: {type: integer, format: int64, description: delivered and not settled}
+        pulls: {type: integer, format: int64, description: that wait}
         demand: {type: boolean, description: an app uses it}
-        delivered: {type: integer}
-        takes: {type: integer, description: requests for messages to the leaders of queues}
-        empty_takes: {type: integer, description: those that brought nothing}
+        delivered: {type: integer, format: int64}
+        takes: {type: integer, format: int64, description: requests for messages to the leaders of queues}
+        empty_takes: {type: integer, format: int64, description: those that brought nothing}
         limited: {type: boolean, description: workers have free handlers that concurrency keeps idle}
     CapsuleQueue:
       type: object
@@ -1397,10 +1402,10 @@ components:
         back_off_for: {type: string}
         lease: {description: of a queue with a single active consumer, enum: [holder, handing_over, standby, idle]}
         lease_holder: {type: string, description: agent/capsule}
-        fence: {type: integer}
+        fence: {type: integer, format: int64}
         lease_age_seconds: {type: number}
         paused: {type: boolean}
-        paused_keys: {type: integer}
+        paused_keys: {type: integer, format: int64}
         leader: {type: string, description: "the agent that decides for the queue; none for a moment when it changes"}
         why: {type: string, description: why the capsule does not work on the queue now}
     Peer:
@@ -1410,7 +1415,7 @@ components:
         agent: {type: string}
         capsule: {type: string}
         queues: {type: array, items: {type: string}}
-        consumer_priority: {type: integer}
+        consumer_priority: {type: integer, format: int64}
         demand: {type: boolean}
         age_seconds: {type: number, description: since its last heartbeat}
     Overview:
@@ -1427,25 +1432,25 @@ components:
       required: [name, priority_levels, waiting, in_flight, delayed, dead, bytes, fair_share, levels, oldest_age_seconds, window_seconds, deliveries, delivered_per_second, tenants, tenants_active, rest, quiet, noisy, latest, as_of, held_back]
       properties:
         name: {type: string}
-        priority_levels: {type: integer}
-        waiting: {type: integer, description: can be delivered now}
-        in_flight: {type: integer}
-        delayed: {type: integer, description: "backs off, or waits for its time"}
-        dead: {type: integer}
-        bytes: {type: integer}
+        priority_levels: {type: integer, format: int64}
+        waiting: {type: integer, format: int64, description: can be delivered now}
+        in_flight: {type: integer, format: int64}
+        delayed: {type: integer, format: int64, description: "backs off, or waits for its time"}
+        dead: {type: integer, format: int64}
+        bytes: {type: integer, format: int64}
         paused: {type: boolean}
         fair_share: {type: boolean}
         levels: {type: array, items: {$ref: "#/components/schemas/LevelOverview"}}
         oldest_age_seconds: {type: number}
         window_seconds: {type: number, description: of what time the rates are; 0 in the first overview}
-        deliveries: {type: integer, description: "by all agents, within the window"}
+        deliveries: {type: integer, format: int64, description: "by all agents, within the window"}
         local: {type: boolean, description: "an older agent leads, so deliveries and waits are this agent's only"}
         leader: {type: string}
         share_by: {type: string, enum: [turns, time, cost]}
         work: {$ref: "#/components/schemas/Work"}
         delivered_per_second: {type: number}
         tenants: {type: array, description: "those with the most waiting, and those that got the most", items: {$ref: "#/components/schemas/TenantOverview"}}
-        tenants_active: {type: integer}
+        tenants_active: {type: integer, format: int64}
         rest: {$ref: "#/components/schemas/TenantsOverview"}
         quiet: {$ref: "#/components/schemas/TenantsOverview"}
         noisy: {$ref: "#/components/schemas/TenantsOverview"}
@@ -1460,14 +1465,14 @@ components:
       type: object
       required: [runnable, priority, waiting, in_flight, delayed, oldest_age_seconds, delivered_per_second]
       properties:
-        runnable: {type: integer}
+        runnable: {type: integer, format: int64}
         usage: {$ref: "#/components/schemas/Usage"}
-        priority: {type: integer}
+        priority: {type: integer, format: int64}
         name: {type: string}
-        waiting: {type: integer}
-        in_flight: {type: integer}
-        delayed: {type: integer}
-        retrying: {type: integer, description: the part of delayed that backs off or is snoozed}
+        waiting: {type: integer, format: int64}
+        in_flight: {type: integer, format: int64}
+        delayed: {type: integer, format: int64}
+        retrying: {type: integer, format: int64, description: the part of delayed that backs off or is snoozed}
         oldest_age_seconds: {type: number}
         delivered_per_second: {type: number}
     TenantOverview:
@@ -1477,13 +1482,13 @@ components:
         key: {type: string}
         noisy: {type: boolean, description: "it has far more waiting or far more worker time than others, or had within the window"}
         outsized: {type: boolean, description: "it has far more waiting, but gets less than its fair share: it counts as neither noisy nor quiet"}
-        cost_left: {type: integer, description: "what is left of its plan's cost_rate; below zero, a debt"}
-        retrying: {type: integer}
+        cost_left: {type: integer, format: int64, description: "what is left of its plan's cost_rate; below zero, a debt"}
+        retrying: {type: integer, format: int64}
         plan: {type: string}
         work: {$ref: "#/components/schemas/Work"}
         paused: {type: boolean}
-        waiting: {type: integer}
-        in_flight: {type: integer}
+        waiting: {type: integer, format: int64}
+        in_flight: {type: integer, format: int64}
         weight: {type: number}
         delivered_per_second: {type: number}
         share: {type: number, description: "of the deliveries that were not snoozed, 0 to 1"}
@@ -1495,9 +1500,9 @@ components:
       type: object
       required: [tenants, waiting, deliveries, delivered_per_second, share, fair_share, waited_seconds, longest_wait_seconds, oldest_age_seconds]
       properties:
-        tenants: {type: integer}
-        waiting: {type: integer}
-        deliveries: {type: integer}
+        tenants: {type: integer, format: int64}
+        waiting: {type: integer, format: int64}
+        deliveries: {type: integer, format: int64}
         delivered_per_second: {type: number}
         share: {type: number}
         fair_share: {type: number}
@@ -1523,12 +1528,12 @@ components:
       required: [name, priority_levels, waiting, in_flight, delayed, dead, bytes, held_back]
       properties:
         name: {type: string}
-        priority_levels: {type: integer}
-        waiting: {type: integer, description: can be delivered now}
-        in_flight: {type: integer}
-        delayed: {type: integer, description: "backs off, or waits for its time"}
-        dead: {type: integer}
-        bytes: {type: integer}
+        priority_levels: {type: integer, format: int64}
+        waiting: {type: integer, format: int64, description: can be delivered now}
+        in_flight: {type: integer, format: int64}
+        delayed: {type: integer, format: int64, description: "backs off, or waits for its time"}
+        dead: {type: integer, format: int64}
+        bytes: {type: integer, format: int64}
         paused: {type: boolean}
         held_back: {type: array, items: {$ref: "#/components/schemas/HeldBack"}, description: "what waits because of a limit: the main reason"}
         problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why the queue cannot serve}
@@ -1543,19 +1548,19 @@ components:
       required: [runnable, oldest_runnable_seconds, name, priority_levels, waiting, in_flight, delayed, dead, bytes, definition, levels, keys, keys_total, oldest_age_seconds, limits, held_back, controls, leader]
       properties:
         name: {type: string}
-        priority_levels: {type: integer}
-        lost: {type: integer, description: "jobs that have left the stream without ending; it returns to 0 a day after the latest loss"}
-        waiting: {type: integer, description: can be delivered now}
-        in_flight: {type: integer}
-        delayed: {type: integer, description: "backs off, or waits for its time"}
-        dead: {type: integer}
-        bytes: {type: integer}
+        priority_levels: {type: integer, format: int64}
+        lost: {type: integer, format: int64, description: "jobs that have left the stream without ending; it returns to 0 a day after the latest loss"}
+        waiting: {type: integer, format: int64, description: can be delivered now}
+        in_flight: {type: integer, format: int64}
+        delayed: {type: integer, format: int64, description: "backs off, or waits for its time"}
+        dead: {type: integer, format: int64}
+        bytes: {type: integer, format: int64}
         paused: {type: boolean}
         definition: {type: object, description: "the one in force, as in the file", additionalProperties: true}
         levels: {type: array, items: {$ref: "#/components/schemas/LevelStat"}}
         keys: {type: array, items: {$ref: "#/components/schemas/KeyStat"}, description: largest first}
-        keys_total: {type: integer}
-        runnable: {type: integer, description: "could start now, given enough workers: no pause, limit or snooze holds them"}
+        keys_total: {type: integer, format: int64}
+        runnable: {type: integer, format: int64, description: "could start now, given enough workers: no pause, limit or snooze holds them"}
         oldest_runnable_seconds: {type: number}
         usage: {$ref: "#/components/schemas/Usage"}
         busiest: {type: array, items: {$ref: "#/components/schemas/KeyStat"}, description: up to 32 tenants by recent worker time}
@@ -1565,16 +1570,16 @@ components:
           description: "of the definition, under their names in the file"
           additionalProperties: true
           properties:
-            cost_burst: {type: integer, description: "the most that the budget of cost_rate can hold; 0 means the amount of cost_rate"}
+            cost_burst: {type: integer, format: int64, description: "the most that the budget of cost_rate can hold; 0 means the amount of cost_rate"}
         held_back: {type: array, items: {$ref: "#/components/schemas/HeldBack"}, description: what waits because of a limit}
         controls: {$ref: "#/components/schemas/QueueControls"}
         leader: {type: string, description: "the agent that decides for the queue, and knows these numbers"}
         journal_requires: {type: array, items: {type: string}, description: the features that an agent needs to lead the queue}
         at_share: {type: array, items: {$ref: "#/components/schemas/AtShare"}, description: up to eight tenants for each store that hold their share of it}
         schedules: {type: array, items: {$ref: "#/components/schemas/Upcoming"}}
-        api_schedules: {type: integer, description: "how many schedules were set through the API; a few seconds old"}
+        api_schedules: {type: integer, format: int64, description: "how many schedules were set through the API; a few seconds old"}
         subscription: {$ref: "#/components/schemas/Subscription"}
-        failing_schedules: {type: integer, description: "how many schedules of any origin have a last_error; a few seconds old"}
+        failing_schedules: {type: integer, format: int64, description: "how many schedules of any origin have a last_error; a few seconds old"}
         warnings: {type: array, items: {type: string}}
         problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why the queue cannot serve}
         unknown: {type: boolean, description: "in a list: the leader did not answer, so the numbers mean nothing"}
@@ -1614,14 +1619,14 @@ components:
       type: object
       required: [runnable, priority, waiting, in_flight, delayed, oldest_age_seconds]
       properties:
-        priority: {type: integer}
+        priority: {type: integer, format: int64}
         name: {type: string}
-        waiting: {type: integer}
-        in_flight: {type: integer}
-        delayed: {type: integer}
-        retrying: {type: integer, description: the part of delayed that backs off or is snoozed}
+        waiting: {type: integer, format: int64}
+        in_flight: {type: integer, format: int64}
+        delayed: {type: integer, format: int64}
+        retrying: {type: integer, format: int64, description: the part of delayed that backs off or is snoozed}
         oldest_age_seconds: {type: number}
-        runnable: {type: integer, description: "could start now, given enough workers: no pause, limit or snooze holds them"}
+        runnable: {type: integer, format: int64, description: "could start now, given enough workers: no pause, limit or snooze holds them"}
         usage: {$ref: "#/components/schemas/Usage"}
     Usage:
       type: object
@@ -1629,14 +1634,14 @@ components:
       required: [since, started, ended, acked, failed, timed_out, crashed, snoozed, cost, worker_seconds, run_seconds, wait_seconds, age_seconds, recent_worker_seconds, recent_started]
       properties:
         since: {type: string, format: date-time}
-        started: {type: integer, description: "deliveries"}
-        ended: {type: integer, description: "deliveries that freed their slot"}
-        acked: {type: integer, description: "of the ended"}
-        failed: {type: integer, description: "nacked, rejected, lost or timed out"}
-        timed_out: {type: integer, description: "of the failed"}
-        crashed: {type: integer, description: "of the failed: ended with their session or agent"}
-        snoozed: {type: integer, description: "of the ended"}
-        cost: {type: integer, description: "of the ended, as corrected"}
+        started: {type: integer, format: int64, description: "deliveries"}
+        ended: {type: integer, format: int64, description: "deliveries that freed their slot"}
+        acked: {type: integer, format: int64, description: "of the ended"}
+        failed: {type: integer, format: int64, description: "nacked, rejected, lost or timed out"}
+        timed_out: {type: integer, format: int64, description: "of the failed"}
+        crashed: {type: integer, format: int64, description: "of the failed: ended with their session or agent"}
+        snoozed: {type: integer, format: int64, description: "of the ended"}
+        cost: {type: integer, format: int64, description: "of the ended, as corrected"}
         worker_seconds: {type: number, description: "slots held, including by running jobs"}
         run_seconds: {type: number, description: "durations of the ended"}
         snoozed_seconds: {type: number, description: the part of run_seconds that ended in a snooze}
@@ -1655,8 +1660,8 @@ components:
       type: object
       required: [count, bytes]
       properties:
-        count: {type: integer, description: "jobs, dead letters, steps or entries"}
-        bytes: {type: integer}
+        count: {type: integer, format: int64, description: "jobs, dead letters, steps or entries"}
+        bytes: {type: integer, format: int64}
     Holding:
       type: object
       required: [store, held, used, limit]
@@ -1678,14 +1683,14 @@ components:
       required: [waiting, because, limit, says]
       properties:
         key: {type: string, description: "the tenant whose limit it is; absent: that of the queue"}
-        waiting: {type: integer}
+        waiting: {type: integer, format: int64}
         because: {enum: [in_flight, rate, cost_rate, headroom, snoozed, isolation, paused, ordered, lock, storage]}
-        limit: {type: integer, description: "how many may be in flight, or start"}
+        limit: {type: integer, format: int64, description: "how many may be in flight, or start"}
         per: {description: of a rate, enum: [second, minute, hour, day]}
         says: {type: string, description: all of it in a sentence}
         until: {type: string, format: date-time, description: "when a snooze ends, or a rate allows the next start"}
         lock: {type: string, description: the lock for which one job waits}
-        holder: {type: integer, description: the sequence of the oldest job that holds that lock}
+        holder: {type: integer, format: int64, description: the sequence of the oldest job that holds that lock}
     Problem:
       type: object
       required: [queue, reason, message, since]
@@ -1699,15 +1704,15 @@ components:
       required: [key, waiting, in_flight, weight, weight_from]
       properties:
         key: {type: string}
-        waiting: {type: integer}
-        in_flight: {type: integer}
+        waiting: {type: integer, format: int64}
+        in_flight: {type: integer, format: int64}
         weight: {type: number}
         weight_from: {$ref: "#/components/schemas/WeightFrom"}
         plan: {type: string, description: the tenant's}
         paused: {type: boolean}
-        retrying: {type: integer, description: back off or are snoozed}
-        runnable: {type: integer, description: "could start now, given enough workers: no pause, limit or snooze holds them"}
-        cost_left: {type: integer, description: "what is left of its plan's cost_rate; below zero, a debt. Absent without such a budget"}
+        retrying: {type: integer, format: int64, description: back off or are snoozed}
+        runnable: {type: integer, format: int64, description: "could start now, given enough workers: no pause, limit or snooze holds them"}
+        cost_left: {type: integer, format: int64, description: "what is left of its plan's cost_rate; below zero, a debt. Absent without such a budget"}
         usage: {$ref: "#/components/schemas/Usage"}
     WeightFrom: {description: "override: an operator. config: the definition in force. plan: the tenant's plan. messages: each message's own, else 1", enum: [override, config, plan, messages]}
     Peeked:
@@ -1715,9 +1720,9 @@ components:
       required: [queue, priority, key, seq, enqueued_at, headers]
       properties:
         queue: {type: string}
-        priority: {type: integer}
+        priority: {type: integer, format: int64}
         key: {type: string}
-        seq: {type: integer}
+        seq: {type: integer, format: int64}
         id: {type: string}
         kind: {$ref: "#/components/schemas/Kind"}
         lock: {$ref: "#/components/schemas/Lock"}
@@ -1733,22 +1738,22 @@ components:
       required: [queue, key, priority, state, attempt, attempts]
       properties:
         queue: {type: string}
-        seq: {type: integer, description: absent until a delayed job enters its queue}
+        seq: {type: integer, format: int64, description: absent until a delayed job enters its queue}
         delayed: {type: string, description: "the handle of a job that is delayed, or was"}
         id: {type: string}
         kind: {$ref: "#/components/schemas/Kind"}
         lock: {$ref: "#/components/schemas/Lock"}
         lock_limit: {$ref: "#/components/schemas/LockLimit"}
         key: {type: string}
-        priority: {type: integer}
+        priority: {type: integer, format: int64}
         state: {$ref: "#/components/schemas/JobState"}
-        attempt: {type: integer, description: how many attempts have started}
+        attempt: {type: integer, format: int64, description: how many attempts have started}
         enqueued_at: {type: string, format: date-time}
         next_at: {type: string, format: date-time, description: "delayed, retrying: when it may start"}
         ended_at: {type: string, format: date-time}
         reason: {type: string, description: "dead: why it was given up"}
-        ahead: {type: integer, maximum: 1000, description: "waiting: its tenant's jobs before it in its level; 1000 means that many or more"}
-        place: {type: integer, minimum: 0, description: "waiting: an estimate of how many waiting jobs, of any tenant, start before it. It can rise. Only in a lookup by sequence or id, and absent during a pause, behind a lock or isolation, and while no worker serves the queue"}
+        ahead: {type: integer, format: int64, maximum: 1000, description: "waiting: its tenant's jobs before it in its level; 1000 means that many or more"}
+        place: {type: integer, format: int64, minimum: 0, description: "waiting: an estimate of how many waiting jobs, of any tenant, start before it. It can rise. Only in a lookup by sequence or id, and absent during a pause, behind a lock or isolation, and while no worker serves the queue"}
         expected_at: {type: string, format: date-time, description: "waiting: an estimate of when it starts. Absent without place, and until the leader has seen 20 jobs end"}
         at_least: {type: boolean, description: "place and expected_at are lower bounds, because ahead has reached 1000"}
         steps: {type: array, maxItems: 1000, description: "unfinished or dead, in a lookup by sequence or id: the stored steps, oldest first. They have values only with payload=true", items: {$ref: "#/components/schemas/Step"}}
@@ -1769,8 +1774,8 @@ components:
       additionalProperties: false
       required: [ref]
       properties:
-        ref: {type: integer, minimum: 0, description: "your number for this wait, which its answer repeats"}
-        seq: {type: integer, minimum: 1}
+        ref: {type: integer, format: int64, minimum: 0, description: "your number for this wait, which its answer repeats"}
+        seq: {type: integer, format: int64, minimum: 1}
         id: {type: string, description: "instead of seq: the newest job with this id"}
         key: {type: string, description: "with id. Default: every tenant"}
         wait: {$ref: "#/components/schemas/Duration", description: "at most 5m. Default: answer at once"}
@@ -1779,15 +1784,15 @@ components:
       type: object
       required: [ref]
       properties:
-        ref: {type: integer}
+        ref: {type: integer, format: int64}
         job: {$ref: "#/components/schemas/Job"}
         error: {$ref: "#/components/schemas/Error"}
-        status: {type: integer, description: the HTTP status that goes with the error}
+        status: {type: integer, format: int64, description: the HTTP status that goes with the error}
     JobAttempt:
       type: object
       required: [attempt]
       properties:
-        attempt: {type: integer}
+        attempt: {type: integer, format: int64}
         started_at: {type: string, format: date-time}
         ended_at: {type: string, format: date-time}
         agent: {type: string}
@@ -1862,20 +1867,20 @@ components:
       properties:
         queue: {type: string}
         key: {type: string}
-        waiting: {type: integer}
-        in_flight: {type: integer}
+        waiting: {type: integer, format: int64}
+        in_flight: {type: integer, format: int64}
         weight: {type: number}
         weight_from: {$ref: "#/components/schemas/WeightFrom"}
         plan: {type: string, description: the tenant's}
         paused: {type: boolean}
-        retrying: {type: integer, description: back off or are snoozed}
-        runnable: {type: integer, description: "could start now, given enough workers: no pause, limit or snooze holds them"}
-        cost_left: {type: integer, description: "what is left of its plan's cost_rate; below zero, a debt. Absent without such a budget"}
+        retrying: {type: integer, format: int64, description: back off or are snoozed}
+        runnable: {type: integer, format: int64, description: "could start now, given enough workers: no pause, limit or snooze holds them"}
+        cost_left: {type: integer, format: int64, description: "what is left of its plan's cost_rate; below zero, a debt. Absent without such a budget"}
         usage: {$ref: "#/components/schemas/Usage"}
         plan_from: {$ref: "#/components/schemas/PlanFrom"}
-        delayed: {type: integer}
-        dead: {type: integer}
-        in_flight_limit: {type: integer, description: "how many of its jobs may run at once. Absent: any number"}
+        delayed: {type: integer, format: int64}
+        dead: {type: integer, format: int64}
+        in_flight_limit: {type: integer, format: int64, description: "how many of its jobs may run at once. Absent: any number"}
         budgets: {type: array, items: {$ref: "#/components/schemas/Budget"}}
         held_back: {type: array, items: {$ref: "#/components/schemas/HeldBack"}, description: "every rule that keeps its jobs from starting, or would if it had any: its own first, then the queue's"}
         storage: {type: array, items: {$ref: "#/components/schemas/Holding"}, description: what it holds of each store. Absent without fair_share.storage}
@@ -1884,10 +1889,10 @@ components:
       required: [name, limit, per, most, left]
       properties:
         name: {enum: [rate, cost_rate]}
-        limit: {type: integer, description: in each period}
+        limit: {type: integer, format: int64, description: in each period}
         per: {enum: [second, minute, hour, day]}
-        most: {type: integer, description: what it holds when it is full}
-        left: {type: integer, description: "below zero, a debt"}
+        most: {type: integer, format: int64, description: what it holds when it is full}
+        left: {type: integer, format: int64, description: "below zero, a debt"}
         full_at: {type: string, format: date-time, description: absent if it is full}
     Erased:
       type: object
@@ -1895,12 +1900,12 @@ components:
       properties:
         queue: {type: string}
         key: {type: string}
-        waiting: {type: integer, description: "cancelled, with delayed and retrying jobs"}
-        running: {type: integer, description: "taken from apps, which are told"}
-        dead: {type: integer}
+        waiting: {type: integer, format: int64, description: "cancelled, with delayed and retrying jobs"}
+        running: {type: integer, format: int64, description: "taken from apps, which are told"}
+        dead: {type: integer, format: int64}
         gone_by: {type: string, format: date-time, description: "when the tenant's last payload, output and error will have left NATS"}
-        schedules: {type: integer, description: "those that were set through the API"}
-        steps: {type: integer, description: "the stored steps of its jobs and dead letters"}
+        schedules: {type: integer, format: int64, description: "those that were set through the API"}
+        steps: {type: integer, format: int64, description: "the stored steps of its jobs and dead letters"}
         not_overwritten: {type: boolean, description: "some jobs were deleted without overwriting them, so their bytes can stay in the files of NATS"}
     Purged:
       type: object
@@ -1908,25 +1913,25 @@ components:
       properties:
         queue: {type: string}
         key: {type: string, description: absent for all}
-        removed: {type: integer}
-        until: {type: integer, description: the newest sequence that was to be removed}
+        removed: {type: integer, format: int64}
+        until: {type: integer, format: int64, description: the newest sequence that was to be removed}
         more: {type: boolean, description: "max ended it: call again, with until"}
     CancelRequest:
       type: object
       properties:
         id: {type: string, description: "the id that its publisher gave it"}
-        seq: {type: integer}
+        seq: {type: integer, format: int64}
         key: {type: string, description: "all of this tenant; with id: only this tenant's"}
-        max: {type: integer, minimum: 0, description: "with key alone: cancel at most so many in this call"}
-        until: {type: integer, description: an earlier answer's until}
+        max: {type: integer, format: int64, minimum: 0, description: "with key alone: cancel at most so many in this call"}
+        until: {type: integer, format: int64, description: an earlier answer's until}
     Cancelled:
       type: object
       required: [waiting, running]
       properties:
-        waiting: {type: integer, description: "removed, delayed ones too"}
-        running: {type: integer, description: "taken from apps, which are told"}
+        waiting: {type: integer, format: int64, description: "removed, delayed ones too"}
+        running: {type: integer, format: int64, description: "taken from apps, which are told"}
         more: {type: boolean, description: "max has ended the call: repeat it"}
-        until: {type: integer, description: goes into the next call}
+        until: {type: integer, format: int64, description: goes into the next call}
     DashboardLink:
       type: object
       required: [url]
@@ -1960,12 +1965,12 @@ components:
       required: [queue, seq, priority, key, reason, attempts, last_error, enqueued_at, died_at, headers, size]
       properties:
         queue: {type: string}
-        seq: {type: integer, description: that the message had in its queue; the dead letter's name}
-        priority: {type: integer, description: the level that it was served at}
+        seq: {type: integer, format: int64, description: that the message had in its queue; the dead letter's name}
+        priority: {type: integer, format: int64, description: the level that it was served at}
         unprioritised: {type: boolean, description: it was published without a priority}
         key: {type: string}
         reason: {enum: [max_attempts, rejected, evicted]}
-        attempts: {type: integer}
+        attempts: {type: integer, format: int64}
         last_error: {type: string}
         enqueued_at: {type: string, format: date-time}
         died_at: {type: string, format: date-time}
@@ -1977,7 +1982,7 @@ components:
         weight: {type: number}
         content_type: {type: string}
         headers: {$ref: "#/components/schemas/Headers"}
-        size: {type: integer, description: of the payload}
+        size: {type: integer, format: int64, description: of the payload}
         data: {type: string, description: not in lists}
         data_base64: {$ref: "#/components/schemas/Base64"}
     DeadList:
@@ -1985,14 +1990,14 @@ components:
       required: [dead, total]
       properties:
         dead: {type: array, items: {$ref: "#/components/schemas/DeadLetter"}}
-        total: {type: integer, description: "of the queue, whatever the filters"}
+        total: {type: integer, format: int64, description: "of the queue, whatever the filters"}
         next: {type: string, description: absent on the last page}
     DeadRetry:
       type: object
       description: one of seqs, id and all
       additionalProperties: false
       properties:
-        seqs: {type: array, minItems: 1, maxItems: 1000, items: {type: integer, minimum: 1}}
+        seqs: {type: array, minItems: 1, maxItems: 1000, items: {type: integer, format: int64, minimum: 1}}
         id: {type: string, description: "without key, in every tenant"}
         all: {type: boolean}
         priority: {$ref: "#/components/schemas/Level"}
@@ -2000,46 +2005,46 @@ components:
         key: {type: string, description: "with id or all: of this tenant"}
         reason: {enum: [max_attempts, rejected, evicted], description: "with id or all: with this reason"}
         kind: {type: string, description: "with id or all: of this kind"}
-        max: {type: integer, minimum: 0, description: "with id or all: try so many"}
-        from: {type: integer, description: an earlier answer's next}
+        max: {type: integer, format: int64, minimum: 0, description: "with id or all: try so many"}
+        from: {type: integer, format: int64, description: an earlier answer's next}
         since: {type: string, minLength: 1, description: "with id or all: died at this time or later; a duration such as 2h counts back from now"}
-        until: {type: [string, integer], description: "with id or all. A string: died at this time or earlier, written like since. A number: an earlier answer's until, which keeps within that time"}
+        until: {description: "with id or all. A string: died at this time or earlier, written like since. A number: an earlier answer's until, which keeps within that time"}
         error: {type: string, minLength: 1, description: "with id or all: the last error contains this text"}
         group: {type: string, pattern: "^[0-9a-f]{16}$", description: "with id or all: in this group of the summary"}
     DeadRetried:
       type: object
       required: [retried, failed]
       properties:
-        retried: {type: integer}
+        retried: {type: integer, format: int64}
         failed: {type: array, items: {$ref: "#/components/schemas/DeadFailed"}}
         jobs: {type: array, description: "the new jobs, unless the call was for all", items: {$ref: "#/components/schemas/RetriedJob"}}
-        next: {type: integer, description: goes into the next call as from}
-        until: {type: integer, description: goes into the next call}
+        next: {type: integer, format: int64, description: goes into the next call as from}
+        until: {type: integer, format: int64, description: goes into the next call}
     RetriedJob:
       type: object
       required: [dead, seq]
       properties:
-        dead: {type: integer, description: the dead letter's sequence}
-        seq: {type: integer}
+        dead: {type: integer, format: int64, description: the dead letter's sequence}
+        seq: {type: integer, format: int64}
     DeadFailed:
       type: object
       required: [seq, error]
       properties:
-        seq: {type: integer}
+        seq: {type: integer, format: int64}
         error: {$ref: "#/components/schemas/Error"}
     DeadPurged:
       type: object
       required: [purged]
       properties:
-        purged: {type: integer}
+        purged: {type: integer, format: int64}
         next: {type: string, description: "the after of the next call, if max ended this one"}
     DeadSummary:
       type: object
       required: [groups, groups_total, matched]
       properties:
         groups: {type: array, items: {$ref: "#/components/schemas/DeadGroup"}}
-        groups_total: {type: integer, description: with those that max left out}
-        matched: {type: integer, description: "the dead letters in all groups, listed or not"}
+        groups_total: {type: integer, format: int64, description: with those that max left out}
+        matched: {type: integer, format: int64, description: "the dead letters in all groups, listed or not"}
     DeadGroup:
       type: object
       required: [id, kind, error, count, tenants, keys, first_at, last_at]
@@ -2048,8 +2053,8 @@ components:
         kind: {type: string, description: empty for jobs without a kind}
         error: {type: string, description: "the first line of the last error of one of them, cut after 512 bytes"}
         pattern: {type: string, description: "that line with <*> in place of numbers and ids; absent if all have the same line"}
-        count: {type: integer}
-        tenants: {type: integer}
+        count: {type: integer, format: int64}
+        tenants: {type: integer, format: int64}
         keys: {type: array, items: {type: string}, description: up to three of those tenants}
         first_at: {type: string, format: date-time}
         last_at: {type: string, format: date-time}
@@ -2060,13 +2065,13 @@ components:
         handle: {type: string}
         at: {type: string, format: date-time, description: when it enters its queue}
         due: {type: boolean, description: "that time has come: it waits for room"}
-        priority: {type: integer}
+        priority: {type: integer, format: int64}
         key: {type: string}
         id: {type: string}
         kind: {$ref: "#/components/schemas/Kind"}
         lock: {$ref: "#/components/schemas/Lock"}
         lock_limit: {$ref: "#/components/schemas/LockLimit"}
-        bytes: {type: integer, description: of the payload as it is stored}
+        bytes: {type: integer, format: int64, description: of the payload as it is stored}
         published_at: {type: string, format: date-time}
         expires_at: {type: string, format: date-time}
     DelayedList:
@@ -2074,4 +2079,4 @@ components:
       required: [delayed, total]
       properties:
         delayed: {type: array, items: {$ref: "#/components/schemas/Delayed"}}
-        total: {type: integer}
+        total: {type: integer, format: int64}

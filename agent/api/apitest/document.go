@@ -173,10 +173,14 @@ func forbidUnknownFields(node any) {
 }
 
 // schemaPointer returns the JSON Pointer to the schema of the operation's response body, for the given HTTP status and
-// content type.
+// content type. For NDJSON, that is the schema of one line.
 func (o Operation) schemaPointer(status, kind string) string {
 	escape := strings.NewReplacer("~", "~0", "/", "~1").Replace
-	return fmt.Sprintf("#/paths/%s/%s/responses/%s/content/%s/schema", escape(o.Path), strings.ToLower(o.Method), status, escape(kind))
+	field := "schema"
+	if kind == "application/x-ndjson" {
+		field = "x-itemSchema"
+	}
+	return fmt.Sprintf("#/paths/%s/%s/responses/%s/content/%s/%s", escape(o.Path), strings.ToLower(o.Method), status, escape(kind), field)
 }
 
 // Names returns the names of the operation's parameters, in document order. The argument selects where the parameters
