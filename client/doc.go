@@ -1,5 +1,14 @@
 // Package client publishes jobs to a Fairlead agent, runs them, and administers the agent's queues.
 //
+// # Typed jobs
+//
+// [DefineJob] ties a queue and a kind to the types of a payload and an output, so that the compiler checks publishers
+// and handlers:
+//
+//	var summarize = client.DefineJob[Doc, Summary]("docs", "summarize")
+//
+// The methods of a [JobDefinition] build on the calls below, which treat a payload as bytes.
+//
 // # Work
 //
 // Pass [Work] the name of a capsule, which is a list of queues in the agent's configuration, and the number of jobs to

@@ -164,7 +164,7 @@ export interface WorkOptions {
  * what runs, and resolves. It goes on by itself when the agent or NATS was away, and rejects only for what no waiting mends, such as an unknown
  * capsule.
  */
-export function work(capsule: string, handlers: StepHandler | StepHandlersByKind, options?: WorkOptions): Promise<void>;
+export function work(capsule: string, handlers: StepHandler | StepHandlersByKind | readonly JobHandler[], options?: WorkOptions): Promise<void>;
 /** Works with one handler. This form comes last, so that `Parameters<typeof work>[1]` is a {@link Handler}. */
 export function work(capsule: string, handler: Handler, options?: WorkOptions): Promise<void>;
 
@@ -329,6 +329,52 @@ export function cancel(queue: string, ref: JobRef, options?: CallOptions): Promi
 
 /** Removes a queue's waiting jobs, and resolves with how many. Delayed and running ones stay. The queue needs `app_cancel: true`. */
 export function purge(queue: string, options?: CallOptions): Promise<number>;
+
+/** A reason why a {@link StandardSchema} has refused a value. */
+export interface SchemaIssue {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}
+
+export type SchemaResult<Parsed> = { readonly value: Parsed; readonly issues?: undefined } | { readonly issues: readonly SchemaIssue[] };
+
+/** The part of the Standard Schema interface that this client uses. The schemas of zod, Valibot and ArkType have it. */
+export interface StandardSchema<Given = unknown, Parsed = Given> {
+  readonly '~standard': {
+    readonly version?: number;
+    readonly vendor?: string;
+    readonly validate: (value: unknown) => SchemaResult<Parsed> | Promise<SchemaResult<Parsed>>;
+    readonly types?: { readonly input: Given; readonly output: Parsed } | undefined;
+  };
+}
+
+/** The handler of a {@link JobDefinition}. {@link work} takes one, or an array of them. */
+export type JobHandler = StepHandler & { readonly kind: string };
+
+/** One kind of job. `In` and `Out` are the payload and the output as they are sent. `ParsedIn` and `ParsedOut` are what their receivers get. */
+export interface JobDefinition<In = unknown, Out = unknown, ParsedIn = Stored<In>, ParsedOut = Stored<Out>> {
+  readonly queue: string;
+  readonly kind: string;
+  /** Stores a payload as JSON. It rejects with the code `invalid_payload`, and sends nothing, if the schema refuses that JSON. */
+  readonly publish: (payload: In, options?: Omit<PublishOptions, 'kind' | 'contentType'>) => Promise<Published>;
+  /** Makes a handler whose return value is the job's output. A job with an invalid payload is rejected. An invalid output fails the attempt. */
+  readonly handle: (handler: (payload: ParsedIn, message: StepMessage, context: Context) => Out | PromiseLike<Out>) => JobHandler;
+  /**
+   * Waits for a job as {@link wait} does, and resolves with its output. The queue needs a history. It can also reject with the code
+   * `wait_timeout`, `job_failed` or `invalid_output`.
+   */
+  readonly result: (ref: JobRef, options?: CallOptions & { timeout?: Duration; signal?: AbortSignal }) => Promise<ParsedOut>;
+}
+
+/**
+ * Ties a queue and a kind to the types of a payload and an output. With schemas, both are also validated at run time. With type parameters
+ * alone, as in `defineJob<Doc, Summary>('docs', 'summarize')`, only the compiler checks them.
+ */
+export function defineJob<In = unknown, Out = unknown, ParsedIn = Stored<In>, ParsedOut = Stored<Out>>(
+  queue: string,
+  kind: string,
+  schemas?: { input?: StandardSchema<In, ParsedIn>; output?: StandardSchema<Out, ParsedOut> },
+): JobDefinition<In, Out, ParsedIn, ParsedOut>;
 
 export interface PlanOptions {
   /** Default: every queue of the agent that defines the plan, or in which the tenant has an assignment. */

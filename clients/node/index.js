@@ -1,5 +1,6 @@
 'use strict';
 const { publishBatch } = require('./lib/batch.js');
+const { defineJob } = require('./lib/definitions.js');
 const { FairleadError, Reject, RetryAfter, Snooze } = require('./lib/errors.js');
 const { emit } = require('./lib/events.js');
 const { cancel, job, jobs, purge, wait } = require('./lib/lookup.js');
@@ -9,4 +10,4 @@ const { schedule, schedules, unschedule } = require('./lib/schedules.js');
 const { broadcast, subscribe } = require('./lib/topics.js');
 const { work } = require('./lib/work.js');
 
-module.exports = { publish, publishBatch, emit, work, job, jobs, wait, cancel, purge, broadcast, subscribe, schedule, schedules, unschedule, setPlan, Reject, RetryAfter, Snooze, FairleadError };
+module.exports = { defineJob, publish, publishBatch, emit, work, job, jobs, wait, cancel, purge, broadcast, subscribe, schedule, schedules, unschedule, setPlan, Reject, RetryAfter, Snooze, FairleadError };

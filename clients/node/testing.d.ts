@@ -1,4 +1,4 @@
-import { Duration, Handler, Message, PauseReason, Schedule, StepHandler, StepHandlersByKind, StepMessage, WorkOptions } from './index.js';
+import { Duration, Handler, JobHandler, Message, PauseReason, Schedule, StepHandler, StepHandlersByKind, StepMessage, WorkOptions } from './index.js';
 
 /** Makes the argument of a handler: `message('17', { key: 'acme' })`. Its steps run without being stored, and its sleeps return at once. */
 export function message(data?: unknown, fields?: Partial<Omit<Message, 'data' | 'priority'>> & { priority?: number | string }): StepMessage;
@@ -65,7 +65,7 @@ export class FakeAgent {
   /** Breaks all connections, as a killed agent does. It knows its messages if it is started again. */
   stop(): Promise<void>;
   /** Works until no message of the capsule is left. */
-  work(capsule: string, handlers: StepHandler | StepHandlersByKind, options?: Omit<WorkOptions, 'signal' | 'socket'>): Promise<void>;
+  work(capsule: string, handlers: StepHandler | StepHandlersByKind | readonly JobHandler[], options?: Omit<WorkOptions, 'signal' | 'socket'>): Promise<void>;
   work(capsule: string, handler: Handler, options?: Omit<WorkOptions, 'signal' | 'socket'>): Promise<void>;
   /** Resolves when the condition holds. It is asked after each request. */
   until(condition: () => boolean): Promise<void>;

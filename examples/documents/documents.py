@@ -6,9 +6,9 @@ from itertools import islice
 from uuid import uuid4
 
 import model
-from fairlead_client import Job, job, jobs, publish
+from definitions import Document, analyze
+from fairlead_client import Job, job, jobs
 
-QUEUE = "documents"
 STEPS = 3
 MAX_TOKENS = 500  # of a document; the limits in fairlead.yaml rely on it
 MAX_LISTED = 200
@@ -19,14 +19,14 @@ def upload(tenant: str, text: str) -> str:
     tokens, document = model.count_tokens(text), uuid4().hex
     if not 0 < tokens <= MAX_TOKENS:
         raise ValueError(f"the document has {tokens} words: send 1 to {MAX_TOKENS}")
-    publish(QUEUE, {"text": text}, key=tenant, id=document, cost=STEPS * tokens)
+    analyze.publish(Document(text), key=tenant, id=document, cost=STEPS * tokens)
     return document
 
 
 def status(tenant: str) -> list[dict[str, object]]:
     """Return a tenant's documents. Lists have neither places nor steps, so it looks up each unfinished job."""
-    listed = sorted(islice(jobs(QUEUE, key=tenant), MAX_LISTED), key=lambda found: found.seq)
-    return [_view(found if found.ended else job(QUEUE, found.seq)) for found in listed]
+    listed = sorted(islice(jobs(analyze.queue, key=tenant), MAX_LISTED), key=lambda found: found.seq)
+    return [_view(found if found.ended else job(analyze.queue, found.seq)) for found in listed]
 
 
 def _view(found: Job) -> dict[str, object]:

@@ -141,6 +141,9 @@ func TestPageExamplesHaveValidTypes(t *testing.T) {
 	if err := os.Symlink(client, filepath.Join(dir, "node_modules/fairlead")); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.Symlink(filepath.Join(client, "node_modules/zod"), filepath.Join(dir, "node_modules/zod")); err != nil {
+		t.Fatal(err)
+	}
 	args := []string{"--noEmit", "--strict", "--skipLibCheck", "--target", "es2022", "--module", "node16", "--typeRoots", client + "/node_modules/@types", "--types", "node"}
 	for _, p := range testedPages(t) {
 		for _, b := range p.Blocks {

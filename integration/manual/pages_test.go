@@ -123,6 +123,10 @@ func read(t *testing.T, p *page) {
 			}
 			port := harness.FreePort(t)
 			replaced = append(replaced, "--port 5000", fmt.Sprint("--port ", port), "127.0.0.1:5000", fmt.Sprint("127.0.0.1:", port))
+		case "zod":
+			if _, err := os.Stat("../../clients/node/node_modules/zod"); err != nil {
+				harness.SkipUnlessCI(t, "zod is missing: run npm install in clients/node")
+			}
 		case "ruby":
 			needGems(t)
 		case "rails":

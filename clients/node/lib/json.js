@@ -38,7 +38,7 @@ function plain(_, value) {
  */
 function readable(key, value) {
   const original = this[key]; // before its toJSON
-  if (isUnread(value)) throw new TypeError('it has a promise, a stream or a response: await or read that inside the step');
+  if (isUnread(value)) throw new TypeError('it has a promise, a stream or a response: await or read that first');
   if (types.isUint8Array(original) || types.isDataView(original) || types.isAnyArrayBuffer(original)) {
     throw new TypeError("it has bytes: return a string, such as buffer.toString('base64')");
   }

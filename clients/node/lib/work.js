@@ -6,6 +6,7 @@ const { constants } = builtin('node:os');
 const { MessageChannel } = builtin('node:worker_threads');
 const { Acks } = require('./acks.js');
 const { setTimeout } = require('./clock.js');
+const { indexByKind } = require('./definitions.js');
 const { deepenStacks } = require('./failure.js');
 const { connect } = require('./helper.js');
 const { byKind } = require('./kinds.js');
@@ -22,7 +23,7 @@ const heeding = new Set(); // workers that stop at these signals
 const PROCESS_NAME = Symbol.for('fairlead.process');
 
 async function work(capsule, handler, { signal, onError, middleware = [], ...options } = {}) {
-  const handle = typeof handler === 'function' ? handler : byKind(handler);
+  const handle = typeof handler === 'function' ? handler : byKind(Array.isArray(handler) ? indexByKind(handler) : handler);
   const settings = checked(capsule, options);
   const wrapped = around(middleware, handle);
   if (signal?.aborted) return;

@@ -23,6 +23,7 @@ from .aio import (
     wait_async,
 )
 from .batch import BatchResult, publish_batch
+from .definitions import JobDefinition, define_job
 from .errors import FairleadError, Paused, Reject, RetryAfter, Snooze
 from .events import Emitted, emit
 from .lookup import Attempt, Job, Step, cancel, job, jobs, purge, wait
@@ -40,6 +41,7 @@ __all__ = [
     "run", "run_async", "wait", "wait_async", "work",
     "Broadcast", "Subscription", "broadcast", "broadcast_async", "purge", "purge_async", "subscribe",
     "Schedule", "schedule", "schedule_async", "schedules", "unschedule", "unschedule_async",
+    "JobDefinition", "define_job",
     "Emitted", "emit", "emit_async",
     "Paused", "Step", "set_plan", "set_plan_async",
 ]  # fmt: skip

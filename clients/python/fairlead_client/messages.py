@@ -8,7 +8,7 @@ import re
 import struct
 import threading
 from datetime import datetime, timedelta, timezone
-from typing import TYPE_CHECKING, Any, Callable, Coroutine, Dict, Iterator, Optional, Tuple
+from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Dict, Iterator, Optional, Tuple, Type, TypeVar, overload
 
 from .errors import Duration, seconds
 from .reports import MAX_COST as MAX_COST
@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 log = logging.getLogger("fairlead_client")
 
 FRAMES = "application/vnd.fairlead.frames"
+
+T = TypeVar("T")
 
 
 class Message:
@@ -98,13 +100,21 @@ class Message:
         """Return the payload, decoded as JSON."""
         return json.loads(self.data)
 
-    def step(self, name: str, function: Callable[[], Any]) -> Any:
+    @overload
+    def step(self, name: str, function: Callable[[], Any]) -> Any: ...
+
+    @overload
+    def step(self, name: str, function: Callable[[], T], *, type: Type[T]) -> T: ...
+
+    def step(self, name: str, function: Callable[[], Any], *, type: Any = None) -> Any:
         """Call ``function`` and store its result, unless an earlier run of this job has. Return the stored value, decoded from JSON.
 
         The queue needs ``steps: true``. A step that is cut off runs again. Before a new step it raises :class:`Paused` if the worker is
         stopping or the job should give way. Use each name once in a run, and do not nest steps.
+
+        With ``type``, such as a dataclass or a pydantic model, it returns that type. A value that does not fit fails the attempt.
         """
-        return self._own_steps().step(name, function)
+        return self._own_steps().step(name, function, type)
 
     def sleep(self, name: str, duration: Duration) -> None:
         """Store a waking time, at most a year away, as a step. Until then it raises :class:`Paused`, and the job waits without a slot.
@@ -179,9 +189,15 @@ class AsyncMessage(Message):
 
     revoked: asyncio.Event  # type: ignore[assignment] # the same idea, for a coroutine
 
-    def step(self, name: str, function: Callable[[], Any]) -> Coroutine[Any, Any, Any]:
+    @overload  # type: ignore[override] # it is awaited
+    def step(self, name: str, function: Callable[[], Any]) -> Coroutine[Any, Any, Any]: ...
+
+    @overload
+    def step(self, name: str, function: Callable[[], Awaitable[T] | T], *, type: Type[T]) -> Coroutine[Any, Any, T]: ...
+
+    def step(self, name: str, function: Callable[[], Any], *, type: Any = None) -> Coroutine[Any, Any, Any]:
         """Await it. ``function`` is called in the event loop, and its result is awaited if it is awaitable."""
-        return self._own_steps().step_async(name, function)
+        return self._own_steps().step_async(name, function, type)
 
     def sleep(self, name: str, duration: Duration) -> Coroutine[Any, Any, None]:  # type: ignore[override] # it is awaited
         return self._own_steps().sleep_async(name, lambda now: now + seconds(duration))

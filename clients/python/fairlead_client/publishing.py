@@ -52,7 +52,7 @@ def publish(
 ) -> Published:
     """Store a message in a queue, and return when it is stored.
 
-    ``data`` travels byte for byte; a dict or a list is sent as JSON. ``key`` is the tenant, ``priority`` the level: a number, 0 is the
+    Bytes and strings are sent unchanged, and other ``data`` as JSON. ``key`` is the tenant, ``priority`` the level: a number, 0 is the
     highest, or its name. A message with an ``id`` is stored once within the queue's dedup_window; with ``replace`` it takes the
     place of the one that waits. ``compress="gzip"`` compresses this one, whatever the queue says. ``cost`` is what the job will use,
     such as tokens, and ``timeout`` the time limit of each attempt. Durations are seconds, timedeltas or text such as ``"5m"``.

@@ -15,21 +15,23 @@ from os import PathLike, fsdecode
 from typing import Any
 from uuid import UUID
 
+from . import models
+
 MAX_COST = 10**9
 MAX_PROGRESS = 1024  # bytes of JSON
 MAX_OUTPUT = (4 << 20) - 1024  # bytes of JSON that fit into a settle request
 
 
-def encode(name: str, value: Any, limit: int, *, bytes_as_text: bool = True) -> str:
+def encode(name: str, value: Any, limit: int, *, bytes_as_text: bool = True, by_alias: bool = False) -> str:
     """Return a value as strict JSON of at most ``limit`` bytes, or raise a ValueError that names it.
 
-    Bytes are decoded as UTF-8, or refused if ``bytes_as_text`` is false.
+    Bytes are decoded as UTF-8, or refused if ``bytes_as_text`` is false. With ``by_alias``, pydantic models use their aliases.
     """
     try:
         try:
             data = _dumps(value)
         except (TypeError, ValueError):
-            data = _dumps(_plain(value, bytes_as_text))
+            data = _dumps(_plain(value, bytes_as_text, by_alias))
     except Exception as problem:  # a value's methods may raise anything
         raise ValueError(f"{name} cannot be written as JSON: {type(problem).__name__}: {problem}") from None
     if len(data) > limit:
@@ -41,10 +43,10 @@ def _dumps(value: Any) -> bytes:
     return json.dumps(value, allow_nan=False, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace")
 
 
-def _plain(value: Any, bytes_as_text: bool) -> Any:
+def _plain(value: Any, bytes_as_text: bool, by_alias: bool) -> Any:
     """Return a value in the types of JSON."""
     if isinstance(value, Enum):
-        return _plain(value.value, bytes_as_text)
+        return _plain(value.value, bytes_as_text, by_alias)
     if value is None or isinstance(value, (str, int)):
         return value
     if isinstance(value, Integral):
@@ -64,15 +66,17 @@ def _plain(value: Any, bytes_as_text: bool) -> Any:
             raise TypeError("it has bytes: return a str, such as base64.b64encode(data).decode()")
         return value.decode()
     if isinstance(value, Mapping):
-        return {_plain(key, bytes_as_text): _plain(member, bytes_as_text) for key, member in value.items()}
+        return {_plain(key, bytes_as_text, by_alias): _plain(member, bytes_as_text, by_alias) for key, member in value.items()}
     if isinstance(value, (list, tuple, Set, ValuesView, deque, range)):
-        return [_plain(member, bytes_as_text) for member in value]
+        return [_plain(member, bytes_as_text, by_alias) for member in value]
+    if by_alias and models.is_model(type(value)):
+        return _plain(models.dump(value), bytes_as_text, by_alias)
     if dataclasses.is_dataclass(value):
-        return {field.name: _plain(getattr(value, field.name), bytes_as_text) for field in dataclasses.fields(value)}
+        return {field.name: _plain(getattr(value, field.name), bytes_as_text, by_alias) for field in dataclasses.fields(value)}
     if hasattr(value, "model_dump"):  # pydantic
-        return _plain(value.model_dump(mode="json"), bytes_as_text)
+        return _plain(value.model_dump(mode="json"), bytes_as_text, by_alias)
     if hasattr(value, "tolist"):  # NumPy and array
-        return _plain(value.tolist(), bytes_as_text)
+        return _plain(value.tolist(), bytes_as_text, by_alias)
     raise TypeError(f"it has a value of type {type(value).__name__}")
 
 

@@ -23,6 +23,7 @@ from .failure import members
 from .messages import Message, unix_time, written
 from .outcome import MAX_WRAPPERS
 from .reports import encode
+from .schemas import Schema
 from .settling import OWN_SNOOZE, Settlement
 from .step_store import MAX_NAME, MAX_VALUE, AgentStore, Store
 
@@ -80,10 +81,11 @@ class Steps:
         self._error_beside_pause: Exception | None = None
         self._ended = False
 
-    def step(self, name: str, function: Callable[[], Any]) -> Any:
+    def step(self, name: str, function: Callable[[], Any], annotation: Any = None) -> Any:
         self._enter(name, threading.get_ident())
         try:
-            value = self._prepare(name, function)
+            schema = self._schema(name, annotation)
+            value = self._prepare(name, function, schema)
             if value is not _NEW:
                 return value
             with self._running(name):
@@ -92,7 +94,7 @@ class Steps:
                 if inspect.iscoroutine(value):
                     value.close()
                 raise self._fail(TypeError(f"step {name!r} returned an awaitable: use an async def handler, and await message.step(…)"))
-            return self._put(name, value)
+            return self._put(name, value, schema)
         finally:
             self._leave(name)
 
@@ -106,16 +108,17 @@ class Steps:
         finally:
             self._leave(name)
 
-    def step_async(self, name: str, function: Callable[[], Any]) -> Coroutine[Any, Any, Any]:
+    def step_async(self, name: str, function: Callable[[], Any], annotation: Any = None) -> Coroutine[Any, Any, Any]:
         async def perform() -> Any:
-            value = await asyncio.to_thread(self._prepare, name, function)
+            schema = self._schema(name, annotation)
+            value = await asyncio.to_thread(self._prepare, name, function, schema)
             if value is not _NEW:
                 return value
             with self._running(name):
                 value = function()
                 if inspect.isawaitable(value):
                     value = await value
-            return await asyncio.to_thread(self._put, name, value)
+            return await asyncio.to_thread(self._put, name, value, schema)
 
         self._unawaited.add(repr(name))
         return self._in_task(name, perform)
@@ -242,7 +245,18 @@ class Steps:
             self._changed_at = time.monotonic()
             self._changed.notify_all()
 
-    def _prepare(self, name: str, function: object) -> Any:
+    def _schema(self, name: str, annotation: Any) -> Schema | None:
+        with self._failing(name):
+            return None if annotation is None else Schema(annotation)
+
+    def _convert(self, name: str, convert: Callable[[Any], Any], value: Any) -> Any:
+        """Read or write the value of a typed step. A value that does not fit fails the run."""
+        try:
+            return convert(value)
+        except ValueError as problem:
+            raise self._fail(ValueError(f"the value of step {name!r} does not fit its type: {problem}")) from None
+
+    def _prepare(self, name: str, function: object, schema: Schema | None) -> Any:
         """Return a step's stored value, or _NEW if its function should run now."""
         if not callable(function):
             if inspect.iscoroutine(function):
@@ -250,7 +264,7 @@ class Steps:
             raise self._fail(TypeError(f"step {name!r} got {type(function).__name__}, not a function: write lambda: before the call"))
         value = self._read(name)
         if value is not _NEW:
-            return value
+            return self._convert(name, schema.read, value) if schema else value
         if reason := self._message.revoked_reason:
             raise self._fail(FairleadError(reason, f"step {name!r} did not start, because the job was revoked"))
         if self._stopping.is_set():
@@ -311,15 +325,18 @@ class Steps:
                 self._stored = self._store.read()
             return self._stored.pop(name, _NEW)
 
-    def _put(self, name: str, value: Any) -> Any:
+    def _put(self, name: str, value: Any, schema: Schema | None = None) -> Any:
         with self._failing(name):
-            # Bytes would come back as a str, and only if they happened to be UTF-8.
-            text = encode(f"the value of step {name!r}", value, sys.maxsize, bytes_as_text=False)
+            if schema:
+                text = self._convert(name, schema.write, value)
+            else:
+                # Bytes would come back as a str, and only if they happened to be UTF-8.
+                text = encode(f"the value of step {name!r}", value, sys.maxsize, bytes_as_text=False)
             if (size := len(text.encode())) > MAX_VALUE:
                 raise Reject(f"the value of step {name!r} has {size} bytes as JSON, but the limit is {MAX_VALUE}: store it elsewhere")
             stored = self._store.put(name, text)
         self._made_progress = True
-        return stored
+        return self._convert(name, schema.read, stored) if schema else stored
 
     @contextmanager
     def _running(self, name: str) -> Iterator[None]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import math
 import re
+import sys
 from collections.abc import Mapping
 from datetime import date, datetime
 from decimal import Decimal
@@ -15,11 +16,13 @@ from typing import Any, Callable, Union
 from uuid import UUID
 
 from .errors import spelled
+from .reports import encode
 
 Name = Union[str, int, UUID, date, PurePath]
 """A key or an id. What is not a string stands for its text."""
 
-Payload = Union[bytes, str, Mapping[str, Any], list[Any]]
+Payload = object
+"""Bytes and strings are sent unchanged. Any other value that a step can store is sent as JSON."""
 
 MAX_KIND = 128  # bytes
 MAX_LOCK = 256  # bytes
@@ -97,6 +100,18 @@ _WRITERS: dict[str, Callable[[str, Any], str]] = {
 _DURATIONS = {option for option, writer in _WRITERS.items() if writer in (duration_text, _replace)}  # the other writers leave text as it is
 
 
+def _json(data: object) -> str:
+    if isinstance(data, (Mapping, list)):
+        try:
+            return json.dumps(dict(data) if isinstance(data, Mapping) else data)  # unlike encode, this keeps NaN
+        except TypeError:
+            pass
+    try:
+        return encode("data", data, sys.maxsize, bytes_as_text=False, by_alias=True)
+    except ValueError as problem:
+        raise TypeError(str(problem)) from None
+
+
 def draft(data: object = b"", headers: Mapping[str, Any] | None = None, **options: Any) -> tuple[bytes, dict[str, str], dict[str, str]]:
     """Return a message's payload, its options by their names in a batch line, and its application headers. None is "not given"."""
     fields = {}
@@ -105,11 +120,9 @@ def draft(data: object = b"", headers: Mapping[str, Any] | None = None, **option
             raise TypeError(f"a job has no option {option}")
         if value is not None and (written := value if type(value) is str and option not in _DURATIONS else _WRITERS[option](option, value)):
             fields[option] = written
-    if type(data) is not bytes and isinstance(data, (Mapping, list)):
-        data = json.dumps(dict(data) if isinstance(data, Mapping) else data)
+    if not isinstance(data, (bytes, str, bytearray, memoryview)):
+        data = _json(data)
         fields.setdefault("content_type", "application/json")
-    if not isinstance(data, (str, bytes, bytearray, memoryview)):
-        raise TypeError(f"data is of type {type(data).__name__}: use bytes, a str, a dict or a list")
     own = {name: f"{value}" for name, value in headers.items() if value is not None} if headers else {}
     for name in own:
         if not HEADER_NAME.fullmatch(name):

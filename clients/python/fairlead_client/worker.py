@@ -14,6 +14,7 @@ from typing import Any, Awaitable, Callable, Iterator, List, Mapping, Optional, 
 from . import engine, kinds, offload, orm, steps
 from .connection import configured
 from .crew import Crew, Tasks, Threads, checked
+from .definitions import index_by_kind
 from .driver import Driver
 from .errors import Duration, seconds
 from .held import Settings
@@ -34,8 +35,8 @@ MIN_CANCEL_GRACE = 3.0
 """The least seconds that the task or process of a cancelled job has to end by itself."""
 
 Handler = Union[Callable[[Message], object], Callable[[AsyncMessage], Awaitable[object]]]
-Handlers = Union[Handler, Mapping[str, Handler]]
-"""One handler for all jobs, or one for each kind."""
+Handlers = Union[Handler, Mapping[str, Handler], Sequence[Handler]]
+"""One handler for all jobs, one for each kind, or a list of the handlers of job definitions."""
 
 
 class Worker:
@@ -69,6 +70,8 @@ class Worker:
     ) -> None:
         if concurrency < 1:
             raise ValueError(f"concurrency {concurrency}: use 1 or more")
+        if isinstance(handler, Sequence):
+            handler = index_by_kind(handler)
         if isinstance(handler, Mapping):
             handler = kinds.by_kind({kind: _function_of(one) for kind, one in handler.items()})
         update_wrapper(self, handler)  # first: it copies the attributes of a handler that is a Worker itself

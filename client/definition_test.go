@@ -1,0 +1,124 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/client/clienttest"
+)
+
+type essay struct {
+	Text string    `json:"text"`
+	Due  time.Time `json:"due"`
+}
+
+func (e *essay) Validate() error {
+	if e.Text == "" {
+		return errors.New("text is empty")
+	}
+	return nil
+}
+
+var (
+	trimJob = client.DefineJob[*essay, essay]("default", "trim")
+	pingJob = client.DefineJob[struct{}, *essay]("default", "ping")
+
+	trimHandler = trimJob.Handle(func(_ context.Context, _ *client.Message, e *essay) (essay, error) {
+		return essay{Text: strings.TrimSpace(e.Text)}, nil
+	})
+)
+
+func fakeForDefinitions(t *testing.T) *clienttest.Agent {
+	agent := clienttest.New(t)
+	agent.MaxAttempts = 1
+	t.Setenv("FAIRLEAD_SOCKET", agent.Socket)
+	return agent
+}
+
+func TestDefinitionsShareAWorker(t *testing.T) {
+	fakeForDefinitions(t)
+	ctx := t.Context()
+	if _, err := trimJob.Publish(ctx, &essay{}, client.Message{ID: "trim"}); !errors.Is(err, client.ErrInvalidPayload) {
+		t.Errorf("publishing an invalid payload: %v", err)
+	}
+	if _, err := pingJob.Publish(ctx, struct{}{}, client.Message{Kind: "other"}); err == nil {
+		t.Error("another kind was accepted")
+	}
+	_, trimErr := trimJob.Publish(ctx, &essay{Text: " a "}, client.Message{ID: "trim"})
+	_, pingErr := pingJob.Publish(ctx, struct{}{}, client.Message{ID: "ping"})
+	mux := client.Mux{
+		trimJob.Kind(): trimHandler,
+		pingJob.Kind(): pingJob.Handle(func(context.Context, *client.Message, struct{}) (*essay, error) { return nil, nil }),
+	}
+	if err := errors.Join(trimErr, pingErr, client.Work(ctx, "default", 1, mux.Run, client.UntilEmpty())); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := trimJob.Result(ctx, client.JobRef{ID: "trim"}); err != nil || got.Text != "a" {
+		t.Errorf("trim: %v, %v", got, err)
+	}
+	if got, err := pingJob.Result(ctx, client.JobRef{ID: "ping"}); err != nil || got != nil {
+		t.Errorf("ping: %v, %v", got, err)
+	}
+	if _, err := pingJob.Result(ctx, client.JobRef{ID: "trim"}); !errors.Is(err, client.ErrInvalidOutput) {
+		t.Errorf("the result of another kind: %v", err)
+	}
+}
+
+func TestDefinitionsSayWhyAJobHasNoResult(t *testing.T) {
+	agent := fakeForDefinitions(t)
+	outputs := func(v any) client.Handler {
+		return func(_ context.Context, m *client.Message) error { return m.SetOutput(v) }
+	}
+	for i, c := range []struct {
+		kind, data string
+		handler    client.Handler
+		result     api.Result
+		says       string
+	}{
+		{"trim", `{"text":17}`, trimHandler, api.Reject, "essay.text"},
+		{"trim", `{"text":"a","due":"soon"}`, trimHandler, api.Reject, "due: "},
+		{"trim", `{}`, trimHandler, api.Reject, "payload is not valid: text is empty"},
+		{"trim", `null`, trimHandler, api.Reject, "got null"},
+		{"trim", `{`, trimHandler, api.Reject, "JSON"},
+		{"trim", `{"text":" "}`, trimHandler, api.Nack, "output is not valid: text is empty"},
+		{"other", `{"text":"a"}`, trimHandler, api.Nack, `no handler for the kind "other"`},
+		{"trim", ``, outputs(essay{}), api.Ack, "text is empty"},
+		{"trim", ``, outputs(func() {}), api.Ack, "dropped"},
+		{"trim", ``, func(context.Context, *client.Message) error { return nil }, api.Ack, "history"},
+	} {
+		published, err := client.Publish(t.Context(), "default", client.Message{Kind: c.kind, Data: []byte(c.data)})
+		if err := errors.Join(err, client.Work(t.Context(), "default", 1, c.handler, client.UntilEmpty())); err != nil {
+			t.Fatal(err)
+		}
+		want := client.ErrJobFailed
+		if c.result == api.Ack {
+			want = client.ErrInvalidOutput
+		}
+		_, err = trimJob.Result(t.Context(), client.JobRef{Seq: published.Seq})
+		if got := agent.Settled()[i].Result; got != c.result || !errors.Is(err, want) || !strings.Contains(err.Error(), c.says) {
+			t.Errorf("got %s and %v, want %s and %q", got, err, c.result, c.says)
+		}
+	}
+}
+
+func TestDefinitionsRefuseWrongTypesAtCompileTime(t *testing.T) {
+	const file = "testdata/mistyped/mistyped.go"
+	source, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, _ := exec.CommandContext(t.Context(), "go", "build", file).CombinedOutput()
+	for i, line := range strings.Split(string(source), "\n") {
+		if refused := strings.Contains(string(out), fmt.Sprintf("mistyped.go:%d:", i+1)); refused != strings.Contains(line, "// wrong") {
+			t.Errorf("line %d: refused is %t\n%s", i+1, refused, out)
+		}
+	}
+}

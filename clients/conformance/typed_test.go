@@ -1,0 +1,98 @@
+package conformance
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testbinary"
+)
+
+type typedDoc struct {
+	Text string    `json:"fullText"`
+	Due  time.Time `json:"due"`
+}
+
+type typedSummary struct {
+	Words int `json:"wordCount"`
+	Year  int `json:"year"`
+}
+
+// pythonWithPydantic prefers the interpreter of .ci/frameworks, which has a fixed version of pydantic.
+func pythonWithPydantic(t *testing.T) string {
+	t.Helper()
+	if python := os.Getenv("FRAMEWORKS_PYTHON"); python != "" && exec.Command(python, "-c", "import pydantic").Run() == nil {
+		return python
+	}
+	return pythonWith(t, "pydantic.type_adapter")
+}
+
+func typedCommand(ctx context.Context, socket, name string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, name, args...)
+	cmd.Env = append(environ(socket), "PYTHONPATH=../python", "PYTHONDONTWRITEBYTECODE=1")
+	return cmd
+}
+
+func TestPydanticModels(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
+	cmd := typedCommand(t.Context(), t.TempDir()+"/unused.sock", pythonWithPydantic(t), "../python/conformance/test_pydantic.py")
+	if out, err := testbinary.Adopt(cmd).CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// Each language works on a queue of its name, and publishes to all three.
+func TestTypedJobsMixLanguages(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
+	if _, err := os.Stat("../node/node_modules/zod"); err != nil {
+		unavailable(t, "zod is missing: run npm install in clients/node")
+	}
+	scripts := map[string][2]string{
+		"python": {pythonWithPydantic(t), "../python/conformance/typed_job.py"},
+		"node":   {"node", "../node/conformance/typed-job.mjs"},
+	}
+	history := [2]string{", history: 1h"}
+	a := newAgent(t, "", map[string][2]string{"go": history, "python": history, "node": history})
+	var working sync.WaitGroup
+	defer working.Wait()
+	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
+	defer cancel()
+	define := client.DefineJob[typedDoc, typedSummary]
+	working.Go(func() {
+		_ = a.app.Work(ctx, "go", 1, define("go", "summarize").Handle(func(_ context.Context, _ *client.Message, doc typedDoc) (typedSummary, error) {
+			return typedSummary{len(strings.Fields(doc.Text)), doc.Due.Year()}, nil
+		}))
+	})
+	for name, script := range scripts {
+		testbinary.Start(t, name, typedCommand(ctx, a.socket, script[0], script[1], "work", name))
+	}
+	for name, script := range scripts {
+		out, err := testbinary.Adopt(typedCommand(ctx, a.socket, script[0], script[1], "ask", "go", "python", "node")).CombinedOutput()
+		if err != nil || strings.Count(string(out), "3 2030\n") != 3 {
+			t.Errorf("published in %s: %v\n%s", name, err, out)
+		}
+	}
+	for queue := range a.queues {
+		job := define(queue, "summarize").WithClient(a.app)
+		_, err := job.Publish(ctx, typedDoc{"a ü c", time.Date(2030, 6, 1, 0, 0, 0, 1, time.UTC)}, client.Message{ID: "good"})
+		_, rawErr := a.app.Publish(ctx, queue, client.Message{ID: "bad", Kind: job.Kind(), Data: []byte(`{"fullText":17}`)})
+		if err := errors.Join(err, rawErr); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := job.Result(ctx, client.JobRef{ID: "good"}); err != nil || got != (typedSummary{3, 2030}) {
+			t.Errorf("the worker in %s returned %v, %v", queue, got, err)
+		}
+		if _, err := job.Result(ctx, client.JobRef{ID: "bad"}); !errors.Is(err, client.ErrJobFailed) || !strings.Contains(err.Error(), "fullText") {
+			t.Errorf("the worker in %s ended an invalid job with %v", queue, err)
+		}
+	}
+}

@@ -1,0 +1,110 @@
+'use strict';
+// Typed jobs. The sender of a value validates its JSON, and sends that JSON unchanged. So the receiver sees a schema's transforms applied once.
+const { builtin } = require('./builtin.js');
+const { inspect, types } = builtin('node:util');
+const { FairleadError, Reject } = require('./errors.js');
+const { encode, readable } = require('./json.js');
+const { byKind } = require('./kinds.js');
+const { wait } = require('./lookup.js');
+const { publish } = require('./publish.js');
+const { checkSchema, validate } = require('./schemas.js');
+const { refuseOptions } = require('./values.js');
+
+/** @typedef {import('../index.js').StandardSchema} Schema */
+/** @typedef {import('../index.js').JobHandler} JobHandler */
+
+/** @type {(problem: string) => Error} */
+const invalidPayload = (problem) => new FairleadError('invalid_payload', `the payload is not valid: ${problem}`);
+
+/** @type {(problem: string) => Error} */
+const invalidOutput = (problem) => new FairleadError('invalid_output', `the output is not valid: ${problem}`);
+
+/** @type {typeof import('../index.js').defineJob} */
+function defineJob(queue, kind, { input, output, ...unknown } = {}) {
+  for (const [name, value] of Object.entries({ queue, kind })) {
+    // The agent trims a kind, which then would not match its handler.
+    if (typeof value !== 'string' || !value || value !== value.trim()) throw new TypeError(`${name} is ${inspect(value)}: write a name without spaces around it`);
+  }
+  refuseOptions('defineJob', unknown);
+  checkSchema('input', input);
+  checkSchema('output', output);
+  return {
+    queue,
+    kind,
+    async publish(payload, options = {}) {
+      const fixed = { kind, contentType: 'application/json' };
+      for (const name of Object.keys(fixed)) if (name in options) throw new TypeError(`a job definition sets ${name} itself: leave it out`);
+      return publish(queue, await write(input, payload, invalidPayload), { ...options, ...fixed });
+    },
+    handle(handler) {
+      if (typeof handler !== 'function' || types.isGeneratorFunction(/** @type {unknown} */ (handler))) {
+        throw new TypeError(`the handler for the kind "${kind}" has to be a function, and not a generator`);
+      }
+      /** @type {import('../index.js').Handler} */
+      const run = async (message, context) => {
+        const value = await handler(await readPayload(input, message), /** @type {import('../index.js').StepMessage} */ (message), context);
+        const json = await write(output, value, invalidOutput);
+        if (value !== undefined) message.output = JSON.parse(json);
+      };
+      return Object.assign(byKind({ [kind]: run }), { kind });
+    },
+    result: async (ref, options) => readOutput(output, kind, await wait(queue, ref, options)),
+  };
+}
+
+/**
+ * Returns a value as JSON that the schema accepts.
+ * @type {(schema: Schema | undefined, value: unknown, refuse: (problem: string) => Error) => Promise<string>}
+ */
+async function write(schema, value, refuse) {
+  let json;
+  try {
+    json = encode('it', value, Infinity, readable);
+  } catch (error) {
+    throw refuse(/** @type {Error} */ (error).message);
+  }
+  if (schema) await validate(schema, JSON.parse(json), refuse);
+  return json;
+}
+
+/** @type {(schema: Schema | undefined, message: import('../index.js').Message) => Promise<any>} */
+function readPayload(schema, message) {
+  let value;
+  try {
+    value = message.json();
+  } catch (error) {
+    throw new Reject(`the payload is not JSON: ${/** @type {Error} */ (error).message}`);
+  }
+  return validate(schema, value, (problem) => new Reject(invalidPayload(problem).message));
+}
+
+/** @type {(schema: Schema | undefined, kind: string, job: import('../index.js').Job) => Promise<any>} */
+function readOutput(schema, kind, job) {
+  if (!job.ended) throw new FairleadError('wait_timeout', `the job is still ${job.state}`);
+  if (job.state !== 'done') {
+    const error = job.attempts.at(-1)?.error;
+    throw new FairleadError('job_failed', `the job is ${job.state}${error ? `: ${error}` : ''}`, { reason: job.state });
+  }
+  if (job.kind && job.kind !== kind) throw invalidOutput(`the job has the kind "${job.kind}", not "${kind}"`);
+  if (job.outputDropped) throw invalidOutput('it was dropped, because it was too large or could not be sent');
+  if (job.output === undefined) return validate(schema, null, () => invalidOutput('the job has none: check that its queue has a history'));
+  return validate(schema, job.output, invalidOutput);
+}
+
+/**
+ * Returns the handlers of several definitions by their kinds.
+ * @type {(handlers: readonly JobHandler[]) => Map<string, JobHandler>}
+ */
+function indexByKind(handlers) {
+  const table = new Map();
+  for (const handler of handlers) {
+    if (typeof handler !== 'function' || typeof handler.kind !== 'string') {
+      throw new TypeError('an array takes only results of definition.handle(…): for other handlers, pass an object with a function for each kind');
+    }
+    if (table.has(handler.kind)) throw new TypeError(`two handlers have the kind "${handler.kind}": rename one kind, or give each its own worker`);
+    table.set(handler.kind, handler);
+  }
+  return table;
+}
+
+module.exports = { defineJob, indexByKind };

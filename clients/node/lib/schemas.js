@@ -1,0 +1,36 @@
+'use strict';
+// Validation with a Standard Schema, the interface that zod, Valibot and ArkType share.
+
+/** @typedef {import('../index.js').StandardSchema} Schema */
+
+const MAX_ISSUES = 10; // in one error
+
+/**
+ * Returns what a schema makes of decoded JSON. Otherwise it throws the result of `refuse`, which gets a text that names the fields.
+ * @type {(schema: Schema | undefined, value: unknown, refuse: (problem: string) => Error) => Promise<any>}
+ */
+async function validate(schema, value, refuse) {
+  if (!schema) return value;
+  const result = await schema['~standard'].validate(value);
+  if (!result.issues) return result.value;
+  if (value === null) { // which also stands for undefined in JSON
+    const absent = await schema['~standard'].validate(undefined);
+    if (!absent.issues) return absent.value;
+  }
+  throw refuse([...result.issues].slice(0, MAX_ISSUES).map(describe).join('; '));
+}
+
+/** @type {(issue: import('../index.js').SchemaIssue) => string} */
+function describe({ message, path = [] }) {
+  const field = Array.from(path, (part) => String(typeof part === 'object' ? part.key : part)).join('.');
+  return field ? `${field}: ${message}` : message;
+}
+
+/** @type {(option: string, schema: Schema | undefined) => void} */
+function checkSchema(option, schema) {
+  if (schema !== undefined && typeof schema?.['~standard']?.validate !== 'function') {
+    throw new TypeError(`${option} is not a Standard Schema: use a library such as zod 3.24 or later, or give defineJob type parameters`);
+  }
+}
+
+module.exports = { checkSchema, validate };

@@ -1,0 +1,166 @@
+"""Typed jobs: one definition ties a queue, a kind, a payload and an output together."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import json
+from collections.abc import Awaitable, Coroutine, Sequence
+from functools import update_wrapper
+from typing import Any, Callable, Generic, TypeVar, overload
+
+from . import kinds
+from .aio import wait_async
+from .errors import Duration, FairleadError, Reject
+from .lookup import Job, wait
+from .messages import AsyncMessage, Message
+from .publishing import Published, publish
+from .schemas import Schema
+from .values import Name
+
+In = TypeVar("In")
+Out = TypeVar("Out")
+
+_KIND = "_fairlead_kind"  # the attribute in which a definition's handler has its kind
+
+
+class JobDefinition(Generic[In, Out]):
+    """One kind of job, with the types of its payload and its output. Create it with :func:`define_job`. Any thread may use it."""
+
+    def __init__(self, queue: str, kind: str, input: type[In], output: type[Out]) -> None:
+        for name, value in (("queue", queue), ("kind", kind)):
+            # The agent trims a kind, which then would not match its handler.
+            if not isinstance(value, str) or not value or value != value.strip():
+                raise ValueError(f"{name} is {value!r}: use a name without spaces around it")
+        self.queue = queue
+        self.kind = kind
+        self._input = Schema(input)
+        self._output = Schema(output)
+
+    def publish(self, payload: In, *, key: Name | None = "", id: Name | None = "", **options: Any) -> Published:
+        """Validate a payload, and store it as JSON. It takes the options of :func:`publish`, except ``kind`` and ``content_type``.
+
+        Raises :class:`FairleadError` with the code ``invalid_payload``, and sends nothing, if the payload does not fit its type.
+        """
+        if fixed := options.keys() & {"kind", "content_type"}:
+            raise TypeError(f"a job definition sets {min(fixed)} itself: leave it out")
+        try:
+            data = self._input.write(payload)
+        except ValueError as problem:
+            raise FairleadError("invalid_payload", f"the payload is not valid: {problem}") from None
+        return publish(self.queue, data, key=key, id=id, kind=self.kind, content_type="application/json", **options)
+
+    async def publish_async(self, payload: In, *, key: Name | None = "", id: Name | None = "", **options: Any) -> Published:
+        """Like :meth:`publish`, for asyncio."""
+        return await asyncio.to_thread(self.publish, payload, key=key, id=id, **options)
+
+    @overload
+    def handle(  # type: ignore[misc] # the two forms overlap only if Out is awaitable, which JSON is not
+        self, function: Callable[[In, AsyncMessage], Awaitable[Out]]
+    ) -> Callable[[AsyncMessage], Coroutine[Any, Any, None]]: ...
+
+    @overload
+    def handle(self, function: Callable[[In, Message], Out]) -> Callable[[Message], None]: ...
+
+    def handle(self, function: Callable[[In, Any], Any]) -> kinds.Function:
+        """Return a handler that calls ``function(payload, message)``, and stores the result as the job's output.
+
+        A job with an invalid payload is rejected, and an invalid result fails the attempt. A worker takes one such handler, or a list.
+        """
+        if not callable(function) or inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            raise TypeError(f"the handler for the kind {self.kind!r} has to be a function, and not a generator")
+
+        def run(message: Message) -> None:
+            self._set_output(message, function(self._read_payload(message), message))
+
+        async def run_async(message: Message) -> None:
+            self._set_output(message, await function(self._read_payload(message), message))
+
+        handler = kinds.by_kind({self.kind: run_async if kinds.is_async(function) else run})
+        update_wrapper(handler, function)  # @work starts a handler whose module is the main script
+        setattr(handler, _KIND, self.kind)
+        return handler
+
+    def result(
+        self, seq: int | None = None, *, id: Name | None = None, key: Name | None = None, timeout: Duration | None = None, socket: str | None = None
+    ) -> Out:
+        """Wait for a job as :func:`wait` does, and return its output. The queue needs a history.
+
+        Raises :class:`FairleadError` with the code ``wait_timeout``, ``job_failed`` or ``invalid_output``, besides the errors of wait.
+        """
+        return self._read_output(wait(self.queue, seq, id=id, key=key, timeout=timeout, socket=socket))
+
+    async def result_async(
+        self, seq: int | None = None, *, id: Name | None = None, key: Name | None = None, timeout: Duration | None = None, socket: str | None = None
+    ) -> Out:
+        """Like :meth:`result`, for asyncio."""
+        return self._read_output(await wait_async(self.queue, seq, id=id, key=key, timeout=timeout, socket=socket))
+
+    def _read_payload(self, message: Message) -> Any:
+        try:
+            return self._input.read(message.json())
+        except (json.JSONDecodeError, UnicodeDecodeError) as problem:
+            raise Reject(f"the payload is not JSON: {problem}") from None
+        except (ValueError, RecursionError) as problem:
+            raise Reject(f"the payload is not valid: {problem}") from None
+
+    def _set_output(self, message: Message, value: object) -> None:
+        try:
+            text = self._output.write(value)
+        except ValueError as problem:
+            raise _invalid_output(problem) from None
+        if value is not None:
+            message.output = json.loads(text)
+
+    def _read_output(self, job: Job) -> Out:
+        if not job.ended:
+            raise FairleadError("wait_timeout", f"the job is still {job.state}")
+        if job.state != "done":
+            error = f": {job.attempts[-1].error}" if job.attempts and job.attempts[-1].error else ""
+            raise FairleadError("job_failed", f"the job is {job.state}{error}", reason=job.state)
+        if job.kind and job.kind != self.kind:
+            raise _invalid_output(f"the job has the kind {job.kind!r}, not {self.kind!r}")
+        if job.output_dropped:
+            raise _invalid_output("it was dropped, because it was too large or could not be sent")
+        try:
+            output: Out = self._output.read(job.output)
+        except ValueError as problem:
+            raise _invalid_output("the job has none: check that its queue has a history" if job.output is None else problem) from None
+        return output
+
+
+def _invalid_output(problem: object) -> FairleadError:
+    return FairleadError("invalid_output", f"the output is not valid: {problem}")
+
+
+@overload
+def define_job(queue: str, kind: str, *, input: type[In], output: type[Out]) -> JobDefinition[In, Out]: ...
+
+
+@overload
+def define_job(queue: str, kind: str, *, input: type[In], output: None) -> JobDefinition[In, None]: ...
+
+
+@overload
+def define_job(queue: str, kind: str, *, input: type[In]) -> JobDefinition[In, Any]: ...
+
+
+def define_job(queue: str, kind: str, *, input: Any, output: Any = Any) -> JobDefinition[Any, Any]:
+    """Define one kind of job. ``input`` and ``output`` are dataclasses, pydantic models, or types such as ``str`` and ``list[Page]``.
+
+    Without ``output``, the handler may return any value that can be written as JSON. An unsupported type raises a TypeError.
+    """
+    return JobDefinition(queue, kind, input, output)
+
+
+def index_by_kind(handlers: Sequence[kinds.Function]) -> dict[str, kinds.Function]:
+    """Return the handlers of several definitions by their kinds."""
+    table: dict[str, kinds.Function] = {}
+    for handler in handlers:
+        kind = getattr(handler, _KIND, None)
+        if kind is None:
+            raise TypeError("a list takes only results of definition.handle(…): for other handlers, pass a dictionary by kind")
+        if kind in table:
+            raise ValueError(f"two handlers have the kind {kind!r}: rename one kind, or give each its own worker")
+        table[kind] = handler
+    return table

@@ -1,0 +1,159 @@
+"""Typed jobs and typed steps, with dataclasses."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import unittest
+from dataclasses import dataclass, field
+from datetime import date, datetime, timedelta, timezone
+from decimal import Decimal
+from enum import Enum
+from typing import Literal, Optional, Union
+from uuid import UUID
+
+from fairlead_client import FairleadError, Worker, define_job, publish
+from fairlead_client.schemas import Schema
+from fairlead_client.testing import FakeAgent, async_message, message
+
+
+@dataclass
+class Doc:
+    text: str
+    parts: list[Doc] = field(default_factory=list)
+
+
+@dataclass
+class Scan(Doc):
+    dpi: int = 300
+
+
+@dataclass
+class Summary:
+    words: int
+
+    def __post_init__(self):
+        if self.words == -1:
+            raise ValueError("words is negative")
+
+
+class Tone(Enum):
+    DRY = "dry"
+
+
+summarize = define_job("q", "summarize", input=Doc, output=Summary)
+echo = define_job("q", "echo", input=str)
+
+
+def count(doc, job):
+    return job.step("count", lambda: Summary(len(doc.text.split())), type=Summary)
+
+
+async def count_async(doc, job):
+    return await count(doc, job)
+
+
+class TestDefinitions(unittest.TestCase):
+    def setUp(self):
+        self.agent = FakeAgent(max_attempts=1).__enter__()
+        self.addCleanup(self.agent.__exit__)
+
+    def test_definitions_share_a_worker(self):
+        summarize.publish(Doc("a b"), key="acme", id="d17")
+        seq = echo.publish("hello").seq
+        self.assertEqual([one.json() for one in self.agent.waiting], [{"text": "a b", "parts": []}, "hello"])
+        self.agent.work(Worker("q", [summarize.handle(count), echo.handle(lambda text, _: text)]))
+        self.assertEqual((summarize.result(key="acme", id="d17"), echo.result(seq)), (Summary(2), "hello"))
+        self.assertRaisesRegex(FairleadError, "invalid_output.*kind 'echo'", summarize.result, seq)
+
+    def test_asyncio(self):
+        seq = asyncio.run(summarize.publish_async(Doc("a b"))).seq
+        self.agent.work(Worker("q", summarize.handle(count_async)))
+        self.assertEqual(asyncio.run(summarize.result_async(seq)), Summary(2))
+
+    def test_an_invalid_payload_is_refused_at_both_ends(self):
+        self.assertRaisesRegex(FairleadError, "invalid_payload.*parts.0.text", summarize.publish, Doc("a", [Doc(17)]))
+        for data in ({"text": 17}, "{", b"\xff"):
+            publish("q", data, kind="summarize")
+        self.agent.work(Worker("q", summarize.handle(count)))
+        self.assertEqual([done.result for done in self.agent.settled], ["reject"] * 3)
+        self.assertRaisesRegex(FairleadError, "job_failed.*dead.*text: expected a string", summarize.result, 1)
+
+    def test_an_invalid_output_and_an_unknown_kind_fail_the_attempt(self):
+        summarize.publish(Doc("a"))
+        echo.publish("a")
+        with self.assertLogs("fairlead_client"):
+            self.agent.work(Worker("q", summarize.handle(lambda *_: Summary("many")), concurrency=1))
+        self.assertEqual([done.result for done in self.agent.settled], ["nack", "nack"])
+        self.assertIn("output is not valid: words", self.agent.settled[0].reason)
+        self.assertIn('no handler for the kind "echo"', self.agent.settled[1].reason)
+
+    def test_result_says_why_it_has_no_output(self):
+        for output, says in ((None, "history"), ({}, "words"), (object(), "dropped")):
+            seq = summarize.publish(Doc("a")).seq
+            self.assertRaisesRegex(FairleadError, "wait_timeout", summarize.result, seq, timeout=0)
+            self.agent.work(Worker("q", lambda job, output=output: setattr(job, "output", output)))
+            self.assertRaisesRegex(FairleadError, f"invalid_output.*{says}", summarize.result, seq)
+
+    def test_mistakes_are_refused_at_once(self):
+        self.assertRaisesRegex(ValueError, "kind", define_job, "q", "", input=Doc)
+        self.assertRaisesRegex(TypeError, "bytes", define_job, "q", "k", input=list[bytes])
+        self.assertRaisesRegex(TypeError, "sets kind itself", echo.publish, "a", kind="other")
+        self.assertRaisesRegex(TypeError, "generator", echo.handle, lambda *_: (yield))
+        self.assertRaisesRegex(TypeError, "dictionary", Worker, "q", [print])
+        self.assertRaisesRegex(ValueError, "two handlers", Worker, "q", [summarize.handle(count)] * 2)
+
+    def test_publish_takes_what_a_step_takes(self):
+        for value in (Doc("a"), {UUID(int=1): date(2030, 1, 2)}, [Decimal("1.10")], (1, 2), {3}, 17, True, None, Tone.DRY):
+            publish("q", value)
+            sent = self.agent.waiting.pop()
+            self.assertEqual((sent.json(), sent.content_type), (message().step("s", lambda value=value: value), "application/json"))
+        self.assertRaisesRegex(TypeError, "data.*object", publish, "q", object())
+
+
+class TestTypedSteps(unittest.TestCase):
+    def test_a_step_has_its_type_in_every_run(self):
+        steps, doc = {}, Doc("a", [Doc("b")])
+
+        async def resume():
+            return await async_message(steps=steps).step("read", self.fail, type=Doc)
+
+        self.assertEqual(message(steps=steps).step("read", lambda: doc, type=Doc), doc)
+        self.assertEqual(message(steps=steps).step("read", self.fail, type=Doc), doc)
+        self.assertEqual(asyncio.run(resume()), doc)
+        self.assertRaisesRegex(ValueError, "step 'read'.*words", message(steps=steps).step, "read", self.fail, type=Summary)
+
+    def test_a_value_that_does_not_fit_is_not_stored(self):
+        steps = {}
+        self.assertRaisesRegex(ValueError, "step 'read'.*text", message(steps=steps).step, "read", lambda: Doc(17), type=Doc)
+        self.assertEqual(steps, {})
+
+
+class TestSchemas(unittest.TestCase):
+    def test_values_survive(self):
+        for annotation, value in (
+            (dict[int, set[Tone]], {1: {Tone.DRY}}),
+            (tuple[UUID, Decimal, timedelta], (UUID(int=1), Decimal("1.10"), timedelta(hours=1))),
+            (tuple[Optional[date], ...], (None, date(2030, 1, 2))),
+            (list[Union[Doc, Scan]], [Doc("a"), Scan("b")]),
+            (Literal["a", "b"], "b"),
+        ):
+            schema = Schema(annotation)
+            self.assertEqual(schema.read(json.loads(schema.write(value))), value)
+
+    def test_json_of_other_languages(self):
+        self.assertEqual(Schema(datetime).read("2030-01-02T03:04:05.123456789Z"), datetime(2030, 1, 2, 3, 4, 5, 123456, timezone.utc))
+        self.assertEqual(Schema(Summary).read({"words": 2.0, "added": True}), Summary(2))
+
+    def test_errors_name_the_field(self):
+        for annotation, value, says in (
+            (Summary, {}, "words: the field is required"),
+            (Summary, {"words": True}, "words: expected a number, got a boolean"),
+            (Summary, {"words": 1.5}, "words: not a valid int"),
+            (list[Summary], [{"words": -1}], "0: words is negative"),
+            (Optional[Doc], {"text": None}, "text: expected a string, got null"),
+            (dict[str, Tone], {"a": "wet"}, "a: expected one of"),
+            (dict[int, str], {"a": ""}, "a: expected a number"),
+            (tuple[int, int], [1], "expected 2 items"),
+        ):
+            self.assertRaisesRegex(ValueError, f"^{says}", Schema(annotation).read, value)
