@@ -40,7 +40,7 @@ function defineJob(queue, kind, { input, output, ...unknown } = {}) {
       if (typeof handler !== 'function' || types.isGeneratorFunction(/** @type {unknown} */ (handler))) {
         throw new TypeError(`the handler for the kind "${kind}" has to be a function, and not a generator`);
       }
-      /** @type {import('../index.js').Handler} */
+      /** @type {(...args: Parameters<import('../index.js').Handler>) => Promise<void>} */
       const run = async (message, context) => {
         const value = await handler(await readPayload(input, message), /** @type {import('../index.js').StepMessage} */ (message), context);
         const json = await write(output, value, invalidOutput);
