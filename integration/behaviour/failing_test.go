@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/integration/internal/harness"
+	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
 // pod is an agent with a worker of four slots. A good job takes 100 ms, and a failure 1 ms.
@@ -87,6 +88,7 @@ func checkASickPod(t *testing.T, tenants int, capsule string) {
 	sick.sick.Store(true)
 	pods[0].Batch("q", jobs...)
 	awaitAcks(t, pods, 500)
+	scaletest.Report(t, "%d attempts beside 500 of the other pods", sick.attempts.Load())
 	if n := sick.attempts.Load(); n > 55 {
 		t.Errorf("the sick pod took %d attempts beside 500 others, want under a tenth", n)
 	}

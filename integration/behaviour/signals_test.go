@@ -91,7 +91,8 @@ func TestAPipelinePaysForItsStepsAndWaitsForASignal(t *testing.T) {
 		if job.StepsCost != 90 || len(job.Steps) != 2 || *job.Steps[0].Cost != 30 || len(job.WaitingFor) != 1 || time.Until(job.WaitingFor[0].Until).Round(time.Hour) != 72*time.Hour {
 			t.Errorf("the waiting job is %+v", job)
 		}
-		wantPost(q.Leader, "/v1/queues/q/signals/another?key=acme&id=x", "", http.StatusCreated)
+		harness.WantMentions(t, "fairlead job", q.Member.MustRun("job", "q", "--id", "x"), "to wait for a signal", "approval until", "steps cost")
+		harness.WantText(t, q.Leader.MustRun("signal", "q", "another", "--key", "acme", "--id", "x"), `"duplicate":false`)
 		time.Sleep(10 * time.Second)
 		_, err := harness.ClientOf(q.Leader.Socket).Signal(t.Context(), "q", client.JobRef{ID: "x", Key: new("acme")}, "approval", "yes")
 		harness.Equal(t, "the signal's error", err, nil)

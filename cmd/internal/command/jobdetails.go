@@ -39,6 +39,10 @@ func formatPause(j *api.Job) string {
 	switch j.Paused {
 	case api.PauseSleep:
 		return "to sleep until " + cmp.Or(formatTime(j.PausedUntil), "now")
+	case api.PauseSignal:
+		return "to wait for a signal"
+	case api.PauseBudget:
+		return "until the budget allows its next step"
 	case api.PauseGiveWay:
 		return "to give way to another job"
 	case api.PauseStopping:
@@ -81,10 +85,7 @@ func printJob(w io.Writer, j *api.Job) {
 		line("attempt "+strconv.Itoa(attempt.Attempt), describeAttempt(attempt))
 		line("  error", attempt.Error)
 	}
-	for _, step := range j.Steps {
-		line("step", formatTime(step.At)+" "+printable(step.Name))
-		line("  value", string(step.Value))
-	}
+	printSteps(line, j)
 	line("progress", string(j.Progress))
 	line("next at", formatTime(j.NextAt))
 	line("ended", formatTime(j.EndedAt))
@@ -100,6 +101,27 @@ func printJob(w io.Writer, j *api.Job) {
 		line("payload", *j.Data)
 	} else if len(j.DataBase64) > 0 {
 		line("payload", "not text: use -o json to print it as base64")
+	}
+}
+
+// printSteps passes the job's steps, their costs and its waits for signals to the function that prints a line.
+func printSteps(line func(name, value string), j *api.Job) {
+	for _, step := range j.Steps {
+		label := "step"
+		if step.Signal {
+			label = "signal"
+		}
+		line(label, formatTime(step.At)+" "+printable(step.Name))
+		if step.Cost != nil {
+			line("  cost", strconv.FormatInt(*step.Cost, 10))
+		}
+		line("  value", string(step.Value))
+	}
+	if j.StepsCost > 0 {
+		line("steps cost", strconv.FormatInt(j.StepsCost, 10))
+	}
+	for _, wait := range j.WaitingFor {
+		line("waits for", printable(wait.Name)+" until "+formatTime(wait.Until))
 	}
 }
 

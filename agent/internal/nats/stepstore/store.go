@@ -58,6 +58,15 @@ func (s *Store) subjects(ctx context.Context, filter string) ([]string, error) {
 	return slices.Collect(maps.Keys(info.State.Subjects)), nil
 }
 
+// Size returns the number of messages in the stream, and its last sequence.
+func (s *Store) Size(ctx context.Context) (messages, last uint64, err error) {
+	info, err := s.Wire.Info(ctx, s.stream(), "", 0)
+	if err != nil {
+		return 0, 0, err
+	}
+	return info.State.Messages, info.State.LastSeq, nil
+}
+
 // PrepareHeir reports whether the owner has steps that a retry can pass on. A missing stream counts as empty. If the
 // stream has no room for the record of an heir, it returns [ErrFull], so that the retry can fail before it queues a job.
 func (s *Store) PrepareHeir(ctx context.Context, o Owner) (hasSteps bool, err error) {

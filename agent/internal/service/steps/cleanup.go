@@ -126,6 +126,7 @@ func (c *cleaner) takeLocked() (r *run) {
 func (svc *Service) Sweep(ctx context.Context, queue string, ledDefinition func() (config.Queue, bool)) {
 	var started uint64  // the queue's starts as of the last sweep
 	var hadReserve bool // a newer reserve may belong to a flood that the queue's counts do not show yet
+	var last lastSweep
 	for pause := minSweepPause; ; {
 		select {
 		case <-time.After(pause):
@@ -135,7 +136,7 @@ func (svc *Service) Sweep(ctx context.Context, queue string, ledDefinition func(
 		began := time.Now()
 		if def, leads := ledDefinition(); leads && def.Steps != nil {
 			s := svc.streamOf(queue)
-			swept, err := s.sweep(ctx)
+			swept, err := svc.sweepUnlessIdle(ctx, &def, &last)
 			p := svc.node.Member(queue).Position()
 			switch {
 			case err != nil:

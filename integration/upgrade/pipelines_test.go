@@ -1,0 +1,53 @@
+package upgrade
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/integration/internal/harness"
+)
+
+func TestAnOlderLeaderLetsNoStepRunForFreeAndLosesNoSignal(t *testing.T) {
+	binary := harness.ReleasedAgent(t, harness.WithSteps)
+	harness.Parallel(t)
+	server := harness.StartNATS(t)
+	run := func(id, binary string) *harness.Agent {
+		a := harness.StartAgent(t, harness.Settings{ID: id, NATS: server.URL, Binary: binary, YAML: "queues: [{name: q, steps: true}]\n"})
+		harness.Eventually(t, "the queue has a leader", harness.Timeout, func() bool { return a.AdminCall("GET", "/v1/queues/q", "", new(api.QueueStatus)) == nil })
+		return a
+	}
+	old := run("old", binary)
+	a := run("new", "")
+	post := func(path string) string {
+		_, text, err := a.Call(a.HTTP, "POST", path, nil)
+		harness.Equal(t, path, err, nil)
+		return string(text)
+	}
+	if refusal := a.AdminCall("POST", "/v1/queues/q/kinds/mail/pause", "", new(api.Paused)); refusal == nil || len(a.Queue("q").Controls.PausedKinds) > 0 {
+		t.Errorf("a kind is paused, although the leader ignores that: %v", refusal)
+	}
+	a.Submit("x")
+	job := "/v1/messages/" + a.App("q").Hold(1)[0].Token
+	var wait api.SignalWait
+	if err := json.Unmarshal([]byte(post(job+"/signals/go/wait?timeout=1d")), &wait); err != nil || wait.Until.IsZero() || time.Until(wait.Until) > time.Minute {
+		t.Errorf("the job should poll, because the leader cannot wake it: %+v, %v", wait, err)
+	}
+	harness.WantText(t, post("/v1/queues/q/signals/go?key=acme&id=x"), "send it again", "finish the upgrade")
+	harness.WantText(t, post(job+"/steps/a/charge?cost=5"), "already_settled", "finish the upgrade")
+
+	old.Stop()
+	d := a.App("q").Hold(1)[0]
+	job = "/v1/messages/" + d.Token
+	harness.Equal(t, "the attempt", d.Attempt, 1)
+	harness.WantText(t, post(job+"/signals/go/wait?timeout=1d"), `{"value":true}`)
+	harness.WantText(t, post(job+"/steps/a/charge?cost=5"), `{"charged":true}`)
+	a.SettleOne(d, api.Settlement{Result: api.Snooze, Delay: "0s", Pause: api.PauseBudget})
+
+	a.Stop()
+	old = run("old", binary) // the journal has an open charge, and the stream of steps a signal
+	again := old.App("q").Hold(1)[0]
+	harness.Equal(t, "the job after a rollback", again.Seq, d.Seq)
+	old.Step(again, "go", "1")
+}
