@@ -63,7 +63,8 @@ export interface Job {
   lock?: string; lock_limit?: number;
   ahead?: number; held_back?: HeldBack; progress?: unknown; output?: unknown; output_dropped?: boolean; snooze_reason?: string;
   paused?: string; paused_until?: string;
-  place?: number; expected_at?: string; at_least?: boolean; steps?: { name: string; at: string }[];
+  place?: number; expected_at?: string; at_least?: boolean; steps?: { name: string; at: string; cost?: number; signal?: boolean }[];
+  waiting_for?: { name: string; until: string }[];
 }
 export interface JobPage { jobs: Job[]; next?: string; note?: string; withheld?: boolean; letter_gone?: boolean }
 

@@ -23,7 +23,14 @@ const ENDINGS = {
 export const hasEnded = (job) => !['delayed', 'waiting', 'running', 'retrying'].includes(job.state);
 
 /** Why a job that has begun is waiting again. @type {Record<string, string>} */
-const PAUSES = { sleep: 'Its sleep has ended. ', give_way: 'Paused to give way to another job. ', stopping: 'Paused because its worker stopped. ' };
+const PAUSES = {
+  sleep: 'Its sleep has ended. ', give_way: 'Paused to give way to another job. ', stopping: 'Paused because its worker stopped. ',
+  signal: 'Its wait has ended. ', budget: 'Paused until the budget allows its next step. ',
+};
+
+/** @type {(job: Job) => string} */
+const awaitedSignals = ({ waiting_for: waits = [] }) =>
+  waits.map(({ name, until }) => `Waiting for the signal “${visible(name)}” until ${dates.format(new Date(until))}.`).join(' ');
 
 /** @type {(job: Job, queue: Queue) => string} */
 function whyItWaits(job, queue) {
@@ -44,6 +51,7 @@ export function summary(job, queue, now) {
     case 'waiting': return `${PAUSES[job.paused ?? ''] ?? ''}${whyItWaits(job, queue)}`;
     case 'running': return `Attempt ${job.attempt} is running.`;
     case 'retrying':
+      if (job.paused === 'signal' && job.waiting_for) return awaitedSignals(job);
       if (job.paused) return `${job.paused === 'sleep' ? 'Sleeping' : 'Paused'}: it resumes ${next}.`;
       return job.snooze_reason ? `Snoozed: it may run again ${next}. Reason: ${visible(job.snooze_reason)}` : `Backing off: the next attempt may start ${next}.`;
     case 'done': return `Finished after ${plural(job.attempt, 'attempt')}.`;
@@ -69,7 +77,8 @@ const timestamp = (time) => h('time', { datetime: time, title: time }, dates.for
 
 /** Lists the steps that the job has stored, with their names as the app wrote them. @type {(job: Job) => HTMLElement} */
 export const storedSteps = ({ steps = [] }) => h('ol.timeline', {},
-  ...steps.map(({ name, at }) => h(`li.${TONES.done}`, {}, h('div', {}, h('bdi', {}, visible(name)), timestamp(at)))));
+  ...steps.map(({ name, at, cost, signal }) => h(`li.${TONES.done}`, {}, h('div', {},
+    h('span', {}, signal && 'Wait for ', h('bdi', {}, visible(name)), cost !== undefined && `, cost ${cost}`), timestamp(at)))));
 
 /** @type {(tone: string, title: string, time?: string, ...body: Child[]) => HTMLElement} */
 const step = (tone, title, time, ...body) => h(`li.${tone}`, {},
