@@ -16,6 +16,10 @@ const (
 	maxProbePause   = time.Second
 	// rivalPatience is how long a capsule stays slow although no other worker has succeeded. Their first jobs take time.
 	rivalPatience = 30 * time.Second
+	// stragglerTime is how long after the first failure an ack proves nothing, because its job may be older than the fault.
+	stragglerTime = time.Second
+	// newsTime is how long it takes to hear that other capsules are failing too. Until then, their failures look like bad jobs.
+	newsTime = 150 * time.Millisecond
 )
 
 // slowdown is the state from which a capsule decides whether to take only probes from one queue.
@@ -23,6 +27,7 @@ type slowdown struct {
 	hasRival   bool // another capsule asks for the queue's jobs, and is not failing
 	failures   int  // the queue's part of the capsule's failed attempts in a row
 	lifted     bool // the leader's last answer blamed the jobs, or said that nobody succeeds
+	proven     bool // jobs like one that failed here have succeeded elsewhere meanwhile, so bad jobs are no excuse
 	asking     bool
 	since      time.Time // when the first of those attempts failed
 	probePause time.Duration
@@ -41,7 +46,7 @@ func (c *Capsule) SetHasRival(queue string, has bool) {
 func (c *Capsule) Failed(m *broker.Message, how queue.Result) {
 	c.updateSource(m.Queue, func(s *source, now time.Time) {
 		if s.slow.failures++; s.slow.failures == 1 {
-			s.slow.since = now
+			s.slow.since, s.slow.proven = now, false
 		}
 		if how == queue.Lost && now.Sub(c.lastFailure) < lossMergeWindow {
 			return
@@ -86,7 +91,14 @@ func (c *Capsule) reviewSlowdown(s *source, m *broker.Message) {
 			if s.slow.asking = false; err != nil {
 				return
 			}
-			s.slow.lifted = o == nil || o.FailedInARow > s.slow.failures+c.concurrency || !o.Succeeding && now.Sub(s.slow.since) >= rivalPatience
+			if o == nil {
+				s.slow.lifted = true
+				return
+			}
+			failingFor := now.Sub(s.slow.since)
+			s.slow.proven = s.slow.proven || o.SinceAck < failingFor-stragglerTime
+			badJobs := !s.slow.proven && o.FailedInARow > s.slow.failures+c.concurrency && (s.slow.lifted || failingFor >= newsTime)
+			s.slow.lifted = badJobs || !o.Succeeding && failingFor >= rivalPatience
 		})
 	}()
 }

@@ -49,5 +49,5 @@ func isInKindGrace(m *broker.Message, reason string) bool {
 // putOff returns the snooze that replaces such a failure. No handler has run, so it costs nothing.
 func putOff(m *broker.Message, reason string) queue.Settlement {
 	delay := min(max(dueFor(m)/10, minPutOff), maxPutOff)
-	return queue.Settlement{Result: queue.Snooze, Delay: delay, Reason: reason, Cost: new(int64(0))}
+	return queue.Settlement{Result: queue.Snooze, Delay: delay, Reason: reason, NoWork: true}
 }

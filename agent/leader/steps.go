@@ -35,8 +35,8 @@ func (l *leader) handleSteps(r *StepRequest, reply func(*Answer)) {
 		l.q.CorrectSteps(now, r.Seq, r.Stored)
 	case r.Signal:
 		l.q.Signal(now, r.Seq)
-	default:
-		a.Wakes = l.fleet.countLacking(signalsAbility) == 0
+	default: // signals came in the same release as paused kinds, so what the journal shows about those holds for both
+		a.Wakes = l.fleet.countLacking(signalsAbility) == 0 && (l.hasDiscoveredFleet(now) || l.features.of[pausedKindsFeature].understood)
 		reply(l.stampAnswer(Answer{Steps: a}))
 		return
 	}

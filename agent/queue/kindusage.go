@@ -56,6 +56,8 @@ func (q *Queue) kindStats() (list []api.KindStat) {
 type Outcomes struct {
 	// FailedInARow counts the failed attempts since the last ack, of the job's tenant or of its kind, whichever has more.
 	FailedInARow int `json:"failed_in_a_row"`
+	// SinceAck is the time within which both the tenant and the kind have had an ack. It is decades if one has had none.
+	SinceAck time.Duration `json:"since_ack"`
 	// Succeeding is true if a worker has recently acked any job of the queue, or if the leader is too new to know.
 	Succeeding bool `json:"succeeding"`
 }
@@ -65,9 +67,10 @@ func (q *Queue) OutcomesOf(now time.Time, key, kind string) Outcomes {
 	q.advance(now)
 	o := Outcomes{Succeeding: q.at < q.usage.succeedsUntil}
 	for _, m := range []*meter{q.usage.tenants[key], q.usage.kinds[kind]} {
-		if m != nil {
-			o.FailedInARow = max(o.FailedInARow, m.failedInARow)
+		if m == nil {
+			m = new(meter)
 		}
+		o.FailedInARow, o.SinceAck = max(o.FailedInARow, m.failedInARow), max(o.SinceAck, q.at.Sub(m.ackedAt))
 	}
 	return o
 }

@@ -231,6 +231,7 @@ func (g *LockGate) syncJob(seq uint64, before *jobs.Job, heldBefore string, stat
 	case heldBefore == "":
 		g.table.Hold(seq, holds)
 	default:
+		g.table.Forget(seq) // a holder is in a wait list while its kind is paused
 		g.table.Release(seq, heldBefore, before.Group.Level)
 	}
 }

@@ -93,6 +93,9 @@ func (o *lockModel) publish(t *rapid.T) {
 // pull takes one job at a time, and reports whether there was any.
 func (o *lockModel) pull(t *rapid.T) bool {
 	got := o.next(1)
+	if ghosts := o.count(func(m *Message) bool { return o.q.state.Finished.Has(m.Seq) && o.q.locks.table.IsBlocked(m.Seq) }); ghosts > 0 {
+		t.Fatalf("%d ended jobs count as blocked", ghosts)
+	}
 	for _, m := range o.all {
 		if o.ready(m) && !o.waitsForIsolation(m, len(got) > 0) && !o.reservedForAnother(m) && (len(got) == 0 || o.address(m).Level < got[0].Level) {
 			t.Fatalf("%d (%s, lock %q) is ready, and the take got %d jobs", m.Seq, m.Line, m.Lock, len(got))

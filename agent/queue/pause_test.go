@@ -70,7 +70,7 @@ func TestOnlyASleepingJobCanExpireOrBeEvictedOrReplaced(t *testing.T) {
 					}
 					return
 				}
-				for _, how := range []Settlement{{Result: Unused}, {Pause: pause}, {Result: Ack}} {
+				for _, how := range []Settlement{{Result: Unused}, {NoWork: true}, {Pause: pause}, {Result: Ack}} {
 					if job = s.resume(job); !job.Expires.IsZero() || job.Attempt != 1 {
 						t.Errorf("it resumed in attempt %d, and expires at %v", job.Attempt, job.Expires)
 					}

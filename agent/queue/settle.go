@@ -41,7 +41,7 @@ type Settlement struct {
 	Witness    Witness // set with Crashed
 	Stop       Stop    // for Lost
 	// Pause is set if a Snooze is a pause between the job's steps. Progress is then the job's latest progress, or "".
-	// NoWork is true if the job sleeps although the run has begun no new step.
+	// NoWork is true if the job sleeps although the run has begun no new step, or is put off without a run.
 	Pause    journal.Pause
 	NoWork   bool
 	Progress api.JSON
@@ -117,6 +117,9 @@ func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 	// The key of an erased tenant may belong to a new tenant by now, so the job affects only the queue as a whole.
 	erased := q.jobs.Cancelled(j.Seq) && j.Seq <= q.accounts.get(key).ErasedTo
 	recognizeGivingWay(j, &how)
+	if how.NoWork && how.Pause == 0 { // no handler has run, so any earlier pause goes on
+		how.Pause = r.Past.Pause
+	}
 	paid := q.correctCharge(j, r, &how, erased)
 	switch scope := scopeOf(&how); {
 	case scope == journal.OfQueue:

@@ -5,6 +5,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/fairshare"
 )
 
 // StepCost is the declared or the actual cost of one of a job's steps.
@@ -14,7 +15,7 @@ type StepCost struct {
 }
 
 // nextStep is the StepCharge.Step of the cost for which a job pauses. It is charged when the job resumes, and the run's
-// first step with a cost takes it over. Tying it to one name could keep parallel steps from ever beginning.
+// steps draw on it while it lasts. Tying it to one name could keep parallel steps from ever beginning.
 const nextStep = ""
 
 // ChargeStep charges the declared cost of a step that the running job seq is about to begin, and reports whether it did.
@@ -25,19 +26,22 @@ func (q *Queue) ChargeStep(now time.Time, seq uint64, step StepCost) bool {
 	if earlier, _ := q.state.ChargeOf(seq, step.Step); earlier.Run == run {
 		return true
 	}
-	charge, refusedOrPrepaid := q.state.ChargeOf(seq, nextStep)
-	switch {
-	case charge.At != 0:
+	charge := journal.StepCharge{Step: step.Step, At: q.at, Run: run}
+	switch prepaid, _ := q.state.ChargeOf(seq, nextStep); {
+	case prepaid.At != 0 && prepaid.Cost >= step.Cost:
+		charge.At, charge.Cost, charge.Forgiven = prepaid.At, step.Cost, min(prepaid.Forgiven, step.Cost)
+		prepaid.Cost, prepaid.Forgiven, prepaid.Closed = prepaid.Cost-step.Cost, prepaid.Forgiven-charge.Forgiven, prepaid.Cost == step.Cost
+		q.recordCharge(seq, prepaid)
+	case prepaid.At != 0:
+		q.changeCharge(j, prepaid, 0)
 		q.closeCharge(seq, nextStep)
-	case refusedOrPrepaid && charge.Run == run: // the job is about to pause for a parallel step
+	case prepaid.Run == run: // the job is about to pause for a parallel step
 		return false
-	case step.Cost > 0 && !q.maySpend(shareOfJob(j), step.Cost):
+	}
+	if step.Cost > charge.Cost && !q.maySpend(shareOfJob(j), step.Cost) {
 		q.recordCharge(seq, journal.StepCharge{Step: nextStep, Cost: step.Cost, Run: run})
 		return false
-	default:
-		charge = journal.StepCharge{At: q.at}
 	}
-	charge.Step, charge.Run = step.Step, run
 	q.recordCharge(seq, q.changeCharge(j, charge, step.Cost))
 	return true
 }
@@ -88,6 +92,9 @@ func (q *Queue) changeCharge(j *jobs.Job, charge journal.StepCharge, cost int64)
 	t := shareOfJob(j).tenant
 	forgiven := q.accounts.replaceQueueCharge(charge.Cost, charge.Cost-charge.Forgiven, cost, charge.At)
 	q.accounts.chargeTenant(t, tokenBucket{}, cost-charge.Cost, charge.At)
+	if j.Ticket == (fairshare.Ticket{}) && q.sched.byCost { // the job has started under an earlier scheduler
+		j.Ticket = fairshare.TicketOf(q.currentWeight(t))
+	}
 	q.sched.correct(j, 1+charge.Cost, 1+cost) // the scheduler takes a cost of 0 for 1
 	q.refreshTenant(t)
 	charge.Cost, charge.Forgiven = cost, max(charge.Forgiven+min(cost-charge.Cost, 0), 0)+forgiven
@@ -104,20 +111,18 @@ func (q *Queue) prepayStep(seq uint64, run journal.Delivery) {
 // endStepCharges refunds a prepayment that the ending run has not used. It returns the declared costs of the run's steps
 // that have failed or were cut off. Those charges stay open, because a step may be stored although its correction is lost.
 func (q *Queue) endStepCharges(j *jobs.Job, run journal.Delivery, how *Settlement) (kept int64) {
-	if charge, ok := q.state.ChargeOf(j.Seq, nextStep); ok {
-		if charge.At != 0 {
-			q.changeCharge(j, charge, 0)
-		}
-		if how.Result != Unused && how.Pause != journal.ForBudget {
-			q.closeCharge(j.Seq, nextStep)
-		} else if charge.At != 0 {
-			q.recordCharge(j.Seq, journal.StepCharge{Step: nextStep, Cost: charge.Cost})
-		}
-	}
 	for _, charge := range q.state.Charges[j.Seq] {
 		if charge.Run == run && charge.Step != nextStep {
 			kept += charge.Cost
 		}
+	}
+	next, ok := q.state.ChargeOf(j.Seq, nextStep)
+	if next.At != 0 {
+		q.changeCharge(j, next, 0)
+	}
+	if ok {
+		// The failed steps run again first. Unless they are prepaid too, the job would never get past them.
+		q.recordCharge(j.Seq, journal.StepCharge{Step: nextStep, Cost: next.Cost + kept, Closed: how.Result != Unused && how.Pause != journal.ForBudget})
 	}
 	return kept
 }

@@ -61,6 +61,7 @@ func TestATenantPaysWhatItsStepsUsed(t *testing.T) {
 			}
 			want += used[0].Cost
 		}
+		s.end(job, Settlement{}) // this refunds the rest of a prepayment
 		if paid := s.q.state.Ledger.Queue.Spent + s.q.accounts.get("a").Spent; paid != want || len(s.q.state.Charges) > 0 {
 			t.Fatalf("paid %d, want %d; open: %v", paid, want, s.q.state.Charges)
 		}
@@ -84,6 +85,7 @@ func TestStepsKeepTheBoundAndShareTheBudget(t *testing.T) {
 					s.end(job, Settlement{Pause: journal.ForBudget})
 					return true
 				}
+				s.q.CorrectSteps(s.now, job.Seq, []StepCost{{fmt.Sprint(len(begins)), cost}})
 				steps[job.Key]++
 				begins = append(begins, s.now)
 				return false
@@ -112,6 +114,25 @@ func TestARunningJobLeavesTheLastOfTheBudgetToAWaitingTenant(t *testing.T) {
 	s.end(job, Settlement{Pause: journal.ForBudget})
 	if got := s.next(1); got[0].Key != "b" || !s.q.ChargeStep(s.now, s.resume(job).Seq, StepCost{"2", 60}) {
 		t.Error("want b to start, and then a to resume with its step paid")
+	}
+}
+
+func TestAPrepaymentCoversTheRefusedStepAndTheFailedOnesOnly(t *testing.T) {
+	s := newStream(t, withBudget(true, config.CostRate{Cost: 6000, Per: time.Minute}, 10))
+	s.publishCosting(1, "p0.a", 0)
+	job := s.next(1)[0]
+	for _, want := range []string{"true false false", "true true false"} { // the handler catches the failure of its first step
+		charge := func(name string) bool { return s.q.ChargeStep(s.now, job.Seq, StepCost{name, 600}) }
+		if got := fmt.Sprint(charge("primary"), charge("fallback"), charge("third")); got != want {
+			t.Errorf("charged: %s, want %s", got, want)
+		}
+		s.end(job, Settlement{Pause: journal.ForBudget})
+		s.now = s.q.Due(s.now)
+		s.resume(job)
+	}
+	s.publishCosting(1, "p0.b", 0)
+	if s.q.ChargeStep(s.now, job.Seq, StepCost{"large", 5000}) {
+		t.Error("a small prepayment admits a large step out of turn")
 	}
 }
 

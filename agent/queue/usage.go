@@ -35,6 +35,7 @@ type meter struct {
 	pauses        uint64
 	recentResumes float64
 	failedInARow  int // failed attempts since the last ack
+	ackedAt       journal.Instant
 }
 
 func newMeter(now journal.Instant, key string) *meter {
@@ -239,7 +240,7 @@ func (u *meters) settle(now journal.Instant, j *jobs.Job, key string, s *Settlem
 		switch s.Result {
 		case Ack:
 			m.Acked++
-			m.failedInARow = 0
+			m.failedInARow, m.ackedAt = 0, now
 		case Snooze:
 			m.Snoozed++
 			m.RecentSnoozed++

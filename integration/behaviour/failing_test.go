@@ -38,6 +38,9 @@ func startPods(t *testing.T, queue string, capsules ...string) (pods []*pod) {
 				return errors.New("failed")
 			}
 			time.Sleep(100 * time.Millisecond)
+			if m.Kind == "long" {
+				time.Sleep(5 * time.Second)
+			}
 			p.acks.Add(1)
 			return nil
 		})
@@ -110,6 +113,19 @@ func TestASickPodLosesItsConsumerPriority(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) { checkASickPod(t, 800, "consumer_priority: 1") })
 }
 
+func TestTwoSickPodsDoNotExcuseEachOther(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		pods := startPods(t, "retry: {backoff: [1h]}", "", "", "")
+		pods[1].sick.Store(true)
+		pods[2].sick.Store(true)
+		pods[0].BatchText("q", []byte(strings.Repeat(`{"data":"","kind":"long"}`+"\n", 2000)))
+		awaitAcks(t, pods, 1)
+		if n := pods[1].attempts.Load() + pods[2].attempts.Load(); n > 200 {
+			t.Errorf("the sick pods took %d attempts before the first job had succeeded", n)
+		}
+	})
+}
+
 func TestWhenAFailingPodKeepsItsSpeed(t *testing.T) {
 	for name, capsules := range map[string][]string{"alone": {""}, "all fail": {"", ""}, "turned off": {"failing_after: 0", ""}} {
 		harness.RunVirtually(t, name, func(t *testing.T) {
@@ -139,6 +155,7 @@ func TestBadJobsSlowNoHealthyPod(t *testing.T) {
 					took = append(took, time.Since(began))
 				})
 			}
+			t.Log(took)
 			if len(took) == 2 && took[1]*9/10 > took[0] {
 				t.Errorf("beside a bad %s, with fair_share %t, the good jobs took %v instead of %v", blamed, fair, took[1], took[0])
 			}

@@ -34,12 +34,13 @@ func TestAnOlderLeaderLetsNoStepRunForFreeAndLosesNoSignal(t *testing.T) {
 	if err := json.Unmarshal([]byte(post(job+"/signals/go/wait?timeout=1d")), &wait); err != nil || wait.Until.IsZero() || time.Until(wait.Until) > time.Minute {
 		t.Errorf("the job should poll, because the leader cannot wake it: %+v, %v", wait, err)
 	}
-	harness.WantText(t, post("/v1/queues/q/signals/go?key=acme&id=x"), "send it again", "finish the upgrade")
+	harness.WantText(t, post("/v1/queues/q/signals/go?key=acme&id=x"), "broker_unavailable", "finish the upgrade")
 	harness.WantText(t, post(job+"/steps/a/charge?cost=5"), "already_settled", "finish the upgrade")
 
 	old.Stop()
 	d := a.App("q").Hold(1)[0]
 	job = "/v1/messages/" + d.Token
+	harness.WantText(t, post("/v1/queues/q/signals/go?key=acme&id=x"), `"duplicate":false`)
 	harness.Equal(t, "the attempt", d.Attempt, 1)
 	harness.WantText(t, post(job+"/signals/go/wait?timeout=1d"), `{"value":true}`)
 	harness.WantText(t, post(job+"/steps/a/charge?cost=5"), `{"charged":true}`)

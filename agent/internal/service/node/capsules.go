@@ -3,11 +3,13 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/capsule"
 	"github.com/fairlead/fairlead/agent/delivery"
+	"github.com/fairlead/fairlead/agent/group"
 	"github.com/fairlead/fairlead/agent/internal/core/adhoc"
 	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 	"github.com/fairlead/fairlead/agent/leader"
@@ -57,7 +59,7 @@ func (n *Node) newCapsule(cc config.Capsule, memberOf func(queue string) *Member
 		Demand:    func(on bool) { n.Group.SetDemand(name, on) },
 		Failing:   func(on bool) { n.Group.SetFailing(name, on) },
 		FailsJobs: func(on bool) { n.Group.SetFailsJobs(name, on) },
-		Outcomes:  n.askOutcomes,
+		Outcomes:  func(m *broker.Message) (*queue.Outcomes, error) { return n.askOutcomes(name, m) },
 		Want:      func(queue string, want bool) { n.Leases.Want(name, queue, want) },
 		Idle: func(queue string) {
 			if candidate := n.Leases.Find(name, queue); candidate != nil {
@@ -74,12 +76,15 @@ func (n *Node) newCapsule(cc config.Capsule, memberOf func(queue string) *Member
 	return c
 }
 
-// askOutcomes implements [capsule.Options.Outcomes].
-func (n *Node) askOutcomes(m *broker.Message) (*queue.Outcomes, error) {
+// askOutcomes implements [capsule.Options.Outcomes] for the named capsule. It divides the failures among all failing
+// capsules, so that two sick workers do not excuse each other.
+func (n *Node) askOutcomes(name string, m *broker.Message) (*queue.Outcomes, error) {
 	answer, err := n.AskLeader(n.Life, m.Queue, leader.Do{Outcomes: &leader.OutcomesQuery{Key: m.Key, Kind: m.Kind}}.Optional())
-	if err != nil {
+	if err != nil || answer.Outcomes == nil {
 		return nil, err
 	}
+	rivals, _ := n.Group.Rivals(m.Queue, name)
+	answer.Outcomes.FailedInARow /= 1 + len(slices.DeleteFunc(rivals, func(p group.Peer) bool { return !p.FailsJobs }))
 	return answer.Outcomes, nil
 }
 

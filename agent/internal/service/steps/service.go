@@ -30,8 +30,9 @@ const giveWayTimeout = 500 * time.Millisecond
 type Service struct {
 	node *node.Node
 	// runs has a *run for each delivery of this agent that has used its steps, by its *broker.Message.
-	runs    sync.Map
-	streams sync.Map // queue name -> *stream
+	runs      sync.Map
+	signalled sync.Map // recipient -> *run; see runOfRecipient
+	streams   sync.Map // queue name -> *stream
 }
 
 // New returns a Service that acts through n.
@@ -168,15 +169,6 @@ func (svc *Service) newRun(def *config.Queue, owner stepstore.Owner, seq uint64,
 	return r
 }
 
-// ownerOf returns the owner of the steps of a job that was just looked up.
-func ownerOf(ctx context.Context, store *stepstore.Store, job *api.Job) (stepstore.Owner, error) {
-	owner, inherited, err := store.Inherited(ctx, job.Key, job.Seq)
-	if !inherited {
-		owner = stepstore.OwnerOf(job.Key, job.Seq, job.EnqueuedAt, "")
-	}
-	return owner, err
-}
-
 // StepsOf returns the steps of a job that was just looked up, with their values. Only unfinished and dead jobs have
 // any. It also sets the job's StepsCost and WaitingFor.
 func (svc *Service) StepsOf(ctx context.Context, job *api.Job) ([]api.Step, error) {
@@ -194,7 +186,10 @@ func (svc *Service) lookUp(ctx context.Context, job *api.Job, read func(*stepsto
 		return nil, nil
 	}
 	store := svc.node.Client.Steps(job.Queue)
-	owner, err := ownerOf(ctx, store, job)
+	owner, inherited, err := store.Inherited(ctx, job.Key, job.Seq)
+	if !inherited {
+		owner = stepstore.OwnerOf(job.Key, job.Seq, job.EnqueuedAt, "")
+	}
 	var steps []api.Step
 	if err == nil {
 		steps, err = read(store, ctx, owner)

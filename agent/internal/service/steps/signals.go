@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,9 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/delivery"
+	"github.com/fairlead/fairlead/agent/internal/nats/stepstore"
+	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 	"github.com/fairlead/fairlead/agent/internal/service/node/leadercall"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/config"
@@ -16,6 +20,9 @@ import (
 
 // A wait has two records. The job stores the deadline and then reads the outcome. The sender stores the outcome and then
 // reads the deadline. So either the job sees the signal, or the sender sees the wait and has the leader wake the job.
+
+// recipientLife is how long senders trust what they know about the sizes of a job's steps.
+const recipientLife = 5 * time.Second
 
 // timedOut is the outcome of a wait that no signal has ended.
 const timedOut = "null"
@@ -95,11 +102,14 @@ func (svc *Service) Signal(ctx context.Context, def *config.Queue, to *api.JobWa
 	if err != nil {
 		return nil, err
 	}
-	owner, err := ownerOf(ctx, svc.streamOf(def.Name).store, job)
-	if err != nil {
-		return nil, storeError(def.Name, err)
+	if _, err := svc.askLeader(ctx, def.Name, leader.StepRequest{}); err != nil { // an older leader could not wake the job
+		return nil, err
 	}
-	r, outcome := svc.newRun(def, owner, job.Seq, job.Lock), outcomeOf(name, string(value))
+	r, err := svc.runOfRecipient(ctx, def, job)
+	if err != nil {
+		return nil, err
+	}
+	outcome := outcomeOf(name, string(value))
 	deadline, err := r.get(ctx, deadlineOf(name, 0))
 	if err != nil {
 		return nil, err
@@ -111,6 +121,8 @@ func (svc *Service) Signal(ctx context.Context, def *config.Queue, to *api.JobWa
 	switch {
 	case errors.Is(err, errAboveShare):
 		return nil, &api.Error{Code: api.CodeQueueFull, Reason: api.ReasonShare, Message: "the signal was not stored, because " + err.Error()}
+	case errors.As(err, new(*delivery.PauseError)):
+		return nil, &api.Error{Code: api.CodeBroker, Message: "the signal was not stored, so send it again later: " + err.Error()}
 	case err != nil:
 		return nil, err
 	case string(outcome.Value) == timedOut:
@@ -135,10 +147,42 @@ func (svc *Service) wakeRecipient(ctx context.Context, r *run, name string, dead
 	}
 	// Usually the job has not reached its wait. But it may have timed out and ended, which deletes both records.
 	ended, err := r.stream.holders.Ended(ctx, []uint64{r.seq})
-	if len(ended) > 0 {
-		return errors.New("the job has ended at the same moment")
+	if len(ended) == 0 {
+		return err
 	}
-	return err
+	// If that deletion takes the signal too, the signal was stored before it, and so no timeout can have won.
+	for pause := time.Millisecond; pause < time.Second/2; pause *= 2 {
+		if left, err := r.get(ctx, outcomeOf(name, "")); left == nil {
+			return err
+		}
+		time.Sleep(pause)
+	}
+	return errors.New("the job has ended at the same moment")
+}
+
+type recipient struct {
+	queue string
+	seq   uint64
+	owner stepstore.Owner
+}
+
+// runOfRecipient returns the state of the job's steps. Senders share it for a while, so that many children that signal
+// one parent do not each read all of its steps.
+func (svc *Service) runOfRecipient(ctx context.Context, def *config.Queue, job *api.Job) (*run, error) {
+	owner, ok, err := svc.node.Client.StepOwner(ctx, def, &broker.Message{Queue: def.Name, Seq: job.Seq})
+	if err != nil || !ok {
+		return nil, cmp.Or(apierror.Broker(err), noSuchJob(def))
+	}
+	id := recipient{def.Name, job.Seq, owner}
+	r, shared := svc.signalled.LoadOrStore(id, svc.newRun(def, owner, job.Seq, job.Lock))
+	if !shared {
+		time.AfterFunc(recipientLife, func() { svc.signalled.Delete(id) })
+	}
+	return r.(*run), nil
+}
+
+func noSuchJob(def *config.Queue) error {
+	return &api.Error{Code: api.CodeUnknownJob, Message: "this tenant has no such unfinished job in queue " + def.Name + ": check the key and the id"}
 }
 
 // findRecipient returns the one job in the queue that has the given sequence, or the given tenant and id.
@@ -156,7 +200,7 @@ func (svc *Service) findRecipient(ctx context.Context, def *config.Queue, to *ap
 	case err != nil:
 		return nil, err
 	case len(found) == 0:
-		return nil, &api.Error{Code: api.CodeUnknownJob, Message: "this tenant has no such unfinished job in queue " + def.Name + ": check the key and the id"}
+		return nil, noSuchJob(def)
 	case len(found) > 1:
 		return nil, &api.Error{Code: api.CodeAmbiguousID, Message: "several unfinished jobs have this id: name the job by its seq"}
 	case found[0].State == api.JobDelayed:
