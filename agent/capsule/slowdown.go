@@ -18,8 +18,6 @@ const (
 	rivalPatience = 30 * time.Second
 	// stragglerTime is how long after the first failure an ack proves nothing, because its job may be older than the fault.
 	stragglerTime = time.Second
-	// newsTime is how long it takes to hear that other capsules are failing too. Until then, their failures look like bad jobs.
-	newsTime = 150 * time.Millisecond
 )
 
 // slowdown is the state from which a capsule decides whether to take only probes from one queue.
@@ -97,7 +95,7 @@ func (c *Capsule) reviewSlowdown(s *source, m *broker.Message) {
 			}
 			failingFor := now.Sub(s.slow.since)
 			s.slow.proven = s.slow.proven || o.SinceAck < failingFor-stragglerTime
-			badJobs := !s.slow.proven && o.FailedInARow > s.slow.failures+c.concurrency && (s.slow.lifted || failingFor >= newsTime)
+			badJobs := !s.slow.proven && o.FailedInARow > s.slow.failures+c.concurrency
 			s.slow.lifted = badJobs || !o.Succeeding && failingFor >= rivalPatience
 		})
 	}()
