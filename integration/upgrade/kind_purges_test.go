@@ -25,10 +25,10 @@ func TestOlderAgentsAndLeadersDeleteNothingByKind(t *testing.T) {
 				a.Publish("q", kind, api.HeaderKey, "acme", api.HeaderKind, kind, api.HeaderDelay, "1h")
 			}
 			harness.Equal(t, "the leader", a.Queue("q").Leader, "old")
-			for _, through := range []*harness.Agent{old, a} {
+			for through, exit := range map[*harness.Agent]int{old: 1, a: 69} { // an old leader makes the call unavailable
 				for _, line := range []string{"purge q --kind mail", "purge q --kind mail --key acme", "cancel q --kind mail", "cancel q --kind mail --key acme", "wake q --all"} {
 					_, stderr, code := harness.Command(t, through, strings.Fields(line)...)
-					harness.Equal(t, "the exit code of "+line, code, 1)
+					harness.Equal(t, "the exit code of "+line, code, exit)
 					harness.WantMentions(t, line, strings.ToLower(stderr), "older version", "upgrade")
 				}
 			}

@@ -109,7 +109,7 @@ func TestBehindNginx(t *testing.T) {
 	settings := fmt.Sprintf("dashboard: {url: %q, user_header: X-Forwarded-User, proxy_secret: %s, operators: [olga]}\n", root, proxySecret)
 	a := startAgentWith(t, "orders-7f9c", fmt.Sprintf("{embedded: {store_dir: %q}}", t.TempDir()), settings+queues)
 	startNginx(t, address, a)
-	a.batch("reports", `{"data":"the payload","key":"acme/eu","id":"order-17"}`+"\n")
+	a.batch("reports", `{"data":"the payload","key":"acme/eu","id":"order-17","kind":"mail/send"}`+"\n")
 	a.post(a.takeReport()+"/reject", url.Values{"reason": {"no template"}})
 
 	// Without the proxy, the user header has no effect.
@@ -146,6 +146,10 @@ func TestBehindNginx(t *testing.T) {
 	b.checkBehindProxy("dialog")
 	b.press("Pause")
 	b.reads(".notice", "by olga: templates are <b>broken</b> & missing")
+	b.press("Close")
+	b.click("#kinds button", "Pause…")
+	b.press("Pause")
+	b.reads("main", "The kind mail/send was paused")
 	b.press("Close")
 	b.checkBehindProxy("paused")
 	b.click("a", "Dead letters")
