@@ -403,6 +403,7 @@ tests:
       - {series: 'fairlead_capsule_failing{job="fairlead",instance="a:9464",capsule="main"}', values: '1x10'}
       - {series: 'fairlead_capsule_failing{job="fairlead",instance="b:9464",capsule="main"}', values: '1 1 1 0 1 1 1 0 1 1 1'}
     alert_rule_test:
+      - {eval_time: 4m, alertname: FairleadCapsuleFailing, exp_alerts: []}
       - eval_time: 10m
         alertname: FairleadCapsuleFailing
         exp_alerts:

@@ -68,7 +68,7 @@ const pause = (path, name, paused) => [paused ? 'Resume' : 'Pause', async () => 
 export const changeQueue = (queue) => open(`Queue ${queue.name}`, { waiting: count(queue.waiting), running: count(queue.in_flight) }, '',
   [pause(() => queue.name, queue.name, queue.paused)]);
 
-export const changeKind = (queue, { kind, running, paused }) => open(`Kind ${visible(kind)} of ${queue.name}`, { running: count(running) }, '', [pause(() => {
+export const changeKind = (queue, { kind, running, paused = false }) => open(`Kind ${visible(kind)} of ${queue.name}`, { running: count(running) }, '', [pause(() => {
   if (kind === '.' || kind === '..') throw new Error('A browser cannot send this kind’s name: use the command line.');
   return `${queue.name}/kinds/${encodeURIComponent(kind)}`;
 }, visible(kind), paused)]);

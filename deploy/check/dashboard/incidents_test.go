@@ -10,6 +10,7 @@ import (
 func TestAnOperatorPausesABrokenKindAndWakesAJob(t *testing.T) {
 	const broken = "<i>billing</i>/send_invoice"
 	a := newAgent(t)
+	b := open(t, a, "light") // first, because the figures decay while a browser starts
 	a.batch("reports", strings.Repeat(`{"data":"x","key":"acme","kind":"reports.render"}`+"\n", 11))
 	a.takeReport() // a running job keeps the capsule in use
 	for range 10 {
@@ -19,7 +20,6 @@ func TestAnOperatorPausesABrokenKindAndWakesAJob(t *testing.T) {
 		a.batch("reports", fmt.Sprintf(`{"data":"x","key":"acme","id":"invoice-%d","kind":%q}`+"\n", i, broken))
 		a.post(a.takeReport()+"/nack", url.Values{"reason": {"no template"}, "delay": {"1h"}})
 	}
-	b := open(t, a, "light")
 	look := func(name string) {
 		for _, width := range []int64{phone, desktop} {
 			b.resize(width)

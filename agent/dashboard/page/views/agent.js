@@ -18,7 +18,7 @@ const connection = ({ version, uptime_seconds: uptime, broker }) => facts({
 /** @type {(status: Status) => HTMLElement} */
 const peerTable = ({ peers }) => table('peers', peers, [
   { name: 'Agent', kind: 'name', cell: (p) => visible(p.agent) },
-  { name: 'Capsule', cell: (p) => [visible(p.capsule), p.failing && badge('failing', 'bad')] },
+  { name: 'Capsule', cell: (p) => [visible(p.capsule), p.failing && ' ', p.failing && badge('failing', 'bad')] },
   { name: 'Asks for jobs', cell: (p) => (p.demand ? 'yes' : 'no') },
   { name: 'Priority', cell: (p) => String(p.consumer_priority) },
   { name: 'Queues', kind: 'wide', cell: (p) => p.queues.join(', ') },
@@ -36,7 +36,7 @@ export function agentView(status) {
       card('This agent', '', connection(status)),
       workersCard(),
       card('Capsules', "A capsule is a list of queues that workers take jobs from.", table('capsules', rows, [
-        { name: 'Capsule', kind: 'name', cell: ({ c, first }) => first && [c.name, c.failing && badge('failing', 'bad')] },
+        { name: 'Capsule', kind: 'name', cell: ({ c, first }) => first && [c.name, c.failing && ' ', c.failing && badge('failing', 'bad')] },
         { name: 'Queue', cell: ({ q }) => queueLink(q.name) },
         { name: 'Now', kind: 'wide', cell: ({ c, q }) => visible(q.why || (c.failing && 'its last attempts have all failed') || (c.in_flight || c.credit ? 'working' : 'no app asks for jobs')) },
         { name: 'Running', kind: 'num', cell: ({ c, first }) => first && `${count(c.in_flight)} of ${count(c.concurrency)}` },

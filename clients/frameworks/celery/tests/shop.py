@@ -30,10 +30,14 @@ def make(settings):
     if settings.get("everyone"):
         app.conf.task_queues = [Queue("celery"), Broadcast("everyone")]
     if name := settings.get("new_task"):
-        app.task(name=name, shared=False)(lambda: "deployed")
+        app.task(name=name, shared=False)(deployed)
     if extension := settings.get("extension"):
         getattr(extensions, extension)(app)
     return app
+
+
+def deployed():
+    return "deployed"
 
 
 def note(label, event, **more):
