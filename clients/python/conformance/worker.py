@@ -141,6 +141,10 @@ def sleep_as_ordered(message, entry):
     return message.sleep(entry["name"], entry["then_ms" if message.snoozes and "then_ms" in entry else "sleep_ms"] / 1000)
 
 
+def cost_options(entry):
+    return {"cost": entry.get("cost"), "used": float if entry.get("used") else None}
+
+
 def run_unnamed(message, entry):
     def branch(entries):
         for one in entries:
@@ -193,7 +197,11 @@ def run_step(message, entry):
             return run_unnamed(message, entry)
         if "sleep_ms" in entry or "until" in entry:
             return sleep_as_ordered(message, entry)
-        result = message.step(entry["name"], perform)
+        if "timeout_ms" in entry:
+            return message.wait_for(entry["name"], timeout=entry["timeout_ms"] / 1000)
+        if "to" in entry:
+            return fairlead_client.signal(message.queue, entry["name"], entry["value"], id=entry["to"], key=message.key).duplicate
+        result = message.step(entry["name"], perform, **cost_options(entry))
         return isinstance(result, str) if entry.get("time") else result
 
 
@@ -213,7 +221,11 @@ async def run_step_async(message, entry):
             return await run_unnamed_async(message, entry)
         if "sleep_ms" in entry or "until" in entry:
             return await sleep_as_ordered(message, entry)
-        result = await message.step(entry["name"], perform)
+        if "timeout_ms" in entry:
+            return await message.wait_for(entry["name"], timeout=entry["timeout_ms"] / 1000)
+        if "to" in entry:
+            return (await fairlead_client.signal_async(message.queue, entry["name"], entry["value"], id=entry["to"], key=message.key)).duplicate
+        result = await message.step(entry["name"], perform, **cost_options(entry))
         return isinstance(result, str) if entry.get("time") else result
 
 

@@ -19,6 +19,7 @@ from .aio import (
     purge_async,
     schedule_async,
     set_plan_async,
+    signal_async,
     unschedule_async,
     wait_async,
 )
@@ -26,11 +27,13 @@ from .batch import BatchResult, publish_batch
 from .definitions import JobDefinition, define_job
 from .errors import FairleadError, Paused, Reject, RetryAfter, Snooze
 from .events import Emitted, emit
-from .lookup import Attempt, Job, Step, cancel, job, jobs, purge, wait
+from .lookup import Attempt, AwaitedSignal, Job, Step, cancel, job, jobs, purge, wait
 from .messages import AsyncMessage, Message
 from .plans import set_plan
 from .publishing import Published, publish
 from .scheduling import Schedule, schedule, schedules, unschedule
+from .signalling import Signalled
+from .signalling import signal as signal  # not in __all__, because "import *" would hide the standard module
 from .topics import Broadcast, Subscription, broadcast, subscribe
 from .worker import Worker, run, run_async, work
 
@@ -44,4 +47,5 @@ __all__ = [
     "JobDefinition", "define_job",
     "Emitted", "emit", "emit_async",
     "Paused", "Step", "set_plan", "set_plan_async",
+    "AwaitedSignal", "Signalled", "signal_async",
 ]  # fmt: skip

@@ -18,6 +18,7 @@ from .lookup import Job, Waiting, cancel, job, purge
 from .plans import set_plan
 from .publishing import publish
 from .scheduling import schedule, unschedule
+from .signalling import signal
 from .topics import broadcast
 from .values import Name
 from .waits import waits_of
@@ -48,6 +49,7 @@ emit_async = _awaitable(emit)
 schedule_async = _awaitable(schedule)
 unschedule_async = _awaitable(unschedule)
 set_plan_async = _awaitable(set_plan)
+signal_async = _awaitable(signal)
 
 
 async def wait_async(

@@ -16,6 +16,7 @@ from .lookup import Job, wait
 from .messages import AsyncMessage, Message
 from .publishing import Published, publish
 from .schemas import Schema
+from .signalling import Signalled, signal
 from .values import Name
 
 In = TypeVar("In")
@@ -95,6 +96,14 @@ class JobDefinition(Generic[In, Out]):
     ) -> Out:
         """Like :meth:`result`, for asyncio."""
         return self._read_output(await wait_async(self.queue, seq, id=id, key=key, timeout=timeout, socket=socket))
+
+    def signal(self, name: str, value: object = True, **options: Any) -> Signalled:
+        """Send a signal to a job in this definition's queue. It takes the options of :func:`signal`."""
+        return signal(self.queue, name, value, **options)
+
+    async def signal_async(self, name: str, value: object = True, **options: Any) -> Signalled:
+        """Like :meth:`signal`, for asyncio."""
+        return await asyncio.to_thread(self.signal, name, value, **options)
 
     def _read_payload(self, message: Message) -> Any:
         try:

@@ -112,7 +112,7 @@ class Snooze(_Portable):
 
 
 class Paused(BaseException):
-    """Raised by ``message.step`` and ``message.sleep`` to end this run of the job, which resumes after ``delay`` seconds.
+    """Raised by ``message.step``, ``sleep`` and ``wait_for`` to end this run of the job, which resumes after ``delay`` seconds.
 
     It is no failure, so ``except Exception`` does not catch it. A handler that catches it anyway is snoozed all the same.
     """

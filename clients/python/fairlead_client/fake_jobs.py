@@ -12,10 +12,11 @@ from urllib.parse import unquote
 from .errors import FairleadError, seconds
 from .fake_steps import MemoryStore
 from .lookup import ENDED
-from .messages import Message, moment
+from .messages import Message, moment, written
 from .values import MAX_LOCK, MAX_LOCK_LIMIT
 
 STATES = ENDED | {"delayed", "waiting", "running", "retrying"}
+WAIT_MARGIN = 1  # seconds that keep the end of a short wait in the future, so that its job pauses
 
 
 def _now() -> str:
@@ -62,15 +63,36 @@ class Record:
     reason: str = ""  #: why it is dead
     skipped_seconds: float = 0  #: the total of its snoozes, which have ended at once
     pause: str = ""  #: of its latest settlement
-    wakes_at: datetime | None = None  #: if that was a sleep
+    wakes_at: datetime | None = None  #: if that was a sleep or a wait
+    waits: dict[str, datetime] = field(default_factory=dict)  #: the deadlines of its waits that have no outcome
+    woken: bool = False  #: one of its waits has ended since it last started
+    parked: bool = False  #: it does not start until one of its waits ends
 
     @property
     def shown_state(self) -> str:
         """The state in lookups. A paused job is retrying there, although the fake lets it start at once."""
         return "retrying" if self.pause and self.state == "waiting" else self.state
 
+    def wait(self, name: str, timeout: float) -> dict[str, Any]:
+        """Answer the job's wait for a signal. Time does not end a wait here, unless its timeout is 0."""
+        if self.steps.is_decided(name) or not timeout and name not in self.waits:
+            return self.steps.wait(name, timeout)
+        deadline = datetime.now(timezone.utc) + timedelta(seconds=timeout)
+        self.waits.setdefault(name, deadline)
+        return {"until": written(deadline + timedelta(seconds=self.skipped_seconds + WAIT_MARGIN))}
+
+    def end_wait(self, name: str, value: str) -> dict[str, Any]:
+        """Store JSON text as the outcome of a wait, and return the answer for the sender. "null" stands for a timeout."""
+        duplicate = self.steps.is_decided(name)
+        if self.steps.decide(name, value) is None and value != "null":
+            raise FairleadError("wait_timed_out", f"the wait of job {self.message.seq} for the signal {name!r} has timed out", status=409)
+        if self.waits.pop(name, None):
+            self.woken, self.parked = True, False
+        return {"seq": self.message.seq, "duplicate": duplicate}
+
     def started(self) -> None:
         self.state = "running"
+        self.woken = False
         self.attempts.append({"attempt": len(self.attempts) + 1, "started_at": _now(), "agent": "fake"})
 
     def settled(self, settlement: Mapping[str, Any], state: str) -> None:
@@ -78,13 +100,16 @@ class Record:
         if state == "dead":
             self.reason = "rejected" if settlement["result"] == "reject" else "max_attempts"
         self.pause = settlement.get("pause", "")
-        self.wakes_at = datetime.now(timezone.utc) + timedelta(seconds=seconds(settlement["delay"])) if self.pause == "sleep" else None
+        delay = seconds(settlement.get("delay") or 0)
+        self.wakes_at = datetime.now(timezone.utc) + timedelta(seconds=delay) if self.pause in ("sleep", "signal") else None
+        waiting = self.pause == "signal" and not settlement.get("reason", "").startswith("sleeping")  # an earlier sleep ends at once
+        self.parked = waiting and not self.woken
         self.progress = settlement.get("progress", self.progress) if self.pause else None
         self.output = settlement.get("output")
         self.output_dropped = settlement.get("output_dropped", False)
         if settlement["result"] == "snooze":
             del self.attempts[-1:]
-            self.skipped_seconds += seconds(settlement.get("delay") or 0)
+            self.skipped_seconds += 0 if waiting else delay
         elif self.attempts:
             self.attempts[-1].update(ended_at=_now(), error=settlement.get("reason", ""))
 
@@ -120,6 +145,15 @@ class History:
         ]
         return found[::-1] if "id" in query else found
 
+    def recipient(self, queue: str, query: Mapping[str, Any]) -> Record:
+        """Return the unfinished job that a signal names. Raise FairleadError unless there is exactly one."""
+        found = [record for record in self.find(queue, query if "seq" in query else {"key": "", **query}) if record.state not in ENDED]
+        if not found:
+            raise FairleadError("unknown_job", f"this tenant has no such unfinished job in queue {queue}: check the key and the id", status=404)
+        if len(found) > 1:
+            raise FairleadError("ambiguous_id", "several unfinished jobs have this id: name the job by its seq", status=409)
+        return found[0]
+
     def holder(self, queue: str, key: str, id: str, delayed: bool | None = None) -> Record | None:
         """Return the job of which a new one with this id would be a duplicate. ``delayed`` looks only at jobs with or without a delay."""
         found = self.find(queue, {"id": id, "key": key}) if id else []
@@ -144,6 +178,8 @@ class History:
             job.update(place=sum((other.priority, other.seq) < (message.priority, message.seq) for other in waiting), expected_at=_now())
         if single and record.state in ("waiting", "running", "dead"):
             job["steps"] = record.steps.view(values=payload)
+            job["steps_cost"] = sum(step.get("cost", 0) for step in job["steps"])
+            job["waiting_for"] = [{"name": name, "until": written(until)} for name, until in record.waits.items()]
         if payload and record.state in ("waiting", "running", "dead"):
             job.update(data_base64=b64encode(message.data).decode(), content_type=message.content_type, headers=message.headers)
         return job

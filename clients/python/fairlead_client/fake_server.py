@@ -14,7 +14,7 @@ from socketserver import ThreadingUnixStreamServer
 from typing import TYPE_CHECKING, Any
 from urllib.parse import parse_qsl, quote, unquote, urlsplit
 
-from .errors import FairleadError
+from .errors import FairleadError, seconds
 from .fake_events import read_event
 from .messages import FRAMES
 from .messages import written as written
@@ -129,7 +129,10 @@ class Exchange(BaseHTTPRequestHandler):
             results = [{"token": s["token"], "status": agent.settle(s)} for s in json.loads(body)]
             self.answer(200, json.dumps({"results": results}).encode())
         elif kind == "messages":
-            self.steps(name, call, detail, body)
+            self.steps(name, call, detail, body, query)
+        elif call == "signals":
+            sent = agent.put_signal(name, detail, body.decode().strip() or "true", query)
+            self.answer(200 if sent["duplicate"] else 201, json.dumps(sent).encode())
         elif kind == "keys" or call == "keys":
             self.plan(*((None, name) if kind == "keys" else (name, detail)), body)
         elif call == "pull":
@@ -176,12 +179,17 @@ class Exchange(BaseHTTPRequestHandler):
                 answer = stored.put(queue, name, body, self.lower_headers()) if self.command == "PUT" else stored.page(queue, key)
                 self.answer(200, json.dumps(answer).encode())
 
-    def steps(self, token: str, call: str, name: str, body: bytes) -> None:
+    def steps(self, token: str, call: str, name: str, body: bytes, query: dict[str, str]) -> None:
         agent = self.server.agent
         if call == "give-way":
             self.answer(200, json.dumps({"give_way": agent.should_give_way(token)}).encode())
+        elif call == "signals":
+            self.answer(200, json.dumps(agent.wait_for_signal(token, name, seconds(query["timeout"]))).encode())
+        elif self.command == "POST":
+            self.answer(200, json.dumps({"charged": agent.charge_step(token, name, int(query["cost"]))}).encode())
         elif self.command == "PUT":
-            self.answer(200, json.dumps(agent.put_step(token, name, body.decode())).encode())
+            cost = {"cost": int(query["cost"])} if "cost" in query else {}
+            self.answer(200, json.dumps(agent.put_step(token, name, body.decode(), **cost)).encode())
         else:
             self.answer(200, "".join(json.dumps(step) + "\n" for step in agent.steps(token)).encode())
 

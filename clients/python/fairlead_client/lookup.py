@@ -44,6 +44,16 @@ class Step:
     name: str
     at: datetime  #: when it was stored
     value: Any = None  #: comes with the payload
+    cost: int | None = None  #: what it has cost; None for a step without a cost
+    signal: bool = False  #: it is the outcome of a wait, whose value is None after a timeout
+
+
+@dataclass(frozen=True)
+class AwaitedSignal:
+    """A signal that a job waits for."""
+
+    name: str
+    until: datetime  #: when the wait times out
 
 
 @dataclass(frozen=True)
@@ -80,9 +90,11 @@ class Job:
     expected_at: datetime | None = None  #: an estimate of when it starts
     at_least: bool = False  #: both estimates are lower bounds
     steps: list[Step] = field(default_factory=list)  #: of an unfinished or dead job, the oldest first
+    steps_cost: int = 0  #: the sum of those steps' costs
+    waiting_for: list[AwaitedSignal] = field(default_factory=list)
     # Lists have the following fields too.
-    paused: str = ""  #: why a retrying job has paused between its steps: sleep, give_way or stopping
-    paused_until: datetime | None = None  #: when its sleep ends
+    paused: str = ""  #: why a retrying job has paused between its steps: sleep, signal, budget, give_way or stopping
+    paused_until: datetime | None = None  #: when its sleep or wait ends
 
     @property
     def ended(self) -> bool:
@@ -252,14 +264,15 @@ def _one(body: bytes, reference: dict[str, Any]) -> Job:
 def _job(answer: dict[str, Any]) -> Job:
     members = _known(Job, answer)
     members["attempts"] = [Attempt(**_known(Attempt, attempt)) for attempt in answer.get("attempts") or []]
-    members["steps"] = [Step(step["name"], moment(step["at"]), step.get("value")) for step in answer.get("steps") or []]
+    members["steps"] = [Step(**_known(Step, step)) for step in answer.get("steps") or []]
+    members["waiting_for"] = [AwaitedSignal(**_known(AwaitedSignal, awaited)) for awaited in answer.get("waiting_for") or []]
     members["data"] = content(answer)
     members["headers"] = answer.get("headers") or {}
     members["lock_limit"] = answer.get("lock_limit", 1) if answer.get("lock") else None
     return Job(**members)
 
 
-def _known(kind: type[Job | Attempt], answer: dict[str, Any]) -> dict[str, Any]:
+def _known(kind: type[Job | Attempt | Step | AwaitedSignal], answer: dict[str, Any]) -> dict[str, Any]:
     """Keep the members that this version knows, and parse the times."""
     names = answer.keys() & {member.name for member in fields(kind)}
-    return {name: moment(answer[name]) if name.endswith(("_at", "_until")) else answer[name] for name in names}
+    return {name: moment(answer[name]) if name.rpartition("_")[2] in ("at", "until") else answer[name] for name in names}

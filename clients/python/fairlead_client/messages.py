@@ -101,20 +101,40 @@ class Message:
         return json.loads(self.data)
 
     @overload
-    def step(self, name: str, function: Callable[[], Any]) -> Any: ...
+    def step(self, name: str, function: Callable[[], Any], *, cost: float | None = None, used: Callable[[Any], float] | None = None) -> Any: ...
 
     @overload
-    def step(self, name: str, function: Callable[[], T], *, type: Type[T]) -> T: ...
+    def step(
+        self, name: str, function: Callable[[], T], *, type: Type[T], cost: float | None = None, used: Callable[[T], float] | None = None
+    ) -> T: ...
 
-    def step(self, name: str, function: Callable[[], Any], *, type: Any = None) -> Any:
+    def step(
+        self, name: str, function: Callable[[], Any], *, type: Any = None, cost: float | None = None, used: Callable[[Any], float] | None = None
+    ) -> Any:
         """Call ``function`` and store its result, unless an earlier run of this job has. Return the stored value, decoded from JSON.
 
         The queue needs ``steps: true``. A step that is cut off runs again. Before a new step it raises :class:`Paused` if the worker is
         stopping or the job should give way. Use each name once in a run, and do not nest steps.
 
         With ``type``, such as a dataclass or a pydantic model, it returns that type. A value that does not fit fails the attempt.
+
+        A new step first pays ``cost``, and the job pauses until its budgets allow that. ``used`` gets the function's result, and returns the
+        real cost. If it fails, the step is stored with its declared cost, and the attempt fails. ``used`` without ``cost`` declares 0.
         """
-        return self._own_steps().step(name, function, type)
+        return self._own_steps().step(name, function, type, cost, used)
+
+    @overload
+    def wait_for(self, name: str, timeout: Duration) -> Any: ...
+
+    @overload
+    def wait_for(self, name: str, timeout: Duration, *, type: Type[T]) -> Optional[T]: ...
+
+    def wait_for(self, name: str, timeout: Duration, *, type: Any = None) -> Any:
+        """Return the value of the job's signal of this name, or None once ``timeout``, which is at most a year, has passed without it.
+
+        Until then the job pauses as in :meth:`sleep`. The outcome is stored, and an earlier signal counts. ``type`` is as for :meth:`step`.
+        """
+        return self._own_steps().wait_for(name, timeout, type)
 
     def sleep(self, name: str, duration: Duration) -> None:
         """Store a waking time, at most a year away, as a step. Until then it raises :class:`Paused`, and the job waits without a slot.
@@ -190,14 +210,29 @@ class AsyncMessage(Message):
     revoked: asyncio.Event  # type: ignore[assignment] # the same idea, for a coroutine
 
     @overload  # type: ignore[override] # it is awaited
-    def step(self, name: str, function: Callable[[], Any]) -> Coroutine[Any, Any, Any]: ...
+    def step(
+        self, name: str, function: Callable[[], Any], *, cost: float | None = None, used: Callable[[Any], float] | None = None
+    ) -> Coroutine[Any, Any, Any]: ...
 
     @overload
-    def step(self, name: str, function: Callable[[], Awaitable[T] | T], *, type: Type[T]) -> Coroutine[Any, Any, T]: ...
+    def step(
+        self, name: str, function: Callable[[], Awaitable[T] | T], *, type: Type[T], cost: float | None = None, used: Callable[[T], float] | None = None
+    ) -> Coroutine[Any, Any, T]: ...
 
-    def step(self, name: str, function: Callable[[], Any], *, type: Any = None) -> Coroutine[Any, Any, Any]:
+    def step(
+        self, name: str, function: Callable[[], Any], *, type: Any = None, cost: float | None = None, used: Callable[[Any], float] | None = None
+    ) -> Coroutine[Any, Any, Any]:
         """Await it. ``function`` is called in the event loop, and its result is awaited if it is awaitable."""
-        return self._own_steps().step_async(name, function, type)
+        return self._own_steps().step_async(name, function, type, cost, used)
+
+    @overload  # type: ignore[override] # it is awaited
+    def wait_for(self, name: str, timeout: Duration) -> Coroutine[Any, Any, Any]: ...
+
+    @overload
+    def wait_for(self, name: str, timeout: Duration, *, type: Type[T]) -> Coroutine[Any, Any, Optional[T]]: ...
+
+    def wait_for(self, name: str, timeout: Duration, *, type: Any = None) -> Coroutine[Any, Any, Any]:
+        return self._own_steps().wait_for_async(name, timeout, type)
 
     def sleep(self, name: str, duration: Duration) -> Coroutine[Any, Any, None]:  # type: ignore[override] # it is awaited
         return self._own_steps().sleep_async(name, lambda now: now + seconds(duration))

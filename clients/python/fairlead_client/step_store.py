@@ -8,7 +8,7 @@ from urllib.parse import quote
 
 from .answers import parse
 from .connection import shared
-from .errors import FairleadError
+from .errors import FairleadError, spelled
 from .messages import Message
 
 MAX_NAME = 128  # bytes
@@ -23,8 +23,14 @@ class Store(Protocol):
     def read(self) -> dict[str, Any]:
         """Return the stored values by name, or raise FairleadError."""
 
-    def put(self, name: str, value: str) -> Any:
+    def put(self, name: str, value: str, cost: int | None = None) -> Any:
         """Store JSON text unless the step exists. Return the stored value, or raise FairleadError."""
+
+    def charge(self, name: str, cost: int) -> bool:
+        """Pay a new step's declared cost, and report whether the budgets have allowed it. It can raise FairleadError."""
+
+    def wait(self, name: str, timeout: float) -> dict[str, Any]:
+        """Return the state of a wait for a signal, which has ``value``, ``timed_out`` or ``until``. It can raise FairleadError."""
 
     def give_way(self) -> bool:
         """Ask whether the job should give up its slot. It raises nothing."""
@@ -47,8 +53,15 @@ class AgentStore:
     def read(self) -> dict[str, Any]:
         return {step["name"]: step["value"] for step in map(parse, self._call("GET", "steps").splitlines())}
 
-    def put(self, name: str, value: str) -> Any:
-        return parse(self._call("PUT", f"steps/{quote(name, safe='')}", value.encode()))
+    def put(self, name: str, value: str, cost: int | None = None) -> Any:
+        query = "" if cost is None else f"?cost={cost}"
+        return parse(self._call("PUT", f"steps/{quote(name, safe='')}{query}", value.encode()))
+
+    def charge(self, name: str, cost: int) -> bool:
+        return parse(self._call("POST", f"steps/{quote(name, safe='')}/charge?cost={cost}"))["charged"] is True
+
+    def wait(self, name: str, timeout: float) -> dict[str, Any]:
+        return dict(parse(self._call("POST", f"signals/{quote(name, safe='')}/wait?timeout={spelled(timeout)}")))
 
     def give_way(self) -> bool:
         try:
@@ -70,7 +83,8 @@ class AgentStore:
                 return shared(self._socket).call(method, f"{self._path}/{path}", body)
             except FairleadError as error:
                 if error.code == "not_found":
-                    raise FairleadError(error.code, "this agent cannot store steps: upgrade the agent", status=error.status) from None
+                    advice = "this agent is too old for steps, or for their costs and signals: upgrade the agent"
+                    raise FairleadError(error.code, advice, status=error.status) from None
                 temporary = error.code in ("no_agent", "outcome_unknown") or error.status in (503, 504)
                 if not temporary or self._message.revoked_reason:
                     raise

@@ -12,17 +12,17 @@ import sys
 import threading
 import time
 from collections.abc import Awaitable, Coroutine, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from datetime import datetime, timezone
 from functools import partial
 from typing import Any, Callable, NamedTuple
 
-from .errors import MAX_DELAY, FairleadError, Paused, Reject
+from .errors import MAX_DELAY, Duration, FairleadError, Paused, Reject, seconds
 from .failure import members
 from .messages import Message, unix_time, written
 from .outcome import MAX_WRAPPERS
-from .reports import encode
+from .reports import encode, whole_cost
 from .schemas import Schema
 from .settling import OWN_SNOOZE, Settlement
 from .step_store import MAX_NAME, MAX_VALUE, AgentStore, Store
@@ -37,15 +37,28 @@ LONE_GRACE = 0.02  # otherwise; it lets a branch that has just been started reac
 Waking = Callable[[float], float]
 """Returns the waking time of a new sleep, given the present. Both are Unix times."""
 
+Used = Callable[[Any], float]
+"""Returns the real cost of a step, given the result of its function."""
+
 _NEW = object()  # the value of a step that is not stored
 
-_current: ContextVar[tuple[Steps, str] | None] = ContextVar("fairlead_step", default=None)
-"""The run and the name of the step whose function is running."""
+_current: ContextVar[tuple[Steps, _Call] | None] = ContextVar("fairlead_step", default=None)
+"""The run and the step whose function is running."""
+
+
+class _Call(NamedTuple):
+    """Identifies a step or a wait within a run. A signal may have the same name as a step."""
+
+    kind: str  # step or signal; a sleep is a step
+    name: str
+
+    def __str__(self) -> str:
+        return f"{self.kind} {self.name!r}"
 
 
 class _Pause(NamedTuple):
-    waking: float  # 0 unless it is a sleep
-    kind: str  # sleep, give_way or stopping
+    waking: float  # 0 unless it is a sleep or a wait
+    kind: str  # sleep, signal, budget, give_way or stopping
     reason: str
 
 
@@ -64,9 +77,9 @@ class Steps:
         self._stored: dict[str, Any] | None = None
 
         self._changed = threading.Condition()  # guards what follows
-        self._used: set[str] = set()
-        self._under_way: set[str] = set()
-        self._sleeping: set[str] = set()  # the sleeps under way that wait for other branches
+        self._used: set[_Call] = set()
+        self._under_way: set[_Call] = set()
+        self._sleeping: set[_Call] = set()  # the sleeps and waits that are blocked on other branches
         self._branched = False  # the latest call overlapped another, or came from another thread or task than the handler's
         self._changed_at = -math.inf  # when a call last ended or began to wait
         self._worked = False  # this run has called the function of a step
@@ -81,57 +94,63 @@ class Steps:
         self._error_beside_pause: Exception | None = None
         self._ended = False
 
-    def step(self, name: str, function: Callable[[], Any], annotation: Any = None) -> Any:
-        self._enter(name, threading.get_ident())
-        try:
-            schema = self._schema(name, annotation)
-            value = self._prepare(name, function, schema)
+    def step(self, name: str, function: Callable[[], Any], annotation: Any, cost: float | None, used: Used | None) -> Any:
+        with self._in_thread(_Call("step", name)) as call:
+            schema = self._schema(call, annotation)
+            value = self._prepare(call, function, schema)
             if value is not _NEW:
                 return value
-            with self._running(name):
+            paid = self._charge(call, cost, used)
+            with self._running(call):
                 value = function()
             if inspect.isawaitable(value):
                 if inspect.iscoroutine(value):
                     value.close()
-                raise self._fail(TypeError(f"step {name!r} returned an awaitable: use an async def handler, and await message.step(…)"))
-            return self._put(name, value, schema)
-        finally:
-            self._leave(name)
+                raise self._fail(TypeError(f"{call} returned an awaitable: use an async def handler, and await message.step(…)"))
+            return self._finish(call, value, schema, paid, used)
 
     def sleep(self, name: str, when: Waking) -> None:
-        self._enter(name, threading.get_ident())
-        try:
-            waking = self._waking_time(name, when)
-            with self._changed:
-                while wait := self._time_to_wait(name, waking):
-                    self._changed.wait(wait)
-        finally:
-            self._leave(name)
+        with self._in_thread(_Call("step", name)) as call:
+            self._wait_until(call, self._waking_time(call, when))
 
-    def step_async(self, name: str, function: Callable[[], Any], annotation: Any = None) -> Coroutine[Any, Any, Any]:
-        async def perform() -> Any:
-            schema = self._schema(name, annotation)
-            value = await asyncio.to_thread(self._prepare, name, function, schema)
+    def wait_for(self, name: str, timeout: Duration, annotation: Any) -> Any:
+        with self._in_thread(_Call("signal", name)) as call:
+            while True:
+                value, until = self._ask_for_signal(call, timeout, annotation)
+                if until is None:
+                    return value
+                self._wait_until(call, until)
+
+    def step_async(self, name: str, function: Callable[[], Any], annotation: Any, cost: float | None, used: Used | None) -> Coroutine[Any, Any, Any]:
+        async def perform(call: _Call) -> Any:
+            schema = self._schema(call, annotation)
+            value = await asyncio.to_thread(self._prepare, call, function, schema)
             if value is not _NEW:
                 return value
-            with self._running(name):
+            paid = None if cost is None and used is None else await asyncio.to_thread(self._charge, call, cost, used)
+            with self._running(call):
                 value = function()
                 if inspect.isawaitable(value):
                     value = await value
-            return await asyncio.to_thread(self._put, name, value, schema)
+            return await asyncio.to_thread(self._finish, call, value, schema, paid, used)
 
-        self._unawaited.add(repr(name))
-        return self._in_task(name, perform)
+        return self._to_await(_Call("step", name), perform)
 
     def sleep_async(self, name: str, when: Waking) -> Coroutine[Any, Any, Any]:
-        async def perform() -> None:
-            waking = await asyncio.to_thread(self._waking_time, name, when)
-            while wait := self._time_to_wait(name, waking, dropped=asyncio.CancelledError()):
-                self._task_change = self._task_change or asyncio.get_running_loop().create_future()
-                await asyncio.wait([self._task_change], timeout=wait)
+        async def perform(call: _Call) -> None:
+            await self._wait_until_async(call, await asyncio.to_thread(self._waking_time, call, when))
 
-        self._unawaited.add(repr(name))
-        return self._in_task(name, perform)
+        return self._to_await(_Call("step", name), perform)
+
+    def wait_for_async(self, name: str, timeout: Duration, annotation: Any) -> Coroutine[Any, Any, Any]:
+        async def perform(call: _Call) -> Any:
+            while True:
+                value, until = await asyncio.to_thread(self._ask_for_signal, call, timeout, annotation)
+                if until is None:
+                    return value
+                await self._wait_until_async(call, until)
+
+        return self._to_await(_Call("signal", name), perform)
 
     def should_give_way(self) -> bool:
         self._leader_wants_slot()
@@ -163,7 +182,7 @@ class Steps:
             return self._failure
         if self._pause is None:
             if problem is None and self._unawaited:
-                return TypeError(f"step {min(self._unawaited)} was never awaited: put await before message.step and message.sleep")
+                return TypeError(f"{min(self._unawaited)} was never awaited: put await before message.step, sleep and wait_for")
             return problem
         escaped = [error for error in self._errors if _holds(problem, error)]
         return escaped[0] if escaped else self._error_beside_pause or self._paused(self._pause)
@@ -174,15 +193,27 @@ class Steps:
             return {"pause": self._advice, OWN_SNOOZE: True} if self._advice else {}
         if self._pause is None:
             return {}
-        return {"pause": self._pause.kind, **({"no_work": True} if self._pause.kind == "sleep" and not self._worked else {})}
+        return {"pause": self._pause.kind, **({"no_work": True} if self._pause.waking and not self._worked else {})}
 
-    async def _in_task(self, name: str, perform: Callable[[], Coroutine[Any, Any, Any]]) -> Any:
+    @contextmanager
+    def _in_thread(self, call: _Call) -> Iterator[_Call]:
+        self._enter(call, threading.get_ident())
+        try:
+            yield call
+        finally:
+            self._leave(call)
+
+    def _to_await(self, call: _Call, perform: Callable[[_Call], Coroutine[Any, Any, Any]]) -> Coroutine[Any, Any, Any]:
+        self._unawaited.add(str(call))
+        return self._in_task(call, partial(perform, call))
+
+    async def _in_task(self, call: _Call, perform: Callable[[], Coroutine[Any, Any, Any]]) -> Any:
         """Run a step in a task of its own. A TaskGroup cancels the other branches when one pauses, and their steps must survive that."""
-        self._unawaited.discard(repr(name))
-        self._enter(name, asyncio.current_task())
+        self._unawaited.discard(str(call))
+        self._enter(call, asyncio.current_task())
         task = asyncio.ensure_future(_result_or_exit(perform))
         self._tasks.add(task)
-        task.add_done_callback(partial(self._task_done, name))
+        task.add_done_callback(partial(self._task_done, call))
         try:
             await asyncio.wait([task])
         except asyncio.CancelledError:
@@ -195,9 +226,9 @@ class Steps:
             raise result
         return result
 
-    def _task_done(self, name: str, task: asyncio.Future[Any]) -> None:
+    def _task_done(self, call: _Call, task: asyncio.Future[Any]) -> None:
         self._tasks.discard(task)
-        self._leave(name)
+        self._leave(call)
         self._wake_tasks()
         if not task.cancelled():
             task.exception()  # outcome() reports it, so asyncio need not log it
@@ -207,7 +238,7 @@ class Steps:
             self._task_change.set_result(None)
             self._task_change = None
 
-    def _enter(self, name: str, branch: object) -> None:
+    def _enter(self, call: _Call, branch: object) -> None:
         """Count a step as under way, or raise why it may not begin. ``branch`` is the caller's task, or the id of its thread."""
         with self._changed:
             if self._failure is not None:
@@ -215,92 +246,137 @@ class Steps:
             if self._pause is not None and not self._outer_step():
                 raise self._paused(self._pause)
             if self._ended and not self._outer_step():
-                raise RuntimeError(f"step {name!r} cannot start, because the job's handler has ended")
-            with self._failing(name):
-                self._check_name(name)
+                raise RuntimeError(f"{call} cannot start, because the job's handler has ended")
+            with self._failing(call):
+                self._check_name(call)
             self._error_beside_pause = None
-            self._used.add(name)
+            self._used.add(call)
             self._branched = bool(self._under_way) or branch != self._message._handler_branch
-            self._under_way.add(name)
+            self._under_way.add(call)
 
-    def _check_name(self, name: str) -> None:
+    def _check_name(self, call: _Call) -> None:
+        kind, name = call
         if not isinstance(name, str) or not name:
-            raise TypeError(f"the name of a step is {name!r}: use a str that is not empty")
+            raise TypeError(f"the name of a {kind} is {name!r}: use a str that is not empty")
         if (size := len(name.encode())) > MAX_NAME:
-            raise Reject(f"the name of step {name[:MAX_NAME]!r} has {size} bytes, but the limit is {MAX_NAME}")
+            raise Reject(f"the name of {kind} {name[:MAX_NAME]!r} has {size} bytes, but the limit is {MAX_NAME}")
         if outer := self._outer_step():
-            raise RuntimeError(f"step {name!r} is nested in step {outer!r}: call it from the handler instead")
-        if name in self._used:
-            raise RuntimeError(f"step {name!r} is used twice in one run: give each step a name of its own")
+            raise RuntimeError(f"{call} is nested in {outer}: call it from the handler instead")
+        if call in self._used:
+            raise RuntimeError(f"{call} is used twice in one run: give each {kind} a name of its own")
 
-    def _outer_step(self) -> str:
-        """Return the name of the step whose function is calling, or ""."""
+    def _outer_step(self) -> _Call | None:
+        """Return the step whose function is calling, if any."""
         current = _current.get()
-        return current[1] if current and current[0] is self and current[1] in self._under_way else ""
+        return current[1] if current and current[0] is self and current[1] in self._under_way else None
 
-    def _leave(self, name: str) -> None:
+    def _leave(self, call: _Call) -> None:
         with self._changed:
-            self._under_way.remove(name)
-            self._sleeping.discard(name)
+            self._under_way.remove(call)
+            self._sleeping.discard(call)
             self._changed_at = time.monotonic()
             self._changed.notify_all()
 
-    def _schema(self, name: str, annotation: Any) -> Schema | None:
-        with self._failing(name):
+    def _schema(self, call: _Call, annotation: Any) -> Schema | None:
+        with self._failing(call):
             return None if annotation is None else Schema(annotation)
 
-    def _convert(self, name: str, convert: Callable[[Any], Any], value: Any) -> Any:
+    def _convert(self, call: _Call, convert: Callable[[Any], Any], value: Any) -> Any:
         """Read or write the value of a typed step. A value that does not fit fails the run."""
         try:
             return convert(value)
         except ValueError as problem:
-            raise self._fail(ValueError(f"the value of step {name!r} does not fit its type: {problem}")) from None
+            raise self._fail(ValueError(f"the value of {call} does not fit its type: {problem}")) from None
 
-    def _prepare(self, name: str, function: object, schema: Schema | None) -> Any:
+    def _prepare(self, call: _Call, function: object, schema: Schema | None) -> Any:
         """Return a step's stored value, or _NEW if its function should run now."""
         if not callable(function):
             if inspect.iscoroutine(function):
                 function.close()
-            raise self._fail(TypeError(f"step {name!r} got {type(function).__name__}, not a function: write lambda: before the call"))
-        value = self._read(name)
+            raise self._fail(TypeError(f"{call} got {type(function).__name__}, not a function: write lambda: before the call"))
+        value = self._read(call)
         if value is not _NEW:
-            return self._convert(name, schema.read, value) if schema else value
+            return self._convert(call, schema.read, value) if schema else value
         if reason := self._message.revoked_reason:
-            raise self._fail(FairleadError(reason, f"step {name!r} did not start, because the job was revoked"))
+            raise self._fail(FairleadError(reason, f"{call} did not start, because the job was revoked"))
         if self._stopping.is_set():
-            raise self._pause_until(0, "stopping", f"its worker stopped before step {name!r}")
+            raise self._pause_until(0, "stopping", f"its worker stopped before {call}")
         if self._made_progress and self._leader_wants_slot():  # without progress, a job could lose its slot in every run
-            raise self._pause_until(0, "give_way", f"gave way before step {name!r}")
+            raise self._pause_until(0, "give_way", f"gave way before {call}")
         return _NEW
 
-    def _waking_time(self, name: str, when: Waking) -> float:
+    def _charge(self, call: _Call, cost: float | None, used: Used | None) -> int | None:
+        """Pay the declared cost of a new step and return it, or pause the job. A step without a cost asks the agent nothing."""
+        if cost is None and used is None:
+            return None
+        with self._failing(call):
+            if used is not None and not callable(used):
+                raise TypeError(f"{call} got used={used!r}: pass a function that takes the step's result")
+            declared = _step_cost(call, 0 if cost is None else cost)
+            if self._store.charge(call.name, declared):
+                return declared
+        raise self._pause_until(0, "budget", f"waiting for the budget before {call}")
+
+    def _finish(self, call: _Call, value: Any, schema: Schema | None, paid: int | None, used: Used | None) -> Any:
+        """Store a step's result with its real cost. The step is stored even if ``used`` fails, so that it does not run again."""
+        try:
+            cost = paid if used is None else _step_cost(call, used(value))
+        except Exception as error:
+            self._put(call, value, schema, paid)
+            self._fail(error)
+            raise
+        return self._put(call, value, schema, cost)
+
+    def _ask_for_signal(self, call: _Call, timeout: Duration, annotation: Any) -> tuple[Any, float | None]:
+        """Return the outcome of a wait and None, or else None and the time at which to ask again."""
+        with self._changed:
+            self._sleeping.discard(call)
+        schema = self._schema(call, annotation)
+        with self._failing(call):
+            answer = self._store.wait(call.name, _wait_timeout(call, timeout))
+            if "value" not in answer:
+                return None, None if answer.get("timed_out") else unix_time(answer["until"])
+        return self._convert(call, schema.read, answer["value"]) if schema else answer["value"], None
+
+    def _waking_time(self, call: _Call, when: Waking) -> float:
         """Return the stored waking time of a sleep, and store it first if the sleep is new."""
-        value = self._read(name)
+        value = self._read(call)
         if value is _NEW:
             now = self._store.now()
             try:
                 waking = when(now)
             except (OverflowError, TypeError, ValueError) as problem:
-                raise self._fail(ValueError(f"sleep {name!r} is not valid: {problem}")) from None
+                raise self._fail(ValueError(f"sleep {call.name!r} is not valid: {problem}")) from None
             if not -math.inf < waking <= now + MAX_DELAY:
-                raise self._fail(ValueError(f"sleep {name!r} would last {waking - now:.0f} seconds, but the limit is 365 days"))
-            value = self._put(name, written(datetime.fromtimestamp(max(waking, now), timezone.utc)))
+                raise self._fail(ValueError(f"sleep {call.name!r} would last {waking - now:.0f} seconds, but the limit is 365 days"))
+            value = self._put(call, written(datetime.fromtimestamp(max(waking, now), timezone.utc)))
         try:
             return unix_time(value)
         except ValueError:
-            raise self._fail(ValueError(f"sleep {name!r} has the name of a stored step that is no sleep: rename it")) from None
+            raise self._fail(ValueError(f"sleep {call.name!r} has the name of a stored step that is no sleep: rename it")) from None
 
-    def _time_to_wait(self, name: str, waking: float, dropped: BaseException | None = None) -> float:
-        """Return the seconds after which a sleep should ask again, or 0 if it is over. Pause the job once no branch can go on.
+    def _wait_until(self, call: _Call, waking: float) -> None:
+        with self._changed:
+            while wait := self._time_to_wait(call, waking):
+                self._changed.wait(wait)
+
+    async def _wait_until_async(self, call: _Call, waking: float) -> None:
+        while wait := self._time_to_wait(call, waking, dropped=asyncio.CancelledError()):
+            self._task_change = self._task_change or asyncio.get_running_loop().create_future()
+            await asyncio.wait([self._task_change], timeout=wait)
+
+    def _time_to_wait(self, call: _Call, waking: float, dropped: BaseException | None = None) -> float:
+        """Return the seconds after which a sleep or a wait should ask again, or 0 if it is over. Pause the job once no branch can go on.
 
         A sleep that the handler has left behind ends its branch, with ``dropped`` if that is given. It does not pause the job.
         """
         with self._changed:
-            left, reason = self._store.time_until(waking), f"sleeping in step {name!r}"
-            if name not in self._sleeping:
+            kind, reason = ("signal", f"waiting for the {call}") if call.kind == "signal" else ("sleep", f"sleeping in {call}")
+            left = self._store.time_until(waking)
+            if call not in self._sleeping:
                 if left <= 0:
                     return 0
-                self._sleeping.add(name)
+                self._sleeping.add(call)
                 self._changed_at = time.monotonic()
             if self._failure is not None:
                 raise self._failure
@@ -311,7 +387,7 @@ class Steps:
                     return left
                 if (wait := min(left, self._grace_left())) > 0:
                     return wait
-            raise self._pause_until(waking, "sleep", reason)
+            raise self._pause_until(waking, kind, reason)
 
     def _grace_left(self) -> float:
         """Return how much longer an idle run waits for another step. The wait ends well before the job's timeout."""
@@ -319,30 +395,30 @@ class Steps:
         limit = self._message.timeout_at
         return min(left, limit.timestamp() - time.time() - BRANCH_GRACE) if limit else left
 
-    def _read(self, name: str) -> Any:
-        with self._reading, self._failing(name):
+    def _read(self, call: _Call) -> Any:
+        with self._reading, self._failing(call):
             if self._stored is None:
                 self._stored = self._store.read()
-            return self._stored.pop(name, _NEW)
+            return self._stored.pop(call.name, _NEW)
 
-    def _put(self, name: str, value: Any, schema: Schema | None = None) -> Any:
-        with self._failing(name):
+    def _put(self, call: _Call, value: Any, schema: Schema | None = None, cost: int | None = None) -> Any:
+        with self._failing(call):
             if schema:
-                text = self._convert(name, schema.write, value)
+                text = self._convert(call, schema.write, value)
             else:
                 # Bytes would come back as a str, and only if they happened to be UTF-8.
-                text = encode(f"the value of step {name!r}", value, sys.maxsize, bytes_as_text=False)
+                text = encode(f"the value of {call}", value, sys.maxsize, bytes_as_text=False)
             if (size := len(text.encode())) > MAX_VALUE:
-                raise Reject(f"the value of step {name!r} has {size} bytes as JSON, but the limit is {MAX_VALUE}: store it elsewhere")
-            stored = self._store.put(name, text)
+                raise Reject(f"the value of {call} has {size} bytes as JSON, but the limit is {MAX_VALUE}: store it elsewhere")
+            stored = self._store.put(call.name, text, cost)
         self._made_progress = True
-        return self._convert(name, schema.read, stored) if schema else stored
+        return self._convert(call, schema.read, stored) if schema else stored
 
     @contextmanager
-    def _running(self, name: str) -> Iterator[None]:
+    def _running(self, call: _Call) -> Iterator[None]:
         """Surround a step's function, to notice nested steps and its error."""
         self._worked = True
-        token = _current.set((self, name))
+        token = _current.set((self, call))
         try:
             yield
         except Exception as error:
@@ -355,12 +431,12 @@ class Steps:
             _current.reset(token)
 
     @contextmanager
-    def _failing(self, name: str) -> Iterator[None]:
+    def _failing(self, call: _Call) -> Iterator[None]:
         """Have any exception fail the run, even if the handler catches it."""
         try:
             yield
         except FairleadError as error:
-            text = f"step {name!r}: {error.message}"
+            text = f"{call}: {error.message}"
             raise self._fail(Reject(text) if error.status == 413 else FairleadError(error.code, text, status=error.status)) from None
         except Exception as error:
             self._fail(error)
@@ -374,9 +450,11 @@ class Steps:
         return error
 
     def _pause_until(self, waking: float, kind: str, reason: str) -> Paused:
+        """Record a pause. The shortest counts, but a sleep beside a wait counts as a wait, so that the signal still wakes the job."""
         pause = _Pause(waking, kind, reason)
         with self._changed:
-            self._pause = min(self._pause or pause, pause)
+            first, second = sorted([self._pause or pause, pause])
+            self._pause = first._replace(kind="signal") if (first.kind, second.kind) == ("sleep", "signal") else first
             return self._paused(self._pause)
 
     def _paused(self, pause: _Pause) -> Paused:
@@ -409,6 +487,20 @@ class Steps:
     def _ask(self) -> None:
         if self._store.give_way():
             self._told_to_give_way = True
+
+
+def _step_cost(call: _Call, cost: object) -> int:
+    try:
+        return whole_cost(cost)
+    except ValueError as problem:
+        raise ValueError(f"{call} has the invalid {problem}") from None
+
+
+def _wait_timeout(call: _Call, timeout: Duration) -> float:
+    with suppress(OverflowError, TypeError, ValueError):
+        if (length := seconds(timeout)) <= MAX_DELAY:
+            return max(0, length)
+    raise ValueError(f"the wait for the {call} has the timeout {timeout!r}: use seconds, a timedelta or text such as '3d', up to 365 days")
 
 
 def at_agent(socket: str, stopping: threading.Event, message: Message) -> Steps:

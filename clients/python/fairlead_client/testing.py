@@ -28,15 +28,16 @@ from .adapter.queues import lenient_sockets
 from .errors import Duration, FairleadError, seconds
 from .failure import TRACEBACK
 from .fake_events import Event
-from .fake_jobs import History, is_delayed, read_lock
+from .fake_jobs import History, Record, is_delayed, read_lock
 from .fake_schedules import Schedules
 from .fake_server import Exchange, Server, written
 from .fake_steps import MAX_BYTES, MemoryStore
 from .lookup import ENDED
 from .messages import MAX_COST, AsyncMessage, Message
 from .scheduling import Schedule
+from .signalling import Signalled, recipient, signal
 from .steps import Steps
-from .values import MAX_KIND, Payload, draft
+from .values import MAX_KIND, Name, Payload, draft
 from .worker import Worker, run
 
 LEVELS = ("high", "medium", "low")
@@ -49,7 +50,7 @@ _M = TypeVar("_M", bound=Message)
 def message(data: Payload = b"", *, steps: Optional[Dict[str, Any]] = None, give_way: bool = False, **fields: Any) -> Message:
     """Return a message for a test of a handler, with any fields of :class:`Message`: ``message(b"17", key="acme")``.
 
-    Its steps are stored in the dictionary ``steps``: pass the same one again to resume the job. Its sleeps end at once.
+    Its steps are stored in the dictionary ``steps``: pass the same one again to resume the job. Its sleeps and waits end at once.
     With ``give_way=True``, the job is told to give way.
     """
     return _with_steps(Message(draft(data)[0], _metadata(fields)), steps, give_way)
@@ -105,10 +106,19 @@ class Settled(_Settled):
 
     traceback: str = ""  #: of a failure; an agent keeps it as part of the reason
     scope: str = ""  #: of a snooze
-    pause: str = ""  #: sleep, give_way or stopping, if the snooze is a pause
-    no_work: bool = False  #: the run slept before any new step
+    pause: str = ""  #: sleep, signal, budget, give_way or stopping, if the snooze is a pause
+    no_work: bool = False  #: the run slept or waited before any new step
     cost: Optional[int] = None  #: if the handler has corrected it
     output: Any = None
+
+
+class Charge(NamedTuple):
+    """What one run of a step has cost: its real cost once the step is stored, and otherwise the declared one."""
+
+    seq: int
+    key: str
+    step: str
+    cost: int
 
 
 class FakeAgent:
@@ -119,6 +129,7 @@ class FakeAgent:
     times is dead. Duplicates are dropped, and every queue has a history and lets apps cancel. Locks are recorded, but not enforced.
 
     Every queue stores steps, up to ``max_step_bytes`` for each job. A sleep snoozes its job, and is over when the job comes back.
+    A job that waits for a signal stays paused until :meth:`signal` or :meth:`time_out`. Costs of steps are recorded, but not limited.
     While ``give_way`` is true, jobs that start are told to give way.
     """
 
@@ -147,6 +158,7 @@ class FakeAgent:
         self.stored_schedules = Schedules()
         self._turns: Dict[str, int] = {}  # how often each capsule that rotates has moved on
         self._history = History(max_step_bytes)
+        self._charges: Dict[Tuple[str, str], Charge] = {}  # by token and step
         self._numbers = count(1)
         self._folder = tempfile.TemporaryDirectory(prefix="fairlead-")
         self.address = f"unix://{self._folder.name}/agent.sock"
@@ -174,6 +186,24 @@ class FakeAgent:
         with self.changed:
             return self.stored_schedules.all()
 
+    @property
+    def charges(self) -> List[Charge]:
+        """The runs of steps with a cost, in the order in which they began."""
+        with self.changed:
+            return list(self._charges.values())
+
+    def signal(
+        self, queue: str, name: str, value: object = True, *, id: Optional[Name] = None, key: Optional[Name] = None, seq: Optional[int] = None
+    ) -> Signalled:
+        """Call :func:`fairlead_client.signal` on this agent."""
+        return signal(queue, name, value, id=id, key=key, seq=seq, socket=self.address)
+
+    def time_out(self, queue: str, name: str, *, id: Optional[Name] = None, key: Optional[Name] = None, seq: Optional[int] = None) -> None:
+        """Let a job's wait for this signal time out, unless the job has the signal. The wait need not have begun."""
+        with self.changed:
+            self._history.recipient(queue, recipient(seq, id, key)).end_wait(name, "null")
+            self.changed.notify_all()
+
     def start(self) -> None:
         self._server = Server(self)
         threading.Thread(target=self._server.serve_forever, args=(0.01,), daemon=True).start()
@@ -188,7 +218,7 @@ class FakeAgent:
                 connection.shutdown(socket.SHUT_RDWR)
 
     def work(self, *workers: Worker) -> None:
-        """Have the workers work until no message is left."""
+        """Have the workers work until no job is left, except those that wait for a signal."""
         stop = threading.Event()
         queues = {queue for worker in workers for queue in self._queues(worker.capsule)}
 
@@ -208,7 +238,10 @@ class FakeAgent:
                 self.changed.notify_all()
 
     def _left(self, queues: Set[str]) -> bool:
-        return any(message.queue in queues for message in [*self.waiting, *self.running.values()])
+        return any(message.queue in queues for message in [*self._ready(), *self.running.values()])
+
+    def _ready(self) -> List[Message]:
+        return [message for message in self.waiting if not self._history.of(message).parked]
 
     def _queues(self, capsule: str) -> List[str]:
         if capsule.startswith(NAMED_QUEUES):
@@ -259,7 +292,7 @@ class FakeAgent:
             blocks = earlier and (dedup == "window" or dedup == "unfinished" and earlier.state not in ENDED)
             if earlier and blocks and "fairlead-replace" not in headers:
                 return {"queue": queue, "priority": level, "key": key, "seq": earlier.message.seq, "duplicate": True}
-            if earlier and earlier.state == "waiting" and earlier.pause in ("", "sleep") and "fairlead-replace" in headers:
+            if earlier and earlier.state == "waiting" and earlier.pause in ("", "sleep", "signal") and "fairlead-replace" in headers:
                 self._withdraw(earlier.message, "replaced")
             seq = next(self._numbers)
             made = message(
@@ -286,7 +319,7 @@ class FakeAgent:
     def take(self, capsule: str, most: int) -> List[Message]:
         """Hand out what waits: the capsule's queues in their order, the highest level first. Called with the lock."""
         queues = self._queues(capsule)
-        ready = [message for message in self.waiting if message.queue in queues]
+        ready = [message for message in self._ready() if message.queue in queues]
         ready.sort(key=lambda message: (queues.index(message.queue), message.priority, message.seq))
         if capsule.startswith(NAMED_QUEUES):
             ready = self._in_turns(capsule, ready, most)
@@ -349,12 +382,37 @@ class FakeAgent:
     def steps(self, token: str) -> List[Dict[str, Any]]:
         """Return the stored steps of a running job."""
         with self.changed:
-            return self._steps_of(token).view(values=True)
+            return [step for step in self._record_of(token).steps.view(values=True) if "signal" not in step]
 
-    def put_step(self, token: str, name: str, value: str) -> Any:
+    def put_step(self, token: str, name: str, value: str, cost: Optional[int] = None) -> Any:
         """Store JSON text as a step of a running job, and return the value that counts."""
         with self.changed:
-            return self._steps_of(token).put(name, value)
+            stored = self._record_of(token).steps.put(name, value, cost)
+            if cost is not None:
+                self._record_charge(token, name, cost)
+            return stored
+
+    def charge_step(self, token: str, name: str, cost: int) -> bool:
+        """Record a step's declared cost, and report whether the step may run."""
+        with self.changed:
+            self._record_charge(token, name, cost)
+        return True
+
+    def _record_charge(self, token: str, name: str, cost: int) -> None:
+        job = self._record_of(token).message
+        self._charges[token, name] = Charge(job.seq, job.key, name, cost)
+
+    def wait_for_signal(self, token: str, name: str, timeout: float) -> Dict[str, Any]:
+        with self.changed:
+            return self._record_of(token).wait(name, timeout)
+
+    def put_signal(self, queue: str, name: str, value: str, query: Mapping[str, str]) -> Dict[str, Any]:
+        """Store JSON text as a signal of the job that the query names."""
+        if value == "null":
+            raise FairleadError("bad_request", "a signal cannot be null, because that stands for a timeout: send another value", status=400)
+        with self.changed:
+            self.changed.notify_all()
+            return self._history.recipient(queue, query).end_wait(name, value)
 
     def should_give_way(self, token: str) -> bool:
         return self.give_way
@@ -364,10 +422,10 @@ class FakeAgent:
         with self.changed:
             return self._history.of(job).skipped_seconds
 
-    def _steps_of(self, token: str) -> MemoryStore:
+    def _record_of(self, token: str) -> Record:
         if token not in self.running:
             raise FairleadError("expired", "this delivery is over", status=409)
-        return self._history.of(self.running[token]).steps
+        return self._history.of(self.running[token])
 
     def set_plan(self, key: str, plan: Optional[str], queue: Optional[str]) -> List[str]:
         """Record an assignment, which limits nothing here. All queues are those that have had a job."""

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from fairlead_client import AsyncMessage, Message, Worker, define_job, publish, work
+from fairlead_client import AsyncMessage, Message, Worker, define_job, signal, publish, work
 
 
 @dataclass
@@ -49,3 +49,9 @@ async def refused() -> None:
     title.handle(task)  # type: ignore[arg-type]
     print(summarize.result(1).text)  # type: ignore[attr-defined]
     print((await summarize.result_async(1)).text)  # type: ignore[attr-defined]
+
+
+def approve(message: Message) -> bool:
+    size: int = message.step("read", lambda: "text", cost=600, used=lambda text: len(text), type=str).count("t")
+    message.wait_for("approval", timeout="3d", type=str).upper()  # type: ignore[union-attr] # it is None after a timeout
+    return signal("docs", "approval", size, id="d17").duplicate

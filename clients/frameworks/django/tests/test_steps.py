@@ -5,7 +5,7 @@ import sys
 from harness import PATIENCE, QUEUE, Case
 from shop import tasks
 
-from fairlead_client import job, publish, wait
+from fairlead_client import job, publish, signal, wait
 
 # Five steps are under way in greenlets when the handler pauses. Each value tells in which run it was stored.
 GREEN_WORKER = """
@@ -29,9 +29,18 @@ class TestSteps(Case):
         for swallow in (False, True):
             result = self.finished(tasks.stepwise.enqueue(swallow))
             self.assertEqual((result.status, result.return_value, result.errors), ("SUCCESSFUL", 3, []))
-            self.assertEqual([signal for signal in self.signals(result) if signal[0] == "finished"], [("finished", "SUCCESSFUL")])
+            self.assertEqual([sent for sent in self.signals(result) if sent[0] == "finished"], [("finished", "SUCCESSFUL")])
             self.assertEqual(job("default", id=result.id).attempt, 1)
         self.assertEqual(self.notes(), ["first", "second"] * 2)
+
+    def test_a_task_pays_for_a_step_and_waits_for_a_signal(self):
+        self.agent(default=f"{QUEUE}, steps: true")
+        self.worker()
+        result = tasks.reviewed.enqueue()
+        self.until(lambda: job("default", id=result.id).paused == "signal", "the task waits")
+        found = job("default", id=result.id)
+        signal("default", "approval", False, seq=found.seq)
+        self.assertEqual((found.steps_cost, self.finished(result).return_value), (7, False))
 
     def test_steps_in_the_greenlets_of_a_plain_worker(self):
         """This needs no Django, but only the frameworks' Python has gevent."""

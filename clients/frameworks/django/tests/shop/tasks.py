@@ -125,6 +125,13 @@ def stepwise(swallow):
 
 
 @task
+def reviewed():
+    message = current_message()
+    message.step("read", lambda: 7, cost=600, used=int)
+    return message.wait_for("approval", timeout="3d")
+
+
+@task
 def family(**_):
     """Return the ids of children for the same tenant in both queues, and of one for another tenant."""
     return [echo.enqueue().id, echo.using(queue_name="shop.mail").enqueue().id, echo.enqueue(account="other").id]
