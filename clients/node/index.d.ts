@@ -80,10 +80,23 @@ export interface SleepOptions {
   signal?: AbortSignal;
 }
 
+/** The cost of a step whose function returns a `T`. Fractions are rounded up. */
+export interface StepOptions<T> {
+  /** A new step pays it before it runs, and the job pauses until its budgets allow that. With `used`, the default is 0. */
+  cost?: number;
+  /** Returns the real cost. If it fails, the step is stored with its declared cost, and the attempt fails. */
+  used?: (result: T) => number | PromiseLike<number>;
+}
+
+export interface WaitForOptions extends SleepOptions {
+  /** At most a year. It counts from the first run that waits. */
+  timeout: Duration;
+}
+
 /**
  * The message that {@link work} passes to a handler: a {@link Message} with the methods for steps. The queue needs `steps: true`.
  *
- * `step` and `sleep` reject with a {@link Snooze} when the job must pause. The job then pauses even if the handler catches it.
+ * `step`, `sleep` and `waitFor` reject with a {@link Snooze} when the job must pause. The job then pauses even if the handler catches it.
  */
 export interface StepMessage extends Message {
   /**
@@ -91,7 +104,12 @@ export interface StepMessage extends Message {
    * it resolves with that value instead. Before a new step, the job pauses if the worker is stopping or the job should give way. A name that is
    * used twice in one run fails the attempt, and so does a nested step.
    */
-  step<T>(name: string, compute: () => T): Promise<Stored<Awaited<T>>>;
+  step<T>(name: string, compute: () => T, options?: StepOptions<Awaited<T>>): Promise<Stored<Awaited<T>>>;
+  /**
+   * Resolves with the value of the job's signal of this name, or with `null` once the timeout has passed without it. Until then the job pauses as
+   * in `sleep`. The outcome is stored, and an earlier signal counts. `T` is not checked at run time.
+   */
+  waitFor<T = any>(name: string, options: WaitForOptions): Promise<T | null>;
   /**
    * Stores a waking time as a step, and pauses the job until then, for at most a year. The job holds no slot meanwhile. A stored sleep ignores
    * `duration`, and a negative one means no wait. While other branches run steps, the sleep stays pending, and resolves if its time comes.
@@ -250,7 +268,7 @@ export function publishBatch(queue: string, messages: Iterable<BatchMessage>, op
 export type JobState = 'delayed' | 'waiting' | 'running' | 'retrying' | 'done' | 'dead' | 'cancelled' | 'expired' | 'evicted' | 'purged' | 'replaced';
 
 /** Why a job has paused between its steps. */
-export type PauseReason = 'sleep' | 'give_way' | 'stopping';
+export type PauseReason = 'sleep' | 'signal' | 'budget' | 'give_way' | 'stopping';
 
 /** A job's state and history. */
 export interface Job {
@@ -291,7 +309,11 @@ export interface Job {
   /** `place` and `expectedAt` are lower bounds, because `ahead` has reached 1,000. */
   atLeast?: boolean;
   /** The stored steps of an unfinished or dead job, the oldest first. `value` comes with the option `payload`. Lists omit them. */
-  steps?: { name: string; at: Date; value?: any }[];
+  steps?: { name: string; at: Date; value?: any; cost?: number; signal?: boolean }[];
+  /** The sum of those steps' costs, unless it is 0. */
+  stepsCost?: number;
+  /** The signals that the job waits for, and when each wait times out. Lists omit them. */
+  waitingFor?: { name: string; until: Date }[];
   /** The rule that keeps it waiting. If that is its lock, `holder` is the seq of a job that holds it. */
   heldBack?: { because: string; says: string; limit: number; waiting: number; lock?: string; holder?: number };
   progress?: any;
@@ -323,6 +345,19 @@ export function jobs(queue: string, options?: LookupOptions & Pick<PublishOption
 
 /** Resolves with a job once it has ended, or as it is after `timeout`: check `ended`. A restart of the agent does not end the wait. */
 export function wait(queue: string, ref: JobRef, options?: CallOptions & { timeout?: Duration; signal?: AbortSignal }): Promise<Job>;
+
+/** The agent's answer to a signal. */
+export interface Signalled {
+  seq: number;
+  /** The job already had a signal of this name, and that value counts. */
+  duplicate: boolean;
+}
+
+/**
+ * Sends a value, as JSON, to the `waitFor` of one unfinished job. `undefined` means `true`, and `null` is refused. An id without a key means the
+ * job without one. The first value for a name wins, so repeat the call if its outcome is unknown.
+ */
+export function signal(queue: string, name: string, value: unknown, to: number | (JobRef & CallOptions)): Promise<Signalled>;
 
 /** Cancels one job, and resolves with whether there was one. The queue needs `app_cancel`. An id without a key means the job without one. */
 export function cancel(queue: string, ref: JobRef, options?: CallOptions): Promise<boolean>;
@@ -364,6 +399,8 @@ export interface JobDefinition<In = unknown, Out = unknown, ParsedIn = Stored<In
    * `wait_timeout`, `job_failed` or `invalid_output`.
    */
   readonly result: (ref: JobRef, options?: CallOptions & { timeout?: Duration; signal?: AbortSignal }) => Promise<ParsedOut>;
+  /** Calls {@link signal} for this definition's queue. */
+  readonly signal: (name: string, value: unknown, to: number | (JobRef & CallOptions)) => Promise<Signalled>;
 }
 
 /**

@@ -1,6 +1,6 @@
-import { Duration, Handler, JobHandler, Message, PauseReason, Schedule, StepHandler, StepHandlersByKind, StepMessage, WorkOptions } from './index.js';
+import { Duration, Handler, JobHandler, JobRef, Message, PauseReason, Schedule, Signalled, StepHandler, StepHandlersByKind, StepMessage, WorkOptions } from './index.js';
 
-/** Makes the argument of a handler: `message('17', { key: 'acme' })`. Its steps run without being stored, and its sleeps return at once. */
+/** Makes the argument of a handler: `message('17', { key: 'acme' })`. Its steps run without being stored, and its sleeps and waits end at once. */
 export function message(data?: unknown, fields?: Partial<Omit<Message, 'data' | 'priority'>> & { priority?: number | string }): StepMessage;
 
 /** How one delivery ended. */
@@ -16,7 +16,7 @@ export interface Settled {
   scope?: 'job' | 'key' | 'queue';
   /** Set if the snooze is a pause. */
   pause?: PauseReason;
-  /** The run slept before any new step. */
+  /** The run slept or waited before any new step. */
   no_work?: boolean;
   /** If the handler has corrected it. */
   cost?: number;
@@ -43,7 +43,7 @@ export interface FakeAgentOptions {
 /**
  * An agent in memory, on a socket of its own, for tests of workers and publishers. Every queue is there. Time does not pass: what is delayed or
  * snoozed or backs off comes at once. Tenants have no shares. Duplicates are dropped, and every queue has a history and lets apps cancel.
- * Every queue stores steps, and a sleep pauses its job only once.
+ * Every queue stores steps, and a sleep pauses its job only once. A job that waits for a signal stays paused until `signal` or `timeOut`.
  */
 export class FakeAgent {
   constructor(options?: FakeAgentOptions);
@@ -60,11 +60,17 @@ export class FakeAgent {
   readonly schedules: (Schedule & { data: Buffer })[];
   /** The calls of `setPlan`, in order. They change nothing else, and a call for all queues resolves with none. */
   readonly plans: { key: string; plan: string | null; queue?: string }[];
+  /** The runs of steps with a cost, in order. Each has its real cost once the step is stored, and otherwise the declared one. */
+  readonly charges: { seq: number; key: string; step: string; cost: number }[];
+  /** Sends a signal to a job of this agent. */
+  signal(queue: string, name: string, value: unknown, to: JobRef): Promise<Signalled>;
+  /** Lets a job's wait for this signal time out, unless the job has the signal. The wait need not have begun. */
+  timeOut(queue: string, name: string, job: JobRef): void;
   /** Opens the socket. Until `stop`, `FAIRLEAD_SOCKET` and `FAIRLEAD_ADMIN_SOCKET` point to it. */
   start(): Promise<this>;
   /** Breaks all connections, as a killed agent does. It knows its messages if it is started again. */
   stop(): Promise<void>;
-  /** Works until no message of the capsule is left. */
+  /** Works until no job of the capsule is left, except those that wait for a signal. */
   work(capsule: string, handlers: StepHandler | StepHandlersByKind | readonly JobHandler[], options?: Omit<WorkOptions, 'signal' | 'socket'>): Promise<void>;
   work(capsule: string, handler: Handler, options?: Omit<WorkOptions, 'signal' | 'socket'>): Promise<void>;
   /** Resolves when the condition holds. It is asked after each request. */

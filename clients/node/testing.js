@@ -14,6 +14,7 @@ const { frame } = require('./lib/frames.js');
 const { ENDED } = require('./lib/lookup.js');
 const { MAX_COST, Message } = require('./lib/message.js');
 const { payload } = require('./lib/publish.js');
+const { recipient, signal } = require('./lib/signalling.js');
 const { milliseconds } = require('./lib/values.js');
 const { work } = require('./lib/work.js');
 
@@ -51,6 +52,7 @@ class FakeAgent {
   pulls = new Set(); // functions that try to answer
   conditions = new Set(); // functions that try to resolve
   #history = new History();
+  #charges = new Map(); // by token and step
   #schedules = new FakeSchedules();
   #turns = []; // queues, the one that was served last at the end
   #subscribers = new Map(); // answer that stays open -> topic
@@ -62,6 +64,15 @@ class FakeAgent {
   }
 
   get schedules() { return this.#schedules.all(); }
+
+  get charges() { return [...this.#charges.values()]; }
+
+  async signal(queue, name, value, to) { return signal(queue, name, value, { ...recipient(to), socket: this.address }); }
+
+  timeOut(queue, name, job) {
+    this.#history.recipient(queue, recipient(job)).steps.endWait(name, 'null', this.maxStepBytes);
+    this.#changed();
+  }
 
   async start() {
     this.server = http.createServer((request, answer) => this.#serve(request, answer));
@@ -88,7 +99,7 @@ class FakeAgent {
     const stop = new AbortController();
     const working = work(capsule, handler, { helper: false, ...options, socket: this.address, signal: stop.signal });
     const queues = this.#queues(capsule);
-    const left = () => [...this.waiting, ...this.running.values()].some(({ queue }) => queues.includes(queue));
+    const left = () => [...this.#ready(), ...this.running.values()].some(({ queue }) => queues.includes(queue));
     await Promise.race([working, this.until(() => !left())]);
     stop.abort();
     await working;
@@ -133,7 +144,7 @@ class FakeAgent {
     const delayed = milliseconds(headers['fairlead-delay'] ?? 0) > 0 || Date.parse(headers['fairlead-at']) > Date.now();
     if (headers['fairlead-replace']) {
       for (const earlier of id ? this.#history.find(queue, { id, key: stored.key }) : []) {
-        if (earlier.state === 'waiting' && (!earlier.pause || earlier.pause === 'sleep')) this.#withdraw(earlier, 'replaced');
+        if (earlier.state === 'waiting' && (!earlier.pause || ['sleep', 'signal'].includes(earlier.pause))) this.#withdraw(earlier, 'replaced');
       }
     } else {
       const holder = this.#history.holder(stored, headers['fairlead-dedup'], delayed);
@@ -146,7 +157,7 @@ class FakeAgent {
 
   take(capsule, most) {
     const queues = this.#queues(capsule);
-    const ready = this.waiting.filter(({ queue }) => queues.includes(queue))
+    const ready = this.#ready().filter(({ queue }) => queues.includes(queue))
       .sort((a, b) => queues.indexOf(a.queue) - queues.indexOf(b.queue) || a.priority - b.priority || a.seq - b.seq);
     const taken = capsule.startsWith(QUEUES) ? this.#inTurns(ready, most) : ready.slice(0, most);
     this.waiting = this.waiting.filter((one) => !taken.includes(one));
@@ -260,6 +271,8 @@ class FakeAgent {
     entry.state = state;
   }
 
+  #ready() { return this.waiting.filter((one) => this.#history.isReady(one)); }
+
   #queues(capsule) {
     if (capsule.startsWith(QUEUES)) return capsule.slice(QUEUES.length).split(',').map((queue) => queue.trim());
     return this.capsules[capsule] ?? [capsule];
@@ -294,7 +307,10 @@ class FakeAgent {
     } else if (pathname.startsWith('/v1/session/')) {
       answer.writeHead(204).end();
     } else if (parts[2] === 'messages') {
-      this.#serveSteps(name, call, detail, body, answer);
+      this.#serveSteps(parts.slice(3), Object.fromEntries(searchParams), body, answer);
+    } else if (call === 'signals') {
+      const sent = this.#putSignal(name, detail, `${body}`.trim() || 'true', Object.fromEntries(searchParams));
+      answer.writeHead(sent.duplicate ? 200 : 201).end(line(sent));
     } else if (parts[2] === 'keys' || (call === 'keys' && parts[6] === 'plan')) {
       answer.end(line(this.#setPlan(call === 'keys' ? { queue: name, key: detail } : { key: name }, body)));
     } else if (pathname.startsWith('/v1/topics/') && request.method === 'GET') {
@@ -326,16 +342,30 @@ class FakeAgent {
     }
   }
 
-  #serveSteps(token, call, name, body, answer) {
+  #putSignal(queue, name, json, query) {
+    if (json === 'null') throw refusal('a signal cannot be null, because that stands for a timeout: send another value');
+    const entry = this.#history.recipient(queue, query);
+    return { seq: entry.message.seq, duplicate: !entry.steps.endWait(name, json, this.maxStepBytes) };
+  }
+
+  #recordCharge({ token, seq, key }, step, cost) { this.#charges.set(`${token} ${step}`, { seq, key, step, cost: Number(cost) }); }
+
+  #serveSteps([token, call, name, action], { cost, timeout }, body, answer) {
     const running = this.running.get(token);
     const entry = running && this.#history.of(running);
     if (!entry || entry.timedOut === token) throw new FairleadError(this.over.has(token) ? 'already_settled' : 'expired', 'this delivery is not running', { status: 409 });
     if (call === 'give-way') {
       answer.end(line({ give_way: Boolean(typeof this.giveWay === 'function' ? this.giveWay(running) : this.giveWay) }));
     } else if (name === undefined) {
-      answer.end(entry.steps.list(true).map(line).join(''));
+      answer.end(entry.steps.list(true).filter((step) => !step.signal).map(line).join(''));
+    } else if (action === 'wait') {
+      answer.end(line(entry.steps.wait(name, milliseconds(timeout), this.maxStepBytes)));
+    } else if (action === 'charge') {
+      this.#recordCharge(running, name, cost);
+      answer.end(line({ charged: true }));
     } else {
-      const { json, created } = entry.steps.put(name, body, this.maxStepBytes);
+      const { json, created } = entry.steps.put(name, body, this.maxStepBytes, cost && { cost: Number(cost) });
+      if (cost) this.#recordCharge(running, name, cost);
       answer.writeHead(created ? 201 : 200).end(json);
     }
   }

@@ -2,7 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { cancel, job, jobs, publish, publishBatch, schedule, Reject, RetryAfter, Snooze, wait, work } from 'fairlead';
+import { cancel, job, jobs, publish, publishBatch, schedule, signal as sendSignal, Reject, RetryAfter, Snooze, wait, work } from 'fairlead';
 
 const say = (line) => process.stdout.write(`${JSON.stringify(line)}\n`);
 let handled = 0;
@@ -57,6 +57,8 @@ async function runUnnamed(message, { all = [], race, plain_ms: ms, progress, che
 // runStep runs an entry of a payload's list of steps, as clients/conformance/steps_test.go describes.
 async function runStep(message, { name, sleep_ms: nap, then_ms: then = nap, until, ms = 0, wait: waits, fail, nested, bytes, time, value, ...rest }) {
   if (name === undefined) return runUnnamed(message, rest);
+  if (rest.timeout_ms !== undefined) return message.waitFor(name, { timeout: rest.timeout_ms });
+  if (rest.to) return (await sendSignal(message.queue, name, value, { id: rest.to, key: message.key })).duplicate;
   if (until) return message.sleepUntil(name, new Date(until));
   if (nap !== undefined) return message.sleep(name, message.snoozes ? then : nap);
   const result = await message.step(name, async () => {
@@ -67,7 +69,7 @@ async function runStep(message, { name, sleep_ms: nap, then_ms: then = nap, unti
     if (nested) await message.step('inner', () => null);
     if (bytes) return 'x'.repeat(bytes);
     return time ? new Date() : value;
-  });
+  }, { cost: rest.cost, used: rest.used && Number });
   return time ? typeof result === 'string' : result;
 }
 

@@ -8,6 +8,7 @@ const { byKind } = require('./kinds.js');
 const { wait } = require('./lookup.js');
 const { publish } = require('./publish.js');
 const { checkSchema, validate } = require('./schemas.js');
+const { signal } = require('./signalling.js');
 const { refuseOptions } = require('./values.js');
 
 /** @typedef {import('../index.js').StandardSchema} Schema */
@@ -48,6 +49,7 @@ function defineJob(queue, kind, { input, output, ...unknown } = {}) {
       };
       return Object.assign(byKind({ [kind]: run }), { kind });
     },
+    signal: (name, value, to) => signal(queue, name, value, to),
     result: async (ref, options) => readOutput(output, kind, await wait(queue, ref, options)),
   };
 }

@@ -39,12 +39,13 @@ class History {
   started(message) {
     const entry = this.of(message);
     entry.state = 'running';
+    entry.steps.woken = false;
     entry.attempts.push({ attempt: message.attempt, started_at: new Date(), agent: 'fake' });
   }
 
   /** @type {(message: Message, settlement: { result: string, reason?: string, output?: unknown, output_dropped?: boolean, pause?: string, delay?: string }, state: string) => void} */
   settled(message, { result, reason, output, output_dropped: dropped, pause, delay }, state) {
-    const wakesAt = pause === 'sleep' ? new Date(unixNow() + milliseconds(delay)) : undefined;
+    const wakesAt = pause === 'sleep' || pause === 'signal' ? new Date(unixNow() + milliseconds(delay)) : undefined;
     const { attempts, steps } = Object.assign(this.of(message), { state, output, dropped, pause, wakesAt, ...(!pause && { progress: undefined }) });
     if (state === 'dead') this.of(message).reason = result === 'reject' ? 'rejected' : 'max_attempts';
     const last = attempts.pop();
@@ -68,6 +69,26 @@ class History {
   }
 
   /**
+   * Reports whether a job that is not running may start. One that waits for a signal may not.
+   * @type {(message: Message) => boolean}
+   */
+  isReady(message) {
+    const { pause, steps } = this.of(message);
+    return pause !== 'signal' || steps.woken;
+  }
+
+  /**
+   * Returns the unfinished job that a signal names. Throws unless there is exactly one.
+   * @type {(queue: string, query: Query) => Entry}
+   */
+  recipient(queue, query) {
+    const found = this.find(queue, query.seq ? query : { key: '', ...query }).filter(({ state }) => !ENDED.has(state));
+    if (found.length === 0) throw new FairleadError('unknown_job', `this tenant has no such unfinished job in queue ${queue}: check the key and the id`, { status: 404 });
+    if (found.length > 1) throw new FairleadError('ambiguous_id', 'several unfinished jobs have this id: name the job by its seq', { status: 409 });
+    return found[0];
+  }
+
+  /**
    * Returns the job, if any, of which a message would be a duplicate. Without `dedup`, a delayed job and one without a delay never are.
    * @type {(message: Message, dedup: string | undefined, delayed: boolean) => Entry | undefined}
    */
@@ -86,11 +107,10 @@ class History {
    */
   view({ message: stored, state, attempts, steps, progress, output, dropped, pause, wakesAt, reason }, payload = false, withSteps = false) {
     const kept = state === 'dead' || !ENDED.has(state);
-    const shown = kept && withSteps ? steps.list(payload) : [];
     const { queue, seq, id, kind, key, priority, enqueuedAt, data, contentType, headers, lock, lockLimit } = stored;
     const job = {
       queue, seq, id, kind, key, priority, enqueued_at: enqueuedAt, state, attempt: attempts.length, attempts, progress, output, output_dropped: dropped,
-      lock, lock_limit: lockLimit, ...(reason && { reason }), ...(shown.length > 0 && { steps: shown }),
+      lock, lock_limit: lockLimit, ...(reason && { reason }), ...(kept && withSteps && steps.view(payload)),
       ...(payload && kept && { data_base64: data.toString('base64'), content_type: contentType || undefined, headers }),
     };
     if (state !== 'waiting') return job;

@@ -111,7 +111,8 @@ async function lookUp(queue, query, socket, signal) {
 /** @type {(answer: any) => Job} */
 function readJob({ data, data_base64: base64, ...answer }) {
   const found = { ...(answer.lock && { lockLimit: 1 }), ...rename(answer), attempts: (answer.attempts ?? []).map(rename), ended: ENDED.has(answer.state) };
-  if (answer.steps) found.steps = answer.steps.map((/** @type {{ at: string }} */ step) => ({ ...step, at: new Date(step.at) }));
+  if (answer.steps) found.steps = answer.steps.map(rename);
+  if (answer.waiting_for) found.waitingFor = answer.waiting_for.map(rename);
   const bytes = bytesOf({ data, data_base64: base64 });
   return bytes ? { ...found, data: bytes } : found;
 }
@@ -122,7 +123,7 @@ function readJob({ data, data_base64: base64, ...answer }) {
  */
 const rename = (answer) => Object.fromEntries(Object.entries(answer).map(([name, value]) => [
   name.replace(/_(.)/g, (_, letter) => letter.toUpperCase()),
-  /_(at|until)$/.test(name) ? new Date(value) : value,
+  /(^|_)(at|until)$/.test(name) ? new Date(value) : value,
 ]));
 
-module.exports = { ENDED, cancel, job, jobs, purge, wait };
+module.exports = { ENDED, cancel, given, job, jobs, purge, reference, wait };

@@ -1,10 +1,10 @@
 'use strict';
 const { builtin } = require('./builtin.js');
-const { inspect, types } = builtin('node:util');
+const { types } = builtin('node:util');
 const { encode } = require('./json.js');
 const { StepRun } = require('./steps.js');
+const { MAX_COST, wholeCost } = require('./values.js');
 
-const MAX_COST = 1e9;
 const MAX_PROGRESS = 1024; // bytes of JSON
 const MAX_OUTPUT = (4 << 20) - 1024; // bytes of JSON that fit into a settle request
 
@@ -67,8 +67,11 @@ class Message {
   /** @returns {any} */
   json() { return JSON.parse(decoder.decode(this.data)); }
 
-  /** @type {(name: string, compute: () => unknown) => Promise<any>} */
-  step(name, compute) { return this.#useSteps().step(name, compute); }
+  /** @type {import('../index.js').StepMessage['step']} */
+  step(name, compute, options) { return this.#useSteps().step(name, compute, options); }
+
+  /** @type {import('../index.js').StepMessage['waitFor']} */
+  waitFor(name, options) { return this.#useSteps().waitFor(name, options); }
 
   /** @type {import('../index.js').StepMessage['sleep']} */
   sleep(name, duration, options) { return this.#useSteps().sleep(name, duration, options); }
@@ -87,9 +90,7 @@ class Message {
 
   set cost(used) {
     this.#attempt('cost', () => {
-      const valid = ['number', 'bigint'].includes(typeof used) && used >= 0 && used <= MAX_COST;
-      if (!valid) throw new RangeError(`cost is ${inspect(used)}: write a number from 0 to ${MAX_COST}`);
-      this.#cost = Math.ceil(Number(used));
+      this.#cost = wholeCost('cost', used);
       this.#corrected = true;
     });
   }

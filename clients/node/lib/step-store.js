@@ -39,10 +39,32 @@ class StepStore {
 
   /**
    * Stores a step, and resolves with the value that counts. That is an earlier value if the job already had the step.
-   * @type {(name: string, json: string) => Promise<unknown>}
+   * @type {(name: string, json: string, cost?: number) => Promise<unknown>}
    */
-  async put(name, json) {
-    return parse(name, await this.#send(name, { method: 'PUT', path: `${this.#path}/steps/${encodeURIComponent(name)}`, body: json }));
+  async put(name, json, cost) {
+    const path = `${this.#path}/steps/${encodeURIComponent(name)}${cost === undefined ? '' : `?cost=${cost}`}`;
+    return parse(name, await this.#send(name, { method: 'PUT', path, body: json }));
+  }
+
+  /**
+   * Pays a new step's declared cost, and resolves with whether the budgets have allowed it.
+   * @type {(name: string, cost: number) => Promise<boolean>}
+   */
+  async charge(name, cost) {
+    const path = `${this.#path}/steps/${encodeURIComponent(name)}/charge?cost=${cost}`;
+    return parse(name, await this.#send(name, { method: 'POST', path })).charged === true;
+  }
+
+  /**
+   * Resolves with the outcome of a wait for a signal, which is null after its timeout, or else with the Unix time at which to ask again.
+   * @type {(name: string, ms: number) => Promise<{ value?: unknown, until?: number }>}
+   */
+  async wait(name, ms) {
+    const text = await this.#send(name, { method: 'POST', path: `${this.#path}/signals/${encodeURIComponent(name)}/wait?timeout=${ms}ms` });
+    const { value = null, timed_out: timedOut, until } = parse(name, text);
+    if (value !== null || timedOut) return { value };
+    if (Number.isNaN(Date.parse(until))) throw invalid(name, text);
+    return { until: Date.parse(until) + 1 }; // parsing drops the fraction of a millisecond
   }
 
   /**
@@ -87,7 +109,7 @@ const isOutage = ({ code, status }) => status === 503 || status === 504 || ['no_
 function explain(step, { code, message, status, reason }) {
   const text = `step ${JSON.stringify(step)}: ${code}: ${message}`;
   if (status === 413) return new Reject(text);
-  const advice = status === 404 && code !== 'unknown' ? '; this agent is too old for steps: upgrade the agent' : '';
+  const advice = status === 404 && code !== 'unknown' ? '; this agent is too old for steps, or for their costs and signals: upgrade the agent' : '';
   return new FairleadError(code, text + advice, { status, reason });
 }
 

@@ -8,6 +8,8 @@ const { Reject, YEAR } = require('./errors.js');
 const { Handled } = require('./handled.js');
 const { encode, readable } = require('./json.js');
 const { Pause, ignoreUnhandledPauses } = require('./pause.js');
+const { declaredCost, waitTimeout } = require('./step-options.js');
+const { wholeCost } = require('./values.js');
 const { lengthOf, unixTime } = require('./waking.js');
 
 const MAX_STEP_NAME = 128; // bytes
@@ -28,6 +30,8 @@ const LONGEST_TIMER = 2 ** 31 - 1; // ms
 /** @typedef {{ error: unknown }} Failure a handler can throw any value, even undefined */
 /** @typedef {import('../index.js').PauseReason} PauseReason */
 /** @typedef {import('../index.js').SleepOptions} SleepOptions */
+/** @typedef {import('../index.js').StepOptions<any>} StepOptions */
+/** @typedef {{ value: unknown, cost?: number, failure?: Failure }} Computed a new step; its failure ends the attempt once the step is stored */
 
 /**
  * The step whose function is running. It tells a nested step from a parallel one.
@@ -83,12 +87,35 @@ class StepRun {
     this.#timeoutAt = timeoutAt?.getTime() ?? Infinity;
   }
 
-  /** @type {(name: string, compute: () => unknown) => Promise<any>} */
-  step(name, compute) {
-    return this.#track(name, () => {
+  /** @type {(name: string, compute: () => unknown, options?: StepOptions) => Promise<any>} */
+  step(name, compute, options) {
+    return this.#track('step', name, () => {
       if (typeof compute !== 'function') throw this.#abort(new TypeError(`step ${JSON.stringify(name)} needs a function: write step(name, () => …)`));
-      return this.#valueOf(name, () => this.#execute(name, compute));
+      return this.#valueOf(name, async () => {
+        const cost = await this.#prepare(name, options ?? {});
+        const value = await this.#execute(name, compute);
+        try {
+          return { value, cost: options?.used ? wholeCost(`the used cost of step ${JSON.stringify(name)}`, await options.used(value)) : cost };
+        } catch (error) {
+          return { value, cost, failure: { error } };
+        }
+      });
     });
+  }
+
+  /** @type {(name: string, options: import('../index.js').WaitForOptions) => Promise<any>} */
+  waitFor(name, options) {
+    const call = this.#track('signal', name, async () => {
+      for (;;) {
+        const { value = null, until } = await this.#orAbort(() => {
+          const timeout = waitTimeout(name, options ?? {});
+          return this.#host?.store.wait(name, timeout);
+        }) ?? {};
+        if (until === undefined) return value;
+        await this.#waitForBranches(call, until, 'signal', `the job paused to wait for the signal ${JSON.stringify(name)}`, options.signal);
+      }
+    });
+    return call;
   }
 
   /** @type {(name: string, duration: import('../index.js').Duration, options?: SleepOptions) => Promise<any>} */
@@ -114,7 +141,7 @@ class StepRun {
    */
   pauseFields(problem, { scope, delay }) {
     const kind = Pause.is(problem) && this.#pause?.kind;
-    if (kind) return { pause: kind, ...(kind === 'sleep' && !this.#worked && { no_work: true }) };
+    if (kind) return { pause: kind, ...(['sleep', 'signal'].includes(kind) && !this.#worked && { no_work: true }) };
     return this.#advice && scope === 'job' && delay === '0ms' ? { pause: this.#advice, ownSnooze: true } : undefined;
   }
 
@@ -141,25 +168,25 @@ class StepRun {
    * @type {(name: string, when: (now: number) => number, problem: string, signal?: AbortSignal) => Promise<unknown>}
    */
   #sleep(name, when, problem, signal) {
-    const call = this.#track(name, async () => {
+    const call = this.#track('step', name, async () => {
       const wakeAt = unixTime(await this.#valueOf(name, () => {
         const now = unixNow();
         const wanted = when(now);
-        if (Number.isFinite(wanted) && wanted <= now + YEAR) return new Date(Math.max(wanted, now)).toISOString();
+        if (Number.isFinite(wanted) && wanted <= now + YEAR) return { value: new Date(Math.max(wanted, now)).toISOString() };
         throw this.#abort(new RangeError(`step ${JSON.stringify(name)} cannot sleep ${problem}, at most a year from now`));
       }));
       if (Number.isNaN(wakeAt)) throw this.#abort(new TypeError(`the stored value of step ${JSON.stringify(name)} is not a waking time: give the sleep another name`));
-      if (this.#host && wakeAt > unixNow()) await this.#waitForBranches(call, wakeAt, sleepReason(name), signal);
+      if (this.#host && wakeAt > unixNow()) await this.#waitForBranches(call, wakeAt, 'sleep', sleepReason(name), signal);
     });
     return call;
   }
 
   /**
-   * Keeps a sleep pending while other branches can go on, and then pauses the job. It resolves if its time comes while a step is under
+   * Keeps a sleep or a wait pending while other branches can go on, and then pauses the job. It resolves if its time comes while a step is under
    * way. A sleep that is aborted, or that has lost a race, does not pause the job. One that nobody has awaited does.
-   * @type {(call: Handled, wakeAt: number, reason: string, signal?: AbortSignal) => Promise<void>}
+   * @type {(call: Handled, wakeAt: number, kind: PauseReason, reason: string, signal?: AbortSignal) => Promise<void>}
    */
-  async #waitForBranches(call, wakeAt, reason, signal) {
+  async #waitForBranches(call, wakeAt, kind, reason, signal) {
     this.#sleeping++;
     this.#changedAt = performance.now();
     try {
@@ -175,7 +202,7 @@ class StepRun {
     } finally {
       this.#sleeping--;
     }
-    throw this.#fatal ? this.#fatal.error : this.#pauseUntil(wakeAt, 'sleep', reason);
+    throw this.#fatal ? this.#fatal.error : this.#pauseUntil(wakeAt, kind, reason);
   }
 
   /**
@@ -212,12 +239,12 @@ class StepRun {
   }
 
   /**
-   * Runs one call of step or sleep. Its promise never causes an unhandled rejection, because `result` reports what nobody has awaited.
-   * @type {(name: string, run: () => Promise<unknown>) => Handled}
+   * Runs one call of step, sleep or waitFor. Its promise never causes an unhandled rejection, because `result` reports what nobody has awaited.
+   * @type {(what: 'step' | 'signal', name: string, run: () => Promise<unknown>) => Handled}
    */
-  #track(name, run) {
+  #track(what, name, run) {
     const call = new Handled((resolve) => {
-      this.#admit(name);
+      this.#admit(what, name);
       resolve(run());
     });
     const leave = () => { // it runs before the handler goes on, so that consecutive calls do not overlap
@@ -241,29 +268,29 @@ class StepRun {
   }
 
   /**
-   * Throws if a step of this name may not begin.
-   * @type {(name: string) => void}
+   * Throws if a step or a wait of this name may not begin. A signal may have the same name as a step.
+   * @type {(what: 'step' | 'signal', name: string) => void}
    */
-  #admit(name) {
+  #admit(what, name) {
     if (this.#fatal) throw this.#fatal.error;
     if (typeof name !== 'string' || name === '' || /\p{Surrogate}/u.test(name)) {
-      throw this.#abort(new TypeError(`the step name ${inspect(name)} is not valid: use a non-empty string of whole characters`));
+      throw this.#abort(new TypeError(`the ${what} name ${inspect(name)} is not valid: use a non-empty string of whole characters`));
     }
-    const [quoted, size, outer] = [JSON.stringify(name), Buffer.byteLength(name), enclosing.getStore()];
+    const [label, size, outer] = [`${what} ${JSON.stringify(name)}`, Buffer.byteLength(name), enclosing.getStore()];
     if (outer?.run === this && !outer.ended) {
-      throw this.#abort(new Error(`step ${quoted} is nested in step ${JSON.stringify(outer.name)}: call it after that step has returned`));
+      throw this.#abort(new Error(`${label} is nested in step ${JSON.stringify(outer.name)}: call it after that step has returned`));
     }
     if (this.#pause) throw this.#signal();
-    if (this.#closed) throw new Error(`step ${quoted} cannot begin, because the job's handler has ended`);
-    if (size > MAX_STEP_NAME) throw this.#abort(new Reject(`the name of step ${JSON.stringify(name.slice(0, 64))} has ${size} bytes, but the limit is ${MAX_STEP_NAME}`));
-    if (this.#names.has(name)) throw this.#abort(new Error(`step ${quoted} was already used in this run: give each step its own name`));
-    this.#names.add(name);
+    if (this.#closed) throw new Error(`${label} cannot begin, because the job's handler has ended`);
+    if (size > MAX_STEP_NAME) throw this.#abort(new Reject(`the name of ${what} ${JSON.stringify(name.slice(0, 64))} has ${size} bytes, but the limit is ${MAX_STEP_NAME}`));
+    if (this.#names.has(label)) throw this.#abort(new Error(`${label} was already used in this run: give each ${what} its own name`));
+    this.#names.add(label);
     this.#unanswered = undefined;
   }
 
   /**
    * Resolves with the stored value of a step. If the job has no such step, it first stores what compute returns.
-   * @type {(name: string, compute: () => unknown) => Promise<unknown>}
+   * @type {(name: string, compute: () => Computed | Promise<Computed>) => Promise<unknown>}
    */
   async #valueOf(name, compute) {
     const store = this.#host?.store;
@@ -272,9 +299,10 @@ class StepRun {
     if (stored?.has(name)) return stored.get(name);
     const computed = await compute();
     try {
-      const json = encodeStep(name, computed);
-      const value = store ? await store.put(name, json) : JSON.parse(json);
+      const json = encodeStep(name, computed.value);
+      const value = store ? await store.put(name, json, computed.cost) : JSON.parse(json);
       this.#progressed = true;
+      if (computed.failure) throw computed.failure.error;
       return value;
     } catch (error) {
       throw this.#abort(error);
@@ -282,14 +310,24 @@ class StepRun {
   }
 
   /**
-   * Calls the function of a new step, unless the job must pause first or has been revoked.
-   * @type {(name: string, compute: () => unknown) => Promise<unknown>}
+   * Pays the declared cost of a new step, if it has one, and resolves with it. Rejects if the job must pause first.
+   * @type {(name: string, options: StepOptions) => Promise<number | undefined>}
    */
-  async #execute(name, compute) {
+  async #prepare(name, options) {
+    const cost = await this.#orAbort(() => declaredCost(name, options));
     const before = `the job paused before step ${JSON.stringify(name)}`;
     if (this.#host?.isStopping()) throw this.#pauseUntil(0, 'stopping', `${before}, because its worker is stopping`);
     // A job that gave way before its first new step could lose its slot again and again without any progress.
     if (this.#progressed && await this.#leaderWantsSlot()) throw this.#pauseUntil(0, 'give_way', `${before}, to give way to another job`);
+    if (cost === undefined || await this.#orAbort(() => this.#host?.store.charge(name, cost) ?? true)) return cost;
+    throw this.#pauseUntil(0, 'budget', `${before}, until the budget allows its cost`);
+  }
+
+  /**
+   * Calls the function of a new step, unless the job has been revoked.
+   * @type {(name: string, compute: () => unknown) => Promise<unknown>}
+   */
+  async #execute(name, compute) {
     this.#host?.revoked.throwIfAborted();
     this.#worked = true;
     const step = { run: this, name, ended: false };
@@ -321,10 +359,13 @@ class StepRun {
 
   /**
    * Records that the job must pause, and returns the signal. Of several pauses, the shortest counts.
+   * A sleep beside a wait counts as a wait, so that the job can still be woken.
    * @type {(wakeAt: number, kind: PauseReason, reason: string) => Pause}
    */
   #pauseUntil(wakeAt, kind, reason) {
+    const wakeable = kind === 'signal' || this.#pause?.kind === 'signal';
     if (!this.#pause || wakeAt < this.#pause.wakeAt) this.#pause = { wakeAt, kind, reason };
+    if (wakeable && this.#pause.kind === 'sleep') this.#pause.kind = 'signal';
     return this.#signal();
   }
 
@@ -342,6 +383,18 @@ class StepRun {
   #abort(error) {
     if (!this.#fatal || error instanceof Reject) this.#fatal = { error };
     return error;
+  }
+
+  /**
+   * Runs an action whose failure ends the attempt.
+   * @type {<T>(action: () => T) => Promise<Awaited<T>>}
+   */
+  async #orAbort(action) {
+    try {
+      return await action();
+    } catch (error) {
+      throw this.#abort(error);
+    }
   }
 }
 

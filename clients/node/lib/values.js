@@ -3,6 +3,8 @@
 const { builtin } = require('./builtin.js');
 const { inspect } = builtin('node:util');
 
+const MAX_COST = 1e9;
+
 /** @type {[RegExp, number][]} */
 const UNITS = [
   [/^(ms|milliseconds?)$/, 1],
@@ -112,4 +114,13 @@ function bytesOf({ data, data_base64: base64 }) {
   return data === undefined ? undefined : Buffer.from(data);
 }
 
-module.exports = { bytesOf, metadata, milliseconds, refuseOptions, span, text };
+/**
+ * Returns a cost rounded up, or throws an error that names it.
+ * @type {(name: string, cost: any) => number}
+ */
+function wholeCost(name, cost) {
+  if (['number', 'bigint'].includes(typeof cost) && cost >= 0 && cost <= MAX_COST) return Math.ceil(Number(cost));
+  throw new RangeError(`${name} is ${inspect(cost)}: write a number from 0 to ${MAX_COST}`);
+}
+
+module.exports = { MAX_COST, bytesOf, metadata, milliseconds, refuseOptions, span, text, wholeCost };

@@ -46,3 +46,13 @@ remind.handle(({ at }) => at.getTime());
 await work('docs', [() => {}]);
 // @ts-expect-error this is not a schema
 defineJob('docs', 'bad', { input: { text: 'string' } });
+
+const review = defineJob<string, boolean>('docs', 'review');
+review.handle(async (text, message) => {
+  await message.step('read', async () => ({ tokens: text.length }), { cost: 600, used: (page) => page.tokens });
+  // @ts-expect-error the result has no such member
+  await message.step('count', () => 1, { used: (count) => count.tokens });
+  // @ts-expect-error it is null after a timeout
+  return (await message.waitFor<{ ok: boolean }>('approval', { timeout: '3d' })).ok;
+});
+void review.signal('approval', { ok: true }, { id: 'd17', key: 'acme' });

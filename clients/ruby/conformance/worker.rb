@@ -150,11 +150,18 @@ def sleep_as_ordered(message, entry)
   message.sleep(entry["name"], ((message.snoozes.positive? && entry["then_ms"]) || entry["sleep_ms"]) / 1000.0)
 end
 
+def signal_as_ordered(message, entry)
+  return message.wait_for(entry["name"], timeout: entry["timeout_ms"] / 1000.0) if entry["timeout_ms"]
+
+  Fairlead.signal(message.queue, entry["name"], entry["value"], id: entry["to"], key: message.key).duplicate
+end
+
 def run_step(message, entry)
   return run_unnamed(message, entry) unless entry["name"]
   return sleep_as_ordered(message, entry) if entry["sleep_ms"] || entry["until"]
+  return signal_as_ordered(message, entry) if entry["timeout_ms"] || entry["to"]
 
-  result = message.step(entry["name"]) { step_value(message, entry) }
+  result = message.step(entry["name"], cost: entry["cost"], used: entry["used"] && :to_f.to_proc) { step_value(message, entry) }
   entry["time"] ? result.is_a?(String) : result
 rescue Exception # rubocop:disable Lint/RescueException
   raise unless entry["swallow"]

@@ -24,7 +24,7 @@ module Fairlead
     # The Client behind Fairlead.publish and its neighbours. A test can put a Testing::FakeAgent here.
     attr_accessor :client
 
-    def_delegators :client, :publish, :publish_batch, :job, :jobs, :wait, :cancel, :purge
+    def_delegators :client, :publish, :publish_batch, :job, :jobs, :wait, :signal, :cancel, :purge
     def_delegators :client, :schedule, :unschedule, :schedules, :set_plan
 
     # Client#emit. Without a key, the tenant is the one that event_fair_share names, or else that of the running Active Job.

@@ -81,6 +81,19 @@ class NapJob < EventJob
   end
 end
 
+class ApprovalJob < EventJob
+  retry_on Exception, wait: 0
+
+  def perform
+    message.step("ask", cost: 5) { ApproverJob.perform_later(message.queue, message.seq).job_id }
+    EVENTS << message.wait_for(:approval, timeout: 3.days)
+  end
+end
+
+class ApproverJob < EventJob
+  def perform(queue, seq) = Fairlead.signal(queue, :approval, { ok: true }, seq:)
+end
+
 if defined?(ActiveJob::Continuable)
   class ImportJob < EventJob
     include ActiveJob::Continuable
@@ -201,6 +214,12 @@ class GiveWayTest < Minitest::Test
     end
     refute_match(/Error performing|Retrying.*due to/, JOB_LOG.string)
     assert_empty Fairlead.logger
+  end
+
+  def test_a_job_pays_for_a_step_and_waits_for_a_signal
+    agent = fake { ApprovalJob.perform_later }
+
+    assert_equal [[{ "ok" => true }], %w[snooze ack ack], [5]], [EVENTS, agent.settled.map(&:result), agent.charges.map(&:cost)]
   end
 
   def test_misused_steps_fail_the_attempt_and_do_not_double_the_job

@@ -5,6 +5,7 @@ require_relative "job"
 require_relative "plans"
 require_relative "pool"
 require_relative "schedule"
+require_relative "signalling"
 require_relative "waiting"
 
 module Fairlead
@@ -13,6 +14,7 @@ module Fairlead
     include Emitting
     include Plans
     include Scheduling
+    include Signalling
 
     LINES_PER_REQUEST = 1000
 
@@ -98,6 +100,11 @@ module Fairlead
 
     def pool
       Pool.for(Address.configured(@socket || Fairlead.configuration.socket))
+    end
+
+    def put_signal(queue, name, json, to)
+      answer = pool.call("POST", "#{Address.queue(queue)}/signals/#{Address.escape(name)}?#{Address.query(to)}", json)
+      Signalled.new(**Job.known(Signalled, answer.json))
     end
 
     def publish_part(queue, drafts)

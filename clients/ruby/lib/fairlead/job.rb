@@ -13,13 +13,16 @@ module Fairlead
   # One run of a job.
   Attempt = Struct.new(:attempt, :started_at, :ended_at, :agent, :error, keyword_init: true)
 
-  # A stored step of a job. +value+ is nil unless the lookup has asked for the payload.
-  Step = Struct.new(:name, :at, :value, keyword_init: true)
+  # A stored step of a job. +value+ is nil unless the lookup has asked for the payload. +signal+ is true for the outcome of a wait.
+  Step = Struct.new(:name, :at, :value, :cost, :signal, keyword_init: true)
+
+  # A signal that a job waits for, and when that wait times out.
+  AwaitedSignal = Struct.new(:name, :until, keyword_init: true)
 
   Job = Struct.new(
     :queue, :state, :seq, :delayed, :id, :key, :kind, :priority, :attempt, :enqueued_at, :next_at, :ended_at, :reason, :ahead, :held_back,
     :attempts, :progress, :output, :output_dropped, :snooze_reason, :data, :content_type, :headers, :lock, :lock_limit,
-    :place, :expected_at, :at_least, :steps, :paused, :paused_until, keyword_init: true
+    :place, :expected_at, :at_least, :steps, :paused, :paused_until, :steps_cost, :waiting_for, keyword_init: true
   )
 
   # A job's state and history. What does not apply is nil.
@@ -28,16 +31,17 @@ module Fairlead
 
     # Builds a job from the agent's JSON.
     def self.from(answer)
-      attempts = (answer["attempts"] || []).map { |attempt| Attempt.new(**known(Attempt, attempt)) }
-      steps = (answer["steps"] || []).map { |step| Step.new(**known(Step, step)) }
+      lists = { attempts: Attempt, steps: Step, waiting_for: AwaitedSignal }.to_h do |name, struct|
+        [name, (answer[name.to_s] || []).map { |entry| struct.new(**known(struct, entry)) }]
+      end
       data = answer["data_base64"]&.unpack1("m") || answer["data"]
-      new(lock_limit: answer["lock"] && 1, at_least: false, **known(self, answer), attempts:, steps:, data:)
+      new(lock_limit: answer["lock"] && 1, at_least: false, steps_cost: 0, **known(self, answer), **lists, data:)
     end
 
     # Keeps the members that a struct has, and parses the times.
     def self.known(struct, answer)
       members = answer.transform_keys(&:to_sym).slice(*struct.members)
-      members.to_h { |name, value| [name, name == :at || name.end_with?("_at", "_until") ? Time.iso8601(value) : value] }
+      members.to_h { |name, value| [name, name.match?(/(\A|_)(at|until)\z/) ? Time.iso8601(value) : value] }
     end
 
     # Returns the parameters that name one job.

@@ -3,6 +3,7 @@
 require "monitor"
 require_relative "duration"
 require_relative "report"
+require_relative "step_cost"
 require_relative "steps"
 
 module Fairlead
@@ -89,8 +90,17 @@ module Fairlead
 
     # Runs the block, unless an earlier run of the job has stored a step with this name. It returns the stored value, parsed from JSON.
     # Before it runs the block, it raises Paused if the worker is stopping or the job gives way. The queue needs the setting +steps+.
-    def step(name, &)
-      steps.run(name, &)
+    #
+    # A new step first pays +cost+, and the job pauses until its budgets allow that. +used+ is called with the block's result, and returns
+    # the real cost. If it fails, the step is stored with its declared cost, and the attempt fails. +used+ without +cost+ declares 0.
+    def step(name, cost: nil, used: nil, &block)
+      steps.run(name, StepCost.new(cost, used), &block)
+    end
+
+    # Returns the value of the job's signal with this name, or nil once +timeout+, which is at most a year, has passed without it.
+    # Until then the job pauses as in #sleep. The outcome is stored, and an earlier signal counts.
+    def wait_for(name, timeout:)
+      steps.wait_for(name, timeout)
     end
 
     # Waits for up to a year without holding a slot. It stores its waking time as a step, and raises Paused until then.

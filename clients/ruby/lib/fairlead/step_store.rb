@@ -4,6 +4,7 @@ require "time"
 require_relative "duration"
 require_relative "engine/pause"
 require_relative "pool"
+require_relative "waking"
 
 module Fairlead
   # The agent's calls about the steps of one delivery. It is safe in threads and in fibers.
@@ -31,10 +32,19 @@ module Fairlead
     end
 
     # Stores a step's JSON unless the job has that step, and returns the stored value. Raises Error.
-    def write(message, name, json)
-      call(message, "PUT", "steps/#{Address.escape(name)}", json).json
-    rescue JSON::ParserError => e
-      raise Error.new("bad_answer", "the agent's copy of the value is not valid: #{e.message[0, 200]}")
+    def write(message, name, json, cost = nil)
+      parse(call(message, "PUT", "steps/#{Address.escape(name)}#{"?cost=#{cost}" if cost}", json))
+    end
+
+    # Pays a new step's declared cost, and returns whether the budgets have allowed it. Raises Error.
+    def charge(message, name, cost)
+      parse(call(message, "POST", "steps/#{Address.escape(name)}/charge?cost=#{cost}"))["charged"]
+    end
+
+    # Returns the outcome of a wait for a signal, which is nil after its timeout, or else the Time at which to ask again. Raises Error.
+    def wait(message, name, timeout)
+      answer = parse(call(message, "POST", "signals/#{Address.escape(name)}/wait?timeout=#{Duration.spell(timeout)}"))
+      answer.fetch("value") { Waking.time(answer["until"]) unless answer["timed_out"] }
     end
 
     # Asks the leader whether the job should give up its slot, if it is time to ask. It raises nothing.
@@ -71,10 +81,18 @@ module Fairlead
       raise Error.new("bad_answer", "the agent's answer has the status #{answer.status}, or no length")
     end
 
+    def parse(answer)
+      answer.json
+    rescue JSON::ParserError => e
+      raise Error.new("bad_answer", "the agent's answer is not valid: #{e.message[0, 200]}")
+    end
+
     def temporary?(error) = [503, 504].include?(error.status) || %w[no_agent outcome_unknown].include?(error.code)
 
     def explained(error)
-      error.code == "not_found" ? Error.new(error.code, "this agent does not know steps: upgrade the agent", status: error.status) : error
+      return error unless error.code == "not_found"
+
+      Error.new(error.code, "this agent is too old for steps, or for their costs and signals: upgrade the agent", status: error.status)
     end
 
     def take_turn

@@ -22,10 +22,10 @@ module Fairlead
     ENCLOSING = :fairlead_step
 
     # A step that has begun and not ended. A blocking step runs outside a fiber scheduler, so it has its thread to itself.
-    # +pause+ is set for a sleep that waits for other branches.
+    # +pause+ is set for a sleep or a wait that is blocked on other branches.
     Running = Struct.new(:name, :thread, :blocking, :pause)
 
-    # +kind+ is "sleep", "give_way" or "stopping". Only a sleep has another +wake_at+ than AT_ONCE.
+    # +kind+ is "sleep", "signal", "budget", "give_way" or "stopping". Only the first two have another +wake_at+ than AT_ONCE.
     Pause = Struct.new(:wake_at, :kind, :reason)
     AT_ONCE = Time.at(0).freeze
 
@@ -54,12 +54,15 @@ module Fairlead
     end
 
     # Returns the value of the step with this name. It yields unless that value is stored.
-    def run(name, &block)
+    def run(name, cost, &block)
       track(name) do |step|
         fault(ArgumentError.new("step #{step.name.inspect} needs a block")) unless block
         stored.fetch(step.name) do
           check_new(step.name)
-          save(step.name, inside(step, &block))
+          charge(step.name, cost)
+          value = inside(step, &block)
+          amount, error = cost.actual(step.name, value)
+          save(step.name, value, amount).tap { fault(error) if error }
         end
       end
     end
@@ -69,9 +72,20 @@ module Fairlead
     def sleep(name, &choose)
       track(name) do |step|
         wake_at = waking_time(step.name, stored.fetch(step.name) { save(step.name, new_waking_time(step.name, choose)) })
-        wait_for_branches(step, wake_at) if wake_at > @store.now
+        wait_for_branches(step, Pause.new(wake_at, "sleep", "sleeping in step #{step.name.inspect}")) if wake_at > @store.now
       end
       nil
+    end
+
+    # Returns the value of the signal with this name, or nil after the timeout. Until then, it pauses the job.
+    def wait_for(name, timeout)
+      track(name, "signal") do |step|
+        reason = "waiting for the signal #{step.name.inspect}"
+        while (outcome = or_fault("#{reason} failed") { @store.wait(@message, step.name, Waking.timeout(timeout)) }).is_a?(Time)
+          wait_for_branches(step, Pause.new(outcome, "signal", reason))
+        end
+        outcome
+      end
     end
 
     def stopping? = @worker&.stopping? || false
@@ -92,7 +106,7 @@ module Fairlead
     def pause_fields(own_snooze:)
       return @advice && { pause: @advice, own_snooze: } if own_snooze
 
-      @pause && { pause: @pause.kind, no_work: (true if @pause.kind == "sleep" && !@worked) }.compact
+      @pause && { pause: @pause.kind, no_work: (true if @pause.wake_at != AT_ONCE && !@worked) }.compact
     end
 
     def interrupted? = !(@fault || @pause).nil?
@@ -141,9 +155,9 @@ module Fairlead
     # Whether the caller is a branch that has outlived the handler. A middleware may still run steps.
     def left_behind? = @ended && Fiber.current != @handler_fiber
 
-    # Counts a step or a sleep as under way while the block runs.
-    def track(name)
-      step = start(name)
+    # Counts a step, a sleep or a wait as under way while the block runs. A signal may have the same name as a step.
+    def track(name, kind = "step")
+      step = start(name, kind)
       yield step
     rescue Paused
       finish(step)
@@ -153,16 +167,16 @@ module Fairlead
       finish(step)
     end
 
-    def start(given)
-      step = Running.new(valid_name(given), Thread.current, Fiber.current_scheduler.nil?)
+    def start(given, kind)
+      step = Running.new(valid_name(given, kind), Thread.current, Fiber.current_scheduler.nil?)
       @lock.synchronize do
         raise interruption if interrupted?
-        raise Error.new("handler_ended", "step #{step.name.inspect} cannot begin, because the job's handler has ended") if left_behind?
+        raise Error.new("handler_ended", "#{kind} #{step.name.inspect} cannot begin, because the job's handler has ended") if left_behind?
 
-        check_use(step.name)
+        check_use(step.name, kind)
         @branched = @running.any? || (!@handler_fiber.nil? && Fiber.current != @handler_fiber)
         @unanswered = nil
-        @names[step.name] = @running[step] = true
+        @names[[kind, step.name]] = @running[step] = true
       end
       step
     end
@@ -174,30 +188,26 @@ module Fairlead
       end
     end
 
-    def valid_name(given)
-      name = Draft.text("a step's name", given)
-      name.empty? ? raise(ArgumentError, "a step's name is empty: give each step a name of its own") : name
+    def valid_name(given, kind)
+      name = Draft.text("a #{kind}'s name", given)
+      name.empty? ? raise(ArgumentError, "a #{kind}'s name is empty: give each #{kind} a name of its own") : name
     rescue ArgumentError => e
       fault(e)
     end
 
-    def check_use(name)
+    def check_use(name, kind)
       outer = @running.each_key.find { |step| step.thread == Thread.current && (step.blocking || step.equal?(fiber_locals[ENCLOSING])) }
-      fault(Error.new("nested_step", "step #{name.inspect} is inside step #{outer.name.inspect}: call one after the other")) if outer
-      fault(Error.new("duplicate_step", "step #{name.inspect} is used twice in one run: give each step a name of its own")) if @names.key?(name)
+      fault(Error.new("nested_step", "#{kind} #{name.inspect} is inside step #{outer.name.inspect}: call one after the other")) if outer
+      fault(Error.new("duplicate_step", "#{kind} #{name.inspect} is used twice in one run: give each a name of its own")) if @names[[kind, name]]
       return if name.bytesize <= MAX_NAME
 
-      fault(Reject.new("the name of step #{name[0, 64].inspect} has #{name.bytesize} bytes, but the limit is #{MAX_NAME}"))
+      fault(Reject.new("the name of #{kind} #{name[0, 64].inspect} has #{name.bytesize} bytes, but the limit is #{MAX_NAME}"))
     end
 
     # From Ruby 3.2 on, a new fiber inherits these from the fiber that has created it.
     def fiber_locals = Fiber.respond_to?(:[]) ? Fiber : Thread.current
 
-    def stored
-      earlier
-    rescue Error => e
-      fault(Error.new(e.code, "the job's steps cannot be read: #{e.detail}", status: e.status))
-    end
+    def stored = or_fault("the job's steps cannot be read") { earlier }
 
     # A job gives way only once it has stored a step in this run. Otherwise it could lose its slot again and again without progress.
     def check_new(name)
@@ -208,6 +218,13 @@ module Fairlead
 
       cause = kind == "stopping" ? "its worker is stopping" : "it gives way to another job"
       pause(Pause.new(AT_ONCE, kind, "paused before step #{name.inspect}, because #{cause}"))
+      raise interruption
+    end
+
+    def charge(name, cost)
+      return if or_fault("step #{name.inspect} was not charged") { cost.declared.nil? || @store.charge(@message, name, cost.declared) }
+
+      pause(Pause.new(AT_ONCE, "budget", "paused before step #{name.inspect}, until the budget allows its cost"))
       raise interruption
     end
 
@@ -226,23 +243,28 @@ module Fairlead
       fiber_locals[ENCLOSING] = nil
     end
 
-    def save(name, value)
+    def save(name, value, cost = nil)
       json = Report.encode("the value of step #{name.inspect}", value, Float::INFINITY)
       size = json.bytesize
       fault(Reject.new("the value of step #{name.inspect} has #{size} bytes as JSON, but the limit is #{MAX_VALUE}")) if size > MAX_VALUE
-      @store.write(@message, name, json).tap { @advanced = true }
+      or_fault("step #{name.inspect} was not stored") { @store.write(@message, name, json, cost) }.tap { @advanced = true }
     rescue ArgumentError => e
       fault(e)
+    end
+
+    # Turns a bad argument or the agent's refusal into a fault, whose text begins with +context+.
+    def or_fault(context)
+      yield
+    rescue ArgumentError => e
+      fault(ArgumentError.new("#{context}: #{e.message}"))
     rescue Error => e
-      detail = "step #{name.inspect} was not stored: #{e.detail}"
+      detail = "#{context}: #{e.detail}"
       fault(e.status == 413 ? Reject.new(detail) : Error.new(e.code, detail, status: e.status, reason: e.reason))
     end
 
     def new_waking_time(name, choose)
       now = @store.now
-      Waking.text(choose.call(now), now)
-    rescue ArgumentError => e
-      fault(ArgumentError.new("the sleep #{name.inspect} is not valid: #{e.message}"))
+      or_fault("the sleep #{name.inspect} is not valid") { Waking.text(choose.call(now), now) }
     end
 
     def waking_time(name, value)
@@ -251,18 +273,19 @@ module Fairlead
       fault(Error.new("bad_step", "step #{name.inspect} has a stored value that is not a waking time: give the sleep another name"))
     end
 
-    # Blocks a sleep while other branches can go on, and then pauses the job. It returns if its time comes while a step is under way.
+    # Blocks a sleep or a wait while other branches can go on, and then pauses the job. It returns if its time comes while a step is under way.
     # A sleep that the handler has left behind ends its branch, but does not pause the job.
     #
     # It polls, because Ruby 3.1 raises ThreadError if Async stops a task that waits for a condition variable.
-    def wait_for_branches(step, wake_at)
+    def wait_for_branches(step, own)
       @lock.synchronize do
-        step.pause = Pause.new(wake_at, "sleep", "sleeping in step #{step.name.inspect}")
+        step.pause = own
         @changed_at = Duration.now
       end
       while (wait = @lock.synchronize { time_to_wait(step.pause) }).positive?
         Kernel.sleep([wait, POLL].min)
       end
+      @lock.synchronize { step.pause = nil }
     end
 
     # Returns how long a sleep may still wait in place, or raises its pause. The caller holds the lock.
@@ -293,10 +316,13 @@ module Fairlead
     end
 
     # Of several pauses, the shortest counts. A pause must not hide an error that the handler may never have seen.
+    # A sleep beside a wait counts as a wait, so that the signal still wakes the job.
     def pause(*pauses)
       @lock.synchronize do
         @fault ||= @unanswered
-        @pause = [@pause, *pauses].compact.min_by(&:wake_at)
+        all = [@pause, *pauses].compact
+        @pause = all.min_by(&:wake_at).dup
+        @pause.kind = "signal" if @pause.kind == "sleep" && all.map(&:kind).include?("signal")
       end
     end
 

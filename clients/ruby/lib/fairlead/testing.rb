@@ -19,9 +19,9 @@ module Fairlead
     }.freeze
 
     # Returns a handler's argument, with any members of Message. +steps+ has the values that earlier runs have stored, by name.
-    # With +give_way+, the job is asked to give way.
+    # With +give_way+, the job is asked to give way. Its waits for signals time out at once.
     def self.message(data = "", steps: {}, give_way: false, **members)
-      store = FakeSteps.new
+      store = FakeSteps.new(patient: false)
       steps.each { |name, value| store.write(nil, Draft.text("a step's name", name), Report.encode("step #{name}", value, Steps::MAX_VALUE)) }
       store.ask_to_give_way if give_way
       deliver(data, store, **members)

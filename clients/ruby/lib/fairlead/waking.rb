@@ -1,10 +1,11 @@
 # frozen_string_literal: true
 
 require "time"
+require_relative "duration"
 require_relative "errors"
 
 module Fairlead
-  # The waking time of a sleep. Both methods raise ArgumentError for a value that is not valid.
+  # The waking time of a sleep or a wait. The methods raise ArgumentError for a value that is not valid.
   module Waking
     RFC3339 = /\A\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)\z/
 
@@ -14,6 +15,14 @@ module Fairlead
       return Time.iso8601(value) if value.is_a?(String) && value.match?(RFC3339)
 
       raise ArgumentError, "#{value.inspect} is not a time: use a Time, or text such as \"2030-01-02T03:04:05Z\""
+    end
+
+    # Returns the timeout of a wait, in seconds.
+    def self.timeout(value)
+      seconds = Duration.seconds("timeout", value)
+      raise ArgumentError, "timeout is #{value.inspect}, but the limit is 365 days" if seconds > Postponement::LONGEST
+
+      [0.0, seconds].max
     end
 
     # Returns the value that a new sleep stores.

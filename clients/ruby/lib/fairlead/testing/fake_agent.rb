@@ -16,6 +16,7 @@ module Fairlead
     class FakeAgent
       include FakeEvents
       include FakeSchedules
+      include Signalling
 
       MAX_KIND = 128 # bytes
 
@@ -41,6 +42,7 @@ module Fairlead
       def dead = change { @records.select { |record| record.state == "dead" }.map(&:message) }
 
       # Runs the workers' jobs in this thread, one at a time and the highest level first, until none is left. A stopped worker takes none.
+      # A job that waits for a signal stays paused until #signal or #time_out.
       def work(*workers)
         nil while workers.count { |worker| work_once(worker) }.positive?
       end
@@ -102,6 +104,15 @@ module Fairlead
         nil
       end
 
+      # Lets a job's wait for this signal time out, unless the job has the signal. The wait need not have begun.
+      def time_out(queue, name, id: nil, key: nil, seq: nil)
+        change { unfinished(queue, recipient(seq, id, key)).steps.end_wait(Draft.text("a signal's name", name), "null") }
+        nil
+      end
+
+      # A Charge for each run of a step with a cost, job by job.
+      def charges = change { @records.flat_map { |record| record.steps.charges } }
+
       def levels(_queue) = @levels.size
       def check(_queue) = nil
 
@@ -120,6 +131,19 @@ module Fairlead
 
       def newest(queue, reference)
         find(queue, reference).last || raise(Error.new("unknown_job", "queue #{queue} has no job with #{reference}", status: 404))
+      end
+
+      def unfinished(queue, reference)
+        found = find(queue, reference[:seq] ? reference : { key: "", **reference }).reject(&:ended?)
+        raise Error.new("ambiguous_id", "several unfinished jobs have this id: name the job by its seq", status: 409) if found.size > 1
+
+        found.first || raise(Error.new("unknown_job", "queue #{queue} has no unfinished job with #{reference}", status: 404))
+      end
+
+      def put_signal(queue, name, json, to)
+        raise Error.new("bad_request", "a signal cannot be null, because that stands for a timeout", status: 400) if json == "null"
+
+        change { unfinished(queue, to).then { |record| Signalled.new(seq: record.message.seq, duplicate: record.steps.end_wait(name, json)) } }
       end
 
       def look_up(record, payload: false)
@@ -168,7 +192,7 @@ module Fairlead
       end
 
       def replace(records)
-        records.each { |record| record.withdraw("replaced") if record.state == "waiting" && [nil, "sleep"].include?(record.paused) }
+        records.each { |record| record.withdraw("replaced") if record.state == "waiting" && [nil, "sleep", "signal"].include?(record.paused) }
         nil
       end
 
@@ -202,7 +226,7 @@ module Fairlead
 
       def next_job(capsule)
         queues = @capsules.fetch(capsule) { capsule.delete_prefix("queues:").split(",") }
-        queues.lazy.filter_map { |queue| find(queue, state: "waiting").min_by(&:rank) }.first
+        queues.lazy.filter_map { |queue| find(queue, state: "waiting").reject(&:parked?).min_by(&:rank) }.first
       end
     end
   end

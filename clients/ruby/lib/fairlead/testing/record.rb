@@ -3,7 +3,7 @@
 module Fairlead
   module Testing
     # The end of one delivery. +result+ is "ack", "nack", "reject" or "snooze"; +delay+ is in seconds.
-    # +pause+ is "sleep", "give_way" or "stopping" if the snooze is a pause. +no_work+ is true if the run slept before any new step.
+    # +pause+ is a reason such as "sleep" or "signal" if the snooze is a pause. +no_work+ is true if the run slept or waited before any new step.
     Settled = Struct.new(:message, :result, :reason, :delay, :scope, :cost, :output, :output_dropped, :pause, :no_work, keyword_init: true)
 
     # One job of a FakeAgent, from its publish to its end.
@@ -30,12 +30,16 @@ module Fairlead
       # The state in lookups. A paused job is retrying there, although the fake lets it start at once.
       def shown_state = paused ? "retrying" : state
 
+      # Whether the job does not start until one of its waits ends.
+      def parked? = awaits_signal? && !steps.woken
+
       def matches?(filter)
         filter.all? { |name, value| (%i[state shown_state].include?(name) ? self : message).public_send(name) == value }
       end
 
       def start
         @state = "running"
+        steps.woken = false
         @attempts << Attempt.new(attempt: message.attempt, started_at: Time.now, agent: "fake")
         # With a block, the message ignores a report that cannot be sent, as in a real worker.
         @message = Testing.deliver(draft.data, steps, **@members, timeout_at: @timeout && (Time.now + @timeout), give_way_at: Time.now) { nil }
@@ -57,7 +61,7 @@ module Fairlead
         @attempts.last.error = @settled.reason
         @attempts.pop if @settled.result == "snooze"
         record_pause(settlement)
-        steps.skip(@settled.delay || 0)
+        steps.skip(@settled.delay || 0) unless awaits_signal?
         advance(@settled.result) unless ended?
         @settled
       end
@@ -73,7 +77,7 @@ module Fairlead
           **@settled.to_h.slice(:output, :output_dropped),
           **(payload ? { data: message.data, **@members.slice(:content_type, :headers) } : {}),
           state: shown_state, attempt: @attempts.last&.attempt || 0, attempts: @attempts.map(&:dup), progress:,
-          paused:, paused_until: paused && @wakes_at, reason:, at_least: false, steps: []
+          paused:, paused_until: paused && @wakes_at, reason:, at_least: false, steps: [], steps_cost: 0, waiting_for: []
         )
       end
 
@@ -81,7 +85,11 @@ module Fairlead
       def look_up(place, payload: false)
         to_job(payload:).tap do |job|
           job.place = place if shown_state == "waiting"
-          job.steps = steps.list(payload:) if state == "dead" || !ended?
+          next if ended? && state != "dead"
+
+          job.steps = steps.list(payload:)
+          job.steps_cost = job.steps.filter_map(&:cost).sum
+          job.waiting_for = steps.waiting_for
         end
       end
 
@@ -89,6 +97,9 @@ module Fairlead
       def rank = [message.priority, message.seq]
 
       private
+
+      # A sleep that is due before the wait beside it ends at once, like any other sleep.
+      def awaits_signal? = @settled&.pause == "signal" && !@settled.reason.start_with?("sleeping")
 
       def progress = message.progress.nil? ? @kept_progress : message.progress
 
@@ -100,7 +111,7 @@ module Fairlead
 
       # Only a pause keeps the job's progress for its next run.
       def record_pause(settlement)
-        @wakes_at = (Time.now + @settled.delay if settlement[:pause] == "sleep")
+        @wakes_at = (Time.now + @settled.delay if %w[sleep signal].include?(settlement[:pause]))
         @kept_progress = (progress if settlement[:pause])
       end
 
