@@ -57,7 +57,7 @@ func (m *Message) sharesID(d api.Delayed) bool { return d.Key == m.Key && d.ID =
 func (q *queue) replaceLocked(m *Message) {
 	q.endDelayedLocked(api.JobReplaced, m.sharesID)
 	for _, o := range q.messages {
-		if o.Key == m.Key && o.ID == m.ID && !o.finished && !o.taken && (o.paused == "" || o.paused == api.PauseSleep) {
+		if o.Key == m.Key && o.ID == m.ID && !o.finished && !o.taken && (o.paused == "" || o.paused == api.PauseSleep || o.paused == api.PauseSignal) {
 			o.end(api.JobReplaced)
 		}
 	}

@@ -92,6 +92,7 @@ type Agent struct {
 	settled            []api.Settlement
 	schedules          []api.Schedule // see Schedules
 	events             []Event        // see Events
+	charges            []Charge
 	requests           int
 	draining           bool
 	broken             *api.Error
@@ -307,7 +308,7 @@ func (m *Message) shareKey() string { return strconv.Itoa(m.Priority) + "/" + m.
 func (q *queue) nextLocked() *Message {
 	var best *Message
 	for _, m := range q.messages {
-		if m.taken || m.finished || q.controls.paused || q.controls.pausedKeys[m.Key] || q.controls.pausedKinds[m.Kind] != nil {
+		if m.taken || m.finished || m.isParked() || q.controls.paused || q.controls.pausedKeys[m.Key] || q.controls.pausedKinds[m.Kind] != nil {
 			continue
 		}
 		if best == nil || q.beforeLocked(m, best) {

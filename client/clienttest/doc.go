@@ -21,6 +21,7 @@
 //   - A job that fails its last attempt becomes a dead letter, like a rejected job.
 //   - Jobs can be looked up, waited for and cancelled, as in a queue with history and app_cancel. Time limits run in real time.
 //   - Every queue stores steps, with the real limits. A job keeps them through retries and snoozes.
+//   - A job that waits for a signal stays paused until it gets one, or until Agent.TimeOut. Only a timeout of 0 ends by itself.
 //
 // # Non-guarantees
 //
@@ -30,5 +31,5 @@
 //   - Lookups have no estimates of a job's place and start.
 //   - A job that was published with a delay can be listed and cancelled, but never becomes due.
 //   - The replace option has no maximum wait, and is ignored for a job without an id.
-//   - Locks are recorded, but not enforced.
+//   - Locks and the costs of steps are recorded, but not enforced.
 package clienttest

@@ -37,6 +37,8 @@ type history struct {
 
 	paused      api.PauseReason // why the job has paused, until it starts again
 	pausedUntil time.Time
+	waits       []api.AwaitedSignal // those that have no outcome
+	woken       bool                // a wait or a sleep has ended since the job last started
 }
 
 // setCostAndTimeout parses and validates the cost and timeout options of a publish, and sets them on m. An empty string
@@ -76,7 +78,7 @@ func (a *Agent) startAttemptLocked(m *Message) {
 	if m.paused == "" {
 		m.progress = ""
 	}
-	m.paused, m.pausedUntil = "", time.Time{}
+	m.paused, m.pausedUntil, m.woken = "", time.Time{}, false
 	m.attempts = append(m.attempts, api.JobAttempt{Attempt: m.Attempt, StartedAt: time.Now(), Agent: "test-1"})
 	limit := cmp.Or(m.timeout, a.Timeout)
 	if limit == 0 {
@@ -169,8 +171,9 @@ func (q *queue) snapshot(payloads bool) []api.Job {
 			Queue: q.name(), Seq: m.Seq, ID: m.ID, Kind: m.Kind, Key: m.Key, Priority: m.Priority, Attempt: m.Attempt, EnqueuedAt: m.EnqueuedAt,
 			Attempts: append([]api.JobAttempt{}, m.attempts[max(len(m.attempts)-api.MaxJobAttempts, 0):]...),
 			Progress: json.RawMessage(m.progress), Output: json.RawMessage(m.output), OutputDropped: m.dropped,
-			Lock: m.Lock, LockLimit: m.LockLimit, Steps: m.visibleSteps(payloads),
+			Lock: m.Lock, LockLimit: m.LockLimit,
 		}
+		m.showSteps(&j, payloads)
 		switch {
 		case m.finished:
 			j.State = m.outcome
@@ -246,7 +249,7 @@ func (q *queue) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 		slices.Reverse(found)
 	} else {
 		for i := range found {
-			found[i].Steps = nil // lists omit them
+			found[i].Steps, found[i].StepsCost, found[i].WaitingFor = nil, 0, nil // lists omit them
 		}
 	}
 	size, _ := strconv.Atoi(query.Get("max"))

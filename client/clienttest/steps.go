@@ -30,17 +30,26 @@ func (a *Agent) runningLocked(token string) (*Message, *api.Error) {
 	return m, nil
 }
 
-func (a *Agent) listSteps(w http.ResponseWriter, _ *http.Request, names []string) (any, *api.Error) {
-	var body bytes.Buffer
-	var fault *api.Error
+// updateRunning calls change, with the mutex held, for the job that is running under token.
+func (a *Agent) updateRunning(token string, change func(*Message) *api.Error) (fault *api.Error) {
 	a.update(func() {
 		var m *Message
-		if m, fault = a.runningLocked(names[0]); fault != nil {
-			return
+		if m, fault = a.runningLocked(token); fault == nil {
+			fault = change(m)
 		}
+	})
+	return fault
+}
+
+func (a *Agent) listSteps(w http.ResponseWriter, _ *http.Request, names []string) (any, *api.Error) {
+	var body bytes.Buffer
+	fault := a.updateRunning(names[0], func(m *Message) *api.Error {
 		for _, step := range m.steps {
-			_ = json.NewEncoder(&body).Encode(step)
+			if !step.Signal {
+				_ = json.NewEncoder(&body).Encode(step)
+			}
 		}
+		return nil
 	})
 	if fault != nil {
 		return nil, fault
@@ -52,39 +61,51 @@ func (a *Agent) listSteps(w http.ResponseWriter, _ *http.Request, names []string
 }
 
 func (a *Agent) putStep(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
-	step := api.Step{Name: names[1], At: time.Now().UTC()}
 	text, err := io.ReadAll(r.Body)
-	var value bytes.Buffer
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, badRequest(err)
-	case len(step.Name) > api.MaxStepName:
-		return nil, stepTooLarge(step.Name, "a name of %d bytes", api.MaxStepName)
-	case len(text) > api.MaxStepValue:
-		return nil, stepTooLarge(step.Name, "a value of %d bytes", api.MaxStepValue)
-	case !utf8.Valid(text) || json.Compact(&value, text) != nil:
-		return nil, badRequest(fmt.Errorf("the value of step %q is not JSON in UTF-8", step.Name))
 	}
-	step.Value = value.Bytes()
+	step, fault := newStep(names[1], text)
+	if fault == nil && r.URL.Query().Has("cost") {
+		step.Cost, fault = readStepCost(r)
+	}
+	if fault != nil {
+		return nil, fault
+	}
 	var created bool
-	var fault *api.Error
-	a.update(func() { created, fault = a.addStepLocked(names[0], &step) })
+	fault = a.updateRunning(names[0], func(m *Message) (refusal *api.Error) {
+		created, refusal = a.addStepLocked(m, &step)
+		if created && step.Cost != nil {
+			a.recordChargeLocked(m, step.Name, *step.Cost)
+		}
+		return refusal
+	})
 	if created {
 		w.WriteHeader(http.StatusCreated)
 	}
 	return step.Value, fault
 }
 
-// addStepLocked stores a step of the job that is running under token. If the job has a step of that name, it copies
-// that one to step instead.
-func (a *Agent) addStepLocked(token string, step *api.Step) (created bool, _ *api.Error) {
-	m, fault := a.runningLocked(token)
-	if fault != nil {
-		return false, fault
+// newStep returns a step with the given JSON as its value, or the error with which an agent would refuse it.
+func newStep(name string, text []byte) (api.Step, *api.Error) {
+	var value bytes.Buffer
+	switch {
+	case len(name) > api.MaxStepName:
+		return api.Step{}, stepTooLarge(name, "a name of %d bytes", api.MaxStepName)
+	case len(text) > api.MaxStepValue:
+		return api.Step{}, stepTooLarge(name, "a value of %d bytes", api.MaxStepValue)
+	case !utf8.Valid(text) || json.Compact(&value, text) != nil:
+		return api.Step{}, badRequest(fmt.Errorf("the value of step %q is not JSON in UTF-8", name))
 	}
+	return api.Step{Name: name, At: time.Now().UTC(), Value: value.Bytes()}, nil
+}
+
+// addStepLocked stores a step of m, or the outcome of a wait. If the job already has it, it copies that one to step
+// instead.
+func (a *Agent) addStepLocked(m *Message, step *api.Step) (created bool, _ *api.Error) {
 	size := len(step.Value)
 	for _, earlier := range m.steps {
-		if earlier.Name == step.Name {
+		if earlier.Name == step.Name && earlier.Signal == step.Signal {
 			*step = earlier
 			return false, nil
 		}
@@ -121,7 +142,7 @@ func (m *Message) recordPause(s api.Settlement) {
 		return
 	}
 	m.paused, m.progress = s.Pause, cmp.Or(s.Progress, m.progress)
-	if delay, err := time.ParseDuration(s.Delay); err == nil && s.Pause == api.PauseSleep {
+	if delay, err := time.ParseDuration(s.Delay); err == nil && (s.Pause == api.PauseSleep || s.Pause == api.PauseSignal) {
 		m.pausedUntil = time.Now().Add(delay)
 	}
 }
@@ -130,22 +151,25 @@ func (m *Message) recordPause(s api.Settlement) {
 // snoozed job again at once, so the job would otherwise keep snoozing until the real time had come.
 func (m *Message) skipSleep(reason string) {
 	for i, step := range m.steps {
-		if strings.HasSuffix(reason, fmt.Sprintf("to sleep in step %q", step.Name)) {
+		if !step.Signal && strings.HasSuffix(reason, fmt.Sprintf("to sleep in step %q", step.Name)) {
 			m.steps[i].Value, _ = time.Now().UTC().MarshalJSON()
+			m.woken = true
 		}
 	}
 }
 
-// visibleSteps returns the steps that a lookup shows. Only unfinished and dead jobs have any.
-func (m *Message) visibleSteps(values bool) []api.Step {
+// showSteps adds the steps and the waits to a lookup. Only unfinished and dead jobs have any.
+func (m *Message) showSteps(job *api.Job, values bool) {
 	if m.finished && m.outcome != api.JobDead {
-		return nil
+		return
 	}
-	steps := slices.Clone(m.steps)
-	for i := range steps {
+	job.Steps, job.WaitingFor = slices.Clone(m.steps), slices.Clone(m.waits)
+	for i, step := range job.Steps {
 		if !values {
-			steps[i].Value = nil
+			job.Steps[i].Value = nil
+		}
+		if step.Cost != nil {
+			job.StepsCost += *step.Cost
 		}
 	}
-	return steps
 }

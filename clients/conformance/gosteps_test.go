@@ -30,6 +30,11 @@ type stepOrder struct {
 	PlainMS    int `json:"plain_ms"`
 	Progress   string
 	Checkpoint bool
+
+	TimeoutMS *int `json:"timeout_ms"`
+	To        string
+	Cost      *int64
+	Used      bool
 }
 
 // runSteps is the part of the Go client's conformance program that runs steps.
@@ -67,6 +72,12 @@ func (o stepOrder) obey(ctx context.Context, m *client.Message) (any, error) {
 		return nil, client.Sleep(ctx, m, o.Name, time.Duration(*o.SleepMS)*time.Millisecond)
 	case !o.Until.IsZero():
 		return nil, client.SleepUntil(ctx, m, o.Name, o.Until)
+	case o.TimeoutMS != nil:
+		value, _, err := client.WaitFor[any](ctx, m, o.Name, time.Duration(*o.TimeoutMS)*time.Millisecond)
+		return value, err
+	case o.To != "":
+		sent, err := client.Signal(ctx, m.Queue, client.JobRef{ID: o.To, Key: &m.Key}, o.Name, o.Value)
+		return err == nil && sent.Duplicate, err
 	case o.All != nil || o.Race != nil:
 		return nil, o.runBranches(ctx, m)
 	case o.PlainMS > 0:
@@ -80,7 +91,26 @@ func (o stepOrder) obey(ctx context.Context, m *client.Message) (any, error) {
 		}
 		return nil, client.Snooze(0, nil)
 	}
-	return client.Step(ctx, m, o.Name, func(ctx context.Context) (any, error) { return o.run(ctx, m) })
+	return o.step(ctx, m)
+}
+
+func (o stepOrder) step(ctx context.Context, m *client.Message) (any, error) {
+	run := func(ctx context.Context) (any, error) { return o.run(ctx, m) }
+	if o.Cost == nil && !o.Used {
+		return client.Step(ctx, m, o.Name, run)
+	}
+	var cost client.StepCost[any]
+	if o.Cost != nil {
+		cost.Declared = *o.Cost
+	}
+	if o.Used {
+		cost.Used = func(result any) (used int64) {
+			text, _ := result.(json.RawMessage)
+			_ = json.Unmarshal(text, &used)
+			return used
+		}
+	}
+	return client.StepWithCost(ctx, m, o.Name, cost, run)
 }
 
 func (o stepOrder) runBranches(ctx context.Context, m *client.Message) error {

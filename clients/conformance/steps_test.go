@@ -14,6 +14,9 @@ package conformance
 //	{"progress":"half"} set the progress
 //	{"checkpoint":true} poll should_give_way until it is true, and then snooze for 0s
 //
+// An entry with "timeout_ms" waits for the signal "name", and its result is the outcome. An entry with "to" sends "value"
+// as that signal to the tenant's job with this id, and its result is whether that was a duplicate.
+//
 // Any other entry calls the client's step with "name". Its result is what step returns. The step's function first prints
 // {"event":"step","seq":17,"id":NAME}. It then obeys these fields, in this order:
 //
@@ -24,6 +27,8 @@ package conformance
 //	"bytes":9      return a string of so many "x"
 //	"time":true    return a time in the language's own type; the entry's result is then whether step returned a string
 //	"value":…      otherwise, return this value, or null without it
+//
+// "cost" is the step's declared cost. With "used":true, the step's result is its real cost.
 //
 // With "swallow":true, any entry catches everything that the call raises, with the broadest catch of the
 // language, and its result is then null.
