@@ -13,8 +13,8 @@ class Document:
 @dataclass
 class Analysis:
     title: str
-    keywords: str
-    summary: str
+    keywords: str = ""  # both stay empty without an approval
+    summary: str = ""
 
 
 analyze = define_job("documents", "analyze", input=Document, output=Analysis)

@@ -7,22 +7,35 @@ import os
 import threading
 import time
 from collections import Counter
+from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 from urllib.request import ProxyHandler, build_opener
 
-QUOTA = 19_000  # tokens in any window
+QUOTA = 14_000  # tokens in any window
 WINDOW = 5.0  # seconds
 LATENCY = 0.4  # seconds
+MAX_ANSWER = 12  # tokens
+
+
+@dataclass
+class Reply:
+    text: str
+    tokens: int  # billed for the question and the answer
 
 
 def count_tokens(text: str) -> int:
     return len(text.split())
 
 
-def ask(task: str, text: str, *, document: str) -> str:
+def estimate(text: str) -> int:
+    """Return the most tokens that a call with this text can use."""
+    return count_tokens(text) + MAX_ANSWER
+
+
+def ask(task: str, text: str, document: str) -> Reply:
     """Have the model do a task. Beyond the quota, this raises an HTTPError with the status 429."""
-    return str(_request(json.dumps({"task": task, "text": text, "document": document}).encode()))
+    return Reply(**_request(json.dumps({"task": task, "text": text, "document": document}).encode()))
 
 
 def bill() -> Any:
@@ -68,12 +81,14 @@ class Model(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         call = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        if not self.account.charge(f"{call['document']}/{call['task']}", count_tokens(call["text"])):
+        words = call["text"].split()
+        answers = {"title": words[:3], "keywords": sorted(dict.fromkeys(words), key=len, reverse=True)[:3], "summary": words[:MAX_ANSWER]}
+        answer = answers[call["task"]]
+        tokens = len(words) + len(answer)
+        if not self.account.charge(f"{call['document']}/{call['task']}", tokens):
             return self.reply(429, "the quota is used up")
         time.sleep(LATENCY)
-        words = call["text"].split()
-        answers = {"title": words[:3], "keywords": sorted(dict.fromkeys(words), key=len, reverse=True)[:3], "summary": words[:12]}
-        self.reply(200, " ".join(answers[call["task"]]))
+        self.reply(200, {"text": " ".join(answer), "tokens": tokens})
 
     def reply(self, status: int, answer: object) -> None:
         try:

@@ -1,4 +1,4 @@
-"""The worker. Each call of the model is a step, so a job that resumes does not pay for it again."""
+"""The worker. Each call of the model is a step, which pays when it runs, and is skipped when the job resumes."""
 
 import logging
 
@@ -13,11 +13,9 @@ logging.basicConfig(level=logging.INFO, format="worker %(process)d: %(message)s"
 @analyze.handle
 def process(document: Document, message: Message) -> Analysis:
     def ask(task: str) -> str:
-        message.cost += model.count_tokens(document.text)  # before the call, because a call that fails may be billed too
-        return model.ask(task, document.text, document=message.id)
+        cost = model.estimate(document.text)
+        return message.step(task, lambda: model.ask(task, document.text, message.id), cost=cost, used=lambda r: r.tokens, type=model.Reply).text
 
-    message.cost = 0  # the budget is charged for the calls of this run, not for stored steps
-    title = message.step("title", lambda: ask("title"), type=str)
-    keywords = message.step("keywords", lambda: ask("keywords"), type=str)
-    summary = message.step("summary", lambda: ask("summary"), type=str)
-    return Analysis(title, keywords, summary)
+    title = ask("title")
+    approved = message.wait_for("approval", timeout="3d", type=bool)
+    return Analysis(title, ask("keywords"), ask("summary")) if approved else Analysis(title)

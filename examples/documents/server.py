@@ -5,15 +5,18 @@ from __future__ import annotations
 import json
 import re
 import sys
+from datetime import datetime
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from uuid import uuid4
 
 import documents
 import model
 from fairlead_client import FairleadError
 
 MAX_BODY = 100_000  # bytes
-ROUTE = re.compile(r"/tenants/([\w-]+)/documents", re.ASCII)
+MAX_TOKENS = 500  # of a document; the limits in fairlead.yaml rely on it
+ROUTE = re.compile(r"/tenants/([\w-]+)/documents(?:/(\w+)/(approve|decline))?", re.ASCII)
 PAGES = {"/": ("index.html", "text/html"), "/page.js": ("page.js", "text/javascript")}
 
 
@@ -23,12 +26,23 @@ class API(BaseHTTPRequestHandler):
             return 200, model.bill()
         if not (path := ROUTE.fullmatch(self.path)):
             return 404, {"error": "use /tenants/TENANT/documents"}
+        tenant, document, decision = path.groups()
         if self.command == "GET":
-            return 200, documents.status(path[1])
+            return (405, {"error": "use POST"}) if decision else (200, documents.status(tenant))
+        if decision:
+            return (200, {}) if documents.decide(tenant, document, decision == "approve") else (409, {"error": "already_decided"})
+        document = uuid4().hex
+        documents.upload(tenant, document, self.read_text())
+        return 202, {"id": document}
+
+    def read_text(self) -> str:
         size = int(self.headers.get("Content-Length", 0))
         if not 0 <= size <= MAX_BODY:
             raise ValueError(f"send at most {MAX_BODY} bytes")
-        return 202, {"id": documents.upload(path[1], self.rfile.read(size).decode())}
+        text = self.rfile.read(size).decode()
+        if not 0 < (tokens := model.count_tokens(text)) <= MAX_TOKENS:
+            raise ValueError(f"the document has {tokens} words: send 1 to {MAX_TOKENS}")
+        return text
 
     def do_GET(self) -> None:
         if self.path in PAGES:
@@ -40,7 +54,7 @@ class API(BaseHTTPRequestHandler):
             status, answer = 400, {"error": str(error)}
         except FairleadError as error:  # such as 429 queue_full
             status, answer = error.status or 503, {"error": error.code}
-        self.reply(status, "application/json", json.dumps(answer).encode() + b"\n")
+        self.reply(status, "application/json", json.dumps(answer, default=datetime.isoformat).encode() + b"\n")
 
     do_POST = do_GET
 

@@ -1,14 +1,16 @@
 /**
  * @typedef {object} Upload
+ * @property {string} id
  * @property {string} state
  * @property {number | null} place
  * @property {string | null} expected_at
- * @property {string[]} steps
- * @property {{ title: string } | null} output
+ * @property {object[]} steps
+ * @property {object[]} waiting_for
+ * @property {{ title: string, summary: string } | null} output
  */
 
 const TENANTS = ['acme', 'globex', 'initech', 'hooli', 'stark', 'wayne'];
-const STEPS = 3;
+const STEPS = 4; // three calls and the approval
 const REFRESH = 1000; // ms
 
 /** @type {(tag: string, ...children: (string | Node)[]) => HTMLElement} */
@@ -36,31 +38,56 @@ function watch(url, show) {
 
 /** @param {Upload} upload */
 function detail({ state, place, expected_at: expected, output }) {
-  if (output) return output.title;
+  if (output) return output.summary || `${output.title} (not approved)`;
   if (place === null) return state;
   const seconds = expected && Math.max(1, Math.round((Date.parse(expected) - Date.now()) / 1000));
   return `number ${place + 1} in line${seconds ? `, starts in about ${seconds} s` : ''}`;
 }
 
-/** @param {Upload} upload */
-function row(upload) {
+/** @type {(label: string, action: () => Promise<unknown>) => HTMLElement} */
+function button(label, action) {
+  return Object.assign(element('button', label), { onclick: () => action().then(() => complain(''), complain) });
+}
+
+/** @type {(url: string, upload: Upload) => HTMLElement} */
+function row(url, upload) {
   const bar = Object.assign(element('progress'), { max: STEPS, value: upload.output ? STEPS : upload.steps.length });
-  return element('li', bar, ' ', detail(upload));
+  if (upload.waiting_for.length === 0) return element('li', bar, ' ', detail(upload));
+  const approve = button('Approve', () => call('POST', `${url}/${upload.id}/approve`));
+  return element('li', bar, ' ', approve, ' ', button('Decline', () => call('POST', `${url}/${upload.id}/decline`)));
+}
+
+/**
+ * Replaces only the rows that have changed, so that a button keeps the focus and loses no click.
+ * @type {(list: HTMLElement, url: string, uploads: Upload[]) => void}
+ */
+function showRows(list, url, uploads) {
+  uploads.forEach((upload, i) => {
+    const [shown, fresh] = [list.children[i], Object.assign(row(url, upload), { id: upload.id })];
+    if (!shown) list.append(fresh);
+    else if (!shown.isEqualNode(fresh)) shown.replaceWith(fresh);
+  });
+  while (list.children.length > uploads.length) list.lastChild?.remove();
 }
 
 /** @type {(url: string, count: number) => HTMLElement} */
 function uploadButton(url, count) {
-  const send = async () => {
+  return button(`Upload ${count}`, async () => {
     for (let i = 0; i < count; i++) await call('POST', url, document.querySelector('textarea')?.value);
-  };
-  return Object.assign(element('button', `Upload ${count}`), { onclick: () => send().then(() => complain(''), complain) });
+  });
+}
+
+/** @type {(url: string) => Promise<void>} */
+async function approveAll(url) {
+  for (const upload of await call('GET', url)) if (upload.waiting_for.length > 0) await call('POST', `${url}/${upload.id}/approve`);
 }
 
 for (const tenant of TENANTS) {
   const url = `/tenants/${tenant}/documents`;
   const list = element('ol');
-  document.querySelector('main')?.append(element('section', element('h2', tenant), uploadButton(url, 1), ' ', uploadButton(url, 20), list));
-  watch(url, (uploads) => list.replaceChildren(...uploads.map(row)));
+  const buttons = [uploadButton(url, 1), ' ', uploadButton(url, 20), ' ', button('Approve all', () => approveAll(url))];
+  document.querySelector('main')?.append(element('section', element('h2', tenant), ...buttons, list));
+  watch(url, (uploads) => showRows(list, url, uploads));
 }
 
 watch('/bill', ({ calls, tokens, refused }) => {
