@@ -55,7 +55,7 @@ func (x *exchange) logChange(status int) {
 		fields = append(fields, "body", excerpt(string(x.change.command), maxLogged))
 	}
 	if x.change.Address != "" {
-		x.Logger.Info("an action was requested on the dashboard", append(fields, "method", x.r.Method, "path", excerpt(x.r.URL.EscapedPath(), maxLogged), "address", x.change.Address)...)
+		x.Logger.Info("an action was requested on the dashboard", append(fields, "address", x.change.Address, "method", x.r.Method, "path", excerpt(x.r.URL.EscapedPath(), maxLogged))...)
 		return
 	}
 	x.Logger.Info("an action was requested on the admin socket", fields...)

@@ -22,7 +22,7 @@ func TestChangesAreLoggedOnce(t *testing.T) {
 		{"POST", "orders/pause?reason=" + strings.Repeat("x", 256), "", "", "", "status=200"},
 		{"POST", "orders/pause?reason=" + strings.Repeat("x", 257), "", "", "", "status=400"},
 		{"POST", "orders/cancel", "{\n\"key\":\"acme\"}", "", "", "acme"},
-		{"POST", "orders/resume", "", "omar", "olga", `dashboard: by=olga route="POST /v1/queues/orders/resume" status=200 address=127.0.0.1:1`},
+		{"POST", "orders/resume", "", "omar", "olga", `dashboard: by=olga route="POST /v1/queues/orders/resume" status=200 address=127.0.0.1:1 method=POST path=/v1/queues/orders/resume`},
 	} {
 		log.Reset()
 		r := httptest.NewRequest(c.method, "/v1/queues/"+c.path, strings.NewReader(c.body))
