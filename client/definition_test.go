@@ -116,7 +116,10 @@ func TestDefinitionsRefuseWrongTypesAtCompileTime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, _ := testbinary.Adopt(exec.CommandContext(t.Context(), "go", "build", file)).CombinedOutput()
+	if err := testbinary.DependOnModule(); err != nil {
+		t.Fatal(err)
+	}
+	out, _ := exec.CommandContext(t.Context(), "go", "build", file).CombinedOutput()
 	for i, line := range strings.Split(string(source), "\n") {
 		if refused := strings.Contains(string(out), fmt.Sprintf("mistyped.go:%d:", i+1)); refused != strings.Contains(line, "// wrong") {
 			t.Errorf("line %d: refused is %t\n%s", i+1, refused, out)
