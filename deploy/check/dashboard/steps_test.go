@@ -64,5 +64,9 @@ func TestAJobShowsItsStepsAndEstimates(t *testing.T) {
 		b.reads("[data-row=Details]", "Behind at least 1,000 jobs of all tenants (estimate)")
 		b.legible(fmt.Sprint("estimates-", width))
 	}
+	a.post(running+"/signals/%3Cb%3Eok/wait", url.Values{"timeout": {"3d"}})
+	a.post(running+"/snooze", url.Values{"delay": {"3d"}, "pause": {"signal"}})
+	b.show(a, fmt.Sprint("/queues/reports/jobs/", first))
+	b.reads(".verdict", "Waiting for the signal “<b>ok” until")
 	b.clean(a)
 }
