@@ -128,29 +128,29 @@ func (svc *Service) Signal(ctx context.Context, def *config.Queue, to *api.JobWa
 	case string(outcome.Value) == timedOut:
 		return nil, &api.Error{Code: api.CodeWaitTimedOut, Message: fmt.Sprintf("the wait of job %d for the signal %q has timed out", job.Seq, name)}
 	}
-	if err := svc.wakeRecipient(ctx, r, name, deadline); err != nil {
+	if err := svc.wakeRecipient(ctx, r, name); err != nil {
 		return nil, &api.Error{Code: api.CodeOutcomeUnknown, Message: "the signal is stored, but may not have reached the job, so send it again: " + err.Error()}
 	}
 	return &api.Signalled{Seq: job.Seq, Duplicate: !created}, nil
 }
 
-// wakeRecipient wakes a job for a signal that has just been stored. The deadline is the one that was read before, or nil.
-func (svc *Service) wakeRecipient(ctx context.Context, r *run, name string, deadline *api.Step) (err error) {
-	if deadline == nil || !deadline.Until.After(time.Now()) {
-		if deadline, err = r.get(ctx, deadlineOf(name, 0)); err != nil {
-			return err
-		}
+// wakeRecipient wakes a job for a signal that has just been stored. It fails if the job may have had another outcome.
+func (svc *Service) wakeRecipient(ctx context.Context, r *run, name string) error {
+	deadline, err := r.get(ctx, deadlineOf(name, 0))
+	if err != nil {
+		return err
 	}
 	if deadline != nil {
 		_, err = svc.askLeader(ctx, r.stream.store.Queue, leader.StepRequest{Seq: r.seq, Signal: true})
 		return err
 	}
-	// Usually the job has not reached its wait. But it may have timed out and ended, which deletes both records.
+	// Usually the job has not reached its wait. But a timeout or another sender may have let it end, which deletes both
+	// records.
 	ended, err := r.stream.holders.Ended(ctx, []uint64{r.seq})
 	if len(ended) == 0 {
 		return err
 	}
-	// If that deletion takes the signal too, the signal was stored before it, and so no timeout can have won.
+	// If that deletion takes the signal too, the signal was stored before it, and so nothing else can have won.
 	for pause := time.Millisecond; pause < time.Second/2; pause *= 2 {
 		if left, err := r.get(ctx, outcomeOf(name, "")); left == nil {
 			return err
