@@ -167,8 +167,10 @@ module Fairlead
 
         check_database_pool
         Database.release_connections # those that the app took while it booted
-        Fairlead.logger.info("serving #{worker.capsule}, concurrency #{@options[:concurrency]}")
-        Fairlead.run(worker)
+        Signals.stopping([worker]) do # a supervisor may stop the worker as soon as it has read the next line
+          Fairlead.logger.info("serving #{worker.capsule}, concurrency #{@options[:concurrency]}")
+          Fairlead.run(worker)
+        end
       end
 
       # Checks the queues to serve, and those that queue_names maps to. A worker that starts before its agent waits for it, and its first
