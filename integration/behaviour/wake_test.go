@@ -49,6 +49,16 @@ func TestWakeSelectsJobsAndLeavesDelaysAndSleeps(t *testing.T) {
 	})
 }
 
+func TestWakeByIDFindsMoreJobsThanOnePageHolds(t *testing.T) {
+	withSteps(t, "steps: false", func(t *testing.T, q *harness.TrackedQueue) {
+		for tenant := range 210 {
+			q.Member.Publish("q", "", api.HeaderKey, fmt.Sprint(tenant), api.HeaderID, "x")
+			q.Member.RunNext(backOffForAnHour)
+		}
+		harness.Equal(t, "the output", q.Member.MustRun("wake", "q", "--id", "x"), "woke 210 jobs\n")
+	})
+}
+
 func TestAnUnclearWakeIsRefused(t *testing.T) {
 	withSteps(t, "steps: false", func(t *testing.T, q *harness.TrackedQueue) {
 		a := q.Member

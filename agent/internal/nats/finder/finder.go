@@ -257,10 +257,17 @@ func retentionNote(def *config.Queue) string {
 	return fmt.Sprintf("the history keeps only the latest %d ended jobs, and for at most %s", def.History.MaxJobs, def.History.MaxAge)
 }
 
-// AllUnfinished returns the first page of the unfinished jobs that have the given id. A nil key matches all tenants.
+// AllUnfinished returns the unfinished jobs that have the given id. A nil key matches all tenants.
 func (f *Finder) AllUnfinished(ctx context.Context, queue string, key *string, id string) ([]api.Job, error) {
-	r, err := f.collect(ctx, queue, tracker.Query{ID: id, Key: key, Unfinished: true, Max: defaultPage})
-	return jobsOf(r), err
+	var all []api.Job
+	for q := (tracker.Query{ID: id, Key: key, Unfinished: true, Max: defaultPage}); ; {
+		r, err := f.collect(ctx, queue, q)
+		all = append(all, jobsOf(r)...)
+		if err != nil || r.Next == nil {
+			return all, err
+		}
+		q.After = *r.Next
+	}
 }
 
 // Unfinished returns an unfinished job that has the given tenant and id, or nil if there is none.
