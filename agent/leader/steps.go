@@ -1,6 +1,8 @@
 package leader
 
 import (
+	"time"
+
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -13,6 +15,8 @@ type StepRequest struct {
 	Charge *queue.StepCost  `json:"charge,omitempty"` // see [queue.Queue.ChargeStep]
 	Stored []queue.StepCost `json:"stored,omitempty"` // see [queue.Queue.CorrectSteps]
 	Signal bool             `json:"signal,omitempty"` // see [queue.Queue.Signal]
+
+	Deadline time.Time `json:"deadline,omitzero"` // with Signal
 }
 
 // StepAnswer is the answer to a [StepRequest].
@@ -34,7 +38,7 @@ func (l *leader) handleSteps(r *StepRequest, reply func(*Answer)) {
 	case r.Stored != nil:
 		l.q.CorrectSteps(now, r.Seq, r.Stored)
 	case r.Signal:
-		l.q.Signal(now, r.Seq)
+		l.q.Signal(now, r.Seq, r.Deadline)
 	default: // signals came in the same release as paused kinds, so what the journal shows about those holds for both
 		a.Wakes = l.fleet.countLacking(signalsAbility) == 0 && (l.hasDiscoveredFleet(now) || l.features.of[pausedKindsFeature].understood)
 		reply(l.stampAnswer(Answer{Steps: a}))

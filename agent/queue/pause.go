@@ -12,6 +12,9 @@ import (
 // maxLargeProgress limits the large progress values in the journal, because each snapshot copies them all.
 const maxLargeProgress = 4096
 
+// deadlineSlack is how far clocks and delays can move the end of a job's pause from the deadline of its wait.
+const deadlineSlack = 10 * time.Second
+
 // recognizeGivingWay marks a snooze of 0s as a pause if the leader has told the job to give way. Older clients do not
 // say that they pause, and they send the cost 0 if their handler has reported none.
 func recognizeGivingWay(j *jobs.Job, how *Settlement) {
@@ -25,14 +28,18 @@ func recognizeGivingWay(j *jobs.Job, how *Settlement) {
 }
 
 // Signal tells the queue that a signal for job seq is stored. A job that waits for signals becomes ready. A
-// running job may already have looked for the signal, so its next such wait ends at once.
-func (q *Queue) Signal(now time.Time, seq uint64) {
+// running job may already have looked for the signal, so its next such wait ends at once. The deadline is that of
+// the job's wait.
+func (q *Queue) Signal(now time.Time, seq uint64, deadline time.Time) {
 	q.advance(now)
 	switch j, past := q.jobs.Get(seq), q.state.Back[seq].Past; {
 	case j == nil:
 	case j.State.HasSlot():
 		j.Signalled = true
 	case j.State == jobs.BackingOff && past.Pause == journal.ForSignal:
+		q.makeReady(seq, past)
+	// A leader of 0.6.0 turns the pause into an ordinary snooze, which still ends at the deadline.
+	case j.State == jobs.BackingOff && past.Pause == 0 && past.Snoozes > 0 && q.state.Back[seq].Until.Sub(deadline).Abs() < deadlineSlack:
 		q.makeReady(seq, past)
 	}
 }

@@ -280,3 +280,15 @@ func TestAJobGivesWayToAPausedOneWhileTheBudgetIsSpent(t *testing.T) {
 		s.resume(sleeper)
 	}
 }
+
+func TestASignalWakesAJobWhosePauseAnOlderLeaderHasDropped(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.publish("p0.a")
+	s.settle(s.next(1)[0], Snooze, time.Hour)
+	if s.q.Signal(s.now, 1, s.now.Add(2*time.Hour)); len(s.next(1)) > 0 {
+		t.Fatal("the signal has ended a snooze that has nothing to do with its wait")
+	}
+	if s.q.Signal(s.now, 1, s.now.Add(time.Hour-time.Second)); len(s.next(1)) == 0 {
+		t.Error("the job still waits")
+	}
+}

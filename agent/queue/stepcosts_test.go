@@ -147,7 +147,7 @@ func TestNoWakeUpIsLost(t *testing.T) {
 				case 'p':
 					s.end(job, Settlement{Pause: pause, Delay: time.Hour})
 				case 's':
-					s.q.Signal(s.now, job.Seq)
+					s.q.Signal(s.now, job.Seq, time.Time{})
 				case 'f':
 					s.restart()
 				}

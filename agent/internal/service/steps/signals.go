@@ -141,7 +141,7 @@ func (svc *Service) wakeRecipient(ctx context.Context, r *run, name string) erro
 		return err
 	}
 	if deadline != nil {
-		_, err = svc.askLeader(ctx, r.stream.store.Queue, leader.StepRequest{Seq: r.seq, Signal: true})
+		_, err = svc.askLeader(ctx, r.stream.store.Queue, leader.StepRequest{Seq: r.seq, Signal: true, Deadline: deadline.Until})
 		return err
 	}
 	// Usually the job has not reached its wait. But a timeout or another sender may have let it end, which deletes both
