@@ -5,9 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/fairlead/fairlead/internal/fastjson"
 )
 
 // Version is the format version of the snapshots and records that this package writes. A record with required
@@ -365,7 +370,7 @@ func Decode(data []byte) (*Record, error) {
 		Lead  *string `json:"lead"`
 		From  uint64  `json:"from"`
 		Seen  Mark    `json:"seen"`
-		Ops   []group `json:"ops"`
+		Ops   opList  `json:"ops"`
 		State *struct {
 			Part  int    `json:"part"`
 			Of    int    `json:"of"`
@@ -375,24 +380,40 @@ func Decode(data []byte) (*Record, error) {
 		Stream   *Stream  `json:"stream"`
 		Features []string `json:"features"`
 	}
-	if err := json.Unmarshal(data, &j); err != nil {
+	j.Ops = slices.Grow(j.Ops, bytes.Count(data, []byte(`{"back":`)))
+	if err := fastjson.Unmarshal(data, &j); err != nil {
 		return nil, fmt.Errorf("an entry in the queue's journal cannot be read: %w", err)
 	}
 	features, err := readFeatures(j.V, j.Features)
 	if err != nil {
 		return nil, err
 	}
-	r := &Record{Writing: Writing{j.By, j.N}, Term: j.Term, From: j.From, Seen: j.Seen, Stream: j.Stream, Features: features}
+	r := &Record{Writing: Writing{j.By, j.N}, Term: j.Term, From: j.From, Seen: j.Seen, Ops: j.Ops, Stream: j.Stream, Features: features}
 	if j.Lead != nil {
 		r.Lead, r.Agent = true, *j.Lead
-	}
-	for i := range j.Ops {
-		r.Ops = j.Ops[i].appendTo(r.Ops)
 	}
 	if s := j.State; s != nil {
 		r.Part = &Part{s.Part, s.Of, s.First, []byte(s.Data)}
 	}
 	return r, nil
+}
+
+// opList decodes a record's "ops" array with little garbage. Groups and operations are large, and a new leader may have
+// to decode millions.
+type opList []Op
+
+// UnmarshalJSONFrom decodes the array, one element at a time.
+func (l *opList) UnmarshalJSONFrom(d *jsontext.Decoder) error {
+	if d.PeekKind() == 'n' {
+		return d.SkipValue()
+	}
+	var g group
+	return forEachElement(d, '[', func() error {
+		g = group{}
+		err := fastjson.Decode(d, &g)
+		*l = g.appendTo(slices.Grow(*l, len(g.Out)+len(g.Acked)+len(g.Done)))
+		return err
+	})
 }
 
 // appendTo converts the group to operations, appends them to list, and returns the result. A group of an unknown kind

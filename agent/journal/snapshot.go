@@ -3,7 +3,6 @@ package journal
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +11,10 @@ import (
 	"slices"
 	"time"
 	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/fairlead/fairlead/internal/fastjson"
 )
 
 // snapshot is the JSON form of a [State]. The struct has no field for the JSON member "back", which lists the requeued
@@ -140,26 +143,28 @@ func (j *snapshot) read(parts [][]byte, back map[uint64]Returned) error {
 	for i, part := range parts {
 		readers[i] = bytes.NewReader(part)
 	}
-	d := json.NewDecoder(io.MultiReader(readers...))
+	d := fastjson.NewDecoder(io.MultiReader(readers...))
 	return forEachElement(d, '{', func() error {
-		name, err := d.Token()
+		token, err := d.ReadToken()
 		if err != nil {
 			return err
 		}
+		name := token.String()
 		if name == "back" {
-			return forEachElement(d, '[', func() error { return readBack(d, back) })
+			var scratch backBody
+			return forEachElement(d, '[', func() error { return scratch.readInto(d, back) })
 		}
-		var value json.RawMessage
-		if err := d.Decode(&value); err != nil {
+		value, err := d.ReadValue()
+		if err != nil {
 			return err
 		}
-		return json.Unmarshal(fmt.Appendf(nil, "{%q:%s}", name, value), j)
+		return fastjson.Unmarshal(fmt.Appendf(nil, "{%q:%s}", name, []byte(value)), j)
 	})
 }
 
-func readBack(d *json.Decoder, back map[uint64]Returned) error {
-	var b backBody
-	if err := d.Decode(&b); err != nil {
+func (b *backBody) readInto(d *jsontext.Decoder, back map[uint64]Returned) error {
+	*b = backBody{}
+	if err := fastjson.Decode(d, b); err != nil {
 		return err
 	}
 	b.Line, b.From, b.Why = intern(b.Line), intern(b.From), intern(b.Why)
@@ -169,16 +174,16 @@ func readBack(d *json.Decoder, back map[uint64]Returned) error {
 
 // forEachElement consumes the next JSON object or array from the decoder, and calls the callback to decode each
 // element. It returns an error if the value does not begin with the given delimiter.
-func forEachElement(d *json.Decoder, open json.Delim, read func() error) error {
-	if token, err := d.Token(); token != open {
+func forEachElement(d *jsontext.Decoder, open jsontext.Kind, read func() error) error {
+	if token, err := d.ReadToken(); token.Kind() != open {
 		return cmp.Or(err, fmt.Errorf("%v is missing", open))
 	}
-	for d.More() {
+	for next := d.PeekKind(); next != '}' && next != ']'; next = d.PeekKind() {
 		if err := read(); err != nil {
 			return err
 		}
 	}
-	_, err := d.Token()
+	_, err := d.ReadToken()
 	return err
 }
 

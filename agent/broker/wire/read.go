@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/internal/fastjson"
 )
 
 // Stored is a message that was read from a stream. Reading does not consume or remove the message.
@@ -124,7 +126,7 @@ func (w *Wire) API(ctx context.Context, timeout time.Duration, endpoint string, 
 	var refused struct {
 		Error *APIError `json:"error"`
 	}
-	if err := errors.Join(json.Unmarshal(answer.Data, &refused), json.Unmarshal(answer.Data, v)); err != nil {
+	if err := errors.Join(fastjson.Unmarshal(answer.Data, &refused), fastjson.Unmarshal(answer.Data, v)); err != nil {
 		return err
 	}
 	if refused.Error != nil {

@@ -36,6 +36,9 @@ type Set struct {
 // find returns the page and index of the first entry that is greater than or equal to e. If there is none, it returns
 // the end of the last page. The set must have at least one page.
 func (x *Set) find(e Entry) (page, at int) {
+	if p := x.pages[len(x.pages)-1]; len(p) > 0 && p[len(p)-1].before(e) { // most entries are added in ascending order
+		return len(x.pages) - 1, len(p)
+	}
 	for end := len(x.pages) - 1; page < end; {
 		mid := (page + end) / 2
 		if p := x.pages[mid]; p[len(p)-1].before(e) {
@@ -65,8 +68,12 @@ func (x *Set) Add(e Entry) {
 	page, at := x.find(e)
 	p := slices.Insert(x.pages[page], at, e)
 	x.pages[page] = p
-	// Split the page. Both halves are copied, so that neither retains capacity that it may never use.
-	if len(p) == pageSize {
+	switch {
+	case len(p) < pageSize:
+	case at == pageSize-1: // the set grows at its end, so the page stays full
+		x.pages[page] = p[:at]
+		x.pages = append(x.pages, append(make([]Entry, 0, pageSize), e))
+	default: // split the page, and copy both halves so that neither retains capacity that it may never use
 		x.pages[page] = slices.Clone(p[:pageSize/2])
 		x.pages = slices.Insert(x.pages, page+1, slices.Clone(p[pageSize/2:]))
 	}
