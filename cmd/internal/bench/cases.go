@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"regexp"
+	"slices"
 )
 
 // Case describes one benchmark: what it measures, and the workload and queue settings that it uses.
@@ -11,6 +12,7 @@ type Case struct {
 	Description string // a description for the help text
 	measure     func(*bench, context.Context, Case) (Result, error)
 	compareWith string // an earlier case; the result includes the ratio to its rate or median time
+	syncedWith  string // a second such case, which runs only if the server syncs
 
 	tenants           int    // tenants in the backlog, on each of three levels
 	flood             int    // jobs of one extra tenant, stored before all others
@@ -37,6 +39,7 @@ type Case struct {
 
 const (
 	byTime         = "{by: time}"
+	atomicCase     = "Publish/atomic"
 	baselineSuffix = "/baseline"
 )
 
@@ -66,9 +69,10 @@ var Cases = []Case{
 	{Name: "Work/handlers=512/other", Description: "two agents; 512 handlers use the agent that is not the leader", measure: (*bench).measureQueue, compareWith: "Work/handlers=512", tenants: 10, agents: 2, handlers: 512, nonLeader: true},
 	{Name: "Work/publishing", Description: "64 handlers process jobs while the jobs are still being published", measure: (*bench).measureQueue, compareWith: "Work/tenants=10", tenants: 10, publishDuringWork: true},
 	{Name: "Publish/async", Description: "plain JetStream's asynchronous publish", measure: (*bench).publishAsync, noConsumer: true, noAgent: true},
-	{Name: "Publish/batch", Description: "one batch of jobs, published through the agent's socket", measure: (*bench).publishBatches, compareWith: "Publish/async", tenants: 10},
+	{Name: atomicCase, Description: "plain JetStream's atomic batches of 1,000; only with --sync", measure: (*bench).publishAtomic, noAgent: true, tenants: 30},
+	{Name: "Publish/batch", Description: "one batch of jobs, published through the agent's socket", measure: (*bench).publishBatches, compareWith: "Publish/async", syncedWith: atomicCase, tenants: 10},
 	{Name: "Publish/concurrent", Description: "64 publishers that each send one job at a time to the agent", measure: (*bench).publishConcurrent, compareWith: "Publish/async", tenants: 10},
-	{Name: "Publish/batch=1000", Description: "requests of 1,000 jobs, one request after another", measure: (*bench).publishBatches, compareWith: "Publish/batch", tenants: 10, batch: 1000},
+	{Name: "Publish/batch=1000", Description: "requests of 1,000 jobs, one request after another", measure: (*bench).publishBatches, compareWith: "Publish/batch", syncedWith: atomicCase, tenants: 10, batch: 1000},
 	{Name: "Publish/serial", Description: "one publisher that sends one job at a time", measure: (*bench).publishSerial, tenants: 10},
 	{Name: "Publish/replicas=3/batch=1000", Description: "requests of 1,000 jobs, with three replicas", measure: (*bench).publishBatches, tenants: 10, batch: 1000, replicas: 3},
 	{Name: "Publish/replicas=3/serial", Description: "one job at a time, with three replicas", measure: (*bench).publishSerial, tenants: 10, replicas: 3},
@@ -114,6 +118,11 @@ func WithBaseline(cases []Case, dir string, accepts func(c Case, path string) bo
 		all = append(all, c)
 	}
 	return all, nil
+}
+
+// ForDisk omits the cases that say nothing unless the servers sync every write.
+func ForDisk(cases []Case, d Disk) []Case {
+	return slices.DeleteFunc(cases, func(c Case) bool { return c.Name == atomicCase && !d.Sync })
 }
 
 // Match returns the standard cases whose names match names. It is shorthand for calling [Filter] on [Cases].

@@ -128,11 +128,11 @@ func (b *bench) recordLatencies(c Case, all []time.Duration) Result {
 	return Result{Name: c.Name, N: len(all), Values: append(values, c.ratios(b.medians, timeRatio)...)}
 }
 
-// ratios divides c's value in figures by the values of c.compareWith and of c's baseline case. It skips either one if
-// it was not measured.
+// ratios divides c's value in figures by the values of c.compareWith, c.syncedWith and c's baseline case. It skips those
+// that were not measured.
 func (c Case) ratios(figures map[string]float64, unitPrefix string) []Value {
 	var all []Value
-	for _, other := range []string{c.compareWith, c.Name + baselineSuffix} {
+	for _, other := range []string{c.compareWith, c.syncedWith, c.Name + baselineSuffix} {
 		if figures[other] > 0 {
 			all = append(all, Value{figures[c.Name] / figures[other], unitPrefix + path.Base(other)})
 		}

@@ -79,6 +79,9 @@ func (a *app) benchCommand() *cobra.Command {
 			}
 		}
 		o.Sync = o.Sync || o.SyncTime > 0
+		if o.Cases = bench.ForDisk(o.Cases, o.Disk); len(o.Cases) == 0 {
+			return usagef("--run matches only a case that needs --sync")
+		}
 		o.Messages, o.Samples, o.Rounds = max(*messages, 2), *samples, *rounds // a rate needs at least two jobs
 		return a.runBench(command.Context(), o, *baseline, output)
 	}
