@@ -1752,6 +1752,7 @@ components:
         held_back: {type: array, items: {$ref: "#/components/schemas/HeldBack"}, description: what waits because of a limit}
         controls: {$ref: "#/components/schemas/QueueControls"}
         leader: {type: string, description: "the agent that decides for the queue, and knows these numbers"}
+        memory_needed_bytes: {type: integer, format: int64, description: "the memory limit that the agents should have; absent unless the leader is near its limit"}
         journal_requires: {type: array, items: {type: string}, description: the features that an agent needs to lead the queue}
         at_share: {type: array, items: {$ref: "#/components/schemas/AtShare"}, description: up to eight tenants for each store that hold their share of it}
         schedules: {type: array, items: {$ref: "#/components/schemas/Upcoming"}}

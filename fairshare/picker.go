@@ -82,6 +82,9 @@ func (p *Picker) Sleep(key string) {
 // Waiting returns the number of tenants that have waiting jobs.
 func (p *Picker) Waiting() int { return len(p.active) }
 
+// Knows reports whether the tenant key has waiting jobs or a debt. Any other tenant joins at virtual time.
+func (p *Picker) Knows(key string) bool { return p.keys[key] != nil }
+
 // Next returns the tenant that should be served next, without charging it. It returns false if no tenant has waiting
 // jobs.
 func (p *Picker) Next() (key string, ok bool) {

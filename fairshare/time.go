@@ -118,6 +118,9 @@ func (p *TimePicker) Insist(key string) {
 // Waiting returns the number of tenants that have a job that may start.
 func (p *TimePicker) Waiting() int { return len(p.byRank) }
 
+// Knows reports whether the tenant key has waiting or running jobs, or a debt. Any other tenant joins at virtual time.
+func (p *TimePicker) Knows(key string) bool { return p.keys[key] != nil }
+
 // Next returns the tenant that should get the next free worker slot. It returns false if no tenant is waiting.
 func (p *TimePicker) Next(now Microseconds) (key string, ok bool) {
 	if len(p.byRank) == 0 {

@@ -303,7 +303,7 @@ func (l *leader) dismissTakes() {
 // wakeOne tells one idle agent that the queue has work. It picks the agent that has waited longest, among those that
 // can run an available job. If no request for jobs arrives within wakeTimeout, it wakes the next agent.
 func (l *leader) wakeOne() {
-	if l.phase != serving || l.listing || l.waking || l.dispatching || l.waiters.len() == 0 || len(l.takes) > 0 {
+	if l.phase != serving || l.awaitsListing() || l.waking || l.dispatching || l.waiters.len() == 0 || len(l.takes) > 0 {
 		return
 	}
 	now := l.w.Now()

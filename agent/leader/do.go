@@ -26,7 +26,7 @@ func (l *leader) handleDo(d *Do, reply func(*Answer)) {
 		reply(l.stampAnswer(Answer{Plan: plan, PlanFrom: from}))
 	case d.Plan != nil: // must follow all cases that Do.Optional can wrap
 		reply(l.stampAnswer(Answer{Plan: l.q.PlanOf(*d.Plan)}))
-	case d.Peek != nil && d.Peek.Sure:
+	case d.Peek != nil && (d.Peek.Sure || !l.q.HasListing()):
 		l.whenCounted(reply, func(Ends) { l.peek(d.Peek, 0, nil, reply) })
 	case d.Peek != nil:
 		l.peek(d.Peek, 0, nil, reply)

@@ -196,9 +196,9 @@ func (l *leader) Handle(r *Request, reply func(*Answer), work func()) {
 
 // makeProgress does all the work that an event might have made possible, so the leader calls it after every event. It
 // answers requests for jobs from memory, frees capacity for publishers, wakes a waiting agent, starts reads, and
-// commits the decisions to the journal. It does nothing while the leader is loading the stream's message counts.
+// commits the decisions to the journal. It does nothing while the leader waits for the stream's message counts.
 func (l *leader) makeProgress() {
-	if l.phase != serving || l.listing {
+	if l.phase != serving || l.awaitsListing() {
 		return
 	}
 	now := l.w.Now()

@@ -58,6 +58,8 @@ type Options struct {
 	// ReadAhead is the read-ahead memory that all members of this agent share. If it is nil, only the queue's own limit
 	// applies.
 	ReadAhead *agentwide.ReadAhead
+	// Memory measures the agent's memory. If it is nil, the leader never warns that memory is short.
+	Memory *agentwide.Memory
 
 	// A zero duration selects the default.
 	Beat     time.Duration // the heartbeat interval. Defaults to 1 second.

@@ -20,6 +20,7 @@ func (l *leader) handleNumbers(keys int, reply func(*Answer)) {
 	l.whenCounted(reply, func(ends Ends) {
 		n := l.q.Numbers(l.w.Now(), keys)
 		n.Bytes, n.Lost = ends.Bytes, l.q.State().Losses().Recent(l.w.Now())
+		n.MemoryNeeded = l.memoryNeeded()
 		l.addAges(n, func() { reply(l.stampAnswer(Answer{Numbers: n, AtShare: l.q.AtShare(), Requires: l.log.Required()})) })
 	})
 }

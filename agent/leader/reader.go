@@ -54,12 +54,12 @@ func (l *leader) Stored(m *queue.Message) {
 // message counts, it buffers the message instead. If the notifications of earlier messages were lost, it fetches the
 // stream's counts again.
 func (l *leader) handleNotice(m *queue.Message) {
-	if l.isStopped() || l.q == nil || l.listing {
+	if l.isStopped() || l.q == nil || l.awaitsListing() {
 		l.bufferedNotices = append(l.bufferedNotices, m)
 		return
 	}
 	if l.hasGapBefore(m) {
-		if !l.relisting {
+		if !l.relisting || l.listing {
 			l.startListing() // some notices were lost
 			l.bufferedNotices = append(l.bufferedNotices, m)
 		}
@@ -145,9 +145,9 @@ func (l *leader) prefetch() {
 // The server could have stored them after restarting and losing writes, and accepting them would hide that loss.
 //
 // Nothing is dropped if a notification of a new message has arrived within the last minRestartTime, because a server
-// cannot restart so quickly.
+// cannot restart so quickly. The exception is during a listing, whose counts such a message would make wrong.
 func (l *leader) dropUnannounced(messages []*queue.Message) []*queue.Message {
-	if l.notices.isFlowing(l.w.Now()) {
+	if l.notices.isFlowing(l.w.Now()) && !l.listing {
 		return messages
 	}
 	newest := max(l.q.Known(), l.q.State().Seen.Seq)

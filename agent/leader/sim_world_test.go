@@ -3,6 +3,7 @@ package leader
 import (
 	"errors"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/journal"
@@ -255,6 +256,30 @@ func (a *simAgent) List(done func(*Listing, error)) {
 		}
 		return l, nil
 	}, done)
+}
+
+// ListUpper implements UpperLister. The stream's length stands in for chance: it decides how many levels are quick to list.
+func (a *simAgent) ListUpper(filters [][]string, done func(*Listing, int)) {
+	levels := len(a.s.srv.msgs) % (len(filters) + 1)
+	if levels == 0 {
+		done(nil, 0)
+		return
+	}
+	call(a, func(v *simServer) (*Listing, error) {
+		l := &Listing{Ends: v.ends(), Lines: map[string]int{}}
+		for _, m := range v.msgs {
+			covers := func(filter string) bool { return journal.Covers(filter, m.line) }
+			if m.gone == 0 && slices.ContainsFunc(slices.Concat(filters[:levels]...), covers) {
+				l.Lines[m.line]++
+			}
+		}
+		return l, nil
+	}, func(l *Listing, err error) {
+		if err != nil {
+			levels = 0
+		}
+		done(l, levels)
+	})
 }
 
 // Look implements World.

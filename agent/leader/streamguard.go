@@ -49,9 +49,35 @@ func (p *streamGuard) Look(done func(Ends, error)) {
 //
 // It also records the stream's last message as the newest one that the journal knows, because later checks compare the
 // stream with that message. Otherwise a later read of the backlog could record a message that has not been verified.
-func (p *streamGuard) List(done func(*Listing, error)) {
+func (p *streamGuard) List(done func(*Listing, error)) { p.World.List(p.checkedListing(done)) }
+
+// ListUpper lists the upper priority levels if the World can, with the same checks as List.
+func (p *streamGuard) ListUpper(filters [][]string, done func(*Listing, int)) {
+	lister, ok := p.l.m.w.(UpperLister)
+	if !ok {
+		done(nil, 0)
+		return
+	}
+	var levels int
+	check := p.checkedListing(func(list *Listing, err error) {
+		if err != nil {
+			levels = 0
+		}
+		done(list, levels)
+	})
+	lister.ListUpper(filters, func(list *Listing, n int) {
+		if levels = n; n == 0 {
+			done(nil, 0)
+			return
+		}
+		check(list, nil)
+	})
+}
+
+// checkedListing returns the callback for a listing that is about to be requested.
+func (p *streamGuard) checkedListing(done func(*Listing, error)) func(*Listing, error) {
 	before := p.baseline()
-	p.World.List(func(list *Listing, err error) {
+	return func(list *Listing, err error) {
 		if err != nil || list.Last <= before.newest.Seq || list.Messages == 0 {
 			p.check(before, endsOf(list), err, func(err error) { done(list, err) })
 			return
@@ -64,7 +90,7 @@ func (p *streamGuard) List(done func(*Listing, error)) {
 				done(list, err)
 			})
 		})
-	})
+	}
 }
 
 func endsOf(list *Listing) Ends {

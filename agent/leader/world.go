@@ -139,6 +139,13 @@ type Listing struct {
 	Lines map[string]int // message counts by subject, without the queue's prefix
 }
 
+// UpperLister is an optional part of a [World]. With it, urgent jobs do not wait for the listing of a large stream.
+type UpperLister interface {
+	// ListUpper takes the subject filters of each upper priority level. It lists as many of the first levels as it can
+	// list quickly, and passes their number to done. That is 0 after an error, or if the whole stream is quick to list.
+	ListUpper(filters [][]string, done func(list *Listing, levels int))
+}
+
 // Request is an agent's request to the queue's leader. Exactly one of Take, Settle, Beat, Adopt, Do and Unpark is set.
 // Some fields of Request and [Answer] are excluded from JSON, so a [World] has to encode those fields separately.
 type Request struct {

@@ -210,6 +210,7 @@ func (m *Metrics) collectSamples(out sink) {
 		}
 		out.count(deadLetters, s.Dead, s.Name)
 		out.count(lostJobs, s.Lost, s.Name)
+		out.count(memoryNeeded, uint64(s.MemoryNeededBytes), s.Name)
 		out.count(storedNow, s.Stored, s.Name)
 		out.count(bytes, s.Bytes, s.Name)
 		out.add(tenants, float64(s.KeysTotal), s.Name)

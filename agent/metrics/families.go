@@ -136,6 +136,7 @@ var (
 	tenantBacklog = gauge("fairlead_tenants_waiting_messages", "Deliverable jobs, counted separately for noisy and quiet tenants.", "queue", "tenants")
 	heldBack      = gauge("fairlead_held_back_messages", "Jobs that cannot start yet. The reason label is in_flight, rate, cost_rate, headroom, snoozed, isolation, lock, storage or paused. The last one counts only the jobs of paused kinds.", "queue", "reason")
 	atShare       = gauge("fairlead_tenants_at_share", "Tenants that hold their share of a store, counted up to eight. The store label is jobs, delayed, dead_letters, steps or retrying. Only with fair_share.storage.", "queue", "store")
+	memoryNeeded  = gauge("fairlead_leader_memory_needed_bytes", "The memory limit that the queue's agents should have. It is 0 unless the leader is near its limit.", "queue")
 	keyWaiting    = gauge("fairlead_key_waiting_messages", "One tenant's deliverable jobs. Covers only the largest tenants (see metrics.top_keys).", "queue", "key")
 	keyInFlight   = gauge("fairlead_key_in_flight_messages", "Running jobs of one tenant. Covers only the largest tenants (see metrics.top_keys).", "queue", "key")
 	keyShare      = gauge("fairlead_key_worker_share_ratio", "One tenant's share of recent worker time, from 0 to 1. Covers only the busiest tenants (see metrics.top_keys).", "queue", "key")

@@ -64,7 +64,10 @@ func (q *Queue) countArrival(s *share, seq uint64, first bool) {
 		newcomer = q.currentWeight(s.tenant)
 	}
 	s.arrivals.add(q.at, newcomer)
-	level := &q.totals.levels[s.level]
-	level.arrivals.add(q.at, newcomer)
-	level.newest = seq
+	q.totals.levels[s.level].countArrival(q.at, seq, newcomer)
+}
+
+func (l *levelTotals) countArrival(now journal.Instant, seq uint64, newcomer fairshare.Weight) {
+	l.arrivals.add(now, newcomer)
+	l.newest = seq
 }

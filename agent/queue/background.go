@@ -5,7 +5,8 @@ import "time"
 // Chores does one bounded step of the background work that [Queue.Define], [Queue.Reload] and [Queue.GiveUp] have
 // deferred. It reports whether more work remains.
 func (q *Queue) Chores(now time.Time) (more bool) {
-	done := q.loadJobs() && q.continueReload() && q.reclaimFromSilent() && q.accounts.dropExpired() && q.delayed.Upkeep(maxPerStep)
+	done := q.loadJobs() && q.continueReload() && q.reclaimFromSilent() && q.accounts.dropExpired() && q.delayed.Upkeep(maxPerStep) &&
+		q.dissolveReadPools()
 	q.Due(now)
 	return !done
 }

@@ -26,6 +26,7 @@ type cleaner struct {
 	jobs     *jobs.Table
 	sources  *sources.Table
 	accounts *accounts
+	pooled   *tenantPools
 	backlog  *backlog.Backlog // Queue.Forget replaces this field and keyed
 	keyed    bool             // the queue tracks tenants separately
 

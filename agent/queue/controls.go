@@ -42,7 +42,7 @@ func (q *Queue) isKeyPaused(key string) bool { return q.pauses[key] && q.def.Key
 // refreshKey re-evaluates whether the given tenant is allowed to start jobs, and updates the scheduler. It does nothing
 // if the tenant has no jobs, or if the queue does not track tenants separately.
 func (q *Queue) refreshKey(key string) {
-	if t := q.tenants[key]; t != nil && q.keyed {
+	if t := q.tenantOf(key); t != nil && q.keyed {
 		q.refreshTenant(t)
 	}
 }

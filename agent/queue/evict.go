@@ -44,6 +44,9 @@ func (q *Queue) Evictable(now time.Time, n Newcomer) ([]*Message, Verdict) {
 	}
 	q.rereads.victims = nil
 	e := eviction{Newcomer: n, level: AddressOf(&q.def, n.Line).Level}
+	if n.SameLine {
+		q.unpool(AddressOf(&q.def, n.Line).Key)
+	}
 	verdict := AllInHand
 	for level := q.def.Levels - 1; level >= 0 && verdict == AllInHand; level-- {
 		for _, only := range q.evictableLines(level, &e) {

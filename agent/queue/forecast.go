@@ -88,6 +88,10 @@ func (f *forecast) line() *estimate.Line {
 func (f *forecast) groupsOf(level int) (groups []estimate.Group) {
 	totals := &f.totals.levels[level]
 	rest := remainder{demand: totals.demand, tenants: totals.byBacklog.Len(), arrivals: totals.arrivals}
+	pooled := f.pooled.waitingIn(level)
+	rest.tenants += pooled
+	rest.inLine += pooled
+	rest.weight += int64(pooled) * int64(f.pooledWeight(level))
 	if level == f.own.level {
 		rest.subtract(f.own, f.at)
 	}
@@ -206,7 +210,7 @@ func (f *forecast) olderFraction() float64 {
 
 // olderJobsOfOthers estimates how many jobs of other tenants in the job's level were published before it.
 func (f *forecast) olderJobsOfOthers() float64 {
-	return f.olderFraction() * float64(max(f.totals.levels[f.own.level].inLine-f.ownWaiting(), 0))
+	return f.olderFraction() * float64(max(f.totals.levels[f.own.level].inLine+f.pooled.waitingIn(f.own.level)-f.ownWaiting(), 0))
 }
 
 // ownWaiting returns how many jobs of the job's tenant wait in its level. If the queue does not track tenants

@@ -112,6 +112,9 @@ func (c *cleaner) finishedBelow(w *purgeRange) uint64 {
 	if !isPurgeable(subject) {
 		return 0
 	}
+	if _, pooled := c.pooled.lookUp(AddressOf(c.def, subject).Key, subject); pooled {
+		return 0
+	}
 	l := c.backlog.Subject(lineName(c.def, c.keyed, subject))
 	below := min(c.backlog.SubjectClearedBelow(l), c.state.Seen.Seq+1)
 	if l == nil {

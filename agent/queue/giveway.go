@@ -65,7 +65,7 @@ func (q *Queue) findHigherLevel(s *share) (_ handover, found bool) {
 		}
 		totals := &q.totals.levels[level]
 		promised := q.countHandovers(func(h handover) bool { return h.level == level })
-		runnable := totals.runnable - promised
+		runnable := totals.runnable + q.pooled.waitingIn(level) - promised
 		for _, other := range totals.byBacklog.top(listedShares) {
 			runnable -= other.demand.runnable - q.unlockedRunnable(other)
 		}

@@ -16,7 +16,10 @@ func (q *Queue) largestKeys(n int) (keys []string, total int) {
 		for _, t := range q.totals.bySize.top(n) {
 			keys = append(keys, t.key)
 		}
-		return keys, q.totals.bySize.Len()
+		for level := range q.def.Levels {
+			total += q.pooled.waitingIn(level)
+		}
+		return keys, total + q.totals.bySize.Len()
 	}
 	for _, k := range q.totals.unkeyed.bySize.top(n) {
 		keys = append(keys, k.key)
@@ -27,6 +30,9 @@ func (q *Queue) largestKeys(n int) (keys []string, total int) {
 // keyNumbers returns the status figures of the given tenant. The runnable argument is how many jobs the whole queue
 // could start now. The tenant's own number of runnable jobs is capped at that value.
 func (q *Queue) keyNumbers(key string, runnable int) KeyNumbers {
+	if q.unpool(key) != nil {
+		q.recount()
+	}
 	k := KeyNumbers{Key: key}
 	if counted := q.totals.unkeyed.byKey[key]; counted != nil {
 		k.Waiting, k.InFlight, k.Later = counted.waiting, counted.inFlight, counted.later

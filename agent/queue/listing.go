@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/internal/core/container/mapcursor"
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 )
@@ -15,7 +14,8 @@ import (
 type Listing struct {
 	first, last uint64
 	counts      map[string]int
-	subjects    []string // sorted
+	subjects    []string   // sorted
+	upper       [][]string // see LimitTo; nil if the listing is complete
 }
 
 // NewListing returns a [Listing] built from a stream's first and last sequences and its message counts by subject. It
@@ -39,7 +39,7 @@ type listingProgress struct {
 // The order of the tenants' turns and the messages that were read ahead are kept.
 //
 // Between two steps, the caller is allowed to settle and remove jobs, and to change the definition. It must not hand
-// out jobs, clean the stream or call [Queue.Stored] until the work is complete.
+// out jobs, clean the stream or call [Queue.Stored] until the work is complete, except as [Queue.HasUpperListing] says.
 func (q *Queue) TakeIn(now time.Time, list *Listing) (done bool) {
 	in := &q.listing
 	if in.Listing != list {
@@ -50,10 +50,19 @@ func (q *Queue) TakeIn(now time.Time, list *Listing) (done bool) {
 	}
 	if done = len(in.stages) == 0; done {
 		*in = listingProgress{}
-		q.backlog.CommitListing()
+		q.commitListing(list)
 	}
 	q.Due(now)
 	return done
+}
+
+func (q *Queue) commitListing(list *Listing) {
+	if list.upper != nil {
+		q.commitUpperListing(list)
+		return
+	}
+	q.backlog.CommitListing()
+	q.sinceListing = nil
 }
 
 // Begin loads the stream's message counts into the queue in a single call, by running all steps of [Queue.TakeIn].
@@ -66,18 +75,24 @@ func (q *Queue) Begin(now time.Time, list *Listing) {
 // stagesOf returns the stages that load the given message counts into the queue, in the order in which TakeIn runs
 // them.
 func (q *Queue) stagesOf(list *Listing) []func() bool {
-	return []func() bool{
+	stages := []func() bool{
 		q.loadJobs,
 		func() bool { return q.finishBelow(list.first) },
 		func() bool { return q.locks.dropLostBelow(list.first) },
 		func() bool { return q.openListing(list) },
 		q.recountListed(list),
-		// A message moves from the backlog to the job table, and then to the finished messages. Scanning them in that
-		// order cannot miss a message that moves between two steps.
-		q.recountUnlisted(list, q.waitingSubjects),
-		q.recountUnlisted(list, q.jobs.Subjects),
-		q.recountUnlisted(list, q.state.Remains.Subjects),
 	}
+	if list.upper != nil {
+		return stages
+	}
+	// A message moves from a pool to the backlog, to the job table, and then to the finished messages. Scanning them in
+	// that order cannot miss a message that moves between two steps.
+	return append(stages,
+		q.recountUnlisted(list, q.pooled.subjects),
+		q.recountUnlisted(list, func() nextSubject { return q.waitingSubjects().Next }),
+		q.recountUnlisted(list, func() nextSubject { return q.jobs.Subjects().Next }),
+		q.recountUnlisted(list, func() nextSubject { return q.state.Remains.Subjects().Next }),
+	)
 }
 
 // finishBelow ends the jobs in the job table that the stream no longer has, because they precede its first sequence. It
@@ -103,6 +118,7 @@ func (q *Queue) finishBelow(first uint64) bool {
 func (q *Queue) openListing(list *Listing) bool {
 	q.state.Finished.Raise(list.first)
 	q.removedUpTo = max(q.removedUpTo, list.first)
+	q.sinceListing.dropUpTo(list.last)
 	q.backlog.BeginListing(q.state.Finished.Floor(), list.last, q.state.Begins)
 	return q.state.Remains.Drop(list.first)
 }
@@ -121,18 +137,21 @@ func (q *Queue) recountListed(list *Listing) func() bool {
 	}
 }
 
+// nextSubject is a cursor over subjects. ok is false at the end.
+type nextSubject = func() (subject string, ok bool)
+
 // recountUnlisted returns a stage of TakeIn that corrects the job counts of subjects that have disappeared from the
 // stream. These are the subjects that the queue still has on record, but that the given listing lacks. The "known"
 // callback returns a cursor over the subjects to check.
-func (q *Queue) recountUnlisted(list *Listing, known func() *mapcursor.Cursor[string]) func() bool {
-	var cursor *mapcursor.Cursor[string]
+func (q *Queue) recountUnlisted(list *Listing, known func() nextSubject) func() bool {
+	var cursor nextSubject
 	return func() (complete bool) {
 		if cursor == nil {
 			cursor = known()
 		}
 		var unlisted []string
 		for i := 0; i < maxPerStep && !complete; i++ {
-			subject, ok := cursor.Next()
+			subject, ok := cursor()
 			if complete = !ok; ok && list.counts[subject] == 0 {
 				unlisted = append(unlisted, subject)
 			}
@@ -155,8 +174,13 @@ func (q *Queue) recountUnlisted(list *Listing, known func() *mapcursor.Cursor[st
 // arrives. Such a message leaves the number one too low, until the leader notices the difference and fetches the
 // stream's counts again.
 func (q *Queue) recountSubject(subject string, stored int) {
+	stored += q.sinceListing.on(subject)
+	waiting := stored - q.jobs.StoredOn(subject) - q.state.Remains.On(subject)
+	if q.poolListed(subject, stored, waiting) {
+		return
+	}
 	l := q.lineOf(subject)
-	change := stored - q.jobs.StoredOn(subject) - q.state.Remains.On(subject) - q.freshOn(subject)
+	change := waiting - q.freshOn(subject)
 	q.addWaiting(subject, change)
 	q.backlog.Recount(l, change, stored > 0)
 }
@@ -168,6 +192,9 @@ func (q *Queue) freshOn(subject string) int {
 	}
 	if l := q.backlog.Subject(subject); l != nil {
 		return l.Waiting()
+	}
+	if e, ok := q.pooled.lookUp(AddressOf(&q.def, subject).Key, subject); ok {
+		return int(e.waiting)
 	}
 	return 0
 }

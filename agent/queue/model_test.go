@@ -180,12 +180,13 @@ func TestAgainstAnOracle(t *testing.T) {
 		}
 		o := &oracle{stream: newStream(t, def), def: def, until: map[uint64]time.Time{}, out: map[uint64]Taken{}, done: map[uint64]bool{},
 			tried: map[uint64]int{}, taken: map[uint64]bool{}, stopped: map[string]bool{}, plans: map[string]string{}}
+		o.q.pooled.threshold = rapid.SampledFrom([]int{defaultPoolThreshold, 0}).Draw(t, "pool")
 		chance := rapid.Uint64().Draw(t, "replicas")
 		o.behind = func() bool {
 			chance = chance*6364136223846793005 + 1442695040888963407
 			return chance>>62 == 0
 		}
-		some := rapid.SampledFrom([]string{"p0.a", "p0.b", "p1.a", "p1.b", "p2.a", "d.a", "d._", "p9.b", "odd"})
+		some := rapid.SampledFrom([]string{"p0.a", "p0.b", "p1.a", "p1.b", "p2.a", "d.a", "d._", "p9.b", "odd", "p0.c", "p0.d", "p0.e"})
 		pick := func() (list []Taken) {
 			for _, m := range o.messages {
 				if g, ok := o.out[m.Seq]; ok {

@@ -26,6 +26,8 @@ type Numbers struct {
 	Kinds      []api.KindStat `json:"kinds,omitempty"`
 	Suggestion string         `json:"suggestion,omitempty"`
 	Lost       uint64         `json:"lost,omitempty"` // jobs that left the stream without ending; see [journal.Losses.Recent]
+	// MemoryNeeded is the memory limit that the leader should have, in bytes. It is 0 unless memory is short.
+	MemoryNeeded int64 `json:"memory_needed,omitempty"`
 	// OldestRunnable is when the oldest job that could start now was stored, if that is known.
 	OldestRunnable time.Time `json:"oldest_runnable,omitzero"`
 }
@@ -71,7 +73,7 @@ func (q *Queue) Numbers(now time.Time, keys int) *Numbers {
 		}
 		counts := q.jobs.Level(level)
 		l := LevelNumbers{Waiting: q.waitingIn(level), InFlight: counts.InFlight(), Later: countLater(counts), Usage: q.usage.levels[level].read(q.at)}
-		l.Runnable = max(min(q.totals.levels[level].runnable, capacity-runnable), 0)
+		l.Runnable = max(min(q.totals.levels[level].runnable+q.pooled.waitingIn(level), capacity-runnable), 0)
 		runnable += l.Runnable
 		n.Levels = append(n.Levels, l)
 	}
@@ -163,6 +165,7 @@ func (q *Queue) oldestInBacklog(level int) (first *backlog.Subject, least uint64
 // where they always cover the jobs of all tenants.
 func (q *Queue) Unfinished(level int, key *string) (reads []Read) {
 	if key != nil && q.keyed {
+		q.unpool(*key)
 		if s := q.shares[shareKey{level, *key}]; s != nil {
 			for _, l := range s.lines {
 				reads = append(reads, Read{Filter: l.Name, From: q.cleaner.unfinishedBound(l.Class)})

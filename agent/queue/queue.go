@@ -50,9 +50,11 @@ type Queue struct {
 	rereads       rereads
 	waiting       subjectCounts
 	listing       listingProgress
-	removedUpTo   uint64 // buffered messages up to this sequence may no longer be waiting; see dropRemoved
+	sinceListing  *lateArrivals // nil unless a listing of the upper levels awaits the complete one
+	removedUpTo   uint64        // buffered messages up to this sequence may no longer be waiting; see dropRemoved
 	shares        map[shareKey]*share
-	tenants       map[string]*tenant
+	tenants       map[string]*tenant // without the pooled ones; see tenantOf
+	pooled        tenantPools
 	cappedTenants int // how many tenants are at their limit of jobs in flight
 	reload        reload
 
@@ -96,7 +98,8 @@ func NewAssigned(def config.Queue, state *journal.State, now time.Time, assigned
 	q.sources = sources.NewTable(state, func(op journal.Op) { q.effects.Ops = append(q.effects.Ops, op) })
 	q.accounts = newAccounts(state, &q.def, &q.clock)
 	q.isolation = isolation{clock: &q.clock, jobs: q.jobs}
-	q.cleaner = cleaner{def: &q.def, state: state, jobs: q.jobs, sources: q.sources, accounts: q.accounts}
+	q.cleaner = cleaner{def: &q.def, state: state, jobs: q.jobs, sources: q.sources, accounts: q.accounts, pooled: &q.pooled}
+	q.pooled.threshold = defaultPoolThreshold
 	q.locks = LockGate{def: &q.def, state: state, jobs: q.jobs, rereads: &q.rereads}
 	q.cleaner.resumeErasures(q.wall())
 	q.Define(def)
@@ -145,6 +148,7 @@ func (q *Queue) Forget() {
 	q.waiting, q.listing = subjectCounts{bySubject: map[string]int{}}, listingProgress{}
 	q.shares, q.tenants, q.cappedTenants = map[shareKey]*share{}, map[string]*tenant{}, 0
 	q.cleaner.backlog, q.cleaner.keyed = q.backlog, q.keyed
+	q.pooled.reset()
 	q.reload = reload{}
 	q.rereads.reset()
 	q.locks.reset(q.backlog)

@@ -17,10 +17,11 @@ type scheduler struct {
 	turns  []fairshare.Picker     // by level; nil when sharing by time
 	times  []fairshare.TimePicker // by level; nil unless sharing by time
 	byCost bool
+	pooled *tenantPools
 }
 
-func newScheduler(def *config.Queue) *scheduler {
-	c := &scheduler{levels: priority.NewLevels(def.Levels, def.StarvationGuard)}
+func newScheduler(def *config.Queue, pooled *tenantPools) *scheduler {
+	c := &scheduler{levels: priority.NewLevels(def.Levels, def.StarvationGuard), pooled: pooled}
 	if def.FairShare.Enabled && def.FairShare.By == config.ShareByTime {
 		c.times = make([]fairshare.TimePicker, def.Levels)
 		return c
@@ -53,7 +54,7 @@ const yieldThreshold = 256
 // applies only if fair sharing is by worker time, and more than yieldThreshold tenants are waiting. See
 // [fairshare.TimePicker.Yield].
 func (c *scheduler) yield(s *share) {
-	if c.times != nil && s.awake && s.unread && c.times[s.level].Waiting() > yieldThreshold {
+	if c.times != nil && s.awake && s.unread && c.waitingIn(s.level) > yieldThreshold {
 		s.yields = true
 		c.times[s.level].Yield(s.key)
 	}
@@ -89,9 +90,17 @@ func (c *scheduler) waiting() int {
 // waitingIn counts the tenants that have work in the given priority level.
 func (c *scheduler) waitingIn(level int) int {
 	if c.times != nil {
-		return c.times[level].Waiting()
+		return c.times[level].Waiting() + c.pooled.waitingIn(level)
 	}
-	return c.turns[level].Waiting()
+	return c.turns[level].Waiting() + c.pooled.waitingIn(level)
+}
+
+// knows reports whether the tenant has work or a debt in the given priority level.
+func (c *scheduler) knows(level int, key string) bool {
+	if c.times != nil {
+		return c.times[level].Knows(key)
+	}
+	return c.turns[level].Knows(key)
 }
 
 // next returns the tenant whose turn it is in the given priority level. The level must have work.

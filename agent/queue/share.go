@@ -165,6 +165,7 @@ func (q *Queue) refresh(s *share) {
 	if q.locks.updateYielding(s, ready) {
 		ready = false
 	}
+	q.reviewRepresentative(s, ready)
 	switch {
 	case ready:
 		q.wake(s)

@@ -97,9 +97,7 @@ func (q *Queue) ReportStorage(now time.Time, reports []storage.Report) {
 				q.setPressure(r.Key, store, r.Pressure)
 			}
 		}
-		if t := q.tenants[r.Key]; t != nil {
-			q.refreshTenant(t)
-		}
+		q.refreshKey(r.Key)
 	}
 }
 

@@ -96,7 +96,9 @@ func (s *stream) restart() {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	threshold := s.q.pooled.threshold
 	s.q, s.kept = New(s.q.def, state, s.now), Effects{}
+	s.q.pooled.threshold = threshold
 	s.list()
 }
 

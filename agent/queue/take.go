@@ -69,7 +69,7 @@ func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 	if t.Accepts != AcceptsAlone {
 		q.considerDrain(t.Boot)
 	}
-	if m == nil {
+	if m == nil || q.backlog.AwaitsListing(s.level) {
 		return Taken{}, false
 	}
 	t.Accepts = AcceptsShared
@@ -215,7 +215,7 @@ func (q *Queue) HasWorkFor(now time.Time, accepts Accepts) bool {
 	if q.paused || !q.hasCapacity() {
 		return false
 	}
-	if q.hasOverdueTimers() {
+	if q.hasOverdueTimers() || q.HasUpperListing() { // the lower levels may have work
 		return true
 	}
 	s, _, _ := q.choose(accepts)
@@ -232,7 +232,7 @@ func (q *Queue) peek() (*share, *Message) {
 	for steps := 0; ; steps++ {
 		q.refreshLockOffers()
 		level, ok := q.nextLevel()
-		if !ok || q.hasOverdueTimersAt(level) {
+		if !ok || q.hasOverdueTimersAt(level) || q.backlog.AwaitsListing(level) {
 			return nil, nil
 		}
 		s := q.nextShare(level)

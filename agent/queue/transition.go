@@ -110,7 +110,7 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 // resetJobs creates a new scheduler, and starts rebuilding the job table from the journal's state. The caller must
 // already have emptied q.shares, the per-tenant scheduling state.
 func (q *Queue) resetJobs() {
-	q.sched = newScheduler(&q.def)
+	q.sched = newScheduler(&q.def, &q.pooled)
 	q.isolation.reset(q.def.Levels, q.sched)
 	q.resumes.reset(q.def.Levels)
 	q.totals = newTenantTotals(q.def.Levels)
@@ -189,10 +189,11 @@ func (q *Queue) keyOf(s *share, subject string) string {
 }
 
 // tenantOf returns the scheduling state for the given tenant key, or nil if that tenant has no jobs. If the queue does
-// not track tenants separately, all keys have the same scheduling state.
+// not track tenants separately, all keys have the same scheduling state. A pooled tenant leaves its pool.
 func (q *Queue) tenantOf(key string) *tenant {
 	if !q.keyed {
 		key = ""
 	}
+	q.unpool(key)
 	return q.tenants[key]
 }

@@ -58,6 +58,10 @@ func (q *Queue) Stored(subject string, at journal.Mark, plan string) {
 	if at.Seq <= q.Known() {
 		return
 	}
+	q.sinceListing.add(subject, at.Seq)
+	if q.poolStored(subject, at.Seq) {
+		return
+	}
 	l := q.lineOf(subject)
 	before := l.Waiting()
 	q.backlog.MarkStored(l, at.Seq)

@@ -47,6 +47,9 @@ func (q *Queue) lineOf(subject string) *backlog.Subject {
 	if !q.keyed {
 		a.Key = ""
 	}
+	if q.unpool(a.Key) != nil {
+		return q.lineOf(subject)
+	}
 	s := q.shareOf(a.Level, a.Key)
 	l := q.backlog.Add(name, classOf(&q.def, subject), a.Level, s)
 	s.lines = append(s.lines, l)

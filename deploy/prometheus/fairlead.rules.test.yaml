@@ -504,6 +504,17 @@ tests:
         exp_alerts:
           - {exp_labels: {severity: "warning", job: "fairlead", queue: "mail", store: "steps"}, exp_annotations: {summary: 'A tenant holds its share of the store steps. Run fairlead queues mail to see who, and what to do', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadtenantatshare'}}
       - {eval_time: 15m, alertname: FairleadTenantAtShare, exp_alerts: []}
+  - name: FairleadLeaderMemoryLow
+    interval: 1m
+    input_series:
+      - {series: 'fairlead_leader_memory_needed_bytes{job="fairlead",instance="a:9464",queue="mail"}', values: '0x2 402653184x2 0x20'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: FairleadLeaderMemoryLow, exp_alerts: []}
+      - eval_time: 7m
+        alertname: FairleadLeaderMemoryLow
+        exp_alerts:
+          - {exp_labels: {severity: "warning", job: "fairlead", queue: "mail"}, exp_annotations: {summary: 'The leader of queue mail is near its memory limit. Its agents need 384MiB', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadleadermemorylow'}}
+      - {eval_time: 15m, alertname: FairleadLeaderMemoryLow, exp_alerts: []}
   - name: FairleadJobsLost
     interval: 1m
     input_series:

@@ -144,6 +144,14 @@ groups:
         annotations:
           summary: A tenant holds its share of the store {{ $labels.store }}. Run fairlead queues {{ $labels.queue }} to see who, and what to do
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadtenantatshare
+      - alert: FairleadLeaderMemoryLow
+        # The range keeps the alert firing while a killed leader is replaced.
+        expr: max by (job, namespace, queue) (max_over_time(fairlead_leader_memory_needed_bytes[5m])) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The leader of queue {{ $labels.queue }} is near its memory limit. Its agents need {{ $value | humanize1024 }}B
+          runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadleadermemorylow
       - alert: FairleadPublishesRefused
         # A refusal at a share affects only one tenant, and FairleadTenantAtShare reports it.
         expr: sum by (job, namespace, queue, reason) (increase(fairlead_refused_total{reason!="share"}[5m])) > 0

@@ -33,6 +33,8 @@ var scaleRows = []row{
 	{name: "schedules", fault: "100,000 schedules that are due at once, and a failover", promises: "one job each; 200 MiB; other agents and idle traffic stay flat", tests: []string{"TestManySchedulesAreDueAtOnce"}},
 	{name: "locks", fault: "100,000 jobs behind one lock, or with different locks, and a failover", promises: "other pulls under 250 ms; the leader grows by less than 20 MiB", tests: []string{"TestAFloodOfBlockedJobsHoldsNobodyUp"}},
 	{name: "sleeping", fault: "100,000 sleeping jobs with three steps each", promises: "200 MiB; their steps go within ten minutes", tests: []string{"TestSleepingJobsWithStepsCostLittle"}},
+	{name: "million-tenants", fault: "a million tenants with one job each, and a failover", promises: "512 MiB; the order holds", tests: []string{"TestAMillionTenants"}},
+	{name: "million-sleeping", fault: "a million sleeping jobs, and a failover", promises: "768 MiB; none wakes early", tests: []string{"TestAMillionSleepingJobs"}},
 	{name: "signals", fault: "100,000 jobs that wait for a signal", promises: "the idle traffic of one job", tests: []string{"TestJobsThatWaitForSignalsCauseNoTraffic"}},
 	{name: "paused-kind", fault: "100,000 jobs of a paused kind, and a crash", promises: "other kinds start within 250 ms", tests: []string{"TestAPausedKindHoldsNobodyUp"}},
 	{name: "sick-pod", fault: "one pod of three fails every job", promises: "it takes under a tenth of the attempts", tests: []string{"TestASickPodTakesFewJobsAndRecovers"}},

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -54,22 +53,6 @@ const (
 	sourceRetryPause = 250 * time.Millisecond
 )
 
-// List counts the messages on each subject of the queue's stream, and passes the result to done.
-//
-// After a slow call, the next call gets a longer timeout. With a fixed timeout, retries against a slow server would
-// never succeed. They would also add to its load, because the server finishes a request even after the agent has given
-// up on it.
-func (w *World) List(done func(*leader.Listing, error)) {
-	began, pageTimeout := time.Now(), min(max(2*w.lastListDuration, readTimeout), maxPageTimeout)
-	go func() {
-		list, err := w.list(w.Names.Subjects(w.name), pageTimeout)
-		w.loop.Post(func() {
-			w.lastListDuration = time.Since(began)
-			done(list, err)
-		})
-	}()
-}
-
 // Look fetches the first and last sequence and the size of the queue's stream, and passes them to done.
 func (w *World) Look(done func(leader.Ends, error)) {
 	go func() {
@@ -91,23 +74,10 @@ func (w *World) describe(filter string, pageTimeout time.Duration) (*wire.Stream
 	i, err := w.Wire.SubjectsWithin(ctx, pageTimeout, stream, filter)
 	if err == nil {
 		w.replicas.Store(int32(i.Config.Replicas))
+		w.messages.Store(i.State.Messages)
 		err = i.Align(func() (*wire.StreamInfo, error) { return w.Wire.SubjectsWithin(ctx, pageTimeout, stream, "") })
 	}
 	return i, streamError(err)
-}
-
-// list returns the stream's state and the number of messages on each subject that matches filter. It blocks.
-func (w *World) list(filter string, pageTimeout time.Duration) (*leader.Listing, error) {
-	i, err := w.describe(filter, pageTimeout)
-	if err != nil {
-		return nil, err
-	}
-	prefix := w.Names.SubjectPrefix(w.name)
-	list := &leader.Listing{Ends: endsOf(i), Lines: make(map[string]int, len(i.State.Subjects))}
-	for subject, n := range i.State.Subjects {
-		list.Lines[strings.ToValidUTF8(strings.TrimPrefix(subject, prefix), "?")] += int(n)
-	}
-	return list, nil
 }
 
 func endsOf(i *wire.StreamInfo) leader.Ends {

@@ -65,7 +65,8 @@ type World struct {
 
 	readState
 
-	replicas atomic.Int32 // the stream's actual replica count; 0 if unknown
+	replicas atomic.Int32  // the stream's actual replica count; 0 if unknown
+	messages atomic.Uint64 // the stream's number of messages when it was last described
 }
 
 // pendingRequest is a request to the queue's leader that has not been answered yet. An answered request also stays

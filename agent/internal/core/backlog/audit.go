@@ -20,7 +20,7 @@ func (b *Backlog) ClearedBelow(c *Class) uint64 { return c.expected.clearedBelow
 // agree on this: the messages that were read ahead, and the subject's message count.
 //
 // Pass nil for a subject that is no longer tracked. Such a subject has no waiting messages, because both sources had to
-// agree before it was dropped.
+// agree before it was dropped. Do not call it for a pooled subject.
 func (b *Backlog) SubjectClearedBelow(l *Subject) uint64 {
 	below := b.known + 1
 	if l == nil {
@@ -60,7 +60,7 @@ func (b *Backlog) TakeWriteOff() bool {
 // subjects at one priority level). It appends the search's next read to the list. It appends nothing if no search is
 // needed, if a search read is in flight, or if the class uses too much memory.
 func (b *Backlog) appendSearchRead(reads []Read, c *Class) []Read {
-	if c.disputed == 0 || c.searching || c.bytes >= 2*b.limit {
+	if !b.listed || c.disputed == 0 || c.searching || c.bytes >= 2*b.limit {
 		return reads
 	}
 	from := b.nextWaiting(max(c.expected.clearedBelow(c.disputed), b.floor, 1), c.disputed)

@@ -46,6 +46,8 @@ type Backlog struct {
 	floor    uint64            // no message waits below this sequence
 	begins   map[string]uint64 // see BeginListing
 
+	upperLevels int // see CommitUpperLevels
+
 	limit       int // the read-ahead limit, in bytes
 	buffered    int // the number of messages in memory
 	bytes       int // the total size of the messages in memory
@@ -128,16 +130,12 @@ func (b *Backlog) Drop(l *Subject) {
 // MarkStored records that the stream has stored a new message on a subject. seq must be greater than [Backlog.Known].
 func (b *Backlog) MarkStored(l *Subject, seq uint64) {
 	c := l.Class
-	if c.last < c.pos {
-		c.pos = max(c.pos, seq) // the class has no other unread message
-		c.waste, c.wasteful = 0, false
+	before := b.known
+	b.extendClass(c, seq)
+	if b.listed && !l.Unread() {
+		l.cursor = max(l.cursor, before)
 	}
-	if !l.Unread() {
-		l.cursor = max(l.cursor, b.known)
-	}
-	b.known = seq
-	l.last = max(l.last, seq)
-	c.last = seq
+	l.extendTo(seq)
 	l.reindex()
 	if !b.host.Waits(seq) { // a read returned it before the notification arrived
 		return
@@ -150,6 +148,18 @@ func (b *Backlog) MarkStored(l *Subject, seq uint64) {
 	c.waiting++
 }
 
+// extendClass records that the stream has stored the new message seq in a class.
+func (b *Backlog) extendClass(c *Class, seq uint64) {
+	switch {
+	case !b.listed: // the class may have older messages that are not known yet
+		b.advanceToFloor(c)
+	case c.last < c.pos:
+		c.pos = max(c.pos, seq) // the class has no other unread message
+		c.waste, c.wasteful = 0, false
+	}
+	b.known, c.last = seq, seq
+}
+
 // MarkNotWaiting records that the message seq has stopped waiting, whether or not it was read, and updates the counts. Call it
 // exactly once for each message.
 func (b *Backlog) MarkNotWaiting(l *Subject, seq uint64) {
@@ -160,6 +170,10 @@ func (b *Backlog) MarkNotWaiting(l *Subject, seq uint64) {
 	l.waiting--
 	l.Class.waiting--
 	l.Class.expected.remove(seq)
+	if l.sole && seq <= l.last { // there is nothing more to read, so the subject can be dropped
+		l.last, l.sole = 0, false
+		l.reindex()
+	}
 	if seq > l.checkpoint.upTo {
 		return
 	}

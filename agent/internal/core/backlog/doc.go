@@ -24,7 +24,8 @@
 //   - Reading ahead stops at the byte limit, which includes the reads in flight. The window exceeds the limit by at
 //     most half, plus the next message, the victims of one eviction, and messages recovered by a search.
 //   - A message that a read skips is offered late. [Backlog.ClearedBelow] and [Backlog.SubjectClearedBelow] never pass it.
-//   - Subjects and read positions survive a listing. Nothing is read ahead while a listing is being applied.
+//   - Subjects and read positions survive a listing. Nothing is read ahead while a listing is being applied, except
+//     in the levels of [Backlog.CommitUpperLevels].
 //   - No call visits every subject: each does a bounded number of logarithmic steps per message.
 //   - The same calls give the same results: there is no clock, random number or lock.
 //

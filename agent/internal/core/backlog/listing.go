@@ -9,7 +9,7 @@ package backlog
 //     start. [Backlog.Audit] verifies these sequences in the same way as it verifies reads.
 //
 // Next, call [Backlog.Recount] for every subject, and then [Backlog.CommitListing]. In between, the caller is allowed
-// to call [Backlog.MarkNotWaiting], but must not call [Backlog.MarkStored].
+// to call [Backlog.MarkNotWaiting], but [Backlog.MarkStored] only after [Backlog.CommitUpperLevels].
 func (b *Backlog) BeginListing(floor, last uint64, begins map[string]uint64) {
 	b.known = max(b.known, last)
 	b.listed, b.listedTo, b.floor, b.begins = false, b.known, floor, begins
@@ -24,6 +24,7 @@ func (b *Backlog) Recount(l *Subject, change int, stored bool) {
 	if stored {
 		l.last, c.last = max(l.last, b.listedTo), max(c.last, b.listedTo)
 	}
+	l.sole = false
 	l.waiting += change
 	c.waiting += change
 	l.checkpoint = checkpoint{upTo: b.known, remaining: l.waiting}
@@ -43,8 +44,20 @@ func (b *Backlog) CommitListing() {
 		b.advanceToFloor(c)
 		c.expected = sequenceSet{listed: c.waiting, listedTo: b.known}
 	}
-	b.listed, b.begins = true, nil
+	b.listed, b.begins, b.upperLevels = true, nil, 0
 }
+
+// CommitUpperLevels is like [Backlog.CommitListing] for a listing that covers only the n highest priority levels. Those
+// levels are read from now on, also while the complete listing is being applied.
+func (b *Backlog) CommitUpperLevels(n int) {
+	for _, c := range b.classes {
+		b.advanceToFloor(c)
+	}
+	b.upperLevels = n
+}
+
+// AwaitsListing reports whether the backlog has a listing of the upper levels only, which excludes the given level.
+func (b *Backlog) AwaitsListing(level int) bool { return b.upperLevels > 0 && level >= b.upperLevels }
 
 // Listed reports whether the backlog has applied the stream's message counts for all subjects. It is false before the
 // first [Backlog.CommitListing], and while a later update of the counts is in progress.

@@ -53,6 +53,9 @@ func (c *Class) First() (*Subject, uint64) {
 // to decide what to delete.
 func (b *Backlog) Begin(c *Class) uint64 {
 	_, bound := c.First()
+	if c.HasUnreadPool() {
+		bound = min(bound, c.pos)
+	}
 	return min(bound, b.known+1, cmp.Or(c.aside.Next(0), bound))
 }
 

@@ -59,7 +59,7 @@ func (b *Backlog) HasMoreWork() bool { return b.more }
 // Pass the result of each read to [Backlog.HandleRead].
 func (b *Backlog) Reads(levels int) (reads []Read) {
 	b.more = false
-	if !b.listed {
+	if !b.listed && b.upperLevels == 0 {
 		return nil
 	}
 	for _, l := range b.needed {
@@ -76,7 +76,7 @@ func (b *Backlog) Reads(levels int) (reads []Read) {
 	for level := range levels {
 		waiting := 0
 		for _, c := range b.classes {
-			if c.Level == level {
+			if c.Level == level && !b.AwaitsListing(level) {
 				reads = b.appendSearchRead(b.readClass(reads, c, wanted), c)
 				waiting += c.waiting
 			}
@@ -160,7 +160,7 @@ func (b *Backlog) nextWaiting(seq, end uint64) uint64 {
 // Finding that message requires a visit to every subject of the class. To spread this cost, each call adds to a work
 // budget, and the visit happens only when the budget covers all subjects.
 func (b *Backlog) skipAhead(c *Class) bool {
-	if c.subjects > maxSubjectsPerStep {
+	if c.isCrowded() {
 		c.waste, c.wasteful = 0, false
 		return true
 	}
@@ -195,7 +195,7 @@ func (b *Backlog) readSubjects(reads []Read) []Read {
 		c := l.Class
 		// The class read in flight will return the subject's next message.
 		coming := !l.isBehind() && c.reading && (c.waste == 0 || b.subjectReads > 0)
-		if !l.reading && !coming && l.Unread() {
+		if !l.reading && !coming && l.Unread() && !b.AwaitsListing(c.Level) {
 			reads = append(reads, b.readSubject(l))
 		}
 	}
@@ -207,7 +207,7 @@ func (b *Backlog) readSubjects(reads []Read) []Read {
 		}
 		l := b.refillQueue.Front().Value.(*Subject)
 		b.cancelRefill(l)
-		if !l.reading && b.needsRefill(l) && (l.isBehind() || l.Class.wasteful) {
+		if !l.reading && b.needsRefill(l) && (l.isBehind() || l.Class.wasteful) && !b.AwaitsListing(l.Class.Level) {
 			reads = append(reads, b.readSubject(l))
 		}
 	}

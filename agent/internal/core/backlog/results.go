@@ -58,7 +58,7 @@ func (b *Backlog) handleClassRead(r *Read, items []Item, complete bool) {
 		return
 	}
 	c.waste += cost
-	c.wasteful = c.subjects <= maxSubjectsPerStep && c.waste > len(c.followers)*subjectReadCost
+	c.wasteful = !c.isCrowded() && c.waste > len(c.followers)*subjectReadCost
 	if c.wasteful {
 		for _, l := range c.followers {
 			b.queueRefill(l)
@@ -71,7 +71,7 @@ func (b *Backlog) handleClassRead(r *Read, items []Item, complete bool) {
 // if the subject already has enough in memory. A skipped message is read again later.
 func (b *Backlog) bufferOrSkip(m Item) bool {
 	l := b.host.LineOf(m.Subject)
-	l.last = max(l.last, m.Seq)
+	l.extendTo(m.Seq)
 	switch {
 	case m.Seq <= l.cursor:
 		return true

@@ -13,7 +13,7 @@ type Class struct {
 	Filter string
 	Level  int
 
-	subjects int
+	subjects int // including the pooled ones
 	waiting  int
 	buffered int
 	bytes    int
@@ -33,6 +33,9 @@ type Class struct {
 	// no heap update.
 	anchored, followers subjectHeap
 	aside               ordered.Seqs // the set-aside messages of all its subjects
+
+	pooled     int    // see pool.go
+	pooledLast uint64 // the pooled subjects may have messages up to this sequence
 
 	expected  sequenceSet
 	disputed  uint64 // a read may have skipped messages below this sequence; 0 if not
@@ -60,6 +63,7 @@ type Subject struct {
 	waiting    int
 	checkpoint checkpoint
 	reading    bool
+	sole       bool // it is certain that only one message up to last waits
 
 	lru, refill *list.Element // its elements in the backlog's lists, or nil
 	heap        *subjectHeap  // the heap that contains it, or nil
@@ -93,6 +97,13 @@ func (l *Subject) Unread() bool { return l.last > l.Seen() }
 // Idle reports whether the subject has no waiting messages and no read in flight, so that it can be dropped.
 func (l *Subject) Idle() bool {
 	return l.waiting <= 0 && len(l.items) == 0 && l.aside == nil && !l.Unread() && !l.reading
+}
+
+// extendTo records that the subject may have messages up to seq.
+func (l *Subject) extendTo(seq uint64) {
+	if seq > l.last {
+		l.last, l.sole = seq, false
+	}
 }
 
 // isBehind reports whether some of the subject's messages were skipped during a read or evicted from memory. The

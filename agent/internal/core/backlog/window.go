@@ -85,7 +85,7 @@ func (b *Backlog) evict(l *Subject, from int) {
 	newest := l.items[len(l.items)-1].Seq
 	l.cursor = l.items[from].Seq - 1
 	l.skippedTo = max(l.skippedTo, newest)
-	l.last = max(l.last, newest)
+	l.extendTo(newest)
 	for _, m := range l.items[from:] {
 		b.addUsage(l, -1, -m.Size)
 	}

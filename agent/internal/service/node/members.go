@@ -27,6 +27,7 @@ const Starting = "starting"
 type sharedByMembers struct {
 	balance   agentwide.Balance
 	readAhead agentwide.ReadAhead
+	memory    agentwide.Memory
 	backups   backuphold.Holds
 }
 
@@ -113,7 +114,7 @@ func (n *Node) newMember(q config.Queue) (*MemberHandle, error) {
 		TicksUnderWay: s.Ticks.Of,
 		BackupHold:    n.shared.backups.Active,
 		Problem:       func(reason, message string) { n.Problems.Report(q.Name, reason, message) },
-		Balance:       &n.shared.balance, ReadAhead: &n.shared.readAhead,
+		Balance:       &n.shared.balance, ReadAhead: &n.shared.readAhead, Memory: &n.shared.memory,
 		Finished: func(why string, at queue.Address) {
 			n.Counters.Finished.Add(1)
 			switch level := strconv.Itoa(at.Level); why {
