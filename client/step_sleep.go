@@ -25,7 +25,10 @@ func (r *stepRun) sleep(ctx context.Context, name string, wakeAt time.Time) erro
 	stored, err := r.valueOf(name, nil, func() (any, error) {
 		switch left := time.Until(wakeAt); {
 		case left > maxDelay:
-			return nil, r.abort(fmt.Errorf("client: step %q cannot sleep until %s: the limit is 365 days", name, wakeAt.Format(time.RFC3339)))
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			delete(r.names, stepName{name: name}) // the handler may deal with the error and try again
+			return nil, fmt.Errorf("client: step %q cannot sleep until %s: the limit is 365 days", name, wakeAt.Format(time.RFC3339))
 		case left < 0:
 			return time.Now().UTC(), nil
 		}

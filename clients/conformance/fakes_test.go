@@ -36,6 +36,7 @@ var fakeCases = []fakeCase{
 	{name: "steps: too large", run: oversizedSteps, attempts: 2},
 	{name: "steps: duplicate and nested names", run: misusedSteps, attempts: 1},
 	{name: "steps: a stopping worker pauses", run: pauseAtStop, attempts: 1},
+	{name: "pauses: invalid sleeps", run: invalidSleeps, attempts: 1},
 	{name: "pauses: a race against a sleep", run: raceAgainstSleep, attempts: 1},
 	{name: "pauses: a sibling fails", run: siblingFails, attempts: 2},
 	{name: "pauses: a stop in several branches", run: stopInBranches, attempts: 1},

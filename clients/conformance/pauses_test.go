@@ -20,6 +20,7 @@ func TestPauses(t *testing.T) {
 	t.Parallel()
 	runCases(t, []testCase{
 		{name: "pauses: waking times", queue: withSteps + oneAttempt, run: wakingTimes},
+		{name: "pauses: invalid sleeps", queue: withSteps + oneAttempt, run: invalidSleeps},
 		{name: "pauses: a sleep beside other branches", queue: withSteps + oneAttempt, run: sleepBesideBranches},
 		{name: "pauses: a race against a sleep", queue: withSteps + oneAttempt, run: raceAgainstSleep},
 		{name: "pauses: a sibling fails", queue: withSteps + twoAttempts, run: siblingFails},
@@ -75,7 +76,7 @@ func (s *scene) asleep(seq uint64) *api.Job {
 }
 
 func until(at time.Time) string {
-	return `{"name":"due","swallow":true,"until":"` + at.Format("2006-01-02T15:04:05-07:00") + `"}`
+	return `{"name":"due","until":"` + at.Format("2006-01-02T15:04:05-07:00") + `"}`
 }
 
 func wakingTimes(s *scene) {
@@ -90,12 +91,18 @@ func wakingTimes(s *scene) {
 	for _, seq := range done {
 		s.expectOutput(seq, `[null]`)
 	}
-	for _, entry := range []string{`{"name":"due","swallow":true,"sleep_ms":` + twoYearsMS + `}`, until(time.Now().AddDate(2, 0, 0))} {
-		s.expectDeath(s.putSteps(client.Message{}, entry), false, "due")
-	}
 	at := time.Now().Add(48 * time.Hour).In(time.FixedZone("", 5*3600))
 	if job := s.asleep(s.putSteps(client.Message{}, until(at))); job.NextAt.Sub(at).Abs() > patience {
 		s.Errorf("a sleep until %v ends at %v", at, job.NextAt)
+	}
+}
+
+// An invalid sleep fails the attempt, unless the handler catches the error. It stores nothing, and its name stays free.
+func invalidSleeps(s *scene) {
+	s.worker(1)
+	for _, entry := range []string{`{"name":"due","sleep_ms":` + twoYearsMS + `}`, until(time.Now().AddDate(2, 0, 0))} {
+		s.expectDeath(s.putSteps(client.Message{}, entry), false, "due")
+		s.expectOutput(s.putSteps(client.Message{}, `{"swallow":true,`+entry[1:], `{"name":"due","value":1}`), `[null,1]`)
 	}
 }
 

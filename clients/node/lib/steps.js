@@ -42,6 +42,9 @@ const enclosing = new AsyncLocalStorage();
 /** @type {(name: string) => string} */
 const sleepReason = (name) => `the job paused to sleep in step ${JSON.stringify(name)}`;
 
+/** @type {(what: 'step' | 'signal', name: string) => string} */
+const labelOf = (what, name) => `${what} ${JSON.stringify(name)}`;
+
 class StepRun {
   #host;
   #giveWayAt;
@@ -173,7 +176,8 @@ class StepRun {
         const now = unixNow();
         const wanted = when(now);
         if (Number.isFinite(wanted) && wanted <= now + YEAR) return { value: new Date(Math.max(wanted, now)).toISOString() };
-        throw this.#abort(new RangeError(`step ${JSON.stringify(name)} cannot sleep ${problem}, at most a year from now`));
+        this.#names.delete(labelOf('step', name)); // the handler may catch the error and try again
+        throw new RangeError(`step ${JSON.stringify(name)} cannot sleep ${problem}, at most a year from now`);
       }));
       if (Number.isNaN(wakeAt)) throw this.#abort(new TypeError(`the stored value of step ${JSON.stringify(name)} is not a waking time: give the sleep another name`));
       if (this.#host && wakeAt > unixNow()) await this.#waitForBranches(call, wakeAt, 'sleep', sleepReason(name), signal);
@@ -276,7 +280,7 @@ class StepRun {
     if (typeof name !== 'string' || name === '' || /\p{Surrogate}/u.test(name)) {
       throw this.#abort(new TypeError(`the ${what} name ${inspect(name)} is not valid: use a non-empty string of whole characters`));
     }
-    const [label, size, outer] = [`${what} ${JSON.stringify(name)}`, Buffer.byteLength(name), enclosing.getStore()];
+    const [label, size, outer] = [labelOf(what, name), Buffer.byteLength(name), enclosing.getStore()];
     if (outer?.run === this && !outer.ended) {
       throw this.#abort(new Error(`${label} is nested in step ${JSON.stringify(outer.name)}: call it after that step has returned`));
     }

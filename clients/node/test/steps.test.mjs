@@ -176,8 +176,6 @@ const many = async (got, count, value) => { for (let i = 1; i <= count; i++) awa
 for (const [name, [call, result, reason]] of Object.entries({
   'a name twice': [(got) => steps(got, 'a', 'a'), 'nack', /"a" was already used/],
   'a nested step': [(got) => got.step('outer', () => turn().then(() => got.sleep('inner', 0))), 'nack', /"inner" is nested in step "outer"/],
-  ...Object.fromEntries(['366d', '30', NaN, undefined].map((wrong) => [`a sleep for ${wrong}`, [(got) => got.sleep('a', wrong), 'nack', /"a" cannot sleep for/]])),
-  'a time without an offset': [(got) => got.sleepUntil('a', '2020-01-02T03:04:05'), 'nack', /"a" cannot sleep until/],
   'no name': [(got) => got.step(undefined, ignore), 'nack', /name undefined is not valid/],
   'half a character': [(got) => got.step('\ud800', ignore), 'nack', /is not valid/],
   'a promise for a function': [(got) => got.step('eager', turn()), 'nack', /"eager" needs a function/],
@@ -203,9 +201,11 @@ test('a typed array is stored as a list of numbers', async () => {
   assert.deepEqual(value, [[0.5, 2], ['7']]);
 });
 
-test('a sleep refuses the value of another step', async () => {
+test('a sleep refuses a bad duration before it stores anything, and the value of another step', async () => {
   await run(async (got) => {
     if (got.attempt === 2) return got.sleep('a', 0).catch(ignore);
+    for (const wrong of ['366d', '30', NaN, undefined]) await assert.rejects(got.sleep('a', wrong), { name: 'RangeError', message: /^step "a" cannot sleep for/ });
+    await assert.rejects(got.sleepUntil('a', '2020-01-02T03:04:05'), /"a" cannot sleep until/);
     return raise(await got.step('a', () => '1'));
   });
   assert.match(agent.settled[1].reason, /not a waking time/);

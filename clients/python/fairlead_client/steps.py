@@ -262,7 +262,7 @@ class Steps:
             raise Reject(f"the name of {kind} {name[:MAX_NAME]!r} has {size} bytes, but the limit is {MAX_NAME}")
         if outer := self._outer_step():
             raise RuntimeError(f"{call} is nested in {outer}: call it from the handler instead")
-        if call in self._used:
+        if call in self._used or call in self._under_way:
             raise RuntimeError(f"{call} is used twice in one run: give each {kind} a name of its own")
 
     def _outer_step(self) -> _Call | None:
@@ -346,14 +346,22 @@ class Steps:
             try:
                 waking = when(now)
             except (OverflowError, TypeError, ValueError) as problem:
-                raise self._fail(ValueError(f"sleep {call.name!r} is not valid: {problem}")) from None
+                raise self._refuse_sleep(call, f"is not valid: {problem}") from None
             if not -math.inf < waking <= now + MAX_DELAY:
-                raise self._fail(ValueError(f"sleep {call.name!r} would last {waking - now:.0f} seconds, but the limit is 365 days"))
+                raise self._refuse_sleep(call, f"would last {waking - now:.0f} seconds, but the limit is 365 days")
             value = self._put(call, written(datetime.fromtimestamp(max(waking, now), timezone.utc)))
         try:
             return unix_time(value)
         except ValueError:
             raise self._fail(ValueError(f"sleep {call.name!r} has the name of a stored step that is no sleep: rename it")) from None
+
+    def _refuse_sleep(self, call: _Call, problem: str) -> ValueError:
+        """Return the error for a sleep's argument. The handler may catch it like a step's error, and use the name again."""
+        error = ValueError(f"sleep {call.name!r} {problem}")
+        with self._changed:
+            self._used.discard(call)
+            self._note_error(error)
+        return error
 
     def _wait_until(self, call: _Call, waking: float) -> None:
         with self._changed:
@@ -422,13 +430,17 @@ class Steps:
         try:
             yield
         except Exception as error:
-            with self._changed:
-                self._errors.append(error)
-                if (self._pause is not None or self._sleeping) and self._error_beside_pause is None:
-                    self._error_beside_pause = error
+            self._note_error(error)
             raise
         finally:
             _current.reset(token)
+
+    def _note_error(self, error: Exception) -> None:
+        """Remember an error that the handler may catch, so that a pause cannot hide it."""
+        with self._changed:
+            self._errors.append(error)
+            if (self._pause is not None or self._sleeping) and self._error_beside_pause is None:
+                self._error_beside_pause = error
 
     @contextmanager
     def _failing(self, call: _Call) -> Iterator[None]:

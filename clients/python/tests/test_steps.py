@@ -138,9 +138,6 @@ class TestSteps(Case):
             ("nack", "'a' got int, not a function", lambda m: m.step("a", 1)),
             ("nack", "name of a step is ''", lambda m: m.step("", int)),
             ("nack", "name of a step is 1", lambda m: m.step(1, int)),
-            ("nack", "'a' is not valid.*not a duration", lambda m: m.sleep("a", "soon")),
-            ("nack", "'a' is not valid.*not a time", lambda m: m.sleep_until("a", "2020-01-02T03:04:05")),
-            ("nack", "'a' would last.*365 days", lambda m: m.sleep("a", "366d")),
             ("nack", "stored step that is no sleep", lambda m: [self.agent.put_step(m.token, "a", "1"), m.sleep("a", 1)]),
             ("reject", "has 130 bytes", lambda m: m.step("é" * 65, int)),
             ("reject", "step 'a' has 262145 bytes", lambda m: m.step("a", lambda: "x" * ((256 << 10) - 1))),
@@ -158,6 +155,26 @@ class TestSteps(Case):
             with self.subTest(reason):
                 self.assertEqual((self.work(handle), self.ran), ([result], []))
                 self.assertRegex(self.first.reason, reason)
+
+    def test_an_invalid_sleep_can_be_caught(self):
+        def handle(message):
+            self.assertRaisesRegex(ValueError, "'a' is not valid.*not a duration", message.sleep, "a", "soon")
+            self.assertRaisesRegex(ValueError, "'a' is not valid.*not a time", message.sleep_until, "a", "2020-01-02T03:04:05")
+            self.assertRaisesRegex(ValueError, "'a' would last.*365 days", message.sleep, "a", "366d")
+            self.step(message, "a")
+
+        self.assertEqual((self.work(handle), self.ran), (["ack"], ["a"]))
+
+    def test_a_pause_does_not_hide_an_uncaught_invalid_sleep(self):
+        def handle(message):
+            try:
+                message.sleep("a", "soon")
+            finally:
+                with suppress(fl.Paused):
+                    message.sleep("b", "1d")
+
+        self.agent.max_attempts = 1
+        self.assertEqual(self.work(handle), ["nack"])
 
     def test_an_outage_is_waited_out(self):
         for call in ("read", "put"):

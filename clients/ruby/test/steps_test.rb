@@ -90,14 +90,14 @@ class StepsTest < Minitest::Test
 
   def test_bad_arguments_store_nothing
     store = Fairlead::Testing::FakeSteps.new
-    message = -> { Fairlead::Testing.deliver("", store) }
-    ["366d", "soon", nil].each { |duration| assert_raises(ArgumentError) { message.call.sleep("nap", duration) } }
-    ["2020-01-02T03:04:05", 5, nil].each { |time| assert_raises(ArgumentError) { message.call.sleep_until("nap", time) } }
-    ["", nil, "\xff"].each { |name| assert_raises(ArgumentError) { message.call.step(name) { flunk } } }
-    assert_raises(ArgumentError) { message.call.step("nap") }
+    message = Fairlead::Testing.deliver("", store)
+    ["366d", "soon", nil].each { |duration| assert_raises(ArgumentError) { message.sleep("nap", duration) } }
+    ["2020-01-02T03:04:05", 5, nil].each { |time| assert_raises(ArgumentError) { message.sleep_until("nap", time) } }
+    ["", nil, "\xff"].each { |name| assert_raises(ArgumentError) { message.step(name) { flunk } } }
+    assert_raises(ArgumentError) { message.step("nap") }
 
     assert_empty store.read(nil)
-    assert_nil message.call.sleep_until("nap", "2020-01-02T03:04:05Z")
+    assert_nil message.sleep_until("nap", "2020-01-02T03:04:05Z")
   end
 
   def test_only_an_advised_snooze_of_zero_is_a_pause

@@ -55,8 +55,9 @@ module Fairlead
 
     # Returns the value of the step with this name. It yields unless that value is stored.
     def run(name, cost, &block)
+      raise ArgumentError, "step #{name.inspect} needs a block" unless block
+
       track(name) do |step|
-        fault(ArgumentError.new("step #{step.name.inspect} needs a block")) unless block
         stored.fetch(step.name) do
           check_new(step.name)
           charge(step.name, cost)
@@ -191,8 +192,6 @@ module Fairlead
     def valid_name(given, kind)
       name = Draft.text("a #{kind}'s name", given)
       name.empty? ? raise(ArgumentError, "a #{kind}'s name is empty: give each #{kind} a name of its own") : name
-    rescue ArgumentError => e
-      fault(e)
     end
 
     def check_use(name, kind)
@@ -264,7 +263,10 @@ module Fairlead
 
     def new_waking_time(name, choose)
       now = @store.now
-      or_fault("the sleep #{name.inspect} is not valid") { Waking.text(choose.call(now), now) }
+      Waking.text(choose.call(now), now)
+    rescue ArgumentError => e
+      @lock.synchronize { @names.delete(["step", name]) } # the handler may rescue the error and try again
+      raise ArgumentError, "the sleep #{name.inspect} is not valid: #{e.message}", cause: nil
     end
 
     def waking_time(name, value)
