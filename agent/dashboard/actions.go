@@ -98,6 +98,9 @@ func (h *handler) signIn(w http.ResponseWriter, r *http.Request, link string) {
 // viewerPaths matches the admin routes that a viewer may read: the list and the summary of dead letters.
 var viewerPaths = regexp.MustCompile(`^/v1/queues/[^/]+/dead(/summary)?$`)
 
+// waitPath matches the only admin route that reads with POST.
+var waitPath = regexp.MustCompile(`^/v1/queues/[^/]+/jobs/wait$`)
+
 // refusal returns why a visitor may not send a request to the admin socket's handler, or "" if it is allowed.
 func (h *handler) refusal(r *http.Request, who visitor) string {
 	switch {
@@ -128,8 +131,8 @@ func (h *handler) forwardAction(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the body is too long or incomplete", http.StatusBadRequest)
 		return
 	}
-	if r.Method == http.MethodGet {
-		h.Logger.Info("data was requested on the dashboard", "user", name, "route", route, "address", r.RemoteAddr)
+	if r.Method == http.MethodGet || waitPath.MatchString(r.URL.EscapedPath()) { // the admin handler logs only changes
+		h.Logger.Info("an action was requested on the dashboard", "address", r.RemoteAddr, "method", r.Method, "path", r.URL.EscapedPath(), "body", string(body), "user", name)
 	}
 	r = r.WithContext(author.NewContext(r.Context(), author.Author{Name: who.name, Address: r.RemoteAddr}))
 	r.Body = io.NopCloser(bytes.NewReader(body))

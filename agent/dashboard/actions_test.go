@@ -120,6 +120,19 @@ func TestWhoOpenedALinkMayAct(t *testing.T) {
 	}
 }
 
+func TestAReadIsLoggedAsAnAction(t *testing.T) {
+	a := newActionRig(t)
+	browser := a.browser()
+	a.call(browser, "GET", a.Link(), "")
+	a.call(browser, "GET", a.URL()+"v1/queues/orders/dead", "")
+	a.call(browser, "POST", a.URL()+"v1/queues/orders/jobs/wait", "")
+	for _, want := range []string{"an action was requested on the dashboard: address=127.0.0.1:", `method=GET path=/v1/queues/orders/dead body=""`, "/jobs/wait", linkUser} {
+		if !strings.Contains(a.log.String(), want) {
+			t.Errorf("the log does not say %q:\n%s", want, a.log.String())
+		}
+	}
+}
+
 func TestNobodyElseMayAct(t *testing.T) {
 	a := newActionRig(t)
 	origin := strings.TrimSuffix(a.URL(), "/")
