@@ -40,11 +40,12 @@ type sharedQueue struct {
 	*testing.T
 	agents   []*harness.Agent
 	settings []harness.Settings
+	restart  func(*testing.T, harness.Settings) *harness.Agent
 	calls    int
 }
 
 func startShared(t *testing.T, url string, agents int, yaml string) *sharedQueue {
-	q := &sharedQueue{T: t}
+	q := &sharedQueue{T: t, restart: harness.StartAgent}
 	for i := range agents {
 		q.settings = append(q.settings, harness.Settings{ID: fmt.Sprint("agent", i), NATS: url, YAML: yaml})
 		q.agents = append(q.agents, harness.StartAgent(t, q.settings[i]))
@@ -72,7 +73,7 @@ func (q *sharedQueue) flood(f func()) {
 	f()
 	i := q.leader()
 	q.agents[i].Stop()
-	q.agents[i] = harness.StartAgent(q.T, q.settings[i])
+	q.agents[i] = q.restart(q.T, q.settings[i])
 	q.leader()
 	f()
 }
