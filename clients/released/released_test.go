@@ -131,7 +131,7 @@ func checkOut(t *testing.T, today, release string) string {
 for part in python/fairlead_client node/lib node/index.js node/index.d.ts node/testing.js node/testing.d.ts node/package.json ruby/lib ruby/exe; do
 	test -d "clients/${part%%/*}" || continue
 	rm -r "clients/$part"
-	cp -R "$1/clients/$part" "clients/$part"
+	cp -Rp "$1/clients/$part" "clients/$part" # with other times, Python would ignore the bytecode
 done
 ln -s "$1/clients/node/node_modules" clients/node/node_modules`
 	cmd := exec.Command("sh", "-ec", script, "sh", today, release)
@@ -156,7 +156,7 @@ func (s *suite) run(dir, program string, args ...string) (string, error) {
 	if cmd.Err != nil {
 		unavailable(s.T, cmd.Err)
 	}
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "PYTHONPATH=.", "PYTHONDONTWRITEBYTECODE=1", "LONG_TESTS=")
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "PYTHONPATH=.", "PYTHONDONTWRITEBYTECODE=1", "LONG_TESTS=", testbinary.NoExtraCertificates)
 	cmd.Env = append(cmd.Env, s.env...)
 	out, err := cmd.CombinedOutput()
 	return string(out), err

@@ -9,6 +9,10 @@ import (
 	"time"
 )
 
+// NoExtraCertificates is an environment entry for Node processes that do not use TLS. Where the variable is set, parsing
+// the certificates takes most of Node's start.
+const NoExtraCertificates = "NODE_EXTRA_CA_CERTS="
+
 // A Process is a program that a test has started.
 type Process struct {
 	// Stdout and Stderr hold the process's output so far.

@@ -49,6 +49,7 @@ func Environment(extra ...string) []string {
 		}
 	}
 	env = append(env, "TMPDIR="+filepath.Dir(Fairlead)) // so that no test finds a developer's dev agent
+	env = append(env, testbinary.NoExtraCertificates)
 	return append(env, extra...)
 }
 
