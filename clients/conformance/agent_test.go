@@ -136,7 +136,7 @@ func (a *agent) flood(t *testing.T, queue string, n int, payload string) {
 func (a *agent) holds(t *testing.T, queue string, waiting int) {
 	t.Helper()
 	last := ""
-	for end := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
+	for began, end := time.Now(), time.Now().Add(patience); ; sleepBetweenPolls(began) {
 		late := time.Now().After(end)
 		now := ""
 		if q, err := a.app.Queue(t.Context(), queue, 0); err != nil {

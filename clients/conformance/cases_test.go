@@ -89,30 +89,21 @@ func TestFlood(t *testing.T) {
 	runCases(t, []testCase{{name: "10,000 quick jobs", run: flood}})
 }
 
-// runCases runs each case with each client, all at one agent.
+// runCases runs each case with each client. A subtest starts its agent only when its turn has come, because hundreds of
+// idle queues would keep the processors busy.
 func runCases(t *testing.T, cases []testCase, options ...func(*agent)) {
-	queues := map[string][2]string{}
-	name := func(c int, p program) string { return fmt.Sprintf("%s-%d", p.name, c) }
 	for i, c := range cases {
 		for _, p := range c.programs() {
-			if p.missing() == nil {
-				queues[name(i, p)] = [2]string{", storage: {type: memory}" + c.queue, c.capsule}
-			}
+			t.Run(c.name+"/"+p.name, func(t *testing.T) {
+				t.Parallel()
+				p.check(t)
+				results.note(t, c.name, p)
+				queue := fmt.Sprintf("%s-%d", p.name, i)
+				a := newAgent(t, "", map[string][2]string{queue: {", storage: {type: memory}" + c.queue, c.capsule}}, options...)
+				c.run(&scene{t, p, a, queue})
+			})
 		}
 	}
-	a := newAgent(t, "", queues, options...)
-	t.Run("all", func(t *testing.T) { // ends before the agent does
-		for i, c := range cases {
-			for _, p := range c.programs() {
-				t.Run(c.name+"/"+p.name, func(t *testing.T) {
-					t.Parallel()
-					p.check(t)
-					results.note(t, c.name, p)
-					c.run(&scene{t, p, a, name(i, p)})
-				})
-			}
-		}
-	})
 }
 
 func mixed(s *scene) {

@@ -30,8 +30,7 @@ func duringFault(t *testing.T, name string, url string, job string, fault func(*
 	fault(a)
 	t.Run("after", func(t *testing.T) {
 		for _, p := range programs {
-			t.Run(p.name, func(t *testing.T) {
-				t.Parallel()
+			t.Run(p.name, func(t *testing.T) { // not parallel, or the agent and its workers would idle until a slot is free
 				p.check(t)
 				results.note(t, name, p)
 				w := workers[p.name]

@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 
 func run(m *testing.M) int {
 	flag.Parse()
-	_ = flag.Set("test.parallel", "16") // most cases wait most of the time
+	_ = flag.Set("test.parallel", "8") // the cases wait most of the time, but each starts several programs
 	dir, err := os.MkdirTemp("", "fl-bin")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

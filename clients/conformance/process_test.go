@@ -19,11 +19,16 @@ import (
 // patience is how long tests wait for what must come.
 const patience = 60 * time.Second
 
+// sleepBetweenPolls sleeps for longer as a wait goes on, so that polling leaves the processors to what it waits for.
+func sleepBetweenPolls(began time.Time) {
+	time.Sleep(min(max(time.Since(began)/10, 5*time.Millisecond), 50*time.Millisecond))
+}
+
 // await waits until condition holds.
 func await(t *testing.T, what string, condition func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
-		late := time.Now().After(end)
+	for began := time.Now(); ; sleepBetweenPolls(began) {
+		late := time.Since(began) > patience
 		if condition() {
 			return
 		}
@@ -72,7 +77,7 @@ func environ(socket string) []string {
 			env = append(env, e)
 		}
 	}
-	return append(env, "FAIRLEAD_SOCKET=unix://"+socket)
+	return append(env, testbinary.NoExtraCertificates, "FAIRLEAD_SOCKET=unix://"+socket)
 }
 
 // start runs the program as a worker.
