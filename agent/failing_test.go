@@ -9,11 +9,13 @@ import (
 
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/internal/bubble"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // Two agents whose apps both die with what they get, again and again: neither gives way to the other, and back again when it sees that
 // the other did.
 func TestAppsThatAllFailGiveWayToNobody(t *testing.T) {
+	longtest.OrRace(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := &storm{t: t, dir: shortDir(t)}
 		clients := s.start()

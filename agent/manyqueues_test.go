@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/bubble"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // manyQueues returns a configuration with the queues q0, q1 and so on. Each gets the same extra settings.
@@ -97,6 +98,7 @@ func timeSetup(t *testing.T, host *distantHost, cfg *config.Config) (float64, er
 }
 
 func TestFiftyQueuesStartAlmostAsFastAsFive(t *testing.T) {
+	longtest.OrRace(t)
 	first, again, fixed := map[int]float64{}, map[int]float64{}, map[int]float64{}
 	for _, n := range []int{5, 50} {
 		bubble.Run(t, fmt.Sprint(n), func(t *testing.T) {
@@ -113,6 +115,7 @@ func TestFiftyQueuesStartAlmostAsFastAsFive(t *testing.T) {
 }
 
 func TestSetupOfManyQueues(t *testing.T) {
+	longtest.OrRace(t)
 	first, again := map[int]float64{}, map[int]float64{}
 	for _, n := range []int{5, 50} {
 		bubble.Run(t, fmt.Sprint(n), func(t *testing.T) {
@@ -132,6 +135,7 @@ func TestSetupOfManyQueues(t *testing.T) {
 }
 
 func TestSetupWaitsForASlowDisk(t *testing.T) {
+	longtest.OrRace(t)
 	for _, creation := range []time.Duration{50 * time.Millisecond, 1500 * time.Millisecond} {
 		bubble.Run(t, creation.String(), func(t *testing.T) {
 			host := distant(bubble.StartNATS(t))

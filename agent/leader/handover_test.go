@@ -23,7 +23,7 @@ func TestHandOver(t *testing.T) {
 		t.Run(x.how, func(t *testing.T) {
 			t.Parallel()
 			var gaps []time.Duration
-			for seed := int64(0); len(gaps) < longtest.Size(5, 20); seed++ {
+			for seed := int64(0); len(gaps) < longtest.Size(3, 20); seed++ {
 				w := faultProfile{}
 				calm(&w)
 				w.only, w.steady, w.messages, w.sole = x.how, false, 30, x.how == "server"

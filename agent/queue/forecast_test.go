@@ -13,6 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/longtest"
 	"github.com/fairlead/fairlead/internal/testloop"
 )
 
@@ -295,6 +296,7 @@ func (w *forecastWorkload) fillSlots() {
 }
 
 func TestMostForecastsAreWithinAFactorOfTwo(t *testing.T) {
+	longtest.Only(t)
 	for name, c := range map[string]struct {
 		change func(*config.Queue)
 		least  float64

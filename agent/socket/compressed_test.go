@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/payload"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // compressedMessage is a message whose payload is stored compressed.
@@ -112,6 +113,7 @@ func TestDamagedPayloadsAreRejectedAndNotDelivered(t *testing.T) {
 
 // A pull full of bombs costs about as much memory as one of them is allowed.
 func TestAPullOfBombsHasBoundedMemory(t *testing.T) {
+	longtest.OrRace(t)
 	r := newRig(t)
 	bomb := compressedMessage(t, 0, make([]byte, payload.Most+1))
 	const n = 10 // kept, they would take far more than what is allowed below; more take the race detector too long

@@ -18,8 +18,9 @@ func TestNode(t *testing.T) {
 		t.Skip(err)
 	}
 	cmd := testbinary.Adopt(exec.CommandContext(t.Context(), "node", "--test", "--test-timeout=60000"))
+	cmd.Args = append(cmd.Args, longtest.Size("--test-concurrency=4", "--test-concurrency=2")) // The tests wait half of the time.
 	cmd.Args = append(cmd.Args, longtest.Files(t, "test/*.test.*js", longFiles...)...)
-	cmd.Env = append(os.Environ(), "NODE_EXTRA_CA_CERTS=") // No test uses TLS, and each process would parse the certificates.
+	cmd.Env = append(os.Environ(), testbinary.NoExtraCertificates)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

@@ -95,6 +95,7 @@ func TestDeadLettersStayWhileABackupHoldsThem(t *testing.T) {
 }
 
 func TestJobsThatSleepBetweenStepsDrainAFullNATS(t *testing.T) {
+	harness.Slow(t)
 	harness.Virtually(t, func(t *testing.T) {
 		a := harness.StartTrackedOn(t, harness.StartNATSWith(t, "jetstream {max_file_store: 2MB}\n"), "steps: true").Leader
 		left := 0

@@ -8,6 +8,7 @@ import (
 )
 
 func TestDeadRetryGoesOnPastATenantAtItsShare(t *testing.T) {
+	harness.Slow(t)
 	harness.Virtually(t, func(t *testing.T) {
 		const letters = 520 // more than the command retries in one call
 		q := startSharedAlone(t, "dead_letter_bytes: 2MiB", "dead_letter_bytes: 16MiB")

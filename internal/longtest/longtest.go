@@ -6,12 +6,13 @@
 //
 // # Non-guarantees
 //
-//   - CI's run of the race detector sets neither variable, so it does not cover the long tests.
+//   - CI's run of the race detector sets neither variable, so of the long tests it covers only those that call [OrRace].
 package longtest
 
 import (
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"testing"
 )
@@ -22,6 +23,14 @@ func Only(t testing.TB) {
 	t.Helper()
 	if !Enabled() {
 		t.Skip("takes long; set LONG_TESTS=1 to run it")
+	}
+}
+
+// OrRace is like [Only], but also runs the test under the race detector.
+func OrRace(t testing.TB) {
+	t.Helper()
+	if info, ok := debug.ReadBuildInfo(); !ok || !slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		Only(t)
 	}
 }
 
