@@ -31,6 +31,8 @@ func (l *leader) tryHandOver(r *Request, reply func(*Answer)) bool {
 		return false
 	case now.Sub(l.lastDecision) < handOverIdleHeartbeats*beat || now.Sub(e.handedOverAt) < handOverCooldownHeartbeats*beat:
 		return false
+	case l.listing: // the queue may be much larger than it looks
+		return false
 	case len(l.q.State().Out) > 0 || l.q.Size() > maxHandOverMessages || !l.m.o.Balance.Yield(r.Peer.Leads, now, beat/handOversPerHeartbeat):
 		return false
 	}

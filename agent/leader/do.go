@@ -8,6 +8,8 @@ import (
 // handleDo routes a request from an operator or a publisher to its handler.
 func (l *leader) handleDo(d *Do, reply func(*Answer)) {
 	switch {
+	case d.Room != nil && l.q.HasUpperListing(): // after the listing, the request would evict jobs for a publisher that has given up
+		reply(l.stampAnswer(Answer{State: Wait}))
 	case d.Room != nil:
 		if l.cleaning { // the running cleanup is about to free capacity
 			l.afterCleanup = append(l.afterCleanup, func() { reply(l.stampAnswer(Answer{})) })

@@ -256,7 +256,7 @@ const (
 
 // isDormant reports whether the queue has been empty and idle for long enough to be polled less often.
 func (l *leader) isDormant(now time.Time) bool {
-	return now.Sub(l.lastDecision) >= dormantHeartbeats*l.m.o.Beat && l.q.Size() == 0
+	return now.Sub(l.lastDecision) >= dormantHeartbeats*l.m.o.Beat && l.q.Size() == 0 && !l.listing
 }
 
 // watchDeadlines handles journal writes and requests for jobs that are overdue. It runs four times per heartbeat

@@ -75,6 +75,8 @@ func (l *leader) requestCompleteListing() {
 			l.stop("the queue's stream does not exist")
 		case errors.Is(err, ErrForbidden):
 			l.giveUp(err.Error())
+		case err != nil && l.q.HasUpperListing() && l.failures.duration(listingStream, l.w.Now()) > recoveryLimit*l.m.o.Patience:
+			l.giveUp("the leader could not list the queue's lower priority levels in time")
 		case err != nil:
 			l.retryListing()
 		default:

@@ -30,7 +30,7 @@ func (l *leader) purgeRead(p *Purge) queue.Read {
 	if p.From == p.Until {
 		r.Max = 1
 	}
-	if p.Key != nil && *p.Key != "" && len(l.m.invalidSubjects) == 0 {
+	if p.Key != nil && *p.Key != "" && len(l.m.invalidSubjects) == 0 && l.q.HasListing() {
 		if token, err := names.EncodeKey(*p.Key); err == nil {
 			r.Filter = "*." + token
 		}

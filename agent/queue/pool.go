@@ -11,8 +11,8 @@ import (
 // defaultPoolThreshold is the number of subjects in a class from which further tenants are pooled.
 const defaultPoolThreshold = 4 * backlog.Window
 
-// tenantPools keeps only the subject of each tenant that has one unread job and no other state. All such tenants look
-// alike to the scheduler, so one of them takes turns for the rest. A tenant gets its full state when its job is read, or
+// tenantPools keeps only the subject of each tenant that has one unread job and no other state. They differ only in
+// their order of arrival, so the first one takes turns for the rest. A tenant gets its full state when its job is read, or
 // when anything else concerns it. DESIGN.md explains why that keeps the order.
 type tenantPools struct {
 	threshold int
@@ -22,19 +22,48 @@ type tenantPools struct {
 
 // pooledTenant is small, because there can be millions.
 type pooledTenant struct {
-	index   int32  // in tenantPool.subjects
+	number  uint32 // its index in tenantPool.entries, plus tenantPool.dropped; it may wrap around
 	pool    uint16 // in tenantPools.pools
 	waiting uint8  // 1, or 0 if the subject has only finished messages
 	sole    bool   // see [backlog.Backlog.Unpool]
 }
 
-// tenantPool holds the pooled tenants of one class.
+// tenantPool holds the pooled tenants of one class whose jobs were announced, or those whose jobs were only listed.
 type tenantPool struct {
-	class    *backlog.Class
-	subjects []string
-	waiting  int
+	class     *backlog.Class
+	announced bool
+	entries   []poolEntry // in order of arrival; the first one is never empty
+	dropped   uint32      // how many entries have left at the front
+	waiting   int
 	// representative is the subject of the tenant that stands for the pool in the scheduler, or nil.
 	representative *backlog.Subject
+}
+
+// poolEntry is empty once its tenant has left the pool.
+type poolEntry struct {
+	subject string
+	after   uint64 // the sequence before that of its job; 0 if the job was only listed
+}
+
+// remove takes a tenant's entry out of the pool, and returns it.
+func (p *tenantPool) remove(e pooledTenant) poolEntry {
+	entry := p.entries[e.number-p.dropped]
+	p.entries[e.number-p.dropped] = poolEntry{}
+	p.waiting -= int(e.waiting)
+	for len(p.entries) > 0 && p.entries[0].subject == "" {
+		p.entries = p.entries[1:]
+		p.dropped++
+	}
+	if len(p.entries) == 0 {
+		p.entries = nil // this frees the array
+	}
+	return entry
+}
+
+// isRepresented reports whether the representative still comes before all tenants in the pool, which must not be empty.
+func (p *tenantPool) isRepresented() bool {
+	l := p.representative
+	return l != nil && shareOfLine(l).awake && shareOfLine(l).jobs.Len() == 0 && l.Precedes(p.entries[0].after)
 }
 
 func (p *tenantPools) reset() { p.byKey, p.pools = map[string]pooledTenant{}, nil }
@@ -45,7 +74,10 @@ func (p *tenantPools) lookUp(key, subject string) (e pooledTenant, ok bool) {
 	return e, ok && p.subjectOf(e) == subject
 }
 
-func (p *tenantPools) subjectOf(e pooledTenant) string { return p.pools[e.pool].subjects[e.index] }
+func (p *tenantPools) subjectOf(e pooledTenant) string {
+	pool := p.pools[e.pool]
+	return pool.entries[e.number-pool.dropped].subject
+}
 
 // subjects returns a cursor over the pooled subjects.
 func (p *tenantPools) subjects() nextSubject {
@@ -60,14 +92,15 @@ func (p *tenantPools) subjects() nextSubject {
 }
 
 // add pools a tenant.
-func (p *tenantPools) add(class *backlog.Class, key, subject string, waiting int, sole bool) *tenantPool {
-	i := slices.IndexFunc(p.pools, func(pool *tenantPool) bool { return pool.class == class })
+func (p *tenantPools) add(class *backlog.Class, key string, entry poolEntry, waiting int, sole bool) *tenantPool {
+	announced := entry.after > 0
+	i := slices.IndexFunc(p.pools, func(pool *tenantPool) bool { return pool.class == class && pool.announced == announced })
 	if i < 0 {
-		i, p.pools = len(p.pools), append(p.pools, &tenantPool{class: class})
+		i, p.pools = len(p.pools), append(p.pools, &tenantPool{class: class, announced: announced})
 	}
 	pool := p.pools[i]
-	p.byKey[key] = pooledTenant{int32(len(pool.subjects)), uint16(i), uint8(waiting), sole}
-	pool.subjects = append(pool.subjects, subject)
+	p.byKey[key] = pooledTenant{pool.dropped + uint32(len(pool.entries)), uint16(i), uint8(waiting), sole}
+	pool.entries = append(pool.entries, entry)
 	pool.waiting += waiting
 	class.Pool(waiting)
 	return pool
@@ -94,15 +127,15 @@ func (q *Queue) pooledWeight(level int) fairshare.Weight {
 }
 
 // tryPool pools the subject's tenant if its class is crowded, and nothing sets the tenant apart. Otherwise it returns nil.
-func (q *Queue) tryPool(subject string, waiting int, sole bool) *tenantPool {
+func (q *Queue) tryPool(entry poolEntry, waiting int, sole bool) *tenantPool {
 	if !q.keyed || q.backlog.SubjectCount()+len(q.pooled.byKey) < q.pooled.threshold {
 		return nil
 	}
-	a, class := AddressOf(&q.def, subject), q.backlog.Class(classOf(&q.def, subject))
+	a, class := AddressOf(&q.def, entry.subject), q.backlog.Class(classOf(&q.def, entry.subject))
 	if a.Odd || class == nil || class.Subjects() < q.pooled.threshold || q.hasState(a) {
 		return nil
 	}
-	return q.pooled.add(class, a.Key, subject, waiting, sole)
+	return q.pooled.add(class, a.Key, entry, waiting, sole)
 }
 
 // hasState reports whether the tenant has a job, or anything that could delay its next job in the level.
@@ -117,7 +150,11 @@ func (q *Queue) poolStored(subject string, seq uint64) bool {
 	if !q.Waits(seq) {
 		return false
 	}
-	pool := q.tryPool(subject, 1, true)
+	entry := poolEntry{subject: subject}
+	if q.HasListing() { // otherwise the subject may have older jobs
+		entry.after = seq - 1
+	}
+	pool := q.tryPool(entry, 1, true)
 	if pool == nil {
 		return false
 	}
@@ -137,7 +174,7 @@ func (q *Queue) poolListed(subject string, stored, waiting int) bool {
 	if e, ok := q.pooled.lookUp(key, subject); ok && int(e.waiting) == waiting {
 		pool, e.sole = q.pooled.pools[e.pool], sole
 		q.pooled.byKey[key] = e
-	} else if pool = q.tryPool(subject, waiting, sole); pool == nil {
+	} else if pool = q.tryPool(poolEntry{subject: subject}, waiting, sole); pool == nil {
 		return false
 	}
 	q.backlog.MarkPoolListed(pool.class)
@@ -151,48 +188,42 @@ func (q *Queue) unpool(key string) *backlog.Subject {
 	if !ok {
 		return nil
 	}
-	pool, subject := q.pooled.pools[e.pool], q.pooled.subjectOf(e)
-	lastKey, last := q.lastKeyOf(pool), len(pool.subjects)-1
-	moved := q.pooled.byKey[lastKey]
-	moved.index = e.index
-	q.pooled.byKey[lastKey], pool.subjects[e.index] = moved, pool.subjects[last]
-	pool.subjects = slices.Delete(pool.subjects, last, last+1)
-	pool.waiting -= int(e.waiting)
+	entry := q.pooled.pools[e.pool].remove(e)
 	delete(q.pooled.byKey, key)
-	if len(q.pooled.byKey) == 0 { // neither a map nor a slice shrinks by itself
-		q.pooled.byKey, pool.subjects = map[string]pooledTenant{}, nil
+	if len(q.pooled.byKey) == 0 { // a map does not shrink by itself
+		q.pooled.byKey = map[string]pooledTenant{}
 	}
-
-	l := q.lineOf(subject)
-	q.backlog.Unpool(l, int(e.waiting), e.sole)
+	l := q.lineOf(entry.subject)
+	q.backlog.Unpool(l, int(e.waiting), e.sole, entry.after)
 	q.refresh(shareOfLine(l))
 	return l
 }
 
-func (q *Queue) lastKeyOf(pool *tenantPool) string {
-	return AddressOf(&q.def, pool.subjects[len(pool.subjects)-1]).Key
+func (q *Queue) unpoolFirst(pool *tenantPool) *backlog.Subject {
+	return q.unpool(AddressOf(&q.def, pool.entries[0].subject).Key)
 }
 
 // represent makes sure that a pool with unread jobs has a representative in the scheduler.
 func (q *Queue) represent(pool *tenantPool) {
-	for pool.class.HasUnreadPool() {
-		if l := pool.representative; l != nil && shareOfLine(l).awake && canRepresent(l) {
-			l.CoverPool()
+	for len(pool.entries) > 0 && pool.class.HasUnreadPool() {
+		if pool.isRepresented() {
+			if !pool.announced {
+				pool.representative.CoverPool()
+			}
 			return
 		}
-		pool.representative = q.unpool(q.lastKeyOf(pool))
+		pool.representative = q.unpoolFirst(pool)
 	}
 }
-
-// canRepresent reports whether a tenant that has left a pool still has the same place in the order as those in the pool.
-func canRepresent(l *backlog.Subject) bool { return l.FollowsClass() && shareOfLine(l).jobs.Len() == 0 }
 
 // reviewRepresentative appoints a successor if the share represents a pool and can no longer do so. ready says whether
 // the share stays in the scheduler. Call it before the share leaves, because an empty scheduler forgets all debts.
 func (q *Queue) reviewRepresentative(s *share, ready bool) {
 	for _, pool := range q.pooled.pools {
-		if l := pool.representative; l != nil && shareOfLine(l) == s && (!ready || !canRepresent(l)) {
-			pool.representative = nil
+		if l := pool.representative; l != nil && shareOfLine(l) == s {
+			if !ready || len(pool.entries) == 0 || !pool.isRepresented() {
+				pool.representative = nil
+			}
 			q.represent(pool)
 		}
 	}
@@ -202,8 +233,8 @@ func (q *Queue) reviewRepresentative(s *share, ready bool) {
 func (q *Queue) dissolveReadPools() bool {
 	left := maxPerStep
 	for _, pool := range q.pooled.pools {
-		for ; left > 0 && len(pool.subjects) > 0 && !pool.class.HasUnreadPool(); left-- {
-			q.unpool(q.lastKeyOf(pool))
+		for ; left > 0 && len(pool.entries) > 0 && !pool.class.HasUnreadPool(); left-- {
+			q.unpoolFirst(pool)
 		}
 	}
 	return left > 0

@@ -3,6 +3,7 @@ package queue
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,6 +33,13 @@ func TestPoolingChangesNeitherOrderNorStatus(t *testing.T) {
 		def.FairShare.By = rapid.SampledFrom([]string{config.ShareByTurns, config.ShareByCost, config.ShareByTime}).Draw(t, "by")
 		plain, pooled := newStream(t, def), newStream(t, def)
 		pooled.q.pooled.threshold = 0
+		// Without pools, a tenant whose unread job is removed stays in the scheduler until its turn. That delays the moment
+		// at which an empty level forgets its debts. So jobs are removed only from a level that never empties.
+		removes := rapid.Bool().Draw(t, "removes")
+		if removes {
+			plain.publish(repeat(600, "p1.whale")...)
+			pooled.publish(repeat(600, "p1.whale")...)
+		}
 		for range 150 {
 			action, n := rapid.IntRange(0, 15).Draw(t, "action"), rapid.IntRange(0, 40).Draw(t, "n")
 			key := fmt.Sprint("t", n)
@@ -42,7 +50,7 @@ func TestPoolingChangesNeitherOrderNorStatus(t *testing.T) {
 				case 2:
 					s.q.Control(api.QueueControls{PausedKeys: []api.PausedKey{{Key: key}}})
 				case 3:
-					if i := slices.IndexFunc(s.messages, func(m *Message) bool { return m.Seq == s.last-uint64(n) }); i >= 0 {
+					if i := slices.IndexFunc(s.messages, func(m *Message) bool { return m.Seq == s.last-uint64(n) }); removes && i >= 0 && strings.HasPrefix(s.messages[i].Line, "p1.t") {
 						s.q.Remove(s.messages[i], journal.Purged)
 					}
 				case 4:
@@ -101,16 +109,17 @@ func TestANewsletterKeepsFewTenantsInMemory(t *testing.T) {
 func TestCleaningSparesTheJobOfAPooledTenant(t *testing.T) {
 	s := newStream(t, fair(1))
 	s.q.pooled.threshold = 0
-	s.publish("p0.hung")
-	s.next(1)
-	s.publish(repeat(200, "p0.user")...)
-	s.order(200, 50)
-	s.publish("p0.first", "p0.user")
+	s.publish("p0.a", "p0.b")
+	s.publish(repeat(2000, "p0.user")...)
+	for _, m := range s.messages[3:] {
+		s.q.Remove(m, journal.Cancelled)
+	}
+	s.restart()
 	if _, ok := s.q.pooled.byKey["user"]; !ok {
 		t.Fatal("the tenant is not pooled")
 	}
 	s.cleanAll()
-	if got := s.order(3, 1); got != "p0.first p0.user" {
+	if got := s.order(4, 1); got != "p0.a p0.b p0.user" {
 		t.Errorf("then came %q", got)
 	}
 }
@@ -155,5 +164,46 @@ func TestUpperLevelsAreServedDuringTheListing(t *testing.T) {
 		if got := s.next(lower + 1); len(got) != lower || got[1].Line != "p1.user0" {
 			t.Errorf("%d of %d jobs came, the second on %s", len(got), lower, got[1].Line)
 		}
+	}
+}
+
+// The second jobs of the first tenants fill the read-ahead window.
+func TestPooledTenantsAreReadInBulkBesideAFullWindow(t *testing.T) {
+	const busy, users = backlog.Window + 1000, 3000
+	for _, listed := range []bool{false, true} {
+		s := newStream(t, fair(1))
+		s.q.pooled.threshold = 100
+		for i := range 2 * busy {
+			s.publish(fmt.Sprint("p0.busy", i/2))
+		}
+		for i := range users {
+			s.publish(fmt.Sprint("p0.user", i))
+		}
+		if listed {
+			s.restart()
+		}
+		if s.order(busy+users/2, 100); s.reads > 100 {
+			t.Errorf("listed %t: %d reads", listed, s.reads)
+		}
+	}
+}
+
+func TestAnnouncedTenantsDoNotWaitForAReadThroughAWhale(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.q.pooled.threshold = 0
+	s.publish(repeat(10*backlog.Window, "p0.whale")...)
+	s.order(1, 1)
+	for i := range 100 {
+		s.publish(fmt.Sprint("p0.user", i))
+	}
+	var got []Taken
+	for range 3 {
+		for _, r := range s.q.Reads() {
+			s.answer(r)
+		}
+		got = append(got, s.q.Take(s.now, journal.Delivery{Boot: "b"}, 0, 1)...)
+	}
+	if len(got) == 0 || got[0].Key != "user0" {
+		t.Errorf("after three round trips came %v", got)
 	}
 }

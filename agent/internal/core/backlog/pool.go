@@ -35,14 +35,19 @@ func (b *Backlog) MarkPoolListed(c *Class) {
 }
 
 // Unpool gives a subject that was just added the state that it had in the pool. sole is true if it is certain that the
-// subject has only one waiting message. A count that subtracts finished messages is not certain.
-func (b *Backlog) Unpool(l *Subject, waiting int, sole bool) {
+// subject has only one waiting message. A count that subtracts finished messages is not certain. If the message was
+// announced, "after" is the sequence before it, and otherwise 0.
+func (b *Backlog) Unpool(l *Subject, waiting int, sole bool, after uint64) {
 	c := l.Class
 	c.subjects--
 	c.pooled--
-	l.waiting, l.sole = waiting, sole
+	l.waiting, l.sole, l.cursor = waiting, sole, after
 	l.checkpoint = checkpoint{upTo: b.known, remaining: waiting}
-	l.CoverPool()
+	l.last = c.pooledLast
+	if after > 0 {
+		l.last = max(after+1, b.listedTo)
+	}
+	l.reindex()
 }
 
 // CoverPool makes the subject count as unread for as long as the pooled subjects of its class do.
@@ -51,8 +56,8 @@ func (l *Subject) CoverPool() {
 	l.reindex()
 }
 
-// FollowsClass reports whether the subject is in the same position as a pooled one: its first message can be the next one
-// that a read of the class returns.
-func (l *Subject) FollowsClass() bool {
-	return len(l.items) == 0 && l.Unread() && !l.isBehind() && l.cursor < l.Class.pos
+// Precedes reports whether the subject is still unread, and comes no later in the order than a pooled subject whose
+// message follows the given sequence.
+func (l *Subject) Precedes(after uint64) bool {
+	return len(l.items) == 0 && l.Unread() && !l.isBehind() && l.cursor <= max(after, l.Class.pos-1)
 }

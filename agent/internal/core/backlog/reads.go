@@ -64,9 +64,9 @@ func (b *Backlog) Reads(levels int) (reads []Read) {
 	}
 	for _, l := range b.needed {
 		// If the class has little in memory, read the whole class even though the window may be full. One such read
-		// serves all of its tenants.
+		// serves all of its tenants. It is also the only way to find the next of many pooled subjects.
 		c := l.Class
-		if l.Seen()+1 == c.pos && !l.isBehind() && !c.wasteful && c.buffered < Window/4 && c.bytes < b.limit/4 {
+		if l.Seen()+1 == c.pos && !l.isBehind() && (c.HasUnreadPool() || !c.wasteful && c.buffered < Window/4 && c.bytes < b.limit/4) {
 			c.urgent = true
 		}
 	}
