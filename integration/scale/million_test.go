@@ -2,6 +2,7 @@ package scale
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -53,12 +54,17 @@ func TestAMillionTenants(t *testing.T) {
 	first, status := failOverToAnUrgentJob(t, s)
 	harness.Equal(t, "tenants", status.KeysTotal, tenants)
 	harness.Equal(t, "waiting jobs", int(status.Waiting), tenants)
-	began := time.Now()
-	for i, job := range harness.Payloads(s.Agent.App("c").Take(tenants/3, 500)) {
+	// Only single pulls show the leader's order. Jobs that arrive too late for a larger pull go back to the queue, and
+	// the next pull can overtake them.
+	for i, job := range harness.Payloads(s.Agent.App("c").Take(tenants/50, 1)) {
 		if job != strconv.Itoa(i) {
 			t.Fatalf("job %s came instead of %d", job, i)
 		}
 	}
+	began := time.Now()
+	later := harness.Payloads(s.Agent.App("c").Take(tenants/3, 500))
+	slices.Sort(later)
+	harness.Equal(t, "different jobs", len(slices.Compact(later)), tenants/3)
 	second := harness.HighWaterMiB(s.Agent)
 	scaletest.Report(t, "then %.0f jobs a second; the leader took %d MiB, its successor %d", float64(tenants/3)/time.Since(began).Seconds(), first, second)
 	harness.Equal(t, "both stay under 512 MiB", max(first, second) < 512, true)
