@@ -59,6 +59,8 @@ linters:
           files: ["**/agent/queue/*.go", "**/agent/journal/*.go", "**/agent/internal/core/**", "!$test"]
           list-mode: strict
           allow:
+            - github.com/go-json-experiment/json/jsontext
+            - github.com/fairlead/fairlead/internal/fastjson
             - $gostd
             - github.com/fairlead/fairlead/agent/api$
             - github.com/fairlead/fairlead/agent/broker/names$

@@ -59,7 +59,7 @@ type Options struct {
 	// applies.
 	ReadAhead *agentwide.ReadAhead
 	// Memory measures the agent's memory. If it is nil, the leader never warns that memory is short.
-	Memory *agentwide.Memory
+	Memory func(now time.Time) agentwide.MemoryUse
 
 	// A zero duration selects the default.
 	Beat     time.Duration // the heartbeat interval. Defaults to 1 second.

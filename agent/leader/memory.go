@@ -14,10 +14,10 @@ const (
 // reasons. Otherwise it returns 0.
 func (l *leader) memoryNeeded() int64 {
 	own := l.q.Footprint().Bytes
-	if own < minFootprint {
+	if own < minFootprint || l.m.o.Memory == nil {
 		return 0
 	}
-	use := l.m.o.Memory.Use(l.w.Now())
+	use := l.m.o.Memory(l.w.Now())
 	if own < use.Live/footprintDivisor {
 		return 0
 	}

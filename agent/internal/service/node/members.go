@@ -27,7 +27,7 @@ const Starting = "starting"
 type sharedByMembers struct {
 	balance   agentwide.Balance
 	readAhead agentwide.ReadAhead
-	memory    agentwide.Memory
+	memory    memoryMeter
 	backups   backuphold.Holds
 }
 
@@ -114,7 +114,7 @@ func (n *Node) newMember(q config.Queue) (*MemberHandle, error) {
 		TicksUnderWay: s.Ticks.Of,
 		BackupHold:    n.shared.backups.Active,
 		Problem:       func(reason, message string) { n.Problems.Report(q.Name, reason, message) },
-		Balance:       &n.shared.balance, ReadAhead: &n.shared.readAhead, Memory: &n.shared.memory,
+		Balance:       &n.shared.balance, ReadAhead: &n.shared.readAhead, Memory: n.shared.memory.use,
 		Finished: func(why string, at queue.Address) {
 			n.Counters.Finished.Add(1)
 			switch level := strconv.Itoa(at.Level); why {
