@@ -69,6 +69,9 @@ type Options struct {
 	Message func(queue string, r *leader.TakeResult, i int, t *broker.Tenure) *broker.Message
 	// Unused returns a job to its queue if it was fetched but never delivered.
 	Unused func(*broker.Message)
+	// Return, unless it is nil, replaces Unused. It calls done when the leader has answered, which lets the capsule keep
+	// later jobs from overtaking the returned one.
+	Return func(m *broker.Message, done func())
 	Logger hclog.Logger
 	// The next four callbacks report changes of state:
 	//
@@ -144,6 +147,7 @@ type source struct {
 	handOver        bool
 	deprioritized   bool // the app is failing, so the lease is left to healthy consumers
 	slow            slowdown
+	returns         returns
 	load            inflight.Load
 	advice          queue.Advice  // the leader's advice about jobs that need isolation
 	accepted        queue.Accepts // which isolated jobs the last take accepted
@@ -317,7 +321,7 @@ func (c *Capsule) servePulls(now time.Time) {
 		return
 	}
 	for i := 0; i < len(c.pulls); i++ {
-		if p := c.pulls[i]; len(p.messages) > 0 || p.noWait && c.allSettled() && !c.hasLeaderlessQueue() && !c.awaitsLease(p, now) {
+		if p := c.pulls[i]; len(p.messages) > 0 || p.noWait && c.allSettled() && !c.hasUncertainQueue(now) && !c.awaitsLease(p, now) {
 			c.finishPull(p) // no further job is about to arrive
 			i--
 		}
@@ -335,11 +339,11 @@ func (c *Capsule) allSettled() bool {
 	return true
 }
 
-// hasLeaderlessQueue reports whether any queue had no leader when it was last polled. It is then unknown whether that
-// queue has jobs.
-func (c *Capsule) hasLeaderlessQueue() bool {
+// hasUncertainQueue reports whether any queue might have jobs that the capsule cannot fetch yet. Either the queue had no
+// leader when it was last polled, or jobs are on their way back to it.
+func (c *Capsule) hasUncertainQueue(now time.Time) bool {
 	for _, s := range c.sources {
-		if s.leaderless {
+		if s.leaderless || s.returns.pending(now) {
 			return true
 		}
 	}
@@ -395,6 +399,7 @@ func (c *Capsule) resetTimer(now time.Time) {
 		for _, s := range c.sources {
 			wakeAt(s.skipUntil)
 			wakeAt(s.slow.nextProbe)
+			wakeAt(s.returns.deadline)
 			if s.standby {
 				wakeAt(s.nextStandbyPoll)
 			}

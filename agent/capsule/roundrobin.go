@@ -55,7 +55,7 @@ func (c *Capsule) takeRoundRobin(now time.Time) {
 		}
 		due = first
 	}
-	if !c.awaitsSettlements(due) {
+	if !c.awaitsSettlements(due, now) {
 		c.sendTake(due, offer, now)
 	}
 }

@@ -97,13 +97,14 @@ func (c *Capsule) Advise(name string, a queue.Advice) {
 // assign distributes the jobs fetched from s among the open pulls. It finishes a pull that becomes full or gets a job
 // that must run alone. A job that no pull can accept any more is returned to its queue.
 func (c *Capsule) assign(s *source, messages []*broker.Message, now time.Time) {
+	var unused []*broker.Message
 	for _, m := range messages {
 		var p *pull
 		if c.mayDeliver(s, m, now) {
 			p = c.claimSlot(s, m.Job)
 		}
 		if p == nil {
-			go c.o.Unused(m)
+			unused = append(unused, m)
 			continue
 		}
 		p.messages = append(p.messages, m)
@@ -112,6 +113,7 @@ func (c *Capsule) assign(s *source, messages []*broker.Message, now time.Time) {
 			c.finishPull(p)
 		}
 	}
+	c.returnJobs(s, unused, now)
 	for _, other := range c.sources {
 		if len(messages) > 0 && other != s && other.passedOverSince.IsZero() {
 			other.passedOverSince = now

@@ -31,7 +31,7 @@ func (c *Capsule) takeInOrder(now time.Time) {
 		if c.shouldPoll(s, now) {
 			// If s must wait for settlements, later queues wait too. Busy workers always have settlements in flight, so
 			// skipping s would starve it.
-			if !c.awaitsSettlements(s) {
+			if !c.awaitsSettlements(s, now) {
 				c.sendTake(s, offer, now)
 			}
 			return
@@ -64,8 +64,9 @@ func (c *Capsule) shouldPoll(s *source, now time.Time) bool {
 
 // awaitsSettlements reports whether the capsule must delay polling queue s until the job results (settlements) that
 // came with the pending pulls have been applied. Those results might unblock a job that should be delivered first.
-func (c *Capsule) awaitsSettlements(s *source) bool {
-	return !s.unconstrained && !s.def.SingleActiveConsumer && !c.allSettled()
+// For the same reason, the capsule waits for the jobs that it has returned to s.
+func (c *Capsule) awaitsSettlements(s *source, now time.Time) bool {
+	return s.returns.pending(now) || !s.unconstrained && !s.def.SingleActiveConsumer && !c.allSettled()
 }
 
 // mayOverlap reports whether the capsule can send queue s a second request for jobs while the first is still in flight.
@@ -99,7 +100,7 @@ func (c *Capsule) sendTake(s *source, o offer, now time.Time) {
 	}
 	c.pendingCredit += o.credit
 	s.accepted = o.accepts
-	wakeups, tenure := s.wakeups, s.tenure
+	wakeups, tenure, returned := s.wakeups, s.tenure, s.returns.sent
 	sure := slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.noWait && len(p.messages) == 0 })
 	take := leader.Take{Max: o.credit, Accepts: o.accepts, Fence: tenure.Fence(), Sure: sure, Park: c.mayPark(s)}
 	take.TopUp = slices.ContainsFunc(c.pulls, func(p *pull) bool { return len(p.messages) > 0 })
@@ -114,7 +115,11 @@ func (c *Capsule) sendTake(s *source, o offer, now time.Time) {
 			if c.pendingCredit == 0 {
 				c.activeSource, c.parkedCredit = nil, 0
 			}
-			c.assign(s, messages, now)
+			if s.returns.sent == returned {
+				c.assign(s, messages, now)
+			} else { // these jobs would overtake those that were returned while this take was in flight
+				c.returnJobs(s, messages, now)
+			}
 		})
 	})
 }

@@ -54,7 +54,7 @@ func TestAMillionTenants(t *testing.T) {
 	first, status := failOverToAnUrgentJob(t, s)
 	harness.Equal(t, "tenants", status.KeysTotal, tenants)
 	harness.Equal(t, "waiting jobs", int(status.Waiting), tenants)
-	// Single pulls check the leader's order. At full size, large pulls then check that the capsule keeps it.
+	// Single pulls check the leader's order. Large pulls then check that the capsule keeps it.
 	for i, job := range harness.Payloads(s.Agent.App("c").Take(tenants/50, 1)) {
 		if job != strconv.Itoa(i) {
 			t.Fatalf("job %s came instead of %d", job, i)
@@ -62,7 +62,7 @@ func TestAMillionTenants(t *testing.T) {
 	}
 	began := time.Now()
 	later := harness.Payloads(s.Agent.App("c").Take(tenants/3, 500))
-	for i, job := range later[:harness.BySize(len(later), 0)] {
+	for i, job := range later {
 		if want := tenants/50 + i; job != strconv.Itoa(want) {
 			t.Errorf("with large pulls, job %s came instead of %d", job, want)
 			break

@@ -52,8 +52,8 @@ func (n *Node) newCapsule(cc config.Capsule, memberOf func(queue string) *Member
 	c := capsule.New(capsule.Options{
 		Name: name, Queues: cc.Queues, Concurrency: cc.Concurrency, PollInterval: n.Settings().Agent.PollInterval, Seats: members,
 		Boot: n.Client.Boot(), Counters: &n.Counters, Warn: n.Throttled.Warn,
-		Unused: func(m *broker.Message) {
-			settler{n}.Return(m, queue.Settlement{Result: queue.Unused, Reason: "no worker needed it any more"}, func(api.Status) {})
+		Return: func(m *broker.Message, done func()) {
+			settler{n}.Return(m, queue.Settlement{Result: queue.Unused, Reason: "no worker needed it any more"}, func(api.Status) { done() })
 		},
 		Logger:    n.Log.Named("capsule").With("capsule", name),
 		Demand:    func(on bool) { n.Group.SetDemand(name, on) },
