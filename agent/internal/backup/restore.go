@@ -26,7 +26,10 @@ const (
 	// stream's last sequence at the restore.
 	restoredKey = "fairlead.restored"
 	// catchUpWait is how long a replica may take to ask for the messages of a restored stream. It usually takes milliseconds.
-	catchUpWait = 2 * time.Second
+	// But its first request can come before the stream's leader listens, and it repeats that request after five seconds.
+	catchUpWait = 7 * time.Second
+	// storeWait is how long a replica may take to store the last messages that the stream's leader has sent.
+	storeWait = 2 * time.Second
 )
 
 // Restore replaces the installation's streams with those in the backup b. Streams that are not in the backup stay
@@ -277,7 +280,7 @@ func (in *Installation) overwrite(ctx context.Context, uploads []*upload, obsole
 
 // confirmReplicas checks a second time, after a pause, that the replicas of all restored streams have caught up. The
 // check after each upload can pass too early, because a stream's leader reports a replica as current until that replica
-// has asked for the missing messages.
+// has asked for the missing messages. It does so again as soon as it has sent them, so another pause follows the check.
 func (in *Installation) confirmReplicas(ctx context.Context, uploads []*upload) error {
 	replicated := slices.DeleteFunc(slices.Clone(uploads), func(u *upload) bool { return u.Config.Replicas == 1 })
 	if len(replicated) == 0 {
@@ -291,5 +294,5 @@ func (in *Installation) confirmReplicas(ctx context.Context, uploads []*upload) 
 			return fmt.Errorf("stream %s cannot be restored: %w", u.Name, err)
 		}
 	}
-	return nil
+	return sleep(ctx, storeWait)
 }
