@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -59,6 +60,44 @@ func TestTheAnswersToASignal(t *testing.T) {
 		a.Submit("twin", api.HeaderDedup, "none")
 		a.Submit("twin", api.HeaderDedup, "none")
 		wantPost(a, signals+"a?key=acme&id=twin", "1", http.StatusConflict, "several")
+	})
+}
+
+// The end of a job deletes the outcome of its wait. Here it falls between each two of a late sender's requests to NATS.
+func TestASenderThatRacesWithTheJobsEndHearsNoOtherOutcome(t *testing.T) {
+	withSteps(t, "steps: true", func(t *testing.T, q *harness.TrackedQueue) {
+		const roundTrip = 20 * time.Millisecond
+		network := q.Server.Link(t)
+		sender := harness.StartAgent(t, harness.Settings{ID: "sender", NATS: network.URL, YAML: q.YAML + "coordination: {lead: false}\n"})
+		network.Set(harness.LinkState{Delay: roundTrip / 2})
+		for winner, truth := range map[string]int{"signal": http.StatusOK, "timeout": http.StatusConflict} {
+			heard := map[int]int{}
+			for trips := range 20 {
+				d := startWithStep(q.Leader, fmt.Sprint(winner, trips))
+				path := fmt.Sprint("/v1/queues/q/signals/go?seq=", d.Seq)
+				wantPost(q.Leader, "/v1/messages/"+d.Token+"/signals/go/wait?timeout=100ms", "", http.StatusOK, "until")
+				if winner == "signal" {
+					wantPost(q.Leader, path, "1", http.StatusCreated)
+				}
+				time.Sleep(100 * time.Millisecond)
+				wantPost(q.Leader, "/v1/messages/"+d.Token+"/signals/go/wait?timeout=100ms", "", http.StatusOK)
+				var sending sync.WaitGroup
+				sending.Go(func() {
+					for range 2 { // a sender repeats a call that has no definite answer
+						if answer, _, err := sender.Call(sender.HTTP, "POST", path, []byte("2")); err == nil && answer.StatusCode < http.StatusInternalServerError {
+							heard[answer.StatusCode]++
+							return
+						}
+					}
+				})
+				time.Sleep(time.Duration(trips) * roundTrip)
+				q.Leader.SettleOne(d, api.Settlement{Result: api.Ack})
+				sending.Wait()
+			}
+			if heard[truth] == 0 || heard[http.StatusNotFound] == 0 || heard[truth]+heard[http.StatusNotFound] != 20 {
+				t.Errorf("the %s had won, and senders heard %v", winner, heard)
+			}
+		}
 	})
 }
 

@@ -126,6 +126,10 @@ func (svc *Service) Signal(ctx context.Context, def *config.Queue, to *api.JobWa
 	case err != nil:
 		return nil, err
 	case string(outcome.Value) == timedOut:
+		// If the job has ended meanwhile, its records are gone, and a signal may have been its real outcome.
+		if deadline, err = r.get(ctx, deadlineOf(name, 0)); deadline == nil {
+			return nil, cmp.Or(err, noSuchJob(def))
+		}
 		return nil, &api.Error{Code: api.CodeWaitTimedOut, Message: fmt.Sprintf("the wait of job %d for the signal %q has timed out", job.Seq, name)}
 	}
 	if err := svc.wakeRecipient(ctx, r, name); err != nil {
