@@ -34,7 +34,7 @@ const (
 	leaderlessTimeout = 1500 * time.Millisecond
 	// settleTimeout is how long the settlements that were sent with a pull may delay requests for jobs. A settlement is
 	// retried until its queue's leader answers. Without this limit, one queue without a leader could hold up the
-	// capsule's other queues indefinitely.
+	// capsule's other queues indefinitely. It also applies to the jobs that the capsule returns.
 	settleTimeout = 5 * time.Second
 	// linger is how long a pull that already has jobs keeps fetching more. It is also how long such a pull waits for
 	// one reply from a leader.

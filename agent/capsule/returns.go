@@ -6,11 +6,6 @@ import (
 	"github.com/fairlead/fairlead/agent/broker"
 )
 
-// returnTimeout is how long the capsule waits for a leader to confirm returned jobs. A leader requeues them before it
-// writes its journal, so a slow disk needs no longer wait. Without this limit, a queue without a leader would hold up
-// the capsule's other queues.
-const returnTimeout = 500 * time.Millisecond
-
 // returns tracks the jobs of one queue that the capsule has fetched, but could not deliver. That happens if a pull ends
 // before the leader's reply arrives. Until those jobs are back in the queue, a take would get the jobs behind them.
 type returns struct {
@@ -29,7 +24,7 @@ func (c *Capsule) returnJobs(s *source, messages []*broker.Message, now time.Tim
 		return
 	}
 	s.returns.sent += len(messages)
-	s.returns.deadline = now.Add(returnTimeout)
+	s.returns.deadline = now.Add(settleTimeout)
 	s.skipUntil = time.Time{} // the queue is no longer empty
 	confirm := func() { c.update(func(time.Time) { s.returns.confirmed++ }) }
 	go func() {

@@ -70,7 +70,7 @@ func TestAnUnconfirmedReturnDoesNotBlockOtherQueuesForLong(t *testing.T) {
 		r.publish("b", 2)
 		began := time.Now()
 		r.want("the other queue", r.pull(1, time.Minute), "b2 ")
-		if took := time.Since(began); took > returnTimeout+leaderlessTimeout+poll {
+		if took := time.Since(began); took > settleTimeout+leaderlessTimeout+poll {
 			t.Errorf("it took %v", took)
 		}
 	})

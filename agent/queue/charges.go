@@ -113,6 +113,25 @@ func (s *accounts) forgetCharge(seq uint64) {
 	}
 }
 
+// NotNeeded is the reason for which a capsule returns a job that no pull can accept any more.
+const NotNeeded = "no worker needed it any more"
+
+// refundTurn keeps a job that reached no app from waiting for another round of all tenants.
+//
+// A tenant with other waiting jobs gets no refund. A returned batch can span several rounds, so refunding it would
+// clear every debt, and the oldest backlog would go first each time.
+//
+// A job that agents refuse again and again must not block the other tenants. So after its first delivery, a job is
+// refunded only if it cannot be the cause: it has never failed, and was merely not needed.
+func (q *Queue) refundTurn(j *jobs.Job, attempt int, reason string) {
+	if shareOfJob(j).waiting() > 0 {
+		return
+	}
+	if _, repeated := q.previousAttempts[j.Seq]; !repeated || attempt == 1 && reason == NotNeeded {
+		q.sched.refund(q.elapsed(), j, q.at.Sub(j.Since))
+	}
+}
+
 // correctCharge replaces a job's declared cost with its actual cost in the accounts, when the run r ends. It returns the
 // bill. A delivery that reached no app is refunded. Call correctCharge before the job's slot is freed.
 //

@@ -125,7 +125,7 @@ func (c *scheduler) lead(s *share) float64 {
 }
 
 // start charges a tenant in the fair-share accounting for starting a job with the given weight and cost. It returns a
-// ticket, which scheduler.end and scheduler.correct use to adjust the charge later.
+// ticket, which scheduler.end, scheduler.correct and scheduler.refund use to adjust the charge later.
 func (c *scheduler) start(now time.Duration, s *share, w fairshare.Weight, cost int64) fairshare.Ticket {
 	c.levels.Serve(s.level, c.hasWork)
 	switch {
@@ -135,7 +135,20 @@ func (c *scheduler) start(now time.Duration, s *share, w fairshare.Weight, cost 
 		return c.turns[s.level].ChargeCost(s.key, w, cost)
 	}
 	c.turns[s.level].Charge(s.key, w)
-	return fairshare.Ticket{}
+	return fairshare.TicketOf(w)
+}
+
+// refund gives a tenant back the turn of a job that reached no app. Call it after scheduler.correct, and before
+// scheduler.end.
+func (c *scheduler) refund(now time.Duration, j *jobs.Job, held time.Duration) {
+	switch s := shareOfJob(j); {
+	case c.times != nil:
+		c.times[s.level].Refund(micros(now), s.key, micros(held))
+	case c.byCost:
+		c.turns[s.level].RefundLowestCost(s.key, j.Ticket)
+	default:
+		c.turns[s.level].Refund(s.key, j.Ticket)
+	}
 }
 
 // resume adds a job that is already running to the fair-share accounting, because it was started under an earlier

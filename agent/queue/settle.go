@@ -121,6 +121,9 @@ func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 		how.Pause = r.Past.Pause
 	}
 	paid := q.correctCharge(j, r, &how, erased)
+	if how.Result == Unused && !erased {
+		q.refundTurn(j, r.Attempt, how.Reason)
+	}
 	switch scope := scopeOf(&how); {
 	case scope == journal.OfQueue:
 		q.accounts.snoozeQueue(how.Delay)

@@ -159,7 +159,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 		Terms: journal.Terms{Started: q.at, Timeout: got.TimeLimit, Surcharge: m.DeclaredCost() - 1}, At: m.expiry(), Lock: q.locks.nameToHold(m),
 	})
 	q.locks.noteStart(s, q.sched.waitingIn(s.level))
-	if ticket != (fairshare.Ticket{}) {
+	if q.def.FairShare.Enabled {
 		q.jobs.Get(m.Seq).Ticket = ticket
 	}
 	if b.From.Boot != "" {

@@ -53,7 +53,7 @@ func (n *Node) newCapsule(cc config.Capsule, memberOf func(queue string) *Member
 		Name: name, Queues: cc.Queues, Concurrency: cc.Concurrency, PollInterval: n.Settings().Agent.PollInterval, Seats: members,
 		Boot: n.Client.Boot(), Counters: &n.Counters, Warn: n.Throttled.Warn,
 		Return: func(m *broker.Message, done func()) {
-			settler{n}.Return(m, queue.Settlement{Result: queue.Unused, Reason: "no worker needed it any more"}, func(api.Status) { done() })
+			settler{n}.Return(m, queue.Settlement{Result: queue.Unused, Reason: queue.NotNeeded}, func(api.Status) { done() })
 		},
 		Logger:    n.Log.Named("capsule").With("capsule", name),
 		Demand:    func(on bool) { n.Group.SetDemand(name, on) },
