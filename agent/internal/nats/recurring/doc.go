@@ -16,6 +16,9 @@
 // holds for a leader that has been replaced and does not know it yet. If a leader dies before the third step, the next
 // leader publishes the tick again, and the queue drops it because of its repeated id.
 //
+// If a schedule skips ticks while its previous job is unfinished, two leaders can disagree about a tick. So a leader
+// rewrites such a schedule before it publishes, and a leader whose compare-and-set fails decides again.
+//
 // # Guarantees
 //
 //   - Each tick publishes one job, and not before its time, even if agents start, stop or crash.
@@ -36,6 +39,8 @@
 //
 //   - A job is published twice if its leader dies between storing the job and storing the progress, and no agent leads
 //     until the dedup window is over.
+//   - The jobs of a schedule that skips ticks can overlap if two leaders run at once and either cannot store progress,
+//     or if they choose different ticks after an outage.
 //   - A tick that is being published while its schedule is deleted may still be stored. [InFlight] lets the erasure of
 //     a tenant wait for it.
 //   - An older agent that leads publishes only the configuration file's schedules. The others later continue as they do

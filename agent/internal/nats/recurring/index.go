@@ -158,9 +158,11 @@ func (x *Index) Advance(ctx context.Context, s *Schedule) error {
 	}
 	seq, err := x.write(ctx, m)
 	if errors.Is(err, wire.ErrQueueFull) { // a PUT has used the free space since it was measured
-		seq, err = x.write(ctx, encodeInPlace(subject, *s))
+		m = encodeInPlace(subject, *s)
+		seq, err = x.write(ctx, m)
 	}
 	if err == nil {
+		s.revision, s.storedSize = seq, s.storedSize+s.growthTo(m)
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		x.own[seq] = true

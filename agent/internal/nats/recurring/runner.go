@@ -33,6 +33,8 @@ const (
 	TickPublished = "published"
 	TickSkipped   = "skipped" // an earlier job is unfinished
 	TickFailed    = "failed"  // the tick will be tried again
+
+	tickOutdated = "outdated" // the schedule has changed, and must be read again; this result is not counted
 )
 
 // Runner publishes the jobs of a queue's schedules when they are due. It handles the schedules of one [Source]: either
@@ -210,10 +212,15 @@ func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) ti
 	if timetable.IsFarAhead(s.Progress.Through, wallClock()) {
 		s.Progress = timetable.Progress{Through: now}
 	}
-	o := timetable.Outcome{Ref: run.Ref}
+	o, result := timetable.Outcome{Ref: run.Ref}, ""
+	decideAgain := timetable.Outcome{Ref: run.Ref, Next: now, Unsaved: run.Unsaved, Failing: s.Progress.Error != ""}
 	if tick := s.Progress.Due(s.Times, now, timetable.Horizon(now, t.Started, def.DedupWindow)); !tick.IsZero() {
-		o.Retry = !t.publishTick(ctx, def, s, tick)
+		result = t.publishTick(ctx, def, s, tick)
 	}
+	if result == tickOutdated {
+		return decideAgain
+	}
+	o.Retry = result == TickFailed
 	o.Next, o.Failing = s.Times.Next(s.Progress.Through), s.Progress.Error != ""
 	if o.Retry {
 		o.Next = s.Times.Next(now)
@@ -222,6 +229,8 @@ func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) ti
 		return o
 	}
 	switch err := t.source.Advance(ctx, s); {
+	case errors.Is(err, wire.ErrConflict) && result == TickSkipped: // another leader may have claimed the tick
+		return decideAgain
 	case errors.Is(err, wire.ErrConflict):
 		o.Unsaved, o.Next = &s.Progress, now
 	case err != nil:
@@ -232,12 +241,14 @@ func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) ti
 }
 
 // publishTick publishes a schedule's job for one tick (a scheduled time). It skips the tick if an earlier job is
-// unfinished and the schedule is set to skip in that case. It records the result in s.Progress, and returns false if
-// the tick has to be retried.
-func (t *term) publishTick(ctx context.Context, def *config.Queue, s *Schedule, tick time.Time) bool {
+// unfinished and the schedule is set to skip in that case. It records the result in s.Progress, and returns it.
+func (t *term) publishTick(ctx context.Context, def *config.Queue, s *Schedule, tick time.Time) string {
 	last, err := t.unfinishedTick(ctx, def, s, tick)
 	result := TickSkipped
 	if err == nil && last.IsZero() {
+		if !t.claim(ctx, s, tick) {
+			return tickOutdated
+		}
 		result = TickPublished
 		last, err = tick, t.Publish(ctx, def, s, s.JobID(tick))
 	}
@@ -245,7 +256,7 @@ func (t *term) publishTick(ctx context.Context, def *config.Queue, s *Schedule, 
 	case err == nil:
 		s.Progress = timetable.Progress{Through: tick, Last: last}
 	case ctx.Err() != nil: // the term has ended, which is no fault of the schedule
-		return false
+		return TickFailed
 	default:
 		result = TickFailed
 		t.Warn("a schedule cannot publish its job; trying again", "queue", def.Name, "key", s.Key, "schedule", s.Name, "error", err)
@@ -254,7 +265,17 @@ func (t *term) publishTick(ctx context.Context, def *config.Queue, s *Schedule, 
 	if t.Count != nil {
 		t.Count(def.Name, result)
 	}
-	return err == nil
+	return result
+}
+
+// claim keeps another leader from skipping a tick that this one is about to publish. It rewrites the schedule, so that
+// the other leader's compare-and-set fails. It returns false if the schedule has changed since it was read. Other
+// errors are ignored, so that schedules keep publishing while their progress cannot be stored.
+func (t *term) claim(ctx context.Context, s *Schedule, tick time.Time) bool {
+	if !s.SkipWhileUnfinished || len(s.Progress.Predecessors(s.Times, tick)) == 0 {
+		return true
+	}
+	return !errors.Is(t.source.Advance(ctx, s), wire.ErrConflict)
 }
 
 // unfinishedTick checks whether a tick (a scheduled time) must be skipped because the job of an earlier tick is still

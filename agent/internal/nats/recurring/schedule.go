@@ -106,6 +106,7 @@ type Source interface {
 	// Get returns the current version of a schedule, or nil if it does not exist. The caller may modify the result.
 	Get(ctx context.Context, ref timetable.Ref) (*Schedule, error)
 	// Advance stores the progress of a schedule that Get has returned. It fails with [wire.ErrConflict] if the schedule has changed since.
+	// After it succeeds, it can be called again with the same schedule.
 	Advance(ctx context.Context, s *Schedule) error
 }
 

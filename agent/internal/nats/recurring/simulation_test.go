@@ -157,6 +157,7 @@ func (l *leader) Advance(_ context.Context, s *Schedule) error {
 			return wire.ErrConflict
 		}
 		l.storeLocked(*s)
+		s.revision = l.seq
 		return nil
 	})
 }
