@@ -42,7 +42,8 @@ func (p *Picker) ChargeCost(key string, w Weight, declared int64) Ticket {
 	return Ticket{weight: w, contested: len(p.active) > 1, contest: p.contest}
 }
 
-// TicketOf returns a Ticket for [Picker.Correct], for a running job of weight w that another Picker has started.
+// TicketOf returns a Ticket for [Picker.Correct], for a running job of weight w that another Picker has started. It
+// also provides the Ticket for [Picker.Refund].
 func TicketOf(w Weight) Ticket { return Ticket{weight: w.orOne()} }
 
 // Correct charges or refunds the difference between a job's declared and actual cost.

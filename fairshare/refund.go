@@ -1,6 +1,6 @@
 package fairshare
 
-// A job that started but never ran is refunded. No such refund moves a pass below virtual time.
+// These methods refund a job that was charged, but reached no worker. None of them moves a pass below virtual time.
 
 // Refund undoes [Picker.Charge]. t is the [TicketOf] the weight that was charged.
 func (p *Picker) Refund(key string, t Ticket) { p.refund(key, t, turnStride) }

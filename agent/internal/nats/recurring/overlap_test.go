@@ -14,7 +14,7 @@ func TestJobsDoNotOverlapWhileTwoLeadersRun(t *testing.T) {
 		w.runTime, s.SkipWhileUnfinished = 1970*time.Millisecond, true
 		w.put(s)
 		old, current := w.lead(time.Now()), w.lead(time.Now())
-		time.Sleep(20 * time.Minute)
+		time.Sleep(20 * time.Minute) // 1,200 ticks, in virtual time
 		old.stop()
 		current.stop()
 		if len(w.jobs) < 399 {

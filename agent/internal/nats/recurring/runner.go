@@ -241,7 +241,8 @@ func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) ti
 }
 
 // publishTick publishes a schedule's job for one tick (a scheduled time). It skips the tick if an earlier job is
-// unfinished and the schedule is set to skip in that case. It records the result in s.Progress, and returns it.
+// unfinished and the schedule is set to skip in that case. It updates s.Progress, and returns the result of the attempt,
+// such as [TickPublished].
 func (t *term) publishTick(ctx context.Context, def *config.Queue, s *Schedule, tick time.Time) string {
 	last, err := t.unfinishedTick(ctx, def, s, tick)
 	result := TickSkipped
