@@ -16,7 +16,8 @@
 //
 // # Guarantees
 //
-//   - The ordered publishes of a lane are first sent in the order of their arrival.
+//   - The ordered publishes of a lane are first sent in the order of their arrival. Those that need a second
+//     write also send it in that order, if the first writes were answered in order.
 //   - An exclusive publish begins when all earlier publishes of its id have ended, and later ones begin when it has
 //     ended. Its queries therefore see every earlier job with the id, even one that needed a second write.
 //   - The other publishes of an id do not wait for each other's outcome.

@@ -100,8 +100,13 @@ func (t *Ticket) holdLocked() {
 		return
 	}
 	l := t.path.laneLocked(t.lane)
-	t.turn, t.granted = make(chan struct{}), false
-	l.holders = slices.Insert(l.holders, l.indexOf(t), t)
+	t.resetTurnLocked()
+	at := l.indexOf(t)
+	if at == 0 && len(l.holders) > 0 {
+		// Only the first holder has the turn. If the previous one kept it, its second write could overtake this publish.
+		l.holders[0].resetTurnLocked()
+	}
+	l.holders = slices.Insert(l.holders, at, t)
 	l.holders[0].grantLocked()
 }
 
@@ -141,6 +146,9 @@ func (t *Ticket) leaveLocked() {
 	}
 	t.path.dropIdleLocked(t.lane)
 }
+
+// resetTurnLocked makes the ticket wait for a new turn. Its previous turn, if any, must have been granted.
+func (t *Ticket) resetTurnLocked() { t.turn, t.granted = make(chan struct{}), false }
 
 func (t *Ticket) grantLocked() {
 	if !t.granted {
