@@ -44,10 +44,16 @@ type wiretap struct {
 	mu      sync.Mutex
 	byToken map[string]*tappedDelivery
 	byJob   map[string][]*tappedDelivery // by the payload's first word, in the order seen
+
+	// A session has its own connection, so its events can arrive before the deliveries that they concern.
+	revokedTokens, endedSessions map[string]bool
 }
 
 func newWiretap() *wiretap {
-	return &wiretap{byToken: map[string]*tappedDelivery{}, byJob: map[string][]*tappedDelivery{}}
+	return &wiretap{
+		byToken: map[string]*tappedDelivery{}, byJob: map[string][]*tappedDelivery{},
+		revokedTokens: map[string]bool{}, endedSessions: map[string]bool{},
+	}
 }
 
 // deliveries returns a copy of the record.
@@ -95,6 +101,8 @@ type tappedRequest struct {
 	settlements []api.Settlement
 }
 
+func (r tappedRequest) isSession() bool { return r.URL.Path == "/v1/session" }
+
 // relay serves one connection until either side closes it.
 func (w *wiretap) relay(t *testing.T, worker net.Conn, socket string) {
 	defer worker.Close()
@@ -108,11 +116,11 @@ func (w *wiretap) relay(t *testing.T, worker net.Conn, socket string) {
 		defer upstream.Close()
 		w.forward(worker, upstream, requests)
 	}()
-	for answers := bufio.NewReader(io.TeeReader(upstream, worker)); ; {
+	for answers := bufio.NewReader(upstream); ; {
 		if _, err := answers.Peek(1); err != nil {
 			break
 		}
-		if request, ok := <-requests; !ok || w.readAnswer(answers, request) != nil {
+		if request, ok := <-requests; !ok || w.forwardAnswer(answers, worker, request) != nil {
 			break
 		}
 	}
@@ -143,6 +151,18 @@ func (w *wiretap) forward(worker io.Reader, upstream io.Writer, requests chan<- 
 	}
 }
 
+// forwardAnswer passes an answer on only after recording it. Otherwise the worker could settle a job on another
+// connection before its delivery is known. A session's answer does not end, so it is passed on as it arrives.
+func (w *wiretap) forwardAnswer(upstream io.Reader, worker io.Writer, request tappedRequest) error {
+	if request.isSession() {
+		return w.readAnswer(bufio.NewReader(io.TeeReader(upstream, worker)), request)
+	}
+	var raw bytes.Buffer
+	readErr := w.readAnswer(bufio.NewReader(io.TeeReader(upstream, &raw)), request)
+	_, writeErr := raw.WriteTo(worker)
+	return cmp.Or(readErr, writeErr)
+}
+
 func (w *wiretap) readAnswer(in *bufio.Reader, request tappedRequest) error {
 	statuses, otherwise := map[string]api.Status{}, api.Status("")
 	defer w.settled(request, func(token string) api.Status {
@@ -156,7 +176,7 @@ func (w *wiretap) readAnswer(in *bufio.Reader, request tappedRequest) error {
 		return err
 	}
 	defer answer.Body.Close()
-	if request.URL.Path == "/v1/session" {
+	if request.isSession() {
 		return w.follow(answer.Body)
 	}
 	body, err := io.ReadAll(answer.Body) // a worker may use the first deliveries of a broken answer
@@ -217,6 +237,7 @@ func (w *wiretap) delivered(item tappedItem, session string) {
 	job, _, _ := strings.Cut(item.Data, " ")
 	d := &tappedDelivery{queue: item.Queue, seq: item.Seq, round: item.Attempt + item.Snoozes, session: session, seen: time.Now()}
 	d.id, d.enqueued = item.ID, item.EnqueuedAt
+	d.revoked, d.orphaned = w.revokedTokens[item.Token], w.endedSessions[session]
 	w.byToken[item.Token] = d
 	w.byJob[job] = append(w.byJob[job], d)
 }
@@ -253,6 +274,7 @@ func (w *wiretap) follow(events io.Reader) error {
 		err := lines.Decode(&e)
 		session = cmp.Or(session, e.Session)
 		w.mu.Lock()
+		w.revokedTokens[e.Token] = true
 		if d := w.byToken[e.Token]; d != nil {
 			d.revoked = true
 		}
@@ -267,6 +289,9 @@ func (w *wiretap) follow(events io.Reader) error {
 func (w *wiretap) orphan(session string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if session != "" {
+		w.endedSessions[session] = true
+	}
 	for _, d := range w.byToken {
 		d.orphaned = d.orphaned || d.session == session && d.confirmed.IsZero()
 	}
