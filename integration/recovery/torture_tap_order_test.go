@@ -49,7 +49,9 @@ func TestTheWiretapKeepsSessionEventsThatOvertakeADelivery(t *testing.T) {
 	}
 	tap.delivered(tappedItem{Token: "revoked", Data: "job"}, "ended")
 	tap.delivered(tappedItem{Token: "valid", Data: "job"}, "open")
-	for i, d := range tap.deliveries()["job"] {
+	deliveries := tap.deliveries()["job"]
+	harness.Equal(t, "recorded deliveries", len(deliveries), 2)
+	for i, d := range deliveries {
 		harness.Equal(t, "revoked", d.revoked, i == 0)
 		harness.Equal(t, "orphaned", d.orphaned, i == 0)
 	}
