@@ -14,3 +14,7 @@ type Woken struct {
 	// Note says why selected jobs were not woken, and what to use instead.
 	Note string `json:"note,omitempty"`
 }
+
+// RetryHeader is the application header that marks a delayed job as a framework's retry, so that a [WakeRequest] ends
+// its delay. Any value that is not empty counts. It is an application header because every agent accepts those.
+const RetryHeader = "x-fairlead-retry"

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
@@ -78,5 +79,38 @@ func TestAnUnclearWakeIsRefused(t *testing.T) {
 		}
 		a.WantJobCallError("POST", "/v1/queues/q/wake", `{"all":true}`, api.CodeNotFound, "admin socket")
 		a.App("q").WantEmpty()
+	})
+}
+
+func TestWakeEndsTheDelayOfAFrameworksRetry(t *testing.T) {
+	withSteps(t, "steps: false", func(t *testing.T, q *harness.TrackedQueue) {
+		a := q.Member
+		for _, job := range []string{"acme/x", "globex/x", "acme/y", "/z", "globex/z"} {
+			key, id, _ := strings.Cut(job, "/")
+			a.Publish("q", job, api.HeaderKey, key, api.HeaderID, id, api.HeaderDelay, "30s", api.HeaderPrefix+api.RetryHeader, "1")
+		}
+		a.Publish("q", "reminder", api.HeaderKey, "acme", api.HeaderDelay, "30s")
+		for _, c := range []struct{ flags, woken string }{
+			{"--id x --key globex", "globex/x"}, {"--id x", "acme/x"}, {"--key acme", "acme/y"}, {"--key=", "/z"}, {"--all", "globex/z"},
+		} {
+			harness.WantText(t, a.MustRun(strings.Fields("wake q "+c.flags)...), "woke 1 job\n")
+			harness.WantText(t, a.MustRun(strings.Fields("wake q "+c.flags)...), "woke 0 jobs\n")
+			a.WantJobs("q", c.woken)
+			a.App("q").WantEmpty()
+		}
+		q.Crash()
+		time.Sleep(31 * time.Second)
+		q.Member.WantJobs("q", "reminder")
+		q.Member.App("q").WantEmpty()
+	})
+}
+
+func TestARetryThatFindsNoRoomStaysDelayed(t *testing.T) {
+	withSteps(t, "limits: {max_messages: 70}", func(t *testing.T, q *harness.TrackedQueue) {
+		a := q.Member
+		a.BatchText("q", []byte(strings.Repeat(`{"data":"","delay":"1h","headers":{"x-fairlead-retry":"1"}}`+"\n", 72)))
+		harness.WantText(t, a.MustRun("wake", "q", "--all"), "woke 70 jobs", "no room")
+		a.MustRun("purge", "q", "--yes")
+		harness.WantText(t, a.MustRun("wake", "q", "--all"), "woke 2 jobs")
 	})
 }

@@ -66,6 +66,9 @@ type Delays struct {
 func (d *Delays) Store(q config.Queue, m *nats.Msg, at, now time.Time, done func(names.Delayed, wire.PubAck, error)) {
 	class, token, _ := names.Split(strings.TrimPrefix(m.Subject, d.Names.SubjectPrefix(q.Name)))
 	subj := names.Delayed{Class: class, Token: token, Handle: names.NewHandle(at), At: at}
+	if headers.Read(m.Header).Headers[api.RetryHeader] != "" {
+		subj.Handle = names.NewRetryHandle(at)
+	}
 	m.Header[headers.Published] = []string{now.UTC().Format(time.RFC3339Nano)}
 	if limit := q.Limits.MaxBytes; limit > 0 && queuedSize(d.copyOf(q.Name, subj, m.Header, m.Data, now)) > limit {
 		done(subj, wire.PubAck{}, &wire.FullError{Reason: wire.FullBytes})

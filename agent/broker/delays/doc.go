@@ -30,6 +30,7 @@
 // # Guarantees
 //
 //   - A delayed job enters its queue once, and not before its due time, even if agents or the server die in between.
+//     Only [Delays.WakeRetries] lets a job enter early.
 //   - A job that would exceed the limits of the delay stream is refused, and displaces no other job.
 //   - A store that is full of delayed jobs still drains; see [Delays.GiveRoom].
 //   - Due jobs enter in the order of their levels. If the queue schedules tenants separately, the tenants of a level

@@ -35,9 +35,21 @@ var handleSerial = sync.OnceValue(func() *atomic.Uint64 {
 // NewHandle returns a handle, the unique name of a delayed job that is due at the given time. A handle holds the due
 // time in microseconds, rounded up, so that a listing of subjects also shows when the jobs are due. A serial number
 // follows, so one process's handles for the same time sort in the order of creation.
-func NewHandle(at time.Time) string {
+func NewHandle(at time.Time) string { return formatHandle(at, handleSerial().Add(1)) }
+
+// NewRetryHandle is like [NewHandle], for a framework's retry. Its serial number is in the upper half of the range, so
+// that a listing of subjects finds the retries without reading any job.
+func NewRetryHandle(at time.Time) string { return formatHandle(at, handleSerial().Add(1)|1<<47) }
+
+// IsRetryHandle reports whether a handle comes from [NewRetryHandle].
+func IsRetryHandle(handle string) bool {
+	_, serial, _ := strings.Cut(handle, "-")
+	return serial >= "8"
+}
+
+func formatHandle(at time.Time, serial uint64) string {
 	digits := strconv.FormatInt(at.Add(time.Microsecond-1).UnixMicro(), 36)
-	return fmt.Sprintf("%011s-%012x", digits, handleSerial().Add(1))
+	return fmt.Sprintf("%011s-%012x", digits, serial)
 }
 
 // ParseHandle returns the due time in a delayed job's handle. ok is false for any text that [NewHandle] cannot produce,
