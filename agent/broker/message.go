@@ -25,6 +25,7 @@ type Message struct {
 	EnqueuedAt time.Time
 	Delay      time.Duration // how long after EnqueuedAt it became due; only plain NATS publishers set it
 	Asked      time.Time     // when the agent requested it from the leader
+	Assigned   time.Time     // when a capsule gave it to a pull
 	Expires    time.Time     // it is not delivered from this time on; zero means never
 	Attempt    int           // 1 for the first attempt
 

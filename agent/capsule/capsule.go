@@ -123,9 +123,8 @@ type Capsule struct {
 	lastActive    time.Time // when an app last had an open pull or a running job
 	lastOpenPull  time.Time // when a pull was last open
 	failing       failureTracker
-	failingAfter  int       // see SetFailingAfter
-	failedInARow  int       // failed attempts since the last ack
-	lastFailure   time.Time // when the last of them was counted
+	failingAfter  int // see SetFailingAfter
+	streak        streak
 	// The values last passed to Options.Demand, Options.Failing and Options.FailsJobs.
 	reportedDemand, reportedFailing, reportedFailsJobs bool
 }
@@ -147,6 +146,7 @@ type source struct {
 	handOver        bool
 	deprioritized   bool // the app is failing, so the lease is left to healthy consumers
 	slow            slowdown
+	trial           trial
 	returns         returns
 	load            inflight.Load
 	advice          queue.Advice  // the leader's advice about jobs that need isolation
@@ -203,6 +203,7 @@ func (c *Capsule) update(change func(now time.Time)) {
 		c.lastWorking = now
 	}
 	c.updateLastLimited(now)
+	c.advanceFailures(now)
 	change(now)
 	c.working = c.inFlight() > 0
 	c.updateFullSince(now)
@@ -399,6 +400,7 @@ func (c *Capsule) resetTimer(now time.Time) {
 		for _, s := range c.sources {
 			wakeAt(s.skipUntil)
 			wakeAt(s.slow.nextProbe)
+			wakeAt(s.trial.passesAt)
 			wakeAt(s.returns.deadline)
 			if s.standby {
 				wakeAt(s.nextStandbyPoll)
@@ -413,6 +415,8 @@ func (c *Capsule) resetTimer(now time.Time) {
 			wakeAt(c.lastWorking.Add(yieldAfter + time.Millisecond))
 		}
 	}
+	wakeAt(c.streak.last.Add(streakLife))
+	wakeAt(c.streak.healthyAt)
 	wakeAt(c.failing.suspensionEnd(now))
 	c.timer.Reset(next.Sub(now) + time.Microsecond)
 }

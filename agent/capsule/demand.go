@@ -105,9 +105,15 @@ func (c *Capsule) SetBehind(queue string, on bool) {
 
 // Released is called when deliveries have ended and freed their slots. It records how they ended, to detect a crashing
 // app, and fetches jobs for the free slots. It implements delivery.Owner.
-func (c *Capsule) Released(_ string, _ int, how queue.Result) {
+func (c *Capsule) Released(name string, _ int, how queue.Result) {
 	c.update(func(now time.Time) {
 		c.failing.record(how, now)
+		c.streak.healthyAt = time.Time{}
+		for _, s := range c.sources {
+			if s.name == name {
+				s.trial.noteEnd(how)
+			}
+		}
 		if how == queue.Ack {
 			c.endFailures()
 		}

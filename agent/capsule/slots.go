@@ -98,9 +98,10 @@ func (c *Capsule) Advise(name string, a queue.Advice) {
 // that must run alone. A job that no pull can accept any more is returned to its queue.
 func (c *Capsule) assign(s *source, messages []*broker.Message, now time.Time) {
 	var unused []*broker.Message
+	slowed, probe := c.isSlowed(s), c.pickProbe(s, messages, now)
 	for _, m := range messages {
 		var p *pull
-		if c.mayDeliver(s, m, now) {
+		if (!slowed || m == probe) && !s.trial.hasJob() {
 			p = c.claimSlot(s, m.Job)
 		}
 		if p == nil {
@@ -109,6 +110,9 @@ func (c *Capsule) assign(s *source, messages []*broker.Message, now time.Time) {
 		}
 		p.messages = append(p.messages, m)
 		c.delivered++
+		m.Assigned = now
+		c.streak.noteStart(now)
+		s.trial.noteStart(now)
 		if len(p.messages) == p.max || m.Job.Isolation() == journal.Alone {
 			c.finishPull(p)
 		}

@@ -18,7 +18,31 @@ const (
 	rivalPatience = 30 * time.Second
 	// stragglerTime is how long after the first failure an ack proves nothing, because its job may be older than the fault.
 	stragglerTime = time.Second
+	// streakLife is how long after the last failure a capsule forgets its failures.
+	streakLife = 5 * time.Minute
+	// healthyRunTime is how long a job must run to be a sign of health, in addition to twice the longest failure.
+	healthyRunTime = time.Second
+	// A take that finds only last attempts makes the next one lookAheadGrowth times as large, up to maxLookAhead jobs.
+	lookAheadGrowth = 8
+	maxLookAhead    = 1000
 )
+
+// streak describes a capsule's failed attempts in a row.
+type streak struct {
+	failures int
+	last     time.Time     // when the last one was counted
+	longest  time.Duration // the longest time for which one ran
+	// healthyAt is when a running job will have lasted much longer than the failures did, or zero. Its ack may be hours
+	// away, so from then on the capsule seems healthy, until it fails again.
+	healthyAt    time.Time
+	seemsHealthy bool
+}
+
+func (s *streak) noteStart(now time.Time) {
+	if s.failures > 0 && s.healthyAt.IsZero() {
+		s.healthyAt = now.Add(healthyRunTime + 2*s.longest)
+	}
+}
 
 // slowdown is the state from which a capsule decides whether to take only probes from one queue.
 type slowdown struct {
@@ -30,6 +54,7 @@ type slowdown struct {
 	since      time.Time // when the first of those attempts failed
 	probePause time.Duration
 	nextProbe  time.Time
+	lookAhead  int // how many further jobs the next take asks for; see pickProbe
 }
 
 // SetFailingAfter sets after how many failed attempts in a row the capsule is failing. With 0 it never is.
@@ -46,27 +71,44 @@ func (c *Capsule) Failed(m *broker.Message, how queue.Result) {
 		if s.slow.failures++; s.slow.failures == 1 {
 			s.slow.since, s.slow.proven = now, false
 		}
-		if how == queue.Lost && now.Sub(c.lastFailure) < lossMergeWindow {
+		c.streak.longest = max(c.streak.longest, min(now.Sub(m.Assigned), streakLife))
+		c.streak.healthyAt, c.streak.seemsHealthy = time.Time{}, false
+		if how == queue.Lost && now.Sub(c.streak.last) < lossMergeWindow {
 			return
 		}
-		c.failedInARow++
-		c.lastFailure = now
+		c.streak.failures++
+		c.streak.last = now
 		c.reviewSlowdown(s, m)
 	})
 }
 
-// endFailures is called for each ack.
-func (c *Capsule) endFailures() {
-	if c.failedInARow == 0 {
-		return
+// advanceFailures applies the time that has passed to the capsule's failures and trials.
+func (c *Capsule) advanceFailures(now time.Time) {
+	if c.streak.failures > 0 && now.Sub(c.streak.last) >= streakLife {
+		c.endFailures()
 	}
-	c.failedInARow, c.lastFailure = 0, time.Time{}
+	if at := c.streak.healthyAt; !at.IsZero() && !now.Before(at) {
+		c.streak.seemsHealthy = true
+	}
 	for _, s := range c.sources {
-		s.slow.failures, s.slow.probePause, s.slow.nextProbe = 0, 0, time.Time{}
+		s.trial.advance(now)
 	}
 }
 
-func (c *Capsule) failsJobs() bool { return c.failingAfter > 0 && c.failedInARow >= c.failingAfter }
+// endFailures is called for each ack, and when the failures expire.
+func (c *Capsule) endFailures() {
+	if c.streak.failures == 0 {
+		return
+	}
+	c.streak = streak{}
+	for _, s := range c.sources {
+		s.slow.failures, s.slow.probePause, s.slow.nextProbe, s.slow.lookAhead = 0, 0, time.Time{}, 0
+	}
+}
+
+func (c *Capsule) failsJobs() bool {
+	return c.failingAfter > 0 && c.streak.failures >= c.failingAfter && !c.streak.seemsHealthy
+}
 
 // isSuspect reports whether the capsule should leave the queue's jobs to others, unless the leader's answer says
 // otherwise. A single active consumer never does, because nobody else could take them.
@@ -75,6 +117,9 @@ func (c *Capsule) isSuspect(s *source) bool {
 }
 
 func (c *Capsule) isSlowed(s *source) bool { return c.isSuspect(s) && !s.slow.lifted }
+
+// takesOneJob reports whether the capsule may deliver only one job of each take.
+func (c *Capsule) takesOneJob(s *source) bool { return c.isSlowed(s) || s.trial.active }
 
 // reviewSlowdown asks the leader about jobs like m, unless a question is under way. The jobs are to blame if more of
 // them have failed in a row than this capsule can account for, counting the results that are still on their way.
@@ -101,21 +146,28 @@ func (c *Capsule) reviewSlowdown(s *source, m *broker.Message) {
 	}()
 }
 
-// mayDeliver reports whether a job that was just fetched may go to a worker, and schedules the next probe. A slowed
-// capsule does not get the last attempt of a job that has failed before. Retries go first, so its probes could
-// otherwise use up all of one job's attempts.
-func (c *Capsule) mayDeliver(s *source, m *broker.Message, now time.Time) bool {
-	if !c.isSlowed(s) {
-		return true
+// pickProbe returns the one job of a take that a slowed capsule may give to a worker, or nil. It schedules the next probe.
+//
+// A slowed capsule does not get the last attempt of a job that has failed before. Retries go first, so its probes could
+// otherwise use up all of one job's attempts. Those jobs stay first while the other workers are busy, so the next take
+// asks for enough jobs to get past them.
+func (c *Capsule) pickProbe(s *source, messages []*broker.Message, now time.Time) *broker.Message {
+	if !c.isSlowed(s) || now.Before(s.slow.nextProbe) { // in that case, the take was sent before the capsule slowed down
+		return nil
 	}
-	if now.Before(s.slow.nextProbe) { // the job was requested before the capsule slowed down
-		return false
+	if len(messages) == 0 {
+		s.slow.lookAhead = 0
+		return nil
 	}
 	s.slow.probePause = min(max(2*s.slow.probePause, firstProbePause), maxProbePause)
 	s.slow.nextProbe = now.Add(s.slow.probePause)
-	if m.Attempt > 1 && m.Attempt == m.MaxAttempts {
-		c.reviewSlowdown(s, m)
-		return false
+	for i, m := range messages {
+		if m.Attempt <= 1 || m.Attempt != m.MaxAttempts {
+			s.slow.lookAhead = min(2*i, maxLookAhead)
+			return m
+		}
 	}
-	return true
+	s.slow.lookAhead = min(lookAheadGrowth*len(messages), maxLookAhead)
+	c.reviewSlowdown(s, messages[0])
+	return nil
 }

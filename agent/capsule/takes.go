@@ -47,6 +47,7 @@ func (c *Capsule) takeInOrder(now time.Time) {
 //   - The capsule has not received the queue's settings yet.
 //   - The capsule defers to a consumer with a higher priority, and its next poll is not due.
 //   - The capsule is failing, and its next probe is not due.
+//   - The capsule stands in for a failing one, and is running the job of its trial.
 //   - The time s.skipUntil has not come, and the request is not allowed to wait at the leader.
 //   - The queue has a single active consumer, and the capsule lacks a valid lease, is handing the lease over, or is
 //     running one of the queue's jobs.
@@ -54,7 +55,7 @@ func (c *Capsule) shouldPoll(s *source, now time.Time) bool {
 	switch {
 	case !s.defined || now.Before(s.skipUntil) && !c.mayPark(s):
 		return false
-	case s.standby && now.Before(s.nextStandbyPoll), c.isSlowed(s) && now.Before(s.slow.nextProbe):
+	case s.standby && now.Before(s.nextStandbyPoll), c.isSlowed(s) && now.Before(s.slow.nextProbe), s.trial.hasJob():
 		return false
 	case s.def.SingleActiveConsumer:
 		return s.tenure != nil && !s.handOver && s.load.Jobs() == 0 && s.tenure.Trusted(now)
@@ -87,22 +88,26 @@ func (c *Capsule) sendTake(s *source, o offer, now time.Time) {
 	switch {
 	case c.activeSource == nil:
 		c.activeSource, c.takeSentAt = s, now
-	case c.mayOverlap(s, o.credit) && !c.isSlowed(s):
+	case c.mayOverlap(s, o.credit) && !c.takesOneJob(s):
 		o.accepts = queue.AcceptsShared // the pending take may give any worker a job
 	default:
 		return
 	}
-	if s.def.SingleActiveConsumer || c.isSlowed(s) {
+	if s.def.SingleActiveConsumer || c.takesOneJob(s) {
 		o.credit = 1
 	}
 	if c.isRoundRobin() {
 		o.credit = c.useQuota(s, o.credit)
 	}
+	looksAhead := c.isSlowed(s) && s.slow.lookAhead > 0
+	if looksAhead {
+		o.credit += s.slow.lookAhead
+	}
 	c.pendingCredit += o.credit
 	s.accepted = o.accepts
 	wakeups, tenure, returned := s.wakeups, s.tenure, s.returns.sent
 	sure := slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.noWait && len(p.messages) == 0 })
-	take := leader.Take{Max: o.credit, Accepts: o.accepts, Fence: tenure.Fence(), Sure: sure, Park: c.mayPark(s)}
+	take := leader.Take{Max: o.credit, Accepts: o.accepts, Fence: tenure.Fence(), Sure: sure, Park: c.mayPark(s) && !looksAhead}
 	take.TopUp = slices.ContainsFunc(c.pulls, func(p *pull) bool { return len(p.messages) > 0 })
 	if take.Park {
 		c.parkedCredit = o.credit

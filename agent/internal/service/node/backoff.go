@@ -18,6 +18,7 @@ type backOffs struct {
 	mu       sync.Mutex
 	reasons  map[capsuleQueue]string // the result of BackOffReason, if any
 	hasRival map[capsuleQueue]bool   // what each capsule was last told through SetHasRival
+	standsIn map[capsuleQueue]bool   // and through SetStandsIn
 }
 
 // UpdateBackOff recomputes which capsules must leave a queue's jobs to another consumer, and tells the capsules about
@@ -36,6 +37,10 @@ func (n *Node) UpdateBackOff() {
 			if has := len(rivals) > 0; has != n.backOff.hasRival[key] {
 				n.backOff.hasRival[key] = has
 				r.Capsule(cc.Name).SetHasRival(queue, has)
+			}
+			if on := n.hasFailingSuperior(cc, queue); on != n.backOff.standsIn[key] {
+				n.backOff.standsIn[key] = on
+				r.Capsule(cc.Name).SetStandsIn(queue, on)
 			}
 			now, before := n.backOffReason(cc, rivals), n.backOff.reasons[key]
 			if now == before {
@@ -57,6 +62,7 @@ func (n *Node) forgetBackOff(capsule string) {
 	n.backOff.mu.Lock()
 	defer n.backOff.mu.Unlock()
 	maps.DeleteFunc(n.backOff.reasons, func(key capsuleQueue, _ string) bool { return key.capsule == capsule })
+	maps.DeleteFunc(n.backOff.standsIn, func(key capsuleQueue, _ bool) bool { return key.capsule == capsule })
 	maps.DeleteFunc(n.backOff.hasRival, func(key capsuleQueue, _ bool) bool { return key.capsule == capsule })
 }
 
@@ -74,6 +80,12 @@ func (n *Node) healthyRivals(capsule, queue string) []group.Peer {
 	}
 	rivals, _ := n.Group.Rivals(queue, capsule)
 	return slices.DeleteFunc(rivals, func(p group.Peer) bool { return p.FailsJobs })
+}
+
+// hasFailingSuperior reports whether a failing capsule with a higher consumer priority than cc asks for a queue's jobs.
+func (n *Node) hasFailingSuperior(cc config.Capsule, queue string) bool {
+	rivals, _ := n.Group.Rivals(queue, cc.Name)
+	return slices.ContainsFunc(rivals, func(p group.Peer) bool { return p.FailsJobs && p.ConsumerPriority > cc.ConsumerPriority })
 }
 
 func (n *Node) backOffReason(cc config.Capsule, rivals []group.Peer) (reason string) {

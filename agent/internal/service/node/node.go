@@ -64,6 +64,7 @@ func New(cfg *config.Config, log hclog.Logger) *Node {
 	n.setupProblem.Store(new(string))
 	n.roster.Store(new(roster.Roster[*MemberHandle]))
 	n.backOff.reasons, n.backOff.hasRival = map[capsuleQueue]string{}, map[capsuleQueue]bool{}
+	n.backOff.standsIn = map[capsuleQueue]bool{}
 	return n
 }
 
