@@ -210,7 +210,9 @@ paths:
       summary: "Settle one delivery, for shells: done, remove the message"
       parameters:
         - {$ref: "#/components/parameters/UsedCost"}
+        - {name: cause, in: query, schema: {$ref: "#/components/schemas/Cause"}}
         - {$ref: "#/components/parameters/Output"}
+        - {$ref: "#/components/parameters/Reason"}
       responses:
         "204": {description: "ok", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -228,6 +230,7 @@ paths:
         - {$ref: "#/components/parameters/NackDelay"}
         - {$ref: "#/components/parameters/Reason"}
         - {$ref: "#/components/parameters/UsedCost"}
+        - {name: cause, in: query, schema: {$ref: "#/components/schemas/Cause"}}
       responses:
         "204": {description: "ok", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -246,6 +249,7 @@ paths:
         - {$ref: "#/components/parameters/Scope"}
         - {$ref: "#/components/parameters/Reason"}
         - {$ref: "#/components/parameters/UsedCost"}
+        - {name: cause, in: query, schema: {$ref: "#/components/schemas/Cause"}}
         - {name: pause, in: query, schema: {$ref: "#/components/schemas/PauseReason"}}
         - {name: no_work, in: query, description: "with the pause sleep: the run has begun no new step, and is refunded", schema: {type: boolean}}
         - {name: progress, in: query, description: "with a pause: any JSON value of up to 1 KiB", schema: {type: string}}
@@ -265,6 +269,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/Reason"}
         - {$ref: "#/components/parameters/UsedCost"}
+        - {name: cause, in: query, schema: {$ref: "#/components/schemas/Cause"}}
       responses:
         "204": {description: "ok", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -1186,6 +1191,8 @@ components:
     StepName: {name: name, in: path, required: true, description: "of a step or a signal, within its job: percent-encoded UTF-8 of up to 128 bytes", schema: {type: string, minLength: 1}}
     Key: {name: key, in: path, required: true, description: "tenant key, percent-encoded; nothing at all (keys//pause) is the tenant of messages without a key", schema: {type: string}}
     KindName: {name: kind, in: path, required: true, description: "a kind of job, matched exactly: percent-encoded UTF-8 of up to 128 bytes", schema: {type: string, minLength: 1}}
+        cause: {$ref: "#/components/schemas/Cause"}
+    Cause: {description: "what happened. error makes an ack or a reject count as a failed attempt. The other two get the queue's unknown_kind_grace", enum: [error, unknown_kind, invalid_payload]}
     PauseReason: {name: reason, in: query, description: "stored and shown with the pause; up to 256 bytes", schema: {type: string, maxLength: 256}}
     From: {name: From, in: header, description: "the user's name, which is not verified. Every change through the admin socket accepts and logs it", schema: {type: string}}
     Topic: {name: topic, in: path, required: true, description: "percent-encoded UTF-8 of up to 256 bytes; no character is a wildcard", schema: {type: string, minLength: 1}}
@@ -1464,7 +1471,7 @@ components:
         token: {type: string}
         result: {description: "ack: done. nack: try again. reject: to the dead letters. snooze: try later without using an attempt. extend: still on it", enum: [ack, nack, reject, snooze, extend]}
         delay: {$ref: "#/components/schemas/Duration", description: "required for snooze, optional for nack. Default: the queue's backoff"}
-        reason: {type: string, description: "of nack, reject and snooze"}
+        reason: {type: string, description: "of nack, reject and snooze, and of an ack with the cause error"}
         lease: {$ref: "#/components/schemas/Duration", description: "of extend. Default: the delivery's own"}
         scope: {description: "of snooze. key holds back all jobs of the tenant, queue those of all tenants", enum: [job, key, queue]}
         cost: {type: integer, format: int64, minimum: 0, maximum: 1000000000, description: "what the attempt really used; not with extend"}

@@ -89,7 +89,7 @@ type Settlement struct {
 	Token  string `json:"token"`
 	Result Result `json:"result"`
 	Delay  string `json:"delay,omitempty"`  // a duration such as "5s"; required for snooze; for nack, the default is the queue's backoff
-	Reason string `json:"reason,omitempty"` // for nack, reject and snooze
+	Reason string `json:"reason,omitempty"` // for nack, reject and snooze, and for an ack with CauseError
 	Lease  string `json:"lease,omitempty"`  // for extend: a duration; the default is the delivery's lease
 	Scope  string `json:"scope,omitempty"`  // for snooze: ScopeJob, ScopeKey or ScopeQueue
 	// Cost corrects the job's declared cost, from 0 to MaxCost. It is valid with every result except extend.
@@ -104,7 +104,24 @@ type Settlement struct {
 	Pause PauseReason `json:"pause,omitempty"`
 	// NoWork is set with PauseSleep or PauseSignal if the run has begun no new step. What the run was charged is then refunded.
 	NoWork bool `json:"no_work,omitempty"`
+	// Cause says what happened, where the result alone does not. Agents up to 0.7.0 refuse the field.
+	Cause Cause `json:"cause,omitempty"`
 }
+
+// Cause says what led to the result of a [Settlement].
+type Cause string
+
+// The causes of a settlement.
+const (
+	// CauseError means that the handler failed. An ack or a reject with this cause ends the job as usual, but counts as a
+	// failed attempt. It is for frameworks that retry their tasks by themselves, or never.
+	CauseError Cause = "error"
+	// CauseUnknownKind means that the worker has no handler for the job's kind. During the queue's unknown_kind_grace,
+	// the agent puts the job off instead of applying a nack or a reject.
+	CauseUnknownKind Cause = "unknown_kind"
+	// CauseInvalidPayload means that the payload does not have the type that the handler expects. The same grace applies.
+	CauseInvalidPayload Cause = "invalid_payload"
+)
 
 // Status is the agent's answer to a [Settlement], in which an app reports a job's result. It says whether the report
 // took effect.

@@ -23,6 +23,8 @@ type Observer interface {
 type Took struct {
 	Held     time.Duration // since the job was delivered
 	Settling time.Duration // since the app settled the job; 0 if it never did
+	// AckedFailure is true if the app acked the job with [api.CauseError]. The result is Nacked, but the job has ended.
+	AckedFailure bool
 }
 
 // Observers passes each event to several observers, in order.
@@ -86,13 +88,12 @@ func finalResult(requested Result, st api.Status) Result {
 	return requested
 }
 
-// observeEnd reports the end of a delivery and its durations to the Observer. settledAt is when the app settled the
-// delivery, or 0 if it did not.
-func (b *Book) observeEnd(m *broker.Message, how Result, deliveredAt, settledAt instant) {
+// durationsOf returns the durations of a delivery that ends now.
+func (b *Book) durationsOf(e *entry) Took {
 	now := b.now()
-	took := Took{Held: now - deliveredAt}
-	if settledAt != 0 {
-		took.Settling = max(now-settledAt, 1)
+	took := Took{Held: now - e.deliveredAt}
+	if e.settledAt != 0 {
+		took.Settling = max(now-e.settledAt, 1)
 	}
-	b.observer.Ended(m, how, took)
+	return took
 }

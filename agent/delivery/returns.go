@@ -15,6 +15,7 @@ type pendingReturn struct {
 	settlement queue.Settlement // for the leader; it does not identify the job
 	result     Result           // for the Observer
 	fromApp    bool             // the app settled the job, and waits for the status
+	failed     bool             // the job was rejected because of an error, and not on purpose
 	entry      *entry           // has only an owner if the job was never delivered
 }
 
@@ -81,9 +82,9 @@ func (b *Book) finishReturn(ret pendingReturn, st api.Status) {
 		how = finalResult(how, st)
 	}
 	if how != undelivered { // a job that never reached an app is not a delivery
-		b.observeEnd(ret.m, how, e.deliveredAt, e.settledAt)
+		b.observer.Ended(ret.m, how, b.durationsOf(e))
 	}
-	failed := slices.Contains([]queue.Result{queue.Nack, queue.TimedOut, queue.Lost}, ret.settlement.Result)
+	failed := ret.failed || slices.Contains([]queue.Result{queue.Nack, queue.TimedOut, queue.Lost}, ret.settlement.Result)
 	if owner, counts := e.owner.(failureCounter); counts && failed && st != api.StatusCancelled && ret.settlement.Stop == 0 {
 		owner.Failed(ret.m, ret.settlement.Result)
 	}

@@ -190,10 +190,10 @@ func (b *Book) nackLocked(w waiter, e *entry, s *Settlement, now instant) {
 	switch {
 	case e.revoked == api.RevokedTimeout:
 		ret = e.timeoutReturn(s.cost)
-	case s.result != api.Snooze && isInKindGrace(e.m, s.reason):
-		ret.result, ret.settlement = Snoozed, putOff(e.m, s.reason)
+	case isInKindGrace(e.m, s):
+		ret.result, ret.settlement = Snoozed, putOff(e.m, s)
 	case s.result == api.Reject:
-		ret.result = Rejected
+		ret.result, ret.failed = Rejected, s.cause == api.CauseError
 	case s.result == api.Snooze:
 		ret.result = Snoozed
 	}
@@ -202,12 +202,12 @@ func (b *Book) nackLocked(w waiter, e *entry, s *Settlement, now instant) {
 }
 
 // canBatchWith reports whether two acks can be sent to the leader in one request. They must have the same owner and
-// queue, and no output.
+// queue, and neither an output nor an error.
 func (a ack) canBatchWith(o ack) bool {
-	return a.owner == o.owner && a.m.Queue == o.m.Queue && !a.hasOutput() && !o.hasOutput()
+	return a.owner == o.owner && a.m.Queue == o.m.Queue && a.isPlain() && o.isPlain()
 }
 
-func (a ack) hasOutput() bool { return a.settlement.output != "" }
+func (a ack) isPlain() bool { return a.settlement.output == "" && !a.settlement.acksFailure() }
 
 // sendAcks sends a batch of acks to the queue's leader. When the leader replies, it frees the jobs' slots and passes
 // each status to the waiting app. All acks must have the same queue and Owner.
@@ -218,11 +218,20 @@ func (b *Book) sendAcks(acks []ack) {
 		messages[i], how[i] = a.m, a.settlement.toQueueSettlement()
 	}
 	b.leaders.Finish(messages, how, func(answers []api.Status) {
+		countsAs, result := Acked, queue.Ack
+		if acks[0].settlement.acksFailure() { // such an ack is alone in its batch
+			countsAs, result = Nacked, queue.Nack
+			if owner, counts := acks[0].owner.(failureCounter); counts && answers[0] != api.StatusCancelled {
+				owner.Failed(messages[0], result)
+			}
+		}
 		// Release the slots first. A pull that carried these acks continues once they are answered, and may need the
 		// slots.
-		acks[0].owner.Released(messages[0].Queue, len(acks), queue.Ack)
+		acks[0].owner.Released(messages[0].Queue, len(acks), result)
 		for i, e := range acks {
-			b.observeEnd(e.m, finalResult(Acked, answers[i]), e.deliveredAt, e.settledAt)
+			ended, took := finalResult(countsAs, answers[i]), b.durationsOf(e.entry)
+			took.AckedFailure = ended == Nacked
+			b.observer.Ended(e.m, ended, took)
 		}
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -231,7 +240,7 @@ func (b *Book) sendAcks(acks []ack) {
 		for i, e := range acks {
 			if answers[i] == api.StatusOK {
 				b.counts.Acked++
-				e.session.countLocked(Acked)
+				e.session.countLocked(countsAs)
 			}
 			b.completeSettlementLocked(e.entry, answers[i], now)
 		}

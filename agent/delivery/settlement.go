@@ -32,6 +32,7 @@ type Settlement struct {
 	delay  time.Duration // nack or snooze; queue.Backoff means the queue's backoff
 	lease  time.Duration // extend; 0 means the delivery's original lease
 	reason string
+	cause  api.Cause
 
 	wholeKey   bool          // snooze all of the tenant's jobs
 	wholeQueue bool          // snooze all tenants; wholeKey is set too, as a fallback for older leaders
@@ -49,8 +50,12 @@ func (s *Settlement) toQueueSettlement() queue.Settlement {
 	return queue.Settlement{
 		Result: queue.Result(s.result), Delay: s.delay, Reason: s.reason, WholeKey: s.wholeKey, WholeQueue: s.wholeQueue,
 		Cost: s.cost, Output: s.output, OutputDropped: s.dropped, Pause: s.pause, NoWork: s.noWork, Progress: s.progress,
+		Failed: s.acksFailure(),
 	}
 }
+
+// acksFailure reports whether s ends a job whose handler has failed, usually because a framework has published a retry.
+func (s *Settlement) acksFailure() bool { return s.result == api.Ack && s.cause == api.CauseError }
 
 // Read parses and validates a list of settlements, which are an app's reports about its jobs, such as acks. It does not
 // look up their tokens. On failure it returns an *api.Error that names the first invalid settlement.
@@ -105,8 +110,30 @@ func parseSettlement(a *api.Settlement) (Settlement, error) {
 	if err := s.readPause(a); err != nil {
 		return s, err
 	}
+	if err := s.readCause(a); err != nil {
+		return s, err
+	}
 	err := s.readReport(a)
 	return s, err
+}
+
+// readCause validates the cause, and copies it into s. Call it after readSnooze and readPause.
+func (s *Settlement) readCause(a *api.Settlement) error {
+	s.cause = a.Cause
+	switch a.Cause {
+	case "":
+	case api.CauseError:
+		if a.Result == api.Snooze || a.Result == api.Extend {
+			return fmt.Errorf("the cause %q is allowed only in an ack, a nack or a reject: remove the field", a.Cause)
+		}
+	case api.CauseUnknownKind, api.CauseInvalidPayload:
+		if !s.mayBePutOff() {
+			return fmt.Errorf("the cause %q is allowed only in a nack, a reject or a plain snooze of one job: remove the field", a.Cause)
+		}
+	default:
+		return fmt.Errorf("the cause %.32q is not valid: use error, unknown_kind or invalid_payload", a.Cause)
+	}
+	return nil
 }
 
 func (s *Settlement) readSnooze(a *api.Settlement) error {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -16,7 +17,7 @@ const (
 )
 
 // These patterns match the first line of the reason with which a worker reports that it does not know a job's kind.
-// The reason is the signal, because the workers that a deploy replaces can have any released client.
+// They are for clients up to 0.7.0, which send no cause.
 var (
 	// noHandler matches the four clients, and Celery.
 	noHandler = regexp.MustCompile(`^(.*no handler for the kind "|NotRegistered: the worker )`)
@@ -41,13 +42,27 @@ func reportsUnknownKind(reason, kind string) bool {
 // dueFor returns the time since the job first became due.
 func dueFor(m *broker.Message) time.Duration { return time.Since(m.EnqueuedAt) - m.Delay }
 
-// isInKindGrace reports whether a failure with the given reason is covered by the queue's unknown_kind_grace.
-func isInKindGrace(m *broker.Message, reason string) bool {
-	return m.UnknownKindGrace > 0 && dueFor(m) < m.UnknownKindGrace && reportsUnknownKind(reason, m.Kind)
+// mayBePutOff reports whether s has a result that the grace can replace. Celery's worker sends a snooze.
+func (s *Settlement) mayBePutOff() bool {
+	return s.result == api.Nack || s.result == api.Reject || s.result == api.Snooze && s.pause == 0 && !s.wholeKey
 }
 
-// putOff returns the snooze that replaces such a failure. No handler has run, so it costs nothing.
-func putOff(m *broker.Message, reason string) queue.Settlement {
+// isInKindGrace reports whether the settlement s of the job m is covered by the queue's unknown_kind_grace.
+func isInKindGrace(m *broker.Message, s *Settlement) bool {
+	if m.UnknownKindGrace == 0 || dueFor(m) >= m.UnknownKindGrace || !s.mayBePutOff() {
+		return false
+	}
+	if s.cause == "" {
+		return reportsUnknownKind(s.reason, m.Kind)
+	}
+	return s.cause == api.CauseInvalidPayload || s.cause == api.CauseUnknownKind && m.Kind != ""
+}
+
+// putOff returns the snooze that replaces such a settlement. No handler has run, so it costs nothing.
+func putOff(m *broker.Message, s *Settlement) queue.Settlement {
 	delay := min(max(dueFor(m)/10, minPutOff), maxPutOff)
-	return queue.Settlement{Result: queue.Snooze, Delay: delay, Reason: reason, NoWork: true}
+	if s.result == api.Snooze {
+		delay = s.delay
+	}
+	return queue.Settlement{Result: queue.Snooze, Delay: delay, Reason: s.reason, NoWork: true}
 }

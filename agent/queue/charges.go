@@ -55,7 +55,7 @@ func (s *accounts) chargeTenant(t *tenant, bucket tokenBucket, cost int64, start
 	}
 }
 
-// refundStart gives a tenant back the rate-limit token that it spent on a job that never reached an app. The "started"
+// refundStart gives a tenant back the rate-limit token that it spent on a job that reached no handler. The "started"
 // argument is the time at which the job was handed out. Without the refund, a tenant that is limited to ten jobs an
 // hour would lose six minutes. refundStart reports whether the account has changed.
 func (s *accounts) refundStart(t *tenant, started journal.Instant) bool {
@@ -67,7 +67,7 @@ func (s *accounts) refundStart(t *tenant, started journal.Instant) bool {
 	return true
 }
 
-// refundQueueStart stops counting a job against the queue's rate limit, because the job never reached an app. The
+// refundQueueStart stops counting a job against the queue's rate limit, because the job reached no handler. The
 // argument is the time at which the job was handed out.
 func (s *accounts) refundQueueStart(started journal.Instant) {
 	if s.bucket.tokenInterval == 0 {
@@ -132,6 +132,15 @@ func (q *Queue) refundTurn(j *jobs.Job, attempt int, reason string) {
 	}
 }
 
+// refundRates gives back what a job's start took from the rate limits, because no handler has run. If the job's tenant
+// was erased, only the queue gets a refund.
+func (q *Queue) refundRates(j *jobs.Job, erased bool) {
+	if t := shareOfJob(j).tenant; !erased && q.accounts.refundStart(t, j.Since) {
+		q.refreshTenant(t)
+	}
+	q.accounts.refundQueueStart(j.Since)
+}
+
 // correctCharge replaces a job's declared cost with its actual cost in the accounts, when the run r ends. It returns the
 // bill. A delivery that reached no app is refunded. Call correctCharge before the job's slot is freed.
 //
@@ -143,12 +152,6 @@ func (q *Queue) correctCharge(j *jobs.Job, r *journal.Running, how *Settlement, 
 		started = q.accounts.chargedAt[j.Seq]
 	} else if b.payment == journal.PaidDeclared && q.def.Limits.CostBurst+t.plan.CostBurst > 0 {
 		q.accounts.chargedAt[j.Seq] = started
-	}
-	if how.Result == Unused && !r.Past.Pause.Interrupts() {
-		if !erased && q.accounts.refundStart(t, j.Since) {
-			q.refreshTenant(t)
-		}
-		q.accounts.refundQueueStart(j.Since)
 	}
 	if b.actual == b.charged {
 		return b

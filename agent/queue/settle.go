@@ -45,6 +45,8 @@ type Settlement struct {
 	Pause    journal.Pause
 	NoWork   bool
 	Progress api.JSON
+	// Failed is true for an Ack whose handler failed with the error in Reason. The job ends, but counts as a failure.
+	Failed bool
 	// Output is the result of an Ack, for the queue's history. OutputDropped says that there was an output, but it was
 	// too large to keep.
 	Output        api.JSON
@@ -117,8 +119,12 @@ func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 	// The key of an erased tenant may belong to a new tenant by now, so the job affects only the queue as a whole.
 	erased := q.jobs.Cancelled(j.Seq) && j.Seq <= q.accounts.get(key).ErasedTo
 	recognizeGivingWay(j, &how)
-	if how.NoWork && how.Pause == 0 { // no handler has run, so any earlier pause goes on
+	putOff := how.NoWork && how.Pause == 0
+	if putOff { // no handler has run, so any earlier pause goes on
 		how.Pause = r.Past.Pause
+	}
+	if (putOff || how.Result == Unused) && !r.Past.Pause.Interrupts() {
+		q.refundRates(j, erased)
 	}
 	paid := q.correctCharge(j, r, &how, erased)
 	if how.Result == Unused && !erased {

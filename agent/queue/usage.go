@@ -228,16 +228,20 @@ func (u *meters) end(now journal.Instant, seq uint64, level int, key string, hel
 // its tenant and of its kind.
 func (u *meters) settle(now journal.Instant, j *jobs.Job, key string, s *Settlement, cost int64) {
 	held := max(now.Sub(j.Since), 0).Seconds()
-	if s.Result == Ack {
+	result := s.Result
+	if s.Failed && result == Ack {
+		result = Nack
+	}
+	if result == Ack {
 		u.succeedsUntil = max(u.succeedsUntil, now.Add(successLife+2*now.Sub(j.Since)))
 	}
 	for _, m := range u.forJob(now, j.Seq, j.Group.Level, key) {
-		if s.Result != Snooze && s.Result != Unused {
+		if result != Snooze && result != Unused {
 			m.RecentEnded++
 			m.RecentRunSeconds += held
 		}
 		m.Cost += uint64(cost)
-		switch s.Result {
+		switch result {
 		case Ack:
 			m.Acked++
 			m.failedInARow, m.ackedAt = 0, now

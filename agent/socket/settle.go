@@ -153,6 +153,7 @@ func (x *exchange) settlementInQuery(result api.Result) ([]delivery.Settlement, 
 	s := api.Settlement{
 		Token: x.names[0], Result: result, Delay: get("delay"), Reason: get("reason"), Lease: get("lease"), Scope: get("scope"),
 		Output: api.JSON(get("output")), Progress: api.JSON(get("progress")), Pause: api.PauseReason(get("pause")), NoWork: x.query.flag("no_work"),
+		Cause: api.Cause(get("cause")),
 	}
 	if x.query.err != nil {
 		return nil, x.query.err

@@ -26,12 +26,16 @@ type pod struct {
 }
 
 // startPods starts a pod for each of the given settings of its capsule.
-func startPods(t *testing.T, queue string, capsules ...string) (pods []*pod) {
+func startPods(t *testing.T, queue string, capsules ...string) []*pod {
+	return startPodsWithSlots(t, 4, queue, capsules...)
+}
+
+func startPodsWithSlots(t *testing.T, slots int, queue string, capsules ...string) (pods []*pod) {
 	server := harness.StartNATS(t)
 	for i, capsule := range capsules {
 		file := fmt.Sprintf("queues: [{name: q, %s}]\ncapsules: [{name: q, queues: [q], %s}]\n", queue, capsule)
 		p := &pod{Agent: harness.StartAgent(t, harness.Settings{ID: fmt.Sprint("pod", i), NATS: server.URL, YAML: file})}
-		startWorker(t, p.Agent, 4, func(_ context.Context, m *client.Message) error {
+		startWorker(t, p.Agent, slots, func(_ context.Context, m *client.Message) error {
 			p.attempts.Add(1)
 			if p.sick.Load() || m.Key == "bad" || m.Kind == "bad" {
 				time.Sleep(time.Millisecond)
@@ -40,6 +44,9 @@ func startPods(t *testing.T, queue string, capsules ...string) (pods []*pod) {
 			time.Sleep(100 * time.Millisecond)
 			if m.Kind == "long" {
 				time.Sleep(5 * time.Second)
+			}
+			if m.Kind == "endless" {
+				<-t.Context().Done()
 			}
 			p.acks.Add(1)
 			return nil
@@ -161,5 +168,83 @@ func TestBadJobsSlowNoHealthyPod(t *testing.T) {
 				t.Errorf("beside a bad %s, with fair_share %t, the good jobs took %v instead of %v", blamed, fair, took[1], took[0])
 			}
 		}
+	}
+}
+
+func (p *pod) publishKind(kind string, n int) {
+	p.BatchText("q", []byte(strings.Repeat(`{"data":"","kind":"`+kind+`"}`+"\n", n)))
+}
+
+func TestAHealedPodLooksPastLastAttempts(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		pods := startPods(t, "retry: {max_attempts: 2, backoff: [1s]}", "", "")
+		sick := pods[1]
+		sick.sick.Store(true)
+		sick.publishKind("endless", 200)
+		time.Sleep(5 * time.Second)
+		sick.sick.Store(false)
+		time.Sleep(3 * time.Second)
+		harness.Equal(t, "the healed pod's jobs", sick.Capsule("q").InFlight, 4)
+		harness.Equal(t, "dead letters", sick.Queue("q").Dead, 0)
+	})
+}
+
+func TestBadJobsCostAPodNoConsumerPriority(t *testing.T) {
+	for _, bad := range []int{22, 200} {
+		harness.RunVirtually(t, fmt.Sprint(bad), func(t *testing.T) {
+			pods := startPodsWithSlots(t, 30, "retry: {backoff: [1h]}", "concurrency: 30, consumer_priority: 1", "concurrency: 30")
+			pods[0].publishKind("bad", bad)
+			time.Sleep(2 * time.Second)
+			harness.Equal(t, "a failing main pod", pods[0].Capsule("q").Failing, true)
+			pods[0].publishKind("long", 30)
+			awaitAcks(t, pods, 30)
+			if n := pods[0].acks.Load(); n < 29 {
+				t.Errorf("the main pod ran %d of 30 jobs", n)
+			}
+		})
+	}
+}
+
+func TestAStandbyTakesLongJobsFromASickPod(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		pods := startPods(t, "retry: {backoff: [1h]}", "consumer_priority: 1", "")
+		pods[0].sick.Store(true)
+		pods[0].publishKind("endless", 200)
+		time.Sleep(5 * time.Second)
+		harness.Equal(t, "the standby's jobs", pods[1].Capsule("q").InFlight, 4)
+		harness.Equal(t, "a failing main pod", pods[0].Capsule("q").Failing, true)
+	})
+}
+
+func TestFailingEndsAfterFiveMinutesWithoutAFailure(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		p := startPods(t, "retry: {backoff: [1h]}", "")[0]
+		p.publishKind("bad", 20)
+		time.Sleep(5*time.Minute - time.Second)
+		harness.Equal(t, "failing just before", p.Capsule("q").Failing, true)
+		time.Sleep(2 * time.Second)
+		harness.Equal(t, "failing just after", p.Capsule("q").Failing, false)
+		p.publishKind("bad", 1)
+		time.Sleep(time.Second)
+		harness.Equal(t, "failing after one more failure", p.Capsule("q").Failing, false)
+	})
+}
+
+func TestAnErrorCountsHoweverItsJobIsSettled(t *testing.T) {
+	for _, c := range []struct {
+		result api.Result
+		cause  api.Cause
+		state  api.JobState
+	}{{api.Ack, api.CauseError, api.JobDone}, {api.Reject, api.CauseError, api.JobDead}, {api.Reject, "", api.JobDead}} {
+		harness.RunVirtually(t, fmt.Sprint(c), func(t *testing.T) {
+			a := harness.StartTracked(t, "history: 1h").Member
+			for i := range 20 {
+				a.Submit(fmt.Sprint(i), api.HeaderKind, "sms")
+				a.RunNext(api.Settlement{Result: c.result, Cause: c.cause, Reason: "no database"})
+			}
+			harness.Equal(t, "a failing capsule", a.Capsule("q").Failing, c.cause != "")
+			harness.Equal(t, "the kind's failure rate", a.Queue("q").Kinds[0].FailureRate, 1)
+			harness.WantText(t, a.MustRun("job", "q", "--id", "1"), string(c.state), "no database")
+		})
 	}
 }

@@ -46,3 +46,26 @@ func TestTheGraceCoversNoOtherFailure(t *testing.T) {
 		})
 	}
 }
+
+func TestPuttingAJobOffCostsNoRateOrBudget(t *testing.T) {
+	for _, c := range []struct {
+		limit string
+		api.Settlement
+	}{
+		{"limits: {rate: 1/h}", unknownKind},
+		{"limits: {rate: 1/h}", api.Settlement{Result: api.Snooze, Delay: "1s", Reason: "NotRegistered: the worker w has no task 'sms'"}},
+		{"plans: {default: {rate: 1/h}}", api.Settlement{Result: api.Nack, Cause: api.CauseUnknownKind}},
+		{"limits: {cost_rate: 1/h}", api.Settlement{Result: api.Reject, Cause: api.CauseInvalidPayload}},
+	} {
+		harness.RunVirtually(t, c.limit, func(t *testing.T) {
+			a := harness.StartTracked(t, "fair_share: true, unknown_kind_grace: 1m, retry: {max_attempts: 1}, "+c.limit).Member
+			for _, id := range []string{"x", "y", "z"} {
+				a.Submit(id, api.HeaderKind, "sms")
+				harness.Equal(t, "the job that starts", a.RunNext(c.Settlement).ID, id)
+			}
+			harness.Equal(t, "the attempt of a job that was put off", a.RunNext(api.Settlement{Result: api.Ack}).Attempt, 1)
+			time.Sleep(2 * time.Second)
+			a.App("q").WantEmpty()
+		})
+	}
+}

@@ -30,6 +30,7 @@ type settleExtra struct {
 	Crashed    bool          `json:"crashed,omitempty"`
 	Witness    queue.Witness `json:"witness,omitempty"`
 	Stop       queue.Stop    `json:"stop,omitempty"`
+	Failed     bool          `json:"failed,omitempty"`
 	// Output travels as base64, so that its size is predictable and no content can make the request unreadable.
 	Output        []byte `json:"output,omitempty"`
 	OutputDropped bool   `json:"dropped,omitempty"`
@@ -72,7 +73,7 @@ func requestJSON(r *leader.Request) []byte {
 	for i := range r.Settle {
 		s := &r.Settle[i]
 		e := settleExtra{Row: uint(i), WholeKey: s.WholeKey, WholeQueue: s.WholeQueue, Cost: s.Cost, Output: []byte(s.Output), OutputDropped: s.OutputDropped}
-		e.Crashed, e.Witness, e.Stop = s.Crashed, s.Witness, s.Stop
+		e.Crashed, e.Witness, e.Stop, e.Failed = s.Crashed, s.Witness, s.Stop, s.Failed
 		e.Pause, e.NoWork, e.Progress = s.Pause, s.NoWork, []byte(s.Progress)
 		if s.Pause != 0 && s.Cost == nil {
 			e.Cost, e.NoCost = new(int64), true
@@ -80,7 +81,7 @@ func requestJSON(r *leader.Request) []byte {
 		if compatibleResult(s.Result) != s.Result {
 			e.Result = s.Result
 		}
-		if e.Result != "" || s.Cost != nil || s.Crashed || s.Stop != 0 || s.Output != "" || s.OutputDropped {
+		if e.Result != "" || s.Cost != nil || s.Crashed || s.Failed || s.Stop != 0 || s.Output != "" || s.OutputDropped {
 			x.Settle = append(x.Settle, e)
 		}
 	}
@@ -136,7 +137,7 @@ func (x *extras) completeRequest(r *leader.Request) error {
 		}
 		s := &r.Settle[e.Row]
 		s.WholeKey, s.Cost, s.Crashed, s.Witness, s.Stop = e.WholeKey, e.Cost, e.Crashed, e.Witness, e.Stop
-		s.WholeQueue = e.WholeQueue
+		s.WholeQueue, s.Failed = e.WholeQueue, e.Failed
 		s.Pause, s.NoWork, s.Progress = e.Pause, e.NoWork, api.JSON(e.Progress)
 		if e.NoCost {
 			s.Cost = nil

@@ -68,7 +68,7 @@ func (t *Tracker) onReturned(c *queue.Transition) {
 // the journal, which might be truncated. s is the worker's report of the result, such as a nack, or nil. If that report
 // has a longer error text, endAttempt uses it instead.
 func endAttempt(now time.Time, job *api.Job, why string, s *queue.Settlement) {
-	if s != nil && s.Result != queue.Ack && len(s.Reason) > len(why) {
+	if s != nil && (s.Result != queue.Ack || s.Failed) && len(s.Reason) > len(why) {
 		why = s.Reason
 	}
 	a := &job.Attempts[len(job.Attempts)-1]

@@ -38,12 +38,13 @@ const (
 func (*Service) Handed([]delivery.Delivery) {}
 
 // Ended forgets the steps of a delivery, and deletes them if the job was acked. It implements [delivery.Observer].
-func (svc *Service) Ended(m *broker.Message, how delivery.Result, _ delivery.Took) {
+func (svc *Service) Ended(m *broker.Message, how delivery.Result, took delivery.Took) {
 	if _, used := svc.runs.Load(m); !used { // unlike a deletion, this takes no lock
 		return
 	}
 	value, _ := svc.runs.LoadAndDelete(m)
-	if r, used := value.(*run); used && (how != delivery.Acked || !r.stream.cleaner.add(r)) {
+	acked := how == delivery.Acked || took.AckedFailure
+	if r, used := value.(*run); used && (!acked || !r.stream.cleaner.add(r)) {
 		r.stream.reserve.endTurn(r)
 	}
 }
