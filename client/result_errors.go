@@ -115,6 +115,8 @@ func settlementOf(token string, err error) (s api.Settlement) {
 	s.Reason = strings.ToValidUTF8(s.Reason, "\uFFFD")
 	if v := (*resultError)(nil); errors.As(err, &v) {
 		s.Result, s.Delay, s.Scope = v.result, v.delay, v.scope
+	} else if errors.Is(err, ErrUnknownKind) {
+		s.Cause = api.CauseUnknownKind
 	}
 	return s
 }

@@ -144,6 +144,13 @@ func (w *worker) handleSettleResults(jobs []*job, answers []api.SettleResult) {
 // An older agent refuses the whole request if one result has a pause, snooze, cost or output. Such results are then
 // sent one at a time, and a result is downgraded only if the agent refuses it alone.
 func (w *worker) resend(jobs []*job, err error) bool {
+	if isRefusal(err) && slices.ContainsFunc(jobs, func(j *job) bool { return j.result.Cause != "" }) {
+		for _, j := range jobs { // an agent up to 0.7.0 knows no cause, and may well accept the rest
+			j.result.Cause = ""
+			w.queueResult(j)
+		}
+		return true
+	}
 	reducible := func(j *job) bool { return j.downgraded() != j.result }
 	if !isRefusal(err) || !slices.ContainsFunc(jobs, reducible) {
 		w.retryResults(jobs)

@@ -12,6 +12,8 @@ export interface Settled {
   delay: string;
   /** Of a failure; an agent keeps it as part of the reason. */
   stack?: string;
+  /** Set if a queue's `unknown_kind_grace` would cover the failure. */
+  cause?: 'unknown_kind' | 'invalid_payload';
   /** Of a snooze. */
   scope?: 'job' | 'key' | 'queue';
   /** Set if the snooze is a pause. */

@@ -3,6 +3,7 @@
 const { builtin } = require('./builtin.js');
 const { types } = builtin('node:util');
 const { FairleadError } = require('./errors.js');
+const { withCause } = require('./verdict.js');
 
 /** @typedef {import('../index.js').Handler} Handler */
 
@@ -16,7 +17,8 @@ function byKind(handlers) {
   return (message, context) => {
     const handler = table.get(message.kind ?? '');
     if (handler) return handler.call(handlers, message, context);
-    throw new FairleadError('unknown_kind', `no handler for ${message.kind ? `the kind "${message.kind}"` : 'jobs without a kind'}`);
+    const which = message.kind ? `the kind "${message.kind}"` : 'jobs without a kind';
+    throw withCause(new FairleadError('unknown_kind', `no handler for ${which}`), 'unknown_kind');
   };
 }
 

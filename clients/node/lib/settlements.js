@@ -42,6 +42,16 @@ function encode(list) {
 }
 
 /**
+ * Removes the causes from a refused list, and reports whether it had any. An agent up to 0.7.0 knows none, and may well accept the rest.
+ * @type {(list: List, problem: { status?: number }) => boolean}
+ */
+function dropCauses(list, { status }) {
+  const withCause = status === 400 ? list.filter(([, one]) => one.cause) : [];
+  for (const [job, settlement] of withCause) job.settlement = { ...settlement, cause: undefined };
+  return withCause.length > 0;
+}
+
+/**
  * Prepares a refused list for another try, and reports whether its content may explain the refusal.
  *
  * An agent refuses a whole list for one entry: an older one knows no pause, snooze, cost, output or progress. Such entries are then sent one
@@ -65,4 +75,4 @@ function reduce(list, { status }) {
   return suspects.length > 0;
 }
 
-module.exports = { encode, first, reduce };
+module.exports = { dropCauses, encode, first, reduce };

@@ -6,8 +6,9 @@ const { duration } = require('./socket.js');
 
 const VERDICTS = ['Snooze', 'RetryAfter', 'Reject']; // the weakest first
 const MAX_WRAPPERS = 16; // causes can form a ring
+const CAUSE = Symbol.for('fairlead.cause');
 
-/** @typedef {{ result: string, reason?: string, delay?: string, scope?: string, cost?: number, output?: string, output_dropped?: boolean, progress?: string }} Verdict */
+/** @typedef {{ result: string, reason?: string, cause?: string, delay?: string, scope?: string, cost?: number, output?: string, output_dropped?: boolean, progress?: string }} Verdict */
 
 /**
  * Never throws, although an error's getters and methods are the handler's code too.
@@ -17,9 +18,9 @@ const MAX_WRAPPERS = 16; // causes can form a ring
 function verdict(problem) {
   try {
     const found = unwrap(problem);
-    if (!found) return { result: 'nack', reason: describe(problem) };
+    if (!found) return { result: 'nack', reason: describe(problem), ...causeField(problem, MAX_WRAPPERS) };
     const reason = cut(found.message);
-    if (kind(found) === 'Reject') return { result: 'reject', reason };
+    if (kind(found) === 'Reject') return { result: 'reject', reason, ...causeField(found, 0) };
     const delay = duration(found.delay);
     return kind(found) === 'Snooze' ? { result: 'snooze', reason, delay, scope: `${found.scope}` } : { result: 'nack', reason, delay };
   } catch {
@@ -49,4 +50,19 @@ function unwrap(problem, depth = 0) {
   return found.every(Boolean) || kind(strongest) === 'Reject' ? strongest : undefined;
 }
 
-module.exports = { verdict };
+/**
+ * Marks an error with the cause that its settlement reports to the agent, and returns the error.
+ * @type {<E extends Error>(error: E, cause: 'unknown_kind' | 'invalid_payload') => E}
+ */
+const withCause = (error, cause) => Object.defineProperty(error, CAUSE, { value: cause });
+
+/**
+ * Returns the settlement's field for the mark of an error, which may be inside the given number of wrappers.
+ * @type {(problem: any, wrappers: number) => { cause?: string }}
+ */
+function causeField(problem, wrappers) {
+  if (!problem || wrappers < 0) return {};
+  return problem[CAUSE] ? { cause: problem[CAUSE] } : causeField(problem.cause, wrappers - 1);
+}
+
+module.exports = { verdict, withCause };

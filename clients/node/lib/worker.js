@@ -7,7 +7,7 @@ const { clearInterval, clearTimeout, performance, setImmediate, setInterval, set
 const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
 const { Job } = require('./job.js');
-const { encode, first, reduce } = require('./settlements.js');
+const { dropCauses, encode, first, reduce } = require('./settlements.js');
 const { call, exchange, lines, open, pools } = require('./socket.js');
 const { Watchdog } = require('./watchdog.js');
 
@@ -330,6 +330,7 @@ class Worker {
   }
 
   refused(list, problem) {
+    if (dropCauses(list, problem)) return true;
     if (!reduce(list, problem)) return false;
     this.warn('refused', `${problem.message}. The agent may need an upgrade; resending without cost, output and progress. A pause becomes a plain snooze. Any other snooze gets a narrower scope or becomes a retry`);
     return true;

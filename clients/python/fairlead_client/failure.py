@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import sysconfig
 import traceback
 from itertools import groupby
 from typing import NamedTuple
@@ -71,7 +70,7 @@ def _frames(problem: BaseException) -> list[_Line]:
     """Return the frames outside this package, the innermost last."""
     here = os.path.dirname(__file__)
     frames = [frame for frame in traceback.extract_tb(problem.__traceback__) if not frame.filename.startswith(here + os.sep)]
-    standard = sysconfig.get_path("stdlib") + os.sep
+    standard = os.path.dirname(traceback.extract_tb.__code__.co_filename) + os.sep  # the first use of sysconfig is not safe in threads
     lines = []
     app_seen = False
     for depth, frame in enumerate(reversed(frames)):

@@ -8,6 +8,7 @@ from typing import Any, Callable
 
 from .errors import FairleadError
 from .messages import Message
+from .outcome import with_cause
 
 Function = Callable[[Any], Any]
 
@@ -29,7 +30,7 @@ def by_kind(handlers: Mapping[str, Function]) -> Function:
         if message.kind in table:
             return table[message.kind]
         which = f'the kind "{message.kind}"' if message.kind else "jobs without a kind"
-        raise FairleadError("unknown_kind", f"no handler for {which}")
+        raise with_cause(FairleadError("unknown_kind", f"no handler for {which}"), "unknown_kind")
 
     def dispatch(message: Message) -> Any:
         return find(message)(message)

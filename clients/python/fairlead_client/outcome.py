@@ -16,6 +16,7 @@ log = logging.getLogger("fairlead_client")
 
 VERDICTS = ("Snooze", "RetryAfter", "Reject")  # the weakest first
 MAX_WRAPPERS = 16  # causes can form a ring
+CAUSE = "_fairlead_cause"  # an attribute of exceptions
 
 
 def settlement(message: Message, problem: BaseException | None) -> Settlement:
@@ -40,6 +41,19 @@ def requested(problem: BaseException) -> tuple[str, float]:
     return ("", 0) if verdict is None else (_kind(verdict), getattr(verdict, "delay", 0))
 
 
+def with_cause(problem: BaseException, cause: str) -> BaseException:
+    """Mark an exception with the cause that its settlement reports: "error", "unknown_kind" or "invalid_payload". Return the exception."""
+    vars(problem)[CAUSE] = cause
+    return problem
+
+
+def _cause_field(problem: BaseException | None, wrappers: int) -> Settlement:
+    """Return the settlement's field for the mark of an exception, which may be inside the given number of wrappers."""
+    if problem is None or wrappers < 0:
+        return {}
+    return {"cause": vars(problem)[CAUSE]} if CAUSE in vars(problem) else _cause_field(problem.__cause__, wrappers - 1)
+
+
 def _verdict(message: Message, problem: BaseException | None) -> Settlement:
     if problem is None:
         if message.output is None or not inspect.isawaitable(message.output):
@@ -52,10 +66,10 @@ def _verdict(message: Message, problem: BaseException | None) -> Settlement:
     if verdict is None:
         if not message.revoked_reason:
             log.error("%r failed", message, exc_info=problem)
-        return {"result": "nack", "reason": describe(problem)}
+        return {"result": "nack", "reason": describe(problem), **_cause_field(problem, MAX_WRAPPERS)}
     reason = cut(str(verdict), MAX_REASON)
     if _kind(verdict) == "Reject":
-        return {"result": "reject", "reason": reason}
+        return {"result": "reject", "reason": reason, **_cause_field(verdict, 0)}
     if _kind(verdict) == "Snooze":
         log.info("%r is snoozed: %s", message, reason)
         pause = _pause_fields(message, own_snooze=True) if verdict.scope == "job" and verdict.delay == 0 else {}

@@ -42,6 +42,8 @@ class Settler:
         try:
             return [result["status"] for result in json.loads(self._connection.call("POST", "/v1/settle", body))["results"]]
         except FairleadError as refused:
+            if refused.status == 400 and any("cause" in one for one in settlements):  # an agent up to 0.7.0 may well accept the rest
+                return self.ask([{name: value for name, value in one.items() if name != "cause"} for one in settlements])
             if refused.status not in (400, 413) or settlements == [_basic(settlements[0])]:
                 return [refused.code if 400 <= refused.status < 500 else "unavailable"] * len(settlements)
             if len(settlements) > 1:

@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative "errors"
+require_relative "outcome"
 
 module Fairlead
   # One handler for each kind of job. A job of an unknown kind fails its attempt. It is not rejected, because during a rolling deploy a
@@ -32,7 +33,8 @@ module Fairlead
 
     def call(message)
       handler = @handlers.fetch(message.kind.to_s) do |kind|
-        raise Error.new("unknown_kind", "no handler for #{kind.empty? ? "jobs without a kind" : %(the kind "#{kind}")}")
+        which = kind.empty? ? "jobs without a kind" : %(the kind "#{kind}")
+        raise Outcome.with_cause(Error.new("unknown_kind", "no handler for #{which}"), "unknown_kind")
       end
       handler.call(message)
     end

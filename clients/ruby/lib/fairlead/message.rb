@@ -29,6 +29,9 @@ module Fairlead
     # The Steps of this run, for the worker and the adapters, or nil if the message has no store for them.
     attr_reader :step_run
 
+    # For the adapters: the description of an error that a framework has handled. The job's ack then counts as a failure.
+    attr_accessor :handled_failure
+
     # +store+ keeps the job's steps. The block gets each progress as JSON. Without one, as in a test, a report that cannot be sent raises
     # ArgumentError.
     def initialize(data, delivery, store = nil, &on_progress)

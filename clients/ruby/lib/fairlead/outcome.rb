@@ -14,14 +14,22 @@ module Fairlead
         message.cost_corrected? ? settlement.merge(cost: message.cost) : settlement
       end
 
+      # Marks an error with the cause that its settlement reports, such as "unknown_kind", and returns the error.
+      def with_cause(error, cause)
+        error.instance_variable_set(:@fairlead_cause, cause)
+        error
+      end
+
       private
 
+      def cause_field(errors) = { cause: errors.filter_map { |one| one.instance_variable_get(:@fairlead_cause) }.first }.compact
+
       def result(message, error)
-        return ack(message) unless error
+        return { **ack(message), **handled_failure(message) } unless error
         return snoozed(error, pause_fields(message, own_snooze: false)) if error.is_a?(Paused)
 
         verdict = Failure.chain(error).find { |one| one.is_a?(Reject) || one.is_a?(Postponement) }
-        verdict ? decided(message, verdict) : failed(message, Failure.describe(error))
+        verdict ? decided(message, verdict) : failed(message, Failure.describe(error)).merge(cause_field(Failure.chain(error)))
       rescue Exception => e # rubocop:disable Lint/RescueException -- an exception's methods, and an output's, are the handler's code too
         { result: "nack", reason: "#{(error || e).class}, which cannot be described" }
       end
@@ -34,6 +42,8 @@ module Fairlead
         Fairlead.logger.warn("#{message} is done, but its output is dropped: #{e.message}")
         { result: "ack", output_dropped: true }
       end
+
+      def handled_failure(message) = message.handled_failure ? { cause: "error", reason: message.handled_failure } : {}
 
       def snoozed(signal, fields)
         { result: "snooze", reason: Failure.cut(signal.message, Failure::MAX_REASON), delay: Duration.spell(signal.delay), **fields.to_h }
@@ -57,7 +67,7 @@ module Fairlead
 
       def decided(message, verdict)
         reason = Failure.cut(verdict.message, Failure::MAX_REASON)
-        return { result: "reject", reason: } if verdict.is_a?(Reject)
+        return { result: "reject", reason:, **cause_field([verdict]) } if verdict.is_a?(Reject)
         return own_snooze(message, verdict) if verdict.is_a?(Snooze)
 
         if message.attempt == message.max_attempts

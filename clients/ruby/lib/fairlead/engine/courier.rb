@@ -26,6 +26,9 @@ module Fairlead
 
         @connection.call("POST", "/v1/settle", body).json["results"].map { |result| result["status"] }
       rescue Error => e
+        without_causes = settlements.map { |one| one.except(:cause) } # an agent up to 0.7.0 knows none, and may well accept the rest
+        return ask(without_causes) if e.status == 400 && without_causes != settlements
+
         refused(settlements, e)
       end
 
