@@ -34,7 +34,7 @@ func (c *Client) PublishBatch(ctx context.Context, queue string, lines io.Reader
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	body := &batchBody{in: lines, line: 1}
-	res, err := c.stream(ctx, http.MethodPost, queuePath(queue)+"/batch", nil, body)
+	res, err := c.stream(ctx, http.MethodPost, queuePath(queue)+"/batch", deliveryHeader(ctx), body)
 	if err != nil {
 		return body.annotateError(err)
 	}

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -137,12 +138,13 @@ func postMessage[T any](ctx context.Context, c *Client, path string, m *Message)
 	case <-ctx.Done():
 		return none, c.transportError(ctx, ctx.Err())
 	}
-	out, err := call[T](ctx, c, request{
-		method: http.MethodPost,
-		path:   path,
-		body:   m.Data,
-		header: header,
-	})
+	maps.Copy(header, deliveryHeader(ctx))
+	r := request{method: http.MethodPost, path: path, body: m.Data, header: header}
+	out, err := call[T](ctx, c, r)
+	if refusesDelivery(err) {
+		r.header.Del(api.HeaderDelivery)
+		out, err = call[T](ctx, c, r)
+	}
 	if err != nil {
 		return none, err
 	}

@@ -359,7 +359,7 @@ func (w *worker) handle(j *job) {
 	j.steps.agent = stepAgent{client: w.client, token: j.Token, held: j.ctx}
 	j.steps.stopping, j.steps.askAt, j.steps.timeoutAt = w.stopCtx, j.GiveWayAt, j.TimeoutAt
 	m.report, m.steps = &j.report, &j.steps
-	err = w.handler(j.ctx, m)
+	err = w.handler(WithDelivery(j.ctx, j.Token), m)
 }
 
 // recordAgentResult tracks whether the agent is reachable, given the error of the latest request, and logs each change

@@ -60,6 +60,7 @@ paths:
         - {$ref: "#/components/parameters/ContentType"}
         - {$ref: "#/components/parameters/Traceparent"}
         - {$ref: "#/components/parameters/Tracestate"}
+        - {$ref: "#/components/parameters/RunningDelivery"}
       requestBody: {$ref: "#/components/requestBodies/Payload"}
       responses:
         "201": {description: "stored, or stored before; answered after JetStream stored it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Published"}}}}
@@ -77,6 +78,8 @@ paths:
       tags: [publish]
       x-fairlead-sockets: [app]
       summary: "Store many messages. NDJSON in, a message a line; NDJSON out, a line for each in the same order"
+      parameters:
+        - {$ref: "#/components/parameters/RunningDelivery"}
       requestBody: {$ref: "#/components/requestBodies/Batch"}
       responses:
         "200": {description: "a line for each message; one bad line fails alone", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {type: string, format: binary}, x-itemSchema: {$ref: "#/components/schemas/BatchResult"}}}}
@@ -103,6 +106,7 @@ paths:
         - {$ref: "#/components/parameters/ContentType"}
         - {$ref: "#/components/parameters/Traceparent"}
         - {$ref: "#/components/parameters/Tracestate"}
+        - {$ref: "#/components/parameters/RunningDelivery"}
       requestBody: {$ref: "#/components/requestBodies/Payload"}
       responses:
         "201": {description: "stored, or stored before; also if no queue subscribes", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Emitted"}}}}
@@ -1243,6 +1247,7 @@ components:
     OfKey: {name: key, in: query, description: "of this tenant only; key= is the jobs without a key", schema: {type: string}}
     OfState: {name: state, in: query, schema: {$ref: "#/components/schemas/JobState"}}
     Lock: {name: Fairlead-Lock, in: header, description: "the lock that the job needs, percent-encoded", schema: {type: string}}
+    RunningDelivery: {name: Fairlead-Delivery, in: header, schema: {type: string}, description: "the token of the running job whose handler sends this request, which may then exceed its tenant's share of storage. It is not stored. A token that this agent does not hold has no effect"}
     LockLimit: {name: Fairlead-Lock-Limit, in: header, schema: {$ref: "#/components/schemas/LockLimit"}}
     OfKind: {name: kind, in: query, description: of this kind only, schema: {$ref: "#/components/schemas/Kind", minLength: 1}}
     OfReason: {name: reason, in: query, description: "given up for this reason only", schema: {enum: [max_attempts, rejected, evicted]}}

@@ -67,6 +67,10 @@ const (
 	StateDraining = "draining"
 )
 
+// HeaderDelivery is set on a publish, a batch or an event that a handler sends while it runs. Its value is the token of
+// the handler's delivery. Agents before 0.8.0 ignore it on a batch, and otherwise answer [CodeInvalidHeader].
+const HeaderDelivery = "Fairlead-Delivery"
+
 // HeaderProcess identifies the process that opens a session. The agent assumes that sessions with the same value crash
 // together. The response echoes the header.
 const HeaderProcess = "Fairlead-Process"

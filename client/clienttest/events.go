@@ -53,7 +53,7 @@ func (a *Agent) emit(w http.ResponseWriter, r *http.Request, names []string) (an
 	event := Event{Topic: names[0], ID: r.Header.Get(api.HeaderID), Data: data, Options: map[string]string{}}
 	event.Key, _ = url.PathUnescape(r.Header.Get(api.HeaderKey))
 	for name, values := range r.Header {
-		if strings.HasPrefix(name, "Fairlead-") || name == "Content-Type" {
+		if strings.HasPrefix(name, "Fairlead-") && name != api.HeaderDelivery || name == "Content-Type" {
 			event.Options[strings.ToLower(name)] = values[0]
 		}
 	}

@@ -26,6 +26,7 @@
 //	{"reports":"impossible"}       set an output, a progress and a cost that cannot be sent; "huge": an output of 5 MiB
 //	{"remember":true}              keep the key in the language's context; "end" has the key, what it found there, and what is there then
 //	{"around":true}                have two middlewares print the events "outer", "inner", "/inner" and "/outer"
+//	{"follow_up":10}               publish a delayed job, a batch of one, and the event "followed", each of so many bytes
 //	{"quiet":true}                 print nothing about this message
 //	{"steps":[…]}                  run steps and sleeps, as steps_test.go describes
 //

@@ -95,6 +95,7 @@ type order struct {
 	AfterMS   int `json:"after_ms"`
 	BusyMS    int `json:"busy_ms"`
 	CleanupMS int `json:"cleanup_ms"`
+	FollowUp  int `json:"follow_up"`
 	Odd       *int
 	Quiet     bool
 	Hang      bool
@@ -180,6 +181,9 @@ func handle(ctx context.Context, m *client.Message) error {
 	}
 	if err := runSteps(ctx, m, job.Steps); err != nil {
 		return err
+	}
+	if job.FollowUp > 0 {
+		return followUp(ctx, m.Queue, strings.Repeat("x", job.FollowUp))
 	}
 	revoked := false
 	select {

@@ -2,7 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { cancel, job, jobs, publish, publishBatch, schedule, signal as sendSignal, Reject, RetryAfter, Snooze, wait, work } from 'fairlead';
+import { cancel, emit, job, jobs, publish, publishBatch, schedule, signal as sendSignal, Reject, RetryAfter, Snooze, wait, work } from 'fairlead';
 
 const say = (line) => process.stdout.write(`${JSON.stringify(line)}\n`);
 let handled = 0;
@@ -79,6 +79,12 @@ async function runSteps(message, steps) {
   return results;
 }
 
+async function followUp(queue, data) {
+  await publish(queue, data, { delay: '1h' });
+  await publishBatch(queue, [{ data, delay: '1h' }]);
+  await emit('followed', data);
+}
+
 async function handle(message, { signal }) {
   const { seq, attempt, key, priority, queue, id, kind, lock, lockLimit, fence, headers, contentType, data } = message;
   const { ms, fail, after_ms: after, quiet, busy_ms: busy, cleanup_ms: cleanup, odd, hang, report, remember } = order(data);
@@ -94,6 +100,7 @@ async function handle(message, { signal }) {
   Object.assign(message, reports[order(data).reports]?.());
   if (report) Object.assign(message, { progress: 'half', output: message.cost, cost: 1000 });
   if (order(data).steps) message.output = await runSteps(message, order(data).steps);
+  if (order(data).follow_up) await followUp(queue, 'x'.repeat(order(data).follow_up));
   if (ms) {
     await sleep(ms, undefined, { signal }).catch(() => say({ event: 'revoked', seq }));
     if (signal.aborted) await sleep(cleanup);

@@ -1,7 +1,8 @@
 'use strict';
+const { postWithDelivery } = require('./delivery.js');
 const { FairleadError } = require('./errors.js');
 const { draft } = require('./publish.js');
-const { call, pathOf, pools, queuePath } = require('./socket.js');
+const { queuePath } = require('./socket.js');
 const { refuseOptions } = require('./values.js');
 
 /** @typedef {import('../index.js').BatchResult} BatchResult */
@@ -18,8 +19,8 @@ async function publishBatch(queue, messages, { socket, ...unknown } = {}) {
     const part = lines.slice(results.length, results.length + LINES_PER_REQUEST);
     const end = results.length + part.length;
     try {
-      const request = { pool: pools.publish, method: 'POST', path: `${queuePath(queue)}/batch`, body: Buffer.concat(part) };
-      results.push(...`${await call(pathOf(socket), request)}`.split('\n').filter(Boolean).map(result));
+      const answer = await postWithDelivery(socket, `${queuePath(queue)}/batch`, Buffer.concat(part));
+      results.push(...`${answer}`.split('\n').filter(Boolean).map(result));
       if (results.length < end) throw new FairleadError('outcome_unknown', "the agent's answer ended early");
     } catch (error) {
       if (!(error instanceof FairleadError) || (results.length === 0 && error.code !== 'outcome_unknown')) throw error;

@@ -1,12 +1,13 @@
 'use strict';
+const { postWithDelivery } = require('./delivery.js');
 const { isUnread } = require('./json.js');
-const { call, pathOf, pools, queuePath } = require('./socket.js');
+const { queuePath } = require('./socket.js');
 const { metadata } = require('./values.js');
 
 async function publish(queue, data, { socket, ...options } = {}) {
   const message = draft(data, options);
   const path = `${queuePath(queue)}/messages`;
-  return JSON.parse(await call(pathOf(socket), { pool: pools.publish, method: 'POST', path, headers: requestHeaders(message), body: message.body }));
+  return JSON.parse(`${await postWithDelivery(socket, path, message.body, requestHeaders(message))}`);
 }
 
 // requestHeaders returns the HTTP headers of a draft.

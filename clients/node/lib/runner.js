@@ -4,6 +4,7 @@
 const { builtin } = require('./builtin.js');
 const { AsyncResource } = builtin('node:async_hooks');
 const { setMaxListeners } = builtin('node:events');
+const { runningToken } = require('./delivery.js');
 const { performance, setImmediate, unixNow } = require('./clock.js');
 const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
@@ -163,7 +164,7 @@ class Runner {
     /** @type {import('./steps.js').Failure | undefined} */
     let failure;
     try {
-      await handler(message, contextOf(task.controller));
+      await runningToken.run(message.token, handler, message, contextOf(task.controller));
     } catch (error) {
       failure = { error };
     }

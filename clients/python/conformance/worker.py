@@ -98,6 +98,10 @@ def invoice_step():
 
 def end(message, order):
     fail = order.get("fail")
+    if data := "x" * order.get("follow_up", 0):
+        publish(message.queue, data, delay="1h")
+        fairlead_client.publish_batch(message.queue, [{"data": data, "delay": "1h"}])
+        fairlead_client.emit("followed", data)
     if order.get("crash"):
         os.kill(os.getpid(), signal.SIGKILL)
     if order.pop("wrap", False):

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
 from .connection import queue_path, shared
+from .delivery import delivery_header
 from .errors import FairleadError
 from .values import draft
 
@@ -34,7 +35,7 @@ def publish_batch(queue: str, messages: Iterable[Mapping[str, Any]], *, socket: 
         end = min(len(results) + LINES_PER_REQUEST, len(lines))
         try:
             with shared(socket).borrow() as connection:
-                for answer in connection.lines(f"{queue_path(queue)}/batch", b"".join(lines[len(results) : end])):
+                for answer in connection.lines(f"{queue_path(queue)}/batch", b"".join(lines[len(results) : end]), delivery_header()):
                     results.append(_result(answer))
             if len(results) < end:
                 raise FairleadError("outcome_unknown", "the agent's answer ended early")

@@ -15,6 +15,7 @@ from functools import partial
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
 from . import offload, steps
+from .delivery import running_token
 from .held import Delivery, Listener
 from .messages import AsyncMessage, Message
 from .outcome import settlement
@@ -99,9 +100,11 @@ def checked(handler: Callable[[Any], Any], message: Message) -> None:
 
 
 def call(handler: Callable[[Any], Any], message: Message) -> Settlement:
-    """Run a plain function in an empty context, and return its settlement whatever it does."""
+    """Run a plain function in a new context, and return its settlement whatever it does."""
+    context = Context()
+    context.run(running_token.set, message.token)
     try:
-        Context().run(handler, message)
+        context.run(handler, message)
     except BaseException as raised:
         return settlement(message, raised)
     return settlement(message, None)
@@ -200,6 +203,7 @@ class Tasks(Crew):
             return self._finish(result)
         offloads = offload.Offloads()
         offload.current.set(offloads)
+        running_token.set(message.token)
         try:
             await self._handler(message)
         except BaseException as raised:

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from .answers import parse
-from .connection import shared
+from .delivery import post_with_delivery
 from .publishing import request_headers
 from .values import Name, Payload, draft, text
 
@@ -38,5 +38,5 @@ def emit(
     if not name:
         raise ValueError("an event needs a topic, such as orders.created")
     body, fields, own = draft(data, headers, key=key, id=id, **options)
-    answer = parse(shared(socket).call("POST", f"/v1/events/{quote(name, safe='')}", body, request_headers(fields, own)))
+    answer = parse(post_with_delivery(socket, f"/v1/events/{quote(name, safe='')}", body, request_headers(fields, own)))
     return Emitted(answer["seq"], answer["duplicate"])

@@ -28,6 +28,7 @@ def read_event(topic: str, data: bytes, headers: Mapping[str, str]) -> Event:
     if not _TOPIC.fullmatch(topic):
         raise FairleadError("bad_request", f"{topic!r} is not a topic: use up to 8 parts of A-Z a-z 0-9 _ - with dots between them", status=400)
     options = {name: value for name, value in headers.items() if name.startswith("fairlead-") or name == "content-type"}
+    options.pop("fairlead-delivery", None)
     for name in options:
         if name != "content-type" and not _ALLOWED.fullmatch(name):
             raise FairleadError("invalid_header", f"an event cannot have the header {name}", status=400)

@@ -8,7 +8,8 @@ from functools import lru_cache
 from typing import Literal, Mapping, NamedTuple, Optional, Union
 from urllib.parse import quote
 
-from .connection import queue_path, shared
+from .connection import queue_path
+from .delivery import post_with_delivery
 from .errors import Duration
 from .values import Name, Payload, draft
 
@@ -68,7 +69,7 @@ def publish(
         cost=cost, timeout=timeout, compress=compress, content_type=content_type, dedup=dedup, kind=kind, lock=lock, lock_limit=lock_limit,
     )  # fmt: skip
     sent = request_headers(fields, own)
-    answer, _ = _decoder.raw_decode(shared(socket).call("POST", f"{queue_path(queue)}/messages", body, sent).decode())
+    answer, _ = _decoder.raw_decode(post_with_delivery(socket, f"{queue_path(queue)}/messages", body, sent).decode())
     return Published(
         answer["queue"], answer["priority"], answer["key"], answer.get("seq", 0), answer["duplicate"], answer.get("delayed", "")
     )

@@ -95,7 +95,17 @@ def announce(message)
   say(event: "start", data_base64: [message.data].pack("m0"), **fields.to_h { |name| [name, message.public_send(name)] })
 end
 
+def follow_up(queue, bytes)
+  return unless bytes
+
+  data = "x" * bytes
+  Fairlead.publish(queue, data, delay: "1h")
+  Fairlead.publish_batch(queue, [{ data:, delay: "1h" }])
+  Fairlead.emit("followed", data)
+end
+
 def work_as_ordered(message, order)
+  follow_up(message.queue, order["follow_up"])
   block(order["busy_ms"]) if order["busy_ms"]
   ODDITIES[order["odd"] % ODDITIES.size].call if order["odd"]
   report(message, order)

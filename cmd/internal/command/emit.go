@@ -43,7 +43,7 @@ queue that subscribes to TOPIC gets the event as a job. The job's "kind" field i
 		if err != nil {
 			return err
 		}
-		emitted, err := c.Emit(ctx, args[0], m)
+		emitted, err := c.Emit(a.withDelivery(ctx), args[0], m)
 		if err != nil {
 			return err
 		}

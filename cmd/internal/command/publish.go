@@ -95,13 +95,19 @@ func addPublishFlags(command *cobra.Command) *publishFlags {
 	return f
 }
 
+// withDelivery names the running job in a publish, if this process was started by "fairlead work".
+func (a *app) withDelivery(ctx context.Context) context.Context {
+	token, _ := a.lookup("FAIRLEAD_TOKEN")
+	return client.WithDelivery(ctx, token)
+}
+
 // publishOne publishes a single job to the queue args[0], and prints the agent's response as JSON.
 func (a *app) publishOne(ctx context.Context, c *client.Client, args []string, f *publishFlags) error {
 	m, err := a.readMessage(f, args[1:])
 	if err != nil {
 		return err
 	}
-	stored, err := c.Publish(ctx, args[0], m)
+	stored, err := c.Publish(a.withDelivery(ctx), args[0], m)
 	if err != nil {
 		return err
 	}
@@ -187,7 +193,7 @@ func (a *app) publishBatch(ctx context.Context, c *client.Client, queue, path st
 		_ = bar.Finish()
 		return fmt.Errorf("--batch %s: %w", quote(path), err)
 	}
-	err = c.PublishBatch(ctx, queue, lines, func(l client.BatchLine) error {
+	err = c.PublishBatch(a.withDelivery(ctx), queue, lines, func(l client.BatchLine) error {
 		switch {
 		case l.Result.Error != nil:
 			sum.Failed++

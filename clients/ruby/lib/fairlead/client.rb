@@ -4,6 +4,7 @@ require_relative "event"
 require_relative "job"
 require_relative "plans"
 require_relative "pool"
+require_relative "running_delivery"
 require_relative "schedule"
 require_relative "signalling"
 require_relative "waiting"
@@ -25,7 +26,8 @@ module Fairlead
     # Stores a job, and returns Published once JetStream has it. A hash or an array is sent as JSON. Draft::OPTIONS lists the options.
     def publish(queue, data = "", **options)
       draft = Draft.new(data, **options)
-      Published.new(**Job.known(Published, pool.call("POST", "#{Address.queue(queue)}/messages", draft.data, draft.request_headers).json))
+      answer = RunningDelivery.post(pool, "#{Address.queue(queue)}/messages", draft.data, draft.request_headers)
+      Published.new(**Job.known(Published, answer.json))
     end
 
     # Stores jobs, each a hash with :data and any options of #publish, and returns a BatchResult for each, in order.
@@ -109,7 +111,7 @@ module Fairlead
 
     def publish_part(queue, drafts)
       missing = drafts.size
-      pool.call("POST", "#{Address.queue(queue)}/batch", drafts.map(&:batch_line).join) do |line|
+      RunningDelivery.post(pool, "#{Address.queue(queue)}/batch", drafts.map(&:batch_line).join) do |line|
         missing -= 1
         yield BatchResult.new(**Job.known(BatchResult, line), error: line["error"] && Error.from(line["error"]))
       end

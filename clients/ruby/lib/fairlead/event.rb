@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative "job"
+require_relative "running_delivery"
 
 module Fairlead
   # The agent's answer to an event. +seq+ is its number in the event stream; its jobs have other numbers.
@@ -34,7 +35,7 @@ module Fairlead
     # topic a duplicate for two minutes.
     def emit(topic, data = "", **options)
       draft = Draft.new(data, **options)
-      answer = pool.call("POST", "/v1/events/#{Address.escape(Event.topic_of(topic))}", draft.data, draft.request_headers)
+      answer = RunningDelivery.post(pool, "/v1/events/#{Address.escape(Event.topic_of(topic))}", draft.data, draft.request_headers)
       Emitted.new(**Job.known(Emitted, answer.json))
     end
   end

@@ -6,6 +6,7 @@ require_relative "engine"
 require_relative "helper_process"
 require_relative "kinds"
 require_relative "outcome"
+require_relative "running_delivery"
 
 module Fairlead
   # A capsule, and the block that handles its jobs. Each job runs in a new thread, so no thread-local value reaches a later job.
@@ -55,7 +56,7 @@ module Fairlead
     # Calls the handler, and returns the job's settlement whatever it raises.
     def attempt(message)
       pid = Process.pid
-      call(message)
+      RunningDelivery.with(message.token) { call(message) }
       Outcome.settlement(message, nil)
     rescue Exception => e # rubocop:disable Lint/RescueException -- a handler's exit or stack overflow fails its job, not the worker
       raise unless Process.pid == pid # in a process that the handler has forked, an exit is an exit

@@ -1,0 +1,112 @@
+package conformance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/longtest"
+)
+
+const withFollowUps = withSteps + oneAttempt + ", subscribe: [other]"
+
+func TestAHandlerNamesItsDelivery(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
+	runCases(t, []testCase{{name: "follow-ups name their delivery", queue: withFollowUps, pool: true, run: func(s *scene) {
+		socket, requests := s.recordRequests()
+		s.program.start(s.T, socket, s.queue, 1)
+		s.expectFollowUps(1)
+		s.expectFollowUps(1)
+		var token string // of the running job, which stores a step before it publishes
+		var named []string
+		for _, r := range requests() {
+			if rest, ok := strings.CutPrefix(r.URL.Path, "/v1/messages/"); ok && r.Method == http.MethodPut {
+				token, _, _ = strings.Cut(rest, "/")
+			} else if token != "" && r.Header.Get(api.HeaderDelivery) == token {
+				named = append(named, path.Base(r.URL.Path))
+			}
+		}
+		if want := slices.Repeat([]string{"messages", "batch", "followed"}, 2); !slices.Equal(named, want) {
+			s.Errorf("these requests named the running delivery: %q, want %q", named, want)
+		}
+	}}})
+}
+
+// An older agent refuses the header before it has read a large payload, and then closes the connection.
+func TestAHandlerPublishesToAnOlderAgent(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
+	runCases(t, []testCase{{name: "follow-ups: an older agent", queue: withFollowUps, run: func(s *scene) {
+		s.worker(1)
+		s.expectFollowUps(1)
+		s.expectFollowUps(900_000)
+	}}}, released(t, "85292a10"))
+}
+
+// expectFollowUps runs a job that publishes payloads of the given size, and checks that each job is stored once.
+func (s *scene) expectFollowUps(size int) {
+	s.Helper()
+	before := len(s.jobs(api.JobQuery{}))
+	if job := s.result(s.T, s.queue, fmt.Sprintf(`{"steps":[{"name":"a"}],"follow_up":%d}`, size)); job.State != api.JobDone {
+		s.Fatalf("the job is not done: %+v", job)
+	}
+	await(s.T, "the job and its two follow-ups are listed", func() bool { return len(s.jobs(api.JobQuery{})) == before+3 })
+}
+
+// recordRequests starts a proxy for the agent. It returns the proxy's socket, and a function that lists its requests.
+func (s *scene) recordRequests() (socket string, requests func() []*http.Request) {
+	s.Helper()
+	socket = s.dir + "/proxy.sock"
+	listener, err := net.Listen("unix", socket)
+	if err != nil {
+		s.Fatal(err)
+	}
+	proxy := &httputil.ReverseProxy{
+		Rewrite:   func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", "agent" },
+		Transport: &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", s.socket) }},
+		ErrorLog:  log.New(io.Discard, "", 0),
+	}
+	var mu sync.Mutex
+	var seen []*http.Request
+	server := &http.Server{ReadHeaderTimeout: patience, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		seen = append(seen, r.Clone(r.Context()))
+		mu.Unlock()
+		_ = http.NewResponseController(w).EnableFullDuplex() // a batch is answered while it is sent
+		proxy.ServeHTTP(w, r)
+	})}
+	go func() { _ = server.Serve(listener) }()
+	s.Cleanup(func() { _ = server.Close() })
+	return socket, func() []*http.Request {
+		mu.Lock()
+		defer mu.Unlock()
+		return slices.Clone(seen)
+	}
+}
+
+// followUp is the part of the Go client's conformance program that publishes from a handler.
+func followUp(ctx context.Context, queue, data string) error {
+	c, err := client.NewFromEnvironment()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	_, publishErr := c.Publish(ctx, queue, client.Message{Data: []byte(data), Delay: time.Hour})
+	batchErr := c.PublishBatch(ctx, queue, strings.NewReader(`{"delay":"1h","data":"`+data+`"}`), func(client.BatchLine) error { return nil })
+	_, err = c.Emit(ctx, "followed", client.Message{Data: []byte(data)})
+	return errors.Join(publishErr, batchErr, err)
+}
