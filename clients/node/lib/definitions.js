@@ -1,12 +1,12 @@
 'use strict';
-// Typed jobs. The sender of a value validates its JSON, and sends that JSON unchanged. So the receiver sees a schema's transforms applied once.
+// Typed jobs. The sender of a value validates its JSON, and adds the schema's defaults. The receiver sees its transforms applied once.
 const { builtin } = require('./builtin.js');
 const { inspect, types } = builtin('node:util');
 const { FairleadError, Reject } = require('./errors.js');
-const { encode, readable } = require('./json.js');
 const { byKind } = require('./kinds.js');
 const { wait } = require('./lookup.js');
 const { publish } = require('./publish.js');
+const { encodeTyped, withDefaults } = require('./round-trip.js');
 const { checkSchema, validate } = require('./schemas.js');
 const { signal } = require('./signalling.js');
 const { refuseOptions } = require('./values.js');
@@ -44,8 +44,8 @@ function defineJob(queue, kind, { input, output, ...unknown } = {}) {
       /** @type {(...args: Parameters<import('../index.js').Handler>) => Promise<void>} */
       const run = async (message, context) => {
         const value = await handler(await readPayload(input, message), /** @type {import('../index.js').StepMessage} */ (message), context);
-        const json = await write(output, value, invalidOutput);
-        if (value !== undefined) message.output = JSON.parse(json);
+        const json = await write(output, value, invalidOutput, { allowLoss: !output });
+        if (value !== undefined || json !== 'null') message.output = JSON.parse(json);
       };
       return Object.assign(byKind({ [kind]: run }), { kind });
     },
@@ -55,18 +55,20 @@ function defineJob(queue, kind, { input, output, ...unknown } = {}) {
 }
 
 /**
- * Returns a value as JSON that the schema accepts.
- * @type {(schema: Schema | undefined, value: unknown, refuse: (problem: string) => Error) => Promise<string>}
+ * Returns a value as JSON that the schema accepts. With `allowLoss`, a number such as NaN may become null, as in a plain handler's output.
+ * @type {(schema: Schema | undefined, value: unknown, refuse: (problem: string) => Error, options?: { allowLoss?: boolean }) => Promise<string>}
  */
-async function write(schema, value, refuse) {
-  let json;
+async function write(schema, value, refuse, { allowLoss = false } = {}) {
+  let encoded;
   try {
-    json = encode('it', value, Infinity, readable);
+    encoded = encodeTyped(value);
   } catch (error) {
     throw refuse(/** @type {Error} */ (error).message);
   }
-  if (schema) await validate(schema, JSON.parse(json), refuse);
-  return json;
+  const { json, loss } = encoded;
+  const parsed = schema && await validate(schema, JSON.parse(json), refuse);
+  if (loss && !allowLoss) throw refuse(loss);
+  return schema ? withDefaults(schema, json, parsed) : json;
 }
 
 /** @type {(schema: Schema | undefined, message: import('../index.js').Message) => Promise<any>} */

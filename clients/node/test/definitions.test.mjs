@@ -67,3 +67,27 @@ test('mistakes are refused at once', async () => {
   await assert.rejects(echo.publish(1, { kind: 'other' }), /sets kind itself/);
   await assert.rejects(work('q', [echo.handle(String), echo.handle(String)]), /two handlers have the kind "echo"/);
 });
+
+test('a generated default is sent, beside the fields that the schema strips or converts', async () => {
+  let generated = 0;
+  const Order = schema((lines) => ({ value: lines.map(({ id = ++generated, name, due }) => ({ id, name: name.trim(), due: new Date(due) })) }));
+  const order = defineJob('q', 'order', { input: Order, output: Order });
+  const lines = [{ name: ' a ', due: '2030-01-02', note: 'b' }];
+  const published = await order.publish(lines);
+  assert.deepEqual(JSON.parse(agent.waiting[0].data), [{ id: 1, name: 'a', due: '2030-01-02', note: 'b' }]);
+  await agent.work('q', order.handle(() => lines));
+  assert.deepEqual(await order.result(published), await order.result(published));
+});
+
+test('a value that does not parse to itself is sent as it was given', async () => {
+  for (const transform of [(text) => `${text}!`, (text) => text.split(','), (text) => () => text]) {
+    await defineJob('q', 'k', { input: schema((text) => ({ value: transform(text) })) }).publish('a');
+    assert.equal(`${agent.waiting.at(-1).data}`, '"a"');
+  }
+});
+
+test('a number or a date that would arrive as null is refused', async () => {
+  for (const price of [NaN, Infinity, new Date('soon')]) {
+    await assert.rejects(echo.publish({ lines: [{ price }] }), { code: 'invalid_payload', message: /lines\.0\.price: .*null/ });
+  }
+});

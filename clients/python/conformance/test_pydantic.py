@@ -3,11 +3,12 @@
 import unittest
 from dataclasses import dataclass
 from datetime import date
+from typing import Annotated, Any, Optional, Union
 
 import pydantic
 from fairlead_client import FairleadError, define_job
 from fairlead_client.testing import FakeAgent, message
-from pydantic import AliasChoices, AliasPath, BaseModel, Field, RootModel, computed_field
+from pydantic import AliasChoices, AliasPath, BaseModel, Field, RootModel, SecretStr, computed_field, create_model
 
 
 class Page(BaseModel, extra="forbid", strict=True):
@@ -37,6 +38,22 @@ class Note:
     line_count: int = Field(0, alias="lineCount")
 
 
+Charge, Refund = (create_model(name, amount=(int, ...)) for name in ("Charge", "Refund"))
+
+
+@dataclass
+class Options:
+    cache: Annotated[int, Field(exclude=True)] = 0
+
+
+class Login(BaseModel):
+    token: Annotated[SecretStr, pydantic.PlainSerializer(SecretStr.get_secret_value, return_type=str)]
+    password: SecretStr = Field(SecretStr(""), exclude=True)
+    options: Options
+    url: pydantic.HttpUrl
+    _session: int = 0
+
+
 PAGE = Page(Both=1, Read=2, written=3, b=4, usage=[None, {"tokens": 5}])
 
 
@@ -55,6 +72,25 @@ class TestPydantic(unittest.TestCase):
 
     def test_a_model_reads_its_own_payload(self):
         self.assertEqual(Page.model_validate_json(message(PAGE).data), PAGE)
+
+    def test_a_value_that_would_change_is_refused(self):
+        for annotation, value in (
+            (SecretStr, SecretStr("abc")),
+            (Optional[set[SecretStr]], {SecretStr("abc")}),
+            (dict[str, Any], {"a": SecretStr("abc")}),
+            (Union[Charge, Refund], Refund(amount=5)),
+            (Annotated[str, pydantic.AfterValidator(lambda text: text + "!")], "abc"),
+        ):
+            model = create_model("Order", part=(annotation, ...))
+            with self.subTest(annotation), FakeAgent():
+                with self.assertRaisesRegex(FairleadError, "invalid_payload.* part") as raised:
+                    define_job("q", "k", input=model).publish(model(part=value))
+                self.assertNotIn("abc", str(raised.exception))
+
+    def test_excluded_and_private_fields_may_stay_behind(self):
+        login = create_model("Admin", __base__=Login, level=(int, 1))(token="abc", password="xyz", options=Options(1), url="http://localhost")
+        login._session = 17
+        self.assertEqual(message().step("s", lambda: login, type=Login), Login(token="abc", options=Options(), url="http://localhost"))
 
     def test_a_changed_model_is_validated_at_the_publish(self):
         with FakeAgent(), self.assertRaisesRegex(FairleadError, "invalid_payload.*0.Both: "):

@@ -41,7 +41,8 @@ class JobDefinition(Generic[In, Out]):
     def publish(self, payload: In, *, key: Name | None = "", id: Name | None = "", **options: Any) -> Published:
         """Validate a payload, and store it as JSON. It takes the options of :func:`publish`, except ``kind`` and ``content_type``.
 
-        Raises :class:`FairleadError` with the code ``invalid_payload``, and sends nothing, if the payload does not fit its type.
+        Raises :class:`FairleadError` with the code ``invalid_payload``, and sends nothing, if the payload does not fit its type, or
+        would not arrive as it was sent.
         """
         if fixed := options.keys() & {"kind", "content_type"}:
             raise TypeError(f"a job definition sets {min(fixed)} itself: leave it out")

@@ -6,18 +6,18 @@ import dataclasses
 import json
 import re
 import sys
-import types
 from collections import abc, deque
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
 from functools import partial
 from pathlib import Path, PurePath
-from typing import Any, Callable, Literal, Union, get_args, get_origin, get_type_hints
+from typing import Any, Callable, Literal, get_args, get_origin, get_type_hints
 from uuid import UUID
 
 from . import models
 from .reports import encode
+from .round_trip import UNIONS, changes, union_members
 
 MAX_ISSUES = 10  # of a pydantic model, in one error
 
@@ -30,15 +30,17 @@ class Schema:
 
     def __init__(self, annotation: Any) -> None:
         self._read = _reader(annotation, {})
+        self._members = union_members(annotation)
 
     def read(self, value: Any) -> Any:
         """Return decoded JSON as the type, or raise a ValueError that names the field."""
         return self._read(value, "")
 
     def write(self, value: Any) -> str:
-        """Return a value as JSON that :meth:`read` accepts, or raise a ValueError that names the field."""
+        """Return a value as JSON from which :meth:`read` restores it, or raise a ValueError that names the field."""
         text = encode("it", value, sys.maxsize, bytes_as_text=False, by_alias=True)
-        self.read(json.loads(text))
+        if change := next(changes(value, self.read(json.loads(text)), self._members), None):
+            raise _invalid(*change)
         return text
 
 
@@ -81,7 +83,7 @@ def _reader(annotation: Any, records: dict[Any, Reader]) -> Reader:
         return lambda value, _: value
     if origin is Literal:
         return partial(_read_choice, args)
-    if origin in (Union, getattr(types, "UnionType", Union)):
+    if origin in UNIONS:
         return partial(_read_union, {arg: _reader(arg, records) for arg in args})
     if hasattr(origin, "__supertype__"):  # NewType
         return _reader(origin.__supertype__, records)

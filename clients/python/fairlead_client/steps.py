@@ -336,7 +336,10 @@ class Steps:
             answer = self._store.wait(call.name, _wait_timeout(call, timeout))
             if "value" not in answer:
                 return None, None if answer.get("timed_out") else unix_time(answer["until"])
-        return self._convert(call, schema.read, answer["value"]) if schema else answer["value"], None
+        try:
+            return schema.read(answer["value"]) if schema else answer["value"], None
+        except ValueError as problem:
+            raise self._fail(Reject(f"the value of {call} does not fit its type: {problem}; a stored signal cannot be replaced")) from None
 
     def _waking_time(self, call: _Call, when: Waking) -> float:
         """Return the stored waking time of a sleep, and store it first if the sleep is new."""

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
-from typing import Literal, Optional, Union
+from typing import Any, Literal, Optional, Union
 from uuid import UUID
 
 from fairlead_client import FairleadError, Worker, define_job, publish
@@ -35,6 +35,34 @@ class Summary:
     def __post_init__(self):
         if self.words == -1:
             raise ValueError("words is negative")
+
+
+@dataclass
+class Charge:
+    amount: int
+
+
+@dataclass
+class Refund:
+    amount: int
+
+
+@dataclass
+class Tip(Charge):
+    pass
+
+
+@dataclass
+class Booking:
+    action: Union[Charge, Refund, Tip]  # noqa: UP007 - Python 3.9 evaluates it
+
+
+@dataclass
+class Price:
+    cents: int
+
+    def __post_init__(self):
+        self.cents *= 100
 
 
 class Tone(Enum):
@@ -140,6 +168,40 @@ class TestSchemas(unittest.TestCase):
         ):
             schema = Schema(annotation)
             self.assertEqual(schema.read(json.loads(schema.write(value))), value)
+
+    def test_a_value_that_would_change_is_refused(self):
+        for annotation, value, says in (
+            (Booking, Booking(Refund(5)), "action: .*Refund.*Charge"),
+            (dict[str, list[Booking]], {"a": [Booking(Charge(5)), Booking(Tip(5))]}, "a.1.action: .*Tip.*Charge"),
+            (set[Union[str, date]], {date(2030, 1, 2)}, ".*date.*str"),
+            (list[Optional[float]], [float("nan")], "0: .*float.*None"),
+            (list[float], [2**53 + 1], "0: "),
+            (Price, Price(1), "cents: "),
+            (dict[Union[int, str], int], {1: 1}, "1: .*int.*str"),
+            (dict, {1: "a", "1": "b"}, ".*2 items"),
+        ):
+            with self.subTest(value):
+                self.assertRaisesRegex(ValueError, f"^{says}", Schema(annotation).write, value)
+
+    def test_payloads_outputs_and_steps_are_compared(self):
+        book, refund = define_job("q", "book", input=Booking, output=Booking), Booking(Refund(5))
+        with FakeAgent():
+            self.assertRaisesRegex(FairleadError, "invalid_payload.*action", book.publish, refund)
+        self.assertRaisesRegex(FairleadError, "invalid_output.*action", book.handle(lambda *_: refund), message(Booking(Charge(5)), kind="book"))
+        self.assertRaisesRegex(ValueError, "step 's'.*action", message().step, "s", lambda: refund, type=Booking)
+
+    def test_harmless_changes_are_allowed(self):
+        for annotation, value, arrives in (
+            (Optional[Doc], Scan("a", (Scan("b"),)), Doc("a", [Doc("b")])),
+            (Doc, {"text": "a"}, Doc("a")),
+            (Union[list[float], tuple[float, ...]], (1, 2.5), [1.0, 2.5]),
+            (set[int], [2, 1, 2], {1, 2}),
+            (dict[str, Optional[UUID]], {1: str(UUID(int=1))}, {"1": UUID(int=1)}),
+            (Decimal, 0.1, Decimal("0.1")),
+            (Any, {1: [date(2030, 1, 2), float("nan"), Charge(5)]}, {"1": ["2030-01-02", None, {"amount": 5}]}),
+        ):
+            schema = Schema(annotation)
+            self.assertEqual(schema.read(json.loads(schema.write(value))), arrives)
 
     def test_json_of_other_languages(self):
         self.assertEqual(Schema(datetime).read("2030-01-02T03:04:05.123456789Z"), datetime(2030, 1, 2, 3, 4, 5, 123456, timezone.utc))

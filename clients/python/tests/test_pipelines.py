@@ -44,6 +44,12 @@ class TestPipelines(unittest.TestCase):
         self.assertEqual([review.result(id=name) for name in "ab"], ["Answer(ok=False)", "None"])
         self.assertEqual(sorted(self.agent.charges), [(1, "acme", "read", 7), (2, "acme", "read", 7)])
 
+    def test_a_signal_of_the_wrong_type_rejects_the_job(self):
+        signal("docs", "approval", {"ok": "yes"}, seq=publish("docs").seq)
+        self.agent.work(Worker("docs", lambda message: message.wait_for("approval", timeout="3d", type=Answer)))
+        self.assertEqual([done.result for done in self.agent.settled], ["reject"])
+        self.assertRegex(self.agent.settled[0].reason, "signal 'approval'.*ok: expected a boolean.*cannot be replaced")
+
     def test_a_step_is_stored_although_used_fails(self):
         publish("docs")
         self.agent.work(Worker("docs", lambda message: message.step("read", dict, cost=5, used=lambda page: page["tokens"])))

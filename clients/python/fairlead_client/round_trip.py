@@ -1,0 +1,129 @@
+"""Compares a typed value with what its JSON reads back as.
+
+A value may take the type that its annotation declares, so a tuple may become a list, and a subclass its base class. It may not become
+another member of its union, and its contents may not change.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import sys
+import types
+from collections import deque
+from collections.abc import Iterator, Mapping, Set
+from functools import lru_cache
+from typing import Any, Union, get_args, get_origin, get_type_hints
+
+from .reports import encode
+
+UNIONS = (Union, getattr(types, "UnionType", Union))
+
+_COLLECTIONS = (list, tuple, deque, Set)
+_CHANGED = "it would arrive with another value"
+
+Members = frozenset[type]
+"""The classes that are members of a union anywhere in a field's annotation."""
+
+Changes = Iterator[tuple[str, str]]
+"""The path and a description of each change. A description never quotes a value, which may be a secret."""
+
+
+def union_members(annotation: Any) -> Members:
+    members: set[type] = set()
+    pending, seen = [(annotation, False)], []
+    while pending:
+        part, in_union = entry = pending.pop()
+        if entry in seen:  # an alias can contain itself
+            continue
+        seen.append(entry)
+        if hasattr(part, "__metadata__"):  # Annotated
+            pending.append((part.__origin__, in_union))
+        elif type(part).__name__ == "TypeAliasType":
+            pending.append((part.__value__, in_union))
+        elif origin := get_origin(part):
+            pending += [(argument, origin in UNIONS) for argument in get_args(part)]
+        elif in_union and isinstance(part, type):
+            members.add(part)
+    return frozenset(members)
+
+
+def changes(sent: Any, arrived: Any, members: Members, path: str = "") -> Changes:
+    """Yield the differences that matter between a value and what it reads back as."""
+    if isinstance(sent, Mapping) and isinstance(arrived, Mapping):
+        yield from _mapping_changes(sent, arrived, members, path)
+    elif isinstance(sent, _COLLECTIONS) and isinstance(arrived, _COLLECTIONS):
+        yield from _collection_changes(sent, arrived, members, path)
+    elif hasattr(sent, "get_secret_value"):
+        if sent != arrived and sent.get_secret_value() != arrived:
+            yield path, "the secret would arrive as asterisks: exclude the field, or give it a serializer that reveals the secret"
+    elif isinstance(sent, (int, float)) and isinstance(arrived, (int, float)):
+        if sent != arrived and repr(sent) != repr(arrived):  # NaN is not equal to itself
+            yield path, _CHANGED
+    elif _becomes_other_member(sent, arrived, members):
+        advice = "give the members of its union different JSON, for example with a Literal field"
+        yield path, f"this {type(sent).__name__} would arrive as {type(arrived).__name__}: {advice}"
+    elif (fields := _fields(arrived.__class__)) is not None:
+        for name, own_members in fields.items():
+            if name in (_fields(sent.__class__) or ()):
+                yield from changes(getattr(sent, name, None), getattr(arrived, name, None), own_members, f"{path}.{name}")
+    elif type(sent) is type(arrived) and not _same(sent, arrived):
+        yield path, _CHANGED
+
+
+def _becomes_other_member(sent: Any, arrived: Any, members: Members) -> bool:
+    declared = next((cls for cls in type(sent).__mro__ if cls in members), None)
+    return declared is not None and type(arrived) not in (declared, type(sent)) and (sent == arrived) is not True
+
+
+def _same(sent: Any, arrived: Any) -> bool:
+    """Compare two values of one class. Equality is not enough: arrays lack it, and so do times in the hour that a time zone repeats."""
+    if (sent == arrived) is True:
+        return True
+    try:
+        return encode("it", sent, sys.maxsize) == encode("it", arrived, sys.maxsize)
+    except ValueError:  # only a model's own serializer knows this class
+        return True
+
+
+def _mapping_changes(sent: Mapping[Any, Any], arrived: Mapping[Any, Any], members: Members, path: str) -> Changes:
+    if len(sent) != len(arrived):
+        yield path, f"its {len(sent)} items would arrive as {len(arrived)}"
+    for key, key_in_place in zip(sent, arrived):
+        arrived_key = key if key in arrived else key_in_place
+        yield from changes(key, arrived_key, members, f"{path}.{key}")
+        yield from changes(sent[key], arrived[arrived_key], members, f"{path}.{key}")
+
+
+def _collection_changes(sent: Any, arrived: Any, members: Members, path: str) -> Changes:
+    if isinstance(arrived, Set):
+        for item in sent - arrived if isinstance(sent, Set) else ():
+            if all(any(changes(item, other, members)) for other in arrived):
+                yield from changes(item, next(iter(arrived), None), members, path)
+        return
+    if len(sent) != len(arrived):
+        yield path, f"its {len(sent)} items would arrive as {len(arrived)}"
+    for index, (item, other) in enumerate(zip(sent, arrived)):
+        yield from changes(item, other, members, f"{path}.{index}")
+
+
+@lru_cache(maxsize=1024)
+def _fields(cls: Any) -> dict[str, Members] | None:
+    """Return the fields that a model or a dataclass sends, or None for any other class."""
+    model_fields = getattr(cls, "model_fields", getattr(cls, "__pydantic_fields__", None))
+    if model_fields is not None:
+        return {name: union_members(field.annotation) for name, field in model_fields.items() if not _is_excluded(field)}
+    if not dataclasses.is_dataclass(cls):
+        return None
+    try:
+        hints = get_type_hints(cls, include_extras=True)
+    except NameError:  # inside a model, pydantic also resolves local names
+        hints = {}
+    return {
+        field.name: union_members(hints.get(field.name))
+        for field in dataclasses.fields(cls)
+        if not field.name.startswith("_") and not any(map(_is_excluded, (field.default, *getattr(hints.get(field.name), "__metadata__", ()))))
+    }
+
+
+def _is_excluded(field: object) -> bool:
+    return getattr(field, "exclude", None) is True or callable(getattr(field, "exclude_if", None))
