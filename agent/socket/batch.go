@@ -40,6 +40,7 @@ type batch struct {
 	inFlightBytes *semaphore.Weighted // limits the bytes being stored
 	window        *window             // limits the lines being stored
 	lines         chan *batchLine     // sent by readLines, received by writeResults
+	token         string              // of the delivery that the request names, or ""
 
 	compressed bool // the body is decompressed while it is read
 	sawLine    bool // at least one line has been parsed
@@ -76,6 +77,7 @@ func (x *exchange) handleBatch() (any, error) {
 		ahead = min(ahead, x.r.ContentLength/2) // a line takes at least two bytes
 	}
 	b := &batch{exchange: x, compressed: packed, inFlightBytes: semaphore.NewWeighted(maxBatchBytes), window: newWindow(), lines: make(chan *batchLine, ahead)}
+	b.token = x.takeDelivery()
 	ctx, cancel := context.WithCancel(x.workCtx)
 	defer cancel()
 	var writeErr error
@@ -146,6 +148,7 @@ func (b *batch) parse(l *batchLine) broker.Publication {
 		return broker.Publication{}
 	}
 	b.warnMissingKey(&p)
+	p.FromHandler = b.isRunning(b.token) // the batch can outlast the delivery
 	return p
 }
 

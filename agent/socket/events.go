@@ -35,6 +35,7 @@ func (x *exchange) handleEmit() (any, error) {
 	}
 	subscribers := x.Events.Subscribers(topic)
 	x.queue = strictestPayloadLimit(subscribers)
+	token := x.takeDelivery()
 	d, err := readEvent(x.r.Header, subscribers)
 	if err != nil {
 		return nil, err
@@ -54,7 +55,7 @@ func (x *exchange) handleEmit() (any, error) {
 		return nil, err
 	}
 	x.warnLookalikeHeaders()
-	d.Kind = topic
+	d.Kind, d.FromHandler = topic, x.isRunning(token)
 	// The event has arrived in full, so store it even if the client disconnects now.
 	receipt, err := x.Events.Emit(x.workCtx, d.Publication, subscribers)
 	if err != nil {

@@ -31,12 +31,30 @@ func payloadTooLarge(q *config.Queue, limit int64) *api.Error {
 	return newError(api.CodePayloadTooLarge, "a job of queue %s is limited to %d bytes: store the data elsewhere and publish a reference to it, or raise %s", q.Name, limit, setting)
 }
 
+// takeDelivery returns the token by which a publisher names its running job, or "". It removes that header from the
+// request, because it is not a field of the new job.
+func (x *exchange) takeDelivery() string {
+	token := x.r.Header.Get(api.HeaderDelivery)
+	x.r.Header.Del(api.HeaderDelivery)
+	return token
+}
+
+// isRunning reports whether token belongs to a delivery that this agent holds, and that may go on.
+func (x *exchange) isRunning(token string) bool {
+	if token == "" || x.Book == nil {
+		return false
+	}
+	_, status := x.Book.Find(token)
+	return status == api.StatusOK
+}
+
 // handlePublish stores the request body as one job in the queue.
 func (x *exchange) handlePublish() (any, error) {
 	if err := x.authorizePublish(); err != nil {
 		return nil, err
 	}
 	d := newDraft(x.queue)
+	d.FromHandler = x.isRunning(x.takeDelivery())
 	if err := d.readHeaders(x.r.Header); err != nil {
 		return nil, err
 	}
