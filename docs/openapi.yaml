@@ -1195,8 +1195,6 @@ components:
     StepName: {name: name, in: path, required: true, description: "of a step or a signal, within its job: percent-encoded UTF-8 of up to 128 bytes", schema: {type: string, minLength: 1}}
     Key: {name: key, in: path, required: true, description: "tenant key, percent-encoded; nothing at all (keys//pause) is the tenant of messages without a key", schema: {type: string}}
     KindName: {name: kind, in: path, required: true, description: "a kind of job, matched exactly: percent-encoded UTF-8 of up to 128 bytes", schema: {type: string, minLength: 1}}
-        cause: {$ref: "#/components/schemas/Cause"}
-    Cause: {description: "what happened. error makes an ack or a reject count as a failed attempt. The other two get the queue's unknown_kind_grace", enum: [error, unknown_kind, invalid_payload]}
     PauseReason: {name: reason, in: query, description: "stored and shown with the pause; up to 256 bytes", schema: {type: string, maxLength: 256}}
     From: {name: From, in: header, description: "the user's name, which is not verified. Every change through the admin socket accepts and logs it", schema: {type: string}}
     Topic: {name: topic, in: path, required: true, description: "percent-encoded UTF-8 of up to 256 bytes; no character is a wildcard", schema: {type: string, minLength: 1}}
@@ -1485,6 +1483,8 @@ components:
         progress: {description: "of extend and of a pause: any JSON value of up to 1 KiB"}
         pause: {$ref: "#/components/schemas/PauseReason", description: "marks a snooze of one job as a pause. give_way, stopping and budget need the delay 0s"}
         no_work: {type: boolean, description: "of the pause sleep: the run has begun no new step, and is refunded"}
+        cause: {$ref: "#/components/schemas/Cause"}
+    Cause: {description: "what happened. error makes an ack or a reject count as a failed attempt. The other two get the queue's unknown_kind_grace", enum: [error, unknown_kind, invalid_payload]}
     PauseReason: {description: why a job pauses between its steps, enum: [sleep, give_way, stopping, budget, signal]}
     SettleResult:
       type: object
