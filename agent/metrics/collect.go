@@ -208,6 +208,9 @@ func (m *Metrics) collectSamples(out sink) {
 		if sharesStorage[s.Name] {
 			collectAtShare(out, s.QueueStatus)
 		}
+		for _, k := range s.Controls.PausedKinds {
+			out.add(kindPaused, 1, s.Name, k.Kind)
+		}
 		out.count(deadLetters, s.Dead, s.Name)
 		out.count(lostJobs, s.Lost, s.Name)
 		out.count(memoryNeeded, uint64(s.MemoryNeededBytes), s.Name)

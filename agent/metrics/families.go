@@ -92,6 +92,7 @@ var (
 	silence     = gauge("fairlead_app_silence_seconds", "The longest time that a running job has gone without a lease extension.", "queue")
 	kindSettled = counter("fairlead_kind_settled_total", "Ended deliveries of jobs that have a kind, with the results of fairlead_settled_total. After 200 kinds in a queue, the rest share the kind (other).", "queue", "kind", "result")
 	kindSeconds = counter("fairlead_kind_seconds_total", "Worker time of those deliveries. A delivery counts when it ends.", "queue", "kind")
+	kindPaused  = gauge("fairlead_kind_paused", "1 for each kind that an operator has paused. Other kinds have no series.", "queue", "kind")
 
 	failing = gauge("fairlead_capsule_failing", "1 while the capsule's last attempts have all failed. The setting failing_after sets their number.", "capsule")
 	limited = gauge("fairlead_capsule_limited", "1 while workers have free handlers that the capsule's concurrency keeps idle.", "capsule")

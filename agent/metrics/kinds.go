@@ -38,13 +38,13 @@ func (c *kindCounters) add(kind string, how delivery.Result, held time.Duration)
 	t.seconds += held.Seconds()
 }
 
-// collect exports the counters. Acks and nacks start at zero, so that a kind's first failures show in a rate. Rarer
-// results appear with their first delivery, which keeps the number of series low.
+// collect exports the counters. Acks, nacks and rejects start at zero, so that a kind's first failures show in a rate.
+// Rarer results appear with their first delivery, which keeps the number of series low.
 func (c *kindCounters) collect(out sink, queue string) {
 	for kind, t := range c.snapshot() { // order does not matter
 		out.add(kindSeconds, t.seconds, queue, kind)
 		for how := delivery.Acked; how <= delivery.Revoked; how++ {
-			if n := t.endings[how]; n > 0 || how == delivery.Acked || how == delivery.Nacked {
+			if n := t.endings[how]; n > 0 || how == delivery.Acked || how == delivery.Nacked || how == delivery.Rejected {
 				out.count(kindSettled, n, queue, kind, how.String())
 			}
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/delivery"
+	"github.com/fairlead/fairlead/agent/overview"
 )
 
 func endJobOfKind(m *Metrics, level int, kind string, how delivery.Result) {
@@ -35,6 +36,15 @@ func TestKindsAreCountedUpToALimit(t *testing.T) {
 	if n := len(all["fairlead_kind_seconds_total"].Metric); n != api.MaxKinds+1 {
 		t.Errorf("%d kinds have a series", n)
 	}
+}
+
+func TestAPausedKindIsExported(t *testing.T) {
+	m, _ := newMetrics(0)
+	status := &api.QueueStatus{Controls: api.QueueControls{PausedKinds: []api.PausedKind{{Kind: "mail"}}}}
+	status.Name = "jobs"
+	m.o.Source = &fake{samples: []overview.Sample{{QueueStatus: status, At: time.Now()}}}
+	all, _ := scrape(t, m)
+	want(t, all, 1, "fairlead_kind_paused", "queue=jobs", "kind=mail")
 }
 
 // failingFake is a fake with one failing ad hoc capsule.

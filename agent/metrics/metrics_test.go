@@ -257,7 +257,9 @@ func TestTheDocumentationListsThemAll(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		m, b := newMetrics(2)
-		m.o.Source = &fake{testSamples()}
+		samples := testSamples()
+		samples[0].Controls.PausedKinds = []api.PausedKind{{Kind: "mail"}}
+		m.o.Source = &fake{samples}
 		m.o.Replicas = func(string) (int, int, bool) { return 0, 0, true }
 		endJobOfKind(m, 0, "mail", delivery.Acked)
 		b.Refused.Add("jobs", "max_messages")

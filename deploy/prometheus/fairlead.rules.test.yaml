@@ -397,11 +397,40 @@ tests:
         alertname: FairleadDeliveriesFail
         exp_alerts:
           - {exp_labels: {severity: "warning", job: "fairlead", queue: "jobs"}, exp_annotations: {summary: '40% of the deliveries of queue jobs fail', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleaddeliveriesfail'}}
+  - name: FairleadKindFails
+    interval: 1m
+    input_series:
+      - {series: 'fairlead_kind_settled_total{job="fairlead",instance="a:9464",queue="jobs",kind="rare",result="reject"}', values: '0x59 1x59 2x59 3x59'}
+      - {series: 'fairlead_kind_settled_total{job="fairlead",instance="a:9464",queue="jobs",kind="broken",result="nack"}', values: '0x99 0+1x140'}
+      - {series: 'fairlead_kind_settled_total{job="fairlead",instance="a:9464",queue="jobs",kind="broken",result="ack"}', values: '0+1x99 99x140'}
+      - {series: 'fairlead_kind_settled_total{job="fairlead",instance="a:9464",queue="jobs",kind="flaky",result="nack"}', values: '0+1x240'}
+      - {series: 'fairlead_kind_settled_total{job="fairlead",instance="a:9464",queue="jobs",kind="flaky",result="ack"}', values: '0+9x240'}
+    alert_rule_test:
+      - {eval_time: 2h, alertname: FairleadKindFails, exp_alerts: []}
+      - eval_time: 200m
+        alertname: FairleadKindFails
+        exp_alerts:
+          - {exp_labels: {severity: "warning", job: "fairlead", queue: "jobs", kind: "broken"}, exp_annotations: {summary: 'Every job of kind broken in queue jobs fails', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadkindfails'}}
+          - {exp_labels: {severity: "warning", job: "fairlead", queue: "jobs", kind: "rare"}, exp_annotations: {summary: 'Every job of kind rare in queue jobs fails', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadkindfails'}}
+  - name: FairleadKindPaused
+    interval: 1m
+    input_series:
+      - {series: 'fairlead_kind_paused{job="fairlead",instance="a:9464",queue="jobs",kind="mail"}', values: '1x100 stale 1x200'}
+      - {series: 'fairlead_kind_paused{job="fairlead",instance="a:9464",queue="jobs",kind="sms"}', values: '1x100 stale'}
+    alert_rule_test:
+      - {eval_time: 3h, alertname: FairleadKindPaused, exp_alerts: []}
+      - eval_time: 250m
+        alertname: FairleadKindPaused
+        exp_alerts:
+          - {exp_labels: {severity: "info", job: "fairlead", queue: "jobs", kind: "mail"}, exp_annotations: {summary: 'Kind mail of queue jobs has been paused for four hours', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadkindpaused'}}
   - name: FairleadCapsuleFailing
     interval: 1m
     input_series:
       - {series: 'fairlead_capsule_failing{job="fairlead",instance="a:9464",capsule="main"}', values: '1x10'}
       - {series: 'fairlead_capsule_failing{job="fairlead",instance="b:9464",capsule="main"}', values: '1 1 1 0 1 1 1 0 1 1 1'}
+      - {series: 'fairlead_settled_total{job="fairlead",instance="a:9464",queue="jobs",result="nack"}', values: '0+60x10'}
+      - {series: 'fairlead_capsule_failing{job="fairlead",instance="c:9464",capsule="main"}', values: '0x4 1x5'}
+      - {series: 'fairlead_settled_total{job="fairlead",instance="c:9464",queue="jobs",result="nack"}', values: '0x4 30 75x4'}
     alert_rule_test:
       - {eval_time: 4m, alertname: FairleadCapsuleFailing, exp_alerts: []}
       - eval_time: 10m

@@ -196,6 +196,14 @@ groups:
         annotations:
           summary: Queue {{ $labels.queue }} has been paused for four hours
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadpaused
+      - alert: FairleadKindPaused
+        # The series has a gap while the queue cannot be sampled, which must not restart the four hours.
+        expr: max by (job, namespace, queue, kind) (max_over_time(fairlead_kind_paused[5m])) == 1
+        for: 4h
+        labels: {severity: info}
+        annotations:
+          summary: Kind {{ $labels.kind }} of queue {{ $labels.queue }} has been paused for four hours
+          runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadkindpaused
       - alert: FairleadUnusableMetadata
         expr: sum by (job, namespace) (increase(fairlead_unusable_weights_total[15m])) > 0
         for: 1m
@@ -215,9 +223,23 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the deliveries of queue {{ $labels.queue }} fail"
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleaddeliveriesfail
+      - alert: FairleadKindFails
+        # Three failures without a success, in an hour or, for a rarer kind, in a day. The bound allows for extrapolation.
+        expr: |
+          (sum by (job, namespace, queue, kind) (increase(fairlead_kind_settled_total{result=~"nack|reject|timeout|expired|session_lost"}[1h])) > 2.5
+          unless sum by (job, namespace, queue, kind) (increase(fairlead_kind_settled_total{result="ack"}[1h])) > 0)
+          or (sum by (job, namespace, queue, kind) (increase(fairlead_kind_settled_total{result=~"nack|reject|timeout|expired|session_lost"}[1d])) > 2.5
+          unless sum by (job, namespace, queue, kind) (increase(fairlead_kind_settled_total{result="ack"}[1d])) > 0)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Every job of kind {{ $labels.kind }} in queue {{ $labels.queue }} fails
+          runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadkindfails
       - alert: FairleadCapsuleFailing
-        # A run of bad jobs also sets the flag at a healthy worker, until its next ack.
-        expr: fairlead_capsule_failing == 1
+        # A run of bad jobs also sets the flag at a healthy worker, for up to five minutes. So the failures must go on.
+        expr: |
+          fairlead_capsule_failing == 1
+          unless on (job, instance) sum by (job, instance) (increase(fairlead_settled_total{result=~"nack|reject|timeout|expired|session_lost"}[3m])) == 0
         for: 5m
         labels: {severity: warning}
         annotations:
