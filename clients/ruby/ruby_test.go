@@ -25,6 +25,8 @@ var specialSuites = []suite{
 	{"recurrence", "minitest fugit activesupport", false, ""},
 	{"grace", "minitest activejob", true, ""},
 	{"grace", "minitest activejob", true, "7.2"},
+	{"incidents", "minitest activejob", true, ""},
+	{"incidents", "minitest activejob", true, "7.2"},
 	{"plans", "minitest activejob", false, ""},
 	{"give_way", "minitest activejob", true, ""},
 	{"give_way", "minitest activejob", true, "7.2"},

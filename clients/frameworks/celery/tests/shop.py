@@ -31,6 +31,8 @@ def make(settings):
         app.conf.task_queues = [Queue("celery"), Broadcast("everyone")]
     if name := settings.get("new_task"):
         app.task(name=name, shared=False)(deployed)
+    if settings.get("note_deliveries"):
+        note_deliveries()
     if extension := settings.get("extension"):
         getattr(extensions, extension)(app)
     return app
@@ -100,6 +102,51 @@ def bare_retry(task):
     """Retry once, with other headers."""
     if not task.request.retries:
         raise task.retry(countdown=0, headers={"other": "header"})
+
+
+@shared_task(name="fragile", bind=True, throws=(KeyError,))
+def fragile(task, label, gate=None, needs=None, countdown=None):
+    """Fail in a worker with the setting "sick", and while the file that it needs is missing."""
+    note(label, "start")
+    if task.app.conf.get("sick") or needs and not Path(os.environ["SHOP_FOLDER"], needs).exists():
+        try:
+            raise ConnectionError("no database")
+        except ConnectionError:
+            if countdown:
+                task.retry(countdown=countdown)
+            raise
+    wait_for(gate)
+    if label == "expected":
+        raise KeyError(label)
+    return label
+
+
+@shared_task(name="stubborn", autoretry_for=(ConnectionError,), default_retry_delay=3600)
+def stubborn(label, needs):
+    return fragile.run(label, needs=needs)
+
+
+@shared_task(name="publisher", bind=True)
+def publisher(task):
+    """Publish a job without Celery."""
+    from fairlead_client import publish
+
+    publish("spare", "", kind="plain", delay=3600, socket=task.app.conf.broker_url.removeprefix("fairlead://"))
+
+
+def note_deliveries():
+    """Note the kind of each publish, with the delivery that it names."""
+    from fairlead_client.connection import Connection
+
+    call = Connection.call
+
+    def noting(self, method, path, *args, **kwargs):
+        if path.endswith("/messages"):
+            note(args[1]["Fairlead-Kind"], "publish", delivery=args[1].get("Fairlead-Delivery"))
+        return call(self, method, path, *args, **kwargs)
+
+    Connection.call = noting
+    signals.task_received.connect(lambda request, **_: note(request.name, "received", delivery=request.message.delivery_tag), weak=False)
 
 
 @shared_task(name="total")

@@ -177,7 +177,7 @@ class World(unittest.TestCase):
         until(f"{queue} is empty", lambda: not any(map(self.status(queue).get, ("waiting", "in_flight", "delayed"))))
 
     def admin(self, method, path, body=None):
-        return json.loads(shared(str(self.folder / "admin.sock")).call(method, path, json.dumps(body).encode() if body else b""))
+        return json.loads(shared(str(self.folder / "admin.sock")).call(method, path, json.dumps(body).encode() if body else b"") or "null")
 
     def last_error(self, job):
         return self.admin("GET", f"/v1/queues/{job.queue}/dead/{job.seq}")["last_error"]

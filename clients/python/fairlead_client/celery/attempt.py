@@ -4,13 +4,15 @@
 the task                                   its job
 =========================================  ==========================================================
 succeeds, retries, is ignored or revoked   ack
+raises what it lists in ``throws``         ack
 fails, or is rejected                      reject: a dead letter
 is requeued or interrupted, with late ack  nack: another attempt, or after the last one a dead letter
 is interrupted, with early ack             reject, because it must not run twice
 never reached the pool                     snooze: no attempt is used
 =========================================  ==========================================================
 
-Whatever becomes a dead letter here also gets a final state in the result backend.
+Whatever becomes a dead letter here also gets a final state in the result backend. An ack or a reject that follows an unexpected error
+has the cause "error", so that the agent counts the failure.
 
 Celery's versions differ in what they make of a rejection or a crash. A request announces its decision with an event, even if events are
 off. So an attempt follows that event, and only records a failure that Celery has not.
@@ -42,8 +44,8 @@ from kombu.utils.encoding import safe_repr
 from ..failure import MAX_REASON, MAX_SUMMARY, cut
 from .errors import Unavailable
 from .feed import Job
+from .running import on_behalf_of
 from .startup import has_own_strategy
-from .tenants import acting_for
 
 log = logging.getLogger("fairlead_client")
 
@@ -66,6 +68,7 @@ class Attempt:
         self._claim = claim
         self._forget = forget
         self._requeued = False
+        self._raised = False  # the task itself has raised, and not the pool
         self._events: set[str] = set()  # the types that the request has announced
         self._killed = False  # at the queue's timeout
         for name in HOOKS:
@@ -96,7 +99,7 @@ class Attempt:
             raise TaskRevokedError(self._request.id)  # on which the worker frees the pool's slot
         self.submitted = True
         try:
-            with acting_for(self._request.message.headers):
+            with on_behalf_of(self._request.message):
                 result = execute(*args, **kwargs)
         except BaseException as problem:
             self._end(problem, stored=False)
@@ -130,15 +133,16 @@ class Attempt:
         problem = info.exception.exc if isinstance(info.exception, _WRAPPER) else info.exception
         try:
             if not self._killed:
-                with acting_for(self._request.message.headers):
+                with on_behalf_of(self._request.message):
                     on_failure(info, *args, **kwargs)
         finally:
-            if kwargs.get("return_ok") or not isinstance(problem, TimeLimitExceeded):  # else it still runs, and on_timeout follows
+            self._raised = bool(kwargs.get("return_ok"))
+            if self._raised or not isinstance(problem, TimeLimitExceeded):  # else it still runs, and on_timeout follows
                 self._end(get_pickled_exception(problem), info.traceback, stored=not isinstance(problem, Reject))
 
     def _on_timeout(self, on_timeout: Callable[..., Any], soft: bool, timeout: float) -> None:
         try:
-            with acting_for(self._request.message.headers):
+            with on_behalf_of(self._request.message):
                 on_timeout(soft, timeout)
         finally:
             if not soft:
@@ -187,7 +191,7 @@ class Attempt:
             self._forget(self)
         if not self.started or self._job.settled:
             return
-        with suppress(NotImplementedError), acting_for(request.message.headers):
+        with suppress(NotImplementedError), on_behalf_of(request.message):
             if reason == "cancelled":
                 request.terminate(self._pool)
             elif reason == "timeout":  # not terminate, which reports the task as revoked although another attempt may follow
@@ -213,15 +217,29 @@ class Attempt:
             problem = WorkerLostError(f"the task was interrupted by {problem!r}")
         recovered = "task-succeeded" in self._events or "task-retried" in self._events  # even if its process has crashed
         if problem is None or recovered or isinstance(problem, (Retry, Ignore)) or request._already_revoked:
+            self._job.settle("ack", **self._retried_error(problem, traceback))
+        elif self._raised and stored and not self._requeued and self._expects(problem):
             self._job.settle("ack")
         else:
             refused = isinstance(problem, Reject) and not isinstance(problem.reason, Unavailable)  # else its retry could not be sent
             again = request.task.acks_late and (self._requeued or not stored and not refused)
             if (self._requeued or not stored) and "task-failed" not in self._events and self._is_final(again):
                 self._store_failure(problem, traceback)
-            self._job.settle("nack" if again else "reject", reason=_reason(problem, traceback))
+            cause = {"cause": "error"} if self.submitted and not again and not refused else {}
+            self._job.settle("nack" if again else "reject", reason=_reason(problem, traceback), **cause)
         state.task_ready(request)
         self._release()
+
+    def _expects(self, problem: BaseException) -> bool:
+        return isinstance(problem, self._request.task.throws or ())
+
+    def _retried_error(self, problem: BaseException | None, traceback: str | None) -> dict[str, str]:
+        """Return the fields that make an ack count as a failure, if Celery retries the task because of an error. A task that polls has none."""
+        error = problem if "task-retried" in self._events else None  # Celery can also retry a crash
+        if isinstance(problem, Retry):
+            handling = "During handling of the above exception" in (traceback or "")  # only this text leaves a child process
+            error = get_pickled_exception(problem.exc) or (problem if handling else None)
+        return {} if error is None or self._expects(error) else {"cause": "error", "reason": _reason(error, traceback)}
 
     def _is_final(self, again: bool) -> bool:
         """Report whether this delivery has to store the task's failure."""
@@ -259,7 +277,7 @@ class Attempt:
         info = _exception_info(problem)
         traceback = traceback or info.traceback
         try:
-            with acting_for(request.message.headers):
+            with on_behalf_of(request.message):
                 request.task.backend.mark_as_failure(request.id, problem, traceback, request=request._context, store_result=request.store_errors)
                 signals.task_failure.send(
                     sender=request.task, task_id=request.id, exception=problem, args=request.args, kwargs=request.kwargs,

@@ -23,6 +23,7 @@ from .inbox import Inbox
 from .listeners import Listener, is_broadcast, topic_for, topics_of
 from .outgoing import declaring_to_publish, sending, stop_declaring, store
 from .routes import Routes, destination
+from .running import TOKEN
 from .tenants import TENANT, Call
 
 log = logging.getLogger("fairlead_client")
@@ -240,7 +241,7 @@ class Channel(virtual.Channel):
 
     def _message(self, job: Job) -> Any:
         envelope = read_envelope(job.message.data)
-        envelope["properties"]["delivery_tag"] = job.message.token
+        envelope["properties"]["delivery_tag"] = envelope["properties"][TOKEN] = job.message.token
         if job.message.attempt > 1:
             envelope["properties"]["delivery_info"]["redelivered"] = True
         if job.message.key:  # the queue's key_from may have found it

@@ -17,6 +17,9 @@ Envelope = dict[str, Any]
 MAX_DELAY = 364 * 86400.0
 """Seconds, just below the agent's limit. A worker snoozes a task whose ETA is later still."""
 
+RETRY_HEADER = "x-fairlead-retry"
+"""Marks a delayed job as a retry, which an operator can wake before its ETA."""
+
 _encoder = JSONEncoder(separators=(",", ":"))
 
 

@@ -53,9 +53,9 @@ class Job:
         if settlement := skipped(self.message, self._received):
             self.feed.settle(settlement)
 
-    def give_back(self, reason: str, delay: float = SOON) -> None:
+    def give_back(self, reason: str, delay: float = SOON, **fields: object) -> None:
         """Return a job that has not started, without using an attempt."""
-        self.settle("snooze", delay=spelled(delay), cost=0, reason=reason)
+        self.settle("snooze", delay=spelled(delay), cost=0, reason=reason, **fields)
 
 
 class Feed(Crew):

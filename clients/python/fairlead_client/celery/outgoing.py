@@ -17,7 +17,7 @@ from kombu import Producer
 
 from ..adapter.queues import Queue
 from ..adapter.tenants import read
-from .envelope import MAX_DELAY, Envelope, due, own_body, write_envelope
+from .envelope import MAX_DELAY, RETRY_HEADER, Envelope, due, own_body, write_envelope
 from .locks import assign_lock
 from .options import DRIVER, Options, check_backend
 from .tenants import PLAN, TENANT, Call, assign, parent
@@ -92,6 +92,8 @@ def store(options: Options, queue: str, envelope: Envelope, call: Call | None) -
         eta, now = due(task), time.time()
         if eta is not None and eta > now:
             job["at"] = datetime.fromtimestamp(min(eta, now + MAX_DELAY), timezone.utc)
+            if headers.get("retries") and eta < now + MAX_DELAY:
+                job["headers"] = {RETRY_HEADER: "1"}
     elif properties.get("expiration"):
         job["ttl"] = max(int(properties["expiration"]), 1) / 1000
 

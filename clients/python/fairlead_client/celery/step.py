@@ -18,7 +18,7 @@ from ..errors import FairleadError
 from ..failure import MAX_REASON, cut
 from . import startup
 from .attempt import Attempt
-from .envelope import MAX_DELAY, due
+from .envelope import MAX_DELAY, RETRY_HEADER, due
 from .errors import Unavailable, translated
 from .feed import Demand, Job
 from .grace import delay_in_grace
@@ -140,13 +140,15 @@ class Step(bootsteps.StartStopStep):
 
     def admits(self, job: Job, message: Any) -> bool:
         early = (due(message.headers) or 0) - time.time()
+        if early > 0 and RETRY_HEADER in job.message.headers:  # an operator has woken it
+            message.headers["eta"], early = None, 0
         if early > MAX_EARLY:
             job.give_back("its ETA has not come", min(early, MAX_DELAY))
         elif job.message.attempt > 1 and any(attempt.is_of(job) for attempt in list(self._attempts)):
             job.give_back("an earlier attempt still runs in this worker", STILL_RUNS)
         elif (unknown := self._unknown_task(message)) and (delay := delay_in_grace(job.message, self._channel.options.socket)):
             log.warning("%r waits for a worker that knows its task: %s", job.message, unknown)
-            job.give_back(cut(unknown, MAX_REASON), delay)
+            job.give_back(cut(unknown, MAX_REASON), delay, cause="unknown_kind")
         return not job.settled
 
     def _unknown_task(self, message: Any) -> str:

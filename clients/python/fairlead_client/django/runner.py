@@ -16,6 +16,7 @@ from django.core.cache import close_caches
 from django.db import close_old_connections, reset_queries
 from django.tasks import Task, TaskContext, TaskResult, TaskResultStatus
 from django.tasks.base import TaskError
+from django.tasks.exceptions import InvalidTask
 from django.tasks.signals import task_finished, task_started
 from django.utils import timezone
 from django.utils.json import normalize_json
@@ -23,7 +24,7 @@ from django.utils.json import normalize_json
 from ..adapter import tenants
 from ..errors import FairleadError, Reject, RetryAfter
 from ..messages import Message
-from ..outcome import requested
+from ..outcome import requested, with_cause
 from ..steps import run_handler
 from . import plans, results
 from .backend import Backend
@@ -58,7 +59,12 @@ class Runner:
             log.error("%r is not a Django task: %s", message, problem)
             raise Reject(f"this job is not a Django task: {problem}") from None
         # What fails before the task starts is retried: during a deploy, another worker may know the task already.
-        result = results.of_envelope(envelope, message.id, self._backend.alias)
+        try:
+            result = results.of_envelope(envelope, message.id, self._backend.alias)
+        except InvalidTask as problem:
+            if isinstance(problem.__cause__, ImportError):
+                with_cause(problem, "unknown_kind")
+            raise
         history = self._backend.config.queue_names.get(envelope.queue).definition.get("history")
         _message.set(message)
         reset_queries()
@@ -100,7 +106,9 @@ class Runner:
         if timed_out:  # the queue's backoff applies
             raise problem
         reason = results.reason(problem)
-        raise (RetryAfter(delay, reason) if retried else Reject(reason)) from None
+        if retried:
+            raise RetryAfter(delay, reason) from None
+        raise (Reject(reason) if verdict else with_cause(Reject(reason), "error")) from None
 
     def _finish(self, result: TaskResult, status: TaskResultStatus) -> None:
         results.update(result, status=status, finished_at=timezone.now())

@@ -54,6 +54,9 @@ class Agent
   def schedules(name) = get("admin", "/v1/queues/#{name}/schedules")["schedules"]
   def workers = get("admin", "/v1/workers")["workers"]
   def dead_letter(name, seq) = JSON.parse(get("admin", "/v1/queues/#{name}/dead/#{seq}")["data"])
+  def capsules = get("admin", "/v1/status")["capsules"]
+  def wake_all(name) = request("admin", "POST", "/v1/queues/#{name}/wake", JSON.generate(all: true))["woken"]
+  def control_kind(name, kind, action) = request("admin", "POST", "/v1/queues/#{name}/kinds/#{kind}/#{action}", "")
   def retry_dead(name, id) = request("admin", "POST", "/v1/queues/#{name}/dead/retry", JSON.generate(id:))
 
   def queue(name)

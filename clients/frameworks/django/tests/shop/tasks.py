@@ -7,12 +7,14 @@ import time
 from pathlib import Path
 
 from asgiref.sync import sync_to_async
+from django.conf import settings
 from django.db import connection
 from django.dispatch import receiver
 from django.tasks import task
 from django.tasks.signals import task_finished, task_started
 
-from fairlead_client import RetryAfter, Snooze
+from fairlead_client import Reject, RetryAfter, Snooze
+from fairlead_client.delivery import delivery_header
 from fairlead_client.django import current_message
 
 
@@ -51,6 +53,30 @@ def gated(value, gate="open", **_):
     note("ran", value)
     wait_at(gate)
     return value
+
+
+@task
+def fragile():
+    if getattr(settings, "SICK", False):
+        raise ConnectionError("no database")
+    wait_at("open")
+
+
+@task
+def unwanted():
+    raise Reject("no such order")
+
+
+@task
+def patient():
+    if current_message().attempt == 1:
+        raise RetryAfter(3600)
+
+
+@task
+async def names_delivery():
+    """Report whether a publish would name this delivery, on the way that aenqueue takes."""
+    return await sync_to_async(delivery_header)() == {"Fairlead-Delivery": current_message().token}
 
 
 @task

@@ -10,6 +10,7 @@ module Fairlead
       WEIGHT = "fairlead_weight" # a delivery does not carry its weight, so the payload does
       PLAN = "fairlead_plan" # nor its plan
       PLACED = "fairlead_placed" # marks a payload whose queue_name is the agent's, which queue_names must not map
+      RETRY_HEADERS = { "x-fairlead-retry" => "1" }.freeze # lets an operator wake the delayed job
       MAX_KIND = 128 # bytes
       MAX_LEVELS = 100
 
@@ -33,7 +34,7 @@ module Fairlead
         identity = identity_of(job, timestamp)
         job.provider_job_id = @data["provider_job_id"] = identity[:id]
         @message = {
-          data: JSON.generate(data, max_nesting: false), content_type: "application/json",
+          data: JSON.generate(data, max_nesting: false), content_type: "application/json", **retry_mark(job, timestamp),
           **identity, kind: Failure.cut(job.class.name.to_s, MAX_KIND), at: timestamp, **tenant.to_h.slice(:key, :weight, :plan)
         }
       end
@@ -68,6 +69,8 @@ module Fairlead
       def identity_of(job, timestamp)
         { id: job.job_id, dedup: :none, **Lock.options(job, queue, delayed: timestamp.to_f > Time.now.to_f) }
       end
+
+      def retry_mark(job, timestamp) = timestamp && Execution.current&.runs?(job) ? { headers: RETRY_HEADERS } : {}
 
       def priority_of(job)
         priority = job.priority

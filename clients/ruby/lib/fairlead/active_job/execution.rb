@@ -43,9 +43,10 @@ module Fairlead
         data = data.merge(NO_ATTEMPTS).deep_dup if @message.dead_retry?
         ::ActiveJob::Base.execute(data.merge("executions" => data["executions"].to_i + @message.attempt - 1))
       rescue Exception => e # rubocop:disable Lint/RescueException -- retry_on takes any class
+        Outcome.with_cause(e, "unknown_kind") if lacks_class?(e)
         raise unless @given_up || resumed_too_often?(e)
 
-        reject(Failure.describe(e))
+        reject(Failure.describe(e), "error")
       ensure
         Thread.current.thread_variable_set(CURRENT, outer)
       end
@@ -81,6 +82,13 @@ module Fairlead
 
       def give_up(job)
         @given_up = true if runs?(job)
+      end
+
+      # Makes the job's ack count as a failure, after retry_on, discard_on or rescue_from has dealt with its error.
+      def note_handled(job, error)
+        @message.handled_failure = Failure.describe(error) if runs?(job)
+      rescue StandardError # the error's methods are the app's code, and its retry is already stored
+        @message.handled_failure = "#{error.class}, which cannot be described"
       end
 
       def stopping?
@@ -130,13 +138,18 @@ module Fairlead
         @giving_way = @message.should_give_way?
       end
 
+      # Whether the job's own class is missing. Any other missing constant is a bug.
+      def lacks_class?(error)
+        @job.nil? && error.is_a?(NameError) && !error.is_a?(NoMethodError) && "::#{@job_data["job_class"]}::".include?("::#{error.name}::")
+      end
+
       def resumed_too_often?(error)
         defined?(::ActiveJob::Continuation) && error.is_a?(::ActiveJob::Continuation::ResumeLimitError)
       end
 
-      def reject(reason)
+      def reject(reason, cause = nil)
         Fairlead.logger.error("#{@message} becomes a dead letter: #{reason}")
-        raise Reject, reason
+        raise Outcome.with_cause(Reject.new(reason), cause)
       end
     end
   end
