@@ -103,7 +103,8 @@ func (c *Client) Cancel(ctx context.Context, queue string, r api.CancelRequest) 
 }
 
 // Wake ends the backoff or snooze of the jobs that r selects. They keep their attempts and steps, and obey all limits.
-// Delayed and sleeping jobs are not woken. Agents up to 0.6.0 answer [api.CodeNotFound].
+// Sleeping jobs are not woken, nor are delayed jobs without [api.RetryHeader].
+// Agents up to 0.6.0 answer [api.CodeNotFound].
 func (c *Client) Wake(ctx context.Context, queue string, r api.WakeRequest) (*api.Woken, error) {
 	return call[api.Woken](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/wake", json: r})
 }

@@ -1,6 +1,11 @@
 package delivery
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
 
 func TestWhichReasonsReportAnUnknownKind(t *testing.T) {
 	for _, c := range []struct {
@@ -22,6 +27,21 @@ func TestWhichReasonsReportAnUnknownKind(t *testing.T) {
 	} {
 		if got := reportsUnknownKind(c.reason, c.kind); got != c.want {
 			t.Errorf("%q for the kind %q: %v", c.reason, c.kind, got)
+		}
+	}
+}
+
+func TestACauseMustSuitItsResult(t *testing.T) {
+	for _, s := range []api.Settlement{
+		{Result: api.Nack, Cause: "bug"},
+		{Result: api.Extend, Cause: api.CauseError},
+		{Result: api.Snooze, Delay: "1s", Cause: api.CauseError},
+		{Result: api.Ack, Cause: api.CauseUnknownKind},
+		{Result: api.Snooze, Delay: "1s", Scope: api.ScopeKey, Cause: api.CauseInvalidPayload},
+	} {
+		s.Token = "t"
+		if _, err := Read([]api.Settlement{s}); err == nil || !strings.Contains(err.Error(), `the cause "`+string(s.Cause)) {
+			t.Errorf("%+v: %v", s, err)
 		}
 	}
 }

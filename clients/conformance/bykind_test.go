@@ -1,7 +1,10 @@
 package conformance
 
 import (
+	"bytes"
 	"encoding/json"
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -22,11 +25,29 @@ func TestHandlersByKind(t *testing.T) {
 	})
 }
 
+// The job has one attempt, so it dies with the client's reason only if the client drops the cause that the agent refuses.
+func TestAnAgentWithoutCausesHearsOfAnUnknownKind(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
+	runCases(t, []testCase{{name: "causes: an older agent", queue: ", history: 1h" + oneAttempt, run: func(s *scene) {
+		w := s.workerOfKinds("mail")
+		job := s.result(s.T, s.queue, quick)
+		if job.State != api.JobDead || !strings.Contains(job.Attempts[0].Error, "no handler") || strings.Contains(w.errs.String(), "upgrade") {
+			s.Errorf("the job is %+v, and the worker logged: %s", job, w.errs.String())
+		}
+	}}}, released(t, "85292a10"))
+}
+
 func (s *scene) workerOfKinds(kinds string) *worker {
+	s.Helper()
+	return s.workerOfKindsAt(s.socket, kinds)
+}
+
+func (s *scene) workerOfKindsAt(socket, kinds string) *worker {
 	s.Helper()
 	p := s.program
 	p.command = append([]string{"env", kindsVariable + "=" + kinds}, p.command...)
-	return p.start(s.T, s.socket, s.queue, 2)
+	return p.start(s.T, socket, s.queue, 2)
 }
 
 // An old worker fails the attempts of the kinds that it does not know, and a new one then runs them.
@@ -70,7 +91,8 @@ func deploy(s *scene) {
 	}
 }
 
-// The agent recognises each client's reason for an unknown kind, and the worker still logs it.
+// Each client reports an unknown kind in the settlement's cause, and in words that 0.7.0 recognises. The worker still logs it.
+// A proxy changes those words, so that only the cause can save the job.
 func deployWithGrace(s *scene) {
 	published, err := s.app.Publish(s.Context(), s.queue, client.Message{Data: []byte(quick), Kind: "sms"})
 	if err != nil {
@@ -83,8 +105,14 @@ func deployWithGrace(s *scene) {
 		}
 		return job
 	}
-	old := s.workerOfKinds("mail")
-	await(s.T, "the job is put off", func() bool { return strings.Contains(lookUp().SnoozeReason, "no handler for the kind") })
+	socket := s.startProxy(func(r *http.Request) {
+		if r.ContentLength != 0 {
+			body, _ := io.ReadAll(r.Body) // after an error, the agent refuses the short body
+			r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte("no handler"), []byte("NO HANDLER"))))
+		}
+	})
+	old := s.workerOfKindsAt(socket, "mail")
+	await(s.T, "the job is put off", func() bool { return strings.Contains(lookUp().SnoozeReason, "NO HANDLER for the kind") })
 	await(s.T, "the worker logs it", func() bool { return strings.Contains(old.errs.String(), "no handler for the kind") })
 	old.stop()
 	s.workerOfKinds("sms")

@@ -70,6 +70,23 @@ func (s *scene) expectFollowUps(size int) {
 // recordRequests starts a proxy for the agent. It returns the proxy's socket, and a function that lists its requests.
 func (s *scene) recordRequests() (socket string, requests func() []*http.Request) {
 	s.Helper()
+	var mu sync.Mutex
+	var seen []*http.Request
+	socket = s.startProxy(func(r *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		seen = append(seen, r.Clone(r.Context()))
+	})
+	return socket, func() []*http.Request {
+		mu.Lock()
+		defer mu.Unlock()
+		return slices.Clone(seen)
+	}
+}
+
+// startProxy starts a proxy for the agent, and returns its socket. The callback sees each request, and may change it.
+func (s *scene) startProxy(intercept func(*http.Request)) (socket string) {
+	s.Helper()
 	socket = s.dir + "/proxy.sock"
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
@@ -80,22 +97,14 @@ func (s *scene) recordRequests() (socket string, requests func() []*http.Request
 		Transport: &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", s.socket) }},
 		ErrorLog:  log.New(io.Discard, "", 0),
 	}
-	var mu sync.Mutex
-	var seen []*http.Request
 	server := &http.Server{ReadHeaderTimeout: patience, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		mu.Lock()
-		seen = append(seen, r.Clone(r.Context()))
-		mu.Unlock()
+		intercept(r)
 		_ = http.NewResponseController(w).EnableFullDuplex() // a batch is answered while it is sent
 		proxy.ServeHTTP(w, r)
 	})}
 	go func() { _ = server.Serve(listener) }()
 	s.Cleanup(func() { _ = server.Close() })
-	return socket, func() []*http.Request {
-		mu.Lock()
-		defer mu.Unlock()
-		return slices.Clone(seen)
-	}
+	return socket
 }
 
 // followUp is the part of the Go client's conformance program that publishes from a handler.
