@@ -1,7 +1,6 @@
 package tracker
 
 import (
-	"cmp"
 	"context"
 	"strconv"
 	"time"
@@ -47,8 +46,9 @@ func (s *historyShares) indexLimit(h *config.History) int {
 }
 
 // limit returns the size from which the history is trimmed. A quarter of the stream stays free for writes and copies.
+// Only the stream's real size counts, because a configured size can be postponed.
 func (s *historyShares) limit(def *config.Queue) api.Amount {
-	return api.Amount{Count: def.History.MaxJobs, Bytes: cmp.Or(s.maxBytes, def.Storage.HistoryBytes) / 4 * 3}
+	return api.Amount{Count: def.History.MaxJobs, Bytes: s.maxBytes / 4 * 3}
 }
 
 // sized adds the sizes to the contents of a batch. A message that was read without its body has that size in a header.
