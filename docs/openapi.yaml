@@ -303,6 +303,8 @@ paths:
       tags: [steps]
       x-fairlead-sockets: [app]
       summary: "List the job's stored steps. A failed call never means that there are none"
+      parameters:
+        - {name: Fairlead-Signals, in: header, schema: {type: boolean}, description: "true also lists the outcomes of waits, each with signal: true"}
       responses:
         "200": {description: "one step on each line, the oldest first; the body is empty without steps", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {type: string, format: binary}, x-itemSchema: {$ref: "#/components/schemas/Step"}}}}
         "400": {$ref: "#/components/responses/BadRequest"}

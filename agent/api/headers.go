@@ -71,6 +71,10 @@ const (
 // the handler's delivery. Agents before 0.8.0 ignore it on a batch, and otherwise answer [CodeInvalidHeader].
 const HeaderDelivery = "Fairlead-Delivery"
 
+// HeaderSignals, set to "true" on a request for a job's steps, adds the outcomes of the job's waits to the list. It is a
+// header because older agents ignore it, whereas they refuse an unknown parameter.
+const HeaderSignals = "Fairlead-Signals"
+
 // HeaderProcess identifies the process that opens a session. The agent assumes that sessions with the same value crash
 // together. The response echoes the header.
 const HeaderProcess = "Fairlead-Process"

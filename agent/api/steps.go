@@ -21,7 +21,8 @@ type Step struct {
 	Value json.RawMessage `json:"value,omitempty"`
 	// Cost is what the step has cost, or nil if it had no cost.
 	Cost *int64 `json:"cost,omitempty"`
-	// Signal is true in a [Job] for the outcome of a wait. Its value is the signal's, or null after a timeout.
+	// Signal is true for the outcome of a wait, which is listed in a [Job] or with [HeaderSignals]. Its value is the
+	// signal's, or null after a timeout.
 	Signal bool `json:"signal,omitempty"`
 	// Until is set only inside the agent, in the record that says until when a job waits for a signal.
 	Until time.Time `json:"-"`

@@ -23,7 +23,7 @@ const maxStepDepth = 1000
 type Steps interface {
 	// StatusAtLeader asks the queue's leader whether the delivery m is running. It returns [api.StatusOK] if so.
 	StatusAtLeader(ctx context.Context, m *broker.Message) (api.Status, error)
-	// Steps returns the stored steps of a running job, the oldest first.
+	// Steps returns the stored steps of a running job, the oldest first. They may include the outcomes of its waits.
 	Steps(ctx context.Context, m *broker.Message) ([]api.Step, error)
 	// PutStep stores a step of a running job, unless the job has one of that name. It returns the stored value.
 	PutStep(ctx context.Context, m *broker.Message, name string, value []byte) (stored []byte, created bool, err error)
@@ -83,12 +83,19 @@ func (x *exchange) handleListSteps(m *broker.Message) (any, error) {
 	if err := x.checkSteps(m); err != nil {
 		return nil, err
 	}
+	signals := x.r.Header.Get(api.HeaderSignals)
+	if signals != "" && signals != "true" && signals != "false" {
+		return nil, invalidHeader("%s is %.32q: use true or false", api.HeaderSignals, signals)
+	}
 	steps, err := x.Steps.Steps(x.r.Context(), m)
 	if err != nil {
 		return nil, err
 	}
 	var body encoder
 	for i := range steps {
+		if steps[i].Signal && signals != "true" {
+			continue
+		}
 		body.writeValue("", &steps[i])
 		body.WriteByte('\n')
 	}

@@ -100,7 +100,7 @@ func deliveryQuery(m *broker.Message, giveWay bool) leader.Do {
 	return leader.Do{Delivery: &leader.DeliveryQuery{Seq: m.Seq, Token: journal.Delivery{Boot: m.Boot, Take: m.Take}, GiveWay: giveWay}}.Optional()
 }
 
-// Steps returns the stored steps of the running job m, the oldest first.
+// Steps returns the stored steps of the running job m and the outcomes of its waits, the oldest first.
 func (svc *Service) Steps(ctx context.Context, m *broker.Message) ([]api.Step, error) {
 	r, err := svc.runOf(ctx, m)
 	if err != nil {
@@ -112,7 +112,7 @@ func (svc *Service) Steps(ctx context.Context, m *broker.Message) ([]api.Step, e
 	}
 	// An earlier run may have ended between storing a step and correcting its cost.
 	err = svc.correctCosts(ctx, m, steps...)
-	return slices.DeleteFunc(steps, func(step api.Step) bool { return step.Signal }), err
+	return slices.DeleteFunc(steps, isDeadline), err
 }
 
 // PutStep stores a step of the running job m, unless the job has one of that name. It returns the stored value, and
