@@ -99,7 +99,6 @@ async function handle(message, { signal }) {
   if (hang) await new Promise(() => {});
   Object.assign(message, reports[order(data).reports]?.());
   if (report) Object.assign(message, { progress: 'half', output: message.cost, cost: 1000 });
-  if (order(data).follow_up) await followUp(queue, 'x'.repeat(order(data).follow_up));
   if (order(data).steps) message.output = await runSteps(message, order(data).steps);
   if (order(data).follow_up) await followUp(queue, 'x'.repeat(order(data).follow_up));
   if (ms) {
