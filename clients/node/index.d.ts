@@ -268,7 +268,7 @@ export function publishBatch(queue: string, messages: Iterable<BatchMessage>, op
 export type JobState = 'delayed' | 'waiting' | 'running' | 'retrying' | 'done' | 'dead' | 'cancelled' | 'expired' | 'evicted' | 'purged' | 'replaced';
 
 /** Why a job has paused between its steps. */
-export type PauseReason = 'sleep' | 'signal' | 'budget' | 'give_way' | 'stopping';
+export type PauseReason = 'sleep' | 'signal' | 'budget' | 'storage' | 'give_way' | 'stopping';
 
 /** A job's state and history. */
 export interface Job {

@@ -93,7 +93,7 @@ class Job:
     steps_cost: int = 0  #: the sum of those steps' costs
     waiting_for: list[AwaitedSignal] = field(default_factory=list)
     # Lists have the following fields too.
-    paused: str = ""  #: why a retrying job has paused between its steps: sleep, signal, budget, give_way or stopping
+    paused: str = ""  #: why a retrying job has paused between its steps: sleep, signal, budget, storage, give_way or stopping
     paused_until: datetime | None = None  #: when its sleep or wait ends
 
     @property
