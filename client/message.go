@@ -41,7 +41,7 @@ type Message struct {
 	Weight   string        // the fair-share weight: above 0 and at most 1000, read to three decimals
 	Dedup    api.Dedup     // when a repeated ID is a duplicate: DedupWindow, DedupUnfinished or DedupNone
 	Replace  string        // "true" replaces the waiting job with the same ID; a duration limits how long replacing can go on
-	Delay    time.Duration // the job is not delivered until this much time has passed
+	Delay    time.Duration // the job is not delivered until this much time has passed; a negative value means 0
 	At       time.Time     // the job is not delivered before this time; an alternative to Delay
 	TTL      time.Duration // the job expires after this long, and is not started or retried again
 	Compress string        // "gzip" compresses this payload, regardless of the queue's setting

@@ -45,7 +45,7 @@ func (m *Message) header() (http.Header, error) {
 	set(api.HeaderReplace, m.Replace)
 	set(api.HeaderCompress, m.Compress)
 	if m.Delay != 0 {
-		set(api.HeaderDelay, m.Delay.String())
+		set(api.HeaderDelay, max(m.Delay, 0).String())
 	}
 	if !m.At.IsZero() {
 		set(api.HeaderAt, m.At.Format(time.RFC3339Nano))

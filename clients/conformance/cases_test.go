@@ -75,6 +75,7 @@ var cases = []testCase{
 	{name: "SIGTERM while jobs run", run: terminated},
 	{name: "payloads and metadata", queue: ", priority_levels: [high, low], fair_share: {enabled: true}", run: payloads},
 	{name: "a revoked message", capsule: ", lease: 1s", run: revoked},
+	{name: "a delay that has passed", queue: ", history: 1h, retry: {max_attempts: 2, backoff: [1h]}", run: pastDelays},
 	{name: "retry, reject, retry after", queue: ", retry: {max_attempts: 1000, backoff: [1h]}", run: verdicts},
 }
 
@@ -103,6 +104,20 @@ func runCases(t *testing.T, cases []testCase, options ...func(*agent)) {
 				c.run(&scene{t, p, a, queue})
 			})
 		}
+	}
+}
+
+// A delay is often computed as a date minus now.
+func pastDelays(s *scene) {
+	if answers := s.send(payload{Data: []byte(quick), DelayMS: -1500}); len(answers) != 1 || answers[0].Seq == 0 {
+		s.Fatalf("want a job that is due: %+v", answers)
+	}
+	s.worker(1)
+	if job := s.result(s.T, s.queue, `{"fail":"snooze","after_ms":-1500}`); job.State != api.JobDone || job.Attempt != 1 {
+		s.Errorf("want a snooze that ends at once: %+v", job)
+	}
+	if job := s.result(s.T, s.queue, `{"fail":"later","after_ms":-1500}`); job.Attempt != 2 {
+		s.Errorf("want a retry without the backoff: %+v", job)
 	}
 }
 

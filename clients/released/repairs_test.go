@@ -53,6 +53,8 @@ var repairs = []repair{
 	// TypeScript cannot have both, so the literal gets those members and the rest of the file is checked as it was released.
 	{only040, "node/test/types.mts", "token: 't', enqueuedAt: new Date(),\n};",
 		"token: 't', enqueuedAt: new Date(), maxAttempts: 5, snoozes: 0, cost: 1, json: () => JSON.parse('17'),\n};"},
+	// A delay whose time has passed means no wait.
+	{releases[1:], "node/test/work.test.mjs", "wrong of [-1, NaN", "wrong of [-Infinity, NaN"},
 	// A pause reports no cost.
 	{only060, "node/test/steps.test.mjs", "[[], [], 0, [true]]", "[[], [], undefined, [true]]"},
 	// A sleep waits for the steps under way, so a step that waits for the pause would hang. These jobs give way instead.

@@ -25,8 +25,8 @@ const YEAR = 365 * 24 * 3600_000; // the longest delay that the agent takes
 
 function checked(what, delay) {
   const ms = milliseconds(delay);
-  if (!(ms >= 0 && ms <= YEAR)) throw new RangeError(`${what} ${delay}: write milliseconds or text such as '30s', at most a year`);
-  return ms;
+  if (!(Number.isFinite(ms) && ms <= YEAR)) throw new RangeError(`${what} ${delay}: write milliseconds or text such as '30s', at most a year`);
+  return Math.max(ms, 0);
 }
 
 class RetryAfter extends Error {

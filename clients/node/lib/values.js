@@ -48,6 +48,15 @@ function span(value, option) {
   throw new TypeError(`${option} is ${inspect(value)}: write milliseconds, or text such as '5m'`);
 }
 
+/**
+ * Writes a delay. A negative delay, as from a date that has passed, is 0.
+ * @type {Writer}
+ */
+function timeLeft(value, option) {
+  const written = span(value, option);
+  return milliseconds(value) < 0 ? '0ms' : written;
+}
+
 /** @type {Writer} */
 function time(value, option) {
   const date = new Date(/** @type {Date} */ (value));
@@ -75,7 +84,7 @@ const WRITERS = {
   lockLimit: text,
   cost: text,
   contentType: text,
-  delay: span,
+  delay: timeLeft,
   ttl: span,
   timeout: span,
   at: time,

@@ -81,7 +81,7 @@ test('what a handler throws says what becomes of the message', async () => {
   ]);
   assert.deepEqual(told.map(([name]) => name), ['failed', 'text', 'none']);
   assert.deepEqual(agent.dead.map(({ data }) => `${data}`), ['bad']);
-  for (const wrong of [-1, NaN, Infinity, 'soon']) assert.throws(() => new RetryAfter(wrong), RangeError);
+  for (const wrong of [-Infinity, NaN, Infinity, 'soon']) assert.throws(() => new RetryAfter(wrong), RangeError);
 });
 
 test('a thousand failures with long reasons are told in requests that the agent takes, without a warning', async (t) => {

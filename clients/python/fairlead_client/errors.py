@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from datetime import timedelta
 from typing import Any, Literal, Union
@@ -32,6 +33,12 @@ def seconds(duration: Duration) -> float:
         if not terms or _TERM.sub("", str(duration)).strip() or any(unit not in _UNITS for _, unit in terms):
             raise ValueError(f"{duration!r} is not a duration: use seconds, a timedelta or text such as '1h30m'") from None
         return sum(float(number) * _UNITS[unit] for number, unit in terms)
+
+
+def time_left(delay: Duration) -> float:
+    """Return a delay in seconds. A negative delay, as from a date that has passed, is 0."""
+    length = seconds(delay)
+    return 0.0 if -math.inf < length <= 0 else length
 
 
 def spelled(duration: Duration) -> str:
@@ -84,8 +91,8 @@ class RetryAfter(_Portable):
     _is_verdict = True
 
     def __init__(self, delay: Duration, reason: str = "") -> None:
-        super().__init__(reason or f"again after {seconds(delay):g} s")
-        self.delay = seconds(delay)
+        self.delay = time_left(delay)
+        super().__init__(reason or f"again after {self.delay:g} s")
         if not 0 <= self.delay <= MAX_DELAY:
             raise ValueError(f"delay {delay!r}: use 0 seconds to 365 days")
 

@@ -15,7 +15,7 @@ from pathlib import PurePath
 from typing import Any, Callable, Union
 from uuid import UUID
 
-from .errors import spelled
+from .errors import spelled, time_left
 from .reports import encode
 
 Name = Union[str, int, UUID, date, PurePath]
@@ -55,7 +55,7 @@ def _optional(option: str, value: Any) -> str:
 
 def duration_text(option: str, value: Any) -> str:
     try:
-        return spelled(value)
+        return spelled(time_left(value) if option == "delay" else value)
     except (TypeError, ValueError):
         if isinstance(value, str):
             return value

@@ -149,6 +149,9 @@ func acceptBooleanWords(command *cobra.Command) {
 	})
 }
 
+// anyDelay is the minimum of a --delay. A negative delay, as from a date that has passed, means no wait.
+const anyDelay time.Duration = -1 << 63
+
 // durationFlag is a flag that accepts a duration of at least minimum.
 type durationFlag struct {
 	value   *time.Duration

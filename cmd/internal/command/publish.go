@@ -84,7 +84,7 @@ func addPublishFlags(command *cobra.Command) *publishFlags {
 	addLockFlags(command, &f.message)
 	flags.StringVar(&f.message.Replace, "replace", "", "replace the waiting job that has the same --id; pass a duration, such as --replace=5m, to limit how long replacements can postpone the job")
 	flags.Lookup("replace").NoOptDefVal = "true"
-	addDurationFlag(command, &f.message.Delay, "delay", 0, "delay the job by this duration")
+	addDurationFlag(command, &f.message.Delay, "delay", anyDelay, "delay the job by this duration")
 	flags.StringVar(&f.at, "at", "", "delay the job until this time (RFC 3339)")
 	addDurationFlag(command, &f.message.TTL, "ttl", time.Millisecond, "the job expires after this long, and is not started or retried again")
 	flags.StringVar(&f.cost, "cost", "", "how much the job counts toward cost limits, such as its number of LLM tokens (default 1)")

@@ -26,14 +26,14 @@ all tenants are postponed.`,
 	}
 	var delay time.Duration
 	s := api.Settlement{Result: api.Snooze}
-	addDurationFlag(command, &delay, "delay", 0, "how long the job waits")
+	addDurationFlag(command, &delay, "delay", anyDelay, "how long the job waits")
 	command.Flags().StringVar(&s.Scope, "scope", api.ScopeJob, "what to snooze: job, key (the job's whole tenant) or queue")
 	command.Flags().StringVar(&s.Reason, "reason", "", "the reason for the snooze")
 	command.RunE = a.addSocketFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		if !command.Flags().Changed("delay") {
 			return usagef("give the length of the snooze, for example --delay 30s")
 		}
-		s.Token, s.Delay = args[0], delay.String()
+		s.Token, s.Delay = args[0], max(delay, 0).String()
 		results, err := c.Settle(ctx, []api.Settlement{s})
 		if err != nil {
 			return err

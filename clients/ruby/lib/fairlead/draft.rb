@@ -11,7 +11,7 @@ module Fairlead
     # How each option is written.
     OPTIONS = {
       key: :text, priority: :text, id: :text, kind: :text, dedup: :text, plan: :text, weight: :text, cost: :text, content_type: :text,
-      delay: :duration, ttl: :duration, timeout: :duration, at: :time, replace: :replace, compress: :compress, lock: :text, lock_limit: :text
+      delay: :delay, ttl: :duration, timeout: :duration, at: :time, replace: :replace, compress: :compress, lock: :text, lock_limit: :text
     }.freeze
     HEADER_NAME = /\A[!\#$%&'*+.^_`|~0-9A-Za-z-]+\z/
     IRREGULAR_HEADERS = { content_type: "Content-Type", lock_limit: "Fairlead-Lock-Limit" }.freeze
@@ -78,6 +78,7 @@ module Fairlead
       in [:compress, true] then "gzip"
       in [:text | :compress, _] | [_, String] then Draft.text(name, value)
       in [:time, _] then time(value)
+      in [:delay, _] then Duration.spell(Duration.time_left(name, value))
       else Duration.spell(Duration.seconds(name, value))
       end
     end

@@ -16,6 +16,9 @@ module Fairlead
       raise ArgumentError, "#{name} is #{value.inspect}: use seconds, or text such as \"1h30m\""
     end
 
+    # Returns a delay in seconds. A negative delay, as from a date that has passed, is 0.
+    def self.time_left(name, value) = [0.0, seconds(name, value)].max
+
     # Returns seconds as the agent reads them.
     def self.spell(seconds)
       format("%.6fs", seconds)

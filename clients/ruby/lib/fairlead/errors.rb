@@ -53,8 +53,8 @@ module Fairlead
     attr_reader :delay
 
     def initialize(delay, reason = nil)
-      @delay = Duration.seconds("delay", delay)
-      raise ArgumentError, "delay is #{delay.inspect}: use 0 seconds to 365 days" unless @delay.between?(0, LONGEST)
+      @delay = Duration.time_left("delay", delay)
+      raise ArgumentError, "delay is #{delay.inspect}: use 0 seconds to 365 days" if @delay > LONGEST
 
       super(reason || format("again after %g s", @delay))
     end

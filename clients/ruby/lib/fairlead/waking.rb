@@ -19,10 +19,10 @@ module Fairlead
 
     # Returns the timeout of a wait, in seconds.
     def self.timeout(value)
-      seconds = Duration.seconds("timeout", value)
+      seconds = Duration.time_left("timeout", value)
       raise ArgumentError, "timeout is #{value.inspect}, but the limit is 365 days" if seconds > Postponement::LONGEST
 
-      [0.0, seconds].max
+      seconds
     end
 
     # Returns the value that a new sleep stores.
