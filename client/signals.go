@@ -16,6 +16,7 @@ import (
 // WaitFor returns the value of the job's signal with the given name. ok is false if the timeout, which is at most a year,
 // has passed without that signal. Until one of the two happens, the job pauses as in [Sleep], and WaitFor returns
 // [ErrPaused]. The outcome is stored, so later runs get the same result. A signal that came before the call counts.
+// A value that does not fit T rejects the job, because a retry would get the same value.
 //
 // For a Message that was created outside Work, as in a test, the wait times out at once.
 func WaitFor[T any](ctx context.Context, m *Message, name string, timeout time.Duration) (value T, ok bool, err error) {
@@ -25,9 +26,8 @@ func WaitFor[T any](ctx context.Context, m *Message, name string, timeout time.D
 	}
 	defer run.end()
 	for run.isUnderWork() {
-		var wait api.SignalWait
-		query := url.Values{"timeout": {max(timeout, 0).String()}}
-		if err := run.agent.ask("/signals/"+url.PathEscape(name)+"/wait?"+query.Encode(), &wait); err != nil {
+		wait, err := run.stateOfWait(name, timeout)
+		if err != nil {
 			return value, false, run.abort(stepError(name, err))
 		}
 		if wait.TimedOut {
@@ -35,7 +35,8 @@ func WaitFor[T any](ctx context.Context, m *Message, name string, timeout time.D
 		}
 		if wait.Value != nil {
 			if err := json.Unmarshal(wait.Value, &value); err != nil {
-				return value, false, run.abort(fmt.Errorf("client: the value of the signal %q does not fit the type %T: %w", name, value, err))
+				return value, false, run.abort(Reject(fmt.Errorf(
+					"client: the value of the signal %q does not fit the type %T: %w; a stored signal cannot be replaced", name, value, withFieldName[T](wait.Value, err))))
 			}
 			return value, true, nil
 		}
@@ -44,6 +45,22 @@ func WaitFor[T any](ctx context.Context, m *Message, name string, timeout time.D
 		}
 	}
 	return value, false, nil
+}
+
+// stateOfWait returns the outcome of a wait if it was read with the job's steps, and otherwise asks the agent.
+func (r *stepRun) stateOfWait(name string, timeout time.Duration) (wait api.SignalWait, err error) {
+	outcome, err := r.earlier(stepName{name: name, signal: true})
+	switch {
+	case err != nil:
+		return wait, err
+	case isNull(outcome):
+		return api.SignalWait{TimedOut: true}, nil
+	case outcome != nil:
+		return api.SignalWait{Value: outcome}, nil
+	}
+	query := url.Values{"timeout": {max(timeout, 0).String()}}
+	err = r.agent.ask("/signals/"+url.PathEscape(name)+"/wait?"+query.Encode(), &wait)
+	return wait, err
 }
 
 // Signal sends a value, as JSON, to one unfinished job; see [WaitFor]. The value must not encode as null. An ID without a

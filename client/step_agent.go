@@ -25,22 +25,22 @@ type stepAgent struct {
 
 func (a *stepAgent) path(rest string) string { return "/v1/messages/" + url.PathEscape(a.token) + rest }
 
-// read returns the values of the job's stored steps by name. It returns an error unless it has the whole list.
-func (a *stepAgent) read() (map[string]json.RawMessage, error) {
-	res, body, err := a.send(request{method: http.MethodGet, path: a.path("/steps")})
+// read returns the values of the job's stored steps and decided waits. It returns an error unless it has the whole list.
+func (a *stepAgent) read() (map[stepName]json.RawMessage, error) {
+	res, body, err := a.send(request{method: http.MethodGet, path: a.path("/steps"), header: http.Header{api.HeaderSignals: {"true"}}})
 	if err != nil {
 		return nil, err
 	}
 	if res.StatusCode != http.StatusOK || res.ContentLength < 0 && len(res.TransferEncoding) == 0 {
 		return nil, fmt.Errorf("the list of steps may be incomplete: the response has the status %d and the length %d", res.StatusCode, res.ContentLength)
 	}
-	steps := map[string]json.RawMessage{}
+	steps := map[stepName]json.RawMessage{}
 	for line := range bytes.Lines(body) {
 		var step api.Step
 		if err := json.Unmarshal(line, &step); err != nil || step.Value == nil {
 			return nil, fmt.Errorf("the list of steps has an invalid line: %.100q", line)
 		}
-		steps[step.Name] = step.Value
+		steps[stepName{name: step.Name, signal: step.Signal}] = step.Value
 	}
 	return steps, nil
 }

@@ -27,7 +27,7 @@ type stepRun struct {
 	timeoutAt time.Time       // zero without a time limit
 
 	readOnce sync.Once
-	stored   map[string]json.RawMessage // the steps of earlier runs; set by readOnce
+	stored   map[stepName]json.RawMessage // the steps and outcomes of earlier runs; set by readOnce
 	readErr  error
 
 	mu         sync.Mutex
@@ -118,16 +118,22 @@ func (r *stepRun) noteChangeLocked() {
 	r.changed, r.changedAt = make(chan struct{}), time.Now()
 }
 
-// valueOf returns the stored JSON of a step. If the job has no such step, it first stores what compute returns.
-// The cost is read after that call, and is nil for a step without one.
-func (r *stepRun) valueOf(name string, cost *int64, compute func() (any, error)) (json.RawMessage, error) {
+// earlier returns the JSON that was stored for a step or a wait before this run, or nil. The first call reads them all.
+func (r *stepRun) earlier(id stepName) (json.RawMessage, error) {
 	if r.isUnderWork() {
 		r.readOnce.Do(func() { r.stored, r.readErr = r.agent.read() })
 	}
-	if r.readErr != nil {
-		return nil, r.abort(stepError(name, r.readErr))
+	return r.stored[id], r.readErr
+}
+
+// valueOf returns the stored JSON of a step. If the job has no such step, it first stores what compute returns.
+// The cost is read after that call, and is nil for a step without one.
+func (r *stepRun) valueOf(name string, cost *int64, compute func() (any, error)) (json.RawMessage, error) {
+	stored, err := r.earlier(stepName{name: name})
+	if err != nil {
+		return nil, r.abort(stepError(name, err))
 	}
-	if stored, ok := r.stored[name]; ok {
+	if stored != nil {
 		return stored, nil
 	}
 	value, err := compute()
@@ -141,7 +147,7 @@ func (r *stepRun) valueOf(name string, cost *int64, compute func() (any, error))
 	if !r.isUnderWork() {
 		return text, nil
 	}
-	stored, err := r.agent.put(name, text, cost)
+	stored, err = r.agent.put(name, text, cost)
 	if err != nil {
 		return nil, r.abort(stepError(name, err))
 	}

@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"testing"
 	"time"
@@ -22,6 +23,7 @@ func TestPipelines(t *testing.T) {
 		{name: "signals: outcomes", queue: withSteps + oneAttempt + smallBudget, run: signalOutcomes, pool: true},
 		{name: "signals: a wait beside a sleep", queue: withSteps + oneAttempt + smallBudget, run: waitBesideSleep},
 		{name: "signals: timeouts", queue: withSteps + oneAttempt, run: waitsTimeOut},
+		{name: "signals: outcomes come with the steps", queue: withSteps + oneAttempt, run: decidedWaits},
 		{name: "costs: declared and used", queue: withSteps + oneAttempt, run: costsOfSteps, pool: true},
 		{name: "costs: a budget pauses a job", queue: withSteps + oneAttempt + smallBudget, run: pauseForBudget},
 	}
@@ -64,6 +66,23 @@ func signalOutcomes(s *scene) {
 	w.stop()
 	if runs := slices.DeleteFunc(w.all("start"), func(e event) bool { return e.Seq != seq }); len(runs) != 2 {
 		s.Errorf("the job ran %d times, want once before the signal and once after it", len(runs))
+	}
+}
+
+// A run asks the agent only about the waits that were open when it read its steps.
+func decidedWaits(s *scene) {
+	socket, requests := s.recordRequests()
+	s.program.start(s.T, socket, s.queue, 1)
+	seq := s.putSteps(client.Message{ID: "d17"}, `{"name":"a","timeout_ms":0}`, `{"name":"a","value":1}`, weekLongWait, `{`+oddSignal+`,"value":2}`)
+	s.paused(seq, api.PauseSignal)
+	s.sendSignal("", "d17", "false")
+	s.expectOutput(seq, `[null,1,false,2]`)
+	calls := map[string]int{}
+	for _, r := range requests() {
+		calls[path.Base(r.URL.Path)]++
+	}
+	if calls["wait"] != 2 || calls["steps"] != 2 {
+		s.Errorf("want two waits in the first run, and one list of steps in each: %v", calls)
 	}
 }
 

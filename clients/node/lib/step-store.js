@@ -12,6 +12,8 @@ class StepStore {
   #socket;
   #path;
   #revoked;
+  /** @type {Map<string, unknown>} the outcomes of the waits that were decided when the steps were read */
+  #outcomes = new Map();
 
   /**
    * @param {string} socket
@@ -29,12 +31,14 @@ class StepStore {
    * @type {(firstStep: string) => Promise<Map<string, unknown>>}
    */
   async read(firstStep) {
-    const lines = (await this.#send(firstStep, { path: `${this.#path}/steps` })).split('\n').filter(Boolean);
-    return new Map(lines.map((line) => {
+    const text = await this.#send(firstStep, { path: `${this.#path}/steps`, headers: { 'Fairlead-Signals': 'true' } });
+    const steps = new Map();
+    for (const line of text.split('\n').filter(Boolean)) {
       const step = parse(firstStep, line);
       if (typeof step?.name !== 'string' || step.value === undefined) throw invalid(firstStep, line);
-      return [step.name, step.value];
-    }));
+      (step.signal ? this.#outcomes : steps).set(step.name, step.value);
+    }
+    return steps;
   }
 
   /**
@@ -60,6 +64,7 @@ class StepStore {
    * @type {(name: string, ms: number) => Promise<{ value?: unknown, until?: number }>}
    */
   async wait(name, ms) {
+    if (this.#outcomes.has(name)) return { value: this.#outcomes.get(name) };
     const text = await this.#send(name, { method: 'POST', path: `${this.#path}/signals/${encodeURIComponent(name)}/wait?timeout=${ms}ms` });
     const { value = null, timed_out: timedOut, until } = parse(name, text);
     if (value !== null || timedOut) return { value };
@@ -83,7 +88,7 @@ class StepStore {
   /**
    * Repeats a request while the agent or NATS is unavailable, until the job is revoked. A repeated write is safe, because the first
    * stored value wins.
-   * @type {(step: string, request: { method?: string, path: string, body?: string }) => Promise<string>}
+   * @type {(step: string, request: { method?: string, path: string, body?: string, headers?: object }) => Promise<string>}
    */
   async #send(step, request) {
     for (let backoff = FIRST_BACKOFF; ; backoff = Math.min(2 * backoff, MAX_BACKOFF)) {

@@ -110,8 +110,9 @@ class StepRun {
   waitFor(name, options) {
     const call = this.#track('signal', name, async () => {
       for (;;) {
-        const { value = null, until } = await this.#orAbort(() => {
+        const { value = null, until } = await this.#orAbort(async () => {
           const timeout = waitTimeout(name, options ?? {});
+          await this.#read(name); // the store reads the decided waits with the steps
           return this.#host?.store.wait(name, timeout);
         }) ?? {};
         if (until === undefined) return value;
@@ -293,13 +294,21 @@ class StepRun {
   }
 
   /**
+   * Resolves with the steps of earlier runs. The first call reads them.
+   * @type {(name: string) => Promise<Map<string, unknown>> | undefined}
+   */
+  #read(name) {
+    this.#stored ??= this.#host?.store.read(name).catch((error) => { throw this.#abort(error); });
+    return this.#stored;
+  }
+
+  /**
    * Resolves with the stored value of a step. If the job has no such step, it first stores what compute returns.
    * @type {(name: string, compute: () => Computed | Promise<Computed>) => Promise<unknown>}
    */
   async #valueOf(name, compute) {
     const store = this.#host?.store;
-    this.#stored ??= store?.read(name).catch((error) => { throw this.#abort(error); });
-    const stored = await this.#stored;
+    const stored = await this.#read(name);
     if (stored?.has(name)) return stored.get(name);
     const computed = await compute();
     try {

@@ -49,9 +49,13 @@ class AgentStore:
         self._socket = socket
         self._message = message
         self._path = f"/v1/messages/{quote(message.token, safe='')}"
+        self._outcomes: dict[str, Any] = {}  # of the waits that were decided when the steps were read
 
     def read(self) -> dict[str, Any]:
-        return {step["name"]: step["value"] for step in map(parse, self._call("GET", "steps").splitlines())}
+        steps: dict[str, Any] = {}
+        for step in map(parse, self._call("GET", "steps", headers={"Fairlead-Signals": "true"}).splitlines()):
+            (self._outcomes if step.get("signal") else steps)[step["name"]] = step["value"]
+        return steps
 
     def put(self, name: str, value: str, cost: int | None = None) -> Any:
         query = "" if cost is None else f"?cost={cost}"
@@ -61,6 +65,8 @@ class AgentStore:
         return parse(self._call("POST", f"steps/{quote(name, safe='')}/charge?cost={cost}"))["charged"] is True
 
     def wait(self, name: str, timeout: float) -> dict[str, Any]:
+        if name in self._outcomes:
+            return {"timed_out": True} if self._outcomes[name] is None else {"value": self._outcomes[name]}
         return dict(parse(self._call("POST", f"signals/{quote(name, safe='')}/wait?timeout={spelled(timeout)}")))
 
     def give_way(self) -> bool:
@@ -76,11 +82,11 @@ class AgentStore:
     def time_until(self, moment: float) -> float:
         return max(moment - self.now(), 0)
 
-    def _call(self, method: str, path: str, body: bytes = b"") -> bytes:
+    def _call(self, method: str, path: str, body: bytes = b"", headers: dict[str, str] | None = None) -> bytes:
         delay = FIRST_RETRY
         while True:
             try:
-                return shared(self._socket).call(method, f"{self._path}/{path}", body)
+                return shared(self._socket).call(method, f"{self._path}/{path}", body, headers or {})
             except FairleadError as error:
                 if error.code == "not_found":
                     advice = "this agent is too old for steps, or for their costs and signals: upgrade the agent"

@@ -18,6 +18,7 @@ from datetime import datetime, timezone
 from functools import partial
 from typing import Any, Callable, NamedTuple
 
+from .delivery import running_token
 from .errors import MAX_DELAY, Duration, FairleadError, Paused, Reject, seconds
 from .failure import members
 from .messages import Message, unix_time, written
@@ -332,6 +333,7 @@ class Steps:
         with self._changed:
             self._sleeping.discard(call)
         schema = self._schema(call, annotation)
+        self._load(call)  # the store reads the decided waits with the steps
         with self._failing(call):
             answer = self._store.wait(call.name, _wait_timeout(call, timeout))
             if "value" not in answer:
@@ -407,10 +409,13 @@ class Steps:
         return min(left, limit.timestamp() - time.time() - BRANCH_GRACE) if limit else left
 
     def _read(self, call: _Call) -> Any:
+        return self._load(call).pop(call.name, _NEW)
+
+    def _load(self, call: _Call) -> dict[str, Any]:
         with self._reading, self._failing(call):
             if self._stored is None:
                 self._stored = self._store.read()
-            return self._stored.pop(call.name, _NEW)
+            return self._stored
 
     def _put(self, call: _Call, value: Any, schema: Schema | None = None, cost: int | None = None) -> Any:
         with self._failing(call):
@@ -430,12 +435,14 @@ class Steps:
         """Surround a step's function, to notice nested steps and its error."""
         self._worked = True
         token = _current.set((self, call))
+        delivery = running_token.set(self._message.token)  # a thread that the handler has started lacks its context
         try:
             yield
         except Exception as error:
             self._note_error(error)
             raise
         finally:
+            running_token.reset(delivery)
             _current.reset(token)
 
     def _note_error(self, error: Exception) -> None:

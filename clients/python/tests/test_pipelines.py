@@ -3,9 +3,11 @@
 import asyncio
 import logging
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 from fairlead_client import FairleadError, Worker, define_job, job, publish, signal
+from fairlead_client.delivery import delivery_header
 from fairlead_client.testing import FakeAgent, message
 
 
@@ -65,6 +67,11 @@ class TestPipelines(unittest.TestCase):
         self.agent.work(Worker("docs", lambda message: message.step("read", lambda: ran.append(1), cost=5)))
         self.assertIn("upgrade the agent", self.agent.settled[0].reason)
         self.assertEqual(ran, [])
+
+    def test_a_step_names_its_delivery_in_any_thread(self):
+        with ThreadPoolExecutor(1) as pool:
+            self.assertEqual(pool.submit(message(token="t17").step, "start", delivery_header).result(), {"Fairlead-Delivery": "t17"})
+            self.assertEqual(pool.submit(delivery_header).result(), {})
 
     def test_a_test_message_times_out_at_once(self):
         self.assertIsNone(message().wait_for("approval", timeout="3d"))

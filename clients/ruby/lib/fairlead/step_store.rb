@@ -19,14 +19,19 @@ module Fairlead
       @delivery = delivery
       @lock = Mutex.new
       @ask_at = 0.0
+      @outcomes = {} # of the waits that were decided when the steps were read
     end
 
     def now = Time.now
 
     # Returns the stored values by name, or raises Error. An answer that may be incomplete is never taken for the whole.
     def read(message)
-      answer = call(message, "GET", "steps")
-      answer.body.each_line.to_h { |line| Answer.parse(line).fetch_values("name", "value") }
+      answer = call(message, "GET", "steps", "", { "Fairlead-Signals" => "true" })
+      answer.body.each_line.with_object({}) do |line, steps|
+        step = Answer.parse(line)
+        name, value = step.fetch_values("name", "value")
+        (step["signal"] ? @outcomes : steps)[name] = value
+      end
     rescue JSON::ParserError, KeyError, NoMethodError => e
       raise Error.new("bad_answer", "the agent's list of steps is not valid: #{e.message[0, 200]}")
     end
@@ -43,6 +48,8 @@ module Fairlead
 
     # Returns the outcome of a wait for a signal, which is nil after its timeout, or else the Time at which to ask again. Raises Error.
     def wait(message, name, timeout)
+      return @outcomes[name] if @outcomes.key?(name)
+
       answer = parse(call(message, "POST", "signals/#{Address.escape(name)}/wait?timeout=#{Duration.spell(timeout)}"))
       answer.fetch("value") { Waking.time(answer["until"]) unless answer["timed_out"] }
     end
@@ -62,10 +69,10 @@ module Fairlead
     def target(rest) = "/v1/messages/#{Address.escape(@delivery["token"])}/#{rest}"
 
     # Repeats a call while the agent is unavailable and the job is still this worker's.
-    def call(message, verb, rest, body = "")
+    def call(message, verb, rest, body = "", headers = {})
       backoff = Engine::Pause.new
       begin
-        complete(Pool.for(@path).call(verb, target(rest), body))
+        complete(Pool.for(@path).call(verb, target(rest), body, headers))
       rescue Error => e
         message.revoke(e.code) if REVOCATIONS.include?(e.code) && !message.revoked?
         raise explained(e) if message.revoked? || !temporary?(e)

@@ -81,6 +81,7 @@ module Fairlead
     # Returns the value of the signal with this name, or nil after the timeout. Until then, it pauses the job.
     def wait_for(name, timeout)
       track(name, "signal") do |step|
+        stored # the store reads the decided waits with the steps
         reason = "waiting for the signal #{step.name.inspect}"
         while (outcome = or_fault("#{reason} failed") { @store.wait(@message, step.name, Waking.timeout(timeout)) }).is_a?(Time)
           wait_for_branches(step, Pause.new(outcome, "signal", reason))
