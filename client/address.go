@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/fairlead/fairlead/internal/activefakes"
 	"github.com/fairlead/fairlead/internal/devagent"
 )
 
@@ -70,13 +71,16 @@ func NewFromEnvironment() (*Client, error) {
 	return New(path), nil
 }
 
-// socketFromEnvironment returns the path in FAIRLEAD_SOCKET, or "" if the variable is empty.
-func socketFromEnvironment() (string, error) {
+// socketFromEnvironment returns the path in FAIRLEAD_SOCKET, or "" if the variable is empty. In a test, the socket of
+// a fake agent takes its place.
+func socketFromEnvironment() (path string, err error) {
 	address := os.Getenv("FAIRLEAD_SOCKET")
-	if address == "" {
-		return "", nil
+	if address != "" {
+		if path, err = ParseSocket(address); err != nil {
+			return "", err
+		}
 	}
-	return ParseSocket(address)
+	return activefakes.Resolve(address, path)
 }
 
 // sharedClients caches one *Client per socket path for the package-level functions, such as Publish and Work.

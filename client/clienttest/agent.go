@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/activefakes"
 )
 
 // Message is a job that the fake agent has stored.
@@ -101,6 +102,9 @@ type Agent struct {
 
 // New starts a fake agent that stops when the test ends. The agent has a queue and a capsule named "default", and the
 // levels high, medium and low.
+//
+// Until then, job definitions and the client's package-level functions use this agent, unless the test sets
+// FAIRLEAD_SOCKET afterwards. While several fakes run, as in parallel tests, those calls fail: pass a client instead.
 func New(tb testing.TB) *Agent {
 	tb.Helper()
 	dir, err := os.MkdirTemp("", "fl") // t.TempDir() can exceed the length limit of a socket path
@@ -113,6 +117,7 @@ func New(tb testing.TB) *Agent {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(a.Stop)
+	tb.Cleanup(activefakes.Add(a.Socket))
 	return a
 }
 

@@ -3,7 +3,6 @@
 //
 //	func TestGreeting(t *testing.T) {
 //		agent := clienttest.New(t)
-//		t.Setenv("FAIRLEAD_SOCKET", agent.Socket)
 //		agent.Put(0, "acme", "Ada")
 //		go client.Work(t.Context(), "default", 1, greet)
 //		agent.Await(t, "the greeting", func() bool { return len(agent.Settled()) == 1 })
