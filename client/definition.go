@@ -11,7 +11,7 @@ import (
 
 var (
 	// ErrInvalidPayload means that a payload does not fit its [JobDefinition]. A publish has then sent nothing, and a
-	// worker rejects the job.
+	// worker rejects the job. During the queue's unknown_kind_grace, the agent puts that job off instead.
 	ErrInvalidPayload = errors.New("client: the payload is not valid")
 
 	// ErrInvalidOutput means that a job's output does not fit its [JobDefinition], or was not stored. In a worker, it
@@ -55,7 +55,7 @@ func (d JobDefinition[In, Out]) Publish(ctx context.Context, payload In, options
 	if len(options.Data) > 0 || options.Kind != "" || options.ContentType != "" {
 		return api.Published{}, errors.New("client: a job definition sets Data, Kind and ContentType itself: leave them empty")
 	}
-	data, err := encodeTyped(payload, decodeRequired)
+	data, err := encodeTyped(payload, decodeRequired, lossCheck{text: true})
 	if err != nil {
 		return api.Published{}, fmt.Errorf("%w: %w", ErrInvalidPayload, err)
 	}
@@ -73,13 +73,13 @@ func (d JobDefinition[In, Out]) Handle(handle func(ctx context.Context, m *Messa
 	return Mux{d.kind: func(ctx context.Context, m *Message) error {
 		payload, err := decodeRequired[In](m.Data)
 		if err != nil {
-			return Reject(fmt.Errorf("%w: %w", ErrInvalidPayload, err))
+			return &resultError{err: fmt.Errorf("%w: %w", ErrInvalidPayload, err), result: api.Reject, cause: api.CauseInvalidPayload}
 		}
 		output, err := handle(ctx, m, payload)
 		if err != nil {
 			return err
 		}
-		data, err := encodeTyped(output, decodeOptional)
+		data, err := encodeTyped(output, decodeOptional, lossCheck{}) // text that was cut within a character must not fail a finished job
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrInvalidOutput, err)
 		}

@@ -126,3 +126,72 @@ func TestDefinitionsRefuseWrongTypesAtCompileTime(t *testing.T) {
 		}
 	}
 }
+
+func TestAValueThatWouldChangeIsRefused(t *testing.T) {
+	type order struct {
+		Lines  []map[string]any `json:"lines"`
+		ID     int64
+		Hidden any `json:"-"`
+		cache  any
+	}
+	const odd = 1<<53 + 1
+	fakeForDefinitions(t)
+	job := client.DefineJob[order, order]("default", "order")
+	with := func(value any) order { return order{[]map[string]any{{"item": value}}, odd, odd, odd} }
+	for _, value := range []any{odd, []uint64{odd}, "\xff"} {
+		if _, err := job.Publish(t.Context(), with(value), client.Message{}); !errors.Is(err, client.ErrInvalidPayload) || !strings.Contains(err.Error(), "lines.0.item") {
+			t.Errorf("publishing %#v: %v", value, err)
+		}
+	}
+	for _, value := range []any{nil, 17, 1 << 60, 0.1, "\uFFFD", []byte{0xff}, time.Now(), essay{}} {
+		if _, err := job.Publish(t.Context(), with(value), client.Message{}); err != nil {
+			t.Errorf("publishing %#v: %v", value, err)
+		}
+	}
+	handler := job.Handle(func(context.Context, *client.Message, order) (order, error) { return with(odd), nil })
+	if err := handler(t.Context(), &client.Message{Kind: "order", Data: []byte("{}")}); !errors.Is(err, client.ErrInvalidOutput) {
+		t.Errorf("returning a large number: %v", err)
+	}
+}
+
+func TestASignalOfTheWrongTypeRejectsItsJob(t *testing.T) {
+	agent := fakeForDefinitions(t)
+	_, publishErr := client.Publish(t.Context(), "default", client.Message{ID: "d17"})
+	_, signalErr := client.Signal(t.Context(), "default", client.JobRef{ID: "d17"}, "draft", map[string]string{"due": "soon"})
+	err := client.Work(t.Context(), "default", 1, func(ctx context.Context, m *client.Message) error {
+		_, _, err := client.WaitFor[essay](ctx, m, "draft", time.Hour)
+		return err
+	}, client.Limit(1))
+	if err := errors.Join(publishErr, signalErr, err); err != nil {
+		t.Fatal(err)
+	}
+	if got := agent.Settled()[0]; got.Result != api.Reject || !strings.Contains(got.Reason, `"draft"`) || !strings.Contains(got.Reason, "due: ") {
+		t.Errorf("want a rejection that names the signal and the field: %+v", got)
+	}
+}
+
+func TestAFakeGetsThePublishesOfItsTest(t *testing.T) {
+	publish := func() error {
+		_, err := pingJob.Publish(t.Context(), struct{}{}, client.Message{})
+		return err
+	}
+	t.Setenv("FAIRLEAD_SOCKET", t.TempDir()+"/real.sock")
+	t.Run("with fakes", func(t *testing.T) {
+		first := clienttest.New(t)
+		if err := publish(); err != nil {
+			t.Errorf("with one fake: %v", err)
+		}
+		clienttest.New(t)
+		if err := publish(); err == nil || !strings.Contains(err.Error(), "WithClient") {
+			t.Errorf("with two fakes: %v", err)
+		}
+		t.Setenv("FAIRLEAD_SOCKET", first.Socket)
+		clienttest.New(t)
+		if _, err := client.Job(t.Context(), "default", client.JobRef{Seq: 1}); err != nil {
+			t.Errorf("after choosing the first fake: %v", err)
+		}
+	})
+	if err := publish(); !errors.Is(err, client.ErrNoAgent) || !strings.Contains(err.Error(), "real.sock") {
+		t.Errorf("after the fakes have stopped: %v", err)
+	}
+}

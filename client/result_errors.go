@@ -58,6 +58,7 @@ type resultError struct {
 	result api.Result
 	delay  string
 	scope  string
+	cause  api.Cause
 }
 
 func (v *resultError) Unwrap() error { return v.err }
@@ -114,7 +115,7 @@ func settlementOf(token string, err error) (s api.Settlement) {
 	}
 	s.Reason = strings.ToValidUTF8(s.Reason, "\uFFFD")
 	if v := (*resultError)(nil); errors.As(err, &v) {
-		s.Result, s.Delay, s.Scope = v.result, v.delay, v.scope
+		s.Result, s.Delay, s.Scope, s.Cause = v.result, v.delay, v.scope, v.cause
 	} else if errors.Is(err, ErrUnknownKind) {
 		s.Cause = api.CauseUnknownKind
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/internal/longtest"
 	"github.com/fairlead/fairlead/internal/testbinary"
@@ -49,10 +50,10 @@ func TestPydanticModels(t *testing.T) {
 	}
 }
 
-// Each language works on a queue of its name, and publishes to all three.
-func TestTypedJobsMixLanguages(t *testing.T) {
-	longtest.Only(t)
-	t.Parallel()
+// startTypedWorkers has each language work on a queue of its name, with the given settings. It returns the agent, and
+// the programs of the languages other than Go.
+func startTypedWorkers(t *testing.T, settings string) (*agent, map[string][2]string) {
+	t.Helper()
 	if _, err := os.Stat("../node/node_modules/zod"); err != nil {
 		unavailable(t, "zod is missing: run npm install in clients/node")
 	}
@@ -60,21 +61,46 @@ func TestTypedJobsMixLanguages(t *testing.T) {
 		"python": {pythonWithPydantic(t), "../python/conformance/typed_job.py"},
 		"node":   {"node", "../node/conformance/typed-job.mjs"},
 	}
-	history := [2]string{", history: 1h"}
-	a := newAgent(t, "", map[string][2]string{"go": history, "python": history, "node": history})
+	a := newAgent(t, "", map[string][2]string{"go": {settings}, "python": {settings}, "node": {settings}})
 	var working sync.WaitGroup
-	defer working.Wait()
-	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
-	defer cancel()
-	define := client.DefineJob[typedDoc, typedSummary]
+	t.Cleanup(working.Wait)
+	ctx := t.Context()
 	working.Go(func() {
-		_ = a.app.Work(ctx, "go", 1, define("go", "summarize").Handle(func(_ context.Context, _ *client.Message, doc typedDoc) (typedSummary, error) {
+		_ = a.app.Work(ctx, "go", 1, client.DefineJob[typedDoc, typedSummary]("go", "summarize").Handle(func(_ context.Context, _ *client.Message, doc typedDoc) (typedSummary, error) {
 			return typedSummary{len(strings.Fields(doc.Text)), doc.Due.Year()}, nil
 		}))
 	})
 	for name, script := range scripts {
 		testbinary.Start(t, name, typedCommand(ctx, a.socket, script[0], script[1], "work", name))
 	}
+	return a, scripts
+}
+
+// A newer worker may be able to read the payload.
+func TestTheGraceCoversAnInvalidPayload(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
+	a, _ := startTypedWorkers(t, ", history: 1h, unknown_kind_grace: 15m"+oneAttempt)
+	for queue := range a.queues {
+		published, err := a.app.Publish(t.Context(), queue, client.Message{Kind: "summarize", Data: []byte(`{"fullText":17}`)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := &scene{T: t, agent: a, queue: queue}
+		job := s.jobWhen(published.Seq, "the job is settled", func(job *api.Job) bool { return job.State.Ended() || job.SnoozeReason != "" })
+		if job.State.Ended() || !strings.Contains(job.SnoozeReason, "fullText") {
+			t.Errorf("the worker in %s did not put the job off: %+v", queue, job)
+		}
+	}
+}
+
+// Each language publishes to all three.
+func TestTypedJobsMixLanguages(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
+	a, scripts := startTypedWorkers(t, ", history: 1h")
+	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
+	defer cancel()
 	for name, script := range scripts {
 		out, err := testbinary.Adopt(typedCommand(ctx, a.socket, script[0], script[1], "ask", "go", "python", "node")).CombinedOutput()
 		if err != nil || strings.Count(string(out), "3 2030\n") != 3 {
@@ -82,7 +108,7 @@ func TestTypedJobsMixLanguages(t *testing.T) {
 		}
 	}
 	for queue := range a.queues {
-		job := define(queue, "summarize").WithClient(a.app)
+		job := client.DefineJob[typedDoc, typedSummary](queue, "summarize").WithClient(a.app)
 		_, err := job.Publish(ctx, typedDoc{"a ü c", time.Date(2030, 6, 1, 0, 0, 0, 1, time.UTC)}, client.Message{ID: "good"})
 		_, rawErr := a.app.Publish(ctx, queue, client.Message{ID: "bad", Kind: job.Kind(), Data: []byte(`{"fullText":17}`)})
 		if err := errors.Join(err, rawErr); err != nil {

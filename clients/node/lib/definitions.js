@@ -10,6 +10,7 @@ const { encodeTyped, withDefaults } = require('./round-trip.js');
 const { checkSchema, validate } = require('./schemas.js');
 const { signal } = require('./signalling.js');
 const { refuseOptions } = require('./values.js');
+const { withCause } = require('./verdict.js');
 
 /** @typedef {import('../index.js').StandardSchema} Schema */
 /** @typedef {import('../index.js').JobHandler} JobHandler */
@@ -19,6 +20,9 @@ const invalidPayload = (problem) => new FairleadError('invalid_payload', `the pa
 
 /** @type {(problem: string) => Error} */
 const invalidOutput = (problem) => new FairleadError('invalid_output', `the output is not valid: ${problem}`);
+
+/** @type {(reason: string) => Error} */
+const rejectPayload = (reason) => withCause(new Reject(reason), 'invalid_payload');
 
 /** @type {typeof import('../index.js').defineJob} */
 function defineJob(queue, kind, { input, output, ...unknown } = {}) {
@@ -77,9 +81,9 @@ function readPayload(schema, message) {
   try {
     value = message.json();
   } catch (error) {
-    throw new Reject(`the payload is not JSON: ${/** @type {Error} */ (error).message}`);
+    throw rejectPayload(`the payload is not JSON: ${/** @type {Error} */ (error).message}`);
   }
-  return validate(schema, value, (problem) => new Reject(invalidPayload(problem).message));
+  return validate(schema, value, (problem) => rejectPayload(invalidPayload(problem).message));
 }
 
 /** @type {(schema: Schema | undefined, kind: string, job: import('../index.js').Job) => Promise<any>} */

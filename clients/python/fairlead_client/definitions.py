@@ -14,6 +14,7 @@ from .aio import wait_async
 from .errors import Duration, FairleadError, Reject
 from .lookup import Job, wait
 from .messages import AsyncMessage, Message
+from .outcome import with_cause
 from .publishing import Published, publish
 from .schemas import Schema
 from .signalling import Signalled, signal
@@ -110,9 +111,9 @@ class JobDefinition(Generic[In, Out]):
         try:
             return self._input.read(message.json())
         except (json.JSONDecodeError, UnicodeDecodeError) as problem:
-            raise Reject(f"the payload is not JSON: {problem}") from None
+            raise with_cause(Reject(f"the payload is not JSON: {problem}"), "invalid_payload") from None
         except (ValueError, RecursionError) as problem:
-            raise Reject(f"the payload is not valid: {problem}") from None
+            raise with_cause(Reject(f"the payload is not valid: {problem}"), "invalid_payload") from None
 
     def _set_output(self, message: Message, value: object) -> None:
         try:
