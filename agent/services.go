@@ -45,6 +45,11 @@ func (a *Agent) services() services {
 	return services{a.node, a.publisher, a.scheduler, a.emitter, a.reporter, a.admin, lifecycle{a}}
 }
 
+// Queue returns a queue's status for the sockets. Unlike the frequent readings for overviews, it includes the streams.
+func (s services) Queue(ctx context.Context, name string, keys int) (*api.QueueStatus, error) {
+	return s.QueueWithStreams(ctx, name, keys)
+}
+
 func (l lifecycle) Drain(ctx context.Context) error { return l.agent.Drain(ctx) }
 
 // DashboardLink returns a new sign-in link for the dashboard, or an error if the dashboard is disabled.

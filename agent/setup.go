@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -91,6 +92,8 @@ func setUp(ctx context.Context, client *broker.Client, cfg *config.Config, log h
 	if errors.Join(errs...) == nil {
 		errs = append(errs, client.Streams.SetUpSchedules(ctx, cfg.Queues))
 	}
+	// A later stream may have released the storage that an earlier one needs.
+	errs = append(errs, client.Streams.RetrySizes(ctx, cfg.Queues, cfg.Coordination, math.MaxInt))
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("%w: %w", ErrBroker, err)
 	}

@@ -79,6 +79,10 @@ type Embedded struct {
 	Listen string `yaml:"listen" as:"address"`
 	// Time between syncs to disk. A power cut can lose writes that were confirmed after the last sync. In production, use `always`, which syncs each write before confirming it.
 	SyncInterval time.Duration `yaml:"sync_interval" as:"sync" default:"2m" range:"1ms 1h"`
+
+	// Overcommit lets the streams' sizes add up to more than the disk has. [LoadDev] sets it, because the sizes in a
+	// production file are meant for other servers.
+	Overcommit bool `json:"-"`
 }
 
 // URLs lists the server addresses of one NATS cluster.

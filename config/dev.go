@@ -19,6 +19,7 @@ func LoadDev(path, dir string) (*Config, []Problem, error) {
 	}
 	dev := Dev(dir)
 	c.NATS.Embedded, c.Listen = dev.NATS.Embedded, dev.Listen
+	c.NATS.Embedded.Overcommit = true
 	return c, warnings, nil
 }
 

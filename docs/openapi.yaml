@@ -1767,6 +1767,7 @@ components:
         controls: {$ref: "#/components/schemas/QueueControls"}
         leader: {type: string, description: "the agent that decides for the queue, and knows these numbers"}
         memory_needed_bytes: {type: integer, format: int64, description: "the memory limit that the agents should have; absent unless the leader is near its limit"}
+        streams: {type: array, items: {$ref: "#/components/schemas/StreamUsage"}, description: "the queue's streams in NATS, except those that the agent could not read"}
         journal_requires: {type: array, items: {type: string}, description: the features that an agent needs to lead the queue}
         at_share: {type: array, items: {$ref: "#/components/schemas/AtShare"}, description: up to eight tenants for each store that hold their share of it}
         schedules: {type: array, items: {$ref: "#/components/schemas/Upcoming"}}
@@ -1834,6 +1835,14 @@ components:
       properties:
         schedules: {type: array, items: {$ref: "#/components/schemas/Schedule"}}
         next: {type: string, description: absent on the last page}
+    StreamUsage:
+      type: object
+      required: [name, setting, bytes, max_bytes]
+      properties:
+        name: {type: string}
+        setting: {type: string, description: "the setting for the stream's size, such as storage.journal_bytes"}
+        bytes: {type: integer, format: int64, description: what the stream holds}
+        max_bytes: {type: integer, format: int64, description: "the size in force, which can differ from the setting; 0 means no limit"}
     Upcoming:
       type: object
       required: [name, next]

@@ -180,6 +180,16 @@ type QueueStatus struct {
 	Busiest               []KeyStat `json:"busiest,omitempty"` // ordered by recent worker time, highest first
 	// Kinds lists the kinds of job that have run under this leader, ordered like Busiest. Other paused kinds follow.
 	Kinds []KindStat `json:"kinds,omitempty"`
+	// Streams lists the queue's streams in NATS, except those that the agent could not read.
+	Streams []StreamUsage `json:"streams,omitempty"`
+}
+
+// StreamUsage holds the use and the size of one of a queue's streams.
+type StreamUsage struct {
+	Name     string `json:"name"`
+	Setting  string `json:"setting"` // the setting for its size, such as "storage.journal_bytes"
+	Bytes    uint64 `json:"bytes"`
+	MaxBytes uint64 `json:"max_bytes"` // the size in force, which can differ from the setting; 0 means no limit
 }
 
 // Upcoming says when a schedule publishes its next job.

@@ -22,6 +22,8 @@ const (
 	defaultMaxPayload = 8 << 20
 	// headerRoom is the space for headers that is added to the largest payload.
 	headerRoom = 64 << 10
+	// overcommittedBytes replaces the server's own limits, which are three quarters of the free disk and of the memory.
+	overcommittedBytes = 1 << 60
 )
 
 // Server is a JetStream server inside the agent's process. It is safe for several goroutines.
@@ -46,6 +48,9 @@ func Start(cfg config.Embedded, maxPayload int64, log hclog.Logger) (*Server, er
 		MaxPending:   max(server.MAX_PENDING_SIZE, 2*int64(largest)),
 		SyncInterval: max(cfg.SyncInterval, 0),
 		SyncAlways:   cfg.SyncInterval == config.SyncAlways,
+	}
+	if cfg.Overcommit {
+		opts.JetStreamMaxStore, opts.JetStreamMaxMemory = overcommittedBytes, overcommittedBytes
 	}
 	if cfg.Listen != "" {
 		free, err := net.Listen("tcp", cfg.Listen) // the server would only log that the address is taken, and carry on

@@ -54,6 +54,9 @@ func (s *Streams) audit(ctx context.Context, queue string, plans []plan) (proble
 		if want := p.newConfig().Replicas; have.Replicas < want {
 			problems = append(problems, fmt.Sprintf("stream %s has only %d of %d replicas: run fairlead setup", p.name, have.Replicas, want))
 		}
+		if s.Fixed { // other agents learn this when they set the stream up
+			s.noteSize(p, stream.CachedInfo(), nil)
+		}
 		safe, lossy := p.withoutLossySettings(have)
 		if lossy == "" {
 			continue
@@ -66,6 +69,9 @@ func (s *Streams) audit(ctx context.Context, queue string, plans []plan) (proble
 		} else {
 			s.log.Warn("took back a stream setting that drops accepted data; use the queue's ttl and limits instead", "stream", p.name, "setting", lossy)
 		}
+	}
+	if problem := s.auditDoubledJobs(ctx, queue, found); problem != "" {
+		problems = append(problems, problem)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -35,6 +35,9 @@ const (
 // Each calls setUp for each queue, and passes the result to report. It calls report in the order of the queues, on the
 // caller's goroutine. It runs setUp concurrently only for new queues whose order of creation cannot matter.
 func (v *Survey) Each(ctx context.Context, queues []config.Queue, setUp func(config.Queue) error, report func(config.Queue, error)) {
+	for _, q := range queues { // first, because larger sizes of existing streams can take the last free byte
+		v.extendLiveQueue(ctx, q)
+	}
 	independent := func(q config.Queue) bool {
 		return !v.s.Fixed && len(q.Sources) == 0 && len(q.Subscribe) == 0 && v.newAndUnsized(v.s.requiredPlans(q)...)
 	}

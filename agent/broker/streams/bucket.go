@@ -26,7 +26,7 @@ func (s *Streams) EnsureBucket(ctx context.Context, c config.Coordination) error
 // bucketPlan returns the desired configuration of the stream behind the coordination bucket. It never lowers the number
 // of replicas, because the bucket is shared with agents whose queues might need more.
 func (s *Streams) bucketPlan(settings config.Coordination) plan {
-	return plan{name: "KV_" + s.names.Bucket(), size: size{"coordination.max_bytes", settings.MaxBytes, bucketBytes}, configure: func(c *jetstream.StreamConfig) {
+	return plan{name: "KV_" + s.names.Bucket(), size: size{"coordination.max_bytes", settings.MaxBytes, bucketBytes}, shared: true, configure: func(c *jetstream.StreamConfig) {
 		if len(c.Subjects) == 0 { // the stream is new
 			c.Description, c.Subjects = "Fairlead coordination", []string{"$KV." + s.names.Bucket() + ".>"}
 			c.MaxMsgsPerSubject, c.AllowRollup = 1, true

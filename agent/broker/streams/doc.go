@@ -22,6 +22,8 @@
 //   - The audit detects a replica that is down or behind, without an additional request. See [Replicas].
 //   - In an account with max_bytes_required, a stream without a configured size gets a share of the account's bytes.
 //     That size is chosen only once.
+//   - A stream keeps its old size while NATS cannot reserve the new one. A size below a stream's contents is postponed or
+//     reported, and a size that leaves the configuration is removed or reported. See [Streams.SizeWarnings].
 //   - Sequence numbers never restart, even if a stream is deleted and created again.
 //   - A missing job stream is not created while the queue's journal records unfinished jobs, unless [Streams.Recreate]
 //     names the queue, [Streams.RecreateAll] is set, or the queue is stored in memory.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"sync"
 	"time"
 
@@ -60,7 +61,11 @@ func (s *Streams) checkDomain(ctx context.Context, queue string, hasJournal bool
 		return nil // this agent may not publish to the journal's subject
 	}
 	for range 2 { // try twice: during an election, the old and the new stream leader can both answer
-		if n := s.countRespondingJournals(ctx, queue); n == 0 || n == 1 && (hasJournal || !s.lacksJournal(ctx, queue)) {
+		n := s.countRespondingJournals(ctx, queue)
+		if n > 1 && !s.hasDifferentStreams(ctx, queue) {
+			n = 1 // one journal has answered twice
+		}
+		if n == 0 || n == 1 && (hasJournal || !s.lacksJournal(ctx, queue)) {
 			return nil
 		}
 	}
@@ -77,27 +82,38 @@ func (s *Streams) lacksJournal(ctx context.Context, queue string) bool {
 // publishes a test message on that subject, and counts the replies. The message names a stream that does not exist as
 // its destination, so every journal rejects it and stores nothing.
 func (s *Streams) countRespondingJournals(ctx context.Context, queue string) (n int) {
-	ctx, cancel := context.WithTimeout(ctx, domainProbeTimeout)
-	defer cancel()
-	sub, err := s.wire.NC.SubscribeSync(s.wire.NC.NewInbox())
-	if err != nil {
-		return 0
-	}
-	defer func() { _ = sub.Unsubscribe() }()
-	probe := &nats.Msg{Subject: s.names.JournalSubject(queue), Reply: sub.Subject, Header: nats.Header{jetstream.ExpectedStreamHeader: {"fairlead-checks-domains"}}}
-	probe.Data = []byte("{}") // an empty record, for programs that subscribe to the journal's subject
-	if s.wire.NC.PublishMsg(probe) != nil {
-		return 0
-	}
-	for n < 2 {
-		answer, err := sub.NextMsgWithContext(ctx)
-		if err != nil {
-			break
-		}
+	for answer := range s.probeAnswers(ctx, s.names.JournalSubject(queue), nats.Header{jetstream.ExpectedStreamHeader: {"fairlead-checks-domains"}}) {
 		var ack jetstream.PubAck
-		if json.Unmarshal(answer.Data, &ack) == nil && ack.Stream == s.names.Journal(queue) {
+		if json.Unmarshal(answer, &ack) == nil && ack.Stream == s.names.Journal(queue) {
 			n++
+		}
+		if n == 2 {
+			break
 		}
 	}
 	return n
+}
+
+// probeAnswers publishes a message with the given header, and yields the answers that arrive within domainProbeTimeout.
+func (s *Streams) probeAnswers(ctx context.Context, subject string, header nats.Header) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		ctx, cancel := context.WithTimeout(ctx, domainProbeTimeout)
+		defer cancel()
+		sub, err := s.wire.NC.SubscribeSync(s.wire.NC.NewInbox())
+		if err != nil {
+			return
+		}
+		defer func() { _ = sub.Unsubscribe() }()
+		probe := &nats.Msg{Subject: subject, Reply: sub.Subject, Header: header}
+		probe.Data = []byte("{}") // an empty record, for programs that subscribe to the journal's subject
+		if s.wire.NC.PublishMsg(probe) != nil {
+			return
+		}
+		for {
+			answer, err := sub.NextMsgWithContext(ctx)
+			if err != nil || !yield(answer.Data) {
+				return
+			}
+		}
+	}
 }

@@ -53,7 +53,7 @@ func (s *Streams) eventPlan() plan {
 		}
 		return nil
 	}
-	return plan{name: s.names.EventStream(), size: size{setting: "events.max_bytes"}, adjust: checkOwnership, configure: func(c *jetstream.StreamConfig) {
+	return plan{name: s.names.EventStream(), size: size{setting: "events.max_bytes"}, shrink: shrinkByDropping, shared: true, adjust: checkOwnership, configure: func(c *jetstream.StreamConfig) {
 		bounds := configured
 		if len(c.Subjects) == 0 { // the stream is new
 			c.Description, c.Storage = "Fairlead events", jetstream.FileStorage

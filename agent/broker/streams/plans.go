@@ -42,7 +42,7 @@ func (s *Streams) queuePlanFromEvent(q config.Queue, next uint64) plan {
 		return s.deferSubjectLimit(ctx, q, have.Config, want)
 	}
 	beforeCreate := func(ctx context.Context) (uint64, error) { return s.checkSafeToCreate(ctx, q) }
-	return plan{name: s.names.Stream(q.Name), size: size{"limits.max_bytes", q.Limits.MaxBytes, queueBytes}, adjust: adjust, beforeCreate: beforeCreate, configure: func(c *jetstream.StreamConfig) {
+	return plan{name: s.names.Stream(q.Name), size: size{"limits.max_bytes", q.Limits.MaxBytes, queueBytes}, shrink: shrinkByRefusing, adjust: adjust, beforeCreate: beforeCreate, configure: func(c *jetstream.StreamConfig) {
 		setCommonConfig(c, q, "Fairlead queue "+q.Name, subjects)
 		c.Duplicates, c.Discard = q.DedupWindow, jetstream.DiscardNew
 		c.MaxMsgs = orUnlimited(q.Limits.MaxMessages)
@@ -83,7 +83,7 @@ func (s *Streams) journalPlan(q config.Queue) plan {
 // Package delays, not JetStream, refuses jobs beyond this stream's limits. JetStream does not allow scheduled messages
 // in a stream that is configured to reject new messages when it is full.
 func (s *Streams) delayedPlan(q config.Queue) plan {
-	return plan{name: s.names.DelayStream(q.Name), size: size{"storage.delayed_bytes", q.Storage.DelayedBytes, delayedBytes}, adjust: s.keepSizeAboveUsage, configure: func(c *jetstream.StreamConfig) {
+	return plan{name: s.names.DelayStream(q.Name), size: size{"storage.delayed_bytes", q.Storage.DelayedBytes, delayedBytes}, configure: func(c *jetstream.StreamConfig) {
 		setCommonConfig(c, q, "Fairlead delayed messages of queue "+q.Name, s.names.DelayPrefix(q.Name)+">")
 		c.Duplicates = q.DedupWindow
 		c.MaxMsgsPerSubject = 1 // a schedule that fires twice leaves one message

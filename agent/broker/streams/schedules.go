@@ -17,7 +17,7 @@ import (
 // schedulePlan returns the desired configuration of the stream for a queue's schedules. The stream stores the schedules
 // that were set through the API, each as one message.
 func (s *Streams) schedulePlan(q config.Queue) plan {
-	return plan{name: s.names.ScheduleStream(q.Name), size: size{"storage.schedule_bytes", q.Storage.ScheduleBytes, scheduleBytes}, adjust: s.keepSizeAboveUsage, configure: func(c *jetstream.StreamConfig) {
+	return plan{name: s.names.ScheduleStream(q.Name), size: size{"storage.schedule_bytes", q.Storage.ScheduleBytes, scheduleBytes}, configure: func(c *jetstream.StreamConfig) {
 		setCommonConfig(c, q, "Fairlead schedules of queue "+q.Name, s.names.SchedulePrefix(q.Name)+">")
 		c.Compression = jetstream.NoCompression // each tick reads one message, and would have to decompress a whole block
 		c.Discard, c.MaxMsgsPerSubject = jetstream.DiscardNew, 1

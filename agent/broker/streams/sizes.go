@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -33,6 +35,9 @@ const (
 	// defaultSizeKey is a key in a stream's metadata. It marks the stream's max_bytes as a default, set only because
 	// the account requires a size.
 	defaultSizeKey = "fairlead.sized"
+	// configuredSizeKey is a key in a stream's metadata. Its value is the max_bytes that a configuration has last set,
+	// which tells that size from one that an operator has set on the stream.
+	configuredSizeKey = "fairlead.max_bytes"
 )
 
 // Error codes of JetStream.
@@ -55,27 +60,64 @@ type size struct {
 }
 
 // apply sets c.MaxBytes to the configured size, and removes the metadata entry that labels the stream's size as a
-// default. If no size is configured, it leaves c unchanged.
+// default. If no size is configured, it removes a size that an earlier configuration has set, and keeps any other.
 func (z size) apply(c *jetstream.StreamConfig) {
 	if z.configured <= 0 {
+		if c.Metadata[configuredSizeKey] == strconv.FormatInt(c.MaxBytes, 10) {
+			c.MaxBytes = -1
+			setMetadata(c, configuredSizeKey, "")
+		}
 		return
 	}
-	c.MaxBytes = z.configured
-	if c.Metadata[defaultSizeKey] != "" {
-		c.Metadata = maps.Clone(c.Metadata)
-		delete(c.Metadata, defaultSizeKey)
+	if c.MaxBytes != z.configured { // the label alone is not worth an update, which an agent might not be allowed
+		c.MaxBytes = z.configured
+		setMetadata(c, configuredSizeKey, strconv.FormatInt(z.configured, 10))
 	}
+	setMetadata(c, defaultSizeKey, "")
+}
+
+// lacksRoom reports whether NATS has refused a stream because it cannot reserve the stream's size.
+func lacksRoom(err error) bool {
+	return refusedWith(err, codeNoStorage, codeNoMemory, codeStreamTooLarge) || refusedWith(err, codeNoPeers) && strings.Contains(err.Error(), "insufficient")
+}
+
+// formatLimit formats a number of bytes, such as "1.25 GiB". Zero or less is "no limit".
+func formatLimit(bytes int64) string {
+	if bytes <= 0 {
+		return "no limit"
+	}
+	value, units := float64(bytes), []string{"B", "KiB", "MiB", "GiB", "TiB"}
+	for value >= 1024 && len(units) > 1 {
+		value, units = value/1024, units[1:]
+	}
+	return fmt.Sprintf("%g %s", math.Round(100*value)/100, units[0])
+}
+
+// withSizesOfQueue adds all sizes of the queue to an error that says that NATS has no room, so that an operator can
+// lower them at once. It returns other errors unchanged.
+func (s *Streams) withSizesOfQueue(err error, q config.Queue) error {
+	var total int64
+	var sizes []string
+	for _, p := range s.plans(q) {
+		if z := p.size; z.configured > 0 {
+			total += z.configured
+			sizes = append(sizes, fmt.Sprintf("%s (%s)", z.setting, formatLimit(z.configured)))
+		}
+	}
+	if total == 0 || !lacksRoom(err) {
+		return err
+	}
+	return fmt.Errorf("%w. Queue %s asks for %s in total: %s", err, q.Name, formatLimit(total), strings.Join(sizes, ", "))
 }
 
 // explain adds the settings to change if err says that NATS has no room for the stream. It returns other errors, and
 // nil, unchanged. asked is the max_bytes of the refused request.
 func (z size) explain(err error, asked int64) error {
 	const others = "limits.max_bytes and the sizes in each queue's storage section, or raise the storage limit in NATS"
-	noRoom := refusedWith(err, codeNoStorage, codeNoMemory) || refusedWith(err, codeNoPeers) && strings.Contains(err.Error(), "insufficient")
 	switch {
 	case refusedWith(err, codeStreamTooLarge):
 		return fmt.Errorf("%w: lower %s, or raise the account's limit for one stream", err, z.setting)
-	case !noRoom:
+	case !lacksRoom(err):
 		return err
 	case asked <= 0:
 		return fmt.Errorf("%w. Other streams have taken the space: lower %s", err, others)
@@ -172,21 +214,6 @@ func (s *Streams) reservableBytes(ctx context.Context, c jetstream.StreamConfig,
 		bytes /= 2
 	}
 	return bytes
-}
-
-// keepSizeAboveUsage keeps a lowered size limit from making JetStream drop delayed jobs, schedules or steps. The wanted
-// limit must be at least twice the stream's current bytes, or at least the current limit if that is less. If
-// want.MaxBytes is lower, keepSizeAboveUsage raises it and logs a warning.
-func (s *Streams) keepSizeAboveUsage(_ context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error {
-	needed := 2 * int64(have.State.Bytes)
-	if have.Config.MaxBytes > 0 {
-		needed = min(needed, have.Config.MaxBytes)
-	}
-	if want.MaxBytes > 0 && want.MaxBytes < needed {
-		s.log.Warn("a stream is larger than its new size limit: run setup again when it has shrunk", "stream", want.Name, "max_bytes", needed)
-		want.MaxBytes = needed
-	}
-	return nil
 }
 
 // refusedWith reports whether err is a JetStream API error with one of the given codes.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strconv"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
@@ -35,6 +36,9 @@ type Streams struct {
 	names names.Names
 	log   hclog.Logger
 
+	sizeNotes   sizeNotes
+	answersOnce sync.Map // has the names of the queues that auditDoubledJobs need not ask again
+
 	mu           sync.Mutex
 	mismatches   map[string]string   // by queue; see recordMismatch
 	findings     map[string][]string // the problems of the last audit, by queue or allQueues
@@ -50,7 +54,8 @@ func New(w *wire.Wire, n names.Names, log hclog.Logger) *Streams {
 
 // Ensure creates the streams that the queue's definition calls for, or updates them to match it. It skips the schedule
 // stream; see [Streams.EnsureSchedules]. It never deletes a stream that the queue no longer needs, such as the
-// dead-letter stream after dead letters were turned off.
+// dead-letter stream after dead letters were turned off. An existing stream that cannot get its new size keeps the old
+// one; see [Streams.SizeWarnings].
 //
 // If this agent is not allowed to change streams (s.Fixed), Ensure only checks that the job stream and the journal
 // exist.
@@ -67,7 +72,7 @@ func (s *Streams) Ensure(ctx context.Context, q config.Queue) error {
 			p = s.queuePlanFromEvent(q, next)
 		}
 		if err := s.ensure(ctx, p); err != nil {
-			return err
+			return s.withSizesOfQueue(err, q)
 		}
 		if p.name == s.names.Journal(q.Name) {
 			s.initJournal(ctx, q.Name)
@@ -126,6 +131,10 @@ type plan struct {
 	name      string
 	configure func(*jetstream.StreamConfig) // applies the settings that Fairlead controls
 	size      size
+	shrink    shrinkRule
+	// shared is true if agents with other configuration files use the stream too. A file without a size then leaves the
+	// stream's size alone.
+	shared bool
 	// adjust, if not nil, can change the desired configuration of an existing stream, based on the stream's state. If
 	// it can change a stream that already has the planned configuration, Survey.upToDate must detect that case.
 	adjust func(ctx context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error
@@ -145,7 +154,9 @@ func (p plan) newConfig() jetstream.StreamConfig {
 func (p plan) desiredConfig(have jetstream.StreamConfig) (want jetstream.StreamConfig, differs bool) {
 	want = have
 	p.configure(&want)
-	p.size.apply(&want)
+	if p.size.configured > 0 || !p.shared {
+		p.size.apply(&want)
+	}
 	return want, !reflect.DeepEqual(have, want)
 }
 
@@ -184,18 +195,17 @@ func (s *Streams) ensure(ctx context.Context, p plan) error {
 	if have.Config.Retention != jetstream.LimitsPolicy {
 		return fmt.Errorf("stream %s exists with %s retention and was not created by Fairlead: rename the queue or remove the stream", p.name, have.Config.Retention)
 	}
+	if p.shared && p.size.configured == 0 && have.Config.Metadata[configuredSizeKey] == strconv.FormatInt(have.Config.MaxBytes, 10) {
+		s.log.Warn("a shared stream keeps the size that another or an earlier configuration has set", "stream", p.name, "setting", p.size.setting, "max_bytes", have.Config.MaxBytes)
+	}
 	want, _ := p.desiredConfig(have.Config)
 	if p.adjust != nil {
 		if err := p.adjust(ctx, have, &want); err != nil {
 			return fmt.Errorf("stream %s cannot be set up: %w", p.name, wire.Translate(err))
 		}
 	}
-	if reflect.DeepEqual(have.Config, want) {
-		return nil
+	if err := s.update(ctx, p, have, want); err != nil {
+		return fmt.Errorf("stream %s %w: %w", p.name, ErrNotChanged, err)
 	}
-	if _, err := s.writeWithSize(ctx, p, want, have, withConsumerLimitFallback(s.wire.UpdateStream)); err != nil {
-		return fmt.Errorf("stream %s %w: %w", p.name, ErrNotChanged, p.size.explain(wire.Making(err), want.MaxBytes))
-	}
-	s.log.Info("updated a stream to match its definition", "stream", p.name)
 	return nil
 }

@@ -164,6 +164,11 @@ func (v *Survey) Ensure(ctx context.Context, q config.Queue) error {
 		return v.s.Ensure(ctx, q)
 	}
 	v.s.recordMismatch(q.Name, "")
+	for _, p := range v.s.requiredPlans(q) {
+		if info := v.awaitResult(p.name).info; info != nil {
+			v.s.noteSize(p, info, nil)
+		}
+	}
 	return nil
 }
 

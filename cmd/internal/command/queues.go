@@ -107,6 +107,7 @@ func printQueue(w io.Writer, q *api.QueueStatus) {
 	t.flush()
 	printKeys(w, q)
 	printKinds(w, q.Kinds)
+	printStreams(w, q.Streams)
 	printSchedules(w, q)
 	printKeyControls(w, q)
 }
@@ -128,6 +129,22 @@ func printKeys(w io.Writer, q *api.QueueStatus) {
 	if more := q.KeysTotal - len(q.Keys); more > 0 {
 		fmt.Fprintf(w, "and %d more of %s\n", more, countOf(q.KeysTotal, "tenant"))
 	}
+}
+
+func printStreams(w io.Writer, streams []api.StreamUsage) {
+	if len(streams) == 0 {
+		return
+	}
+	fmt.Fprintln(w)
+	t := newTable(w, "STREAM", "USED", "SIZE", "FULL", "SETTING")
+	for _, s := range streams {
+		size, full := "no limit", "-"
+		if s.MaxBytes > 0 {
+			size, full = formatSize(s.MaxBytes), fmt.Sprintf("%d%%", 100*s.Bytes/s.MaxBytes)
+		}
+		t.row(s.Name, formatSize(s.Bytes), size, full, s.Setting)
+	}
+	t.flush()
 }
 
 func printSchedules(w io.Writer, q *api.QueueStatus) {

@@ -123,6 +123,8 @@ func (r *Reconciler) checkStreams() {
 		}
 		r.Storage.Review(ctx, def)
 	}
+	const sizesPerCheck = 8                                                                                  // every agent retries, and a warning can stay for months
+	_ = r.node.Client.Streams.RetrySizes(ctx, r.node.Group.Definitions(), r.bucketSettings(), sizesPerCheck) // the status has the same warnings
 }
 
 // retry calls the step function until it succeeds, with exponential backoff. It tries again at once when NATS

@@ -64,10 +64,21 @@ func (rep *Reporter) Queue(ctx context.Context, name string, keys int) (*api.Que
 	}
 	q.Problems = rep.node.Problems.Of(name)
 	q.Warnings = slices.Concat(node.ProblemWarnings(q.Problems), ineffectiveControlWarnings(def, set), rep.reconciler.SourceProblems(name), q.Warnings, rep.leaderWarnings(name))
+	q.Warnings = append(q.Warnings, rep.node.Client.Streams.SizeWarnings(name)...)
 	rep.scheduler.DescribeSchedules(&def, q)
 	subscription, warnings := rep.emitter.SubscriptionStatus(&def)
 	q.Subscription, q.Warnings = subscription, append(q.Warnings, warnings...)
 	return q, nil
+}
+
+// QueueWithStreams is like [Reporter.Queue], but also asks NATS for the use and the size of each stream.
+func (rep *Reporter) QueueWithStreams(ctx context.Context, name string, keys int) (*api.QueueStatus, error) {
+	q, err := rep.Queue(ctx, name, keys)
+	if err == nil {
+		def, _ := rep.node.Definition(name)
+		q.Streams = rep.node.Client.Streams.Usage(ctx, def)
+	}
+	return q, err
 }
 
 // limits returns a queue's limits, keyed by their names in the configuration file.

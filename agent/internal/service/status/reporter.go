@@ -99,6 +99,7 @@ func (rep *Reporter) CachedStatus() *api.AgentStatus {
 func (rep *Reporter) warnings() []string {
 	_, pending := rep.node.Client.Streams.Pending()
 	all := slices.Concat([]string{rep.node.SetupProblem()}, rep.addressWarnings, rep.node.Client.Missing(), []string{rep.node.Client.SubscriptionWarning(), rep.node.Client.OldServer()}, pending, rep.node.Group.Warnings())
+	all = append(all, rep.node.Client.Streams.SizeWarnings("")...)
 	all = append(all, rep.node.Client.Streams.Replicas.Warnings(rep.node.Group.Definitions())...)
 	for _, def := range rep.node.Group.Definitions() {
 		all = append(all, rep.reconciler.SourceProblems(def.Name)...)

@@ -1,0 +1,159 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"reflect"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/config"
+)
+
+// shrinkRule says what happens when a stream's new size is too small for its contents.
+type shrinkRule int
+
+const (
+	// shrinkLater keeps the old size until the contents take at most half of the new one. A smaller size would drop
+	// delayed jobs, or refuse the writes that jobs need in order to end. Half is also the share of a single tenant.
+	shrinkLater shrinkRule = iota
+	// shrinkByRefusing applies the size at once. It is for the stream of jobs, whose limit pushes back on publishers.
+	shrinkByRefusing
+	// shrinkByDropping applies a lowered size at once, and JetStream drops the oldest messages. It is for streams that
+	// are normally full, and would never shrink otherwise. A stream's first configured size waits like shrinkLater.
+	shrinkByDropping
+)
+
+// mustPostpone reports whether the stream must keep its old size for now, because it is too full for the wanted one.
+func (p plan) mustPostpone(have *jetstream.StreamInfo, wanted int64) bool {
+	old := have.Config.MaxBytes
+	lowered := wanted > 0 && (old <= 0 || wanted < old)
+	appliesAtOnce := p.shrink == shrinkByRefusing || p.shrink == shrinkByDropping && hasChosenSize(have.Config)
+	return lowered && !appliesAtOnce && wanted < 2*int64(have.State.Bytes)
+}
+
+// hasChosenSize reports whether the stream has a size other than the default that its account requires.
+func hasChosenSize(c jetstream.StreamConfig) bool {
+	return c.MaxBytes > 0 && c.Metadata[defaultSizeKey] == ""
+}
+
+// withSizeOf returns c with the size of another configuration, and with the metadata that describes that size.
+func withSizeOf(c, other jetstream.StreamConfig) jetstream.StreamConfig {
+	c.MaxBytes = other.MaxBytes
+	for _, key := range []string{defaultSizeKey, configuredSizeKey} {
+		setMetadata(&c, key, other.Metadata[key])
+	}
+	return c
+}
+
+// setMetadata sets an entry in a copy of the metadata of c. An empty value removes the entry.
+func setMetadata(c *jetstream.StreamConfig, key, value string) {
+	if c.Metadata[key] == value {
+		return
+	}
+	metadata := map[string]string{}
+	maps.Copy(metadata, c.Metadata)
+	metadata[key] = value
+	if value == "" {
+		delete(metadata, key)
+	}
+	c.Metadata = metadata
+}
+
+// update gives an existing stream the wanted configuration. If the stream is too full for the wanted size, or NATS
+// cannot reserve it, the stream keeps its old size and gets the other settings. That is a warning, and not an error.
+func (s *Streams) update(ctx context.Context, p plan, have *jetstream.StreamInfo, want jetstream.StreamConfig) error {
+	if p.mustPostpone(have, want.MaxBytes) {
+		want = withSizeOf(want, have.Config)
+	}
+	var refusal error
+	now, err := s.writeIfChanged(ctx, p, have, want)
+	if lacksRoom(err) && want.MaxBytes != have.Config.MaxBytes {
+		refusal = err
+		now, err = s.writeIfChanged(ctx, p, have, withSizeOf(want, have.Config))
+	}
+	if err != nil {
+		return p.size.explain(wire.Making(err), want.MaxBytes)
+	}
+	s.noteSize(p, now, refusal)
+	s.noteDropped(p, have, now)
+	return nil
+}
+
+// writeIfChanged updates a stream unless it has the wanted configuration, and returns its resulting info.
+func (s *Streams) writeIfChanged(ctx context.Context, p plan, have *jetstream.StreamInfo, want jetstream.StreamConfig) (*jetstream.StreamInfo, error) {
+	if reflect.DeepEqual(have.Config, want) {
+		return have, nil
+	}
+	stream, err := s.writeWithSize(ctx, p, want, have, withConsumerLimitFallback(s.wire.UpdateStream))
+	if err != nil {
+		return nil, err
+	}
+	s.log.Info("updated a stream to match its definition", "stream", p.name)
+	return stream.CachedInfo(), nil
+}
+
+// RetrySizes tries again to give streams their configured sizes, and refreshes their warnings. It looks only at streams
+// that have a warning, and at no more than limit of them, starting with those that it has not seen for longest. If
+// s.Fixed is set, it changes no stream.
+//
+// It returns an error for each size that NATS still cannot reserve.
+func (s *Streams) RetrySizes(ctx context.Context, queues []config.Queue, bucket config.Coordination, limit int) error {
+	due := s.sizeNotes.oldest(limit)
+	if len(due) == 0 {
+		return nil
+	}
+	inUse := []plan{s.bucketPlan(bucket), s.eventPlan()}
+	for _, q := range queues {
+		inUse = append(append(inUse, s.requiredPlans(q)...), s.schedulePlan(q))
+	}
+	for _, p := range inUse {
+		if due[p.name] {
+			delete(due, p.name)
+			s.retrySize(ctx, p)
+		}
+	}
+	for unused := range due {
+		s.sizeNotes.set(unused, sizeNote{})
+	}
+	return s.sizeNotes.refusals()
+}
+
+// retrySize updates only the size of a stream. After an error, the existing warning remains.
+func (s *Streams) retrySize(ctx context.Context, p plan) {
+	stream, err := s.wire.Stream(ctx, p.name)
+	switch {
+	case errors.Is(err, jetstream.ErrStreamNotFound):
+		s.sizeNotes.set(p.name, sizeNote{})
+	case err != nil:
+	case s.Fixed:
+		s.noteSize(p, stream.CachedInfo(), nil)
+	default:
+		have := stream.CachedInfo()
+		want, _ := p.desiredConfig(have.Config)
+		_ = s.update(ctx, p, have, withSizeOf(have.Config, want))
+	}
+}
+
+// extendLiveQueue creates the streams that a queue in use has gained, for example by turning on steps. A stream whose
+// size does not fit is created without one, so that the queue keeps serving. [Streams.Ensure] then warns of that size,
+// and reports any other error.
+func (v *Survey) extendLiveQueue(ctx context.Context, q config.Queue) {
+	const initialRecords = 2 // see initJournal
+	journal := v.awaitResult(v.s.names.Journal(q.Name)).info
+	wasLed := journal != nil && journal.State.LastSeq >= max(journal.Config.FirstSeq, 1)+initialRecords
+	if v.s.Fixed || !wasLed || v.awaitResult(v.s.names.Stream(q.Name)).info == nil {
+		return
+	}
+	for _, p := range v.s.requiredPlans(q) {
+		if !v.awaitResult(p.name).missing {
+			continue
+		}
+		if _, err := v.s.findOrCreate(ctx, p); lacksRoom(err) {
+			p.size.configured = 0
+			_, _ = v.s.findOrCreate(ctx, p)
+		}
+	}
+}

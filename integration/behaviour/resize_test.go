@@ -1,0 +1,196 @@
+package behaviour
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/integration/internal/harness"
+)
+
+// resizedQueue is the queue "q", which is deployed several times with different sizes.
+type resizedQueue struct {
+	*harness.Agent
+	t        *testing.T
+	server   *harness.NATSServer
+	js       jetstream.JetStream
+	revision int
+}
+
+func startResized(t *testing.T, natsConfig, settings string) *resizedQueue {
+	server := harness.StartNATSWith(t, natsConfig)
+	q := &resizedQueue{t: t, server: server, js: server.JetStream()}
+	q.deploy(settings)
+	q.finish(1, 10)
+	return q
+}
+
+// deploy replaces the agent with one whose queue has the given settings.
+func (q *resizedQueue) deploy(settings string) {
+	if q.Agent != nil {
+		q.Stop()
+	}
+	q.revision++
+	q.Agent = harness.StartAgent(q.t, harness.Settings{ID: fmt.Sprint("agent-", q.revision), NATS: q.server.URL,
+		YAML: fmt.Sprintf("queues: [{name: q, revision: %d, %s}]", q.revision, settings)})
+}
+
+// finish runs n jobs, each with an output of the given size.
+func (q *resizedQueue) finish(n, output int) {
+	q.t.Helper()
+	for range n {
+		q.Publish("q", "x")
+		q.SettleOne(q.App("q").Hold(1)[0], api.Settlement{Result: "ack", Output: harness.OutputOf(output)})
+	}
+}
+
+// reject adds n dead letters of 200 KiB.
+func (q *resizedQueue) reject(n int) {
+	q.t.Helper()
+	want := q.Queue("q").Dead + uint64(n)
+	for range n {
+		q.Publish("q", strings.Repeat("x", 200<<10))
+		q.SettleOne(q.App("q").Hold(1)[0], api.Settlement{Result: "reject"})
+	}
+	harness.Eventually(q.t, "the dead letters are stored", harness.Timeout, func() bool { return q.Queue("q").Dead == want })
+}
+
+func (q *resizedQueue) info(stream string) *jetstream.StreamInfo {
+	q.t.Helper()
+	s, err := q.js.Stream(q.t.Context(), stream)
+	if err != nil {
+		q.t.Fatal(err)
+	}
+	return s.CachedInfo()
+}
+
+func (q *resizedQueue) awaitSize(stream string, size int64) {
+	q.t.Helper()
+	harness.Eventually(q.t, fmt.Sprint(stream, " has the size ", size), 2*time.Minute, func() bool { return q.info(stream).Config.MaxBytes == size })
+}
+
+func (q *resizedQueue) awaitWarning(words ...string) {
+	q.t.Helper()
+	harness.Eventually(q.t, fmt.Sprint("a warning with ", words), harness.Timeout, func() bool { return q.HasWarning(words...) })
+}
+
+func (q *resizedQueue) awaitNoWarning(word string) {
+	q.t.Helper()
+	harness.Eventually(q.t, "no warning with "+word, harness.Timeout, func() bool { return !q.HasWarning(word) })
+}
+
+func TestResizeBeyondWhatNATSCanReserve(t *testing.T) {
+	for name, limit := range map[string]string{"server": "jetstream: {max_file_store: 64MB}", "account": accountWith("max_file: 64MB")} {
+		t.Run(name, func(t *testing.T) {
+			harness.VirtualUnlessFullSize(t, func(t *testing.T) {
+				q := startResized(t, limit, "limits: {max_bytes: 8MiB}")
+				if _, err := q.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "OTHER", MaxBytes: 48 << 20}); err != nil {
+					t.Fatal(err)
+				}
+				// The journal takes the last free byte, and the stream for steps is new.
+				q.deploy("steps: true, limits: {max_bytes: 32MiB, max_messages: 77}, storage: {journal_bytes: 8MiB, step_bytes: 16MiB}")
+				q.awaitWarning("limits.max_bytes", "cannot reserve", "8 MiB")
+				q.awaitWarning("storage.step_bytes", "cannot reserve")
+				q.finish(1, 10)
+				harness.Equal(t, "the old size", q.info("FL_Q_q").Config.MaxBytes, 8<<20)
+				harness.Equal(t, "the other new limit", q.info("FL_Q_q").Config.MaxMsgs, 77)
+				harness.WantText(t, strings.Join(q.Queue("q").Warnings, "\n"), "limits.max_bytes")
+
+				if err := q.js.DeleteStream(t.Context(), "OTHER"); err != nil {
+					t.Fatal(err)
+				}
+				q.awaitSize("FL_Q_q", 32<<20)
+				q.awaitSize("FL_STEPS_q", 16<<20)
+				q.awaitNoWarning("_bytes")
+			})
+		})
+	}
+}
+
+func TestResizeBelowTheContents(t *testing.T) {
+	harness.VirtualUnlessFullSize(t, func(t *testing.T) {
+		const shared, sizes = "fair_share: {storage: true}, ", ", storage: {history_bytes: 1MiB, dead_letter_bytes: 1MiB}"
+		q := startResized(t, "", shared+"history: 1h")
+		q.finish(30, 60<<10)
+		q.reject(6)
+		oldest := q.info("FL_HISTORY_q").State.FirstSeq
+		for range 2 { // a restart changes nothing
+			q.deploy(shared + "history: 1h" + sizes)
+			q.awaitWarning("storage.history_bytes", "history.max_age")
+			q.awaitWarning("storage.dead_letter_bytes", "fairlead dead purge q")
+			q.reject(1)
+			harness.Equal(t, "the history's first sequence", q.info("FL_HISTORY_q").State.FirstSeq, oldest)
+		}
+		q.deploy(shared + "history: 5s" + sizes)
+		q.MustRun("dead", "purge", "q", "--yes")
+		q.awaitSize("FL_HISTORY_q", 1<<20)
+		q.awaitSize("FL_DEAD_q", 1<<20)
+		q.awaitNoWarning("_bytes")
+	})
+}
+
+func TestResizeThatDropsHistoryOrRefusesJobsWarns(t *testing.T) {
+	harness.VirtualUnlessFullSize(t, func(t *testing.T) {
+		q := startResized(t, "", "history: 1h, storage: {history_bytes: 8MiB}")
+		q.finish(30, 60<<10)
+		for range 6 {
+			q.Publish("q", strings.Repeat("x", 200<<10))
+		}
+		q.deploy("history: 1h, limits: {max_bytes: 1MiB}, storage: {history_bytes: 1MiB}")
+		q.awaitSize("FL_HISTORY_q", 1<<20)
+		q.awaitWarning("storage.history_bytes", "dropped")
+		q.awaitWarning("limits.max_bytes", "full")
+		worker := q.App("q")
+		worker.Take(6, 6)
+		worker.Flush()
+		q.finish(1, 10)
+		q.awaitNoWarning("limits.max_bytes")
+	})
+}
+
+func TestResizeByRemovingTheSetting(t *testing.T) {
+	harness.VirtualUnlessFullSize(t, func(t *testing.T) {
+		q := startResized(t, "", "history: 1h, steps: true, limits: {max_bytes: 8MiB}, "+
+			"storage: {journal_bytes: 8MiB, delayed_bytes: 8MiB, dead_letter_bytes: 8MiB, history_bytes: 8MiB, step_bytes: 8MiB}")
+		q.reject(1)
+		edited := q.info("FL_DEAD_q").Config
+		edited.MaxBytes = 9 << 20
+		if _, err := q.js.UpdateStream(t.Context(), edited); err != nil {
+			t.Fatal(err)
+		}
+		q.deploy("history: 1h, steps: true")
+		for _, stream := range []string{"FL_Q_q", "FL_J_q", "FL_DELAY_q", "FL_HISTORY_q", "FL_STEPS_q"} {
+			q.awaitSize(stream, -1)
+		}
+		q.awaitWarning("storage.dead_letter_bytes", "9 MiB")
+		table := strings.Join(strings.Fields(q.MustRun("queues", "q")), " ")
+		harness.WantText(t, table, "FL_DEAD_q 200.", "KiB 9.0 MiB 2% storage.dead_letter_bytes", "FL_DELAY_q 0 B no limit - storage.delayed_bytes")
+	})
+}
+
+func TestResizeAdviceForANewQueueThatDoesNotFit(t *testing.T) {
+	harness.VirtualUnlessFullSize(t, func(t *testing.T) {
+		server := harness.StartNATSWith(t, "jetstream: {max_file_store: 2500MB}")
+		const sizes = "limits: {max_bytes: 1GiB}, storage: {journal_bytes: 1GiB, delayed_bytes: 1GiB, dead_letter_bytes: 256MiB}"
+		a := harness.Launch(t, harness.Settings{ID: "first", NATS: server.URL, YAML: "queues: [{name: q, " + sizes + "}]"})
+		harness.Eventually(t, "three tries have failed", harness.Timeout, func() bool { return strings.Count(a.Stderr.String(), "cannot be set up yet") >= 3 })
+		harness.WantText(t, a.Stderr.String(), "3.25 GiB", "storage.journal_bytes (1 GiB)", "storage.dead_letter_bytes (256 MiB)")
+		a.Kill()
+		q := &resizedQueue{t: t, server: server}
+		q.deploy(strings.ReplaceAll(sizes, "1GiB", "512MiB"))
+		q.finish(1, 10)
+	})
+}
+
+func TestResizeIsNotNeededForADevRun(t *testing.T) {
+	harness.Parallel(t)
+	files := harness.Identity{Dir: harness.TempDir(t)}
+	files.Write(t, "f.yaml", "nats: {embedded: {}}\nqueues: [{name: a, limits: {max_bytes: 500000GiB}}, {name: q, limits: {max_bytes: 500000GiB}}]")
+	a := harness.StartDev(t, "--config", files.Dir+"/f.yaml")
+	a.Publish("q", "x")
+	a.App("q").Take(1, 1)
+}
