@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"strconv"
 	"time"
 
@@ -25,12 +26,25 @@ import (
 // Any agent can repeat or finish these steps, because the closed stream's metadata holds the sequence to purge to, and
 // no new message gets a lower one. Until the last step, the Wire reports that the stream does not exist.
 //
+// Two concurrent updates in step 3 can make the server subscribe to the stream's subjects twice, and store each message
+// twice. So the other agents leave the steps to the stream's creator, and take over only if it does not finish in time.
+//
 // A replicated stream is created in one step. Its cluster knows the stream from the meta log, even if one server cannot
 // load it.
 
 // closedKey is the metadata key that marks a stream as closed, which means that its creation is unfinished. The value
 // is the first sequence that the stream gets if it is empty.
 const closedKey = "fairlead.creating"
+
+// creatorKey is the metadata key under which a closed stream has the random id of the call that created it.
+const creatorKey = "fairlead.creator"
+
+// creatorWait is how long a stream's creator has to open the stream. Other agents wait up to takeoverSpread longer, each
+// for a random time, so that they rarely take over together.
+const (
+	creatorWait    = 4 * time.Second
+	takeoverSpread = time.Second
+)
 
 // permissionProbeTries is how many times a probe must time out before the permission counts as missing. The hub of a
 // leaf node denies a request by not replying.
@@ -71,11 +85,36 @@ func (w *Wire) FindOrMake(ctx context.Context, cfg jetstream.StreamConfig) (jets
 	stream, err := w.lookUpStream(ctx, cfg.Name)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		stream, err = w.create(ctx, cfg)
+	} else if err == nil {
+		stream, err = w.awaitCreator(ctx, stream)
 	}
 	if err != nil {
 		return nil, err
 	}
 	return w.openWithRetries(ctx, stream, cfg)
+}
+
+// awaitCreator gives another agent time to open the stream that it has created. It returns the stream's latest state,
+// which is still closed if that agent has not finished in time.
+func (w *Wire) awaitCreator(ctx context.Context, stream jetstream.Stream) (jetstream.Stream, error) {
+	info := stream.CachedInfo()
+	age := min(max(info.TimeStamp.Sub(info.Created), 0), creatorWait) // by the server's clock
+	deadline := time.Now().Add(creatorWait - age + rand.N(takeoverSpread))
+	for pause := time.Millisecond; time.Now().Before(deadline); pause = min(2*pause, 4*openRetryPause) {
+		if metadata := stream.CachedInfo().Config.Metadata; metadata[closedKey] == "" || metadata[creatorKey] == "" {
+			break
+		}
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(min(pause, time.Until(deadline))):
+		}
+		var err error
+		if stream, err = w.lookUpStream(ctx, info.Config.Name); err != nil {
+			return nil, err
+		}
+	}
+	return stream, nil
 }
 
 // openWithRetries finishes the creation of a stream, and retries for up to AnswerWait while NATS reports that the
@@ -115,8 +154,10 @@ func (w *Wire) create(ctx context.Context, cfg jetstream.StreamConfig) (jetstrea
 	stream, err := w.streamCall(ctx, "$JS.API.STREAM.CREATE."+cfg.Name, func(ctx context.Context) (jetstream.Stream, error) {
 		return w.JS.CreateStream(ctx, cfg)
 	})
-	if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) {
-		return w.lookUpStream(ctx, cfg.Name) // another agent was faster
+	if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) { // another agent was faster
+		if stream, err = w.lookUpStream(ctx, cfg.Name); err == nil {
+			return w.awaitCreator(ctx, stream)
+		}
 	}
 	return stream, err
 }
@@ -125,7 +166,7 @@ func (w *Wire) create(ctx context.Context, cfg jetstream.StreamConfig) (jetstrea
 // real one. The temporary configuration accepts no real messages. It saves c.FirstSeq in the stream's metadata instead
 // of applying it.
 func closedConfig(c jetstream.StreamConfig) jetstream.StreamConfig {
-	metadata := map[string]string{closedKey: strconv.FormatUint(c.FirstSeq, 10)}
+	metadata := map[string]string{closedKey: strconv.FormatUint(c.FirstSeq, 10), creatorKey: strconv.FormatUint(rand.Uint64(), 36)}
 	maps.Copy(metadata, c.Metadata)
 	c.Metadata, c.FirstSeq = metadata, 0
 	c.Subjects, c.Sources, c.RePublish = []string{closedKey + "." + c.Name}, nil, nil
@@ -149,6 +190,7 @@ func (w *Wire) open(ctx context.Context, stream jetstream.Stream, cfg jetstream.
 	}
 	c.Metadata = maps.Clone(c.Metadata)
 	delete(c.Metadata, closedKey)
+	delete(c.Metadata, creatorKey)
 	c.Subjects, c.RePublish = cfg.Subjects, cfg.RePublish
 	if state.Msgs > 0 && state.FirstSeq < first { // the server has loaded old messages from its disk
 		if cfg.FirstSeq <= state.FirstSeq { // a higher FirstSeq would purge them at the next restart
