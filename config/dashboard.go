@@ -50,7 +50,10 @@ func (d *decoder) checkDashboard(c *Config) {
 		return
 	}
 	s := &c.Dashboard
-	if d.isSet(secret) {
+	if d.skipsSecret(secret) {
+		d.warn(true, secret, "the secret's variable is not set here: only fairlead run needs it")
+	} else if d.isSet(secret) {
+		d.checkUnexpandedSecret(secret)
 		s.ProxySecret = d.resolveSecret(secret, string(s.ProxySecret))
 	}
 	d.check(d.isSet(header) && !d.isSet(secret), header, "any local process could send this header: also set dashboard.proxy_secret")
@@ -60,6 +63,36 @@ func (d *decoder) checkDashboard(c *Config) {
 		d.check(name == "" || strings.Contains(name, "*"), index(operators, i), "the value is empty or has a wildcard: write the exact name that the proxy sends")
 	}
 	d.warn(s.URL+s.UserHeader != "" && c.Listen.DashboardHTTP == "", "dashboard", "this section has no effect while listen.dashboard_http is empty")
+}
+
+// skipsSecret reports whether the secret at the given path is not needed, and names a variable that has no value.
+func (d *decoder) skipsSecret(at string) bool {
+	if !d.forTools || d.nodes[at] == nil {
+		return false
+	}
+	written := d.nodes[at].Value
+	if name, ok := strings.CutPrefix(written, "env:"); ok {
+		written = "${" + name + "}"
+	}
+	text, err := expand(written, d.lookup)
+	return wholeVariable.MatchString(written) && (err != nil || text == "")
+}
+
+// unexpandedVariable matches the ways in which shells, Kubernetes and Windows name a variable, and which are plain text
+// in a configuration file.
+var unexpandedVariable = regexp.MustCompile(`^(\$[A-Za-z_]\w*|\$\(\w+\)|%\w+%)$`)
+
+// checkUnexpandedSecret refuses a secret that is the name of a variable, because anybody could guess it. A random secret
+// can have that form too, so a name that is neither in capitals nor set gets only a warning.
+func (d *decoder) checkUnexpandedSecret(at string) {
+	written := strings.TrimSpace(d.nodes[at].Value)
+	if !unexpandedVariable.MatchString(written) {
+		return
+	}
+	name := strings.Trim(written, "$()%")
+	_, isSet := d.lookup(name)
+	d.check(isSet || name == strings.ToUpper(name), at, "the value looks like a variable, but its name would be the secret: write env:NAME or ${NAME}")
+	d.warn(d.isValid(at), at, "the value looks like a variable, but is used as it is: to read a variable, write env:NAME or ${NAME}")
 }
 
 // resolveSecret returns the secret that the setting at holds, or names as env:NAME. It refuses a path, which other

@@ -59,6 +59,7 @@ type decoder struct {
 	lookup             func(string) (string, bool)
 	exists             func(path string) bool // if nil, the file system is not checked
 	dev                bool                   // for LoadDev
+	forTools           bool                   // for LoadForTools
 	privateDir         string                 // for LoadPrivate
 	queue              *Queue                 // the current queue; nil while its levels are unknown
 	budget             int                    // how many more values may be read; limits alias expansion
@@ -93,6 +94,9 @@ func (d *decoder) read(n *yaml.Node, at string, f field, into reflect.Value) {
 		return
 	}
 	d.nodes[at] = n
+	if f.hasKind("config.Secret") && d.skipsSecret(at) {
+		return
+	}
 	v, err := value{Node: *n}, error(nil)
 	if d.lookup != nil {
 		v.Value, err = expand(n.Value, d.lookup)

@@ -36,6 +36,12 @@ func Load(path string) (*Config, []Problem, error) {
 	return load(path, func(*decoder) {})
 }
 
+// LoadForTools is like Load, but for programs that run no agent, such as a backup. If the variable that holds
+// dashboard.proxy_secret is not set, that is only a warning, and the secret is empty.
+func LoadForTools(path string) (*Config, []Problem, error) {
+	return load(path, func(d *decoder) { d.forTools = true })
+}
+
 // load implements Load and its variants. It calls adjust to set the decoder's options before it parses the file.
 func load(path string, adjust func(*decoder)) (*Config, []Problem, error) {
 	data, err := readFile(path)

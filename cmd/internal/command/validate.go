@@ -13,12 +13,17 @@ import (
 )
 
 // loadConfig loads the configuration file at path, and prints its warnings to stderr. If the file is invalid, the error
-// lists every problem.
+// lists every problem. It is for commands that run no agent.
 func (a *app) loadConfig(path string) (*config.Config, error) {
+	return a.loadRequired(config.LoadForTools, path)
+}
+
+// loadRequired is like loadWith, but returns a usage error if no file was given.
+func (a *app) loadRequired(load loader, path string) (*config.Config, error) {
 	if path == "" {
 		return nil, usagef("give a configuration file with --config FILE")
 	}
-	return a.loadWith(config.Load, path)
+	return a.loadWith(load, path)
 }
 
 // loader loads the configuration at path, and returns it with its warnings. It has the signature of config.Load.

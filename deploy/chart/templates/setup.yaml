@@ -22,10 +22,6 @@ spec:
           args: [setup, --config, /etc/fairlead/fairlead.yaml]
           env:
             - {name: POD_NAME, value: setup}
-            {{- with .Values.credentials.dashboard }}
-            - name: DASHBOARD_PROXY_SECRET
-              valueFrom: {secretKeyRef: {name: {{ quote . }}, key: proxy-secret}}
-            {{- end }}
           resources: {{ toYaml $.Values.resources | nindent 12 }}
           securityContext: {{ include "fairlead.locked" $ | nindent 12 }}
           volumeMounts:

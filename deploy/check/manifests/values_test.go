@@ -116,7 +116,7 @@ func TestOnlyAgentsGetTheProxySecret(t *testing.T) {
 	for _, o := range objects {
 		if pod := podOf(o); pod != nil {
 			for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
-				if slices.ContainsFunc(c.Env, isSecret) == (c.Name == "worker") {
+				if slices.ContainsFunc(c.Env, isSecret) == (c.Name == "worker" || c.Name == "setup") {
 					t.Errorf("container %s has the variables %v", c.Name, c.Env)
 				}
 			}
