@@ -99,7 +99,7 @@ func judge(t *testing.T, o runtime.Object) field.ErrorList {
 // workers are the values with which the page on deployment begins.
 func workers(t *testing.T) string { return chart.OnThePage(t, "values.yaml")[0] }
 
-// Every object passes the API server's own validation, and what Fairlead brings the restricted level of pod security.
+// Every object passes the API server's own validation, and every pod the restricted level of pod security.
 func TestKubernetesTakesTheChart(t *testing.T) {
 	evaluator, err := policy.NewEvaluator(policy.DefaultChecks(), nil)
 	if err != nil {
@@ -126,11 +126,6 @@ func TestKubernetesTakesTheChart(t *testing.T) {
 				t.Errorf("%s: %s: %v", name, kind, errs.ToAggregate())
 			}
 			if pod := podOf(o); pod != nil {
-				for i, c := range pod.Spec.Containers {
-					if c.Name == "worker" { // the user's
-						pod.Spec.Containers[i].SecurityContext = pod.Spec.InitContainers[0].SecurityContext
-					}
-				}
 				for _, r := range evaluator.EvaluatePod(restricted, &pod.ObjectMeta, &pod.Spec) {
 					if !r.Allowed {
 						t.Errorf("%s: %s: pod security: %s: %s", name, kind, r.ForbiddenReason, r.ForbiddenDetail)
