@@ -103,6 +103,7 @@ authorization: {users: [
 		"$JS.API.CONSUMER.MSG.NEXT.FL_SCHEDULES_QUEUE.*",                                       // the same
 		"$JS.API.CONSUMER.CREATE.FL_STEPS_QUEUE.>", "$JS.API.CONSUMER.DELETE.FL_STEPS_QUEUE.*", // the sweep, every ten seconds
 		"$JS.API.CONSUMER.MSG.NEXT.FL_STEPS_QUEUE.*", // the same
+		"$JS.API.STREAM.PURGE.KV_fairlead",           // when NATS is full
 		"$JS.FC.KV_fairlead.>",                       // when the server asks for it, with much in the bucket
 		"$JS.FC.*.*.KV_fairlead.>",                   // the same, on a server with js_ack_fc_v2
 	} {

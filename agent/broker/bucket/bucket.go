@@ -48,6 +48,7 @@ type Bucket struct {
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
 	restart    chan struct{} // tells run to reopen the watch
+	foundFull  chan struct{} // tells followPurges that NATS has refused a write as full
 	loaded     chan struct{} // closed when the first snapshot is complete
 	markLoaded func()        // closes loaded
 
@@ -85,6 +86,7 @@ func New(w *wire.Wire, name string, log hclog.Logger) *Bucket {
 	b := &Bucket{
 		w: w, log: log.Named("bucket"), name: name, families: map[string]bool{"schedule": true}, // these keys are read without a subscription
 		entries: map[string]Entry{}, advanced: make(chan struct{}), restart: make(chan struct{}, 1), loaded: make(chan struct{}),
+		foundFull: make(chan struct{}, 1),
 	}
 	b.markLoaded = sync.OnceFunc(func() { close(b.loaded) })
 	b.ctx, b.cancel = context.WithCancel(context.Background())
@@ -148,6 +150,7 @@ func (b *Bucket) Start() {
 	if !b.started && b.ctx.Err() == nil {
 		b.started = true
 		b.goroutines.Go(b.run)
+		b.goroutines.Go(b.followPurges)
 	}
 }
 
@@ -376,6 +379,9 @@ func (b *Bucket) write(ctx context.Context, key string, value []byte, h nats.Hea
 	before := b.seen
 	b.mu.Unlock()
 	ack, err := wire.Await(ctx, func(done func(wire.PubAck, error)) { b.w.Write(m, done) })
+	if errors.Is(err, wire.ErrStoreFull) {
+		loop.Signal(b.foundFull)
+	}
 	if errors.Is(err, wire.ErrNobody) {
 		b.reopen() // the watch would notice only after a long silence
 		err = fmt.Errorf("%w: no NATS server accepts writes to %s, because the bucket was deleted or has no leader (%w)", ErrUnusable, b.name, err)

@@ -42,11 +42,15 @@ func (b *Bucket) keepsDeletedLocked(key string) bool {
 }
 
 // Delete removes a record. If the key has a prefix that was passed to [Bucket.KeepDeleted], it also writes a tombstone.
+// Such a key can be deleted even while NATS is full.
 func (b *Bucket) Delete(ctx context.Context, key string) error {
 	revision, err := b.writeMarker(ctx, key, nats.Header{})
 	b.mu.Lock()
 	needsTombstone := b.keepsDeletedLocked(key)
 	b.mu.Unlock()
+	if needsTombstone && errors.Is(err, wire.ErrStoreFull) {
+		return b.purge(ctx, key, err)
+	}
 	if err != nil || !needsTombstone {
 		return err
 	}

@@ -14,6 +14,12 @@ func ForTopics(n names.Names) []Permission {
 	}
 }
 
+// ForFullStore returns the additional permission that an agent uses to remove a pause, a weight or a plan while NATS is
+// full.
+func ForFullStore(n names.Names) []Permission {
+	return []Permission{Call("STREAM.PURGE", "KV_"+n.Bucket(), "end a pause while NATS is full").permission("bucket " + n.Bucket())}
+}
+
 // ForPayloads returns the additional permissions that an agent needs to read a job from its queue's stream: for the
 // payload in a job lookup, and for the steps of a job that another agent has delivered. Only agents that never lead a
 // queue need them, because the other agents already have them.

@@ -117,7 +117,7 @@ func (r Right) permission(owner string) Permission {
 // covers the subject.
 func Wanted(n names.Names, queues []config.Queue, dir Direction, subject string) Permission {
 	setup := append(OfSetup(n, queues), ForScheduleSetup(n, queues)...)
-	agent := append(OfAgent(n, queues), ForSchedules(n, queues)...)
+	agent := slices.Concat(OfAgent(n, queues), ForSchedules(n, queues), ForFullStore(n))
 	emitting := ForEmitting(n, &config.Config{Events: new(config.Events)})
 	for i, list := range [][]Permission{agent, setup, BehindLeaf(n, queues), ForFlowControlV2(n), ForTopics(n), ForSources(queues), emitting} {
 		for _, p := range list {

@@ -48,6 +48,7 @@ NATS.`,
 		}
 		n := names.New(cfg.NATS.Prefix, cfg.Coordination.Bucket)
 		list := slices.Concat(rights.OfAgent(n, cfg.Queues), rights.ForFlowControlV2(n), rights.ForTopics(n), rights.ForSources(cfg.Queues))
+		list = append(list, rights.ForFullStore(n)...)
 		list = append(list, rights.ForFormerDeadLetters(n, cfg.Queues)...)
 		list = append(list, rights.ForSchedules(n, cfg.Queues)...)
 		list = append(list, rights.ForEmitting(n, cfg)...)
