@@ -83,3 +83,14 @@ func TestFailingAndPausedKindsAreListedAmongMany(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestJobsOfAPausedKindMakeNoTenantNoisy(t *testing.T) {
+	stopped, flood := waitingTenant("stopped", 5000), waitingTenant("flood", 500)
+	flood.Runnable = 500
+	status := queueOf("orders", stopped, flood, waitingTenant("a", 2), waitingTenant("b", 1))
+	status.Runnable, status.Controls.PausedKinds = 500, []api.PausedKind{{Kind: "mail"}}
+	q := new(trend).viewStatus(0, 10, status, newPeriod())
+	if q.Noisy.Tenants != 1 || !q.Tenants[1].Noisy || q.Tenants[0].Waiting != 5000 {
+		t.Errorf("want only the flood to be noisy: %+v", q.Tenants)
+	}
+}

@@ -111,8 +111,13 @@ func (t *trend) add(q *api.QueueOverview, status *api.QueueStatus, p *period, ro
 		hidden.waiting -= min(one.waiting, hidden.waiting)
 		hidden.recent = hidden.recent.minus(one.recent)
 	}
-	t.markNoisy(all, status, hidden, p.at)
-	hogs := noisyByTime(all, hidden)
+	competing, backlog := all, status
+	if len(status.Controls.PausedKinds) > 0 {
+		backlog = onlyRunnable(status)
+		competing = activeTenants(backlog, sum.tenants)
+	}
+	t.markNoisy(competing, backlog, hidden, p.at)
+	hogs := noisyByTime(competing, hidden)
 	for _, key := range hogs {
 		t.noisy[key] = p.at
 	}
@@ -158,6 +163,19 @@ func (t *trend) add(q *api.QueueOverview, status *api.QueueStatus, p *period, ro
 		q.LevelStats = append(q.LevelStats, api.LevelOverview{LevelStat: l, DeliveredPerSecond: ratio(float64(sum.levels[l.Priority]), window)})
 	}
 	return isNoisy
+}
+
+// onlyRunnable returns a copy of the status in which only the jobs that could start count as waiting. The jobs of a
+// paused kind pile up through no fault of their tenants, and the leader does not count them by tenant.
+func onlyRunnable(status *api.QueueStatus) *api.QueueStatus {
+	s := *status
+	s.Waiting, s.Keys, s.Busiest = s.Runnable, slices.Clone(s.Keys), slices.Clone(s.Busiest)
+	for _, keys := range [][]api.KeyStat{s.Keys, s.Busiest} {
+		for i := range keys {
+			keys[i].Waiting = keys[i].Runnable
+		}
+	}
+	return &s
 }
 
 // classify sums the tenants in two groups. Noisy tenants have an unusually large backlog or monopolize the workers, and

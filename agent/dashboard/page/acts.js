@@ -136,6 +136,16 @@ const textOf = (letter) => {
   return letter.data.length > MOST_SHOWN ? `${shown}\n… (${plural(letter.size, 'byte')} in all)` : shown;
 };
 
+// openPayload shows the payload and the headers of an unfinished job.
+export const openPayload = (name, job) => {
+  const headers = Object.fromEntries(Object.entries(job.headers ?? {}).map(([header, value]) => [`header ${header}`, value]));
+  const data = job.data ?? job.data_base64 ?? '';
+  const size = job.data_base64 ? atob(data).length : new Blob([data]).size;
+  open(`Payload of job ${name}`, {
+    size: plural(size, 'byte'), ...(job.data_base64 && { 'shown as': 'Base64' }), ...(job.content_type && { 'content type': job.content_type }), ...headers,
+  }, textOf({ data, size }), []);
+};
+
 export const openDead = async ({ queue, seq }) => {
   let letter;
   try { letter = await call('GET', `${queue}/dead/${seq}`); } catch (error) { tell(`Dead letter ${seq} of ${queue}`, error.message); return; }

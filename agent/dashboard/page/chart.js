@@ -17,7 +17,8 @@ import { el } from './words.js';
  */
 
 const HEIGHT = 170;
-const LEAST_SECONDS = 30; // on the time axis
+const LEAST_SECONDS = 1; // on the time axis, so that two readings fill a chart
+const TIME_STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600];
 const DURATIONS = [0.001, 0.01, 0.1, 1, 10, 60, 600, 3600, 86400, 864000];
 const WHOLE_STEPS = Array.from({ length: 10 }, (_, power) => [1, 2, 5].map((n) => n * 10 ** power)).flat();
 
@@ -62,7 +63,7 @@ function options(spec, width, hover) {
     hooks: { setCursor: [hover] },
     scales: { x: { range: (plot) => timeRange(plot.data[0]) }, y: { range } },
     axes: [
-      { ...look, size: 30, gap: 10, space: 80, grid: { show: false }, values: (_, ticks) => ticks.map(clock) },
+      { ...look, size: 30, gap: 10, space: 80, incrs: TIME_STEPS, grid: { show: false }, values: (_, ticks) => ticks.map(clock) },
       { ...look, size: 60, ...axis },
     ],
     series: [{}, ...spec.series.map((one) => ({

@@ -102,6 +102,8 @@ export function queueBadges(queue, now) {
 /** A viewer is signed in through the proxy, and may read errors but not act. @type {() => boolean} */
 export const isViewer = () => document.body.classList.contains('viewer');
 
-/** Says who paused something, and why. @type {(what: string, pause: Pause | undefined, now: string) => Child} */
-export const pauseNotice = (what, pause, now) => pause?.at
-  && notice(`${what} was paused ${between(pause.at, now)} ago${pause.by ? ` by ${pause.by}` : ''}${pause.reason ? `: ${pause.reason}` : '.'}`);
+/** Says who paused something, and why. @type {(what: string, pause: Pause, now: string) => string} */
+export const pauseSentence = (what, { at, by, reason }, now) => `${what} was paused${at ? ` ${between(at, now)} ago` : ''}${by ? ` by ${by}` : ''}${reason ? `: ${reason}` : '.'}`;
+
+/** @type {(what: string, pause: Pause | undefined, now: string) => Child} */
+export const pauseNotice = (what, pause, now) => pause?.at && notice(pauseSentence(what, pause, now));

@@ -4,7 +4,7 @@ export interface Work {
   time_share: number; cost_share: number; measured: boolean; failure_rate: number; run_seconds: number;
   done_per_second?: number; snoozed_per_second?: number; cost_per_second?: number;
 }
-export interface HeldBack { key?: string; kind?: string; because: string; says: string; lock?: string; holder?: number }
+export interface HeldBack { key?: string; kind?: string; waiting: number; because: string; says: string; lock?: string; holder?: number }
 
 interface Figures { waiting: number; delivered_per_second: number; oldest_age_seconds: number; work?: Work }
 interface Shares extends Figures { share: number; fair_share: number; waited_seconds: number; longest_wait_seconds: number }
@@ -36,7 +36,7 @@ export interface DeadSummary { groups: DeadGroup[]; groups_total: number; matche
 
 export interface Kind { kind: string; paused?: boolean; running: number; started: number; ended: number; failure_rate: number; mean_seconds: number; share: number }
 export interface Queue extends Figures {
-  kinds?: Kind[]; kinds_total?: number; culprit?: { says: string; one_tenant?: boolean };
+  kinds?: Kind[]; kinds_total?: number; culprit?: { kind: string; says: string; one_tenant?: boolean };
   pause?: Pause; paused_kinds?: (Pause & { kind: string })[];
   name: string; leader?: string; paused?: boolean; local?: boolean; share_by?: string; as_of: string; window_seconds: number;
   in_flight: number; delayed: number; dead: number; levels: Level[]; latest: DeadLetter[] | null;

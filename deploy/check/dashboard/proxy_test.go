@@ -141,7 +141,7 @@ func TestBehindNginx(t *testing.T) {
 	b.reads(".notice", "ago by olga.")
 	b.press("Close")
 	b.click(".trail a", "reports")
-	b.click("button", "Pause…")
+	b.click("button", "Pause the queue…")
 	b.text(`document.getElementById('reason').value = 'templates are <b>broken</b> & missing'`)
 	b.checkBehindProxy("dialog")
 	b.press("Pause")

@@ -1,6 +1,6 @@
 // One job: what happened to it, and why does it still wait?
 /** @import { Child, Job, JobPage, Overview, Queue, View } from '../types.js' */
-import { call, openDead, retryOne, tell } from '../acts.js';
+import { call, openDead, openPayload, retryOne, tell } from '../acts.js';
 import { findJobs, FRESH } from '../data.js';
 import { h, redraw } from '../dom.js';
 import { go, jobName, jobURL, kindLink, queueLink, queueURL, tenantLink } from '../links.js';
@@ -8,6 +8,8 @@ import { block, button, card, empty, facts, heading, isViewer, levelName, notice
 import { count, keyName, visible } from '../words.js';
 import { jobTable, stateBadge, TONES } from './jobs.js';
 import { estimatedPlace, estimatedStart, hasEnded, storedSteps, summary, timeline } from './story.js';
+
+const JOBS_PER_PAGE = 25; // as in the list that led to the job
 
 let acting = false; // a second click does nothing
 
@@ -49,11 +51,37 @@ async function wake({ queue, seq }) {
   if (done.woken === 0) throw new Error(done.note);
 }
 
+/** A delayed job has no sequence, so it is looked up in the list that the page's address names. @type {(job: Job) => Promise<Job | undefined>} */
+async function withPayload({ queue, seq, delayed }) {
+  if (seq) return call('GET', `${queue}/jobs/${seq}?payload=true`);
+  const query = new URLSearchParams(location.search);
+  query.delete('handle');
+  if (query.get('state') === 'all') query.delete('state');
+  query.set('payload', 'true');
+  query.set('max', String(JOBS_PER_PAGE));
+  for (let pages = 0; pages < JOBS_PER_PAGE; pages++) { // large payloads can make the pages shorter
+    /** @type {JobPage} */
+    const page = await call('GET', `${queue}/jobs?${query}`);
+    const found = page.jobs.find((job) => job.delayed === delayed);
+    if (found || !page.next) return found;
+    query.set('after', page.next);
+  }
+  return undefined;
+}
+
+/** @type {(job: Job) => Promise<void>} */
+async function showPayload(job) {
+  const found = await withPayload(job);
+  if (!found || !('data' in found || 'data_base64' in found)) throw new Error('The job has just ended or moved, so its payload was not found.');
+  openPayload(jobName(job), found);
+}
+
 /** @type {(job: Job, page: JobPage) => Child[]} */
 function actions(job, page) {
   if (page.letter_gone) return [h('span.hint', {}, 'Its dead letter was retried, removed or not kept.')];
   const hint = h('span.hint.look-only', {}, `To ${hasEnded(job) ? 'retry' : 'cancel'} it, `, ...howToAct());
-  if (!hasEnded(job)) return [hint, canWake(job) && action('Run now', () => wake(job), 'act.primary'), action('Cancel…', () => cancel(job), 'act.danger')];
+  const payload = action('Payload…', () => showPayload(job), 'act');
+  if (!hasEnded(job)) return [hint, payload, canWake(job) && action('Run now', () => wake(job), 'act.primary'), action('Cancel…', () => cancel(job), 'act.danger')];
   if (job.state !== 'dead' && !job.reason) return [];
   return [hint, button('Payload…', () => openDead({ queue: job.queue, seq: job.seq })), action('Retry', () => retry(job), 'act.primary')];
 }

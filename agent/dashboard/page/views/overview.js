@@ -6,8 +6,8 @@ import { jobLink, queueLink, queueURL, tenantLink } from '../links.js';
 import { between, button, card, delayed, donePerSecond, failingNotice, failureRate, oldest, queueBadges, retrying, runningTime, tiles } from '../parts.js';
 import { figure, table } from '../table.js';
 import { count, rate, span } from '../words.js';
+import { verdicts } from './diagnosis.js';
 import { errorLine, kindColumn } from './jobs.js';
-import { verdicts } from './queue.js';
 
 const DEAD_SHOWN = 8;
 const VERDICTS_SHOWN = 3;
@@ -51,6 +51,8 @@ export function overviewView(overview) {
     title: 'Overview',
     body: [
       h('div.heading', {}, h('h1', {}, 'Overview')),
+      failingNotice(overview.status),
+      ...queues.flatMap((q) => verdicts(q, () => ['In ', queueLink(q.name), ', '])).slice(0, VERDICTS_SHOWN),
       tiles({
         Waiting: count(sum((q) => q.waiting)),
         Running: count(sum((q) => q.in_flight)),
@@ -59,8 +61,6 @@ export function overviewView(overview) {
         'Noisy tenants': count(sum((q) => q.noisy.tenants)),
         'Dead letters': count(sum((q) => q.dead)),
       }),
-      failingNotice(overview.status),
-      ...queues.flatMap((q) => verdicts(q, () => ['In ', queueLink(q.name), ', '])).slice(0, VERDICTS_SHOWN),
       card('Queues', '', queueTable(overview)),
       deadLetters(overview),
     ],

@@ -2,15 +2,16 @@
 /** @import { Child, Overview, Queue, View } from '../types.js' */
 import { changeQueue } from '../acts.js';
 import { h } from '../dom.js';
-import { queueURL, tenantLink } from '../links.js';
+import { queueURL } from '../links.js';
 import {
   badge, button, card, delayed, facts, failingNotice, failureRate, heading, levelName, notice, oldest, outcomes, pauseNotice, queueBadges, retrying,
   runningTime, tab, tiles,
 } from '../parts.js';
 import { figure, table } from '../table.js';
 import { hourCharts, shareChart, waitChart } from '../trends.js';
-import { count, percent, plural, rate, span, visible } from '../words.js';
+import { count, plural, rate, span } from '../words.js';
 import { deadLetterCards } from './dead.js';
+import { pausedKindNotices, verdicts } from './diagnosis.js';
 import { jobList } from './jobs.js';
 import { kindTable } from './kinds.js';
 import { tenantTable } from './tenant.js';
@@ -21,35 +22,12 @@ const FEW_LEVELS = 8; // of more, only those in use are listed
 /** The agent repeats some of a queue's warnings, with slightly older numbers. @type {(warning: string) => string} */
 const gist = (warning) => warning.replace(/\d+ %/g, '');
 
-/** Says who is noisy, and what that means for the others. @type {(queue: Queue, ...lead: Child[]) => HTMLElement} */
-function tenantVerdict(queue, ...lead) {
-  const { noisy, quiet } = queue;
-  const only = noisy.tenants === 1 && queue.tenants.find((tenant) => tenant.noisy);
-  const who = only ? [tenantLink(queue.name, only.key), ' is'] : [`${plural(noisy.tenants, 'tenant')} are`];
-  const time = noisy.work?.time_share ?? 0;
-  const shared = queue.share_by === 'cost' ? `${percent(noisy.work?.cost_share ?? 0)} of the cost` : `${percent(noisy.share)} of the deliveries`;
-  const used = !queue.local && (time >= noisy.fair_share || queue.share_by === 'time') ? `${percent(time)} of the worker time` : shared;
-  const others = quiet.deliveries
-    ? ` Quiet tenants wait ${span(quiet.waited_seconds)} on average.`
-    : quiet.waiting > 0 && queue.window_seconds > 0 && ` Quiet tenants have ${count(quiet.waiting)} waiting, and none started in the last seconds.`;
-  return h('p.verdict.warn', {}, ...lead, ...who, ` noisy: ${count(noisy.waiting)} waiting and ${used} (fair share: ${percent(noisy.fair_share)}).`, others);
-}
-
-/** Names the kind that explains the queue's trouble, or else the noisy tenants. @type {(queue: Queue, lead?: () => Child[]) => HTMLElement[]} */
-export function verdicts(queue, lead) {
-  const { culprit, noisy } = queue;
-  const tenants = noisy.tenants > 0 && (!culprit || culprit.one_tenant) ? [tenantVerdict(queue, ...lead?.() ?? [])] : [];
-  if (!culprit) return tenants;
-  const says = visible(lead ? culprit.says : culprit.says[0].toUpperCase() + culprit.says.slice(1));
-  return [h('p.verdict.warn', {}, ...lead?.() ?? [], `${says}.`), ...tenants];
-}
-
 /** @type {(overview: Overview, queue: Queue) => Child[]} */
 const queueNotices = ({ status, at }, queue) => [
   pauseNotice('The queue', queue.pause, at),
-  ...(queue.paused_kinds ?? []).map((pause) => pauseNotice(`The kind ${pause.kind}`, pause, at)),
+  ...pausedKindNotices(queue, at),
   ...(queue.warnings ?? []).filter((warning) => !status.warnings?.map(gist).includes(gist(warning))).map((warning) => notice(warning)),
-  ...queue.held_back.slice(0, LIMITS_SHOWN).map((limit) => notice(limit.says)),
+  ...queue.held_back.filter((limit) => !limit.kind).slice(0, LIMITS_SHOWN).map((limit) => notice(limit.says)),
 ];
 
 /** @type {(queue: Queue, badges: Child[]) => Child[]} */
@@ -58,13 +36,13 @@ function titleAndTabs(queue, badges) {
   const tabs = { Summary: url, Jobs: `${url}/jobs`, 'Dead letters': `${url}/dead` };
   const sharing = badge(queue.share_by ? `fair share by ${queue.share_by}` : 'in order of arrival');
   return [
-    heading([], queue.name, [sharing, ...badges], [button(queue.paused ? 'Resume…' : 'Pause…', () => changeQueue(queue))]),
+    heading([], queue.name, [sharing, ...badges], [button(queue.paused ? 'Resume the queue…' : 'Pause the queue…', () => changeQueue(queue))]),
     h('nav.tabs', { 'aria-label': 'Queue' }, ...Object.entries(tabs).map(([name, href]) => tab(href, name, location.pathname === href))),
   ];
 }
 
-/** @type {(overview: Overview, queue: Queue) => Child[]} */
-const top = (overview, queue) => [...titleAndTabs(queue, queueBadges(queue, overview.at)), ...queueNotices(overview, queue)];
+/** @type {(overview: Overview, queue: Queue, ...diagnosis: Child[]) => Child[]} */
+const top = (overview, queue, ...diagnosis) => [...titleAndTabs(queue, queueBadges(queue, overview.at)), ...diagnosis, ...queueNotices(overview, queue)];
 
 /** @type {(queue: Queue) => HTMLElement} */
 function levelTable(queue) {
@@ -94,7 +72,7 @@ function eventCard({ status }, queue) {
 export const queueView = (overview, queue) => ({
   title: queue.name,
   body: [
-    ...top(overview, queue),
+    ...top(overview, queue, failingNotice(overview.status, queue.name), ...verdicts(queue)),
     tiles({
       Waiting: count(queue.waiting),
       Running: count(queue.in_flight),
@@ -107,12 +85,10 @@ export const queueView = (overview, queue) => ({
       'Oldest waiting': oldest(queue),
       'Dead letters': count(queue.dead),
     }),
-    failingNotice(overview.status, queue.name),
-    ...verdicts(queue),
-    h('div.pair', {}, shareChart(queue), waitChart(queue)),
-    kindTable(queue),
-    tenantTable(queue),
     h('div.pair', {}, ...hourCharts(queue)),
+    kindTable(queue),
+    h('div.pair', {}, shareChart(queue), waitChart(queue)),
+    tenantTable(queue),
     queue.levels.length > 1 && card('Priority levels', '', levelTable(queue)),
     eventCard(overview, queue),
   ],
