@@ -254,6 +254,8 @@ type DeadLetters struct {
 	MaxAge time.Duration `yaml:"max_age" default:"720h" range:"0s 87600h"`
 	// The maximum number of dead letters for each tenant. The oldest are dropped first. Absent: no limit.
 	MaxPerKey int64 `yaml:"max_per_key" range:"0 9007199254740992"`
+	// What happens when dead letters have no room. With `ring`, a tenant at its share loses its oldest, and so does a full stream. Absent: `wait`, which keeps the failed job in its queue until there is room.
+	Overflow string `yaml:"overflow" oneof:"ring wait"`
 	// Level for dead letters that are retried. Default: their original level.
 	RetryPriority *int `yaml:"retry_priority" as:"level"`
 	// Whether jobs dropped by `overflow: ring` become dead letters.

@@ -30,13 +30,15 @@ func TestMistakesInStorageSharesNameTheirCause(t *testing.T) {
 
 func TestWarningsAboutWhatIsNotSharedFairly(t *testing.T) {
 	const shared = "fair_share: {storage: true}, "
-	const sized = shared + "limits: {max_bytes: 1GiB}, storage: {delayed_bytes: 1GiB, dead_letter_bytes: 1GiB"
+	const sized = shared + "dead_letters: {overflow: wait}, limits: {max_bytes: 1GiB}, storage: {delayed_bytes: 1GiB, dead_letter_bytes: 1GiB"
 	for _, c := range []struct {
 		settings string
 		want     []string
 	}{
 		{shared + "steps: true", []string{"limits.max_bytes", "storage.delayed_bytes", "storage.dead_letter_bytes", "storage.step_bytes"}},
-		{shared + "subscribe: [a], storage: {delayed_bytes: 1GiB, dead_letter_bytes: 1GiB}", []string{"limits.max_bytes"}},
+		{shared + "subscribe: [a], storage: {delayed_bytes: 1GiB, dead_letter_bytes: 1GiB}", []string{"limits.max_bytes", "{overflow: ring}"}},
+		{"dead_letters: {overflow: ring}", nil},
+		{"dead_letters: {enabled: false, overflow: ring}", []string{"no effect"}},
 		{shared + "limits: {max_messages: 9}, dead_letters: {enabled: false}", []string{"storage.delayed_bytes"}},
 		{sized + "}, history: 1h", nil},
 		{sized + ", step_bytes: 1GiB}", nil},

@@ -1487,7 +1487,7 @@ components:
         no_work: {type: boolean, description: "of the pause sleep: the run has begun no new step, and is refunded"}
         cause: {$ref: "#/components/schemas/Cause"}
     Cause: {description: "what happened. error makes an ack or a reject count as a failed attempt. The other two get the queue's unknown_kind_grace", enum: [error, unknown_kind, invalid_payload]}
-    PauseReason: {description: why a job pauses between its steps, enum: [sleep, give_way, stopping, budget, signal]}
+    PauseReason: {description: "why a job pauses between its steps. Only the agent gives the reason storage", enum: [sleep, give_way, stopping, budget, signal, storage]}
     SettleResult:
       type: object
       required: [token, status]
@@ -1766,6 +1766,8 @@ components:
         held_back: {type: array, items: {$ref: "#/components/schemas/HeldBack"}, description: what waits because of a limit}
         controls: {$ref: "#/components/schemas/QueueControls"}
         leader: {type: string, description: "the agent that decides for the queue, and knows these numbers"}
+        stopped_by: {type: array, items: {$ref: "#/components/schemas/Store"}, description: the stores that are so full that some jobs do not start}
+        dead_dropped: {type: integer, format: int64, description: "the dead letters that the leader's agent has dropped since it started"}
         memory_needed_bytes: {type: integer, format: int64, description: "the memory limit that the agents should have; absent unless the leader is near its limit"}
         streams: {type: array, items: {$ref: "#/components/schemas/StreamUsage"}, description: "the queue's streams in NATS, except those that the agent could not read"}
         journal_requires: {type: array, items: {type: string}, description: the features that an agent needs to lead the queue}
@@ -1889,7 +1891,7 @@ components:
         peak_wait_seconds: {type: number, description: the longest wait among the starts of the last 2 to 4 seconds}
         peak_age_seconds: {type: number, description: the greatest age among them}
         recent_started: {type: number, description: "started, halved every 30 s"}
-    Store: {description: "what tenants share under fair_share.storage. retrying is the room for jobs that sleep or back off", enum: [jobs, delayed, dead_letters, steps, retrying, history]}
+    Store: {description: "what tenants share under fair_share.storage. retrying is the room for jobs that sleep or back off", enum: [jobs, delayed, dead_letters, steps, retrying, history, journal]}
     Amount:
       type: object
       required: [count, bytes]

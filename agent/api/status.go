@@ -157,6 +157,11 @@ type QueueStatus struct {
 	Leader           string        `json:"leader"` // the agent that schedules the queue, and that reported these numbers
 	// AtShare lists up to eight tenants for each store that hold their share of it. Warnings has the same sentences.
 	AtShare []AtShare `json:"at_share,omitempty"`
+	// StoppedBy lists the stores that are so full that some jobs do not start. Warnings says what to do.
+	StoppedBy []Store `json:"stopped_by,omitempty"`
+	// DeadDropped counts the dead letters that the leader's agent has dropped since it started, for
+	// dead_letters.overflow or dead_letters.max_per_key.
+	DeadDropped uint64 `json:"dead_dropped,omitempty"`
 	// MemoryNeededBytes is the memory limit that the agents should have. It is 0 unless the leader is near its limit.
 	MemoryNeededBytes int64 `json:"memory_needed_bytes,omitempty"`
 	// JournalRequires lists the features that an agent needs to become the leader. Leaders up to 0.6.0 do not report it.

@@ -50,5 +50,6 @@ const (
 	PauseGiveWay  PauseReason = "give_way" // the job has freed its slot for another job
 	PauseStopping PauseReason = "stopping" // the job's worker is stopping
 	PauseBudget   PauseReason = "budget"   // the job's next step waits for a cost budget
+	PauseStorage  PauseReason = "storage"  // the job's next step waits for room; only the agent gives this reason
 	PauseSignal   PauseReason = "signal"   // like a sleep, but a signal ends it early
 )

@@ -3,8 +3,8 @@ package api
 // ReasonShare is the reason of a queue_full error for a tenant that holds its share of a store.
 const ReasonShare = "share"
 
-// HeldByStorage is the value of HeldBack.Because for a tenant that holds its share of the dead letters, of the steps, or
-// of the room for jobs that sleep or back off.
+// HeldByStorage is the value of HeldBack.Because for a tenant that holds its share of the steps, or of the room for jobs
+// that sleep or back off. It also applies to a queue whose journal is full.
 const HeldByStorage = "storage"
 
 // Store names something that tenants share under fair_share.storage.
@@ -18,6 +18,7 @@ const (
 	StoreSteps    Store = "steps"
 	StoreRetrying Store = "retrying" // jobs that sleep or wait for another attempt
 	StoreHistory  Store = "history"
+	StoreJournal  Store = "journal"
 )
 
 // Amount is a quantity of storage. In a limit, 0 means that there is none.

@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/core/delayed"
+	"github.com/fairlead/fairlead/agent/internal/core/storage"
 	"github.com/fairlead/fairlead/agent/internal/nats/finder"
 	"github.com/fairlead/fairlead/agent/internal/nats/legacy"
 	"github.com/fairlead/fairlead/agent/internal/nats/tracker"
@@ -34,13 +35,14 @@ type delayedPublish struct {
 	msg     *nats.Msg
 	subject names.Delayed
 	job     queue.DelayedJob
+	share   storage.Pressure // see publishOp.shareLimit
 }
 
 // completeDelayed finishes the publish of a delayed job after the job was written to the delay stream, and returns the
 // receipt. It can block, because it must consult the queue's leader if the job sets its tenant's plan or has an id with
 // a dedup window.
 func (j *publishOp) completeDelayed(m *nats.Msg, w writeResult) (Receipt, error) {
-	l := &delayedPublish{c: j.c, queue: j.queue, msg: m, subject: w.delayed, job: delays.Describe(w.delayed, m.Header)}
+	l := &delayedPublish{c: j.c, queue: j.queue, msg: m, subject: w.delayed, job: delays.Describe(w.delayed, m.Header), share: j.shareLimit()}
 	// The job has a generated message id, so it can only be a duplicate of its own first write.
 	if l.job.Loose && l.job.Plan == "" {
 		return l.storedReceipt(), nil
@@ -89,7 +91,9 @@ func (l *delayedPublish) complete(ack wire.PubAck) (Receipt, error) {
 		}
 		again := &nats.Msg{Subject: l.msg.Subject, Header: maps.Clone(l.msg.Header), Data: l.msg.Data}
 		again.Header[headers.MsgID] = []string{reusedIDPrefix + strconv.FormatUint(after, 36)}
-		ack, err = wire.Await(context.Background(), func(done func(wire.PubAck, error)) { l.c.Delays.Write(*l.queue, again, l.subject.At, done) })
+		ack, err = wire.Await(context.Background(), func(done func(wire.PubAck, error)) {
+			l.c.Delays.Within(l.share).Write(*l.queue, again, l.subject.At, done)
+		})
 		if err != nil {
 			return Receipt{}, err
 		}

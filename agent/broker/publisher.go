@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/internal/groupcommit"
 	"github.com/fairlead/fairlead/agent/broker/internal/lanes"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/core/storage"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
@@ -50,7 +51,7 @@ func (c *Client) publisherOf(queue string) *publisher {
 // policy.
 func rulesOf(q *config.Queue) lanes.Rules {
 	terms := groupcommit.WriteOptions{Window: q.DedupWindow, PerKey: q.Limits.MaxMessagesPerKey > 0}
-	return lanes.Rules{Terms: terms, Share: q.FairShare.Storage, MaxBytes: q.Limits.MaxBytes, Evict: q.Limits.Overflow == config.OverflowRing}
+	return lanes.Rules{Terms: terms, Share: storage.PublishLimit(q.FairShare.Storage, false), MaxBytes: q.Limits.MaxBytes, Evict: q.Limits.Overflow == config.OverflowRing}
 }
 
 // laneOf returns the name of the lane for a tenant's publishes. A lane is a sequence of publishes that are sent in
@@ -69,16 +70,27 @@ func laneOf(q *config.Queue, token string) string {
 // enter stores an existing job in the queue q, such as a delayed job that is due. It does not block, and calls done
 // once with the result.
 func (c *Client) enter(q config.Queue, m *nats.Msg, done func(wire.PubAck, error)) {
-	// A write without an id or an order never has to wait for its ticket.
-	ticket, _ := c.publisherOf(q.Name).Arrive(lanes.Publish{Lane: laneOf(&q, tokenOf(m))})
-	ticket.Store(m, rulesOf(&q), done)
+	c.enterWith(&q, rulesOf(&q), m, done)
 }
 
-// enterAndWait stores an existing job, such as a retried dead letter, in the queue q, and waits for the result. It
+func (c *Client) enterWith(q *config.Queue, rules lanes.Rules, m *nats.Msg, done func(wire.PubAck, error)) {
+	// A write without an id or an order never has to wait for its ticket.
+	ticket, _ := c.publisherOf(q.Name).Arrive(lanes.Publish{Lane: laneOf(q, tokenOf(m))})
+	ticket.Store(m, rules, done)
+}
+
+// enterAndWait stores an existing job, such as a replayed event, in the queue q, and waits for the result. It
 // never evicts other jobs, even if the queue's overflow policy is ring.
 func (c *Client) enterAndWait(ctx context.Context, q config.Queue, m *nats.Msg) (wire.PubAck, error) {
 	q.Limits.Overflow = config.OverflowReject
 	return wire.Await(ctx, func(done func(wire.PubAck, error)) { c.enter(q, m, done) })
+}
+
+// enterDeadLetter is like enterAndWait, for a dead letter that is retried. That may exceed its tenant's share.
+func (c *Client) enterDeadLetter(ctx context.Context, q config.Queue, m *nats.Msg) (wire.PubAck, error) {
+	rules := rulesOf(&q)
+	rules.Evict, rules.Share = false, storage.PublishLimit(q.FairShare.Storage, true)
+	return wire.Await(ctx, func(done func(wire.PubAck, error)) { c.enterWith(&q, rules, m, done) })
 }
 
 // tokenOf returns the encoded tenant key of m, which is the last token of its subject.

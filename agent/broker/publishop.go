@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/internal/lanes"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/core/storage"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -75,6 +76,11 @@ func (j *publishOp) level() int {
 }
 
 func (j *publishOp) isDelayed() bool { return j.At.After(j.now) }
+
+// shareLimit returns the tenant's pressure from which this publish is refused.
+func (j *publishOp) shareLimit() storage.Pressure {
+	return storage.PublishLimit(j.queue.FairShare.Storage, j.FromHandler)
+}
 
 // runSlowPath performs a publish that has to ask the leader or wait for earlier publishes. It blocks until the publish
 // has ended.
@@ -205,9 +211,9 @@ func (j *publishOp) write(m *nats.Msg) writeResult {
 // publishes before it calls the callback. Responses arrive in the order of the writes, so the publishes that are sent
 // again keep their order too.
 func (j *publishOp) send(m *nats.Msg, then func(writeResult)) {
-	switch {
+	switch limit := j.shareLimit(); {
 	case j.isDelayed():
-		j.c.Delays.Store(*j.queue, m, j.At, j.now, func(own names.Delayed, ack wire.PubAck, err error) {
+		j.c.Delays.Within(limit).Store(*j.queue, m, j.At, j.now, func(own names.Delayed, ack wire.PubAck, err error) {
 			if errors.Is(err, wire.ErrNobody) {
 				j.ticket.Hold()
 			}
@@ -215,6 +221,7 @@ func (j *publishOp) send(m *nats.Msg, then func(writeResult)) {
 		})
 	default:
 		rules := rulesOf(j.queue)
+		rules.Share = limit
 		rules.Terms.More, j.More = j.More, false // a retry is not followed by another publish
 		j.ticket.Store(m, rules, func(ack wire.PubAck, err error) {
 			if ack.Duplicate || errors.Is(err, wire.ErrNobody) {

@@ -18,8 +18,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// stepOverhead is about how many bytes a stored step takes besides its name and value.
-const stepOverhead = 200
+// StepOverhead is about how many bytes a stored step takes besides its name and value.
+const StepOverhead = 200
 
 // copiesWait is how long a closing client waits for JetStream to copy its events into the queues.
 const copiesWait = 3 * time.Second
@@ -31,7 +31,9 @@ var meteredStores = []api.Store{api.StoreJobs, api.StoreDelayed, api.StoreDead, 
 type Shares struct {
 	// Changed is signalled when a tenant has reached or left its share, as far as this agent's writes show.
 	Changed chan struct{}
-	meters  map[api.Store]*shares.Meter
+	// Died is signalled when this agent has stored a dead letter.
+	Died   chan struct{}
+	meters map[api.Store]*shares.Meter
 }
 
 // Shares returns the meters of the named queue. They cause no request until they are used.
@@ -39,12 +41,13 @@ func (c *Client) Shares(queue string) *Shares {
 	if s, ok := c.shares.Load(queue); ok {
 		return s.(*Shares)
 	}
-	s := &Shares{Changed: make(chan struct{}, 1), meters: map[api.Store]*shares.Meter{}}
+	s := &Shares{Changed: make(chan struct{}, 1), Died: make(chan struct{}, 1), meters: map[api.Store]*shares.Meter{}}
 	add := func(store api.Store, stream, before, after string) {
 		s.meters[store] = shares.New(shares.Stream{
 			Wire: c.wire, Name: stream, OwnSubjects: store != api.StoreJobs, Agents: c.countAgents,
-			Filter:  func(token string) string { return before + token + after },
-			Changed: func() { loop.Signal(s.Changed) },
+			SparesSmall: store == api.StoreDead || store == api.StoreSteps,
+			Filter:      func(token string) string { return before + token + after },
+			Changed:     func() { loop.Signal(s.Changed) },
 		})
 	}
 	add(api.StoreJobs, c.names.Stream(queue), c.names.SubjectPrefix(queue)+"*.", "")
@@ -97,8 +100,13 @@ func (s *Shares) Holdings(ctx context.Context, q *config.Queue, key string) (all
 // the given size, and the caller must call done after the write.
 func (s *Shares) AdmitStep(key string, size int, limit storage.Pressure) (done func(), ok bool) {
 	token, _ := names.EncodeKey(key) // cannot fail: the key comes from a job's subject
-	permit, ok := s.meters[api.StoreSteps].Admit(token, int64(size+stepOverhead), limit)
+	permit, ok := s.meters[api.StoreSteps].Admit(token, int64(size+StepOverhead), limit)
 	return permit.Done, ok
+}
+
+// HasRoomForFirstSteps reports whether the steps that are being written leave the room that is kept for jobs with steps.
+func (s *Shares) HasRoomForFirstSteps(ctx context.Context) bool {
+	return s.meters[api.StoreSteps].Satisfies(ctx, func(stream storage.Store) bool { return stream.FreeForFirstSteps() >= 0 })
 }
 
 // waitForCopies gives JetStream time to copy the events that this agent has admitted. No other agent can count them
@@ -113,18 +121,18 @@ func (c *Client) waitForCopies() {
 	}
 }
 
-// admitEvent returns an error if the tenant of the event m is at its share of a subscriber's jobs, even after that queue
+// admitEvent returns an error if the tenant of the event m has reached the limit in a subscriber's jobs, even after that queue
 // has removed its finished jobs. The caller must end the permits, also after an error.
-func (c *Client) admitEvent(m *nats.Msg, token string, subscribers []config.Queue) (permits []shares.Permit, err error) {
+func (c *Client) admitEvent(m *nats.Msg, token string, limit storage.Pressure, subscribers []config.Queue) (permits []shares.Permit, err error) {
 	for i := range subscribers {
 		q := &subscribers[i]
 		if !q.FairShare.Storage {
 			continue
 		}
 		meter, size := c.Shares(q.Name).meters[api.StoreJobs], int64(m.Size()+q.SubscriptionBytes())
-		permit, ok := meter.Admit(token, size, storage.AtShare)
+		permit, ok := meter.Admit(token, size, limit)
 		if !ok && c.publisherOf(q.Name).AskLeader(lanes.CapacityRequest{}) == lanes.Freed {
-			permit, ok = meter.Admit(token, size, storage.AtShare)
+			permit, ok = meter.Admit(token, size, limit)
 		}
 		if !ok {
 			c.counters.Refused.Add(q.Name, wire.FullShare)

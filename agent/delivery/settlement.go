@@ -41,6 +41,7 @@ type Settlement struct {
 	dropped    bool          // ack: the app could not send its output
 	progress   api.JSON      // extend, or a pause
 	pause      journal.Pause // snooze
+	room       journal.Room  // a pause for storage
 	noWork     bool          // a sleep
 }
 
@@ -49,7 +50,7 @@ type Settlement struct {
 func (s *Settlement) toQueueSettlement() queue.Settlement {
 	return queue.Settlement{
 		Result: queue.Result(s.result), Delay: s.delay, Reason: s.reason, WholeKey: s.wholeKey, WholeQueue: s.wholeQueue,
-		Cost: s.cost, Output: s.output, OutputDropped: s.dropped, Pause: s.pause, NoWork: s.noWork, Progress: s.progress,
+		Cost: s.cost, Output: s.output, OutputDropped: s.dropped, Pause: s.pause, Room: s.room, NoWork: s.noWork, Progress: s.progress,
 		Failed: s.acksFailure(),
 	}
 }
@@ -157,7 +158,7 @@ func (s *Settlement) readSnooze(a *api.Settlement) error {
 func (s *Settlement) readPause(a *api.Settlement) error {
 	s.pause, s.noWork = journal.PauseOf(a.Pause), a.NoWork
 	switch {
-	case a.Pause != "" && s.pause == 0:
+	case a.Pause != "" && s.pause == 0, s.pause == journal.ForStorage:
 		return fmt.Errorf("the pause %.32q is not valid: use sleep, signal, budget, give_way or stopping", a.Pause)
 	case s.pause != 0 && (a.Result != api.Snooze || s.wholeKey):
 		return errors.New("the pause field is allowed only in a snooze of one job: remove the field")

@@ -35,10 +35,17 @@ func (s *State) applyCharge(op *Op) {
 	if !op.Charge.Closed {
 		open = append(open[max(len(open)-api.MaxSteps, 0):], *op.Charge) // failed steps can have ever new names
 	}
-	if len(open) == 0 || s.Finished.Has(op.Seq) {
-		delete(s.Charges, op.Seq)
+	if !s.Finished.Has(op.Seq) {
+		s.setCharges(op.Seq, open)
+	}
+}
+
+func (s *State) setCharges(seq uint64, open []StepCharge) {
+	s.chargeBytes += chargesSize(open) - chargesSize(s.Charges[seq])
+	if len(open) == 0 {
+		delete(s.Charges, seq)
 	} else {
-		s.Charges[op.Seq] = open
+		s.Charges[seq] = open
 	}
 }
 

@@ -29,7 +29,7 @@
 //
 // The back of a job that pauses between its steps also has the reason ([Pause]), what the attempt has paid ([Payment])
 // and the job's progress. The use of a budget with a cost_burst also has the window that bounds its refunds. Agents up to
-// 0.6.0 ignore these fields.
+// 0.6.0 ignore these fields. A pause for storage also has the [Room] that the job needs. Agents up to 0.7.0 see a snooze.
 //
 // Records are JSON, so that people can read them:
 //

@@ -81,6 +81,7 @@ type Past struct {
 	// Pause and Payment describe the latest pause of the current attempt. They stay set during the run that follows it.
 	Pause   Pause   `json:"pause,omitempty"`
 	Payment Payment `json:"payment,omitempty"`
+	Room    Room    `json:"room,omitempty"` // with the pause ForStorage
 }
 
 // Scope says whether a job's snooze also applies to its tenant or to the whole queue. With the zero value, it applies
@@ -227,7 +228,7 @@ func WithoutIsolation(ops []Op) []Op {
 
 // Upper bounds, in bytes, on the encoded size of Terms or Past, of an Account, and of a Starts.
 const (
-	termsBytes   = 150
+	termsBytes   = 165
 	accountBytes = 430
 	startsBytes  = 90
 )
@@ -267,6 +268,7 @@ func appendIsolation(b []byte, op *Op) []byte {
 		field(`,"isolation":`, int64(op.Past.Isolation))
 		field(`,"pause":`, int64(op.Past.Pause))
 		field(`,"payment":`, int64(op.Past.Payment))
+		field(`,"room":`, int64(op.Past.Room))
 		if op.Progress != "" {
 			b = appendString(append(b, `,"progress":`...), op.Progress)
 		}

@@ -11,17 +11,19 @@ const FeatureLocks = "locks"
 // little, and it would nearly double the time that the leader needs to start such a job.
 func (s *State) takeLock(op *Op) {
 	if op.Lock != "" {
+		s.entryBytes += memberSize(op.Lock) - memberSize(s.Locks[op.Seq])
 		s.Locks[op.Seq] = op.Lock
 	}
 }
 
-// freeLock releases the lock of job seq if the job is finished. A cancelled job keeps its lock while it occupies its
-// slot, because its handler may still be running.
+// freeLock releases the lock of job seq if the job is finished, or only waits to become a dead letter. A cancelled job
+// keeps its lock while it occupies its slot, because its handler may still be running.
 func (s *State) freeLock(seq uint64) {
 	if len(s.Locks) == 0 {
 		return
 	}
-	if _, hasSlot := s.Ledger.Revoked[seq]; !hasSlot && s.Finished.Has(seq) {
+	if _, hasSlot := s.Ledger.Revoked[seq]; !hasSlot && (s.Finished.Has(seq) || s.Back[seq].Final != "") {
+		s.entryBytes -= memberSize(s.Locks[seq])
 		delete(s.Locks, seq)
 	}
 }

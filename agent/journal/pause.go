@@ -1,6 +1,10 @@
 package journal
 
-import "github.com/fairlead/fairlead/agent/api"
+import (
+	"math/bits"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
 
 // Pause says why a job has paused between its steps. The zero value means that it has not. An older agent ignores the
 // value, and sees an ordinary snooze.
@@ -13,10 +17,12 @@ const (
 	Stopped
 	ForBudget
 	ForSignal
+	ForStorage
 )
 
 var pauseReasons = [...]api.PauseReason{
 	Sleeping: api.PauseSleep, GaveWay: api.PauseGiveWay, Stopped: api.PauseStopping, ForBudget: api.PauseBudget, ForSignal: api.PauseSignal,
+	ForStorage: api.PauseStorage,
 }
 
 // PauseOf converts the API's name of a pause. It returns 0 for an unknown name.
@@ -43,10 +49,32 @@ func (p Pause) Interrupts() bool { return p == GaveWay || p == Stopped }
 
 // Protects reports whether the job did not choose to pause. Nothing may end such a job that would not end a running one,
 // except a purge.
-func (p Pause) Protects() bool { return p.Interrupts() || p == ForBudget }
+func (p Pause) Protects() bool { return p.Interrupts() || p == ForBudget || p == ForStorage }
 
 // Waits reports whether the job has chosen to pause until a time.
 func (p Pause) Waits() bool { return p == Sleeping || p == ForSignal }
+
+// Room describes the step that a job could not store. It takes one byte, because every requeued job has the field. The
+// low bits hold the binary logarithm of the step's size. The zero value means that the job waits for no room.
+type Room uint8
+
+// firstStep is the bit of a [Room] that is set if the job has no steps yet.
+const firstStep Room = 1 << 7
+
+// RoomFor returns the room for a step of the given size in bytes. first is true if the job has no other step.
+func RoomFor(size int, first bool) Room {
+	r := Room(bits.Len(uint(max(size, 1))))
+	if first {
+		r |= firstStep
+	}
+	return r
+}
+
+// Bytes returns the step's size, rounded up to a power of two.
+func (r Room) Bytes() int64 { return 1 << (r &^ firstStep) }
+
+// IsFirst reports whether the step is its job's first.
+func (r Room) IsFirst() bool { return r&firstStep != 0 }
 
 // Payment says what the earlier runs of a paused job's current attempt have paid.
 type Payment uint8
@@ -84,9 +112,11 @@ func (s *State) setProgress(seq uint64, value string) {
 	if len(value) > SmallProgress {
 		s.largeProgress++
 	}
+	s.entryBytes -= memberSize(s.Progress[seq])
 	if value == NoProgress {
 		delete(s.Progress, seq)
 	} else {
+		s.entryBytes += memberSize(value)
 		s.Progress[seq] = intern(value)
 	}
 }

@@ -228,8 +228,11 @@ func decodeState(parts [][]byte) (*State, error) {
 	maps.Copy(s.Charges, j.Charges)
 	maps.Copy(s.Begins, j.Begins)
 	for seq, lock := range j.Locks { // order does not matter: the entries are independent
-		s.Locks[seq] = intern(lock)
+		if s.Back[seq].Final == "" { // leaders up to 0.7.0 let a failed job keep its lock
+			s.Locks[seq] = intern(lock)
+		}
 	}
+	s.measure()
 	if j.Plans != nil {
 		s.Plans = j.Plans
 	}

@@ -131,6 +131,8 @@ type State struct {
 	Stream *Stream
 
 	largeProgress int
+	entryBytes    int // what Back, Locks and Progress take in a snapshot; see JobBytes
+	chargeBytes   int // what Charges takes there
 	finishers     finishers
 	encoder       *Encoder // the encoder of the snapshot being written, or nil
 }
@@ -153,12 +155,12 @@ func (s *State) Apply(op *Op) {
 	switch op.Kind {
 	case Out:
 		if !s.Finished.Has(op.Seq) {
-			past, expires := s.Back[op.Seq].Past, op.At
+			b, _ := s.takeReturned(op.Seq)
+			past, expires := b.Past, op.At
 			if op.Origin.Boot != "" {
 				past, expires = s.Out[op.Seq].Past, s.Out[op.Seq].Expires
 			}
 			s.Out[op.Seq] = Running{op.Line, op.Delivery, op.Origin, op.Attempt, op.Fence, op.Plain, op.Terms, past, expires}
-			delete(s.Back, op.Seq)
 			s.takeLock(op)
 		}
 	case Done:
@@ -175,8 +177,9 @@ func (s *State) Apply(op *Op) {
 		} else {
 			r.Delivery, r.Expires = s.Back[op.Seq].From, s.Back[op.Seq].Expires // the job is postponed again without another delivery
 		}
-		s.Back[op.Seq] = Returned{intern(subject), r.Token(), op.Attempt, op.Until, intern(op.Why), op.Final, r.Plain || op.Plain, op.Past, cmp.Or(op.At, r.Expires)}
+		s.setReturned(op.Seq, Returned{intern(subject), r.Token(), op.Attempt, op.Until, intern(op.Why), op.Final, r.Plain || op.Plain, op.Past, cmp.Or(op.At, r.Expires)})
 		s.takeLock(op)
+		s.freeLock(op.Seq)
 		s.keepProgress(op)
 	case Use, Revoke, Release:
 		s.applyIsolation(op)
@@ -243,15 +246,14 @@ func (s *State) finish(op *Op) {
 		if op.Why == Acked || op.Why == Cancelled {
 			s.finishers.add(finisher{r.Token(), op.Seq, op.Why == Cancelled})
 		}
-	} else if b, back := s.Back[op.Seq]; back {
+	} else if b, back := s.takeReturned(op.Seq); back {
 		subject, plain = b.Line, plain || b.Plain
-		delete(s.Back, op.Seq)
 	}
 	if !plain {
 		s.noteID(op)
 	}
 	delete(s.Stale, op.Seq)
-	delete(s.Charges, op.Seq)
+	s.setCharges(op.Seq, nil)
 	s.setProgress(op.Seq, NoProgress)
 	s.Finished.Add(op.Seq)
 	s.Remains.add(op.Seq, subject, plain)
@@ -335,4 +337,5 @@ func (s *State) cut(seq uint64) {
 		}
 	}
 	maps.DeleteFunc(s.Stale, func(q uint64, _ bool) bool { return q >= seq })
+	s.measure()
 }

@@ -1,8 +1,8 @@
 package leader
 
 import (
+	"errors"
 	"slices"
-	"time"
 
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -13,16 +13,19 @@ const (
 	// maxAwaitedDeadLetters is the backlog of dead letters above which the answer to a settlement no longer waits until
 	// its dead letter is stored.
 	maxAwaitedDeadLetters = 256
-	// maxDeadLetterBackoff caps the delay before a failed write of a dead letter is retried.
-	maxDeadLetterBackoff = 10 * time.Second
+	// deadLetterProbes is how many failed writes are retried in each heartbeat interval, and after each write that succeeds.
+	// So many dead letters wait at little cost, and all of them move soon once there is room.
+	deadLetterProbes = 2
 )
 
 // deadLetters queues the jobs whose final failure is in the journal, but whose dead letter is not stored yet.
 type deadLetters struct {
 	waiting []uint64
 	storing int
-	backoff time.Duration // grows with each consecutive failure
 	waiters []*finishWaiter
+	// failed has the jobs whose write has failed, by tenant. The tenants take turns, in the order of turns.
+	failed map[string][]uint64
+	turns  []string
 }
 
 func (d *deadLetters) add(seqs ...uint64) { d.waiting = append(d.waiting, seqs...) }
@@ -30,7 +33,7 @@ func (d *deadLetters) add(seqs ...uint64) { d.waiting = append(d.waiting, seqs..
 func (d *deadLetters) isBacklogged() bool { return len(d.waiting) > maxAwaitedDeadLetters }
 
 // next dequeues a job whose dead letter is to be stored, and reserves one of the limited slots for concurrent writes.
-// The caller must release the slot with deadLetters.done. ok is false if no job waits or all slots are in use.
+// The caller must release the slot by decrementing storing. ok is false if no job waits or all slots are in use.
 func (d *deadLetters) next() (seq uint64, ok bool) {
 	if len(d.waiting) == 0 || d.storing == maxDeadLetterWrites {
 		return 0, false
@@ -40,15 +43,47 @@ func (d *deadLetters) next() (seq uint64, ok bool) {
 	return seq, true
 }
 
-// done releases the write slot that deadLetters.next reserved, given the result of the write. It returns the backoff
-// before a retry, or 0 if the write succeeded.
-func (d *deadLetters) done(err error) time.Duration {
-	d.storing--
-	d.backoff = min(d.backoff+time.Second, maxDeadLetterBackoff)
-	if err == nil {
-		d.backoff = 0
+// setAside keeps a job whose write has failed for a later retry.
+func (d *deadLetters) setAside(key string, seq uint64) {
+	if d.failed == nil {
+		d.failed = map[string][]uint64{}
 	}
-	return d.backoff
+	if _, hasTurn := d.failed[key]; !hasTurn {
+		d.turns = append(d.turns, key)
+	}
+	d.failed[key] = append(d.failed[key], seq)
+}
+
+// retryOf queues up to n of a tenant's failed writes again.
+func (d *deadLetters) retryOf(key string, n int) {
+	if seqs := d.failed[key]; len(seqs) > 0 {
+		n = min(n, len(seqs))
+		d.add(seqs[:n]...)
+		d.failed[key] = seqs[n:]
+	}
+}
+
+// probe queues one failed write for each of the next few tenants.
+func (d *deadLetters) probe() {
+	for want := len(d.waiting) + deadLetterProbes; len(d.waiting) < want && len(d.turns) > 0; {
+		key := d.turns[0]
+		d.turns = d.turns[1:]
+		if d.retryOf(key, 1); len(d.failed[key]) > 0 {
+			d.turns = append(d.turns, key)
+		} else {
+			delete(d.failed, key)
+		}
+	}
+}
+
+// retryDeadLetters finds out whether the dead letters that have failed can be stored now.
+func (l *leader) retryDeadLetters() {
+	l.dead.probe()
+	l.moveDeadLetters()
+}
+
+func lacksRoom(err error) bool {
+	return errors.Is(err, ErrDeadLettersFull) || errors.Is(err, ErrDeadLetterShare)
 }
 
 // moveDeadLetters starts storing the dead letters of the jobs in l.dead, up to the limit on concurrent writes. A job is
@@ -60,9 +95,9 @@ func (l *leader) moveDeadLetters() {
 		if !ok {
 			return
 		}
-		given := l.q.State().Back[seq]
+		given := l.q.TakeFailure(seq)
 		if given.Final == "" {
-			l.dead.done(nil)
+			l.dead.storing--
 			continue
 		}
 		done := func(err error) { l.handleDeadLetterResult(seq, err) }
@@ -77,22 +112,30 @@ func (l *leader) moveDeadLetters() {
 }
 
 // handleDeadLetterResult marks job seq as finished once its dead letter is stored. If the write failed, it notifies the
-// requests that wait for that job, and schedules a retry.
+// requests that wait for that job, and keeps it for a retry.
 func (l *leader) handleDeadLetterResult(seq uint64, err error) {
 	if l.isStopped() {
 		return
 	}
-	pause := l.dead.done(err)
-	l.recordResult(storingDeadLetters, err)
+	l.dead.storing--
+	key := queue.AddressOf(l.q.Definition(), l.q.State().Back[seq].Line).Key
+	if lacksRoom(err) && slices.ContainsFunc(l.dead.waiters, func(g *finishWaiter) bool { return g.erases != nil && *g.erases == key }) {
+		err = nil // the erasure would delete the dead letter anyway
+	}
+	if !errors.Is(err, ErrDeadLetterShare) { // that is no problem of the whole queue
+		if err != nil && l.failures[storingDeadLetters].why == "" {
+			l.m.log.Warn("a failed job cannot be moved to the dead letters yet", "seq", seq, "error", err)
+		}
+		l.recordResult(storingDeadLetters, err)
+	}
 	if err != nil {
-		l.m.log.Warn("a failed job cannot be moved to the dead letters yet", "seq", seq, "error", err)
+		l.dead.setAside(key, seq)
 		l.notifyFinishWaiters(seq, err)
-		l.w.After(pause+l.m.minRetryDelay(), func() {
-			l.dead.add(seq)
-			l.moveDeadLetters()
-		})
+		l.moveDeadLetters()
 		return
 	}
+	l.dead.retryOf(key, 1)
+	l.dead.probe()
 	l.q.DeadLettered(seq)
 	l.notifyFinishWaiters(0, nil)
 	l.commit(nil)
@@ -106,6 +149,7 @@ type finishWaiter struct {
 	then func()
 	// failed is called instead of then if a job's dead letter cannot be stored. If it is nil, the wait continues.
 	failed func(error)
+	erases *string // the tenant that the request erases, or nil
 }
 
 // whenFinished waits until the journal has recorded all of the waiter's jobs as finished, and then calls the waiter's

@@ -233,6 +233,7 @@ func (l *leader) tick() {
 	l.runBackgroundWork()
 	l.reviewFleet(now)
 	l.watchLosses(now)
+	l.retryDeadLetters()
 	l.commit(nil)
 	l.checkAnchor(now)
 	l.ticks++

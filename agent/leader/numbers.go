@@ -21,6 +21,9 @@ func (l *leader) handleNumbers(keys int, reply func(*Answer)) {
 		n := l.q.Numbers(l.w.Now(), keys)
 		n.Bytes, n.Lost = ends.Bytes, l.q.State().Losses().Recent(l.w.Now())
 		n.MemoryNeeded = l.memoryNeeded()
+		if counter, ok := l.m.w.(interface{ DroppedDeadLetters() uint64 }); ok {
+			n.DeadDropped = counter.DroppedDeadLetters()
+		}
 		l.addAges(n, func() { reply(l.stampAnswer(Answer{Numbers: n, AtShare: l.q.AtShare(), Requires: l.log.Required()})) })
 	})
 }

@@ -44,7 +44,7 @@ var problemOf = [activityCount]Problem{
 	storingDeadLetters: {"dead_letters", "dead letters cannot be stored: "},
 }
 
-var journalTooSmall = Problem{"journal_full", "the queue's journal is too small to hold the state of all jobs. Jobs could run again if another agent becomes the queue's leader. Raise storage.journal_bytes"}
+var journalTooSmall = Problem{"journal_full", "the queue's journal is too small to hold the state of all jobs. Unfinished jobs could lose their attempts and delays if another agent becomes the queue's leader. Raise storage.journal_bytes"}
 
 // failures records, for each kind of retried operation, whether it is currently failing, since when, and with which
 // error.
@@ -88,8 +88,8 @@ func (f *failures) duration(a activity, now time.Time) time.Duration {
 }
 
 // backoff returns an extra delay before a retry. The delay grows with the longest time for which any operation has kept
-// failing, up to half of the given heartbeat interval. Failures to store dead letters do not count, because they have
-// their own backoff.
+// failing, up to half of the given heartbeat interval. Failures to store dead letters do not count, because they are
+// retried at their own pace.
 func (f *failures) backoff(now time.Time, beat time.Duration) (pause time.Duration) {
 	for a := range storingDeadLetters {
 		pause = max(pause, f.duration(a, now)/backoffDivisor)
@@ -127,7 +127,9 @@ func (l *leader) recordResult(a activity, err error) {
 
 func (l *leader) problems() []Problem {
 	list := l.failures.problems(l.w.Now(), l.m.o.Beat)
-	if l.log.TooSmall() {
+	if l.q != nil && l.q.JournalProblem() != "" {
+		list = append(list, Problem{journalTooSmall.Reason, l.q.JournalProblem()})
+	} else if l.log.TooSmall() {
 		list = append(list, journalTooSmall)
 	}
 	return list

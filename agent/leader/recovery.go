@@ -2,6 +2,7 @@ package leader
 
 import (
 	"errors"
+	"math"
 
 	"github.com/fairlead/fairlead/agent/internal/core/wal"
 	"github.com/fairlead/fairlead/agent/journal"
@@ -207,17 +208,30 @@ func (l *leader) installQueue(q *queue.Queue) {
 // election is won, because the journal already records those jobs as finished.
 func (l *leader) salvage(done func(error)) {
 	l.recoverState(func() {
-		state := l.recovery.state
 		l.losses.salvaged = true
-		op := journal.Op{Kind: journal.Clean, Seq: state.Finished.Floor()}
-		if samples := state.Losses().Samples; len(samples) > 0 { // another replica may still have the missing jobs
-			op.Seq = min(op.Seq, samples[0])
-		}
-		for seq := range state.Remains.All() {
-			if seq >= op.Seq && len(op.Seqs) < l.m.o.Litter {
-				op.Seqs = append(op.Seqs, seq)
-			}
-		}
-		l.w.Remove(op, done)
+		l.w.Remove(removalOfFinished(l.recovery.state, l.m.o.Litter), done)
 	})
+}
+
+// deleteAllFinished deletes every finished message from the stream, without a record. That includes those of a cleanup
+// that is still under way.
+func (l *leader) deleteAllFinished(done func(error)) {
+	state := l.recovery.state
+	rest := removalOfFinished(state, math.MaxInt)
+	l.executeCleanup(state.Cleaning, func() { l.w.Remove(rest, done) })
+}
+
+// removalOfFinished returns an operation that removes the finished messages before the oldest unfinished one, and up to
+// the given number of later ones.
+func removalOfFinished(state *journal.State, most int) journal.Op {
+	op := journal.Op{Kind: journal.Clean, Seq: state.Finished.Floor()}
+	if samples := state.Losses().Samples; len(samples) > 0 { // another replica may still have the missing jobs
+		op.Seq = min(op.Seq, samples[0])
+	}
+	for seq := range state.Remains.All() {
+		if seq >= op.Seq && len(op.Seqs) < most {
+			op.Seqs = append(op.Seqs, seq)
+		}
+	}
+	return op
 }

@@ -71,11 +71,11 @@ func (v *settleReply) handleCommitted() {
 }
 
 // handleDeadLetterFailure sends the answer after a dead letter could not be stored. If NATS refused the dead letter or
-// has no stream for it, the affected jobs get the status Unavailable. If the connection broke or NATS did not answer,
-// the statuses stay unchanged, because the journal already has the job results and the dead letters will be stored
-// later.
+// has no stream for it, the affected jobs get the status Unavailable. If the connection broke, NATS did not answer,
+// or the dead letter only waits for room in a shared stream, the statuses stay unchanged. The journal already has the job
+// results, and the dead letters will be stored later.
 func (v *settleReply) handleDeadLetterFailure(why error) {
-	if v.reply == nil || errors.Is(why, ErrUnanswered) {
+	if v.reply == nil || errors.Is(why, ErrUnanswered) || lacksRoom(why) {
 		v.send()
 		return
 	}

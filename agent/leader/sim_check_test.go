@@ -56,6 +56,7 @@ type jobRecord struct {
 	swept       bool   // an agent has deleted its steps
 	given       int    // to apps
 	outs        int    // decided
+	givenUp     bool   // the journal says that it has failed permanently, which frees its lock
 	interrupted bool   // the journal says that it has given way, and has not resumed
 	resumed     bool   // its latest hand-out continues a run that gave way
 
@@ -316,7 +317,7 @@ func (c *check) started(key string, rate, burst int) {
 // back is called for each message that the journal takes back. A hand-out that no app has seen was no start.
 func (c *check) back(op *journal.Op) {
 	f := c.bySeq[op.Seq]
-	f.interrupted = op.Past.Pause.Interrupts()
+	f.interrupted, f.givenUp = op.Past.Pause.Interrupts(), op.Final != ""
 	if !c.s.w.rates || f.interrupted || op.Why != "it did not arrive" || f.given > f.givenBefore {
 		return
 	}

@@ -27,7 +27,7 @@ func (c *check) checkLock(op *journal.Op, r *journal.Record) {
 	holders := 0
 	for _, other := range c.all {
 		switch {
-		case other.lock != f.lock || other == f || other.finished && !other.revoked:
+		case other.lock != f.lock || other == f || other.givenUp || other.finished && !other.revoked:
 		case other.outs == 0 && c.overtakes(f, other):
 			c.fail("lock order broken", "message %d starts before %d", f.id, other.id)
 		case other.outs > 0:

@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// StepRequest is a request about the costs or the signals of one job. At most one of Charge, Stored and Signal is set.
+// StepRequest is a request about the costs or the signals of one job. At most one of Charge, Stored, Signal and Room is set.
 // Without any of them, it asks only for StepAnswer.Wakes. Every request is safe to repeat.
 type StepRequest struct {
 	Seq    uint64           `json:"seq"`
@@ -15,6 +15,7 @@ type StepRequest struct {
 	Charge *queue.StepCost  `json:"charge,omitempty"` // see [queue.Queue.ChargeStep]
 	Stored []queue.StepCost `json:"stored,omitempty"` // see [queue.Queue.CorrectSteps]
 	Signal bool             `json:"signal,omitempty"` // see [queue.Queue.Signal]
+	Room   *queue.StepRoom  `json:"room,omitempty"`   // concerns all jobs; see [queue.Queue.OfferRoom]
 
 	Deadline time.Time `json:"deadline,omitzero"` // with Signal
 }
@@ -39,6 +40,10 @@ func (l *leader) handleSteps(r *StepRequest, reply func(*Answer)) {
 		l.q.CorrectSteps(now, r.Seq, r.Stored)
 	case r.Signal:
 		l.q.Signal(now, r.Seq, r.Deadline)
+	case r.Room != nil: // nothing depends on the answer, so it needs no record
+		l.q.OfferRoom(now, *r.Room)
+		reply(l.stampAnswer(Answer{Steps: a}))
+		return
 	default: // signals came in the same release as paused kinds, so what the journal shows about those holds for both
 		a.Wakes = l.fleet.countLacking(signalsAbility) == 0 && (l.hasDiscoveredFleet(now) || l.features.of[pausedKindsFeature].understood)
 		reply(l.stampAnswer(Answer{Steps: a}))

@@ -98,7 +98,9 @@ func (l *leader) handleTenant(t *Tenant, reply func(*Answer)) {
 			margin := max(eraseMargin, eraseMargin/2+time.Duration(pending)*overwriteTime)
 			answer(TenantAnswer{GoneIn: max(2*l.m.o.Sync, l.q.Definition().DedupWindow) + margin, Overwrites: overwrites})
 		}
-		l.whenFinished(&finishWaiter{seqs: l.q.GivenUpOf(*t.Key), then: l.unlessStopped(erase), failed: func(error) { answer(TenantAnswer{}) }})
+		l.whenFinished(&finishWaiter{seqs: l.q.GivenUpOf(*t.Key), erases: t.Key, then: l.unlessStopped(erase), failed: func(error) { answer(TenantAnswer{}) }})
+		l.dead.retryOf(*t.Key, len(l.dead.failed[*t.Key]))
+		l.moveDeadLetters()
 	default:
 		l.whenCounted(reply, func(Ends) {
 			p := l.q.Profile(l.w.Now(), *t.Key)

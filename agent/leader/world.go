@@ -36,6 +36,11 @@ var (
 	ErrReplica = errors.New("the stream's servers have not elected a leader")
 	// ErrUnanswered says that NATS neither confirmed a dead letter nor refused it.
 	ErrUnanswered = errors.New("NATS did not answer")
+	// ErrDeadLettersFull says that a dead letter has to wait, because the stream that tenants share is full.
+	ErrDeadLettersFull = errors.New("their stream is full, so failed jobs stay in the queue. " +
+		"Raise storage.dead_letter_bytes, run fairlead dead purge, or set dead_letters: {overflow: ring}")
+	// ErrDeadLetterShare says that a dead letter has to wait, because its tenant holds its share of the stream.
+	ErrDeadLetterShare = errors.New("the tenant holds its share of the dead letters")
 )
 
 // World is the environment in which a [Member] runs: the clock, the network and JetStream. Its methods do not block.

@@ -137,6 +137,7 @@ func (l *leader) flush() {
 	}
 	l.collectEffects()
 	l.requireFeatures(now)
+	l.log.SetLimit(l.q.JournalBytes())
 	l.log.Flush(now)
 	l.runLogEffects()
 }
@@ -169,6 +170,8 @@ func (l *leader) performEffect(e wal.Effect) {
 		l.w.Remove(journal.Op{Kind: journal.Clean, Seqs: e.Seqs}, o.done)
 	case wal.Salvage:
 		l.salvage(o.done)
+	case wal.DeleteFinished:
+		l.deleteAllFinished(o.done)
 	case wal.Pause:
 		l.w.After(l.writeRetryDelay(e.Err), o.proceed)
 	case wal.Advance:

@@ -211,6 +211,7 @@ func (m *Metrics) collectSamples(out sink) {
 		for _, k := range s.Controls.PausedKinds {
 			out.add(kindPaused, 1, s.Name, k.Kind)
 		}
+		collectStopped(out, s.QueueStatus)
 		out.count(deadLetters, s.Dead, s.Name)
 		out.count(lostJobs, s.Lost, s.Name)
 		out.count(memoryNeeded, uint64(s.MemoryNeededBytes), s.Name)
@@ -242,6 +243,17 @@ func collectAtShare(out sink, q *api.QueueStatus) {
 	}
 	for store, n := range counts {
 		out.count(atShare, n, q.Name, string(store))
+	}
+}
+
+// collectStopped exports which of a queue's stores keep jobs from starting.
+func collectStopped(out sink, q *api.QueueStatus) {
+	stopped := map[api.Store]uint64{api.StoreSteps: 0, api.StoreRetrying: 0, api.StoreJournal: 0}
+	for _, store := range q.StoppedBy {
+		stopped[store] = 1
+	}
+	for store, n := range stopped {
+		out.count(storageStopped, n, q.Name, string(store))
 	}
 }
 

@@ -223,12 +223,6 @@ func (s *accounts) requiredByTenant(t *tenant) jobs.Exemption {
 	return required
 }
 
-// requiredByQueue returns the exemption that a job needs to start now, as far as the queue's account is concerned.
-func (s *accounts) requiredByQueue() jobs.Exemption {
-	required, _ := s.throttle.required(s.clock.at)
-	return required
-}
-
 // applyLimits rebuilds the queue's rate limiters from its definition, and adapts the queue's account to the new limits.
 func (s *accounts) applyLimits() {
 	s.bucket, s.ceiling = newQueueLimiters(&s.def.Limits)

@@ -69,7 +69,7 @@ func (q *Queue) findHigherLevel(s *share) (_ handover, found bool) {
 		for _, other := range totals.byBacklog.top(listedShares) {
 			runnable -= other.demand.runnable - q.unlockedRunnable(other)
 		}
-		if required := q.accounts.requiredByQueue(); required != jobs.NotExempt {
+		if required := q.requiredByQueue(); required != jobs.NotExempt {
 			runnable = min(runnable, q.jobs.Level(level).CountExempt(required)-promised)
 		}
 		if runnable > 0 {
@@ -104,7 +104,7 @@ func (q *Queue) findUnderserved(s *share) (best handover, found bool) {
 // unlockedRunnable estimates how many of the share's runnable jobs need no lock that is taken. While the queue's
 // rate or budget holds jobs back, it counts only the paused jobs that are exempt.
 func (q *Queue) unlockedRunnable(s *share) int {
-	if required := q.accounts.requiredByQueue(); required != jobs.NotExempt {
+	if required := q.requiredByQueue(); required != jobs.NotExempt {
 		return min(s.demand.runnable, s.jobs.CountExempt(required))
 	}
 	unlocked := int(math.Ceil(float64(s.demand.inLine) * q.unlockedFraction(s)))

@@ -32,6 +32,8 @@ type Pulse struct {
 	Failed   uint64        `json:"failed,omitempty"`
 	Held     []Held        `json:"held,omitempty"`
 	AtShare  []api.AtShare `json:"at_share,omitempty"`
+	// AwaitingRoom counts the jobs that have paused for room for a step; see [Queue.OfferRoom].
+	AwaitingRoom int `json:"awaiting_room,omitempty"`
 	// Suggestion is a sentence that recommends a setting that would share the workers more fairly, or "".
 	Suggestion string `json:"suggestion,omitempty"`
 }
@@ -43,6 +45,7 @@ func (q *Queue) Pulse(now time.Time) *Pulse {
 	return &Pulse{
 		Waiting: q.waitingFrom(0), Later: countLater(&q.jobs.Counts), InFlight: q.jobs.InFlight(),
 		Started: u.Started, Acked: u.Acked, Failed: u.Failed, Held: held, AtShare: q.AtShare(), Suggestion: q.suggestion(),
+		AwaitingRoom: q.roomWaits.len(),
 	}
 }
 
@@ -130,6 +133,9 @@ func (q *Queue) queueHeld(level int) *Held {
 		return heldByRate(h, limits.Rate, q.accounts.nextStartByRate())
 	case q.accounts.isQueueThrottled():
 		return heldByCost(h, budgetOfQueue(limits), q.accounts.throttle.budget)
+	case q.isJournalFull():
+		h.Because = api.HeldByStorage
+		return explain(h, q.JournalProblem())
 	case q.onlyHeadroomLeft(level):
 		h = Held{Waiting: q.waitingFrom(1), Because: api.HeldByHeadroom, Limit: limits.Headroom}
 		return explain(h, fmt.Sprintf("%d of %d in flight, and the remaining slots are reserved for the highest priority level (headroom)", out, limits.InFlight))

@@ -115,7 +115,7 @@ func (q *Queue) laneTurn(degree journal.Isolation) *share {
 	}
 	i := &q.isolation
 	lane := i.lanes[degree]
-	if required := q.accounts.requiredByQueue(); required == jobs.FromRates || required == jobs.FromBudgets {
+	if required := q.requiredByQueue(); required != jobs.NotExempt && required != jobs.FromAll {
 		lane = q.resumes.lane(required, degree) // no worker may be drained for a job that cannot start
 	}
 	level, key, ok := lane.Next()
@@ -175,14 +175,18 @@ func (q *Queue) peekIsolated(accepts Accepts) (*share, *Message, journal.Isolati
 //
 //   - Its tenant is quarantined for crashing workers, and the job is not yet marked to run alone.
 //   - It is not due yet.
-//   - It is on its last attempt, and its tenant is far above its share of the dead letters.
+//   - It has paused for a step that still has no room.
 //   - Its tenant is snoozed, and the queue cannot skip that tenant because it does not track tenants separately.
 func (q *Queue) postpone(s *share, m *Message) bool {
-	forStorage := q.lastAttemptAt(s, m.Seq)
+	var forStorage journal.Instant
+	b := q.state.Back[m.Seq]
+	if q.awaitsRoom(&b) {
+		forStorage = q.at.Add(roomPause)
+	}
 	if m.Delay == 0 && forStorage == 0 && (len(q.state.Ledger.Tenants) == 0 || q.keyed && !s.tenant.quarantined) {
 		return false
 	}
-	a, b := q.accounts.get(q.keyOf(s, m.Line)), q.state.Back[m.Seq]
+	a := q.accounts.get(q.keyOf(s, m.Line))
 	op := journal.Op{Kind: journal.Back, Seq: m.Seq, Line: m.Line, Attempt: b.Attempt, Why: b.Why, Past: b.Past, Plain: m.ID == ""}
 	op.At = m.expiry()
 	// If tenants are not tracked separately, only this bound keeps the whole backlog from moving to the job table.

@@ -28,6 +28,9 @@ type Numbers struct {
 	Lost       uint64         `json:"lost,omitempty"` // jobs that left the stream without ending; see [journal.Losses.Recent]
 	// MemoryNeeded is the memory limit that the leader should have, in bytes. It is 0 unless memory is short.
 	MemoryNeeded int64 `json:"memory_needed,omitempty"`
+	// StoppedBy and DeadDropped become the fields of [api.QueueStatus] with the same names.
+	StoppedBy   []api.Store `json:"stopped_by,omitempty"`
+	DeadDropped uint64      `json:"dead_dropped,omitempty"`
 	// OldestRunnable is when the oldest job that could start now was stored, if that is known.
 	OldestRunnable time.Time `json:"oldest_runnable,omitzero"`
 }
@@ -65,7 +68,7 @@ const busiestKeys = 32
 func (q *Queue) Numbers(now time.Time, keys int) *Numbers {
 	n := &Numbers{Held: q.HeldBack(now, max(keys, 1)), Odd: max(q.waiting.odd, 0)}
 	n.Usage, n.Suggestion = q.usage.queue.read(q.at), q.suggestion()
-	n.Kinds = q.kindStats()
+	n.Kinds, n.StoppedBy = q.kindStats(), q.stoppedBy()
 	capacity, runnable := q.startable(), 0
 	for level := range q.def.Levels {
 		if limits := &q.def.Limits; level == 1 && limits.Headroom > 0 {
@@ -91,7 +94,7 @@ func (q *Queue) Numbers(now time.Time, keys int) *Numbers {
 // startable returns an upper bound on the number of jobs that the queue-wide limits allow to start now.
 func (q *Queue) startable() int {
 	n := q.accounts.bucket.capToBurst(math.MaxInt)
-	if required := q.accounts.requiredByQueue(); required != jobs.NotExempt {
+	if required := q.requiredByQueue(); required != jobs.NotExempt {
 		n = q.jobs.CountExempt(required)
 	}
 	switch {

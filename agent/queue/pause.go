@@ -54,12 +54,13 @@ func (q *Queue) HasExpired(now time.Time, m *Message) bool {
 
 // progressToKeep returns the progress that the journal should record with the end of a delivery, or "". A large value is
 // kept only while its tenant has begun fewer jobs than there is room for such values, so that other tenants find room too.
+// It is also dropped if the journal is getting full.
 func (q *Queue) progressToKeep(how *Settlement) string {
 	grows := len(how.Progress) > journal.SmallProgress && len(q.state.Progress[how.Seq]) <= journal.SmallProgress
 	switch {
 	case how.Pause == 0:
 		return ""
-	case grows && q.jobs.Get(how.Seq).Group.Len() > maxLargeProgress-q.state.LargeProgress():
+	case grows && q.jobs.Get(how.Seq).Group.Len() > maxLargeProgress-q.state.LargeProgress(), grows && q.journalRoom().IsCrowded():
 		return journal.NoProgress
 	}
 	return string(how.Progress)

@@ -42,6 +42,7 @@ type Queue struct {
 	isolation isolation
 	resumes   resumeLanes
 	storage   storageHolds
+	roomWaits roomWaits
 	totals    tenantTotals
 	usage     meters
 	handovers []handover // see GiveWay
@@ -60,6 +61,8 @@ type Queue struct {
 
 	// previousAttempts records how the previous attempt ended, for each running job that this leader has started again.
 	previousAttempts map[uint64]journal.Returned
+	// longErrors has the errors of failed jobs for which the journal had no room; see TakeFailure.
+	longErrors map[uint64]string
 
 	lastHeard map[string]time.Time        // when each agent incarnation was last heard from
 	silent    []silentAgent               // agent incarnations whose jobs are being taken back
@@ -91,7 +94,7 @@ func New(def config.Queue, state *journal.State, now time.Time) *Queue {
 func NewAssigned(def config.Queue, state *journal.State, now time.Time, assigned func(key string) string) *Queue {
 	q := &Queue{def: def, state: state, assigned: assigned, clock: newClock(now), lastHeard: map[string]time.Time{}}
 	q.retry, q.previousAttempts = (*retryPolicy)(&q.def.Retry), map[uint64]journal.Returned{}
-	q.storage.tenants = map[string]*storageHold{}
+	q.storage.tenants, q.longErrors = map[string]*storageHold{}, map[uint64]string{}
 	q.jobs = jobs.New(state, host{q})
 	q.delayed = delayed.New(state, idHost{q})
 	q.ids = ids.New(state, q.delayed, idHost{q})

@@ -6,7 +6,7 @@ import (
 	"github.com/fairlead/fairlead/priority"
 )
 
-// resumeLanes finds the paused jobs that may resume while the whole queue's rate or budget holds all other jobs back.
+// resumeLanes finds the jobs that may go on while the whole queue's rate, budget or journal holds all other jobs back.
 // The scheduler cannot find them, because the tenant whose turn it is may have none. There is a lane for each exemption
 // that the queue can require and for each degree of crash isolation. Tenants take turns in each lane.
 type resumeLanes [jobs.FromRates][journal.Alone + 1]*priority.Queue
@@ -26,11 +26,11 @@ func (l *resumeLanes) lane(required jobs.Exemption, degree journal.Isolation) *p
 // refresh puts the share into each lane for which it has a job, and takes it out of the others. The scheduler and the
 // lanes for isolated jobs must be up to date.
 func (l *resumeLanes) refresh(s *share) {
-	if !s.resumes && s.jobs.CountExempt(jobs.FromBudgets) == 0 {
+	if !s.resumes && s.jobs.CountExempt(jobs.FromStorage) == 0 {
 		return
 	}
 	s.resumes = false
-	for required := jobs.FromBudgets; required < jobs.FromAll; required++ {
+	for required := jobs.FromStorage; required < jobs.FromAll; required++ {
 		for degree := range journal.Alone + 1 {
 			seq := s.jobs.FirstReady(degree, max(required, s.required))
 			if seq != 0 && (s.awake || degree != journal.Shared) {
@@ -62,7 +62,11 @@ func (q *Queue) chooseResumed(required jobs.Exemption, accepts Accepts) (*share,
 		case m == nil:
 			q.rereads.needed[degree] = seq
 			return s, nil, degree
-		case q.admit(m) && !q.stopIfPaused(s, m) && !q.postpone(s, m):
+		case !q.admit(m) || q.stopIfPaused(s, m):
+		case degree == journal.Alone && q.recallIfBlocked(s, m):
+		case degree == journal.Shared && q.locks.block(s, m):
+			q.refresh(s)
+		case !q.postpone(s, m):
 			return s, m, degree
 		}
 	}

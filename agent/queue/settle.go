@@ -45,6 +45,8 @@ type Settlement struct {
 	Pause    journal.Pause
 	NoWork   bool
 	Progress api.JSON
+	// Room is set with the pause [journal.ForStorage].
+	Room journal.Room
 	// Failed is true for an Ack whose handler failed with the error in Reason. The job ends, but counts as a failure.
 	Failed bool
 	// Output is the result of an Ack, for the queue's history. OutputDropped says that there was an output, but it was
@@ -150,7 +152,7 @@ func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 	// limit itself. A repeated request is exempt too, because it may be late only from waiting for a leader.
 	if j.State == jobs.Revoking && !how.Timed && !how.Again && how.Result != Unused && how.Result != TimedOut {
 		how.Result, how.Reason, status = TimedOut, "", Expired
-		how.Pause, paid.payment = 0, journal.Unpaid
+		how.Pause, how.Room, paid.payment = 0, 0, journal.Unpaid
 	}
 	if how.Pause == journal.ForSignal && j.Signalled {
 		how.Delay = 0
@@ -176,6 +178,7 @@ func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 func (q *Queue) buildBackOp(r *journal.Running, how Settlement, excused bool) journal.Op {
 	op := journal.Op{Kind: journal.Back, Seq: how.Seq, Line: r.Line, Attempt: r.Attempt, Why: how.Reason, Past: r.Past}
 	op.Past.Scope, op.Past.Pause, op.Progress = scopeOf(&how), how.Pause, q.progressToKeep(&how)
+	op.Past.Room = how.Room
 	var delay time.Duration
 	switch how.Result {
 	case Nack:
@@ -254,12 +257,14 @@ func shorten(reason string) string {
 // applyBackOp records an operation that requeues a job or marks it as permanently failed, and updates the scheduler. If
 // the job would be retried, but a newer job with the same id has replaced it, applyBackOp finishes the job instead.
 func (q *Queue) applyBackOp(s *share, op journal.Op) {
-	if op.Final == "" {
-		if q.state.Stale[op.Seq] && !op.Past.Pause.Protects() {
-			q.finish(op.Seq, journal.Replaced)
-			return
-		}
+	switch {
+	case op.Final == "" && q.state.Stale[op.Seq] && !op.Past.Pause.Protects():
+		q.finish(op.Seq, journal.Replaced)
+		return
+	case op.Final == "":
 		op.Why = strings.Clone(shorten(op.Why))
+	case !q.mayJournalLongError():
+		q.longErrors[op.Seq], op.Why = op.Why, strings.Clone(shorten(op.Why))
 	}
 	q.decide(op)
 	q.refreshAfterChange(s)

@@ -158,7 +158,7 @@ func (q *Queue) refresh(s *share) {
 	q.dropRemoved(s)
 	q.totals.markDirty(s.tenant)
 	s.required = q.requiredExemption(s)
-	open := s.required == jobs.NotExempt && !q.storage.tenants[s.key].blocksNewJobs()
+	open := s.required == jobs.NotExempt
 	q.isolation.refreshLanes(s)
 	q.locks.table.SetState(s.locks, q.lockState(s, open))
 	ready := (open || s.firstReturned() != 0) && q.hasReadyJob(s)
@@ -197,7 +197,11 @@ func (q *Queue) requiredExemption(s *share) jobs.Exemption {
 	case q.serial && s.jobs.InFlight()+s.jobs.Count(jobs.BackingOff) > 0:
 		return jobs.FromAll
 	}
-	return q.accounts.requiredByTenant(s.tenant)
+	required := q.accounts.requiredByTenant(s.tenant)
+	if q.storage.tenants[s.key].blocksNewJobs(s) {
+		return max(required, jobs.FromStorage)
+	}
+	return required
 }
 
 // hasReadyJob reports whether a share (one tenant's jobs at one priority level) has a job that is ready to start and

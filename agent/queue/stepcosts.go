@@ -110,8 +110,13 @@ func (q *Queue) prepayStep(seq uint64, run journal.Delivery) {
 
 // endStepCharges refunds a prepayment that the ending run has not used. It returns the declared costs of the run's steps
 // that have failed or were cut off. Those charges stay open, because a step may be stored although its correction is lost.
+// If open charges take too much of the journal, they are closed, and such a step keeps its declared cost.
 func (q *Queue) endStepCharges(j *jobs.Job, run journal.Delivery, how *Settlement) (kept int64) {
+	closes := how.Result != Ack && q.state.ChargeBytes() > q.maxExtras()
 	for _, charge := range q.state.Charges[j.Seq] {
+		if closes && charge.Step != nextStep {
+			q.closeCharge(j.Seq, charge.Step)
+		}
 		if charge.Run == run && charge.Step != nextStep {
 			kept += charge.Cost
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// A job's dead letter, steps and retries cannot be refused without harming the job. So a tenant at its share of those
+// A job's steps and retries cannot be refused without harming the job. So a tenant at its share of those
 // stores starts fewer new jobs instead. The queue counts the retrying jobs itself, and agents report on the streams.
 const (
 	// slowStartInterval is the least time between two new starts of a tenant at its share. Starting none would keep a
@@ -27,10 +27,10 @@ const (
 	defaultMaxRetrying = 250_000
 	// journalBytesPerJob is what a retrying job can take in the journal: an entry in each of two snapshots, and as much in
 	// the records between them.
-	journalBytesPerJob = 3 * 280
-	// lastAttemptDelay is the least time for which a last attempt is put off; see Queue.lastAttemptAt.
-	lastAttemptDelay = 5 * time.Second
-	maxListedAtShare = 8
+	journalBytesPerJob = jobsDivisor * 280
+	// A level is not slowed while it has less than one part in minorLevelDivisor of its tenant's retrying jobs.
+	minorLevelDivisor = 10
+	maxListedAtShare  = 8
 )
 
 // sharedStores says, for each store, whether it holds starts back, and what an operator can do. The advice is a format
@@ -42,15 +42,16 @@ var sharedStores = [...]struct {
 }{
 	{api.StoreJobs, "jobs", "Add workers, or raise the queue's limits. fairlead tenant %s %s shows its backlog", false},
 	{api.StoreDelayed, "delayed jobs", "Raise storage.delayed_bytes, or run fairlead cancel %s --key %s to cancel all its jobs, including running ones", false},
-	{api.StoreDead, "dead letters", "Retry them, run fairlead dead purge %s --key %s, raise storage.dead_letter_bytes, or set dead_letters.max_per_key", true},
-	{api.StoreSteps, "steps", "If its jobs do not end, raise storage.step_bytes. Dead letters keep their steps until you run fairlead dead purge %s --key %s", true},
+	{api.StoreDead, "dead letters", "Retry them, run fairlead dead purge %s --key %s, raise storage.dead_letter_bytes, or set dead_letters: {overflow: ring}", false},
+	{api.StoreSteps, "steps", "If its jobs do not end, raise storage.step_bytes, or run fairlead purge %[1]s --key %[2]s. Dead letters keep their steps until you run fairlead dead purge %[1]s --key %[2]s", true},
 	{api.StoreRetrying, "jobs that sleep or retry", "If they do not end, raise limits.max_retrying and storage.journal_bytes, or run fairlead purge %s --key %s", true},
+	{api.StoreJournal, "the states of jobs", "Raise storage.journal_bytes, or run fairlead purge %[1]s --key %[2]s. If its failed jobs wait for room, run fairlead dead purge %[1]s --key %[2]s", true},
 }
 
 // These constants index sharedStores.
 const (
-	deadStore     = 2
 	retryingStore = 4
+	journalStore  = 5
 )
 
 // storageHolds tracks the tenants that are at their share of a store. It is not journalled, because agents repeat their
@@ -58,8 +59,9 @@ const (
 type storageHolds struct {
 	tenants map[string]*storageHold
 	reviews timers.Heap[string] // one timer for each tenant
-	// journalBytes is the real size limit of the journal's stream; 0 if it has none, or if that is not known yet.
-	journalBytes int64
+	// journalBytes is the real size limit of the journal's stream; 0 if that is not known yet.
+	journalBytes  int64
+	lacksStepRoom bool // the latest call of OfferRoom has left jobs waiting
 }
 
 type storageHold struct {
@@ -79,19 +81,29 @@ func (h *storageHold) worst() (store int, pressure storage.Pressure) {
 	return store, pressure
 }
 
-// blocksNewJobs reports whether the tenant may start only jobs that have begun. h may be nil.
-func (h *storageHold) blocksNewJobs() bool {
+// slows reports whether the new jobs of one of the tenant's levels start slowly, or not at all. h may be nil.
+func (h *storageHold) slows(s *share) bool {
 	_, pressure := h.worst()
-	return pressure >= storage.FarAbove || pressure >= storage.AtShare && h.resting
+	if pressure < storage.AtShare {
+		return false
+	}
+	isMinor := countRetrying(&s.jobs.Counts)*minorLevelDivisor < s.tenant.sum(countRetrying)
+	return pressure >= storage.Exhausted || !isMinor
 }
 
-// SetJournalBytes tells the queue the size limit of its journal's stream, or 0 if there is none.
-func (q *Queue) SetJournalBytes(limit int64) { q.storage.journalBytes = limit }
+// blocksNewJobs reports whether one of the tenant's levels may start only jobs that have begun. h may be nil.
+func (h *storageHold) blocksNewJobs(s *share) bool {
+	_, pressure := h.worst()
+	return h.slows(s) && (h.resting || pressure >= storage.Exhausted)
+}
 
 // ReportStorage applies an agent's reports about the tenants that hold their share of a stream.
 func (q *Queue) ReportStorage(now time.Time, reports []storage.Report) {
 	q.advance(now)
 	for _, r := range reports {
+		if r.Store == api.StoreDead && q.def.DeadLetters.Overflow == config.OverflowRing { // a ring is normally at its share
+			continue
+		}
 		for store := range sharedStores {
 			if sharedStores[store].name == r.Store {
 				q.setPressure(r.Key, store, r.Pressure)
@@ -113,32 +125,46 @@ func (q *Queue) setPressure(key string, store int, pressure storage.Pressure) {
 	}
 }
 
-func countRetrying(c *jobs.Counts) int { return c.Count(jobs.Ready) + countLater(c) }
+func countRetrying(c *jobs.Counts) int { return c.Count(jobs.Ready) + c.Count(jobs.BackingOff) }
 
 // retrying returns the room for jobs that sleep or wait for a retry, and what the tenant holds of it. t may be nil.
 func (q *Queue) retrying(t *tenant) (room storage.Store, held api.Amount) {
 	room.Used.Count, room.Limit.Count = int64(countRetrying(&q.jobs.Counts)), cmp.Or(q.def.Limits.MaxRetrying, defaultMaxRetrying)
-	if size := cmp.Or(q.storage.journalBytes, q.def.Storage.JournalBytes); size > 0 {
-		room.Limit.Count = min(room.Limit.Count, size/journalBytesPerJob+1)
-	}
+	room.Limit.Count = min(room.Limit.Count, q.JournalBytes()/journalBytesPerJob+1)
 	if t != nil {
 		held.Count = int64(t.sum(countRetrying))
 	}
 	return room, held
 }
 
-// noteNewStart applies the shares after the tenant has started a new job, and reports whether its next one must wait.
-func (q *Queue) noteNewStart(t *tenant) bool {
+// measurePressures updates the tenant's pressure in the stores that the queue counts itself. t may be nil.
+func (q *Queue) measurePressures(key string, t *tenant) {
+	room, held := q.retrying(t)
+	q.setPressure(key, retryingStore, room.PressureUnlessSmall(held))
+	// Long locks and failed jobs can fill the journal first. That slows nobody, but the tenant stops before the queue must.
+	var pressure storage.Pressure
+	if room = q.journalRoom(); t != nil && room.IsCrowded() {
+		own, all := held.Count+int64(t.sum(countFailed)), int64(len(q.state.Out)+len(q.state.Back))
+		if room.PressureUnlessSmall(api.Amount{Bytes: room.Used.Bytes / max(all, 1) * own}) == storage.Exhausted {
+			pressure = storage.Exhausted
+		}
+	}
+	q.setPressure(key, journalStore, pressure)
+}
+
+func countFailed(c *jobs.Counts) int { return c.Count(jobs.GivenUp) }
+
+// noteNewStart applies the shares after a new job has started, and reports whether its tenant may now be held back.
+func (q *Queue) noteNewStart(s *share) bool {
 	if !q.def.FairShare.Storage {
 		return false
 	}
-	room, held := q.retrying(t)
-	q.setPressure(t.key, retryingStore, room.PressureOf(held))
-	h := q.storage.tenants[t.key]
-	if h != nil {
+	q.measurePressures(s.key, s.tenant)
+	h := q.storage.tenants[s.key]
+	if h.slows(s) {
 		h.resting, h.startedAt = true, q.at
 	}
-	return h.blocksNewJobs()
+	return h != nil
 }
 
 // fireStorageReview updates the hold of one tenant whose timer is due, and reports whether there was one.
@@ -148,8 +174,7 @@ func (q *Queue) fireStorageReview() bool {
 		return false
 	}
 	h, t, next := q.storage.tenants[key], q.tenants[key], q.at
-	room, held := q.retrying(t)
-	q.setPressure(key, retryingStore, room.PressureOf(held))
+	q.measurePressures(key, t)
 	for store, at := range h.reportedAt {
 		if q.at.Sub(at) >= reportLife || !q.def.FairShare.Storage {
 			h.pressures[store] = 0
@@ -170,27 +195,16 @@ func (q *Queue) fireStorageReview() bool {
 	return true
 }
 
-// lastAttemptAt returns the time until which the next attempt of the share's job seq must wait, or 0. Many jobs can
-// fail once before the first of them dies, so holding back new jobs alone would not protect the dead letters. A job goes
-// on if others wait for its lock. The delay grows with the jobs, which keeps their records few.
-func (q *Queue) lastAttemptAt(s *share, seq uint64) journal.Instant {
-	if h := q.storage.tenants[s.key]; h == nil || h.pressures[deadStore] < storage.FarAbove || q.locks.table.UseOf(q.state.Locks[seq]).Blocked > 0 {
-		return 0
-	}
-	if b := q.state.Back[seq]; b.Past.Pause.Protects() || q.retry.finalReason(b.Attempt+1, b.Past) == "" {
-		return 0
-	}
-	return q.at.Add(lastAttemptDelay + time.Duration(s.jobs.Len())*time.Millisecond)
-}
-
 // explainShare says what a tenant's pressure in a store means, and what to do about it.
 func (q *Queue) explainShare(key string, store int, pressure storage.Pressure) string {
 	s, effect := &sharedStores[store], "its publishes are refused"
 	switch {
-	case s.holdsStarts && pressure >= storage.FarAbove:
+	case s.holdsStarts && pressure >= storage.Exhausted:
 		effect = "it starts no new job"
 	case s.holdsStarts:
 		effect = "it starts one new job a second"
+	case s.name == api.StoreDead:
+		effect = "its failed jobs stay in the queue until there is room"
 	case s.name == api.StoreJobs && q.def.Limits.Overflow == config.OverflowRing:
 		effect = "its new jobs evict its older ones"
 	}
@@ -220,4 +234,30 @@ func (q *Queue) AtShare() (list []api.AtShare) {
 		}
 	}
 	return list
+}
+
+// stoppedBy lists the stores that keep jobs from starting until somebody frees room. A slowed tenant does not count.
+func (q *Queue) stoppedBy() (stores []api.Store) {
+	if q.isJournalFull() {
+		stores = append(stores, api.StoreJournal)
+	}
+	if q.isOutOfStepRoom() {
+		stores = append(stores, api.StoreSteps)
+	}
+	for _, h := range q.storage.tenants { // sorted below
+		if store, pressure := h.worst(); pressure >= storage.Exhausted {
+			stores = append(stores, sharedStores[store].name)
+		}
+	}
+	slices.Sort(stores)
+	return slices.Compact(stores)
+}
+
+// StepRoomWarning returns the status warning about jobs that wait for room for their steps, or "".
+func (q *Queue) StepRoomWarning() string {
+	if !q.isOutOfStepRoom() {
+		return ""
+	}
+	return fmt.Sprintf("jobs are paused until there is room for their steps. Raise storage.step_bytes, or the storage of NATS if that is full. "+
+		"To free room, run fairlead dead purge %[1]s, or fairlead purge %[1]s", q.def.Name)
 }

@@ -1,6 +1,8 @@
 package queue
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -8,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/core/storage"
 	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/config"
 )
 
 func sharingStorage(t *testing.T) *stream {
@@ -29,7 +32,7 @@ func TestSleepersSlowTheirTenantAndThenStopIt(t *testing.T) {
 			s.end(jobs[0], Settlement{Pause: journal.Sleeping, Delay: time.Minute})
 			started++
 		}
-		if want := min(21+second, 30); started != want {
+		if want := min(21+second, 35); started != want {
 			t.Fatalf("%d jobs have started after %d s, want %d", started, second, want)
 		}
 		s.now = s.q.Due(s.now)
@@ -37,11 +40,12 @@ func TestSleepersSlowTheirTenantAndThenStopIt(t *testing.T) {
 	if held := s.q.HeldBack(s.now, 1); len(held) != 1 || held[0].Because != api.HeldByStorage || !strings.Contains(held[0].Says, "max_retrying") {
 		t.Errorf("held back: %+v", held)
 	}
+	s.wantStoppedBy(api.StoreRetrying)
 	s.publish(repeat(20, "p0.quiet")...)
 	for _, c := range []struct {
 		after time.Duration
 		want  int
-	}{{0, 20}, {time.Minute, 30}, {time.Second, 30}} { // the quiet tenant's jobs, then the sleepers, and then the rest
+	}{{0, 20}, {time.Minute, 35}, {time.Second, 25}} { // the quiet tenant's jobs, then the sleepers, and then the rest
 		s.now = s.now.Add(c.after)
 		got := s.next(100)
 		if s.ack(got); len(got) != c.want {
@@ -56,7 +60,7 @@ func TestATenantThatIsHeldBackKeepsNoLockIdle(t *testing.T) {
 		s.publishWithLock(line, "file")
 	}
 	holder := s.next(3)[0]
-	s.report(api.StoreDead, storage.FarAbove)
+	s.report(api.StoreSteps, storage.Exhausted)
 	for range 2 {
 		s.end(holder, Settlement{Result: Nack})
 		s.resume(holder)
@@ -70,20 +74,90 @@ func TestATenantThatIsHeldBackKeepsNoLockIdle(t *testing.T) {
 	s.resume(Taken{Message: s.messages[1]})
 }
 
-func TestALastAttemptWaitsForRoomInTheDeadLetters(t *testing.T) {
+func (s *stream) wantStoppedBy(want ...api.Store) {
+	s.t.Helper()
+	if got := s.q.Numbers(s.now, 1).StoppedBy; !slices.Equal(got, want) {
+		s.t.Fatalf("the queue is stopped by %v, want %v", got, want)
+	}
+}
+
+// endAll runs jobs until none starts, ends each run in the given way, and returns the number of runs.
+func (s *stream) endAll(how Settlement) (runs int) {
+	for jobs := s.next(1); len(jobs) > 0; jobs = s.next(1) {
+		s.end(jobs[0], how)
+		runs++
+	}
+	return runs
+}
+
+func TestFailedJobsWithoutRoomHoldNoStartAndNoLock(t *testing.T) {
 	s := sharingStorage(t)
-	s.publish("p0.busy")
-	job := s.next(1)[0]
-	s.report(api.StoreDead, storage.FarAbove)
-	s.end(job, Settlement{Result: Nack})
-	s.end(s.resume(job), Settlement{Result: Nack})
-	if len(s.next(1)) != 0 {
-		t.Fatal("the last attempt has started")
+	for range 2 {
+		for range 50 {
+			s.publishWithLock("p0.busy", "file")
+		}
+		s.report(api.StoreDead, storage.Exhausted)
+		if runs := s.endAll(Settlement{Result: Nack}); runs != 150 {
+			t.Fatalf("50 jobs had %d attempts, want 3 each", runs)
+		}
+		s.wantStoppedBy()
+		s.q.state.Locks[1] = "file" // as a leader of 0.7.0 stores it
+		s.restart()
 	}
-	s.report(api.StoreDead, 0)
-	if s.now = s.now.Add(2 * lastAttemptDelay); s.resume(job).Attempt != 3 {
-		t.Error("the wait has used an attempt")
+}
+
+func TestALevelWithFewSleepersKeepsItsSpeed(t *testing.T) {
+	s, sleep := sharingStorage(t), Settlement{Pause: journal.Sleeping, Delay: time.Hour}
+	s.publish(repeat(30, "p1.busy")...)
+	s.endAll(sleep)
+	s.publish(repeat(50, "p0.busy")...)
+	if runs := s.endAll(Settlement{Result: Ack}); runs != 50 {
+		t.Errorf("%d of 50 urgent jobs ran", runs)
 	}
+	s.publish(repeat(50, "p0.busy")...)
+	if runs := s.endAll(sleep); runs != 3 {
+		t.Errorf("%d urgent jobs went to sleep beside 21 others, want 3", runs)
+	}
+}
+
+func TestSmallTenantsAreNeverHeldBack(t *testing.T) {
+	s := sharingStorage(t)
+	s.q.def.Limits.MaxRetrying = 400
+	for i := range 200 {
+		s.publish(repeat(3, fmt.Sprint("p0.user", i))...)
+	}
+	if runs := s.endAll(Settlement{Result: Nack, Delay: time.Hour}); runs != 600 {
+		t.Errorf("%d of 600 jobs ran", runs)
+	}
+}
+
+func TestAJobWithoutRoomWaitsUntilItsStepFits(t *testing.T) {
+	def := fair(1)
+	def.Steps, def.TTL = &config.Steps{}, time.Minute
+	s := newStream(t, def)
+	s.publish(repeat(4, "p0.a")...)
+	for _, job := range s.next(4) {
+		s.end(job, Settlement{Pause: journal.ForStorage, Delay: time.Second, Room: journal.RoomFor(1000, job.Seq < 4)})
+	}
+	s.restart()
+	s.now = s.now.Add(48 * time.Hour)
+	for _, c := range []struct {
+		room StepRoom
+		want []uint64
+	}{{StepRoom{999, 999}, nil}, {StepRoom{9000, 0}, []uint64{4}}, {StepRoom{9000, 2048}, []uint64{1}}, {StepRoom{9000, 2048}, nil}, {StepRoom{9000, 9000}, []uint64{2, 3}}} {
+		s.q.OfferRoom(s.now, c.room)
+		var got []uint64
+		for _, job := range s.next(4) {
+			got = append(got, job.Seq)
+		}
+		if !slices.Equal(got, c.want) {
+			t.Fatalf("with %+v, the jobs %v resumed, want %v", c.room, got, c.want)
+		}
+		if len(got) < 2 {
+			s.wantStoppedBy(api.StoreSteps)
+		}
+	}
+	s.wantStoppedBy()
 }
 
 func TestARingEvictsTheTenantsOwnLeastImportantJobs(t *testing.T) {

@@ -73,7 +73,7 @@ func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 		return Taken{}, false
 	}
 	t.Accepts = AcceptsShared
-	if required := q.accounts.requiredByQueue(); required != jobs.NotExempt {
+	if required := q.requiredByQueue(); required != jobs.NotExempt {
 		q.resumes.lane(required, degree).Serve(q.weightOf(m, s.tenant))
 	}
 	q.isolation.noteStart(m.Seq, degree, t.Boot)
@@ -87,7 +87,7 @@ func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 // The share is nil if no job can start. The message is nil if it has not been read yet, or if the search has reached
 // its limit of work for one call.
 func (q *Queue) choose(accepts Accepts) (*share, *Message, journal.Isolation) {
-	if required := q.accounts.requiredByQueue(); required != jobs.NotExempt {
+	if required := q.requiredByQueue(); required != jobs.NotExempt {
 		return q.chooseResumed(required, accepts)
 	}
 	for steps := 0; ; steps++ {
@@ -133,7 +133,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 		Snoozes: int(b.Past.Snoozes), TimeLimit: cmp.Or(m.Timeout, q.def.Timeout), Isolation: b.Past.Isolation,
 	}
 	exemption := jobs.ExemptionOf(b.Past)
-	if exemption != jobs.NotExempt || b.Past.Payment != journal.Unpaid {
+	if exemption >= jobs.FromBudgets || b.Past.Payment != journal.Unpaid {
 		cost = 0
 	}
 	if b.Past.Pause.Protects() { // an agent would not deliver a job after its TTL
@@ -171,7 +171,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	if b.Past.Pause == journal.ForBudget {
 		q.prepayStep(m.Seq, to.Delivery)
 	}
-	atShare := b.From.Boot == "" && q.noteNewStart(s.tenant)
+	atShare := b.From.Boot == "" && q.noteNewStart(s)
 	if q.updateCapped(s.tenant) || atShare || q.accounts.isThrottled(s.tenant) {
 		q.refreshTenant(s.tenant)
 	} else {
@@ -182,10 +182,20 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	return got
 }
 
-// hasCapacity reports whether the queue-wide in-flight limit, rate limit, cost budget and snooze allow one more job to
-// start.
+// requiredByQueue returns the exemption that a job needs to start now, as far as the whole queue's account and its
+// journal are concerned.
+func (q *Queue) requiredByQueue() jobs.Exemption {
+	required, _ := q.accounts.throttle.required(q.at)
+	if q.isJournalFull() {
+		return max(required, jobs.FromStorage)
+	}
+	return required
+}
+
+// hasCapacity reports whether the queue-wide in-flight limit, rate limit, cost budget, snooze and journal allow one more
+// job to start.
 func (q *Queue) hasCapacity() bool {
-	required := q.accounts.requiredByQueue()
+	required := q.requiredByQueue()
 	return !q.isAtInFlightLimit() && (required == jobs.NotExempt || q.jobs.CountExempt(required) > 0)
 }
 
@@ -201,7 +211,7 @@ func (q *Queue) isAtInFlightLimit() bool {
 // Tight reports whether a waiting job might be held back by an in-flight limit, by crash isolation or by a lock. If so,
 // the end of a running job might allow another job to start.
 func (q *Queue) Tight() bool {
-	return q.cappedTenants > 0 || q.isAtInFlightLimit() || q.onlyHeadroomLeft(q.def.Levels-1) || countIsolatedReady(&q.jobs.Counts) > 0 || q.locks.table.Contending() > 0
+	return q.cappedTenants > 0 || q.isJournalFull() || q.isAtInFlightLimit() || q.onlyHeadroomLeft(q.def.Levels-1) || countIsolatedReady(&q.jobs.Counts) > 0 || q.locks.table.Contending() > 0
 }
 
 // HasWork reports whether a request from an idle worker would get a job now, or as soon as the next message has been

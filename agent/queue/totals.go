@@ -116,8 +116,6 @@ func (q *Queue) recountTenant(t *tenant) {
 			d.runnable = min(unblocked, capacity)
 			if s.required != jobs.NotExempt {
 				d.runnable = min(d.runnable, s.jobs.CountExempt(s.required))
-			} else if q.storage.tenants[t.key].blocksNewJobs() {
-				d.runnable = min(d.runnable, s.jobs.Count(jobs.Ready))
 			}
 			capacity -= d.runnable
 			age = max(age, math.MaxInt64-int64(first))

@@ -96,6 +96,7 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 		}
 	}
 	if !is.HasSlot() {
+		q.roomWaits.track(op.Seq, op.Past.Room)
 		q.accounts.forgetCharge(op.Seq)
 	}
 	if is == jobs.GivenUp {
@@ -154,6 +155,7 @@ func (h host) Moved(subject string, from, to jobs.State) {
 func (h host) Loaded(j *jobs.Job) {
 	h.locks.trackUnstarted(j.Seq, j.State)
 	if !j.State.HasSlot() {
+		h.roomWaits.track(j.Seq, h.state.Back[j.Seq].Past.Room)
 		return
 	}
 	j.Signalled = true // the journal does not record that, so assume it

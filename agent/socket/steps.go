@@ -56,7 +56,7 @@ func stepHandler(serve func(*exchange, *broker.Message) (any, error)) func(*exch
 		result, err := serve(x, m)
 		if pause, ok := errors.AsType[*delivery.PauseError](err); ok {
 			x.applySettlements([]delivery.Settlement{pause.Settlement(x.names[0])}) // it continues in the background if the leader is slow
-			return nil, newError(api.Code(api.StatusAlreadySettled), "%s. The agent has paused the job for %v without using an attempt: stop working on it", pause.Reason, pause.Delay)
+			return nil, newError(api.Code(api.StatusAlreadySettled), "%s. The agent has paused the job without using an attempt: stop working on it", pause.Reason)
 		}
 		return result, err
 	}

@@ -1,6 +1,7 @@
 package behaviour
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -18,9 +19,11 @@ func TestDeadRetryGoesOnPastATenantAtItsShare(t *testing.T) {
 		q.publishQuiet()
 		q.work(rejects, func(map[string]int) bool { return q.tenant("quiet").Dead == quietTries })
 		q.offer(60, publishPath)
+		a.MustRun("dead", "retry", "q", fmt.Sprint(a.ListJobs("key=busy&state=dead")[0].Seq)) // a retry may exceed the share, as far as a handler's publishes may
+		q.offer(60, publishPath, api.HeaderDelivery, a.App("q").Hold(1)[0].Token)
 		_, _, code := harness.Command(t, a, "dead", "retry", "q", "--all")
 		harness.Equal(t, "the exit code", code, 1)
 		harness.Equal(t, "the quiet tenant's dead letters", q.tenant("quiet").Dead, 0)
-		harness.Equal(t, "the busy tenant's dead letters", q.tenant("busy").Dead, letters)
+		harness.Equal(t, "the busy tenant's dead letters", q.tenant("busy").Dead, letters-1)
 	})
 }

@@ -17,7 +17,7 @@ import (
 // quietTries is how often the quiet tenant tries each thing.
 const quietTries = 20
 
-// starterQueue returns the queue of the file that init writes, under the name "q", with steps and with 2 MiB for each
+// starterQueue returns the queue of the file that init writes, under the name "q", with 2 MiB for each
 // stream. The edits are pairs of old and new text.
 func starterQueue(t *testing.T, edits ...string) string {
 	t.Helper()
@@ -25,8 +25,8 @@ func starterQueue(t *testing.T, edits ...string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := regexp.MustCompile(`bytes: \d+MiB`).ReplaceAllString(string(file[strings.Index(string(file), "queues:"):]), "bytes: 2MiB")
-	for edit := range slices.Chunk(append([]string{"name: default", "name: q", "# steps: true", "steps: true"}, edits...), 2) {
+	text := regexp.MustCompile(`bytes: \d+[MG]iB`).ReplaceAllString(string(file[strings.Index(string(file), "queues:"):]), "bytes: 2MiB")
+	for edit := range slices.Chunk(append([]string{"name: default", "name: q"}, edits...), 2) {
 		if !strings.Contains(text, edit[0]) {
 			t.Fatalf("the file of init has no %q", edit[0])
 		}

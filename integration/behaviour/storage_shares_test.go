@@ -48,15 +48,23 @@ var storageTrials = []struct {
 	}},
 	{"many results", []string{"history: 24h", "history: {max_jobs: 150}"}, func(q *sharedQueue) { floodHistory(q, 300, 10) }},
 	{"large results", nil, func(q *sharedQueue) { floodHistory(q, 80, 30_000) }},
-	{"dead letters", []string{"max_bytes: 2MiB", "max_bytes: 16MiB"}, func(q *sharedQueue) {
-		rejects := always(api.Settlement{Result: api.Reject})
-		q.publishBusy(400, strings.Repeat("x", 8000))
-		q.flood(func() { q.work(rejects, q.isHeldBack) })
-		q.wantAtShare(api.StoreDead, 20, "fairlead dead purge q --key 'busy'")
-		q.publishQuiet(api.HeaderLock, "file")
-		q.work(rejects, func(map[string]int) bool { return q.tenant("quiet").Dead == quietTries })
-		q.agent().MustRun("dead", "purge", "q", "--key", "busy", "--yes")
-		q.work(acks, ran("busy", 100))
+	{"a ring of dead letters", []string{"max_bytes: 2MiB", "max_bytes: 16MiB"}, func(q *sharedQueue) {
+		floodDeadLetters(q)
+		harness.Eventually(q.T, "no failed job waits", harness.Timeout, func() bool { return q.agent().Queue("q").Delayed == 0 })
+		if status, h := q.agent().Queue("q"), q.holding("busy", api.StoreDead); status.DeadDropped < 100 || h.Held.Count < 60 || h.Used.Bytes > h.Limit.Bytes*7/10 {
+			q.Errorf("%d dead letters were dropped, and the busy tenant holds %+v", status.DeadDropped, h)
+		}
+	}},
+	{"dead letters", []string{"max_bytes: 2MiB", "max_bytes: 16MiB", "dead_letters: {overflow: ring}", ""}, func(q *sharedQueue) {
+		floodDeadLetters(q)
+		q.wantAtShare(api.StoreDead, 30, "fairlead dead purge q --key 'busy'")
+		// Each retry makes room for a failed job that has waited, so all of them come back.
+		q.work(acks, func(runs map[string]int) bool {
+			if busy := q.tenant("busy"); busy.Waiting == 0 && busy.Dead > 0 {
+				q.agent().MustRun("dead", "retry", "q", "--all", "--key", "busy")
+			}
+			return runs["busy"] == 400
+		})
 	}},
 	{"steps", nil, func(q *sharedQueue) {
 		handle := func(a *harness.Agent, d api.Delivery) api.Settlement {
@@ -71,7 +79,7 @@ var storageTrials = []struct {
 		}
 		q.publishBusy(200, "")
 		q.flood(func() { q.work(handle, q.isHeldBack) })
-		q.wantAtShare(api.StoreSteps, 20, "step_bytes")
+		q.wantAtShare(api.StoreSteps, 5, "step_bytes")
 		q.publishQuiet()
 		q.work(handle, ran("quiet", quietTries))
 	}},
@@ -98,6 +106,21 @@ func floodJobs(q *sharedQueue, path string, sendQuiet func()) {
 	harness.Equal(q.T, "the busy tenant's runs", runs["busy"], accepted)
 	q.offer(1, path, api.HeaderID, "later")
 	q.work(acks, ran("busy", 1))
+}
+
+// floodDeadLetters lets 400 of the busy tenant's jobs die, between two rounds of the quiet tenant's.
+func floodDeadLetters(q *sharedQueue) {
+	rejects := always(api.Settlement{Result: api.Reject})
+	quietDie := func(total uint64) {
+		q.publishQuiet(api.HeaderLock, "file")
+		q.work(rejects, func(map[string]int) bool { return q.tenant("quiet").Dead == total })
+	}
+	quietDie(quietTries)
+	q.flood(func() {
+		q.publishBusy(200, strings.Repeat("x", 8000))
+		q.work(rejects, ran("busy", 200))
+	})
+	quietDie(2 * quietTries)
 }
 
 func floodHistory(q *sharedQueue, jobs, outputBytes int) {

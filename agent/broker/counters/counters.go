@@ -24,7 +24,7 @@ type Counters struct {
 	Expired       Vec           // jobs that expired before a worker took them, by queue and level
 	Dead          Vec           // jobs stored as dead letters, by queue and reason
 	Dropped       Vec           // jobs given up without a dead letter, by queue and reason
-	DeadTrimmed   Vec           // dead letters dropped for dead_letters.max_per_key, by queue
+	DeadTrimmed   Vec           // dead letters dropped for dead_letters.overflow or max_per_key, by queue
 	DelayedMoved  atomic.Uint64 // delayed jobs that fell due and entered their queue
 	Cancelled     atomic.Uint64 // delayed jobs that were cancelled or replaced
 	PoisonWeights atomic.Uint64 // jobs whose weight header was invalid

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -15,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/counters"
 	"github.com/fairlead/fairlead/agent/broker/headers"
+	"github.com/fairlead/fairlead/agent/broker/internal/shares"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -40,10 +42,13 @@ type Letters struct {
 	// Stored is told the encoded key and the size of each new dead letter of a queue with fair_share.storage. It must not
 	// block, and may be nil.
 	Stored func(queue, token string, size int64)
+	// Meter returns the meter of a queue's dead-letter stream. If it is nil, fair_share.storage does not apply.
+	Meter func(queue string) *shares.Meter
 	// Warn logs a problem that is not returned to any caller.
 	Warn func(sentence string, details ...any)
 
 	trimmer trimmer
+	rings   sync.Map // queue name -> a semaphore; see lockRing
 }
 
 // Letter is a stored dead letter: a job that its queue has given up on, with the details of its failure.

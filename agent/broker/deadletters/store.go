@@ -57,12 +57,15 @@ func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Return
 		done(err)
 		return
 	}
-	l.storeOnce(def.Name, m, letter, func(err error) {
+	token, _ := names.EncodeKey(queue.AddressOf(&def, m.Line).Key) // cannot fail: buildLetter has encoded this key
+	w := &letterWrite{Letters: l, def: &def, token: token, job: m, letter: letter, evicted: given.Final == journal.Evicted}
+	w.start(func(err error) {
 		switch {
 		case err == nil:
 			l.Counters.Dead.Add(def.Name, given.Final)
 		case errors.Is(err, errStoredBefore):
 			err = nil
+		case errors.Is(err, errAtShare): // nothing has failed
 		case errors.Is(err, wire.ErrNobody):
 			l.Counters.DeadFailed.Add(1)
 			go func() { done(l.Wire.WhyNobody(l.Names.DeadStream(def.Name))) }() // this callback must not block
@@ -70,7 +73,6 @@ func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Return
 		default:
 			l.Counters.DeadFailed.Add(1)
 		}
-		token, _ := names.EncodeKey(queue.AddressOf(&def, m.Line).Key) // cannot fail: buildLetter has encoded this key
 		if err == nil && def.FairShare.Storage && l.Stored != nil {
 			l.Stored(def.Name, token, int64(letter.Size()))
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/internal/shares"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/core/storage"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
@@ -64,6 +65,21 @@ type Delays struct {
 // refuses a job that is so large that it could never enter the queue. It calls done once, with the subject and handle
 // that the job was given.
 func (d *Delays) Store(q config.Queue, m *nats.Msg, at, now time.Time, done func(names.Delayed, wire.PubAck, error)) {
+	d.Within(storage.PublishLimit(q.FairShare.Storage, false)).Store(q, m, at, now, done)
+}
+
+// Limited stores delayed jobs until their tenant has reached a certain pressure.
+type Limited struct {
+	delays *Delays
+	limit  storage.Pressure
+}
+
+// Within returns a writer with the given result of [storage.PublishLimit].
+func (d *Delays) Within(limit storage.Pressure) Limited { return Limited{d, limit} }
+
+// Store is like [Delays.Store].
+func (l Limited) Store(q config.Queue, m *nats.Msg, at, now time.Time, done func(names.Delayed, wire.PubAck, error)) {
+	d := l.delays
 	class, token, _ := names.Split(strings.TrimPrefix(m.Subject, d.Names.SubjectPrefix(q.Name)))
 	subj := names.Delayed{Class: class, Token: token, Handle: names.NewHandle(at), At: at}
 	if headers.Read(m.Header).Headers[api.RetryHeader] != "" {
@@ -82,15 +98,21 @@ func (d *Delays) Store(q config.Queue, m *nats.Msg, at, now time.Time, done func
 	// The header is set by hand, because nats.go truncates the time to seconds and the job would be early.
 	m.Header["Nats-Schedule"] = []string{"@at " + at.UTC().Format(time.RFC3339Nano)}
 	delete(m.Header, headers.TTL) // the schedule must not expire before it is due
-	d.Write(q, m, at, func(ack wire.PubAck, err error) { done(subj, ack, err) })
+	l.Write(q, m, at, func(ack wire.PubAck, err error) { done(subj, ack, err) })
 }
 
 // Write stores a message unchanged in the queue's delay stream, and calls done once with the result. It refuses the
 // message if the limits of the stream or of the tenant do not allow keeping it until the given time.
 func (d *Delays) Write(q config.Queue, m *nats.Msg, until time.Time, done func(wire.PubAck, error)) {
+	d.Within(storage.PublishLimit(q.FairShare.Storage, false)).Write(q, m, until, done)
+}
+
+// Write is like [Delays.Write].
+func (l Limited) Write(q config.Queue, m *nats.Msg, until time.Time, done func(wire.PubAck, error)) {
+	d := l.delays
 	w := pendingWrite{msg: m, at: until, dedupWindow: q.DedupWindow}
 	if job, is := names.ParseDelayed(strings.TrimPrefix(m.Subject, d.Names.DelayPrefix(q.Name))); is {
-		w.token, w.tenantLimit, w.shared = job.Token, q.Limits.MaxDelayedPerKey, q.FairShare.Storage
+		w.token, w.tenantLimit, w.share = job.Token, q.Limits.MaxDelayedPerKey, l.limit
 	}
 	w.done = func(ack wire.PubAck, err error) {
 		if errors.Is(err, wire.ErrNobody) {

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/core/storage"
 )
 
 const (
@@ -30,9 +31,9 @@ type pendingWrite struct {
 	dedupWindow time.Duration // how long the stream remembers message ids
 	done        func(wire.PubAck, error)
 
-	token       string // the tenant's encoded key
-	tenantLimit int64  // the most delayed jobs that the tenant may have; 0 is unlimited
-	shared      bool   // the tenant may hold only its share of the stream
+	token       string           // the tenant's encoded key
+	tenantLimit int64            // the most delayed jobs that the tenant may have; 0 is unlimited
+	share       storage.Pressure // see [storage.PublishLimit]
 }
 
 // gate enforces the limits of one delay stream, and admits writes in order. JetStream cannot enforce these limits

@@ -7,7 +7,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
-	"github.com/fairlead/fairlead/agent/internal/core/storage"
 )
 
 // LimitPerKey is the value of [FullError.Limit] when a tenant has reached its limit of delayed jobs.
@@ -58,16 +57,16 @@ func (g *gate) enforceTenantLimits(writes []pendingWrite) []pendingWrite {
 // needs a new count, because the admitted ones must be stored before that count. It handles at least one write.
 func (g *gate) enforceShares(writes []pendingWrite) (admitted, rest []pendingWrite) {
 	for i, w := range writes {
-		if !w.shared {
+		if w.share == 0 {
 			admitted = append(admitted, w)
 			continue
 		}
 		meter, size, done := g.Meter(g.queue), delayedSize(w.msg), w.done
-		permit, ok := meter.Try(w.token, size, storage.AtShare)
+		permit, ok := meter.Try(w.token, size, w.share)
 		if !ok && len(admitted) > 0 {
 			return admitted, writes[i:]
 		} else if !ok {
-			permit, ok = meter.Admit(w.token, size, storage.AtShare)
+			permit, ok = meter.Admit(w.token, size, w.share)
 		}
 		if !ok {
 			go g.refuseUnlessStored(w)
@@ -89,6 +88,6 @@ func (g *gate) refuseUnlessStored(w pendingWrite) {
 		w.done(wire.PubAck{}, &FullError{Limit: wire.FullShare})
 		return
 	}
-	w.shared = false
+	w.share = 0
 	g.admit(w)
 }

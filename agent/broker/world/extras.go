@@ -36,6 +36,7 @@ type settleExtra struct {
 	OutputDropped bool   `json:"dropped,omitempty"`
 
 	Pause    journal.Pause `json:"pause,omitempty"`
+	Room     journal.Room  `json:"room,omitempty"`
 	NoWork   bool          `json:"no_work,omitempty"`
 	Progress []byte        `json:"progress,omitempty"`
 	// NoCost is true for a pause without a reported cost. Cost is then 0 for the sake of older leaders, which charge
@@ -75,6 +76,7 @@ func requestJSON(r *leader.Request) []byte {
 		e := settleExtra{Row: uint(i), WholeKey: s.WholeKey, WholeQueue: s.WholeQueue, Cost: s.Cost, Output: []byte(s.Output), OutputDropped: s.OutputDropped}
 		e.Crashed, e.Witness, e.Stop, e.Failed = s.Crashed, s.Witness, s.Stop, s.Failed
 		e.Pause, e.NoWork, e.Progress = s.Pause, s.NoWork, []byte(s.Progress)
+		e.Room = s.Room
 		if s.Pause != 0 && s.Cost == nil {
 			e.Cost, e.NoCost = new(int64), true
 		}
@@ -139,6 +141,7 @@ func (x *extras) completeRequest(r *leader.Request) error {
 		s.WholeKey, s.Cost, s.Crashed, s.Witness, s.Stop = e.WholeKey, e.Cost, e.Crashed, e.Witness, e.Stop
 		s.WholeQueue, s.Failed = e.WholeQueue, e.Failed
 		s.Pause, s.NoWork, s.Progress = e.Pause, e.NoWork, api.JSON(e.Progress)
+		s.Room = e.Room
 		if e.NoCost {
 			s.Cost = nil
 		}

@@ -249,10 +249,19 @@ func (w *World) RemoveDelayed(r delayed.Removal, done func(error)) {
 
 // DeadLetter stores m as a dead letter, if the queue keeps dead letters.
 func (w *World) DeadLetter(m *queue.Message, given journal.Returned, done func(error)) {
-	w.Dead.Store(w.def(), m, given, func(err error) {
-		if wire.Unanswered(err) {
+	def := w.def()
+	w.Dead.Store(def, m, given, func(err error) {
+		switch full, isFull := errors.AsType[*wire.FullError](err); {
+		case isFull && full.Reason == wire.FullShare:
+			err = leader.ErrDeadLetterShare
+		case isFull && def.FairShare.Storage:
+			err = leader.ErrDeadLettersFull
+		case wire.Unanswered(err):
 			err = fmt.Errorf("%w (%w)", leader.ErrUnanswered, err)
 		}
 		w.loop.Post(func() { done(err) })
 	})
 }
+
+// DroppedDeadLetters returns how many of the queue's dead letters this agent has dropped to make room.
+func (w *World) DroppedDeadLetters() uint64 { return w.Dead.Counters.DeadTrimmed.Load(w.name, "") }

@@ -20,12 +20,12 @@ func (a *app) initCommand() *cobra.Command {
 		Use:   "init [--config FILE]",
 		Short: "Write a configuration file with the recommended settings",
 		Long: `Write a short configuration file with comments. The file defines one queue whose workers and storage
-are shared fairly between tenants. The queue has three priority levels, a timeout, a history of
-ended jobs, and a default plan, which is a set of limits for each tenant. Retries last about a day,
-and a job of a new kind waits up to 15 minutes for a worker that knows it.
+are shared fairly between tenants. The queue has three priority levels, steps, and a history of
+ended jobs. Retries last about a day, and a job of a new kind waits up to 15 minutes for a worker
+that knows it. When dead letters fill their room, the oldest are dropped.
 
-The sizes fit a NATS server with 1 GB of storage. Raise them for larger backlogs. On a cluster, also
-set storage.replicas. An existing file is never overwritten.`,
+The sizes need a NATS server with 4 GiB of storage for each queue. Lower them for a smaller server.
+On a cluster, also set storage.replicas. An existing file is never overwritten.`,
 		Example: `  fairlead init
   fairlead init --config config/fairlead.yaml`,
 		Args: cobra.NoArgs,

@@ -17,7 +17,7 @@ func TestInitWritesTheRecommendedSettingsOnce(t *testing.T) {
 	if s.mustRun(0, "validate", "--config", "fairlead.yaml"); s.errs.String() != "" {
 		t.Errorf("validate warns: %s", s.errs.String())
 	}
-	uncommented := strings.NewReplacer("# creds:", "creds:", "# replicas:", "replicas:", "# steps:", "steps:").Replace(starterConfig)
+	uncommented := strings.NewReplacer("# creds:", "creds:", "# replicas:", "replicas:", "# timeout:", "timeout:", "# plans:", "plans:", "#   default:", "  default:").Replace(starterConfig)
 	cfg, warnings, err := config.Parse("fairlead.yaml", []byte(uncommented), nil)
 	if err != nil || len(warnings) > 0 {
 		t.Fatal(err, warnings)
@@ -35,13 +35,13 @@ func TestInitWritesTheRecommendedSettingsOnce(t *testing.T) {
 	}
 }
 
-func TestInitSharesStorageThatFitsASmallServer(t *testing.T) {
+func TestInitSetsSizesAndNoOtherLimit(t *testing.T) {
 	cfg, _, err := config.Parse("fairlead.yaml", []byte(starterConfig), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	q := cfg.Queues[0]
-	if !q.FairShare.Storage || q.Timeout == 0 {
+	if !q.FairShare.Storage || q.Timeout != 0 || len(q.Plans) > 0 || q.Steps == nil || q.DeadLetters.Overflow != config.OverflowRing {
 		t.Errorf("the queue is %+v", q)
 	}
 	var total int64
@@ -51,8 +51,8 @@ func TestInitSharesStorageThatFitsASmallServer(t *testing.T) {
 		}
 		total += size
 	}
-	if total > 900e6 || !strings.Contains(starterConfig, fmt.Sprintf("%d MiB together", total>>20)) {
-		t.Errorf("the sizes add up to %d MiB, which the file must say, and which must fit into 90 %% of 1 GB", total>>20)
+	if total >= 4<<30 || !strings.Contains(starterConfig, fmt.Sprintf("%d MiB together", total>>20)) {
+		t.Errorf("the sizes add up to %d MiB, which the file must say, and which must fit into the 4 GiB that the help names", total>>20)
 	}
 }
 

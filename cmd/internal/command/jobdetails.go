@@ -43,6 +43,8 @@ func formatPause(j *api.Job) string {
 		return "to wait for a signal"
 	case api.PauseBudget:
 		return "until the budget allows its next step"
+	case api.PauseStorage:
+		return "until there is room for its next step"
 	case api.PauseGiveWay:
 		return "to give way to another job"
 	case api.PauseStopping:

@@ -161,12 +161,12 @@ func (p *Path) nextBatch(list *waitList, lane string) []*write {
 }
 
 // canBatch reports whether two refused writes can share one request to the leader for free capacity. They cannot if
-// their priority levels differ, or if either is marked to be retried alone. A write that could be a duplicate is never
+// their priority levels or shares differ, or if either is marked to be retried alone. A write that could be a duplicate is never
 // batched, because a duplicate needs no capacity.
 func (p *Path) canBatch(a, b *write) bool {
 	levelA, _, _ := strings.Cut(p.subjectOf(a), ".")
 	levelB, _, _ := strings.Cut(p.subjectOf(b), ".")
-	return levelA == levelB && !a.alone && !b.alone && !headers.HasWindow(a.msg.Header) && !headers.HasWindow(b.msg.Header)
+	return levelA == levelB && a.rules.Share == b.rules.Share && !a.alone && !b.alone && !headers.HasWindow(a.msg.Header) && !headers.HasWindow(b.msg.Header)
 }
 
 func (p *Path) subjectOf(w *write) string { return strings.TrimPrefix(w.msg.Subject, p.prefix) }

@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/internal/groupcommit"
 	"github.com/fairlead/fairlead/agent/broker/internal/shares"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/core/storage"
 )
 
 // Writer sends a message to the queue's stream, and calls done once with JetStream's answer. It does not block.
@@ -20,7 +21,9 @@ type Rules struct {
 	Terms    groupcommit.WriteOptions
 	MaxBytes int64 // the queue's size limit; 0 if the definition has none
 	Evict    bool  // waiting jobs may be evicted when the queue is full
-	Share    bool  // a tenant may hold only its share of the stream; each lane must then be one tenant
+	// Share is the tenant's pressure from which the write is refused, or 0 if tenants do not share the stream. If they do,
+	// each lane must be one tenant.
+	Share storage.Pressure
 }
 
 // Path orders one agent's publishes to one queue, and retries those that a full queue has refused. It is safe for

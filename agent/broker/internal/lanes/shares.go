@@ -2,7 +2,6 @@ package lanes
 
 import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
-	"github.com/fairlead/fairlead/agent/internal/core/storage"
 )
 
 // maxExcess limits how many of a tenant's jobs one request asks the leader to evict.
@@ -11,20 +10,20 @@ const maxExcess = 1024
 // hasCredit reports whether the write may be sent without asking NATS about its tenant's share. If not, the write waits
 // in its tenant's list, although nothing has refused it yet.
 func (p *Path) hasCredit(w *write) (ok bool) {
-	if !w.rules.Share {
+	if w.rules.Share == 0 {
 		return true
 	}
-	w.permit, ok = p.Meter.Try(w.ticket.lane, w.size(), storage.AtShare)
+	w.permit, ok = p.Meter.Try(w.ticket.lane, w.size(), w.rules.Share)
 	return ok
 }
 
 // isWithinShare reports whether the write's tenant may store it. It can block. A possible duplicate is always sent,
 // because a refusal must not deny a stored job, and a ring must not evict for it.
 func (p *Path) isWithinShare(w *write) (ok bool) {
-	if !w.rules.Share {
+	if w.rules.Share == 0 {
 		return true
 	}
-	if w.permit, ok = p.Meter.Admit(w.ticket.lane, w.size(), storage.AtShare); ok || !p.WouldBeNew(w.msg) {
+	if w.permit, ok = p.Meter.Admit(w.ticket.lane, w.size(), w.rules.Share); ok || !p.WouldBeNew(w.msg) {
 		return true
 	}
 	w.full = &wire.FullError{Reason: wire.FullShare}
@@ -34,7 +33,7 @@ func (p *Path) isWithinShare(w *write) (ok bool) {
 // sendUnrefused sends the writes at the front of a batch that have waited only for a credit, and returns the others. It
 // does not wait for answers, so that the list empties although the publisher keeps going.
 func (p *Path) sendUnrefused(batch []*write) []*write {
-	for len(batch) > 0 && batch[0].rules.Share && batch[0].full == nil && p.isWithinShare(batch[0]) {
+	for len(batch) > 0 && batch[0].rules.Share != 0 && batch[0].full == nil && p.isWithinShare(batch[0]) {
 		p.sendOrEnqueue(batch[0])
 		batch = batch[1:]
 	}

@@ -7,6 +7,9 @@
 // of that credit before it is counted. It then gets a credit of its own for a second. So small tenants cost no request,
 // however many there are.
 //
+// Counting is costly if each message has its own subject. There, a tenant at its share is counted again only after the
+// stream has changed.
+//
 // # Guarantees
 //
 //   - A tenant is refused only because of a count from NATS, which is at most a second old.

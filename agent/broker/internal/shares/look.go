@@ -72,10 +72,43 @@ func (m *Meter) lookAtTenant(ctx context.Context, token string, t *tenant) (view
 	return v, nil
 }
 
+// lookUnlessUnchanged is like lookAtTenant, but reuses a costly count while no message has entered or left the stream.
+func (m *Meter) lookUnlessUnchanged(ctx context.Context, token string, t *tenant) (view, error) {
+	if last := t.counted; last != nil && m.stream.OwnSubjects { // only the running count writes that field
+		if v, err := m.look(ctx, ""); err != nil || v.last == last.last && v.Used == last.Used {
+			v.count = last.count
+			return v, err
+		}
+	}
+	return m.lookAtTenant(ctx, token, t)
+}
+
+// Satisfies reports whether the stream meets a condition once the admitted writes are stored. It asks NATS before it
+// says no.
+func (m *Meter) Satisfies(ctx context.Context, condition func(storage.Store) bool) bool {
+	m.mu.Lock()
+	store, inFlight := m.store, m.inFlight
+	m.mu.Unlock()
+	if add(&store.Used, inFlight.Count, inFlight.Bytes); condition(store) {
+		return true
+	}
+	v, _ := m.look(ctx, "")
+	add(&v.Used, inFlight.Count, inFlight.Bytes)
+	return condition(v.Store)
+}
+
+func (m *Meter) pressureOf(held api.Amount, in storage.Store) storage.Pressure {
+	if m.stream.SparesSmall {
+		return in.PressureUnlessSmall(held)
+	}
+	return in.PressureOf(held)
+}
+
 // applyLocked takes the size of credits from a view, to whose use it first adds the copies that have yet to arrive.
 func (m *Meter) applyLocked(v *view, agents int) {
 	awaited := m.copies.update(v.last)
 	add(&v.Used, awaited.Count, awaited.Bytes)
+	m.store = v.Store
 	m.grant, m.crowded = divide(v.Free(), creditDivisor*int64(max(agents, 1))), v.IsCrowded()
 }
 
@@ -106,7 +139,8 @@ func (m *Meter) count(token string, t *tenant) {
 	ctx, cancel := context.WithTimeout(context.Background(), wire.AnswerWait) // this includes the wait for a slot
 	defer cancel()
 	m.looks <- struct{}{}
-	v, err := m.lookAtTenant(ctx, token, t)
+	began := time.Now()
+	v, err := m.lookUnlessUnchanged(ctx, token, t)
 	<-m.looks
 	agents := m.stream.Agents()
 	m.mu.Lock()
@@ -120,7 +154,10 @@ func (m *Meter) count(token string, t *tenant) {
 	t.awaitedCopies = min(t.awaitedCopies, m.copies.awaited.Count)
 	count, before := v.count+t.awaitedCopies, t.pressure
 	held := api.Amount{Count: count, Bytes: t.sizes.Estimate(count, v.Store)}
-	t.pressure, t.excess = v.PressureOf(held), v.Excess(held)
+	t.pressure, t.excess = m.pressureOf(held, v.Store), v.Excess(held)
+	if t.counted = nil; t.pressure > 0 {
+		t.counted, t.countTook = &v, min(time.Since(began), lookLife/2)
+	}
 	t.credit, t.uncounted = minus(m.grant, t.inFlight), api.Amount{}
 	if t.pressure > 0 && len(m.watched) < maxWatched {
 		m.watched[strings.Clone(token)] = t
@@ -138,5 +175,7 @@ func (m *Meter) Holding(ctx context.Context, name api.Store, token string) (api.
 	v, err := m.lookAtTenant(ctx, token, t)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return v.Holding(name, api.Amount{Count: v.count, Bytes: t.sizes.Estimate(v.count, v.Store)}), err
+	h := v.Holding(name, api.Amount{Count: v.count, Bytes: t.sizes.Estimate(v.count, v.Store)})
+	h.AtShare = m.pressureOf(h.Held, v.Store) >= storage.AtShare
+	return h, err
 }

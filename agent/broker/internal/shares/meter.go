@@ -3,7 +3,6 @@ package shares
 import (
 	"cmp"
 	"maps"
-	"math"
 	"strings"
 	"sync"
 	"time"
@@ -22,6 +21,8 @@ const (
 	maxTenants       = 16384
 	maxWatched       = 256
 	maxParallelLooks = 8
+	// A tenant that writes nothing is counted again after at least recountRatio times as long as its last count took.
+	recountRatio = 20
 )
 
 // Stream describes the stream of a [Meter].
@@ -32,6 +33,8 @@ type Stream struct {
 	Filter func(token string) string
 	// OwnSubjects is true if each message has its own subject. Counting is costly then, so a refusal is reused.
 	OwnSubjects bool
+	// SparesSmall is true if a tenant that holds very little has no pressure; see [storage.Store.IsSmall].
+	SparesSmall bool
 	// Agents returns how many agents may write to the stream.
 	Agents func() int
 	// Changed is called when a tenant's pressure has changed. It must not block.
@@ -45,9 +48,10 @@ type Meter struct {
 
 	mu              sync.Mutex
 	crowded         bool
-	grant           api.Amount // the size of a credit, as of the last look
-	common          api.Amount // what is left of the credit that all tenants share
-	inFlight        api.Amount // admitted writes that a look may not include yet
+	store           storage.Store // as of the last look
+	grant           api.Amount    // the size of a credit, as of the last look
+	common          api.Amount    // what is left of the credit that all tenants share
+	inFlight        api.Amount    // admitted writes that a look may not include yet
 	lookedAt        time.Time
 	copies          copies
 	renewal         chan struct{}      // closed when the look for the common credit ends; nil if there is none
@@ -61,6 +65,8 @@ type tenant struct {
 	inFlight      api.Amount
 	credit        api.Amount
 	countedAt     time.Time
+	countTook     time.Duration
+	counted       *view // the last count, if the tenant was at its share
 	sampledAt     time.Time
 	awaitedCopies int64
 	countFailed   bool
@@ -186,13 +192,34 @@ func (m *Meter) Admit(token string, size int64, limit storage.Pressure) (Permit,
 func (m *Meter) Note(token string, size int64) {
 	m.mu.Lock()
 	t := m.tenantLocked(token)
-	p, ok := m.tryLocked(t, size, math.MaxUint8)
+	p, ok := m.tryLocked(t, size, storage.Unlimited)
 	if !ok {
 		p = m.permitLocked(t, size)
 		m.startCountLocked(token, t)
 	}
 	m.mu.Unlock()
 	p.Done()
+}
+
+// Count returns how many messages a tenant at its share had when it was last counted. It returns 0 for other tenants.
+func (m *Meter) Count(token string) int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if v := m.tenantLocked(token).counted; v != nil {
+		return v.count
+	}
+	return 0
+}
+
+// Expire makes the tenant's next write ask NATS. Call it after deleting some of the tenant's messages.
+func (m *Meter) Expire(token string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t := m.tenantLocked(token)
+	if t.counting != nil { // that count may have begun before the deletion
+		m.awaitLocked(t.counting)
+	}
+	t.countedAt = time.Time{}
 }
 
 // Excess returns how many messages the tenant had to lose to be below its share, when it was last counted.
@@ -209,7 +236,7 @@ func (m *Meter) Pressures() map[string]storage.Pressure {
 	defer m.mu.Unlock()
 	all := map[string]storage.Pressure{}
 	for token, t := range m.watched {
-		if all[token] = t.pressure; t.pressure > 0 && time.Since(t.countedAt) >= lookLife {
+		if all[token] = t.pressure; t.pressure > 0 && time.Since(t.countedAt) >= max(lookLife, recountRatio*t.countTook) {
 			m.startCountLocked(token, t)
 		}
 	}

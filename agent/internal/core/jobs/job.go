@@ -31,19 +31,20 @@ const (
 // HasSlot reports whether a job in this state occupies a slot, and so counts as in flight.
 func (s State) HasSlot() bool { return s == Running || s == Revoking }
 
-// Exemption says which limits do not apply to a job's next start, because the job resumes after a pause. Each value
+// Exemption says which limits do not apply to a job's next start, because the job has begun. Each value
 // includes the ones before it.
 type Exemption uint8
 
 // The exemptions, the weakest first.
 const (
 	NotExempt   Exemption = iota
+	FromStorage           // the job is in the table, so it frees storage only by ending
 	FromBudgets           // the job has slept, and its attempt is paid for
 	FromRates             // the job was interrupted; see [journal.Pause.Interrupts]
 	FromAll               // no job has this exemption, so requiring it holds every job back
 )
 
-// ExemptionOf returns the exemption of a job with the given attempt history.
+// ExemptionOf returns the exemption of a job in the table with the given attempt history.
 func ExemptionOf(past journal.Past) Exemption {
 	switch {
 	case past.Pause.Interrupts():
@@ -51,7 +52,7 @@ func ExemptionOf(past journal.Past) Exemption {
 	case past.Payment != journal.Unpaid && past.Pause != journal.ForBudget:
 		return FromBudgets
 	}
-	return NotExempt
+	return FromStorage
 }
 
 // Job is an entry of the table. The table's owner may modify only Told, AskedToGiveWay, Signalled and Ticket.
@@ -77,7 +78,7 @@ type Job struct {
 // Counts holds the number of jobs in each state and crash isolation mode.
 type Counts struct {
 	n      [states][isolations]int32
-	exempt [FromRates]int32 // the ready jobs with each exemption, beginning with FromBudgets
+	exempt [FromRates]int32 // the ready jobs with each exemption, beginning with FromStorage
 }
 
 // CountExempt returns the number of ready jobs that have at least the given exemption, which must not be NotExempt.
@@ -122,7 +123,7 @@ func groupTag(s State, i journal.Isolation) int64 { return int64(int(s)*isolatio
 // parkedTag is the tag of parked jobs in a group's index. It is greater than the tag of any state.
 const parkedTag = int64(states * isolations)
 
-// exemptTag returns the tag of the ready jobs that have an exemption. It is greater than parkedTag.
+// exemptTag returns the tag of the ready jobs that are exempt from budgets or rates. It is greater than parkedTag.
 func exemptTag(e Exemption, i journal.Isolation) int64 {
 	return parkedTag + int64(int(e)*isolations+int(i))
 }
@@ -131,7 +132,7 @@ func (j *Job) groupTag() int64 {
 	switch {
 	case j.parked:
 		return parkedTag
-	case j.exemption != NotExempt:
+	case j.exemption >= FromBudgets:
 		return exemptTag(j.exemption, j.Isolation)
 	}
 	return groupTag(j.State, j.Isolation)

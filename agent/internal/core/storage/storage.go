@@ -20,12 +20,25 @@ import (
 // Pressure is how many times a tenant holds what is free, rounded down.
 type Pressure uint8
 
-// The pressures at which something changes for a tenant. Alone, it reaches them at 1/2, 3/4 and 7/8 of the store.
+// The pressures at which something changes for a tenant. Alone, it reaches them at 1/2 and 7/8 of the store.
 const (
 	AtShare   Pressure = 1 // its publishes are refused, or its new jobs start slowly
-	FarAbove  Pressure = 3 // none of its new jobs starts
-	Exhausted Pressure = 7 // even its jobs that have stored steps get no more room
+	Exhausted Pressure = 7 // none of its new jobs starts, and even its running jobs cannot publish
+	Unlimited Pressure = 8 // no tenant reaches this, so as a limit it refuses nothing
 )
+
+// PublishLimit returns the pressure from which a tenant's publishes are refused, or 0 if tenants do not share the store.
+// A publish that continues work that has begun gets more room. Otherwise a tenant at its share could finish no job that
+// publishes another one.
+func PublishLimit(shared, continuesWork bool) Pressure {
+	switch {
+	case !shared:
+		return 0
+	case continuesWork:
+		return Exhausted
+	}
+	return AtShare
+}
 
 // Store is the state of something that tenants share. A limit of 0 or less means that there is none.
 type Store struct{ Used, Limit api.Amount }
@@ -51,6 +64,21 @@ func (s Store) PressureOf(held api.Amount) Pressure {
 	}
 	free := s.Free()
 	return Pressure(max(ratio(held.Count, s.Used.Count, free.Count), ratio(held.Bytes, s.Used.Bytes, free.Bytes), 0))
+}
+
+// IsSmall reports whether the given amount is under 1 % of the store. A tenant that holds so little has not filled the
+// store, so holding it back would not help.
+func (s Store) IsSmall(held api.Amount) bool {
+	small := func(held, limit int64) bool { return limit <= 0 || held*100 < limit }
+	return small(held.Count, s.Limit.Count) && small(held.Bytes, s.Limit.Bytes)
+}
+
+// PressureUnlessSmall is like [Store.PressureOf], but returns 0 for a small amount.
+func (s Store) PressureUnlessSmall(held api.Amount) Pressure {
+	if s.IsSmall(held) {
+		return 0
+	}
+	return s.PressureOf(held)
 }
 
 // IsCrowded reports whether the store is at least half full, so that a tenant can be at its share.

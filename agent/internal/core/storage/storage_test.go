@@ -1,6 +1,8 @@
 package storage
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -10,7 +12,7 @@ func TestPressure(t *testing.T) {
 	for _, c := range []struct {
 		held, used int64
 		want       Pressure
-	}{{499, 499, 0}, {900, 499, 0}, {500, 500, AtShare}, {749, 749, 2}, {750, 750, FarAbove}, {875, 875, Exhausted}, {99, 900, 0}, {1, 1000, Exhausted}, {0, 1200, 0}} {
+	}{{499, 499, 0}, {900, 499, 0}, {500, 500, AtShare}, {749, 749, 2}, {750, 750, 3}, {875, 875, Exhausted}, {99, 900, 0}, {1, 1000, Exhausted}, {0, 1200, 0}} {
 		byCount := Store{Used: api.Amount{Count: c.used}, Limit: api.Amount{Count: 1000}}.PressureOf(api.Amount{Count: c.held})
 		byBytes := Store{Used: api.Amount{Bytes: c.used}, Limit: api.Amount{Bytes: 1000}}.PressureOf(api.Amount{Bytes: c.held})
 		unlimited := Store{Used: api.Amount{Bytes: c.used}}.PressureOf(api.Amount{Bytes: c.held})
@@ -42,5 +44,35 @@ func TestEarlierSmallJobsDoNotHideLargeOnes(t *testing.T) {
 	}
 	if got := sizes.Estimate(200, Store{Used: api.Amount{Count: 5000, Bytes: 1 << 30}}); got < 19_500_000 || got > 20_000_000 {
 		t.Errorf("200 jobs of 100 kB are estimated at %d bytes", got)
+	}
+}
+
+func TestARingDropsTheStepsOfTheTenantThatHasTooMany(t *testing.T) {
+	of := func(n int, key string) []DeadSteps { return slices.Repeat([]DeadSteps{{key, 10}}, n) }
+	var users []DeadSteps
+	for i := range 400 {
+		users = append(users, DeadSteps{fmt.Sprint(i), 10})
+	}
+	for name, c := range map[string]struct {
+		dead     []DeadSteps
+		live     int64 // of the tenant busy
+		from, to int   // the range of dead that goes
+	}{
+		"under a third":         {of(333, "busy"), 0, 0, 0},
+		"beside a quiet tenant": {append(of(20, "quiet"), of(400, "busy")...), 0, 20, 94},
+		"beside sleeping jobs":  {of(50, "busy"), 5000, 0, 41},
+		"beside a flood":        {of(50, "quiet"), 7000, 0, 0},
+		"many users":            {users, 0, 0, 67},
+	} {
+		held, store := map[string]int64{"busy": c.live}, Store{Used: api.Amount{Bytes: c.live}, Limit: api.Amount{Bytes: 10_000}}
+		for _, d := range c.dead {
+			held[d.Key] += d.Bytes
+			store.Used.Bytes += d.Bytes
+		}
+		for i, goes := range store.Surplus(c.dead, held) {
+			if goes != (c.from <= i && i < c.to) {
+				t.Errorf("%s: dead letter %d goes: %t", name, i, goes)
+			}
+		}
 	}
 }

@@ -20,10 +20,11 @@
 //   - A record fits the server's max_payload, even when it is read back in base64.
 //   - A snapshot holds exactly the operations up to the record of its first part. Each record encodes one part.
 //   - A journal that is purged, deleted or at its limit is repaired from the leader's memory.
+//   - The log empties a journal only after the finished jobs are deleted.
 //
 // # Non-guarantees
 //
 //   - While the server's store is full, operations take effect before they are stored: see [Spill].
-//   - If the leader dies before a repair is complete, its successor repeats jobs that are finished but still in the
-//     stream.
+//   - If the leader dies before a purged or deleted journal is repaired, its successor repeats jobs that are finished
+//     but still in the stream.
 package wal

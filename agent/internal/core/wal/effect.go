@@ -28,6 +28,9 @@ const (
 	// no space for its first record. The log may then trim records that a recovery needs, so the candidate must keep
 	// the recovered state.
 	Salvage
+	// DeleteFinished deletes all finished messages from the queue's stream, because the journal is about to be emptied.
+	// If the leader died before its next snapshot, they would otherwise run again.
+	DeleteFinished
 	// Pause waits before a retry. Err is the reason.
 	Pause
 	// Advance signals that [Log.Stored] or [Log.Released] may have increased, and that another record can be flushed.

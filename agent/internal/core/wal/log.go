@@ -40,6 +40,7 @@ const (
 	backingOff       // pausing before a new record is built
 	trimming         // trimming the journal to free space, before either of those retries
 	spilling         // deleting finished messages
+	emptying         // deleting all finished messages, before the journal is emptied
 	salvaging        // waiting for a candidate's recovery
 	creating         // creating a new stream
 	closed
@@ -252,6 +253,8 @@ func (l *Log) Step(now time.Time, r Result) {
 		l.handleTrim(r)
 	case spilling:
 		l.handleSpill(r)
+	case emptying:
+		l.handleFinishedDeleted(r)
 	case salvaging:
 		l.handleSalvage()
 	case creating:

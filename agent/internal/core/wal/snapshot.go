@@ -93,6 +93,15 @@ func (l *Log) Seal() {
 
 func (l *Log) maySnapshot() bool { return !l.StoreFull() && !l.now.Before(l.space.retryAt) }
 
+// isSnapshotDue reports whether a snapshot was requested, or the records since the last one have outgrown it. In a
+// journal with a size limit, they must also leave room for the next one.
+func (l *Log) isSnapshotDue() bool {
+	b := &l.snapshot
+	isLong := b.bytesSince >= b.intervalBytes || b.recordsSince >= maxRecoveryRecords || l.wasRecentlyFull() && b.bytesSince >= lowSpaceSnapshotBytes
+	isCrowded := l.space.limit > 0 && int64(b.bytesSince+b.recordsSince*recordOverhead) >= l.space.limit/recordsDivisor
+	return b.wanted || isCrowded || isLong && b.bytesSince >= b.size
+}
+
 // nextPart returns the part of a snapshot to include in the record that is being built, or nil if there is none. It
 // starts a new snapshot if one is due.
 //
@@ -101,8 +110,7 @@ func (l *Log) maySnapshot() bool { return !l.StoreFull() && !l.now.Before(l.spac
 func (l *Log) nextPart() *journal.Part {
 	b, size := &l.snapshot, l.partBytes()
 	if b.encoder == nil {
-		outgrown := b.bytesSince >= b.size && (b.bytesSince >= b.intervalBytes || b.recordsSince >= maxRecoveryRecords || l.wasRecentlyFull() && b.bytesSince >= lowSpaceSnapshotBytes)
-		if !outgrown && !b.wanted || l.inFlight.upTo < l.Added() || !l.maySnapshot() {
+		if !l.isSnapshotDue() || l.inFlight.upTo < l.Added() || !l.maySnapshot() {
 			return nil
 		}
 		b.encoder, b.wanted = l.state.Snapshot(), false

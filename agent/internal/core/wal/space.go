@@ -25,12 +25,17 @@ const (
 	// leave none for delayed jobs to enter the queue.
 	lowSpacePeriod        = 10 * time.Second
 	lowSpaceSnapshotBytes = 8 << 10
+	// The records between two snapshots may take one part in recordsDivisor of the journal's size limit. JetStream adds
+	// about recordOverhead bytes to each.
+	recordsDivisor = 8
+	recordOverhead = 100
 )
 
 // spaceState tracks the size limit of journal records. It also tracks the log's attempts to free space after the server
 // has refused a write for lack of space.
 type spaceState struct {
 	budget     int
+	limit      int64     // see Log.SetLimit
 	refusals   int       // consecutive refusals by a full store
 	refusedAt  time.Time // the time of the latest such refusal
 	spill      Ticket    // the position that the Spill in flight will release
@@ -54,6 +59,9 @@ func (l *Log) OpBytes() int { return l.space.budget / 2 }
 // partBytes returns the maximum size of the snapshot data in one record. Half of a record is set aside for operations.
 // The snapshot data gets only half of the rest, because quoting can double its size.
 func (l *Log) partBytes() int { return l.space.budget / 4 }
+
+// SetLimit tells the log the size limit of the journal's stream in bytes, so that it takes its snapshots in time.
+func (l *Log) SetLimit(bytes int64) { l.space.limit = bytes }
 
 // StoreFull reports whether the server refused the latest record because its store was full.
 func (l *Log) StoreFull() bool { return l.space.refusals > 0 }
@@ -97,8 +105,22 @@ func (l *Log) trimAtLimit() {
 	} else if b.encoder != nil && !l.space.trimFailed {
 		l.space.retryAt = l.now.Add(snapshotRetry)
 	}
+	l.empty(backingOff)
+}
+
+// empty removes all records but the last, once the finished jobs are deleted. The log then enters the given phase.
+func (l *Log) empty(then phase) {
 	l.markSnapshotLost()
-	l.trimForSpace(backingOff, l.last)
+	l.space.afterTrim = then
+	l.await(emptying, Effect{Kind: DeleteFinished})
+}
+
+func (l *Log) handleFinishedDeleted(r Result) {
+	if r.Err != nil {
+		l.handleTrim(r)
+		return
+	}
+	l.trimForSpace(l.space.afterTrim, l.last)
 }
 
 func (l *Log) trimForSpace(then phase, before uint64) {
@@ -139,8 +161,7 @@ func (l *Log) handleSalvage() {
 	case l.space.trimmed < l.snapshot.from:
 		l.trimForSpace(resending, l.snapshot.from)
 	case errors.Is(l.failure, ErrAtLimit) && l.space.trimmed < l.last:
-		l.markSnapshotLost()
-		l.trimForSpace(resending, l.last)
+		l.empty(resending)
 	default:
 		l.pause(resending)
 	}

@@ -31,6 +31,8 @@
 // dead letters, and then the heirs. A job enters each of these before it leaves the previous one, so the sweep cannot
 // miss a job that moves.
 //
+// If the dead letters are a ring, a sweep also drops those whose steps crowd the stream, and then deletes their steps.
+//
 // # Guarantees
 //
 //   - A step is never overwritten.

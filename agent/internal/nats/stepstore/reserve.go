@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/core/storage"
 )
 
 // reservePieceSize is the size of one message of the reserve, unless the server's max_payload is too small for that.
@@ -21,6 +22,15 @@ func (s *Store) reserveSubject(last string) string {
 }
 
 func (s *Store) pieceSize() int64 { return min(reservePieceSize, s.Wire.MaxPayload()/2) }
+
+// Space returns the stream's use and its size limit.
+func (s *Store) Space(ctx context.Context) (space storage.Store, err error) {
+	info, err := s.Wire.Info(ctx, s.stream(), "", 0)
+	if err == nil {
+		space.Used.Bytes, space.Limit.Bytes = int64(info.State.Bytes), max(info.Config.MaxBytes, 0)
+	}
+	return space, err
+}
 
 // ReserveLeft returns the bytes that are left of the reserve, and whether the stream holds anything else.
 func (s *Store) ReserveLeft(ctx context.Context) (bytes int64, hasSteps bool, err error) {

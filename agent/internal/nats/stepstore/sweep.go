@@ -30,6 +30,8 @@ type Holders struct {
 	Ended func(ctx context.Context, seqs []uint64) ([]uint64, error)
 	// Dead returns the sequences of the tenant's jobs that have a dead letter.
 	Dead func(ctx context.Context, key string) (map[uint64]bool, error)
+	// DropDead drops the dead letter of the tenant's job seq, if it has one. It is nil unless the dead letters are a ring.
+	DropDead func(ctx context.Context, key string, seq uint64) error
 }
 
 // claims lists the jobs that may need an owner's steps: the owner itself, and then its heirs.
@@ -51,7 +53,8 @@ func (s *Store) Sweep(ctx context.Context, h Holders) error {
 // Collect deletes the steps that belong neither to an unfinished job nor to a dead letter. The package comment explains
 // the order of its checks. It reads the headers of the whole stream.
 func (s *Store) Collect(ctx context.Context, h Holders) (swept Swept, err error) {
-	all, err := s.scanClaims(ctx, &swept)
+	ring := newDeadRing(h)
+	all, err := s.scanClaims(ctx, &swept, ring)
 	if err != nil {
 		return swept, err
 	}
@@ -64,7 +67,7 @@ func (s *Store) Collect(ctx context.Context, h Holders) (swept Swept, err error)
 	}
 	var deleted atomic.Int64
 	reads, readCtx := errgroup.WithContext(ctx)
-	deletes, ctx := errgroup.WithContext(ctx)
+	deletes, deleteCtx := errgroup.WithContext(ctx)
 	reads.SetLimit(maxParallelRequests)
 	deletes.SetLimit(maxParallelRequests)
 	for key, owners := range byTenant {
@@ -72,10 +75,11 @@ func (s *Store) Collect(ctx context.Context, h Holders) (swept Swept, err error)
 			dead, err := h.Dead(readCtx, key)
 			for _, o := range owners {
 				if err != nil || slices.ContainsFunc(all[o], func(seq uint64) bool { return dead[seq] }) {
+					ring.addDead(o)
 					continue
 				}
 				deletes.Go(func() error {
-					freed, err := s.deleteUnlessInherited(ctx, o, all[o])
+					freed, err := s.deleteUnlessInherited(deleteCtx, o, all[o])
 					if freed {
 						deleted.Add(1)
 					}
@@ -87,15 +91,18 @@ func (s *Store) Collect(ctx context.Context, h Holders) (swept Swept, err error)
 	}
 	err = reads.Wait()
 	err = cmp.Or(deletes.Wait(), err)
+	if err == nil {
+		err = s.dropSurplus(ctx, ring, all, &deleted)
+	}
 	swept.Deleted = int(deleted.Load())
 	return swept, err
 }
 
 // scanClaims lists the owners of all stored steps. It may read from a replica that lags, so an heir can be missing.
-func (s *Store) scanClaims(ctx context.Context, swept *Swept) (claims, error) {
+func (s *Store) scanClaims(ctx context.Context, swept *Swept, ring *deadRing) (claims, error) {
 	all := claims{}
 	keys := map[string]string{} // a key points into its subject, so keep only one subject for each tenant
-	damaged, err := s.eachSubject(ctx, func(subject string) {
+	damaged, err := s.eachSubject(ctx, func(subject string, size int) {
 		o, heir, ok := s.parseSubject(subject)
 		if !ok {
 			swept.Reserve = swept.Reserve || strings.HasPrefix(subject, s.reserveSubject(""))
@@ -107,6 +114,7 @@ func (s *Store) scanClaims(ctx context.Context, swept *Swept) (claims, error) {
 		if o.Key = keys[o.Key]; all[o] == nil {
 			all[o] = []uint64{o.Seq}
 		}
+		ring.addBytes(o, size)
 		if heir > 0 {
 			all[o] = append(all[o], heir)
 		}
@@ -115,16 +123,17 @@ func (s *Store) scanClaims(ctx context.Context, swept *Swept) (claims, error) {
 	return all, err
 }
 
-// eachSubject calls f for the subject of each message. It reads the messages' headers, because that costs the server
+// eachSubject calls f with the subject and the approximate size of each message.
+// It reads the messages' headers, because that costs the server
 // less than a list of all subjects. A damaged message can make that scan fail, and the list then supplies the rest.
-func (s *Store) eachSubject(ctx context.Context, f func(subject string)) (damaged bool, err error) {
+func (s *Store) eachSubject(ctx context.Context, f func(subject string, size int)) (damaged bool, err error) {
 	if info, err := s.Wire.Info(ctx, s.stream(), "", 0); err != nil || info.State.Messages == 0 {
 		return false, err
 	}
 	seed, scanned := maphash.MakeSeed(), []uint64(nil) // hashes take a tenth of the memory of subjects
 	err = s.Wire.Scan(ctx, s.stream(), jetstream.ConsumerConfig{}, math.MaxInt, func(m *wire.Stored) {
 		scanned = append(scanned, maphash.String(seed, m.Subject))
-		f(m.Subject)
+		f(m.Subject, scannedSize(m))
 	})
 	if err == nil {
 		return false, nil
@@ -136,7 +145,7 @@ func (s *Store) eachSubject(ctx context.Context, f func(subject string)) (damage
 		if _, found := slices.BinarySearch(scanned, maphash.String(seed, subject)); found {
 			continue
 		}
-		f(subject)
+		f(subject, len(subject))
 		if !damaged && probes < maxDamageProbes {
 			_, unread := s.Wire.Read(ctx, s.stream(), wire.Look{Last: subject})
 			damaged, probes = errors.Is(unread, wire.ErrUnreadable), probes+1

@@ -25,6 +25,10 @@ const (
 	maxTrimsPerWrite = 64
 	// limitsInterval is how often the real limits of the history and the journal are read.
 	limitsInterval = 30 * time.Second
+	// changingLimitsInterval applies instead while the journal is full, or does not have its configured size yet.
+	changingLimitsInterval = 2 * time.Second
+	// smallStateBytes is the size of a snapshot that fits into any journal.
+	smallStateBytes = 32 << 10
 )
 
 // historyShares is the state for sharing the history among tenants.
@@ -59,14 +63,20 @@ func sized(contents history.Contents, subject string, h nats.Header, body int) h
 	return history.Sized{Contents: contents, Sizes: sizes, Bytes: int64(max(body, scanned) + len(subject) + len(h.Get(history.Header)) + len(sizes) + overhead)}
 }
 
-// reviewShares follows the setting. While it is on, reviewShares keeps the history indexed and the limits current.
+// reviewShares follows the setting. While it is on, reviewShares keeps the history indexed and the limits current. The
+// journal's limit also matters without shares, unless the queue's state is too small to reach any limit.
 func (t *Tracker) reviewShares(now time.Time) {
 	s, def := &t.shares, *t.q.Definition()
 	if on := def.FairShare.Storage && def.History != nil; on != s.on {
 		t.history.Reset()
 		s.on, s.readAt = on, time.Time{}
 	}
-	if !def.FairShare.Storage || now.Sub(s.readAt) < limitsInterval && s.sizes == def.Storage {
+	needsLimits := def.FairShare.Storage || t.q.State().JobBytes()+t.q.State().Remains.Bytes() > smallStateBytes
+	interval := limitsInterval
+	if size := def.Storage.JournalBytes; size > 0 && size != t.q.JournalBytes() || t.q.JournalProblem() != "" {
+		interval = changingLimitsInterval
+	}
+	if !needsLimits || now.Sub(s.readAt) < interval && s.sizes == def.Storage {
 		return
 	}
 	s.readAt, s.sizes = now, def.Storage
@@ -76,11 +86,11 @@ func (t *Tracker) reviewShares(now time.Time) {
 		}
 	}
 	go func() {
-		if def.History != nil {
+		readLimit(t.Names.Journal(t.name), t.q.SetJournalBytes)
+		if def.FairShare.Storage && def.History != nil {
 			readLimit(t.history.Stream, func(limit int64) { s.maxBytes = limit })
 			_ = t.syncHistory(time.Now().Add(limitsInterval)) // trimHistory repeats this, and reports errors
 		}
-		readLimit(t.Names.Journal(t.name), t.q.SetJournalBytes)
 	}()
 }
 

@@ -123,8 +123,11 @@ func (c *cleaner) takeLocked() (r *run) {
 
 // Sweep keeps deleting the steps of the named queue that no job or dead letter needs, until ctx ends. It also deletes the
 // reserve of a queue that has been idle since the last sweep. It acts only while ledDefinition returns true, which means
-// that this agent leads the queue.
+// that this agent leads the queue. Meanwhile it also resumes the jobs that wait for room.
 func (svc *Service) Sweep(ctx context.Context, queue string, ledDefinition func() (config.Queue, bool)) {
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { svc.keepRoom(ctx, queue, ledDefinition) })
 	var started uint64  // the queue's starts as of the last sweep
 	var hadReserve bool // a newer reserve may belong to a flood that the queue's counts do not show yet
 	var last lastSweep
@@ -167,6 +170,9 @@ func (svc *Service) holdersOf(queue string) stepstore.Holders {
 		},
 		Dead: func(ctx context.Context, key string) (map[uint64]bool, error) {
 			return svc.deadSeqs(ctx, queue, key)
+		},
+		DropDead: func(ctx context.Context, key string, seq uint64) error {
+			return svc.node.Client.Dead.DropForRoom(ctx, queue, key, seq)
 		},
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
-	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/agent/internal/nats/stepstore"
 	"github.com/fairlead/fairlead/config"
 )
@@ -134,7 +133,7 @@ func (r *reserve) write(ctx context.Context, job *run, size int, put func() erro
 }
 
 // errNoRoomToBegin makes a job pause, because the jobs that can end may need its slot.
-var errNoRoomToBegin = &delivery.PauseError{Delay: 10 * time.Second, Reason: "NATS is full, so the job's first step cannot be stored yet"}
+var errNoRoomToBegin = errors.New("NATS is full, so the job's first step cannot be stored yet")
 
 // awaitTurn makes the job the one that may use the reserve, or returns after shortCheckInterval.
 func (r *reserve) awaitTurn(ctx context.Context, job *run) {
@@ -157,11 +156,12 @@ func (r *reserve) awaitTurn(ctx context.Context, job *run) {
 // mayDraw reports whether the job may use the reserve. Half of it is for the jobs that already have steps, because a
 // job that sleeps or fails keeps its space, and needs more to end.
 func (r *reserve) mayDraw(ctx context.Context, job *run) bool {
-	if job.hasSteps.Load() {
-		return true
-	}
+	return job.hasSteps.Load() || r.admitsFirstSteps(ctx, job.reserveBytes)
+}
+
+func (r *reserve) admitsFirstSteps(ctx context.Context, reserveBytes int64) bool {
 	left, othersHaveSteps, _ := r.store.ReserveLeft(ctx) // after an error, the write finds out more
-	return left == 0 || left > job.reserveBytes/2 || !othersHaveSteps
+	return left == 0 || left > reserveBytes/2 || !othersHaveSteps
 }
 
 func (r *reserve) isDrawer(job *run) bool {

@@ -11,7 +11,6 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/wire"
-	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/agent/internal/core/storage"
 	"github.com/fairlead/fairlead/agent/internal/nats/stepstore"
 )
@@ -32,7 +31,6 @@ type run struct {
 	maxBytes     int64
 	reserveBytes int64          // see reserveSize
 	shares       *broker.Shares // nil without fair_share.storage
-	hasLock      bool
 
 	hasSteps     atomic.Bool   // a step of the job is known to be stored
 	awaitedSweep atomic.Uint64 // see stream.withRoom
@@ -77,19 +75,6 @@ func (r *run) readError(err error) error {
 	return &api.Error{Code: api.CodeInternal, Message: fmt.Sprintf("one of the job's steps is unreadable: %v. %s", err, restartAdvice)}
 }
 
-// errAboveShare pauses a job whose tenant holds far more than its share of the steps.
-var errAboveShare = &delivery.PauseError{Delay: 30 * time.Second, Reason: "the tenant holds its share of the storage for steps (storage.step_bytes)"}
-
-// pressureLimit returns the tenant's pressure from which the job gets no room. A job that has steps gets more, because
-// it frees them by ending. Otherwise a tenant whose jobs all need one more step could never get below its share. A job
-// with a lock also gets more, because other tenants may wait for that lock.
-func (r *run) pressureLimit() storage.Pressure {
-	if r.hasSteps.Load() || r.hasLock {
-		return storage.Exhausted
-	}
-	return storage.FarAbove
-}
-
 // put stores a step within the job's limits; see [stepstore.Store.PutStep].
 func (r *run) put(ctx context.Context, step api.Step) (stored api.Step, created bool, err error) {
 	if !r.isLoaded() {
@@ -104,11 +89,12 @@ func (r *run) put(ctx context.Context, step api.Step) (stored api.Step, created 
 	}
 	put := func() (err error) {
 		if reserved && r.shares != nil {
-			done, ok := r.shares.AdmitStep(r.owner.Key, len(name)+len(value), r.pressureLimit())
-			if !ok {
-				return errAboveShare
-			}
+			done, _ := r.shares.AdmitStep(r.owner.Key, len(name)+len(value), storage.Unlimited) // a share only slows new jobs
 			defer done()
+			isOutcome := step.Signal && !isDeadline(step)
+			if !r.hasSteps.Load() && !isOutcome && !r.shares.HasRoomForFirstSteps(ctx) {
+				return errNearlyFull
+			}
 		}
 		stored, created, err = r.stream.store.PutStep(ctx, r.owner, step)
 		return err

@@ -12,7 +12,6 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/wire"
-	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/agent/internal/nats/stepstore"
 	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 	"github.com/fairlead/fairlead/agent/internal/service/node"
@@ -47,6 +46,10 @@ func (svc *Service) streamOf(queue string) *stream {
 		}
 		created := newStream(svc.node.Life, svc.node.Client.Steps(queue), svc.holdersOf(queue), hasJobs)
 		created.cleaner.node = svc.node
+		created.hasRing = func() bool {
+			def, _ := svc.node.Definition(queue)
+			return def.DeadLetters.Overflow == config.OverflowRing
+		}
 		s, _ = svc.streams.LoadOrStore(queue, created)
 	}
 	return s.(*stream)
@@ -128,6 +131,9 @@ func (svc *Service) put(ctx context.Context, m *broker.Message, r *run, step api
 	if _, tracked := svc.runs.Load(m); !tracked { // no call of Ended will follow
 		r.stream.reserve.endTurn(r)
 	}
+	if pause := r.pauseFor(step, err); pause != nil && m != nil {
+		return stored, false, pause
+	}
 	if errors.Is(err, wire.ErrTooLarge) {
 		return stored, false, tooLarge("step %q is larger than the NATS server's max_payload: store its value elsewhere, or raise max_payload", step.Name)
 	}
@@ -150,7 +156,7 @@ func (svc *Service) runOf(ctx context.Context, m *broker.Message) (*run, error) 
 	case !ok:
 		return nil, &api.Error{Code: api.Code(api.StatusExpired), Message: "the job is no longer in its queue"}
 	}
-	r := svc.newRun(&def, owner, m.Seq, m.Lock)
+	r := svc.newRun(&def, owner, m.Seq)
 	if m.Job == nil {
 		return r, nil
 	}
@@ -161,10 +167,10 @@ func (svc *Service) runOf(ctx context.Context, m *broker.Message) (*run, error) 
 	return kept.(*run), nil
 }
 
-func (svc *Service) newRun(def *config.Queue, owner stepstore.Owner, seq uint64, lock string) *run {
+func (svc *Service) newRun(def *config.Queue, owner stepstore.Owner, seq uint64) *run {
 	r := &run{stream: svc.streamOf(def.Name), owner: owner, seq: seq, maxBytes: def.Steps.MaxBytes, reserveBytes: reserveSize(def)}
 	if def.FairShare.Storage {
-		r.shares, r.hasLock = svc.node.Client.Shares(def.Name), lock != ""
+		r.shares = svc.node.Client.Shares(def.Name)
 	}
 	return r
 }
@@ -205,7 +211,7 @@ func (svc *Service) lookUp(ctx context.Context, job *api.Job, read func(*stepsto
 // storeError converts an error of the queue's step store into an API error.
 func storeError(queue string, err error) error {
 	switch {
-	case errors.As(err, new(*delivery.PauseError)):
+	case errors.Is(err, errNoRoomToBegin):
 		return err
 	case errors.Is(err, wire.ErrQueueFull):
 		return &api.Error{Code: api.CodeQueueFull, Reason: stepstore.LimitBytes, Message: fmt.Sprintf(

@@ -10,7 +10,6 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
-	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/agent/internal/nats/stepstore"
 	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 	"github.com/fairlead/fairlead/agent/internal/service/node/leadercall"
@@ -119,9 +118,7 @@ func (svc *Service) Signal(ctx context.Context, def *config.Queue, to *api.JobWa
 	}
 	outcome, created, err := svc.put(ctx, nil, r, outcome)
 	switch {
-	case errors.Is(err, errAboveShare):
-		return nil, &api.Error{Code: api.CodeQueueFull, Reason: api.ReasonShare, Message: "the signal was not stored, because " + err.Error()}
-	case errors.As(err, new(*delivery.PauseError)):
+	case errors.Is(err, errNoRoomToBegin):
 		return nil, &api.Error{Code: api.CodeBroker, Message: "the signal was not stored, so send it again later: " + err.Error()}
 	case err != nil:
 		return nil, err
@@ -178,7 +175,7 @@ func (svc *Service) runOfRecipient(ctx context.Context, def *config.Queue, job *
 		return nil, cmp.Or(apierror.Broker(err), noSuchJob(def))
 	}
 	id := recipient{def.Name, job.Seq, owner}
-	r, shared := svc.signalled.LoadOrStore(id, svc.newRun(def, owner, job.Seq, job.Lock))
+	r, shared := svc.signalled.LoadOrStore(id, svc.newRun(def, owner, job.Seq))
 	if !shared {
 		time.AfterFunc(recipientLife, func() { svc.signalled.Delete(id) })
 	}

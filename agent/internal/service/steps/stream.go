@@ -28,6 +28,8 @@ type stream struct {
 	store   *stepstore.Store
 	life    context.Context
 	holders stepstore.Holders
+	// hasRing reports whether the queue's dead letters are a ring now. It may be nil.
+	hasRing func() bool
 	reserve reserve
 	cleaner cleaner
 	sweeps  singleflight.Group
@@ -66,7 +68,11 @@ func (s *stream) runSweep() (stepstore.Swept, error) {
 	s.begun++
 	s.mu.Unlock()
 	began := time.Now()
-	swept, err := s.store.Collect(s.life, s.holders)
+	holders := s.holders
+	if s.hasRing == nil || !s.hasRing() {
+		holders.DropDead = nil
+	}
+	swept, err := s.store.Collect(s.life, holders)
 	if swept.Damaged {
 		s.noteDamage(stepstore.Owner{})
 	}
