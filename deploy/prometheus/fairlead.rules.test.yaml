@@ -533,6 +533,18 @@ tests:
         exp_alerts:
           - {exp_labels: {severity: "warning", job: "fairlead", queue: "mail", store: "steps"}, exp_annotations: {summary: 'A tenant holds its share of the store steps. Run fairlead queues mail to see who, and what to do', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadtenantatshare'}}
       - {eval_time: 15m, alertname: FairleadTenantAtShare, exp_alerts: []}
+  - name: FairleadStorageStopsJobs
+    interval: 1m
+    input_series:
+      - {series: 'fairlead_storage_stopped{job="fairlead",instance="a:9464",queue="mail",store="steps"}', values: '0 1x8 0x20'}
+      - {series: 'fairlead_storage_stopped{job="fairlead",instance="a:9464",queue="mail",store="journal"}', values: '0 1 0x30'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: FairleadStorageStopsJobs, exp_alerts: []}
+      - eval_time: 6m
+        alertname: FairleadStorageStopsJobs
+        exp_alerts:
+          - {exp_labels: {severity: "critical", job: "fairlead", queue: "mail", store: "steps"}, exp_annotations: {summary: 'Jobs do not start, because the store steps is full. Run fairlead queues mail to see what to do', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadstoragestopsjobs'}}
+      - {eval_time: 15m, alertname: FairleadStorageStopsJobs, exp_alerts: []}
   - name: FairleadLeaderMemoryLow
     interval: 1m
     input_series:

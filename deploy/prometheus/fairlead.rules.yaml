@@ -144,6 +144,14 @@ groups:
         annotations:
           summary: A tenant holds its share of the store {{ $labels.store }}. Run fairlead queues {{ $labels.queue }} to see who, and what to do
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadtenantatshare
+      - alert: FairleadStorageStopsJobs
+        # A job starts whenever another one ends. The range bridges those gaps.
+        expr: max by (job, namespace, queue, store) (max_over_time(fairlead_storage_stopped[1m])) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: Jobs do not start, because the store {{ $labels.store }} is full. Run fairlead queues {{ $labels.queue }} to see what to do
+          runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadstoragestopsjobs
       - alert: FairleadLeaderMemoryLow
         # The range keeps the alert firing while a killed leader is replaced.
         expr: max by (job, namespace, queue) (max_over_time(fairlead_leader_memory_needed_bytes[5m])) > 0

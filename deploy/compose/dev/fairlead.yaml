@@ -14,13 +14,13 @@ queues:
   - name: orders              # the app's CAPSULE in compose.yaml
     priority_levels: [high, medium, low]
     fair_share: {storage: true}
-    timeout: 30m
     retry: {max_attempts: 12, backoff: [5s, 15s, 1m, 5m, 15m, 30m, 1h, 2h, 4h, 8h]}
     unknown_kind_grace: 15m
-    limits: {max_bytes: 256MiB}   # NATS reserves each size. One tenant can use about half of it
+    dead_letters: {overflow: ring}
+    limits: {max_bytes: 1GiB}   # NATS reserves each size. One tenant can use about half of it
     storage:
-      journal_bytes: 64MiB
-      delayed_bytes: 64MiB
-      dead_letter_bytes: 64MiB
-      history_bytes: 128MiB
-      step_bytes: 64MiB
+      journal_bytes: 1GiB
+      delayed_bytes: 1GiB
+      dead_letter_bytes: 256MiB
+      history_bytes: 256MiB
+      step_bytes: 256MiB
