@@ -2,6 +2,8 @@ package admin
 
 import (
 	"context"
+	"slices"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/controls"
@@ -45,7 +47,23 @@ func (svc *Service) PauseKind(ctx context.Context, queue, kind string) (*api.Pau
 			", and would ignore the pause of a kind. Upgrade all agents first, or pause the whole queue"}
 	}
 	said, err := svc.node.Controls.PauseKind(ctx, queue, kind)
-	return &api.Paused{Queue: queue, Kind: kind, Paused: true, Said: said}, apierror.Control(err)
+	done := &api.Paused{Queue: queue, Kind: kind, Paused: true, Said: said}
+	if err == nil && svc.isUnseenKind(ctx, queue, kind) {
+		done.Note = "the queue has not seen a job of this kind lately. Names must match exactly: fairlead queues " + queue + " lists the kinds that have run"
+	}
+	return done, apierror.Control(err)
+}
+
+// isUnseenKind reports whether the queue's leader has run no job of the kind, and a short search finds none either.
+func (svc *Service) isUnseenKind(ctx context.Context, queue, kind string) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	answer, err := svc.node.AskLeader(ctx, queue, leader.Do{Numbers: new(0)})
+	if err != nil || slices.ContainsFunc(answer.Numbers.Kinds, func(k api.KindStat) bool { return k.Kind == kind && k.Started > 0 }) {
+		return false
+	}
+	found, err := svc.Jobs(ctx, queue, api.JobQuery{Kind: kind, Max: 1})
+	return err != nil || len(found.Jobs) == 0 // the search of a large backlog can time out
 }
 
 // ResumeKind restarts deliveries of one kind of job.
