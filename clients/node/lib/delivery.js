@@ -10,7 +10,7 @@ const runningToken = new AsyncLocalStorage();
 
 /**
  * Posts a job, a batch or an event. An agent before 0.8.0 can refuse the delivery's header, and gets the request again without it.
- * @type {(socket: string | undefined, path: string, body: Uint8Array, headers?: object) => Promise<Buffer>}
+ * @type {(socket: string | undefined, path: string, body: Uint8Array | string, headers?: object) => Promise<Buffer>}
  */
 function postWithDelivery(socket, path, body, headers) {
   const agent = pathOf(socket);
