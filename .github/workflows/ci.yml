@@ -14,7 +14,26 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  ci:
+  list:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    outputs:
+      stages: ${{ steps.list.outputs.stages }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - id: list
+        shell: bash
+        run: .ci/run --list | jq --raw-input --null-input --raw-output '"stages=\([inputs])"' >>"$GITHUB_OUTPUT"
+
+  stage:
+    name: ${{ matrix.stage }}
+    needs: list
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: ${{ fromJSON(needs.list.outputs.stages) }}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
@@ -32,10 +51,13 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
-          cache-dependency-path: |
-            **/go.sum
-            .ci/releases
-            .ci/frameworks
+          cache: false # its key is the same for all stages, so the quickest stage would fill it
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/go-build
+            ~/go/pkg/mod
+          key: go-${{ matrix.stage }}-${{ hashFiles('**/go.sum', '.ci/releases', '.ci/frameworks') }}
       - uses: actions/setup-node@v5
         with:
           node-version: "20"
@@ -44,6 +66,18 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
           generate-run-shell: false
-      - run: .ci/run
+      - run: .ci/run "$STAGE"
         env:
+          STAGE: ${{ matrix.stage }}
           GOTOOLCHAIN: auto # a tool that .ci/run installs may need a newer Go
+
+  # Branch protection can require this one check. It must always run, because GitHub counts a skipped check as passed.
+  ci:
+    needs: stage
+    if: always()
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    steps:
+      - run: test "$RESULT" = success
+        env:
+          RESULT: ${{ needs.stage.result }}
