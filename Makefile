@@ -75,8 +75,8 @@ deploy: ## check what is in deploy/ with the parsers of those who read it
 cluster: ## the chart against a real API server, and the alerts in a real Prometheus
 	./deploy/check/cluster/run
 
-release: ## everything that a release consists of, into dist/; PLATFORM=linux/amd64 builds only that one
-	cd deploy/release && go run . -o ../../dist -only "$(PLATFORM)"
+release: ## everything that a release consists of, into dist/; CLIENT=python|node|ruby builds only its packages, for this machine; PLATFORM=linux/amd64|all
+	cd deploy/release && go run . -o ../../dist -only "$(PLATFORM)" -client "$(CLIENT)"
 
 site: ## the documentation as a site that can be searched, into dist/site
 	./site/build

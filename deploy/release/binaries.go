@@ -26,12 +26,12 @@ type release struct {
 
 type platform struct{ os, arch string }
 
-// choosePlatforms returns the platform named only, such as linux/amd64, or all platforms if only is empty.
+// choosePlatforms returns the platform named only, such as linux/amd64, or all platforms if only is empty or "all".
 func choosePlatforms(only string) ([]platform, error) {
 	all := []platform{{"linux", "amd64"}, {"linux", "arm64"}, {"darwin", "amd64"}, {"darwin", "arm64"}}
-	chosen := slices.DeleteFunc(all, func(p platform) bool { return only != "" && only != p.os+"/"+p.arch })
+	chosen := slices.DeleteFunc(all, func(p platform) bool { return only != "" && only != "all" && only != p.os+"/"+p.arch })
 	if len(chosen) == 0 {
-		return nil, fmt.Errorf("there is no platform %q: choose linux/amd64, linux/arm64, darwin/amd64 or darwin/arm64", only)
+		return nil, fmt.Errorf("there is no platform %q: choose linux/amd64, linux/arm64, darwin/amd64, darwin/arm64 or all", only)
 	}
 	return chosen, nil
 }

@@ -3,18 +3,31 @@ package main
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 )
 
-// languagePackages builds the client and fairlead-bin for pip, npm and RubyGems. The Go client is part of the module, and needs no file.
-func (r *release) languagePackages() error {
-	for _, build := range []func() error{r.python, r.node, r.ruby} {
-		if err := build(); err != nil {
-			return err
+// languageSteps returns the steps that build the client and fairlead-bin for one language, or for all if client is
+// empty. It fails if a language's tool is missing. The Go client is part of the module, and needs no file.
+func (r *release) languageSteps(client string) ([]step, error) {
+	var steps []step
+	for _, language := range []struct {
+		step
+		tool string
+	}{{step{"python", r.python}, "python3"}, {step{"node", r.node}, "npm"}, {step{"ruby", r.ruby}, "gem"}} {
+		if client != "" && client != language.name {
+			continue
 		}
+		if _, err := exec.LookPath(language.tool); err != nil {
+			return nil, fmt.Errorf("the %s packages need %s: install it, or choose another language with CLIENT: %w", language.name, language.tool, err)
+		}
+		steps = append(steps, language.step)
 	}
-	return nil
+	if len(steps) == 0 {
+		return nil, fmt.Errorf("there are no packages for the client %q: choose python, node or ruby", client)
+	}
+	return steps, nil
 }
 
 // stage copies a language's fairlead-bin template into a new folder, adds the binaries, and returns the folder's path.

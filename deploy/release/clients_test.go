@@ -34,7 +34,11 @@ func TestTheLanguagePackages(t *testing.T) {
 		check(t, os.MkdirAll(filepath.Dir(r.binary(p)), 0o755))
 		check(t, os.WriteFile(r.binary(p), []byte("#!/bin/sh\necho "+p.os+"/"+p.arch+` "$@"`), 0o755))
 	}
-	check(t, r.languagePackages())
+	steps, err := r.languageSteps("")
+	check(t, err)
+	for _, s := range steps {
+		check(t, s.do())
+	}
 	here := runtime.GOOS + "/" + runtime.GOARCH
 	for name, c := range map[string]struct{ install, say, want string }{
 		"pip": {

@@ -2,8 +2,10 @@
 //
 //	make release                        all of it, into dist/
 //	make release PLATFORM=linux/amd64   the same for one platform
+//	make release CLIENT=python          one language's packages for this machine; also node or ruby
 //
-// It needs Go, git, Python 3.10, npm and Ruby. It does not use Docker, and contacts only the Go module proxy and PyPI.
+// It needs Go and git, and Python 3.10, npm or Ruby for that language's packages. It does not use Docker, and contacts
+// only the Go module proxy and PyPI.
 // The templates of the fairlead-bin packages are in deploy/bin.
 //
 // # Guarantees

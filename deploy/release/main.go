@@ -6,22 +6,24 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"time"
 )
 
 func main() {
 	dist := flag.String("o", "dist", "the folder to fill")
-	only := flag.String("only", "", "build for one platform, for instance linux/amd64")
+	only := flag.String("only", "", "build for one platform, for instance linux/amd64, or for all")
+	client := flag.String("client", "", "build only the packages for python, node or ruby, by default for this machine")
 	flag.Parse()
-	if err := run(*dist, *only); err != nil {
+	if err := run(*dist, *only, *client); err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)
 		os.Exit(1)
 	}
 }
 
-// run empties the folder dist, and builds the release into it. only selects a single platform, unless it is empty.
-func run(dist, only string) error {
-	platforms, err := choosePlatforms(only)
+// run empties the folder dist, and builds the release into it. See [plan] for only and client.
+func run(dist, only, client string) error {
+	r, steps, err := plan(only, client)
 	if err != nil {
 		return err
 	}
@@ -39,12 +41,11 @@ func run(dist, only string) error {
 		return err
 	}
 	defer os.RemoveAll(work)
-	r := &release{source: filepath.Join(work, "source"), dist: dist, platforms: platforms}
+	r.source, r.dist = filepath.Join(work, "source"), dist
 	if err := clone(r.source); err != nil {
 		return err
 	}
-	steps := []step{{"binaries", r.buildBinaries}, {"packages", r.packages}, {"images", r.images}, {"chart", r.chart}, {"SBOM", r.sbom}, {"languages", r.languagePackages}}
-	for _, s := range append(steps, step{"checksums", r.checksums}) {
+	for _, s := range steps {
 		began := time.Now()
 		if err := s.do(); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
@@ -53,6 +54,27 @@ func run(dist, only string) error {
 	}
 	fmt.Fprintf(os.Stderr, "fairlead %s is in %s\n", r.version, dist)
 	return nil
+}
+
+// plan chooses the platforms and the steps of a build, and checks that their tools are installed. If client names a
+// language, the build has only that language's packages. only names a platform, or "all". It defaults to this machine's
+// platform for one language, and to all platforms for a whole release.
+func plan(only, client string) (r *release, steps []step, err error) {
+	r = new(release)
+	steps = []step{{"binaries", r.buildBinaries}}
+	if client == "" {
+		steps = append(steps, step{"packages", r.packages}, step{"images", r.images}, step{"chart", r.chart}, step{"SBOM", r.sbom})
+	} else if only == "" {
+		only = runtime.GOOS + "/" + runtime.GOARCH
+	}
+	if r.platforms, err = choosePlatforms(only); err != nil {
+		return nil, nil, err
+	}
+	languages, err := r.languageSteps(client)
+	if err != nil {
+		return nil, nil, err
+	}
+	return r, append(append(steps, languages...), step{"checksums", r.checksums}), nil
 }
 
 type step struct {
