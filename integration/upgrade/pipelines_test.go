@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"encoding/json"
+	"slices"
 	"testing"
 	"time"
 
@@ -51,4 +52,49 @@ func TestAnOlderLeaderLetsNoStepRunForFreeAndLosesNoSignal(t *testing.T) {
 	again := old.App("q").Hold(1)[0]
 	harness.Equal(t, "the job after a rollback", again.Seq, d.Seq)
 	old.Step(again, "go", "1")
+}
+
+func TestSignalsAndPausedKindsSurviveAChangeOfRelease(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	for _, commit := range harness.JournalReleases[slices.Index(harness.JournalReleases, harness.WithSignals):] {
+		released := harness.ReleasedAgent(t, commit)
+		t.Run("upgrade from "+commit, func(t *testing.T) { handOverSignals(t, released, harness.Fairlead) })
+		t.Run("rollback to "+commit, func(t *testing.T) { handOverSignals(t, harness.Fairlead, released) })
+	}
+}
+
+// handOverSignals leaves a job of a paused kind, and a job that has one signal and waits for another.
+func handOverSignals(t *testing.T, writer, reader string) {
+	const file = "queues: [{name: q, steps: true, fair_share: {storage: true}, limits: {max_bytes: 16MiB}}]\n"
+	server := harness.StartNATS(t)
+	a := harness.StartAgent(t, harness.Settings{ID: "writer", NATS: server.URL, Binary: writer, YAML: file})
+	post := func(path, body, want string) {
+		t.Helper()
+		_, text, err := a.Call(a.HTTP, "POST", path, []byte(body))
+		harness.Equal(t, path, err, nil)
+		harness.WantText(t, string(text), want)
+	}
+	a.Submit("x")
+	d := a.App("q").Hold(1)[0]
+	post("/v1/queues/q/signals/early?key=acme&id=x", "1", `"duplicate":false`)
+	post("/v1/messages/"+d.Token+"/signals/late/wait?timeout=1d", "", `"until"`)
+	harness.Equal(t, "the pause", a.SettleOne(d, api.Settlement{Result: api.Snooze, Delay: "24h", Pause: api.PauseSignal}), api.StatusOK)
+	harness.Eventually(t, "the kind is paused", harness.Timeout, func() bool {
+		return a.AdminCall("POST", "/v1/queues/q/kinds/mail/pause", "", new(api.Paused)) == nil
+	})
+	a.Publish("q", "held back", api.HeaderKind, "mail")
+	a.Stop()
+
+	a = harness.StartAgent(t, harness.Settings{ID: "reader", NATS: server.URL, Binary: reader, YAML: file})
+	harness.Eventually(t, "the queue has a leader", harness.Timeout, func() bool { return a.AdminCall("GET", "/v1/queues/q", "", new(api.QueueStatus)) == nil })
+	a.App("q").WantEmpty()
+	post("/v1/queues/q/signals/late?key=acme&id=x", "2", `"duplicate":false`)
+	d = a.App("q").Hold(1)[0]
+	harness.Equal(t, "the attempt", d.Attempt, 1)
+	post("/v1/messages/"+d.Token+"/signals/early/wait?timeout=1d", "", `{"value":1}`)
+	post("/v1/messages/"+d.Token+"/signals/late/wait?timeout=1d", "", `{"value":2}`)
+	harness.Equal(t, "ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+	a.MustRun("resume", "q", "--kind", "mail")
+	a.WantJobs("q", "held back")
 }
