@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -109,5 +110,24 @@ func TestAWideCutKeepsItsFork(t *testing.T) {
 	cut, _ := s.Bind(&Evidence{Origin: 100, First: 150, Last: 180, Now: now, Asked: now.Add(time.Minute), Answered: now.Add(time.Minute)})
 	if cut == nil || cut.Seq != 150 || !s.Stream.Fork.Is(Mark{181, time.Unix(50, 0)}) {
 		t.Errorf("%+v, %+v", cut, s.Stream)
+	}
+}
+
+// A later restore is recognized by what vanished and where the history forked. Neither says anything about another stream.
+func TestBindKeepsWhatItKnowsOnlyOfTheSameStream(t *testing.T) {
+	known := Stream{Origin: 100, Vanished: Span{110, 140}, Spared: [][2]uint64{{5, 20}}, Fork: Mark{120, time.Unix(20, 0)}}
+	for name, x := range map[string]struct {
+		found Evidence
+		want  Stream
+	}{
+		"the same stream": {Evidence{Origin: 100, First: 140, Last: 200}, known},
+		"another stream":  {Evidence{Origin: 10, First: 10, Last: 300}, Stream{}},
+	} {
+		s := NewState()
+		s.Stream, s.Seen = new(known), Mark{200, time.Unix(50, 0)}
+		s.Bind(&x.found)
+		if got := s.Stream; got.Vanished != x.want.Vanished || !slices.Equal(got.Spared, x.want.Spared) || !got.Fork.Is(x.want.Fork) {
+			t.Errorf("%s: got %+v, want %+v", name, *got, x.want)
+		}
 	}
 }

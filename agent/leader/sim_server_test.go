@@ -135,6 +135,9 @@ func (v *simServer) append(last uint64, data []byte) (uint64, error) {
 	v.lastJ++
 	v.recs = append(v.recs, simRecord{v.lastJ, data, r.Lead, r.Term})
 	v.s.log("      J %d %s", v.lastJ, data)
+	if v.s.w.afterRecord != nil {
+		v.s.w.afterRecord(r.By)
+	}
 	if r.Lead {
 		v.leading = r.Term
 		v.s.check.begun()

@@ -76,6 +76,8 @@ type faultProfile struct {
 	distance time.Duration // added to every packet's way; members park their takes
 	script   func(*sim)    // schedules further faults
 	define   func(*config.Queue)
+
+	afterRecord func(author string) // is called when the server has stored a journal record
 }
 
 // losesJobs reports whether the server, or its journal, can lose what it has confirmed.
