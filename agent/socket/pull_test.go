@@ -101,17 +101,21 @@ func TestPullInFrames(t *testing.T) {
 }
 
 func TestPullWithoutMessages(t *testing.T) {
+	bubble.Test(t, testPullWithoutMessages)
+}
+
+func testPullWithoutMessages(t *testing.T) {
 	r := newRig(t)
 	begin := time.Now()
 	a := r.call("POST", pullPath, "")
-	if a.StatusCode != 204 || a.body != "" || a.Header.Get(api.HeaderState) != "active" || time.Since(begin) > 2*time.Second {
+	if a.StatusCode != 204 || a.body != "" || a.Header.Get(api.HeaderState) != "active" || time.Since(begin) != 0 {
 		t.Errorf("wait is not 0 by default: %d %v", a.StatusCode, time.Since(begin))
 	}
 	begin = time.Now()
-	if a := r.call("POST", pullPath+"?wait=100ms", ""); a.StatusCode != 204 || time.Since(begin) < 100*time.Millisecond {
+	if a := r.call("POST", pullPath+"?wait=100ms", ""); a.StatusCode != 204 || time.Since(begin) != 100*time.Millisecond {
 		t.Errorf("%d after %v", a.StatusCode, time.Since(begin))
 	}
-	go r.add(message(1))
+	time.AfterFunc(time.Second, func() { r.add(message(1)) })
 	if a := r.call("POST", pullPath+"?wait=20s", ""); len(lines(t, a)) != 1 {
 		t.Errorf("a message that comes while it waits: %d %s", a.StatusCode, a.body)
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -52,6 +53,10 @@ func (r *rig) event(s *bufio.Scanner) api.Event {
 }
 
 func TestTheEndOfASessionReturnsWhatItHolds(t *testing.T) {
+	bubble.Test(t, testTheEndOfASessionReturnsWhatItHolds)
+}
+
+func testTheEndOfASessionReturnsWhatItHolds(t *testing.T) {
 	r := newRig(t)
 	for i := range 1001 {
 		r.add(message(uint64(i + 1)))
@@ -62,11 +67,10 @@ func TestTheEndOfASessionReturnsWhatItHolds(t *testing.T) {
 	if len(ds) != 1000 || len(outside) != 1 {
 		t.Fatalf("%d and %d came", len(ds), len(outside))
 	}
-	begin := time.Now()
 	end()
-	eventually(t, "all are given back", func() bool { return len(r.returned()) == 1000 })
-	if took := time.Since(begin); took > 3*time.Second { // and not when their leases end
-		t.Errorf("it took %v", took)
+	synctest.Wait() // no time passes, so no lease ends
+	if n := len(r.returned()); n != 1000 {
+		t.Errorf("%d jobs were given back, want 1000", n)
 	}
 	for i, got := range r.returned() {
 		if got.seq != uint64(i+1) || got.how != queue.Lost {

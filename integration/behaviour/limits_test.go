@@ -51,7 +51,7 @@ func (s *slots) running() (now, finished int) {
 }
 
 // work handles messages one at a time until stop is closed. Now and then the app dies with a message in its hands.
-func (s *slots) work(a *harness.Agent, stop <-chan struct{}) {
+func (s *slots) work(a *harness.Agent, random *rand.Rand, stop <-chan struct{}) {
 	app := a.App("main")
 	for {
 		select {
@@ -66,9 +66,9 @@ func (s *slots) work(a *harness.Agent, stop <-chan struct{}) {
 		}
 		for _, d := range got {
 			s.begin(d.Key)
-			time.Sleep(200*time.Millisecond + rand.N(200*time.Millisecond)) // the handler's work
+			time.Sleep(200*time.Millisecond + time.Duration(random.Int64N(int64(200*time.Millisecond)))) // the handler's work
 			s.end(d.Key)
-			if rand.IntN(20) == 0 {
+			if random.IntN(20) == 0 {
 				app.Client.CloseIdleConnections()
 				app = a.App("main")
 				continue
@@ -117,7 +117,7 @@ capsules: [{name: main, queues: [jobs], concurrency: 100}]
 				s, stop := &slots{total: total, keys: harness.NewKeyCount()}, make(chan struct{})
 				var apps sync.WaitGroup
 				for i := range 200 {
-					apps.Go(func() { s.work(agents[i%3], stop) })
+					apps.Go(func() { s.work(agents[i%3], rand.New(rand.NewPCG(1, uint64(i))), stop) })
 				}
 				harness.Eventually(t, "400 are done", harness.Timeout, func() bool { _, done := s.running(); return done >= 400 })
 				harness.Eventually(t, "all slots are taken, although apps have died", harness.Timeout, func() bool { now, _ := s.running(); return now == total })
