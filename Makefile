@@ -2,7 +2,7 @@
 .DEFAULT_GOAL := help
 GOLANGCI := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
-.PHONY: help build run demo docs test long short race fuzz faults torture check lint bench bench-cloud peers scale sizing deploy cluster release site ci clean
+.PHONY: help build run demo docs test long short race fuzz mutants faults torture check lint bench bench-cloud peers scale sizing deploy cluster release site ci clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -33,6 +33,9 @@ race: ## the race detector
 
 fuzz: ## every fuzz target for 30 seconds
 	./.ci/fuzz 30s
+
+mutants: ## changes to the pure packages that their tests miss: PACKAGES=folders MEMORY_MIB=n
+	./.ci/mutants $(PACKAGES)
 
 faults: ## every fault that is to be survived, with a table; takes long
 	go run ./integration/faults
