@@ -1,10 +1,12 @@
 package behaviour
 
 import (
+	"context"
 	"testing"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
@@ -68,4 +70,18 @@ func TestPuttingAJobOffCostsNoRateOrBudget(t *testing.T) {
 			a.App("q").WantEmpty()
 		})
 	}
+}
+
+func TestUnknownKindsLeaveTheRateToOtherJobs(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		p := &pod{Agent: harness.StartTracked(t, "unknown_kind_grace: 15m, limits: {rate: 1/s}").Member}
+		p.publishKind("sms", 6)
+		p.publishKind("mail", 10)
+		startWorker(t, p.Agent, 4, client.Mux{"mail": func(context.Context, *client.Message) error {
+			p.acks.Add(1)
+			return nil
+		}}.Run)
+		time.Sleep(12 * time.Second)
+		harness.Equal(t, "the other jobs that have run", p.acks.Load(), 10)
+	})
 }
