@@ -164,6 +164,6 @@ class Queues:
         return FairleadError(
             "unknown_queue",
             f"the agent has no queue for {', '.join(map(repr, names))}: add {entries} to the queues in its configuration, "
-            f"or choose an existing queue in {self._setting}",
+            f"or choose an existing queue in {self._setting}. In a file from fairlead init, rename or copy the queue 'default'",
             status=404,
         )
