@@ -12,10 +12,12 @@ import (
 	"github.com/fairlead/fairlead/internal/longtest"
 )
 
+func lineOf(seq uint64) string { return fmt.Sprint("p0.k", seq%4) }
+
 // drawOp returns an operation of any kind but Cut, on one of the 30 jobs from the sequence first.
 func drawOp(r *rand.Rand, first uint64) journal.Op {
 	seq, n := first+uint64(r.Intn(30)), 1+r.Intn(5)
-	line, name, at := fmt.Sprint("p0.k", seq%4), fmt.Sprint("name-", n), journal.Instant(1+r.Intn(1000))
+	line, name, at := lineOf(seq), fmt.Sprint("name-", n), journal.Instant(1+r.Intn(1000))
 	delivery := journal.Delivery{Boot: name, Take: uint64(at)}
 	ops := []journal.Op{
 		{Kind: journal.Out, Seq: seq, Line: line, Delivery: delivery, Attempt: n},
@@ -26,6 +28,7 @@ func drawOp(r *rand.Rand, first uint64) journal.Op {
 		{Kind: journal.Back, Seq: seq, Line: line, Lock: name, Progress: fmt.Sprint(at), Past: journal.Past{Snoozes: 1, Pause: journal.Pause(n), Payment: journal.PaidDeclared}},
 		{Kind: journal.Done, Seq: seq, Line: line, Why: journal.Cancelled},
 		{Kind: journal.Done, Seq: seq, Line: line, Why: journal.Dead},
+		{Kind: journal.Back, Seq: seq, Line: line, Past: journal.Past{Pause: journal.ForStorage, Room: journal.RoomFor(int(at), n == 1)}},
 		{Kind: journal.Fence, Fence: seq},
 		{Kind: journal.Clean, Seq: first, Line: line, Seqs: []uint64{seq}, Overwrite: n == 1},
 		{Kind: journal.Plan, Seq: seq, Line: line, Why: name, At: at},
@@ -62,7 +65,7 @@ func describeState(s *journal.State, lastSeq uint64) string {
 	for seq, m := range s.Remains.All() {
 		text = fmt.Append(text, " remains ", seq, m.Line)
 	}
-	return string(text)
+	return fmt.Sprint(string(text), " bytes ", s.JobBytes(), s.ChargeBytes())
 }
 
 // writeOneRecord lets the log store its next record, and returns that record.
@@ -110,6 +113,11 @@ func TestRecoveryAfterEveryRecord(t *testing.T) {
 				op := drawOp(r.random, i+1)
 				r.decide(op)
 				unconfirmed = append(unconfirmed, op)
+				if op.Kind == journal.Revoke { // a leader revokes only a job that it cancels
+					op = journal.Op{Kind: journal.Done, Seq: op.Seq, Line: lineOf(op.Seq), Why: journal.Cancelled}
+					r.decide(op)
+					unconfirmed = append(unconfirmed, op)
+				}
 			}
 			if r.random.Intn(6) == 0 {
 				r.RequestSnapshot()
