@@ -72,6 +72,17 @@ func TestTwoDomainsCannotShareAPrefix(t *testing.T) {
 	harness.Equal(t, "the edge's job", harness.Payloads(second.App("q").Take(1, 1))[0], "of the edge")
 	harness.Equal(t, "the hub's job", harness.Payloads(first.App("q").Take(1, 1))[0], "of the hub")
 	first.MustRun("validate", "--connect", "--config", first.Dir+"/fairlead.yaml") // the refused agent has left no journal
+
+	// Two journals that both answer are not taken for one that answers twice.
+	journal, err := hub.JetStream().Stream(t.Context(), "FL_J_q")
+	if err != nil {
+		t.Fatal(err)
+	}
+	edge.CreateStream("FL_J_q", journal.CachedInfo().Config.Subjects...)
+	harness.Eventually(t, "validate finds the second journal", harness.Timeout, func() bool {
+		_, stderr, _ := harness.Command(t, nil, "validate", "--connect", "--config", first.Dir+"/fairlead.yaml")
+		return strings.Contains(stderr, "nats.prefix")
+	})
 }
 
 func TestTLSHandshakeFirst(t *testing.T) {

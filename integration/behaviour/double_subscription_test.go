@@ -10,14 +10,13 @@ import (
 )
 
 // deliverTwice repeats every message on the subject, as if its stream had subscribed twice.
-func deliverTwice(t *testing.T, server *harness.NATSServer, subject string) *nats.Conn {
+func deliverTwice(t *testing.T, server *harness.NATSServer, subject string) {
 	server.Auth = []nats.Option{nats.NoEcho()}
 	nc := server.Connect()
 	if _, err := nc.Subscribe(subject, func(m *nats.Msg) { nc.PublishMsg(m) }); err != nil {
 		t.Fatal(err)
 	}
 	nc.Flush()
-	return nc
 }
 
 func TestAQueueServesAlthoughItsStreamsAnswerTwice(t *testing.T) {
@@ -28,11 +27,9 @@ func TestAQueueServesAlthoughItsStreamsAnswerTwice(t *testing.T) {
 		harness.Equal(t, "problems", len(q.Queue("q").Problems), 0)
 		q.finish(1, 10)
 
-		repeater := deliverTwice(t, q.server, q.info("FL_Q_q").Config.Subjects[0])
+		deliverTwice(t, q.server, q.info("FL_Q_q").Config.Subjects[0])
 		q.deploy("")
-		q.awaitWarning("FL_Q_q", "twice", "restart")
-		q.finish(1, 10)
-		repeater.Close()
-		q.awaitNoWarning("twice")
+		q.finish(3, 10)
+		q.App("q").WantEmpty()
 	})
 }

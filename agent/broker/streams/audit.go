@@ -70,9 +70,6 @@ func (s *Streams) audit(ctx context.Context, queue string, plans []plan) (proble
 			s.log.Warn("took back a stream setting that drops accepted data; use the queue's ttl and limits instead", "stream", p.name, "setting", lossy)
 		}
 	}
-	if problem := s.auditDoubledJobs(ctx, queue, found); problem != "" {
-		problems = append(problems, problem)
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, problem := range problems {

@@ -36,8 +36,7 @@ type Streams struct {
 	names names.Names
 	log   hclog.Logger
 
-	sizeNotes   sizeNotes
-	answersOnce sync.Map // has the names of the queues that auditDoubledJobs need not ask again
+	sizeNotes sizeNotes
 
 	mu           sync.Mutex
 	mismatches   map[string]string   // by queue; see recordMismatch
