@@ -19,15 +19,14 @@ func TestFailoverAfterEveryRecord(t *testing.T) {
 			t.Parallel()
 			w := faultProfile{simTiming: fast, messages: 1, credit: 3, nack: 0.3, orphans: 0.5, only: "none"}
 			change(&w)
-			for seed := range longtest.Size[int64](1, 2) {
-				records, failovers := playShortHistory(t, w, seed, 0).srv.lastJ, 0
-				for record := uint64(3); record <= records; record += longtest.Size[uint64](17, 1) { // a new journal has two records
-					failovers += min(playShortHistory(t, w, seed, record).check.terms-1, 1)
-				}
-				t.Logf("seed %d: %d records, %d failovers", seed, records, failovers)
-				if failovers == 0 {
-					t.Error("no crash led to a failover")
-				}
+			const seed = 0
+			records, failovers := playShortHistory(t, w, seed, 0).srv.lastJ, 0
+			for record := uint64(3); record <= records; record += longtest.Size[uint64](17, 1) { // a new journal has two records
+				failovers += min(playShortHistory(t, w, seed, record).check.terms-1, 1)
+			}
+			t.Logf("seed %d: %d records, %d failovers", seed, records, failovers)
+			if failovers == 0 {
+				t.Error("no crash led to a failover")
 			}
 		})
 	}

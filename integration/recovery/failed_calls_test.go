@@ -23,18 +23,25 @@ capsules: [{name: q, queues: [q], lease: 1h}]
 
 // Each scenario runs without a fault, to count its calls to NATS. It then runs twice for each call, which is first refused and
 // then loses its answer. The app repeats a request after a 503 or a 504, as the clients do, and the outcome must be the same.
-// The quick run fails only the first call of each kind.
+// The quick run skips the costly scenarios, and fails only the first call of each kind.
 func TestEachNATSCallFailsOnce(t *testing.T) {
 	for name, scenario := range map[string]func(*faultyRound){
 		"steps": storeSteps, "retried steps": retryWithSteps, "sweep": sweepSteps, "signal": sendSignal, "late signal": sendLateSignal,
 		"schedule": tickSchedule, "erasure": eraseTenant,
 	} {
+		if !longtest.Enabled() && slices.Contains([]string{"sweep", "schedule", "erasure"}, name) {
+			continue
+		}
 		harness.RunVirtually(t, name, func(t *testing.T) {
 			r := newFaultyRound(t)
 			r.play(scenario, harness.CallFault{}) // the first round also creates streams and fills caches
 			counts, faults, hits := r.play(scenario, harness.CallFault{}), 0, 0
 			for _, kind := range slices.Sorted(maps.Keys(counts)) {
-				for n := 1; n <= longtest.Size(1, counts[kind]); n++ {
+				calls := longtest.Size(1, counts[kind])
+				if name == "sweep" { // it waits for ten seconds, so most of its calls are repeated polls
+					calls = 1
+				}
+				for n := 1; n <= calls; n++ {
 					for _, lost := range []bool{false, true} {
 						faults++
 						if r.play(scenario, harness.CallFault{Kind: kind, Number: n, Lost: lost})[kind] >= n {
