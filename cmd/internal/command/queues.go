@@ -86,6 +86,9 @@ func printQueue(w io.Writer, q *api.QueueStatus) {
 	for _, h := range q.HeldBack {
 		fmt.Fprintln(w, printable(h.Says))
 	}
+	if q.DeadDropped > 0 {
+		fmt.Fprintf(w, "dead letters dropped to make room, since the leader's agent started: %d\n", q.DeadDropped)
+	}
 	if q.Subscription != nil {
 		fmt.Fprintf(w, "events: %s\n", printable(subscriptionLine(q.Subscription)))
 	}

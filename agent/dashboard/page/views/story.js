@@ -25,7 +25,7 @@ export const hasEnded = (job) => !['delayed', 'waiting', 'running', 'retrying'].
 /** Why a job that has begun is waiting again. @type {Record<string, string>} */
 const PAUSES = {
   sleep: 'Its sleep has ended. ', give_way: 'Paused to give way to another job. ', stopping: 'Paused because its worker stopped. ',
-  signal: 'Its wait has ended. ', budget: 'Paused until the budget allows its next step. ',
+  signal: 'Its wait has ended. ', budget: 'Paused until the budget allows its next step. ', storage: 'Paused until there is room to store its next step. ',
 };
 
 /** @type {(job: Job) => string} */
@@ -52,6 +52,7 @@ export function summary(job, queue, now) {
     case 'running': return `Attempt ${job.attempt} is running.`;
     case 'retrying':
       if (job.paused === 'signal' && job.waiting_for) return awaitedSignals(job);
+      if (job.paused === 'storage') return PAUSES.storage.trim();
       if (job.paused) return `${job.paused === 'sleep' ? 'Sleeping' : 'Paused'}: it resumes ${next}.`;
       return job.snooze_reason ? `Snoozed: it may run again ${next}. Reason: ${visible(job.snooze_reason)}` : `Backing off: the next attempt may start ${next}.`;
     case 'done': return `Finished after ${plural(job.attempt, 'attempt')}.`;
