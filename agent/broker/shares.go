@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/delays"
 	"github.com/fairlead/fairlead/agent/broker/internal/lanes"
 	"github.com/fairlead/fairlead/agent/broker/internal/shares"
 	"github.com/fairlead/fairlead/agent/broker/names"
@@ -43,12 +44,16 @@ func (c *Client) Shares(queue string) *Shares {
 	}
 	s := &Shares{Changed: make(chan struct{}, 1), Died: make(chan struct{}, 1), meters: map[api.Store]*shares.Meter{}}
 	add := func(store api.Store, stream, before, after string) {
-		s.meters[store] = shares.New(shares.Stream{
+		metered := shares.Stream{
 			Wire: c.wire, Name: stream, OwnSubjects: store != api.StoreJobs, Agents: c.countAgents,
 			SparesSmall: store == api.StoreDead || store == api.StoreSteps,
 			Filter:      func(token string) string { return before + token + after },
 			Changed:     func() { loop.Signal(s.Changed) },
-		})
+		}
+		if store == api.StoreDelayed {
+			metered.UsableBytes = func(limit int64) int64 { return delays.UsableBytes(limit, c.wire.MaxPayload()) }
+		}
+		s.meters[store] = shares.New(metered)
 	}
 	add(api.StoreJobs, c.names.Stream(queue), c.names.SubjectPrefix(queue)+"*.", "")
 	add(api.StoreDelayed, c.names.DelayStream(queue), c.names.DelayPrefix(queue)+"*.*.", ".*")

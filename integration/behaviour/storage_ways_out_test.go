@@ -27,7 +27,7 @@ func TestAHandlerMayPublishBeyondItsTenantsShare(t *testing.T) {
 			q.publishBusy(1, "")
 			running := q.agent().App("q").Hold(1)[0]
 			q.offer(60, c.path, c.headers...)
-			harness.Equal(t, "the handler's accepted publishes", q.offer(10, c.path, append(c.headers, api.HeaderDelivery, running.Token)...), 10)
+			harness.Equal(t, "the handler's accepted publishes", q.offer(5, c.path, append(c.headers, api.HeaderDelivery, running.Token)...), 5)
 			harness.Equal(t, "other accepted publishes", q.offer(1, c.path, c.headers...), 0)
 			for range 60 {
 				_, _, _ = q.agent().Call(q.agent().HTTP, "POST", c.path, make([]byte, 40_000), append(c.headers, api.HeaderKey, "busy", api.HeaderDelivery, running.Token)...)

@@ -39,6 +39,11 @@ func (q quota) fits(n, largest int64) bool {
 	return q.limit <= 0 || n <= largest && q.used+n+largest+q.limit/slackDivisor <= q.limit
 }
 
+// UsableBytes returns how much of a delay stream's size limit jobs can fill, given the server's max_payload.
+func UsableBytes(limit, maxPayload int64) int64 {
+	return limit - limit/slackDivisor - min(maxPayload+recordOverhead, limit/largestDivisor)
+}
+
 // capacity holds the limits and the usage of a delay stream. While the stream's last sequence still equals lastSeq,
 // nothing has been added, so the real usage is at most the recorded one. The zero value has no limits.
 type capacity struct {

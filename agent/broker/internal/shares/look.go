@@ -98,6 +98,12 @@ func (m *Meter) Satisfies(ctx context.Context, condition func(storage.Store) boo
 }
 
 func (m *Meter) pressureOf(held api.Amount, in storage.Store) storage.Pressure {
+	if usable := in; m.stream.UsableBytes != nil { // the last eighth of the limit may leave other tenants nothing
+		usable.Limit.Bytes = m.stream.UsableBytes(in.Limit.Bytes)
+		if in.PressureOf(held) >= storage.AtShare && usable.PressureOf(held) >= storage.Exhausted {
+			return storage.Exhausted
+		}
+	}
 	if m.stream.SparesSmall {
 		return in.PressureUnlessSmall(held)
 	}

@@ -35,6 +35,8 @@ type Stream struct {
 	OwnSubjects bool
 	// SparesSmall is true if a tenant that holds very little has no pressure; see [storage.Store.IsSmall].
 	SparesSmall bool
+	// UsableBytes returns how much of the stream's size limit writes can fill. It is nil if they can fill all of it.
+	UsableBytes func(limit int64) int64
 	// Agents returns how many agents may write to the stream.
 	Agents func() int
 	// Changed is called when a tenant's pressure has changed. It must not block.
