@@ -139,3 +139,21 @@ func TestAPipelinePaysForItsStepsAndWaitsForASignal(t *testing.T) {
 		harness.Equal(t, "answer, attempt, runs and calls", fmt.Sprint(<-got, " ", runs.Load(), calls.Load()), "yes true 1 3 2")
 	})
 }
+
+// A backup can hold a job's pause without its steps, if the job ended while the streams were being copied.
+func TestASignalWakesAJobWhoseWaitWasNotRestored(t *testing.T) {
+	withSteps(t, "steps: true", func(t *testing.T, q *harness.TrackedQueue) {
+		a := q.Member
+		wait := func(id string) {
+			d := startWithStep(a, id)
+			wantPost(a, "/v1/messages/"+d.Token+"/signals/approval/wait?timeout=72h", "", http.StatusOK, "until")
+			a.SettleOne(d, api.Settlement{Result: api.Snooze, Pause: api.PauseSignal, Delay: "72h"})
+		}
+		wait("restored")
+		q.Server.Operator().Request("$JS.API.STREAM.PURGE."+harness.StepStream, nil)
+		wait("intact")
+		wantPost(a, "/v1/queues/q/signals/another?key=acme&id=intact", "", http.StatusCreated)
+		wantPost(a, "/v1/queues/q/signals/approval?key=acme&id=restored", "", http.StatusCreated)
+		harness.Equal(t, "the woken jobs", fmt.Sprint(harness.Payloads(a.App("q").Pull(2, time.Second))), "[restored]")
+	})
+}

@@ -33,6 +33,7 @@ type run struct {
 	shares       *broker.Shares // nil without fair_share.storage
 
 	hasSteps     atomic.Bool   // a step of the job is known to be stored
+	hadOpenWait  atomic.Bool   // the job was waiting for a signal when its steps were last loaded
 	awaitedSweep atomic.Uint64 // see stream.withRoom
 
 	mu    sync.Mutex
@@ -51,6 +52,7 @@ func (r *run) load(ctx context.Context) ([]api.Step, error) {
 	if err != nil {
 		return nil, r.readError(err)
 	}
+	r.hadOpenWait.Store(len(openWaits(steps)) > 0)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.sizes == nil {

@@ -129,17 +129,22 @@ func (svc *Service) Signal(ctx context.Context, def *config.Queue, to *api.JobWa
 		}
 		return nil, &api.Error{Code: api.CodeWaitTimedOut, Message: fmt.Sprintf("the wait of job %d for the signal %q has timed out", job.Seq, name)}
 	}
-	if err := svc.wakeRecipient(ctx, r, name); err != nil {
+	if err := svc.wakeRecipient(ctx, r, job, name); err != nil {
 		return nil, &api.Error{Code: api.CodeOutcomeUnknown, Message: "the signal is stored, but may not have reached the job, so send it again: " + err.Error()}
 	}
 	return &api.Signalled{Seq: job.Seq, Duplicate: !created}, nil
 }
 
 // wakeRecipient wakes a job for a signal that has just been stored. It fails if the job may have had another outcome.
-func (svc *Service) wakeRecipient(ctx context.Context, r *run, name string) error {
+func (svc *Service) wakeRecipient(ctx context.Context, r *run, job *api.Job, name string) error {
 	deadline, err := r.get(ctx, deadlineOf(name, 0))
 	if err != nil {
 		return err
+	}
+	if deadline == nil && job.Paused == api.PauseSignal && job.State == api.JobRetrying {
+		if err := svc.wakeUnlessWaiting(ctx, r); err != nil {
+			return err
+		}
 	}
 	if deadline != nil {
 		_, err = svc.askLeader(ctx, r.stream.store.Queue, leader.StepRequest{Seq: r.seq, Signal: true, Deadline: deadline.Until})
@@ -159,6 +164,19 @@ func (svc *Service) wakeRecipient(ctx context.Context, r *run, name string) erro
 		time.Sleep(pause)
 	}
 	return errors.New("the job has ended at the same moment")
+}
+
+// wakeUnlessWaiting wakes a job that has paused for a signal, but has no record of an open wait. A backup holds such a job
+// if the job ended, and lost its records, after the journal was copied. Nothing then says which signal it waits for.
+func (svc *Service) wakeUnlessWaiting(ctx context.Context, r *run) error {
+	if r.hadOpenWait.Load() {
+		return nil
+	}
+	if _, err := r.load(ctx); err != nil || r.hadOpenWait.Load() { // the job may have reached its wait since the last read
+		return err
+	}
+	_, err := svc.askLeader(ctx, r.stream.store.Queue, leader.StepRequest{Seq: r.seq, Signal: true})
+	return err
 }
 
 type recipient struct {
