@@ -25,6 +25,9 @@ type Progress struct {
 	Error string `json:"error,omitempty"`
 	// Refused is true if the latest attempt to publish was rejected, rather than left unanswered.
 	Refused bool `json:"refused,omitempty"`
+	// Claimed is when a leader began to publish the first unhandled tick, in Unix seconds, or 0; see [Progress.Claim].
+	// Agents up to 0.7.0 ignore it.
+	Claimed int64 `json:"claimed,omitempty"`
 }
 
 // Horizon returns the cutoff for catching up on a schedule's missed ticks (scheduled times). Missed ticks are normally
@@ -58,6 +61,25 @@ func (p Progress) Due(times Times, now, horizon time.Time) time.Time {
 		}
 	}
 	return first
+}
+
+// Claim returns the progress to store before the given tick is published. That tick becomes the first unhandled one, so
+// any other leader finds its job. The claim of a tick that is tried again keeps its time.
+func (p Progress) Claim(times Times, tick, now time.Time) Progress {
+	if times.Next(p.Through).Before(tick) {
+		p.Through, p.Claimed = tick.Add(-1), 0
+	}
+	if p.Claimed == 0 {
+		p.Claimed = now.Unix()
+	}
+	p.Refused = false
+	return p
+}
+
+// HasRecentClaim reports whether another leader may still be publishing the first unhandled tick. That tick must then not
+// be passed over, because its job is not visible yet. Publishing it again is safe, as [Horizon] explains.
+func (p Progress) HasRecentClaim(now time.Time, dedupWindow time.Duration) bool {
+	return now.Sub(time.Unix(p.Claimed, 0)).Abs() < min(maxFailoverGap, dedupWindow/2)
 }
 
 // Predecessors returns the earlier ticks (scheduled times) whose jobs could still be unfinished when the given tick is

@@ -17,7 +17,8 @@
 // leader publishes the tick again, and the queue drops it because of its repeated id.
 //
 // If a schedule skips ticks while its previous job is unfinished, two leaders can disagree about a tick. So a leader
-// rewrites such a schedule before it publishes, and a leader whose compare-and-set fails decides again.
+// stores a claim for the tick before it publishes, and a leader whose compare-and-set fails decides again. Such a schedule
+// waits while the claim cannot be stored.
 //
 // # Guarantees
 //
@@ -39,8 +40,8 @@
 //
 //   - A job is published twice if its leader dies between storing the job and storing the progress, and no agent leads
 //     until the dedup window is over.
-//   - The jobs of a schedule that skips ticks can overlap if two leaders run at once and either cannot store progress,
-//     or if they choose different ticks after an outage.
+//   - The jobs of a schedule that skips ticks can overlap if a leader hangs for 15 seconds between its claim and its
+//     publish, while another leader takes over.
 //   - A tick that is being published while its schedule is deleted may still be stored. [InFlight] lets the erasure of
 //     a tenant wait for it.
 //   - An older agent that leads publishes only the configuration file's schedules. The others later continue as they do

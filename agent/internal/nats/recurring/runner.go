@@ -205,7 +205,7 @@ func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) ti
 	if s == nil {
 		return timetable.Outcome{Ref: run.Ref, Gone: true}
 	}
-	stored := s.Progress
+	stored, revision := s.Progress, s.revision
 	if run.Unsaved != nil && run.Unsaved.Through.After(stored.Through) {
 		s.Progress = *run.Unsaved
 	}
@@ -213,29 +213,34 @@ func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) ti
 		s.Progress = timetable.Progress{Through: now}
 	}
 	o, result := timetable.Outcome{Ref: run.Ref}, ""
-	decideAgain := timetable.Outcome{Ref: run.Ref, Next: now, Unsaved: run.Unsaved, Failing: s.Progress.Error != ""}
-	if tick := s.Progress.Due(s.Times, now, timetable.Horizon(now, t.Started, def.DedupWindow)); !tick.IsZero() {
+	horizon := timetable.Horizon(now, t.Started, def.DedupWindow)
+	if s.Progress.HasRecentClaim(now, def.DedupWindow) {
+		horizon = time.Time{}
+	}
+	if tick := s.Progress.Due(s.Times, now, horizon); !tick.IsZero() {
 		result = t.publishTick(ctx, def, s, tick)
 	}
 	if result == tickOutdated {
-		return decideAgain
+		return timetable.Outcome{Ref: run.Ref, Next: now, Unsaved: run.Unsaved, Failing: s.Progress.Error != ""}
 	}
 	o.Retry = result == TickFailed
 	o.Next, o.Failing = s.Times.Next(s.Progress.Through), s.Progress.Error != ""
 	if o.Retry {
 		o.Next = s.Times.Next(now)
 	}
-	if s.Progress.Equal(stored) {
+	if s.Progress.Equal(stored) && s.revision == revision {
 		return o
 	}
+	unsaved := &s.Progress
+	if s.SkipWhileUnfinished && result != TickPublished { // a skip or a claim counts only once it is stored
+		unsaved = run.Unsaved
+	}
 	switch err := t.source.Advance(ctx, s); {
-	case errors.Is(err, wire.ErrConflict) && result == TickSkipped: // another leader may have claimed the tick
-		return decideAgain
 	case errors.Is(err, wire.ErrConflict):
-		o.Unsaved, o.Next = &s.Progress, now
+		o.Unsaved, o.Next = unsaved, now
 	case err != nil:
 		t.Warn("the progress of a schedule cannot be stored; trying again", "queue", def.Name, "key", s.Key, "schedule", s.Name, "error", err)
-		o.Unsaved, o.Retry = &s.Progress, true
+		o.Unsaved, o.Retry = unsaved, true
 	}
 	return o
 }
@@ -247,11 +252,11 @@ func (t *term) publishTick(ctx context.Context, def *config.Queue, s *Schedule, 
 	last, err := t.unfinishedTick(ctx, def, s, tick)
 	result := TickSkipped
 	if err == nil && last.IsZero() {
-		if !t.claim(ctx, s, tick) {
+		if err = t.claim(ctx, s, tick); errors.Is(err, wire.ErrConflict) {
 			return tickOutdated
+		} else if err == nil {
+			result, last, err = TickPublished, tick, t.Publish(ctx, def, s, s.JobID(tick))
 		}
-		result = TickPublished
-		last, err = tick, t.Publish(ctx, def, s, s.JobID(tick))
 	}
 	switch {
 	case err == nil:
@@ -269,14 +274,20 @@ func (t *term) publishTick(ctx context.Context, def *config.Queue, s *Schedule, 
 	return result
 }
 
-// claim keeps another leader from skipping a tick that this one is about to publish. It rewrites the schedule, so that
-// the other leader's compare-and-set fails. It returns false if the schedule has changed since it was read. Other
-// errors are ignored, so that schedules keep publishing while their progress cannot be stored.
-func (t *term) claim(ctx context.Context, s *Schedule, tick time.Time) bool {
-	if !s.SkipWhileUnfinished || len(s.Progress.Predecessors(s.Times, tick)) == 0 {
-		return true
+// claim keeps another leader from skipping or passing over a tick that this one is about to publish. It rewrites the
+// schedule, so that the other leader's compare-and-set fails. The tick must not be published after an error. That is
+// [wire.ErrConflict] if the schedule has changed since it was read.
+func (t *term) claim(ctx context.Context, s *Schedule, tick time.Time) error {
+	if !s.SkipWhileUnfinished {
+		return nil
 	}
-	return !errors.Is(t.source.Advance(ctx, s), wire.ErrConflict)
+	isFirst := len(s.Progress.Predecessors(s.Times, tick)) == 0
+	s.Progress = s.Progress.Claim(s.Times, tick, wallClock())
+	err := t.source.Advance(ctx, s)
+	if isFirst && !errors.Is(err, wire.ErrConflict) { // no leader skips a first tick, and all look for its job
+		return nil
+	}
+	return err
 }
 
 // unfinishedTick checks whether a tick (a scheduled time) must be skipped because the job of an earlier tick is still
