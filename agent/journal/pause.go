@@ -4,6 +4,7 @@ import (
 	"math/bits"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
 )
 
 // Pause says why a job has paused between its steps. The zero value means that it has not. An older agent ignores the
@@ -20,27 +21,35 @@ const (
 	ForStorage
 )
 
-var pauseReasons = [...]api.PauseReason{
-	Sleeping: api.PauseSleep, GaveWay: api.PauseGiveWay, Stopped: api.PauseStopping, ForBudget: api.PauseBudget, ForSignal: api.PauseSignal,
-	ForStorage: api.PauseStorage,
+var pauseHolds = [...]holds.Reason{
+	Sleeping: holds.Sleep, GaveWay: holds.GaveWay, Stopped: holds.WorkerStopped, ForBudget: holds.StepBudget, ForSignal: holds.Signal,
+	ForStorage: holds.StepRoom,
 }
 
 // PauseOf converts the API's name of a pause. It returns 0 for an unknown name.
 func PauseOf(reason api.PauseReason) Pause {
-	for p, name := range pauseReasons {
-		if name == reason {
-			return Pause(p)
+	for p := range Pause(len(pauseHolds)) {
+		if p.Reason() == reason {
+			return p
 		}
 	}
 	return 0
 }
 
+// Hold returns why a requeued job with this pause waits. Without a pause that this version knows, that is a backoff.
+func (p Pause) Hold() holds.Reason {
+	if p == 0 || int(p) >= len(pauseHolds) {
+		return holds.Backoff
+	}
+	return pauseHolds[p]
+}
+
 // Reason returns the API's name of the pause, or "" if this version does not know it.
 func (p Pause) Reason() api.PauseReason {
-	if int(p) >= len(pauseReasons) {
+	if p.Hold() == holds.Backoff {
 		return ""
 	}
-	return pauseReasons[p]
+	return api.PauseReason(p.Hold().Row().Name)
 }
 
 // Interrupts reports whether the job paused for the sake of others. Such a job is treated as if it had kept running,
@@ -49,7 +58,7 @@ func (p Pause) Interrupts() bool { return p == GaveWay || p == Stopped }
 
 // Protects reports whether the job did not choose to pause. Nothing may end such a job that would not end a running one,
 // except a purge.
-func (p Pause) Protects() bool { return p.Interrupts() || p == ForBudget || p == ForStorage }
+func (p Pause) Protects() bool { return p.Hold().Row().Protects }
 
 // Waits reports whether the job has chosen to pause until a time.
 func (p Pause) Waits() bool { return p == Sleeping || p == ForSignal }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/core/container/timers"
-	"github.com/fairlead/fairlead/agent/internal/core/jobs"
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 )
@@ -152,7 +152,7 @@ func (s *accounts) updateNextStart(t *tenant) {
 	limits := throttleOfTenant(t, &a)
 	t.nextStart = limits.end()
 	t.quarantined = s.isQuarantined(&a)
-	_, next := limits.required(now)
+	next := limits.easesAt(now)
 	if next <= now && t.quarantined {
 		next = a.Crashed.Add(crashRetention)
 	}
@@ -175,10 +175,6 @@ func (s *accounts) setTimer(t *tenant) {
 // isThrottled reports whether the tenant has to wait for its rate limit, its cost budget or the end of a snooze.
 func (s *accounts) isThrottled(t *tenant) bool { return t.nextStart > s.clock.at }
 
-// isQueueThrottled reports whether the whole queue has to wait for its rate limit, its cost budget or the end of a
-// snooze.
-func (s *accounts) isQueueThrottled() bool { return s.throttle.end() > s.clock.at }
-
 // updateQueueStart recomputes the earliest time at which the queue's own rate limit, cost budget and snooze allow a job
 // to start.
 func (s *accounts) updateQueueStart() {
@@ -196,31 +192,23 @@ type throttle struct{ snooze, rate, budget journal.Instant }
 
 func (t throttle) end() journal.Instant { return max(t.snooze, t.rate, t.budget) }
 
-// required returns the exemption that a job needs to start at now, and when a lesser one will do.
-func (t throttle) required(now journal.Instant) (_ jobs.Exemption, until journal.Instant) {
-	switch {
-	case t.snooze > now:
-		return jobs.FromAll, t.snooze
-	case t.rate > now:
-		return jobs.FromRates, t.rate
-	case t.budget > now:
-		return jobs.FromBudgets, t.budget
+// holds returns those of the given reasons that apply at now.
+func (t throttle) holds(now journal.Instant, snooze, rate, budget holds.Reason) holds.Set {
+	return snooze.If(t.snooze > now) | rate.If(t.rate > now) | budget.If(t.budget > now)
+}
+
+// easesAt returns when the strictest of the limits that apply at now ends, or 0 if none applies.
+func (t throttle) easesAt(now journal.Instant) journal.Instant {
+	for _, until := range [...]journal.Instant{t.snooze, t.rate, t.budget} {
+		if until > now {
+			return until
+		}
 	}
-	return jobs.NotExempt, 0
+	return 0
 }
 
 func throttleOfTenant(t *tenant, a *journal.Account) throttle {
 	return throttle{a.Snoozed, t.bucket.nextStartAt(a), budgetOfPlan(&t.plan).nextStartAt(a)}
-}
-
-// requiredByTenant returns the exemption that a job needs to start now, as far as its tenant's account is concerned.
-func (s *accounts) requiredByTenant(t *tenant) jobs.Exemption {
-	if !s.isThrottled(t) {
-		return jobs.NotExempt
-	}
-	a := s.get(t.key)
-	required, _ := throttleOfTenant(t, &a).required(s.clock.at)
-	return required
 }
 
 // applyLimits rebuilds the queue's rate limiters from its definition, and adapts the queue's account to the new limits.

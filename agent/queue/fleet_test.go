@@ -282,7 +282,7 @@ func TestOnlyCrashingJobsDie(t *testing.T) {
 		f.next(1)
 		f.q.GiveUp(f.now.Add(time.Hour))
 		c := &f.q.totals
-		if left := []int{len(f.q.state.Ledger.Tenants), len(f.q.rereads.fetched), f.q.cappedTenants, c.bySize.Len(), c.levels[0].runnable, c.levels[1].runnable, c.levels[0].inLine, c.levels[1].inLine, c.levels[0].byBacklog.Len(), f.q.usage.queue.running}; slices.Max(left) != 0 || slices.Min(left) != 0 {
+		if left := []int{len(f.q.state.Ledger.Tenants), len(f.q.rereads.fetched), f.q.cappedTenants, c.bySize.Len(), c.levels[0].runnableWith(0), c.levels[1].runnableWith(0), c.levels[0].inLine, c.levels[1].inLine, c.levels[0].byBacklog.Len(), f.q.usage.queue.running}; slices.Max(left) != 0 || slices.Min(left) != 0 {
 			t.Errorf("seed %d: left over: %v", seed, left)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/core/estimate"
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/fairshare"
@@ -27,15 +28,19 @@ const (
 // that lasts. Its cost does not depend on the number of tenants.
 func (q *Queue) Forecast(now time.Time, job *api.Job) {
 	q.advance(now)
-	if h := job.HeldBack; h != nil && (h.Because == HeldByPause || h.Because == api.HeldByLock || h.Because == api.HeldByIsolation || h.Because == api.HeldByStorage) {
+	if h := job.HeldBack; h != nil && holds.IsOpenEnded(h.Because) {
 		return
 	}
 	t := q.tenantOf(job.Key)
 	if t == nil || q.shares[shareKey{job.Priority, t.key}] == nil { // the job has just ended, or the queue is being listed
 		return
 	}
+	s := q.shares[shareKey{job.Priority, t.key}]
+	if q.isOrderBlocked(s) { // it waits for a job that has one of those reasons
+		return
+	}
 	q.recount()
-	line := newForecast(q, q.shares[shareKey{job.Priority, t.key}], job).line()
+	line := newForecast(q, s, job).line()
 	job.Place, job.AtLeast = new(line.Place()), *job.Ahead >= api.MaxJobsAhead
 	if all := q.usage.queue; all.Acked+all.Failed >= minEndedJobs {
 		job.ExpectedAt = q.now.Add(line.Wait()).UTC()

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/fairshare"
@@ -41,7 +42,8 @@ func (q *Queue) GiveWay(now time.Time, seq uint64) bool {
 	}
 	s := shareOfJob(j)
 	q.handovers = slices.DeleteFunc(q.handovers, func(h handover) bool { return q.at.Sub(h.at) >= handoverTime })
-	cannotReturn := q.paused || q.isKeyPaused(s.key) || q.mayBeOfPausedKind(j) || q.accounts.requiredByTenant(s.tenant) == jobs.FromAll
+	lasting := (q.queueHolds(s.level) | q.shareHolds(s) | holds.KindPaused.If(q.mayBeOfPausedKind(j))) &^ holds.CountingSlots
+	cannotReturn := lasting.Blocking(holds.FromRates) != 0
 	if cannotReturn || q.countHandovers(func(h handover) bool { return h.seq == seq }) > 0 {
 		return false
 	}
@@ -65,12 +67,9 @@ func (q *Queue) findHigherLevel(s *share) (_ handover, found bool) {
 		}
 		totals := &q.totals.levels[level]
 		promised := q.countHandovers(func(h handover) bool { return h.level == level })
-		runnable := totals.runnable + q.pooled.waitingIn(level) - promised
+		runnable := q.runnableIn(level) - promised
 		for _, other := range totals.byBacklog.top(listedShares) {
-			runnable -= other.demand.runnable - q.unlockedRunnable(other)
-		}
-		if required := q.requiredByQueue(); required != jobs.NotExempt {
-			runnable = min(runnable, q.jobs.Level(level).CountExempt(required)-promised)
+			runnable -= other.demand.runnableWith(q.requiredByQueue()) - q.unlockedRunnable(other)
 		}
 		if runnable > 0 {
 			return handover{level: level, urgent: true}, true
@@ -104,11 +103,11 @@ func (q *Queue) findUnderserved(s *share) (best handover, found bool) {
 // unlockedRunnable estimates how many of the share's runnable jobs need no lock that is taken. While the queue's
 // rate or budget holds jobs back, it counts only the paused jobs that are exempt.
 func (q *Queue) unlockedRunnable(s *share) int {
-	if required := q.requiredByQueue(); required != jobs.NotExempt {
-		return min(s.demand.runnable, s.jobs.CountExempt(required))
+	if required := q.requiredByQueue(); required != holds.NotExempt {
+		return s.demand.runnableWith(required)
 	}
 	unlocked := int(math.Ceil(float64(s.demand.inLine) * q.unlockedFraction(s)))
-	return min(s.demand.runnable, max(unlocked, s.jobs.Count(jobs.Ready)))
+	return min(s.demand.runnableWith(holds.NotExempt), max(unlocked, s.jobs.Count(jobs.Ready)))
 }
 
 // nextShare returns the share whose turn it is in a level that has work. A tenant that was promised a slot comes first.
@@ -141,7 +140,7 @@ func (q *Queue) mayUseFreedSlot(level int) bool {
 // needOf returns the score of one of the tenant's shares in the ranking by need, given the share's demand. The score is
 // higher the fewer slots, by weight, the tenant would hold with one more job.
 func (q *Queue) needOf(t *tenant, d demand) int64 {
-	if d.runnable == 0 || q.def.GiveWayAfter() == 0 || !q.def.FairShare.Enabled {
+	if d.runnableWith(holds.NotExempt) == 0 || q.def.GiveWayAfter() == 0 || !q.def.FairShare.Enabled {
 		return 0
 	}
 	return math.MaxInt64 - slotsByWeight(t.inFlight()+1, q.currentWeight(t))

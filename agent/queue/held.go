@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
@@ -17,8 +18,8 @@ type Held = api.HeldBack
 
 // Values of Held.Because that [Queue.HeldBackFor] can return. [Queue.HeldBack] reports only the pauses of kinds.
 const (
-	HeldByPause = "paused"
-	HeldByOrder = "ordered"
+	HeldByPause = holds.NamePaused
+	HeldByOrder = holds.NameOrdered
 )
 
 // Pulse is a summary of a queue's activity. It is cheap to compute, because it uses only counters that the leader
@@ -66,11 +67,19 @@ func (q *Queue) waitingFrom(level int) (n int) {
 func (q *Queue) HeldBack(now time.Time, tenants int) (list []Held) {
 	q.advance(now)
 	q.recount()
-	if h := q.queueHeld(q.def.Levels - 1); h != nil && h.Waiting > 0 {
-		list = append(list, *h)
+	if limits := q.queueHolds(q.def.Levels-1) &^ holds.Pauses; limits != 0 {
+		if h := q.describeQueueHold(limits.First()); h.Waiting > 0 {
+			list = append(list, *h)
+		}
 	}
 	for _, t := range q.totals.byHeld.top(tenants) {
-		list = append(list, *q.tenantHeld(t, q.tenantLimit(t)))
+		limits := q.holdsAmong(t) &^ holds.Pauses
+		if !q.keyed && q.queueHolds(0).Has(holds.SingleConsumer) { // the queue's entry says the same
+			limits &^= holds.Order.If(true)
+		}
+		if limits != 0 {
+			list = append(list, *q.describeTenantHold(limits.First(), t))
+		}
 	}
 	if !q.keyed {
 		for _, key := range q.accounts.lastSnoozed {
@@ -88,113 +97,97 @@ func (q *Queue) HeldBack(now time.Time, tenants int) (list []Held) {
 func (q *Queue) HeldBackFor(now time.Time, seq uint64, subject string) *Held {
 	q.advance(now)
 	a := AddressOf(&q.def, subject)
-	t, j := q.tenantOf(a.Key), q.jobs.Get(seq)
+	t, set := q.tenantOf(a.Key), holds.QueuePaused.If(q.paused)
+	if t != nil {
+		set |= holds.TenantSnoozed.If(q.accounts.get(a.Key).Snoozed > q.at) // also if tenants are not tracked separately
+		if s := q.shares[shareKey{a.Level, t.key}]; s != nil {
+			set |= q.jobHolds(s, seq)
+		}
+	}
 	switch {
-	case q.paused:
-		return explain(Held{Waiting: q.waitingFrom(0), Because: HeldByPause}, "the queue is paused")
-	case t == nil:
+	case set == 0:
 		return nil
-	case q.isKeyPaused(a.Key):
-		return explain(Held{Key: &a.Key, Waiting: t.waiting(), Because: HeldByPause}, "the tenant is paused")
+	case set.First().Row().Scope == holds.OfQueue:
+		return q.describeQueueHold(set.First())
+	case set.First() == holds.TenantSnoozed:
+		return q.accounts.snoozeHeld(a.Key, max(t.waiting(), 1))
+	case set.First() == holds.Order: // an order applies within one level
+		return heldByOrder(Held{Key: &a.Key, Waiting: q.shares[shareKey{a.Level, t.key}].waiting()})
 	}
-	if h := q.accounts.snoozeHeld(a.Key, max(t.waiting(), 1)); h != nil {
-		return h
-	}
-	limit, exemption := q.tenantLimit(t), jobs.ExemptionOf(q.state.Back[seq].Past)
-	passes := isExempt(exemption, limit) || limit == api.HeldByStorage && j != nil
-	if limit != "" && !passes && limit != api.HeldByLock && (limit != api.HeldByIsolation || t.quarantined || j != nil && j.Isolation != journal.Shared) {
-		return q.tenantHeld(t, limit)
-	}
-	if s := q.shares[shareKey{a.Level, t.key}]; q.serial && j == nil && s != nil && s.jobs.Len() > s.jobs.Count(jobs.GivenUp) {
-		return explain(Held{Key: &a.Key, Waiting: s.waiting(), Because: HeldByOrder}, "an earlier job has to finish first")
-	}
-	if h := q.queueHeld(a.Level); h != nil && !isExempt(exemption, h.Because) {
-		return h
-	}
-	return nil
+	return q.describeTenantHold(set.First(), t)
 }
 
-// isExempt reports whether an exemption covers the limit with the given name.
-func isExempt(e jobs.Exemption, limit string) bool {
-	return limit == api.HeldByCostRate && e >= jobs.FromBudgets || limit == api.HeldByRate && e >= jobs.FromRates
-}
-
-// queueHeld returns the queue-wide limit that keeps jobs of the given level from starting, or nil if there is none.
-func (q *Queue) queueHeld(level int) *Held {
+// describeQueueHold builds the status entry for a reason that applies to the whole queue.
+func (q *Queue) describeQueueHold(reason holds.Reason) *Held {
 	limits, out := &q.def.Limits, q.jobs.InFlight()
-	h := Held{Waiting: q.waitingFrom(0)}
-	switch snoozed := q.state.Ledger.Queue.Snoozed; {
-	case snoozed > q.at:
+	h := Held{Waiting: q.waitingFrom(0), Because: reason.Row().Name}
+	switch reason {
+	case holds.QueueSnoozed:
 		h.Waiting += countLater(&q.jobs.Counts)
-		return q.accounts.heldBySnooze(h, "the queue is", snoozed)
-	case limits.InFlight > 0 && out >= limits.InFlight:
+		return q.accounts.heldBySnooze(h, "the queue is", q.accounts.throttle.snooze)
+	case holds.QueueInFlight:
 		return heldByCap(h, out, limits.InFlight)
-	case q.accounts.nextStartByRate() > q.at:
-		return heldByRate(h, limits.Rate, q.accounts.nextStartByRate())
-	case q.accounts.isQueueThrottled():
+	case holds.SingleConsumer:
+		return explain(h, "the single active consumer runs one job at a time")
+	case holds.QueueRate:
+		return heldByRate(h, limits.Rate, q.accounts.throttle.rate)
+	case holds.QueueBudget:
 		return heldByCost(h, budgetOfQueue(limits), q.accounts.throttle.budget)
-	case q.isJournalFull():
-		h.Because = api.HeldByStorage
+	case holds.JournalFull:
 		return explain(h, q.JournalProblem())
-	case q.onlyHeadroomLeft(level):
-		h = Held{Waiting: q.waitingFrom(1), Because: api.HeldByHeadroom, Limit: limits.Headroom}
+	case holds.Headroom:
+		h.Waiting, h.Limit = q.waitingFrom(1), limits.Headroom
 		return explain(h, fmt.Sprintf("%d of %d in flight, and the remaining slots are reserved for the highest priority level (headroom)", out, limits.InFlight))
 	}
-	return nil
+	return explain(h, "the queue is "+h.Because)
 }
 
-// tenantLimit returns the name of the limit that keeps the tenant's jobs from starting, such as [api.HeldByRate], or ""
-// if there is none.
-func (q *Queue) tenantLimit(t *tenant) string {
-	var a journal.Account
-	if q.accounts.isThrottled(t) {
-		a = q.accounts.get(t.key)
+// countHeld returns how many of the tenant's jobs a reason applies to.
+func (t *tenant) countHeld(reason holds.Reason) int {
+	switch reason {
+	case holds.TenantSnoozed: // the job that asked for the snooze may be the tenant's only job
+		return t.waiting() + t.sum(countLater)
+	case holds.Lock:
+		return t.blocked()
+	case holds.Isolation:
+		return t.sum(countIsolatedReady)
 	}
-	_, pressure := q.storage.tenants[t.key].worst()
-	switch {
-	case a.Snoozed > q.at:
-		return api.HeldBySnooze
-	case t.capped:
-		return api.HeldByInFlight
-	case t.bucket.nextStartAt(&a) > q.at:
-		return api.HeldByRate
-	case q.accounts.isThrottled(t):
-		return api.HeldByCostRate
-	case pressure > 0:
-		return api.HeldByStorage
-	case t.quarantined || t.sum(countIsolatedReady) > 0:
-		return api.HeldByIsolation
-	case t.blocked() > 0:
-		return api.HeldByLock
-	}
-	return ""
+	return t.waiting()
 }
 
-// tenantHeld builds the status entry for a tenant whose jobs are held back. limit is a result of tenantLimit.
-func (q *Queue) tenantHeld(t *tenant, limit string) *Held {
-	h := Held{Waiting: t.waiting(), Because: limit}
+// describeTenantHold builds the status entry for a reason that applies to some or all of a tenant's jobs.
+func (q *Queue) describeTenantHold(reason holds.Reason, t *tenant) *Held {
+	h := Held{Waiting: t.countHeld(reason), Because: reason.Row().Name}
 	if key := t.key; q.keyed {
 		h.Key = &key
 	}
-	switch {
-	case limit == api.HeldBySnooze:
-		return q.accounts.snoozeHeld(t.key, h.Waiting+t.sum(countLater))
-	case limit == api.HeldByInFlight:
+	switch reason {
+	case holds.TenantSnoozed:
+		return q.accounts.snoozeHeld(t.key, h.Waiting)
+	case holds.TenantInFlight:
 		return heldByCap(h, t.inFlight(), t.maxInFlight)
-	case limit == api.HeldByRate:
+	case holds.TenantRate:
 		return heldByRate(h, t.plan.Rate, t.nextStart)
-	case limit == api.HeldByCostRate:
+	case holds.TenantBudget:
 		return heldByCost(h, budgetOfPlan(&t.plan), t.nextStart)
-	case limit == api.HeldByStorage:
-		return q.storageHeld(t.key, h.Waiting)
-	case limit == api.HeldByLock:
-		h.Waiting = t.blocked()
-		return explain(h, "other jobs hold the locks that these jobs need")
-	case t.quarantined:
+	case holds.TenantStorage:
+		store, pressure := q.storage.tenants[t.key].worst()
+		return explain(h, "it "+q.explainShare(t.key, store, pressure))
+	case holds.Quarantine:
 		return explain(h, "the tenant's jobs keep crashing workers, so they run one at a time on an empty worker")
+	case holds.Isolation:
+		return explain(h, "these jobs were running when a worker crashed, so they need a worker that can run them in isolation")
+	case holds.Lock:
+		return explain(h, "other jobs hold the locks that these jobs need")
+	case holds.Order:
+		return heldByOrder(h)
 	}
-	h.Waiting = t.sum(countIsolatedReady)
-	return explain(h, "these jobs were running when a worker crashed, so they need a worker that can run them in isolation")
+	return explain(h, "the tenant is "+h.Because)
+}
+
+func heldByOrder(h Held) *Held {
+	h.Because = HeldByOrder
+	return explain(h, "an earlier job has to finish first")
 }
 
 func heldByCap(h Held, out, limit int) *Held {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/fairshare"
@@ -115,7 +116,7 @@ func (q *Queue) laneTurn(degree journal.Isolation) *share {
 	}
 	i := &q.isolation
 	lane := i.lanes[degree]
-	if required := q.requiredByQueue(); required != jobs.NotExempt && required != jobs.FromAll {
+	if required := q.requiredByQueue(); required != holds.NotExempt && required != holds.FromAll {
 		lane = q.resumes.lane(required, degree) // no worker may be drained for a job that cannot start
 	}
 	level, key, ok := lane.Next()
@@ -157,12 +158,11 @@ func (q *Queue) peekIsolated(accepts Accepts) (*share, *Message, journal.Isolati
 		}
 		seq := s.jobs.FirstReady(degree, s.required)
 		m := q.rereads.get(seq)
-		switch {
-		case m == nil:
+		if m == nil {
 			q.rereads.needed[degree] = seq
 			return s, nil, degree
-		case !q.admit(m):
-		case !q.postpone(s, m):
+		}
+		if q.admit(m) && !q.postpone(s, m) {
 			return s, m, degree
 		}
 		n = -1 // the lanes have changed, so start over

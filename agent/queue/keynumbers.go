@@ -42,7 +42,7 @@ func (q *Queue) keyNumbers(key string, runnable int) KeyNumbers {
 	} else if t := q.tenants[key]; t != nil && q.keyed {
 		k.Waiting, k.InFlight, k.Later = t.waiting(), t.inFlight(), t.sum(countLater)
 		for _, s := range t.shares {
-			k.Runnable += s.demand.runnable
+			k.Runnable += s.demand.runnableWith(q.queueHolds(s.level).Required())
 		}
 	}
 	k.Runnable = min(k.Runnable, runnable)

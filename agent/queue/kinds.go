@@ -1,18 +1,20 @@
 package queue
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
+	"github.com/fairlead/fairlead/agent/internal/core/locks"
 )
 
-// A paused kind is a lock without capacity. So the lock gate finds its jobs, sets them aside, and bounds the scan.
+// The lock gate finds the jobs of a paused kind, sets them aside, and bounds the scan.
 const (
-	// kindLockPrefix keeps those locks apart from the locks of jobs, because no header holds a line break.
-	kindLockPrefix = "\n"
+	// noLock names the wait list for such jobs if they need no lock. No header holds a line break.
+	noLock = "\n"
 	// rereadScanUnits is how many jobs of a scan one retry counts as. Retries are read one by one.
 	rereadScanUnits = 16
 )
@@ -21,12 +23,17 @@ const (
 // [Queue.Define] does. That puts them back in their order, and they are read in bulk instead of one by one.
 func (q *Queue) pauseKinds(kinds []api.PausedKind) {
 	before := q.locks.pausedKinds
-	q.locks.pausedKinds = map[string]string{}
+	q.locks.pausedKinds = map[string]locks.Stop{}
 	for _, paused := range kinds {
-		q.locks.pausedKinds[paused.Kind] = kindLockPrefix + paused.Kind
+		stop, known := before[paused.Kind]
+		if !known {
+			q.locks.lastStop++
+			stop = q.locks.lastStop
+		}
+		q.locks.pausedKinds[paused.Kind] = stop
 	}
-	for kind, lock := range before { // order does not matter: any kind decides
-		if !q.locks.isPaused(kind) && q.locks.table.UseOf(lock).Blocked > 0 {
+	for kind, stop := range before { // order does not matter: any kind decides
+		if !q.locks.isPaused(kind) && q.locks.table.Stopped(stop) > 0 {
 			q.Define(q.def)
 			return
 		}
@@ -37,7 +44,7 @@ func (q *Queue) pauseKinds(kinds []api.PausedKind) {
 func (q *Queue) HasPausedKinds() bool { return len(q.locks.pausedKinds) > 0 }
 
 // stopIfPaused sets aside the job whose turn has come if its kind is paused, and reports whether it did. The job keeps a
-// lock that it holds. It leaves the wait list of a lock that it does not hold, so that other kinds can take that lock.
+// lock that it holds. If it still needs one, it keeps its place in that lock's order, but other tenants can take the lock.
 func (q *Queue) stopIfPaused(s *share, m *Message) bool {
 	g := &q.locks
 	if !g.isPaused(m.Kind) {
@@ -49,7 +56,7 @@ func (q *Queue) stopIfPaused(s *share, m *Message) bool {
 	g.setAside(s, m)
 	g.table.Forget(m.Seq)
 	job := g.jobOf(s, m)
-	job.Lock, job.Limit, job.Key = g.pausedKinds[m.Kind], 0, ""
+	job.Lock, job.Limit, job.Stop = cmp.Or(g.neededLock(m), noLock), 0, g.pausedKinds[m.Kind]
 	g.table.Block(job)
 	q.refresh(s)
 	return true
@@ -61,10 +68,10 @@ func (q *Queue) mayBeOfPausedKind(j *jobs.Job) bool {
 	return q.HasPausedKinds() && (q.locks.isPaused(q.usage.kindOf[j.Seq]) || j.Since.Time().Before(q.usage.queue.Since))
 }
 
-func (g *LockGate) isPaused(kind string) bool { return g.pausedKinds[kind] != "" }
+func (g *LockGate) isPaused(kind string) bool { return g.pausedKinds[kind] != 0 }
 
 // countStopped returns how many jobs of a paused kind the queue has found so far.
-func (g *LockGate) countStopped(kind string) int { return g.table.UseOf(g.pausedKinds[kind]).Blocked }
+func (g *LockGate) countStopped(kind string) int { return g.table.Stopped(g.pausedKinds[kind]) }
 
 // heldKinds returns status entries for the n paused kinds with the most waiting jobs.
 func (g *LockGate) heldKinds(n int) (list []Held) {
@@ -75,6 +82,24 @@ func (g *LockGate) heldKinds(n int) (list []Held) {
 	}
 	slices.SortStableFunc(list, func(a, b Held) int { return b.Waiting - a.Waiting })
 	return list[:min(len(list), n)]
+}
+
+// heldKindsOf returns status entries for the paused kinds of which the tenant with the given key has jobs. It knows the
+// jobs that are set aside, and the next one of each level.
+func (q *Queue) heldKindsOf(key string, t *tenant) (list []Held) {
+	for _, kind := range slices.Sorted(maps.Keys(q.locks.pausedKinds)) {
+		waiting := 0
+		for _, s := range t.shares {
+			waiting += q.locks.table.StoppedOf(q.locks.pausedKinds[kind], s.locks, key)
+			if m, _ := q.firstMessage(s); m != nil && m.Kind == kind && q.keyOf(s, m.Line) == key {
+				waiting++
+			}
+		}
+		if waiting > 0 {
+			list = append(list, *heldByKind(kind, waiting))
+		}
+	}
+	return list
 }
 
 func heldByKind(kind string, waiting int) *Held {

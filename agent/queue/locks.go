@@ -41,7 +41,8 @@ type LockGate struct {
 	backlog *backlog.Backlog // reset replaces this field and table
 	table   *locks.Table
 
-	pausedKinds map[string]string // the name of the lock that stands for each paused kind; see kinds.go
+	pausedKinds map[string]locks.Stop // see kinds.go
+	lastStop    locks.Stop            // the number of the kind that was paused last
 
 	newest    uint64       // the newest message that may need a lock; 0 if there is none
 	unstarted ordered.Seqs // jobs that were postponed before their first start

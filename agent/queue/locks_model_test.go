@@ -66,8 +66,9 @@ func (o *lockModel) ready(m *Message) bool {
 	holders := o.count(func(other *Message) bool {
 		return other.Lock == m.Lock && o.started[other.Seq] && (o.hasSlot(other) || !o.done[other.Seq] && !o.expired(other))
 	})
+	// Jobs with the same tenant, level and lock start in their order. The manual makes no exception for paused kinds.
 	earlier := o.count(func(other *Message) bool {
-		return other.Lock == m.Lock && other.Seq < m.Seq && o.address(other) == o.address(m) && !o.started[other.Seq] && o.waits(other) && !o.isStopped(other)
+		return other.Lock == m.Lock && other.Seq < m.Seq && o.address(other) == o.address(m) && !o.started[other.Seq] && o.waits(other)
 	})
 	return holders < max(m.LockLimit, 1) && earlier == 0
 }

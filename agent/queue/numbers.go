@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/core/backlog"
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/fairshare"
 )
@@ -76,7 +77,7 @@ func (q *Queue) Numbers(now time.Time, keys int) *Numbers {
 		}
 		counts := q.jobs.Level(level)
 		l := LevelNumbers{Waiting: q.waitingIn(level), InFlight: counts.InFlight(), Later: countLater(counts), Usage: q.usage.levels[level].read(q.at)}
-		l.Runnable = max(min(q.totals.levels[level].runnable+q.pooled.waitingIn(level), capacity-runnable), 0)
+		l.Runnable = max(min(q.runnableIn(level), capacity-runnable), 0)
 		runnable += l.Runnable
 		n.Levels = append(n.Levels, l)
 	}
@@ -94,11 +95,11 @@ func (q *Queue) Numbers(now time.Time, keys int) *Numbers {
 // startable returns an upper bound on the number of jobs that the queue-wide limits allow to start now.
 func (q *Queue) startable() int {
 	n := q.accounts.bucket.capToBurst(math.MaxInt)
-	if required := q.requiredByQueue(); required != jobs.NotExempt {
+	if required := q.requiredByQueue(); required != holds.NotExempt {
 		n = q.jobs.CountExempt(required)
 	}
 	switch {
-	case q.paused || !q.hasCapacity():
+	case !q.hasCapacity():
 		return 0
 	case q.def.SingleActiveConsumer:
 		return 1

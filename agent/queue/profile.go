@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -29,35 +30,44 @@ func (q *Queue) Profile(now time.Time, key string) *Profile {
 		plan = q.def.Plans[p.Plan]
 		p.Most = q.inFlightLimit(&plan)
 	}
-	a, h := q.accounts.get(key), Held{Key: &key, Waiting: p.Waiting}
-	hold := func(held *Held) {
-		if held != nil {
-			p.Held = append(p.Held, *held)
+	// An account outlasts its tenant's jobs, so its limits are described from the account itself.
+	a := q.accounts.get(key)
+	ofAccount := map[holds.Reason]*Held{
+		holds.TenantSnoozed: q.accounts.snoozeHeld(key, p.Waiting+p.Later),
+		holds.TenantRate:    q.accounts.describeRate(p, &plan, a),
+		holds.TenantBudget:  q.accounts.describeCostRate(p, &plan, a),
+	}
+	t := q.tenantOf(key)
+	if t == nil || !q.keyed && p.Waiting == 0 {
+		t = &tenant{key: key}
+	}
+	set := q.tenantHolds(t) | q.holdsAmong(t) | holds.TenantStorage.If(q.storage.tenants[key].holdsStarts())
+	for reason := range holds.Every.All() {
+		h, isOfAccount := ofAccount[reason]
+		if !isOfAccount && set.Has(reason) {
+			h = q.describeTenantHold(reason, t)
+		}
+		if h != nil {
+			p.Held = append(p.Held, *h)
 		}
 	}
-	if q.isKeyPaused(key) {
-		hold(explain(Held{Key: &key, Waiting: p.Waiting, Because: HeldByPause}, "the tenant is paused"))
-	}
-	hold(q.accounts.snoozeHeld(key, p.Waiting+p.Later))
-	if p.Most > 0 && p.InFlight >= p.Most {
-		hold(heldByCap(h, p.InFlight, p.Most))
-	}
-	hold(q.accounts.describeRate(p, &plan, a))
-	hold(q.accounts.describeCostRate(p, &plan, a))
-	if t := q.tenants[key]; t != nil && q.keyed && (t.quarantined || t.sum(countIsolatedReady) > 0) {
-		hold(q.tenantHeld(t, api.HeldByIsolation))
-	}
-	if t := q.tenants[key]; t != nil && q.keyed && t.blocked() > 0 {
-		hold(q.tenantHeld(t, api.HeldByLock))
+	p.Held = append(p.Held, q.heldKindsOf(key, t)...)
+	for reason := range q.queueHolds(t.lowestWaitingLevel()).All() {
+		p.Held = append(p.Held, *q.describeQueueHold(reason))
 	}
 	if q.def.FairShare.Storage {
-		hold(q.storageHeld(key, p.Waiting))
-		room, held := q.retrying(q.tenants[key])
+		room, held := q.retrying(t)
 		p.Storage = []api.Holding{room.Holding(api.StoreRetrying, held)}
 	}
-	if q.paused {
-		hold(explain(Held{Waiting: q.waitingFrom(0), Because: HeldByPause}, "the queue is paused"))
-	}
-	hold(q.queueHeld(0))
 	return p
+}
+
+// lowestWaitingLevel returns the least urgent level in which the tenant has a waiting job, or 0.
+func (t *tenant) lowestWaitingLevel() (level int) {
+	for _, s := range t.shares {
+		if s.waiting() > 0 {
+			level = s.level
+		}
+	}
+	return level
 }

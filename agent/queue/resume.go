@@ -1,7 +1,7 @@
 package queue
 
 import (
-	"github.com/fairlead/fairlead/agent/internal/core/jobs"
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/priority"
 )
@@ -9,7 +9,7 @@ import (
 // resumeLanes finds the jobs that may go on while the whole queue's rate, budget or journal holds all other jobs back.
 // The scheduler cannot find them, because the tenant whose turn it is may have none. There is a lane for each exemption
 // that the queue can require and for each degree of crash isolation. Tenants take turns in each lane.
-type resumeLanes [jobs.FromRates][journal.Alone + 1]*priority.Queue
+type resumeLanes [holds.FromRates][journal.Alone + 1]*priority.Queue
 
 func (l *resumeLanes) reset(levels int) {
 	for i := range l {
@@ -19,18 +19,18 @@ func (l *resumeLanes) reset(levels int) {
 	}
 }
 
-func (l *resumeLanes) lane(required jobs.Exemption, degree journal.Isolation) *priority.Queue {
+func (l *resumeLanes) lane(required holds.Exemption, degree journal.Isolation) *priority.Queue {
 	return l[required-1][degree]
 }
 
 // refresh puts the share into each lane for which it has a job, and takes it out of the others. The scheduler and the
 // lanes for isolated jobs must be up to date.
 func (l *resumeLanes) refresh(s *share) {
-	if !s.resumes && s.jobs.CountExempt(jobs.FromStorage) == 0 {
+	if !s.resumes && s.jobs.CountExempt(holds.FromStorage) == 0 {
 		return
 	}
 	s.resumes = false
-	for required := jobs.FromStorage; required < jobs.FromAll; required++ {
+	for required := holds.FromStorage; required < holds.FromAll; required++ {
 		for degree := range journal.Alone + 1 {
 			seq := s.jobs.FirstReady(degree, max(required, s.required))
 			if seq != 0 && (s.awake || degree != journal.Shared) {
@@ -44,7 +44,7 @@ func (l *resumeLanes) refresh(s *share) {
 }
 
 // chooseResumed is like Queue.choose, but finds only jobs that have at least the required exemption.
-func (q *Queue) chooseResumed(required jobs.Exemption, accepts Accepts) (*share, *Message, journal.Isolation) {
+func (q *Queue) chooseResumed(required holds.Exemption, accepts Accepts) (*share, *Message, journal.Isolation) {
 	for steps := 0; ; steps++ {
 		s, degree := q.resumeTurn(required, accepts)
 		if s == nil {
@@ -54,19 +54,17 @@ func (q *Queue) chooseResumed(required jobs.Exemption, accepts Accepts) (*share,
 			s = p
 		}
 		seq := s.jobs.FirstReady(degree, max(required, s.required))
-		switch m := q.rereads.get(seq); {
-		case steps == maxPerStep:
+		if steps == maxPerStep {
 			q.effects.Resume = true
 			return s, nil, degree
-		case q.applyReload(s.tenant):
-		case m == nil:
+		}
+		m := q.rereads.get(seq)
+		if m == nil {
 			q.rereads.needed[degree] = seq
-			return s, nil, degree
-		case !q.admit(m) || q.stopIfPaused(s, m):
-		case degree == journal.Alone && q.recallIfBlocked(s, m):
-		case degree == journal.Shared && q.locks.block(s, m):
-			q.refresh(s)
-		case !q.postpone(s, m):
+		} else if !q.admit(m) {
+			continue
+		}
+		if q.screen(s, m, degree) == passed {
 			return s, m, degree
 		}
 	}
@@ -74,10 +72,11 @@ func (q *Queue) chooseResumed(required jobs.Exemption, accepts Accepts) (*share,
 
 // resumeTurn returns the share that is next in one of the lanes that the worker accepts, or nil. The highest level wins,
 // and then the strictest isolation.
-func (q *Queue) resumeTurn(required jobs.Exemption, accepts Accepts) (best *share, bestDegree journal.Isolation) {
+func (q *Queue) resumeTurn(required holds.Exemption, accepts Accepts) (best *share, bestDegree journal.Isolation) {
 	for degree := range journal.Alone + 1 {
 		level, key, ok := q.resumes.lane(required, degree).Next()
-		if ok && accepts.Allows(degree) && !q.onlyHeadroomLeft(level) && !q.hasOverdueTimersAt(level) && (best == nil || level <= best.level) {
+		mayStart := ok && accepts.Allows(degree) && !q.onlyHeadroomLeft(level) && !q.hasOverdueTimersAt(level)
+		if mayStart && (best == nil || level <= best.level) {
 			best, bestDegree = q.shares[shareKey{level, key}], degree
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/internal/core/backlog"
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/agent/internal/core/locks"
 	"github.com/fairlead/fairlead/agent/journal"
@@ -30,7 +31,7 @@ type share struct {
 	blockedLast  bool                    // its latest job from the backlog was blocked on a lock
 	parkedLast   bool                    // its latest job was read again, only to find that its kind is paused
 	inLane       [journal.Alone + 1]bool // by degree: it takes turns in that lane of isolation
-	required     jobs.Exemption          // what its tenant's limits require of a job, as of the last refresh
+	required     holds.Exemption         // what its tenant's limits require of a job, as of the last refresh
 	resumes      bool                    // it is in one of the resumeLanes
 	awake        bool                    // it is in the scheduler, because it has a job that may start
 	unread       bool                    // its next message is in the backlog, and not in memory
@@ -157,8 +158,8 @@ func (q *Queue) dropIfIdle(s *share) {
 func (q *Queue) refresh(s *share) {
 	q.dropRemoved(s)
 	q.totals.markDirty(s.tenant)
-	s.required = q.requiredExemption(s)
-	open := s.required == jobs.NotExempt
+	s.required = q.shareHolds(s).Required()
+	open := s.required == holds.NotExempt
 	q.isolation.refreshLanes(s)
 	q.locks.table.SetState(s.locks, q.lockState(s, open))
 	ready := (open || s.firstReturned() != 0) && q.hasReadyJob(s)
@@ -184,24 +185,6 @@ func (q *Queue) refreshTenant(t *tenant) {
 	for _, s := range slices.Clone(t.shares) {
 		q.refresh(s)
 	}
-}
-
-// requiredExemption returns the exemption that a job of the given share needs to start now. It returns [jobs.FromAll]
-// if the tenant is paused, snoozed or at its limit of running jobs, or if an ordered queue has to wait for an earlier job.
-// A quarantine holds the share back only while one of the share's jobs is running alone. The queue-wide limits are not
-// checked.
-func (q *Queue) requiredExemption(s *share) jobs.Exemption {
-	switch t := s.tenant; {
-	case q.keyed && (q.isKeyPaused(s.key) || t.capped || t.quarantined && countRunningAlone(&s.jobs.Counts) > 0):
-		return jobs.FromAll
-	case q.serial && s.jobs.InFlight()+s.jobs.Count(jobs.BackingOff) > 0:
-		return jobs.FromAll
-	}
-	required := q.accounts.requiredByTenant(s.tenant)
-	if q.storage.tenants[s.key].blocksNewJobs(s) {
-		return max(required, jobs.FromStorage)
-	}
-	return required
 }
 
 // hasReadyJob reports whether a share (one tenant's jobs at one priority level) has a job that is ready to start and

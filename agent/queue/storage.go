@@ -81,6 +81,12 @@ func (h *storageHold) worst() (store int, pressure storage.Pressure) {
 	return store, pressure
 }
 
+// holdsStarts reports whether the tenant is at its share of a store that slows or stops new jobs. h may be nil.
+func (h *storageHold) holdsStarts() bool {
+	_, pressure := h.worst()
+	return pressure >= storage.AtShare
+}
+
 // slows reports whether the new jobs of one of the tenant's levels start slowly, or not at all. h may be nil.
 func (h *storageHold) slows(s *share) bool {
 	_, pressure := h.worst()
@@ -210,15 +216,6 @@ func (q *Queue) explainShare(key string, store int, pressure storage.Pressure) s
 	}
 	quoted := "'" + strings.ReplaceAll(key, "'", `'\''`) + "'" // an operator may paste the command into a shell
 	return fmt.Sprintf("holds its share of the storage for %s, so %s. ", s.what, effect) + fmt.Sprintf(s.advice, q.def.Name, quoted)
-}
-
-// storageHeld returns the status entry for a tenant whose starts its share holds back, or nil.
-func (q *Queue) storageHeld(key string, waiting int) *Held {
-	store, pressure := q.storage.tenants[key].worst()
-	if pressure == 0 {
-		return nil
-	}
-	return explain(Held{Key: &key, Waiting: waiting, Because: api.HeldByStorage}, "it "+q.explainShare(key, store, pressure))
 }
 
 // AtShare lists the first tenants, by key, that are at their share of each store.

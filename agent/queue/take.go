@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/agent/internal/core/sources"
 	"github.com/fairlead/fairlead/agent/journal"
@@ -55,7 +56,7 @@ func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 	if q.isolation.crashedAt != 0 && t.Accepts == AcceptsAlone {
 		q.isolation.endPeriod()
 	}
-	if q.paused || !q.hasCapacity() {
+	if !q.hasCapacity() {
 		return Taken{}, false
 	}
 	if _, heard := q.lastHeard[t.Boot]; !heard && !slices.ContainsFunc(q.silent, func(s silentAgent) bool { return s.boot == t.Boot }) { // the agent timed out while its request waited, so start tracking it again
@@ -73,7 +74,7 @@ func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 		return Taken{}, false
 	}
 	t.Accepts = AcceptsShared
-	if required := q.requiredByQueue(); required != jobs.NotExempt {
+	if required := q.requiredByQueue(); required != holds.NotExempt {
 		q.resumes.lane(required, degree).Serve(q.weightOf(m, s.tenant))
 	}
 	q.isolation.noteStart(m.Seq, degree, t.Boot)
@@ -87,10 +88,10 @@ func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 // The share is nil if no job can start. The message is nil if it has not been read yet, or if the search has reached
 // its limit of work for one call.
 func (q *Queue) choose(accepts Accepts) (*share, *Message, journal.Isolation) {
-	if required := q.requiredByQueue(); required != jobs.NotExempt {
+	if required := q.requiredByQueue(); required != holds.NotExempt {
 		return q.chooseResumed(required, accepts)
 	}
-	for steps := 0; ; steps++ {
+	for steps := 0; ; {
 		q.refreshLockOffers()
 		s, m, degree := q.peekIsolated(accepts)
 		if s == nil {
@@ -99,28 +100,63 @@ func (q *Queue) choose(accepts Accepts) (*share, *Message, journal.Isolation) {
 		if s == nil {
 			s, m, degree = q.peekIsolated(accepts) // the isolated jobs may have yielded to ordinary jobs that could not start after all
 		}
-		switch {
-		case s == nil && q.resumeScan():
-			steps--
-		case s == nil:
-			return q.locks.firstScanning(), nil, journal.Shared // the scan may still find a job that can start
-		case steps == maxPerStep:
+		if s == nil {
+			if !q.resumeScan() {
+				return q.locks.firstScanning(), nil, journal.Shared // the scan may still find a job that can start
+			}
+			continue
+		}
+		if steps == maxPerStep {
 			q.effects.Resume = true
 			return s, nil, degree
-		case q.applyReload(s.tenant): // the tenant's new limits may hold it back, so choose again
-		case m != nil && q.stopIfPaused(s, m):
-			steps-- // as for a lock, below
-		case m != nil && degree == journal.Alone && q.recallIfBlocked(s, m):
-		case m == nil || degree != journal.Shared:
+		}
+		switch q.screen(s, m, degree) {
+		case passed:
 			return s, m, degree
-		case q.locks.neededLock(m) != "" && q.recallInherited(s):
-		case m.dueAt(&q.clock) <= q.at && q.locks.block(s, m):
-			q.refresh(s)
-			steps-- // blocking is cheap, and the read-ahead window bounds it
-		case !q.postpone(s, m):
-			return s, m, degree
+		case rescheduled:
+			steps++
+		case setAside: // that is cheap, and the read-ahead window bounds it
 		}
 	}
+}
+
+// screening is the result of Queue.screen.
+type screening uint8
+
+const (
+	passed      screening = iota // the job may start, or its message has yet to be read
+	setAside                     // the job waits for its lock or its kind
+	rescheduled                  // something else has changed, so another job may be next
+)
+
+// screen applies the reasons to wait that show only when a job's turn has come. m is nil if it has not been read.
+func (q *Queue) screen(s *share, m *Message, degree journal.Isolation) screening {
+	if q.applyReload(s.tenant) { // the tenant's new limits may hold it back
+		return rescheduled
+	}
+	if m == nil {
+		return passed
+	}
+	isDue := m.dueAt(&q.clock) <= q.at
+	if isDue && q.stopIfPaused(s, m) {
+		return setAside
+	}
+	if degree == journal.Alone && q.recallIfBlocked(s, m) {
+		return rescheduled
+	}
+	if degree == journal.Shared && q.locks.neededLock(m) != "" {
+		if q.recallInherited(s) {
+			return rescheduled
+		}
+		if isDue && q.locks.block(s, m) {
+			q.refresh(s)
+			return setAside
+		}
+	}
+	if q.postpone(s, m) {
+		return rescheduled
+	}
+	return passed
 }
 
 // start hands out the job whose turn has come, in answer to the given request. It records the delivery for the journal,
@@ -133,7 +169,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 		Snoozes: int(b.Past.Snoozes), TimeLimit: cmp.Or(m.Timeout, q.def.Timeout), Isolation: b.Past.Isolation,
 	}
 	exemption := jobs.ExemptionOf(b.Past)
-	if exemption >= jobs.FromBudgets || b.Past.Payment != journal.Unpaid {
+	if exemption >= holds.FromBudgets || b.Past.Payment != journal.Unpaid {
 		cost = 0
 	}
 	if b.Past.Pause.Protects() { // an agent would not deliver a job after its TTL
@@ -148,8 +184,8 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	q.usage.start(q.at, &got, wait, age, b.Past.Pause != 0)
 	q.completeHandover(s)
 
-	weight := fairshare.Free                                                              // without fair sharing, jobs start in order of arrival
-	if q.def.FairShare.Enabled && (exemption != jobs.FromRates || !q.sched.isByTurns()) { // an interrupted job has had its turn
+	weight := fairshare.Free                                                               // without fair sharing, jobs start in order of arrival
+	if q.def.FairShare.Enabled && (exemption != holds.FromRates || !q.sched.isByTurns()) { // an interrupted job has had its turn
 		weight = q.weightOf(m, s.tenant)
 	}
 	ticket := q.sched.start(q.elapsed(), s, weight, cost)
@@ -165,7 +201,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	if b.From.Boot != "" {
 		q.previousAttempts[m.Seq] = b
 	}
-	if exemption != jobs.FromRates {
+	if exemption != holds.FromRates {
 		q.accounts.chargeStart(s.tenant, m.Seq, cost)
 	}
 	if b.Past.Pause == journal.ForBudget {
@@ -182,36 +218,12 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	return got
 }
 
-// requiredByQueue returns the exemption that a job needs to start now, as far as the whole queue's account and its
-// journal are concerned.
-func (q *Queue) requiredByQueue() jobs.Exemption {
-	required, _ := q.accounts.throttle.required(q.at)
-	if q.isJournalFull() {
-		return max(required, jobs.FromStorage)
-	}
-	return required
-}
-
-// hasCapacity reports whether the queue-wide in-flight limit, rate limit, cost budget, snooze and journal allow one more
-// job to start.
-func (q *Queue) hasCapacity() bool {
-	required := q.requiredByQueue()
-	return !q.isAtInFlightLimit() && (required == jobs.NotExempt || q.jobs.CountExempt(required) > 0)
-}
-
-// isAtInFlightLimit reports whether the queue has as many jobs in flight as its definition allows.
-func (q *Queue) isAtInFlightLimit() bool {
-	most := q.def.Limits.InFlight
-	if q.def.SingleActiveConsumer {
-		most = 1
-	}
-	return most > 0 && q.jobs.InFlight() >= most
-}
-
 // Tight reports whether a waiting job might be held back by an in-flight limit, by crash isolation or by a lock. If so,
 // the end of a running job might allow another job to start.
 func (q *Queue) Tight() bool {
-	return q.cappedTenants > 0 || q.isJournalFull() || q.isAtInFlightLimit() || q.onlyHeadroomLeft(q.def.Levels-1) || countIsolatedReady(&q.jobs.Counts) > 0 || q.locks.table.Contending() > 0
+	set := q.queueHolds(q.def.Levels - 1)
+	needsSlot := q.cappedTenants > 0 || set&holds.CountingSlots != 0
+	return needsSlot || set.Has(holds.JournalFull) || countIsolatedReady(&q.jobs.Counts) > 0 || q.locks.table.Contending() > 0
 }
 
 // HasWork reports whether a request from an idle worker would get a job now, or as soon as the next message has been
@@ -222,7 +234,7 @@ func (q *Queue) HasWork(now time.Time) bool { return q.HasWorkFor(now, AcceptsAl
 // which isolated jobs the requesting worker can run.
 func (q *Queue) HasWorkFor(now time.Time, accepts Accepts) bool {
 	q.advance(now)
-	if q.paused || !q.hasCapacity() {
+	if !q.hasCapacity() {
 		return false
 	}
 	if q.hasOverdueTimers() || q.HasUpperListing() { // the lower levels may have work
@@ -247,11 +259,14 @@ func (q *Queue) peek() (*share, *Message) {
 		}
 		s := q.nextShare(level)
 		m, l := q.firstMessage(s)
-		switch {
-		case steps == maxPerStep:
+		if steps == maxPerStep {
 			q.effects.Resume = true
 			return s, nil
-		case m != nil && !q.admit(m):
+		}
+		if m != nil && !q.admit(m) {
+			continue
+		}
+		switch {
 		case m != nil && q.sourceVerdict(m) == sources.InDoubt:
 			return s, nil // the message may be a repeat; the share keeps its turn, as during a read
 		case m != nil && m.Seq != s.order:

@@ -19,8 +19,7 @@ func (q *Queue) Due(now time.Time) time.Time {
 	if next != 0 && next <= q.at {
 		return q.now.Add(overduePause)
 	}
-	_, eased := q.accounts.throttle.required(q.at)
-	return q.timeOf(sooner(next, eased))
+	return q.timeOf(sooner(next, q.accounts.throttle.easesAt(q.at)))
 }
 
 // overduePause is the pause between two batches of timers, when more are due than one step can handle.

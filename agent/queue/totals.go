@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 )
 
@@ -31,10 +31,29 @@ type levelTotals struct {
 
 // demand describes the waiting jobs of one share, or of all shares of a level.
 type demand struct {
-	runnable int // jobs that no tenant limit holds back
+	// runnable counts the jobs that no tenant limit holds back, by the exemption that the whole queue may require.
+	runnable [holds.FromAll]int32
 	inLine   int // jobs that neither a pause nor a lock holds back
 	// weight is the sum of the weights of the tenants that have jobs in line, in the unit of [fairshare.Weight].
 	weight int64
+}
+
+// runnableWith returns how many of the jobs could start while the whole queue requires the given exemption.
+func (d *demand) runnableWith(required holds.Exemption) int {
+	if required == holds.FromAll {
+		return 0
+	}
+	return int(d.runnable[required])
+}
+
+// runnableIn returns how many of a level's jobs could start if there were enough slots. Call recount first.
+func (q *Queue) runnableIn(level int) int {
+	required := q.requiredByQueue()
+	n := q.totals.levels[level].runnableWith(required)
+	if required == holds.NotExempt {
+		n += q.pooled.waitingIn(level)
+	}
+	return n
 }
 
 // These constants index share.ranks, which holds the share's position in each ranking of its level.
@@ -46,7 +65,9 @@ const (
 
 // count replaces the share's part in the level's sums, and updates its rankings. need is its score in byNeed.
 func (l *levelTotals) count(s *share, d demand, need int64) {
-	l.runnable += d.runnable - s.demand.runnable
+	for required := range holds.FromAll {
+		l.runnable[required] += d.runnable[required] - s.demand.runnable[required]
+	}
 	l.inLine += d.inLine - s.demand.inLine
 	l.weight += d.weight - s.demand.weight
 	s.demand = d
@@ -107,28 +128,25 @@ func (q *Queue) recountTenant(t *tenant) {
 	for _, s := range t.shares {
 		waiting, d := s.waiting(), demand{}
 		size += int64(waiting + s.jobs.Len() - s.jobs.Count(jobs.Ready))
-		held += int64(waiting)
 		unblocked := max(waiting-s.locks.Blocked(), 0)
 		if unblocked > 0 && !q.isKeyPaused(t.key) {
 			d.inLine, d.weight = unblocked, int64(q.currentWeight(t))
 		}
 		if first := s.firstRunnable(); first != 0 && waiting > 0 {
-			d.runnable = min(unblocked, capacity)
-			if s.required != jobs.NotExempt {
-				d.runnable = min(d.runnable, s.jobs.CountExempt(s.required))
+			for byQueue := range holds.FromAll {
+				n := min(unblocked, capacity)
+				if required := max(byQueue, s.required); required != holds.NotExempt {
+					n = min(n, s.jobs.CountExempt(required))
+				}
+				d.runnable[byQueue] = int32(n)
 			}
-			capacity -= d.runnable
+			capacity -= d.runnableWith(holds.NotExempt)
 			age = max(age, math.MaxInt64-int64(first))
 		}
 		c.levels[s.level].count(s, d, q.needOf(t, d))
 	}
-	switch q.tenantLimit(t) {
-	case "":
-		held = 0
-	case api.HeldByLock:
-		held = int64(t.blocked())
-	case api.HeldBySnooze: // the job that asked for the snooze may be the tenant's only job
-		held += int64(t.sum(countLater))
+	if limits := q.holdsAmong(t) &^ holds.Pauses; limits != 0 {
+		held = int64(t.countHeld(limits.First()))
 	}
 	c.bySize.set(t, size)
 	c.byHeld.set(t, held)

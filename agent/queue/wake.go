@@ -3,6 +3,7 @@ package queue
 import (
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 )
 
@@ -30,21 +31,22 @@ func (q *Queue) Wake(now time.Time, w Wake) (done Woken) {
 	}
 	left := maxPerStep
 	for j := range q.Jobs().Ascend(jobs.BackingOff, w.After) {
-		switch past := q.state.Back[j.Seq].Past; {
+		switch reason := q.timerOf(j.Seq); {
 		case j.Seq > w.Until:
 			return done
 		case left == 0:
 			done.Rest = &w
 			return done
 		case w.Key != nil && q.keyOf(shareOfJob(j), j.Subject) != *w.Key:
-		case past.Pause.Waits():
-			done.Sleeping++
-		case q.locks.awaitsFirstStart(j.Seq) && past.Scope == 0:
-			done.Delayed++
-		default:
+		case reason.Row().Wakes:
+			past := q.state.Back[j.Seq].Past
 			past.Scope = 0
 			q.makeReady(j.Seq, past)
 			done.Woken++
+		case reason == holds.Delay:
+			done.Delayed++
+		default:
+			done.Sleeping++
 		}
 		left--
 		w.After = j.Seq

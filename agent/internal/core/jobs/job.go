@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"github.com/fairlead/fairlead/agent/internal/core/container/ordered"
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/fairshare"
 )
@@ -31,28 +32,15 @@ const (
 // HasSlot reports whether a job in this state occupies a slot, and so counts as in flight.
 func (s State) HasSlot() bool { return s == Running || s == Revoking }
 
-// Exemption says which limits do not apply to a job's next start, because the job has begun. Each value
-// includes the ones before it.
-type Exemption uint8
-
-// The exemptions, the weakest first.
-const (
-	NotExempt   Exemption = iota
-	FromStorage           // the job is in the table, so it frees storage only by ending
-	FromBudgets           // the job has slept, and its attempt is paid for
-	FromRates             // the job was interrupted; see [journal.Pause.Interrupts]
-	FromAll               // no job has this exemption, so requiring it holds every job back
-)
-
 // ExemptionOf returns the exemption of a job in the table with the given attempt history.
-func ExemptionOf(past journal.Past) Exemption {
+func ExemptionOf(past journal.Past) holds.Exemption {
 	switch {
 	case past.Pause.Interrupts():
-		return FromRates
+		return holds.FromRates
 	case past.Payment != journal.Unpaid && past.Pause != journal.ForBudget:
-		return FromBudgets
+		return holds.FromBudgets
 	}
-	return FromStorage
+	return holds.FromStorage
 }
 
 // Job is an entry of the table. The table's owner may modify only Told, AskedToGiveWay, Signalled and Ticket.
@@ -60,12 +48,12 @@ type Job struct {
 	Seq            uint64
 	State          State
 	Isolation      journal.Isolation
-	Told           bool      // the reply to a heartbeat has told the agent that this attempt is revoked
-	AskedToGiveWay bool      // the leader has told this run to give up its slot
-	Signalled      bool      // a signal may have been stored during this run
-	exemption      Exemption // NotExempt unless the job is ready
-	parked         bool      // see Table.Park
-	counted        bool      // see Table.StoredOn
+	Told           bool            // the reply to a heartbeat has told the agent that this attempt is revoked
+	AskedToGiveWay bool            // the leader has told this run to give up its slot
+	Signalled      bool            // a signal may have been stored during this run
+	exemption      holds.Exemption // holds.NotExempt unless the job is ready
+	parked         bool            // see Table.Park
+	counted        bool            // see Table.StoredOn
 	Subject        string
 	Group          *Group
 	Since          journal.Instant  // when it started; for a waiting job, when it may start
@@ -78,11 +66,11 @@ type Job struct {
 // Counts holds the number of jobs in each state and crash isolation mode.
 type Counts struct {
 	n      [states][isolations]int32
-	exempt [FromRates]int32 // the ready jobs with each exemption, beginning with FromStorage
+	exempt [holds.FromRates]int32 // the ready jobs with each exemption, beginning with holds.FromStorage
 }
 
 // CountExempt returns the number of ready jobs that have at least the given exemption, which must not be NotExempt.
-func (c *Counts) CountExempt(least Exemption) (n int) {
+func (c *Counts) CountExempt(least holds.Exemption) (n int) {
 	for _, count := range c.exempt[least-1:] {
 		n += int(count)
 	}
@@ -91,7 +79,7 @@ func (c *Counts) CountExempt(least Exemption) (n int) {
 
 func (c *Counts) add(j *Job, n int32) {
 	c.n[j.State][j.Isolation] += n
-	if j.exemption != NotExempt {
+	if j.exemption != holds.NotExempt {
 		c.exempt[j.exemption-1] += n
 	}
 }
@@ -124,7 +112,7 @@ func groupTag(s State, i journal.Isolation) int64 { return int64(int(s)*isolatio
 const parkedTag = int64(states * isolations)
 
 // exemptTag returns the tag of the ready jobs that are exempt from budgets or rates. It is greater than parkedTag.
-func exemptTag(e Exemption, i journal.Isolation) int64 {
+func exemptTag(e holds.Exemption, i journal.Isolation) int64 {
 	return parkedTag + int64(int(e)*isolations+int(i))
 }
 
@@ -132,7 +120,7 @@ func (j *Job) groupTag() int64 {
 	switch {
 	case j.parked:
 		return parkedTag
-	case j.exemption >= FromBudgets:
+	case j.exemption >= holds.FromBudgets:
 		return exemptTag(j.exemption, j.Isolation)
 	}
 	return groupTag(j.State, j.Isolation)
@@ -147,24 +135,24 @@ func (g *Group) NextReady(i journal.Isolation, after uint64) uint64 {
 	if g.n[Ready][i] == 0 {
 		return 0
 	}
-	if g.CountExempt(FromBudgets) == 0 {
+	if g.CountExempt(holds.FromBudgets) == 0 {
 		return g.jobs.Next(after, groupTag(Ready, i))
 	}
-	return g.jobs.Next(after, groupTag(Ready, i), exemptTag(FromBudgets, i), exemptTag(FromRates, i))
+	return g.jobs.Next(after, groupTag(Ready, i), exemptTag(holds.FromBudgets, i), exemptTag(holds.FromRates, i))
 }
 
 // FirstReady returns the sequence of the job that should start first, among the group's ready jobs that have the given
 // crash isolation mode and at least the given exemption. An interrupted job goes before the others, and otherwise the
 // oldest job does. FirstReady returns 0 if there is no such job.
-func (g *Group) FirstReady(i journal.Isolation, least Exemption) uint64 {
-	if g.n[Ready][i] == 0 || least == FromAll {
+func (g *Group) FirstReady(i journal.Isolation, least holds.Exemption) uint64 {
+	if g.n[Ready][i] == 0 || least == holds.FromAll {
 		return 0
 	}
-	if seq := g.jobs.Next(0, exemptTag(FromRates, i)); seq != 0 || least == FromRates {
+	if seq := g.jobs.Next(0, exemptTag(holds.FromRates, i)); seq != 0 || least == holds.FromRates {
 		return seq
 	}
-	if least == FromBudgets {
-		return g.jobs.Next(0, exemptTag(FromBudgets, i))
+	if least == holds.FromBudgets {
+		return g.jobs.Next(0, exemptTag(holds.FromBudgets, i))
 	}
 	return g.NextReady(i, 0)
 }
@@ -176,7 +164,7 @@ func (g *Group) Ascend(s State, after uint64) iter.Seq[uint64] {
 	if s == Ready {
 		tags = append(tags, parkedTag)
 		for i := range journal.Alone + 1 {
-			tags = append(tags, exemptTag(FromBudgets, i), exemptTag(FromRates, i))
+			tags = append(tags, exemptTag(holds.FromBudgets, i), exemptTag(holds.FromRates, i))
 		}
 	}
 	return g.jobs.Ascend(after, tags...)

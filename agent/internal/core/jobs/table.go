@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/core/container/mapcursor"
 	"github.com/fairlead/fairlead/agent/internal/core/container/ordered"
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
@@ -109,7 +110,7 @@ func (t *Table) Advance(now journal.Instant, level int) (j *Job, expired bool) {
 type facts struct {
 	state                State
 	isolation            journal.Isolation
-	exemption            Exemption
+	exemption            holds.Exemption
 	cancelled            bool
 	subject, incarnation string
 	since, due           journal.Instant
@@ -260,7 +261,7 @@ func (t *Table) addCount(j *Job, n int32) {
 func (t *Table) Park(seq uint64) {
 	j := t.jobs[seq]
 	t.unlink(j)
-	j.parked, j.Isolation, j.exemption = true, journal.Shared, NotExempt
+	j.parked, j.Isolation, j.exemption = true, journal.Shared, holds.NotExempt
 	t.link(j, "")
 }
 

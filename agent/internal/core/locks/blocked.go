@@ -10,7 +10,8 @@ import (
 // is not blocked.
 type blockedJob struct {
 	waitList *waitList
-	limit    int
+	limit    int32
+	stop     Stop
 }
 
 // blockedJobs maps the sequences of blocked jobs to their wait lists and limits. Neighbouring jobs with the same values

@@ -108,7 +108,7 @@ func (t *Table) Upcoming(g *Group) iter.Seq[uint64] {
 			l := t.blocked.get(offer).waitList
 			holders := l.lock.holders
 			for seq := range l.jobs.All() {
-				if holders >= t.blocked.get(seq).limit {
+				if holders >= int(t.blocked.get(seq).limit) {
 					break
 				}
 				if holders++; !yield(seq) {

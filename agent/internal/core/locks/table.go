@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"math"
 	"strings"
 
 	"github.com/fairlead/fairlead/agent/internal/core/container/ordered"
@@ -10,9 +11,20 @@ import (
 type Job struct {
 	Seq   uint64
 	Lock  string
-	Limit int    // with 0, the job is stopped: it never gets an offer
+	Limit int    // with 0, the job is stopped: neither it nor a later job of its wait list gets an offer
+	Stop  Stop   // why it is stopped
 	Key   string // its tenant
 	Group *Group
+}
+
+// Stop is a number by which the table's owner tells apart its reasons to stop jobs.
+type Stop int32
+
+// stopKey selects stopped jobs for counting. Without a group, it selects those of all tenants.
+type stopKey struct {
+	stop  Stop
+	group *Group
+	key   string
 }
 
 // Table tracks the holders and waiters of all job locks in one queue. Create it with [New].
@@ -21,7 +33,8 @@ type Table struct {
 	holders   ordered.Set      // the holders' sequences, tagged with the id of their lock
 	waitLists map[waitListKey]*waitList
 	blocked   blockedJobs
-	stopped   int      // the blocked jobs whose limit is 0
+	stopped   int // the blocked jobs whose limit is 0
+	stops     map[stopKey]int
 	changed   []*Group // see TakeChanged
 	serial    int64    // the last number assigned as a lock's id or a wait list's turn
 
@@ -49,7 +62,7 @@ type lock struct {
 func New(levels, guard int, heldBack func(level int) bool) *Table {
 	return &Table{
 		locks: map[string]*lock{}, waitLists: map[waitListKey]*waitList{}, blocked: blockedJobs{blocks: map[int64][]jobBitmap{}},
-		guard: guard, heldBack: heldBack, rounds: make([]round, levels),
+		guard: guard, heldBack: heldBack, rounds: make([]round, levels), stops: map[stopKey]int{},
 	}
 }
 
@@ -127,7 +140,7 @@ func (t *Table) Block(j Job) {
 	l := t.waitListOf(k, j)
 	t.detach(l)
 	if !t.IsBlocked(j.Seq) {
-		t.blocked.add(j.Seq, blockedJob{l, j.Limit})
+		t.blocked.add(j.Seq, blockedJob{l, int32(min(j.Limit, math.MaxInt32)), j.Stop})
 		l.jobs.Add(j.Seq)
 		l.group.blocked++
 		k.waiters.blocked++
@@ -171,7 +184,23 @@ func (t *Table) countStopped(seq uint64, n int) {
 	if j := t.blocked.get(seq); j.limit == 0 {
 		t.stopped += n
 		j.waitList.group.stopped += n
+		for _, key := range []stopKey{{stop: j.stop}, {j.stop, j.waitList.group, j.waitList.key}} {
+			if t.stops[key] += n; t.stops[key] == 0 {
+				delete(t.stops, key)
+			}
+		}
 	}
+}
+
+// Stopped returns the number of jobs that are stopped for the given reason.
+func (t *Table) Stopped(stop Stop) int { return t.stops[stopKey{stop: stop}] }
+
+// StoppedOf is like [Table.Stopped], but counts only one tenant's jobs in one group, which may be nil.
+func (t *Table) StoppedOf(stop Stop, g *Group, key string) int {
+	if g == nil {
+		return 0
+	}
+	return t.stops[stopKey{stop, g, key}]
 }
 
 // Blocked returns the number of jobs that wait for a lock, including jobs that have been offered their lock.

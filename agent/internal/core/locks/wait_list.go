@@ -22,7 +22,7 @@ type waitListKey struct {
 //   - It is a candidate, which means that it is in line for an offer.
 //   - It was skipped, because its tenant could not start jobs.
 //
-// During an update, a list is in none of these states, and is called detached.
+// During an update, a list is in none of these states, and is called detached. So is a list whose first job is stopped.
 type waitList struct {
 	waitListKey
 	jobs      ordered.Seqs
@@ -59,7 +59,7 @@ type levelWaiters struct {
 }
 
 // limitOf returns the lock limit of the first job in a wait list.
-func (t *Table) limitOf(l *waitList) int { return t.blocked.get(l.first()).limit }
+func (t *Table) limitOf(l *waitList) int { return int(t.blocked.get(l.first()).limit) }
 
 // waitListOf returns the wait list for the job's tenant and level at the lock k, and creates it if necessary. A new
 // list is empty, and is not yet a candidate for the lock.
@@ -101,6 +101,9 @@ func (t *Table) dropWaitList(l *waitList) {
 
 // attach puts a wait list in line for its lock. The list must be new, or have been taken out of line by [Table.detach].
 func (t *Table) attach(l *waitList) {
+	if t.limitOf(l) == 0 {
+		return
+	}
 	level := &l.lock.waiters.levels[l.group.Level]
 	byTurn.Push(&level.candidates, l)
 	level.maxLimit = max(level.maxLimit, t.limitOf(l))
