@@ -16,7 +16,8 @@ type DeadSteps struct {
 // first, and held has the bytes of all steps of each tenant. The result says for each element of dead whether it goes.
 //
 // A tenant loses its oldest until it holds less than half of what is free, which is well below its share. The same then
-// applies to all dead letters together. In both cases a small amount stays.
+// applies to all dead letters together, where the tenants with at least the average lose first. In both cases a small
+// amount stays.
 func (s Store) Surplus(dead []DeadSteps, held map[string]int64) []bool {
 	var total int64
 	deadOf, dropped, surplus := map[string]int64{}, map[string]int64{}, make([]bool, len(dead))
@@ -36,9 +37,11 @@ func (s Store) Surplus(dead []DeadSteps, held map[string]int64) []bool {
 			drop(i)
 		}
 	}
-	for i := range dead {
-		if !surplus[i] && isTooMuch(total, total) {
-			drop(i)
+	for _, least := range []int64{total / int64(max(len(deadOf), 1)), 0} {
+		for i, d := range dead {
+			if !surplus[i] && deadOf[d.Key]-dropped[d.Key] >= least && isTooMuch(total, total) {
+				drop(i)
+			}
 		}
 	}
 	return surplus

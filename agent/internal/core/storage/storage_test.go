@@ -59,7 +59,7 @@ func TestARingDropsTheStepsOfTheTenantThatHasTooMany(t *testing.T) {
 		from, to int   // the range of dead that goes
 	}{
 		"under a third":         {of(333, "busy"), 0, 0, 0},
-		"beside a quiet tenant": {append(of(20, "quiet"), of(400, "busy")...), 0, 20, 94},
+		"beside a quiet tenant": {append(of(20, "quiet"), of(400, "busy")...), 0, 20, 107},
 		"beside sleeping jobs":  {of(50, "busy"), 5000, 0, 41},
 		"beside a flood":        {of(50, "quiet"), 7000, 0, 0},
 		"many users":            {users, 0, 0, 67},
