@@ -77,6 +77,50 @@ func TestAYearWithoutAnOperator(t *testing.T) {
 	}
 }
 
+// That file has no ring, so the jobs that find no room among the dead letters must stay in their queue.
+func TestAYearWithAnOlderFileFromInit(t *testing.T) {
+	file := harness.ReadText(t, "testdata/init-0.7.0.yaml")
+	for _, shape := range appShapes[:longtest.Size(1, 3)] {
+		t.Run(shape.name, func(t *testing.T) {
+			harness.VirtualUnlessFullSize(t, func(t *testing.T) {
+				a := startOrdinaryApp(t, shape, file, harness.BySize(1, 64))
+				a.handlers["bad"] = die
+				a.publish(a.scaled(40_000), "bad", "")
+				a.finish("bad")
+				a.wantFullSpeed("medium")
+				harness.Eventually(t, "every failed job is kept", harness.Timeout, func() bool {
+					status := a.agent.Queue("q")
+					return status.Delayed > 0 && int(status.Dead+status.Delayed) == a.runs["bad"]
+				})
+			})
+		})
+	}
+}
+
+// A sleeping job keeps the start of its stream in place, while a million tenants come and go behind it.
+func TestAYearOfPassingTenantsLeavesNothingBehind(t *testing.T) {
+	harness.Slow(t)
+	file := fileFromInit(t)
+	harness.VirtualUnlessFullSize(t, func(t *testing.T) {
+		a := startOrdinaryApp(t, appShapes[2], file, harness.BySize(1, 128))
+		a.handlers["sleeper"] = sleepForWeeks
+		a.publish(1, "sleeper", "")
+		for round := 1; round <= 100; round++ {
+			a.publish(a.scaled(10_000), "good", "")
+			a.finish("good")
+			if round%10 == 0 && !harness.IsVirtual() {
+				t.Logf("after %d tenants, the peak memory of NATS is %d MiB", a.published, harness.HighWaterMiB(&harness.Agent{Process: a.server.Process}))
+			}
+		}
+		js := a.server.JetStream()
+		harness.Eventually(t, "the finished jobs have left the stream", 20*time.Minute, func() bool {
+			time.Sleep(5 * time.Second)
+			stream, err := js.Stream(t.Context(), "FL_Q_q")
+			return err == nil && int(stream.CachedInfo().State.NumSubjects) < a.published/10
+		})
+	})
+}
+
 func die(api.Delivery) api.Settlement { return api.Settlement{Result: api.Reject, Reason: traceback} }
 
 func backOff(api.Delivery) api.Settlement {

@@ -16,18 +16,20 @@ import (
 // fixture is a log and a journal's stream that answers at once.
 type fixture struct {
 	*Log
-	t       *testing.T
-	random  *rand.Rand
-	clock   time.Time
-	live    *journal.State
-	records []Result
-	seq     uint64
-	limit   int     // max_bytes; 0: none
-	unsure  float64 // the share of writes without an answer
-	full    bool    // until a message is spilled
-	lapses  int     // so many trims fail
-	largest int
-	closed  error
+	t                *testing.T
+	random           *rand.Rand
+	clock            time.Time
+	live             *journal.State
+	records          []Result
+	seq              uint64
+	limit            int     // max_bytes; 0: none
+	unsure           float64 // the share of writes without an answer
+	full             bool    // until a message is spilled
+	lapses           int     // so many trims fail
+	largest          int
+	deletionFailures int // so many deletions of the finished jobs fail
+	deletions        int // those that have succeeded
+	closed           error
 }
 
 func newFixture(t *testing.T, seed int64, maxPayload int) *fixture {
@@ -111,11 +113,20 @@ func (r *fixture) run() {
 		case ReadLast:
 			result = r.newest()
 		case Trim:
+			if r.deletionFailures > 0 {
+				r.t.Error("the journal was trimmed before the finished jobs were deleted")
+			}
 			if r.lapses > 0 {
 				r.lapses, result.Err = r.lapses-1, errSilent
 				break
 			}
 			r.records = slices.DeleteFunc(r.records, func(x Result) bool { return x.Seq < e.Seq })
+		case DeleteFinished:
+			if r.deletionFailures > 0 {
+				r.deletionFailures, result.Err = r.deletionFailures-1, errSilent
+				break
+			}
+			r.deletions++
 		case Spill:
 			r.full = r.full && len(e.Seqs) == 0
 		case Close:
@@ -252,6 +263,32 @@ func TestAFailedTrimDoesNotMakeAJournalTooSmall(t *testing.T) {
 	r.verify()
 	if r.TooSmall() || r.lapses > 0 {
 		t.Errorf("too small: %t; trims left to fail: %d", r.TooSmall(), r.lapses)
+	}
+}
+
+func TestFinishedJobsAreDeletedBeforeAJournalIsEmptied(t *testing.T) {
+	r := newFixture(t, 1, 16<<10)
+	r.retry(500, 20, "failed")
+	r.run()
+	r.limit, r.space.trimmed, r.deletionFailures = r.size(), r.Anchor(), 3
+	r.Force()
+	r.verify()
+	if r.deletions != 1 {
+		t.Errorf("the finished jobs were deleted %d times, want once", r.deletions)
+	}
+}
+
+func TestALogThatKnowsItsLimitIsNeverEmptied(t *testing.T) {
+	r := newFixture(t, 1, 16<<10)
+	r.limit = 64 << 10
+	r.SetLimit(int64(r.limit))
+	for range 500 {
+		r.retry(10, 20, "failed")
+		r.run()
+	}
+	r.verify()
+	if r.deletions > 0 {
+		t.Errorf("the journal was emptied %d times", r.deletions)
 	}
 }
 
