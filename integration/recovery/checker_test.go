@@ -150,12 +150,25 @@ func (f *checkedFleet) Restart(agent int, kill bool) {
 }
 
 func (f *checkedFleet) StopUntil(end time.Time) {
+	f.whileStopped(func() { time.Sleep(time.Until(end)) })
+}
+
+func (f *checkedFleet) Restore() {
+	f.whileStopped(func() {
+		dir := backupOf(f.agents[0])
+		f.server.Restart(func() { f.server.Dir = harness.TempDir(f.t) })
+		restoreWith(f.t, f.files[0], dir)
+	})
+}
+
+// whileStopped stops both agents, calls the function, and starts them again.
+func (f *checkedFleet) whileStopped(do func()) {
 	for i, a := range f.agents {
 		if f.alive(i) {
 			a.Stop()
 		}
 	}
-	time.Sleep(time.Until(end))
+	do()
 	for i := range f.agents {
 		f.agents[i] = harness.StartAgent(f.t, f.files[i])
 	}

@@ -6,9 +6,12 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// tenantPath returns the URL path of an admin action on the tenant that target names. If target names no tenant, the
-// path applies to the whole queue.
+// tenantPath returns the URL path of an admin action on the tenant or the kind that target names. If target names
+// neither, the path applies to the whole queue.
 func (s *session) tenantPath(target selector, action string) string {
+	if target.kind != "" {
+		return s.path("/kinds/" + target.kind + "/" + action)
+	}
 	if target.key == nil {
 		return s.path("/" + action)
 	}
@@ -42,6 +45,12 @@ func (s *session) purge(agent int, target selector) {
 	s.record(c, func(h *history) {
 		h.removals = append(h.removals, &removal{call: c, target: target, state: api.JobPurged, count: answer.Removed})
 	})
+}
+
+// wake ends the backoffs of all jobs, and records the call.
+func (s *session) wake(agent int) {
+	c, _ := s.send(request{agent: agent, admin: true, method: http.MethodPost, path: s.path("/wake"), body: `{"all":true}`})
+	s.record(c, func(h *history) { h.wakes = append(h.wakes, c) })
 }
 
 // retry asks the agent to requeue the dead letter with the given sequence, and records the call.

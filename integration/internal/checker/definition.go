@@ -39,10 +39,39 @@ type definition struct {
 	backoff                time.Duration
 	ttl, timeout, ackWait  time.Duration
 	window                 time.Duration // the dedup_window
+	pressure
 	// punctual is true if neither a limit nor the script can hold back a job that is due. It informs the rules, and is
 	// not a queue setting.
 	punctual bool
 }
+
+// pressure holds the settings that slow a queue down, or let its stores fill up. A script's jobs are too small to fill a
+// store, but those of the pipelines are not.
+type pressure struct {
+	rate, planRate int // starts per second
+	headroom       int
+	maxRetrying    int
+	grace          time.Duration // the unknown_kind_grace
+	smallStores    bool          // each stream but that of the jobs has the smallest size
+	deadRing       bool
+}
+
+func drawPressure(t *rapid.T, d definition) pressure {
+	p := pressure{rate: oneOf(t, 0, 0, 0, 20), grace: millis(t, 0, 2000, 60_000), smallStores: !oneIn(t, 3), deadRing: oneIn(t, 2)}
+	if d.plans {
+		p.planRate = oneOf(t, 0, 0, 10)
+	}
+	if d.inFlight > 0 && d.levels > 1 {
+		p.headroom = oneOf(t, 0, 1, 1)
+	}
+	if d.sharesStorage {
+		p.maxRetrying = oneOf(t, 0, 8)
+	}
+	return p
+}
+
+// slowsNewJobs reports whether a job can have to wait although a slot is free, while a job that has begun need not.
+func (p pressure) slowsNewJobs() bool { return p.rate+p.planRate+p.maxRetrying > 0 }
 
 func drawDefinition(t *rapid.T, name string) definition {
 	d := definition{
@@ -128,10 +157,10 @@ func (d definition) String() string {
 	add(&fields, d.ttl > 0, "ttl: %s", d.ttl)
 	add(&fields, d.timeout > 0, "timeout: %s", d.timeout)
 	plan := func(name string) string {
-		if d.steps {
-			return fmt.Sprintf("{in_flight: %d%s}", d.slots(name), meteredBudget)
-		}
-		return fmt.Sprintf("{in_flight: %d}", d.slots(name))
+		limits := []string{fmt.Sprint("in_flight: ", d.slots(name))}
+		add(&limits, d.steps, meteredBudget)
+		add(&limits, d.planRate > 0, "rate: %d/s, burst: 2", d.planRate)
+		return "{" + strings.Join(limits, ", ") + "}"
 	}
 	add(&fields, d.plans, "plans: {default: %s, free: %s, premium: %s}", plan(""), plan("free"), plan("premium"))
 	var limits []string
@@ -140,7 +169,16 @@ func (d definition) String() string {
 	add(&limits, d.maxPerKey > 0, "max_messages_per_key: %d", d.maxPerKey)
 	add(&limits, d.maxBytes > 0, "max_bytes: %d", d.maxBytes)
 	add(&limits, d.ring, "overflow: ring")
+	add(&limits, d.rate > 0, "rate: %d/s, burst: 2", d.rate)
+	add(&limits, d.headroom > 0, "headroom: %d", d.headroom)
+	add(&limits, d.maxRetrying > 0, "max_retrying: %d", d.maxRetrying)
 	add(&fields, len(limits) > 0, "limits: {%s}", strings.Join(limits, ", "))
+	add(&fields, d.grace > 0, "unknown_kind_grace: %s", d.grace)
+	add(&fields, d.deadRing, "dead_letters: {overflow: ring}")
+	sizes := []string{"journal_bytes: 1MiB, delayed_bytes: 1MiB, dead_letter_bytes: 1MiB, schedule_bytes: 1MiB"}
+	add(&sizes, d.history, "history_bytes: 1MiB")
+	add(&sizes, d.steps, "step_bytes: 1MiB")
+	add(&fields, d.smallStores, "storage: {%s}", strings.Join(sizes, ", "))
 	return "{" + strings.Join(fields, ", ") + "}"
 }
 

@@ -11,7 +11,9 @@
 // drills after the script give the leader some state, such as a pause, and restart both agents. They then attempt the
 // operations that this state forbids.
 //
-// Pipelines (pipelines.go) run beside the scripts. They cover signals, the costs of steps, paused kinds and wake.
+// Pipelines (pipelines.go) run last, in each of the random queues. They cover signals, the costs of steps, unknown
+// kinds, full stores and restores. Scripts and pipelines both check that every wait has a reason (reasons.go), and that
+// everything drains.
 //
 // Most plans add network latency between the agents and NATS, because agents behave differently when their leader is
 // far away.
@@ -46,6 +48,6 @@
 // # Non-guarantees
 //
 //   - The seed does not determine the timing, so a seed that has found a race might need several runs to find it again.
-//   - The checker does not cover fair shares, rate limits, which job ran alone, cron expressions, single active
-//     consumers or plain NATS publishers.
+//   - The checker does not cover fair shares, whether a rate is kept, which job ran alone, cron expressions, a full NATS
+//     server or plain NATS publishers. definition_test.go lists the settings that it does not draw.
 package checker

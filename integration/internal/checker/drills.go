@@ -58,15 +58,15 @@ func (s *session) drillMessage(key string) message {
 // bursts of jobs while a worker with one slot waits in a pull.
 //
 // One of the agents is not the leader. If the network has latency, that agent leaves its requests for jobs waiting at
-// the leader, so the drill covers that path too. The worker acks each job before its next pull, so no limit of the
-// queue holds a job back.
+// the leader, so the drill covers that path too. The worker acks each job before its next pull, so only a rate can
+// hold a job back.
 func (s *session) feedIdleWorkers() {
 	for agent := range Agents {
 		for _, burst := range []int{1, 3, 1} {
 			messages := make([]message, burst)
 			for i := range messages {
 				messages[i] = s.drillMessage(busyTenant)
-				messages[i].unblocked = true
+				messages[i].unblocked = !s.queue.slowsNewJobs()
 			}
 			var worker sync.WaitGroup
 			worker.Go(func() {

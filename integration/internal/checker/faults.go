@@ -19,6 +19,7 @@ const (
 	brokerRestarted faultKind = "stop and start NATS"
 	brokerFrozen    faultKind = "freeze NATS"
 	fleetStopped    faultKind = "stop all agents"
+	backupRestored  faultKind = "back up and restore"
 )
 
 // A fault is the record of an injected failure. Its span ends when the affected agent or server responds again.

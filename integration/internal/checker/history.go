@@ -142,9 +142,10 @@ func (s *settlement) isAccepted() bool {
 // mayHaveApplied reports whether the settlement might have taken effect.
 func (s *settlement) mayHaveApplied() bool { return s.isAccepted() || s.outcome == unknown }
 
-// A selector selects jobs by tenant, id, sequence or the handle of a delayed job. The zero value selects all jobs.
+// A selector selects jobs by tenant, kind, id, sequence or the handle of a delayed job. The zero value selects all jobs.
 type selector struct {
 	key    *string
+	kind   string // only for a pause
 	id     string
 	seq    uint64
 	handle string
@@ -156,7 +157,8 @@ func (s selector) isLookup() bool { return s.id != "" || s.seq != 0 }
 func (s selector) hasKey(key string) bool { return s.key == nil || *s.key == key }
 
 func (s selector) matches(j *job) bool {
-	return s.hasKey(j.key) && (s.id == "" || s.id == j.id) && (s.seq == 0 || s.seq == j.seq) && (s.handle == "" || s.handle == j.handle)
+	return s.hasKey(j.key) && (s.kind == "" || s.kind == j.kind) &&
+		(s.id == "" || s.id == j.id) && (s.seq == 0 || s.seq == j.seq) && (s.handle == "" || s.handle == j.handle)
 }
 
 // A removal is the record of a cancel or a purge.
@@ -187,7 +189,7 @@ type read struct {
 }
 
 // A control is the record of a pause, a resume or an erasure, which an operator applies to a tenant or to the whole
-// queue.
+// queue. A pause and a resume can also apply to a kind.
 type control struct {
 	*call
 	target selector
@@ -221,6 +223,7 @@ type history struct {
 	pauses      []*control // only pauses that both agents have confirmed
 	resumes     []*control // every try of a call that ends pauses and snoozes
 	erasures    []*control
+	wakes       []*call
 	assignments []*assignment
 	planReads   []*planRead
 	faults      []fault

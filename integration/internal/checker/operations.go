@@ -38,6 +38,9 @@ var operations = []operation{
 	{name: "cancel", weight: 3, draw: drawCancel},
 	{name: "purge", weight: 1, draw: drawPurge},
 	{name: "pause or resume", weight: 1, draw: drawPause},
+	{name: "pause a kind", weight: 2, needsNewAgent: true, draw: drawPauseKind},
+	{name: "wake", weight: 1, needsNewAgent: true, draw: drawWake},
+	{name: "ask why jobs wait", weight: 1, always: true, needsNewAgent: true, draw: drawExplain},
 	{name: "end a snooze", weight: 1, draw: drawResume},
 	{name: "assign a plan", weight: 1, draw: drawAssign},
 	{name: "erase a tenant", weight: 1, draw: drawErase},
@@ -136,6 +139,26 @@ func drawPause(t *rapid.T, st *messageStyle) action {
 		if paused {
 			s.pause(target)
 		}
+	}
+}
+
+func drawPauseKind(t *rapid.T, _ *messageStyle) action {
+	target := selector{kind: oneOf(t, "mail", "sync")}
+	return func(s *session) {
+		s.resumeAll()
+		s.pause(target)
+	}
+}
+
+func drawWake(t *rapid.T, _ *messageStyle) action {
+	agent := drawAgent(t)
+	return func(s *session) { s.wake(agent) }
+}
+
+func drawExplain(t *rapid.T, _ *messageStyle) action {
+	agent := drawAgent(t)
+	return func(s *session) {
+		s.explainWaits(agent, func() { s.pull(agent, 100, 0, longDuration) })
 	}
 }
 

@@ -19,8 +19,10 @@ const (
 // A Plan describes one run of the checker: the queues, the operations on each queue, and the faults. A seed determines
 // all of it.
 type Plan struct {
-	scripts   []script
-	pipelines []pipelinePlan
+	scripts []script
+	// pipelineFaults happen while the pipelines run, and restores says whether a backup is restored before they drain.
+	pipelineFaults []faultKind
+	restores       bool
 	// restarts says whether each agent is stopped or killed in the restarts at the end of the run.
 	restarts [Agents]faultKind
 	// Distance is the one-way network latency between an agent and NATS. A request to another agent and its response
@@ -30,9 +32,10 @@ type Plan struct {
 
 // A script holds one queue's definition and the steps that run on that queue.
 type script struct {
-	queue definition
-	drill drill
-	steps []step
+	queue     definition
+	drill     drill
+	steps     []step
+	pipelines []pipelinePlan
 }
 
 // A step is a group of operations that run concurrently. The next step begins when all of them have returned.
@@ -71,7 +74,10 @@ func draw(seed int, forRelease bool) Plan {
 		p.scripts = append(p.scripts, script{queue: drillQueue, drill: drawDrill(t)})
 		p.Distance = oneOf(t, 0, 250*time.Microsecond, time.Millisecond)
 		if !forRelease {
-			p.pipelines = drawPipelines(t)
+			for range oneOf(t, 0, 1, 2) {
+				p.pipelineFaults = append(p.pipelineFaults, oneOf(t, agentStopped, agentKilled, brokerRestarted))
+			}
+			p.restores = oneIn(t, 2)
 		}
 		return p
 	}).Example(seed)
@@ -84,10 +90,6 @@ func (p Plan) Settings() string {
 		fmt.Fprintf(&queues, "  - %s\n", s.queue)
 		fmt.Fprintf(&capsules, "  - {name: %s, queues: [%[1]s], concurrency: 1000, lease: %s}\n", s.queue.name, longDuration)
 	}
-	if len(p.pipelines) > 0 {
-		queues.WriteString("  - " + pipelineQueue + "\n")
-		capsules.WriteString("  - {name: pipelines, queues: [pipelines], concurrency: 1000}\n")
-	}
 	return "queues:\n" + queues.String() + "capsules:\n" + capsules.String()
 }
 
@@ -95,6 +97,9 @@ func drawScript(t *rapid.T, name string, forRelease bool) script {
 	s := script{queue: drawDefinition(t, name), drill: drawDrill(t)}
 	s.queue.forRelease, s.queue.subscribes = forRelease, s.queue.subscribes && !forRelease
 	s.queue.steps, s.queue.sharesStorage = s.queue.steps && !forRelease, s.queue.sharesStorage && !forRelease
+	if !forRelease {
+		s.queue.pressure, s.pipelines = drawPressure(t, s.queue), drawPipelines(t, s.queue)
+	}
 	style := drawStyle(t, s.queue)
 	choices := slices.DeleteFunc(drawMix(t), func(op operation) bool { return op.needsNewAgent && forRelease })
 	faults := oneOf(t, 0, 1, 1, 2)

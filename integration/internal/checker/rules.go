@@ -45,6 +45,7 @@ const (
 	promiseOwnSteps    = "a job gets only its own steps"
 	promiseStepsEnd    = "a settled delivery cannot use steps"
 	promisePaysOnce    = "an attempt pays once, however often it pauses"
+	promiseReason      = "every wait has a reason"
 	promiseRecovery    = "work resumes after a fault"
 )
 

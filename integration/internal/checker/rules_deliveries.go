@@ -44,6 +44,11 @@ func (o *oracle) backoff(j *job, s *settlement) span {
 	if s.scope != "" {
 		until = min(until, o.earliestResume(s.snoozed(j), s.began))
 	}
+	for _, wake := range o.wakes {
+		if wake.to >= s.began || !o.isSingleTry(wake) {
+			until = min(until, wake.from)
+		}
+	}
 	return span{s.to, until}
 }
 

@@ -11,7 +11,7 @@ import (
 // deploys. The other rules treat an interrupted job as a running one, by way of the predicates here.
 
 // meteredBudget is a budget that never runs out, and refills so slowly that it shows what a tenant has paid.
-const meteredBudget = ", cost_rate: 1/d, cost_burst: 1000000"
+const meteredBudget = "cost_rate: 1/d, cost_burst: 1000000"
 
 // interrupts reports whether the settlement pauses its job to give way, or because its worker stops.
 func (in intent) interrupts() bool {

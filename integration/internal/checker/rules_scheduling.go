@@ -66,7 +66,9 @@ func (o *oracle) checkOrder(j *job) {
 		if !earlier.sameTenantAndLevel(j) || earlier.seq == 0 || earlier.seq >= j.seq || earlier.mayBeBlocked(j) || !o.unfinished(earlier, p.to) {
 			continue
 		}
-		if o.queue.ordered || o.wasSkipped(earlier, p) {
+		// Jobs of other kinds pass a paused kind, unless they have the same lock.
+		mayPass := o.mayWaitForKind(earlier, p.to) && earlier.kind != j.kind && earlier.lock == ""
+		if o.queue.ordered || o.wasSkipped(earlier, p) && !mayPass {
 			o.report(promiseOrder, p.to, j, "overtook %v at %s", earlier, formatMoment(p.to))
 		}
 	}
@@ -76,9 +78,12 @@ func (o *oracle) checkOrder(j *job) {
 // of one tenant, because the same limits apply to both. The leader learns of a publish shortly after the publisher gets
 // its response, so a read must have shown the higher job as waiting, with no fault since then.
 func (o *oracle) checkLevels(j *job) {
-	for _, d := range j.deliveries {
+	for i, d := range j.deliveries {
+		if hasBegun := i > 0 || d.Attempt > 1; hasBegun && o.queue.slowsNewJobs() || o.queue.maxRetrying > 0 {
+			continue // such limits can apply to one job of a tenant, and not to another
+		}
 		for _, higher := range o.jobs {
-			if higher.key != j.key || higher.level >= j.level || o.queue.ordered || higher.lock != "" {
+			if higher.key != j.key || higher.level >= j.level || o.queue.ordered || higher.lock != "" || o.mayWaitForKind(higher, d.pull.to) {
 				continue
 			}
 			seen := slices.ContainsFunc(higher.observations, func(s observation) bool {

@@ -2,7 +2,11 @@ package checker
 
 import (
 	"slices"
+	"time"
 )
+
+// kindPauseLag is how long jobs may still start after the pause of their kind has been confirmed.
+const kindPauseLag = time.Second
 
 // mayErase reports whether an erasure of the job's tenant that had begun by time t might have deleted the records of
 // the job.
@@ -36,18 +40,27 @@ func (o *oracle) earliestResume(target selector, since moment) moment {
 	from := forever
 	for _, r := range o.resumes {
 		same := (r.target.key == nil) == (target.key == nil) && (target.key == nil || *r.target.key == *target.key)
-		if same && (r.to >= since || !o.isSingleTry(r.call)) {
+		if same && r.target.kind == target.kind && (r.to >= since || !o.isSingleTry(r.call)) {
 			from = min(from, r.from)
 		}
 	}
 	return from
 }
 
-// checkPauses checks that no job starts while its tenant or its queue is paused.
+// checkPauses checks that no job starts while its tenant, its kind or its queue is paused.
 func (o *oracle) checkPauses() {
 	for _, p := range o.pauses {
-		o.forbidStarts(promisePause, p.call, p.target, span{p.to, o.earliestResume(p.target, p.from)})
+		paused := span{p.to, o.earliestResume(p.target, p.from)}
+		if p.target.kind != "" {
+			paused.from += kindPauseLag
+		}
+		o.forbidStarts(promisePause, p.call, p.target, paused)
 	}
+}
+
+// mayWaitForKind reports whether a pause of the job's kind might have set the job aside by time t.
+func (o *oracle) mayWaitForKind(j *job, t moment) bool {
+	return j.kind != "" && slices.ContainsFunc(o.pauses, func(p *control) bool { return p.target.kind == j.kind && p.from <= t })
 }
 
 // possiblePlans returns the plans that the tenant might have had during s. A plan that an operator assigned takes

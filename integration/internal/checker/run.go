@@ -34,6 +34,9 @@ type Fleet interface {
 	RestartNATS()
 	// FreezeNATS suspends the server for the given duration.
 	FreezeNATS(time.Duration)
+	// Restore stops both agents cleanly, and takes a backup. It restores that onto an empty server, and starts the agents
+	// again. It is not called in virtual time, where the backup commands cannot reach the server.
+	Restore()
 	// Payloads returns the payloads in a queue's stream, including those of finished jobs. It is called concurrently.
 	Payloads(ctx context.Context, queue string) ([]string, error)
 }
@@ -87,14 +90,12 @@ func (p Plan) Run(ctx context.Context, fleet Fleet) []Report {
 	inAll((*session).feedIdleWorkers)
 	inAll((*session).shareIDs)
 	inAll((*session).debounceID)
-	ofPipelines := make(chan []Violation, 1)
-	go func() { ofPipelines <- r.runPipelines(p.pipelines) }()
 	inAll((*session).play)
 	inAll((*session).endSchedules)
 	inAll((*session).emptyQueue)
 	inAll((*session).audit)
 
-	// The last phase restarts both agents. Every queue therefore changes its leader, and later responses come from
+	// This phase restarts both agents. Every queue therefore changes its leader, and later responses come from
 	// stored state.
 	inAll((*session).setUpLeaderState)
 	for agent, kind := range p.restarts {
@@ -106,11 +107,15 @@ func (p Plan) Run(ctx context.Context, fleet Fleet) []Report {
 	inAll((*session).probeLeaderState)
 	inAll((*session).emptyQueue)
 	inAll((*session).audit)
-	reports := []Report{{Queue: "pipelines", Violations: <-ofPipelines}}
+
+	ofPipelines := r.runPipelines(p)
+	var reports []Report
 	cancel()
 	for _, s := range r.sessions {
 		s.waiters.Wait()
-		reports = append(reports, s.report())
+		report := s.report()
+		report.Violations = append(report.Violations, ofPipelines[s.queue.name]...)
+		reports = append(reports, report)
 	}
 	return reports
 }
