@@ -99,6 +99,8 @@ func describeCounts(q api.QueueStatus) string {
 	return fmt.Sprintf("%d waiting, %d in flight, %d delayed, %d dead, led by %s", q.Waiting, q.InFlight, q.Delayed, q.Dead, q.Leader)
 }
 
+func isCostBudget(b api.Budget) bool { return b.Name == api.HeldByCostRate }
+
 // readPlan reads a tenant's plan and records the result. It uses the tenant's profile endpoint if profile is true, and
 // the weight endpoint otherwise. An agent knows an assigned plan without asking the leader, so only the profile shows
 // whether the leader applies the plan.
@@ -116,7 +118,7 @@ func (s *session) readPlan(agent int, key string, profile bool) {
 		Budgets []api.Budget
 	}](c, body)
 	var paid *int64
-	for _, b := range answer.Budgets {
+	for _, b := range filter(answer.Budgets, isCostBudget) {
 		paid = new(b.Most - b.Left)
 	}
 	s.record(c, func(h *history) {

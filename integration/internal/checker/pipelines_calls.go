@@ -108,7 +108,7 @@ func (s *pipelineRun) namesSmallSize() bool {
 func (s *pipelineRun) readPayment(p *pipeline) {
 	tenant, _ := decode[api.Tenant](s.insist(request{admin: true, method: http.MethodGet, path: s.path("/keys/" + p.key)}))
 	s.locked(func() { p.metered = p.hasStep })
-	for _, b := range tenant.Budgets {
+	for _, b := range filter(tenant.Budgets, isCostBudget) {
 		p.paid = int(b.Most - b.Left)
 	}
 }
