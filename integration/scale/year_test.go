@@ -57,7 +57,7 @@ var yearRows = []struct {
 var quickRows = []string{"0.5% die", "50,000 back off", "an import publishes follow-ups", "approvals fill the steps", "100 slots"}
 
 func TestAYearWithoutAnOperator(t *testing.T) {
-	file, scale := fileFromInit(t), harness.BySize(1, longtest.Size(256, 64))
+	file, scale := fileFromInit(t), harness.BySize(1, 256)
 	for i, row := range yearRows {
 		if !longtest.Enabled() && !slices.Contains(quickRows, row.name) {
 			continue
