@@ -64,10 +64,15 @@ func TestJournalWithALimit(t *testing.T) {
 		s.AwaitWhole()
 		s.FailOver()
 
-		s.LimitJournal(limit)
+		// The leader would stop these jobs before they fill the journal, so the limit comes after them.
+		s.LimitJournal(-1)
+		s.FailOver()
 		s.BackOff(s.Agent, limit/100, strings.Repeat("x", 100))
+		s.LimitJournal(limit)
 		awaitLeaderProblem(s.Agent, "journal_full", true)
+		s.LimitJournal(100 * limit)
 		s.Finish(10)
+		awaitLeaderProblem(s.Agent, "journal_full", false)
 	})
 }
 
