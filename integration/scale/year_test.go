@@ -102,7 +102,7 @@ func TestAYearOfPassingTenantsLeavesNothingBehind(t *testing.T) {
 	harness.Slow(t)
 	file := fileFromInit(t)
 	harness.VirtualUnlessFullSize(t, func(t *testing.T) {
-		a := startOrdinaryApp(t, appShapes[2], file, harness.BySize(1, 128))
+		a := startOrdinaryApp(t, appShapes[2], file, harness.BySize(1, 64))
 		a.handlers["sleeper"] = sleepForWeeks
 		a.publish(1, "sleeper", "")
 		for round := 1; round <= 100; round++ {
@@ -112,11 +112,12 @@ func TestAYearOfPassingTenantsLeavesNothingBehind(t *testing.T) {
 				t.Logf("after %d tenants, the peak memory of NATS is %d MiB", a.published, harness.HighWaterMiB(&harness.Agent{Process: a.server.Process}))
 			}
 		}
+		const toleratedJobs = 10_000 // so few finished jobs are not worth a cleanup
 		js := a.server.JetStream()
 		harness.Eventually(t, "the finished jobs have left the stream", 20*time.Minute, func() bool {
 			time.Sleep(5 * time.Second)
 			stream, err := js.Stream(t.Context(), "FL_Q_q")
-			return err == nil && int(stream.CachedInfo().State.NumSubjects) < a.published/10
+			return err == nil && int(stream.CachedInfo().State.NumSubjects) <= toleratedJobs+1
 		})
 	})
 }

@@ -1,7 +1,10 @@
 package lanes
 
 import (
+	"context"
+
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/core/storage"
 )
 
 // maxExcess limits how many of a tenant's jobs one request asks the leader to evict.
@@ -13,9 +16,16 @@ func (p *Path) hasCredit(w *write) (ok bool) {
 	if w.rules.Share == 0 {
 		return true
 	}
+	if w.mustLeaveReserve() && p.Meter.LastSeen().FreeForNewWork() < 0 {
+		return false
+	}
 	w.permit, ok = p.Meter.Try(w.ticket.lane, w.size(), w.rules.Share)
 	return ok
 }
+
+// mustLeaveReserve reports whether the write may not use the room that is kept for the publishes of running jobs. A ring
+// needs no such room, because it evicts.
+func (w *write) mustLeaveReserve() bool { return w.rules.Share == storage.AtShare && !w.rules.Evict }
 
 // isWithinShare reports whether the write's tenant may store it. It can block. A possible duplicate is always sent,
 // because a refusal must not deny a stored job, and a ring must not evict for it.
@@ -23,10 +33,16 @@ func (p *Path) isWithinShare(w *write) (ok bool) {
 	if w.rules.Share == 0 {
 		return true
 	}
-	if w.permit, ok = p.Meter.Admit(w.ticket.lane, w.size(), w.rules.Share); ok || !p.WouldBeNew(w.msg) {
+	reason := wire.FullShare
+	if w.permit, ok = p.Meter.Admit(w.ticket.lane, w.size(), w.rules.Share); ok && w.mustLeaveReserve() {
+		hadRoom := func(s storage.Store) bool { return s.FreeForNewWork()+w.size() >= 0 } // the permit counts as used
+		reason, ok = wire.FullBytes, p.Meter.Satisfies(context.Background(), hadRoom)
+	}
+	if ok || !p.WouldBeNew(w.msg) {
 		return true
 	}
-	w.full = &wire.FullError{Reason: wire.FullShare}
+	w.permit.Done()
+	w.full = &wire.FullError{Reason: reason}
 	return false
 }
 

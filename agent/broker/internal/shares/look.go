@@ -86,15 +86,24 @@ func (m *Meter) lookUnlessUnchanged(ctx context.Context, token string, t *tenant
 // Satisfies reports whether the stream meets a condition once the admitted writes are stored. It asks NATS before it
 // says no.
 func (m *Meter) Satisfies(ctx context.Context, condition func(storage.Store) bool) bool {
-	m.mu.Lock()
-	store, inFlight := m.store, m.inFlight
-	m.mu.Unlock()
-	if add(&store.Used, inFlight.Count, inFlight.Bytes); condition(store) {
+	if condition(m.LastSeen()) {
 		return true
 	}
+	m.mu.Lock()
+	inFlight := m.inFlight
+	m.mu.Unlock()
 	v, _ := m.look(ctx, "")
 	add(&v.Used, inFlight.Count, inFlight.Bytes)
 	return condition(v.Store)
+}
+
+// LastSeen returns the stream's state as of the last look, with the writes that are in flight.
+func (m *Meter) LastSeen() storage.Store {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	store := m.store
+	add(&store.Used, m.inFlight.Count, m.inFlight.Bytes)
+	return store
 }
 
 func (m *Meter) pressureOf(held api.Amount, in storage.Store) storage.Pressure {

@@ -54,6 +54,14 @@ func (s Store) Free() api.Amount {
 	return api.Amount{Count: free(s.Limit.Count, s.Used.Count), Bytes: free(s.Limit.Bytes, s.Used.Bytes)}
 }
 
+// FreeForNewWork returns the bytes of a stream of jobs that any publish may still use. The rest is for publishes that
+// continue work. No share refuses a tenant's first job, so otherwise an import with many tenants could fill the stream,
+// and no job that publishes another one could end.
+func (s Store) FreeForNewWork() int64 {
+	const divisor, maxReserved = 32, 4 << 20
+	return s.Free().Bytes - min(max(s.Limit.Bytes, 0)/divisor, maxReserved)
+}
+
 // PressureOf returns the pressure of a tenant that holds the given amount. The tighter of the two limits decides.
 func (s Store) PressureOf(held api.Amount) Pressure {
 	ratio := func(held, used, free int64) int64 {
