@@ -35,9 +35,7 @@ const (
 // Each calls setUp for each queue, and passes the result to report. It calls report in the order of the queues, on the
 // caller's goroutine. It runs setUp concurrently only for new queues whose order of creation cannot matter.
 func (v *Survey) Each(ctx context.Context, queues []config.Queue, setUp func(config.Queue) error, report func(config.Queue, error)) {
-	for _, q := range queues { // first, because larger sizes of existing streams can take the last free byte
-		v.extendLiveQueue(ctx, q)
-	}
+	setUp = v.extendingFirst(ctx, queues, setUp)
 	independent := func(q config.Queue) bool {
 		return !v.s.Fixed && len(q.Sources) == 0 && len(q.Subscribe) == 0 && v.newAndUnsized(v.s.requiredPlans(q)...)
 	}
@@ -106,4 +104,20 @@ func nextBatchSize(n int, took time.Duration) int {
 // count.
 func (a allowance) isUnlimited() bool {
 	return a.tierExists && !a.limitsStreams() && a.unreserved == math.MaxInt64
+}
+
+// extendingFirst returns a version of setUp that extends all live queues before it changes any queue, because larger
+// sizes can take the last free byte. Queues that are up to date need not wait for the whole survey.
+func (v *Survey) extendingFirst(ctx context.Context, queues []config.Queue, setUp func(config.Queue) error) func(config.Queue) error {
+	extendAll := sync.OnceFunc(func() {
+		for _, q := range queues {
+			v.extendLiveQueue(ctx, q)
+		}
+	})
+	return func(q config.Queue) error {
+		if !v.upToDate(q) {
+			extendAll()
+		}
+		return setUp(q)
+	}
 }

@@ -123,7 +123,8 @@ func (r *Reconciler) checkStreams() {
 		}
 		r.Storage.Review(ctx, def)
 	}
-	const sizesPerCheck = 8                                                                                  // every agent retries, and a warning can stay for months
+	// Only a few sizes are tried, because every agent retries, and a warning can stay for months.
+	const sizesPerCheck = 8
 	_ = r.node.Client.Streams.RetrySizes(ctx, r.node.Group.Definitions(), r.bucketSettings(), sizesPerCheck) // the status has the same warnings
 }
 
