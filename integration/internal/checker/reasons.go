@@ -59,12 +59,15 @@ func describeUnexplained(j api.Job, ofTenant []api.HeldBack, status api.QueueSta
 		return because == paused && status.Paused || slices.ContainsFunc(ofTenant, func(h api.HeldBack) bool { return h.Because == because })
 	}
 	queueAgrees := slices.ContainsFunc(status.HeldBack, func(h api.HeldBack) bool { return tenantNames(h.Because) })
+	// A lookup reads the job, and prefers its paused kind or its lock to other reasons. The leader learns those only when
+	// the job's turn comes. Until then, the tenant names what keeps that turn from coming.
+	awaitsTurn := j.HeldBack != nil && (j.HeldBack.Kind != "" || j.HeldBack.Lock != "") && len(ofTenant) > 0
 	switch {
 	case j.State != api.JobWaiting:
 		return ""
 	case j.HeldBack == nil:
 		return describe(j) + " names no reason"
-	case !tenantNames(j.HeldBack.Because) && (j.HeldBack.Kind == "" || !tenantNames(api.HeldByLock)):
+	case !tenantNames(j.HeldBack.Because) && !awaitsTurn:
 		return fmt.Sprintf("%s says %q, but its tenant says %+v", describe(j), j.HeldBack.Says, ofTenant)
 	case !queueAgrees && !tenantNames(paused):
 		return fmt.Sprintf("%s says %q, but the queue says %+v", describe(j), j.HeldBack.Says, status.HeldBack)
