@@ -79,7 +79,7 @@ var storageTrials = []struct {
 		}
 		q.publishBusy(200, "")
 		q.flood(func() { q.work(handle, q.isHeldBack) })
-		q.wantAtShare(api.StoreSteps, 5, "step_bytes")
+		q.wantAtShare(api.StoreSteps, 20, "step_bytes")
 		q.publishQuiet()
 		q.work(handle, ran("quiet", quietTries))
 	}},
