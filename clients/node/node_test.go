@@ -17,8 +17,7 @@ func TestNode(t *testing.T) {
 	if _, err := exec.LookPath("node"); err != nil {
 		t.Skip(err)
 	}
-	// The timeout only ends a hang. Node 20 applies it to a whole file, and the longest takes a minute on a busy machine.
-	cmd := testbinary.Adopt(exec.CommandContext(t.Context(), "node", "--test", "--test-timeout=180000"))
+	cmd := testbinary.Adopt(exec.CommandContext(t.Context(), "node", "--test", "--test-timeout=60000"))
 	cmd.Args = append(cmd.Args, longtest.Size("--test-concurrency=4", "--test-concurrency=2")) // The tests wait half of the time.
 	cmd.Args = append(cmd.Args, longtest.Files(t, "test/*.test.*js", longFiles...)...)
 	cmd.Env = append(os.Environ(), testbinary.NoExtraCertificates)
