@@ -59,9 +59,9 @@ func describeUnexplained(j api.Job, ofTenant []api.HeldBack, status api.QueueSta
 		return because == paused && status.Paused || slices.ContainsFunc(ofTenant, func(h api.HeldBack) bool { return h.Because == because })
 	}
 	queueAgrees := slices.ContainsFunc(status.HeldBack, func(h api.HeldBack) bool { return tenantNames(h.Because) })
-	// A lookup reads the job, and prefers its paused kind or its lock to other reasons. The leader learns those only when
-	// the job's turn comes. Until then, the tenant names what keeps that turn from coming.
-	awaitsTurn := j.HeldBack != nil && (j.HeldBack.Kind != "" || j.HeldBack.Lock != "") && len(ofTenant) > 0
+	// A lookup reads the job, and prefers its paused kind to other reasons. The leader checks the kind only when the job's
+	// turn comes. Until then, the tenant names the lock or the order that the job waits for.
+	awaitsTurn := j.HeldBack != nil && j.HeldBack.Kind != "" && (tenantNames(api.HeldByLock) || tenantNames("ordered"))
 	switch {
 	case j.State != api.JobWaiting:
 		return ""
