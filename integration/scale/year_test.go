@@ -56,14 +56,24 @@ var yearRows = []struct {
 // quickRows lists the rows that the quick run tries, each with one shape.
 var quickRows = []string{"0.5% die", "50,000 back off", "an import publishes follow-ups", "approvals fill the steps", "100 slots"}
 
+// shapesToTry returns the shapes of app for a row. At full size, that is the one that needs the most memory.
+func shapesToTry(row int) []appShape {
+	switch {
+	case harness.AtFullSize():
+		return appShapes[2:3]
+	case longtest.Enabled():
+		return appShapes
+	}
+	return []appShape{appShapes[row%len(appShapes)]}
+}
+
 func TestAYearWithoutAnOperator(t *testing.T) {
 	file, scale := fileFromInit(t), harness.BySize(1, 256)
 	for i, row := range yearRows {
 		if !longtest.Enabled() && !slices.Contains(quickRows, row.name) {
 			continue
 		}
-		for j := range longtest.Size(1, len(appShapes)) {
-			shape := appShapes[(i+j)%len(appShapes)]
+		for _, shape := range shapesToTry(i) {
 			t.Run(row.name+"/"+shape.name, func(t *testing.T) {
 				harness.VirtualUnlessFullSize(t, func(t *testing.T) {
 					a := startOrdinaryApp(t, shape, file, scale)
@@ -80,7 +90,7 @@ func TestAYearWithoutAnOperator(t *testing.T) {
 // That file has no ring, so the jobs that find no room among the dead letters must stay in their queue.
 func TestAYearWithAnOlderFileFromInit(t *testing.T) {
 	file := harness.ReadText(t, "testdata/init-0.7.0.yaml")
-	for _, shape := range appShapes[:longtest.Size(1, 3)] {
+	for _, shape := range appShapes[:harness.BySize(1, longtest.Size(1, 3))] {
 		t.Run(shape.name, func(t *testing.T) {
 			harness.VirtualUnlessFullSize(t, func(t *testing.T) {
 				a := startOrdinaryApp(t, shape, file, harness.BySize(1, 64))
