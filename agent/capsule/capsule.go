@@ -172,6 +172,7 @@ type pull struct {
 	timedOut       bool // noWait, and the deadline passed before all queues had replied
 	mayAwaitLease  bool // noWait, and the capsule was not asking for a lease when it arrived
 	settled        bool // the settlements sent with it are done, or have timed out
+	acksQueued     bool // see Request.Acks
 	ended          bool
 	answer         chan<- []*broker.Message
 }
@@ -228,7 +229,7 @@ func (c *Capsule) update(change func(now time.Time)) {
 //     set.
 func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error) {
 	answer := make(chan []*broker.Message, 1)
-	p := &pull{max: max(r.Max, 1), worker: r.Worker, noWait: r.Wait <= 0, settled: r.After == nil, answer: answer}
+	p := &pull{max: max(r.Max, 1), worker: r.Worker, noWait: r.Wait <= 0, settled: r.After == nil, acksQueued: r.Acks != nil, answer: answer}
 	stopped := false
 	c.update(func(now time.Time) {
 		if stopped = c.stopped; stopped {
@@ -241,10 +242,16 @@ func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error
 				s.skipUntil = time.Time{} // poll even the queues that were just empty
 			}
 		}
+		if p.acksQueued {
+			c.pollConstrained()
+		}
 		c.lastActive = now
 		c.pulls = append(c.pulls, p)
 		c.declare(&r)
 	})
+	if r.Acks != nil {
+		r.Acks.Flush()
+	}
 	if stopped {
 		return nil, ErrStopped
 	}
@@ -260,11 +267,7 @@ func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error
 			after = nil
 			c.update(func(time.Time) {
 				p.settled = true
-				for _, s := range c.sources {
-					if !s.unconstrained {
-						s.skipUntil = time.Time{}
-					}
-				}
+				c.pollConstrained()
 			})
 		case <-ctx.Done():
 			c.update(func(time.Time) { c.finishPull(p) })
@@ -272,6 +275,15 @@ func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error
 				return got, nil
 			}
 			return nil, ctx.Err()
+		}
+	}
+}
+
+// pollConstrained lets the capsule poll the queues in which a settlement may have made a job available.
+func (c *Capsule) pollConstrained() {
+	for _, s := range c.sources {
+		if !s.unconstrained {
+			s.skipUntil = time.Time{}
 		}
 	}
 }

@@ -174,7 +174,7 @@ func (c *Capsule) Status() Status {
 	defer c.mu.Unlock()
 	now := time.Now()
 	s := Status{CapsuleStatus: api.CapsuleStatus{
-		Name: c.o.Name, Concurrency: c.concurrency, Pulls: len(c.pulls), Credit: c.currentOffer(c.emptying, now).credit, InFlight: c.inFlight(), Delivered: c.delivered,
+		Name: c.o.Name, Concurrency: c.concurrency, Pulls: len(c.pulls), Credit: c.currentOffer(c.emptying, now).credit, InFlight: c.reportedInFlight(), Delivered: c.delivered,
 		Takes: c.takes, EmptyTakes: c.emptyTakes, Demand: c.hasDemand(now), Limited: c.limitedLocked(now), Failing: c.failsJobs() && c.hasDemand(now),
 	}, Isolating: c.isolating(now)}
 	if c.failing.suspended(now) {

@@ -363,3 +363,12 @@ func TestStop(t *testing.T) {
 		}
 	})
 }
+
+func TestAPullWithJobsDoesNotWaitForLaterOnes(t *testing.T) {
+	runWithRig(t, 10, []string{"a"}, func(r *rig) {
+		r.publish("a", 1)
+		r.set("a", func(s *fakeSeat) { s.after = func() { r.publish("a", 2) } })
+		r.want("the first pull", r.pull(5, time.Second), "a1 ")
+		r.want("the second pull", r.pull(5, time.Second), "a2 ")
+	})
+}

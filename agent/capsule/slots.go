@@ -34,18 +34,29 @@ func (c *Capsule) inFlight() (n int) {
 	return n
 }
 
+// busySlots is like inFlight, but leaves out the jobs whose acks are on their way to the leader.
+func (c *Capsule) busySlots() (n int) {
+	for _, s := range c.sources {
+		n += s.load.Busy()
+	}
+	return n
+}
+
+// reportedInFlight counts a job until its ack is confirmed, or until the next job has taken its slot.
+func (c *Capsule) reportedInFlight() int { return max(c.busySlots(), min(c.inFlight(), c.concurrency)) }
+
 // currentOffer returns how many jobs the pending pulls can accept now, within the capsule's concurrency limit. It
 // leaves out workers that are running a job in isolation, and workers that another capsule has reserved. The emptying
 // argument is a worker that must become idle, or nil. That worker is left out too while it has jobs.
 func (c *Capsule) currentOffer(emptying *inflight.Worker, now time.Time) offer {
 	o := offer{accepts: queue.AcceptsShared}
-	free := max(c.concurrency-c.inFlight(), 0)
+	free := max(c.concurrency-c.busySlots(), 0)
 	for _, p := range c.pulls {
 		want, has := p.max-len(p.messages), p.worker.Occupancy()
 		if p.worker.ClosedTo(c, now) || p.worker == emptying && has.Jobs > 0 {
 			continue
 		}
-		if !p.settled && free-o.credit < want {
+		if !p.settled && !p.acksQueued && free-o.credit < want {
 			continue // its own settlements are about to free the slots that it needs
 		}
 		if p.settled {
@@ -154,7 +165,7 @@ func (c *Capsule) rank(p *pull) int {
 	switch {
 	case p.worker != nil && p.worker == c.emptying:
 		return rankEmptying
-	case p.settled:
+	case p.settled || p.acksQueued:
 		return rankSettled
 	}
 	return rankSettling

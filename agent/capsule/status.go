@@ -25,6 +25,9 @@ type Request struct {
 	// After, if not nil, is closed when the settlements that were sent with the pull are done. The capsule waits for it
 	// only if those settlements could affect which jobs it gets.
 	After <-chan struct{}
+	// Acks is not nil if all those settlements are acks that are queued ahead of any later take. The capsule flushes
+	// them once it has had the chance to add its take, so that both share a journal record.
+	Acks interface{ Flush() }
 	// Worker tracks the jobs that the pull's worker process is running. It is nil if the pull has no session.
 	Worker *inflight.Worker
 	// Slots is how many jobs the pull's session can run at once, or 0 to keep the previous value. It applies until the

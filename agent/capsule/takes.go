@@ -66,8 +66,12 @@ func (c *Capsule) shouldPoll(s *source, now time.Time) bool {
 // awaitsSettlements reports whether the capsule must delay polling queue s until the job results (settlements) that
 // came with the pending pulls have been applied. Those results might unblock a job that should be delivered first.
 // For the same reason, the capsule waits for the jobs that it has returned to s.
+//
+// Queued acks reach the leader before a take does, so only crash isolation waits for them, to see which workers are idle.
 func (c *Capsule) awaitsSettlements(s *source, now time.Time) bool {
-	return s.returns.pending(now) || !s.unconstrained && !s.def.SingleActiveConsumer && !c.allSettled()
+	mustFinishFirst := func(p *pull) bool { return !p.settled && (!p.acksQueued || s.advice != queue.NoAdvice) }
+	dependsOnSettlements := !s.unconstrained && !s.def.SingleActiveConsumer
+	return s.returns.pending(now) || dependsOnSettlements && slices.ContainsFunc(c.pulls, mustFinishFirst)
 }
 
 // mayOverlap reports whether the capsule can send queue s a second request for jobs while the first is still in flight.
@@ -122,11 +126,24 @@ func (c *Capsule) sendTake(s *source, o offer, now time.Time) {
 			}
 			if s.returns.sent == returned {
 				c.assign(s, messages, now)
+				if r.State == leader.Dry && s.wakeups != wakeups {
+					c.finishStartedPulls()
+				}
 			} else { // these jobs would overtake those that were returned while this take was in flight
 				c.returnJobs(s, messages, now)
 			}
 		})
 	})
+}
+
+// finishStartedPulls answers the pulls that have a job. It is called if a take has emptied its queue, but new jobs have
+// arrived since. Fetching those would take another journal write, during which yet more could arrive.
+func (c *Capsule) finishStartedPulls() {
+	for _, p := range slices.Clone(c.pulls) {
+		if len(p.messages) > 0 {
+			c.finishPull(p)
+		}
+	}
 }
 
 // recordTakeResult processes a leader's reply to a request for jobs. It updates the counters and the state of queue s,

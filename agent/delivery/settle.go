@@ -7,7 +7,6 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
-	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
@@ -21,12 +20,6 @@ type settleCall struct {
 	progress []progress
 	returns  []pendingReturn
 	foreign  []foreignSettlement
-}
-
-// ack pairs a delivery with the app's report that the job has succeeded.
-type ack struct {
-	*entry
-	settlement *Settlement
 }
 
 // progress is the progress report that came with a lease extension. An empty value means that there was none.
@@ -63,6 +56,15 @@ func (b *Book) RejectDamaged(ctx context.Context, d *Delivery, reason string) {
 // once. The returned channel is closed when every report has its status. The returned function waits for the statuses
 // like Settle, but for at most the given duration.
 func (b *Book) Begin(list []Settlement) (done <-chan struct{}, results func(context.Context, time.Duration) []api.SettleResult) {
+	done, results, acks := b.BeginForPull(list)
+	acks.Flush()
+	return done, results
+}
+
+// BeginForPull is like [Book.Begin], for the reports that come with a pull. If only ordinary acks have to go to the
+// leaders, it frees their slots and queues them, so that the pull's take can travel with them. The caller must then
+// flush them. Otherwise the last result is nil.
+func (b *Book) BeginForPull(list []Settlement) (done <-chan struct{}, results func(context.Context, time.Duration) []api.SettleResult, queued *QueuedAcks) {
 	c := &settleCall{results: make([]api.SettleResult, len(list)), pending: 1, done: make(chan struct{})}
 	b.mu.Lock()
 	now := b.now()
@@ -71,16 +73,10 @@ func (b *Book) Begin(list []Settlement) (done <-chan struct{}, results func(cont
 		b.beginLocked(waiter{c, i}, &list[i], now)
 	}
 	b.returnJobsLocked(c.returns)
+	onlyAcks := c.pending == 1+len(c.acks) && len(c.returns) == 0
 	b.mu.Unlock()
 
-	for rest := c.acks; len(rest) > 0; {
-		n := 1
-		for n < min(len(rest), leader.MaxSettle) && rest[n].canBatchWith(rest[0]) {
-			n++
-		}
-		b.sendAcks(rest[:n])
-		rest = rest[n:]
-	}
+	queued = b.startAcks(c.acks, onlyAcks)
 	b.reportProgress(c.progress...)
 	for _, o := range c.foreign {
 		b.settleForeign(o)
@@ -99,7 +95,7 @@ func (b *Book) Begin(list []Settlement) (done <-chan struct{}, results func(cont
 		case <-ctx.Done():
 		}
 		return b.partialResults(c)
-	}
+	}, queued
 }
 
 // beginLocked starts applying one settlement, which is an app's report about a job, such as an ack. If the status is
@@ -199,52 +195,6 @@ func (b *Book) nackLocked(w waiter, e *entry, s *Settlement, now instant) {
 	}
 	ret.fromApp = true
 	w.c.returns = append(w.c.returns, ret)
-}
-
-// canBatchWith reports whether two acks can be sent to the leader in one request. They must have the same owner and
-// queue, and neither an output nor an error.
-func (a ack) canBatchWith(o ack) bool {
-	return a.owner == o.owner && a.m.Queue == o.m.Queue && a.isPlain() && o.isPlain()
-}
-
-func (a ack) isPlain() bool { return a.settlement.output == "" && !a.settlement.acksFailure() }
-
-// sendAcks sends a batch of acks to the queue's leader. When the leader replies, it frees the jobs' slots and passes
-// each status to the waiting app. All acks must have the same queue and Owner.
-func (b *Book) sendAcks(acks []ack) {
-	messages := make([]*broker.Message, len(acks))
-	how := make([]queue.Settlement, len(acks))
-	for i, a := range acks {
-		messages[i], how[i] = a.m, a.settlement.toQueueSettlement()
-	}
-	b.leaders.Finish(messages, how, func(answers []api.Status) {
-		countsAs, result := Acked, queue.Ack
-		if acks[0].settlement.acksFailure() { // such an ack is alone in its batch
-			countsAs, result = Nacked, queue.Nack
-			if owner, counts := acks[0].owner.(failureCounter); counts && answers[0] != api.StatusCancelled {
-				owner.Failed(messages[0], result)
-			}
-		}
-		// Release the slots first. A pull that carried these acks continues once they are answered, and may need the
-		// slots.
-		acks[0].owner.Released(messages[0].Queue, len(acks), result)
-		for i, e := range acks {
-			ended, took := finalResult(countsAs, answers[i]), b.durationsOf(e.entry)
-			took.AckedFailure = ended == Nacked
-			b.observer.Ended(e.m, ended, took)
-		}
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		now := b.now()
-		b.decrementInFlightLocked(len(acks)) // before answering, so that callers no longer see the jobs in flight
-		for i, e := range acks {
-			if answers[i] == api.StatusOK {
-				b.counts.Acked++
-				e.session.countLocked(countsAs)
-			}
-			b.completeSettlementLocked(e.entry, answers[i], now)
-		}
-	})
 }
 
 // completeSettlementLocked ends a delivery once the queue's leader has replied to the app's result (such as an ack)

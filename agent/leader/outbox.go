@@ -143,14 +143,19 @@ func (m *Member) flushUpTo(flights int) {
 		if m.Leads() && n == &m.outbox.acks { // a request to the local leader is just a function call
 			most = max(most, MaxSettle)
 		}
-		// A leader in this process may answer synchronously that it is not ready, which puts the calls back. left keeps
-		// the loop from sending them again.
-		for left := len(n.waiting); left > 0 && len(n.waiting) > 0 && n.inFlight < most && !m.closed; {
-			calls, list := n.popBatch(m.w.MaxPayload() - requestBytes)
-			n.inFlight++
-			left -= len(calls)
-			m.ask(Request{Settle: list}, func(a *Answer) { m.handleSettleAnswer(n, calls, len(list), a) }, nil)
-		}
+		m.flushLane(n, most)
+	}
+}
+
+// flushLane sends the lane's job results, until none is left or the lane has that many requests in flight.
+func (m *Member) flushLane(n *lane, flights int) {
+	// A leader in this process may answer synchronously that it is not ready, which puts the calls back. left keeps
+	// the loop from sending them again.
+	for left := len(n.waiting); left > 0 && len(n.waiting) > 0 && n.inFlight < flights && !m.closed; {
+		calls, list := n.popBatch(m.w.MaxPayload() - requestBytes)
+		n.inFlight++
+		left -= len(calls)
+		m.ask(Request{Settle: list}, func(a *Answer) { m.handleSettleAnswer(n, calls, len(list), a) }, nil)
 	}
 }
 

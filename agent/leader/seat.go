@@ -41,6 +41,9 @@ func Sit(loop *loop.Loop, o Options) *Seat {
 // Post schedules f to run on the member's goroutine. After Close it does nothing, and returns false.
 func (s *Seat) Post(f func(*Member)) bool { return s.loop.Post(func() { f(s.m) }) }
 
+// Leave is like Post, but does not wake the member's goroutine. So f runs together with the next function that is posted.
+func (s *Seat) Leave(f func(*Member)) { s.loop.Leave(func() { f(s.m) }) }
+
 // Take requests jobs from the leader, by calling [Member.Take] on the member's goroutine.
 func (s *Seat) Take(t Take, done func(TakeResult)) {
 	s.Post(func(m *Member) { m.Take(t, done) })

@@ -62,6 +62,7 @@ func (l *idlePeriod) covers(t Take, now time.Time, beat time.Duration) bool {
 // If the queue is empty, the leader does not wait for a new job to be published, unless t.Park allows it to. After a
 // result with the state [Dry] (the queue is empty), Options.Work is called when there is work again.
 func (m *Member) Take(t Take, done func(TakeResult)) {
+	m.flushLane(&m.outbox.acks, MaxSettle) // the leader must decide with the room that these acks free
 	m.lastTakeNo++
 	sent := m.w.Now()
 	t.No, t.After = m.lastTakeNo, m.lastStored

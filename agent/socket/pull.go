@@ -105,9 +105,13 @@ func (x *exchange) handlePull() (any, error) {
 // t.awaitSettlements to a function that waits for them for at most settleTimeout. The results reach the queue's leader
 // before the request for more jobs, so the leader can store both in one journal record.
 func (x *exchange) startSettlements(t *pullParams, list []delivery.Settlement) {
-	done, results := x.Book.Begin(list)
+	done, results, acks := x.Book.BeginForPull(list)
 	t.request.After = done
+	if acks != nil {
+		t.request.Acks = acks
+	}
 	t.awaitSettlements = sync.OnceValue(func() []api.SettleResult {
+		acks.Flush() // the pull may not have reached its capsule
 		ok := func(r api.SettleResult) bool { return r.Status == api.StatusOK }
 		return slices.DeleteFunc(results(x.workCtx, x.limits.settleTimeout), ok)
 	})
@@ -152,6 +156,9 @@ func (x *exchange) fetch(t *pullParams) ([]*broker.Message, delivery.Owner, erro
 		defer context.AfterFunc(t.session.Context, cancel)()
 	}
 	if x.state() == api.StateDraining {
+		if t.request.Acks != nil {
+			t.request.Acks.Flush()
+		}
 		pause, over := context.WithTimeout(ctx, min(t.request.Wait, drainPause))
 		defer over()
 		<-pause.Done()

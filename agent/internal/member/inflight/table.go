@@ -17,6 +17,7 @@ type Job struct {
 	settling bool // its settlement is in flight, and the response will give the outcome
 	local    bool // only this agent still counts its slot; an older leader frees a cancelled job's slot at once
 	revoked  atomic.Bool
+	vacated  atomic.Bool
 	load     *Load   // nil until it is assigned
 	worker   *Worker // nil without a session
 }
@@ -36,7 +37,16 @@ func (j *Job) Assign(load *Load, w *Worker) bool {
 	}
 	j.load, j.worker = load, w
 	load.jobs.Add(1)
+	load.busy.Add(1)
 	return true
+}
+
+// Vacate records that the job's handler has ended, so that its capsule can fetch the next job. Any goroutine may call
+// it, also with a nil job.
+func (j *Job) Vacate() {
+	if j != nil && j.load != nil && !j.vacated.Swap(true) {
+		j.load.busy.Add(-1)
+	}
 }
 
 // Table holds one queue's jobs that are in flight at this agent. The zero value is empty.
@@ -140,7 +150,7 @@ func (t *Table) put(seq uint64, j *Job) {
 }
 
 // remove deletes the job with the given sequence from the table, and subtracts it from the job counts of its [Load] and
-// its [Worker]. No other function frees a slot.
+// its [Worker]. Apart from [Job.Vacate], no other function frees a slot.
 func (t *Table) remove(seq uint64) {
 	j := t.jobs[seq]
 	if j == nil {
@@ -149,6 +159,7 @@ func (t *Table) remove(seq uint64) {
 	delete(t.jobs, seq)
 	if j.load != nil {
 		j.worker.release(j.risk)
+		j.Vacate()
 		j.load.jobs.Add(-1)
 	}
 }

@@ -10,7 +10,10 @@ import (
 
 // Load is a counter of jobs in flight. A job counts from the call of [Job.Assign] until it leaves its [Table]. The zero
 // value is ready to use.
-type Load struct{ jobs atomic.Int64 }
+type Load struct{ jobs, busy atomic.Int64 }
+
+// Busy is like [Load.Jobs], but leaves out the jobs for which [Job.Vacate] was called.
+func (l *Load) Busy() int { return int(l.busy.Load()) }
 
 // Jobs returns the number of in-flight jobs that count in this load.
 func (l *Load) Jobs() int { return int(l.jobs.Load()) }

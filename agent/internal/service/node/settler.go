@@ -18,9 +18,9 @@ const maxOutputDepth = 1000
 // settler passes the results of deliveries to the leaders of their queues. It implements [delivery.Leaders].
 type settler struct{ node *Node }
 
-// settle sends the results of several jobs to their queue's leader; list[i] is the result of messages[i]. All jobs must
-// belong to one queue. The callback receives one status for each job.
-func (st settler) settle(messages []*broker.Message, list []queue.Settlement, done func([]api.Status)) {
+// Queue queues the results of several jobs for their queue's leader; list[i] is the result of messages[i]. All jobs must
+// belong to one queue. The results are sent with the next take, or by Flush. The callback receives one status for each job.
+func (st settler) Queue(messages []*broker.Message, list []queue.Settlement, done func([]api.Status)) {
 	s := st.node.Member(messages[0].Queue)
 	if s == nil {
 		done(slices.Repeat([]api.Status{api.StatusUnknown}, len(messages)))
@@ -33,7 +33,20 @@ func (st settler) settle(messages []*broker.Message, list []queue.Settlement, do
 			st.boundOutput(m, settlement)
 		}
 	}
-	s.Post(func(m *leader.Member) { m.Settle(list, done) })
+	s.Leave(func(m *leader.Member) { m.Settle(list, done) })
+}
+
+// Flush sends the queued results of the named queue.
+func (st settler) Flush(queueName string) {
+	if s := st.node.Member(queueName); s != nil {
+		s.Post(func(*leader.Member) {})
+	}
+}
+
+// settle is like Queue, but sends the results at once.
+func (st settler) settle(messages []*broker.Message, list []queue.Settlement, done func([]api.Status)) {
+	st.Queue(messages, list, done)
+	st.Flush(messages[0].Queue)
 }
 
 func tokenOf(m *broker.Message) journal.Delivery { return journal.Delivery{Boot: m.Boot, Take: m.Take} }
