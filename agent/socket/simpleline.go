@@ -7,15 +7,15 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// maxSimpleLineBytes is the longest line that readSimple accepts. gjson validates recursively, and a line this short
-// cannot nest deeper than encoding/json allows.
-const maxSimpleLineBytes = 16 << 10
+// maxSimpleDepth limits the nesting of the lines that readSimple accepts. gjson validates recursively, and must not accept
+// a line that nests deeper than encoding/json allows.
+const maxSimpleDepth = 8 << 10
 
 // readSimple is a fast path that parses a short batch line with only common fields, much more cheaply than
 // encoding/json. The parsed fields share memory with the input. For every other line it returns false, and leaves it to
 // encoding/json to decide whether the line is valid.
 func (m *lineFields) readSimple(text []byte) bool {
-	if len(text) == 0 || len(text) > maxSimpleLineBytes || text[0] != '{' || !gjson.ValidBytes(text) {
+	if len(text) == 0 || mayNestDeeply(text) || text[0] != '{' || !gjson.ValidBytes(text) {
 		return false
 	}
 	plain := true
@@ -27,6 +27,11 @@ func (m *lineFields) readSimple(text []byte) bool {
 		return plain
 	})
 	return plain
+}
+
+// mayNestDeeply reports whether a line has enough bytes and brackets to be valid JSON that exceeds maxSimpleDepth.
+func mayNestDeeply(text []byte) bool {
+	return len(text) > 2*maxSimpleDepth && bytes.Count(text, []byte("["))+bytes.Count(text, []byte("{")) > maxSimpleDepth
 }
 
 func (m *lineFields) simpleField(name string) *json.RawMessage {

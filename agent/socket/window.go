@@ -15,9 +15,10 @@ const (
 	minWindow     = 8
 	initialWindow = 64
 	maxWindow     = 1024
-	// maxGroupedLines limits the in-flight lines that share disk syncs. It has room for one full group. It is no larger
-	// because the lines are stored one by one if their group fails, and other publishes to the queue wait behind them.
-	maxGroupedLines = maxWindow
+	// maxGroupedLines limits the in-flight lines that share disk syncs. It has room for two full groups, so that the agent
+	// parses one while the server stores the other. It is no larger because the lines are stored one by one if their
+	// group fails, and other publishes to the queue wait behind them.
+	maxGroupedLines = 2 * maxWindow
 	// slowLineThreshold is the publish latency above which the window shrinks. The window at most doubles in a round
 	// trip, so the slowest line takes about twice this long, which is half of the publish timeout.
 	slowLineThreshold = wire.AnswerWait / 4

@@ -58,13 +58,13 @@ func (w *Wire) AbandonGroup(id, subject string, done func(error)) {
 }
 
 // WriteGroup writes up to 1,000 messages as one atomic batch with the given id, and does not retry. The stream must
-// allow atomic batches.
+// allow atomic batches. The timeout grows with the size of the whole batch; see [Wait].
 //
 // done is called once and must not block. It receives the sequence of the last message, and the other messages have the
 // sequences directly before that one. After any error except [ErrOutcomeUnknown], nothing was stored, provided that the
 // server syncs every write.
 func (w *Wire) WriteGroup(group string, list []*nats.Msg, done func(last uint64, err error)) {
-	id := []string{group}
+	id, sentBytes := []string{group}, 0
 	member := &nats.Msg{Header: nats.Header{}} // sending copies the message, so it can be reused
 	for i, m := range list {
 		clear(member.Header)
@@ -74,14 +74,16 @@ func (w *Wire) WriteGroup(group string, list []*nats.Msg, done func(last uint64,
 		if i == len(list)-1 {
 			break
 		}
-		w.SawSize(Size(member) + len(member.Subject))
+		size := Size(member) + len(member.Subject)
+		sentBytes += size
+		w.SawSize(size)
 		if err := w.NC.PublishMsg(member); err != nil {
 			done(0, ErrUnavailable)
 			return
 		}
 	}
 	member.Header[batchCommitHeader] = []string{"1"}
-	w.Write(member, func(ack PubAck, err error) {
+	w.writeBehind(sentBytes, member, func(ack PubAck, err error) {
 		switch {
 		case ack.Error != nil && ack.Error.ErrCode == codeDuplicateInBatch:
 			err = ErrDuplicateInGroup

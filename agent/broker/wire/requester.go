@@ -28,10 +28,11 @@ type Requester struct {
 
 // request is a request that is queued or in flight.
 type request struct {
-	msg      *nats.Msg
-	done     func(answer *nats.Msg, err error)
-	deadline time.Time
-	refused  error // if set, the error to report at the deadline
+	msg        *nats.Msg
+	done       func(answer *nats.Msg, err error)
+	bytesAhead int // of the messages that the server must receive before it can answer this one
+	deadline   time.Time
+	refused    error // if set, the error to report at the deadline
 }
 
 func newRequester(nc *Conn, limit int, timeout time.Duration) (*Requester, error) {
@@ -49,14 +50,17 @@ func newRequester(nc *Conn, limit int, timeout time.Duration) (*Requester, error
 // returns, and must not block. It receives the reply or an error. The error wraps [ErrUnavailable] if m was not sent,
 // was denied or had no responders. It is [ErrOutcomeUnknown] if m was sent but not answered, and [ErrClosed] if the
 // Wire was already closed.
-func (r *Requester) Do(m *nats.Msg, done func(*nats.Msg, error)) {
+func (r *Requester) Do(m *nats.Msg, done func(*nats.Msg, error)) { r.doBehind(0, m, done) }
+
+// doBehind is like Do, but its timeout also allows for the transfer of that many bytes before m.
+func (r *Requester) doBehind(bytesAhead int, m *nats.Msg, done func(*nats.Msg, error)) {
 	r.mu.Lock()
 	if r.closed {
 		r.mu.Unlock()
 		done(nil, ErrClosed)
 		return
 	}
-	c, failed := &request{msg: m, done: done}, false
+	c, failed := &request{msg: m, done: done, bytesAhead: bytesAhead}, false
 	if len(r.inFlight) < r.limit { // a free slot implies that the queue is empty
 		failed = !r.sendLocked(c)
 	} else {
@@ -72,7 +76,7 @@ func (r *Requester) Do(m *nats.Msg, done func(*nats.Msg, error)) {
 // is acceptable, because it normally only writes to the buffer of nats.go. If that is full, package dialer limits the wait.
 func (r *Requester) sendLocked(c *request) (sent bool) {
 	r.serial++
-	c.deadline = time.Now().Add(r.timeout + Wait(int64(len(c.msg.Data))) - AnswerWait)
+	c.deadline = time.Now().Add(r.timeout + Wait(int64(c.bytesAhead+len(c.msg.Data))) - AnswerWait)
 	var digits [13]byte // enough for any serial, and on the stack
 	c.msg.Reply = r.prefix + string(strconv.AppendUint(digits[:0], r.serial, 36))
 	if err := r.nc.PublishMsg(c.msg); err != nil {
@@ -146,7 +150,8 @@ func (r *Requester) expire() {
 	}
 	failed := r.sendQueuedLocked()
 	if len(r.inFlight) > 0 && !r.closed {
-		r.expiryTimer.Reset(max(next, 10*time.Millisecond))
+		// A small request that is sent later can be due before a large one.
+		r.expiryTimer.Reset(max(min(next, r.timeout), 10*time.Millisecond))
 	} else {
 		r.expiryTimer = nil
 	}

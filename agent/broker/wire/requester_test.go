@@ -198,3 +198,16 @@ func TestRequesterClose(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestTheTimeoutOfAGroupGrowsWithItsSize(t *testing.T) {
+	nc := connect(t)
+	newEcho(t, nc, "echo")
+	w, began := newWire(t, nc), time.Now()
+	group := slices.Repeat([]*nats.Msg{{Subject: "echo", Data: make([]byte, 64<<10)}}, 64)
+	w.WriteGroup(NewGroupID(), group, func(uint64, error) {})
+	w.Writes.mu.Lock()
+	defer w.Writes.mu.Unlock()
+	if timeout := w.Writes.inFlight[w.Writes.serial].deadline.Sub(began); timeout < 5*time.Second {
+		t.Errorf("a group of 4 MiB times out after %v", timeout)
+	}
+}

@@ -26,7 +26,7 @@ type burst struct {
 func (b *burst) add(x *write, p *sizer) {
 	b.writes++
 	b.bytes += wire.Size(x.msg)
-	if !x.More || !p.grouping() || b.writes >= p.maxGroupSize() || b.bytes >= groupBytes {
+	if !x.More || !p.grouping() || b.writes >= p.maxGroupSize() || b.bytes >= p.maxGroupBytes() {
 		b.end()
 	}
 }

@@ -102,3 +102,19 @@ func TestAFewCallersNeverPayMoreThanASyncEach(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupsOfLargeJobsGrowOnlyOnAFastLink(t *testing.T) {
+	const size = 16_000
+	for perByte, wantBytes := range map[time.Duration]int{10 * time.Nanosecond: 4 << 20, time.Microsecond: 512 << 10} {
+		p := measuredPublisher(slowDisk)
+		p.perByte = perByte
+		p.request(1000, size, false)
+		largest := 0
+		for _, g := range p.groups[1:] {
+			largest = max(largest, len(g)*size)
+		}
+		if largest > wantBytes || largest < wantBytes*9/10 {
+			t.Errorf("with %v for each byte, the largest group has %d bytes, want nearly %d", perByte, largest, wantBytes)
+		}
+	}
+}

@@ -17,10 +17,12 @@ const (
 	// messages in a separate store. In nats-server 2.15.3, these are five fsyncs and two writes with O_SYNC.
 	groupCost  = 3 * time.Millisecond
 	groupSyncs = 7
-	// groupWrites is the server's default limit on the messages in a group. groupBytes limits a group's size to what a
-	// slow link can carry before the answer times out.
+	// groupWrites is the server's default limit on the messages in a group.
 	groupWrites = 1000
-	groupBytes  = 512 << 10
+	// A group's size is limited to slowLinkBytes, or up to groupBytes on a link that has proven fast. The agent's acks
+	// and heartbeats share the connection, and would time out behind a large group on a slow link.
+	slowLinkBytes = 512 << 10
+	groupBytes    = 4 << 20
 	// recoverySingles is how many single writes may be in flight while groups are avoided, provided that answers arrive
 	// quickly.
 	recoverySingles = 16
@@ -61,11 +63,12 @@ func EstimateSyncTime(stored []time.Time, size int) time.Duration {
 // in flight. The zero value has no measurement of the disk, and forms no groups.
 type sizer struct {
 	Disk
-	known    bool // a measurement has succeeded
-	clean    int  // about how many consecutive writes were stored; a group has at most half as many
-	unstored int  // consecutive writes that stored nothing
-	found    int  // consecutive resent writes that their unanswered group had already stored
-	quick    int  // consecutive single writes that were answered within slowAnswer
+	known     bool // a measurement has succeeded
+	clean     int  // about how many consecutive writes were stored; a group has at most half as many
+	unstored  int  // consecutive writes that stored nothing
+	found     int  // consecutive resent writes that their unanswered group had already stored
+	quick     int  // consecutive single writes that were answered within slowAnswer
+	linkBytes int  // what the server would store within slowAnswer, at the speed of the last group
 	// suspended disables groups until the next measurement. The server's store was full, so a group could break off
 	// midway.
 	suspended bool
@@ -105,6 +108,14 @@ func (p *sizer) maxGroupSize() int {
 		return 0
 	}
 	return p.clean / 2
+}
+
+// maxGroupBytes returns the largest size of the next atomic batch.
+func (p *sizer) maxGroupBytes() int { return max(p.linkBytes, slowLinkBytes) }
+
+// recordGroupSpeed records how long the server took to receive and store an atomic batch of the given size.
+func (p *sizer) recordGroupSpeed(bytes int, took time.Duration) {
+	p.linkBytes = int(min(int64(bytes)*int64(slowAnswer)/int64(max(took, 1)), groupBytes))
 }
 
 // maxSingles returns how many unbatched writes are allowed in flight, counting the given write, which is the next to be
@@ -154,7 +165,7 @@ func (p *sizer) halve(writes int) { p.clean = writes }
 
 // avoidGroups turns batching off until enough unbatched writes have succeeded. It is called when a batch has failed for
 // a reason that would also make a smaller batch fail.
-func (p *sizer) avoidGroups() { p.clean, p.found, p.quick = 0, 0, 0 }
+func (p *sizer) avoidGroups() { p.clean, p.found, p.quick, p.linkBytes = 0, 0, 0, 0 }
 
 // recordNotStored records that an unbatched write failed or was a duplicate. In a batch, that write would have made the
 // whole batch fail, so recordNotStored resets the batch size.

@@ -24,6 +24,7 @@ type server struct {
 	silence    float64 // the chance that a group is lost, and that its answer is
 	frozen     bool
 	refusal    error         // of every single write
+	perByte    time.Duration // that the link needs for a group
 	distance   time.Duration // is added to the wait for each answer
 
 	stored   []storedMessage
@@ -151,6 +152,9 @@ func (s *server) WriteGroup(id string, list []*nats.Msg, done func(uint64, error
 		return
 	}
 	s.work(groupCost + (stagingSyncs+stagingWrites)*s.sync + time.Duration(len(list))*perItem)
+	for _, m := range list {
+		s.work(time.Duration(wire.Size(m)) * s.perByte)
+	}
 	s.syncs += stagingSyncs
 	if err := s.refuses(list); err != nil {
 		s.answer(func() { done(0, err) })

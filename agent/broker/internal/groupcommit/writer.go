@@ -163,7 +163,7 @@ func (w *Writer) groupableLocked() int {
 	for n, x := range w.waiting[:most] {
 		bytes += wire.Size(x.msg)
 		mixed := (w.sizer.OneSubject || x.PerKey || w.waiting[0].PerKey) && x.msg.Subject != w.waiting[0].msg.Subject
-		if x.unknown != nil || bytes > groupBytes || mixed || !w.stream.FitsGroup(x.msg) {
+		if x.unknown != nil || bytes > w.sizer.maxGroupBytes() || mixed || !w.stream.FitsGroup(x.msg) {
 			return n
 		}
 	}
@@ -235,9 +235,10 @@ func (w *Writer) sendSingle(x *write, onAnswer func(seq uint64)) {
 // sendGroup sends the writes in list as one atomic batch, and answers each with its sequence. If the batch fails, it
 // queues the writes to be sent again.
 func (w *Writer) sendGroup(list []*write) {
-	messages := make([]*nats.Msg, len(list))
+	messages, bytes := make([]*nats.Msg, len(list)), 0
 	for i, x := range list {
 		messages[i] = x.msg
+		bytes += wire.Size(x.msg)
 	}
 	id, sent := wire.NewGroupID(), w.stream.Now()
 	w.stream.WriteGroup(id, messages, func(last uint64, err error) {
@@ -254,6 +255,7 @@ func (w *Writer) sendGroup(list []*write) {
 		w.updateAndSend(func() {
 			w.group = false
 			w.sizer.recordStored(len(list))
+			w.sizer.recordGroupSpeed(bytes, w.stream.Now().Sub(sent))
 		})
 	})
 }
