@@ -65,10 +65,11 @@ def figures_of(command: list[str], env: dict[str, str]) -> list[float]:
     return [float(word) for word in said.split()]
 
 
-def trial(name: str, socket: Path, arguments: list[str]) -> list[float]:
-    """Return the figures of trial.py on a running broker."""
+def trial(name: str, socket: Path, arguments: list[str], store_results: bool = False) -> list[float]:
+    """Return the figures of trial.py on a running broker. With store_results, the broker is also the worker's result backend."""
     broker = f"{SCHEMES[name]}://{socket}"
     env = {"BROKER": broker, "CELERY_BROKER_URL": broker, "STARTS": str(socket.parent / "starts")}
+    env["WORKER_BACKEND"] = broker if store_results else ""
     return figures_of([sys.executable, "trial.py", *arguments], env)
 
 

@@ -23,7 +23,9 @@ PATIENCE = 300  # seconds
 @contextmanager
 def worker(processes: int) -> Iterator[None]:
     command = [sys.executable, "-m", "celery", "--quiet", "-A", "shop", "worker", "-c", str(processes), "--without-mingle"]
-    with open(f"{STARTS}.log", "w") as log, subprocess.Popen(command, stdout=log, stderr=log) as process:
+    # Only the worker gets the backend, because a publisher with one also subscribes to each result.
+    env = {**os.environ, "CELERY_RESULT_BACKEND": os.environ.get("WORKER_BACKEND", "")}
+    with open(f"{STARTS}.log", "w") as log, subprocess.Popen(command, env=env, stdout=log, stderr=log) as process:
         try:
             yield
         finally:

@@ -65,16 +65,32 @@ def serves(broker: Broker, suite: Suite) -> bool:
     return "--dedup" in subprocess.check_output([broker.binary, "publish", "--help"], text=True)
 
 
+def queues_from_init(binary: str, queue: str, folder: Path) -> Path:
+    """Write the queue that the binary's init configures, under the given name. A binary without init gets a plain queue."""
+    path = folder / "init.yaml"
+    if re.search(r"(?m)^\s+init\s", subprocess.check_output([binary, "--help"], text=True)):
+        subprocess.run([binary, "init", "--config", str(path)], check=True, stdout=subprocess.DEVNULL)
+        settings = path.read_text().split("\nqueues:\n")[1].replace("name: default", f"name: {queue}", 1)
+    else:
+        settings = f"  - {{name: {queue}, fair_share: true}}\n"
+    path.write_text(f"queues:\n{settings}")
+    return path
+
+
 def trial(suite: Suite, broker: Broker, sync: bool, parent: Path) -> list[float]:
     """Return the rates of a suite's cases on a fresh broker. A trial fails unless each job runs exactly once."""
     node = suite.language == "Node"
     sizes = [str(case.jobs) for case in suite.cases]
     with tempfile.TemporaryDirectory(dir=parent) as name:
-        folder, queues = Path(name), (HERE if node else compare.HERE) / "fairlead.yaml"
-        with compare.fairlead(folder, sync, broker.binary, queues) if broker.binary else compare.redis(folder, sync) as socket:
+        folder = Path(name)
+        if broker.binary:
+            server = compare.fairlead(folder, sync, broker.binary, queues_from_init(broker.binary, "jobs" if node else "celery", folder))
+        else:
+            server = compare.redis(folder, sync)
+        with server as socket:
             if node:
                 return compare.figures_of(["node", str(HERE / "trial.js"), broker.name, str(socket), *sizes[:2]], {})
-            return compare.trial(broker.name, socket, ["speed", sizes[0], str(CELERY_PROCESSES)])
+            return compare.trial(broker.name, socket, ["speed", sizes[0], str(CELERY_PROCESSES)], store_results=not broker.binary)
 
 
 def measure(suite: Suite, brokers: list[Broker], sync: bool, rounds: int, parent: Path) -> list[list[Sequence[float]]]:
@@ -90,11 +106,11 @@ def measure(suite: Suite, brokers: list[Broker], sync: bool, rounds: int, parent
 
 
 def beside(ours: Sequence[float], theirs: Sequence[float]) -> list[str]:
-    """Return their median rate, and the median and range of the rounds' ratios."""
+    """Return their median rate, and the ratio of the medians with the range of the rounds' ratios."""
     if not theirs:
         return ["too old", ""]
     ratios = [our / their for our, their in zip(ours, theirs)]
-    return [f"{median(theirs):,.0f}", f"{median(ratios):.2f} ({min(ratios):.2f}–{max(ratios):.2f})"]
+    return [f"{median(theirs):,.0f}", f"{median(ours) / median(theirs):.2f} ({min(ratios):.2f}–{max(ratios):.2f})"]
 
 
 def row(cells: Sequence[str]) -> str:
@@ -155,7 +171,8 @@ def main() -> None:
         brokers = [Broker("Fairlead", agent), Broker("Redis"), *([Broker("Fairlead", given.baseline)] if given.baseline else [])]
         chosen = [suite for suite in suites(given.jobs) if given.only in (None, suite.language.lower())]
         print(table(chosen, brokers, given.rounds, Path(folder)))
-    print(f"\nJobs a second: the median of {given.rounds} interleaved rounds. A ratio is Fairlead's rate over the other's: the rounds' median and range.")
+    print(f"\nJobs a second: the median of {given.rounds} interleaved rounds. A ratio is Fairlead's median over the other's, with the rounds' range.")
+    print("Fairlead runs the queue from init. BullMQ keeps its finished jobs, and Celery on Redis stores its results.")
     print(f"Every job ran exactly once. {os.cpu_count()} cores, Unix sockets, {versions()}.\n\n{LEGEND}")
 
 

@@ -10,7 +10,7 @@ const HANDLERS = 10;
  * @property {(payload: Payload) => Promise<unknown>} publish
  * @property {(payloads: Payload[]) => Promise<unknown>} publishBatch
  * @property {(handler: (payload: Payload) => void, signal: AbortSignal) => Promise<void>} work resolves after the signal, when all is settled
- * @property {() => Promise<number>} close resolves with how many jobs the broker still holds
+ * @property {() => Promise<number>} close resolves with how many unfinished jobs the broker still holds
  */
 
 /** @type {(socket: string) => Side} */
@@ -41,13 +41,13 @@ function bullmq(socket) {
     publish: (payload) => queue.add('job', payload),
     publishBatch: (payloads) => queue.addBulk(payloads.map((data) => ({ name: 'job', data }))),
     async work(handler, signal) {
-      const options = { connection, concurrency: HANDLERS, removeOnComplete: { count: 0 } }; // Fairlead's queue keeps no history either
+      const options = { connection, concurrency: HANDLERS, removeOnComplete: { age: 24 * 3600 } }; // as long as Fairlead's history
       const worker = new Worker(QUEUE, async (/** @type {{ data: Payload }} */ job) => handler(job.data), options);
       await new Promise((resolve) => { signal.addEventListener('abort', resolve); });
       await worker.close();
     },
     async close() {
-      const left = await queue.getJobCountByTypes();
+      const left = await queue.getJobCountByTypes() - await queue.getCompletedCount();
       await queue.close();
       return left;
     },

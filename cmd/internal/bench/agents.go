@@ -23,7 +23,7 @@ log: {level: error, format: text}
 listen: {socket: %[3]s/agent.sock, admin_socket: %[3]s/admin.sock, probes_http: %[4]q, dashboard_http: ""}
 coordination: {bucket: %[2]s, lead: %[5]t}
 queues: [%[6]s]
-capsules: [{name: default, queues: [%[7]s], concurrency: 1024}]
+capsules: [{name: default, queues: [%[7]s], concurrency: %[8]d}]
 `
 	// queueTemplate is the format string for one queue in configTemplate.
 	queueTemplate = "{name: %s, priority_levels: 3, fair_share: %s, storage: {replicas: %d}, %s}"
@@ -51,8 +51,12 @@ func (c Case) writeConfig(a agentSetup) (string, error) {
 	for _, queue := range names {
 		queues = append(queues, fmt.Sprintf(queueTemplate, queue, cmp.Or(c.share, "true"), c.replicas, settings))
 	}
+	concurrency := 1024
+	if c.allSlots {
+		concurrency = cmp.Or(c.handlers, handlers)
+	}
 	path := filepath.Join(a.dir, "fairlead.yaml")
-	text := fmt.Appendf(nil, configTemplate, a.url, a.prefix, a.dir, a.probes, a.lead, strings.Join(queues, ", "), strings.Join(names, ", "))
+	text := fmt.Appendf(nil, configTemplate, a.url, a.prefix, a.dir, a.probes, a.lead, strings.Join(queues, ", "), strings.Join(names, ", "), concurrency)
 	if err := os.WriteFile(path, text, 0o600); err != nil {
 		return "", fmt.Errorf("bench: %w", err)
 	}

@@ -25,6 +25,9 @@ type Case struct {
 	handlers          int    // total over all agents; 0 means 64, or 1 in the Deliver cases
 	waiting           int    // jobs in the queue while pulls are timed
 	publishDuringWork bool   // jobs are published while the handlers run
+	callers           int    // with publishDuringWork, callers that each publish one job at a time; 0 means one batch
+	allSlots          bool   // the handlers fill the capsule's concurrency, as they do if it is not configured
+	payload           int    // bytes of each job in a batch; 0 means payloadSize
 	noConsumer        bool   // the plain queue has no consumer
 	noAgent           bool   // the case talks to NATS directly
 	baseline          bool   // the agents run the baseline binary
@@ -68,11 +71,20 @@ var Cases = []Case{
 	{Name: "Work/handlers=512", Description: "two agents; 512 handlers use the leader", measure: (*bench).measureQueue, compareWith: "Work/handlers=64", tenants: 10, agents: 2, handlers: 512, leaderOnly: true},
 	{Name: "Work/handlers=512/other", Description: "two agents; 512 handlers use the agent that is not the leader", measure: (*bench).measureQueue, compareWith: "Work/handlers=512", tenants: 10, agents: 2, handlers: 512, nonLeader: true},
 	{Name: "Work/publishing", Description: "64 handlers process jobs while the jobs are still being published", measure: (*bench).measureQueue, compareWith: "Work/tenants=10", tenants: 10, publishDuringWork: true},
+	{Name: "Work/slots", Description: "64 handlers that fill their capsule's concurrency, as they do by default", measure: (*bench).measureQueue, compareWith: "Work/tenants=10", tenants: 10, allSlots: true},
+	{Name: "Work/slots/history", Description: "handlers that fill their capsule, with a job history", measure: (*bench).measureQueue, tenants: 10, allSlots: true, history: true},
+	{Name: "Work/steady/history", Description: "64 callers publish single jobs while 64 handlers work, with a job history", measure: (*bench).measureQueue, tenants: 10,
+		publishDuringWork: true, callers: publishers, allSlots: true, history: true},
+	{Name: "Work/steady/history/callers=512", Description: "512 callers publish single jobs while 64 handlers work", measure: (*bench).measureQueue, tenants: 10,
+		publishDuringWork: true, callers: 512, allSlots: true, history: true},
+	{Name: "Work/steady/history/replicas=3", Description: "64 callers publish single jobs while 64 handlers work, with three replicas", measure: (*bench).measureQueue, tenants: 10,
+		publishDuringWork: true, callers: publishers, allSlots: true, history: true, replicas: 3},
 	{Name: "Publish/async", Description: "plain JetStream's asynchronous publish", measure: (*bench).publishAsync, noConsumer: true, noAgent: true},
 	{Name: atomicCase, Description: "plain JetStream's atomic batches of 1,000; only with --sync", measure: (*bench).publishAtomic, noAgent: true, tenants: 30},
 	{Name: "Publish/batch", Description: "one batch of jobs, published through the agent's socket", measure: (*bench).publishBatches, compareWith: "Publish/async", syncedWith: atomicCase, tenants: 10},
 	{Name: "Publish/concurrent", Description: "64 publishers that each send one job at a time to the agent", measure: (*bench).publishConcurrent, compareWith: "Publish/async", tenants: 10},
 	{Name: "Publish/batch=1000", Description: "requests of 1,000 jobs, one request after another", measure: (*bench).publishBatches, compareWith: "Publish/batch", syncedWith: atomicCase, tenants: 10, batch: 1000},
+	{Name: "Publish/large", Description: "one batch with a tenth as many jobs, of 16 KiB each", measure: (*bench).publishLarge, tenants: 10, payload: 16 << 10},
 	{Name: "Publish/serial", Description: "one publisher that sends one job at a time", measure: (*bench).publishSerial, tenants: 10},
 	{Name: "Publish/replicas=3/batch=1000", Description: "requests of 1,000 jobs, with three replicas", measure: (*bench).publishBatches, tenants: 10, batch: 1000, replicas: 3},
 	{Name: "Publish/replicas=3/serial", Description: "one job at a time, with three replicas", measure: (*bench).publishSerial, tenants: 10, replicas: 3},

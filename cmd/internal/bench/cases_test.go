@@ -86,10 +86,11 @@ func TestABaselineGetsTheCasesThatItAccepts(t *testing.T) {
 }
 
 func TestPublishesAndDeliveriesAreCounted(t *testing.T) {
-	o := quickOptions(t, "batch=1000|serial|^Deliver/(leader|other/burst$)", nil)
+	o := quickOptions(t, "steady/history$|batch=1000|large|serial|^Deliver/(leader|other/burst$)", nil)
 	o.Messages, o.Samples = 2500, 4
 	wantLines(t, oneRound(t, o),
-		"Publish/batch=1000 2500 ns/op msg/s", "Publish/serial 4 ns/op msg/s", "Deliver/leader 4 p50-ns p99-ns",
+		"Work/steady/history 2500 ns/op msg/s", "Publish/batch=1000 2500 ns/op msg/s", "Publish/large 250 ns/op msg/s",
+		"Publish/serial 4 ns/op msg/s", "Deliver/leader 4 p50-ns p99-ns",
 		"Deliver/leader/history 4 p50-ns p99-ns times-leader", "Deliver/other/burst 20 p50-ns p99-ns")
 }
 

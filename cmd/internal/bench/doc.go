@@ -1,8 +1,8 @@
 // Package bench measures how many jobs per second 64 handlers finish through an agent, compared with a plain JetStream
 // work queue. It also measures the publish rate, the latency from a publish to its handler, and an agent's start time.
 //
-// [Cases] lists the measurements. Each job has 256 bytes, handlers do no work, and every ack is confirmed. A [Result]
-// prints as a line of Go's benchmark format, so benchstat can summarise a run or compare two runs.
+// [Cases] lists the measurements. A job has 256 bytes unless its case says otherwise. Handlers do no work, and every ack is
+// confirmed. A [Result] prints as a line of Go's benchmark format, so benchstat can summarise a run or compare two runs.
 //
 //	this process: publishers and handlers ──► agent ──► nats-server, one or three
 //	                        └──────────── plain ──────────┘

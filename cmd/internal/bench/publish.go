@@ -66,6 +66,12 @@ func (b *bench) publishBatches(ctx context.Context, c Case) (Result, error) {
 	})
 }
 
+// publishLarge measures the publish rate of one batch of large jobs.
+func (b *bench) publishLarge(ctx context.Context, c Case) (Result, error) {
+	n := max(b.Messages/10, 1)
+	return b.measurePublishRate(ctx, c, n, func(app *client.Client) error { return b.publish(ctx, app, c, n) })
+}
+
 // publishConcurrent measures the publish rate of 64 concurrent publishers that each send one job per request.
 func (b *bench) publishConcurrent(ctx context.Context, c Case) (Result, error) {
 	return b.publishSingles(ctx, c, b.Messages, publishers)
@@ -77,19 +83,22 @@ func (b *bench) publishSerial(ctx context.Context, c Case) (Result, error) {
 }
 
 // publishSingles measures the rate at which the given number of callers publish n jobs in total, one job per request.
-// Each caller waits for the response before it sends its next job.
 func (b *bench) publishSingles(ctx context.Context, c Case, n, callers int) (Result, error) {
+	return b.measurePublishRate(ctx, c, n, func(app *client.Client) error { return c.sendSingles(ctx, app, n, callers) })
+}
+
+// sendSingles lets the given number of callers publish n jobs in total. Each caller waits for the response before it sends
+// its next job.
+func (c Case) sendSingles(ctx context.Context, app *client.Client, n, callers int) error {
 	data := make([]byte, payloadSize)
-	return b.measurePublishRate(ctx, c, n, func(app *client.Client) error {
-		return runConcurrently(callers, func(first int) error {
-			for i := first; i < n; i += callers {
-				m := client.Message{Data: data, Key: fmt.Sprint("tenant-", i%c.tenants)}
-				if _, err := app.Publish(ctx, defaultName, m); err != nil {
-					return fmt.Errorf("bench: publish: %w", err)
-				}
+	return runConcurrently(callers, func(first int) error {
+		for i := first; i < n; i += callers {
+			m := client.Message{Data: data, Key: fmt.Sprint("tenant-", i%c.tenants)}
+			if _, err := app.Publish(ctx, defaultName, m); err != nil {
+				return fmt.Errorf("bench: publish: %w", err)
 			}
-			return nil
-		})
+		}
+		return nil
 	})
 }
 
@@ -102,7 +111,12 @@ func (b *bench) whilePublishing(ctx context.Context, app *client.Client, c Case,
 		if i == 0 {
 			return work(ctx)
 		}
-		err := b.publish(ctx, app, c, b.Messages)
+		var err error
+		if c.callers > 0 {
+			err = c.sendSingles(ctx, app, b.Messages, c.callers)
+		} else {
+			err = b.publish(ctx, app, c, b.Messages)
+		}
 		if err != nil {
 			cancel()
 		}

@@ -80,7 +80,7 @@ func pullLoop(ctx context.Context, app *client.Client, limit int, done func()) e
 // publish stores n jobs in one batch request, spread over the tenants of case c. If c.flood is set, that many jobs of
 // one extra tenant are stored first.
 func (b *bench) publish(ctx context.Context, app *client.Client, c Case, n int) error {
-	data := strings.Repeat("x", payloadSize)
+	data := strings.Repeat("x", cmp.Or(c.payload, payloadSize))
 	in, pipe := io.Pipe()
 	out := bufio.NewWriterSize(pipe, chunkSize) // avoids a socket write for each line
 	defer in.Close()

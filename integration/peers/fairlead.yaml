@@ -1,8 +1,0 @@
-queues:
-  - name: jobs
-    fair_share: true
-
-capsules:
-  - name: jobs
-    queues: [jobs]
-    concurrency: 10
