@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -94,21 +95,27 @@ func checkPlan(t *testing.T, plan checker.Plan, binary string) {
 type checkedFleet struct {
 	t      *testing.T
 	server *harness.NATSServer
+	proxy  *harness.CallProxy
 	js     jetstream.JetStream
 	files  [checker.Agents]harness.Settings
 	agents [checker.Agents]*harness.Agent
 }
 
 func startCheckedFleet(t *testing.T, plan checker.Plan, binary string) *checkedFleet {
-	f := &checkedFleet{t: t, server: harness.StartNATS(t)}
+	size := ""
+	if plan.FillsNATS() {
+		size = "jetstream {max_file_store: 40MB}"
+	}
+	f := &checkedFleet{t: t, server: harness.StartNATSWith(t, size)}
+	f.proxy = f.server.CallProxy()
 	var err error
 	if f.js, err = jetstream.New(f.server.Connect()); err != nil {
 		t.Fatal(err)
 	}
 	for i := range f.agents {
-		url := f.server.URL
+		url := f.proxy.URL
 		if plan.Distance > 0 {
-			network := f.server.Link(t)
+			network := harness.NewLink(t, strings.TrimPrefix(url, "nats://"))
 			network.Change(harness.LinkState{Delay: plan.Distance})
 			url = network.URL
 		}
@@ -194,6 +201,28 @@ func (f *checkedFleet) RestartNATS() {
 	f.server.Signal(harness.SIGTERM)
 	f.server.Wait(harness.Timeout)
 	f.server.Start()
+}
+
+func (f *checkedFleet) FailRecord(queue string, lost bool, during func()) {
+	f.proxy.Arm(harness.CallFault{Kind: "fl.j." + queue, Number: 1, Lost: lost})
+	during()
+	f.proxy.Disarm()
+}
+
+func (f *checkedFleet) FillNATS(d time.Duration) {
+	js := f.server.JetStream()
+	f.server.CreateStream("FILLER", "filler")
+	var refusal *jetstream.APIError
+	for size := 512 << 10; size > 0; {
+		if _, err := js.Publish(f.t.Context(), "filler", make([]byte, size)); errors.As(err, &refusal) {
+			size /= 8
+		} else if err != nil {
+			f.t.Errorf("filling NATS: %v", err)
+			break
+		}
+	}
+	time.Sleep(d)
+	harness.Equal(f.t, "deleting the filler", js.DeleteStream(f.t.Context(), "FILLER"), nil)
 }
 
 func (f *checkedFleet) FreezeNATS(d time.Duration) {

@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -91,16 +92,47 @@ func (s *session) pull(agent, maxJobs int, wait, lease time.Duration) int {
 	return len(p.deliveries)
 }
 
+// ackAndPull acks a delivery in the request that pulls the next jobs, as a busy worker does. The leader can then record
+// both at once. If the ack's outcome stays unknown, it repeats the ack alone.
+func (s *session) ackAndPull(d *delivery, maxJobs int) {
+	ack := intent{result: api.Ack}
+	p := s.sendPull(request{agent: d.pull.agent, body: encode([]api.Settlement{{Token: d.Token, Result: api.Ack}})}, maxJobs, longDuration, "")
+	st := &settlement{call: new(*p.call), intent: ack, began: p.from, receivedBy: p.to}
+	if p.outcome == confirmed {
+		st.answer = cmp.Or(p.failed[d.Token], api.StatusOK)
+	}
+	if st.answer == "" || st.answer == api.StatusUnavailable {
+		st.outcome = unknown
+	}
+	s.record(p.call, func(h *history) {
+		h.pulls, d.settlements = append(h.pulls, p), append(d.settlements, st)
+		s.held = append(s.held, p.deliveries...)
+	})
+	if st.outcome != confirmed {
+		s.settleSince(st.began, p.agent, d, ack)
+	}
+}
+
 // sendPull sends a pull request and returns the result without adding it to the history. It appends extraQuery to the
 // query string.
 func (s *session) sendPull(req request, maxJobs int, lease time.Duration, extraQuery string) *pull {
 	req.method, req.path = http.MethodPost, fmt.Sprintf("/v1/capsules/%s/pull?max=%d&wait=%s&lease=%s%s", s.queue.name, maxJobs, req.wait, lease, extraQuery)
 	c, body := s.send(req)
-	p := &pull{call: c, lease: lease}
+	p := &pull{call: c, lease: lease, failed: map[string]api.Status{}}
+	type line struct {
+		api.Delivery
+		api.SettleFailed
+	}
 	var got []string
-	for _, d := range decodeLines[api.Delivery](c, body) {
-		p.deliveries = append(p.deliveries, &delivery{Delivery: d, pull: p})
-		got = append(got, fmt.Sprintf("%s %d attempt %d/%d token %s", d.Payload(), d.Seq, d.Attempt, d.MaxAttempts, d.Token))
+	for _, d := range decodeLines[line](c, body) {
+		for _, r := range d.SettleFailed.SettleFailed {
+			p.failed[r.Token] = r.Status
+			got = append(got, fmt.Sprint("the ack of ", r.Token, " is ", r.Status))
+		}
+		if d.Token != "" {
+			p.deliveries = append(p.deliveries, &delivery{Delivery: d.Delivery, pull: p})
+			got = append(got, fmt.Sprintf("%s %d attempt %d/%d token %s", d.Payload(), d.Seq, d.Attempt, d.MaxAttempts, d.Token))
+		}
 	}
 	c.summarise(got)
 	return p
@@ -130,7 +162,11 @@ func (s *session) settle(agent int, d *delivery, in intent) {
 	if in.outlastTTL && s.expiresSoon(d) {
 		in.delayed, in.delay = true, longDuration
 	}
-	began := s.now()
+	s.settleSince(s.now(), agent, d, in)
+}
+
+// settleSince makes the tries of a settlement whose first try began at the given time.
+func (s *session) settleSince(began moment, agent int, d *delivery, in intent) {
 	s.retryUntil("a settlement gets an answer", func() bool {
 		st := &settlement{intent: in, began: began}
 		entry := api.Settlement{Token: d.Token, Result: in.result, Scope: in.scope, Pause: in.pause}

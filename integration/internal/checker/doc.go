@@ -2,7 +2,8 @@
 // promises of the manual.
 //
 // A seed determines a [Plan], which has a few queue definitions and a script of steps for each queue. The operations of
-// a step run concurrently, and so do the scripts. Some operations stop or kill a leader, or restart or freeze NATS.
+// a step run concurrently, and so do the scripts. Some operations stop or kill a leader, restart or freeze NATS, or fail a
+// journal record.
 // [Plan.Run] records every call in a history, with its start time, its end time and its response. After the scripts, it
 // empties each queue and reads the queue once more. The rules then check the history.
 //
@@ -12,8 +13,8 @@
 // operations that this state forbids.
 //
 // Pipelines (pipelines.go) run last, in each of the random queues. They cover signals, the costs of steps, unknown
-// kinds, full stores and restores. Scripts and pipelines both check that every wait has a reason (reasons.go), and that
-// everything drains.
+// kinds, frameworks' retries, full stores, a full NATS and restores. Scripts and pipelines both check that every wait
+// has a reason (reasons.go), and that everything drains.
 //
 // Most plans add network latency between the agents and NATS, because agents behave differently when their leader is
 // far away.
@@ -48,6 +49,6 @@
 // # Non-guarantees
 //
 //   - The seed does not determine the timing, so a seed that has found a race might need several runs to find it again.
-//   - The checker does not cover fair shares, whether a rate is kept, which job ran alone, cron expressions, a full NATS
-//     server or plain NATS publishers. definition_test.go lists the settings that it does not draw.
+//   - The checker does not cover fair shares, whether a rate is kept, which job ran alone, cron expressions
+//     or plain NATS publishers. definition_test.go lists the settings that it does not draw.
 package checker

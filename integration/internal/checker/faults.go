@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// freezeDuration is how long a fault suspends the NATS server. It is longer than the job timeout of any queue.
+// freezeDuration is how long a fault suspends or fills the NATS server. It is longer than the job timeout of any queue.
 const freezeDuration = 3 * time.Second
 
 type faultKind string
@@ -18,6 +18,8 @@ const (
 	agentKilled     faultKind = "kill and start"
 	brokerRestarted faultKind = "stop and start NATS"
 	brokerFrozen    faultKind = "freeze NATS"
+	brokerFilled    faultKind = "fill NATS"
+	recordFailed    faultKind = "fail a journal record"
 	fleetStopped    faultKind = "stop all agents"
 	backupRestored  faultKind = "back up and restore"
 )
@@ -58,6 +60,8 @@ func (r *run) inject(kind faultKind, agent int) {
 		r.recordFault(kind, agent, r.fleet.RestartNATS)
 	case brokerFrozen:
 		r.recordFault(kind, agent, func() { r.fleet.FreezeNATS(freezeDuration) })
+	case brokerFilled:
+		r.recordFault(kind, agent, func() { r.fleet.FillNATS(freezeDuration) })
 	default:
 		r.recordFault(kind, agent, func() { r.fleet.Restart(agent, kind == agentKilled) })
 	}

@@ -77,6 +77,7 @@ type publish struct {
 type pull struct {
 	*call
 	lease      time.Duration
+	failed     map[string]api.Status // of the acks that came with the pull and did not succeed, by token
 	deliveries []*delivery
 	// taken is the period in which the leader can have handed out the deliveries. It can begin before the pull, because
 	// the agent might have requested the jobs for an earlier pull.

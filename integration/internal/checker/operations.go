@@ -32,6 +32,7 @@ var operations = []operation{
 	{name: "pull", weight: 4, always: true, draw: drawPull},
 	{name: "settle", weight: 5, always: true, draw: drawSettle},
 	{name: "pull and settle", weight: 5, always: true, draw: drawWork},
+	{name: "ack with the next pull", weight: 4, always: true, draw: drawCycle},
 	{name: "run a job with steps", weight: 6, needsNewAgent: true, draw: drawResumableRun},
 	{name: "store or read steps", weight: 3, needsNewAgent: true, draw: drawStepCall},
 	{name: "ack again", weight: 2, draw: drawAckAgain},
@@ -105,6 +106,24 @@ func drawWork(t *rapid.T, st *messageStyle) action {
 	return func(s *session) {
 		pull(s)
 		settle(s)
+	}
+}
+
+// drawCycle generates a worker's cycle. Sometimes its journal record is refused, or the record's confirmation is lost.
+func drawCycle(t *rapid.T, st *messageStyle) action {
+	pull, age, maxJobs := drawPull(t, st), drawAge(t), oneOf(t, 1, 2, 5)
+	recordFails, lost := oneIn(t, 10), oneIn(t, 2)
+	return func(s *session) {
+		pull(s)
+		d := s.claimDelivery(age, intent{result: api.Ack})
+		cycle := func() { s.ackAndPull(d, maxJobs) }
+		switch {
+		case d == nil:
+		case recordFails:
+			s.recordFault(recordFailed, 0, func() { s.fleet.FailRecord(s.queue.name, lost, cycle) })
+		default:
+			cycle()
+		}
 	}
 }
 

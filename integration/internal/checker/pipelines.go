@@ -40,6 +40,8 @@ type pipelinePlan struct {
 	linger                  time.Duration         // between looking for the signal and pausing
 	ends                    []api.Settlement      // how its first runs end; one without a result means the ordinary way
 	result                  api.Result            // how it ends in the ordinary way
+	// isRetry publishes the job as a framework's retry, whose delay only a wake ends. It then ends with the cause "error".
+	isRetry bool
 }
 
 // A pipeline is the record of one such job.
@@ -89,6 +91,9 @@ func drawPipelines(t *rapid.T, queue definition) []pipelinePlan {
 		for agent := range Agents {
 			p.sendAt[agent] = millis(t, 0, 5, 20, 30, 300, 310, 1500)
 			p.ends = append(p.ends, oneOf(t, api.Settlement{}, api.Settlement{}, backOff, unknownKind, stopping))
+		}
+		if p.isRetry = !queue.ordered && oneIn(t, 10); p.isRetry {
+			p.timeout = 20 * time.Millisecond // nobody signals it
 		}
 		plans[i] = p
 	}

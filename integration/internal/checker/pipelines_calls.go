@@ -44,6 +44,9 @@ func (s *pipelineRun) publishAndSignal(p *pipeline) {
 	time.Sleep(p.start)
 	headers := map[string]string{api.HeaderID: p.id, api.HeaderKey: p.key, api.HeaderKind: p.kind, api.HeaderLock: p.lock,
 		api.HeaderCost: "0", api.HeaderTimeout: "5s"}
+	if p.isRetry {
+		headers[api.HeaderDelay], headers["Fairlead-Header-X-Fairlead-Retry"] = longDuration.String(), "1"
+	}
 	s.insist(request{method: http.MethodPost, path: s.path("/messages"), headers: headers, body: strings.Repeat(".", p.payloadBytes)})
 	var senders sync.WaitGroup
 	for agent, after := range p.sendAt {
@@ -56,7 +59,7 @@ func (s *pipelineRun) publishAndSignal(p *pipeline) {
 }
 
 func (s *pipelineRun) signal(agent int, p *pipeline) {
-	if !s.queue.steps {
+	if !s.queue.steps || p.isRetry {
 		return
 	}
 	value := fmt.Sprint(agent)
@@ -166,7 +169,9 @@ func (s *pipelineRun) handle(pull *call, d api.Delivery) {
 		end = api.Settlement{Result: api.Nack, Delay: longDuration.String()}
 	case end.Result != "":
 	case wait.Until.IsZero():
-		end.Result = p.result
+		if end.Result = p.result; p.isRetry {
+			end.Cause = api.CauseError
+		}
 	default:
 		end = api.Settlement{Result: api.Snooze, Pause: api.PauseSignal, Delay: max(time.Until(wait.Until), 0).String()}
 	}

@@ -75,13 +75,16 @@ func draw(seed int, forRelease bool) Plan {
 		p.Distance = oneOf(t, 0, 250*time.Microsecond, time.Millisecond)
 		if !forRelease {
 			for range oneOf(t, 0, 1, 2) {
-				p.pipelineFaults = append(p.pipelineFaults, oneOf(t, agentStopped, agentKilled, brokerRestarted))
+				p.pipelineFaults = append(p.pipelineFaults, oneOf(t, agentStopped, agentKilled, brokerRestarted, brokerFilled))
 			}
 			p.restores = oneIn(t, 2)
 		}
 		return p
 	}).Example(seed)
 }
+
+// FillsNATS reports whether the plan calls [Fleet.FillNATS]. Its streams then reserve less than 32 MiB.
+func (p Plan) FillsNATS() bool { return slices.Contains(p.pipelineFaults, brokerFilled) }
 
 // Settings returns the YAML that defines the plan's queues and capsules, for an agent's configuration file.
 func (p Plan) Settings() string {
@@ -90,7 +93,11 @@ func (p Plan) Settings() string {
 		fmt.Fprintf(&queues, "  - %s\n", s.queue)
 		fmt.Fprintf(&capsules, "  - {name: %s, queues: [%[1]s], concurrency: 1000, lease: %s}\n", s.queue.name, longDuration)
 	}
-	return "queues:\n" + queues.String() + "capsules:\n" + capsules.String()
+	events := ""
+	if p.FillsNATS() {
+		events = "events: {max_bytes: 4MiB}\n"
+	}
+	return events + "queues:\n" + queues.String() + "capsules:\n" + capsules.String()
 }
 
 func drawScript(t *rapid.T, name string, forRelease bool) script {

@@ -168,6 +168,8 @@ func (o *oracle) checkSettlements(j *job) {
 // agent that holds the job decides, no matter how late the leader learns of the ack.
 func (o *oracle) inTime(d *delivery, s *settlement) bool {
 	moved := slices.ContainsFunc(d.settlements, func(other *settlement) bool { return other.agent != d.pull.agent })
-	restarted := slices.ContainsFunc(o.faults, func(f fault) bool { return f.kind != brokerFrozen && f.overlaps(span{d.pull.taken.from, s.to}) })
+	restarted := slices.ContainsFunc(o.faults, func(f fault) bool {
+		return f.kind != brokerFrozen && f.kind != recordFailed && f.overlaps(span{d.pull.taken.from, s.to})
+	})
 	return s.to < o.earliestExpiry(d) || s.result == api.Ack && !moved && !restarted && s.receivedBy < o.earliestExpiry(d) && s.to < o.earliestAgentLoss(d)
 }

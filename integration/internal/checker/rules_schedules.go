@@ -138,7 +138,7 @@ func (o *oracle) hasPublished(ref scheduleRef, tick time.Time) bool {
 // mayBeOutage reports whether a leader might have treated the ticks during s as missed in an outage, and dropped them.
 func (o *oracle) mayBeOutage(s span) bool {
 	return s.to-s.from >= failoverTime || slices.ContainsFunc(o.faults, func(f fault) bool {
-		return f.kind != brokerFrozen && f.kind != brokerRestarted && f.overlaps(span{s.from + restartGap, s.to})
+		return f.kind != brokerFrozen && f.kind != brokerRestarted && f.kind != recordFailed && f.overlaps(span{s.from + restartGap, s.to})
 	})
 }
 

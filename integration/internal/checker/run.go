@@ -34,6 +34,11 @@ type Fleet interface {
 	RestartNATS()
 	// FreezeNATS suspends the server for the given duration.
 	FreezeNATS(time.Duration)
+	// FillNATS uses up the server's storage, and frees it after the given duration.
+	FillNATS(time.Duration)
+	// FailRecord fails the first write to the queue's journal while the function runs. If lost is true, the record is
+	// stored, but not confirmed.
+	FailRecord(queue string, lost bool, during func())
 	// Restore stops both agents cleanly, and takes a backup. It restores that onto an empty server, and starts the agents
 	// again. It is not called in virtual time, where the backup commands cannot reach the server.
 	Restore()
