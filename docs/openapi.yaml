@@ -1926,6 +1926,7 @@ components:
         says: {type: string, description: all of it in a sentence}
         until: {type: string, format: date-time, description: "when a snooze ends, or a rate allows the next start"}
         kind: {type: string, description: the paused kind; the entry concerns no other jobs}
+        also: {type: string, description: "beside one job's lock or kind, a second reason that its tenant names too"}
         lock: {type: string, description: the lock for which one job waits}
         holder: {type: integer, format: int64, description: the sequence of the oldest job that holds that lock}
     Problem:

@@ -240,6 +240,9 @@ type HeldBack struct {
 	// Holder is the sequence of the oldest job that holds it.
 	Lock   string `json:"lock,omitempty"`
 	Holder uint64 `json:"holder,omitempty"`
+	// Also is set only in a [Job.HeldBack] that names the job's lock or kind. It is a second reason for the wait, which the
+	// job's tenant names too. The tenant learns of a job's lock and kind only when that job's turn comes.
+	Also string `json:"also,omitempty"`
 	// Kind is set if the jobs wait because this kind is paused. The entry then concerns no other jobs.
 	Kind string `json:"kind,omitempty"`
 }

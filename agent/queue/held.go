@@ -93,7 +93,7 @@ func (q *Queue) HeldBack(now time.Time, tenants int) (list []Held) {
 
 // HeldBackFor returns the rule that keeps the waiting job seq from starting, or nil if the job only waits for its turn
 // or its backoff. It does not check locks, because that needs the job's message, which names the lock. Use
-// [LockGate.HeldBack] for locks.
+// [Queue.HeldBackOf] if the message is at hand.
 func (q *Queue) HeldBackFor(now time.Time, seq uint64, subject string) *Held {
 	q.advance(now)
 	a := AddressOf(&q.def, subject)
@@ -115,6 +115,22 @@ func (q *Queue) HeldBackFor(now time.Time, seq uint64, subject string) *Held {
 		return heldByOrder(Held{Key: &a.Key, Waiting: q.shares[shareKey{a.Level, t.key}].waiting()})
 	}
 	return q.describeTenantHold(set.First(), t)
+}
+
+// HeldBackOf is like [Queue.HeldBackFor], but also checks the job's kind and lock. If several reasons apply, it prefers a
+// pause, because a pause lasts longest. Next it prefers the job's lock, because that is more specific than a limit. The
+// reason that the job's tenant names is then in Held.Also.
+func (q *Queue) HeldBackOf(now time.Time, m *Message) *Held {
+	general, own := q.HeldBackFor(now, m.Seq, m.Line), q.locks.HeldBack(m)
+	switch {
+	case own == nil, general != nil && general.Because == HeldByPause:
+		return general
+	case general != nil:
+		own.Also = general.Because
+	case own.Kind != "" && q.locks.table.IsContending(m.Seq):
+		own.Also = api.HeldByLock
+	}
+	return own
 }
 
 // describeQueueHold builds the status entry for a reason that applies to the whole queue.

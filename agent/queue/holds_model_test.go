@@ -216,18 +216,13 @@ func (o *holdsModel) checkReasons() {
 			continue
 		}
 		key := AddressOf(&o.q.def, m.Line).Key
-		ofJob := o.q.HeldBackFor(o.now, m.Seq, m.Line)
-		if ofJob == nil { // then the job's turn has come, so the queue knows its lock and its kind
-			ofJob = o.q.Locks().HeldBack(m)
-		}
+		ofJob := o.q.HeldBackOf(o.now, m)
 		o.require(ofJob != nil, "a job names its reason", m.Seq)
 		ofTenant := o.q.Profile(o.now, key).Held
 		names := func(h Held) bool {
 			return slices.ContainsFunc(ofTenant, func(own Held) bool { return own.Because == h.Because && own.Kind == h.Kind })
 		}
-		// A job that waited for its lock before its kind was paused is not looked at again until the lock is free.
-		waitsForLock := ofJob.Kind != "" && m.Lock != "" && names(Held{Because: api.HeldByLock})
-		o.require(names(*ofJob) || waitsForLock, "a tenant names the reason of its job", m.Seq, ofJob.Says)
+		o.require(names(*ofJob) || names(Held{Because: ofJob.Also}), "a tenant names the reason of its job", m.Seq, ofJob.Says)
 		o.require(o.isPausedByName(key) || slices.ContainsFunc(status.Held, func(h Held) bool { return (h.Key == nil || *h.Key == key) && names(h) }),
 			"the queue names a reason of each tenant", m.Seq, ofJob.Says)
 	}

@@ -315,7 +315,7 @@ export interface Job {
   /** The signals that the job waits for, and when each wait times out. Lists omit them. */
   waitingFor?: { name: string; until: Date }[];
   /** The rule that keeps it waiting. If that is its lock, `holder` is the seq of a job that holds it. */
-  heldBack?: { because: string; says: string; limit: number; waiting: number; lock?: string; holder?: number };
+  heldBack?: { because: string; also?: string; says: string; limit: number; waiting: number; lock?: string; holder?: number };
   progress?: any;
   output?: any;
   /** The output was larger than the history keeps, or its worker could not send it. */

@@ -59,15 +59,12 @@ func describeUnexplained(j api.Job, ofTenant []api.HeldBack, status api.QueueSta
 		return because == paused && status.Paused || slices.ContainsFunc(ofTenant, func(h api.HeldBack) bool { return h.Because == because })
 	}
 	queueAgrees := slices.ContainsFunc(status.HeldBack, func(h api.HeldBack) bool { return tenantNames(h.Because) })
-	// A lookup reads the job, and prefers its paused kind to other reasons. The leader checks the kind only when the job's
-	// turn comes. Until then, the tenant names the lock or the order that the job waits for.
-	awaitsTurn := j.HeldBack != nil && j.HeldBack.Kind != "" && (tenantNames(api.HeldByLock) || tenantNames("ordered"))
 	switch {
 	case j.State != api.JobWaiting:
 		return ""
 	case j.HeldBack == nil:
 		return describe(j) + " names no reason"
-	case !tenantNames(j.HeldBack.Because) && !awaitsTurn:
+	case !tenantNames(j.HeldBack.Because) && !tenantNames(j.HeldBack.Also):
 		return fmt.Sprintf("%s says %q, but its tenant says %+v", describe(j), j.HeldBack.Says, ofTenant)
 	case !queueAgrees && !tenantNames(paused):
 		return fmt.Sprintf("%s says %q, but the queue says %+v", describe(j), j.HeldBack.Says, status.HeldBack)

@@ -18,6 +18,8 @@ func TestTheRuleForReasons(t *testing.T) {
 		{&rate[0], rate, rate, 0, ""},
 		{nil, rate, rate, 0, "names no reason"},
 		{&rate[0], lock, lock, 0, "its tenant says"},
+		{&api.HeldBack{Because: api.HeldByLock, Also: api.HeldByRate}, rate, rate, 0, ""},
+		{&api.HeldBack{Because: "paused", Kind: "mail"}, lock, lock, 0, "its tenant says"},
 		{&rate[0], rate, lock, 0, "the queue says"},
 		{&rate[0], rate, rate, 2, "2 jobs are runnable"},
 	} {

@@ -195,6 +195,11 @@ func (t *Table) countStopped(seq uint64, n int) {
 // Stopped returns the number of jobs that are stopped for the given reason.
 func (t *Table) Stopped(stop Stop) int { return t.stops[stopKey{stop: stop}] }
 
+// IsContending reports whether the job seq waits for its lock, and is not stopped.
+func (t *Table) IsContending(seq uint64) bool {
+	return t.IsBlocked(seq) && t.blocked.get(seq).stop == 0
+}
+
 // StoppedOf is like [Table.Stopped], but counts only one tenant's jobs in one group, which may be nil.
 func (t *Table) StoppedOf(stop Stop, g *Group, key string) int {
 	if g == nil {

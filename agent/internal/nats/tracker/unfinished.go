@@ -172,13 +172,11 @@ func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
 	return found, nil
 }
 
-// heldBack returns the reason why a waiting job cannot start, or nil if there is none. If several reasons apply, it
-// prefers a pause, because a pause lasts longest. Next it prefers the job's lock, because that is more specific than a
-// limit. It checks the lock only if the job's message m is not nil.
+// heldBack returns the reason why a waiting job cannot start, or nil if there is none. It checks the kind and the lock
+// only if the job's message m is not nil.
 func (s *search) heldBack(now time.Time, seq uint64, line string, m *queue.Message) *api.HeldBack {
-	held := s.q.HeldBackFor(now, seq, line)
-	if m == nil || held != nil && held.Because == queue.HeldByPause {
-		return held
+	if m == nil {
+		return s.q.HeldBackFor(now, seq, line)
 	}
-	return cmp.Or(s.q.Locks().HeldBack(m), held)
+	return s.q.HeldBackOf(now, m)
 }
