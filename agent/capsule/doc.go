@@ -14,7 +14,7 @@
 //   - In strict order, a queue is polled only after all earlier queues have reported that they are empty.
 //   - In round-robin mode, queues with a backlog get equally many jobs, to within the credit of one round.
 //   - The capsule never takes more jobs than apps have requested and its concurrency allows. The concurrency can follow
-//     the slots that live sessions declare.
+//     the slots that live sessions declare. An ordinary ack frees its slot as soon as it is on its way to the leader.
 //   - A pull returns as soon as it has a job and no further job is about to arrive. A pull that does not wait returns
 //     once each queue has been polled. However slowly further jobs arrive, the first job is held back for at most a
 //     tenth of a second.

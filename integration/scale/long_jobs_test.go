@@ -74,7 +74,7 @@ func waitsBesideLongJobs(t *testing.T, steps string) (urgent, quiet time.Duratio
 	s := startSlots(a, 8, func(d api.Delivery) api.Settlement {
 		total, _ := strconv.Atoi(string(d.Payload()))
 		for i := len(strings.Fields(a.Steps(d))); i < total; i++ {
-			time.Sleep(time.Second/2 + rand.N(time.Second))
+			time.Sleep(time.Second/2 + time.Duration(rand.NewPCG(d.Seq, uint64(i)).Uint64()%uint64(time.Second)))
 			a.Step(d, fmt.Sprint(i), "0")
 			if !d.GiveWayAt.IsZero() && time.Now().After(d.GiveWayAt) && i+1 < total && a.GivesWay(d) {
 				return api.Settlement{Result: api.Snooze, Delay: "0s"}
