@@ -73,6 +73,13 @@ func (c *Client) enter(q config.Queue, m *nats.Msg, done func(wire.PubAck, error
 	c.enterWith(&q, rulesOf(&q), m, done)
 }
 
+// enterRetry is like enter, for a job that is retried. That may exceed its tenant's share.
+func (c *Client) enterRetry(q config.Queue, m *nats.Msg, done func(wire.PubAck, error)) {
+	rules := rulesOf(&q)
+	rules.Share = storage.PublishLimit(q.FairShare.Storage, true)
+	c.enterWith(&q, rules, m, done)
+}
+
 func (c *Client) enterWith(q *config.Queue, rules lanes.Rules, m *nats.Msg, done func(wire.PubAck, error)) {
 	// A write without an id or an order never has to wait for its ticket.
 	ticket, _ := c.publisherOf(q.Name).Arrive(lanes.Publish{Lane: laneOf(q, tokenOf(m))})
@@ -88,9 +95,8 @@ func (c *Client) enterAndWait(ctx context.Context, q config.Queue, m *nats.Msg) 
 
 // enterDeadLetter is like enterAndWait, for a dead letter that is retried. That may exceed its tenant's share.
 func (c *Client) enterDeadLetter(ctx context.Context, q config.Queue, m *nats.Msg) (wire.PubAck, error) {
-	rules := rulesOf(&q)
-	rules.Evict, rules.Share = false, storage.PublishLimit(q.FairShare.Storage, true)
-	return wire.Await(ctx, func(done func(wire.PubAck, error)) { c.enterWith(&q, rules, m, done) })
+	q.Limits.Overflow = config.OverflowReject
+	return wire.Await(ctx, func(done func(wire.PubAck, error)) { c.enterRetry(q, m, done) })
 }
 
 // tokenOf returns the encoded tenant key of m, which is the last token of its subject.

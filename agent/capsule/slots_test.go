@@ -135,3 +135,15 @@ func TestLargePullsDoNotWaitForEachOthersTakes(t *testing.T) {
 		r.wantAsked("up to the concurrency", "a 64", "a 64", "a 64")
 	})
 }
+
+func TestAJobThatPausesEndsATrial(t *testing.T) {
+	runWithRig(t, 10, []string{"a"}, func(r *rig) {
+		r.SetStandsIn("a", true)
+		r.publish("a", 1, 2, 3, 4)
+		r.want("the first trial", r.pull(5, time.Second), "a1 ")
+		r.Released("a", 1, queue.Nack)
+		r.want("the second trial", r.pull(5, time.Second), "a2 ")
+		r.Released("a", 1, queue.Snooze)
+		r.want("after the pause", r.pull(5, time.Second), "a3 a4 ")
+	})
+}

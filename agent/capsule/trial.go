@@ -11,8 +11,8 @@ import (
 const trialTime = 4 * time.Second
 
 // trial limits a capsule that stands in for a failing one with a higher consumer priority. The jobs may be to blame for
-// those failures. So the capsule runs one job at a time, until one succeeds or has run for trialTime. Otherwise it would
-// take all of the next good jobs before the other capsule had tried one.
+// those failures. So the capsule runs one job at a time, until one succeeds, pauses or has run for trialTime. Otherwise it
+// would take all of the next good jobs before the other capsule had tried one.
 type trial struct {
 	active   bool
 	passesAt time.Time // when the running job will have lasted for trialTime; zero if there is none
@@ -31,7 +31,9 @@ func (t *trial) noteStart(now time.Time) {
 	}
 }
 
-func (t *trial) noteEnd(how queue.Result) { *t = trial{active: t.active && how != queue.Ack} }
+func (t *trial) noteEnd(how queue.Result) {
+	*t = trial{active: t.active && how != queue.Ack && how != queue.Snooze}
+}
 
 func (t *trial) advance(now time.Time) {
 	if t.hasJob() && !now.Before(t.passesAt) {

@@ -64,23 +64,32 @@ func (p Pause) Protects() bool { return p.Hold().Row().Protects }
 func (p Pause) Waits() bool { return p == Sleeping || p == ForSignal }
 
 // Room describes the step that a job could not store. It takes one byte, because every requeued job has the field. The
-// low bits hold the binary logarithm of the step's size. The zero value means that the job waits for no room.
+// low five bits give a power of two, and the next two say how many eighths of it the step does not need. The zero
+// value means that the job waits for no room.
 type Room uint8
 
 // firstStep is the bit of a [Room] that is set if the job has no steps yet.
 const firstStep Room = 1 << 7
 
+// exponentBits is the number of bits of a [Room] that give its power of two.
+const exponentBits = 5
+
 // RoomFor returns the room for a step of the given size in bytes. first is true if the job has no other step.
 func RoomFor(size int, first bool) Room {
-	r := Room(bits.Len(uint(max(size, 1))))
+	exponent := bits.Len(uint(max(size, 1)))
+	spareEighths := min((1<<exponent-size)*8>>exponent, 3)
+	r := Room(exponent | spareEighths<<exponentBits)
 	if first {
 		r |= firstStep
 	}
 	return r
 }
 
-// Bytes returns the step's size, rounded up to a power of two.
-func (r Room) Bytes() int64 { return 1 << (r &^ firstStep) }
+// Bytes returns the step's size, rounded up by at most a quarter.
+func (r Room) Bytes() int64 {
+	power, spareEighths := int64(1)<<(r%(1<<exponentBits)), int64((r&^firstStep)>>exponentBits)
+	return power - power*spareEighths/8
+}
 
 // IsFirst reports whether the step is its job's first.
 func (r Room) IsFirst() bool { return r&firstStep != 0 }

@@ -7,6 +7,9 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
+// sameEndTolerance is how far rounding can move the stored end of a job's snooze from that of its tenant's.
+const sameEndTolerance = 2 * time.Millisecond
+
 // scopeOf returns what a job's reported result snoozes besides the job itself: the whole queue, or the job's tenant. It
 // returns 0 if the result snoozes neither.
 func scopeOf(s *Settlement) journal.Scope {
@@ -43,7 +46,7 @@ func (q *Queue) Unsnooze(now time.Time, key *string) bool {
 	q.wakeSnoozed(func(j *jobs.Job, scope journal.Scope) bool {
 		// An older leader writes no scope, but makes the job wait exactly as long as its tenant.
 		b := q.state.Back[j.Seq]
-		asked := scope == journal.OfKey || scope == 0 && b.Past.Snoozes > 0 && b.Until.Sub(until).Abs() < time.Second
+		asked := scope == journal.OfKey || scope == 0 && b.Past.Snoozes > 0 && b.Until.Sub(until).Abs() < sameEndTolerance
 		return asked && q.keyOf(shareOfJob(j), j.Subject) == *key
 	})
 	return true

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/core/container/ordered"
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
+	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
@@ -12,6 +14,9 @@ import (
 
 // roomPause is how far the end of such a pause moves at a time. It has an end for the sake of older leaders.
 const roomPause = time.Hour
+
+// maxRoomScan is how many waiting jobs one offer tries, in search of those whose steps are small enough.
+const maxRoomScan = 16 * maxPerStep
 
 // StepRoom says how many bytes the stream of steps can take.
 type StepRoom struct {
@@ -54,7 +59,11 @@ func (q *Queue) OfferRoom(now time.Time, room StepRoom) {
 	var promised int64
 	q.storage.lacksStepRoom = false
 	offer := func(list *ordered.Seqs, free int64) {
-		for seq, left := list.Next(0), maxPerStep; seq != 0 && left > 0; seq = list.Next(seq) {
+		resumed := 0
+		for seq, left := list.Next(0), maxRoomScan; seq != 0 && left > 0 && resumed < maxPerStep; seq = list.Next(seq) {
+			if q.cannotUseRoom(seq) {
+				continue
+			}
 			b := q.state.Back[seq]
 			need := max(b.Past.Room, q.state.Out[seq].Past.Room).Bytes()
 			if q.awaitsRoom(&b) {
@@ -64,12 +73,23 @@ func (q *Queue) OfferRoom(now time.Time, room StepRoom) {
 					continue
 				}
 				q.makeReady(seq, b.Past)
+				resumed++
 			}
 			promised += need
 		}
 	}
 	offer(&q.roomWaits.withSteps, room.Free)
 	offer(&q.roomWaits.withoutSteps, room.FreeForFirst)
+}
+
+// cannotUseRoom reports whether a job is held back for longer than other tenants and kinds should wait for its room.
+func (q *Queue) cannotUseRoom(seq uint64) bool {
+	j := q.jobs.Get(seq)
+	if j == nil || j.State.HasSlot() {
+		return false
+	}
+	lasting := q.shareHolds(shareOfJob(j)) &^ holds.CountingSlots
+	return lasting.Blocking(jobs.ExemptionOf(q.state.Back[seq].Past)) != 0 || q.locks.table.IsBlocked(seq)
 }
 
 // isOutOfStepRoom reports whether jobs still wait after the latest offer of room.

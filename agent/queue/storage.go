@@ -143,10 +143,21 @@ func (q *Queue) retrying(t *tenant) (room storage.Store, held api.Amount) {
 	return room, held
 }
 
+// retryingPressure returns a tenant's pressure for the results of [Queue.retrying]. Small tenants are never held back, so
+// together they can use up the default limit while the journal has room. That must not stop another tenant.
+func (q *Queue) retryingPressure(room storage.Store, held api.Amount) storage.Pressure {
+	pressure := room.PressureUnlessSmall(held)
+	defaultApplies := q.def.Limits.MaxRetrying == 0 && room.Limit.Count == defaultMaxRetrying
+	if defaultApplies && held.Count < defaultMaxRetrying/2 {
+		return min(pressure, storage.AtShare)
+	}
+	return pressure
+}
+
 // measurePressures updates the tenant's pressure in the stores that the queue counts itself. t may be nil.
 func (q *Queue) measurePressures(key string, t *tenant) {
 	room, held := q.retrying(t)
-	q.setPressure(key, retryingStore, room.PressureUnlessSmall(held))
+	q.setPressure(key, retryingStore, q.retryingPressure(room, held))
 	// Long locks and failed jobs can fill the journal first. That slows nobody, but the tenant stops before the queue must.
 	var pressure storage.Pressure
 	if room = q.journalRoom(); t != nil && room.IsCrowded() {

@@ -171,3 +171,57 @@ func TestARingEvictsTheTenantsOwnLeastImportantJobs(t *testing.T) {
 		}
 	}
 }
+
+func TestJobsThatCannotStartKeepNoRoomForSteps(t *testing.T) {
+	for _, paused := range []api.QueueControls{{PausedKeys: []api.PausedKey{{Key: "a"}}}, {PausedKinds: []api.PausedKind{{Kind: "mail"}}}} {
+		def := fair(1)
+		def.Steps = &config.Steps{}
+		s := newStream(t, def)
+		s.publish("p0.a", "p0.b")
+		s.messages[0].Kind = "mail"
+		s.endAll(Settlement{Pause: journal.ForStorage, Delay: time.Hour, Room: journal.RoomFor(1000, true)})
+		s.q.Control(paused)
+		var resumed []Taken
+		for range 2 {
+			s.q.OfferRoom(s.now, StepRoom{1500, 1500})
+			resumed = append(resumed, s.next(2)...)
+		}
+		if len(resumed) != 1 || resumed[0].Key != "b" {
+			t.Errorf("with %+v, %d jobs resumed, want only that of b", paused, len(resumed))
+		}
+	}
+}
+
+func TestTheRoomForAStepIsAtMostAQuarterTooLarge(t *testing.T) {
+	for size := int64(100); size < 64<<20; size += size / 37 {
+		if room := journal.RoomFor(int(size), size%2 == 0); room.Bytes() < size || room.Bytes() > size*5/4 || room.IsFirst() != (size%2 == 0) {
+			t.Fatalf("a step of %d bytes needs %d", size, room.Bytes())
+		}
+	}
+}
+
+func TestOtherTenantsRetriesStopNobodyAtTheDefaultLimit(t *testing.T) {
+	s := sharingStorage(t)
+	full := storage.Store{Used: api.Amount{Count: 640_000}, Limit: api.Amount{Count: defaultMaxRetrying}}
+	for _, c := range []struct {
+		setting, held int64
+		want          storage.Pressure
+	}{{0, 2000, 0}, {0, 3000, storage.AtShare}, {0, 125_000, storage.Exhausted}, {defaultMaxRetrying, 3000, storage.Exhausted}} {
+		s.q.def.Limits.MaxRetrying = c.setting
+		if got := s.q.retryingPressure(full, api.Amount{Count: c.held}); got != c.want {
+			t.Errorf("%+v: the pressure is %d", c, got)
+		}
+	}
+}
+
+func TestResumingATenantLeavesAJobsOwnSnooze(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.publish("p0.a", "p0.a")
+	running := s.next(2)
+	s.end(running[0], Settlement{Delay: time.Hour + 100*time.Millisecond})
+	s.end(running[1], Settlement{Delay: time.Hour, WholeKey: true})
+	s.q.Unsnooze(s.now, new("a"))
+	if got := s.next(2); len(got) != 1 || got[0].Seq != running[1].Seq {
+		t.Errorf("%d jobs started, want only the one that had snoozed its tenant", len(got))
+	}
+}

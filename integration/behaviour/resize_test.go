@@ -194,3 +194,20 @@ func TestResizeIsNotNeededForADevRun(t *testing.T) {
 	a.Publish("q", "x")
 	a.App("q").Take(1, 1)
 }
+
+// That happens if fairlead setup runs with a new file before the agents are replaced.
+func TestResizeThatWaitsDoesNotUndoALaterOne(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		q := startResized(t, "", "history: 1h")
+		q.finish(30, 60<<10)
+		q.deploy("history: 1h, storage: {history_bytes: 1MiB}")
+		q.awaitWarning("storage.history_bytes")
+		raised := q.info("FL_HISTORY_q").Config
+		raised.MaxBytes = 8 << 20
+		if _, err := q.js.UpdateStream(t.Context(), raised); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(30 * time.Second)
+		harness.Equal(t, "the history's size", q.info("FL_HISTORY_q").Config.MaxBytes, raised.MaxBytes)
+	})
+}

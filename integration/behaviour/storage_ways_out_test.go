@@ -90,3 +90,13 @@ func TestFailedJobsOfManyUsersWaitForRoomAndCanBeErased(t *testing.T) {
 		harness.Eventually(t, "all other failed jobs are dead letters", harness.Timeout, func() bool { return a.Queue("q").Dead == 2*(users-1) })
 	})
 }
+
+func TestAFrameworksRetryEntersBeyondItsTenantsShare(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		q := startSharedAlone(t)
+		q.offer(5, publishPath, api.HeaderDelay, "1h", "Fairlead-Header-X-Fairlead-Retry", "1")
+		q.offer(60, publishPath)
+		harness.Equal(t, "other accepted publishes", q.offer(1, publishPath), 0)
+		harness.WantText(t, q.agent().MustRun("wake", "q", "--all"), "woke 5 jobs")
+	})
+}

@@ -169,10 +169,13 @@ func (a *ordinaryApp) wantNoFailedJobWaits() {
 // dieWithLocks lets jobs die that share 50 locks, so a failed job that kept its lock would stop the others.
 func (a *ordinaryApp) dieWithLocks(n int) {
 	a.handlers["bad"] = die
-	for lock := range 50 {
-		a.publish(a.scaled(n/50), "bad", fmt.Sprintf(`,"lock":"order-%d"`, lock))
+	const atOnce = 40_000
+	for range n / atOnce {
+		for lock := range 50 {
+			a.publish(a.scaled(atOnce/50), "bad", fmt.Sprintf(`,"lock":"order-%d"`, lock))
+		}
+		a.finish("bad")
 	}
-	a.finish("bad")
 	a.wantFullSpeed("medium")
 	a.wantNoFailedJobWaits()
 }

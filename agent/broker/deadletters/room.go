@@ -94,6 +94,9 @@ func (w *letterWrite) dropOwn(meter *shares.Meter) error {
 	}
 	defer meter.Expire(w.token)
 	count := meter.Count(w.token)
+	if count == 0 { // a recount has just found the tenant below its share
+		return nil
+	}
 	// A tenant is spared once it is small, so it must not lose all of its excess at once.
 	return w.keepNewest(w.tenantFilter(w.def.Name, w.token), count-min(meter.Excess(w.token), count/8+1)-count/dropDivisor)
 }

@@ -63,7 +63,11 @@ func (m *mover) move(ctx context.Context, def config.Queue, list []pick) ([]tran
 	for i := range batch {
 		if t := &batch[i]; t.isActive() {
 			all.Add(1)
-			m.Enter(def, t.copy, func(ack wire.PubAck, err error) {
+			enter := m.Enter
+			if names.IsRetryHandle(t.Handle) && m.EnterRetry != nil {
+				enter = m.EnterRetry
+			}
+			enter(def, t.copy, func(ack wire.PubAck, err error) {
 				if t.err = err; err == nil && !ack.Duplicate {
 					m.Counters.DelayedMoved.Add(1)
 				}

@@ -44,6 +44,8 @@ type Delays struct {
 	Counters *counters.Counters
 	// Enter stores a message in a queue, subject to the queue's limits, and calls done once.
 	Enter func(q config.Queue, m *nats.Msg, done func(wire.PubAck, error))
+	// EnterRetry, unless it is nil, replaces Enter for a framework's retry.
+	EnterRetry func(q config.Queue, m *nats.Msg, done func(wire.PubAck, error))
 	// Ask sends d to a queue's leader and waits for its decision. The decision is nil if the leader's version is too
 	// old to give one.
 	Ask func(ctx context.Context, queue string, d leader.Delays) (*leader.Ruling, error)

@@ -130,6 +130,8 @@ func (s *Streams) retrySize(ctx context.Context, p plan) {
 	case err != nil:
 	case s.Fixed:
 		s.noteSize(p, stream.CachedInfo(), nil)
+	case stream.CachedInfo().Config.MaxBytes != s.sizeNotes.limitOf(p.name):
+		s.sizeNotes.set(p.name, sizeNote{}) // somebody has set a size since, perhaps from a newer file
 	default:
 		have := stream.CachedInfo()
 		want, _ := p.desiredConfig(have.Config)

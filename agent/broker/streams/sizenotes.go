@@ -34,6 +34,7 @@ const (
 type sizeNote struct {
 	problem sizeProblem
 	text    string
+	limit   int64     // the stream's size at that time
 	until   time.Time // the warning stays at least until then
 	seen    time.Time // when the stream was last looked at
 }
@@ -61,6 +62,13 @@ func (n *sizeNotes) set(stream string, note sizeNote) (isNew bool) {
 	note.seen = time.Now()
 	n.notes[stream] = note
 	return note.problem != old.problem || note.problem == sizeDropped
+}
+
+// limitOf returns the size that a stream had when it got its warning.
+func (n *sizeNotes) limitOf(stream string) int64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.notes[stream].limit
 }
 
 // oldest returns up to limit streams that have a warning and were not looked at for longest. It marks them as seen.
@@ -116,7 +124,7 @@ func (s *Streams) noteSize(p plan, info *jetstream.StreamInfo, refusal error) {
 	want, _ := p.desiredConfig(info.Config)
 	limit, used, setting := info.Config.MaxBytes, int64(info.State.Bytes), p.size.setting
 	keeps := fmt.Sprintf("stream %s keeps its old size (%s) instead of %s (%s)", p.name, formatLimit(limit), setting, formatLimit(want.MaxBytes))
-	var note sizeNote
+	note := sizeNote{limit: limit}
 	switch {
 	case refusal != nil:
 		note.problem = sizeRefused
@@ -145,7 +153,7 @@ func (s *Streams) noteDropped(p plan, before, after *jetstream.StreamInfo) {
 	if p.shrink != shrinkByDropping || limit <= 0 || used <= limit {
 		return
 	}
-	s.recordSizeNote(p.name, sizeNote{problem: sizeDropped, until: time.Now().Add(dropNoticeTime), text: fmt.Sprintf(
+	s.recordSizeNote(p.name, sizeNote{problem: sizeDropped, limit: limit, until: time.Now().Add(dropNoticeTime), text: fmt.Sprintf(
 		"%s was lowered to %s while stream %s held %s, so its oldest entries were dropped", p.size.setting, formatLimit(limit), p.name, formatLimit(used))})
 }
 
