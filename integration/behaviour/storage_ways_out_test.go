@@ -100,3 +100,16 @@ func TestAFrameworksRetryEntersBeyondItsTenantsShare(t *testing.T) {
 		harness.WantText(t, q.agent().MustRun("wake", "q", "--all"), "woke 5 jobs")
 	})
 }
+
+func TestTheStatusNamesAFullStreamOfStepsWithoutShares(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		a := harness.StartTracked(t, "steps: true, storage: {step_bytes: 1MiB}").Member
+		a.Publish("q", "x")
+		job := a.App("q").Hold(1)[0]
+		for i := range 8 {
+			harness.Equal(t, "the warnings", len(a.Queue("q").Warnings), 0)
+			a.Step(job, fmt.Sprint(i), string(harness.OutputOf(120<<10)))
+		}
+		harness.WantText(t, fmt.Sprint(a.Queue("q").Warnings), "storage.step_bytes", "fairlead dead purge q")
+	})
+}

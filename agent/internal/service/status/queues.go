@@ -77,6 +77,7 @@ func (rep *Reporter) QueueWithStreams(ctx context.Context, name string, keys int
 	if err == nil {
 		def, _ := rep.node.Definition(name)
 		q.Streams = rep.node.Client.Streams.Usage(ctx, def)
+		q.Warnings = append(q.Warnings, fullStepsWarnings(def, q.Streams)...)
 	}
 	return q, err
 }
@@ -128,4 +129,17 @@ func (rep *Reporter) queueStatus(ctx context.Context, def config.Queue, keys int
 	}
 	q.Dead, err = rep.node.Client.Dead.Count(ctx, def.Name)
 	return q, err
+}
+
+// fullStepsWarnings warns if the stream of steps is nearly full. With shared storage, jobs pause instead of failing, and
+// the leader warns of that.
+func fullStepsWarnings(def config.Queue, streams []api.StreamUsage) (warnings []string) {
+	for _, s := range streams {
+		nearlyFull := s.MaxBytes > 0 && s.Bytes >= s.MaxBytes/8*7
+		if nearlyFull && s.Setting == "storage.step_bytes" && !def.FairShare.Storage {
+			warnings = append(warnings, "the stream of steps is nearly full, and a step that does not fit fails its attempt. "+
+				"Raise storage.step_bytes. Dead letters keep their steps until you run fairlead dead purge "+def.Name)
+		}
+	}
+	return warnings
 }
