@@ -71,7 +71,7 @@ func Main() { os.Exit(newApp().run(context.Background(), os.Args[1:])) }
 func (a *app) run(ctx context.Context, args []string) int {
 	defer a.flushLog()
 	root := a.rootCommand()
-	refuseRepeatedFlags(root)
+	checkRepeatedFlags(root)
 	root.SetArgs(append([]string{}, args...)) // must not be nil, or cobra would read os.Args
 	root.SetIn(a.stdin)
 	root.SetOut(a.stdout)

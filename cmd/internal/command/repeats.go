@@ -2,35 +2,46 @@ package command
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
-// singleFlag wraps a flag that holds one value. It refuses a second, different value, which would replace the first.
+// selectingFlags lists the flags that choose what a command acts on. Whoever gives two values means both. With any other
+// flag, a later value overrides an earlier one, such as the default in a wrapper script.
+var selectingFlags = []string{"all", "error", "group", "id", "key", "kind", "priority", "queue", "reason", "seq", "state", "tenant"}
+
+// singleFlag wraps a flag that holds one value, so that a second, different value never replaces the first in silence.
 type singleFlag struct {
 	pflag.Value
-	first *string // nil until the flag is given
+	name    string
+	command *cobra.Command
+	earlier *string // nil until the flag is given
 }
 
 func (f *singleFlag) Set(s string) error {
-	if f.first != nil && *f.first != s {
-		return fmt.Errorf("the flag takes only one value, and already has %s: remove one of them, or run the command once for each", quote(*f.first))
+	switch {
+	case f.earlier == nil || *f.earlier == s:
+	case slices.Contains(selectingFlags, f.name):
+		return fmt.Errorf("the flag takes only one value, and already has %s: remove one of them, or run the command once for each", quote(*f.earlier))
+	default:
+		f.command.PrintErrf("warning: --%s was given more than once, and only its last value applies\n", f.name)
 	}
-	f.first = &s
+	f.earlier = &s
 	return f.Value.Set(s)
 }
 
-// refuseRepeatedFlags makes the flags of command and its subcommands refuse a second value, unless they collect a list.
-func refuseRepeatedFlags(command *cobra.Command) {
+// checkRepeatedFlags makes the flags of command and its subcommands report a second value, unless they collect a list.
+func checkRepeatedFlags(command *cobra.Command) {
 	for _, child := range command.Commands() {
-		refuseRepeatedFlags(child)
+		checkRepeatedFlags(child)
 	}
 	command.Flags().VisitAll(func(f *pflag.Flag) {
 		switch f.Value.(type) {
 		case pflag.SliceValue, *numbersFlag:
 		default:
-			f.Value = &singleFlag{Value: f.Value}
+			f.Value = &singleFlag{Value: f.Value, name: f.Name, command: command}
 		}
 	})
 }

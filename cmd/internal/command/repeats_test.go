@@ -12,7 +12,6 @@ func TestNoRepeatedFlagIsDropped(t *testing.T) {
 		"pause default --kind a --kind b":             true,
 		"purge default --key a --tenant b":            true,
 		"dead list default --error a --error b":       true,
-		"publish default x --delay 1h --delay 2h":     true,
 		"wake default --all=no --all":                 true,
 		"publish default x --key a --key a":           false,
 		"publish default x --header A=1 --header B=2": false,
@@ -22,5 +21,12 @@ func TestNoRepeatedFlagIsDropped(t *testing.T) {
 		if (code != 0) != refused || strings.Contains(s.errs.String(), "only one value") != refused {
 			t.Errorf("%s: exit code %d, %s", line, code, s.errs.String())
 		}
+	}
+}
+
+func TestALaterSettingOverridesAnEarlierOneWithAWarning(t *testing.T) {
+	s := newShell(t, clienttest.New(t))
+	if code := s.run("publish", "default", "x", "--ttl", "1h", "--ttl", "2h"); code != 0 || !strings.Contains(s.errs.String(), "--ttl was given more than once") {
+		t.Errorf("exit code %d, %s", code, s.errs.String())
 	}
 }
