@@ -6,7 +6,7 @@ const { FairleadError, Reject } = require('./errors.js');
 const { byKind } = require('./kinds.js');
 const { wait } = require('./lookup.js');
 const { publish } = require('./publish.js');
-const { encodeTyped, withDefaults } = require('./round-trip.js');
+const { describeLoss, encodeTyped, withDefaults } = require('./round-trip.js');
 const { checkSchema, validate } = require('./schemas.js');
 const { signal } = require('./signalling.js');
 const { refuseOptions } = require('./values.js');
@@ -69,8 +69,9 @@ async function write(schema, value, refuse, { allowLoss = false } = {}) {
   } catch (error) {
     throw refuse(/** @type {Error} */ (error).message);
   }
-  const { json, loss } = encoded;
+  const { json, losses } = encoded;
   const parsed = schema && await validate(schema, JSON.parse(json), refuse);
+  const loss = describeLoss(losses, parsed);
   if (loss && !allowLoss) throw refuse(loss);
   return schema ? withDefaults(schema, json, parsed) : json;
 }

@@ -91,3 +91,9 @@ test('a number or a date that would arrive as null is refused', async () => {
     await assert.rejects(echo.publish({ lines: [{ price }] }), { code: 'invalid_payload', message: /lines\.0\.price: .*null/ });
   }
 });
+
+test('a stripped field stays with its item if the schema sorts the list, and may be NaN', async () => {
+  const Sorted = schema((lines) => ({ value: lines.map(({ n }) => ({ n })).sort((a, b) => a.n - b.n) }));
+  await defineJob('q', 'k', { input: Sorted }).publish([{ n: 2, to: 'b' }, { n: 1, to: 'a', price: NaN }]);
+  assert.deepEqual(JSON.parse(agent.waiting[0].data), [{ n: 2, to: 'b' }, { n: 1, to: 'a', price: null }]);
+});

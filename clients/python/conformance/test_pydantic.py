@@ -3,6 +3,8 @@
 import unittest
 from dataclasses import dataclass
 from datetime import date
+from functools import partial
+from pathlib import Path
 from typing import Annotated, Any, Optional, Union
 
 import pydantic
@@ -46,6 +48,10 @@ class Options:
     cache: Annotated[int, Field(exclude=True)] = 0
 
 
+class Open(BaseModel, extra="allow"):
+    pass
+
+
 class Login(BaseModel):
     token: Annotated[SecretStr, pydantic.PlainSerializer(SecretStr.get_secret_value, return_type=str)]
     password: SecretStr = Field(SecretStr(""), exclude=True)
@@ -78,6 +84,8 @@ class TestPydantic(unittest.TestCase):
             (SecretStr, SecretStr("abc")),
             (Optional[set[SecretStr]], {SecretStr("abc")}),
             (dict[str, Any], {"a": SecretStr("abc")}),
+            (Any, create_model("Key", secret=(SecretStr, ...))(secret="abc")),
+            (Open, Open(secret=SecretStr("abc"))),
             (Union[Charge, Refund], Refund(amount=5)),
             (Annotated[str, pydantic.AfterValidator(lambda text: text + "!")], "abc"),
         ):
@@ -86,6 +94,15 @@ class TestPydantic(unittest.TestCase):
                 with self.assertRaisesRegex(FairleadError, "invalid_payload.* part") as raised:
                     define_job("q", "k", input=model).publish(model(part=value))
                 self.assertNotIn("abc", str(raised.exception))
+
+    def test_a_model_may_round_reorder_and_respell(self):
+        for annotation, value, arrives in (
+            (Annotated[float, pydantic.PlainSerializer(lambda price: round(price, 2))], 1.234, 1.23),
+            (Annotated[list[str], pydantic.AfterValidator(lambda tags: tags[::-1])], ["a", "b"], ["a", "b"]),
+            (Union[str, Path], Path("a.pdf"), "a.pdf"),
+        ):
+            model = create_model("Order", part=(annotation, ...))
+            self.assertEqual(message().step("s", partial(model, part=value), type=model).part, arrives)
 
     def test_excluded_and_private_fields_may_stay_behind(self):
         login = create_model("Admin", __base__=Login, level=(int, 1))(token="abc", password="xyz", options=Options(1), url="http://localhost")

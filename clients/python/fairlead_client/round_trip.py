@@ -9,10 +9,13 @@ from __future__ import annotations
 import dataclasses
 import sys
 import types
-from collections import deque
-from collections.abc import Iterator, Mapping, Set
+from collections import Counter, deque
+from collections.abc import Callable, Iterator, Mapping, Set
 from functools import lru_cache
+from itertools import chain
+from pathlib import PurePath
 from typing import Any, Union, get_args, get_origin, get_type_hints
+from uuid import UUID
 
 from .reports import encode
 
@@ -20,6 +23,7 @@ UNIONS = (Union, getattr(types, "UnionType", Union))
 
 _COLLECTIONS = (list, tuple, deque, Set)
 _CHANGED = "it would arrive with another value"
+_MASKED = "the secret would arrive as asterisks: exclude the field, or give it a serializer that reveals the secret"
 
 Members = frozenset[type]
 """The classes that are members of a union anywhere in a field's annotation."""
@@ -47,6 +51,14 @@ def union_members(annotation: Any) -> Members:
     return frozenset(members)
 
 
+def first_change(sent: Any, arrived: Any, members: Members, has_same_json: Callable[[], bool]) -> tuple[str, str] | None:
+    """Return the first change that is not allowed. If both values have the same JSON, a serializer has rounded them on purpose."""
+    found = list(changes(sent, arrived, members))
+    if found and has_same_json():
+        found = [change for change in found if change[1] != _CHANGED]
+    return found[0] if found else None
+
+
 def changes(sent: Any, arrived: Any, members: Members, path: str = "") -> Changes:
     """Yield the differences that matter between a value and what it reads back as."""
     if isinstance(sent, Mapping) and isinstance(arrived, Mapping):
@@ -55,22 +67,40 @@ def changes(sent: Any, arrived: Any, members: Members, path: str = "") -> Change
         yield from _collection_changes(sent, arrived, members, path)
     elif hasattr(sent, "get_secret_value"):
         if sent != arrived and sent.get_secret_value() != arrived:
-            yield path, "the secret would arrive as asterisks: exclude the field, or give it a serializer that reveals the secret"
+            yield path, _MASKED
     elif isinstance(sent, (int, float)) and isinstance(arrived, (int, float)):
         if sent != arrived and repr(sent) != repr(arrived):  # NaN is not equal to itself
             yield path, _CHANGED
     elif _becomes_other_member(sent, arrived, members):
         advice = "give the members of its union different JSON, for example with a Literal field"
+        if isinstance(sent, float) and arrived is None:
+            advice = "JSON has only finite numbers"
         yield path, f"this {type(sent).__name__} would arrive as {type(arrived).__name__}: {advice}"
     elif (fields := _fields(arrived.__class__)) is not None:
         for name, own_members in fields.items():
             if name in (_fields(sent.__class__) or ()):
                 yield from changes(getattr(sent, name, None), getattr(arrived, name, None), own_members, f"{path}.{name}")
+        yield from _masked_secrets(_extras(sent), _extras(arrived), path)
+    elif (fields := _fields(sent.__class__)) is not None and isinstance(arrived, Mapping):
+        yield from _masked_secrets({name: getattr(sent, name, None) for name in fields} | _extras(sent), arrived, path)
     elif type(sent) is type(arrived) and not _same(sent, arrived):
         yield path, _CHANGED
 
 
+def _extras(value: object) -> dict[str, Any]:
+    return getattr(value, "__pydantic_extra__", None) or {}
+
+
+def _masked_secrets(sent: Mapping[str, Any], arrived: Mapping[Any, Any], path: str) -> Changes:
+    """Yield the lost secrets among fields that arrive as plain JSON."""
+    for name in filter(arrived.__contains__, sent):
+        yield from (change for change in changes(sent[name], arrived[name], frozenset(), f"{path}.{name}") if change[1] == _MASKED)
+
+
 def _becomes_other_member(sent: Any, arrived: Any, members: Members) -> bool:
+    for text, other in (sent, arrived), (arrived, sent):
+        if type(text) is str and isinstance(other, (PurePath, UUID)):  # such a union offers two spellings of one thing
+            return False
     declared = next((cls for cls in type(sent).__mro__ if cls in members), None)
     return declared is not None and type(arrived) not in (declared, type(sent)) and (sent == arrived) is not True
 
@@ -102,6 +132,8 @@ def _collection_changes(sent: Any, arrived: Any, members: Members, path: str) ->
         return
     if len(sent) != len(arrived):
         yield path, f"its {len(sent)} items would arrive as {len(arrived)}"
+    if all(type(item) in (str, int) for item in chain(sent, arrived)) and Counter(sent) == Counter(arrived):
+        return  # a validator that removes duplicates through a set can change the order
     for index, (item, other) in enumerate(zip(sent, arrived)):
         yield from changes(item, other, members, f"{path}.{index}")
 

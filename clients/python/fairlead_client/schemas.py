@@ -17,7 +17,7 @@ from uuid import UUID
 
 from . import models
 from .reports import encode
-from .round_trip import UNIONS, changes, union_members
+from .round_trip import UNIONS, first_change, union_members
 
 MAX_ISSUES = 10  # of a pydantic model, in one error
 
@@ -38,10 +38,15 @@ class Schema:
 
     def write(self, value: Any) -> str:
         """Return a value as JSON from which :meth:`read` restores it, or raise a ValueError that names the field."""
-        text = encode("it", value, sys.maxsize, bytes_as_text=False, by_alias=True)
-        if change := next(changes(value, self.read(json.loads(text)), self._members), None):
+        text = _json_of(value)
+        arrived = self.read(json.loads(text))
+        if change := first_change(value, arrived, self._members, lambda: _json_of(arrived) == text):
             raise _invalid(*change)
         return text
+
+
+def _json_of(value: Any) -> str:
+    return encode("it", value, sys.maxsize, bytes_as_text=False, by_alias=True)
 
 
 def _whole(number: float) -> int:

@@ -16,6 +16,15 @@ class FragileJob < ActiveJob::Base
   def perform(number = 0) = behaviour.call(number)
 end
 
+# It retries as a continuation does after an error.
+class ResumingJob < ActiveJob::Base
+  def perform(fails)
+    fails ? raise(IOError) : retry_job(wait: 3600)
+  rescue IOError
+    retry_job(wait: 3600)
+  end
+end
+
 class ReminderJob < ActiveJob::Base
   def perform = nil
 end
@@ -83,6 +92,12 @@ class IncidentsTest < Minitest::Test
     end
     assert_equal [1, 0], [count("failed"), count("started", "ReminderJob")]
     assert_equal 1, Recording::CALLS.grep(/Fairlead-Delivery\W+#{Regexp.escape(tokens.first)}/).size
+  end
+
+  def test_a_jobs_own_retry_is_a_failure_only_after_an_error
+    [true, false].each { |fails| ResumingJob.perform_later(fails) }
+    working(worker) { eventually("both jobs end") { count("ended", "ResumingJob") == 2 } }
+    assert_equal 1, count("failed", "ResumingJob")
   end
 
   def test_a_paused_kind_waits_and_a_stuck_job_is_found

@@ -121,7 +121,7 @@ def fragile(task, label, gate=None, needs=None, countdown=None):
     return label
 
 
-@shared_task(name="stubborn", autoretry_for=(ConnectionError,), default_retry_delay=3600)
+@shared_task(name="stubborn", autoretry_for=(ConnectionError,), default_retry_delay=3600, throws=[KeyError])
 def stubborn(label, needs):
     return fragile.run(label, needs=needs)
 

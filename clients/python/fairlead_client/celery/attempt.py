@@ -231,7 +231,8 @@ class Attempt:
         self._release()
 
     def _expects(self, problem: BaseException) -> bool:
-        return isinstance(problem, self._request.task.throws or ())
+        throws = self._request.task.throws or ()
+        return isinstance(problem, throws if isinstance(throws, type) else tuple(throws))
 
     def _retried_error(self, problem: BaseException | None, traceback: str | None) -> dict[str, str]:
         """Return the fields that make an ack count as a failure, if Celery retries the task because of an error. A task that polls has none."""

@@ -92,7 +92,7 @@ def store(options: Options, queue: str, envelope: Envelope, call: Call | None) -
         eta, now = due(task), time.time()
         if eta is not None and eta > now:
             job["at"] = datetime.fromtimestamp(min(eta, now + MAX_DELAY), timezone.utc)
-            if headers.get("retries") and eta < now + MAX_DELAY:
+            if task.get("retries") and eta < now + MAX_DELAY:
                 job["headers"] = {RETRY_HEADER: "1"}
     elif properties.get("expiration"):
         job["ttl"] = max(int(properties["expiration"]), 1) / 1000

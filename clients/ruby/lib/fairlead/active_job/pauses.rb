@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require "English"
 require_relative "execution"
 
 module Fairlead
@@ -14,9 +15,14 @@ module Fairlead
         end
       end
 
-      # Continuations and job-iteration call this after an interruption.
+      # Continuations and job-iteration call this after an interruption. A continuation also calls it while it rescues an error, and so
+      # can a job's own code. That counts as a failure.
       def retry_job(options = {})
-        Execution.current&.resume_in_place(self, options) ? self : super
+        running = Execution.current
+        error = $ERROR_INFO
+        return self if running&.resume_in_place(self, options)
+
+        super.tap { running&.note_handled(self, error) if error.is_a?(StandardError) }
       end
     end
   end
