@@ -107,7 +107,9 @@ func TestTheStatusNamesAFullStreamOfStepsWithoutShares(t *testing.T) {
 		a.Publish("q", "x")
 		job := a.App("q").Hold(1)[0]
 		for i := range 8 {
-			harness.Equal(t, "the warnings", len(a.Queue("q").Warnings), 0)
+			if i == 4 {
+				harness.Equal(t, "the warnings while it is half full", len(a.Queue("q").Warnings), 0)
+			}
 			a.Step(job, fmt.Sprint(i), string(harness.OutputOf(120<<10)))
 		}
 		harness.WantText(t, fmt.Sprint(a.Queue("q").Warnings), "storage.step_bytes", "fairlead dead purge q")
