@@ -38,23 +38,35 @@ func (n *Node) UpdateBackOff() {
 				n.backOff.hasRival[key] = has
 				r.Capsule(cc.Name).SetHasRival(queue, has)
 			}
-			if on := n.hasFailingSuperior(cc, queue); on != n.backOff.standsIn[key] {
-				n.backOff.standsIn[key] = on
-				r.Capsule(cc.Name).SetStandsIn(queue, on)
+			// One limit must begin before the other ends. In between, the capsule would take all waiting jobs.
+			standsIn := n.hasFailingSuperior(cc, queue)
+			if standsIn && !n.backOff.standsIn[key] {
+				r.Capsule(cc.Name).SetStandsIn(queue, true)
 			}
-			now, before := n.backOffReason(cc, rivals), n.backOff.reasons[key]
-			if now == before {
-				continue
+			if reason := n.backOffReason(cc, rivals); n.recordBackOffLocked(key, reason) {
+				r.Capsule(cc.Name).SetBackOff(queue, reason != "")
 			}
-			log := n.Log.With("capsule", cc.Name, "queue", queue)
-			if n.backOff.reasons[key] = now; now != "" {
-				log.Info("backing off: a peer with a higher consumer priority serves the queue", "peer", now)
-			} else {
-				log.Info("no longer backing off: no peer with a higher consumer priority serves the queue any more", "peer", before)
+			if !standsIn && n.backOff.standsIn[key] {
+				r.Capsule(cc.Name).SetStandsIn(queue, false)
 			}
-			r.Capsule(cc.Name).SetBackOff(queue, now != "")
+			n.backOff.standsIn[key] = standsIn
 		}
 	}
+}
+
+// recordBackOffLocked stores and logs a capsule's reason to back off, and reports whether it has changed.
+func (n *Node) recordBackOffLocked(key capsuleQueue, reason string) (changed bool) {
+	before := n.backOff.reasons[key]
+	if reason == before {
+		return false
+	}
+	log := n.Log.With("capsule", key.capsule, "queue", key.queue)
+	if n.backOff.reasons[key] = reason; reason != "" {
+		log.Info("backing off: a peer with a higher consumer priority serves the queue", "peer", reason)
+	} else {
+		log.Info("no longer backing off: no peer with a higher consumer priority serves the queue any more", "peer", before)
+	}
+	return true
 }
 
 // forgetBackOff deletes the back-off state of a removed capsule.
