@@ -43,7 +43,7 @@ imagePullSecrets: []
 # The agent's resources. GOMEMLIMIT is set to 80 % of the memory limit.
 resources:
   requests: {cpu: 50m, memory: 64Mi}
-  limits: {memory: 256Mi}
+  limits: {memory: 512Mi}
 
 # An agent without workers: it exports the queues' metrics even while there are no workers.
 exporter: false

@@ -132,6 +132,31 @@ func TestAYearOfPassingTenantsLeavesNothingBehind(t *testing.T) {
 	})
 }
 
+// The sizes from init admit more retrying users than the chart's memory limit holds, so the warning must come in time.
+func TestAYearsWorstOutageWarnsOfMemoryInTime(t *testing.T) {
+	harness.BenchmarkOnly(t)
+	const chartLimitMiB, hoursToReact = 512, 12
+	a := startOrdinaryApp(t, appShapes[2], fileFromInit(t), 1)
+	a.settings.Env = []string{fmt.Sprint("GOMEMLIMIT=", chartLimitMiB*8/10, "MiB")}
+	a.deploy()
+	a.handlers["waiter"] = backOff
+	failForAnHour := func() {
+		a.publish(jobsPerDay/24, "waiter", "")
+		a.workUntil(harness.Timeout, func() bool { return a.runs["waiter"] == a.published })
+		if a.measureMemory(); a.peakMiB > chartLimitMiB {
+			t.Fatalf("the leader needs %d MiB for %d users", a.peakMiB, a.published)
+		}
+	}
+	for a.agent.Queue("q").MemoryNeededBytes == 0 {
+		failForAnHour()
+	}
+	t.Logf("the warning came with %d users, at %d MiB", a.published, a.peakMiB)
+	for range hoursToReact {
+		failForAnHour()
+	}
+	t.Logf("%d hours later, the peak is %d MiB", hoursToReact, a.peakMiB)
+}
+
 func die(api.Delivery) api.Settlement { return api.Settlement{Result: api.Reject, Reason: traceback} }
 
 func backOff(api.Delivery) api.Settlement {
