@@ -171,3 +171,18 @@ func TestHistoryKeepsAPeakBetweenMoments(t *testing.T) {
 		t.Errorf("%+v", m)
 	}
 }
+
+func TestABusyTenantIsListedWhileItHasAnyJob(t *testing.T) {
+	for jobs := range uint64(8) {
+		synctest.Test(t, func(t *testing.T) {
+			k := api.KeyStat{Key: "a", Waiting: jobs & 1, InFlight: jobs >> 1 & 1, Retrying: jobs >> 2, Usage: &api.Usage{}}
+			q := queueWithUsage(time.Now(), k)
+			q.Keys = nil
+			w := NewWatcher(&fakeAgent{queues: []*api.QueueStatus{q}}, &Ledger{})
+			defer w.Stop()
+			if listed := len(freshOverview(t, w).Queues[0].Tenants) > 0; listed != (jobs > 0) {
+				t.Errorf("%+v is listed: %t", k, listed)
+			}
+		})
+	}
+}

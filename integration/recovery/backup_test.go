@@ -31,7 +31,8 @@ func configPath(a *harness.Agent) string { return filepath.Join(a.Dir, "fairlead
 // restoreWith restores a backup onto the servers of some settings.
 func restoreWith(t *testing.T, s harness.Settings, dir string, flags ...string) {
 	t.Helper()
-	if _, stderr, code := harness.Command(t, nil, append([]string{"backup", "restore", dir, "--config", harness.WriteConfig(t, s)}, flags...)...); code != 0 {
+	_, stderr, code := harness.Command(t, nil, append([]string{"backup", "restore", dir, "--config", harness.WriteConfig(t, s)}, flags...)...)
+	if code != 0 || strings.Contains(stderr, "may lack jobs") {
 		t.Fatalf("restore: exit code %d: %s", code, stderr)
 	}
 }

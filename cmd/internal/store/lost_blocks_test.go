@@ -16,3 +16,13 @@ func TestAMissingBlockIsALossUnlessItsMessagesHaveExpired(t *testing.T) {
 		}
 	}
 }
+
+func TestTheIndexCountsTheMessagesOfASmallBlock(t *testing.T) {
+	const first = 10
+	for count := range byte(4) {
+		r := indexReader{version: 1, rest: []byte{0, first, 0, first + count - 1, 0, 0}}
+		if got := r.block(0).messages; got != uint64(count) || r.failed {
+			t.Errorf("a block of %d messages has %d", count, got)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/rights"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/core/storage"
@@ -111,6 +112,18 @@ func TestAFailedLookAdmitsTheWrite(t *testing.T) {
 		time.Sleep(lookLife)
 		if _, ok := m.Admit("busy", 100, storage.AtShare); !ok {
 			t.Error("the tenant was refused because of an old count")
+		}
+	})
+}
+
+func TestFinishedWritesAreNoLongerInFlight(t *testing.T) {
+	withMeter(t, 0, func(t *testing.T, m *Meter, _ *fakeStream) {
+		permit, _ := m.Admit("busy", 100, storage.AtShare)
+		permit.Done()
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if none := (api.Amount{}); m.inFlight != none || permit.tenant.inFlight != none {
+			t.Errorf("the stream has %+v in flight, and the tenant %+v", m.inFlight, permit.tenant.inFlight)
 		}
 	})
 }
