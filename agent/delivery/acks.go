@@ -83,7 +83,7 @@ func (a ack) canBatchWith(o ack) bool {
 
 func (a ack) isPlain() bool { return a.settlement.output == "" && !a.settlement.acksFailure() }
 
-// sendAcks sends a batch of acks to the queue's leader. When the leader replies, it frees the jobs' slots and passes
+// sendAcks sends a batch of acks to the queue's leader. When the leader replies, it tells the jobs' owner and passes
 // each status to the waiting app. All acks must have the same queue and Owner.
 func (b *Book) sendAcks(acks []ack, send func([]*broker.Message, []queue.Settlement, func([]api.Status))) {
 	messages := make([]*broker.Message, len(acks))

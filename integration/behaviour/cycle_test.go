@@ -3,6 +3,7 @@ package behaviour
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -31,7 +32,7 @@ func forEachBusyWorker(t *testing.T, handlers int, test func(t *testing.T, a *ha
 				}
 				a.App("q").WantEmpty()
 				a.Batch("q", harness.BatchJobs(10*handlers, "job", harness.BatchJob{Key: "acme"})...)
-				time.Sleep(5 * time.Second)
+				harness.Eventually(t, "the leader knows the backlog", harness.Timeout, func() bool { return int(a.Queue("q").Waiting) == 10*handlers })
 				test(t, a, a.App("q").Hold(handlers), nats)
 			})
 		}
@@ -43,7 +44,7 @@ func TestAWorkersCycleTakesOneJournalRecord(t *testing.T) {
 		forEachBusyWorker(t, handlers, func(t *testing.T, a *harness.Agent, held []api.Delivery, nats *harness.CallProxy) {
 			app := a.App("q")
 			for cycle := range 8 {
-				time.Sleep(time.Microsecond) // the leader reads ahead while the handlers run
+				synctest.Wait() // the leader reads ahead while the handlers run
 				nats.Arm(harness.CallFault{})
 				app.Ack(held...)
 				held = app.Pull(handlers, time.Second)
@@ -67,6 +68,7 @@ func TestLimitsHoldIfTheRecordOfACycleFails(t *testing.T) {
 			held = append(held[finished:], app.Pull(handlers, 6*time.Second)...)
 			held = append(held, <-ofRival...)
 			app.Flush()
+			harness.Equal(t, "the fault has met a record", nats.Disarm()[journalWrites] > 0, true)
 			harness.Equal(t, "the running handlers", len(held), handlers)
 			harness.Equal(t, "the capsule's jobs", a.Capsule("q").InFlight, handlers)
 			harness.Equal(t, "the queue's running jobs", a.Queue("q").InFlight, handlers)

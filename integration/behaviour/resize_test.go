@@ -207,7 +207,7 @@ func TestResizeThatWaitsDoesNotUndoALaterOne(t *testing.T) {
 		if _, err := q.js.UpdateStream(t.Context(), raised); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(30 * time.Second)
+		q.awaitNoWarning("storage.history_bytes") // the agent retries only while it warns
 		harness.Equal(t, "the history's size", q.info("FL_HISTORY_q").Config.MaxBytes, raised.MaxBytes)
 	})
 }

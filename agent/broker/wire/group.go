@@ -83,7 +83,7 @@ func (w *Wire) WriteGroup(group string, list []*nats.Msg, done func(last uint64,
 		}
 	}
 	member.Header[batchCommitHeader] = []string{"1"}
-	w.writeBehind(sentBytes, member, func(ack PubAck, err error) {
+	w.writeAfterBytes(sentBytes, member, func(ack PubAck, err error) {
 		switch {
 		case ack.Error != nil && ack.Error.ErrCode == codeDuplicateInBatch:
 			err = ErrDuplicateInGroup

@@ -50,10 +50,10 @@ func newRequester(nc *Conn, limit int, timeout time.Duration) (*Requester, error
 // returns, and must not block. It receives the reply or an error. The error wraps [ErrUnavailable] if m was not sent,
 // was denied or had no responders. It is [ErrOutcomeUnknown] if m was sent but not answered, and [ErrClosed] if the
 // Wire was already closed.
-func (r *Requester) Do(m *nats.Msg, done func(*nats.Msg, error)) { r.doBehind(0, m, done) }
+func (r *Requester) Do(m *nats.Msg, done func(*nats.Msg, error)) { r.doAfterBytes(0, m, done) }
 
-// doBehind is like Do, but its timeout also allows for the transfer of that many bytes before m.
-func (r *Requester) doBehind(bytesAhead int, m *nats.Msg, done func(*nats.Msg, error)) {
+// doAfterBytes is like Do, but its timeout also allows for the transfer of that many bytes before m.
+func (r *Requester) doAfterBytes(bytesAhead int, m *nats.Msg, done func(*nats.Msg, error)) {
 	r.mu.Lock()
 	if r.closed {
 		r.mu.Unlock()

@@ -37,16 +37,16 @@ func (w *Wire) CheckSize(m *nats.Msg, headroom int) error {
 
 // Write publishes m to JetStream without retrying, and passes the ack or the error to done. done is called once, and
 // must not block.
-func (w *Wire) Write(m *nats.Msg, done func(PubAck, error)) { w.writeBehind(0, m, done) }
+func (w *Wire) Write(m *nats.Msg, done func(PubAck, error)) { w.writeAfterBytes(0, m, done) }
 
-// writeBehind is like Write, but its timeout also allows for the transfer of that many bytes before m.
-func (w *Wire) writeBehind(bytesAhead int, m *nats.Msg, done func(PubAck, error)) {
+// writeAfterBytes is like Write, but its timeout also allows for the transfer of that many bytes before m.
+func (w *Wire) writeAfterBytes(bytesAhead int, m *nats.Msg, done func(PubAck, error)) {
 	if err := w.CheckSize(m, 0); err != nil {
 		done(PubAck{}, err)
 		return
 	}
 	w.SawSize(m.Size())
-	w.Writes.doBehind(bytesAhead, m, func(answer *nats.Msg, err error) {
+	w.Writes.doAfterBytes(bytesAhead, m, func(answer *nats.Msg, err error) {
 		var ack PubAck
 		if err == nil {
 			ack, err = ParseAck(answer)
