@@ -2,7 +2,7 @@
 .DEFAULT_GOAL := help
 GOLANGCI := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
-.PHONY: help build run demo docs test long short race fuzz mutants faults torture check lint bench bench-cloud peers scale sizing deploy cluster release site ci clean
+.PHONY: help build run demo docs test long short race fuzz mutants faults torture check lint bench bench-cloud peers scale year sizing deploy cluster release site ci clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -68,6 +68,9 @@ peers: ## speed beside BullMQ and Celery on Redis, as a table: JOBS=n ROUNDS=n B
 SIZE ?= both
 scale: ## costs under load, as a table: ROW=name SIZE=usual|tenth|both
 	@go run ./integration/faults --scale --only '$(ROW)' --size '$(SIZE)'
+
+year: ## a year with the file from init, at full size on the real binary; takes hours
+	FAIRLEAD_SLOW=1 go test -count=1 -timeout 6h -parallel 1 -v -run '^TestAYear' ./integration/scale
 
 sizing: ## memory and CPU by agents, queues, tenants and payload, as a table
 	@go run ./integration/faults --sizing --size '$(SIZE)'

@@ -39,7 +39,6 @@ var scaleRows = []row{
 	{name: "paused-kind", fault: "100,000 jobs of a paused kind, and a crash", promises: "other kinds start within 250 ms", tests: []string{"TestAPausedKindHoldsNobodyUp"}},
 	{name: "sick-pod", fault: "one pod of three fails every job", promises: "it takes under a tenth of the attempts", tests: []string{"TestASickPodTakesFewJobsAndRecovers"}},
 	{name: "storage", fault: "10,000 tenants with and without `fair_share.storage`", promises: "no refusal; the same speed below half full, and 80% above", tests: []string{"TestTheSpeedWithSharesOfStorage"}},
-	{name: "year", fault: "a year's failures, backlogs and waits, with the file from `init`", promises: "good jobs keep their speed; no operator; no ended job runs again", tests: []string{"TestAYearWithoutAnOperator", "TestAYearWithAnOlderFileFromInit", "TestAYearOfPassingTenantsLeavesNothingBehind", "TestAYearsWorstOutageWarnsOfMemoryInTime"}},
 	{name: "give-way", fault: "short jobs beside eight slots full of long ones", promises: "a tenth of the wait", tests: []string{"TestGivingWayShortensTheWaitBesideLongJobs"}},
 	{name: "estimates", fault: "`expected_at` for 15,000 jobs of 200 bursty tenants", promises: "70% within a factor of two", tests: []string{"TestMostEstimatesAreWithinAFactorOfTwo"}},
 	{name: "lookups", fault: "a lookup with an estimate among 100,000 tenants", promises: "as fast as among 10,000", tests: []string{"TestALookupCostsTheSameWithMoreTenants"}},
