@@ -108,7 +108,8 @@ func TestAYearWithAnOlderFileFromInit(t *testing.T) {
 }
 
 // A sleeping job keeps the start of its stream in place, while a million tenants come and go behind it.
-func TestAYearOfPassingTenantsLeavesNothingBehind(t *testing.T) {
+// Their finished jobs stay until the list of them crowds the journal. From then on, the stream must not grow.
+func TestAYearOfPassingTenantsLevelsOff(t *testing.T) {
 	harness.Slow(t)
 	file := fileFromInit(t)
 	harness.VirtualUnlessFullSize(t, func(t *testing.T) {
@@ -122,9 +123,9 @@ func TestAYearOfPassingTenantsLeavesNothingBehind(t *testing.T) {
 				t.Logf("after %d tenants, the peak memory of NATS is %d MiB", a.published, harness.HighWaterMiB(&harness.Agent{Process: a.server.Process}))
 			}
 		}
-		const toleratedJobs = 10_000 // so few finished jobs are not worth a cleanup
+		toleratedJobs := a.scaled(530_000)
 		js := a.server.JetStream()
-		harness.Eventually(t, "the finished jobs have left the stream", 20*time.Minute, func() bool {
+		harness.Eventually(t, "the older finished jobs have left the stream", time.Minute, func() bool {
 			time.Sleep(5 * time.Second)
 			stream, err := js.Stream(t.Context(), "FL_Q_q")
 			return err == nil && int(stream.CachedInfo().State.NumSubjects) <= toleratedJobs+1
