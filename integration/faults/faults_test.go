@@ -40,7 +40,7 @@ func TestARowsTestsAreFoundInTheirSuites(t *testing.T) {
 }
 
 // Tests allow for more than is promised when others run beside them, and benchmarks do not run at all. Each of those is in a table,
-// which asks for the promise itself.
+// which asks for the promise itself, or is run at full size by make year.
 func TestTheMatrixAsksForThePromisedTimes(t *testing.T) {
 	strict := []string{sizingTest}
 	for _, r := range slices.Concat(matrix, scaleRows) {
@@ -60,7 +60,8 @@ func TestTheMatrixAsksForThePromisedTimes(t *testing.T) {
 			if !regexp.MustCompile(`\b(TimeLimit|WantRoundsWithin|wantBetween|BenchmarkOnly|slowAndQuick)\(`).Match(test[0]) {
 				continue
 			}
-			if found++; !slices.Contains(strict, string(test[1])) {
+			inMakeYear := filepath.Dir(f) == "../scale" && strings.HasPrefix(string(test[1]), "TestAYear")
+			if found++; !inMakeYear && !slices.Contains(strict, string(test[1])) {
 				t.Errorf("%s is in no row", test[1])
 			}
 		}

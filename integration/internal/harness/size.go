@@ -40,7 +40,7 @@ func Slow(t *testing.T) {
 func BenchmarkOnly(t *testing.T) {
 	t.Helper()
 	if !AtFullSize() {
-		t.Skip("a benchmark; make scale, make sizing or make faults runs it")
+		t.Skip("a benchmark; make scale, make sizing, make year or make faults runs it")
 	}
 }
 
