@@ -34,7 +34,7 @@ func TestALeasePassesOnWithAHigherFence(t *testing.T) {
 		"the holder has stopped":        func(f *servicetest.Fixture) { f.Leases.Forget("first") },
 		"the holder has a newer definition": func(f *servicetest.Fixture) {
 			define(f, false)
-			time.Sleep(1900 * time.Millisecond)
+			time.Sleep(1900 * time.Millisecond) // in virtual time, just before the lease is released
 			f.Want("the rival's fence while the definition spreads", "0", f.Leases.Find("second", "q").Status().Fence)
 		},
 	} {
@@ -43,7 +43,7 @@ func TestALeasePassesOnWithAHigherFence(t *testing.T) {
 				f.Leases.Want("first", "q", true)
 				earlier := awaitLease(t, f, "first")
 				f.Leases.Want("second", "q", true)
-				time.Sleep(time.Second)
+				time.Sleep(time.Second) // virtual time in which the rival must not get the lease
 				rival := f.Leases.Find("second", "q").Status()
 				f.Want("the holder that the rival sees, and its own fence", "a/first 0", rival.Holder, rival.Fence)
 				release(f)
@@ -64,7 +64,7 @@ func TestANewCandidateInheritsTheRequestOfARunningCapsule(t *testing.T) {
 
 		f.Leases.Forget("first")
 		define(f, true)
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // virtual time in which no request may appear
 		f.Want("the request after the capsule has stopped", "false", f.Leases.Find("first", "q").Status().Wanted)
 	})
 }
