@@ -261,6 +261,12 @@ class TestSettlement(unittest.TestCase):
             longest = settlement(message(), ValueError("\U0001f600" * 2000))
         self.assertLess(LIST * (len(json.dumps(longest)) + 100), 4 << 20)  # tokens are longer than that of a test
 
+    def test_a_reason_is_complete_while_another_thread_sets_up_sysconfig(self):
+        # Before Python 3.12, other threads see an empty dictionary during the first use of sysconfig.
+        with mock.patch("sysconfig._CONFIG_VARS", {}), self.assertLogs("fairlead_client", "ERROR"):
+            settled = settlement(message(), ValueError("no such order"))
+        self.assertEqual(settled["reason"], "ValueError: no such order")
+
 
 class TestTasks(Case):
     def test_handles_side_by_side_and_holds_no_more_than_that(self):
