@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"math/bits"
 	"slices"
 	"time"
 )
@@ -165,39 +164,4 @@ func (s *State) lossesAfter(e *Evidence, cut uint64, why Mismatch) Losses {
 		return Losses{Lost: l.Lost, At: l.At}
 	}
 	return Losses{}
-}
-
-// MissingIn counts the sequences in the range [from, to) that are not in the set.
-func (s *Set) MissingIn(from, to uint64) uint64 {
-	from = max(from, s.floor)
-	if from >= to {
-		return 0
-	}
-	missing := to - from
-	if first, last := from/chunkBits, (to-1)/chunkBits; last-first < uint64(len(s.chunks)) {
-		for k := first; k <= last; k++ {
-			missing -= s.chunks[k].countIn(k*chunkBits, from, to)
-		}
-		return missing
-	}
-	for k, c := range s.chunks { // order does not matter: it is a sum
-		missing -= c.countIn(k*chunkBits, from, to)
-	}
-	return missing
-}
-
-// countIn counts the chunk's sequences in the range [from, to). base is the first sequence that the chunk covers. A nil
-// chunk is empty.
-func (c *chunk) countIn(base, from, to uint64) (n uint64) {
-	if c == nil {
-		return 0
-	}
-	for seq, end := max(from, base), min(to, base+chunkBits); seq < end; seq += 64 - seq%64 {
-		word := c[seq%chunkBits/64] >> (seq % 64)
-		if end-seq < 64 {
-			word &= 1<<(end-seq) - 1
-		}
-		n += uint64(bits.OnesCount64(word))
-	}
-	return n
 }

@@ -43,21 +43,34 @@ func (s *Set) Has(seq uint64) bool {
 }
 
 // MissingBelow counts the sequences below seq that are not in the set.
-func (s *Set) MissingBelow(seq uint64) uint64 {
-	if seq <= s.floor {
+func (s *Set) MissingBelow(seq uint64) uint64 { return s.MissingIn(0, seq) }
+
+// MissingIn counts the sequences in the range [from, to) that are not in the set.
+func (s *Set) MissingIn(from, to uint64) uint64 {
+	from = max(from, s.floor)
+	if from >= to {
 		return 0
 	}
-	missing := seq - s.floor
-	for k, c := range s.chunks { // order does not matter: the counts are added
-		if first := k * chunkBits; first < seq {
-			missing -= c.count(max(s.floor, first)-first, min(seq-first, chunkBits))
+	missing := to - from
+	if first, last := from/chunkBits, (to-1)/chunkBits; last-first < uint64(len(s.chunks)) {
+		for k := first; k <= last; k++ {
+			missing -= s.chunks[k].countIn(k*chunkBits, from, to)
 		}
+		return missing
+	}
+	for k, c := range s.chunks { // order does not matter: it is a sum
+		missing -= c.countIn(k*chunkBits, from, to)
 	}
 	return missing
 }
 
-// count returns how many of the bits from the first position up to, but excluding, the second are set.
-func (c *chunk) count(from, to uint64) (n uint64) {
+// countIn counts the chunk's sequences in the range [from, to). base is the first sequence that the chunk covers. A nil
+// chunk is empty.
+func (c *chunk) countIn(base, from, to uint64) (n uint64) {
+	if c == nil || to <= base {
+		return 0
+	}
+	from, to = max(from, base)-base, min(to-base, chunkBits)
 	if c == fullChunk && from < to {
 		return to - from
 	}
