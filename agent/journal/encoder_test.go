@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -42,17 +43,23 @@ func TestSnapshotIgnoresLaterChanges(t *testing.T) {
 func TestSizeBoundsEveryOperation(t *testing.T) {
 	const most = math.MaxUint64
 	for _, text := range []string{"x", strings.Repeat("x", 500), strings.Repeat("<\x01\xff", 500)} {
-		for kind := Out; kind <= Release; kind++ {
-			op := Op{Kind: kind, Seq: most, Line: text, Attempt: math.MaxInt32, Fence: most, Until: time.Unix(1, 1)}
+		for kind := Out; kind <= Charge; kind++ {
+			op := Op{Kind: kind, Seq: most, Line: text, Attempt: math.MaxInt32, Fence: most, Until: time.Unix(1, 1), At: math.MaxInt64}
 			switch kind {
 			case Out:
 				op.Delivery, op.Origin = Delivery{text, most}, Delivery{text, most}
 			case Replace:
 				op.Newest = &Newest{Turn: most, Seq: most, Line: text, Handle: text, Since: op.Until, Kept: text}
 			case Use:
-				op.Usage = &Usage{}
+				op.Usage = &Usage{Starts: slices.Repeat([]Starts{{First: op.At, Last: op.At, Count: math.MaxInt32}}, 50)}
 			case Clean:
-				op.Seqs = []uint64{most, most}
+				op.Seqs = slices.Repeat([]uint64{most}, 50)
+			case Delay:
+				op.Delayed = &Delayed{Line: text, ID: text, Why: text, Kind: text, Lock: text, Seq: most, Rank: most, At: op.At, Holds: op.At, Published: op.At}
+			case Source:
+				op.Position = &SourcePosition{Seq: most, Copy: Mark{Seq: most, At: op.Until}, Identity: text}
+			case Charge:
+				op.Charge = &StepCharge{Step: text, Cost: math.MaxInt64, At: op.At, Run: Delivery{text, most}}
 			default:
 				op.Why, op.Final = text, text
 			}
@@ -60,6 +67,14 @@ func TestSizeBoundsEveryOperation(t *testing.T) {
 				t.Errorf("kind %d takes %d bytes, and its size is %d", kind, n, op.Size())
 			}
 		}
+	}
+}
+
+func TestACleanupListsAsManySequencesAsFit(t *testing.T) {
+	const room = 1000
+	op := Op{Kind: Clean, Seqs: make([]uint64, SeqsIn(room))}
+	if size := op.Size(); size > room || size+seqBytes <= room {
+		t.Errorf("%d sequences take %d of %d bytes", len(op.Seqs), size, room)
 	}
 }
 

@@ -30,3 +30,12 @@ func TestACapsuleTakesAfterThoseOfTheFile(t *testing.T) {
 		t.Errorf("the parts are\n%swant\n%s", got, want)
 	}
 }
+
+func TestAConfiguredCapsuleServesOnlyItsExactQueues(t *testing.T) {
+	configured := &config.Capsule{Queues: []string{"b", "a"}}
+	for i, queues := range [][]string{{"a", "b"}, {"a"}, {"a", "c"}, {"a", "b", "c"}} {
+		if got := Replaces(configured, queues); got != (i == 0) {
+			t.Errorf("it serves %v: %t", queues, got)
+		}
+	}
+}

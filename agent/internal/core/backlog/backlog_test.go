@@ -176,6 +176,7 @@ func simulate(t *testing.T, seed uint64) {
 		default:
 			r.Audit(1)
 			r.checkCleared(t)
+			r.checkCounters(t)
 		}
 		r.open = append(r.open, r.Reads(2)...)
 		if honest && r.bytes > r.limit*3/2+largest {
@@ -192,6 +193,63 @@ func (r *fixture) checkCleared(t *testing.T) {
 	for _, m := range r.stored[:r.known] {
 		if !r.gone[m.Seq] && m.Seq < max(r.ClearedBelow(r.Class(m.Subject[:2])), r.SubjectClearedBelow(r.Subject(m.Subject))) {
 			t.Fatalf("message %d waits, and could be purged", m.Seq)
+		}
+	}
+}
+
+// checkCounters counts again whatever the backlog counts as it goes.
+func (r *fixture) checkCounters(t *testing.T) {
+	t.Helper()
+	type counts struct{ subjects, waiting, buffered, bytes, reserved, subjectReads int }
+	var all counts
+	for _, c := range r.classes {
+		var want counts
+		for _, l := range r.subjects {
+			if l.Class != c {
+				continue
+			}
+			bytes := 0
+			for _, m := range l.items {
+				bytes += m.Size
+			}
+			if l.bytes != bytes {
+				t.Fatalf("subject %s counts %d bytes, want %d", l.Name, l.bytes, bytes)
+			}
+			want.subjects++
+			want.waiting += l.waiting
+			want.buffered += len(l.items)
+			want.bytes += bytes
+		}
+		if got := (counts{subjects: c.subjects, waiting: c.waiting, buffered: c.buffered, bytes: c.bytes}); got != want {
+			t.Fatalf("class %s counts %+v, want %+v", c.Filter, got, want)
+		}
+		all.buffered += want.buffered
+		all.bytes += want.bytes
+	}
+	for _, read := range r.open {
+		all.reserved += read.reserved
+		if read.line != nil {
+			all.subjectReads++
+		}
+	}
+	if got := (counts{buffered: r.buffered, bytes: r.bytes, reserved: r.reserved, subjectReads: r.subjectReads}); got != all {
+		t.Fatalf("the backlog counts %+v, want %+v", got, all)
+	}
+}
+
+func TestABusySubjectCanBePurgedBehindItsBacklog(t *testing.T) {
+	const backlog = 5
+	r := newFixture()
+	r.list()
+	for i := range 100 {
+		r.store("0.a", 1)
+		r.notice()
+		r.fill()
+		if i < backlog {
+			continue
+		}
+		if seq, below := r.take("0.a"), r.SubjectClearedBelow(r.Subject("0.a")); below > seq+1 || below+backlog <= seq+1 {
+			t.Fatalf("after message %d, the subject can be purged below %d", seq, below)
 		}
 	}
 }

@@ -143,3 +143,53 @@ func TestSpareEntriesAreBounded(t *testing.T) {
 		t.Errorf("%d entries after the window", len(r.state.Delayed))
 	}
 }
+
+func TestAnEntryOutlivesItsOriginalOnlyIfAnotherCopyCanAppear(t *testing.T) {
+	enter := func(r *fixture, job *Job) { r.Enter(job); r.Admit(job.Handle, job.Line, 7) }
+	cancel := func(r *fixture, job *Job) { r.End(job, journal.Cancelled) }
+	for name, c := range map[string]struct {
+		delay time.Duration
+		do    func(*fixture, *Job)
+		kept  bool
+	}{
+		"it entered":                      {0, enter, false},
+		"it entered early":                {time.Hour, enter, true},
+		"it entered under two leaders":    {0, func(r *fixture, job *Job) { r.Enter(job); r.failover(t); enter(r, job) }, true},
+		"it was cancelled when due":       {0, cancel, false},
+		"it was cancelled long before":    {time.Hour, cancel, false},
+		"it was cancelled just before":    {time.Second, cancel, true},
+		"it was cancelled while entering": {0, func(r *fixture, job *Job) { r.Enter(job); cancel(r, job) }, true},
+	} {
+		r := newFixture()
+		job := r.job("", c.delay)
+		c.do(r, job)
+		r.Removals()
+		r.Removed(job.Handle)
+		for range Memory / time.Second {
+			r.pass(time.Second)
+		}
+		if !r.Refuses(job.Handle, job.Line, 8) || r.Refuses(job.Handle, "p0.other", 8) {
+			t.Errorf("%s: the wrong copies are refused soon afterwards", name)
+		}
+		if r.pass(uncertaintyPeriod); r.Refuses(job.Handle, job.Line, 8) != c.kept || len(r.Removals()) > 0 {
+			t.Errorf("%s: the entry is %+v", name, r.Get(job.Handle))
+		}
+		r.state.Finished.Raise(9) // every message that could be a copy has finished
+		if r.pass(uncertaintyPeriod); len(r.state.Delayed) > 0 || (len(r.Removals()) == 1) != c.kept {
+			t.Errorf("%s: the entry has stayed, or has ended with the wrong removals", name)
+		}
+	}
+}
+
+func TestAJobThatIsNeverCopiedLosesItsEntryAfterADay(t *testing.T) {
+	r := newFixture()
+	job := r.job("x", 0)
+	r.Hold(job)
+	r.Enter(job)
+	if r.pass(time.Hour); !r.Get(job.Handle).Entering {
+		t.Error("the entry has ended with the dedup window")
+	}
+	if r.pass(maxEnteringTime); len(r.state.Delayed)+len(r.Removals()) > 0 {
+		t.Error("the entry has stayed, or the job is to be deleted")
+	}
+}

@@ -101,3 +101,67 @@ func TestMergeIgnoresWhatTheJournalNeverConfirmed(t *testing.T) {
 		t.Errorf("%+v, want %+v", job.Attempts, want)
 	}
 }
+
+func TestABatchEndsAtEitherOfItsLimits(t *testing.T) {
+	job := api.Job{Seq: 1, State: api.JobDead, Attempts: []api.JobAttempt{{Error: strings.Repeat("x", 1000)}}}
+	entries, size := slices.Repeat([]Entry{{Job: job}}, 5), len(appendJob(nil, &job))
+	for room, want := range map[int]int{size: 1, 3*size - 1: 2, 3 * size: 3} {
+		if b := Pack(1, entries, room); len(b.Summaries) != want || len(b.Body) != want*size {
+			t.Errorf("%d bytes take %d entries in %d bytes, want %d whole ones", room, len(b.Summaries), len(b.Body), want)
+		}
+	}
+	job = api.Job{Seq: 1, State: api.JobDone, Key: strings.Repeat("k", 100), ID: strings.Repeat("i", 100)}
+	for room, most := range map[int]int{30_000: 10_000, 1 << 20: 32 << 10} {
+		if got := len(Pack(1, slices.Repeat([]Entry{{Job: job}}, 1000), room).String()); got > most || got < most/2 {
+			t.Errorf("with %d bytes of room, the header has %d, want nearly %d", room, got, most)
+		}
+	}
+}
+
+func TestJobsWithTheSameSequenceStayApart(t *testing.T) {
+	var c Catalog
+	c.Add(1, Pack(1, []Entry{
+		{Job: api.Job{Seq: 7, State: api.JobDead, Key: "before a restore"}},
+		{Job: api.Job{Seq: 7, State: api.JobDone, ID: "after it"}},
+		{Job: api.Job{Seq: 7, State: api.JobDone, ID: "after it"}},
+		{Job: api.Job{State: api.JobCancelled}, Rank: 7},
+		{Job: api.Job{Seq: 8, State: api.JobRunning}},
+		{Job: api.Job{Seq: 8, State: api.JobRunning}},
+		{Job: api.Job{Seq: 8, State: api.JobDone, Key: "acme"}},
+		{Job: api.Job{Seq: 8, State: api.JobDone}}, // a repeated ack names no tenant
+	}, batchBytes).Contents)
+	for i, want := range []bool{true, false, true, true, false, false, false, true} {
+		if end, latest := c.LatestAt(Position(1, i)); latest != want || latest && end.Delayed != (i == 3) {
+			t.Errorf("entry %d is %+v, and the latest of its job: %t", i, end, latest)
+		}
+	}
+	if !c.HasDone(7) || len(c.Ends(8)) != 2 || len(c.Steps(8)) != 2 {
+		t.Errorf("job 7 is done: %t; job 8 has the ends %v and the steps %v", c.HasDone(7), c.Ends(8), c.Steps(8))
+	}
+}
+
+func TestMergeRestoresWhateverANewLeaderLacks(t *testing.T) {
+	whole := api.Job{State: api.JobDone, ID: "order", Attempt: 2, EnqueuedAt: noon, Attempts: []api.JobAttempt{
+		{Attempt: 1, StartedAt: noon, EndedAt: noon, Agent: "one", Error: "boom"}, {Attempt: 2, StartedAt: noon, EndedAt: noon, Agent: "two"},
+	}}
+	another := whole
+	another.EnqueuedAt = noon.Add(time.Hour)
+	for name, forget := range map[string]func(*api.Job){
+		"the message":       func(j *api.Job) { j.ID, j.EnqueuedAt = "", time.Time{} },
+		"all attempts":      func(j *api.Job) { j.Attempt, j.Attempts = 0, nil },
+		"the first attempt": func(j *api.Job) { j.Attempts = j.Attempts[1:] },
+		"an agent":          func(j *api.Job) { j.Attempts[1].Agent = "" },
+		"a start":           func(j *api.Job) { j.Attempts[1].StartedAt = time.Time{} },
+	} {
+		job := Shortened(whole)
+		if forget(&job); !job.EnqueuedAt.IsZero() {
+			Merge(&job, &another)
+		}
+		if IsComplete(&job) {
+			t.Errorf("a job without %s counts as complete", name)
+		}
+		if Merge(&job, &whole); !reflect.DeepEqual(job, whole) || !IsComplete(&job) {
+			t.Errorf("a job without %s becomes %+v", name, job)
+		}
+	}
+}

@@ -76,3 +76,44 @@ func TestARingDropsTheStepsOfTheTenantThatHasTooMany(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEstimateUsesItsBestEvidence(t *testing.T) {
+	store := Store{Used: api.Amount{Count: 1000, Bytes: 500_000}}
+	for name, c := range map[string]struct{ writes, sample, count, want int64 }{
+		"the store's mean":          {0, 0, 100, 50_000},
+		"a sample":                  {0, 10, 100, 1000},
+		"a sample and a few writes": {2, 10, 100, 1180},
+		"a few writes":              {2, 0, 100, 10_000},
+		"enough writes":             {fewWrites, 10, 100, 10_000},
+		"the only tenant":           {2, 10, 1000, 500_000},
+	} {
+		var sizes Sizes
+		for range c.writes {
+			sizes.Add(100)
+		}
+		sizes.SetSample(c.sample)
+		if got := sizes.Estimate(c.count, store); got != c.want {
+			t.Errorf("%s: got %d bytes, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestLosingTheExcessJustEndsTheRefusals(t *testing.T) {
+	alone := func(jobs int64) Store {
+		return Store{Used: api.Amount{Count: jobs, Bytes: 10 * jobs}, Limit: api.Amount{Bytes: 1000}}
+	}
+	for jobs := range int64(101) {
+		s := alone(jobs)
+		atShare := s.Holding(api.StoreJobs, s.Used).AtShare
+		if atShare != (jobs >= 50) || s.IsCrowded() != atShare || atShare && jobs-s.Excess(s.Used) != 49 {
+			t.Errorf("%d of 100 jobs: at the share: %t, crowded: %t, excess: %d", jobs, atShare, s.IsCrowded(), s.Excess(s.Used))
+		}
+	}
+}
+
+func TestPartOfAStoreIsReservedForBegunWork(t *testing.T) {
+	s := Store{Used: api.Amount{Bytes: 1000}, Limit: api.Amount{Bytes: 3200}}
+	if jobs, steps := s.FreeForNewWork(), s.FreeForFirstSteps(); jobs != 2100 || steps != 2000 {
+		t.Errorf("new jobs may use %d bytes, and first steps %d", jobs, steps)
+	}
+}
