@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -28,6 +29,34 @@ func TestJobsFollowAChangeOfTheQueuesTTL(t *testing.T) {
 		s.q.Due(s.now.Add(2 * time.Minute))
 		if finished := &s.q.state.Finished; finished.Has(1) != expired || finished.Has(2) != expired {
 			t.Errorf("with a TTL of %v, the job that backs off has expired: %t; the fresh one: %t", ttl, finished.Has(1), finished.Has(2))
+		}
+	}
+}
+
+func TestALookupPredictsWhatAdmissionDrops(t *testing.T) {
+	for name, c := range map[string]struct {
+		before func(*stream, *Message)
+		want   string
+	}{
+		"a waiting job":   {func(*stream, *Message) {}, journal.Expired},
+		"one without TTL": {func(_ *stream, m *Message) { m.Expires = time.Time{} }, ""},
+		"a placeholder":   {func(_ *stream, m *Message) { m.StandIn = "x" }, journal.Superfluous},
+		"a running job":   {func(s *stream, _ *Message) { s.next(1) }, ""},
+		"a retry":         {func(s *stream, _ *Message) { s.settle(s.next(1)[0], Nack, 0) }, journal.Expired},
+		"a rejected job":  {func(s *stream, _ *Message) { s.settle(s.next(1)[0], Reject, 0) }, ""},
+		"a cancelled job's copy": {func(s *stream, m *Message) {
+			m.Delayed = "handle"
+			s.q.delayed.End(&m.job().Job, journal.Cancelled)
+		}, journal.Superfluous},
+	} {
+		s := newStream(t, retrying(1, 9))
+		s.publish("p0.a")
+		m, later := s.newest(), s.now.Add(time.Hour)
+		m.Expires = s.now.Add(time.Minute)
+		c.before(s, m)
+		got := s.q.WouldEnd(later, m)
+		if s.q.Admit(later, m); got != c.want || s.q.state.Finished.Has(m.Seq) != (got != "") {
+			t.Errorf("%s: the prediction is %q, want %q; dropped: %t", name, got, c.want, s.q.state.Finished.Has(m.Seq))
 		}
 	}
 }

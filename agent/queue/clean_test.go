@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
@@ -204,6 +205,43 @@ func TestOtherKeysArePurgedBehindLongJobs(t *testing.T) {
 		ops := s.clean(true, some)
 		if purged := ops[0].Line == "p0.busy"; purged != (long == 1) || len(s.messages) != long+1 {
 			t.Errorf("behind %d jobs: %d messages are left, and the first removal is %+v", long, len(s.messages), ops[0])
+		}
+	}
+}
+
+func TestOnlyALiteralSubjectIsPurged(t *testing.T) {
+	for subject, want := range map[string]bool{"p0.a": true, "": false, "p0.*": false, "p0.>": false, "p0.\xff": false} {
+		if isPurgeable(subject) != want {
+			t.Errorf("%q can be purged: %t", subject, !want)
+		}
+	}
+}
+
+func TestFinishedJobsMustLeaveBeforeTheyBlockASource(t *testing.T) {
+	for _, c := range []struct {
+		sources, stored int
+		limit           int64
+		want            bool
+	}{{1, 18, 20, true}, {1, 17, 20, false}, {0, 18, 20, false}, {1, 18, 0, false}} {
+		def := fair(1)
+		def.Sources, def.Limits.MaxMessagesPerKey = make([]config.Source, c.sources), c.limit
+		s := newStream(t, def)
+		s.publish(repeat(c.stored, "p0.a")...)
+		s.ack(s.next(10)[:5])
+		if s.q.BlocksASubject() != c.want {
+			t.Errorf("%+v: got %t", c, !c.want)
+		}
+	}
+}
+
+func TestTheDedupHorizonFollowsJustBehindTheWindow(t *testing.T) {
+	const window, slack = 60, uint64(markInterval / time.Second)
+	var ages ageTracker
+	for seq := range uint64(3 * window) { // one message a second
+		now := start.Add(time.Duration(seq) * time.Second)
+		ages.observe(now, seq)
+		if got, want := ages.dedupHorizon(now, window*time.Second), max(seq, window)-window; got > want || got+slack <= want {
+			t.Fatalf("after %d s, the horizon is %d, want nearly %d", seq, got, want)
 		}
 	}
 }

@@ -36,8 +36,10 @@ func TestEveryWaitHasAReasonAndEverythingDrains(t *testing.T) {
 	for seed := range cmp.Or(*holdSeeds, longtest.Size(100, 1000)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			o := newHoldsModel(t, uint64(seed))
-			for range 150 {
-				o.step()
+			for i := range 150 {
+				if o.step(); i%25 == 24 { // seldom, because a lookup takes a tenant out of its pool
+					o.checkViews()
+				}
 			}
 			o.drainAll()
 		})

@@ -425,3 +425,31 @@ func TestARepeatedDelayIsConfirmedAfterItHasEnded(t *testing.T) {
 		}
 	}
 }
+
+func TestEachLimitThatAnOldLeaderIgnoresNeedsIsolation(t *testing.T) {
+	costRate := config.CostRate{Cost: 1, Per: time.Second}
+	for name, def := range map[string]config.Queue{
+		"none":            {Plans: map[string]config.Plan{"free": {InFlight: 1}}},
+		"a timeout":       {Timeout: time.Second},
+		"a budget":        {Limits: config.Limits{CostRate: costRate}},
+		"a burst":         {Limits: config.Limits{Burst: 1}},
+		"headroom":        {Limits: config.Limits{Headroom: 1}},
+		"a plan's budget": {Plans: map[string]config.Plan{"free": {CostRate: costRate}}},
+	} {
+		if got := newStream(t, def).q.NeedsIsolation(start); got != (name != "none") {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestExcusedAttemptsDoNotLengthenTheBackoff(t *testing.T) {
+	for _, result := range []Result{Nack, TimedOut} {
+		s := newStream(t, config.Queue{Retry: config.Retry{MaxAttempts: 9, Backoff: []time.Duration{time.Second, time.Hour}}})
+		s.publish("p0.a")
+		s.settleWith(s.next(1)[0], Settlement{Result: Lost, Stop: AgentStop})
+		s.settle(s.next(1)[0], result, Backoff)
+		if got := s.q.state.Back[1].Until.Sub(s.now); got != time.Second {
+			t.Errorf("after %v, the job waits for %v", result, got)
+		}
+	}
+}

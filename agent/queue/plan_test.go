@@ -197,3 +197,16 @@ func TestOfManyHeldBackFewAreTold(t *testing.T) {
 		t.Errorf("it allocates %v times", allocated)
 	}
 }
+
+func TestADueJobDoesNotUndoALaterChangeOfPlan(t *testing.T) {
+	def := fair(1)
+	def.Plans = map[string]config.Plan{"free": {}, "pro": {}}
+	for published, want := range map[time.Duration]string{-time.Minute: "pro", 0: "pro", time.Minute: "free"} {
+		s := newStream(t, def)
+		s.q.RepeatPlan(s.now, "a", "pro", s.now)
+		s.q.RepeatPlan(s.now.Add(time.Hour), "a", "free", s.now.Add(published))
+		if got := s.q.PlanOf("a"); got != want {
+			t.Errorf("published %v later: the plan is %q, want %q", published, got, want)
+		}
+	}
+}

@@ -225,3 +225,33 @@ func TestResumingATenantLeavesAJobsOwnSnooze(t *testing.T) {
 		t.Errorf("%d jobs started, want only the one that had snoozed its tenant", len(got))
 	}
 }
+
+func TestAWarningNamesTheEffectOfEachShare(t *testing.T) {
+	for _, c := range []struct {
+		store    api.Store
+		pressure storage.Pressure
+		ring     bool
+		says     string
+	}{
+		{api.StoreJobs, storage.Exhausted, false, "publishes are refused"},
+		{api.StoreJobs, storage.AtShare, true, "evict its older ones"},
+		{api.StoreDelayed, storage.AtShare, true, "publishes are refused"},
+		{api.StoreDead, storage.AtShare, false, "stay in the queue"},
+		{api.StoreDead, storage.AtShare, true, ""},
+		{api.StoreSteps, storage.AtShare, false, "one new job a second"},
+		{api.StoreSteps, storage.Exhausted, false, "no new job"},
+	} {
+		def := fair(1)
+		if def.FairShare.Storage = true; c.ring {
+			def.Limits.Overflow, def.DeadLetters.Overflow = config.OverflowRing, config.OverflowRing
+		}
+		s := newStream(t, def)
+		for i := range maxListedAtShare + 1 {
+			s.q.ReportStorage(s.now, []storage.Report{{Key: fmt.Sprint(i), Store: c.store, Pressure: c.pressure}})
+		}
+		got := s.q.AtShare()
+		if c.says == "" && len(got) > 0 || c.says != "" && (len(got) != maxListedAtShare || !strings.Contains(got[0].Says, c.says)) {
+			t.Errorf("%+v: the warnings are %+v", c, got)
+		}
+	}
+}
