@@ -116,6 +116,7 @@ func TestAVersionReplacesOnlyOlderJobs(t *testing.T) {
 		olderVersion, older := f.publishVersion(others, 0), f.store(others)
 		version, newer := f.publishVersion(own, 0), f.store(others)
 		equal(t, "the jobs", f.fates(olderVersion, older, version, newer), "[ended ended runs runs]")
+		equal(t, "the jobs that are marked as stale", len(f.state.Stale), 0)
 		equal(t, "the newest version", f.Newest(idKey).Seq, version.Seq)
 		equal(t, "the start of its wait", f.Newest(idKey).Since, olderVersion.Published)
 
