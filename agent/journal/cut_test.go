@@ -12,7 +12,7 @@ func TestACutForgetsExactlyTheLostJobs(t *testing.T) {
 	for name, life := range map[string]func(seq uint64) []Op{
 		"running":  func(uint64) []Op { return []Op{{Kind: Out, Lock: "l"}, {Kind: Stale}} },
 		"charged":  func(uint64) []Op { return []Op{{Kind: Out}, {Kind: Charge, Charge: &StepCharge{Step: "s", Cost: 1}}} },
-		"requeued": func(uint64) []Op { return []Op{{Kind: Out}, {Kind: Back, Progress: "1"}} },
+		"requeued": func(uint64) []Op { return []Op{{Kind: Out}, {Kind: Back, Progress: "1", Past: Past{Pause: Sleeping}}} },
 		"acked":    func(uint64) []Op { return []Op{{Kind: Out}, {Kind: Done, Why: Acked}} },
 		"revoked":  func(uint64) []Op { return []Op{{Kind: Out}, {Kind: Revoke}, {Kind: Done, Why: Cancelled}} },
 		"version":  func(seq uint64) []Op { return []Op{{Kind: Replace, Newest: &Newest{Turn: 1, Seq: seq}}} },

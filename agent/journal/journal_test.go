@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/longtest"
 )
 
@@ -215,5 +216,29 @@ func TestAStateForgetsIDsOfFinishedMessages(t *testing.T) {
 	s.Apply(&Op{Kind: Done, Seq: 5, Line: "p0.a", Why: Acked})
 	if after, err := DecodeState(s.Encode()); err != nil || len(after.Newest) != 1 || after.Newest["a:2"].Seq != 6 {
 		t.Errorf("%v, %v", after.Newest, err)
+	}
+}
+
+func TestASetKeepsOnlyTheChunksAboveItsFloor(t *testing.T) {
+	var s Set
+	for _, k := range []uint64{1, 2, 3, 50} {
+		s.Add(k*chunkBits + 5)
+	}
+	for _, c := range []struct{ floor, chunks uint64 }{{1, 4}, {2, 3}, {50, 1}, {51, 0}} {
+		s.Raise(c.floor * chunkBits)
+		if uint64(len(s.chunks)) != c.chunks || s.hasFrom(s.Floor()+6) != (c.chunks > 1) {
+			t.Errorf("%+v: %d chunks are left, with later sequences: %t", c, len(s.chunks), s.hasFrom(s.Floor()+6))
+		}
+	}
+}
+
+func TestEachPauseKeepsItsName(t *testing.T) {
+	for p := range Pause(len(pauseHolds)) {
+		if PauseOf(p.Reason()) != p || p.Waits() != (p.Reason() == api.PauseSleep || p.Reason() == api.PauseSignal) {
+			t.Errorf("pause %d is called %q, and waits: %t", p, p.Reason(), p.Waits())
+		}
+	}
+	if name := Pause(len(pauseHolds)).Reason(); name != "" {
+		t.Errorf("the pause of a newer release is called %q", name)
 	}
 }

@@ -43,6 +43,12 @@ func TestBind(t *testing.T) {
 		s := NewState()
 		s.Stream, s.Seen = x.known, at(200, 50)
 		s.Finished.Raise(150)
+		if seen, _ := s.Probes(&x.found); (seen == 200) != (x.known == nil || x.known.Origin == x.found.Origin) {
+			t.Errorf("%s: the leader probes the stream at %d", name, seen)
+		}
+		if kept := s.Kept(&x.found); kept != max(x.cut, 1)-1 {
+			t.Errorf("%s: the newest kept sequence is %d", name, kept)
+		}
 		got := uint64(0)
 		if cut, _ := s.Bind(&x.found); cut != nil {
 			got = cut.Seq

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -242,6 +243,42 @@ func TestTheDedupHorizonFollowsJustBehindTheWindow(t *testing.T) {
 		ages.observe(now, seq)
 		if got, want := ages.dedupHorizon(now, window*time.Second), max(seq, window)-window; got > want || got+slack <= want {
 			t.Fatalf("after %d s, the horizon is %d, want nearly %d", seq, got, want)
+		}
+	}
+}
+
+func TestWithoutPurgesFinishedJobsAreDeletedSingly(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.publish(repeat(11, "p0.a")...)
+	s.ack(s.next(10))
+	ops := s.clean(true, Litter{NoPurges: true})
+	if len(s.messages) != 1 || slices.ContainsFunc(ops, func(op journal.Op) bool { return op.Seq != 0 }) {
+		t.Errorf("%d messages are left after %+v", len(s.messages), ops)
+	}
+}
+
+func TestFinishedJobsCrowdTheJournalAtTheirPartOfIt(t *testing.T) {
+	def := fair(1)
+	def.Storage.JournalBytes = 64 << 10
+	s := newStream(t, def)
+	for finished := 1; finished <= 40; finished++ {
+		s.publish(fmt.Sprint("p0.user", finished))
+		s.ack(s.next(1))
+		if got := s.q.CrowdsJournal(); got != (finished > 32) { // each takes 64 bytes of 2 KiB
+			t.Fatalf("%d finished jobs crowd the journal: %t", finished, got)
+		}
+	}
+}
+
+func TestOnlyASmallTenantIsOverwritten(t *testing.T) {
+	for stored, want := range map[int]bool{maxOverwritten: true, maxOverwritten + 1: false} {
+		s := newStream(t, retrying(1, 9))
+		s.publish(repeat(stored, "p0.a")...)
+		running := s.next(3)
+		s.ack(running[:1])
+		s.settle(running[1], Nack, time.Hour)
+		if s.q.BeginErasure(s.now, "a"); s.q.accounts.get("a").Overwrite != want {
+			t.Errorf("%d stored jobs are overwritten: %t", stored, !want)
 		}
 	}
 }

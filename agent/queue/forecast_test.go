@@ -327,3 +327,20 @@ func TestMostForecastsAreWithinAFactorOfTwo(t *testing.T) {
 		}
 	}
 }
+
+func TestAPlaceCountsPooledTenants(t *testing.T) {
+	const tenants = 200
+	for _, fairShare := range []bool{true, false} {
+		def := fair(1)
+		def.FairShare.Enabled, def.ConcurrencyPerKey = fairShare, 1
+		s := newStream(t, def)
+		s.q.pooled.threshold = 0
+		for i := range tenants + 1 {
+			s.publish(fmt.Sprint("p0.user", i))
+		}
+		job := &api.Job{Seq: s.last, Key: fmt.Sprint("user", tenants), Ahead: new(0)}
+		if s.q.Forecast(s.now, job); *job.Place != tenants || len(s.q.pooled.byKey) < tenants/2 || s.q.Footprint().Tenants != tenants+1 {
+			t.Errorf("with fair shares %t, the place is %d behind %d pooled tenants", fairShare, *job.Place, len(s.q.pooled.byKey))
+		}
+	}
+}

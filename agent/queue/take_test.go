@@ -41,3 +41,21 @@ func TestBackoffsThatEndTogetherTakeShortSteps(t *testing.T) {
 		t.Errorf("%d of %d jobs are ready", ready, all)
 	}
 }
+
+func TestAWorkerLearnsWhyItsDeliveryIsOver(t *testing.T) {
+	for want, end := range map[Status]func(*stream, Taken){
+		OK:             func(*stream, Taken) {},
+		AlreadySettled: func(s *stream, job Taken) { s.settle(job, Ack, 0) },
+		Cancelled:      func(s *stream, job Taken) { s.q.Cancel(job.Message) },
+		Expired:        func(s *stream, job Taken) { s.settle(job, Nack, 0); s.next(1) },
+	} {
+		s := newStream(t, retrying(1, 9))
+		s.publish("p0.a")
+		job := s.next(1)[0]
+		token := s.q.state.Out[job.Seq].Token()
+		end(s, job)
+		if got := s.q.StatusOf(s.now, job.Seq, token); got != want {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+}

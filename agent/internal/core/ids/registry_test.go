@@ -2,6 +2,7 @@ package ids
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -226,4 +227,19 @@ func TestOnePublisherAtATimeReservesAnID(t *testing.T) {
 		f.ForgetWithdrawn(0)
 		equal(t, name+": the remaining reservations", len(f.state.IDs.Reserved), 0)
 	}
+}
+
+func TestTheOldestOverdueJobsStayListedUntilTheyEnter(t *testing.T) {
+	f := newFixture()
+	var jobs []*Job
+	var handles []string
+	for range maxKeptBefore + 1 {
+		job := f.store(time.Minute)
+		jobs, handles = append(jobs, job), append(handles, job.Handle)
+	}
+	newest := &journal.Newest{KeptBefore: strings.Join(handles[:maxKeptBefore], " "), Kept: handles[maxKeptBefore]}
+	equal(t, "a full list", f.keptBefore(newest, f.now), newest.KeptBefore)
+	f.enter(jobs[0])
+	equal(t, "the list after one has entered", f.keptBefore(newest, f.now), strings.Join(handles[1:], " "))
+	equal(t, "the list much later", f.keptBefore(newest, f.now.Add(time.Hour)), "")
 }
