@@ -3,6 +3,8 @@ package fairshare
 import (
 	"testing"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 // turnsBefore counts the jobs of the given length that the tenant "b" runs before the tenant "a" is next.
@@ -83,4 +85,34 @@ func TestARefundUndoesOneChargeAndGivesNoCredit(t *testing.T) {
 	if pass := p.keys["a"].pass; pass != p.virtual {
 		t.Errorf("the pass is %d, and virtual time is %d", pass, p.virtual)
 	}
+}
+
+func TestARefundGoesBelowVirtualTimeOnlyWithinOneContest(t *testing.T) {
+	for _, interrupted := range []bool{false, true} {
+		var p Picker
+		p.Wake("a", 1)
+		p.Wake("b", 2)
+		ticket := p.ChargeCost("a", One, 10)
+		p.ChargeCost("b", One, 5)
+		if interrupted {
+			p.Sleep("a")
+		}
+		p.ChargeCost("b", One, 1)
+		p.Wake("a", 1)
+		p.Correct("a", ticket, 10, 1)
+		expect.Equal(t, "the tenant has credit", p.keys["a"].pass < p.virtual, !interrupted)
+	}
+}
+
+func TestPassesStayBetweenVirtualTimeAndTheirCap(t *testing.T) {
+	p := Picker{virtual: 5 * turnStride}
+	p.Wake("a", 1)
+	p.Charge("a", 2*One)
+	p.Refund("a", TicketOf(One))
+	expect.Equal(t, "the pass after a large refund", p.keys["a"].pass, 5*turnStride)
+	p.addToPass("a", rebaseAbove+1)
+	expect.Equal(t, "the pass after a large charge", p.keys["a"].pass, 5*turnStride+rebaseAbove)
+	p.Charge("a", One)
+	expect.Equal(t, "the virtual time", p.virtual, 0)
+	expect.Near(t, "the lead", p.Lead("a"), 1)
 }

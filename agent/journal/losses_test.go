@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 func TestMissingInAgreesWithHas(t *testing.T) {
@@ -58,4 +60,66 @@ func TestEachLostJobCountsOnce(t *testing.T) {
 	want("a day", 0, 0, false)
 	s.CountLostBelow(16, now)
 	want("another purge", 1, 0, false)
+}
+
+// withTenJobs returns the state of a stream whose ten jobs all wait, and evidence that agrees with it.
+func withTenJobs() (*State, *Evidence) {
+	s, now := NewState(), time.Unix(100, 0).UTC()
+	s.Finished.Raise(1)
+	s.Seen, s.Stream = Mark{Seq: 10, At: now}, &Stream{Origin: 1, Created: 1, Losses: Losses{From: 1, Lost: 100, At: InstantOf(now)}}
+	return s, &Evidence{Origin: 1, Created: 1, First: 1, Last: 10, AtSeen: s.Seen, Answered: now}
+}
+
+func TestALostEndCountsUnlessTheStreamWasRestored(t *testing.T) {
+	for created, want := range map[int64]uint64{1: 103, 200e6: 0} {
+		s, e := withTenJobs()
+		forked := time.UnixMicro(max(created, s.Seen.At.UnixMicro())).UTC()
+		e.Created, e.Last, e.AtSeen, e.AtKept = created, 7, Mark{}, Mark{Seq: 7, At: time.Unix(70, 0)}
+		s.Bind(e)
+		expect.Equal(t, "the lost jobs", s.Losses().Lost, want)
+		expect.Equal(t, "the fork", s.Stream.Fork, Mark{Seq: 8, At: forked})
+		expect.Equal(t, "the newest message", s.Seen, e.AtKept)
+	}
+}
+
+func TestOnlyTheLastSequenceWasReused(t *testing.T) {
+	s, e := withTenJobs()
+	e.AtSeen.At = e.AtSeen.At.Add(time.Second)
+	e.Later, e.AtKept = e.AtSeen, e.AtSeen
+	cut, _ := s.Bind(e)
+	expect.Equal(t, "the cut", cut, &Op{Kind: Cut, Seq: 10})
+	expect.Equal(t, "the newest sequence", s.Seen.Seq, 9)
+}
+
+func TestAStreamThatHasLostNothingIsNotCut(t *testing.T) {
+	for name, change := range map[string]func(*State, *Evidence){
+		"an older agent has kept a lost message's time": func(s *State, e *Evidence) {
+			s.Stream.Fork.Seq, e.AtSeen.At = 11, time.Unix(50, 0)
+		},
+		"the newest message vouches for a fork": func(s *State, e *Evidence) { s.Stream.Fork, e.AtFork = s.Seen, s.Seen },
+		"all jobs have finished, and the clock has gone back": func(s *State, e *Evidence) {
+			s.Finished.Raise(11)
+			e.Later = Mark{Seq: 5, At: time.Unix(200, 0)}
+		},
+	} {
+		s, e := withTenJobs()
+		change(s, e)
+		_, why := s.Bind(e)
+		expect.Equal(t, name, why, "")
+	}
+}
+
+func TestVanishedMessagesAreSoughtOnlyInTheirOwnStream(t *testing.T) {
+	s, e := withTenJobs()
+	s.Stream.Vanished = Span{From: 3, To: 5}
+	expect.Equal(t, "in the same stream", s.Suspect(e), 3)
+	e.Origin++
+	expect.Equal(t, "in another stream", s.Suspect(e), 0)
+}
+
+func TestKnownGapsLeaveTheEstimateWhenTheStreamPassesThem(t *testing.T) {
+	s, e := withTenJobs()
+	s.Stream.Losses = Losses{From: 1, Gaps: 3, Estimate: 3}
+	s.CountLostBelow(3, e.Answered)
+	expect.Equal(t, "the losses", s.Losses(), Losses{From: 3, Gaps: 1, Estimate: 1})
 }

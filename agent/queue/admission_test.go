@@ -6,6 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 // A job without a TTL of its own follows its queue's, whether it is fresh or backs off.
@@ -59,4 +60,44 @@ func TestALookupPredictsWhatAdmissionDrops(t *testing.T) {
 			t.Errorf("%s: the prediction is %q, want %q; dropped: %t", name, got, c.want, s.q.state.Finished.Has(m.Seq))
 		}
 	}
+}
+
+func TestOnlyAWaitingStandInMakesAPublisherWait(t *testing.T) {
+	for _, ended := range []bool{false, true} {
+		s := newStream(t, fair(1))
+		s.publish("p0.a")
+		m := s.newest()
+		m.StandIn, m.Expires = "x", s.now
+		if ended {
+			s.q.Remove(m, journal.Expired)
+		}
+		s.q.Admit(s.now, m)
+		expect.Equal(t, "a delayed job is expected", s.q.IDs(s.now).StandingOf(Holder{Seq: 1, ID: "a:x"}).Expected, !ended)
+	}
+}
+
+func TestASecondCopyOfADelayedJobWithoutAnIDDoesNotRun(t *testing.T) {
+	s := newStream(t, fair(1))
+	job := s.delayVersion(nil)
+	job.ID = ""
+	s.q.Enter(s.now, job)
+	s.pass(time.Second)
+	s.copyIn(job)
+	s.copyIn(job)
+	expect.Equal(t, "the first copy's fate", s.q.WouldEnd(s.now, s.messages[0]), "")
+	expect.Equal(t, "the fate of the copy that has ended", s.q.WouldEnd(s.now, s.messages[1]), "")
+	expect.Equal(t, "the time of its publish", s.messages[0].job().Published, start)
+	s.wantStarts(s.next(2), 1)
+}
+
+func TestARunningJobIsNotPendingForAReplacement(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.version("p0.a", 0)
+	job := s.next(1)[0]
+	var kinds []journal.Kind
+	s.q.Observe(func(change Transition) { kinds = append(kinds, change.Op.Kind) })
+	s.version("p0.a", 0)
+	expect.Equal(t, "the observed operations", kinds, []journal.Kind{journal.Replace})
+	s.settle(job, Nack, 0)
+	s.wantStarts(s.next(2), 2)
 }

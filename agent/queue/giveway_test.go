@@ -1,12 +1,15 @@
 package queue
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 const giveWayAfter = 10 * time.Second
@@ -215,5 +218,53 @@ func TestAJobGivesWayAndResumesAlthoughTheWaitingJobUsesUpItsLimit(t *testing.T)
 		s.end(yes[0], Settlement{Cost: new(int64)}) // as a client of 0.6.0 does
 		s.ack(s.next(1))
 		s.resume(yes[0])
+	}
+}
+
+func TestAPromisedSlotBelongsToOneShareForOneSecond(t *testing.T) {
+	s, running := givingWay(t, nil)
+	s.publish("p1.first", "p1.second", "p2.first", "p0._")
+	expect.Equal(t, "the jobs that give way", len(s.askAll(running[:2])), 2)
+	promised := s.q.shares[shareKey{1, "first"}]
+	for _, other := range []shareKey{{2, "first"}, {1, "second"}} {
+		s.q.completeHandover(s.q.shares[other])
+	}
+	for level, want := range []*share{nil, promised, nil} {
+		expect.Equal(t, fmt.Sprint("level ", level, " has the right promise"), s.q.promisedShare(level) == want, true)
+	}
+	s.pass(handoverTime)
+	expect.Equal(t, "the promise has ended", s.q.promisedShare(1) == nil, true)
+}
+
+func TestTheTenantWithTheFewestSlotsByWeightHasTheGreatestNeed(t *testing.T) {
+	s, _ := givingWay(t, func(def *config.Queue) { def.FairShare.Weights = map[string]config.Weight{"weighty": 2000} })
+	s.publish("p1.served")
+	s.next(1)
+	s.publish("p1.light", "p1.weighty")
+	s.q.recount()
+	var keys []string
+	for _, share := range s.q.totals.levels[1].byNeed.top(9) {
+		keys = append(keys, share.key)
+	}
+	expect.Equal(t, "the tenants", keys, []string{"weighty", "light", "long"})
+}
+
+func TestASlotThatWasGivenUpIsCountedOnce(t *testing.T) {
+	s, running := givingWay(t, nil)
+	s.publish(repeat(9, "p1.other")...)
+	for _, job := range running {
+		if len(s.askAll([]Taken{job})) > 0 {
+			s.end(job, Settlement{Pause: journal.GaveWay})
+		}
+	}
+	expect.Equal(t, "the slots that are kept, of eight", s.q.jobs.InFlight(), 4)
+}
+
+func TestAnOlderClientThatGivesWayKeepsItsDeclaredCostUnlessItReportsOne(t *testing.T) {
+	for reported, want := range map[int64]journal.Payment{0: journal.PaidDeclared, 5: journal.PaidReported} {
+		s, running := givingWay(t, nil)
+		s.publish("p0.urgent")
+		s.end(s.askAll(running)[0], Settlement{Cost: &reported})
+		expect.Equal(t, "the payment", s.q.state.Back[1].Past.Payment, want)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/expect"
 	"github.com/fairlead/fairlead/internal/testloop"
 )
 
@@ -219,4 +220,30 @@ func TestManyLocksAreFreedOneByOne(t *testing.T) {
 		}
 		s.ack(got)
 	}
+}
+
+func TestLocksAreInUseUntilTheLastJobWithOneHasEnded(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.q.Locks().Expect(2)
+	expect.Equal(t, "before the jobs are known", s.q.Locks().InUse(), true)
+	s.locked(2, "p0.a", "x", 1)
+	expect.Equal(t, "while they wait", s.q.Locks().InUse(), true)
+	s.drain()
+	expect.Equal(t, "after their end", s.q.Locks().InUse(), false)
+	s.q.Forget()
+	expect.Equal(t, "without a listing", s.q.Locks().InUse(), true)
+}
+
+func TestUrgentJobsDoNotUseUpTheSlotsForWhichALockWaits(t *testing.T) {
+	def := fair(2)
+	def.Limits.InFlight, def.Limits.Headroom = 3, 1
+	s := newStream(t, def)
+	s.publish("p0.a", "p0.a")
+	urgent := s.next(2)
+	expect.Equal(t, "beside urgent jobs", s.q.locks.isHeldByHeadroom(1), false)
+	s.ack(urgent)
+	s.publish("p1.a", "p1.a")
+	s.next(2)
+	expect.Equal(t, "beside the level's own jobs", s.q.locks.isHeldByHeadroom(1), true)
+	expect.Equal(t, "the highest level", s.q.locks.isHeldByHeadroom(0), false)
 }

@@ -292,3 +292,14 @@ func TestASignalWakesAJobWhosePauseAnOlderLeaderHasDropped(t *testing.T) {
 		t.Error("the job still waits")
 	}
 }
+
+func TestASignalWakesNeitherASleepNorABackoffThatEndsAtItsDeadline(t *testing.T) {
+	for _, how := range []Settlement{{Pause: journal.Sleeping}, {Result: Nack}} {
+		s := newStream(t, retrying(1, 9))
+		s.publish("p0.a")
+		how.Delay = time.Hour
+		s.end(s.next(1)[0], how)
+		s.q.Signal(s.now, 1, s.now.Add(time.Hour))
+		s.wantStarts(s.next(1))
+	}
+}

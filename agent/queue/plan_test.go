@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/fairshare"
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 // publishWithPlan publishes a message that names its tenant's plan.
@@ -209,4 +210,13 @@ func TestADueJobDoesNotUndoALaterChangeOfPlan(t *testing.T) {
 			t.Errorf("published %v later: the plan is %q, want %q", published, got, want)
 		}
 	}
+}
+
+func TestAPlanThatEveryMessageRepeatsIsJournalledOnce(t *testing.T) {
+	s := newStream(t, planned())
+	for range 3 {
+		s.publishWithPlan("p0.a", "premium")
+	}
+	s.fill()
+	expect.Equal(t, "the operations", len(s.effects().Ops), 1)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/backlog"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 // cleanAll removes what the cleaner chooses, and fails if that includes an unfinished job.
@@ -205,5 +206,38 @@ func TestAnnouncedTenantsDoNotWaitForAReadThroughAWhale(t *testing.T) {
 	}
 	if len(got) == 0 || got[0].Key != "user0" {
 		t.Errorf("after three round trips came %v", got)
+	}
+}
+
+func TestAListingOfUpperLevelsCountsOnlyUnderItsDefinition(t *testing.T) {
+	s := newStream(t, fair(2))
+	filters := s.q.UpperFilters()
+	expect.Equal(t, "the filters", filters, [][]string{{"d", "d.>", "p0", "p0.>", "0", "0.>"}})
+	for _, defaultLevel := range []int{0, 1} {
+		def := s.q.def
+		def.DefaultPriority = defaultLevel
+		s.q.Define(def)
+		upper := s.listing()
+		upper.LimitTo(filters)
+		s.q.Begin(s.now, upper)
+		expect.Equal(t, "the listing counts", s.q.HasUpperListing(), defaultLevel == 0)
+	}
+}
+
+func TestPooledTenantsStayPooledAndCounted(t *testing.T) {
+	for _, by := range []string{config.ShareByTurns, config.ShareByTime} {
+		def := fair(1)
+		def.FairShare.By = by
+		s := newStream(t, def)
+		s.q.pooled.threshold = 0
+		s.publish("p0.first", "p0.representative")
+		before := s.q.Footprint().Bytes
+		s.publish("p0.c", "p0.d", "p0.e")
+		s.list()
+		expect.Equal(t, "their memory", s.q.Footprint().Bytes-before, 3*pooledTenantBytes)
+		expect.Equal(t, "the waiting tenants", s.q.sched.waiting(), 5)
+		s.messages = s.messages[:4]
+		s.list()
+		expect.Equal(t, "the pool after a job was deleted", len(s.q.pooled.byKey), 2)
 	}
 }

@@ -82,3 +82,14 @@ func TestAPlanThatIsAddedAppliesToMessagesInMemory(t *testing.T) {
 		t.Errorf("%d jobs started, want 1", got)
 	}
 }
+
+func TestAChangedCapReachesTenantsThatHaveJobs(t *testing.T) {
+	s := newStream(t, config.Queue{ConcurrencyPerKey: 1})
+	s.publish(repeat(9, "p0.a")...)
+	s.next(9)
+	def := s.q.def
+	def.ConcurrencyPerKey = 3
+	s.q.Reload(s.now, def)
+	s.q.Chores(s.now)
+	s.wantStarts(s.next(9), 2, 3)
+}

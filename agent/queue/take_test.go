@@ -4,6 +4,10 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 // One operation is a job that is read, handed out and acked.
@@ -57,5 +61,32 @@ func TestAWorkerLearnsWhyItsDeliveryIsOver(t *testing.T) {
 		if got := s.q.StatusOf(s.now, job.Seq, token); got != want {
 			t.Errorf("got %v, want %v", got, want)
 		}
+	}
+}
+
+func TestSharingByTurnsIgnoresCostsAndResumes(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.publishCosting(4, "p0.a", 100)
+	s.publishCosting(4, "p0.b", 1)
+	s.end(s.next(1)[0], Settlement{Pause: journal.GaveWay})
+	expect.Equal(t, "the starts", s.runOneByOne(6), "baabab")
+}
+
+func TestOnlyInACrowdDoesAnUnreadTenantYieldUntilItIsRead(t *testing.T) {
+	for _, tenants := range []int{yieldThreshold, yieldThreshold + 1} {
+		def := fair(1)
+		def.FairShare.By = config.ShareByTime
+		s := newStream(t, def)
+		for i := range tenants {
+			s.publish(fmt.Sprint("p0.t", i))
+		}
+		s.fill()
+		s.publish("p0.t0")
+		s.wantStarts(s.q.Take(s.now, journal.Delivery{Boot: "b", Take: 1}, 0, 1), 1)
+		first := s.q.shares[shareKey{0, "t0"}]
+		s.q.refresh(first)
+		expect.Equal(t, fmt.Sprint("it yields among ", tenants), first.yields, tenants > yieldThreshold)
+		s.fill()
+		expect.Equal(t, "it yields after the read", first.yields, false)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/delayed"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/expect"
 	"github.com/fairlead/fairlead/internal/testloop"
 )
 
@@ -384,4 +385,23 @@ func TestOnlyTheErasureRemovesItsTenantsMessages(t *testing.T) {
 	if n := clean(); n != 40 || f.q.state.Remains.Len() != 0 {
 		t.Errorf("%d messages were overwritten, and %d are left", n, f.q.state.Remains.Len())
 	}
+}
+
+func TestLiftingASnoozeLeavesABackoffOfTheSameLength(t *testing.T) {
+	s := newStream(t, retrying(1, 9))
+	s.publish("p0.a", "p0.a")
+	running := s.next(2)
+	s.end(running[0], Settlement{Result: Nack, Delay: time.Hour})
+	s.end(running[1], Settlement{WholeKey: true, Delay: time.Hour})
+	s.q.Unsnooze(s.now, new("a"))
+	s.wantStarts(s.next(2), 2)
+}
+
+func TestAnOperatorsWeightReachesTheTotals(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.publish("p0.a")
+	s.q.recount()
+	s.q.Control(api.QueueControls{Weights: []api.SetWeight{{Key: "a", Weight: 3}}})
+	s.q.recount()
+	expect.Equal(t, "the level's weight", s.q.totals.levels[0].weight, 3000)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/internal/expect"
 	"github.com/fairlead/fairlead/internal/longtest"
 	"github.com/fairlead/fairlead/internal/testloop"
 )
@@ -191,5 +192,62 @@ func TestAJobThatIsNeverCopiedLosesItsEntryAfterADay(t *testing.T) {
 	}
 	if r.pass(maxEnteringTime); len(r.state.Delayed)+len(r.Removals()) > 0 {
 		t.Error("the entry has stayed, or the job is to be deleted")
+	}
+}
+
+func TestAnEndedJobStaysUntilTheLeaderHasRemovedIt(t *testing.T) {
+	r := newFixture()
+	job := r.job("", 0)
+	r.Enter(job)
+	r.pass(moverTimeout)
+	r.End(job, journal.Cancelled)
+	r.Moved(job.Handle)
+	r.pass(2 * maxEnteringTime)
+	expect.Equal(t, "the job may enter", r.Enter(job), false)
+	expect.Equal(t, "the removals", len(r.Removals()), 1)
+	r.Removed(job.Handle)
+	r.Removed(job.Handle)
+	expect.Equal(t, "the timers", r.retained.Len(), 1)
+}
+
+func TestAJobThatHasMovedHoldsItsIDAndThenLeavesNothing(t *testing.T) {
+	for id, timers := range map[string]int{"": 0, "x": 1} {
+		r := newFixture()
+		job := r.job(id, 0)
+		r.pass(window / 2)
+		r.Enter(job)
+		r.Admit(job.Handle, job.Line, 1)
+		r.Moved(job.Handle)
+		r.pass(moverTimeout)
+		holder, _ := r.Holder(Key(job.Line, "x"))
+		expect.Equal(t, "it holds the id", holder == job.Handle, id != "")
+		expect.Equal(t, "the timers", r.retained.Len(), timers)
+		r.pass(window)
+		expect.Equal(t, "the entries and removals", len(r.state.Delayed)+len(r.Removals()), 0)
+	}
+}
+
+func TestAJobThatEntersAgainAfterItsRemovalMayHaveTwoCopies(t *testing.T) {
+	r := newFixture()
+	job := r.job("", 0)
+	for _, want := range []bool{false, true} {
+		r.Enter(job)
+		expect.Equal(t, "the doubt", r.Get(job.Handle).Doubt, want)
+		r.Moved(job.Handle)
+	}
+}
+
+func TestOnlyAWithdrawnJobOfAnOlderAgentGetsANewWindow(t *testing.T) {
+	for _, c := range []struct {
+		why              string
+		olderAgent, want bool
+	}{{journal.Cancelled, true, true}, {journal.Cancelled, false, false}, {journal.Replaced, true, false}} {
+		r := newFixture()
+		job := r.job("x", time.Hour)
+		if r.pass(2 * window); c.olderAgent {
+			job.Published = time.Time{}
+		}
+		r.End(job, c.why)
+		expect.Equal(t, fmt.Sprintf("%+v", c), r.Get(job.Handle).Holds > r.Now(), c.want)
 	}
 }

@@ -3,6 +3,9 @@ package estimate
 import (
 	"math"
 	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 var unbounded = math.Inf(1)
@@ -61,4 +64,11 @@ func TestTheOlderJobWinsATie(t *testing.T) {
 			t.Errorf("%+v: got %v and %v turns", c, older, younger)
 		}
 	}
+}
+
+func TestOtherTenantsUseTheQueuesRateAndTheirArrivalsTakeSlots(t *testing.T) {
+	limited := Line{Slots: 1, Others: []Group{{Waiting: 9, Turns: 9}}, QueueLimits: []Limit{{PerSecond: 1}}}
+	expect.Equal(t, "ten starts at one a second", limited.Wait().Round(time.Second), 10*time.Second)
+	busy := Line{Slots: 1, JobSeconds: 10, Others: []Group{{Arrivals: 0.25, JobSeconds: 2, Turns: 99}}}
+	expect.Equal(t, "ten seconds of work on half a slot", busy.Wait().Round(time.Second), 20*time.Second)
 }

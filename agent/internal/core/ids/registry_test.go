@@ -9,6 +9,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/internal/core/delayed"
 	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 // All jobs in these tests have the tenant "a" and the id "x".
@@ -96,13 +97,6 @@ func (f *fixture) fates(jobs ...*Job) string {
 	return fmt.Sprint(list)
 }
 
-func equal[T comparable](t *testing.T, what string, got, want T) {
-	t.Helper()
-	if got != want {
-		t.Errorf("%s: got %+v, want %+v", what, got, want)
-	}
-}
-
 // withAllDelays runs a test for each way in which two jobs can be delayed or not.
 func withAllDelays(t *testing.T, test func(t *testing.T, f *fixture, first, second time.Duration)) {
 	for _, first := range []time.Duration{0, time.Second} {
@@ -116,15 +110,15 @@ func TestAVersionReplacesOnlyOlderJobs(t *testing.T) {
 	withAllDelays(t, func(t *testing.T, f *fixture, others, own time.Duration) {
 		olderVersion, older := f.publishVersion(others, 0), f.store(others)
 		version, newer := f.publishVersion(own, 0), f.store(others)
-		equal(t, "the jobs", f.fates(olderVersion, older, version, newer), "[ended ended runs runs]")
-		equal(t, "the jobs that are marked as stale", len(f.state.Stale), 0)
-		equal(t, "the newest version", f.Newest(idKey).Seq, version.Seq)
-		equal(t, "the start of its wait", f.Newest(idKey).Since, olderVersion.Published)
+		expect.Equal(t, "the jobs", f.fates(olderVersion, older, version, newer), "[ended ended runs runs]")
+		expect.Equal(t, "the jobs that are marked as stale", len(f.state.Stale), 0)
+		expect.Equal(t, "the newest version", f.Newest(idKey).Seq, version.Seq)
+		expect.Equal(t, "the start of its wait", f.Newest(idKey).Since, olderVersion.Published)
 
 		for _, swept := range []*Job{olderVersion, version} {
 			f.Swept(idKey, swept.Version.Turn)
 			_, sweeping := f.Sweeping(idKey)
-			equal(t, "the sweep goes on", sweeping, swept != version)
+			expect.Equal(t, "the sweep goes on", sweeping, swept != version)
 		}
 	})
 }
@@ -134,16 +128,16 @@ func TestAVersionInheritsTheWaitOfAnOrdinaryJob(t *testing.T) {
 		running, waiting := f.store(0), f.store(first)
 		f.running = running.Seq
 		f.publishVersion(second, time.Minute)
-		equal(t, "the jobs", f.fates(running, waiting), "[once ended]")
-		equal(t, "the start of the wait", f.Newest(idKey).Since, waiting.Published)
-		equal(t, "the running job is superseded", f.StandingOf(Holder{running.Seq, idKey}).Superseded, true)
+		expect.Equal(t, "the jobs", f.fates(running, waiting), "[once ended]")
+		expect.Equal(t, "the start of the wait", f.Newest(idKey).Since, waiting.Published)
+		expect.Equal(t, "the running job is superseded", f.StandingOf(Holder{running.Seq, idKey}).Superseded, true)
 	})
 }
 
 func TestJobsAtTheirMaximumWaitRunOnce(t *testing.T) {
 	withAllDelays(t, func(t *testing.T, f *fixture, first, second time.Duration) {
 		jobs := []*Job{f.publishVersion(first, time.Second), f.publishVersion(first, time.Second), f.publishVersion(second, time.Second)}
-		equal(t, "the jobs", f.fates(jobs...), "[once once runs]")
+		expect.Equal(t, "the jobs", f.fates(jobs...), "[once once runs]")
 	})
 }
 
@@ -152,11 +146,11 @@ func TestCancellingTheNewestVersionFreesTheID(t *testing.T) {
 		f := newFixture()
 		holder := Holder{f.publishVersion(0, 0).Seq, idKey}
 		replaced, newest := f.publishVersion(time.Hour, 0), f.publishVersion(delay, 0)
-		equal(t, "withdrawn before", f.StandingOf(holder).Withdrawn, 0)
-		equal(t, "taken before", f.ClaimOn(idKey, replaced.Handle).Taken, true)
+		expect.Equal(t, "withdrawn before", f.StandingOf(holder).Withdrawn, 0)
+		expect.Equal(t, "taken before", f.ClaimOn(idKey, replaced.Handle).Taken, true)
 		f.end(newest, journal.Cancelled)
-		equal(t, "withdrawn afterwards", f.StandingOf(holder).Withdrawn, max(holder.Seq, newest.Seq))
-		equal(t, "the claim afterwards", f.ClaimOn(idKey, replaced.Handle), Claim{})
+		expect.Equal(t, "withdrawn afterwards", f.StandingOf(holder).Withdrawn, max(holder.Seq, newest.Seq))
+		expect.Equal(t, "the claim afterwards", f.ClaimOn(idKey, replaced.Handle), Claim{})
 	}
 }
 
@@ -167,19 +161,19 @@ func TestADelayedJobHoldsItsIDUntilItIsCancelled(t *testing.T) {
 	holder := Holder{placeholder.Seq, idKey}
 	f.Expect(idKey)
 	f.ForgetWithdrawn(0)
-	equal(t, "expected at once", f.StandingOf(holder).Expected, true)
+	expect.Equal(t, "expected at once", f.StandingOf(holder).Expected, true)
 	f.pass(ExpectedFor)
-	equal(t, "expected later", f.StandingOf(holder).Expected, false)
+	expect.Equal(t, "expected later", f.StandingOf(holder).Expected, false)
 
 	job := f.store(time.Hour)
-	equal(t, "the holder that JetStream names", f.ClaimOn(idKey, job.Handle).Holder, job.Handle)
-	equal(t, "the first claim", f.Claim(&job.Job, ""), Claim{})
+	expect.Equal(t, "the holder that JetStream names", f.ClaimOn(idKey, job.Handle).Holder, job.Handle)
+	expect.Equal(t, "the first claim", f.Claim(&job.Job, ""), Claim{})
 	f.Expect(idKey)
 	taken := Claim{Taken: true, Holder: job.Handle, Line: job.Line}
-	equal(t, "the standing", f.StandingOf(holder), Standing{Withdrawn: holder.Seq, Delayed: taken})
-	equal(t, "a duplicate's claim", f.Claim(&f.store(time.Hour).Job, ""), taken)
+	expect.Equal(t, "the standing", f.StandingOf(holder), Standing{Withdrawn: holder.Seq, Delayed: taken})
+	expect.Equal(t, "a duplicate's claim", f.Claim(&f.store(time.Hour).Job, ""), taken)
 	f.end(job, journal.Cancelled)
-	equal(t, "the claim after a cancellation", f.ClaimOn(idKey, job.Handle), Claim{})
+	expect.Equal(t, "the claim after a cancellation", f.ClaimOn(idKey, job.Handle), Claim{})
 }
 
 func TestCancellingARetriedDeadLetterFreesTheID(t *testing.T) {
@@ -196,9 +190,9 @@ func TestCancellingARetriedDeadLetterFreesTheID(t *testing.T) {
 		f.pass(c.age)
 		f.end(retry, c.why)
 		f.ForgetWithdrawn(dead.Seq)
-		equal(t, fmt.Sprint(c), f.StandingOf(Holder{dead.Seq, idKey}).Withdrawn > 0, c.frees)
+		expect.Equal(t, fmt.Sprint(c), f.StandingOf(Holder{dead.Seq, idKey}).Withdrawn > 0, c.frees)
 		f.ForgetWithdrawn(retry.Seq)
-		equal(t, "the remaining entries", len(f.state.Newest), 0)
+		expect.Equal(t, "the remaining entries", len(f.state.Newest), 0)
 	}
 }
 
@@ -217,15 +211,15 @@ func TestOnePublisherAtATimeReservesAnID(t *testing.T) {
 	} {
 		f := newFixture()
 		for range 2 {
-			equal(t, name+": the owner", f.Reserve(idKey, "first"), true)
+			expect.Equal(t, name+": the owner", f.Reserve(idKey, "first"), true)
 		}
 		f.Release(idKey, c.releasedBy)
 		f.ForgetWithdrawn(0)
 		f.pass(c.later)
-		equal(t, name, f.Reserve(idKey, "second"), c.free)
+		expect.Equal(t, name, f.Reserve(idKey, "second"), c.free)
 		f.pass(2 * ReservedFor)
 		f.ForgetWithdrawn(0)
-		equal(t, name+": the remaining reservations", len(f.state.IDs.Reserved), 0)
+		expect.Equal(t, name+": the remaining reservations", len(f.state.IDs.Reserved), 0)
 	}
 }
 
@@ -238,8 +232,55 @@ func TestTheOldestOverdueJobsStayListedUntilTheyEnter(t *testing.T) {
 		jobs, handles = append(jobs, job), append(handles, job.Handle)
 	}
 	newest := &journal.Newest{KeptBefore: strings.Join(handles[:maxKeptBefore], " "), Kept: handles[maxKeptBefore]}
-	equal(t, "a full list", f.keptBefore(newest, f.now), newest.KeptBefore)
+	expect.Equal(t, "a full list", f.keptBefore(newest, f.now), newest.KeptBefore)
 	f.enter(jobs[0])
-	equal(t, "the list after one has entered", f.keptBefore(newest, f.now), strings.Join(handles[1:], " "))
-	equal(t, "the list much later", f.keptBefore(newest, f.now.Add(time.Hour)), "")
+	expect.Equal(t, "the list after one has entered", f.keptBefore(newest, f.now), strings.Join(handles[1:], " "))
+	expect.Equal(t, "the list much later", f.keptBefore(newest, f.now.Add(time.Hour)), "")
+}
+
+// storeVersion stores a version whose publisher does not tell the leader.
+func (f *fixture) storeVersion(delay time.Duration) *Job {
+	job := f.store(delay)
+	job.Version = &Replacement{Newest: journal.Newest{Turn: f.Newest(idKey).Turn + 1, Since: f.now}, ID: idKey}
+	return job
+}
+
+func TestAnUnannouncedVersionIsOrderedBySequenceUnlessItWasDelayed(t *testing.T) {
+	f := newFixture()
+	older, version, newer := f.store(0), f.storeVersion(0), f.store(0)
+	newer.Published = older.Published
+	expect.Equal(t, "by sequence", f.fates(version, older, newer), "[runs ended runs]")
+
+	f = newFixture()
+	older, version, newer = f.store(0), f.storeVersion(time.Hour), f.store(0)
+	version.Seq = 9
+	expect.Equal(t, "by time", f.fates(version, older, newer), "[runs ended runs]")
+}
+
+func TestAVersionThatHasEndedReplacesNothing(t *testing.T) {
+	f := newFixture()
+	older, version := f.store(0), f.storeVersion(0)
+	f.end(version, journal.Cancelled)
+	expect.Equal(t, "the jobs", f.fates(version, older), "[ended runs]")
+}
+
+func TestARetriedVersionKeepsTheSweepOfTheLastOne(t *testing.T) {
+	f := newFixture()
+	older := f.store(0)
+	f.publishVersion(0, 0)
+	newer, retried := f.store(0), f.storeVersion(0)
+	retried.Retried = true
+	expect.Equal(t, "the jobs", f.fates(retried, older, newer), "[runs ended runs]")
+}
+
+func TestAReplacedDelayedVersionKeepsItsKindAndTime(t *testing.T) {
+	f := newFixture()
+	f.publishVersion(0, 0)
+	version := f.storeVersion(time.Hour)
+	version.Kind = "mail"
+	f.Judge(version)
+	f.publishVersion(0, 0)
+	ended := f.delayed.Get(version.Handle)
+	expect.Equal(t, "the kind", ended.Kind, "mail")
+	expect.Equal(t, "the time", ended.Published, journal.InstantOf(version.Published))
 }

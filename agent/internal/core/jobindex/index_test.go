@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 type row = Row[struct{}]
@@ -133,4 +135,28 @@ func BenchmarkDesigns(b *testing.B) {
 		}
 		measure(b, add, func(id string) int { return len(ids[id]) })
 	})
+}
+
+func TestHasFindsOnlyExactPositions(t *testing.T) {
+	var x Index[struct{}]
+	x.Add(Row[struct{}]{Pos: 5})
+	expect.Equal(t, "the positions 4 to 6", []bool{x.Has(4), x.Has(5), x.Has(6)}, []bool{false, true, false})
+}
+
+func TestATenantMatchesAllItsClassesAndNoOtherTenant(t *testing.T) {
+	expect.Equal(t, "its own group", OfTenant(new("a"))(GroupOf("a", 3)), true)
+	expect.Equal(t, "another group", OfTenant(new("a"))(GroupOf("b", 3)), false)
+	expect.Equal(t, "without a tenant", OfTenant(nil)(GroupOf("b", 3)), true)
+}
+
+func TestSegmentsAreMergedOnlyIfTheyFit(t *testing.T) {
+	var x Index[struct{}]
+	for pos := range uint64(segmentRows + 2) {
+		x.Add(Row[struct{}]{Pos: pos})
+	}
+	x.filter(0, func(r Row[struct{}]) bool { return r.Pos == 0 })
+	x.filter(1, func(Row[struct{}]) bool { return false })
+	expect.Equal(t, "the segments for one row too many", len(x.segments), 2)
+	x.filter(1, func(r Row[struct{}]) bool { return r.Pos == segmentRows })
+	expect.Equal(t, "the segments", len(x.segments), 1)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 func TestPressure(t *testing.T) {
@@ -116,4 +117,21 @@ func TestPartOfAStoreIsReservedForBegunWork(t *testing.T) {
 	if jobs, steps := s.FreeForNewWork(), s.FreeForFirstSteps(); jobs != 2100 || steps != 2000 {
 		t.Errorf("new jobs may use %d bytes, and first steps %d", jobs, steps)
 	}
+}
+
+func TestTheMoreMessagesATenantHasTheLongerItsMeanSize(t *testing.T) {
+	sizes := Sizes{writes: 1 << 30, means: [9]float32{1, 2, 3, 4, 5, 6, 7, 8, 9}}
+	for count, mean := range map[int64]int64{63: 1, 64: 2, 256: 3, 1 << 29: 9} {
+		expect.Equal(t, fmt.Sprint("the bytes of ", count), sizes.Estimate(count, Store{Used: api.Amount{Count: 1 << 30, Bytes: 1 << 40}}), count*mean)
+	}
+}
+
+func TestARingSparesATenantThatHasFallenBelowTheAverage(t *testing.T) {
+	store := Store{Used: api.Amount{Bytes: 400}, Limit: api.Amount{Bytes: 700}}
+	var dead []DeadSteps
+	for _, key := range []string{"a", "a", "b", "b", "c", "c", "d", "d"} {
+		dead = append(dead, DeadSteps{Key: key, Bytes: 50})
+	}
+	held := map[string]int64{"a": 100, "b": 100, "c": 100, "d": 100}
+	expect.Equal(t, "the dropped ones", store.Surplus(dead, held), []bool{true, false, true, false, true, false, true, false})
 }

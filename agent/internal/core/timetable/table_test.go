@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/expect"
 	"github.com/fairlead/fairlead/internal/testloop"
 )
 
@@ -158,4 +159,29 @@ func TestABurstOfManyTenantsRunsInOrderWithinBounds(t *testing.T) {
 			done++
 		}
 	}
+}
+
+func TestADeletedScheduleIsKeptOnlyIfItWasRecreatedDuringItsRun(t *testing.T) {
+	for _, recreated := range []bool{false, true} {
+		var table Table
+		now, ref := time.Unix(9, 0), Ref{Name: "s"}
+		table.Wake(ref, now, false)
+		if takeAll(&table, now); recreated {
+			table.Wake(ref, now, false)
+		}
+		table.Done(Outcome{Ref: ref, Gone: true}, now)
+		expect.Equal(t, "the schedule is kept", len(table.entries) == 1, recreated)
+	}
+}
+
+func TestAScheduleThatWaitsForItsTurnRunsOnceAfterAPause(t *testing.T) {
+	var table Table
+	now, first, second := time.Unix(9, 0), Ref{Key: "a"}, Ref{Key: "b"}
+	table.Wake(first, now.Add(-time.Second), false)
+	table.Wake(second, now, false)
+	table.Take(now)
+	table.Wake(second, now.Add(-time.Second), false)
+	table.Done(Outcome{Ref: first, Unreadable: true}, now)
+	expect.Equal(t, "the pause", table.Next().Sub(now), unreadablePause)
+	expect.Equal(t, "the runs", takeAll(&table, table.Next()), []Ref{second})
 }

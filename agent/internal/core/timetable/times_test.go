@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 // The times of a schedule within some hours, in its own time zone; and the same backwards.
@@ -66,4 +67,12 @@ func TestTimesOfASchedule(t *testing.T) {
 			t.Errorf("%s:\n  forwards %v\n backwards %v\n      want %v", c.name, forwards, backwards, want)
 		}
 	}
+}
+
+func TestASpreadStaysWithinItsInterval(t *testing.T) {
+	a, b := Spread(time.Hour, Ref{Key: "a"}), Spread(time.Hour, Ref{Key: "b"})
+	if min(a.Offset, b.Offset) < 0 || max(a.Offset, b.Offset) >= time.Hour || a.Same(b) {
+		t.Errorf("the offsets are %v and %v", a.Offset, b.Offset)
+	}
+	expect.Equal(t, "no time zone means UTC", a.Same(Times{Every: time.Hour, Offset: a.Offset, Timezone: "UTC"}), true)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 // expect returns the next effect that needs an answer or ends the term, which must be of the given kind.
@@ -112,4 +113,16 @@ func TestManySmallRecordsCauseASnapshot(t *testing.T) {
 	if len(anchors) != 3 {
 		t.Errorf("recovery would have started at %v, want the first record and two snapshots", anchors)
 	}
+}
+
+func TestAVerifiedWriteIsSentAtOnceAndAnotherTermEndsIt(t *testing.T) {
+	r := newFixture(t, 1, 1<<20)
+	r.RequireVerify()
+	r.beginWrite(1)
+	r.answer(ReadLast, r.newest())
+	r.answer(Append, Result{Err: errSilent})
+	r.answer(ReadNext, Result{})
+	r.store((&journal.Record{Term: r.config.Term + 1}).Encode(nil))
+	r.answer(ReadLast, r.newest())
+	expect.Equal(t, "the reason", r.expect(Close).Err, ErrDeposed)
 }

@@ -133,12 +133,6 @@ func (x *Set) Ascend(after uint64, tags ...int64) iter.Seq[uint64] {
 // Len returns the number of entries.
 func (x *Set) Len() int { return x.size }
 
-// Has reports whether the set contains e.
-func (x *Set) Has(e Entry) bool {
-	found, ok := x.From(e)
-	return ok && found == e
-}
-
 // Pages returns all entries in order, without copying them. The result consists of the slices in which the set stores
 // its entries, so it is valid only until the set changes.
 func (x *Set) Pages() [][]Entry { return x.pages }
