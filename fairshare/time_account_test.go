@@ -68,3 +68,12 @@ func TestRebasingKeepsTheDifferencesBetweenTenants(t *testing.T) {
 	}
 	expect.Equal(t, "the picker", from(rebaseTime), from(0))
 }
+
+func TestAnIdleTenantWithoutADebtIsForgotten(t *testing.T) {
+	byTime, byTurns := withTwoTenants(), new(Picker)
+	byTurns.Wake("a", 1)
+	byTurns.Wake("b", 2)
+	byTime.Sleep("a")
+	byTurns.Sleep("a")
+	expect.Equal(t, "a picker knows the tenant", byTime.Knows("a") || byTurns.Knows("a"), false)
+}

@@ -123,3 +123,16 @@ func TestKnownGapsLeaveTheEstimateWhenTheStreamPassesThem(t *testing.T) {
 	s.CountLostBelow(3, e.Answered)
 	expect.Equal(t, "the losses", s.Losses(), Losses{From: 3, Gaps: 1, Estimate: 1})
 }
+
+func TestASearchWithoutNewGapsChangesNoCount(t *testing.T) {
+	s, e := withTenJobs()
+	s.Stream.Losses.Gaps = 2
+	for _, gaps := range [][]Span{{{From: 3, To: 5}}, nil} {
+		s.CountGaps(1, gaps, 0, e.Answered.Add(time.Hour))
+		expect.Equal(t, "the lost jobs", s.Losses().Lost, 100)
+		expect.Equal(t, "the samples", s.Losses().Samples, nil)
+	}
+	s.Finished.Add(3)
+	s.CountGaps(1, []Span{{From: 3, To: 4}, {From: 6, To: 7}}, 0, e.Answered)
+	expect.Equal(t, "the samples of a finished and a lost job", s.Losses().Samples, []uint64{6})
+}

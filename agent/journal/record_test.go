@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"math"
@@ -47,7 +48,7 @@ func TestTheSizeOfAnOperationCoversLargeNumbers(t *testing.T) {
 	const large = math.MaxInt64
 	window := &CostWindow{Costs: slices.Repeat([]int64{large}, 33)}
 	for _, op := range []Op{
-		{Kind: Use, Usage: &Usage{Account: Account{Window: window}}},
+		{Kind: Use, Usage: &Usage{Account: Account{Window: window, Full: large, Spent: large, SpentAt: large, Budget: large, BudgetPer: large, Snoozed: large, Expires: large}}},
 		{Kind: Out, Seq: large, Attempt: large, Fence: large, Delivery: Delivery{Take: large}, At: large, Terms: Terms{Started: large, Timeout: large, Surcharge: large}},
 	} {
 		if text := appendOps(nil, []Op{op}); len(text) > op.Size() {
@@ -79,4 +80,23 @@ func TestOnlySleepsAndSignalsWaitAndAnUnknownPauseIsABackoff(t *testing.T) {
 		expect.Equal(t, fmt.Sprint("the pause ", pause, " waits"), pause.Waits(), want)
 	}
 	expect.Equal(t, "a newer version's pause", Pause(len(pauseHolds)).Hold(), holds.Backoff)
+}
+
+func TestAnUnknownOperationIsSkippedAndMissingSubjectsAreEmpty(t *testing.T) {
+	record, err := Decode([]byte(`{"v":1,"ops":[{"of_a_newer_version":1},{"out":[7]}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	expect.Equal(t, "the operations", record.Ops, []Op{{Kind: Out, Seq: 7, Attempt: 1}})
+}
+
+func TestARecordOmitsWhatIsUnset(t *testing.T) {
+	expect.Equal(t, "the JSON", string((&Record{Part: &Part{Number: 1, Of: 1}}).Encode(nil)), `{"v":1,"term":0,"by":"","n":0,"state":{"part":1,"of":1,"data":""}}`)
+}
+
+func TestASnapshotKeepsAVersionThatIsStillDelayed(t *testing.T) {
+	s := NewState()
+	s.Finished.Raise(9)
+	s.Newest["a:x"] = Newest{Turn: 1, Handle: "delayed"}
+	expect.Equal(t, "the version is kept", bytes.Contains(s.Encode(), []byte(`"a:x"`)), true)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/delayed"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/internal/expect"
 	"github.com/fairlead/fairlead/internal/longtest"
 )
 
@@ -106,4 +107,22 @@ func TestEachRareRuleIsNeeded(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestAWakeWaitsUntilTheJobTableIsRebuilt(t *testing.T) {
+	s := newFixture(t, 1)
+	l := s.agents[0].member.lead
+	for range 1100 { // more than one step loads
+		m := s.srv.store("p0.a")
+		l.q.Jobs().Apply(0, &journal.Op{Kind: journal.Back, Seq: m.seq, Line: m.line, Attempt: 1, Until: epoch.Add(time.Hour)})
+	}
+	var answer *Answer
+	s.agents[0].run(func() {
+		l.q.Forget()
+		l.handleOptional(&Do{Wake: &queue.Wake{Key: new("other")}}, func(a *Answer) { answer = a })
+		expect.Equal(t, "the rest of the table is left for later steps", l.q.Indexing(), true)
+		l.startListing()
+	})
+	s.run(sec)
+	expect.Equal(t, "the request is answered", answer != nil, true)
 }

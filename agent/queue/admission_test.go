@@ -98,6 +98,7 @@ func TestARunningJobIsNotPendingForAReplacement(t *testing.T) {
 	s.q.Observe(func(change Transition) { kinds = append(kinds, change.Op.Kind) })
 	s.version("p0.a", 0)
 	expect.Equal(t, "the observed operations", kinds, []journal.Kind{journal.Replace})
+	expect.Equal(t, "the running job is pending", idHost{s.q}.Pending(1), false)
 	s.settle(job, Nack, 0)
 	s.wantStarts(s.next(2), 2)
 }

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -109,4 +110,17 @@ func TestTheBufferOfALargeBatchIsNotKept(t *testing.T) {
 	}
 	s.q.Effects()
 	expect.Equal(t, "its capacity", cap(s.q.effects.Ops), reusedOps)
+}
+
+func TestAnOfferOfRoomSearchesABoundedNumberOfJobs(t *testing.T) {
+	s := newStream(t, config.Queue{Steps: &config.Steps{}})
+	for _, size := range append(slices.Repeat([]int{1 << 20}, maxRoomScan), 1) {
+		past := journal.Past{Pause: journal.ForStorage, Room: journal.RoomFor(size, false)}
+		s.q.decide(journal.Op{Kind: journal.Back, Seq: s.store("p0.a").Seq, Line: "p0.a", Until: s.now.Add(time.Hour), Past: past})
+	}
+	for _, want := range []bool{false, true} {
+		s.q.OfferRoom(s.now, StepRoom{Free: 1 << 16})
+		expect.Equal(t, "the last job, which has a small step, is ready", s.q.jobs.IsReady(s.last), want)
+		s.q.Cancel(s.messages[0])
+	}
 }

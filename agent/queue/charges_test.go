@@ -8,6 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/fairshare"
 	"github.com/fairlead/fairlead/internal/expect"
 )
 
@@ -180,4 +181,24 @@ func TestJitterSpreadsRetriesEvenly(t *testing.T) {
 	if slices.Min(tenths[:]) < 70 {
 		t.Errorf("the tenths of the range have %v jobs", tenths)
 	}
+}
+
+func TestAChargeThatChangesTwiceKeepsTrackOfWhatWasWrittenOff(t *testing.T) {
+	s := newStream(t, withBudget(true, hundredAnHour, 0))
+	s.publishCosting(1, "p0.a", 50)
+	s.next(1)
+	charge := journal.StepCharge{At: s.q.at}
+	for _, cost := range []int64{1000, 400, 0} {
+		charge = s.q.changeCharge(s.q.jobs.Get(1), charge, cost)
+	}
+	expect.Equal(t, "the budget", s.queueBudget(), 50)
+}
+
+func TestAStepIsChargedAtTheWeightOfItsOwnJob(t *testing.T) {
+	s := newStream(t, byCost())
+	s.publish(slices.Concat(repeat(2, "p0.a"), repeat(9, "p0.b"))...)
+	s.messages[0].Weight = 4 * fairshare.One
+	s.next(1)
+	s.q.ChargeStep(s.now, 1, StepCost{"step", 7})
+	expect.Equal(t, "the starts", s.runOneByOne(3), "bba")
 }

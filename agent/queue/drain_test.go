@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/expect"
 )
 
@@ -155,4 +156,13 @@ func TestTheHighestLevelAndThenTheStrictestIsolationResumeFirst(t *testing.T) {
 	s.inherit(1, "p0.d", mustRunAlone)
 	s.q.SetJournalBytes(1) // only jobs that have begun may start
 	expect.Equal(t, "the starts", s.runOneByOne(4), "dcba")
+}
+
+func TestNoWorkerIsDrainedForAJobThatTheQueuesRateHoldsBack(t *testing.T) {
+	def := fair(1)
+	def.Limits.Rate = config.Rate{Starts: 1, Per: time.Hour}
+	s := newStream(t, def)
+	s.inherit(1, "p0.a", mustRunAlone)
+	s.publish("p0.b")
+	expect.Equal(t, "the advice after the last token is used", s.askWhileBusy("w"), AskAgain)
 }

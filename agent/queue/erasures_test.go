@@ -65,7 +65,7 @@ func TestOrdinaryCleaningTakesAllButTheMessagesToOverwrite(t *testing.T) {
 
 func TestOneErasureDoesNotExposeTheMessagesOfAnother(t *testing.T) {
 	def := fair(1)
-	def.DedupWindow = time.Minute
+	def.DedupWindow = time.Hour
 	s := newStream(t, def)
 	s.publish("p0.a", "p0.a")
 	s.messages[0].ID = "kept for the window"
@@ -75,6 +75,7 @@ func TestOneErasureDoesNotExposeTheMessagesOfAnother(t *testing.T) {
 		s.q.BeginErasure(s.now, key)
 		s.q.Erase(s.now, key, s.last)
 	}
+	s.now = s.now.Add(erasureTimeout)
 	for _, left := range []int{2, 0} {
 		for _, op := range s.clean(false, Litter{NoPurges: true}) {
 			expect.Equal(t, fmt.Sprint(op.Seqs, " are overwritten"), op.Overwrite, true)
@@ -100,4 +101,11 @@ func TestACancelledJobIsChargedUnlessItsTenantIsErased(t *testing.T) {
 		expect.Equal(t, "the running jobs in its meter", s.q.usage.tenants["a"].running, 0)
 		expect.Equal(t, "an idle tenant's usage is gone", s.q.Profile(s.now, "b").Usage == nil, erased)
 	}
+}
+
+func TestAnErasureDeletesWhatFollowsItsTenantsRunningJob(t *testing.T) {
+	s := behindARunningJob(t, repeat(minPurgeCount, "p0.running")...)
+	s.q.Erase(s.now, "running", s.last)
+	s.clean(false, tolerant)
+	expect.Equal(t, "the stored messages", len(s.messages), 1)
 }

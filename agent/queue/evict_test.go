@@ -48,3 +48,12 @@ func TestEvictingByCountDoesNotReadARetry(t *testing.T) {
 	_, verdict := s.q.Evictable(s.now, Newcomer{Line: "p0.a", Messages: 1})
 	expect.Equal(t, "the verdict", verdict, Victims)
 }
+
+func TestAnEvictionLetsGoOfTheMessagesThatItHasRead(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.publish(repeat(3, "p0.a")...)
+	s.fill()
+	s.q.Evictable(s.now, Newcomer{Line: "p0.a", Messages: 3})
+	s.q.LimitReadAhead(1)
+	expect.Equal(t, "the bytes in memory", s.q.backlog.Bytes(), 0)
+}

@@ -92,3 +92,11 @@ func TestFailedJobsCountAsEvidenceForAForecast(t *testing.T) {
 	}
 	expect.Equal(t, "a start is predicted", !s.forecastOf(s.newest()).ExpectedAt.IsZero(), true)
 }
+
+func TestWithoutTenantsTheLastJobFollowsAllOthers(t *testing.T) {
+	s := newStream(t, config.Queue{})
+	s.publish("p0.a", "p0.b", "p1.c", "p0.a")
+	f := &forecast{Queue: s.q, own: s.q.shares[shareKey{}], seq: 4, ahead: 1}
+	s.q.recount()
+	expect.Near(t, "the part of the other jobs that is older", f.olderFraction(), 1)
+}

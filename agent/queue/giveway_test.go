@@ -268,3 +268,12 @@ func TestAnOlderClientThatGivesWayKeepsItsDeclaredCostUnlessItReportsOne(t *test
 		expect.Equal(t, "the payment", s.q.state.Back[1].Past.Payment, want)
 	}
 }
+
+func TestNoJobGivesWayToOneThatNeedsAnEmptyWorker(t *testing.T) {
+	for _, line := range []string{"p0.other", "p1.other"} {
+		s, running := givingWay(t, nil)
+		s.inherit(1, line, mustRunAlone)
+		s.nextAtABusyWorker(2) // a new leader learns at a tenant's first turn that it has no other job
+		expect.Equal(t, "the jobs that give way to "+line, len(s.askAll(running)), 0)
+	}
+}

@@ -192,3 +192,16 @@ func TestWhenSharingByTimeIsSuggested(t *testing.T) {
 		expect.Equal(t, "the suggestion once the tenants no longer compete", s.q.Pulse(s.now).Suggestion, "")
 	}
 }
+
+func TestALimitThatHoldsNoJobBackIsNotShown(t *testing.T) {
+	def := fair(2)
+	def.Limits.InFlight, def.Limits.Headroom = 2, 1
+	s := newStream(t, def)
+	s.ofKind(1, "p1.a", "mail")
+	s.next(1)
+	n := s.q.Numbers(s.now, 9)
+	expect.Equal(t, "the queue's reasons", n.Held, nil)
+	expect.Equal(t, "the tenant's reasons", s.q.Profile(s.now, "a").Held, nil)
+	expect.Equal(t, "the weight in line", s.q.totals.levels[1].weight, 0)
+	expect.Equal(t, "a kind without any time, which must divide nothing by zero", n.Kinds, []api.KindStat{{Kind: "mail", Running: 1, Started: 1}})
+}

@@ -76,3 +76,20 @@ func TestTheCurrentFenceChangesNothing(t *testing.T) {
 	expect.Equal(t, "the fence is accepted again", s.q.Tenure(s.now, 7, "b"), true)
 	s.ack(running)
 }
+
+func TestARevocationIsRepeatedOnlyForItsOwnJob(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.publish("p0.a", "p0.a")
+	s.q.Cancel(s.next(2)[0].Message)
+	revoked := s.q.Beat(s.now, &Beat{Boot: "b", Open: 2, Held: []Holding{{Seq: 1, Take: 1}, {Seq: 2, Take: 1}}})
+	expect.Equal(t, "the revocations", revoked, []Holding{{Seq: 1, Take: 1, Cancelled: true, Keep: true}})
+}
+
+func TestARevocationWithoutItsCancellationIsDroppedByTheNextLeader(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.publish("p0.a")
+	running := s.next(1)
+	s.q.decide(journal.Op{Kind: journal.Revoke, Seq: 1})
+	s.restart()
+	s.ack(running)
+}

@@ -247,3 +247,23 @@ func TestUrgentJobsDoNotUseUpTheSlotsForWhichALockWaits(t *testing.T) {
 	expect.Equal(t, "beside the level's own jobs", s.q.locks.isHeldByHeadroom(1), true)
 	expect.Equal(t, "the highest level", s.q.locks.isHeldByHeadroom(0), false)
 }
+
+func TestOneJobKeepsLocksInUseWhetherItWaitsOrIsBlocked(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.announce(s.locked(1, "p0.a", "x", 1))
+	expect.Equal(t, "while it waits", s.q.Locks().InUse(), true)
+	s.inherit(1, "p0.b", journal.Past{}).Lock = "x"
+	s.wantStarts(s.next(2), 1)
+	s.q.locks.newest = 0
+	expect.Equal(t, "with a holder and a blocked job", s.q.Locks().InUse(), true)
+}
+
+func TestAJobThatIsOfferedALockWaitsForOlderJobsToBeRead(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.locked(1, "p0.a", "x", 1)
+	s.inherit(1, "p0.a", journal.Past{}).Lock = "x"
+	s.q.Got(Read{From: 2}, []*Message{s.newest()}, true)
+	s.wantStarts(s.q.Take(s.now, journal.Delivery{Boot: "b", Take: 1}, 0, 1))
+	expect.Equal(t, "the job that goes before the backlog", s.q.shares[shareKey{0, "a"}].toReread(), 0)
+	s.wantStarts(s.next(2), 1)
+}

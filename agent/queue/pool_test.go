@@ -241,3 +241,25 @@ func TestPooledTenantsStayPooledAndCounted(t *testing.T) {
 		expect.Equal(t, "the pool after a job was deleted", len(s.q.pooled.byKey), 2)
 	}
 }
+
+func TestAListedTenantIsCertainOfItsJobOnlyWithoutFinishedOnes(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.q.pooled.threshold = 0
+	s.publish("p0.a", "p0.b", "p0.finished", "p0.mixed", "p0.mixed", "p0.single")
+	s.q.Cancel(s.messages[2])
+	s.q.Cancel(s.messages[3])
+	s.restart()
+	for key, want := range map[string]bool{"finished": false, "mixed": false, "single": true} {
+		if e, pooled := s.q.pooled.byKey[key]; !pooled || e.sole != want || s.q.pooled.pools[e.pool].announced {
+			t.Errorf("%s: pooled is %t, with %+v", key, pooled, e)
+		}
+	}
+}
+
+func TestASubjectThatHasLostMessagesIsNotPooled(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.q.pooled.threshold = 0
+	s.publish("p0.first")
+	expect.Equal(t, "an empty subject is pooled", s.q.poolListed("p0.empty", 0, 0), false)
+	expect.Equal(t, "a negative count is pooled", s.q.poolListed("p0.negative", 1, -1), false)
+}

@@ -3,6 +3,7 @@ package queue
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/journal"
@@ -80,6 +81,7 @@ func TestARevokedJobHoldsUpItsQuarantinedTenantUntilTheQuarantineEnds(t *testing
 	s.publish(repeat(3, "p0.a")...)
 	s.quarantine()
 	s.q.Cancel(s.next(1)[0].Message)
+	s.q.ReplanAll() // this makes the queue look at the tenant again
 	s.now = s.now.Add(crashRetention - 1)
 	s.wantStarts(s.next(9))
 	s.now = s.now.Add(1)
@@ -101,4 +103,15 @@ func TestCrashStatsAreHalvedAtTheirWindow(t *testing.T) {
 		stats.record(i < 7, 10)
 	}
 	expect.Equal(t, "the counts, rounded in the tenant's favour", stats, crashStats{lost: 3, settled: 2})
+}
+
+func TestAQuarantinedTenantsSnoozeEndsOnTime(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.publish("p0.a", "p0.a")
+	s.quarantine()
+	job := s.next(1)[0]
+	s.end(job, Settlement{WholeKey: true, Delay: time.Second})
+	s.q.Cancel(job.Message) // only the tenant's own timer is left
+	s.pass(time.Second)
+	s.wantStarts(s.next(1), 2)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/sources"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 func sourcedStream(t *testing.T) *stream {
@@ -114,4 +115,12 @@ func TestTheJournalHasAPositionBeforeItsCopyIsRemoved(t *testing.T) {
 	if got := state.Sources; got.Scanned != 1 || got.Positions["EVENTS events.>"].Seq != 7 {
 		t.Errorf("before the purge, the journal has %+v", got)
 	}
+}
+
+func TestAJobThatHasStartedIsNeverTakenForARepeat(t *testing.T) {
+	s := sourcedStream(t)
+	s.bringEvents("same", 5, 5)
+	expect.Equal(t, "the verdict on a second copy", s.q.sourceVerdict(s.newest()), sources.InDoubt)
+	s.q.decide(journal.Op{Kind: journal.Back, Seq: 2, Line: s.newest().Line, Attempt: 1})
+	expect.Equal(t, "the verdict on its retry", s.q.sourceVerdict(s.newest()), sources.New)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/storage"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 func sharingStorage(t *testing.T) *stream {
@@ -254,4 +255,53 @@ func TestAWarningNamesTheEffectOfEachShare(t *testing.T) {
 			t.Errorf("%+v: the warnings are %+v", c, got)
 		}
 	}
+}
+
+func TestATenantsProfileShowsThatItIsSlowedBetweenItsStarts(t *testing.T) {
+	s := sharingStorage(t)
+	s.report(api.StoreSteps, 0)
+	expect.Equal(t, "the tenants that are tracked without pressure", len(s.q.storage.tenants), 0)
+	s.report(api.StoreSteps, storage.AtShare)
+	expect.Equal(t, "the reasons of a tenant without jobs", len(s.q.Profile(s.now, "busy").Held), 1)
+	s.publish("p0.busy", "p1.busy")
+	expect.Equal(t, "a job has a reason", s.q.HeldBackFor(s.now, 1, "p0.busy") != nil, true)
+	s.fill()
+	s.wantStarts(s.q.Take(s.now, journal.Delivery{Boot: "b", Take: 1}, 0, 2), 1)
+}
+
+func TestAnExhaustedStoreStopsEvenALevelWithoutSleepers(t *testing.T) {
+	s := sharingStorage(t)
+	s.inherit(1, "p1.busy", journal.Past{})
+	s.report(api.StoreSteps, storage.Exhausted)
+	s.publish("p0.busy")
+	s.wantStarts(s.next(2), 1)
+}
+
+func TestACrowdedJournalDoesNotHoldATenantWithoutJobs(t *testing.T) {
+	s := sharingStorage(t)
+	s.inherit(1, "p0.other", journal.Past{})
+	s.report(api.StoreSteps, storage.AtShare)
+	s.q.SetJournalBytes(jobsDivisor)
+	s.pass(reportLife)
+	expect.Equal(t, "the tenants at their share", s.q.AtShare(), nil)
+	room, _ := s.q.retrying(nil)
+	expect.Equal(t, "the limit of retries, which must not mean unlimited", room.Limit.Count, 1)
+}
+
+func TestAResumedJobKeepsItsRoomAndTheLastWaitEndsTheWarning(t *testing.T) {
+	def := fair(1)
+	def.Steps = &config.Steps{}
+	s := newStream(t, def)
+	s.publish("p0.a", "p0.b")
+	for _, job := range s.next(2) {
+		s.end(job, Settlement{Pause: journal.ForStorage, Delay: time.Hour, Room: journal.RoomFor(1000, false)})
+	}
+	s.q.OfferRoom(s.now, StepRoom{Free: 1500})
+	running := s.wantStarts(s.next(2), 1)
+	s.q.Control(api.QueueControls{PausedKeys: []api.PausedKey{{Key: "a"}}})
+	s.q.OfferRoom(s.now, StepRoom{Free: 1500})
+	s.wantStarts(s.next(1))
+	s.ack(running)
+	s.q.Cancel(s.newest())
+	s.wantStoppedBy()
 }

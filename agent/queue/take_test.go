@@ -2,11 +2,13 @@ package queue
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/fairshare"
 	"github.com/fairlead/fairlead/internal/expect"
 )
 
@@ -89,4 +91,32 @@ func TestOnlyInACrowdDoesAnUnreadTenantYieldUntilItIsRead(t *testing.T) {
 		s.fill()
 		expect.Equal(t, "it yields after the read", first.yields, false)
 	}
+}
+
+func TestAMessageThatIsAnnouncedTwiceWaitsOnceWithTheWeightOne(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.publish("p0.a")
+	s.announce(s.newest())
+	expect.Equal(t, "the waiting jobs", s.q.Pulse(s.now).Waiting, 1)
+	expect.Equal(t, "the weight", s.q.weightOf(s.newest(), s.q.tenants["a"]), fairshare.One)
+}
+
+func TestAJobThatResumesKeepsItsWeightWhenSharingByCost(t *testing.T) {
+	def := byCost()
+	def.FairShare.Weights = map[string]config.Weight{"a": 2000}
+	s := newStream(t, def)
+	s.publish(slices.Concat(repeat(2, "p0.a"), repeat(9, "p0.b"))...)
+	s.end(s.next(1)[0], Settlement{Pause: journal.GaveWay})
+	s.end(s.wantStarts(s.next(2), 3, 1)[1], Settlement{Result: Ack, Cost: new(int64(5))})
+	expect.Equal(t, "the starts after its real cost is known", s.runOneByOne(3), "bba")
+}
+
+func TestALongRunOfFinishedJobsIsSkippedWithoutATimer(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.publish(repeat(200, "p0.a")...)
+	for _, m := range s.messages[:199] {
+		s.q.Cancel(m)
+	}
+	expect.Equal(t, "the reads", s.q.Reads(), nil)
+	expect.Equal(t, "the caller must resume", s.q.Effects().Resume, true)
 }

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -70,4 +71,17 @@ func TestOnlyATenantWithoutJobsArrivesAsANewcomer(t *testing.T) {
 	s.next(3)
 	s.publish("p0.a")
 	expect.Equal(t, "the newcomers while jobs run", s.q.totals.levels[0].arrivals.newcomers, 1)
+}
+
+func TestBusyTenantsDoNotCountAgainstTheIdleMeters(t *testing.T) {
+	u := meters{tenants: map[string]*meter{"busy": {running: 1}}, busy: 1}
+	idle := make([]meter, maxIdleMeters)
+	for i := range idle {
+		u.evictIdle(0)
+		idle[i].key = fmt.Sprint(i)
+		u.tenants[idle[i].key] = &idle[i]
+	}
+	expect.Equal(t, "the meters at the limit", len(u.tenants), 1+maxIdleMeters)
+	u.evictIdle(0)
+	expect.Equal(t, "the meters afterwards", len(u.tenants), 1+maxIdleMeters/2)
 }

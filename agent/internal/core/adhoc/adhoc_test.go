@@ -2,10 +2,12 @@ package adhoc
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 func TestACapsuleTakesAfterThoseOfTheFile(t *testing.T) {
@@ -38,4 +40,10 @@ func TestAConfiguredCapsuleServesOnlyItsExactQueues(t *testing.T) {
 			t.Errorf("it serves %v: %t", queues, got)
 		}
 	}
+}
+
+func TestQueuesThatNoCapsuleServesGetTheDefaults(t *testing.T) {
+	queues, err := Queues(strings.Repeat("q", MaxName))
+	expect.Equal(t, "the error for the longest name", err, nil)
+	expect.Equal(t, "the lease", Capsule(nil, queues).Lease, config.NewCapsule("").Lease)
 }

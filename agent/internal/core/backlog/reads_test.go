@@ -178,6 +178,7 @@ func TestASubjectMayTakeTwiceItsPartOfTheMemory(t *testing.T) {
 	}
 	r.fill()
 	expect.Equal(t, "its messages in memory", l.Buffered(), 8)
+	r.checkCounters(t)
 }
 
 func TestAWalkReadsTheClassOnlyIfAnySubjectCouldBeFirst(t *testing.T) {
@@ -208,4 +209,14 @@ func TestOneCallPassesABoundedNumberOfEmptySubjects(t *testing.T) {
 	c.pos = c.last
 	c.First()
 	expect.Equal(t, "the subjects that are left", len(c.followers), 9)
+}
+
+func TestASubjectIsNotReadTwiceAtOnce(t *testing.T) {
+	r := newListedFixture()
+	l := r.announce(2, "0.a", 1)
+	l.fallBehind()
+	for _, want := range []string{"0.:64 0.a:1024", ""} {
+		r.queueRefill(l)
+		expect.Equal(t, "the reads", r.nextReads(), want)
+	}
 }

@@ -64,3 +64,23 @@ func TestOnlyEntriesAboutAttemptsAreMerged(t *testing.T) {
 	}
 	expect.Equal(t, "the entries", u.entries, []usedEntry{{2, nobody, 30}, {3, nobody + 1, 40}})
 }
+
+func TestADeposedLeaderAddsOnlyEndsThatAreUnknown(t *testing.T) {
+	var c Catalog
+	c.Add(1, Contents{Term: 2, Summaries: []Summary{{Seq: 1, End: api.JobDone}}})
+	c.Add(2, Contents{Term: 1, Summaries: []Summary{{Seq: 1, End: api.JobDone}, {Seq: 2, End: api.JobDone}}})
+	expect.Equal(t, "the ends", [][]uint64{c.Ends(1), c.Ends(2)}, [][]uint64{{Position(1, 0)}, {Position(2, 1)}})
+	expect.Equal(t, "an unknown end is listed", c.IsListed(End{Seq: 3}), false)
+}
+
+func TestUsageKeepsTheFirstStoredBatchAndNeedsNoLimitOfBytes(t *testing.T) {
+	u := Usage{entries: []usedEntry{{pos: Position(2, 0)}}}
+	u.DropBelow(2)
+	expect.Equal(t, "the entries", len(u.entries), 1)
+	expect.Near(t, "the part", part(api.Amount{Count: 1, Bytes: 9}, api.Amount{Count: 4}), 0.25)
+}
+
+func TestAHeaderThatEndsEarlyIsDamaged(t *testing.T) {
+	_, err := ParseContents(base64.RawStdEncoding.EncodeToString(binary.AppendVarint(nil, version)))
+	expect.Equal(t, "the error", err, ErrDamaged)
+}

@@ -284,3 +284,13 @@ func TestAReplacedDelayedVersionKeepsItsKindAndTime(t *testing.T) {
 	expect.Equal(t, "the kind", ended.Kind, "mail")
 	expect.Equal(t, "the time", ended.Published, journal.InstantOf(version.Published))
 }
+
+func TestASecondCopyOfAVersionDoesNotTakeItsPlace(t *testing.T) {
+	f := newFixture()
+	version := f.publishVersion(time.Second, 0)
+	f.enter(version)
+	second := *version
+	second.Seq++
+	f.Judge(&second)
+	expect.Equal(t, "the newest version", f.Newest(idKey).Seq, version.Seq)
+}

@@ -79,3 +79,9 @@ func TestTheIDOfACancelledJobPassesToTheNextVersion(t *testing.T) {
 		expect.Equal(t, "a delayed job has to be asked for", standing.Withdrawn != 0, delay > 0)
 	}
 }
+
+func TestAJobThatHoldsItsIDMakesNobodyWait(t *testing.T) {
+	f := newFixture()
+	f.Expect(idKey)
+	expect.Equal(t, "the standing", f.StandingOf(Holder{f.store(0).Seq, idKey}), Standing{})
+}

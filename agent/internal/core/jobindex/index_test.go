@@ -160,3 +160,16 @@ func TestSegmentsAreMergedOnlyIfTheyFit(t *testing.T) {
 	x.filter(1, func(r Row[struct{}]) bool { return r.Pos == segmentRows })
 	expect.Equal(t, "the segments", len(x.segments), 1)
 }
+
+func TestRemovalsAtTheEdgesOfSegments(t *testing.T) {
+	var x Index[struct{}]
+	for pos := range uint64(segmentRows + 1) {
+		x.Add(Row[struct{}]{Pos: 1 + pos})
+	}
+	expect.Equal(t, "the oldest row if nothing is dropped", x.KeepNewest(segmentRows+1), 0)
+	expect.Equal(t, "the oldest row after a whole segment", x.KeepNewest(1), segmentRows+1)
+	x.Delete(segmentRows + 2)
+	expect.Equal(t, "the rows after deleting an unknown one", x.rows, 1)
+	x.DropBelow(segmentRows + 2)
+	expect.Equal(t, "the rows", x.rows, 0)
+}

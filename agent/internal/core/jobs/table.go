@@ -63,6 +63,8 @@ func New(state *journal.State, owner Owner) *Table {
 // Apply applies a journal operation to the journal's state, and updates the table. If the operation changes a single
 // job, Apply returns a copy of the job from before the change, and the job's new state. For any other operation, it
 // returns an empty job in the state [Fresh], and Fresh as the new state.
+//
+// Do not pass a [journal.Cut]. A leader applies that to the state before it builds the table.
 func (t *Table) Apply(now journal.Instant, op *journal.Op) (was Job, is State) {
 	if t.Loading() {
 		t.Get(op.Seq) // load the job as it is before the operation
@@ -71,12 +73,6 @@ func (t *Table) Apply(now journal.Instant, op *journal.Op) (was Job, is State) {
 	switch op.Kind {
 	case journal.Out, journal.Back, journal.Done, journal.Release:
 		return t.move(now, op.Seq)
-	case journal.Cut:
-		for seq := range t.jobs { // order does not matter: the entries are independent
-			if seq >= op.Seq {
-				t.move(now, seq)
-			}
-		}
 	}
 	return Job{State: Fresh}, Fresh
 }

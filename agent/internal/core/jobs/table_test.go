@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/internal/expect"
 	"github.com/fairlead/fairlead/internal/testloop"
 )
 
@@ -115,4 +116,13 @@ func (o *owner) Expiry(t journal.Instant) journal.Instant { return t }
 func (o *owner) Moved(_ string, from, to State) {
 	o.counts[from]--
 	o.counts[to]++
+}
+
+func TestAGroupListsAnInterruptedJobOnlyAsReady(t *testing.T) {
+	now, group := journal.Instant(time.Hour), new(Group)
+	table := New(journal.NewState(), &owner{now: &now, groupOf: func(string) *Group { return group }})
+	table.Reset(1)
+	table.Apply(now, &journal.Op{Kind: journal.Back, Seq: 1, Past: journal.Past{Pause: journal.GaveWay}})
+	expect.Equal(t, "the ready jobs", slices.Collect(group.Ascend(Ready, 0)), []uint64{1})
+	expect.Equal(t, "the running jobs", slices.Collect(group.Ascend(Running, 0)), nil)
 }

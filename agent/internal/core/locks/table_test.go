@@ -17,6 +17,7 @@ func TestBlockedJobsAreCountedUntilTheyLeave(t *testing.T) {
 	table.Forget(5)
 	expect.Equal(t, "the lock", table.UseOf("x"), Use{Holders: 1, Oldest: 1, Blocked: 3})
 	expect.Equal(t, "the table", table.Blocked(), 3)
+	expect.Equal(t, "the bitmaps of similar jobs", len(table.blocked.blocks[0]), 1)
 	expect.Equal(t, "the jobs 4 and 5 contend", []bool{table.IsContending(4), table.IsContending(5)}, []bool{true, false})
 	table.Release(1, "x", 0)
 	expect.Equal(t, "the jobs without an offer", group.Blocked(), 2)
@@ -26,6 +27,7 @@ func TestBlockedJobsAreCountedUntilTheyLeave(t *testing.T) {
 		table.Forget(seq)
 	}
 	expect.Equal(t, "the locks in memory", len(table.locks), 0)
+	expect.Equal(t, "the blocks in memory", len(table.blocked.blocks), 0)
 }
 
 func TestAnOfferYieldsToOneOfAHigherLevel(t *testing.T) {
@@ -60,4 +62,19 @@ func TestATenantThatWasPassedOverGetsEverLongerReservations(t *testing.T) {
 		}
 	}
 	expect.Equal(t, "the other tenant has the offer again", table.HasOffer(2), true)
+}
+
+func TestATenantThatHasJustHadTheLockIsNotOwedAReservation(t *testing.T) {
+	table, served, other := New(1, 0, func(int) bool { return false }), &Group{starts: 9}, new(Group)
+	for seq, group := range []*Group{served, served, other, other} {
+		table.SetState(group, Open)
+		table.Block(Job{Seq: uint64(1 + seq), Lock: "x", Limit: 1, Group: group})
+	}
+	table.Hold(1, "x")
+	table.RecordStart(served, 0, 9)
+	table.SetState(served, Limited)
+	table.Release(1, "x", 0)
+	table.Hold(3, "x")
+	table.Release(3, "x", 0)
+	expect.Equal(t, "the other tenant has the offer", table.HasOffer(4), true)
 }

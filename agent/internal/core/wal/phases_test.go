@@ -126,3 +126,16 @@ func TestAVerifiedWriteIsSentAtOnceAndAnotherTermEndsIt(t *testing.T) {
 	r.answer(ReadLast, r.newest())
 	expect.Equal(t, "the reason", r.expect(Close).Err, ErrDeposed)
 }
+
+func TestARecoveryFromTheOldestRecordSeesNoGapBeforeIt(t *testing.T) {
+	recovery := Recover(0)
+	expect.Equal(t, "the error", recovery.Add(7, (&journal.Record{Term: 1}).Encode(nil)), nil)
+	expect.Equal(t, "the damage", recovery.Damaged(), false)
+}
+
+func TestAScrubThatFailsAsTheJournalIsLostDoesNotStopTheRepair(t *testing.T) {
+	r := newFixture(t, 1, 1<<20)
+	r.Step(r.clock, Result{ID: scrubID, Err: errSilent})
+	r.records = nil
+	r.verify()
+}

@@ -34,6 +34,8 @@ func TestAStoreThatStaysFullLosesItsSpareSnapshotsOnce(t *testing.T) {
 		r.answer(Pause, Result{})
 	}
 	expect.Equal(t, "the trims, by refusal", trims, map[uint64]uint64{refusalsBeforeTrim: newest})
+	r.run()
+	r.Force()
 	r.verify()
 	expect.Equal(t, "the snapshot after a few records", r.Anchor(), newest)
 	r.retry(lowSpaceSnapshotBytes/10, 1, "failed")
