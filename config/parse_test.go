@@ -307,3 +307,12 @@ func TestLoad(t *testing.T) {
 		t.Errorf("endless file: %v", err)
 	}
 }
+
+func TestAShortAckWaitMattersOnlyForASingleActiveConsumer(t *testing.T) {
+	for _, settings := range []string{"ack_wait: 5s", "single_active_consumer: true, ack_wait: 10s"} {
+		_, warnings, err := Parse("f.yaml", []byte("nats: {url: \"nats://127.0.0.1\"}\nqueues: [{name: q, "+settings+"}]"), func(string) (string, bool) { return "", false })
+		if err != nil || len(warnings) > 0 {
+			t.Errorf("%s: %v, %v", settings, warnings, err)
+		}
+	}
+}

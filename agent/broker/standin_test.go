@@ -9,6 +9,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/core/ids"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/bubble"
 )
@@ -162,6 +163,23 @@ func TestARepeatAtTheLimitOfDelayedJobsBesideAJobWithoutADelay(t *testing.T) {
 		p.At = time.Now().Add(time.Hour)
 		if again, err := r.Publish(testContext(t), r.q, p); err != nil || !again.Duplicate || again.Delayed != reminder {
 			t.Errorf("%+v, %v", again, err)
+		}
+	})
+}
+
+func TestADuplicateIsAnsweredAtOnceUnlessADelayedJobIsExpected(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t, nil)
+		r.publish(-1, "a", "so that there is a leader")
+		r.finish()
+		began := time.Now()
+		for _, duplicate := range []bool{false, true} {
+			if receipt, err := r.Publish(testContext(t), r.q, Publication{Level: -1, Key: "a", ID: "x"}); err != nil || receipt.Duplicate != duplicate {
+				t.Fatalf("%+v, %v", receipt, err)
+			}
+		}
+		if took := time.Since(began); took >= ids.ExpectedFor {
+			t.Errorf("the publishes took %v of virtual time", took)
 		}
 	})
 }

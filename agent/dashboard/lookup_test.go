@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 // fakeJobs knows job 17 of the queue orders.
@@ -84,5 +85,35 @@ func TestOnlyOperatorsSeeTheErrorsOfDeadLetters(t *testing.T) {
 		if body := answer.Body.String(); !strings.Contains(body, "order-17") || strings.Count(body, "secret") != c.secrets {
 			t.Errorf("want %d secrets: %s", c.secrets, body)
 		}
+	}
+}
+
+// failingLetters answers each lookup of a dead letter with its error.
+type failingLetters struct {
+	fakeJobs
+	err error
+}
+
+func (f failingLetters) DeadLetter(context.Context, string, uint64) (*api.DeadLetter, error) {
+	return nil, f.err
+}
+
+func TestOnlyAFailedJobsMissingLetterCountsAsGone(t *testing.T) {
+	missing, ended := failingLetters{err: &api.Error{Code: api.CodeNotFound}}, time.Unix(1, 0)
+	dead := api.Job{State: api.JobDead, EndedAt: ended}
+	for name, c := range map[string]struct {
+		jobs Jobs
+		job  api.Job
+		gone bool
+	}{
+		"a deleted letter":          {missing, dead, true},
+		"that of an evicted job":    {missing, api.Job{Reason: "evicted", EndedAt: ended}, true},
+		"a stored letter":           {failingLetters{}, dead, false},
+		"a failed lookup":           {failingLetters{err: &api.Error{Code: api.CodeOverloaded}}, dead, false},
+		"a letter that is to come":  {missing, api.Job{State: api.JobDead}, false},
+		"a job that has not failed": {missing, api.Job{State: api.JobDone, EndedAt: ended}, false},
+	} {
+		h := &handler{Options: Options{Jobs: c.jobs}, lookups: make(chan struct{}, 1)}
+		expect.Equal(t, name, h.letterGone(t.Context(), "q", &c.job), c.gone)
 	}
 }

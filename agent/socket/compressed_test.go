@@ -2,6 +2,7 @@ package socket
 
 import (
 	"bytes"
+	"compress/gzip"
 	"encoding/json"
 	"fmt"
 	"runtime"
@@ -159,5 +160,17 @@ func TestCompressIsPassedOn(t *testing.T) {
 	s := r.stored()
 	if len(s) != 3 || !s[0].Compress || s[1].Compress || s[2].Compress || string(s[2].Data) != "\x1f\x8bx" || s[2].Headers["content-encoding"] != "br" {
 		t.Errorf("stored %+v", s)
+	}
+}
+
+func TestACompressedBodyOfSeveralChunksIsStoredWhole(t *testing.T) {
+	r, text := newRig(t), bytes.Repeat([]byte("x"), bodyChunk+9)
+	var body bytes.Buffer
+	packer := gzip.NewWriter(&body)
+	packer.Write(text)
+	packer.Close()
+	a := r.call("POST", "/v1/queues/plain/messages", body.String(), "Content-Encoding", "gzip")
+	if stored := r.stored(); len(stored) != 1 || !bytes.Equal(stored[0].Data, text) {
+		t.Errorf("the payload was not stored as it was published: %s", a.body)
 	}
 }

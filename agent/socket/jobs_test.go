@@ -2,13 +2,16 @@ package socket
 
 import (
 	"context"
+	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 func (f *fakeAgent) Job(_ context.Context, queue string, seq uint64, _ time.Duration) (*api.Job, error) {
@@ -47,4 +50,10 @@ func TestMalformedJobCallsAreNamed(t *testing.T) {
 			t.Errorf("%s %s: %d %s, want a 400 with %q", c.path, c.body, a.StatusCode, a.body, c.names)
 		}
 	}
+}
+
+func TestAPageOfJobsAnnouncesItsLength(t *testing.T) {
+	answer := httptest.NewRecorder()
+	(&exchange{Server: new(Server), w: answer}).writePage(&api.JobList{Jobs: make([]api.Job, 2), Next: "more"})
+	expect.Equal(t, "the length", answer.Header().Get("Content-Length"), fmt.Sprint(answer.Body.Len()))
 }

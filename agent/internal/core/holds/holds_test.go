@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 func TestTheReferenceHasTheSameTable(t *testing.T) {
@@ -42,4 +44,16 @@ func TestAJobPassesExactlyWithTheRequiredExemption(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestASetHasExactlyItsReasons(t *testing.T) {
+	set := QueuePaused.If(true) | TenantRate.If(false) | Lock.If(true)
+	expect.Equal(t, "the reasons", slices.Collect(set.All()), []Reason{QueuePaused, Lock})
+	expect.Equal(t, "it has the lock and the rate", []bool{set.Has(Lock), set.Has(TenantRate)}, []bool{true, false})
+	expect.Equal(t, "the number of all reasons", len(slices.Collect(Every.All())), len(table))
+}
+
+func TestOnlyAWaitWithoutAKnownEndIsOpenEnded(t *testing.T) {
+	expect.Equal(t, "a lock", IsOpenEnded(Lock.Row().Name), true)
+	expect.Equal(t, "a rate", IsOpenEnded(TenantRate.Row().Name), false)
 }
