@@ -194,7 +194,7 @@ func (s *State) clockFellBehind(e *Evidence) bool {
 // message was finished and deleted. It also returns true if the journal knows no message. In both cases, failing to
 // find the message is no sign of a loss.
 func (s *State) removedNewest() bool {
-	return s.Seen.Seq == 0 || s.Finished.Has(s.Seen.Seq) && !s.Remains.has(s.Seen.Seq)
+	return s.Seen.Seq == 0 || s.Finished.Has(s.Seen.Seq) && !s.Remains.Has(s.Seen.Seq)
 }
 
 // lostByTime uses stored times to find the first sequence at which the stream might differ from the journal. It assumes

@@ -117,7 +117,8 @@ type Remain struct {
 	Plain bool // the message is known to have no publisher's id
 }
 
-func (r *Remains) has(seq uint64) bool {
+// Has reports whether the finished message seq is listed as still stored.
+func (r *Remains) Has(seq uint64) bool {
 	return slices.ContainsFunc(r.chunks[seq/undeletedChunkSize], func(m undeletedEntry) bool { return uint64(m.offset) == seq%undeletedChunkSize })
 }
 

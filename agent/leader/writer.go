@@ -167,6 +167,7 @@ func (l *leader) performEffect(e wal.Effect) {
 	case wal.Create:
 		l.w.MakeJournal(o.done)
 	case wal.Spill:
+		l.q.NoteDeleted(e.Seqs)
 		l.w.Remove(journal.Op{Kind: journal.Clean, Seqs: e.Seqs}, o.done)
 	case wal.Salvage:
 		l.salvage(o.done)

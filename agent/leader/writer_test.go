@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/expect"
 	"github.com/fairlead/fairlead/internal/testloop"
 )
 
@@ -86,5 +87,28 @@ func TestTheHistoryIsTriedAgainAfterNATSStoodStill(t *testing.T) {
 		if history.times != want || len(w.records) != 1 {
 			t.Errorf("after %d records of %v: %d times, want %d", len(w.records), takes, history.times, want)
 		}
+	}
+}
+
+// In a full store, an ack takes effect by deleting its message. If the journal went on listing that message, the next leader
+// would subtract it from the jobs that wait.
+func TestJobsAreCountedRightAfterTheStoreWasFullForAMoment(t *testing.T) {
+	for _, listsAtOnce := range []bool{false, true} {
+		s := newFixture(t, 1)
+		s.store(4, "p0.k1")
+		a := s.leading()
+		acks := s.hold(a, 2, queue.Ack)[1:] // the first job goes on running, so no purge reaches the second
+		s.w.room = 1
+		acked := false
+		a.member.Settle(acks, func([]queue.Status) { acked = true })
+		s.until("the ack is answered", func() bool { return acked })
+		s.w.room = 0
+		l := a.member.lead
+		if listsAtOnce {
+			a.run(l.startListing)
+		}
+		s.run(10 * sec)
+		expect.Equal(t, "the finished messages in the journal", l.q.State().Remains.Len(), 0)
+		expect.Equal(t, "the waiting jobs", l.q.Pulse(a.Now()).Waiting, 2)
 	}
 }

@@ -50,6 +50,16 @@ func (q *Queue) Clean(now time.Time, all bool, garbage Litter, batch int) (op jo
 	return op, more
 }
 
+// NoteDeleted tells the queue that finished messages are being deleted without a journal record, because the store is
+// full. [Queue.Clean] then records their removal. Otherwise the next listing would subtract them from the waiting jobs.
+func (q *Queue) NoteDeleted(seqs []uint64) {
+	for _, seq := range seqs {
+		if !q.cleaner.deleted.Has(seq) {
+			q.cleaner.deleted.Add(seq)
+		}
+	}
+}
+
 // NeedsAges reports whether the caller should look up the stored times of old messages, and pass the result to
 // [Queue.NoteAge]. That is needed if finished messages might be staying in the stream only because this leader does not
 // know how old they are.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/core/backlog"
+	"github.com/fairlead/fairlead/agent/internal/core/container/ordered"
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/agent/internal/core/sources"
 	"github.com/fairlead/fairlead/agent/journal"
@@ -34,6 +35,7 @@ type cleaner struct {
 	nextSurvey int          // the number of finished messages that triggers the next survey
 	peak       int          // the highest number of unfinished messages since the last purge of a level
 	purges     []journal.Op // purges that were chosen but not yet returned
+	deleted    ordered.Seqs // see Queue.NoteDeleted
 	erasures   erasures
 }
 
@@ -51,8 +53,13 @@ func (c *cleaner) stored() int {
 func (c *cleaner) choose(now time.Time, all bool, garbage Litter, batch int) (op journal.Op, more bool) {
 	finished := c.state.Remains.Len()
 	if finished == 0 {
-		c.peak, c.purges = c.stored(), nil
+		c.peak, c.purges, c.deleted = c.stored(), nil, ordered.Seqs{}
 		return op, false
+	}
+	if !all { // otherwise space is short, and these messages free none
+		if seqs := c.takeDeleted(batch); len(seqs) > 0 {
+			return journal.Op{Kind: journal.Clean, Seqs: seqs}, true
+		}
 	}
 	c.peak = max(c.peak, c.stored()-finished)
 	horizon := c.ages.dedupHorizon(now, c.def.DedupWindow)
@@ -71,6 +78,20 @@ func (c *cleaner) choose(now time.Time, all bool, garbage Litter, batch int) (op
 	}
 	c.erasures.overwrote = op.Overwrite
 	return op, more || erased.Kind == journal.Clean
+}
+
+// takeDeleted returns at most n of the messages that were deleted without a record, and that the journal still lists.
+func (c *cleaner) takeDeleted(n int) (seqs []uint64) {
+	for range min(c.deleted.Len(), maxSurveyed) {
+		if len(seqs) == n {
+			break
+		}
+		seq := c.deleted.Next(0)
+		if c.deleted.Remove(seq); c.state.Remains.Has(seq) {
+			seqs = append(seqs, seq)
+		}
+	}
+	return seqs
 }
 
 // chooseRegular returns the next operation of ordinary cleaning, as opposed to the removals for erased tenants. It

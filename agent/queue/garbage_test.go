@@ -121,3 +121,15 @@ func TestOnlyAMessageWithoutAnIDIsRemovedWithinTheDedupWindow(t *testing.T) {
 	}
 	expect.Equal(t, "the removals", s.clean(false, Litter{NoPurges: true}), []journal.Op{{Kind: journal.Clean, Seqs: []uint64{2, 4}}})
 }
+
+func TestMessagesThatWereDeletedInAFullStoreLeaveTheJournalInBatches(t *testing.T) {
+	s := behindARunningJob(t, repeat(8, "p0.a")...)
+	for range 2 { // a deletion that fails is repeated
+		s.q.NoteDeleted([]uint64{3, 4, 5, 6, 7, 8})
+	}
+	op, _ := s.q.Clean(s.now, true, Litter{}, 2)
+	expect.Equal(t, "the removal while space is short", op.Seqs, []uint64{2, 3})
+	expect.Equal(t, "the later removals", s.clean(false, tolerant), []journal.Op{
+		{Kind: journal.Clean, Seqs: []uint64{4, 5, 6, 7}}, {Kind: journal.Clean, Seqs: []uint64{8}},
+	})
+}
