@@ -90,6 +90,8 @@ type FairShare struct {
 	Weights map[string]Weight `yaml:"weights" keys:"tenant" items:"0 100000 tenants" range:"0.001 1000"`
 	// Share the queue's storage too: a tenant may hold as much of each store as is still free. Only stores with a size are shared.
 	Storage bool `yaml:"storage"`
+	// A busy tenant leaves free the slots that quiet tenants usually need, so that its slow or hanging jobs stop nobody. Workers must declare their slots, as the clients do.
+	SpareSlots bool `yaml:"spare_slots"`
 	// How to find the tenant of a job that has no key.
 	KeyFrom *KeyFrom `yaml:"key_from"`
 }
@@ -378,6 +380,11 @@ func (q *Queue) PlanOf(key, named string) string {
 // ordered keys, a per-tenant concurrency limit or plans.
 func (q Queue) KeysApart() bool {
 	return q.FairShare.Enabled || !q.SingleActiveConsumer && (q.OrderedKeys || q.ConcurrencyPerKey > 0 || len(q.Plans) > 0)
+}
+
+// KeepsSpareSlots reports whether fair_share.spare_slots is set, and can take effect.
+func (q Queue) KeepsSpareSlots() bool {
+	return q.FairShare.SpareSlots && q.FairShare.Enabled && !q.SingleActiveConsumer
 }
 
 // Hash returns a hash of the whole queue definition as 16 hex digits. Equal definitions have the same hash on every

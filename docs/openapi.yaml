@@ -1920,7 +1920,7 @@ components:
       properties:
         key: {type: string, description: "the tenant whose limit it is; absent: that of the queue, unless kind is set"}
         waiting: {type: integer, format: int64}
-        because: {enum: [in_flight, rate, cost_rate, headroom, snoozed, isolation, paused, ordered, lock, storage]}
+        because: {enum: [in_flight, rate, cost_rate, headroom, snoozed, isolation, paused, ordered, lock, storage, spare_slots]}
         limit: {type: integer, format: int64, description: "how many may be in flight, or start"}
         per: {description: of a rate, enum: [second, minute, hour, day]}
         says: {type: string, description: all of it in a sentence}

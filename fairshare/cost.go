@@ -35,11 +35,12 @@ func (p *Picker) Charge(key string, w Weight) {
 // ChargeCost charges the tenant key for starting a job with a declared cost, and returns a Ticket for [Picker.Correct].
 // Do not mix it with Serve or Charge on the same Picker.
 func (p *Picker) ChargeCost(key string, w Weight, declared int64) Ticket {
-	if len(p.active) <= 1 {
+	contested := len(p.active)+len(p.skipped) > 1
+	if !contested {
 		p.contest++
 	}
 	p.chargeStart(key, stride(declared, w))
-	return Ticket{weight: w, contested: len(p.active) > 1, contest: p.contest}
+	return Ticket{weight: w, contested: contested, contest: p.contest}
 }
 
 // TicketOf returns a Ticket for [Picker.Correct], for a running job of weight w that another Picker has started. It
@@ -76,6 +77,7 @@ func (p *Picker) chargeStart(key string, amount uint64) {
 	}
 	e := p.active[0]
 	p.virtual = max(p.virtual, e.pass)
+	p.carrySkipped()
 	p.setPass(e, e.pass+amount)
 	if p.virtual >= rebaseAbove {
 		p.rebase()
@@ -84,7 +86,7 @@ func (p *Picker) chargeStart(key string, amount uint64) {
 
 // addToPass adds amount to a tenant's pass without advancing virtual time. The pass is capped to prevent overflow.
 func (p *Picker) addToPass(key string, amount uint64) {
-	if len(p.active) == 0 {
+	if len(p.active)+len(p.skipped) == 0 {
 		return // no tenant is waiting, so there is no debt to record
 	}
 	e := p.keys[key]
@@ -101,7 +103,7 @@ func (p *Picker) setPass(e *entry, pass uint64) {
 	e.pass = pass
 	if e.active {
 		byPass.Fix(p.active, e.index)
-	} else {
+	} else if !e.skipped {
 		byPass.Fix(p.debtors, e.index)
 	}
 	p.dropDebts()

@@ -28,17 +28,19 @@ type Picker struct {
 	keys    map[string]*entry
 	active  entryHeap // tenants with waiting jobs
 	debtors entryHeap // idle tenants whose pass is ahead of virtual time
+	skipped []*entry  // suspended tenants
 	virtual uint64    // virtual time: the pass at which the latest turn began
 	contest uint64    // incremented when a tenant is charged a cost while no other tenant waits
 }
 
-// entry is a tenant's state in a Picker. It is in either the active heap or the debtors heap.
+// entry is a tenant's state in a Picker. It is in the active heap, the debtors heap, or the list of suspended tenants.
 type entry struct {
-	key    string
-	pass   uint64
-	order  uint64
-	active bool
-	index  int // the position in its heap
+	key     string
+	pass    uint64
+	order   uint64
+	active  bool
+	skipped bool
+	index   int // the position in its heap
 }
 
 // Wake marks the tenant key as having waiting jobs. order is the arrival number of its next job: among tenants with
@@ -59,6 +61,8 @@ func (p *Picker) Wake(key string, order uint64) {
 			byPass.Fix(p.active, e.index)
 		}
 		return
+	case e.skipped:
+		p.unskip(e)
 	default:
 		byPass.Remove(&p.debtors, e.index)
 	}
@@ -70,10 +74,14 @@ func (p *Picker) Wake(key string, order uint64) {
 // reaches it, so going idle does not reset the tenant's usage.
 func (p *Picker) Sleep(key string) {
 	e := p.keys[key]
-	if e == nil || !e.active {
+	switch {
+	case e != nil && e.skipped:
+		p.unskip(e)
+	case e != nil && e.active:
+		byPass.Remove(&p.active, e.index)
+	default:
 		return
 	}
-	byPass.Remove(&p.active, e.index)
 	e.active = false
 	byPass.Push(&p.debtors, e)
 	p.dropDebts()

@@ -29,7 +29,7 @@ const (
 // safe for concurrent use. The zero value is ready to use, and must not be copied after first use.
 type TimePicker struct {
 	keys    map[string]*account
-	byRank  accountHeap // waiting tenants, ordered by rank
+	byRank  accountHeap // waiting tenants that are not suspended, ordered by rank
 	byPass  accountHeap // waiting tenants, ordered by pass
 	debtors accountHeap // tenants in debt that neither wait nor run, ordered by pass
 	busy    accountHeap // tenants with running jobs; the order is not used
@@ -55,6 +55,7 @@ type account struct {
 	round    uint64
 	waiting  bool
 	yielding bool
+	skipped  bool // it waits, but is suspended, so it is not in byRank
 
 	inRank, inPass, inBusy int // positions in the heaps; debtors also uses inPass
 }
@@ -63,14 +64,19 @@ type account struct {
 // between tenants.
 func (p *TimePicker) Wake(now Microseconds, key string, order uint64) {
 	if a := p.keys[key]; a != nil && a.waiting {
-		if a.order != order {
+		if a.skipped {
+			a.skipped, a.order = false, order
+			p.chargeElapsed(a, int64(now))
+			p.byRank.push(heapItem{a.rank, order, a, &a.inRank})
+			p.updateRank(a)
+		} else if a.order != order {
 			a.order = order
 			p.byRank.fix(a.inRank, a.rank, order)
 		}
 		return
 	}
 	at := int64(now)
-	if len(p.byRank) == 0 {
+	if len(p.byPass) == 0 {
 		p.round++
 		p.roundStart, p.virtual = at, 0
 	} else {
@@ -91,8 +97,10 @@ func (p *TimePicker) Sleep(key string) {
 	if a == nil || !a.waiting {
 		return
 	}
-	a.waiting, a.yielding = false, false
-	p.byRank.remove(a.inRank)
+	if !a.skipped {
+		p.byRank.remove(a.inRank)
+	}
+	a.waiting, a.yielding, a.skipped = false, false, false
 	p.byPass.remove(a.inPass)
 	p.parkIfIdle(a)
 }
@@ -142,7 +150,7 @@ func (p *TimePicker) Start(now Microseconds, key string, w Weight) Ticket {
 		p.busy.push(heapItem{tie: a.order, account: a, index: &a.inBusy})
 	}
 	p.updateRank(a)
-	return Ticket{weight: w.orOne(), contested: len(p.byRank) > 1 || len(p.byRank) == 1 && !a.waiting}
+	return Ticket{weight: w.orOne(), contested: len(p.byPass) > 1 || len(p.byPass) == 1 && !a.waiting}
 }
 
 // End records that a job of the tenant key has stopped running, for any reason. t is the Ticket from
@@ -198,7 +206,7 @@ func (p *TimePicker) parkIfIdle(a *account) {
 // dropDebts deletes the idle tenants whose pass virtual time has reached, and the smallest debts beyond maxDebts. If no
 // tenant is waiting, it deletes all idle tenants.
 func (p *TimePicker) dropDebts() {
-	for len(p.debtors) > 0 && (len(p.byRank) == 0 || p.debtors[0].value <= p.virtual || len(p.debtors) > maxDebts) {
+	for len(p.debtors) > 0 && (len(p.byPass) == 0 || p.debtors[0].value <= p.virtual || len(p.debtors) > maxDebts) {
 		delete(p.keys, p.debtors[0].account.key)
 		p.debtors.remove(0)
 	}
@@ -225,8 +233,10 @@ func (p *TimePicker) updateRank(a *account) {
 	if a.yielding {
 		a.rank += scaledTime(1, min(yieldJobs*p.meanDuration, maxYield)) / a.weight
 	}
-	if a.waiting {
+	if a.waiting && !a.skipped {
 		p.byRank.fix(a.inRank, a.rank, a.order)
+	}
+	if a.waiting {
 		p.byPass.fix(a.inPass, a.pass, p.byPass[a.inPass].tie)
 	}
 }

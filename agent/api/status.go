@@ -225,6 +225,9 @@ const (
 	HeldBySnooze    = "snoozed"
 	HeldByLock      = "lock"
 	HeldByIsolation = "isolation" // jobs that may crash their worker wait until they can run apart from other tenants' jobs
+
+	// HeldBySpareSlots means that a busy tenant leaves the free slots to quiet tenants. The limit is the number of kept slots.
+	HeldBySpareSlots = "spare_slots"
 )
 
 // HeldBack describes a limit that keeps waiting jobs from starting, and how many jobs it affects.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/member/inflight"
 )
 
 // capacity holds the inputs from which a capsule computes how many jobs can run at once. These are the configured
@@ -12,14 +13,19 @@ import (
 // followsSessions is false, because a reload can turn it on.
 type capacity struct {
 	configured      int
-	followsSessions bool                            // configured is only a minimum
-	sessions        map[context.Context]declaration // by session context; a process may have several sessions
-	declared        int                             // the sum of the sessions' slots
+	followsSessions bool                             // configured is only a minimum
+	sessions        map[context.Context]*declaration // by session context; a process may have several sessions
+	declared        int                              // the sum of the sessions' slots
+	// undeclaredAt is when a worker that has declared no slots last had an open pull. It is zero once no such worker is left.
+	undeclaredAt time.Time
 }
 
 // declaration records how many jobs a live session has said that it can run at once.
 type declaration struct {
 	slots   int
+	worker  *inflight.Worker
+	pulls   int         // how many pulls of the session are open
+	askedAt time.Time   // when the last one ended
 	unwatch func() bool // cancels the callback for the session's end
 }
 
@@ -30,24 +36,40 @@ func (k *capacity) concurrency() int {
 	return max(k.configured, min(k.declared, api.MaxSlots))
 }
 
-// declare records how many jobs the requesting worker's session can run at once (r.Slots), and updates the capsule's
-// concurrency limit. The record is removed when the session ends.
-func (c *Capsule) declare(r *Request) {
+// declare records a new pull, and how many jobs its session can run at once (r.Slots). It updates the capsule's
+// concurrency limit. The record is removed when the session ends. declare returns that record, or nil if the session has
+// never declared its slots.
+func (c *Capsule) declare(r *Request) *declaration {
 	k, session := &c.capacity, r.Session
-	d, known := k.sessions[session]
-	if r.Slots == 0 || r.Slots == d.slots {
+	d := k.sessions[session]
+	if d == nil && r.Slots == 0 {
+		return nil
+	}
+	if d == nil {
+		d = &declaration{worker: r.Worker}
+		d.unwatch = context.AfterFunc(session, func() { c.update(func(time.Time) { c.undeclare(session) }) })
+		if k.sessions == nil {
+			k.sessions = map[context.Context]*declaration{}
+		}
+		k.sessions[session] = d
+	}
+	d.pulls++
+	if r.Slots != 0 {
+		k.declared += r.Slots - d.slots
+		d.slots = r.Slots
+		c.concurrency = k.concurrency()
+	}
+	return d
+}
+
+// notePullEnded records the end of a pull. d is the result of Capsule.declare for it.
+func (k *capacity) notePullEnded(d *declaration, now time.Time) {
+	if d == nil {
+		k.undeclaredAt = now
 		return
 	}
-	if !known {
-		d.unwatch = context.AfterFunc(session, func() { c.update(func(time.Time) { c.undeclare(session) }) })
-	}
-	if k.sessions == nil {
-		k.sessions = map[context.Context]declaration{}
-	}
-	k.declared += r.Slots - d.slots
-	d.slots = r.Slots
-	k.sessions[session] = d
-	c.concurrency = k.concurrency()
+	d.pulls--
+	d.askedAt = now
 }
 
 func (c *Capsule) undeclare(session context.Context) {

@@ -140,6 +140,7 @@ type source struct {
 	nextStandbyPoll time.Time     // the earliest next poll while standby is set
 	standby         bool
 	empty           bool // the last take got fewer jobs than it requested
+	fullTakes       int  // how many takes in a row have left jobs waiting
 	unconstrained   bool // the last reply said that no settlement would make more jobs available
 	tenure          *broker.Tenure
 	canPark         bool // the leader would hold a take until a job arrives
@@ -164,6 +165,7 @@ type source struct {
 type pull struct {
 	max            int
 	worker         *inflight.Worker // nil without a session
+	declaration    *declaration     // nil unless its session has declared its slots
 	messages       []*broker.Message
 	arrived        time.Time
 	firstMessageAt time.Time // when it got its first job
@@ -247,7 +249,7 @@ func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error
 		}
 		c.lastActive = now
 		c.pulls = append(c.pulls, p)
-		c.declare(&r)
+		p.declaration = c.declare(&r)
 	})
 	if r.Acks != nil {
 		r.Acks.Flush()
@@ -295,6 +297,7 @@ func (c *Capsule) finishPull(p *pull) {
 		return
 	}
 	p.ended = true
+	c.capacity.notePullEnded(p.declaration, time.Now())
 	for i, q := range c.pulls {
 		if q == p {
 			c.pulls = append(c.pulls[:i], c.pulls[i+1:]...)

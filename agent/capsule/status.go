@@ -31,7 +31,7 @@ type Request struct {
 	// Worker tracks the jobs that the pull's worker process is running. It is nil if the pull has no session.
 	Worker *inflight.Worker
 	// Slots is how many jobs the pull's session can run at once, or 0 to keep the previous value. It applies until the
-	// context in Session ends.
+	// context in Session ends. That context identifies the session, so set it on every pull that has one.
 	Slots   int
 	Session context.Context
 }

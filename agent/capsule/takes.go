@@ -113,6 +113,7 @@ func (c *Capsule) sendTake(s *source, o offer, now time.Time) {
 	sure := slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.noWait && len(p.messages) == 0 })
 	take := leader.Take{Max: o.credit, Accepts: o.accepts, Fence: tenure.Fence(), Sure: sure, Park: c.mayPark(s) && !looksAhead}
 	take.TopUp = slices.ContainsFunc(c.pulls, func(p *pull) bool { return len(p.messages) > 0 })
+	take.Standby = c.standsBy(s)
 	if take.Park {
 		c.parkedCredit = o.credit
 	}
@@ -162,6 +163,9 @@ func (c *Capsule) recordTakeResult(s *source, r *leader.TakeResult, woken bool, 
 	}
 	s.latency = now.Sub(c.takeSentAt)
 	s.empty, s.canPark = r.State == leader.Dry, r.Parks
+	if s.fullTakes++; r.State != "" {
+		s.fullTakes = 0
+	}
 	s.leaderless, s.unconstrained = r.State == leader.Wait, r.State != leader.Wait && !r.Tight
 	if s.standby {
 		s.nextStandbyPoll = now.Add(standbyPollFactor * c.o.PollInterval)

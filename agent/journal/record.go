@@ -46,6 +46,7 @@ type Record struct {
 	// Stream is the stream that the journal describes. It is nil if Lead is set, and in the records of older agents.
 	Stream   *Stream
 	Features Features
+	Sharing  Sharing // not set if Lead is
 }
 
 // Part is one piece of a snapshot. Each piece is stored in a separate record.
@@ -90,7 +91,7 @@ func (r *Record) Encode(b []byte) []byte {
 		b = append(appendTime(b, r.Seen.At), '}')
 	}
 	b = r.Features.append(b)
-	b = appendStream(b, r.Stream)
+	b = r.Sharing.appendTo(appendStream(b, r.Stream))
 	if len(r.Ops) > 0 {
 		b = append(appendOps(append(b, `,"ops":[`...), r.Ops), ']')
 	}
@@ -379,6 +380,7 @@ func Decode(data []byte) (*Record, error) {
 		} `json:"state"`
 		Stream   *Stream  `json:"stream"`
 		Features []string `json:"features"`
+		Sharing  Sharing  `json:"sharing"`
 	}
 	j.Ops = slices.Grow(j.Ops, bytes.Count(data, []byte(`{"back":`)))
 	if err := fastjson.Unmarshal(data, &j); err != nil {
@@ -388,7 +390,7 @@ func Decode(data []byte) (*Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Record{Writing: Writing{j.By, j.N}, Term: j.Term, From: j.From, Seen: j.Seen, Ops: j.Ops, Stream: j.Stream, Features: features}
+	r := &Record{Writing: Writing{j.By, j.N}, Term: j.Term, From: j.From, Seen: j.Seen, Ops: j.Ops, Stream: j.Stream, Features: features, Sharing: j.Sharing}
 	if j.Lead != nil {
 		r.Lead, r.Agent = true, *j.Lead
 	}

@@ -64,7 +64,7 @@ func (r *Replayer) Add(e Entry) error {
 	if err != nil {
 		return err
 	}
-	state.Stream = r.state.Stream
+	state.Stream, state.Sharing = r.state.Stream, r.state.Sharing
 	for _, record := range r.sinceFirst {
 		state.applyRecord(record)
 	}
@@ -72,8 +72,8 @@ func (r *Replayer) Add(e Entry) error {
 	return nil
 }
 
-// applyRecord applies the record's operations to the state, and copies the record's Seen and Stream fields into the
-// state. It ignores any part of a snapshot that the record carries.
+// applyRecord applies the record's operations to the state, and copies the record's Seen, Stream and Sharing fields
+// into the state. It ignores any part of a snapshot that the record carries.
 func (s *State) applyRecord(r *Record) {
 	for i := range r.Ops {
 		s.Apply(&r.Ops[i])
@@ -82,6 +82,6 @@ func (s *State) applyRecord(r *Record) {
 		s.Seen = r.Seen
 	}
 	if !r.Lead {
-		s.Stream = r.Stream
+		s.Stream, s.Sharing = r.Stream, r.Sharing
 	}
 }

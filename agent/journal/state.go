@@ -129,6 +129,8 @@ type State struct {
 	// Stream identifies the stream that the state describes, or is nil if that is unknown. Records carry it, but
 	// snapshots do not.
 	Stream *Stream
+	// Sharing travels like Stream. The leader sets it directly.
+	Sharing Sharing
 
 	largeProgress int
 	entryBytes    int // what Back, Locks and Progress take in a snapshot; see JobBytes

@@ -23,10 +23,12 @@ const (
 	storageAbility = "storage"
 	// signalsAbility means that the agent, as the leader, wakes a job for a signal.
 	signalsAbility = "signals"
+	// spareSlotsAbility means that the agent applies fair_share.spare_slots.
+	spareSlotsAbility = "spare_slots"
 )
 
 // ownAbilities lists the abilities of this version. It must not be modified.
-var ownAbilities = append(journal.KnownFeatures(), negotiationAbility, plansAbility, erasuresAbility, storageAbility, signalsAbility)
+var ownAbilities = append(journal.KnownFeatures(), negotiationAbility, plansAbility, erasuresAbility, storageAbility, signalsAbility, spareSlotsAbility)
 
 // announceAbilities adds the leader's abilities to its answer to a heartbeat. Members up to 0.6.0 read only the flags.
 func (a *Answer) announceAbilities() {

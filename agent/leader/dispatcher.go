@@ -65,7 +65,7 @@ func (l *leader) handleTake(r *Request, reply func(*Answer), work func()) {
 	l.waking, l.lastTakeAt = false, now
 	l.waiters.drop(r.Boot)
 	t := &pendingTake{Take: *r.Take, incarnation: r.Boot, local: r.Near, maxPark: r.Park, deadline: now.Add(l.m.o.Patience / 4), reply: reply, wake: work}
-	t.TopUp, t.Accepts = r.TopUp, min(t.Accepts, queue.AcceptsShared)
+	t.TopUp, t.Standby, t.Accepts = r.TopUp, r.Standby, min(t.Accepts, queue.AcceptsShared)
 	if t.TopUp {
 		t.deadline = now.Add(topUpWait)
 		l.w.After(topUpWait, l.expireTakes)
@@ -157,7 +157,7 @@ func (l *leader) fillTake(t *pendingTake, now time.Time) (empty bool) {
 	if !t.local {
 		bytesLeft = min(maxRemoteAnswerBytes, l.w.MaxPayload()/2)
 	}
-	taker := queue.Taker{Delivery: t.delivery(), Fence: t.Fence, Accepts: t.Accepts}
+	taker := queue.Taker{Delivery: t.delivery(), Fence: t.Fence, Accepts: t.Accepts, Standby: t.Standby}
 	for len(t.taken) < t.Max && bytesLeft > 0 {
 		got, ok := l.q.Next(now, &taker)
 		if !ok {

@@ -96,6 +96,8 @@ func olderLeaderNotice(a *Answer, def *config.Queue) string {
 		return older + "cost_burst has no effect until that agent is upgraded"
 	case !a.Can(storageAbility) && def.FairShare.Storage:
 		return older + "fair_share.storage has only part of its effect until that agent is upgraded"
+	case !a.Can(spareSlotsAbility) && def.KeepsSpareSlots():
+		return older + "fair_share.spare_slots has no effect until that agent is upgraded"
 	}
 	return ""
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/core/spare"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
@@ -131,6 +132,7 @@ func (l *leader) handleHeartbeat(r *Request, reply func(*Answer), requestHeartbe
 		f.pulse, f.pulseAt = l.q.Pulse(now), now
 	}
 	a := Answer{Revoked: revoked, Work: l.q.HasWork(now), Pulse: f.pulse, Advice: l.q.Advise(now, r.Boot)}
+	a.Work = a.Work || r.Slots != nil && r.Slots.Standby && l.q.KeepsSlots()
 	a.announceAbilities()
 	a.Problems, a.Notice = l.problems(), l.warning()
 	a.Dormant = l.isDormant(now)
@@ -141,6 +143,19 @@ func (l *leader) handleHeartbeat(r *Request, reply func(*Answer), requestHeartbe
 		l.log.Force() // prove that this agent still leads
 	}
 	l.commit(func() { reply(l.stampAnswer(a)) })
+}
+
+// concernsWorkers reports whether the request carries the agent's slots. A heartbeat alone would come too late. When a
+// worker dies, the leader must learn of that together with the worker's lost jobs, or their slots would seem free.
+func (r *Request) concernsWorkers() bool { return r.Take != nil || r.Settle != nil || r.Beat != nil }
+
+// recordSlots tells the queue about the slots of the agent that sent the request.
+func (l *leader) recordSlots(r *Request) {
+	report := spare.Report{Unknown: true}
+	if r.Slots != nil {
+		report = *r.Slots
+	}
+	l.q.ReportSlots(l.w.Now(), r.Boot, report)
 }
 
 // pushRevocations lets agents learn quickly that jobs they are running were revoked. It asks each affected agent to

@@ -169,6 +169,9 @@ func (l *leader) stampAnswer(a Answer) *Answer {
 // [Wait], one that is resigning or has resigned answers [Gone], and one that has stopped does not answer. If the
 // request shows that a newer leader was elected, this leader stops.
 func (l *leader) Handle(r *Request, reply func(*Answer), work func()) {
+	if l.phase == serving && r.concernsWorkers() {
+		l.recordSlots(r)
+	}
 	switch {
 	case l.phase == resigning || l.phase == resigned:
 		reply(l.stampAnswer(Answer{State: Gone}))

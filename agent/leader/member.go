@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/core/spare"
 	"github.com/fairlead/fairlead/agent/internal/member/agentwide"
 	"github.com/fairlead/fairlead/agent/internal/member/inflight"
 	"github.com/fairlead/fairlead/agent/journal"
@@ -44,6 +45,8 @@ type Options struct {
 	TicksUnderWay func(key string) int
 	// BackupHold reports whether a running backup has asked leaders to keep finished messages. It may be nil.
 	BackupHold func() bool
+	// Slots returns how many of the queue's jobs this agent's workers can run at once. If it is nil, that is unknown.
+	Slots func() spare.Report
 	// Advised is called when the leader's advice about isolated jobs changes. It may be nil.
 	Advised func(queue.Advice)
 
@@ -156,6 +159,9 @@ func (m *Member) ask(r Request, done func(*Answer), work func()) {
 		return
 	}
 	r.Term, r.Boot = m.term, m.o.Boot
+	if m.o.Definition.KeepsSpareSlots() && m.o.Slots != nil && r.concernsWorkers() {
+		r.Slots = new(m.o.Slots())
+	}
 	now := m.w.Now()
 	// If a leader was known, it may execute this request, even if a later request finds no leader.
 	hadLeader := m.leaderID != ""

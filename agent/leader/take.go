@@ -66,7 +66,7 @@ func (m *Member) Take(t Take, done func(TakeResult)) {
 	m.lastTakeNo++
 	sent := m.w.Now()
 	t.No, t.After = m.lastTakeNo, m.lastStored
-	r := Request{Take: &t, Agent: m.o.Agent, TopUp: t.TopUp}
+	r := Request{Take: &t, Agent: m.o.Agent, TopUp: t.TopUp, Standby: t.Standby}
 	if t.Park && m.shouldPark(sent) {
 		r.Park = min(m.o.Beat, m.o.Definition.AckWait/4)
 	} else if m.lead == nil && m.idle.covers(t, sent, m.o.Beat) {

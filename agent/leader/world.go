@@ -7,6 +7,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/core/delayed"
 	"github.com/fairlead/fairlead/agent/internal/core/sources"
+	"github.com/fairlead/fairlead/agent/internal/core/spare"
 	"github.com/fairlead/fairlead/agent/internal/core/storage"
 	"github.com/fairlead/fairlead/agent/internal/core/wal"
 	"github.com/fairlead/fairlead/agent/journal"
@@ -169,6 +170,10 @@ type Request struct {
 	Park  time.Duration `json:"park,omitempty"`   // with a take: how long it may wait for a message
 	TopUp bool          `json:"top_up,omitempty"` // carries Take.TopUp
 
+	// Slots is set if the queue keeps spare slots. Older agents never set it.
+	Slots   *spare.Report `json:"slots,omitempty"`
+	Standby bool          `json:"standby,omitempty"` // carries Take.Standby
+
 	// Near is true if the member runs in the leader's process, so the size of the answer needs no limit.
 	Near bool `json:"-"`
 }
@@ -189,6 +194,8 @@ type Take struct {
 	Park bool
 	// TopUp says that the app's pull already has some jobs, so the take waits only briefly for a stream read.
 	TopUp bool
+	// Standby says that the workers' slots are not part of the agent's report, so none of them is kept.
+	Standby bool
 }
 
 // Adopt is a request to transfer a running job from the agent process that delivered it to the agent that sends the

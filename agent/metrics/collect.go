@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/counters"
 	"github.com/fairlead/fairlead/agent/delivery"
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
 )
 
 // maxSampleAge is the age after which a queue's sample is no longer exported. Each scrape refreshes the samples, so a
@@ -221,7 +222,10 @@ func (m *Metrics) collectSamples(out sink) {
 		out.add(noisyTenants, float64(s.NoisyTenants), s.Name)
 		out.count(tenantBacklog, s.NoisyWaiting, s.Name, "noisy")
 		out.count(tenantBacklog, s.Waiting-min(s.NoisyWaiting, s.Waiting), s.Name, "quiet")
-		held := map[string]int{api.HeldByInFlight: 0, api.HeldByRate: 0, api.HeldByCostRate: 0, api.HeldByHeadroom: 0, api.HeldBySnooze: 0, api.HeldByLock: 0, api.HeldByIsolation: 0, api.HeldByStorage: 0, "ordered": 0, "paused": 0}
+		held := map[string]int{}
+		for _, reason := range holds.HeldBackNames() {
+			held[reason] = 0
+		}
 		for _, h := range s.HeldBack { // cap the sum: a tenant's limit and the queue's can hold back the same job
 			held[h.Because] = min(held[h.Because]+h.Waiting, int(s.Waiting))
 		}

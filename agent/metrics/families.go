@@ -1,6 +1,12 @@
 package metrics
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
+)
 
 // family describes one Prometheus metric: its name, help text, type and labels.
 type family struct {
@@ -135,7 +141,7 @@ var (
 	tenants        = gauge("fairlead_tenants", "Tenants with jobs.", "queue")
 	noisyTenants   = gauge("fairlead_noisy_tenants", "Tenants with far more backlog or worker time than the others.", "queue")
 	tenantBacklog  = gauge("fairlead_tenants_waiting_messages", "Deliverable jobs, counted separately for noisy and quiet tenants.", "queue", "tenants")
-	heldBack       = gauge("fairlead_held_back_messages", "Jobs that cannot start yet. The reason label is in_flight, rate, cost_rate, headroom, snoozed, isolation, lock, ordered, storage or paused. The last one counts only the jobs of paused kinds.", "queue", "reason")
+	heldBack       = gauge("fairlead_held_back_messages", "Jobs that cannot start yet. The reason label is one of "+strings.Join(holds.HeldBackNames(), ", ")+". The reason paused counts only the jobs of paused kinds.", "queue", "reason")
 	atShare        = gauge("fairlead_tenants_at_share", "Tenants that hold their share of a store, counted up to eight. The store label is jobs, delayed, dead_letters, steps, retrying or journal. Only with fair_share.storage.", "queue", "store")
 	storageStopped = gauge("fairlead_storage_stopped", "1 while a store is so full that some jobs do not start. The store label is steps, retrying or journal.", "queue", "store")
 	memoryNeeded   = gauge("fairlead_leader_memory_needed_bytes", "The memory limit that the queue's agents should have. It is 0 unless the leader is near its limit.", "queue")

@@ -62,16 +62,18 @@ func (q *Queue) GiveWay(now time.Time, seq uint64) bool {
 // findHigherLevel looks for a level above that of the share s that has more runnable jobs than slots were promised to it.
 func (q *Queue) findHigherLevel(s *share) (_ handover, found bool) {
 	for level := range s.level {
-		if !q.sched.hasWork(level) || !q.mayUseFreedSlot(level) {
+		if !q.sched.hasWork(level) && !q.KeepsSlots() || !q.mayUseFreedSlot(level) {
 			continue
 		}
 		totals := &q.totals.levels[level]
 		promised := q.countHandovers(func(h handover) bool { return h.level == level })
-		runnable := q.runnableIn(level) - promised
+		runnable, awake := q.runnableIn(level)-promised, q.sched.hasWork(level)
 		for _, other := range totals.byBacklog.top(listedShares) {
-			runnable -= other.demand.runnableWith(q.requiredByQueue()) - q.unlockedRunnable(other)
+			unlocked := q.unlockedRunnable(other)
+			runnable -= other.demand.runnableWith(q.requiredByQueue()) - unlocked + min(q.keptFrom(other), unlocked)
+			awake = awake || other.suspended
 		}
-		if runnable > 0 {
+		if runnable > 0 && awake {
 			return handover{level: level, urgent: true}, true
 		}
 	}
@@ -91,9 +93,9 @@ func (q *Queue) findUnderserved(s *share) (best handover, found bool) {
 	most := slotsByWeight(s.tenant.inFlight()-leaving-1, q.currentWeight(s.tenant))
 	// The ranking knows nothing of handovers and locks, so its first tenants may not qualify.
 	for _, other := range q.totals.levels[s.level].byNeed.top(len(q.handovers) + listedShares) {
-		promised := q.countHandovers(func(h handover) bool { return !h.urgent && h.to == other.key })
+		promised := q.countHandovers(func(h handover) bool { return !h.urgent && h.to == other.key }) + q.keptFrom(other)
 		slots := slotsByWeight(other.tenant.inFlight()+promised+1, q.currentWeight(other.tenant))
-		if other != s && other.awake && slots <= most && q.unlockedRunnable(other) > promised {
+		if other != s && (other.awake || other.suspended) && slots <= most && q.unlockedRunnable(other) > promised {
 			best, found, most = handover{level: s.level, to: other.key}, true, slots-1
 		}
 	}

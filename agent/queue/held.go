@@ -96,6 +96,7 @@ func (q *Queue) HeldBack(now time.Time, tenants int) (list []Held) {
 // [Queue.HeldBackOf] if the message is at hand.
 func (q *Queue) HeldBackFor(now time.Time, seq uint64, subject string) *Held {
 	q.advance(now)
+	q.reviewSpare()
 	a := AddressOf(&q.def, subject)
 	t, set := q.tenantOf(a.Key), holds.QueuePaused.If(q.paused)
 	if t != nil {
@@ -167,6 +168,14 @@ func (t *tenant) countHeld(reason holds.Reason) int {
 		return t.blocked()
 	case holds.Isolation:
 		return t.sum(countIsolatedReady)
+	case holds.SpareSlots: // its urgent levels may be free to start
+		held := 0
+		for _, s := range t.shares {
+			if s.leavesSpare {
+				held += s.waiting()
+			}
+		}
+		return held
 	}
 	return t.waiting()
 }
@@ -197,6 +206,9 @@ func (q *Queue) describeTenantHold(reason holds.Reason, t *tenant) *Held {
 		return explain(h, "other jobs hold the locks that these jobs need")
 	case holds.Order:
 		return heldByOrder(h)
+	case holds.SpareSlots:
+		h.Limit = q.spare.rule.Kept(q.slots())
+		return explain(h, fmt.Sprintf("it uses %d of %d slots, and leaves %d free for other tenants (spare_slots)", t.inFlight(), q.slots(), h.Limit))
 	}
 	return explain(h, "the tenant is "+h.Because)
 }

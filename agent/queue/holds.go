@@ -40,7 +40,8 @@ func (q *Queue) shareHolds(s *share) holds.Set {
 	t := s.tenant
 	return set | q.tenantHolds(t) |
 		holds.TenantStorage.If(q.storage.tenants[s.key].blocksNewJobs(s)) |
-		holds.Quarantine.If(t.quarantined && countRunningAlone(&s.jobs.Counts) > 0)
+		holds.Quarantine.If(t.quarantined && countRunningAlone(&s.jobs.Counts) > 0) |
+		holds.SpareSlots.If(s.leavesSpare)
 }
 
 // tenantHolds returns the reasons that apply to all of a tenant's levels.
@@ -56,7 +57,7 @@ func (q *Queue) tenantHolds(t *tenant) holds.Set {
 // shownHolds returns the reasons that a status shows for all jobs of a share. Unlike shareHolds, it includes storage and
 // a quarantine in the moments in which they let one job through.
 func (q *Queue) shownHolds(s *share) holds.Set {
-	slowed := s.required == holds.FromStorage || q.storage.tenants[s.key].slows(s)
+	slowed := s.held.Has(holds.TenantStorage) || q.storage.tenants[s.key].slows(s)
 	return q.shareHolds(s) | holds.TenantStorage.If(slowed) | holds.Quarantine.If(s.tenant.quarantined)
 }
 
@@ -75,7 +76,7 @@ func (q *Queue) isBacklogBehindOrder(s *share) bool {
 func (q *Queue) holdsAmong(t *tenant) (set holds.Set) {
 	for _, s := range t.shares {
 		own := q.shownHolds(s) | holds.Order.If(q.isBacklogBehindOrder(s) && s.waiting() > 1)
-		set |= own &^ holds.Order.If(s.waiting() == 0)
+		set |= own &^ (holds.Order.If(s.waiting() == 0) | holds.SpareSlots.If(s.waiting() == 0))
 	}
 	return set | holds.Isolation.If(!t.quarantined && t.sum(countIsolatedReady) > 0) | holds.Lock.If(t.blocked() > 0)
 }

@@ -2,11 +2,7 @@ package queue
 
 import (
 	"cmp"
-	"fmt"
-	"slices"
 
-	"github.com/fairlead/fairlead/agent/internal/core/jobs"
-	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/fairshare"
 )
 
@@ -79,55 +75,4 @@ func (q *Queue) messageWeight(key string) fairshare.Weight {
 		return m.weight
 	}
 	return 0
-}
-
-const (
-	// Sharing by time is suggested when the busiest tenant's jobs take more than slowFactor times as long as those of a
-	// waiting tenant, and it also gets more than slowFactor times as much worker time per weight.
-	slowFactor = 4
-	// The suggestion needs at least evidenceSeconds of recent worker time from the busiest tenant, and evidenceStarts
-	// recent starts from the waiting tenant.
-	evidenceSeconds = 2
-	evidenceStarts  = 2
-)
-
-// suggestion returns a status message that recommends dividing the workers among tenants by time instead of by number
-// of jobs. It does so if one tenant gets far more worker time than its weight justifies, and otherwise returns "". Call
-// recount first.
-func (q *Queue) suggestion() string {
-	if !q.def.FairShare.Enabled || q.def.FairShare.By != config.ShareByTurns || q.totals.byAge.Len() == 0 {
-		return ""
-	}
-	busiest := q.usage.busiest(q.at, 1)
-	if len(busiest) == 0 || busiest[0].RecentSeconds < evidenceSeconds || q.tenants[busiest[0].key] == nil {
-		return ""
-	}
-	slow := busiest[0]
-	for _, t := range q.totals.byAge.top(busiestKeys) {
-		u := q.usage.tenants[t.key].read(q.at)
-		if u == nil || u.RecentStarts-u.RecentSnoozed < evidenceStarts || !q.waitsBeside(t, slow.key) {
-			continue
-		}
-		// Snoozed attempts are left out, because they would look like short jobs.
-		longer := slow.RecentSeconds*(u.RecentStarts-u.RecentSnoozed) > slowFactor*u.RecentSeconds*(slow.RecentStarts-slow.RecentSnoozed)
-		if longer && slow.RecentSeconds/q.configuredWeightOrOne(q.tenants[slow.key]) > slowFactor*u.RecentSeconds/q.configuredWeightOrOne(t) {
-			return fmt.Sprintf("queue %s: tenant %q holds %.0f %% of the worker time while others wait. The queue shares by number of jobs, and ignores how long jobs take. "+
-				"To share worker time instead, set fair_share: {by: time}", q.def.Name, slow.key, 100*slow.RecentSeconds/q.usage.queue.read(q.at).RecentSeconds)
-		}
-	}
-	return ""
-}
-
-// waitsBeside reports whether two tenants compete for workers. They do if, at some priority level, t has a job ready
-// and the other tenant has a job ready or running.
-func (q *Queue) waitsBeside(t *tenant, other string) bool {
-	return slices.ContainsFunc(t.shares, func(s *share) bool {
-		o := q.shares[shareKey{s.level, other}]
-		return s.awake && o != nil && (o.awake || o.jobs.Count(jobs.Running) > 0)
-	})
-}
-
-func (q *Queue) configuredWeightOrOne(t *tenant) float64 {
-	w, _ := q.configuredWeight(t)
-	return float64(cmp.Or(w, fairshare.One))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/ids"
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/agent/internal/core/sources"
+	"github.com/fairlead/fairlead/agent/internal/core/spare"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/fairshare"
@@ -42,6 +43,7 @@ type Queue struct {
 	isolation isolation
 	resumes   resumeLanes
 	storage   storageHolds
+	spare     spareSlots
 	roomWaits roomWaits
 	totals    tenantTotals
 	usage     meters
@@ -95,6 +97,7 @@ func NewAssigned(def config.Queue, state *journal.State, now time.Time, assigned
 	q := &Queue{def: def, state: state, assigned: assigned, clock: newClock(now), lastHeard: map[string]time.Time{}}
 	q.retry, q.previousAttempts = (*retryPolicy)(&q.def.Retry), map[uint64]journal.Returned{}
 	q.storage.tenants, q.longErrors = map[string]*storageHold{}, map[uint64]string{}
+	q.spare.rule = spare.Resume(state.Sharing)
 	q.jobs = jobs.New(state, host{q})
 	q.delayed = delayed.New(state, idHost{q})
 	q.ids = ids.New(state, q.delayed, idHost{q})
@@ -152,6 +155,7 @@ func (q *Queue) Forget() {
 	q.shares, q.tenants, q.cappedTenants = map[shareKey]*share{}, map[string]*tenant{}, 0
 	q.cleaner.backlog, q.cleaner.keyed = q.backlog, q.keyed
 	q.pooled.reset()
+	q.resetSpare()
 	q.reload = reload{}
 	q.rereads.reset()
 	q.locks.reset(q.backlog)

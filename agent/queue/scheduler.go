@@ -60,6 +60,15 @@ func (c *scheduler) yield(s *share) {
 	}
 }
 
+// suspend makes the scheduler pass over a share until it is woken. Unlike sleep, it changes nobody's turn or debt.
+func (c *scheduler) suspend(now time.Duration, s *share) {
+	if c.times != nil {
+		c.times[s.level].Suspend(micros(now), s.key)
+		return
+	}
+	c.turns[s.level].Suspend(s.key)
+}
+
 func (c *scheduler) sleep(s *share) {
 	s.yields = false
 	if c.times != nil {

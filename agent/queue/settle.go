@@ -132,6 +132,9 @@ func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 	if how.Result == Unused && !erased {
 		q.refundTurn(j, r.Attempt, how.Reason)
 	}
+	if q.spare.on && how.Result != Unused && !putOff {
+		s.tenant.spare.NoteEnd(j.Since, q.at, q.slots())
+	}
 	switch scope := scopeOf(&how); {
 	case scope == journal.OfQueue:
 		q.accounts.snoozeQueue(how.Delay)

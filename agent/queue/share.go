@@ -31,12 +31,15 @@ type share struct {
 	blockedLast  bool                    // its latest job from the backlog was blocked on a lock
 	parkedLast   bool                    // its latest job was read again, only to find that its kind is paused
 	inLane       [journal.Alone + 1]bool // by degree: it takes turns in that lane of isolation
-	required     holds.Exemption         // what its tenant's limits require of a job, as of the last refresh
+	required     holds.Exemption         // what the reasons in held require of a job
+	leavesSpare  bool                    // see reviewSpare
+	suspended    bool                    // it would be awake if no slots were kept, and keeps its place in the scheduler
 	resumes      bool                    // it is in one of the resumeLanes
 	awake        bool                    // it is in the scheduler, because it has a job that may start
 	unread       bool                    // its next message is in the backlog, and not in memory
 	yields       bool                    // see scheduler.yield
 	rereadQueued bool                    // it is listed in rereads.pendingShares
+	held         holds.Set               // the result of shareHolds at the last refresh
 }
 
 func (s *share) name() string           { return s.key }
@@ -118,6 +121,7 @@ func (q *Queue) shareOf(level int, key string) *share {
 		t = &tenant{key: key}
 		q.applyPlan(t)
 		q.tenants[key] = t
+		q.noteSpareTenant(key)
 	}
 	s := &share{level: level, key: key, tenant: t}
 	s.jobs.Level, s.jobs.Owner = level, s
@@ -158,11 +162,16 @@ func (q *Queue) dropIfIdle(s *share) {
 func (q *Queue) refresh(s *share) {
 	q.dropRemoved(s)
 	q.totals.markDirty(s.tenant)
-	s.required = q.shareHolds(s).Required()
-	open := s.required == holds.NotExempt
+	s.held = q.shareHolds(s)
+	suspends := false
+	if s.leavesSpare {
+		s.required = s.requiredWithMoreSlots()
+		suspends = q.mayStartJob(s)
+	}
+	s.required = s.held.Required()
 	q.isolation.refreshLanes(s)
-	q.locks.table.SetState(s.locks, q.lockState(s, open))
-	ready := (open || s.firstReturned() != 0) && q.hasReadyJob(s)
+	q.locks.table.SetState(s.locks, q.lockState(s, s.required == holds.NotExempt))
+	ready := q.mayStartJob(s)
 	if q.locks.updateYielding(s, ready) {
 		ready = false
 	}
@@ -170,13 +179,27 @@ func (q *Queue) refresh(s *share) {
 	switch {
 	case ready:
 		q.wake(s)
-	case s.awake:
+	case suspends:
+		s.awake, s.suspended = false, true
+		q.sched.suspend(q.elapsed(), s)
+	case s.awake || s.suspended:
 		q.sleep(s)
 	}
 	q.resumes.refresh(s)
-	if !ready {
+	q.updateSpare(s.tenant)
+	if !ready && !suspends {
 		q.dropIfIdle(s)
 	}
+}
+
+// requiredWithMoreSlots returns the exemption that the share's jobs would need if no slots were kept.
+func (s *share) requiredWithMoreSlots() holds.Exemption {
+	return (s.held &^ holds.SpareSlots.If(true)).Required()
+}
+
+// mayStartJob reports whether the share has a ready job with the exemption in s.required.
+func (q *Queue) mayStartJob(s *share) bool {
+	return (s.required == holds.NotExempt || s.firstReturned() != 0) && q.hasReadyJob(s)
 }
 
 // refreshTenant re-evaluates, for each priority level, whether the tenant has a job that can start now. Call it when
@@ -222,12 +245,12 @@ func (q *Queue) wake(s *share) {
 		order = s.toReread()
 	}
 	q.rereads.readAhead(s)
-	s.order, s.awake = order, true
+	s.order, s.awake, s.suspended = order, true, false
 	q.sched.wake(q.elapsed(), s)
 }
 
 func (q *Queue) sleep(s *share) {
-	s.awake = false
+	s.awake, s.suspended = false, false
 	q.sched.sleep(s)
 }
 

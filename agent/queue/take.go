@@ -62,11 +62,13 @@ func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 	if _, heard := q.lastHeard[t.Boot]; !heard && !slices.ContainsFunc(q.silent, func(s silentAgent) bool { return s.boot == t.Boot }) { // the agent timed out while its request waited, so start tracking it again
 		q.lastHeard[t.Boot] = now
 	}
+	q.spare.lifted = t.Standby
 	s, m, degree := q.choose(t.Accepts)
 	if m == nil && q.hasOverdueTimers() {
 		q.fireTimers()
 		s, m, degree = q.choose(t.Accepts)
 	}
+	q.spare.lifted = false
 	if t.Accepts != AcceptsAlone {
 		q.considerDrain(t.Boot)
 	}
@@ -88,6 +90,7 @@ func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 // The share is nil if no job can start. The message is nil if it has not been read yet, or if the search has reached
 // its limit of work for one call.
 func (q *Queue) choose(accepts Accepts) (*share, *Message, journal.Isolation) {
+	q.reviewSpare()
 	if required := q.requiredByQueue(); required != holds.NotExempt {
 		return q.chooseResumed(required, accepts)
 	}
@@ -183,6 +186,8 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	}
 	q.usage.start(q.at, &got, wait, age, b.Past.Pause != 0)
 	q.completeHandover(s)
+	q.noteSpareTenant(s.key)
+	s.tenant.spare.NoteStart()
 
 	weight := fairshare.Free                                                               // without fair sharing, jobs start in order of arrival
 	if q.def.FairShare.Enabled && (exemption != holds.FromRates || !q.sched.isByTurns()) { // an interrupted job has had its turn
@@ -218,11 +223,11 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	return got
 }
 
-// Tight reports whether a waiting job might be held back by an in-flight limit, by crash isolation or by a lock. If so,
-// the end of a running job might allow another job to start.
+// Tight reports whether a waiting job might be held back by an in-flight limit, spare slots, crash isolation or a lock. If
+// so, the end of a running job might allow another job to start.
 func (q *Queue) Tight() bool {
 	set := q.queueHolds(q.def.Levels - 1)
-	needsSlot := q.cappedTenants > 0 || set&holds.CountingSlots != 0
+	needsSlot := q.cappedTenants > 0 || q.KeepsSlots() || set&holds.CountingSlots != 0
 	return needsSlot || set.Has(holds.JournalFull) || countIsolatedReady(&q.jobs.Counts) > 0 || q.locks.table.Contending() > 0
 }
 

@@ -35,4 +35,5 @@ type Taker struct {
 	journal.Delivery
 	Fence   uint64
 	Accepts Accepts // becomes AcceptsShared after the first job
+	Standby bool    // the workers' slots are not counted, so none of them is kept; see [Queue.ReportSlots]
 }

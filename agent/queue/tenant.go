@@ -2,6 +2,7 @@ package queue
 
 import (
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
+	"github.com/fairlead/fairlead/agent/internal/core/spare"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/fairshare"
@@ -24,7 +25,9 @@ type tenant struct {
 	quarantined bool            // its jobs run alone, one at a time in each level
 	capped      bool            // it is at maxInFlight; see updateCapped
 	dirty       bool            // it is listed in tenantTotals.dirty
+	busy        bool            // it is listed in spareSlots.busy
 
+	spare      spare.Tenant
 	crashStats crashStats
 	ranks      [numRankings]rank
 }

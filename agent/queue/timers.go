@@ -15,7 +15,7 @@ func (q *Queue) Due(now time.Time) time.Time {
 		q.recount()
 	}
 	next := sooner(q.nextTimer(q.def.Levels-1), q.fromWall(q.deadlines.Next()))
-	next = sooner(next, q.instant(q.storage.reviews.Next()))
+	next = sooner(next, sooner(q.instant(q.storage.reviews.Next()), q.nextSpareSample()))
 	if next != 0 && next <= q.at {
 		return q.now.Add(overduePause)
 	}
@@ -32,6 +32,7 @@ func (q *Queue) advance(now time.Time) {
 		return
 	}
 	q.now, q.at = now, q.instant(now)
+	q.sampleSpare()
 	q.fireTimers()
 }
 

@@ -104,6 +104,7 @@ func (c *tenantTotals) markDirty(t *tenant) {
 
 // recount brings the totals and rankings up to date by recounting every tenant that is marked as dirty.
 func (q *Queue) recount() {
+	q.reviewSpare()
 	q.refreshLockOffers()
 	for _, t := range q.totals.dirty {
 		t.dirty = false
@@ -132,16 +133,19 @@ func (q *Queue) recountTenant(t *tenant) {
 		if unblocked > 0 && !q.isKeyPaused(t.key) {
 			d.inLine, d.weight = unblocked, int64(q.currentWeight(t))
 		}
-		if first := s.firstRunnable(); first != 0 && waiting > 0 {
+		// More workers would start the jobs that leave slots free, so they are runnable. They are not stuck, so they have no age.
+		if first := s.firstRunnable(); (first != 0 || s.suspended) && waiting > 0 {
 			for byQueue := range holds.FromAll {
 				n := min(unblocked, capacity)
-				if required := max(byQueue, s.required); required != holds.NotExempt {
+				if required := max(byQueue, s.requiredWithMoreSlots()); required != holds.NotExempt {
 					n = min(n, s.jobs.CountExempt(required))
 				}
 				d.runnable[byQueue] = int32(n)
 			}
 			capacity -= d.runnableWith(holds.NotExempt)
-			age = max(age, math.MaxInt64-int64(first))
+			if first != 0 {
+				age = max(age, math.MaxInt64-int64(first))
+			}
 		}
 		c.levels[s.level].count(s, d, q.needOf(t, d))
 	}

@@ -95,6 +95,12 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 			q.isolation.noteAloneEnded(op.Seq)
 		}
 	}
+	if was.State.HasSlot() {
+		q.noteSpareMove(&was)
+	}
+	if q.spare.on && is.HasSlot() {
+		q.noteSpareMove(q.jobs.Get(op.Seq))
+	}
 	if !is.HasSlot() {
 		q.roomWaits.track(op.Seq, op.Past.Room)
 		q.accounts.forgetCharge(op.Seq)
@@ -164,6 +170,7 @@ func (h host) Loaded(j *jobs.Job) {
 	h.sched.resume(h.elapsed(), s, weight)
 	h.usage.resume(h.at, j.Seq, s.level, h.keyOf(s, j.Subject))
 	h.updateCapped(s.tenant)
+	h.noteSpareMove(j)
 }
 
 // inFlight iterates over the jobs that occupy a slot: those that are running or being revoked.

@@ -69,7 +69,9 @@ func (q *Queue) Stored(subject string, at journal.Mark, plan string) {
 	s := shareOfLine(l)
 	q.countArrival(s, at.Seq, before == 0)
 	q.totals.markDirty(s.tenant)
-	if !s.awake {
+	if s.awake {
+		q.updateSpare(s.tenant)
+	} else {
 		q.refresh(s)
 	}
 }

@@ -99,7 +99,7 @@ func (x *exchange) readSlots(t *pullParams) error {
 	case t.session == nil:
 		return badRequest("the header %s needs a session: add the session parameter when you pull, or leave the header out", api.HeaderSlots)
 	}
-	t.request.Slots, t.request.Session = int(slots), t.session.Context
+	t.request.Slots = int(slots)
 	t.session.DeclareSlots(int(slots))
 	return nil
 }

@@ -62,7 +62,7 @@ func (x *exchange) readPullParams() (*pullParams, error) {
 		}
 	}
 	if t.session != nil {
-		t.request.Worker = t.session.Worker
+		t.request.Worker, t.request.Session = t.session.Worker, t.session.Context
 	}
 	if err := x.readSlots(t); err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ package holds
 import (
 	"iter"
 	"math/bits"
+	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
@@ -65,6 +66,7 @@ const (
 	QueueBudget
 	JournalFull
 	Headroom
+	SpareSlots
 	Delay
 	Backoff
 	Sleep
@@ -112,6 +114,7 @@ var table = [count]Row{
 	QueueBudget:    {Name: api.HeldByCostRate, Scope: OfQueue, Exempt: FromBudgets},
 	JournalFull:    {Name: api.HeldByStorage, Scope: OfQueue, Exempt: FromStorage, OpenEnded: true},
 	Headroom:       {Name: api.HeldByHeadroom, Scope: OfQueue, Exempt: FromAll, CountsSlots: true},
+	SpareSlots:     {Name: api.HeldBySpareSlots, Scope: OfTenant, Exempt: FromAll, CountsSlots: true},
 	Delay:          {Name: string(api.JobDelayed), Scope: OfJob, Exempt: FromAll},
 	Backoff:        {Name: string(api.JobRetrying), Scope: OfJob, Exempt: FromAll, Wakes: true},
 	Sleep:          {Name: string(api.PauseSleep), Scope: OfJob, Exempt: FromAll},
@@ -182,4 +185,13 @@ func (s Set) Blocking(e Exemption) Set { return s.Where(func(r *Row) bool { retu
 // IsOpenEnded reports whether a hold with the given name has [Row.OpenEnded].
 func IsOpenEnded(name string) bool {
 	return Every.Where(func(r *Row) bool { return r.Name == name && r.OpenEnded }) != 0
+}
+
+// HeldBackNames returns every value that [api.HeldBack.Because] can have, in alphabetical order.
+func HeldBackNames() (names []string) {
+	for r := range Delay {
+		names = append(names, r.Row().Name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

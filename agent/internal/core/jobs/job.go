@@ -169,3 +169,11 @@ func (g *Group) Ascend(s State, after uint64) iter.Seq[uint64] {
 	}
 	return g.jobs.Ascend(after, tags...)
 }
+
+// Holder returns the incarnation id of the agent that runs the job, or "" if the job occupies no slot.
+func (j *Job) Holder() string {
+	if j.holder == nil {
+		return ""
+	}
+	return j.holder.incarnation
+}

@@ -181,7 +181,7 @@ func (l *Log) Flush(now time.Time) {
 	}
 	l.newRecord()
 	f, size := &l.inFlight, 0
-	f.Seen, f.Stream = l.state.Seen, l.state.Stream
+	f.Seen, f.Stream, f.Sharing = l.state.Seen, l.state.Stream, l.state.Sharing
 	for i := range l.pending {
 		if op := &l.pending[i]; op.Kind != 0 {
 			size += op.Size()

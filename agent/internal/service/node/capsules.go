@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/agent/group"
 	"github.com/fairlead/fairlead/agent/internal/core/adhoc"
+	"github.com/fairlead/fairlead/agent/internal/core/spare"
 	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -101,4 +102,12 @@ func (n *Node) wakeCapsules(queue string) {
 	for _, c := range n.Readers(queue) {
 		c.Work(queue)
 	}
+}
+
+// slotsFor returns how many of a queue's jobs the workers of all capsules can run at once.
+func (n *Node) slotsFor(queue string) (sum spare.Report) {
+	for _, c := range n.Readers(queue) {
+		sum = sum.Add(c.Slots(queue))
+	}
+	return sum
 }

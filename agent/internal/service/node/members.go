@@ -8,6 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/broker/bucket"
 	"github.com/fairlead/fairlead/agent/broker/world"
+	"github.com/fairlead/fairlead/agent/internal/core/spare"
 	"github.com/fairlead/fairlead/agent/internal/member/agentwide"
 	"github.com/fairlead/fairlead/agent/internal/member/backuphold"
 	"github.com/fairlead/fairlead/agent/internal/nats/recurring"
@@ -110,6 +111,7 @@ func (n *Node) newMember(q config.Queue) (*MemberHandle, error) {
 				c.Advise(q.Name, advice)
 			}
 		},
+		Slots:         func() spare.Report { return n.slotsFor(q.Name) },
 		Assigned:      func(key string) string { return n.AssignedPlan(q.Name, key).Plan },
 		TicksUnderWay: s.Ticks.Of,
 		BackupHold:    n.shared.backups.Active,

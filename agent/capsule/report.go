@@ -1,0 +1,66 @@
+package capsule
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/core/spare"
+)
+
+// askingFor is how long after its last pull a session's free slots still count. A worker that is stopping or blocked
+// keeps its session, but starts no job.
+const askingFor = time.Second
+
+// backlogTakes is how many takes in a row must leave jobs waiting to show that a queue has a backlog. One does not,
+// because it may have taken the last job.
+const backlogTakes = 2
+
+// Slots returns how many jobs of the named queue the capsule's workers can run at once, including those that they are
+// running. In doubt it counts too many, because with too few the leader would leave workers idle.
+func (c *Capsule) Slots(queue string) spare.Report {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	i := slices.IndexFunc(c.sources, func(s *source) bool { return s.name == queue })
+	if i < 0 || c.draining || c.stopped {
+		return spare.Report{}
+	}
+	own := c.sources[i]
+	if c.standsBy(own) {
+		return spare.Report{Slots: own.load.Busy(), Standby: len(c.pulls) > 0}
+	}
+	slots, known := c.workerSlots(now)
+	for _, s := range c.sources {
+		// A queue with a backlog takes every slot that is left free. If its slots did not count, the named queue would
+		// leave it one slot after another.
+		if s != own && s.fullTakes < backlogTakes {
+			slots -= s.load.Busy()
+		}
+	}
+	return spare.Report{Slots: max(slots, 0), Unknown: !known}
+}
+
+// standsBy reports whether the capsule leaves the queue's jobs to others, and takes only an occasional one.
+func (c *Capsule) standsBy(s *source) bool { return s.standby || c.takesOneJob(s) }
+
+// workerSlots returns how many jobs of all queues the workers can run at once. known is false while a worker has not
+// declared its slots.
+func (c *Capsule) workerSlots(now time.Time) (slots int, known bool) {
+	k, running := &c.capacity, 0
+	for session, d := range k.sessions { // order does not matter: these are sums
+		if session.Err() != nil { // its jobs may be reported as lost before it is removed
+			continue
+		}
+		jobs := min(d.worker.Occupancy().Jobs, d.slots)
+		if running += jobs; d.pulls > 0 || now.Sub(d.askedAt) < askingFor {
+			slots += d.slots
+		} else {
+			slots += jobs
+		}
+	}
+	if now.Sub(k.undeclaredAt) > demandTimeout && c.busySlots() <= running {
+		k.undeclaredAt = time.Time{}
+	}
+	known = k.undeclaredAt.IsZero() && !slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.declaration == nil })
+	return min(slots, c.concurrency), known
+}

@@ -1,0 +1,200 @@
+package queue
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/core/jobs"
+	"github.com/fairlead/fairlead/agent/internal/core/spare"
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+// This file connects the rule of package spare to the tenants and the job table.
+
+// spareSlots is the state of fair_share.spare_slots. Only the busy tenants can be held, and they are 15 at most. So
+// Queue.reviewSpare can visit them all before each decision.
+type spareSlots struct {
+	on        bool
+	rule      spare.Rule
+	fleet     spare.Fleet
+	busy      []*tenant // the tenants that run at least few jobs, or did so at the last review
+	holding   bool      // the last review has held a share
+	lifted    bool      // a standby is taking a job, which needs none of the counted slots
+	sampledAt journal.Instant
+}
+
+// resetSpare applies the definition, after all tenants were deleted.
+func (q *Queue) resetSpare() {
+	p := &q.spare
+	p.on, p.busy, p.holding, p.sampledAt = q.def.KeepsSpareSlots(), nil, false, q.at
+	if p.rule.ForgetTenants(); !p.on {
+		*p, q.state.Sharing = spareSlots{}, journal.Sharing{}
+	}
+}
+
+// ReportSlots records how many of the queue's jobs an agent's workers can run at once. boot is the id of the agent's
+// process. A report counts for a few seconds, and only with fair_share.spare_slots.
+func (q *Queue) ReportSlots(now time.Time, boot string, r spare.Report) {
+	if q.spare.on {
+		q.advance(now)
+		q.spare.fleet.Record(q.at, boot, r, q.jobs.Holds(boot))
+	}
+}
+
+// slots returns the fleet's size. A job that runs counts as a slot, even if its agent reports none.
+func (q *Queue) slots() int {
+	n := q.jobs.InFlight() + q.spare.fleet.Free()
+	if limit := q.def.Limits.InFlight; limit > 0 {
+		return min(n, limit)
+	}
+	return n
+}
+
+// freeSlots returns how many more jobs of the given level could start.
+func (q *Queue) freeSlots(level int) int {
+	n := q.slots()
+	if limits := &q.def.Limits; level > 0 && limits.Headroom > 0 {
+		n = min(n, limits.InFlight-limits.Headroom)
+	}
+	return max(n-q.jobs.InFlight(), 0)
+}
+
+// noteSpareTenant tells the rule that a tenant has a new job.
+func (q *Queue) noteSpareTenant(key string) {
+	if q.spare.on {
+		q.spare.rule.See(q.at, key)
+		q.state.Sharing = q.spare.rule.Learnt()
+	}
+}
+
+// noteSpareMove updates the counts after a job has started, has ended, or has moved to another agent.
+func (q *Queue) noteSpareMove(j *jobs.Job) {
+	if q.spare.on {
+		q.spare.fleet.SetRunning(j.Holder(), q.jobs.Holds(j.Holder()))
+		q.updateSpare(shareOfJob(j).tenant)
+	}
+}
+
+// updateSpare tells the rule that a tenant's jobs have changed.
+func (q *Queue) updateSpare(t *tenant) {
+	if !q.spare.on {
+		return
+	}
+	var a spare.Activity
+	for _, s := range t.shares {
+		a.Running += s.jobs.InFlight()
+		a.Waiting += s.waiting()
+		a.CanStart = a.CanStart || s.awake || s.suspended
+	}
+	slots := q.slots()
+	q.spare.rule.Update(q.at, &t.spare, a, slots)
+	if !t.busy && a.Running >= spare.Few(slots) {
+		t.busy, q.spare.busy = true, append(q.spare.busy, t)
+	}
+}
+
+// sampleSpare does the rule's periodic work, if that is due. Nothing changes between two calls, so it also makes up for
+// the samples that it has missed.
+func (q *Queue) sampleSpare() {
+	p := &q.spare
+	missed := q.at.Sub(p.sampledAt) / spare.SampleInterval
+	if !p.on || missed == 0 {
+		return
+	}
+	p.sampledAt = p.sampledAt.Add(missed * spare.SampleInterval)
+	p.fleet.Expire(q.at)
+	for _, t := range p.busy {
+		t.spare.SetRunsSlowJob(false)
+	}
+	for j := range q.inFlight() {
+		t := shareOfJob(j).tenant
+		if t.busy && q.at.Sub(j.Since) >= spare.QuickJob {
+			t.spare.SetRunsSlowJob(true)
+		}
+		q.updateSpare(t) // the fleet's size may have changed
+	}
+	if !q.isCrowded() { // a crowd takes whatever is free, which says nothing about the usual need
+		p.rule.Sample(int(missed))
+	}
+	q.state.Sharing = p.rule.Learnt()
+}
+
+// nextSpareSample returns when time alone could end a hold, or 0.
+func (q *Queue) nextSpareSample() journal.Instant {
+	if !q.spare.holding {
+		return 0
+	}
+	return q.spare.sampledAt.Add(spare.SampleInterval)
+}
+
+// isCrowded reports whether more tenants wait for a turn than there are slots.
+func (q *Queue) isCrowded() bool {
+	waiting := 0
+	for level := range q.def.Levels {
+		waiting += q.sched.waitingIn(level)
+	}
+	return waiting > q.slots()
+}
+
+// reviewSpare holds and releases the busy tenants. Call it before a decision or a status report. It is not done at each
+// change, because an ack and the next start usually cancel out.
+func (q *Queue) reviewSpare() {
+	p := &q.spare
+	if len(p.busy) == 0 {
+		return
+	}
+	p.holding = false
+	for i := 0; i < len(p.busy); i++ { // a refresh can add a tenant
+		for _, s := range slices.Backward(p.busy[i].shares) { // a refresh can delete the share, so go from the end
+			held := q.mustLeaveSpare(s, q.freeSlots(s.level))
+			if held != s.leavesSpare {
+				s.leavesSpare = held
+				q.refresh(s)
+			}
+			p.holding = p.holding || s.suspended
+		}
+	}
+	few := spare.Few(q.slots())
+	p.busy = slices.DeleteFunc(p.busy, func(t *tenant) bool {
+		if t.busy = t.inFlight() >= few; !t.busy {
+			t.spare.SetRunsSlowJob(false)
+		}
+		return !t.busy
+	})
+}
+
+// mustLeaveSpare reports whether the share may start no job while the given number of slots is free.
+func (q *Queue) mustLeaveSpare(s *share, free int) bool {
+	p, t := &q.spare, s.tenant
+	r := spare.Request{Key: t.key, Slots: q.slots(), Free: free}
+	if p.lifted || !p.fleet.IsKnown() || t.spare.IsQuick() || free > p.rule.Kept(r.Slots) { // the last two are only shortcuts
+		return false
+	}
+	for _, own := range t.shares {
+		if own.level <= s.level {
+			r.Running += own.jobs.InFlight()
+		}
+	}
+	for _, other := range p.busy {
+		if running := other.inFlight(); other == t || running > spare.Few(r.Slots) && !other.spare.IsQuick() {
+			r.Lasting += running
+		}
+	}
+	r.Crowded = q.isCrowded()
+	return p.rule.Holds(q.at, &t.spare, r)
+}
+
+// KeepsSlots reports whether the queue holds back a job only to keep slots free. A standby could start that job.
+func (q *Queue) KeepsSlots() bool { return q.spare.holding }
+
+// keptFrom returns how many of the share's jobs wait only because slots are kept. No job gives way for those. If a freed
+// slot would be kept too, that is all of them.
+func (q *Queue) keptFrom(s *share) int {
+	if !s.suspended {
+		return 0
+	}
+	if free := q.freeSlots(s.level); !q.mustLeaveSpare(s, free+1) {
+		return free
+	}
+	return s.waiting()
+}
