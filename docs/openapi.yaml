@@ -1247,7 +1247,7 @@ components:
     OfKey: {name: key, in: query, description: "of this tenant only; key= is the jobs without a key", schema: {type: string}}
     OfState: {name: state, in: query, schema: {$ref: "#/components/schemas/JobState"}}
     Lock: {name: Fairlead-Lock, in: header, description: "the lock that the job needs, percent-encoded", schema: {type: string}}
-    RunningDelivery: {name: Fairlead-Delivery, in: header, schema: {type: string}, description: "the token of the running job whose handler sends this request, which may then exceed its tenant's share of storage. It is not stored. A token that this agent does not hold has no effect"}
+    RunningDelivery: {name: Fairlead-Delivery, in: header, schema: {type: string}, description: "the token of the running job whose handler sends this request. The job's first publishes may then exceed its tenant's share of storage. It is not stored. A token that this agent does not hold has no effect"}
     LockLimit: {name: Fairlead-Lock-Limit, in: header, schema: {$ref: "#/components/schemas/LockLimit"}}
     OfKind: {name: kind, in: query, description: of this kind only, schema: {$ref: "#/components/schemas/Kind", minLength: 1}}
     OfReason: {name: reason, in: query, description: "given up for this reason only", schema: {enum: [max_attempts, rejected, evicted]}}

@@ -54,7 +54,7 @@ type Publication struct {
 	// More is true if another publish to the queue follows at once. This one may then wait briefly, so that both share
 	// a disk sync.
 	More bool
-	// FromHandler is true if the publisher is the handler of a job that is running at this agent. It is not stored.
+	// FromHandler is true if the publish continues the work of a job that is running at this agent. It is not stored.
 	FromHandler bool
 
 	// single is true if the job is not part of a batch. It then need not be ordered with other publishes, and the leader

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/internal/core/storage"
 	"github.com/fairlead/fairlead/agent/loop"
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -43,6 +44,7 @@ type entry struct {
 	renewedAt     instant // when the job was delivered or last extended
 	lease         time.Duration
 	deadline      instant
+	followUps     storage.FollowUps
 
 	settler    waiter   // the settlement that waits for the leader's reply
 	duplicates []waiter // further settlements that arrived during that wait

@@ -148,7 +148,7 @@ func (b *batch) parse(l *batchLine) broker.Publication {
 		return broker.Publication{}
 	}
 	b.warnMissingKey(&p)
-	p.FromHandler = b.isRunning(b.token) // the batch can outlast the delivery
+	b.markFollowUp(&p, b.token) // the batch can outlast the delivery
 	return p
 }
 

@@ -55,7 +55,8 @@ func (x *exchange) handleEmit() (any, error) {
 		return nil, err
 	}
 	x.warnLookalikeHeaders()
-	d.Kind, d.FromHandler = topic, x.isRunning(token)
+	d.Kind = topic
+	x.markFollowUp(&d.Publication, token)
 	// The event has arrived in full, so store it even if the client disconnects now.
 	receipt, err := x.Events.Emit(x.workCtx, d.Publication, subscribers)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -39,13 +40,9 @@ func (x *exchange) takeDelivery() string {
 	return token
 }
 
-// isRunning reports whether token belongs to a delivery that this agent holds, and that may go on.
-func (x *exchange) isRunning(token string) bool {
-	if token == "" || x.Book == nil {
-		return false
-	}
-	_, status := x.Book.Find(token)
-	return status == api.StatusOK
+// markFollowUp sets p.FromHandler if the publish continues the work of the delivery with the given token.
+func (x *exchange) markFollowUp(p *broker.Publication, token string) {
+	p.FromHandler = token != "" && x.Book != nil && x.Book.CountPublish(token, p)
 }
 
 // handlePublish stores the request body as one job in the queue.
@@ -53,8 +50,7 @@ func (x *exchange) handlePublish() (any, error) {
 	if err := x.authorizePublish(); err != nil {
 		return nil, err
 	}
-	d := newDraft(x.queue)
-	d.FromHandler = x.isRunning(x.takeDelivery())
+	d, token := newDraft(x.queue), x.takeDelivery()
 	if err := d.readHeaders(x.r.Header); err != nil {
 		return nil, err
 	}
@@ -73,6 +69,7 @@ func (x *exchange) handlePublish() (any, error) {
 	}
 	x.warnLookalikeHeaders()
 	x.warnMissingKey(&d.Publication)
+	x.markFollowUp(&d.Publication, token)
 	// The job has arrived in full, so store it even if the client disconnects now.
 	receipt, err := x.Agent.Publish(x.workCtx, x.queue.Name, d.Publication)
 	if err != nil {

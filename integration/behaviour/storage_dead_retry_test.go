@@ -20,7 +20,9 @@ func TestDeadRetryGoesOnPastATenantAtItsShare(t *testing.T) {
 		q.work(rejects, func(map[string]int) bool { return q.tenant("quiet").Dead == quietTries })
 		q.offer(60, publishPath)
 		a.MustRun("dead", "retry", "q", fmt.Sprint(a.ListJobs("key=busy&state=dead")[0].Seq)) // a retry may exceed the share, as far as a handler's publishes may
-		q.offer(60, publishPath, api.HeaderDelivery, a.App("q").Hold(1)[0].Token)
+		for _, running := range a.App("q").Hold(4) {
+			q.offer(8, publishPath, api.HeaderDelivery, running.Token)
+		}
 		_, _, code := harness.Command(t, a, "dead", "retry", "q", "--all")
 		harness.Equal(t, "the exit code", code, 1)
 		harness.Equal(t, "the quiet tenant's dead letters", q.tenant("quiet").Dead, 0)

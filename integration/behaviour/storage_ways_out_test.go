@@ -24,19 +24,40 @@ func TestAHandlerMayPublishBeyondItsTenantsShare(t *testing.T) {
 	} {
 		harness.RunVirtually(t, name, func(t *testing.T) {
 			q := startSharedAlone(t, slices.Concat(subscribing, []string{"delayed_bytes: 2MiB", "delayed_bytes: 4MiB"})...)
-			q.publishBusy(1, "")
-			running := q.agent().App("q").Hold(1)[0]
+			q.publishBusy(8, strings.Repeat("x", 40_000))
+			all := q.agent().App("q").Hold(8)
+			running := all[0]
 			q.offer(60, c.path, c.headers...)
 			harness.Equal(t, "the handler's accepted publishes", q.offer(5, c.path, append(c.headers, api.HeaderDelivery, running.Token)...), 5)
 			harness.Equal(t, "other accepted publishes", q.offer(1, c.path, c.headers...), 0)
-			for range 60 {
-				_, _, _ = q.agent().Call(q.agent().HTTP, "POST", c.path, make([]byte, 40_000), append(c.headers, api.HeaderKey, "busy", api.HeaderDelivery, running.Token)...)
+			for i := range 60 {
+				_, _, _ = q.agent().Call(q.agent().HTTP, "POST", c.path, make([]byte, 40_000), append(c.headers, api.HeaderKey, "busy", api.HeaderDelivery, all[i%8].Token)...)
 			}
 			time.Sleep(2 * time.Second) // NATS copies events later
 			q.wantAtShare(c.store, 9, "")
 			q.publishQuiet(c.headers...)
 		})
 	}
+}
+
+func TestImportsInsideJobsLeaveRoomForAQuietTenant(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		q := startSharedAlone(t, "max_bytes: 2MiB", "max_bytes: 4MiB")
+		a := q.agent()
+		for _, key := range []string{"first", "second", "third"} {
+			a.Publish("q", "", api.HeaderKey, key)
+		}
+		for _, job := range a.App("q").Hold(3) {
+			publish := func(headers ...string) *api.Error {
+				_, refusal := a.TryPublish("q", strings.Repeat("x", 10_000), append(headers, api.HeaderKey, job.Key, api.HeaderDelivery, job.Token)...)
+				return refusal
+			}
+			for publish() == nil {
+			}
+			harness.Equal(t, "the refusal of the import's own retry", publish("Fairlead-Header-"+api.RetryHeader, "1"), nil)
+		}
+		q.publishQuiet()
+	})
 }
 
 func TestAJobWithATTLOutlastsAFullStreamOfSteps(t *testing.T) {

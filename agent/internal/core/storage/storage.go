@@ -40,6 +40,25 @@ func PublishLimit(shared, continuesWork bool) Pressure {
 	return AtShare
 }
 
+// A handler's first publishes are follow-ups, which continue its work. The rest are an import. If imports got more room
+// too, each would take seven eighths of what is free, and three of them would lock all other tenants out.
+const (
+	followUpJobs  = 8         // this many are follow-ups, whatever their size
+	followUpBytes = 128 << 10 // and so are further ones, up to this total
+	// jobOverhead is about how many bytes a stored job takes besides its payload.
+	jobOverhead = 256
+)
+
+// FollowUps counts what one run of a job has published. The zero value has counted nothing.
+type FollowUps struct{ jobs, bytes int64 }
+
+// Add counts a publish with a payload of the given size, and reports whether it is still a follow-up.
+func (f *FollowUps) Add(size int) bool {
+	f.jobs++
+	f.bytes += int64(size) + jobOverhead
+	return f.jobs <= followUpJobs || f.bytes <= followUpBytes
+}
+
 // Store is the state of something that tenants share. A limit of 0 or less means that there is none.
 type Store struct{ Used, Limit api.Amount }
 
