@@ -57,11 +57,12 @@ func (q *Queue) awaitsRoom(b *journal.Returned) bool {
 func (q *Queue) OfferRoom(now time.Time, room StepRoom) {
 	q.advance(now)
 	var promised int64
+	throttled := map[*tenant]int{}
 	q.storage.lacksStepRoom = false
 	offer := func(list *ordered.Seqs, free int64) {
 		resumed := 0
 		for seq, left := list.Next(0), maxRoomScan; seq != 0 && left > 0 && resumed < maxPerStep; seq = list.Next(seq) {
-			if q.cannotUseRoom(seq) {
+			if q.cannotUseRoom(seq, throttled) {
 				continue
 			}
 			b := q.state.Back[seq]
@@ -82,14 +83,31 @@ func (q *Queue) OfferRoom(now time.Time, room StepRoom) {
 	offer(&q.roomWaits.withoutSteps, room.FreeForFirst)
 }
 
+// roomLead is how long before its tenant's rate or budget allows a start a job is offered room. It covers the time
+// between two offers. The job is then ready when the start is allowed, and goes ahead of the tenant's new jobs.
+const roomLead = 2 * time.Second
+
 // cannotUseRoom reports whether a job is held back for longer than other tenants and kinds should wait for its room.
-func (q *Queue) cannotUseRoom(seq uint64) bool {
+// throttled counts the jobs that this offer has let through although their tenant's rate or budget holds them back.
+func (q *Queue) cannotUseRoom(seq uint64, throttled map[*tenant]int) bool {
 	j := q.jobs.Get(seq)
 	if j == nil || j.State.HasSlot() {
 		return false
 	}
-	lasting := q.shareHolds(shareOfJob(j)) &^ holds.CountingSlots
-	return lasting.Blocking(jobs.ExemptionOf(q.state.Back[seq].Past)) != 0 || q.locks.table.IsBlocked(seq)
+	s := shareOfJob(j)
+	lasting := (q.shareHolds(s) &^ holds.CountingSlots).Blocking(jobs.ExemptionOf(q.state.Back[seq].Past))
+	switch {
+	case q.locks.table.IsBlocked(seq), lasting.Required() == holds.FromAll:
+		return true
+	case lasting == 0:
+		return false
+	}
+	t, soon := s.tenant, 1
+	if rate := t.plan.Rate; rate.Starts > 0 {
+		soon += int(float64(rate.Starts) * roomLead.Seconds() / rate.Per.Seconds())
+	}
+	throttled[t]++
+	return t.nextStart.Sub(q.at) > roomLead || throttled[t] > soon
 }
 
 // isOutOfStepRoom reports whether jobs still wait after the latest offer of room.

@@ -305,3 +305,23 @@ func TestAResumedJobKeepsItsRoomAndTheLastWaitEndsTheWarning(t *testing.T) {
 	s.q.Cancel(s.newest())
 	s.wantStoppedBy()
 }
+
+func TestAJobThatLackedRoomResumesAheadOfItsTenantsNewJobs(t *testing.T) {
+	for name, plan := range map[string]config.Plan{
+		"rate":   {Rate: config.Rate{Starts: 1, Per: 10 * time.Second}},
+		"budget": {CostRate: config.CostRate{Cost: 1, Per: 10 * time.Second}},
+	} {
+		def := fair(1)
+		def.Steps, def.Plans = &config.Steps{}, map[string]config.Plan{config.DefaultPlan: plan}
+		s := newStream(t, def)
+		s.publish(repeat(20, "p0.a")...)
+		s.end(s.next(1)[0], Settlement{Pause: journal.ForStorage, Delay: time.Hour, Room: journal.RoomFor(1000, true)})
+		var next []Taken
+		for len(next) == 0 {
+			s.q.OfferRoom(s.now, StepRoom{9000, 9000})
+			s.now = s.now.Add(time.Second)
+			next = s.next(1)
+		}
+		expect.Equal(t, name+": the next job", next[0].Seq, 1)
+	}
+}
