@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/core/spare"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
@@ -122,6 +123,12 @@ func (s *sim) start(name int) {
 	a.member = NewMember(Options{
 		Definition: s.def, Agent: a.boot, Boot: a.boot, World: a, Beat: s.w.beat, Patience: s.w.patience, Sync: s.w.sync, Snapshot: 2000, Litter: 3,
 		Watch: s.w.sole && name > 0, Revoked: a.revoke, Work: a.work, disabledRules: s.broken, Logger: s.logger(a),
+		Slots: func() spare.Report {
+			if a.draining {
+				return spare.Report{}
+			}
+			return spare.Report{Slots: s.w.credit}
+		},
 		BackupHold: func() bool { return s.w.backups && s.now/(3*s.w.beat)%2 == 1 },
 	})
 	a.member.Control(s.controls)

@@ -114,6 +114,12 @@ func combined(w *faultProfile) {
 	w.locked = true
 }
 
+// spareSlots is a fault profile with enough slow jobs that tenants have to leave slots free.
+func spareSlots(w *faultProfile) {
+	w.slow, w.messages = 0.4, 2
+	w.alsoDefine(func(def *config.Queue) { def.FairShare.SpareSlots, def.FairShare.By = true, config.ShareByTime })
+}
+
 // profiles are those in which everything must hold.
 var weathers = []struct {
 	name   string
@@ -167,6 +173,8 @@ var weathers = []struct {
 	{"combined, restarts", func(w *faultProfile) { combined(w); w.only = "server" }},
 	{"combined, plans", func(w *faultProfile) { combined(w); w.plans, w.total = true, 6 }},
 	{"combined, backups", func(w *faultProfile) { combined(w); w.backups = true }},
+	{"spare slots", spareSlots},
+	{"spare slots, combined", func(w *faultProfile) { combined(w); stepped(w); spareSlots(w) }},
 	{"paused kinds", func(w *faultProfile) { w.script = (*sim).pauseKinds }},
 	{"paused kinds, ordered", func(w *faultProfile) { w.script, w.ordered = (*sim).pauseKinds, true }},
 	{"stepped", stepped},

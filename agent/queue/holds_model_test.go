@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/core/spare"
 	"github.com/fairlead/fairlead/agent/internal/core/storage"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
@@ -27,6 +28,7 @@ type holdsModel struct {
 	controls        api.QueueControls
 	reports         []storage.Report
 	deadHaveRoom    bool
+	fleet           spare.Report
 	running         []Taken
 	started         map[uint64]bool
 	trace           []string
@@ -68,7 +70,7 @@ func (o *holdsModel) require(holds bool, promise string, details ...any) {
 }
 
 func newHoldsModel(t *testing.T, seed uint64) *holdsModel {
-	o := &holdsModel{random: rand.New(rand.NewPCG(seed, 1)), started: map[uint64]bool{}}
+	o := &holdsModel{random: rand.New(rand.NewPCG(seed, 1)), started: map[uint64]bool{}, fleet: spare.Report{Slots: 4}}
 	def := config.Queue{Name: "q", Levels: 2, StarvationGuard: sometimes(o, 2, 2), Steps: &config.Steps{GiveWay: time.Millisecond}}
 	def.Retry = config.Retry{MaxAttempts: 3, Backoff: []time.Duration{time.Second}}
 	def.Storage.JournalBytes = sometimes[int64](o, 4, 3000)
@@ -79,7 +81,7 @@ func newHoldsModel(t *testing.T, seed uint64) *holdsModel {
 	def.SingleActiveConsumer = o.oneIn(12)
 	if !o.oneIn(6) {
 		def.FairShare = config.FairShare{Enabled: true, Storage: o.oneIn(2), By: anyOf(o, config.ShareByTurns, config.ShareByCost, config.ShareByTime)}
-		def.OrderedKeys = o.oneIn(6)
+		def.FairShare.SpareSlots, def.OrderedKeys = o.oneIn(2), o.oneIn(6)
 		def.Plans = map[string]config.Plan{config.DefaultPlan: {
 			InFlight: sometimes(o, 3, 2),
 			Rate:     sometimes(o, 4, config.Rate{Starts: 1, Per: time.Second}),
@@ -133,6 +135,9 @@ func (o *holdsModel) step() {
 	case op == 21 && o.oneIn(3):
 		o.log("wake")
 		o.q.Wake(o.now, Wake{})
+	case op == 22 && o.oneIn(2):
+		o.fleet = spare.Report{Slots: anyOf(o, 0, 4, 4, 5, 16), Unknown: o.oneIn(8)}
+		o.log("fleet", o.fleet)
 	default:
 		o.now = o.now.Add(700 * time.Millisecond)
 		o.log("time passes")
@@ -146,6 +151,7 @@ func (o *holdsModel) inform() {
 		o.list()
 	}
 	o.q.ReportStorage(o.now, o.reports)
+	o.q.ReportSlots(o.now, "b", o.fleet)
 	o.q.Due(o.now)
 	if o.deadHaveRoom {
 		for _, seq := range takeAndReset(&o.effects().GivenUp) {
@@ -212,7 +218,7 @@ func (o *holdsModel) endOne() {
 // checkReasons runs when a free worker has got no job.
 func (o *holdsModel) checkReasons() {
 	status := o.q.Numbers(o.now, 9)
-	o.require(status.Levels[0].Runnable+status.Levels[1].Runnable == 0, "a job that cannot start is not runnable", status.Held)
+	o.require(status.Levels[0].Runnable+status.Levels[1].Runnable == 0 || o.q.KeepsSlots(), "a job that cannot start is not runnable", status.Held)
 	for _, m := range o.messages {
 		if !o.q.Ready(o.now, m.Seq) {
 			continue
@@ -221,6 +227,9 @@ func (o *holdsModel) checkReasons() {
 		ofJob := o.q.HeldBackOf(o.now, m)
 		o.require(ofJob != nil, "a job names its reason", m.Seq)
 		ofTenant := o.q.Profile(o.now, key).Held
+		for _, h := range slices.Concat(ofTenant, []Held{*ofJob}) {
+			o.require(o.isTrue(h, key), "a named reason is true", m.Seq, h.Says)
+		}
 		names := func(h Held) bool {
 			return slices.ContainsFunc(ofTenant, func(own Held) bool { return own.Because == h.Because && own.Kind == h.Kind })
 		}
@@ -228,6 +237,43 @@ func (o *holdsModel) checkReasons() {
 		o.require(o.isPausedByName(key) || slices.ContainsFunc(status.Held, func(h Held) bool { return (h.Key == nil || *h.Key == key) && names(h) }),
 			"the queue names a reason of each tenant", m.Seq, ofJob.Says)
 	}
+}
+
+// isTrue reports whether the settings and the model's own records bear out a reason that the tenant's job or profile names.
+func (o *holdsModel) isTrue(h Held, key string) bool {
+	def, plan, all, own := &o.q.def, o.q.def.Plans[config.DefaultPlan], len(o.running), 0
+	for _, job := range o.running {
+		if job.Key == key {
+			own++
+		}
+	}
+	ofQueue, ofTenant := h.Key == nil, h.Key != nil
+	switch h.Because {
+	case HeldByPause:
+		return o.isPausedByName(key) || h.Kind != "" && o.controls.PausedKinds != nil
+	case HeldByOrder:
+		return def.OrderedKeys || def.SingleActiveConsumer
+	case api.HeldByInFlight:
+		return ofQueue && def.Limits.InFlight > 0 && all >= def.Limits.InFlight || ofTenant && own >= h.Limit && (h.Limit == plan.InFlight || def.OrderedKeys)
+	case api.HeldByHeadroom:
+		return def.Limits.Headroom > 0 && all >= def.Limits.InFlight-def.Limits.Headroom
+	case api.HeldByRate:
+		return h.Until.After(o.now) && (ofQueue && def.Limits.Rate.Starts > 0 || ofTenant && plan.Rate.Starts > 0)
+	case api.HeldByCostRate:
+		return h.Until.After(o.now) && (ofQueue && def.Limits.CostRate.Cost > 0 || ofTenant && plan.CostRate.Cost > 0)
+	case api.HeldBySnooze:
+		return h.Until.After(o.now)
+	case api.HeldByLock:
+		return o.locked
+	case api.HeldByIsolation:
+		return o.crashes
+	case api.HeldByStorage:
+		return ofQueue && def.Storage.JournalBytes > 0 || ofTenant && def.FairShare.Storage && o.q.storage.tenants[key].holdsStarts()
+	case api.HeldBySpareSlots:
+		slots := max(o.fleet.Slots, all)
+		return def.FairShare.SpareSlots && !o.fleet.Unknown && slots >= 4 && own >= spare.Few(slots) && slots-all <= h.Limit+def.Limits.Headroom
+	}
+	return false
 }
 
 func (o *holdsModel) drainAll() {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/api/apitest"
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
 )
 
 // openAPI is the file that describes this API to tools.
@@ -28,6 +29,17 @@ func openAPI(t *testing.T) *apitest.Document {
 		t.Fatal(err)
 	}
 	return d
+}
+
+func TestOpenAPIHasEveryReasonToWait(t *testing.T) {
+	text, err := os.ReadFile("../../docs/openapi.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	listed := strings.Split(string(regexp.MustCompile(`because: \{enum: \[(.*)\]`).FindSubmatch(text)[1]), ", ")
+	if slices.Sort(listed); !slices.Equal(listed, holds.HeldBackNames()) {
+		t.Errorf("the file lists %v, want %v", listed, holds.HeldBackNames())
+	}
 }
 
 var pathName = regexp.MustCompile(`\{\w+\}`)

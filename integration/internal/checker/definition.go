@@ -119,6 +119,10 @@ func (d definition) fitsWithoutEviction() int {
 	return d.maxMessages
 }
 
+// keepsSpareSlots reports whether the queue sets fair_share.spare_slots. As in the file from init, that goes with shares of
+// storage.
+func (d definition) keepsSpareSlots() bool { return d.sharesStorage }
+
 // isBounded reports whether the queue has a size limit, and can therefore be full.
 func (d definition) isBounded() bool { return d.maxMessages+d.maxPerKey+d.maxBytes > 0 }
 
@@ -147,7 +151,8 @@ func (d definition) String() string {
 		}
 	}
 	add(&fields, d.fair && !d.sharesStorage, "fair_share: true")
-	add(&fields, d.sharesStorage, "fair_share: {storage: true}")
+	add(&fields, d.sharesStorage && d.levels == 1, "fair_share: {storage: true, spare_slots: true}")
+	add(&fields, d.sharesStorage && d.levels > 1, "fair_share: {storage: true, spare_slots: true, by: time}")
 	add(&fields, d.ordered, "ordered_keys: true")
 	add(&fields, d.subscribes, `subscribe: [%s, "%s.>"]`, sharedTopic, d.name)
 	add(&fields, d.history, "history: 24h")

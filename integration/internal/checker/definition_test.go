@@ -17,7 +17,6 @@ var notDrawn = map[string]string{
 	"starvation_guard":             "the rules require strict levels; the model tests of agent/queue draw it",
 	"single_active_consumer":       "the scripts pull at both agents; the model tests of agent/queue draw it",
 	"fair_share.enabled":           "it is drawn in the short form, fair_share: true",
-	"fair_share.by":                "no rule checks the order among tenants",
 	"fair_share.weights":           "no rule checks the order among tenants",
 	"plans.weight":                 "no rule checks the order among tenants",
 	"fair_share.key_from":          "every publish names its tenant",

@@ -14,7 +14,8 @@
 //
 // Pipelines (pipelines.go) run last, in each of the random queues. They cover signals, the costs of steps, unknown
 // kinds, frameworks' retries, full stores, a full NATS and restores. Scripts and pipelines both check that every wait
-// has a reason (reasons.go), and that everything drains.
+// has a reason (reasons.go), and that everything drains. Finally, one tenant keeps publishing, and must not starve another
+// (turns.go).
 //
 // Most plans add network latency between the agents and NATS, because agents behave differently when their leader is
 // far away.
@@ -49,6 +50,6 @@
 // # Non-guarantees
 //
 //   - The seed does not determine the timing, so a seed that has found a race might need several runs to find it again.
-//   - The checker does not cover fair shares, whether a rate is kept, which job ran alone, cron expressions
+//   - The checker does not cover the sizes of fair shares, whether a rate is kept, which job ran alone, cron expressions
 //     or plain NATS publishers. definition_test.go lists the settings that it does not draw.
 package checker

@@ -123,7 +123,11 @@ func (r *run) runPipelines(plan Plan) map[string][]Violation {
 		r.recordFault(backupRestored, 0, r.fleet.Restore)
 	}
 	for _, s := range queues {
-		all.Go(func() { s.withWorkers(s.finish) })
+		all.Go(func() {
+			s.withWorkers(s.finish)
+			s.countTurns()
+			s.hang()
+		})
 	}
 	all.Wait()
 	violations := map[string][]Violation{}

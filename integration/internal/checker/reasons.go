@@ -59,6 +59,8 @@ func describeUnexplained(j api.Job, ofTenant []api.HeldBack, status api.QueueSta
 		return because == paused && status.Paused || slices.ContainsFunc(ofTenant, func(h api.HeldBack) bool { return h.Because == because })
 	}
 	queueAgrees := slices.ContainsFunc(status.HeldBack, func(h api.HeldBack) bool { return tenantNames(h.Because) })
+	// More workers would start the jobs that leave slots free, so those count as runnable.
+	keepsSlots := slices.ContainsFunc(status.HeldBack, func(h api.HeldBack) bool { return h.Because == api.HeldBySpareSlots })
 	switch {
 	case j.State != api.JobWaiting:
 		return ""
@@ -68,7 +70,7 @@ func describeUnexplained(j api.Job, ofTenant []api.HeldBack, status api.QueueSta
 		return fmt.Sprintf("%s says %q, but its tenant says %+v", describe(j), j.HeldBack.Says, ofTenant)
 	case !queueAgrees && !tenantNames(paused):
 		return fmt.Sprintf("%s says %q, but the queue says %+v", describe(j), j.HeldBack.Says, status.HeldBack)
-	case status.Runnable > 0:
+	case status.Runnable > 0 && !keepsSlots:
 		return fmt.Sprintf("%s says %q, but %d jobs are runnable", describe(j), j.HeldBack.Says, status.Runnable)
 	}
 	return ""
