@@ -84,33 +84,50 @@ def measure(arguments: list[str], rounds: int, sync: bool) -> dict[str, list[flo
     return {name: [median(column) for column in zip(*rows)] for name, rows in figures.items()}
 
 
+def print_flood(figures: dict[str, list[float]]) -> None:
+    print(f"{'':8}  quiet tenant's median wait  flood tasks started meanwhile")
+    for name, (wait, overtaken) in figures.items():
+        print(f"{name:8}  {wait:24.3f} s  {overtaken:29,.0f}")
+    print(f"\nThe wait is {figures['Redis'][0] / figures['Fairlead'][0]:,.0f} times shorter on Fairlead.")
+
+
+def print_hang(figures: dict[str, list[float]]) -> None:
+    print(f"{'':8}  quiet tasks that started  their median wait")
+    for name, (count, wait) in figures.items():
+        print(f"{name:8}  {count:18.0f} of 20  {f'{wait:.3f} s' if count else '-':>17}")
+
+
+def print_speed(figures: dict[str, list[float]]) -> None:
+    print(f"{'':8}  published a second  worked off a second")
+    for name, (published, worked) in figures.items():
+        print(f"{name:8}  {published:18,.0f}  {worked:19,.0f}")
+    first, second = (ours / theirs if theirs else 0 for theirs, ours in zip(figures["Redis"], figures["Fairlead"]))
+    print(f"{'ratio':8}  {first:18.2f}  {second:19.2f}")
+
+
+# Each experiment has a default number of tasks and of rounds, a description, and a function that prints its figures.
+EXPERIMENTS = {
+    "flood": (1000, 1, "One tenant sends {:,} tasks of 100 ms, then a quiet one sends 20", print_flood),
+    "hang": (100, 1, "One tenant sends {:,} tasks that hang, then a quiet one sends 20", print_hang),
+    "speed": (2000, 5, "{:,} empty tasks", print_speed),
+}
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(prog="run", description=__doc__)
-    parser.add_argument("experiment", nargs="?", choices=["flood", "speed"], default="flood")
-    parser.add_argument("--tasks", type=int, help="default: 1,000 for flood, 2,000 for speed")
+    parser.add_argument("experiment", nargs="?", choices=list(EXPERIMENTS), default="flood")
+    parser.add_argument("--tasks", type=int, help="default: 1,000 for flood, 100 for hang, 2,000 for speed")
     parser.add_argument("--processes", type=int, default=4, help="of the worker; default: 4")
-    parser.add_argument("--rounds", type=int, help="default: 1 for flood, 5 for speed")
+    parser.add_argument("--rounds", type=int, help="default: 5 for speed, and otherwise 1")
     parser.add_argument("--sync", action="store_true", help="both brokers wait for the disk")
     given = parser.parse_args()
-    flood = given.experiment == "flood"
-    tasks, rounds = given.tasks or (1000 if flood else 2000), given.rounds or (1 if flood else 5)
+    tasks, rounds, what, print_figures = EXPERIMENTS[given.experiment]
+    tasks, rounds = given.tasks or tasks, given.rounds or rounds
     if tasks < 2 or min(given.processes, rounds) < 1:
         parser.error("use at least two tasks, one process and one round")
 
-    what = f"One tenant sends {tasks:,} tasks of 100 ms, then a quiet one sends 20" if flood else f"{tasks:,} empty tasks"
-    print(f"{what}. The worker has {given.processes} processes.\n", flush=True)
-    figures = measure([given.experiment, str(tasks), str(given.processes)], rounds, given.sync)
-    first, second = (ours / theirs if theirs else 0 for theirs, ours in zip(figures["Redis"], figures["Fairlead"]))
-    if flood:
-        print(f"{'':8}  quiet tenant's median wait  flood tasks started meanwhile")
-        for name, (wait, overtaken) in figures.items():
-            print(f"{name:8}  {wait:24.3f} s  {overtaken:29,.0f}")
-        print(f"\nThe wait is {1 / first:,.0f} times shorter on Fairlead.")
-    else:
-        print(f"{'':8}  published a second  worked off a second")
-        for name, (published, worked) in figures.items():
-            print(f"{name:8}  {published:18,.0f}  {worked:19,.0f}")
-        print(f"{'ratio':8}  {first:18.2f}  {second:19.2f}")
+    print(f"{what.format(tasks)}. The worker has {given.processes} processes.\n", flush=True)
+    print_figures(measure([given.experiment, str(tasks), str(given.processes)], rounds, given.sync))
 
 
 if __name__ == "__main__":

@@ -1,3 +1,3 @@
 queues:
   - name: celery # Celery's default queue
-    fair_share: true
+    fair_share: {by: time, spare_slots: true} # as fairlead init writes it

@@ -18,6 +18,8 @@ STARTS = Path(os.environ["STARTS"])
 QUIET_TASKS = 20
 TASK_SECONDS = 0.1
 PATIENCE = 300  # seconds
+HANG_SECONDS = 15  # longer than the experiment
+WATCH_SECONDS = 5  # after the quiet tenant's last task
 
 
 @contextmanager
@@ -61,6 +63,21 @@ def flood(tasks: int, processes: int) -> tuple[float, float]:
     return median(began - sent for sent, began in quiet), median(sum(sent < at < began for _, at in noisy) for sent, began in quiet)
 
 
+def hang(tasks: int, processes: int) -> tuple[float, float]:
+    """Return how many of the quiet tenant's tasks start while the other tenant's tasks hang, and their median wait."""
+    with worker(processes):
+        send("warm-up", 0)
+        started("warm-up", 1)
+        for _ in range(tasks):
+            send("noisy", HANG_SECONDS)
+        for _ in range(QUIET_TASKS):
+            send("quiet", TASK_SECONDS)
+            time.sleep(0.17)
+        time.sleep(WATCH_SECONDS)
+        waits = [began - sent for sent, began in started("quiet")]
+    return len(waits), median(waits) if waits else 0
+
+
 def speed(tasks: int, processes: int) -> tuple[float, float]:
     """Return how many empty tasks are published, and then worked off, in a second."""
     send("warm-up", 0)
@@ -81,4 +98,4 @@ def speed(tasks: int, processes: int) -> tuple[float, float]:
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # which stops the worker
     STARTS.write_text("")
-    print(*{"flood": flood, "speed": speed}[sys.argv[1]](int(sys.argv[2]), int(sys.argv[3])))
+    print(*{"flood": flood, "hang": hang, "speed": speed}[sys.argv[1]](int(sys.argv[2]), int(sys.argv[3])))

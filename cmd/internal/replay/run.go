@@ -63,6 +63,7 @@ type run struct {
 	q       *queue.Queue
 	now     time.Duration
 	span    time.Duration
+	review  time.Duration // when time alone could free a kept slot
 	tenants []*tenant
 	stored  int          // how many jobs have arrived
 	running []runningJob // sorted by finish time
@@ -124,11 +125,13 @@ func (r *run) runUntil(end time.Duration, slots int) {
 		if len(r.running) > 0 {
 			next = min(next, r.running[0].at)
 		}
+		next = min(next, r.review)
 		if r.now = min(next, end); next > end {
 			return
 		}
 		now := epoch.Add(r.now)
 		r.q.Due(now)
+		r.q.ReportSlots(now, worker.Boot, queue.SlotReport{Slots: slots})
 		for r.nextArrival() == r.now {
 			r.publish(now)
 		}
@@ -145,6 +148,10 @@ func (r *run) runUntil(end time.Duration, slots int) {
 			}
 		}
 		r.q.Effects()
+		r.review = math.MaxInt64
+		if r.q.KeepsSlots() {
+			r.review = r.q.Due(now).Sub(epoch)
+		}
 	}
 }
 

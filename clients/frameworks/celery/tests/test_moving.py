@@ -79,11 +79,11 @@ class Installing(unittest.TestCase):
 
 
 class Example(unittest.TestCase):
-    def table(self, *arguments):
+    def table(self, *arguments, figures=r"([\d.,]+)(?: s)? +([\d,]+)"):
         said = subprocess.run([ROOT / "examples/celery/run", *arguments], capture_output=True, text=True, timeout=600)
         print(said.stdout)
         self.assertEqual(said.returncode, 0, said.stderr)
-        rows = re.findall(r"^(Redis|Fairlead) +([\d.,]+)(?: s)? +([\d,]+)$", said.stdout, re.MULTILINE)
+        rows = re.findall(rf"^(Redis|Fairlead) +{figures}$", said.stdout, re.MULTILINE)
         return {name: [float(number.replace(",", "")) for number in numbers] for name, *numbers in rows}
 
     @long
@@ -91,6 +91,11 @@ class Example(unittest.TestCase):
         table = self.table()
         self.assertLessEqual(table["Fairlead"][1], 4)
         self.assertGreaterEqual(table["Redis"][1], 100 * max(table["Fairlead"][1], 1))
+
+    @long
+    def test_the_hang(self):
+        table = self.table("hang", "--tasks", "8", figures=r"(\d+) of (20) .*")
+        self.assertEqual((table["Redis"][0], table["Fairlead"][0]), (0, 20))
 
     @long
     def test_the_benchmark(self):
